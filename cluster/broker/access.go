@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// maxSelectedRules bounds the answer of one DeleteRules, in which each filter lists all that it selects.
+// maxSelectedRules bounds the response to one DeleteRules, in which each filter lists all the ACLs that it matches.
 const maxSelectedRules = 2 * permit.MaxRules
 
 // Authorize implements Access.
@@ -41,7 +41,7 @@ func (b *Broker) DescribeUsers(Who) ([]access.User, error) {
 	return users, nil
 }
 
-// AlterUsers implements Access. A name that stands in c twice is refused each time.
+// AlterUsers implements Access. If a name occurs twice in c, every occurrence is rejected.
 func (b *Broker) AlterUsers(_ Who, c []access.UserChange, deadline time.Time, done func([]error)) {
 	errs := checked(c, permit.CheckUser)
 	refuseRepeated(c, errs, fault.DuplicateResource, "user", func(u access.UserChange) string { return u.Name })
@@ -64,8 +64,8 @@ func (b *Broker) CreateRules(_ Who, r []access.Rule, deadline time.Time, done fu
 	accessJob{b, false, deadline, errs, done}.ask(parts)
 }
 
-// DeleteRules implements Access. The filters are put to the table here, once that has all that the controller had when it was asked.
-// So the log names each rule that goes, and the answer is exactly those.
+// DeleteRules implements Access. The filters are evaluated against the local metadata table, after it has caught up with the
+// controller. So the metadata log names each deleted ACL, and the response lists exactly those.
 func (b *Broker) DeleteRules(_ Who, f []access.Filter, deadline time.Time, done func([]DeletedRules)) {
 	f = slices.Clone(f)
 	refuse := func(err error) { done(slices.Repeat([]DeletedRules{{Err: err}}, len(f))) }
@@ -87,10 +87,10 @@ func (b *Broker) selectRules(filters []access.Filter, deadline time.Time) []Dele
 		switch {
 		case out[i].Err != nil:
 		case selected > maxSelectedRules:
-			out[i].Err = fault.New(fault.InvalidRequest, "the filters before this one select %d rules", selected).
-				WithHint("ask with fewer filters at a time")
+			out[i].Err = fault.New(fault.InvalidRequest, "the filters before this one select %d ACLs", selected).
+				WithHint("send fewer filters in one request")
 		case !deadline.IsZero() && b.c.Now().After(deadline):
-			out[i].Err = fault.New(fault.RequestTimedOut, "time was up after %d filters", i).WithHint("ask with fewer at a time")
+			out[i].Err = fault.New(fault.RequestTimedOut, "timed out after %d filters", i).WithHint("send fewer filters in one request")
 		default:
 			out[i].Rules = table.Rules(f)
 			selected += len(out[i].Rules)
@@ -99,7 +99,8 @@ func (b *Broker) selectRules(filters []access.Filter, deadline time.Time) []Dele
 	return out
 }
 
-// removeRules answers with the rules that are gone, and for each filter with the first error of those that may not be.
+// removeRules deletes the matched ACLs. For each filter it reports the deleted ones, and the first error among those that may
+// remain.
 func (b *Broker) removeRules(out []DeletedRules, deadline time.Time, done func([]DeletedRules)) {
 	var rules []access.Rule
 	place := map[access.Rule]int{}
@@ -129,7 +130,7 @@ func (b *Broker) removeRules(out []DeletedRules, deadline time.Time, done func([
 // DescribeQuotas implements Access.
 func (b *Broker) DescribeQuotas(Who) ([]access.Quota, error) { return b.Table().Access.Quotas(), nil }
 
-// AlterQuotas implements Access. An entity that stands in c twice is refused each time.
+// AlterQuotas implements Access. If an entity occurs twice in c, every occurrence is rejected.
 func (b *Broker) AlterQuotas(_ Who, c []access.QuotaChange, validateOnly bool, deadline time.Time, done func([]error)) {
 	errs := checked(c, permit.CheckQuota)
 	refuseRepeated(c, errs, fault.InvalidRequest, "entity", func(q access.QuotaChange) access.Entity { return q.Entity })
@@ -137,8 +138,7 @@ func (b *Broker) AlterQuotas(_ Who, c []access.QuotaChange, validateOnly bool, d
 	accessJob{b, validateOnly, deadline, errs, done}.ask(parts)
 }
 
-// checked says what is wrong with each item. The controller checks again, but what is no UTF-8, or no number, would not reach it as
-// it is.
+// checked validates each item. The controller validates again, but invalid UTF-8 or a NaN would not reach it unchanged.
 func checked[T any](items []T, check func(T) error) []error {
 	errs := make([]error, len(items))
 	for i, item := range items {
@@ -154,18 +154,18 @@ func refuseRepeated[T any, K comparable](items []T, errs []error, code fault.Cod
 	}
 	for i, item := range items {
 		if n := seen[key(item)]; n > 1 && errs[i] == nil {
-			errs[i] = fault.New(code, "the %s stands in the request %d times", what, n).WithHint("name each %s once", what)
+			errs[i] = fault.New(code, "the %s occurs in the request %d times", what, n).WithHint("name each %s once", what)
 		}
 	}
 }
 
-// accessPart is as much of a request as one entry of the metadata log takes, and where its items stand in the request.
+// accessPart is the part of a request that fits into one entry of the metadata log, with the indexes of its items in the request.
 type accessPart struct {
 	change meta.AccessChange
 	places []int
 }
 
-// partsOf cuts the items that have no error into parts.
+// partsOf splits the valid items into parts.
 func partsOf[T any](items []T, errs []error, bytesOf func(T) int, change func([]T) meta.AccessChange) (parts []accessPart) {
 	for i := 0; i < len(items); {
 		var taken []T
@@ -187,7 +187,7 @@ func partsOf[T any](items []T, errs []error, bytesOf func(T) int, change func([]
 	return parts
 }
 
-// accessJob is a request on its way. done gets errs, which has a place for each item.
+// accessJob is a request in progress. done receives errs, which has one element for each item.
 type accessJob struct {
 	b            *Broker
 	validateOnly bool
@@ -196,7 +196,7 @@ type accessJob struct {
 	done         func([]error)
 }
 
-// ask puts parts to the controller one after the other. Each is decided when the table here has the one before.
+// ask sends the parts to the controller in sequence. Each part is sent once the local metadata table has the previous one.
 func (j accessJob) ask(parts []accessPart) {
 	if len(parts) == 0 {
 		j.done(j.errs)
@@ -210,7 +210,7 @@ func (j accessJob) ask(parts []accessPart) {
 		}
 		j.done(j.errs)
 	}
-	// A controller of an earlier build could not even read the request.
+	// A controller of an earlier build could not even decode the request.
 	if err := meta.KnowAccess(j.b.Table()); err != nil {
 		giveUp(err)
 		return
@@ -218,8 +218,8 @@ func (j accessJob) ask(parts []accessPart) {
 	m := controller.ChangeAccess{Change: parts[0].change, ValidateOnly: j.validateOnly, Deadline: j.deadline}
 	ask(j.b, j.deadline, m, func(a controller.AccessChanged, err error) {
 		if err == nil && j.b.Table().Version < a.Version {
-			err = fault.New(fault.RequestTimedOut, "this member has not heard yet what the controller has decided").
-				WithHint("the change may have been made: look, or ask again")
+			err = fault.New(fault.RequestTimedOut, "this node has not received the controller's decision yet").
+				WithHint("the change may have been made: check, or retry")
 		}
 		if err != nil {
 			giveUp(err)

@@ -6,16 +6,16 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// DamageReport is what a member knows to be damaged. Its JSON keys are stable.
+// DamageReport is the damage that a node knows of. Its JSON keys are stable.
 type DamageReport struct {
-	Lost     []LostClass         `json:"lost"`      // classes that take no writes
-	ReadOnly []ReadOnlyPartition `json:"read_only"` // partitions that take no writes
-	Ranges   []DamagedRange      `json:"ranges"`    // what readers found
-	Unlisted int                 `json:"unlisted"`  // ranges beyond those that are listed
+	Lost     []LostClass         `json:"lost"`      // retention classes that accept no writes
+	ReadOnly []ReadOnlyPartition `json:"read_only"` // partitions that accept no writes
+	Ranges   []DamagedRange      `json:"ranges"`    // damage found by reads
+	Unlisted int                 `json:"unlisted"`  // number of ranges not listed
 }
 
-// LostClass is a retention class that lost groups of writes that had been durable. From and To number them;
-// both are 0 where that cannot be told.
+// LostClass is a retention class that has lost durable write groups. From and To are the numbers of those groups, or both 0 if
+// unknown.
 type LostClass struct {
 	Class  string `json:"class"`
 	From   uint64 `json:"from_group"`
@@ -23,36 +23,34 @@ type LostClass struct {
 	Reason string `json:"reason"`
 }
 
-// ReadOnlyPartition is a partition that is served without being written to.
+// ReadOnlyPartition is a partition that serves reads but accepts no writes.
 type ReadOnlyPartition struct {
 	Topic     string           `json:"topic"`
 	Partition record.Partition `json:"partition"`
 	Err       string           `json:"error"`
 }
 
-// DamagedRange names entries of one partition that do not verify any more. Its JSON keys are stable.
+// DamagedRange is a range of entries of one partition that fail verification. Its JSON keys are stable.
 type DamagedRange struct {
 	Topic     string           `json:"topic"`
 	Partition record.Partition `json:"partition"`
 
-	// From and To are the first and the last offset that cannot be read, or -1 where the entries around the
-	// range do not tell: at the beginning or the end of the log, or where what is damaged is no entry. To is
-	// below From where the damaged entries held no records.
+	// From and To are the first and the last unreadable offset, or -1 if the adjacent entries do not give it: at the start or the
+	// end of the log, or if the damaged data is not an entry. To is less than From if the damaged entries held no records.
 	From record.Offset `json:"from"`
 	To   record.Offset `json:"to"`
 
-	// First and Last are the indexes of the damaged entries; both are 0 where it is a row about the replica
-	// that is damaged.
+	// First and Last are the indexes of the damaged entries. Both are 0 if the damage is in a metadata row of the replica.
 	First uint64 `json:"first_index"`
 	Last  uint64 `json:"last_index"`
 
 	Class string `json:"class,omitempty"`
 	Err   string `json:"error"`
 
-	Replica record.ReplicaID `json:"-"` // whose log it is
+	Replica record.ReplicaID `json:"-"` // the replica that owns the log
 }
 
-// String says what is damaged: "lines/0 offsets 10 to 19".
+// String describes the range: "lines/0 offsets 10 to 19".
 func (d DamagedRange) String() string {
 	name := fmt.Sprintf("%s/%d", d.Topic, d.Partition)
 	switch {

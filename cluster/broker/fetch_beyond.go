@@ -10,16 +10,16 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// confirmTime is how long a fetch waits for the followers of a leader to confirm it: about what an election takes.
+// confirmTime is how long a fetch waits for the followers to confirm their leader: about the duration of an election.
 const confirmTime = time.Second
 
-// beyondLeader reports whether an offset lies behind the end of a leader that may have been replaced without knowing it. The reader may
-// have it from the next leader, and would begin anew if it heard that it is out of range.
+// beyondLeader reports whether an offset is past the log end of a leader that may have been replaced without knowing it. The
+// consumer may have the offset from the new leader, and would reset its offset on OFFSET_OUT_OF_RANGE.
 func beyondLeader(v *segment.View, from record.Offset) bool {
 	return v.Leader && from > v.LogEnd && (len(v.Voters) > 1 || !v.VotersSettled)
 }
 
-// confirmLeaders has the followers of some partitions say that they are still led here, and then makes the next attempt.
+// confirmLeaders has the followers of some partitions confirm that this node still leads, and then makes the next attempt.
 func (r *read) confirmLeaders(doubted []int, replicas []Replica) {
 	if r.confirmed == nil {
 		r.confirmed = map[int]error{}
@@ -41,11 +41,11 @@ func (r *read) confirmLeaders(doubted []int, replicas []Replica) {
 	}
 }
 
-// unconfirmed is what a reader hears of a leader that was not confirmed; nil stays nil.
+// unconfirmed returns the fetch error for a leader that could not be confirmed; nil stays nil.
 func unconfirmed(p *FetchPartition, why error) error {
 	if why == nil {
 		return nil
 	}
-	return fault.New(fault.NotLeader, "this member has nothing of partition %d from offset %d on, and may not lead it any more: %v",
+	return fault.New(fault.NotLeader, "this node has no records of partition %d from offset %d on, and may no longer lead it: %v",
 		p.Partition, p.From, why).WithHint("refresh the metadata and ask the leader")
 }

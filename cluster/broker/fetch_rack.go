@@ -8,7 +8,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// inRack is the member in a reader's rack that it should read a partition from instead of this leader; 0 for none.
+// inRack returns the preferred read replica (KIP-392): the node in the consumer's rack to fetch from instead of this leader, or
+// 0.
 func (b *Broker) inRack(v *segment.View, p FetchPartition, rack, listener string) record.MemberID {
 	members := b.Table().Members
 	t, err := b.topic(p.Topic, p.TopicID)
@@ -26,8 +27,8 @@ func (b *Broker) inRack(v *segment.View, p FetchPartition, rack, listener string
 	return replicas[at].Member
 }
 
-// follows reports whether a reader may wait at this follower: its leader says that it keeps up, and its member is not drained.
-// Otherwise the reader is sent back to the leader.
+// follows reports whether a consumer may wait at this follower: the leader reports it in sync, and its node is not drained.
+// Otherwise the consumer is sent back to the leader.
 func (b *Broker) follows(v *segment.View, p FetchPartition) bool {
 	t, err := b.topic(p.Topic, p.TopicID)
 	if self := b.Table().Members[b.c.Self]; v.Leader || err != nil || self == nil || self.State != Active {
@@ -37,8 +38,8 @@ func (b *Broker) follows(v *segment.View, p FetchPartition) bool {
 	return slices.Contains(lead.InSync, b.c.Self)
 }
 
-// lastLeader is the other member that a follower knew to lead last; 0 for none. It is named beside the refusal, since franz-go otherwise
-// stays with its follower for as long as the leader is the same.
+// lastLeader returns the last leader that a follower knew, if that is another node; else 0. It is sent with the error, because
+// franz-go otherwise stays with its follower until the leader changes.
 func (b *Broker) lastLeader(v *segment.View, p FetchPartition) record.MemberID {
 	t, err := b.topic(p.Topic, p.TopicID)
 	if err != nil {

@@ -8,31 +8,31 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// GroupReport is what a member tells of a group that it coordinates: why the group has come to be what it is,
-// which the Kafka protocol has no word for. Its JSON keys are stable.
+// GroupReport describes a group that this node coordinates, including the history of its state, for which the Kafka protocol has
+// no field. Its JSON keys are stable.
 type GroupReport struct {
 	Name        string            `json:"name"`
 	State       string            `json:"state"`
 	Type        string            `json:"type"`     // "consumer" for Kafka clients, "millstream" for those over gRPC and in-process
-	Protocol    string            `json:"protocol"` // how its members share; empty in a rebalance and without members
+	Protocol    string            `json:"protocol"` // the assignor; empty during a rebalance and for an empty group
 	Generation  int32             `json:"generation"`
 	Members     int               `json:"members"`
-	Assignments []GroupAssignment `json:"assignments"` // one for each member; never null
+	Assignments []GroupAssignment `json:"assignments"` // one for each group member; never null
 	Positions   int               `json:"positions"`   // committed offsets
-	Journal     []GroupEvent      `json:"journal"`     // the newest lines, oldest first; never null
+	Journal     []GroupEvent      `json:"journal"`     // the latest events, oldest first; never null
 }
 
-// GroupAssignment is one member of a group and what it was given: partitions by topic, ascending, nil in a rebalance
-// and in groups of types whose bytes are not understood.
+// GroupAssignment is one group member and its partitions by topic, ascending. The partitions are nil during a rebalance, and for
+// group types whose assignments the node cannot decode.
 type GroupAssignment struct {
 	Member     string             `json:"member"`
-	Instance   string             `json:"instance"` // of a static member
+	Instance   string             `json:"instance"` // instance id of a static member (KIP-345)
 	Client     string             `json:"client"`
 	Host       string             `json:"host"`
 	Partitions map[string][]int32 `json:"partitions"`
 }
 
-// GroupEvent is a line of a group's journal. Member is who caused it, empty for nobody.
+// GroupEvent is an entry of a group's journal. Member is the group member that caused it, if any.
 type GroupEvent struct {
 	At         time.Time `json:"at"`
 	Generation int32     `json:"generation"`
@@ -48,7 +48,7 @@ func (b *Broker) InspectGroup(ctx context.Context, who Who, name string) (GroupR
 	return Inspect(ctx, b, b.c.Now(), who, name)
 }
 
-// Inspect is InspectGroup over what p describes.
+// Inspect implements InspectGroup on top of any Groups.
 func Inspect(ctx context.Context, p Groups, now time.Time, who Who, name string) (GroupReport, error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -59,7 +59,7 @@ func Inspect(ctx context.Context, p Groups, now time.Time, who Who, name string)
 	})
 	switch {
 	case err != nil:
-		return GroupReport{}, fault.New(fault.RequestTimedOut, "group %q did not answer: %w", name, err).
+		return GroupReport{}, fault.New(fault.RequestTimedOut, "group %q did not respond: %w", name, err).
 			WithHint("try again in a moment")
 	case d.Err != nil:
 		return GroupReport{}, d.Err

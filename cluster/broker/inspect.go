@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	// easilyOpened is what a batch may decompress to, in bytes, to be looked at beside others. Larger ones
-	// take turns, so that a few small requests cannot take much memory.
-	easilyOpened = 4 << 20
-	// mostBadRecords bounds how many records of a batch are named in its refusal.
-	mostBadRecords = 100
+	// maxPooledBytes is the decompressed size up to which batches are validated concurrently. Larger ones take turns, so that a
+	// few small requests cannot use much memory.
+	maxPooledBytes = 4 << 20
+	// maxBadRecords bounds how many records of a batch its error names.
+	maxBadRecords = 100
 )
 
-// inspector looks at the records of batches.
+// inspector validates the records of batches.
 type inspector struct {
-	checkers sync.Pool  // of *record.Checker, with buffers of up to easilyOpened
-	large    sync.Mutex // of who needs more; held while it decompresses and reads
+	checkers sync.Pool  // of *record.Checker, with buffers of up to maxPooledBytes
+	large    sync.Mutex // held while a batch larger than that is decompressed and read
 }
 
 // contents walks all records of a batch.
@@ -31,7 +31,7 @@ func (in *inspector) contents(batch record.Batch) (record.Contents, error) {
 	if c == nil {
 		c = new(record.Checker)
 	}
-	out, err := c.Check(batch, easilyOpened)
+	out, err := c.Check(batch, maxPooledBytes)
 	in.checkers.Put(c)
 	if fault.CodeOf(err) != fault.RecordTooLarge {
 		return out, err
@@ -41,12 +41,11 @@ func (in *inspector) contents(batch record.Batch) (record.Contents, error) {
 	return new(record.Checker).Check(batch, 0)
 }
 
-// admitRecords walks the records of a batch, so that one broken producer does not stop every reader of the
-// partition, and holds them to the topic's rules: each needs a key in a topic that is compacted, and a
-// timestamp within the bounds. Only a batch that breaks one is opened, to name its records.
+// admitRecords walks the records of a batch, so that one broken producer cannot stop every consumer of the partition. It enforces
+// the topic's settings: a compacted topic needs keys, and timestamps must be within the bounds. Only an invalid batch is fully
+// decoded, to name its bad records.
 //
-// What the header says of timestamps is put right, as Kafka does: searches by time go by it, and some
-// producers leave it out.
+// The timestamps in the batch header are corrected, as Kafka does: lookups by time rely on them, and some producers omit them.
 func (b *Broker) admitRecords(t *placement.Topic, batch record.Batch) error {
 	c := &t.Config
 	has, err := b.inspector.contents(batch)
@@ -64,7 +63,7 @@ func (b *Broker) admitRecords(t *placement.Topic, batch record.Batch) error {
 	return nil
 }
 
-// refuse names the records of a batch that break a rule.
+// refuse returns an error that names the invalid records of a batch.
 func (in *inspector) refuse(found *inspection, batch record.Batch) error {
 	in.large.Lock()
 	defer in.large.Unlock()
@@ -79,26 +78,26 @@ func (in *inspector) refuse(found *inspection, batch record.Batch) error {
 	if err := r.Err(); err != nil {
 		return unreadable(found.topic, err)
 	}
-	return found.refusal()
+	return found.err()
 }
 
-// unreadable refuses a batch whose records cannot be read. Its checksum is right, so to send it again would
-// not help.
+// unreadable rejects a batch whose records cannot be decoded. Its checksum is valid, so a retry would not help.
 func unreadable(t *placement.Topic, err error) error {
 	switch code := fault.CodeOf(err); code {
 	case fault.RecordTooLarge, fault.UnsupportedCompression:
-		return fault.New(code, "the records of a batch for %q cannot be looked at: %w", t.Name, err)
+		return fault.New(code, "the records of a batch for %q cannot be validated: %w", t.Name, err)
 	}
 	return fault.New(fault.InvalidRecord, "the records of a batch for %q cannot be read: %w", t.Name, err).
 		WithHint("the producer encodes or compresses them wrongly: try another release of its client")
 }
 
-// inspection collects what is wrong with the records of a batch.
+// inspection collects the invalid records of a batch.
 type inspection struct {
 	topic  *placement.Topic
-	stamps bool // timestamps are the producer's
+	stamps bool // the producer sets the timestamps (CreateTime)
 
-	// The time by this member's clock and by the middle one. Either will do: a producer may be in this process or elsewhere.
+	// The earlier and the later of this node's clock and the cluster's median clock. A timestamp may match either, because the
+	// producer may run in this process or elsewhere.
 	earlyMs, lateMs int64
 
 	count int // bad records
@@ -122,10 +121,10 @@ func (in *inspection) look(index int32, r *record.Record) {
 
 func (in *inspection) found(code fault.Code, index int32, why string) {
 	in.count++
-	if in.count <= mostBadRecords {
+	if in.count <= maxBadRecords {
 		in.bad = append(in.bad, BadRecord{Index: index, Message: why})
 	}
-	if in.count == 1 || code == fault.InvalidTimestamp { // as with Kafka, a bad timestamp names the whole batch
+	if in.count == 1 || code == fault.InvalidTimestamp { // as in Kafka, a bad timestamp determines the error of the whole batch
 		in.code = code
 	}
 }
@@ -140,8 +139,8 @@ func (in *inspection) tooEarly(ms int64) bool {
 		uint64(in.earlyMs)-uint64(ms) > uint64(bound)
 }
 
-// refusal is nil where no record is bad.
-func (in *inspection) refusal() error {
+// err returns nil if all records are valid.
+func (in *inspection) err() error {
 	if in.count == 0 {
 		return nil
 	}
@@ -151,25 +150,25 @@ func (in *inspection) refusal() error {
 	}
 	hint := "give every record a key, or take compact out of cleanup.policy of the topic"
 	if in.code == fault.InvalidTimestamp {
-		hint = "mend the producer's clock, change the bound, or set message.timestamp.type=LogAppendTime"
+		hint = "correct the producer's clock, change the bound, or set message.timestamp.type=LogAppendTime"
 	}
-	f := fault.New(in.code, "record %d of a batch for %q is refused%s: %s", in.bad[0].Index, in.topic.Name, more,
+	f := fault.New(in.code, "record %d of a batch for %q is rejected%s: %s", in.bad[0].Index, in.topic.Name, more,
 		in.bad[0].Message).WithHint("%s", hint)
-	return &recordsRefused{f, in.bad}
+	return &badRecordsError{f, in.bad}
 }
 
-// recordsRefused is a refusal that names records.
-type recordsRefused struct {
+// badRecordsError is an error that names invalid records (KIP-467).
+type badRecordsError struct {
 	fault *fault.Error
 	bad   []BadRecord
 }
 
-func (r *recordsRefused) Error() string { return r.fault.Error() }
-func (r *recordsRefused) Unwrap() error { return r.fault }
+func (r *badRecordsError) Error() string { return r.fault.Error() }
+func (r *badRecordsError) Unwrap() error { return r.fault }
 
-// badRecords are those that a refusal names, nil for none.
+// badRecords returns the records that an error names, or nil.
 func badRecords(err error) []BadRecord {
-	var r *recordsRefused
+	var r *badRecordsError
 	if errors.As(err, &r) {
 		return r.bad
 	}

@@ -6,10 +6,11 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Mark implements Inner. Errors: those of partition.Mark, fault.UnknownTopicOrPartition, and those that pass, as of Produce.
+// Mark implements Inner. Errors: those of partition.Mark, fault.UnknownTopicOrPartition, and the retriable errors of Produce.
 func (b *Broker) Mark(m Mark, done func(error)) { b.mark(m, false, done) }
 
-// AbortInPartition implements Port. The marker names no coordinator, whatever was asked: it must not fence the real one.
+// AbortInPartition implements Port. The marker carries no coordinator epoch, whatever the request says: it must not fence the
+// real coordinator.
 func (b *Broker) AbortInPartition(m Mark, done func(error)) {
 	if m.Marker.Commit {
 		done(fault.New(fault.InvalidRequest, "only its coordinator commits a transaction: it knows the other partitions").

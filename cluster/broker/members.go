@@ -11,23 +11,23 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Members is the part of Port that tells how the members of the cluster are, and has them take over from each other.
+// Members is the part of Port that reports the state of the nodes, and moves replicas and leadership between them.
 type Members interface {
-	// Overview tells who is there, and which partitions are not as they should be. It answers within a few seconds, also
-	// where nobody leads the metadata.
+	// Overview reports which nodes are up and which partitions are unhealthy. It completes within a few seconds, even without a
+	// controller.
 	Overview(who Who, deadline time.Time, done func(Overview))
-	// AlterReplicas changes how many replicas topics have, answers in the order of r. They come as soon as that is decided.
+	// AlterReplicas changes the replication factor of topics. It returns results in the order of r, once the controller has
+	// decided.
 	AlterReplicas(who Who, r []ReplicaCount, validateOnly bool, deadline time.Time, done func([]TopicResult))
-	// ReplaceMember has member new take the replicas of old, or all others where it is 0.
+	// ReplaceMember moves the replicas of node old to node new, or to all other nodes if new is 0.
 	ReplaceMember(who Who, old, new record.MemberID, deadline time.Time, done func(error))
-	// TransferLeader asks the leader of a partition to let member to lead, or another one that it chooses where that is 0.
-	// That it was asked does not say that it did.
-	// A member that is named stays the preferred leader.
+	// TransferLeader asks the leader of a partition to transfer leadership to node to, or to a node of its choice if to is 0.
+	// Success means that the request was sent, not that the transfer happened. A named node becomes the preferred leader.
 	TransferLeader(who Who, p PartitionName, to record.MemberID) error
 	Operating
 }
 
-// ReplicaCount asks for a topic to have so many replicas, -1 for the default.
+// ReplicaCount is the requested replication factor of a topic, -1 for the default.
 type ReplicaCount struct {
 	Topic    string
 	Replicas int
@@ -66,22 +66,22 @@ func (b *Broker) TransferLeader(_ Who, p PartitionName, to record.MemberID) erro
 	replica, ok := where.On(to)
 	switch {
 	case to != 0 && !ok:
-		return fault.New(fault.InvalidReplicaAssignment, "member %d has no replica of %s/%d", to, p.Topic, p.Partition).
-			WithHint("name one of the members that have")
+		return fault.New(fault.InvalidReplicaAssignment, "node %d has no replica of %s/%d", to, p.Topic, p.Partition).
+			WithHint("name a node that has a replica")
 	case to != 0 && b.Table().Members[to].State != placement.StateActive:
-		return fault.New(fault.InvalidReplicaAssignment, "member %d is %s", to, b.Table().Members[to].State).
+		return fault.New(fault.InvalidReplicaAssignment, "node %d is %s", to, b.Table().Members[to].State).
 			WithHint("name another one, or first: millstream cluster undrain %d", to)
 	case len(where.All()) == 1:
-		return fault.New(fault.InvalidReplicaAssignment, "%s/%d has one replica, which nobody can take over from", p.Topic, p.Partition).
+		return fault.New(fault.InvalidReplicaAssignment, "%s/%d has only one replica, so no other can take over", p.Topic, p.Partition).
 			WithHint("give the topic three replicas")
 	}
 	leader, ok := b.c.LeaderOf(tp)
 	if !ok {
-		return fault.New(fault.LeaderNotAvailable, "nobody is known to lead %s/%d", p.Topic, p.Partition).WithHint("try again in a moment")
+		return fault.New(fault.LeaderNotAvailable, "%s/%d has no known leader", p.Topic, p.Partition).WithHint("try again in a moment")
 	}
 	leader.Tell(partition.TransferLeader{To: replica.ID})
 	if to != 0 && meta.KnowOperations(b.Table()) == nil {
-		pin := controller.PinLeader{Partition: tp, Member: to, Deadline: b.c.Now().Add(controllerPatience)}
+		pin := controller.PinLeader{Partition: tp, Member: to, Deadline: b.c.Now().Add(controllerTimeout)}
 		AskController(b.c.Directory, pin.Deadline, pin, func(_ controller.Done, err error) {
 			if err != nil {
 				b.c.Logger.Warn("leader not pinned: the balancer may move it back", "topic", p.Topic, "partition", p.Partition, "err", err)

@@ -9,37 +9,37 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Metadata is the part of Port that tells what there is, as far as who may know of it. It answers at once, and what it
-// returns is immutable.
+// Metadata is the part of Port that describes the cluster and its topics, as far as the caller may see them. Its methods do not
+// block, and their results are immutable.
 type Metadata interface {
-	// Cluster names the cluster and its members.
+	// Cluster describes the cluster and its nodes.
 	Cluster(who Who) Cluster
 	// Topics returns all topics, ascending by name.
 	Topics(who Who) []Topic
-	// MetadataVersion is another number whenever Topics may return something else. It is cheap, and nobody's secret.
+	// MetadataVersion changes whenever the result of Topics may change. It is cheap, and needs no permission.
 	MetadataVersion() uint64
 	// Topic finds one topic. Errors: fault.UnknownTopicOrPartition for a name, fault.UnknownTopicID for an id.
 	Topic(who Who, t TopicRef) (Topic, error)
-	// Leader is who leads a partition; not Known where there is no such partition either.
+	// Leader returns the leader of a partition. Known is also false if the partition does not exist.
 	Leader(who Who, t TopicRef, p record.Partition) Leadership
-	// CheckProduce says why a Produce of size bytes of records would be refused, so that a door need not read them. Nil
-	// promises nothing.
+	// CheckProduce returns the error with which a Produce of size bytes would be rejected, so that a gateway need not read the
+	// records. Nil does not guarantee success.
 	CheckProduce(who Who, t TopicRef, p record.Partition, size int) error
-	// Quorum says who keeps the metadata log.
+	// Quorum describes the replicas of the metadata log.
 	Quorum(who Who) Quorum
-	// AutoCreate reports whether this member makes topics on first use. It is nobody's secret.
+	// AutoCreate reports whether this node creates topics on first use. It needs no permission.
 	AutoCreate() bool
 }
 
-// Cluster is who works together.
+// Cluster identifies a cluster and lists its nodes.
 type Cluster struct {
 	ID         string
-	Self       record.MemberID     // this member
-	Controller record.MemberID     // the member that leads the metadata
+	Self       record.MemberID     // this node
+	Controller record.MemberID     // the leader of the metadata log
 	Members    []*placement.Member // ascending by id
 }
 
-// Topic is one life of a topic.
+// Topic is one incarnation of a topic: a topic that is deleted and recreated is a different one.
 type Topic struct {
 	Name       string
 	ID         record.TopicID
@@ -48,21 +48,21 @@ type Topic struct {
 	Config     *config.Topic
 }
 
-// Catalog answers from the metadata table what needs nothing else. It is safe for concurrent use.
+// Catalog serves the requests that need only the metadata table. It is safe for concurrent use.
 type Catalog struct {
 	self  record.MemberID
 	table *atomic.Pointer[placement.Table]
 }
 
-// NewCatalog makes the catalog of a member; table holds the newest metadata.
+// NewCatalog returns the catalog of a node; table holds the latest metadata.
 func NewCatalog(self record.MemberID, table *atomic.Pointer[placement.Table]) Catalog {
 	return Catalog{self, table}
 }
 
-// Table is the newest metadata, for those inside: it is immutable, and tells everything.
+// Table returns the latest metadata, for internal callers: it is immutable, and not filtered by ACLs.
 func (c Catalog) Table() *placement.Table { return c.table.Load() }
 
-// Cluster implements Metadata for a member that leads the metadata.
+// Cluster implements Metadata for a node that leads the metadata.
 func (c Catalog) Cluster(Who) Cluster {
 	t := c.Table()
 	return Cluster{ID: t.ClusterID, Self: c.self, Controller: c.self, Members: t.MembersByID()}
@@ -110,10 +110,10 @@ func (c Catalog) topic(name string, id record.TopicID) (*placement.Topic, error)
 		WithHint("create it, or check the name with a topic listing")
 }
 
-// UnknownID refuses an id that no topic has. Doors say so of the zero id, which TopicRef cannot tell from none.
+// UnknownID returns the error for an unknown topic id. Gateways use it for the zero id, which TopicRef treats as no id.
 func UnknownID(id record.TopicID) error {
 	return fault.New(fault.UnknownTopicID, "no topic has the id %s", id).
-		WithHint("the topic may have been deleted or made again: refresh the metadata")
+		WithHint("the topic may have been deleted or recreated: refresh the metadata")
 }
 
 // CheckProduce implements Metadata.

@@ -15,21 +15,22 @@ import (
 
 // Operating is the part of Port by which operators drain and remove nodes, steer the balancer and place replicas.
 type Operating interface {
-	// ChangeMember drains a member, has it leave, or makes it active again. The answer comes as soon as that is decided.
+	// ChangeMember drains, removes or reactivates a node. It completes once the controller has decided.
 	ChangeMember(who Who, c MemberChange, deadline time.Time, done func(MemberChanged))
-	// DescribeBalancer tells the settings of the balancer, what moves, what would, and what cannot.
+	// DescribeBalancer reports the settings of the balancer, and the running, planned and blocked moves.
 	DescribeBalancer(who Who, deadline time.Time, done func(BalancerStatus))
-	// AlterBalancer changes its settings, and unpins topics.
+	// AlterBalancer changes the settings of the balancer, and unpins topics.
 	AlterBalancer(who Who, c BalancerChange, deadline time.Time, done func(error))
-	// Reassign puts partitions on members and pins them there, or cancels their moves; answers in the order of r.
+	// Reassign assigns partitions to nodes and pins them there, or cancels their moves. Results are in the order of r.
 	Reassign(who Who, r []Reassignment, deadline time.Time, done func([]error))
-	// ElectLeaders hands partitions to their preferred replicas, and waits until these lead; answers in the order of p.
+	// ElectLeaders runs a preferred leader election, and waits until the preferred replicas lead. Results are in the order of p.
 	ElectLeaders(who Who, p []PartitionName, deadline time.Time, done func([]error))
-	// RecoverPartition goes on with the best replica that is left of a partition without a majority, or only tells which that is.
+	// RecoverPartition restarts a partition that has lost its majority from the best remaining replica, or only reports that
+	// replica.
 	RecoverPartition(who Who, p PartitionName, execute bool, deadline time.Time, done func(Recovered))
 }
 
-// A member, its states, and the modes of the balancer; see package placement.
+// A node, its states, and the modes of the balancer; see package placement.
 type (
 	Member = placement.Member
 	State  = placement.State
@@ -47,7 +48,7 @@ const (
 	Paused      = placement.Paused
 )
 
-// MemberChange asks for a member to be in a state; see controller.ChangeMember.
+// MemberChange requests a new state for a node; see controller.ChangeMember.
 type MemberChange struct {
 	Member    record.MemberID
 	State     State
@@ -56,7 +57,7 @@ type MemberChange struct {
 	DryRun    bool
 }
 
-// MemberChanged tells the first moves that follow from a MemberChange, and those that cannot begin.
+// MemberChanged lists the first moves that a MemberChange causes, and the moves that are blocked.
 type MemberChanged struct {
 	Moves, Blocked []Move
 	Total          int
@@ -75,7 +76,8 @@ type Move struct {
 	Stalled     bool
 }
 
-// BalancerStatus is what the balancer does. Lists have the first of their totals; see controller.BalancerDescribed.
+// BalancerStatus is the state of the balancer. Each list holds only the first moves of its total; see
+// controller.BalancerDescribed.
 type BalancerStatus struct {
 	Mode         Mode
 	MoveRate     int64 // bytes per second, -1 for no limit
@@ -89,7 +91,7 @@ type BalancerStatus struct {
 	Err                                     error
 }
 
-// BalancerChange changes settings of the balancer, and leaves the partitions of some topics to it. Zero leaves a setting as it is.
+// BalancerChange changes settings of the balancer, and unpins the partitions of some topics. Zero leaves a setting unchanged.
 type BalancerChange struct {
 	Mode         Mode
 	MoveRate     int64
@@ -97,20 +99,20 @@ type BalancerChange struct {
 	Unpin        []string
 }
 
-// Reassignment names the members of a partition, preferred leader first. Nil cancels its move.
+// Reassignment names the nodes of a partition, preferred leader first. Nil cancels its move.
 type Reassignment = controller.Reassignment
 
-// Recovered tells the replica that a partition goes on with. Where none is left, it begins empty on Member.
+// Recovered describes the replica from which a partition continues. If none is left, the partition starts empty on Member.
 type Recovered struct {
 	Member  record.MemberID
 	End     record.Offset
 	Empty   bool
 	Damaged bool
-	Dropped []record.MemberID // the members of all other replicas
+	Dropped []record.MemberID // the nodes of all other replicas
 	Err     error
 }
 
-// movesOf names the topics of moves, and leaves out those that have gone.
+// movesOf resolves the topic names of moves, and omits moves of deleted topics.
 func movesOf(t *placement.Table, moves []controller.MoveState) (all []Move) {
 	for _, m := range moves {
 		if topic, ok := t.TopicByID(m.Partition.Topic); ok {
@@ -182,7 +184,7 @@ func (b *Broker) Reassign(_ Who, r []Reassignment, deadline time.Time, done func
 	})
 }
 
-// partition finds one by name.
+// partition resolves a partition by name.
 func (b *Broker) partition(p PartitionName) (record.TopicPartition, placement.Partition, error) {
 	t, err := b.topic(p.Topic, record.TopicID{})
 	switch {
@@ -195,10 +197,10 @@ func (b *Broker) partition(p PartitionName) (record.TopicPartition, placement.Pa
 	return record.TopicPartition{Topic: t.ID, Partition: p.Partition}, t.Partitions[p.Partition], nil
 }
 
-// How an election is waited for. Raft gives a transfer up after a second.
+// How ElectLeaders waits for the result. Raft abandons a leadership transfer after a second.
 const (
-	electionWait = 3 * time.Second
-	electionLook = 10 * time.Millisecond
+	electionWait         = 3 * time.Second
+	electionPollInterval = 10 * time.Millisecond
 )
 
 // ElectLeaders implements Port. Errors of a partition: fault.UnknownTopicOrPartition, and fault.LeaderNotAvailable where its preferred
@@ -221,7 +223,7 @@ func (b *Broker) ElectLeaders(_ Who, partitions []PartitionName, deadline time.T
 			return err != nil || leader == p.Wished()[0].Member
 		})
 		if len(open) > 0 && b.c.Now().Before(deadline) {
-			time.AfterFunc(electionLook, look)
+			time.AfterFunc(electionPollInterval, look)
 			return
 		}
 		for _, i := range open {
@@ -242,15 +244,15 @@ func (b *Broker) elect(name PartitionName) error {
 	_, inSync := b.LeaderOfLog(tp)
 	leader, led := b.c.LeaderOf(tp)
 	if is := b.Table().Members[first.Member]; !led || is == nil || is.State != Active || !slices.Contains(inSync, first.Member) {
-		return fault.New(fault.LeaderNotAvailable, "the preferred replica, on member %d, is not in sync or its member is drained", first.Member).
+		return fault.New(fault.LeaderNotAvailable, "the preferred replica, on node %d, is not in sync or its node is drained", first.Member).
 			WithHint("millstream cluster health says more")
 	}
 	leader.Tell(partition.TransferLeader{To: first.ID})
 	return nil
 }
 
-// RecoverPartition implements Port. Error: fault.InvalidRequest where the partition has a leader, or a member that has a replica of it
-// is neither away nor answers.
+// RecoverPartition implements Port. Error: fault.InvalidRequest if the partition has a leader, or if a node with a replica does
+// not respond but is not yet marked away.
 func (b *Broker) RecoverPartition(_ Who, name PartitionName, execute bool, deadline time.Time, done func(Recovered)) {
 	tp, p, err := b.partition(name)
 	if leader, _ := b.LeaderOfLog(tp); err == nil && leader != 0 {
@@ -275,14 +277,14 @@ func (b *Broker) RecoverPartition(_ Who, name PartitionName, execute bool, deadl
 	})
 }
 
-// survivor chooses the whole replica that has come furthest, and a damaged one only where there is no other.
+// survivor chooses the most advanced intact replica, and a damaged one only if there is no other.
 func (b *Broker) survivor(p placement.Partition, probes map[record.MemberID]probed) (Recovered, meta.Survivor) {
 	r, s := Recovered{Member: b.c.Self, Empty: true}, meta.Survivor{Member: b.c.Self}
 	var best controller.LogState
 	for _, replica := range p.All() {
 		a, asked := probes[replica.Member]
 		if a.err != nil {
-			r.Err = fault.New(fault.InvalidRequest, "node %d has a replica and does not answer: %v", replica.Member, a.err).
+			r.Err = fault.New(fault.InvalidRequest, "node %d has a replica and does not respond: %v", replica.Member, a.err).
 				WithHint("wait until it is back, or counts as away")
 		}
 		if !asked || a.Log == nil {
@@ -304,17 +306,17 @@ func (b *Broker) survivor(p placement.Partition, probes map[record.MemberID]prob
 	return r, s
 }
 
-// StateNamed reads what State.String writes, of the states that can be asked for. Error: fault.InvalidRequest.
+// StateNamed parses the result of State.String, for the states that can be requested. Error: fault.InvalidRequest.
 func StateNamed(name string) (State, error) {
 	for _, s := range []State{Active, Draining, Leaving} {
 		if s.String() == name {
 			return s, nil
 		}
 	}
-	return 0, fault.New(fault.InvalidRequest, "a member has no state %.40q", name).WithHint("active, draining or leaving")
+	return 0, fault.New(fault.InvalidRequest, "a node has no state %.40q", name).WithHint("active, draining or leaving")
 }
 
-// ModeNamed reads a mode for BalancerChange: "on", "paused", or empty for no change. Error: fault.InvalidRequest.
+// ModeNamed parses a mode for BalancerChange: "on", "paused", or empty for no change. Error: fault.InvalidRequest.
 func ModeNamed(name string) (Mode, error) {
 	mode, ok := map[string]Mode{"": 0, Balancing.String(): Balancing, Paused.String(): Paused}[name]
 	if !ok {

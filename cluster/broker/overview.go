@@ -11,29 +11,29 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Overview is how the members of a cluster are. Package health judges it.
+// Overview is the state of the nodes and partitions of a cluster. Package health evaluates it.
 type Overview struct {
 	Cluster
-	States     []MemberState    // beside Cluster.Members
+	States     []MemberState    // parallel to Cluster.Members
 	Partitions int              // of all topics
-	Troubled   []PartitionState // the first mostTroubled
-	InTrouble  int              // partitions, with those that Troubled leaves out
-	Err        error            // why the controller has not said what it has heard of the members
+	Troubled   []PartitionState // the first maxTroubled
+	InTrouble  int              // unhealthy partitions, including those that Troubled omits
+	Err        error            // why the controller's view of the nodes is missing
 
 	Offline, UnderReplicated, Damaged, Moving int // partitions
-	Lost                                      int // those of Damaged that have no whole replica
+	Lost                                      int // damaged partitions without an intact replica
 
-	Fragile  Topics             // that stop when one node fails, however well all are
-	OneRack  Topics             // with the majority of a partition in one rack, of several
-	Cut      [2]record.MemberID // two members that do not reach each other; zero for none
+	Fragile  Topics             // topics that one node failure would stop, even with all nodes healthy
+	OneRack  Topics             // topics with a partition's majority in one of several racks
+	Cut      [2]record.MemberID // two nodes that cannot reach each other; zero for none
 	Balancer placement.Balancer
-	Earlier  bool // it comes from a node of release 0.2.0, which tells little of all this
+	Earlier  bool // from a node of release 0.2.0, which fills few of these fields
 
-	Stalled, Blocked           []Move // the first of those that make no progress, and of those that cannot begin
+	Stalled, Blocked           []Move // the first moves that make no progress, and the first that cannot start
 	StalledTotal, BlockedTotal int
 }
 
-// Only takes out the names of topics that somebody may not see. Their counts stay.
+// Only removes the names of topics that the caller may not see. The counts stay.
 func (o *Overview) Only(sees func(topic string) bool) {
 	hidden := func(topic string) bool { return !sees(topic) }
 	hiddenMove := func(m Move) bool { return !sees(m.Topic) }
@@ -47,7 +47,7 @@ func (o *Overview) Only(sees func(topic string) bool) {
 	}
 }
 
-// Topics counts topics, and names the first mostTroubled.
+// Topics counts topics, and names the first maxTroubled.
 type Topics struct {
 	Names []string
 	Total int
@@ -55,34 +55,33 @@ type Topics struct {
 
 func (t *Topics) add(name string) {
 	t.Total++
-	if t.Total <= mostTroubled {
+	if t.Total <= maxTroubled {
 		t.Names = append(t.Names, name)
 	}
 }
 
-// mostTroubled is how many partitions an Overview names.
-const mostTroubled = 1000
+// maxTroubled is how many partitions an Overview names.
+const maxTroubled = 1000
 
-// MemberState is how one member is. Silent, since it was heard of, and FreeBytes are -1 where that is not known.
+// MemberState is the state of one node. Silent is the time since its last heartbeat. Silent and FreeBytes are -1 if unknown.
 type MemberState struct {
 	Silent    time.Duration
 	FreeBytes int64
-	Ahead     time.Duration // of its clock before the controller's
+	Ahead     time.Duration // how far its clock is ahead of the controller's
 	Leads     int           // partitions
 	Replicas  int
 	Tasks     int
 
 	Report     *placement.Report // nil where it has sent none
-	Unanswered bool              // it was asked for this Overview, in vain
-	Votes      bool              // about the metadata
-	InSync     bool              // with the metadata, where it votes
+	Unanswered bool              // it did not respond to the probe for this Overview
+	Votes      bool              // it is a voter of the metadata log
+	InSync     bool              // as such a voter, it is in sync
 
-	Critical      int           // partitions that take no writes without it
-	FirstCritical PartitionName // of those
+	Critical      int           // partitions that accept no writes without it
+	FirstCritical PartitionName // the first of those
 }
 
-// PartitionState is a partition without a leader, with members that do not keep up with it, with damaged replicas, or with replicas on
-// their way.
+// PartitionState describes a partition that is offline, under-replicated, damaged or being moved.
 type PartitionState struct {
 	PartitionName
 	Leader   record.MemberID // 0: none
@@ -92,36 +91,37 @@ type PartitionState struct {
 	Moving   bool
 }
 
-// How long an Overview waits: for the controller, which may be what is missing, and for the other members.
+// How long an Overview waits for the controller, which may itself be down, and for the other nodes.
 const (
-	controllerPatience = 2 * time.Second
-	probePatience      = time.Second
+	controllerTimeout = 2 * time.Second
+	probeTimeout      = time.Second
 )
 
-// Overview implements Port. It asks each member, beside the controller: one that has died a moment ago still has a recent beat.
+// Overview implements Port. It probes each node in addition to querying the controller, because a node that has just died still
+// has a recent heartbeat.
 func (b *Broker) Overview(who Who, deadline time.Time, done func(Overview)) {
 	within := func(patience time.Duration) time.Time {
 		return slices.MinFunc([]time.Time{deadline, b.c.Now().Add(patience)}, time.Time.Compare)
 	}
-	ask(b, within(controllerPatience), controller.ListMembers{}, func(heard controller.MembersListed, err error) {
-		b.probeAll(b.Table().MembersByID(), controller.Probe{}, within(probePatience), func(probed map[record.MemberID]probed) {
+	ask(b, within(controllerTimeout), controller.ListMembers{}, func(heard controller.MembersListed, err error) {
+		b.probeAll(b.Table().MembersByID(), controller.Probe{}, within(probeTimeout), func(probed map[record.MemberID]probed) {
 			done(b.overview(who, heard, err, probed))
 		})
 	})
 }
 
-// OverviewBy is an Overview from what the controller has said last, or why it has not. It asks nobody.
+// OverviewBy builds an Overview from the controller's last response or error. It sends no request.
 func (b *Broker) OverviewBy(who Who, heard controller.MembersListed, err error, own controller.Probed) Overview {
 	return b.overview(who, heard, err, map[record.MemberID]probed{b.c.Self: {Probed: own}})
 }
 
-// probed is the answer of one member.
+// probed is the response of one node.
 type probed struct {
 	controller.Probed
 	err error
 }
 
-// probeAll asks those of some members that are not away, side by side.
+// probeAll concurrently probes those of the given nodes that are not marked away.
 func (b *Broker) probeAll(members []*placement.Member, p controller.Probe, deadline time.Time, done func(map[record.MemberID]probed)) {
 	members = slices.DeleteFunc(slices.Clone(members), func(m *placement.Member) bool { return m.Away && m.ID != b.c.Self })
 	if b.c.Probe == nil || len(members) == 0 {
@@ -148,12 +148,12 @@ func (b *Broker) probeAll(members []*placement.Member, p controller.Probe, deadl
 
 func (b *Broker) overview(who Who, heard controller.MembersListed, err error, probes map[record.MemberID]probed) Overview {
 	t := b.Table()
-	s := &survey{t: t, nodes: placement.Nodes{}, states: map[record.MemberID]*MemberState{}, Overview: Overview{
+	s := &overviewBuilder{t: t, nodes: placement.Nodes{}, states: map[record.MemberID]*MemberState{}, Overview: Overview{
 		Cluster: Cluster{ID: t.ClusterID, Self: b.c.Self, Controller: b.controller(), Members: t.MembersByID()}, Err: err,
 		Balancer: t.Balancer, StalledTotal: heard.StalledTotal, BlockedTotal: heard.BlockedTotal,
 		Stalled: movesOf(t, heard.Stalled), Blocked: blockedOf(t, heard.Blocked),
 	}}
-	if heard.Voters == nil { // a member alone, or a controller of release 0.2.0
+	if heard.Voters == nil { // a single node, or a controller of release 0.2.0
 		heard.Voters = b.Quorum(who).Voters
 		heard.InSync = heard.Voters
 	}
@@ -177,15 +177,15 @@ func (b *Broker) overview(who Who, heard controller.MembersListed, err error, pr
 	return s.Overview
 }
 
-// survey is an Overview that is being made.
-type survey struct {
+// overviewBuilder accumulates an Overview.
+type overviewBuilder struct {
 	Overview
 	t      *placement.Table
 	nodes  placement.Nodes
 	states map[record.MemberID]*MemberState
 }
 
-func (s *survey) member(is *MemberState, m *placement.Member, heard controller.MembersListed, probes map[record.MemberID]probed) {
+func (s *overviewBuilder) member(is *MemberState, m *placement.Member, heard controller.MembersListed, probes map[record.MemberID]probed) {
 	s.states[m.ID], is.Silent, is.FreeBytes = is, -1, -1
 	if at := slices.IndexFunc(heard.Members, func(h controller.MemberState) bool { return h.Member == m.ID }); at >= 0 {
 		h := heard.Members[at]
@@ -195,7 +195,7 @@ func (s *survey) member(is *MemberState, m *placement.Member, heard controller.M
 	case asked && p.err == nil:
 		is.FreeBytes, is.Report = p.FreeBytes, &p.Report
 	case asked:
-		// One that tells the controller that it does not reach this member is behind a cut link, and not dead.
+		// A node that reports to the controller that it cannot reach this node is cut off by the network, not dead.
 		cut := is.Report != nil && is.Silent >= 0 && is.Silent < placement.Quiet && !slices.Contains(is.Report.Peers, s.Self)
 		is.Unanswered = !cut && fault.CodeOf(p.err) != fault.UnsupportedVersion
 	}
@@ -210,13 +210,13 @@ func (s *survey) member(is *MemberState, m *placement.Member, heard controller.M
 	is.InSync = is.Votes && s.stores(m.ID) && (len(heard.Voters) == 1 || m.ID == s.Controller || slices.Contains(heard.InSync, m.ID))
 }
 
-// stores reports whether a member can acknowledge a write, as far as is known.
-func (s *survey) stores(m record.MemberID) bool {
+// stores reports whether a node can acknowledge a write, as far as is known.
+func (s *overviewBuilder) stores(m record.MemberID) bool {
 	n, heard := s.nodes[m]
 	return s.states[m] != nil && !s.t.Members[m].Away && !s.states[m].Unanswered && (!heard || n.Sound())
 }
 
-func (s *survey) topic(t *placement.Topic, leaderOf func(record.TopicPartition) (record.MemberID, []record.MemberID)) {
+func (s *overviewBuilder) topic(t *placement.Topic, leaderOf func(record.TopicPartition) (record.MemberID, []record.MemberID)) {
 	var fragile, oneRack bool
 	for n, p := range t.Partitions {
 		is := PartitionState{PartitionName: PartitionName{t.Name, record.Partition(n)}, Moving: len(p.Next) > 0}
@@ -226,7 +226,7 @@ func (s *survey) topic(t *placement.Topic, leaderOf func(record.TopicPartition) 
 		if slices.ContainsFunc(p.Incoming(), func(r placement.Replica) bool {
 			return slices.Contains(inSync, r.Member) && !slices.Contains(placement.MembersOf(p.Replicas), r.Member)
 		}) {
-			voters = p.Next // the move is all but over
+			voters = p.Next // the move is almost complete
 		}
 		need := max(len(voters)/2+1, min(t.Config.MinInsync, len(voters)))
 		fragile, oneRack = fragile || need == len(voters) && !is.Moving, oneRack || s.t.InOneRack(placement.MembersOf(p.Wished()))
@@ -245,8 +245,9 @@ func (s *survey) topic(t *placement.Topic, leaderOf func(record.TopicPartition) 
 	}
 }
 
-// replicas says how those of a partition are, and which members it cannot do without. need is how many must take a write.
-func (s *survey) replicas(is *PartitionState, p placement.Partition, voters []placement.Replica, inSync []record.MemberID, need int) {
+// replicas fills in the state of a partition's replicas, and finds the nodes that the partition cannot lose. need is how many
+// replicas must acknowledge a write.
+func (s *overviewBuilder) replicas(is *PartitionState, p placement.Partition, voters []placement.Replica, inSync []record.MemberID, need int) {
 	for _, r := range p.All() {
 		if !slices.Contains(is.Replicas, r.Member) {
 			is.Replicas = append(is.Replicas, r.Member)
@@ -278,7 +279,7 @@ func (s *survey) replicas(is *PartitionState, p placement.Partition, voters []pl
 	}
 }
 
-// Count takes in a partition, if something is the matter with it.
+// Count adds a partition to the counts if it is unhealthy.
 func (o *Overview) Count(is PartitionState) {
 	if len(is.Damaged) > 0 && len(is.Damaged) >= len(is.Replicas) {
 		o.Lost++
@@ -295,7 +296,7 @@ func (o *Overview) Count(is PartitionState) {
 	}
 	if troubled {
 		o.InTrouble++
-		if o.InTrouble <= mostTroubled {
+		if o.InTrouble <= maxTroubled {
 			o.Troubled = append(o.Troubled, is)
 		}
 	}

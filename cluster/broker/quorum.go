@@ -8,15 +8,15 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Quorum says who keeps the metadata log. Epoch is NoEpoch and End -1 while it is not up.
+// Quorum describes the replicas of the metadata log. Epoch is NoEpoch and End is -1 while the log is not up.
 type Quorum struct {
 	Leader record.MemberID
 	Epoch  record.Epoch
-	End    int64 // the index behind its last committed command
+	End    int64 // the index after the last committed command
 	Voters []record.MemberID
 }
 
-// Quorum implements Port. Where nobody is known to lead the metadata log, this member is named.
+// Quorum implements Port. If the metadata log has no known leader, it names this node.
 func (b *Broker) Quorum(Who) Quorum {
 	q := Quorum{Leader: cmp.Or(b.controller(), b.c.Self), Epoch: record.NoEpoch, End: -1}
 	if v := b.metadataView(); v != nil {
@@ -27,20 +27,20 @@ func (b *Broker) Quorum(Who) Quorum {
 			}
 		}
 	}
-	if q.Voters == nil { // a member alone has not told which replica it has
+	if q.Voters == nil { // a single node has not registered its replica
 		q.Voters = []record.MemberID{b.c.Self}
 	}
 	return q
 }
 
-// Cluster implements Port. Some clients give up where no controller is named: then it is this member.
+// Cluster implements Port. If there is no known controller it names this node, because some clients give up without one.
 func (b *Broker) Cluster(who Who) Cluster {
 	c := b.Catalog.Cluster(who)
 	c.Controller = cmp.Or(b.controller(), b.c.Self)
 	return c
 }
 
-// controller is the member that leads the metadata log, 0 where none is known.
+// controller is the node that leads the metadata log, 0 where none is known.
 func (b *Broker) controller() record.MemberID {
 	v := b.metadataView()
 	switch {
@@ -57,9 +57,9 @@ func (b *Broker) controller() record.MemberID {
 	return 0
 }
 
-// metadataView is what this member's replica of the metadata log shows; nil while it is not up.
+// metadataView returns the view of the local replica of the metadata log; nil while that is not up.
 func (b *Broker) metadataView() *segment.View {
-	if r, ok := b.c.Directory.Replica(record.TopicPartition{}); ok { // it is no topic's
+	if r, ok := b.c.Directory.Replica(record.TopicPartition{}); ok { // the metadata log belongs to no topic
 		return r.View.Load()
 	}
 	return nil

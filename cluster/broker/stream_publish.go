@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Publish implements Streams. A record that Produce would refuse is stream.Failed, and costs the others nothing.
+// Publish implements Streams. A record that Produce would reject is stream.Failed, and does not affect the others.
 func (b *Broker) Publish(at At, p stream.Publish, done func(stream.Published, error)) {
 	s, err := b.stream(at)
 	if err != nil {
@@ -43,8 +43,8 @@ func (b *Broker) Publish(at At, p stream.Publish, done func(stream.Published, er
 	})
 }
 
-// admitProposals holds records to the rules of their topic. refused is nil where all pass; else it has a place for each, and
-// says stream.Failed in those of the others. size is about what the admitted ones take in the log.
+// admitProposals validates records against the settings of their topic. refused is nil if all are valid; otherwise it has one
+// element for each record, stream.Failed for the invalid ones. size estimates the bytes of the valid records in the log.
 func (b *Broker) admitProposals(t *placement.Topic, all []stream.Proposal) (
 	admitted []stream.Proposal, refused []stream.Receipt, size int,
 ) {
@@ -68,9 +68,9 @@ func (b *Broker) admitProposals(t *placement.Topic, all []stream.Proposal) (
 	return admitted, refused, size
 }
 
-// admitRecord refuses a record that would be refused as a batch of its own.
+// admitRecord rejects a record that would be rejected as a batch of its own.
 func admitRecord(in inspection, r *record.Record) error {
-	if t := in.topic; record.HeaderSize+record.RecordSize(r) > t.Config.MaxMessageBytes { // a bound: only the batch tells
+	if t := in.topic; record.HeaderSize+record.RecordSize(r) > t.Config.MaxMessageBytes { // only an upper bound on the batch
 		var alone record.Builder
 		if err := alone.Append(r); err != nil {
 			return err
@@ -82,5 +82,5 @@ func admitRecord(in inspection, r *record.Record) error {
 		}
 	}
 	in.look(0, r)
-	return in.refusal()
+	return in.err()
 }

@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// guessedBytes is what an offset is taken to need in the log, until a read has shown it.
+	// guessedBytes is the assumed size of one offset in the log, until a read has measured it.
 	guessedBytes = 1 << 10
-	// steppedOver is how many bytes between two wanted records are read along, because a read of its own would cost more.
-	steppedOver = 32 << 10
-	// A batch with so many records or bytes, or a compressed one, is worth remembering where a reader leaves a part of it.
+	// maxGapBytes is the largest gap between two wanted records that one read spans. Up to there, a second read would cost more.
+	maxGapBytes = 32 << 10
+	// A batch with this many records or bytes, or a compressed one, is cached if a read uses only a part of it.
 	manyRecords, manyBytes = 32, 64 << 10
-	// rememberedBatches is how many are.
-	rememberedBatches = 64
+	// cachedBatches is the number of batches in that cache.
+	cachedBatches = 64
 )
 
 // picker reads records by their offsets. It blocks on the disk.
@@ -29,16 +29,16 @@ type picker struct {
 	view   *segment.View
 	store  state.LogStore
 	recent *recentBatches
-	most   int // bytes of records after which it stops; it always reads one
+	most   int // limit on the bytes of records; at least one record is read
 
-	want    []record.Offset // ascending: what is still to be read
+	want    []record.Offset // offsets still to be read, ascending
 	records []record.Record
-	gone    []record.Offset // the log has them no longer
+	gone    []record.Offset // offsets that are no longer in the log
 	bytes   int
-	spread  int // bytes of the log for each offset
+	spread  int // average bytes per offset in the log
 }
 
-// run reads what is wanted, until the limit is reached. What it has read before an error stays.
+// run reads the wanted records until the limit is reached. Records read before an error are kept.
 func (p *picker) run() error {
 	p.records, p.spread = make([]record.Record, 0, min(len(p.want), 4096)), guessedBytes
 	for p.wants() {
@@ -54,10 +54,10 @@ func (p *picker) run() error {
 
 func (p *picker) wants() bool { return len(p.want) > 0 && p.bytes < p.most }
 
-// read makes one read of the log, which settles at least the offset from.
+// read makes one read of the log, which resolves at least the offset from.
 func (p *picker) read(from record.Offset) error {
 	if from >= p.view.HighWatermark {
-		return fault.New(fault.LeaderNotAvailable, "the replica is at offset %d: it has just begun again", p.view.HighWatermark).
+		return fault.New(fault.LeaderNotAvailable, "the replica is at offset %d: it has just restarted", p.view.HighWatermark).
 			WithHint("retry in a moment")
 	}
 	parts, err := p.view.Read(p.store, from, p.dense())
@@ -76,22 +76,22 @@ func (p *picker) read(from record.Offset) error {
 	return err
 }
 
-// dense is about how many bytes of the log hold the next wanted records that lie close to each other.
+// dense estimates how many bytes of the log hold the next run of wanted records that are close together.
 func (p *picker) dense() int {
 	last := p.want[0]
 	for _, o := range p.want[1:] {
-		if int64(o-last)*int64(p.spread) > int64(steppedOver+p.spread) || int64(o-p.want[0])*int64(p.spread) > MaxAnswerBytes {
+		if int64(o-last)*int64(p.spread) > int64(maxGapBytes+p.spread) || int64(o-p.want[0])*int64(p.spread) > MaxAnswerBytes {
 			break
 		}
 		last = o
 	}
 	if last == p.want[0] {
-		return 1 // its batch
+		return 1 // just the batch of that record
 	}
 	return int(last-p.want[0]+1) * p.spread
 }
 
-// open takes what is wanted out of a batch. One of which nothing is wanted is not decoded.
+// open extracts the wanted records from a batch. A batch without any is not decoded.
 func (p *picker) open(b record.Batch) error {
 	p.spread = max(1, len(b)/int(b.LastOffsetDelta()+1))
 	p.skipTo(b.BaseOffset())
@@ -121,7 +121,7 @@ func (p *picker) open(b record.Batch) error {
 	return nil
 }
 
-// remember decodes a whole batch for this reader and the next ones.
+// remember decodes a whole batch and caches it for later reads.
 func (p *picker) remember(b record.Batch, r *record.Reader) error {
 	d := &decoded{last: b.LastOffset(), records: make([]record.Record, 0, b.Count())}
 	for rec := (record.Record{}); r.Next(&rec); {
@@ -135,7 +135,7 @@ func (p *picker) remember(b record.Batch, r *record.Reader) error {
 	return nil
 }
 
-// pick takes what is wanted out of a decoded batch.
+// pick extracts the wanted records from a decoded batch.
 func (p *picker) pick(d *decoded) {
 	for p.wants() && p.want[0] <= d.last {
 		i, ok := slices.BinarySearchFunc(d.records, p.want[0], byOffset)
@@ -167,12 +167,12 @@ type decoded struct {
 	records []record.Record
 }
 
-// recentBatches remembers large batches of which a reader took a part: workers that take record after record would have each
-// one read and decompressed a thousand times. It holds them weakly, so they cost no memory beyond the next collection.
+// recentBatches caches large batches that a read used only in part. Otherwise workers that take one record at a time would read
+// and decompress each batch a thousand times. The references are weak, so the memory is freed by the next garbage collection.
 type recentBatches struct {
 	mu    sync.Mutex
 	next  int
-	slots [rememberedBatches]struct {
+	slots [cachedBatches]struct {
 		replica     record.ReplicaID
 		first, last record.Offset
 		batch       weak.Pointer[decoded]

@@ -15,8 +15,8 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// shelf is a log on a disk that counts what is read of it. Each batch is an entry.
-type shelf struct {
+// countingLog is a log on a disk that counts what is read of it. Each batch is an entry.
+type countingLog struct {
 	state.LogStore
 	entries      []state.Entry
 	has          map[record.Offset]bool
@@ -25,7 +25,7 @@ type shelf struct {
 }
 
 // add appends a batch of n records whose values begin with their offsets. Compaction has taken those that keep refuses.
-func (s *shelf) add(t *testing.T, n, size int, codec record.Codec, keep func(record.Offset) bool) {
+func (s *countingLog) add(t *testing.T, n, size int, codec record.Codec, keep func(record.Offset) bool) {
 	var b record.Builder
 	base := s.view(0).HighWatermark
 	for o := base; o < base+record.Offset(n); o++ {
@@ -54,7 +54,7 @@ func (s *shelf) add(t *testing.T, n, size int, codec record.Codec, keep func(rec
 	s.entries = append(s.entries, e)
 }
 
-func (s *shelf) view(start record.Offset) *segment.View {
+func (s *countingLog) view(start record.Offset) *segment.View {
 	v := segment.View{Replica: 1, Leader: true, LogStart: start}
 	if n := len(s.entries); n > 0 {
 		v.HighWatermark, v.LogEnd = s.entries[n-1].Last+1, s.entries[n-1].Last+1
@@ -62,12 +62,12 @@ func (s *shelf) view(start record.Offset) *segment.View {
 	return segment.New(v, uint64(len(s.entries)), nil)
 }
 
-func (s *shelf) Seek(_ record.ReplicaID, o record.Offset) (uint64, error) {
+func (s *countingLog) Seek(_ record.ReplicaID, o record.Offset) (uint64, error) {
 	s.reads++
 	return uint64(slices.IndexFunc(s.entries, func(e state.Entry) bool { return e.Last >= o }) + 1), nil
 }
 
-func (s *shelf) Entries(_ record.ReplicaID, lo, hi uint64, maxBytes int, dst []state.Entry) ([]state.Entry, error) {
+func (s *countingLog) Entries(_ record.ReplicaID, lo, hi uint64, maxBytes int, dst []state.Entry) ([]state.Entry, error) {
 	for _, e := range s.entries[lo-1 : hi-1] {
 		if e.Index == s.damaged {
 			return dst, fault.New(fault.CorruptRecord, "entry %d is damaged", e.Index)
@@ -80,12 +80,12 @@ func (s *shelf) Entries(_ record.ReplicaID, lo, hi uint64, maxBytes int, dst []s
 	return dst, nil
 }
 
-func (s *shelf) pick(recent *recentBatches, start record.Offset, most int, want ...record.Offset) (*picker, error) {
+func (s *countingLog) pick(recent *recentBatches, start record.Offset, most int, want ...record.Offset) (*picker, error) {
 	p := &picker{view: s.view(start), store: s, recent: recent, want: want, most: most}
 	return p, p.run()
 }
 
-func newShelf() *shelf { return &shelf{has: map[record.Offset]bool{}} }
+func newShelf() *countingLog { return &countingLog{has: map[record.Offset]bool{}} }
 
 // Goal: each wanted offset is read, known as gone, or left because of the limit, whatever the batches look like. Method: random
 // logs with compression, gaps and a log start, and random wishes, against what was written.

@@ -30,8 +30,8 @@ func (b *Broker) RemoveRecord(at At, r stream.Remove, done func(stream.Removed, 
 	})
 }
 
-// erase gives the log its order first: once the stream has removed the record, the log start may pass it, and who hears an error
-// could not ask again.
+// erase sends the erasure to the log first. Once the stream has removed the record, the log start offset may pass it, and a
+// caller that then gets an error could not retry.
 func (b *Broker) erase(s streamAt, r stream.Remove, done func(stream.Removed, error)) {
 	s.replica.Ref.Ask(s.deadline, partition.Erase{Offset: r.Offset, Deadline: s.deadline}, func(answer any, err error) {
 		if _, err := replyOf(answer, err); err != nil {
@@ -39,7 +39,7 @@ func (b *Broker) erase(s streamAt, r stream.Remove, done func(stream.Removed, er
 			return
 		}
 		askAwake(b, s, r, func(_ streamAt, a stream.Removed, err error) {
-			if fault.CodeOf(err) == fault.RecordNotFound { // a limit has taken it meanwhile, or the erasure itself
+			if fault.CodeOf(err) == fault.RecordNotFound { // a limit, or the erasure itself, has removed it meanwhile
 				a, err = stream.Removed{Records: 1}, nil
 			}
 			done(a, err)

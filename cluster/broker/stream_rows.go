@@ -16,8 +16,8 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// StreamRows is the part of Inner by which streams keep their rows. Each call goes to the partition of config.QueuesTopic that At
-// names, and may be repeated. Package queuestate tells what they mean.
+// StreamRows is the part of Inner through which streams persist their state rows. Each call goes to the partition of
+// config.QueuesTopic that At names, and is safe to retry. Package queuestate documents the calls.
 type StreamRows interface {
 	OpenRows(at At, o OpenRows, done func(queuestate.Life, error))
 	LoadRows(at At, q queuestate.Load, done func(queuestate.Loaded, error))
@@ -26,15 +26,16 @@ type StreamRows interface {
 	PageOfQueues(at At, q queuestate.Queues, done func(queuestate.Listed, error))
 }
 
-// OpenRows begins a life of a stream, in a term of its partition. Error: fault.FencedLeaderEpoch where a later term has had one.
+// OpenRows starts a new incarnation of a stream, in a raft term of its partition. Error: fault.FencedLeaderEpoch if a later term
+// has had one.
 type OpenRows struct {
 	Stream queuestate.Stream
 	Term   record.Epoch
-	// Alone says that the partition has no other replica. A later term is then one that its log has lost, and fences nobody.
+	// Alone means that the partition has no other replica. A later term is then one that its log has lost, and does not fence.
 	Alone bool
 }
 
-// SaveRows stores rows of a life. They are read-only.
+// SaveRows stores rows of an incarnation. The rows are read-only.
 type SaveRows struct {
 	Stream queuestate.Stream
 	Life   queuestate.Life
@@ -42,22 +43,22 @@ type SaveRows struct {
 	Rows   []state.StateRow
 }
 
-// RowsAt is where the rows of a stream are.
+// RowsAt returns the partition that holds the rows of a stream.
 func RowsAt(s queuestate.Stream, deadline time.Time) At {
 	return At{Topic: config.QueuesTopic, Partition: queuestate.PartitionOf(s, config.QueuesPartitions), Deadline: deadline}
 }
 
-// MakeQueuesTopic has the internal topic made where it is missing. Errors: those of CheckStreams and of CreateTopics.
+// MakeQueuesTopic creates the internal topic if it is missing. Errors: those of CheckStreams and of CreateTopics.
 func (b *Broker) MakeQueuesTopic(deadline time.Time, done func(error)) {
-	if err := CheckStreams(b.Table()); err != nil { // a controller of an earlier build would make it
+	if err := CheckStreams(b.Table()); err != nil { // a controller of an earlier build would create it regardless
 		done(err)
 		return
 	}
 	b.internalTopic(config.QueuesTopic, config.QueuesPartitions, deadline, func(_ *placement.Topic, err error) { done(err) })
 }
 
-// askKeeper puts a request to the replica of a partition of the internal topic, and takes what its machine answers.
-func askKeeper[A any](b *Broker, at At, m any, done func(A, error)) {
+// askQueueState sends a request to the replica of a partition of the internal topic, and returns the response of its state machine.
+func askQueueState[A any](b *Broker, at At, m any, done func(A, error)) {
 	var none A
 	_, r, err := b.route(config.QueuesTopic, record.TopicID{}, at.Partition)
 	if err = cmp.Or(err, CheckStreams(b.Table())); err != nil {
@@ -71,17 +72,17 @@ func askKeeper[A any](b *Broker, at At, m any, done func(A, error)) {
 	})
 }
 
-func queryKeeper[A any](b *Broker, at At, question any, done func(A, error)) {
-	askKeeper(b, at, partition.Query{Question: question, Deadline: at.Deadline}, done)
+func queryQueueState[A any](b *Broker, at At, query any, done func(A, error)) {
+	askQueueState(b, at, partition.Query{Question: query, Deadline: at.Deadline}, done)
 }
 
 func (b *Broker) appendRows(at At, frame []byte, done func(stream.Done, error)) {
-	askKeeper(b, at, partition.Append{Acks: -1, Epoch: record.NoEpoch, Frame: frame, Deadline: at.Deadline}, done)
+	askQueueState(b, at, partition.Append{Acks: -1, Epoch: record.NoEpoch, Frame: frame, Deadline: at.Deadline}, done)
 }
 
 // OpenRows implements StreamRows.
 func (b *Broker) OpenRows(at At, o OpenRows, done func(queuestate.Life, error)) {
-	queryKeeper(b, at, queuestate.Last{Stream: o.Stream}, func(last queuestate.Life, err error) {
+	queryQueueState(b, at, queuestate.Last{Stream: o.Stream}, func(last queuestate.Life, err error) {
 		if err != nil {
 			done(queuestate.Life{}, err)
 			return
@@ -91,8 +92,8 @@ func (b *Broker) OpenRows(at At, o OpenRows, done func(queuestate.Life, error)) 
 			life.Term = max(o.Term, last.Term)
 		}
 		b.appendRows(at, queuestate.OpenFrame(o.Stream, life, b.c.Now().UnixMilli()), func(_ stream.Done, err error) {
-			if fault.CodeOf(err) == fault.FencedLeaderEpoch && last.Term <= o.Term { // perhaps by an earlier try of its own
-				err = fault.New(fault.LeaderNotAvailable, "two lives of stream %s began at once: %v", o.Stream, err).WithHint("try again")
+			if fault.CodeOf(err) == fault.FencedLeaderEpoch && last.Term <= o.Term { // perhaps fenced by its own earlier attempt
+				err = fault.New(fault.LeaderNotAvailable, "two incarnations of stream %s started at once: %v", o.Stream, err).WithHint("try again")
 			}
 			done(life, err)
 		})
@@ -101,7 +102,7 @@ func (b *Broker) OpenRows(at At, o OpenRows, done func(queuestate.Life, error)) 
 
 // LoadRows implements StreamRows.
 func (b *Broker) LoadRows(at At, q queuestate.Load, done func(queuestate.Loaded, error)) {
-	queryKeeper(b, at, q, done)
+	queryQueueState(b, at, q, done)
 }
 
 // SaveRows implements StreamRows.
@@ -116,12 +117,12 @@ func (b *Broker) SaveRows(at At, s SaveRows, done func(stream.Done, error)) {
 
 // HasQueues implements StreamRows.
 func (b *Broker) HasQueues(at At, q queuestate.HasQueues, done func(queuestate.Has, error)) {
-	queryKeeper(b, at, q, done)
+	queryQueueState(b, at, q, done)
 }
 
 // PageOfQueues implements StreamRows.
 func (b *Broker) PageOfQueues(at At, q queuestate.Queues, done func(queuestate.Listed, error)) {
-	queryKeeper(b, at, q, done)
+	queryQueueState(b, at, q, done)
 }
 
 // ListQueues implements Streams.
@@ -129,7 +130,8 @@ func (b *Broker) ListQueues(_ Who, deadline time.Time, done func([]stream.Listed
 	ListQueues(b, b.by(deadline), done)
 }
 
-// ListQueues reads all pages of all partitions through a port. Queues of deleted topics are left out: their rows go a little later.
+// ListQueues reads all pages of all partitions through a port. It omits queues of deleted topics, whose rows are removed a little
+// later.
 func ListQueues(port Inner, deadline time.Time, done func([]stream.Listed, error)) {
 	if QueuesTopic(port.Table()) == nil {
 		done(nil, nil)

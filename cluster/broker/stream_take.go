@@ -13,33 +13,33 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Take implements Streams. Where the log has none of the records that the queue hands out, the queue is told and asked again.
+// Take implements Streams. If the log no longer has any of the delivered records, it informs the queue and retries.
 func (b *Broker) Take(at At, t stream.Take, done func(Taken, error)) (cancel func()) {
 	now := b.c.Now()
 	if at.Deadline.IsZero() {
 		at.Deadline = b.by(at.Deadline).Add(t.Wait)
 	}
-	k := &taking{b: b, who: at.Who, take: t, until: now.Add(t.Wait), ticket: b.watches.Add(1), done: done}
+	k := &takeCall{b: b, who: at.Who, take: t, until: now.Add(t.Wait), ticket: b.watches.Add(1), done: done}
 	b.awake(at, k.found)
 	return k.abandon
 }
 
-// taking is one Take under way. One goroutine works on it at a time, and any may abandon it.
-type taking struct {
+// takeCall is one Take in progress. One goroutine works on it at a time, and any goroutine may abandon it.
+type takeCall struct {
 	b      *Broker
 	who    Who
 	s      streamAt
 	take   stream.Take
-	until  time.Time // its wait
+	until  time.Time // end of the wait
 	ticket uint64
-	woken  bool // it has met an actor that went to sleep
+	woken  bool // it has already met an actor that stopped for being idle
 	done   func(Taken, error)
 
-	at   atomic.Pointer[actors.Ref] // who was asked last
+	at   atomic.Pointer[actors.Ref] // the actor of the latest attempt
 	gone atomic.Bool
 }
 
-func (k *taking) found(s streamAt, err error) {
+func (k *takeCall) found(s streamAt, err error) {
 	if err != nil {
 		k.done(Taken{}, err)
 		return
@@ -48,24 +48,24 @@ func (k *taking) found(s streamAt, err error) {
 	k.ask()
 }
 
-func (k *taking) ask() {
+func (k *takeCall) ask() {
 	k.take.Wait = max(0, k.until.Sub(k.b.c.Now()))
 	ref := k.s.ref
 	k.at.Store(&ref)
 	Ask(ref, k.s.deadline, streamactor.Request{Body: k.take, Deadline: k.s.deadline, Ticket: k.ticket}, k.answered)
-	if k.gone.Load() { // its word may have come before the request
+	if k.gone.Load() { // the cancellation may have overtaken the request
 		ref.Tell(streamactor.GiveUp{Ticket: k.ticket})
 	}
 }
 
-func (k *taking) abandon() {
+func (k *takeCall) abandon() {
 	k.gone.Store(true)
 	if ref := k.at.Load(); ref != nil {
 		ref.Tell(streamactor.GiveUp{Ticket: k.ticket})
 	}
 }
 
-func (k *taking) answered(a stream.Taken, err error) {
+func (k *takeCall) answered(a stream.Taken, err error) {
 	if fault.CodeOf(err) == fault.NotLeader && !k.woken {
 		k.woken = true
 		k.b.afterEnd(k.s, err, k.found)
@@ -79,11 +79,11 @@ func (k *taking) answered(a stream.Taken, err error) {
 	for i, d := range a.Deliveries {
 		offsets[i] = d.Offset
 	}
-	ascending := slices.IsSorted(offsets) // but for records that are delivered again
+	ascending := slices.IsSorted(offsets) // true unless there are redeliveries
 	if !ascending {
 		slices.Sort(offsets)
 	}
-	k.b.pick(k.s, offsets, k.mostBytes(), func(p *picker, err error) {
+	k.b.pick(k.s, offsets, k.maxBytes(), func(p *picker, err error) {
 		if ascending && len(p.records) == len(offsets) {
 			k.answer(Taken{Taken: a, Records: p.records})
 			return
@@ -92,18 +92,18 @@ func (k *taking) answered(a stream.Taken, err error) {
 	})
 }
 
-// mostBytes is where the reading ends. The queue keeps to the size of the take by a count of its own, which has only the beginning of
-// a huge key. So only such keys meet this limit.
-func (k *taking) mostBytes() int {
+// maxBytes limits the read. The queue enforces the size of the take with its own count, which includes only a prefix of a very
+// large key. So only such keys reach this limit.
+func (k *takeCall) maxBytes() int {
 	if k.take.Bytes > 0 {
 		return 2 * min(k.take.Bytes, MaxAnswerBytes)
 	}
 	return 2 * MaxAnswerBytes
 }
 
-// join answers with the records that were read, in the order of their deliveries. The others go back to the queue: the next take
-// has room for them, or meets what has kept them from being read.
-func (k *taking) join(a stream.Taken, p *picker, err error) {
+// join responds with the records that were read, in delivery order. The others go back to the queue: the next take has room for
+// them, or gets the error that prevented reading them.
+func (k *takeCall) join(a stream.Taken, p *picker, err error) {
 	out := Taken{Taken: a, Records: make([]record.Record, 0, len(p.records))}
 	out.Deliveries = make([]queue.Delivery, 0, len(p.records))
 	var unread []queue.Delivery
@@ -129,7 +129,7 @@ func (k *taking) join(a stream.Taken, p *picker, err error) {
 	}
 }
 
-// Unsent is what gives deliveries back to their queue, because nobody got them.
+// Unsent returns the request that gives deliveries back to their queue because no client received them.
 func Unsent(name string, deliveries []queue.Delivery) stream.Settle {
 	s := stream.Settle{Name: name, Settlements: make([]queue.Settlement, len(deliveries))}
 	for i, d := range deliveries {

@@ -16,13 +16,13 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// ErrFallingAsleep says that the next life of a stream cannot begin yet.
-var ErrFallingAsleep = errors.New("its stream is falling asleep")
+// ErrFallingAsleep means that the actor of an idle stream is stopping, so its next incarnation cannot start yet.
+var ErrFallingAsleep = errors.New("its stream is stopping")
 
-// asleepPause is how long a request waits for that at a time. A life does nothing slow at its end.
-const asleepPause = 2 * time.Millisecond
+// stoppingDelay is the delay between two checks for a stopping actor. An actor does nothing slow while it stops.
+const stoppingDelay = 2 * time.Millisecond
 
-// streamAt is a stream that this member decides for.
+// streamAt is a stream whose partition this node leads.
 type streamAt struct {
 	topic     *placement.Topic
 	partition record.Partition
@@ -31,13 +31,13 @@ type streamAt struct {
 	deadline  time.Time
 }
 
-// stream finds the actor of a stream. It waits for nothing, so that calls keep their order.
+// stream finds the actor of a stream. It never waits, so that calls keep their order.
 func (b *Broker) stream(at At) (streamAt, error) {
 	t, r, err := b.route(at.Topic, at.TopicID, at.Partition)
 	if t != nil && t.Internal {
 		err = fault.New(fault.InvalidTopic, "topic %q is internal: it is no stream, and has no queues", t.Name)
 	} else if t != nil {
-		err = cmp.Or(CheckStreams(b.Table()), err) // a relay asks here for that refusal, also where the partition is elsewhere
+		err = cmp.Or(CheckStreams(b.Table()), err) // a relay relies on this error, even if another node leads the partition
 	}
 	if err != nil {
 		return streamAt{}, err
@@ -46,19 +46,19 @@ func (b *Broker) stream(at At) (streamAt, error) {
 	return streamAt{t, at.Partition, r, ref, b.by(at.Deadline)}, err
 }
 
-// awake is stream for a request that may lose its place in the order: where the actor is falling asleep, it waits for the next.
+// awake is like stream, for a request that may be reordered: if the actor is stopping, it waits for the next one.
 func (b *Broker) awake(at At, then func(streamAt, error)) {
 	s, err := b.stream(at)
-	if !errors.Is(err, ErrFallingAsleep) || s.deadline.Sub(b.c.Now()) <= asleepPause {
+	if !errors.Is(err, ErrFallingAsleep) || s.deadline.Sub(b.c.Now()) <= stoppingDelay {
 		then(s, err)
 		return
 	}
 	at.Deadline = s.deadline
-	time.AfterFunc(asleepPause, func() { b.awake(at, then) })
+	time.AfterFunc(stoppingDelay, func() { b.awake(at, then) })
 }
 
-// CheckStreams refuses where a cluster cannot have streams. Errors: fault.UnsupportedVersion while a member has a build without
-// them, fault.InvalidTopic where such a build has let a client take the name of their topic.
+// CheckStreams checks that the cluster can have streams. Errors: fault.UnsupportedVersion while any node runs a build without
+// them; fault.InvalidTopic if such a build has let a client create a topic with the name of their internal topic.
 func CheckStreams(table *placement.Table) error {
 	switch t := table.Topics[config.QueuesTopic]; {
 	case t == nil:
@@ -78,8 +78,8 @@ func QueuesTopic(table *placement.Table) *placement.Topic {
 	return nil
 }
 
-// afterEnd looks at a stream whose actor has ended under a request. One that has only gone to sleep is woken; else the error
-// says what has become of it.
+// afterEnd handles a stream whose actor stopped during a request. An actor that was only idle is restarted; otherwise the error
+// says what happened to the stream.
 func (b *Broker) afterEnd(s streamAt, why error, then func(streamAt, error)) {
 	b.awake(At{TopicID: s.topic.ID, Partition: s.partition, Deadline: s.deadline}, func(next streamAt, err error) {
 		switch {
@@ -93,7 +93,7 @@ func (b *Broker) afterEnd(s streamAt, why error, then func(streamAt, error)) {
 	})
 }
 
-// askStream puts a request to the actor of a stream, and takes an answer of type A.
+// askStream sends a request to the actor of a stream, and expects a response of type A.
 func askStream[A any](b *Broker, at At, body any, done func(A, error)) {
 	b.awake(at, func(s streamAt, err error) {
 		if err != nil {
@@ -105,7 +105,7 @@ func askStream[A any](b *Broker, at At, body any, done func(A, error)) {
 	})
 }
 
-// askAwake asks once more where the actor goes to sleep in this moment. done is told who has answered.
+// askAwake retries once if the actor stops for being idle at that moment. done receives the stream that responded.
 func askAwake[A any](b *Broker, s streamAt, body any, done func(streamAt, A, error)) {
 	request := streamactor.Request{Body: body, Deadline: s.deadline}
 	Ask(s.ref, s.deadline, request, func(a A, err error) {
@@ -147,17 +147,17 @@ func (b *Broker) PutQueue(at At, p stream.PutQueue, done func(stream.Put, error)
 		askStream(b, at, p, done)
 		return
 	}
-	b.settle(b.by(at.Deadline), func() { // it may just have been made at another member
+	b.settle(b.by(at.Deadline), func() { // the topic may just have been created through another node
 		if b.Table().Topics[topic] != nil {
 			askStream(b, at, p, done)
 			return
 		}
 		done(stream.Put{}, fault.New(fault.InvalidConfig, "dead letters cannot go to topic %q: it is missing, and with "+
-			"Config.OnlyKnownTopics the member makes none", topic).WithHint("create it before the queue"))
+			"Config.OnlyKnownTopics the node creates none", topic).WithHint("create it before the queue"))
 	})
 }
 
-// checkDeadLetters refuses a topic that could never take dead letters, or would give them to their queue again.
+// checkDeadLetters rejects a topic that could never accept dead letters, or that would feed them back into their queue.
 func (b *Broker) checkDeadLetters(at At, topic string) error {
 	if topic == "" {
 		return nil
@@ -199,7 +199,7 @@ func (b *Broker) Settle(at At, s stream.Settle, done func(stream.Done, error)) {
 	askStream(b, at, s, done)
 }
 
-// FindRecords implements Streams. Where the log has none of what the index has found, the index is told and asked again.
+// FindRecords implements Streams. If the log no longer has any of the records found, it informs the index and retries.
 func (b *Broker) FindRecords(at At, q stream.Find, done func(FoundRecords, error)) {
 	b.awake(at, func(s streamAt, err error) {
 		if err != nil {
@@ -218,7 +218,7 @@ func (b *Broker) find(s streamAt, q stream.Find, done func(FoundRecords, error))
 		}
 		b.pick(s, found.Offsets, MaxAnswerBytes, func(p *picker, err error) {
 			switch {
-			case err != nil: // also behind some records: who asks for the newest of each subject would miss the rest
+			case err != nil: // even after some records: a request for the newest record of each subject would miss the rest
 				done(FoundRecords{}, err)
 			case len(p.records) == 0:
 				b.find(s, q, done)
@@ -229,8 +229,8 @@ func (b *Broker) find(s streamAt, q stream.Find, done func(FoundRecords, error))
 	})
 }
 
-// ReadRecords reads the records at ascending offsets of a partition that has a replica here, up to MaxAnswerBytes. Those that the
-// log has no longer are left out. left is how many of the offsets it has not come to; an error is about the first of them.
+// ReadRecords reads the records at ascending offsets from a local replica, up to MaxAnswerBytes. It omits records that are no
+// longer in the log. left is the number of offsets that it did not reach; an error refers to the first of them.
 func (b *Broker) ReadRecords(tp record.TopicPartition, offsets []record.Offset, done func(records []record.Record, left int, err error)) {
 	t, r, err := b.route("", tp.Topic, tp.Partition)
 	if err != nil {
@@ -242,17 +242,17 @@ func (b *Broker) ReadRecords(tp record.TopicPartition, offsets []record.Offset, 
 	})
 }
 
-// pick reads the records at ascending offsets, on the pool: its caller runs on the stream's actor. That is told of those
-// which the log has no longer. done gets what was read, also beside an error.
+// pick reads the records at ascending offsets. It reads on the pool, because its caller runs on the stream's actor, and informs
+// that actor of offsets that are no longer in the log. done receives the records read, even with an error.
 func (b *Broker) pick(s streamAt, offsets []record.Offset, most int, done func(*picker, error)) {
 	p := &picker{view: s.replica.View.Load(), store: b.c.Store, recent: &b.recent, want: offsets, most: most}
 	if p.view == nil {
-		done(p, fault.New(fault.LeaderNotAvailable, "partition %s/%d has stopped on this member", s.topic.Name, s.partition).
+		done(p, fault.New(fault.LeaderNotAvailable, "partition %s/%d has stopped on this node", s.topic.Name, s.partition).
 			WithHint("retry in a moment"))
 		return
 	}
 	err := b.c.Submit(func() {
-		err := brokenRead() // a panic is the pool's to report, but the client has its answer first
+		err := brokenRead() // the pool reports a panic, but the client gets its response first
 		defer func() {
 			if len(p.gone) > 0 {
 				s.ref.Tell(streamactor.Missing{Offsets: p.gone})

@@ -19,7 +19,7 @@ const (
 
 func isThrottle(key string) bool { return key == keyLeaderRate || key == keyFollowerRate }
 
-// rates are this member's own, by key; 0 where it has none.
+// rates returns the replication throttles of this node by key; 0 if unset.
 func (b *Broker) rates() map[string]int64 {
 	if self := b.Table().Members[b.c.Self]; self != nil {
 		return map[string]int64{keyLeaderRate: self.LeaderRate, keyFollowerRate: self.FollowerRate}
@@ -27,7 +27,7 @@ func (b *Broker) rates() map[string]int64 {
 	return nil
 }
 
-// throttles describes those that are set.
+// throttles describes the replication throttles that are set.
 func (b *Broker) throttles() (entries []config.Entry) {
 	rates := b.rates()
 	for _, key := range []string{keyLeaderRate, keyFollowerRate} {
@@ -41,7 +41,7 @@ func (b *Broker) throttles() (entries []config.Entry) {
 	return entries
 }
 
-// throttle carries out what a request says of this member's rates, and notes in out how that went.
+// throttle applies the changes of a request to this node's replication throttles, and stores the result in out.
 func (b *Broker) throttle(a []AlterConfig, out []AlteredConfig, validateOnly bool, deadline time.Time, done func()) {
 	at := slices.IndexFunc(out, func(r AlteredConfig) bool { return r.Type == ResourceBroker && r.Name != "" && r.Err == nil })
 	if at < 0 {
@@ -71,7 +71,7 @@ func (b *Broker) rateChange(a AlterConfig) (meta.BalancerChange, error) {
 		case at >= 0:
 			op := a.Ops[at]
 			if op.Verb == config.Set && op.Value != nil {
-				*to, _ = strconv.ParseInt(*op.Value, 10, 64) // what is no number stays 0
+				*to, _ = strconv.ParseInt(*op.Value, 10, 64) // an invalid number stays 0
 			}
 			if *to <= 0 {
 				return c, fault.New(fault.InvalidConfig, "%s can be set to a number above 0, or deleted", key).WithHint("give bytes per second")

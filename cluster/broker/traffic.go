@@ -5,7 +5,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// recordsIn counts the records of whole batches by their headers, without markers and without those before from.
+// recordsIn counts the records of whole batches by their headers, excluding markers and records before from.
 func recordsIn(batches []byte, from record.Offset) (n int) {
 	for len(batches) > 0 {
 		b, rest, err := record.Next(batches)
@@ -24,7 +24,7 @@ func recordsIn(batches []byte, from record.Offset) (n int) {
 	return n
 }
 
-// count notes what an answer gives its reader.
+// count adds the records of a fetch response to the traffic counts.
 func (r *read) count(out []FetchedPartition) {
 	if r.got == 0 {
 		return
@@ -35,7 +35,7 @@ func (r *read) count(out []FetchedPartition) {
 		}
 		p := &r.f.Partitions[i]
 		t, err := r.b.topic(p.Topic, p.TopicID)
-		if err != nil { // it was deleted in this moment
+		if err != nil { // the topic has just been deleted
 			continue
 		}
 		to := r.b.c.Traffic.Reader(r.f.Who, t.Name)
@@ -48,8 +48,8 @@ func (r *read) count(out []FetchedPartition) {
 	}
 }
 
-// answer hands records out, and counts them.
-func (k *taking) answer(t Taken) {
+// answer delivers records, and counts them.
+func (k *takeCall) answer(t Taken) {
 	size := 0
 	for i := range t.Records {
 		size += record.RecordSize(&t.Records[i])

@@ -16,14 +16,14 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// transactTime bounds a request without a deadline. A coordinator gives up answerRoom before its asker does, so that the
-// asker hears why.
+// defaultTxnRequestTimeout bounds a request without a deadline. A coordinator gives up responseMargin before the caller does, so
+// that the caller learns the reason.
 const (
-	transactTime = 30 * time.Second
-	answerRoom   = 50 * time.Millisecond
+	defaultTxnRequestTimeout = 30 * time.Second
+	responseMargin           = 50 * time.Millisecond
 )
 
-// rowBytes is about what the row of a transactional id takes.
+// rowBytes is the approximate size of the row of a transactional id.
 const rowBytes = 4 << 10
 
 // TransactionCoordinator implements Port.
@@ -89,7 +89,7 @@ func (b *Broker) AddToTransaction(a AddToTransaction, done func(error)) {
 	}
 }
 
-// CheckPartitions refuses partitions that a client cannot add to a transaction. Errors: fault.UnknownTopicOrPartition,
+// CheckPartitions rejects partitions that a client cannot add to a transaction. Errors: fault.UnknownTopicOrPartition,
 // fault.InvalidTopic for an internal one.
 func CheckPartitions(table *placement.Table, partitions []PartitionName) error {
 	for _, p := range partitions {
@@ -99,7 +99,7 @@ func CheckPartitions(table *placement.Table, partitions []PartitionName) error {
 				WithHint("check the name with a topic listing")
 		case t.Internal:
 			return fault.New(fault.InvalidTopic, "topic %s is internal: no producer writes to it", p.Topic).
-				WithHint("to commit positions in a transaction, add their group")
+				WithHint("to commit offsets in a transaction, add their group")
 		}
 	}
 	return nil
@@ -142,8 +142,8 @@ func (b *Broker) AbortTransaction(_ Who, id string, deadline time.Time, done fun
 	b.askTransactor(id, deadline, func(by time.Time) txn.Request { return txn.Abort{Deadline: by} }, func(r txn.Reply) { done(r.Err) })
 }
 
-// DescribeTransactions implements Port. Only ids with an open transaction are asked themselves, so that a request for thousands
-// wakes none of them.
+// DescribeTransactions implements Port. It queries the coordinator only for ids with an open transaction, so that a request for
+// thousands of ids does not activate their actors.
 func (b *Broker) DescribeTransactions(_ Who, ids []string, deadline time.Time, done func([]DescribedTransaction)) {
 	out := make([]DescribedTransaction, len(ids))
 	var left atomic.Int64
@@ -177,18 +177,19 @@ func (b *Broker) describeTransaction(id string, deadline time.Time, done func(tx
 		case err != nil:
 			done(r, err)
 		case !here:
-			done(r, fault.New(fault.NotCoordinator, "transactional id %q: this member does not lead %s/%d", id, t.Name, p).
+			done(r, fault.New(fault.NotCoordinator, "transactional id %q: this node does not lead %s/%d", id, t.Name, p).
 				WithHint("find the coordinator again"))
 		case r.State == txn.Dead:
 			done(r, noTransactor(id))
 		default:
-			b.freshen(r, deadline, done)
+			b.refreshTransaction(r, deadline, done)
 		}
 	})
 }
 
-// freshen asks the coordinator of an open transaction: the log may name more partitions than it has, and hears late of its end.
-func (b *Broker) freshen(stored txn.Row, deadline time.Time, done func(txn.Row, error)) {
+// refreshTransaction queries the coordinator of an open transaction, because the stored row may list more partitions than the
+// transaction has, and records its end late.
+func (b *Broker) refreshTransaction(stored txn.Row, deadline time.Time, done func(txn.Row, error)) {
 	if !stored.State.Open() {
 		done(stored, nil)
 		return
@@ -222,9 +223,9 @@ func (b *Broker) ListTransactions(_ Who, deadline time.Time, done func([]Describ
 			}
 		}
 		for i, stored := range rows {
-			b.freshen(stored, deadline, func(r txn.Row, err error) {
+			b.refreshTransaction(stored, deadline, func(r txn.Row, err error) {
 				if err != nil {
-					r = stored // it was so a moment ago
+					r = stored // the stored row was correct a moment ago
 				}
 				out[i] = b.described(r)
 				end()
@@ -250,7 +251,7 @@ func noTransactor(id string) error {
 		WithHint("check the name with a listing of transactions")
 }
 
-// askTransactor puts a request to the coordinator of an id; request is told by when that has to answer.
+// askTransactor sends a request to the coordinator of an id. request receives the deadline for the coordinator's response.
 func (b *Broker) askTransactor(id string, deadline time.Time, request func(by time.Time) txn.Request, done func(txn.Reply)) {
 	deadline = b.by(deadline)
 	b.transactionsTopic(id, deadline, func(_ *placement.Topic, err error) {
@@ -263,7 +264,7 @@ func (b *Broker) askTransactor(id string, deadline time.Time, request func(by ti
 			done(txn.Reply{Err: Coordination(err)})
 			return
 		}
-		by := deadline.Add(-min(answerRoom, deadline.Sub(b.c.Now())/2))
+		by := deadline.Add(-min(responseMargin, deadline.Sub(b.c.Now())/2))
 		Ask(ref, deadline, request(by), func(r txn.Reply, err error) {
 			if err != nil {
 				r.Err = Coordination(err)
@@ -273,14 +274,14 @@ func (b *Broker) askTransactor(id string, deadline time.Time, request func(by ti
 	})
 }
 
-// transactionsTopic finds the internal topic for a valid id, or has it made once every member can read it.
+// transactionsTopic finds the internal topic for a valid id, or creates it once every node can read it.
 func (b *Broker) transactionsTopic(id string, deadline time.Time, done func(*placement.Topic, error)) {
 	table := b.Table()
 	if t, err := table.Topics[config.TransactionsTopic], txn.CheckID(id); t != nil || err != nil {
 		done(t, err)
 		return
 	}
-	if err := upgrading(table); err != nil { // a controller of an earlier build would make the topic
+	if err := upgrading(table); err != nil { // a controller of an earlier build would create the topic regardless
 		done(nil, err)
 		return
 	}
@@ -289,7 +290,7 @@ func (b *Broker) transactionsTopic(id string, deadline time.Time, done func(*pla
 	})
 }
 
-// upgrading refuses while transactions wait for a member with an earlier build. Error: fault.CoordinatorNotAvailable.
+// upgrading fails while a node with an earlier build prevents transactions. Error: fault.CoordinatorNotAvailable.
 func upgrading(table *placement.Table) error {
 	if table.Topics[config.TransactionsTopic] != nil {
 		return nil
@@ -297,19 +298,19 @@ func upgrading(table *placement.Table) error {
 	return afterUpgrade(meta.KnowTransactions(table))
 }
 
-// afterUpgrade turns the refusal of the topic of transactions for a member's build into one at which clients ask again.
+// afterUpgrade converts the error that a node's build is too old for the transactions topic into one that clients retry.
 func afterUpgrade(err error) error {
 	var refusal *fault.Error
 	if !errors.As(err, &refusal) || refusal.Code != fault.UnsupportedVersion {
 		return err
 	}
-	return fault.New(fault.CoordinatorNotAvailable, "transactions begin when every member has a build that knows them: %s", refusal.Message).
-		WithHint("finish the upgrade of all members, then try again")
+	return fault.New(fault.CoordinatorNotAvailable, "transactions begin when every node has a build that knows them: %s", refusal.Message).
+		WithHint("finish the upgrade of all nodes, then try again")
 }
 
 func (b *Broker) by(deadline time.Time) time.Time {
 	if deadline.IsZero() {
-		return b.c.Now().Add(transactTime)
+		return b.c.Now().Add(defaultTxnRequestTimeout)
 	}
 	return deadline
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Level says how a check ended. The numbers are the exit codes of the command line, and the values of the metric.
+// Level is the result of a check. The numbers are the exit codes of the command line, and the values of the metric.
 type Level int
 
 // The levels.
 const (
 	Well    Level = iota
-	Warning       // all works, but less may fail than usual
-	Bad           // something cannot be used
+	Warning       // everything works, but fault tolerance is reduced
+	Bad           // something is unavailable
 )
 
 // String returns "ok", "warn" or "bad".
@@ -37,9 +37,9 @@ func Worst(checks []Check) (worst Level) {
 	return worst
 }
 
-// Judge says what is wrong with a cluster, and what is not.
+// Judge runs all health checks on a cluster, and returns both the passed and the failed ones.
 func Judge(o broker.Overview) []Check {
-	j := &judge{Overview: o}
+	j := &checker{Overview: o}
 	j.metadata()
 	j.members()
 	j.partitions()
@@ -49,9 +49,9 @@ func Judge(o broker.Overview) []Check {
 	return j.checks
 }
 
-// Needed says why a node must not be stopped now; nothing where all stays writable without it.
+// Needed returns the reasons why a node must not be stopped now; none if everything stays writable without it.
 func Needed(o broker.Overview, id record.MemberID) (reasons []string) {
-	j := &judge{Overview: o}
+	j := &checker{Overview: o}
 	at := slices.IndexFunc(o.Members, func(m *broker.Member) bool { return m.ID == id })
 	if at < 0 {
 		return nil
@@ -77,20 +77,20 @@ func Needed(o broker.Overview, id record.MemberID) (reasons []string) {
 	return reasons
 }
 
-// judge is a verdict that is being made.
-type judge struct {
+// checker accumulates the checks of one cluster.
+type checker struct {
 	broker.Overview
 	checks []Check
 }
 
-func (j *judge) say(level Level, name, remedy, format string, args ...any) {
+func (j *checker) say(level Level, name, remedy, format string, args ...any) {
 	j.checks = append(j.checks, Check{Name: name, Level: level, Says: fmt.Sprintf(format, args...), Remedy: remedy})
 }
 
-func (j *judge) led() bool { return j.Controller != 0 && j.Err == nil }
+func (j *checker) led() bool { return j.Controller != 0 && j.Err == nil }
 
-// quorum lists the nodes that vote about the metadata, and those of them that keep up.
-func (j *judge) quorum() (voters, inSync []record.MemberID) {
+// quorum lists the voters of the metadata log, and those that are in sync.
+func (j *checker) quorum() (voters, inSync []record.MemberID) {
 	for i, is := range j.States {
 		if is.Votes {
 			voters = append(voters, j.Members[i].ID)
@@ -102,12 +102,12 @@ func (j *judge) quorum() (voters, inSync []record.MemberID) {
 	return voters, inSync
 }
 
-func (j *judge) metadata() {
+func (j *checker) metadata() {
 	voters, inSync := j.quorum()
 	switch {
 	case !j.led():
 		j.say(Bad, "metadata", "start nodes until more than half of them are there; if they are gone for good: millstream recover",
-			"no node leads the metadata: topics cannot change, and nobody knows which nodes are there")
+			"no node leads the metadata: topics cannot change, and it is unknown which nodes are up")
 	case len(j.Members) < 2 || len(voters) == 0:
 		j.say(Well, "metadata", "", "node %d leads it", j.Controller)
 	case len(voters) < 3:
@@ -121,8 +121,8 @@ func (j *judge) metadata() {
 	}
 }
 
-// reserve is the promise of the whole: it warns wherever the other checks have missed that a node cannot be spared.
-func (j *judge) reserve() {
+// reserve upholds the package's invariant: it warns if a node cannot be spared and the other checks have missed that.
+func (j *checker) reserve() {
 	if len(j.Members) < 2 || Worst(j.checks) != Well {
 		return
 	}
@@ -133,12 +133,12 @@ func (j *judge) reserve() {
 	}
 }
 
-// mostNamed is how many partitions or topics one check names.
-const mostNamed = 5
+// maxNamed is how many partitions or topics one check names.
+const maxNamed = 5
 
-// some names the first ones of a total, after a colon. The caller may not be allowed to see any.
+// some lists the first names of a total, after a colon. The list may be empty if the caller may not see any.
 func some(names []string, total int) string {
-	names = names[:min(len(names), mostNamed)]
+	names = names[:min(len(names), maxNamed)]
 	switch {
 	case len(names) == 0:
 		return ""

@@ -10,31 +10,31 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// What is put up with.
+// The thresholds of the checks.
 const (
-	mostSkew  = time.Second // of clocks, with the way of the message that tells
-	leastFree = 1 << 30
+	maxSkew = time.Second // clock skew, including the latency of the message that reports it
+	minFree = 1 << 30
 )
 
-// Presence says whether the node at an index of Members is there: "here", "silent", "away" or "unknown".
+// Presence returns the state of the node at an index of Members: "here", "silent", "away" or "unknown".
 func Presence(o broker.Overview, at int) string {
 	m, is := o.Members[at], o.States[at]
 	switch {
 	case m.ID == o.Self:
 		return "here"
 	case o.Err != nil:
-		return "unknown" // only who leads the metadata hears of all
+		return "unknown" // only the controller receives heartbeats from all nodes
 	case m.Away:
 		return "away"
 	case is.Unanswered || is.Silent >= placement.Quiet:
 		return "silent"
 	case is.Silent < 0 && m.Link != "" && is.Report == nil:
-		return "unknown" // who leads the metadata has just begun to listen
+		return "unknown" // the controller has only just taken over
 	}
 	return "here"
 }
 
-func (j *judge) members() {
+func (j *checker) members() {
 	before, there := len(j.checks), 0
 	var unheard []record.MemberID
 	for i, m := range j.Members {
@@ -60,7 +60,7 @@ func (j *judge) members() {
 	}
 }
 
-func (j *judge) absent(m *broker.Member, is broker.MemberState, presence string) {
+func (j *checker) absent(m *broker.Member, is broker.MemberState, presence string) {
 	if is.Silent >= time.Second {
 		presence += " for " + is.Silent.Round(time.Second).String()
 	}
@@ -77,7 +77,7 @@ func (j *judge) absent(m *broker.Member, is broker.MemberState, presence string)
 	}
 }
 
-func (j *judge) present(m *broker.Member, is broker.MemberState) {
+func (j *checker) present(m *broker.Member, is broker.MemberState) {
 	switch m.State {
 	case broker.Draining:
 		j.say(Well, "members", fmt.Sprintf("millstream cluster undrain %d", m.ID), "node %d is drained; it still has %s and %s", m.ID,
@@ -85,10 +85,10 @@ func (j *judge) present(m *broker.Member, is broker.MemberState) {
 	case broker.Leaving:
 		j.say(Well, "members", "", "node %d is being removed; it still has %s", m.ID, count(is.Replicas, "replica"))
 	}
-	if is.FreeBytes >= 0 && is.FreeBytes < leastFree {
+	if is.FreeBytes >= 0 && is.FreeBytes < minFree {
 		j.say(Warning, "free space", "free space on its volume", "node %d takes %dMiB more, then no writes", m.ID, is.FreeBytes>>20)
 	}
-	if is.Ahead.Abs() > mostSkew {
+	if is.Ahead.Abs() > maxSkew {
 		j.say(Warning, "clock", "timedatectl set-ntp true", "the clock of node %d differs from that of node %d by %s", m.ID, j.Controller,
 			is.Ahead.Abs().Round(time.Millisecond))
 	}
@@ -97,7 +97,7 @@ func (j *judge) present(m *broker.Member, is broker.MemberState) {
 	}
 }
 
-func (j *judge) disk(m *broker.Member, r placement.Report) {
+func (j *checker) disk(m *broker.Member, r placement.Report) {
 	level, remedy := Warning, "start it with an empty data directory at the same address, and it replaces itself"
 	if len(j.Members) < 2 {
 		level, remedy = Bad, "ask millstream doctor"

@@ -7,10 +7,10 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// named lists the troubled partitions of which describe has something to say, with that.
-func (j *judge) named(describe func(broker.PartitionState) (string, bool)) (names []string) {
+// named lists the unhealthy partitions that describe selects, each with its description.
+func (j *checker) named(describe func(broker.PartitionState) (string, bool)) (names []string) {
 	for _, p := range j.Troubled {
-		if more, so := describe(p); so && len(names) < mostNamed {
+		if more, so := describe(p); so && len(names) < maxNamed {
 			names = append(names, nameOf(p.PartitionName)+more)
 		}
 	}
@@ -21,7 +21,7 @@ func on(members []record.MemberID) (string, bool) {
 	return " (" + nodes(members) + ")", len(members) > 0
 }
 
-func (j *judge) partitions() {
+func (j *checker) partitions() {
 	if j.Offline > 0 {
 		names := j.named(func(p broker.PartitionState) (string, bool) { return "", p.Leader == 0 })
 		j.say(Bad, "leaders", "start the nodes that keep them; if most are gone for good: millstream topic recover TOPIC/N",
@@ -39,7 +39,7 @@ func (j *judge) partitions() {
 	j.damage()
 }
 
-func (j *judge) damage() {
+func (j *checker) damage() {
 	lost := func(p broker.PartitionState) bool { return len(p.Damaged) > 0 && len(p.Damaged) >= len(p.Replicas) }
 	if j.Lost > 0 {
 		names := j.named(func(p broker.PartitionState) (string, bool) { return "", lost(p) })
@@ -56,8 +56,8 @@ func (j *judge) damage() {
 	}
 }
 
-// placement judges where replicas are, however well they keep up.
-func (j *judge) placement() {
+// placement checks where replicas are placed, whether or not they are in sync.
+func (j *checker) placement() {
 	if f := j.Fragile; f.Total > 0 {
 		j.say(Warning, "copies", "millstream topic alter TOPIC --replicas 3; keep min.insync.replicas below the number of replicas",
 			"%s cannot do without a single one of their replicas%s", count(f.Total, "topic"), some(f.Names, f.Total))
@@ -68,7 +68,7 @@ func (j *judge) placement() {
 	}
 }
 
-func (j *judge) moves() {
+func (j *checker) moves() {
 	if j.Moving > 0 {
 		names := j.named(func(p broker.PartitionState) (string, bool) { return "", p.Moving })
 		j.say(Well, "moves", "", "%s on the way to other nodes%s", count(j.Moving, "partition"), some(names, j.Moving))

@@ -17,34 +17,34 @@ import (
 // protocol is the version of peerv1.Contact that this build speaks.
 const protocol = 1
 
-// Limits of what strangers may say, and of how long they may wait.
+// Limits on the size and the duration of requests from nodes outside the cluster.
 const (
 	maxAddresses = 64
 	maxNameBytes = 256
 	letInTimeout = 10 * time.Second
 )
 
-// Newcomer is somebody who asks to be let into the cluster.
+// Newcomer is a node that requests to join the cluster.
 type Newcomer struct {
-	Directory uint64 // the number of its data directory: whoever asks again has the same
-	Address   string // where its link is reached, "host:port"
+	Directory uint64 // the id of its data directory, which stays the same across retries
+	Address   string // its link address, "host:port"
 	Versions  link.Versions
 }
 
-// Admission is what the cluster gives a newcomer, or who can answer instead.
+// Admission is the response to a join request: the ids of the new node, or a redirect.
 type Admission struct {
 	Member     record.MemberID
 	Metadata   record.ReplicaID // its replica of the metadata log
 	Neighbours []Neighbour
-	// Ask is the link address of the member that can answer now. The other fields do not count then.
+	// Ask, if set, redirects the request to the node at this link address. The other fields are then unused.
 	Ask string
 }
 
-// LetIn makes a newcomer a member. The same directory always gets the same ids, since an answer may get lost. It may
-// block until ctx ends; an error is for the newcomer to read, who asks again. It is called by several goroutines.
+// LetIn admits a new node to the cluster. The same directory always gets the same ids, since a response may get lost. It may
+// block until ctx ends. An error is sent to the new node, which retries. It is called concurrently.
 type LetIn func(ctx context.Context, who Newcomer) (Admission, error)
 
-// contact answers first contacts for a directory.
+// contact serves the join protocol for a data directory.
 type contact struct {
 	peerv1.UnimplementedContactServer
 	d        *Directory
@@ -52,10 +52,10 @@ type contact struct {
 	versions link.Versions
 	letIn    LetIn
 	settled  atomic.Bool
-	sees     atomic.Pointer[[]uint64] // who is behind join
+	sees     atomic.Pointer[[]uint64] // directory ids at the addresses of join
 }
 
-// introduction says who this is.
+// introduction describes this node.
 func (c *contact) introduction() *peerv1.Introduction {
 	is := c.d.Identity()
 	out := &peerv1.Introduction{
@@ -68,12 +68,12 @@ func (c *contact) introduction() *peerv1.Introduction {
 	return out
 }
 
-// judge says why somebody must not be spoken to. Both sides judge.
-func (c *contact) judge(in *peerv1.Introduction) error {
+// validate checks that the other node is well-formed and compatible. Both sides call it.
+func (c *contact) validate(in *peerv1.Introduction) error {
 	long := func(s string) bool { return len(s) > maxNameBytes }
 	switch {
 	case in == nil:
-		return errors.New("nobody is introduced")
+		return errors.New("the introduction is missing")
 	case long(in.Build), long(in.Cluster), slices.ContainsFunc(in.Join, long), len(in.Join) > maxAddresses, len(in.Sees) > maxAddresses:
 		return errors.New("an introduction is too long")
 	case in.Protocol != protocol:
@@ -83,14 +83,14 @@ func (c *contact) judge(in *peerv1.Introduction) error {
 		return fault.New(fault.InvalidRequest, "build %q works with versions %d to %d, build %q with %d to %d", in.Build, in.Oldest,
 			in.Newest, c.versions.Build, c.versions.Oldest, c.versions.Newest).WithHint("run builds that are one release apart at most")
 	case in.Directory == 0:
-		return errors.New("its data directory has no number")
+		return errors.New("its data directory has no id")
 	}
 	return nil
 }
 
 // Meet implements peerv1.ContactServer.
 func (c *contact) Meet(_ context.Context, in *peerv1.Introduction) (*peerv1.Introduction, error) {
-	if err := c.judge(in); err != nil {
+	if err := c.validate(in); err != nil {
 		return nil, err
 	}
 	return c.introduction(), nil
@@ -98,19 +98,19 @@ func (c *contact) Meet(_ context.Context, in *peerv1.Introduction) (*peerv1.Intr
 
 // Join implements peerv1.ContactServer.
 func (c *contact) Join(ctx context.Context, in *peerv1.Application) (*peerv1.Admission, error) {
-	if err := c.judge(in.Who); err != nil {
+	if err := c.validate(in.Who); err != nil {
 		return nil, err
 	}
 	is := c.d.Identity()
 	switch {
 	case is.Cluster == "" || is.Cluster != in.Cluster:
-		return nil, fmt.Errorf("the newcomer looks for cluster %q, this member belongs to %q", in.Cluster, is.Cluster)
+		return nil, fmt.Errorf("the joining node looks for cluster %q, this node belongs to %q", in.Cluster, is.Cluster)
 	case len(in.Address) == 0 || len(in.Address) > maxNameBytes:
-		return nil, errors.New("the newcomer does not say where its link is reached")
+		return nil, errors.New("the joining node has sent no valid link address")
 	case in.Who.Directory == c.d.ID():
-		return nil, fmt.Errorf("the newcomer has the data directory of member %d: it was copied", is.Member)
+		return nil, fmt.Errorf("the joining node has the data directory of node %d: it was copied", is.Member)
 	case c.letIn == nil || !c.settled.Load():
-		return nil, fmt.Errorf("member %d does not let anybody in yet", is.Member)
+		return nil, fmt.Errorf("node %d does not accept join requests yet", is.Member)
 	}
 	ctx, cancel := context.WithTimeout(ctx, letInTimeout)
 	defer cancel()

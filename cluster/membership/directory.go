@@ -18,32 +18,32 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The member that founds a cluster, and its replica of the metadata log.
+// The ids of the node that founds a cluster, and of its replica of the metadata log.
 const (
 	firstMember  = 1
 	FirstReplica = 1
 )
 
-// Identity is who a directory belongs to. The zero value is nobody.
+// Identity is the cluster and the node that a data directory belongs to. It is zero for a new directory.
 type Identity struct {
 	Cluster  string
 	Member   record.MemberID
-	Metadata record.ReplicaID // the member's replica of the metadata log
+	Metadata record.ReplicaID // the node's replica of the metadata log
 }
 
-// Founder reports whether this is the member that founded the cluster. It alone may begin the group of the metadata
-// log, and only if Directory.Written does not say that its replica has written before.
+// Founder reports whether this node founded the cluster. Only the founder may bootstrap the raft group of the metadata log, and
+// only if Directory.Written shows that its replica has never written.
 func (i Identity) Founder() bool { return i.Metadata == FirstReplica }
 
-// Neighbour is another member of the cluster and where its link is reached, "host:port".
+// Neighbour is another node of the cluster and its link address, "host:port".
 type Neighbour struct {
 	Member  record.MemberID
 	Address string
 }
 
-// Directory is what a data directory remembers of its member, in the member file. Whoever opens one holds the lock of
-// the data directory. It is safe for concurrent use. What changes it returns when the change is durable; an error
-// leaves it as it was.
+// Directory is the node's persistent identity, stored in the member file of its data directory. The caller holds the lock of the
+// data directory. It is safe for concurrent use. A method that changes it returns when the change is durable; after an error it
+// is unchanged.
 type Directory struct {
 	path string
 
@@ -51,11 +51,11 @@ type Directory struct {
 	file *diskv1.MemberFile // never changed, but replaced
 }
 
-// Open reads the member file. It writes nothing: a directory without one is new until Found or Join. Errors: the file
-// is damaged or of a newer format; a log lies there without it.
+// Open reads the member file. It writes nothing: a directory without one is new until Found or Join. Errors: the file is damaged
+// or has a newer format; the directory has a log but no member file.
 func Open(path string) (*Directory, error) { return open(path, false) }
 
-// OpenToRecover is Open that also takes a directory whose recovery was interrupted.
+// OpenToRecover is like Open, but also accepts a directory whose recovery was interrupted.
 func OpenToRecover(path string) (*Directory, error) { return open(path, true) }
 
 func open(path string, toRecover bool) (*Directory, error) {
@@ -74,8 +74,8 @@ func open(path string, toRecover bool) (*Directory, error) {
 			WithHint("run millstream recover --execute again, with the same directories")
 	}
 	if why := file.GetRefused(); why != "" && !file.GetRecovering() {
-		return nil, fault.New(fault.FencedInstanceID, "the cluster does not take data directory %s any more: %s", path, why).
-			WithHint("give this member an empty directory: it joins anew and gets its data from the others")
+		return nil, fault.New(fault.FencedInstanceID, "the cluster no longer accepts data directory %s: %s", path, why).
+			WithHint("give this node an empty directory: it joins anew and gets its data from the others")
 	}
 	if file == nil {
 		file = &diskv1.MemberFile{Version: dataFormatVersion}
@@ -86,9 +86,9 @@ func open(path string, toRecover bool) (*Directory, error) {
 	return &Directory{path: path, file: file}, nil
 }
 
-// Begin counts a start and makes up its life. Of two processes with one member's id, or of two copies of a directory,
-// the higher start counts; two lives with one start are two copies. It is the first thing that a start does. The file
-// of a new directory is not written yet: nobody knows it.
+// Begin increments the start count and draws a random incarnation id. Of two processes with one node id, or two copies of a
+// directory, the higher start count wins; two incarnations with the same start count reveal a copy. A starting node calls it
+// first. For a new directory it writes no file yet, because no other node knows the directory.
 func (d *Directory) Begin() (start, life uint64, err error) {
 	err = d.change(func(f *diskv1.MemberFile) bool {
 		f.Starts++
@@ -98,8 +98,8 @@ func (d *Directory) Begin() (start, life uint64, err error) {
 	return start, random(), err
 }
 
-// Refuse notes why the cluster does not take the directory. It cannot be opened any more: each start of an older copy would be
-// counted, and one of them taken for that of the member.
+// Refuse records why the cluster rejects the directory, which can then no longer be opened. Otherwise each start of an old copy
+// would raise its start count, until the cluster took it for the real node.
 func (d *Directory) Refuse(why string) error {
 	return d.change(func(f *diskv1.MemberFile) bool {
 		f.Refused = why
@@ -109,7 +109,7 @@ func (d *Directory) Refuse(why string) error {
 
 const interrupted = "its recovery was interrupted"
 
-// BeginRecovery keeps the directory from being started until EndRecovery: in between it belongs to neither cluster.
+// BeginRecovery prevents a start from the directory until EndRecovery: in between it belongs to neither cluster.
 func (d *Directory) BeginRecovery() error {
 	return d.change(func(f *diskv1.MemberFile) bool {
 		f.Recovering, f.Refused = true, interrupted
@@ -120,7 +120,7 @@ func (d *Directory) BeginRecovery() error {
 // Recovering reports whether a recovery has begun, and not ended.
 func (d *Directory) Recovering() bool { return d.now().Recovering }
 
-// EndRecovery makes the directory a member of the recovered cluster.
+// EndRecovery makes the directory a node of the recovered cluster.
 func (d *Directory) EndRecovery(cluster string, metadata record.ReplicaID, others []Neighbour) error {
 	return d.change(func(f *diskv1.MemberFile) bool {
 		f.Recovering, f.Refused, f.ClusterId, f.MetadataReplicaId, f.Neighbours = false, "", cluster, uint64(metadata), stored(others)
@@ -128,24 +128,24 @@ func (d *Directory) EndRecovery(cluster string, metadata record.ReplicaID, other
 	})
 }
 
-// ID is a random number that the directory keeps for good. Copies of it have the same.
+// ID is the directory's permanent random id. Copies of the directory have the same id.
 func (d *Directory) ID() uint64 { return d.now().Directory }
 
-// Identity says whose the directory is: nobody's while it is new.
+// Identity returns the identity of the directory; zero while it is new.
 func (d *Directory) Identity() Identity {
 	f := d.now()
 	return Identity{f.ClusterId, record.MemberID(f.MemberId), record.ReplicaID(f.MetadataReplicaId)}
 }
 
-// Found makes the directory the first member of a new cluster.
+// Found makes the directory the first node of a new cluster.
 func (d *Directory) Found() error {
 	return d.Join(Identity{NewClusterID(), firstMember, FirstReplica}, nil)
 }
 
-// Join makes the directory a member of a cluster, for good and in one step.
+// Join makes the directory a node of a cluster, permanently and atomically.
 func (d *Directory) Join(id Identity, others []Neighbour) error {
 	if id.Cluster == "" || id.Member == 0 || id.Metadata == 0 {
-		return fmt.Errorf("join cluster %q as member %d with metadata replica %d: none of them may be empty",
+		return fmt.Errorf("join cluster %q as node %d with metadata replica %d: none of them may be empty",
 			id.Cluster, id.Member, id.Metadata)
 	}
 	var taken string
@@ -164,12 +164,12 @@ func (d *Directory) Join(id Identity, others []Neighbour) error {
 	if taken != "" {
 		return fmt.Errorf("join cluster %q: data directory %s belongs to cluster %q", id.Cluster, d.path, taken)
 	}
-	_ = os.Remove(filepath.Join(d.path, newFileName)) // what is left of it is not read any more
+	_ = os.Remove(filepath.Join(d.path, newFileName)) // a leftover file is never read again
 	return nil
 }
 
-// Written is the highest replica id through which all replicas of this member have written to their logs. One at or
-// below it whose log is empty has lost it: it must not vote, nor found its group again.
+// Written is the highest replica id through which all replicas of this node have written to their logs. A replica at or below it
+// with an empty log has lost its log: it must neither vote nor bootstrap its raft group again.
 func (d *Directory) Written() record.ReplicaID { return record.ReplicaID(d.now().WrittenReplicaId) }
 
 // RaiseWritten raises Written. A lower id changes nothing and costs nothing.
@@ -181,8 +181,8 @@ func (d *Directory) RaiseWritten(to record.ReplicaID) error {
 	})
 }
 
-// Neighbours says where the other members were last, ordered by id. With it a start reaches them before it has read any
-// metadata.
+// Neighbours returns the last known addresses of the other nodes, sorted by id. With them a starting node reaches the others
+// before it has read any metadata.
 func (d *Directory) Neighbours() []Neighbour {
 	var out []Neighbour
 	for _, n := range d.now().Neighbours {
@@ -191,7 +191,7 @@ func (d *Directory) Neighbours() []Neighbour {
 	return out
 }
 
-// Remember replaces Neighbours. The same ones again cost nothing.
+// Remember replaces Neighbours. It writes nothing if they are unchanged.
 func (d *Directory) Remember(others []Neighbour) error {
 	now := stored(others)
 	return d.change(func(f *diskv1.MemberFile) bool {
@@ -203,7 +203,7 @@ func (d *Directory) Remember(others []Neighbour) error {
 	})
 }
 
-// keep makes the number of a new directory durable, before others hear of it.
+// keep makes the id of a new directory durable, before other nodes learn it.
 func (d *Directory) keep() error { return d.change(func(*diskv1.MemberFile) bool { return true }) }
 
 func (d *Directory) now() *diskv1.MemberFile {
@@ -212,7 +212,8 @@ func (d *Directory) now() *diskv1.MemberFile {
 	return d.file
 }
 
-// change applies how to a copy, which takes the place of the old one. how says whether it has to be written first.
+// change applies how to a copy of the file's content, and then replaces the old content. how reports whether the copy must be
+// written first.
 func (d *Directory) change(how func(*diskv1.MemberFile) (write bool)) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 )
 
-// The member file has two copies of the same, one behind the other, so that no single damage hides a member:
-// "MSMF", a CRC-32C of what follows, then a diskv1.MemberFile.
+// The member file holds two consecutive copies of its content, so that damage in one place cannot lose the node's identity. Each
+// copy is "MSMF", a CRC-32C of what follows, then a diskv1.MemberFile.
 const (
 	memberFileMagic   = "MSMF"
 	memberFileHeader  = 8
@@ -25,14 +25,14 @@ const (
 // FileName is the name of the member file in its data directory.
 const FileName = "member"
 
-// newFileName is the name of the file while the directory belongs to no cluster. Builds that only know the member file
-// take such a directory for an empty one, which it is.
+// newFileName is the name of the file while the directory belongs to no cluster. Builds that know only the member file correctly
+// treat such a directory as empty.
 const newFileName = "newcomer"
 
-// logName is the folder that a directory has as soon as a member has lived in it.
+// logName is the folder that exists as soon as a node has run in the directory.
 const logName = "log"
 
-// readFile returns the content of the member file, or of the one before it; nil where there is neither.
+// readFile returns the content of the member file, or else of newFileName; nil if neither exists.
 func readFile(dir string) (*diskv1.MemberFile, error) {
 	for _, name := range []string{FileName, newFileName} {
 		path := filepath.Join(dir, name)
@@ -43,7 +43,7 @@ func readFile(dir string) (*diskv1.MemberFile, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read member file: %w", err)
 		}
-		content, ok := wholeCopy(b)
+		content, ok := intactCopy(b)
 		if !ok {
 			return nil, fmt.Errorf("member file %s is damaged: no copy in it has its checksum; "+
 				"restore it from a copy, the log beside it is untouched", path)
@@ -61,7 +61,7 @@ func readFile(dir string) (*diskv1.MemberFile, error) {
 	return nil, nil
 }
 
-// writeFile replaces the file. What a crash leaves is the old or the new one.
+// writeFile replaces the file. A crash leaves the old or the new one.
 func writeFile(dir string, m *diskv1.MemberFile) error {
 	b, err := proto.Marshal(m)
 	if err != nil {
@@ -79,9 +79,9 @@ func writeFile(dir string, m *diskv1.MemberFile) error {
 	return nil
 }
 
-// wholeCopy returns the diskv1.MemberFile of the first copy that verifies. A whole file that does is one of format
+// intactCopy returns the diskv1.MemberFile of the first copy with a valid checksum. A file that verifies as a whole has format
 // version 1.
-func wholeCopy(b []byte) (content []byte, ok bool) {
+func intactCopy(b []byte) (content []byte, ok bool) {
 	half := len(b) / 2
 	for _, c := range [][]byte{b[:half], b[half:], b} {
 		if len(c) >= memberFileHeader && string(c[:4]) == memberFileMagic &&

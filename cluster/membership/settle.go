@@ -24,47 +24,45 @@ const (
 	DefaultTimeout = 3 * time.Second
 )
 
-// maxSent is how often a newcomer is sent on to somebody else before it begins again.
-const maxSent = 5
+// maxRedirects is how many redirects a joining node follows before it starts over.
+const maxRedirects = 5
 
-// Options say how a directory becomes a member. Directory has to be set, and with Join also Listener and Address.
+// Options configure how a directory enters a cluster. Directory is required; with Join, so are Listener and Address.
 type Options struct {
 	Directory *Directory
-	// Join has link addresses of members, "host:port": all that found the cluster together, or some of one that is
-	// there. Only a new directory looks at it. Empty: it founds a cluster of one.
+	// Join lists link addresses, "host:port": all nodes that found the cluster together, or some nodes of an existing cluster.
+	// Only a new directory uses it. If it is empty, the node founds a single-node cluster.
 	Join []string
-	// Address is where others reach the link of this member.
+	// Address is the advertised link address of this node.
 	Address string
-	// Listener is that of the link to come, and stays open. Secret, Secrets and Versions are as in link.Options.
+	// Listener is the listener that the link will use later; it stays open. Secret, Secrets and Versions are as in link.Options.
 	Listener net.Listener
 	Secret   []byte
 	Secrets  *link.Secrets
 	Versions link.Versions
-	// LetIn lets others in, once Settle has returned. Nil lets nobody in.
+	// LetIn admits other nodes once Settle has returned. Nil admits none.
 	LetIn LetIn
-	// Progress hears for whom the member waits, in a sentence, each time that it changes. It must not block. May be
-	// nil.
+	// Progress receives a sentence on what the node is waiting for, each time that changes. It must not block. May be nil.
 	Progress func(string)
-	Logger   *slog.Logger // nil drops what there is to say
-	// Pause is how long a new member waits before it asks everybody again, and Timeout how long it gives them to
-	// answer.
+	Logger   *slog.Logger // nil discards the log
+	// Pause is the delay between two rounds of requests to the join addresses, and Timeout how long a round waits for responses.
 	Pause, Timeout time.Duration
 }
 
-// Standing is the place of a directory in its cluster.
+// Standing is the result of Settle: a directory's membership in its cluster.
 type Standing struct {
 	Identity
-	Neighbours []Neighbour // the other members, as far as they are known before any metadata is read
-	// Contact answers newcomers from now on: it is for link.Options.Contact.
+	Neighbours []Neighbour // the other nodes, as far as they are known before any metadata is read
+	// Contact serves joining nodes from now on; pass it as link.Options.Contact.
 	Contact peerv1.ContactServer
-	// Met is how many members were there at one time, of Options.Join and this one; 0 where nobody was asked.
+	// Met is the most nodes that were up at one time, among Options.Join and this node; 0 if no node was contacted.
 	Met int
 }
 
-// Settle returns the place of a directory in its cluster. One that belongs to a cluster has it, and one that is told to
-// join nobody founds a cluster, both at once. A new one with a list waits, as long as it takes, until it can found a
-// cluster together with the others or one lets it in. Errors: ctx has ended, with the reason of the wait; Options that
-// are wrong; the member file cannot be written.
+// Settle returns a directory's membership in its cluster. It returns at once for a directory that belongs to a cluster, and for
+// one without join addresses, which founds a cluster. A new directory with join addresses waits indefinitely, until it can found
+// a cluster together with the other nodes or a cluster admits it. Errors: ctx has ended, with the reason for the wait; the
+// Options are invalid; the member file cannot be written.
 func Settle(ctx context.Context, o Options) (Standing, error) {
 	join, err := listOf(o.Join)
 	if err != nil {
@@ -86,7 +84,7 @@ func Settle(ctx context.Context, o Options) (Standing, error) {
 	return Standing{o.Directory.Identity(), o.Directory.Neighbours(), c, met}, nil
 }
 
-// listOf brings a list into the form that all members compare.
+// listOf normalizes a join list, so that nodes can compare their lists.
 func listOf(join []string) ([]string, error) {
 	for _, a := range join {
 		if _, _, err := net.SplitHostPort(a); err != nil || len(a) > maxNameBytes {
@@ -101,19 +99,19 @@ func listOf(join []string) ([]string, error) {
 	return slices.Compact(join), nil
 }
 
-// newcomer is a new member that looks for its cluster.
-type newcomer struct {
-	o     Options
-	c     *contact
-	porch *link.Porch
-	met   int // see Standing
+// joiner is a new node that looks for its cluster.
+type joiner struct {
+	o             Options
+	c             *contact
+	server *link.Porch
+	met           int // see Standing
 
-	told, before, logged string
+	reason, before, logged string
 }
 
 func settle(ctx context.Context, o Options, c *contact) (met int, err error) {
 	if o.Listener == nil || o.Address == "" {
-		return 0, errors.New("join a cluster: the member has no link that others could reach")
+		return 0, errors.New("join a cluster: the node has no link that others could reach")
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -124,21 +122,21 @@ func settle(ctx context.Context, o Options, c *contact) (met int, err error) {
 	if o.Timeout <= 0 {
 		o.Timeout = DefaultTimeout
 	}
-	if err := o.Directory.keep(); err != nil { // a directory that forgets its number would be let in twice
+	if err := o.Directory.keep(); err != nil { // a directory that forgets its id would be admitted twice
 		return 0, err
 	}
-	porch, err := link.OpenPorch(link.PorchOptions{Listener: o.Listener, Secret: o.Secret, Secrets: o.Secrets, Contact: c, Logger: o.Logger})
+	server, err := link.OpenPorch(link.PorchOptions{Listener: o.Listener, Secret: o.Secret, Secrets: o.Secrets, Contact: c, Logger: o.Logger})
 	if err != nil {
 		return 0, err
 	}
-	n := &newcomer{o: o, c: c, porch: porch}
-	n.tell("asking " + strings.Join(c.join, ",") + " for a cluster")
-	err = errors.Join(n.settle(ctx), porch.Close())
+	n := &joiner{o: o, c: c, server: server}
+	n.reportWait("asking " + strings.Join(c.join, ",") + " for a cluster")
+	err = errors.Join(n.settle(ctx), server.Close())
 	return n.met, err
 }
 
-// settle goes round until the directory belongs to a cluster.
-func (n *newcomer) settle(ctx context.Context) error {
+// settle loops until the directory belongs to a cluster.
+func (n *joiner) settle(ctx context.Context) error {
 	for {
 		answers := n.meet(ctx)
 		d := founding.Decide(n.o.Directory.ID(), answers)
@@ -161,36 +159,36 @@ func (n *newcomer) settle(ctx context.Context) error {
 					}
 					return err
 				}
-				d.Why = fmt.Sprintf("waiting to be let into cluster %s: %v", d.Cluster, err)
+				d.Why = fmt.Sprintf("waiting to be admitted to cluster %s: %v", d.Cluster, err)
 			}
-			n.tell(d.Why)
+			n.reportWait(d.Why)
 		}
 		if backoff.Sleep(ctx, n.o.Pause) != nil {
-			return fmt.Errorf("join a cluster: %w while %s", context.Cause(ctx), n.told)
+			return fmt.Errorf("join a cluster: %w while %s", context.Cause(ctx), n.reason)
 		}
 	}
 }
 
-// countMet counts this member and who has answered. Two addresses may lead to one member.
+// countMet counts this node and the nodes that have responded. Two addresses may lead to one node.
 func countMet(self uint64, sees []uint64) int {
 	met := slices.Compact(slices.Sorted(slices.Values(append([]uint64{self}, sees...))))
 	return len(slices.DeleteFunc(met, func(directory uint64) bool { return directory == 0 }))
 }
 
-// tell says for whom the member waits. What passes at once is not worth a line in the log.
-func (n *newcomer) tell(why string) {
-	if why != n.told && n.o.Progress != nil {
+// reportWait reports what the node is waiting for. It logs a reason only if it lasts for two rounds.
+func (n *joiner) reportWait(why string) {
+	if why != n.reason && n.o.Progress != nil {
 		n.o.Progress(why)
 	}
-	n.before, n.told = n.told, why
-	if n.told == n.before && n.told != n.logged {
+	n.before, n.reason = n.reason, why
+	if n.reason == n.before && n.reason != n.logged {
 		n.logged = why
-		n.o.Logger.Warn("member belongs to no cluster yet", "err", why)
+		n.o.Logger.Warn("node belongs to no cluster yet", "err", why)
 	}
 }
 
-// meet asks all addresses who is there, itself too.
-func (n *newcomer) meet(ctx context.Context) []founding.Answer {
+// meet requests an introduction from all join addresses, including this node's own.
+func (n *joiner) meet(ctx context.Context) []founding.Answer {
 	answers := make([]founding.Answer, len(n.c.join))
 	ctx, cancel := context.WithTimeout(ctx, n.o.Timeout)
 	defer cancel()
@@ -202,19 +200,19 @@ func (n *newcomer) meet(ctx context.Context) []founding.Answer {
 	return answers
 }
 
-func (n *newcomer) meetOne(ctx context.Context, address string) founding.Answer {
+func (n *joiner) meetOne(ctx context.Context, address string) founding.Answer {
 	var theirs *peerv1.Introduction
-	err := n.porch.Ask(ctx, address, func(ctx context.Context, to peerv1.ContactClient) (err error) {
+	err := n.server.Ask(ctx, address, func(ctx context.Context, to peerv1.ContactClient) (err error) {
 		theirs, err = to.Meet(ctx, n.c.introduction())
 		return err
 	})
 	if err == nil {
-		if err = n.c.judge(theirs); err != nil {
+		if err = n.c.validate(theirs); err != nil {
 			err = fmt.Errorf("does not fit: %w", err)
 		}
 	}
 	if errors.Is(err, link.ErrSilent) {
-		n.o.Logger.Debug("address to join does not answer", "address", address, "err", err)
+		n.o.Logger.Debug("address to join does not respond", "address", address, "err", err)
 		err = link.ErrSilent
 	}
 	if err != nil {
@@ -225,8 +223,8 @@ func (n *newcomer) meetOne(ctx context.Context, address string) founding.Answer 
 	}
 }
 
-// ask asks the members that are known to be let in, and whom they name.
-func (n *newcomer) ask(ctx context.Context, d founding.Decision) (Identity, []Neighbour, error) {
+// ask sends a join request to the known nodes of the cluster, and follows their redirects.
+func (n *joiner) ask(ctx context.Context, d founding.Decision) (Identity, []Neighbour, error) {
 	var why error
 	at := d.At
 	for sent := 0; len(at) > 0; at = at[1:] {
@@ -241,7 +239,7 @@ func (n *newcomer) ask(ctx context.Context, d founding.Decision) (Identity, []Ne
 				others = append(others, Neighbour{record.MemberID(o.GetMember()), o.GetAddress()})
 			}
 			return id, others, nil
-		case sent < maxSent:
+		case sent < maxRedirects:
 			sent++
 			why = fmt.Errorf("%s names %s to ask", at[0], a.Ask)
 			at = slices.Insert(slices.Clone(at), 1, a.Ask)
@@ -250,15 +248,15 @@ func (n *newcomer) ask(ctx context.Context, d founding.Decision) (Identity, []Ne
 	return Identity{}, nil, why
 }
 
-func (n *newcomer) apply(ctx context.Context, address, cluster string) (a *peerv1.Admission, err error) {
+func (n *joiner) apply(ctx context.Context, address, cluster string) (a *peerv1.Admission, err error) {
 	ctx, cancel := context.WithTimeout(ctx, letInTimeout+n.o.Timeout)
 	defer cancel()
-	err = n.porch.Ask(ctx, address, func(ctx context.Context, to peerv1.ContactClient) (err error) {
+	err = n.server.Ask(ctx, address, func(ctx context.Context, to peerv1.ContactClient) (err error) {
 		a, err = to.Join(ctx, &peerv1.Application{Who: n.c.introduction(), Cluster: cluster, Address: n.o.Address})
 		return err
 	})
 	if err == nil && a.Ask == "" && (a.Cluster != cluster || a.Member == 0 || a.MetadataReplica == 0) {
-		err = fmt.Errorf("answers with member %d of cluster %q, replica %d", a.Member, a.Cluster, a.MetadataReplica)
+		err = fmt.Errorf("responds with node %d of cluster %q, replica %d", a.Member, a.Cluster, a.MetadataReplica)
 	}
 	return a, err
 }

@@ -9,23 +9,23 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 )
 
-const degradedHelp = "Records that were lately dropped, skipped or dead letters, with the last reason; left out after an hour without any."
+const degradedHelp = "Records recently dropped, skipped or dead-lettered, with the last reason; omitted after an hour without any."
 
 // maxWatermarks bounds the tasks that have series of their own.
 const maxWatermarks = 2048
 
-// The metrics of each application, as far as it runs on the member.
+// The metrics of each application, for its tasks on this node.
 var (
-	appCPU     = describe("millstream_app_cpu_seconds_total", "Time that the tasks of an application have worked.", "app")
-	appMemory  = describe("millstream_app_memory_bytes", "Rows and outputs that its tasks have in memory.", "app")
-	appDisk    = describe("millstream_app_disk_bytes", "What the rows of its tasks take on the disk.", "app")
-	appInput   = describe("millstream_app_input_records_total", "Records that it has taken from a topic.", "app", "topic")
-	appOutput  = describe("millstream_app_output_records_total", "Records that it has written to a topic.", "app", "topic")
-	appNodeIn  = describe("millstream_app_operator_in_records_total", "Records that an operator was given.", "app", "operator")
-	appNodeOut = describe("millstream_app_operator_out_records_total", "Records that it has passed on or written.", "app", "operator")
+	appCPU     = describe("millstream_app_cpu_seconds_total", "Time that the tasks of an application have spent processing.", "app")
+	appMemory  = describe("millstream_app_memory_bytes", "Bytes of rows and outputs that the tasks hold in memory.", "app")
+	appDisk    = describe("millstream_app_disk_bytes", "Bytes of the tasks' state stores on disk.", "app")
+	appInput   = describe("millstream_app_input_records_total", "Records consumed from a topic.", "app", "topic")
+	appOutput  = describe("millstream_app_output_records_total", "Records produced to a topic.", "app", "topic")
+	appNodeIn  = describe("millstream_app_operator_in_records_total", "Records that an operator has received.", "app", "operator")
+	appNodeOut = describe("millstream_app_operator_out_records_total", "Records that an operator has emitted.", "app", "operator")
 
 	appDegraded   = describe("millstream_app_degraded_records", degradedHelp, "app", "reason")
-	taskWatermark = describe("millstream_task_watermark_timestamp_seconds", "Watermark of a task; left out before it has one.", "app", "task")
+	taskWatermark = describe("millstream_task_watermark_timestamp_seconds", "Watermark of a task; omitted until it has one.", "app", "task")
 	taskHeld      = describe("millstream_task_watermark_hold_info", "Always 1; says which input holds the watermark of a task back.",
 		"app", "task", "input", "reason")
 
@@ -42,12 +42,12 @@ func newAppParts() *bounded[appPart, appPart] {
 		if other {
 			p = appPart{otherValue, otherValue}
 		}
-		p.name = strings.ToValidUTF8(p.name, "?") // a program may name an operator as it likes
+		p.name = strings.ToValidUTF8(p.name, "?") // operator names are arbitrary bytes
 		return &p
 	})
 }
 
-// collectApps tells what applications have counted. What is beyond the limits is summed up.
+// collectApps emits the counters of applications. Series beyond the limits are aggregated.
 func (c *snapshotCollector) collectApps(out sink, reports []app.Report) {
 	type series struct {
 		of *prometheus.Desc

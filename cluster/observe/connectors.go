@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker/report"
 )
 
-// ConnectorTask is a task of a connector that lives on the member.
+// ConnectorTask is a connector task that runs on this node.
 type ConnectorTask struct {
 	Connector string
 	report.TaskState
@@ -20,17 +20,17 @@ func perConnectorTask(name, help string, more ...string) *prometheus.Desc {
 
 // The metrics of each task of a connector.
 var (
-	connectState    = perConnectorTask("millstream_connect_task_state", "Always 1; says the state of a task on this member.", "state")
-	connectRecords  = perConnectorTask("millstream_connect_records_total", "Records that are durable in topics, or that a sink has taken.")
+	connectState    = perConnectorTask("millstream_connect_task_state", "Always 1; says the state of a task on this node.", "state")
+	connectRecords  = perConnectorTask("millstream_connect_records_total", "Records that are durable in topics, or that a sink has accepted.")
 	connectDead     = perConnectorTask("millstream_connect_dead_letters_total", "Records that have become dead letters.")
-	connectRetries  = perConnectorTask("millstream_connect_retries_total", "Errors after which the task was begun again.")
-	connectFailing  = perConnectorTask("millstream_connect_failing_seconds", "For how long errors have kept the task from its work; else 0.")
-	connectLast     = perConnectorTask("millstream_connect_last_record_timestamp_seconds", "When a record was last read; left out before.")
-	connectLag      = perConnectorTask("millstream_connect_lag_records", "Records that wait for the task; left out where nobody knows.")
-	connectBehind   = perConnectorTask("millstream_connect_lag_bytes", "Bytes that wait for the task; left out where nobody knows.")
+	connectRetries  = perConnectorTask("millstream_connect_retries_total", "Errors after which the task was restarted.")
+	connectFailing  = perConnectorTask("millstream_connect_failing_seconds", "How long errors have blocked the task; else 0.")
+	connectLast     = perConnectorTask("millstream_connect_last_record_timestamp_seconds", "When a record was last read; omitted until then.")
+	connectLag      = perConnectorTask("millstream_connect_lag_records", "Lag of the task in records; omitted if unknown.")
+	connectBehind   = perConnectorTask("millstream_connect_lag_bytes", "Lag of the task in bytes; omitted if unknown.")
 	connectDegraded = perConnectorTask("millstream_connect_degraded_records", degradedHelp, "reason")
-	connectWarnings = perConnectorTask("millstream_connect_warnings", "Things that the task goes on without, such as tables that differ.")
-	connectRetained = perConnectorTask("millstream_connect_retained_wal_bytes", "The log that PostgreSQL keeps for the task's slot.")
+	connectWarnings = perConnectorTask("millstream_connect_warnings", "Problems that do not stop the task, such as tables that differ.")
+	connectRetained = perConnectorTask("millstream_connect_retained_wal_bytes", "WAL that PostgreSQL retains for the task's slot.")
 
 	connectMetrics = []*prometheus.Desc{
 		connectState, connectRecords, connectDead, connectRetries, connectFailing, connectLast, connectLag, connectBehind, connectDegraded,

@@ -2,25 +2,25 @@ package observe
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Health is the whole cluster as this node sees it. All but Level count partitions.
+// Health is the state of the whole cluster as this node sees it. All fields except Level count partitions.
 type Health struct {
-	Level                                            int // 0 well, 1 less may fail than usual, 2 something cannot be used
+	Level                                            int // 0 healthy, 1 reduced fault tolerance, 2 something is unavailable
 	Offline, UnderReplicated, Damaged, Moving, Stuck int
 }
 
-// The metrics of the cluster's health, and of what watches the disk.
+// The metrics of cluster health, and of disk monitoring.
 var (
 	healthLevel = describe("millstream_cluster_health",
-		"The exit code of millstream cluster health: 0 well, 1 less may fail than usual, 2 something cannot be used.")
+		"The exit code of millstream cluster health: 0 healthy, 1 reduced fault tolerance, 2 something is unavailable.")
 	offline         = describe("millstream_cluster_offline_partitions", "Partitions without a leader.")
-	underReplicated = describe("millstream_cluster_under_replicated_partitions", "Partitions with a voter that does not keep up.")
+	underReplicated = describe("millstream_cluster_under_replicated_partitions", "Partitions with a voter that is out of sync.")
 	damagedAnywhere = describe("millstream_cluster_damaged_partitions", "Partitions with a damaged replica on any node.")
-	moving          = describe("millstream_cluster_moving_partitions", "Partitions whose replicas are on their way to other nodes.")
+	moving          = describe("millstream_cluster_moving_partitions", "Partitions whose replicas are moving to other nodes.")
 	stuck           = describe("millstream_cluster_stuck_moves", "Moves that make no progress, or are needed and cannot begin.")
-	stalled         = describe("millstream_store_stalled_seconds", "For how long the disk has owed a write.")
+	stalled         = describe("millstream_store_stalled_seconds", "How long a write to the disk has been stalled.")
 	scrubbedBytes   = describe("millstream_store_scrubbed_bytes_total", "Bytes that the scrubber has verified.")
 	scrubbedAt      = describe("millstream_store_last_scrub_timestamp_seconds",
-		"When the scrubber last finished with all logs; left out before the first time.")
+		"When the scrubber last finished with all logs; omitted until then.")
 
 	healthMetrics = []*prometheus.Desc{
 		healthLevel, offline, underReplicated, damagedAnywhere, moving, stuck, stalled, scrubbedBytes, scrubbedAt,

@@ -8,37 +8,37 @@ import (
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 )
 
-// perCopy describes a metric of the copies of jobs. "job" and "app" are the same: the one is Prometheus's word, the other lets
-// a query hold wherever an application runs.
-func perCopy(name, help string, labels ...string) *prometheus.Desc {
+// perInstance describes a metric of job instances. The labels "job" and "app" have the same value: "job" is Prometheus's
+// convention, and "app" lets one query work wherever an application runs.
+func perInstance(name, help string, labels ...string) *prometheus.Desc {
 	return describe(name, help, append([]string{"job", "instance", "app"}, labels...)...)
 }
 
-// The metrics of jobs. Those of applications are the same as inside members.
+// The metrics of jobs. The application metrics have the same names as for applications inside nodes.
 var (
-	jobCPU      = perCopy("millstream_app_cpu_seconds_total", "Time that the tasks of an application have worked.")
-	jobMemory   = perCopy("millstream_app_memory_bytes", "Rows and outputs that its tasks have in memory.")
-	jobDisk     = perCopy("millstream_app_disk_bytes", "What the rows of its tasks take on the disk.")
-	jobInput    = perCopy("millstream_app_input_records_total", "Records that it has taken from a topic.", "topic")
-	jobOutput   = perCopy("millstream_app_output_records_total", "Records that it has written to a topic.", "topic")
-	jobNodeIn   = perCopy("millstream_app_operator_in_records_total", "Records that an operator was given.", "operator")
-	jobNodeOut  = perCopy("millstream_app_operator_out_records_total", "Records that it has passed on or written.", "operator")
-	jobDegraded = perCopy("millstream_app_degraded_records", degradedHelp, "reason")
+	jobCPU      = perInstance("millstream_app_cpu_seconds_total", "Time that the tasks of an application have spent processing.")
+	jobMemory   = perInstance("millstream_app_memory_bytes", "Bytes of rows and outputs that the tasks hold in memory.")
+	jobDisk     = perInstance("millstream_app_disk_bytes", "Bytes of the tasks' state stores on disk.")
+	jobInput    = perInstance("millstream_app_input_records_total", "Records consumed from a topic.", "topic")
+	jobOutput   = perInstance("millstream_app_output_records_total", "Records produced to a topic.", "topic")
+	jobNodeIn   = perInstance("millstream_app_operator_in_records_total", "Records that an operator has received.", "operator")
+	jobNodeOut  = perInstance("millstream_app_operator_out_records_total", "Records that an operator has emitted.", "operator")
+	jobDegraded = perInstance("millstream_app_degraded_records", degradedHelp, "reason")
 
-	jobTasks      = perCopy("millstream_job_tasks", "Tasks of a copy of a job, by state.", "state")
-	jobRestarts   = perCopy("millstream_job_task_restarts", "Crashes of the tasks that it has now.")
-	jobLate       = perCopy("millstream_job_late_records", "Records that came too late for the windows of the tasks that it has now.")
-	jobSkipped    = perCopy("millstream_job_skipped_records", "Other records that those tasks have let pass.")
-	jobStart      = perCopy("millstream_job_start_timestamp_seconds", "When its run began, by its own clock.")
-	jobAge        = perCopy("millstream_job_report_age_seconds", "Time since it told these figures.")
-	jobGoroutines = perCopy("millstream_job_goroutines", "Goroutines of its process.")
-	jobHeap       = perCopy("millstream_job_heap_bytes", "Objects on the heap of its process.")
+	jobTasks      = perInstance("millstream_job_tasks", "Tasks of a job instance, by state.", "state")
+	jobRestarts   = perInstance("millstream_job_task_restarts", "Crashes of the instance's current tasks.")
+	jobLate       = perInstance("millstream_job_late_records", "Records that came too late for the windows of the instance's current tasks.")
+	jobSkipped    = perInstance("millstream_job_skipped_records", "Other records that the instance's current tasks have skipped.")
+	jobStart      = perInstance("millstream_job_start_timestamp_seconds", "When the instance started, by its own clock.")
+	jobAge        = perInstance("millstream_job_report_age_seconds", "Time since the instance reported these metrics.")
+	jobGoroutines = perInstance("millstream_job_goroutines", "Goroutines of the instance's process.")
+	jobHeap       = perInstance("millstream_job_heap_bytes", "Objects on the heap of the instance's process.")
 )
 
 func collectJob(to chan<- prometheus.Metric, c jobreport.Copy) {
 	tell := func(d *prometheus.Desc, kind prometheus.ValueType, v float64, labels ...string) {
 		labels = append([]string{c.App, strconv.FormatUint(uint64(c.Instance), 10), c.App}, labels...)
-		if m, err := prometheus.NewConstMetric(d, kind, max(v, 0), labels...); err == nil { // a job's word costs no scrape
+		if m, err := prometheus.NewConstMetric(d, kind, max(v, 0), labels...); err == nil { // invalid data from a job must not fail the scrape
 			to <- m
 		}
 	}

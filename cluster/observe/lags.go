@@ -5,7 +5,7 @@ import "github.com/prometheus/client_golang/prometheus"
 // maxLags bounds the groups that have series on one node. Further ones share a series.
 const maxLags = 2048
 
-// Lag is how far a group that the node coordinates is behind.
+// Lag is the consumer lag of a group that this node coordinates.
 type Lag struct {
 	Group   string // valid UTF-8
 	App     bool   // the group is that of an application on the cluster's nodes
@@ -18,9 +18,9 @@ type Lag struct {
 var (
 	groupMembers    = describe("millstream_group_members", "Consumers in a group.", "group")
 	groupLag        = describe("millstream_group_lag_records", "Records after the committed offsets of a group.", "group")
-	groupLagSeconds = describe("millstream_group_lag_seconds", "At least how long the oldest of them has been in the log.", "group")
+	groupLagSeconds = describe("millstream_group_lag_seconds", "Minimum time that the oldest unread record has been in the log.", "group")
 	appLag          = describe("millstream_app_lag_records", "Records after the committed offsets of an application.", "app")
-	appLagSeconds   = describe("millstream_app_lag_seconds", "At least how long the oldest of them has been in the log.", "app")
+	appLagSeconds   = describe("millstream_app_lag_seconds", "Minimum time that the oldest unread record has been in the log.", "app")
 
 	lagMetrics = []*prometheus.Desc{groupMembers, groupLag, groupLagSeconds, appLag, appLagSeconds}
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 )
 
-// natsMeter counts what the NATS door and its router do.
+// natsMeter counts the activity of the NATS gateway and its router.
 type natsMeter struct {
 	opened, refused, dropped   prometheus.Counter
 	in, inBytes, out, outBytes prometheus.Counter
@@ -16,10 +16,10 @@ type natsMeter struct {
 	closed, unstored           *prometheus.CounterVec
 }
 
-// NATS is the observer of the member's NATS door.
+// NATS returns the observer of the node's NATS gateway.
 func (m *Metrics) NATS() nats.Observer { return m.nats }
 
-// Router is the observer of the plain subjects behind that door.
+// Router returns the observer of that gateway's plain subjects.
 func (m *Metrics) Router() router.Observer { return m.nats }
 
 // Unstored counts a publish for jetstream.Options.
@@ -27,19 +27,19 @@ func (m *Metrics) Unstored(why jetstream.Loss) { m.nats.unstored.WithLabelValues
 
 func newNATSMeter(r *prometheus.Registry) *natsMeter {
 	n := &natsMeter{
-		opened:        counter(r, "millstream_nats_opened_connections_total", "Connections that came."),
+		opened:        counter(r, "millstream_nats_opened_connections_total", "Connections accepted."),
 		open:          gauge(r, "millstream_nats_open_connections", "Connections that are open."),
 		closed:        counters(r, "millstream_nats_closed_connections_total", "Connections that ended, by cause.", "cause"),
 		in:            counter(r, "millstream_nats_received_messages_total", "Messages that clients published."),
 		inBytes:       counter(r, "millstream_nats_received_bytes_total", "Bytes that were read from clients."),
 		out:           counter(r, "millstream_nats_sent_messages_total", "Messages that were written to clients."),
 		outBytes:      counter(r, "millstream_nats_sent_bytes_total", "Bytes that were written to clients."),
-		subscriptions: gauge(r, "millstream_nats_open_subscriptions", "Subscriptions of this member's clients."),
-		refused:       counter(r, "millstream_nats_refused_subscriptions_total", "Subscriptions that were one too many."),
+		subscriptions: gauge(r, "millstream_nats_open_subscriptions", "Subscriptions of this node's clients."),
+		refused:       counter(r, "millstream_nats_refused_subscriptions_total", "Subscriptions rejected at the limit."),
 		dropped: counter(r, "millstream_nats_dropped_messages_total",
-			"Plain messages for clients of another member that did not fit what waits for it, or may not have reached it."),
+			"Plain messages for clients of another node that overflowed its queue, or may not have reached it."),
 		unstored: counters(r, "millstream_nats_unstored_messages_total",
-			"Publishes that get no answer and that their stream has not taken, by cause.", "cause"),
+			"Publishes without a reply that their stream did not store, by cause.", "cause"),
 	}
 	n.unstored.WithLabelValues(string(jetstream.LossRefused))
 	n.unstored.WithLabelValues(string(jetstream.LossUnavailable))

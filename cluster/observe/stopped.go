@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// keptStopped is how many applications keep their series after they have stopped. Each query of SQL is an application with a new name,
-// so they would use up the labels of those that run.
+// keptStopped is how many applications keep their series after they have stopped. Each SQL query is an application with a new
+// name, so stopped ones would use up the label limit.
 const keptStopped = 16
 
 // appRuns knows which applications run, and which have stopped.
@@ -18,7 +18,8 @@ type appRuns struct {
 	stopped []string // oldest first
 }
 
-// AppRuns says that an application runs here, until stopped is called. It comes before all else that is counted for it.
+// AppRuns records that an application runs on this node, until stopped is called. Call it before counting anything for the
+// application.
 func (m *Metrics) AppRuns(app string) (stopped func()) {
 	r := &m.runs
 	r.mu.Lock()

@@ -18,22 +18,22 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// memberLabel says whose a series is among those of all members.
+// memberLabel is the label that names the node of a series in the cluster-wide metrics.
 const memberLabel = "member"
 
-var memberUp = describe("millstream_cluster_member_up", "1 where a member has told its metrics for this scrape.", memberLabel)
+var memberUp = describe("millstream_cluster_member_up", "1 if a node has reported its metrics for this scrape.", memberLabel)
 
-// part is what one member adds to the metrics of all.
+// part is one node's contribution to the cluster-wide metrics.
 type part struct {
 	Families [][]byte // in protobuf
 	Jobs     []jobreport.Copy
 }
 
-// Part is this member's metrics, and the jobs that tell it theirs, for Together on any member.
+// Part encodes the metrics of this node and of the jobs that report to it, for Together on any node.
 func (m *Metrics) Part(jobs []jobreport.Copy) ([]byte, error) {
 	families, err := m.registry.Gather()
 	if err != nil {
-		scrapeLog{m.log}.Println(err) // the others are told
+		scrapeLog{m.log}.Println(err) // the other metrics are still reported
 	}
 	p := part{Families: make([][]byte, len(families)), Jobs: jobs}
 	for i, f := range families {
@@ -44,9 +44,9 @@ func (m *Metrics) Part(jobs []jobreport.Copy) ([]byte, error) {
 	return json.Marshal(p)
 }
 
-// Together answers a scrape with the Part of each member; nil is one that has not told.
+// Together serves a scrape from the Part of each node; nil stands for a node that has not reported.
 func (m *Metrics) Together(parts map[record.MemberID][]byte) nethttp.Handler {
-	all, own := families{}, beside{up: map[record.MemberID]bool{}}
+	all, own := families{}, extraCollector{up: map[record.MemberID]bool{}}
 	for _, id := range slices.Sorted(maps.Keys(parts)) {
 		theirs, jobs, err := readPart(parts[id])
 		own.up[id], own.jobs = err == nil, append(own.jobs, jobs...)
@@ -83,7 +83,7 @@ func readPart(text []byte) (all []*dto.MetricFamily, jobs []jobreport.Copy, err 
 	return all, p.Jobs, nil
 }
 
-// label names the member of a series. A label of that name that it has already gives way, as Prometheus has it.
+// label adds the node's label to a series. An existing label of that name is renamed to exported_…, as Prometheus does.
 func label(series *dto.Metric, member string) {
 	named := func(name string) func(*dto.LabelPair) bool {
 		return func(l *dto.LabelPair) bool { return l.GetName() == name }
@@ -99,10 +99,11 @@ func label(series *dto.Metric, member string) {
 	slices.SortFunc(series.Label, func(x, y *dto.LabelPair) int { return strings.Compare(x.GetName(), y.GetName()) })
 }
 
-// families are by name.
+// families holds metric families by name.
 type families map[string]*dto.MetricFamily
 
-// add joins a family to that of its name. Builds may differ: the first help counts, and series of another type are left out.
+// add merges a family into the one with the same name. Builds may differ: the first help text wins, and series of another type
+// are dropped.
 func (all families) add(f *dto.MetricFamily) {
 	if have := all[f.GetName()]; have == nil {
 		all[f.GetName()] = f
@@ -111,17 +112,17 @@ func (all families) add(f *dto.MetricFamily) {
 	}
 }
 
-// beside is what is told beside the members' own metrics.
-type beside struct {
+// extraCollector emits the metrics that are served in addition to those of the nodes.
+type extraCollector struct {
 	up   map[record.MemberID]bool
 	jobs []jobreport.Copy
 }
 
 // Describe implements prometheus.Collector. It describes nothing, which leaves the collector unchecked.
-func (beside) Describe(chan<- *prometheus.Desc) {}
+func (extraCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (b beside) Collect(to chan<- prometheus.Metric) {
+func (b extraCollector) Collect(to chan<- prometheus.Metric) {
 	for id, up := range b.up {
 		told := 0.0
 		if up {

@@ -16,10 +16,10 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// reportTime is how long a host may take for what it knows from memory.
-const reportTime = 2 * time.Second
+// reportTimeout is how long a host may take to report what it has in memory.
+const reportTimeout = 2 * time.Second
 
-// reportApps is Apps of a member's applications.
+// reportApps is the forwarded form of Applications.Apps.
 type reportApps struct {
 	Who      broker.Who
 	Deadline time.Time
@@ -28,7 +28,7 @@ type reportApps struct {
 func (q reportApps) until() time.Time { return q.Deadline }
 
 func (q reportApps) run(_ context.Context, p broker.Inner) any {
-	return answers[app.Report]{p.Apps(q.Who)}
+	return responses[app.Report]{p.Apps(q.Who)}
 }
 
 // Apps implements broker.Applications.
@@ -37,16 +37,16 @@ func (r *Relay) Apps(who broker.Who) []app.Report {
 	whole := map[string]app.Report{}
 	for name, a := range t.Apps {
 		if _, connector := placement.ConnectorOf(name); len(a.Hosts) > 0 && !connector {
-			to, whole[name] = append(to, r.hosts(a)...), uncounted(name, a.Paused, untold(a))
+			to, whole[name] = append(to, r.hosts(a)...), emptyReport(name, a.Paused, unreportedTasks(a))
 		}
 	}
 	slices.Sort(to)
-	q := reportApps{who, r.o.Now().Add(reportTime)}
-	for m, o := range atAll[answers[app.Report]](context.Background(), r, slices.Compact(to), q, r.there) {
+	q := reportApps{who, r.o.Now().Add(reportTimeout)}
+	for m, o := range atAll[responses[app.Report]](context.Background(), r, slices.Compact(to), q, r.isAlive) {
 		for _, part := range o.a.All {
 			is, ok := whole[part.Name]
-			if !ok { // it has only begun
-				is = uncounted(part.Name, false, []app.Task{})
+			if !ok { // the application has only just started
+				is = emptyReport(part.Name, false, []app.Task{})
 			}
 			is.Paused = is.Paused || part.Paused
 			is.AddCounts(part)
@@ -63,15 +63,15 @@ func (r *Relay) Apps(who broker.Who) []app.Report {
 	return all
 }
 
-// uncounted is the report of an application before any host has told of it.
-func uncounted(name string, paused bool, tasks []app.Task) app.Report {
+// emptyReport is the report of an application before any host has reported on it.
+func emptyReport(name string, paused bool, tasks []app.Task) app.Report {
 	return app.Report{
 		Name: name, Paused: paused, Tasks: tasks, Operators: []app.Operator{}, Inputs: []app.Traffic{}, Outputs: []app.Traffic{},
 	}
 }
 
-// untold are the tasks of an application by name, as they are shown where their hosts tell nothing of them.
-func untold(a *placement.App) []app.Task {
+// unreportedTasks returns the tasks of an application, sorted by name, as they are shown if their hosts do not report them.
+func unreportedTasks(a *placement.App) []app.Task {
 	tasks := []app.Task{}
 	for _, name := range slices.Sorted(maps.Keys(a.Tasks)) {
 		tasks = append(tasks, host.Located(app.Task{Task: name, State: app.TaskMoving, Epoch: a.Tasks[name].Epoch}, a))
@@ -79,7 +79,7 @@ func untold(a *placement.App) []app.Task {
 	return tasks
 }
 
-// owned finds a task among those of untold, if it is a member's to speak of.
+// owned finds a task among the result of unreportedTasks, if the task is assigned to the given node.
 func owned(tasks []app.Task, name string, by record.MemberID) (int, bool) {
 	i, ok := slices.BinarySearchFunc(tasks, name, func(t app.Task, name string) int { return cmp.Compare(t.Task, name) })
 	return i, ok && tasks[i].Member == by
@@ -98,7 +98,7 @@ func (r *Relay) App(who broker.Who, name string) (app.Report, error) {
 // ListApps implements broker.Applications.
 func (r *Relay) ListApps(who broker.Who) []app.Listing { return host.Listings(r.Apps(who)) }
 
-// drawApp is DrawApp of a member's applications.
+// drawApp is the forwarded form of Applications.DrawApp.
 type drawApp struct {
 	Who       broker.Who
 	App, Form string
@@ -114,19 +114,19 @@ func (q drawApp) run(_ context.Context, p broker.Inner) any {
 	return orError(drawing{text}, err)
 }
 
-// DrawApp implements broker.Applications: the topology here, or that of the first host that answers.
+// DrawApp implements broker.Applications. It uses the local topology, or that of the first host that responds.
 func (r *Relay) DrawApp(who broker.Who, name, form string) (string, error) {
 	var o outcome[drawing]
 	for _, m := range slices.Insert(r.hosts(r.Table().App(name)), 0, r.o.Self) {
-		o = start[drawing](r, m, drawApp{who, name, form, r.o.Now().Add(reportTime)}, r.hosting(name))(context.Background())
-		if !left(o.err) && fault.CodeOf(o.err) != fault.RequestTimedOut {
+		o = start[drawing](r, m, drawApp{who, name, form, r.o.Now().Add(reportTimeout)}, r.hosting(name))(context.Background())
+		if !hostGone(o.err) && fault.CodeOf(o.err) != fault.RequestTimedOut {
 			break
 		}
 	}
 	return o.a.Text, o.err
 }
 
-// describeApp is DescribeApp of a member's applications.
+// describeApp is the forwarded form of Applications.DescribeApp.
 type describeApp struct {
 	Who       broker.Who
 	App       string
@@ -140,7 +140,7 @@ func (q describeApp) run(ctx context.Context, p broker.Inner) any {
 	return orError(p.DescribeApp(ctx, q.Who, q.App, q.CountRows))
 }
 
-// DescribeApp implements broker.Applications. A host that has gone is named with its error, and its tasks are moving.
+// DescribeApp implements broker.Applications. A host that is down is listed with its error, and its tasks are shown as moving.
 func (r *Relay) DescribeApp(ctx context.Context, who broker.Who, name string, countRows bool) (app.Description, error) {
 	a := r.Table().App(name)
 	if len(a.Hosts) == 0 {
@@ -149,7 +149,7 @@ func (r *Relay) DescribeApp(ctx context.Context, who broker.Who, name string, co
 	hosts := r.hosts(a)
 	parts := atAll[app.Description](ctx, r, hosts, describeApp{who, name, countRows, r.deadlineOf(ctx)}, r.hosting(name))
 	var d app.Description
-	tasks := untold(a)
+	tasks := unreportedTasks(a)
 	d.Tasks = make([]app.TaskDetail, len(tasks))
 	for i, t := range tasks {
 		d.Tasks[i] = app.TaskDetail{Task: t, Inputs: []app.Input{}}
@@ -157,7 +157,7 @@ func (r *Relay) DescribeApp(ctx context.Context, who broker.Who, name string, co
 	for _, m := range hosts {
 		h := app.Host{Member: m, Workers: a.Hosts[m].Workers, Fingerprint: a.Hosts[m].Fingerprint}
 		switch part := parts[m]; {
-		case left(part.err):
+		case hostGone(part.err):
 			h.Error = part.err.Error()
 		case part.err != nil:
 			return app.Description{}, part.err
@@ -178,7 +178,7 @@ func (r *Relay) DescribeApp(ctx context.Context, who broker.Who, name string, co
 	return d, nil
 }
 
-// addPart takes what a host says of the application as a whole, and returns its standbys that have caught up.
+// addPart merges a host's description of the application as a whole, and returns the host's standbys that have caught up.
 func addPart(d *app.Description, part app.Description) (caughtUp []string) {
 	if d.Name == "" {
 		d.Name, d.State, d.Subs, d.Stores, d.RowsCounted = part.Name, part.State, part.Subs, part.Stores, part.RowsCounted

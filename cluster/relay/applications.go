@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// pauseApp is PauseApp of a member's applications.
+// pauseApp is the forwarded form of Applications.PauseApp.
 type pauseApp struct {
 	Who      broker.Who
 	App      string
@@ -28,12 +28,13 @@ func (q pauseApp) run(ctx context.Context, p broker.Inner) any {
 	return orNil(p.PauseApp(ctx, q.Who, q.App, q.Paused))
 }
 
-// PauseApp implements broker.Applications. Whoever gets the tasks of a host that has gone finds the wish in the table.
+// PauseApp implements broker.Applications. A node that takes over the tasks of a failed host finds the desired state in the
+// metadata table.
 func (r *Relay) PauseApp(ctx context.Context, who broker.Who, name string, paused bool) error {
 	hosts, taken := r.hosts(r.Table().App(name)), false
 	all := atAll[nothing](ctx, r, hosts, pauseApp{who, name, paused, r.deadlineOf(ctx)}, r.hosting(name))
 	for _, m := range hosts {
-		if err := all[m].err; err != nil && !left(err) {
+		if err := all[m].err; err != nil && !hostGone(err) {
 			return err
 		}
 		taken = taken || all[m].err == nil
@@ -44,7 +45,7 @@ func (r *Relay) PauseApp(ctx context.Context, who broker.Who, name string, pause
 	return all[hosts[0]].err
 }
 
-// wipeRows is WipeRows of a member's applications.
+// wipeRows is the forwarded form of Applications.WipeRows.
 type wipeRows struct {
 	Who      broker.Who
 	App      string
@@ -59,19 +60,19 @@ func (q wipeRows) run(_ context.Context, p broker.Inner) any {
 	return orError(app.Reset{States: tasks}, err)
 }
 
-// ResetApp implements broker.Applications. A member that is away keeps its rows, and finds that they are of changelogs that
-// are no more.
+// ResetApp implements broker.Applications. A node that is away keeps its rows, and later detects that their changelogs no longer
+// exist.
 func (r *Relay) ResetApp(ctx context.Context, who broker.Who, name string, execute bool) (app.Reset, error) {
 	done, err := r.Inner.ResetApp(ctx, who, name, execute)
-	if fault.CodeOf(err) == fault.UnknownApp { // but others may have rows
+	if fault.CodeOf(err) == fault.UnknownApp { // other nodes may still have rows
 		done = app.Reset{App: name, Done: execute, Topics: []string{}, Offsets: []app.Offset{}}
 	} else if err != nil {
 		return done, err
 	}
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Table().Members)), func(m record.MemberID) bool { return m == r.o.Self })
-	for m, o := range atAll[app.Reset](ctx, r, others, wipeRows{who, name, execute, r.deadlineOf(ctx)}, r.there) {
-		if o.err != nil && !left(o.err) {
-			return app.Reset{}, fmt.Errorf("wipe the rows of application %s on member %d: %w", name, m, o.err)
+	for m, o := range atAll[app.Reset](ctx, r, others, wipeRows{who, name, execute, r.deadlineOf(ctx)}, r.isAlive) {
+		if o.err != nil && !hostGone(o.err) {
+			return app.Reset{}, fmt.Errorf("wipe the rows of application %s on node %d: %w", name, m, o.err)
 		}
 		done.States = append(done.States, o.a.States...)
 	}
@@ -83,7 +84,7 @@ func (r *Relay) ResetApp(ctx context.Context, who broker.Who, name string, execu
 	return done, nil
 }
 
-// skipRecord is SkipRecord of a member's applications.
+// skipRecord is the forwarded form of Applications.SkipRecord.
 type skipRecord struct {
 	Who        broker.Who
 	App, Topic string

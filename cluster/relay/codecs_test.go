@@ -22,7 +22,7 @@ func at() time.Time { return noon }
 // messages are one of each that has a codec of its own, with everything in it.
 func messages() []any {
 	who := broker.Who{ClientID: "c", Remote: "10.0.0.1:1"}
-	refusal := fault.New(fault.NotLeader, "replica 2 does not lead").WithHint("retry")
+	itemError := fault.New(fault.NotLeader, "replica 2 does not lead").WithHint("retry")
 	frame := append(make([]byte, broker.FrameRoom), "records"...)
 	get := query.Get{
 		Target: query.Target{App: "a", Store: "s", Kind: plan.StoreWindow, KeyFormat: "string", ValueFormat: "json"},
@@ -38,7 +38,7 @@ func messages() []any {
 			{}, {Batches: [][]byte{[]byte("one")}, Aborted: []record.Aborted{{Producer: 7, First: 1, Last: 1 << 40}, {First: 2, Last: 3}}},
 		}},
 		broker.Produced{Base: 1 << 40, LogStart: 7, AppendTimeMs: -1},
-		broker.Produced{Base: -1, LogStart: -1, AppendTimeMs: -1, Err: refusal, Records: []broker.BadRecord{{Index: 4, Message: "no key"}}},
+		broker.Produced{Base: -1, LogStart: -1, AppendTimeMs: -1, Err: itemError, Records: []broker.BadRecord{{Index: 4, Message: "no key"}}},
 		fetch{call{2, 1 << 63}, broker.Fetch{
 			Who: who, MinBytes: 1, MaxBytes: 1 << 20, Deadline: noon.Add(-time.Second), ReadCommitted: true,
 			Partitions: []broker.FetchPartition{
@@ -47,14 +47,14 @@ func messages() []any {
 		}},
 		broker.Fetched{Partitions: []broker.FetchedPartition{
 			{HighWatermark: 10, LastStable: 9, LogStart: 1, Batches: [][]byte{[]byte("one"), []byte("two!")}},
-			{HighWatermark: -1, LastStable: -1, LogStart: -1, Err: refusal},
+			{HighWatermark: -1, LastStable: -1, LogStart: -1, Err: itemError},
 			{Diverging: &broker.EpochEnd{Epoch: 2, End: 5}},
 			{Batches: [][]byte{[]byte("three")}},
 		}},
 		heartbeat{who, "g", noon.Add(time.Minute), group.Heartbeat{Who: group.Identity{ID: "m", Instance: "i"}, Generation: 8}},
 		queryRow{who, get, noon.Add(time.Second)},
 		queryRows{who, []query.Get{get, {Target: get.Target, Row: []byte{}, Owner: []byte("other"), Partition: 3}}, noon},
-		rowAnswers{[]query.Answer{{Got: query.Got{Value: []byte("value"), Found: true}}, {Index: 1, Err: refusal}}},
+		rowAnswers{[]query.Answer{{Got: query.Got{Value: []byte("value"), Found: true}}, {Index: 1, Err: itemError}}},
 		query.Got{Value: []byte("value"), Found: true, Partition: 2, Window: time.Hour},
 		query.Got{Partition: 1},
 	}...)

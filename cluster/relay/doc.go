@@ -1,20 +1,20 @@
-// Package relay lets clients that do not route themselves use any member: it is the broker.Port behind the doors of a
-// member that has others beside it. Kafka clients route themselves, and need none of it.
+// Package relay forwards requests to the node that can serve them, so that clients that do not route requests can use any node.
+// It is the broker.Port of the gateways on a node of a cluster. Kafka clients route their own requests, and do not need it.
 //
-//	door → Relay.Produce → who leads? → this member's broker
-//	                                  → desk on the leader's member → its broker → answer
+//	gateway → Relay.Produce → leader? → the local broker
+//	                                  → handler on the leader's node → its broker → response
 //
-// A question of another member is a message that knows how to put itself to a broker. So one that stays here takes the
-// same way, without the journey. Desks are actors: they ask their member's broker and answer when it has. What has several
-// parts is split by member, and its answers are put together in the order of the question.
+// A forwarded request is a message with a method that calls a broker, so a local request takes the same path, without the
+// network. Handlers are actors: they call the local broker and send its response back. A request with several items is split by
+// node, and the responses are merged in the order of the request.
 //
-// What is refused because somebody else leads, or got lost on the way and may be asked twice, is asked again until its
-// deadline. Two things are not. An append, or a publish, is tried once: only who made it knows what has to stay in order, and client and
-// tasks try again by themselves. And members of a group hear at once that their coordinator has moved, because they have
-// to tell the next one more than the last question.
+// A request is retried until its deadline if the leader has moved, or if it was lost and is idempotent. There are two exceptions.
+// A produce or a publish is sent once: only its sender knows which records must stay in order, and clients and tasks retry by
+// themselves. And group members get a coordinator change as an error at once, because they must send the new coordinator more
+// than their last request.
 //
-// Invariants: every done runs exactly once; only calls about applications block; nothing is asked of another member that this one
-// can tell by itself. A record is copied once on each side.
+// Invariants: every done runs exactly once; only calls about applications block; a request that this node can serve is never
+// forwarded. A record is copied once on each side.
 //
-// It must not decide anything, and it keeps nothing: who leads is known to the broker.
+// The relay must not make decisions or keep state: the broker knows the leaders.
 package relay

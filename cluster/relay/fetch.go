@@ -8,11 +8,11 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// maxFetchBytes bounds what one member answers with to one question, but for a batch that is larger. A reader that takes
-// more asks again.
+// maxFetchBytes bounds one node's response to one forwarded fetch, unless a single batch is larger. A consumer that wants more
+// fetches again.
 const maxFetchBytes = 4 << 20
 
-// fetch is broker.Fetch for another member.
+// fetch is the forwarded form of Broker.Fetch.
 type fetch struct {
 	call
 	f broker.Fetch
@@ -20,14 +20,14 @@ type fetch struct {
 
 func (q fetch) name() call { return q.call }
 
-func (q fetch) put(p broker.Inner, answer func(any)) func() {
-	return p.Fetch(q.f, func(a broker.Fetched) { answer(a) })
+func (q fetch) serve(p broker.Inner, respond func(any)) func() {
+	return p.Fetch(q.f, func(a broker.Fetched) { respond(a) })
 }
 
-// Fetch implements broker.Port. What a replica of this member has is read here, whoever leads; the leaders are asked for the
-// rest, and wait for what is not there yet, unless the reader is Near. MinBytes is meant for each of them.
+// Fetch implements broker.Port. Records that a local replica has are read locally, even from a follower. The rest is fetched from
+// the leaders, which also wait for new records, unless the fetch is Near. MinBytes applies to each leader separately.
 func (r *Relay) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func()) {
-	g := &fetching{r: r, f: f, done: done}
+	g := &fetchCall{r: r, f: f, done: done}
 	g.begin()
 	if len(g.far) == 0 {
 		return r.Inner.Fetch(f, done)
@@ -36,13 +36,13 @@ func (r *Relay) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func())
 	return g.abandon
 }
 
-// fetching is a Fetch for which other members are asked. One goroutine at a time works on it.
-type fetching struct {
+// fetchCall is a Fetch that involves other nodes. One goroutine at a time works on it.
+type fetchCall struct {
 	r       *Relay
 	f       broker.Fetch
 	done    func(broker.Fetched)
 	retries int
-	gone    atomic.Bool // nobody waits any more
+	gone    atomic.Bool // the caller has canceled
 	round   atomic.Pointer[round]
 
 	routes []route
@@ -52,12 +52,12 @@ type fetching struct {
 	frees  []func()
 }
 
-// begin finds who answers.
-func (g *fetching) begin() {
+// begin finds the node that serves each partition.
+func (g *fetchCall) begin() {
 	g.near, g.far, g.frees = nil, nil, nil
 	g.routes = make([]route, len(g.f.Partitions))
 	for i, p := range g.f.Partitions {
-		at := place{broker.TopicRef{Name: p.Topic, ID: p.TopicID}, p.Partition}
+		at := target{broker.TopicRef{Name: p.Topic, ID: p.TopicID}, p.Partition}
 		g.routes[i] = g.r.lead(at)
 		if g.routes[i].member == g.r.o.Self {
 			continue
@@ -69,8 +69,8 @@ func (g *fetching) begin() {
 	}
 }
 
-// attempt reads first what is here already of partitions that others lead.
-func (g *fetching) attempt() {
+// attempt first reads, from local followers, the partitions that other nodes lead.
+func (g *fetchCall) attempt() {
 	g.out = make([]broker.FetchedPartition, len(g.f.Partitions))
 	if len(g.near) == 0 {
 		g.askLeaders(nil)
@@ -84,7 +84,7 @@ func (g *fetching) attempt() {
 		g.frees = append(g.frees, a.Release)
 		found := map[int]bool{}
 		for n, i := range g.near {
-			// A replica that is behind its leader may refuse what that one has: the leader is asked then.
+			// A lagging follower may reject an offset that its leader has. The partition is then fetched from the leader.
 			if p := a.Partitions[n]; p.Err == nil && len(p.Batches) > 0 {
 				g.out[i], found[i] = p, true
 			}
@@ -93,8 +93,8 @@ func (g *fetching) attempt() {
 	})
 }
 
-// part is the question for some of the partitions.
-func (g *fetching) part(which []int, most int) broker.Fetch {
+// part returns the fetch request for some of the partitions.
+func (g *fetchCall) part(which []int, most int) broker.Fetch {
 	f := g.f
 	f.MaxBytes = most
 	f.Partitions = make([]broker.FetchPartition, len(which))
@@ -104,20 +104,20 @@ func (g *fetching) part(which []int, most int) broker.Fetch {
 	return f
 }
 
-// round is one question to each of several members.
+// round is one request to each of several nodes.
 type round struct {
-	g       *fetching
+	g       *fetchCall
 	shares  []share
 	cancels []func()
-	frees   []func() // of their answers
+	frees   []func() // release functions of the responses
 	left    atomic.Int64
-	hurried atomic.Bool // somebody has answered, or nobody waits: the others say what they have
-	asked   atomic.Bool // all have been asked: cancels is complete
+	hurried atomic.Bool // a node has responded, or the caller has canceled: the other nodes stop waiting
+	asked   atomic.Bool // all requests are sent, so cancels is complete
 	ended   atomic.Bool // cancels have run
 }
 
-// askLeaders asks for everything that is not there yet. What has been found waits for nobody.
-func (g *fetching) askLeaders(found map[int]bool) {
+// askLeaders fetches the remaining partitions from their leaders. If records were already found, the leaders do not wait.
+func (g *fetchCall) askLeaders(found map[int]bool) {
 	var rest []int
 	for i := range g.f.Partitions {
 		if !found[i] {
@@ -135,7 +135,7 @@ func (g *fetching) askLeaders(found map[int]bool) {
 	w.cancels = make([]func(), len(w.shares))
 	g.round.Store(w)
 	for n, s := range w.shares {
-		f := g.part(s.places, most)
+		f := g.part(s.indexes, most)
 		if len(found) > 0 || g.gone.Load() {
 			f.Deadline = time.Time{}
 		}
@@ -147,8 +147,8 @@ func (g *fetching) askLeaders(found map[int]bool) {
 	}
 }
 
-// askOne asks a member for its share.
-func (g *fetching) askOne(w *round, n int, f broker.Fetch) (cancel func()) {
+// askOne sends one node its share of the fetch.
+func (g *fetchCall) askOne(w *round, n int, f broker.Fetch) (cancel func()) {
 	r, s := g.r, w.shares[n]
 	if s.member != r.o.Self {
 		f.MaxBytes, f.Borrow = min(f.MaxBytes, maxFetchBytes), false
@@ -158,22 +158,22 @@ func (g *fetching) askOne(w *round, n int, f broker.Fetch) (cancel func()) {
 	if f.Deadline.After(deadline) {
 		deadline = f.Deadline
 	}
-	return askAbout(r, g.routes[s.places[0]], deadline.Add(patience), q.call, q, func(a broker.Fetched, err error) {
+	return askCancelable(r, g.routes[s.indexes[0]], deadline.Add(cancelTimeout), q.call, q, func(a broker.Fetched, err error) {
 		w.answered(n, a, err)
 	})
 }
 
-// answered takes what a member has said.
+// answered stores the response of one node.
 func (w *round) answered(n int, a broker.Fetched, err error) {
 	g, s := w.g, w.shares[n]
-	whole, news := len(a.Partitions) == len(s.places), false
-	for k, i := range s.places {
+	whole, news := len(a.Partitions) == len(s.indexes), false
+	for k, i := range s.indexes {
 		if whole {
 			g.out[i] = a.Partitions[k]
 		} else {
 			g.out[i] = broker.FetchedPartition{Err: orShort(err), HighWatermark: -1, LastStable: -1, LogStart: -1}
 		}
-		g.out[i].Err = g.r.heard(s.member, g.out[i].Err)
+		g.out[i].Err = g.r.remoteError(s.member, g.out[i].Err)
 		news = news || g.out[i].Err != nil || len(g.out[i].Batches) > 0
 	}
 	w.frees[n] = a.Release
@@ -186,7 +186,7 @@ func (w *round) answered(n int, a broker.Fetched, err error) {
 	}
 }
 
-// hurry has all members answer with what they have.
+// hurry makes all nodes respond with what they have.
 func (w *round) hurry() {
 	w.hurried.Store(true)
 	if w.asked.Load() && w.ended.CompareAndSwap(false, true) {
@@ -197,18 +197,18 @@ func (w *round) hurry() {
 }
 
 // abandon ends the wait early.
-func (g *fetching) abandon() {
+func (g *fetchCall) abandon() {
 	g.gone.Store(true)
 	if w := g.round.Load(); w != nil {
 		w.hurry()
 	}
 }
 
-// finish answers, or asks again where nothing was found because a leader has moved.
-func (g *fetching) finish() {
+// finish responds, or retries if no records were found and a leader has moved.
+func (g *fetchCall) finish() {
 	moved := false
 	for i := range g.out {
-		moved = moved || movable(g.out[i].Err)
+		moved = moved || retriable(g.out[i].Err)
 	}
 	delay := leaderBackoff.Delay(g.retries)
 	if moved && sizeOf(g.out) == 0 && !g.gone.Load() && g.r.canRetry(delay, g.f.Deadline) {
@@ -224,7 +224,7 @@ func (g *fetching) finish() {
 	g.done(broker.Fetched{Partitions: g.out, Release: g.free})
 }
 
-func (g *fetching) free() {
+func (g *fetchCall) free() {
 	for _, free := range g.frees {
 		if free != nil {
 			free()
@@ -233,8 +233,8 @@ func (g *fetching) free() {
 	g.frees = nil
 }
 
-// cut holds the answer to its limit, as one member does: what does not fit is left out, but for the first.
-func (g *fetching) cut() {
+// cut enforces MaxBytes as a single node does: it drops the records of partitions that do not fit, except the first.
+func (g *fetchCall) cut() {
 	got := 0
 	for i := range g.out {
 		n := sizeOf(g.out[i : i+1])

@@ -13,18 +13,18 @@ import (
 
 var offsetsTopic = broker.TopicRef{Name: config.OffsetsTopic}
 
-// keeper is where a group's rows are: the leader there has its coordinator. Before the first group of all it is this
-// member, which knows what to say then.
-func (r *Relay) keeper(name string) place {
+// groupPartition returns the partition of the offsets topic that stores a group; its leader is the coordinator. Before that topic
+// exists, it returns the zero value, so that the local broker responds.
+func (r *Relay) groupPartition(name string) target {
 	t, err := r.Topic(broker.Who{}, offsetsTopic)
 	if err != nil {
-		return place{}
+		return target{}
 	}
-	return place{offsetsTopic, group.PartitionOf(name, int32(len(t.Partitions)))}
+	return target{offsetsTopic, group.PartitionOf(name, int32(len(t.Partitions)))}
 }
 
-// withKeeper has the internal topic made where there is none, and goes on when this member knows of it or time is up.
-func (r *Relay) withKeeper(who broker.Who, name string, deadline time.Time, next func()) {
+// withOffsetsTopic creates the offsets topic if it is missing, and calls next once this node knows it or the deadline has passed.
+func (r *Relay) withOffsetsTopic(who broker.Who, name string, deadline time.Time, next func()) {
 	if _, err := r.Topic(broker.Who{}, offsetsTopic); err == nil {
 		next()
 		return
@@ -32,25 +32,25 @@ func (r *Relay) withKeeper(who broker.Who, name string, deadline time.Time, next
 	r.Inner.Coordinator(who, name, deadline, func(c broker.Coordinated) {
 		delay := leaderBackoff.Delay(0)
 		if fault.CodeOf(c.Err) != fault.CoordinatorNotAvailable || !r.canRetry(delay, deadline) {
-			next() // a refusal comes again
+			next() // next gets the same error, if there was one
 			return
 		}
-		time.AfterFunc(delay, func() { r.withKeeper(who, name, deadline, next) })
+		time.AfterFunc(delay, func() { r.withOffsetsTopic(who, name, deadline, next) })
 	})
 }
 
 // Coordinator implements broker.Port.
 func (r *Relay) Coordinator(who broker.Who, name string, deadline time.Time, done func(broker.Coordinated)) {
-	r.withKeeper(who, name, deadline, func() { r.Inner.Coordinator(who, name, deadline, done) })
+	r.withOffsetsTopic(who, name, deadline, func() { r.Inner.Coordinator(who, name, deadline, done) })
 }
 
-// nothing is the answer where only an error can be said.
+// nothing is the response to a request that returns only an error.
 type nothing struct{}
 
-// joinTime is longer than a group lets its members wait.
-const joinTime = time.Hour
+// joinTimeout is longer than any group makes its members wait.
+const joinTimeout = time.Hour
 
-// joinGroup is JoinGroup of a broker.
+// joinGroup is the forwarded form of Broker.JoinGroup.
 type joinGroup struct {
 	Call  call
 	Who   broker.Who
@@ -58,7 +58,7 @@ type joinGroup struct {
 	Join  group.Join
 }
 
-// joined answers joinGroup. A refusal may name the member too.
+// joined is the response to joinGroup. It may carry a member id along with an error.
 type joined struct {
 	Joined group.Joined
 	Err    error
@@ -66,9 +66,9 @@ type joined struct {
 
 func (q joinGroup) name() call { return q.Call }
 
-func (q joinGroup) put(p broker.Inner, answer func(any)) func() {
+func (q joinGroup) serve(p broker.Inner, respond func(any)) func() {
 	return p.JoinGroup(broker.JoinGroup{Who: q.Who, Group: q.Group, Join: q.Join}, func(j group.Joined, err error) {
-		answer(joined{j, err})
+		respond(joined{j, err})
 	})
 }
 
@@ -83,7 +83,7 @@ func (r *Relay) JoinGroup(j broker.JoinGroup, done func(group.Joined, error)) (c
 	})
 }
 
-// syncGroup is SyncGroup of a broker.
+// syncGroup is the forwarded form of Broker.SyncGroup.
 type syncGroup struct {
 	Call  call
 	Who   broker.Who
@@ -93,13 +93,13 @@ type syncGroup struct {
 
 func (q syncGroup) name() call { return q.Call }
 
-func (q syncGroup) put(p broker.Inner, answer func(any)) func() {
+func (q syncGroup) serve(p broker.Inner, respond func(any)) func() {
 	return p.SyncGroup(broker.SyncGroup{Who: q.Who, Group: q.Group, Sync: q.Sync}, func(s group.Synced, err error) {
 		if err != nil {
-			answer(err)
+			respond(err)
 			return
 		}
-		answer(s)
+		respond(s)
 	})
 }
 
@@ -109,14 +109,14 @@ func (r *Relay) SyncGroup(s broker.SyncGroup, done func(group.Synced, error)) (c
 	return waitFor(r, s.Who, s.Group, q.Call, q, done)
 }
 
-// waitFor asks a coordinator for what may take long.
-func waitFor[A any](r *Relay, who broker.Who, name string, c call, q question, done func(A, error)) func() {
+// waitFor sends a group coordinator a request that may take long.
+func waitFor[A any](r *Relay, who broker.Who, name string, c call, q brokerRequest, done func(A, error)) func() {
 	var gone atomic.Bool
 	var cancel atomic.Pointer[func()]
-	deadline := r.o.Now().Add(joinTime)
-	r.withKeeper(who, name, r.o.Now().Add(usualTime), func() {
-		to := r.lead(r.keeper(name))
-		stop := askAbout(r, to, deadline, c, q, func(a A, err error) {
+	deadline := r.o.Now().Add(joinTimeout)
+	r.withOffsetsTopic(who, name, r.o.Now().Add(defaultTimeout), func() {
+		to := r.lead(r.groupPartition(name))
+		stop := askCancelable(r, to, deadline, c, q, func(a A, err error) {
 			done(a, broker.Coordination(err))
 		})
 		cancel.Store(&stop)
@@ -132,17 +132,17 @@ func waitFor[A any](r *Relay, who broker.Who, name string, c call, q question, d
 	}
 }
 
-// askKeeper asks a coordinator once.
-func askKeeper[A any](r *Relay, who broker.Who, name string, deadline time.Time, q question, done func(A, error)) {
-	r.withKeeper(who, name, deadline, func() {
-		to := r.lead(r.keeper(name))
+// askGroupCoordinator sends a group coordinator a request, without retries.
+func askGroupCoordinator[A any](r *Relay, who broker.Who, name string, deadline time.Time, q brokerRequest, done func(A, error)) {
+	r.withOffsetsTopic(who, name, deadline, func() {
+		to := r.lead(r.groupPartition(name))
 		ask(r, to, 0, deadline, q, func(a A, err error) {
 			done(a, broker.Coordination(err))
 		})
 	})
 }
 
-// heartbeat is Heartbeat of a broker.
+// heartbeat is the forwarded form of Broker.Heartbeat.
 type heartbeat struct {
 	who      broker.Who
 	group    string
@@ -150,13 +150,13 @@ type heartbeat struct {
 	beat     group.Heartbeat
 }
 
-func (q heartbeat) put(p broker.Inner, answer func(any)) func() {
+func (q heartbeat) serve(p broker.Inner, respond func(any)) func() {
 	h := broker.Heartbeat{Who: q.who, Group: q.group, Deadline: q.deadline, Heartbeat: q.beat}
-	p.Heartbeat(h, func(err error) { answer(orNil(err)) })
+	p.Heartbeat(h, func(err error) { respond(orNil(err)) })
 	return nil
 }
 
-// orNil keeps an error that is nil from being something.
+// orNil converts an error to a response, which is nil if there is no error.
 func orNil(err error) any {
 	if err == nil {
 		return nil
@@ -167,10 +167,10 @@ func orNil(err error) any {
 // Heartbeat implements broker.Port.
 func (r *Relay) Heartbeat(h broker.Heartbeat, done func(error)) {
 	q := heartbeat{h.Who, h.Group, h.Deadline, h.Heartbeat}
-	askKeeper(r, h.Who, h.Group, h.Deadline, q, func(_ nothing, err error) { done(err) })
+	askGroupCoordinator(r, h.Who, h.Group, h.Deadline, q, func(_ nothing, err error) { done(err) })
 }
 
-// leaveGroup is LeaveGroup of a broker.
+// leaveGroup is the forwarded form of Broker.LeaveGroup.
 type leaveGroup struct {
 	Who      broker.Who
 	Group    string
@@ -178,32 +178,32 @@ type leaveGroup struct {
 	Leave    group.Leave
 }
 
-func (q leaveGroup) put(p broker.Inner, answer func(any)) func() {
+func (q leaveGroup) serve(p broker.Inner, respond func(any)) func() {
 	l := broker.LeaveGroup{Who: q.Who, Group: q.Group, Deadline: q.Deadline, Leave: q.Leave}
-	p.LeaveGroup(l, func(errs []error, err error) { answer(oneOrAll(errs, err)) })
+	p.LeaveGroup(l, func(errs []error, err error) { respond(oneOrAll(errs, err)) })
 	return nil
 }
 
-// oneOrAll is the answer of those who refuse either items or all.
+// oneOrAll builds the response of a call that fails either for single items or as a whole.
 func oneOrAll(errs []error, err error) any {
 	if err != nil {
 		return err
 	}
-	return answers[refusal]{refusals(errs)}
+	return responses[itemError]{itemErrors(errs)}
 }
 
-// refusal is an error in a list.
-type refusal struct{ Err error }
+// itemError is the error of one item in a list.
+type itemError struct{ Err error }
 
-func refusals(errs []error) []refusal {
-	out := make([]refusal, len(errs))
+func itemErrors(errs []error) []itemError {
+	out := make([]itemError, len(errs))
 	for i, err := range errs {
 		out[i].Err = err
 	}
 	return out
 }
 
-func errorsOf(all []refusal) []error {
+func errorsOf(all []itemError) []error {
 	out := make([]error, len(all))
 	for i, r := range all {
 		out[i] = r.Err
@@ -214,20 +214,20 @@ func errorsOf(all []refusal) []error {
 // LeaveGroup implements broker.Port.
 func (r *Relay) LeaveGroup(l broker.LeaveGroup, done func([]error, error)) {
 	q := leaveGroup{l.Who, l.Group, l.Deadline, l.Leave}
-	askKeeper(r, l.Who, l.Group, l.Deadline, q, func(a answers[refusal], err error) { done(errorsOf(a.All), err) })
+	askGroupCoordinator(r, l.Who, l.Group, l.Deadline, q, func(a responses[itemError], err error) { done(errorsOf(a.All), err) })
 }
 
-// commitGroup is CommitGroup of a broker.
+// commitGroup is the forwarded form of Broker.CommitGroup.
 type commitGroup struct{ Commit broker.CommitGroup }
 
-func (q commitGroup) put(p broker.Inner, answer func(any)) func() {
-	p.CommitGroup(q.Commit, func(errs []error) { answer(answers[refusal]{refusals(errs)}) })
+func (q commitGroup) serve(p broker.Inner, respond func(any)) func() {
+	p.CommitGroup(q.Commit, func(errs []error) { respond(responses[itemError]{itemErrors(errs)}) })
 	return nil
 }
 
 // CommitGroup implements broker.Port.
 func (r *Relay) CommitGroup(c broker.CommitGroup, done func([]error)) {
-	askKeeper(r, c.Who, c.Group, c.Deadline, commitGroup{c}, func(a answers[refusal], err error) {
+	askGroupCoordinator(r, c.Who, c.Group, c.Deadline, commitGroup{c}, func(a responses[itemError], err error) {
 		errs := errorsOf(a.All)
 		if len(errs) != len(c.Offsets) {
 			errs = slices.Repeat([]error{orShort(err)}, len(c.Offsets))

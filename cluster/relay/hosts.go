@@ -12,20 +12,20 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// job is a question whose answer may take the disk, or other parts of the member: a desk leaves it to the pool.
+// job is a request that may block on the disk or on other parts of the node, so a handler runs it on the pool.
 type job interface {
-	// run asks p, and blocks. It returns a message, nil, or an error.
+	// run calls p, and blocks. It returns a message, nil, or an error.
 	run(ctx context.Context, p broker.Inner) any
 	until() time.Time
 }
 
-// outcome is what a member has made of a job.
+// outcome is the result of a job on one node.
 type outcome[A any] struct {
 	a   A
 	err error
 }
 
-// doHere does a job at this member.
+// doHere runs a job on this node.
 func doHere[A any](ctx context.Context, r *Relay, j job) (o outcome[A]) {
 	got := j.run(ctx, r.Inner)
 	o.a, _ = got.(A)
@@ -33,26 +33,26 @@ func doHere[A any](ctx context.Context, r *Relay, j job) (o outcome[A]) {
 	return o
 }
 
-// send has another member do a job. Nobody waits for it once counts says that it has lost its place: it may be frozen.
+// send runs a job on another node. It stops waiting once counts returns false for that node, which may be frozen.
 func send[A any](r *Relay, to record.MemberID, j job, counts func(record.MemberID) bool, done func(outcome[A])) {
 	ask(r, route{member: to}, 0, j.until(), j, unless(func(a A, err error) { done(outcome[A]{a, err}) }, func() error {
 		if counts(to) {
 			return nil
 		}
-		return fault.New(fault.Unreachable, "member %d has not answered, and its lease is over", to)
+		return fault.New(fault.Unreachable, "node %d has not responded, and its lease has expired", to)
 	}))
 }
 
-// start sends a job to a member. The function that it returns waits for the outcome, or does the job if the member is this one.
+// start sends a job to a node. The returned function waits for the outcome, or runs the job if the node is this one.
 func start[A any](r *Relay, to record.MemberID, j job, counts func(record.MemberID) bool) func(context.Context) outcome[A] {
 	if to == r.o.Self {
 		return func(ctx context.Context) outcome[A] { return doHere[A](ctx, r, j) }
 	}
-	answer := make(chan outcome[A], 1)
-	send(r, to, j, counts, func(o outcome[A]) { answer <- o })
+	result := make(chan outcome[A], 1)
+	send(r, to, j, counts, func(o outcome[A]) { result <- o })
 	return func(ctx context.Context) outcome[A] {
 		select {
-		case o := <-answer:
+		case o := <-result:
 			return o
 		case <-ctx.Done():
 			return outcome[A]{err: ctx.Err()}
@@ -60,7 +60,7 @@ func start[A any](r *Relay, to record.MemberID, j job, counts func(record.Member
 	}
 }
 
-// atAll puts a job to several members at the same time.
+// atAll runs a job on several nodes concurrently.
 func atAll[A any](
 	ctx context.Context, r *Relay, to []record.MemberID, j job, counts func(record.MemberID) bool,
 ) map[record.MemberID]outcome[A] {
@@ -75,7 +75,7 @@ func atAll[A any](
 	return all
 }
 
-// hosts are the members that run an application, ascending. One that runs nowhere is for this member to speak of.
+// hosts returns the nodes that run an application, ascending. For an application that runs nowhere it returns this node.
 func (r *Relay) hosts(a *placement.App) []record.MemberID {
 	if len(a.Hosts) == 0 {
 		return []record.MemberID{r.o.Self}
@@ -83,7 +83,7 @@ func (r *Relay) hosts(a *placement.App) []record.MemberID {
 	return slices.Sorted(maps.Keys(a.Hosts))
 }
 
-// hosting tells whether a member still runs an application.
+// hosting returns a function that reports whether a node still runs an application.
 func (r *Relay) hosting(name string) func(record.MemberID) bool {
 	return func(m record.MemberID) bool {
 		_, ok := r.Table().App(name).Hosts[m]
@@ -91,21 +91,21 @@ func (r *Relay) hosting(name string) func(record.MemberID) bool {
 	}
 }
 
-// there reports whether a member was heard of lately.
-func (r *Relay) there(m record.MemberID) bool {
+// isAlive reports whether a node is in the cluster and not marked away.
+func (r *Relay) isAlive(m record.MemberID) bool {
 	is := r.Table().Members[m]
 	return is != nil && !is.Away
 }
 
-// left reports whether an error of a host says that it is none any more, or is about to be none.
-func left(err error) bool {
+// hostGone reports whether an error means that a node no longer hosts the application, or is about to stop.
+func hostGone(err error) bool {
 	code := fault.CodeOf(err)
 	return code == fault.UnknownApp || code == fault.Unreachable || code == fault.Closing
 }
 
-// hostOf is the member that has a task. Where there is no such task, any host says what is wrong.
+// hostOf returns the node that runs a task. For an unknown task it returns any host, which reports the error.
 func (r *Relay) hostOf(a *placement.App, task string) record.MemberID {
-	if _, here := a.Hosts[r.o.Self]; here && task == "" { // of a global table, which every host has
+	if _, here := a.Hosts[r.o.Self]; here && task == "" { // a global table, which every host has
 		return r.o.Self
 	}
 	to := a.Tasks[task].Member
@@ -115,19 +115,19 @@ func (r *Relay) hostOf(a *placement.App, task string) record.MemberID {
 	return to
 }
 
-// atTask puts a job to the member that has a task.
+// atTask runs a job on the node that has a task.
 func atTask[A any](ctx context.Context, r *Relay, a *placement.App, task string, j job) (A, error) {
 	to := r.hostOf(a, task)
 	o := start[A](r, to, j, r.hosting(a.Name))(ctx)
 	return o.a, orMoving(o.err, a, task, to)
 }
 
-// orMoving is what an error of a host means to who has asked for one of its tasks.
+// orMoving translates the error of a host for a caller that requested one of its tasks.
 func orMoving(err error, a *placement.App, task string, from record.MemberID) error {
-	if err == nil || len(a.Hosts) == 0 || !left(err) {
+	if err == nil || len(a.Hosts) == 0 || !hostGone(err) {
 		return err
 	}
-	return fault.New(fault.TaskNotRunning, "task %s/%s is moving away from member %d: %v", a.Name, task, from, err).
+	return fault.New(fault.TaskNotRunning, "task %s/%s is moving away from node %d: %v", a.Name, task, from, err).
 		WithHint("ask again in a moment")
 }
 

@@ -12,49 +12,50 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// place is what a question is about: who leads it answers. The zero place is this member.
-type place struct {
+// target is the partition whose leader serves a request. The zero value stands for this node.
+type target struct {
 	topic     broker.TopicRef
 	partition record.Partition
 }
 
-// route is where a question goes.
+// route is the destination of a request.
 type route struct {
-	member record.MemberID
-	desk   int
-	at     place // what it is about, where that may move while somebody waits; else zero
+	member  record.MemberID
+	handler int
+	at      target // the partition, if a leader change should end the wait; else zero
 }
 
-// lead finds who answers for a place. What does not exist, or has no leader, is for this member to refuse.
-func (r *Relay) lead(at place) route {
+// lead finds the node that serves a target. For an unknown or leaderless partition that is this node, which returns the error.
+func (r *Relay) lead(at target) route {
 	l := r.Leader(broker.Who{}, at.topic, at.partition)
 	if !l.Known || l.Member == r.o.Self {
 		return route{member: r.o.Self}
 	}
 	t, err := r.Topic(broker.Who{}, at.topic)
-	if err != nil { // it was deleted in this moment
+	if err != nil { // the topic has just been deleted
 		return route{member: r.o.Self}
 	}
-	return route{l.Member, (int(t.ID[len(t.ID)-1]) + int(at.partition)) % desks, at}
+	return route{l.Member, (int(t.ID[len(t.ID)-1]) + int(at.partition)) % handlers, at}
 }
 
-// lookMoved is how often the leader is looked for while the one that was asked says nothing.
-const lookMoved = 500 * time.Millisecond
+// leaderPollInterval is how often a pending request checks whether the leader has changed.
+const leaderPollInterval = 500 * time.Millisecond
 
-// unlessMoved ends a question when somebody else leads than who was asked: that member may be frozen, and its connection
-// stays for seconds. It ends as if that had broken: nobody knows whether it was done, and what must not be done twice is not.
+// unlessMoved fails a pending request when another node becomes the leader: the old leader may be frozen, and its connection
+// stays open for seconds. The error is that of a broken connection: the outcome is unknown, so only idempotent requests are
+// retried.
 func (r *Relay) unlessMoved(to route, done func(any, error)) func(any, error) {
 	return unless(done, func() error {
 		is := r.Leader(broker.Who{}, to.at.topic, to.at.partition)
 		if !is.Known || is.Epoch == record.NoEpoch || is.Member == to.member {
 			return nil
 		}
-		return fault.New(fault.Unreachable, "member %d has not answered, and member %d leads now", to.member, is.Member).
-			WithHint("what was asked may or may not have been done")
+		return fault.New(fault.Unreachable, "node %d has not responded, and node %d leads now", to.member, is.Member).
+			WithHint("the request may or may not have been executed")
 	})
 }
 
-// unless returns what takes the answer for done. Until then it asks now and then whether waiting is in vain. done runs once.
+// unless wraps done. Until the response arrives it polls inVain, and an error from inVain ends the wait. done runs once.
 func unless[A any](done func(A, error), inVain func() error) func(A, error) {
 	var over atomic.Bool
 	var look *time.Timer
@@ -69,14 +70,14 @@ func unless[A any](done func(A, error), inVain func() error) func(A, error) {
 			var none A
 			once(none, err)
 		} else if !over.Load() {
-			look.Reset(lookMoved)
+			look.Reset(leaderPollInterval)
 		}
 	})
-	look.Reset(lookMoved)
+	look.Reset(leaderPollInterval)
 	return once
 }
 
-// has reports whether a partition has a replica on a member.
+// has reports whether a partition has a replica on a node.
 func has(t broker.Topic, p record.Partition, m record.MemberID) bool {
 	return int(p) < len(t.Partitions) &&
 		slices.ContainsFunc(t.Partitions[p].Replicas, func(r placement.Replica) bool { return r.Member == m })

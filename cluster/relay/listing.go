@@ -10,17 +10,19 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// listing is a question for all who lead a partition of an internal topic. Their answers become one list, ascending by name.
+// listing is a request to all leaders of the partitions of an internal topic. Their responses are merged into one list, sorted by
+// name.
 type listing[A any] struct {
 	r        *Relay
 	topic    broker.TopicRef
 	deadline time.Time
-	ask      question
+	ask      brokerRequest
 	name     func(A) string
 	done     func([]A, error)
 }
 
-// run asks all at once, and all again after a pause where one of them has not led yet, or does no more.
+// run queries all leaders concurrently. If one of them does not lead yet, or no longer leads, it queries all again after a
+// backoff.
 func (l listing[A]) run(attempt int) {
 	t, err := l.r.Topic(broker.Who{}, l.topic)
 	if err != nil {
@@ -29,19 +31,19 @@ func (l listing[A]) run(attempt int) {
 	}
 	all, routes := make([]int, len(t.Partitions)), make([]route, len(t.Partitions))
 	for p := range all {
-		all[p], routes[p] = p, l.r.lead(place{l.topic, record.Partition(p)})
+		all[p], routes[p] = p, l.r.lead(target{l.topic, record.Partition(p)})
 	}
 	shares := shareOut(all, func(p int) record.MemberID { return routes[p].member })
 	lists, errs := make([][]A, len(shares)), make([]error, len(shares))
 	var left atomic.Int64
 	left.Store(int64(len(shares)))
 	for n, s := range shares {
-		ask(l.r, routes[s.places[0]], 0, l.deadline, l.ask, func(a answers[A], err error) {
+		ask(l.r, routes[s.indexes[0]], 0, l.deadline, l.ask, func(a responses[A], err error) {
 			lists[n], errs[n] = a.All, err
 			if left.Add(-1) > 0 {
 				return
 			}
-			if delay := leaderBackoff.Delay(attempt); slices.ContainsFunc(errs, movable) && l.r.canRetry(delay, l.deadline) {
+			if delay := leaderBackoff.Delay(attempt); slices.ContainsFunc(errs, retriable) && l.r.canRetry(delay, l.deadline) {
 				time.AfterFunc(delay, func() { l.run(attempt + 1) })
 				return
 			}
@@ -50,7 +52,7 @@ func (l listing[A]) run(attempt int) {
 	}
 }
 
-// merge makes one list. What has just moved may be told by two.
+// merge builds one list. It drops duplicates: two nodes may report an item that has just moved.
 func (l listing[A]) merge(lists [][]A, errs []error) ([]A, error) {
 	for _, err := range errs {
 		if err != nil {

@@ -11,14 +11,15 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// queryRows is the first part of QueryRows of a member's applications, which answer in order. The rest is asked for again.
+// queryRows is the forwarded form of Applications.QueryRows. It returns only the first part, in order; the caller requests the
+// rest.
 type queryRows struct {
 	Who      broker.Who
 	Gets     []query.Get
 	Deadline time.Time
 }
 
-type rowAnswers = answers[query.Answer]
+type rowAnswers = responses[query.Answer]
 
 func (q queryRows) until() time.Time { return q.Deadline }
 
@@ -29,16 +30,16 @@ func (q queryRows) run(ctx context.Context, p broker.Inner) any {
 	return nil
 }
 
-// manyRows is a call of QueryRows, by the table of its beginning.
+// manyRows is one call of QueryRows. It routes by the metadata table as of its start.
 type manyRows struct {
 	r     *Relay
 	who   broker.Who
 	app   *placement.App
 	gets  []query.Get
-	tasks []string // of these
+	tasks []string // the task of each element of gets
 }
 
-// QueryRows implements broker.Applications. All members are asked at the same time, and none waits for another.
+// QueryRows implements broker.Applications. It queries all nodes concurrently, and no node waits for another.
 func (r *Relay) QueryRows(ctx context.Context, who broker.Who, gets []query.Get) iter.Seq[[]query.Answer] {
 	return func(yield func([]query.Answer) bool) {
 		if len(gets) == 0 {
@@ -53,14 +54,14 @@ func (r *Relay) QueryRows(ctx context.Context, who broker.Who, gets []query.Get)
 	}
 }
 
-// gather has one part of each share on its way at a time. This member's own are read here, while it waits for the others.
+// gather keeps one request in flight for each share. It reads the local share while it waits for the other nodes.
 func (m *manyRows) gather(ctx context.Context, shares []share, yield func([]query.Answer) bool) {
 	var own share
 	arrived := make(chan rowsPart, len(shares))
 	next := func(s share) {
 		if s.member == m.r.o.Self {
 			own = s
-		} else if len(s.places) > 0 {
+		} else if len(s.indexes) > 0 {
 			send(m.r, s.member, m.job(ctx, s), m.r.hosting(m.app.Name), func(o outcome[rowAnswers]) { arrived <- m.part(s, o) })
 		}
 	}
@@ -68,13 +69,13 @@ func (m *manyRows) gather(ctx context.Context, shares []share, yield func([]quer
 		next(s)
 	}
 	for open := len(m.gets); open > 0; {
-		if len(arrived) == 0 && len(own.places) > 0 {
+		if len(arrived) == 0 && len(own.indexes) > 0 {
 			arrived <- m.part(own, doHere[rowAnswers](ctx, m.r, m.job(ctx, own)))
 		}
 		select {
 		case p := <-arrived:
-			open -= len(p.answers)
-			if !yield(p.answers) {
+			open -= len(p.responses)
+			if !yield(p.responses) {
 				return
 			}
 			next(p.rest)
@@ -84,31 +85,31 @@ func (m *manyRows) gather(ctx context.Context, shares []share, yield func([]quer
 	}
 }
 
-// rowsPart is what a member has answered of its share, and what it has not yet.
+// rowsPart is a node's results for its share so far, and the rest of that share.
 type rowsPart struct {
-	answers []query.Answer
-	rest    share
+	responses []query.Answer
+	rest      share
 }
 
 func (m *manyRows) job(ctx context.Context, s share) job {
-	q := queryRows{m.who, make([]query.Get, len(s.places)), m.r.deadlineOf(ctx)}
-	for n, i := range s.places {
+	q := queryRows{m.who, make([]query.Get, len(s.indexes)), m.r.deadlineOf(ctx)}
+	for n, i := range s.indexes {
 		q.Gets[n] = m.gets[i]
 	}
 	return q
 }
 
-// part has one answer at least.
+// part returns at least one result.
 func (m *manyRows) part(s share, o outcome[rowAnswers]) rowsPart {
 	part := o.a.All
-	if len(part) == 0 || len(part) > len(s.places) {
-		part = make([]query.Answer, len(s.places))
+	if len(part) == 0 || len(part) > len(s.indexes) {
+		part = make([]query.Answer, len(s.indexes))
 		for n := range part {
 			part[n].Err = orShort(o.err)
 		}
 	}
-	for n, i := range s.places[:len(part)] {
+	for n, i := range s.indexes[:len(part)] {
 		part[n].Index, part[n].Err = i, orMoving(part[n].Err, m.app, m.tasks[i], s.member)
 	}
-	return rowsPart{part, share{s.member, s.places[len(part):]}}
+	return rowsPart{part, share{s.member, s.indexes[len(part):]}}
 }

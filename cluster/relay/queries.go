@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// queryRow is QueryRow of a member's applications.
+// queryRow is the forwarded form of Applications.QueryRow.
 type queryRow struct {
 	Who      broker.Who
 	Get      query.Get
@@ -31,7 +31,7 @@ func (r *Relay) QueryRow(ctx context.Context, who broker.Who, g query.Get) (quer
 	return atTask[query.Got](ctx, r, t.App(g.App), taskOf(t, g.Target, g.Partition, g.Owner), queryRow{who, g, r.deadlineOf(ctx)})
 }
 
-// queryPage is QueryPage of a member's applications.
+// queryPage is the forwarded form of Applications.QueryPage.
 type queryPage struct {
 	Who      broker.Who
 	Scan     query.Scan
@@ -44,7 +44,7 @@ func (q queryPage) run(ctx context.Context, p broker.Inner) any {
 	return orError(p.QueryPage(ctx, q.Who, q.Scan))
 }
 
-// QueryPage implements broker.Applications. A page ends where the tasks of its member do.
+// QueryPage implements broker.Applications. A page holds only rows of tasks on one node.
 func (r *Relay) QueryPage(ctx context.Context, who broker.Who, s query.Scan) (query.Page, error) {
 	t, first := r.Table(), s.Partition
 	if first == query.AnyPartition && s.Of == nil {
@@ -53,7 +53,7 @@ func (r *Relay) QueryPage(ctx context.Context, who broker.Who, s query.Scan) (qu
 	return atTask[query.Page](ctx, r, t.App(s.App), taskOf(t, s.Target, first, s.Of), queryPage{who, s, r.deadlineOf(ctx)})
 }
 
-// taskOf names the task that has a partition of a store, or a key of it; "" where there is no such store.
+// taskOf names the task that has a partition or a key of a state store; "" if there is no such store.
 func taskOf(t *placement.Table, of query.Target, p record.Partition, key []byte) string {
 	for n, sub := range t.App(of.App).Subs {
 		i := slices.IndexFunc(sub.Stores, func(s placement.Store) bool { return s.Name == of.Store })

@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// headBytes is about what a message needs beside its records and names, and partBytes what each partition adds.
+// headBytes estimates the size of a message without its records and names, and partBytes what each partition adds.
 const (
 	headBytes = 128
 	partBytes = 64
@@ -62,8 +62,8 @@ func produceBytes(p broker.Produce) int {
 	return headBytes + len(p.Topic) + len(p.Who.ClientID) + len(p.Who.Remote) + len(p.TransactionalID) + len(p.Frame)
 }
 
-// The frame of a produce is the end of the message, with its room: the log writes its header there, and nobody copies the
-// records again.
+// produce writes the frame last, including its header space: the log writes its header there, so the records are not copied
+// again.
 func (w *writer) produce(p broker.Produce, now time.Time) {
 	w.who(p.Who)
 	w.text(p.Topic)
@@ -106,7 +106,7 @@ func decodeProduced(b []byte) (any, error) {
 	return p, r.end()
 }
 
-// What a fetch reads. Earlier builds know the first two, and take the third for the second.
+// The isolation levels of a fetch. Earlier builds know the first two, and treat the third as the second.
 const (
 	readAll = iota
 	readCommitted
@@ -170,8 +170,8 @@ func decodeFetch(now func() time.Time) func([]byte) (any, error) {
 	}
 }
 
-// Behind what is told of the partitions stand all batches, so that they are copied once and arrive in one piece of memory.
-// Aborted transactions follow only where there are some.
+// encodeFetched writes all batches after the partition headers, so that they are copied once and arrive in one buffer. Aborted
+// transactions follow only if there are any.
 func encodeFetched(m any) ([]byte, error) {
 	f := m.(broker.Fetched)
 	if f.Release != nil {

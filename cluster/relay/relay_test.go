@@ -48,7 +48,7 @@ func TestErrand(t *testing.T) {
 }
 
 // wait is a Fetch of all partitions by member 1, on its way.
-func (w *town) wait(most int) (cancel func(), answer func() (text string, took time.Duration)) {
+func (w *testCluster) wait(most int) (cancel func(), response func() (text string, took time.Duration)) {
 	f := broker.Fetch{MinBytes: 1, MaxBytes: most, Deadline: time.Now().Add(10 * time.Second)}
 	for p := range w.topic.Partitions {
 		f.Partitions = append(f.Partitions, broker.FetchPartition{Topic: "t", Partition: record.Partition(p), MaxBytes: most})
@@ -74,36 +74,36 @@ func (w *town) wait(most int) (cancel func(), answer func() (text string, took t
 func TestFetch(t *testing.T) {
 	for name, test := range map[string]struct {
 		most int
-		do   func(w *town, cancel func())
+		do   func(w *testCluster, cancel func())
 		want string
 		took time.Duration
 	}{
-		"at its deadline":      {99, func(*town, func()) {}, "[] [] []", 10 * time.Second},
-		"with news":            {99, func(w *town, _ func()) { w.members[3].fake.put(2, "c") }, "[] [] [c]", time.Second},
-		"when the client goes": {99, func(_ *town, cancel func()) { cancel() }, "[] [] []", time.Second},
-		"without who is slow": {99, func(w *town, _ func()) {
+		"at its deadline":      {99, func(*testCluster, func()) {}, "[] [] []", 10 * time.Second},
+		"with news":            {99, func(w *testCluster, _ func()) { w.members[3].fake.serve(2, "c") }, "[] [] [c]", time.Second},
+		"when the client goes": {99, func(_ *testCluster, cancel func()) { cancel() }, "[] [] []", time.Second},
+		"without who is slow": {99, func(w *testCluster, _ func()) {
 			w.net.Set(2, 1, mem.Faults{Delay: time.Hour})
-			w.members[3].fake.put(2, "c")
+			w.members[3].fake.serve(2, "c")
 		}, "[] request timed out [c]", 2 * time.Second},
-		"without who is cut off": {99, func(w *town, _ func()) {
+		"without who is cut off": {99, func(w *testCluster, _ func()) {
 			w.net.Set(2, 1, mem.Faults{Cut: true})
-			time.AfterFunc(time.Second, func() { w.members[3].fake.put(2, "c") })
+			time.AfterFunc(time.Second, func() { w.members[3].fake.serve(2, "c") })
 		}, "[] member unreachable [c]", 2 * time.Second},
-		"where the leader is now": {99, func(w *town, _ func()) {
-			w.members[2].fake.put(2, "new")
+		"where the leader is now": {99, func(w *testCluster, _ func()) {
+			w.members[2].fake.serve(2, "new")
 			w.move(2, 2)
-			w.members[3].fake.put(0, "") // wakes who waits there
+			w.members[3].fake.serve(0, "") // wakes who waits there
 		}, "[] [] [new]", time.Second},
-		"within its limit": {3, func(w *town, _ func()) {
-			w.members[1].fake.put(0, "aaaa")
+		"within its limit": {3, func(w *testCluster, _ func()) {
+			w.members[1].fake.serve(0, "aaaa")
 		}, "[aaaa] [] []", time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newTown(t, Options{}, on(1), on(2), on(3))
-				cancel, answer := w.wait(test.most)
+				cancel, response := w.wait(test.most)
 				time.AfterFunc(time.Second, func() { test.do(w, cancel) })
-				if got, took := answer(); got != test.want || took != test.took {
+				if got, took := response(); got != test.want || took != test.took {
 					t.Errorf("got %s after %s, want %s after %s", got, took, test.want, test.took)
 				}
 			})
@@ -116,11 +116,11 @@ func TestFetch(t *testing.T) {
 func TestFetchNear(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTown(t, Options{}, on(2, 1), on(2, 1))
-		w.members[1].fake.put(0, "here")
-		w.members[2].fake.put(0, "there")
-		w.members[2].fake.put(1, "far")
-		if _, answer := w.wait(99); true {
-			if got, took := answer(); got != "[here] [far]" || took != 0 {
+		w.members[1].fake.serve(0, "here")
+		w.members[2].fake.serve(0, "there")
+		w.members[2].fake.serve(1, "far")
+		if _, response := w.wait(99); true {
+			if got, took := response(); got != "[here] [far]" || took != 0 {
 				t.Errorf("got %s after %s", got, took)
 			}
 		}
@@ -131,7 +131,7 @@ func TestFetchNear(t *testing.T) {
 // second before the first is answered.
 func TestLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, Options{MaxBytes: broker.FrameRoom + 6, MaxQuestions: 2}, on(1), on(2))
+		w := newTown(t, Options{MaxBytes: broker.FrameRoom + 6, MaxRequests: 2}, on(1), on(2))
 		produce := func(p record.Partition, text string) chan error {
 			done := make(chan error, 1)
 			frame := append(make([]byte, broker.FrameRoom), text...)
@@ -195,8 +195,8 @@ func TestProduceWithin(t *testing.T) {
 		produced := make(chan error, 1)
 		w.members[1].Produce(p, func(a broker.Produced) { produced <- a.Err })
 		err := <-produced
-		_, answer := w.wait(100)
-		if got, _ := answer(); err != nil || got != "[txn:batch]" {
+		_, response := w.wait(100)
+		if got, _ := response(); err != nil || got != "[txn:batch]" {
 			t.Errorf("%s, %v", got, err)
 		}
 	})

@@ -8,20 +8,20 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 )
 
-// measure asks for the sizes of logs.
+// measure requests the sizes of logs.
 type measure struct {
 	Who      broker.Who
 	Wanted   []broker.PartitionName
 	Deadline time.Time
 }
 
-// size answers one partition of measure, in bytes; -1: it is not there, or damaged.
+// size is the result of measure for one partition, in bytes; -1 if the log is missing or damaged.
 type size struct {
 	Bytes int64
 	Err   error
 }
 
-func (q measure) put(p broker.Inner, answer func(any)) func() {
+func (q measure) serve(p broker.Inner, respond func(any)) func() {
 	p.DescribeLogDir(q.Who, q.Wanted, q.Deadline, func(d broker.LogDir) {
 		has := sizesIn(d)
 		out := make([]size, len(q.Wanted))
@@ -32,7 +32,7 @@ func (q measure) put(p broker.Inner, answer func(any)) func() {
 				out[i] = size{Bytes: -1, Err: d.Err}
 			}
 		}
-		answer(answers[size]{out})
+		respond(responses[size]{out})
 	})
 	return nil
 }
@@ -45,24 +45,24 @@ func sizesIn(d broker.LogDir) map[broker.PartitionName]int64 {
 	return has
 }
 
-// DescribeLogDir implements broker.Port. Wanted partitions without a replica on this member are measured by their leaders.
+// DescribeLogDir implements broker.Port. Wanted partitions without a replica on this node are measured by their leaders.
 func (r *Relay) DescribeLogDir(who broker.Who, wanted []broker.PartitionName, deadline time.Time, done func(broker.LogDir)) {
 	deadline = r.by(deadline)
 	r.Inner.DescribeLogDir(who, wanted, deadline, func(d broker.LogDir) {
 		here := sizesIn(d)
 		rest := slices.DeleteFunc(slices.Clone(wanted), func(w broker.PartitionName) bool {
 			_, ok := here[w]
-			return ok || r.lead(placeOf(w.Topic, w.Partition)).member == r.o.Self
+			return ok || r.lead(targetOf(w.Topic, w.Partition)).member == r.o.Self
 		})
 		if len(rest) == 0 {
 			done(d)
 			return
 		}
-		e := errand[broker.PartitionName, size]{
-			r: r, deadline: deadline, items: rest, twice: true, refused: size{Bytes: -1},
-			place: func(p broker.PartitionName) place { return placeOf(p.Topic, p.Partition) },
-			ask:   func(p []broker.PartitionName) question { return measure{who, p, deadline} },
-			errOf: func(a *size) *error { return &a.Err },
+		e := splitRequest[broker.PartitionName, size]{
+			r: r, deadline: deadline, items: rest, idempotent: true, refused: size{Bytes: -1},
+			target: func(p broker.PartitionName) target { return targetOf(p.Topic, p.Partition) },
+			ask:    func(p []broker.PartitionName) brokerRequest { return measure{who, p, deadline} },
+			errOf:  func(a *size) *error { return &a.Err },
 			done: func(sizes []size) {
 				for i, s := range sizes {
 					if s.Bytes >= 0 {

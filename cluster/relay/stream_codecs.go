@@ -12,8 +12,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// streamCodecs are those of streams and queues. What comes with every record is written field by field. The rest is JSON, in
-// which times stay what they are: package plain would take them for deadlines.
+// streamCodecs returns the codecs for streams and queues. Per-record messages are encoded field by field. The rest is JSON with
+// times unchanged; package plain would treat them as deadlines.
 func streamCodecs(now func() time.Time) []actors.Codec {
 	return []actors.Codec{
 		compact(200, bulk, func(w *writer, q produceIf) { w.produceIf(q.Produce, now()) },
@@ -49,13 +49,13 @@ const (
 	bulk  = true
 )
 
-// compact makes a codec of how a message is written and read.
+// compact builds a codec from the functions that write and read a message.
 func compact[M any](number uint32, inBulk bool, write func(*writer, M), read func(*reader) M) actors.Codec {
 	var zero M
 	return untyped(number, inBulk, zero, func(w *writer, m any) { write(w, m.(M)) }, func(r *reader) any { return read(r) })
 }
 
-// untyped is the part of compact that need not be compiled for each message.
+// untyped is the non-generic part of compact, so that it is not compiled for each message type.
 func untyped(number uint32, inBulk bool, zero any, write func(*writer, any), read func(*reader) any) actors.Codec {
 	return actors.Codec{
 		Number: number, Type: zero, Bulk: inBulk,
@@ -88,13 +88,13 @@ func rareRequest[Q any](number uint32, now func() time.Time) actors.Codec {
 	return request(number, small, now, writeJSON[Q], readJSON[Q])
 }
 
-// writeJSON writes the end of a message. What a client has set stays as it is, also where it has a > or a &.
+// writeJSON writes the last field of a message. It does not escape > and &, so values set by a client stay unchanged.
 func writeJSON[M any](w *writer, m M) {
 	out := json.NewEncoder(w)
 	out.SetEscapeHTML(false)
 	w.bad = out.Encode(m)
 	if w.bad == nil {
-		w.b = w.b[:len(w.b)-1] // the end of the line
+		w.b = w.b[:len(w.b)-1] // drop the newline
 	}
 }
 
@@ -151,7 +151,7 @@ func (w *writer) record(rec *record.Record) {
 	}
 }
 
-// record reads one whose bytes stay in the message.
+// record reads a record whose bytes alias the message.
 func (r *reader) record() record.Record {
 	return record.Record{
 		Offset: record.Offset(r.number()), TimestampMs: r.number(), Key: r.nullable(), Value: r.nullable(),

@@ -13,27 +13,27 @@ import (
 
 // OpenRows implements broker.StreamRows.
 func (r *Relay) OpenRows(at broker.At, o broker.OpenRows, done func(queuestate.Life, error)) {
-	askStream(r, at, o, twice, done)
+	askStream(r, at, o, idempotent, done)
 }
 
 // LoadRows implements broker.StreamRows.
 func (r *Relay) LoadRows(at broker.At, q queuestate.Load, done func(queuestate.Loaded, error)) {
-	askStream(r, at, q, twice, done)
+	askStream(r, at, q, idempotent, done)
 }
 
 // SaveRows implements broker.StreamRows.
 func (r *Relay) SaveRows(at broker.At, s broker.SaveRows, done func(stream.Done, error)) {
-	askStream(r, at, s, twice, done)
+	askStream(r, at, s, idempotent, done)
 }
 
 // HasQueues implements broker.StreamRows.
 func (r *Relay) HasQueues(at broker.At, q queuestate.HasQueues, done func(queuestate.Has, error)) {
-	askStream(r, at, q, twice, done)
+	askStream(r, at, q, idempotent, done)
 }
 
 // PageOfQueues implements broker.StreamRows.
 func (r *Relay) PageOfQueues(at broker.At, q queuestate.Queues, done func(queuestate.Listed, error)) {
-	askStream(r, at, q, twice, done)
+	askStream(r, at, q, idempotent, done)
 }
 
 // ListQueues implements broker.Streams.

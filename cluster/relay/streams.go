@@ -12,103 +12,104 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// ofStream is a request to a stream, or for the rows of one, on its way to the broker of the partition's leader.
+// ofStream is a request to a stream, or for its state rows, forwarded to the leader of the partition.
 type ofStream[Q any] struct {
 	at      broker.At
 	request Q
 }
 
-func (q ofStream[Q]) put(p broker.Inner, answer func(any)) func() {
-	putToStream(p, q.at, q.request, answer)
+func (q ofStream[Q]) serve(p broker.Inner, respond func(any)) func() {
+	serveStream(p, q.at, q.request, respond)
 	return nil
 }
 
-// putToStream stands apart from ofStream, whose methods are compiled once for each kind of request.
-func putToStream(p broker.Inner, at broker.At, request any, answer func(any)) {
+// serveStream is separate from ofStream, whose methods are compiled once for each request type.
+func serveStream(p broker.Inner, at broker.At, request any, respond func(any)) {
 	switch r := request.(type) {
 	case stream.Publish:
-		p.Publish(at, r, either[stream.Published](answer))
+		p.Publish(at, r, either[stream.Published](respond))
 	case stream.Describe:
-		p.DescribeStream(at, r, either[stream.Description](answer))
+		p.DescribeStream(at, r, either[stream.Description](respond))
 	case stream.Find:
-		p.FindRecords(at, r, either[broker.FoundRecords](answer))
+		p.FindRecords(at, r, either[broker.FoundRecords](respond))
 	case stream.Purge:
-		p.PurgeStream(at, r, either[stream.Removed](answer))
+		p.PurgeStream(at, r, either[stream.Removed](respond))
 	case stream.Remove:
-		p.RemoveRecord(at, r, either[stream.Removed](answer))
+		p.RemoveRecord(at, r, either[stream.Removed](respond))
 	case stream.PutQueue:
-		p.PutQueue(at, r, either[stream.Put](answer))
+		p.PutQueue(at, r, either[stream.Put](respond))
 	case stream.DeleteQueue:
-		p.DeleteQueue(at, r, either[stream.Done](answer))
+		p.DeleteQueue(at, r, either[stream.Done](respond))
 	case stream.PauseQueue:
-		p.PauseQueue(at, r, either[queue.Description](answer))
+		p.PauseQueue(at, r, either[queue.Description](respond))
 	case stream.ResetQueue:
-		p.ResetQueue(at, r, either[queue.Description](answer))
+		p.ResetQueue(at, r, either[queue.Description](respond))
 	case stream.DescribeQueues:
-		p.DescribeQueues(at, r, either[stream.Queues](answer))
+		p.DescribeQueues(at, r, either[stream.Queues](respond))
 	case stream.Settle:
-		p.Settle(at, r, either[stream.Done](answer))
+		p.Settle(at, r, either[stream.Done](respond))
 	case broker.OpenRows:
-		p.OpenRows(at, r, either[queuestate.Life](answer))
+		p.OpenRows(at, r, either[queuestate.Life](respond))
 	case queuestate.Load:
-		p.LoadRows(at, r, either[queuestate.Loaded](answer))
+		p.LoadRows(at, r, either[queuestate.Loaded](respond))
 	case broker.SaveRows:
-		p.SaveRows(at, r, either[stream.Done](answer))
+		p.SaveRows(at, r, either[stream.Done](respond))
 	case queuestate.HasQueues:
-		p.HasQueues(at, r, either[queuestate.Has](answer))
+		p.HasQueues(at, r, either[queuestate.Has](respond))
 	case queuestate.Queues:
-		p.PageOfQueues(at, r, either[queuestate.Listed](answer))
+		p.PageOfQueues(at, r, either[queuestate.Listed](respond))
 	default:
-		answer(fault.New(fault.InvalidRequest, "%T is no request to a stream", r))
+		respond(fault.New(fault.InvalidRequest, "%T is no request to a stream", r))
 	}
 }
 
-// either answers with the error, where there is one.
-func either[A any](answer func(any)) func(A, error) {
+// either returns a callback that responds with the error if there is one, else with the value.
+func either[A any](respond func(any)) func(A, error) {
 	return func(a A, err error) {
 		if err != nil {
-			answer(err)
+			respond(err)
 			return
 		}
-		answer(a)
+		respond(a)
 	}
 }
 
-// leadStream finds who answers for a stream. While a member's build does not know the question, that is this one: it refuses.
+// leadStream finds the node that serves a stream. While any node runs a build without streams, that is this node, which returns
+// the error.
 func (r *Relay) leadStream(at broker.At) route {
-	to := r.lead(place{broker.TopicRef{Name: at.Topic, ID: at.TopicID}, at.Partition})
+	to := r.lead(target{broker.TopicRef{Name: at.Topic, ID: at.TopicID}, at.Partition})
 	if to.member != r.o.Self && broker.CheckStreams(r.Table()) != nil {
 		return route{member: r.o.Self}
 	}
 	return to
 }
 
-// Whether a request may be asked again where it got lost on the way, so that nobody knows whether it was done.
+// Whether a request may be retried after it was lost, when its outcome is unknown.
 const (
-	once  = false // a second one would tell something else, or take what has come since
-	twice = true
+	notIdempotent = false // a retry would return a different result, or affect newer records
+	idempotent    = true
 )
 
-// askLeader asks whoever leads, and again after a pause where somebody else may answer better.
-func askLeader[A any](r *Relay, lead func() route, deadline time.Time, q question, repeats bool, attempt int, done func(A, error)) {
+// askLeader sends a request to the leader, and retries with backoff after a retriable error.
+func askLeader[A any](r *Relay, lead func() route, deadline time.Time, q brokerRequest, mayRetry bool, attempt int, done func(A, error)) {
 	to := lead()
 	ask(r, to, 0, deadline, q, func(a A, err error) {
-		err = r.heard(to.member, err)
+		err = r.remoteError(to.member, err)
 		delay := leaderBackoff.Delay(attempt)
-		if !movable(err) || !repeats && fault.CodeOf(err) == fault.Unreachable || !r.canRetry(delay, deadline) {
+		if !retriable(err) || !mayRetry && fault.CodeOf(err) == fault.Unreachable || !r.canRetry(delay, deadline) {
 			done(a, err)
 			return
 		}
-		time.AfterFunc(delay, func() { askLeader(r, lead, deadline, q, repeats, attempt+1, done) })
+		time.AfterFunc(delay, func() { askLeader(r, lead, deadline, q, mayRetry, attempt+1, done) })
 	})
 }
 
-func askStream[Q, A any](r *Relay, at broker.At, request Q, repeats bool, done func(A, error)) {
+func askStream[Q, A any](r *Relay, at broker.At, request Q, mayRetry bool, done func(A, error)) {
 	at.Deadline = r.by(at.Deadline)
-	askLeader(r, func() route { return r.leadStream(at) }, at.Deadline, ofStream[Q]{at, request}, repeats, 0, done)
+	askLeader(r, func() route { return r.leadStream(at) }, at.Deadline, ofStream[Q]{at, request}, mayRetry, 0, done)
 }
 
-// Publish implements broker.Streams. It travels by the lane of Produce, and keeps its order with that too.
+// Publish implements broker.Streams. It uses the same lane as Produce, so the two keep their relative order.
 func (r *Relay) Publish(at broker.At, p stream.Publish, done func(stream.Published, error)) {
 	to := r.leadStream(at)
 	if to.member == r.o.Self {
@@ -118,7 +119,7 @@ func (r *Relay) Publish(at broker.At, p stream.Publish, done func(stream.Publish
 	at.Deadline = r.by(at.Deadline)
 	ask(r, to, proposedBytes(p), at.Deadline, ofStream[stream.Publish]{at, p}, func(a stream.Published, err error) {
 		if err != nil || len(a.Receipts) != len(p.Records) {
-			a, err = stream.Published{}, r.heard(to.member, orShort(err))
+			a, err = stream.Published{}, r.remoteError(to.member, orShort(err))
 		}
 		done(a, err)
 	})
@@ -133,54 +134,54 @@ func proposedBytes(p stream.Publish) (n int) {
 
 // DescribeStream implements broker.Streams.
 func (r *Relay) DescribeStream(at broker.At, q stream.Describe, done func(stream.Description, error)) {
-	askStream(r, at, q, twice, done)
+	askStream(r, at, q, idempotent, done)
 }
 
 // FindRecords implements broker.Streams.
 func (r *Relay) FindRecords(at broker.At, q stream.Find, done func(broker.FoundRecords, error)) {
-	askStream(r, at, q, twice, done)
+	askStream(r, at, q, idempotent, done)
 }
 
 // PurgeStream implements broker.Streams.
 func (r *Relay) PurgeStream(at broker.At, p stream.Purge, done func(stream.Removed, error)) {
-	askStream(r, at, p, once, done)
+	askStream(r, at, p, notIdempotent, done)
 }
 
 // RemoveRecord implements broker.Streams.
 func (r *Relay) RemoveRecord(at broker.At, m stream.Remove, done func(stream.Removed, error)) {
-	if err := meta.KnowErasure(r.Table()); m.Erase && err != nil { // a leader of an earlier build would only remove it
+	if err := meta.KnowErasure(r.Table()); m.Erase && err != nil { // a leader of an earlier build would remove the record without erasing it
 		done(stream.Removed{}, err)
 		return
 	}
-	askStream(r, at, m, once, done)
+	askStream(r, at, m, notIdempotent, done)
 }
 
 // PutQueue implements broker.Streams.
 func (r *Relay) PutQueue(at broker.At, p stream.PutQueue, done func(stream.Put, error)) {
-	askStream(r, at, p, twice, done)
+	askStream(r, at, p, idempotent, done)
 }
 
 // DeleteQueue implements broker.Streams.
 func (r *Relay) DeleteQueue(at broker.At, d stream.DeleteQueue, done func(stream.Done, error)) {
-	askStream(r, at, d, once, done)
+	askStream(r, at, d, notIdempotent, done)
 }
 
 // PauseQueue implements broker.Streams.
 func (r *Relay) PauseQueue(at broker.At, p stream.PauseQueue, done func(queue.Description, error)) {
-	askStream(r, at, p, twice, done)
+	askStream(r, at, p, idempotent, done)
 }
 
 // ResetQueue implements broker.Streams.
 func (r *Relay) ResetQueue(at broker.At, m stream.ResetQueue, done func(queue.Description, error)) {
-	askStream(r, at, m, once, done)
+	askStream(r, at, m, notIdempotent, done)
 }
 
 // DescribeQueues implements broker.Streams.
 func (r *Relay) DescribeQueues(at broker.At, q stream.DescribeQueues, done func(stream.Queues, error)) {
-	askStream(r, at, q, twice, done)
+	askStream(r, at, q, idempotent, done)
 }
 
-// Settle implements broker.Streams. It travels by the lane of takes and questions, so that none of them overtakes it.
+// Settle implements broker.Streams. It uses the same lane as takes and other small requests, so that none of them overtakes it.
 func (r *Relay) Settle(at broker.At, s stream.Settle, done func(stream.Done, error)) {
-	askStream(r, at, s, twice, done)
+	askStream(r, at, s, idempotent, done)
 }

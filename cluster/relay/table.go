@@ -8,24 +8,24 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// tellVersion asks for the version of a member's metadata.
-type tellVersion struct{}
+// getVersion requests the version of a node's metadata table.
+type getVersion struct{}
 
-// version answers tellVersion.
+// version is the response to getVersion.
 type version struct{ Table uint64 }
 
-func (tellVersion) put(p broker.Inner, answer func(any)) func() {
-	answer(version{p.Table().Version})
+func (getVersion) serve(p broker.Inner, respond func(any)) func() {
+	respond(version{p.Table().Version})
 	return nil
 }
 
 // tableBackoff is the delay between two polls of the local metadata table, which usually catches up within one message delay.
 var tableBackoff = backoff.Policy{Min: time.Millisecond, Max: 50 * time.Millisecond}
 
-// CatchUp runs done when the table here is as new as that of another member is now, or, with false, when that one cannot be
-// asked, and at the deadline. It does not block.
+// CatchUp calls done(true) once the local metadata table is as new as that of another node is now. It calls done(false) if that
+// node cannot be reached, or at the deadline. It does not block.
 func (r *Relay) CatchUp(with record.MemberID, deadline time.Time, done func(caughtUp bool)) {
-	ask(r, route{member: with}, 0, deadline, tellVersion{}, func(v version, err error) {
+	ask(r, route{member: with}, 0, deadline, getVersion{}, func(v version, err error) {
 		if err != nil {
 			done(false)
 			return

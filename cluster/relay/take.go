@@ -9,17 +9,18 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// leaderless is how long a take looks for a leader, however long it may wait for records: its worker should hear of that.
-const leaderless = 10 * time.Second
+// maxLeaderless is how long a take retries without a leader, however long it may wait for records: the worker should learn of the
+// outage.
+const maxLeaderless = 10 * time.Second
 
-// take is Take of a broker.
+// take is the forwarded form of Broker.Take.
 type take struct {
 	call
 	at      broker.At
 	request stream.Take
 }
 
-// taken answers take. Only the answer travels; the member that holds one knows what it is about.
+// taken is the response to take. Only Taken is encoded; the node that holds the value fills in the other fields.
 type taken struct {
 	broker.Taken
 	at    broker.At
@@ -28,17 +29,17 @@ type taken struct {
 
 func (q take) name() call { return q.call }
 
-func (q take) put(p broker.Inner, answer func(any)) func() {
+func (q take) serve(p broker.Inner, respond func(any)) func() {
 	return p.Take(q.at, q.request, func(a broker.Taken, err error) {
 		if err != nil {
-			answer(err)
+			respond(err)
 			return
 		}
-		answer(taken{a, q.at, q.request.Name})
+		respond(taken{a, q.at, q.request.Name})
 	})
 }
 
-// giveBack tells the queue that nobody got the records. Where that fails, they come again when their wait is over.
+// giveBack returns undelivered records to the queue. If that fails, they are redelivered when their ack wait expires.
 func (t taken) giveBack(p broker.Streams) {
 	if len(t.Deliveries) > 0 {
 		t.at.Deadline = time.Time{}
@@ -51,28 +52,28 @@ func (r *Relay) Take(at broker.At, t stream.Take, done func(broker.Taken, error)
 	if at.Deadline.IsZero() {
 		at.Deadline = r.by(at.Deadline).Add(t.Wait)
 	}
-	k := &taking{r: r, at: at, request: t, until: r.o.Now().Add(t.Wait), done: done}
+	k := &takeCall{r: r, at: at, request: t, until: r.o.Now().Add(t.Wait), done: done}
 	k.attempt()
 	return k.abandon
 }
 
-// taking is one Take under way. One goroutine works on it at a time, and any may abandon it.
-type taking struct {
+// takeCall is one Take in progress. One goroutine works on it at a time, and any goroutine may abandon it.
+type takeCall struct {
 	r       *Relay
 	at      broker.At
 	request stream.Take
-	until   time.Time // its wait
+	until   time.Time // end of the wait
 	done    func(broker.Taken, error)
 
 	retries int
-	refused time.Time     // last
+	refused time.Time     // time of the last retriable error
 	waited  time.Duration // sum of the delays of those retries
 
-	cancel atomic.Pointer[func()] // of the newest try
+	cancel atomic.Pointer[func()] // of the latest attempt
 	gone   atomic.Bool
 }
 
-func (k *taking) attempt() {
+func (k *takeCall) attempt() {
 	to, mine := k.r.leadStream(k.at), new(func() {})
 	k.cancel.Store(mine)
 	var cancel func()
@@ -80,32 +81,32 @@ func (k *taking) attempt() {
 		cancel = k.r.Inner.Take(k.at, k.request, k.answered)
 	} else {
 		cancel = k.r.takeAt(to, take{k.r.newCall(), k.at, k.request}, func(a broker.Taken, err error) {
-			k.answered(a, k.r.heard(to.member, err))
+			k.answered(a, k.r.remoteError(to.member, err))
 		})
 	}
-	k.cancel.CompareAndSwap(mine, &cancel) // unless the next try has begun already
+	k.cancel.CompareAndSwap(mine, &cancel) // unless the next attempt has already begun
 	if k.gone.Load() {
 		cancel()
 	}
 }
 
-func (k *taking) abandon() {
+func (k *takeCall) abandon() {
 	k.gone.Store(true)
 	(*k.cancel.Load())()
 }
 
-func (k *taking) answered(a broker.Taken, err error) {
-	if !movable(err) {
+func (k *takeCall) answered(a broker.Taken, err error) {
+	if !retriable(err) {
 		k.done(a, err)
 		return
 	}
 	now := k.r.o.Now()
-	if now.Sub(k.refused) > leaderless { // it has had a leader since
+	if now.Sub(k.refused) > maxLeaderless { // the partition has had a leader since then
 		k.retries, k.waited = 0, 0
 	}
 	delay := leaderBackoff.Delay(k.retries)
 	k.refused, k.retries, k.waited = now, k.retries+1, k.waited+delay
-	if k.gone.Load() || k.waited > leaderless || !k.r.canRetry(delay, k.at.Deadline) {
+	if k.gone.Load() || k.waited > maxLeaderless || !k.r.canRetry(delay, k.at.Deadline) {
 		k.done(a, err)
 		return
 	}
@@ -115,17 +116,17 @@ func (k *taking) answered(a broker.Taken, err error) {
 	})
 }
 
-// takeAt has a take wait at another member. After cancel, done hears soon, whatever that member does; records that come behind
-// that go back.
+// takeAt forwards a take to another node. After cancel, done runs soon, whatever that node does; records that arrive later go
+// back to the queue.
 func (r *Relay) takeAt(to route, q take, done func(broker.Taken, error)) (cancel func()) {
 	if n := r.takes.Add(1); n > r.o.MaxTakes {
 		r.takes.Add(-1)
-		done(broker.Taken{}, fault.New(fault.ThrottlingQuotaExceeded, "%d takes wait at other members, the last at member %d", n-1, to.member).
-			WithHint("retry later, or connect to the member that leads the partition"))
+		done(broker.Taken{}, fault.New(fault.ThrottlingQuotaExceeded, "%d takes wait at other nodes, the last at node %d", n-1, to.member).
+			WithHint("retry later, or connect to the node that leads the partition"))
 		return func() {}
 	}
 	var over atomic.Bool
-	r.desk(to).Ask(q.at.Deadline, q, func(m any, err error) {
+	r.handler(to).Ask(q.at.Deadline, q, func(m any, err error) {
 		r.takes.Add(-1)
 		a, ok := m.(taken)
 		if !ok {
@@ -141,8 +142,8 @@ func (r *Relay) takeAt(to route, q take, done func(broker.Taken, error)) (cancel
 		if over.Load() {
 			return
 		}
-		r.desk(to).Ask(r.o.Now().Add(patience), giveUp{q.call}, func(_ any, err error) {
-			if err != nil && over.CompareAndSwap(false, true) { // else the answer is on its way
+		r.handler(to).Ask(r.o.Now().Add(cancelTimeout), cancelRequest{q.call}, func(_ any, err error) {
+			if err != nil && over.CompareAndSwap(false, true) { // else the response is on its way
 				done(broker.Taken{}, err)
 			}
 		})

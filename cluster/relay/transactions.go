@@ -13,24 +13,24 @@ import (
 
 var transactionsTopic = broker.TopicRef{Name: config.TransactionsTopic}
 
-// decider is where the row of a transactional id is: the leader there has its coordinator. Before the first id of all it
-// is this member, so builds without transactions never get a question about one.
-func (r *Relay) decider(id string) place {
+// txnPartition returns the partition that stores a transactional id; its leader is the coordinator. Before the transactions topic
+// exists, it returns the zero value, so builds without transactions never receive a request about one.
+func (r *Relay) txnPartition(id string) target {
 	t, err := r.Topic(broker.Who{}, transactionsTopic)
 	if err != nil {
-		return place{}
+		return target{}
 	}
-	return place{transactionsTopic, txn.PartitionOf(id, int32(len(t.Partitions)))}
+	return target{transactionsTopic, txn.PartitionOf(id, int32(len(t.Partitions)))}
 }
 
-// askDecider asks the coordinator of an id until one answers: unlike members of a group, a producer has nothing more to tell
-// the next one. Only an upgrade is not waited for.
-func askDecider[A any](r *Relay, id string, deadline time.Time, q question, refused A, errOf func(*A) *error, done func(A)) {
+// askTxnCoordinator sends a request to the coordinator of an id, and retries until one responds: unlike a group member, a
+// producer has nothing more to send to a new coordinator. It does not wait for an upgrade to finish.
+func askTxnCoordinator[A any](r *Relay, id string, deadline time.Time, q brokerRequest, refused A, errOf func(*A) *error, done func(A)) {
 	asked := 0
-	e := errand[string, A]{
-		r: r, deadline: deadline, items: []string{id}, place: r.decider, errOf: errOf, refused: refused,
-		twice: true, patient: meta.KnowTransactions(r.Table()) == nil,
-		ask: func([]string) question { asked++; return q },
+	e := splitRequest[string, A]{
+		r: r, deadline: deadline, items: []string{id}, target: r.txnPartition, errOf: errOf, refused: refused,
+		idempotent: true, awaitCoordinator: meta.KnowTransactions(r.Table()) == nil,
+		ask: func([]string) brokerRequest { asked++; return q },
 		done: func(a []A) {
 			err := errOf(&a[0])
 			*err = broker.Coordination(*err)
@@ -43,18 +43,18 @@ func askDecider[A any](r *Relay, id string, deadline time.Time, q question, refu
 	e.run()
 }
 
-func errOfRefusal(a *refusal) *error { return &a.Err }
+func errOfItem(a *itemError) *error { return &a.Err }
 
-// answerError answers a question of one item, of which only an error can be said.
-func answerError(answer func(any)) func(error) {
-	return func(err error) { answer(answers[refusal]{[]refusal{{err}}}) }
+// respondError returns the callback for a single-item request whose only result is an error.
+func respondError(respond func(any)) func(error) {
+	return func(err error) { respond(responses[itemError]{[]itemError{{err}}}) }
 }
 
-// initProducer is InitProducer of a broker, with a transactional id.
+// initProducer is the forwarded form of Broker.InitProducer, with a transactional id.
 type initProducer struct{ Init broker.InitProducer }
 
-func (q initProducer) put(p broker.Inner, answer func(any)) func() {
-	p.InitProducer(q.Init, func(a broker.InitedProducer) { answer(answers[broker.InitedProducer]{[]broker.InitedProducer{a}}) })
+func (q initProducer) serve(p broker.Inner, respond func(any)) func() {
+	p.InitProducer(q.Init, func(a broker.InitedProducer) { respond(responses[broker.InitedProducer]{[]broker.InitedProducer{a}}) })
 	return nil
 }
 
@@ -65,26 +65,26 @@ func (r *Relay) InitProducer(p broker.InitProducer, done func(broker.InitedProdu
 		return
 	}
 	p.Deadline = r.by(p.Deadline)
-	askDecider(r, *p.TransactionalID, p.Deadline, initProducer{p}, broker.InitedProducer{ID: record.NoProducer, Epoch: -1},
+	askTxnCoordinator(r, *p.TransactionalID, p.Deadline, initProducer{p}, broker.InitedProducer{ID: record.NoProducer, Epoch: -1},
 		func(a *broker.InitedProducer) *error { return &a.Err }, done)
 }
 
-// addToTransaction is AddToTransaction of a broker, or Enlist.
+// addToTransaction is the forwarded form of Broker.AddToTransaction, or Enlist.
 type addToTransaction struct {
 	Add     broker.AddToTransaction
-	Replica bool // asks
+	Replica bool // the request comes from a replica: Enlist
 }
 
-func (q addToTransaction) put(p broker.Inner, answer func(any)) func() {
+func (q addToTransaction) serve(p broker.Inner, respond func(any)) func() {
 	if q.Replica {
-		p.Enlist(q.Add, answerError(answer))
+		p.Enlist(q.Add, respondError(respond))
 	} else {
-		p.AddToTransaction(q.Add, answerError(answer))
+		p.AddToTransaction(q.Add, respondError(respond))
 	}
 	return nil
 }
 
-// AddToTransaction implements broker.Port. A partition that is not known here is not waited for elsewhere.
+// AddToTransaction implements broker.Port. A partition that this node does not know is rejected without forwarding.
 func (r *Relay) AddToTransaction(a broker.AddToTransaction, done func(error)) {
 	if err := broker.CheckPartitions(r.Table(), a.Partitions); err != nil {
 		done(err)
@@ -100,21 +100,21 @@ func (r *Relay) Enlist(a broker.AddToTransaction, done func(error)) {
 
 func (r *Relay) add(q addToTransaction, done func(error)) {
 	q.Add.Deadline = r.by(q.Add.Deadline)
-	askDecider(r, q.Add.ID, q.Add.Deadline, q, refusal{}, errOfRefusal, func(a refusal) { done(a.Err) })
+	askTxnCoordinator(r, q.Add.ID, q.Add.Deadline, q, itemError{}, errOfItem, func(a itemError) { done(a.Err) })
 }
 
-// endTransaction is EndTransaction of a broker.
+// endTransaction is the forwarded form of Broker.EndTransaction.
 type endTransaction struct{ End broker.EndTransaction }
 
-func (q endTransaction) put(p broker.Inner, answer func(any)) func() {
+func (q endTransaction) serve(p broker.Inner, respond func(any)) func() {
 	p.EndTransaction(q.End, func(a broker.EndedTransaction) {
-		answer(answers[broker.EndedTransaction]{[]broker.EndedTransaction{a}})
+		respond(responses[broker.EndedTransaction]{[]broker.EndedTransaction{a}})
 	})
 	return nil
 }
 
-// repeated is the refusal of an end that was asked for more than once. A producer that is fenced at its first try takes its
-// commit for refused, but here an earlier one may have gone through: so it has to try again itself.
+// repeated translates the error of an EndTransaction that was sent more than once. A producer that is fenced on its first attempt
+// assumes that its commit failed, but here an earlier attempt may have succeeded. So the producer must retry by itself.
 func (q endTransaction) repeated(err error) error {
 	if code := fault.CodeOf(err); q.End.Commit && (code == fault.ProducerFenced || code == fault.InvalidProducerIDMapping) {
 		return fault.New(fault.CoordinatorNotAvailable, "the coordinator of %q has changed during the commit", q.End.ID).WithHint("ask again")
@@ -125,20 +125,20 @@ func (q endTransaction) repeated(err error) error {
 // EndTransaction implements broker.Port.
 func (r *Relay) EndTransaction(e broker.EndTransaction, done func(broker.EndedTransaction)) {
 	e.Deadline = r.by(e.Deadline)
-	askDecider(r, e.ID, e.Deadline, endTransaction{e}, broker.EndedTransaction{Producer: record.NoProducer, Epoch: -1},
+	askTxnCoordinator(r, e.ID, e.Deadline, endTransaction{e}, broker.EndedTransaction{Producer: record.NoProducer, Epoch: -1},
 		func(a *broker.EndedTransaction) *error { return &a.Err }, done)
 }
 
-// describeTransactions is DescribeTransactions of a broker.
+// describeTransactions is the forwarded form of Broker.DescribeTransactions.
 type describeTransactions struct {
 	Who      broker.Who
 	IDs      []string
 	Deadline time.Time
 }
 
-func (q describeTransactions) put(p broker.Inner, answer func(any)) func() {
+func (q describeTransactions) serve(p broker.Inner, respond func(any)) func() {
 	p.DescribeTransactions(q.Who, q.IDs, q.Deadline, func(d []broker.DescribedTransaction) {
-		answer(answers[broker.DescribedTransaction]{d})
+		respond(responses[broker.DescribedTransaction]{d})
 	})
 	return nil
 }
@@ -146,9 +146,9 @@ func (q describeTransactions) put(p broker.Inner, answer func(any)) func() {
 // DescribeTransactions implements broker.Port.
 func (r *Relay) DescribeTransactions(who broker.Who, ids []string, deadline time.Time, done func([]broker.DescribedTransaction)) {
 	deadline = r.by(deadline)
-	e := errand[string, broker.DescribedTransaction]{
-		r: r, deadline: deadline, items: ids, place: r.decider, twice: true, patient: true,
-		ask:   func(ids []string) question { return describeTransactions{who, ids, deadline} },
+	e := splitRequest[string, broker.DescribedTransaction]{
+		r: r, deadline: deadline, items: ids, target: r.txnPartition, idempotent: true, awaitCoordinator: true,
+		ask:   func(ids []string) brokerRequest { return describeTransactions{who, ids, deadline} },
 		errOf: func(d *broker.DescribedTransaction) *error { return &d.Err },
 		done: func(d []broker.DescribedTransaction) {
 			for i := range d {
@@ -160,24 +160,24 @@ func (r *Relay) DescribeTransactions(who broker.Who, ids []string, deadline time
 	e.run()
 }
 
-// listTransactions is ListTransactions of a broker.
+// listTransactions is the forwarded form of Broker.ListTransactions.
 type listTransactions struct {
 	Who      broker.Who
 	Deadline time.Time
 }
 
-func (q listTransactions) put(p broker.Inner, answer func(any)) func() {
+func (q listTransactions) serve(p broker.Inner, respond func(any)) func() {
 	p.ListTransactions(q.Who, q.Deadline, func(l []broker.DescribedTransaction, err error) {
 		if err != nil {
-			answer(err)
+			respond(err)
 			return
 		}
-		answer(answers[broker.DescribedTransaction]{l})
+		respond(responses[broker.DescribedTransaction]{l})
 	})
 	return nil
 }
 
-// ListTransactions implements broker.Port: the ids of all who coordinate some.
+// ListTransactions implements broker.Port: it merges the ids of all coordinators.
 func (r *Relay) ListTransactions(who broker.Who, deadline time.Time, done func([]broker.DescribedTransaction, error)) {
 	deadline = r.by(deadline)
 	listing[broker.DescribedTransaction]{
@@ -186,40 +186,40 @@ func (r *Relay) ListTransactions(who broker.Who, deadline time.Time, done func([
 	}.run(0)
 }
 
-// abortTransaction is AbortTransaction of a broker.
+// abortTransaction is the forwarded form of Broker.AbortTransaction.
 type abortTransaction struct {
 	Who      broker.Who
 	ID       string
 	Deadline time.Time
 }
 
-func (q abortTransaction) put(p broker.Inner, answer func(any)) func() {
-	p.AbortTransaction(q.Who, q.ID, q.Deadline, answerError(answer))
+func (q abortTransaction) serve(p broker.Inner, respond func(any)) func() {
+	p.AbortTransaction(q.Who, q.ID, q.Deadline, respondError(respond))
 	return nil
 }
 
-// AbortTransaction implements broker.Port. What got lost on the way is not asked again: it might hit a later transaction.
+// AbortTransaction implements broker.Port. A lost request is not retried: the retry might abort a later transaction.
 func (r *Relay) AbortTransaction(who broker.Who, id string, deadline time.Time, done func(error)) {
 	deadline = r.by(deadline)
-	e := errand[string, refusal]{
-		r: r, deadline: deadline, items: []string{id}, place: r.decider, errOf: errOfRefusal,
-		ask:  func([]string) question { return abortTransaction{who, id, deadline} },
-		done: func(a []refusal) { done(broker.Coordination(a[0].Err)) },
+	e := splitRequest[string, itemError]{
+		r: r, deadline: deadline, items: []string{id}, target: r.txnPartition, errOf: errOfItem,
+		ask:  func([]string) brokerRequest { return abortTransaction{who, id, deadline} },
+		done: func(a []itemError) { done(broker.Coordination(a[0].Err)) },
 	}
 	e.run()
 }
 
-// mark is Mark of a broker, or AbortInPartition.
+// mark is the forwarded form of Broker.Mark, or AbortInPartition.
 type mark struct {
 	Mark   broker.Mark
 	ByHand bool
 }
 
-func (q mark) put(p broker.Inner, answer func(any)) func() {
+func (q mark) serve(p broker.Inner, respond func(any)) func() {
 	if q.ByHand {
-		p.AbortInPartition(q.Mark, answerError(answer))
+		p.AbortInPartition(q.Mark, respondError(respond))
 	} else {
-		p.Mark(q.Mark, answerError(answer))
+		p.Mark(q.Mark, respondError(respond))
 	}
 	return nil
 }
@@ -229,7 +229,7 @@ func (r *Relay) Mark(m broker.Mark, done func(error)) { r.mark(mark{Mark: m}, do
 
 // AbortInPartition implements broker.Port.
 func (r *Relay) AbortInPartition(m broker.Mark, done func(error)) {
-	if _, err := r.Topic(broker.Who{}, transactionsTopic); err != nil { // its leader may not know the question
+	if _, err := r.Topic(broker.Who{}, transactionsTopic); err != nil { // the leader's build may not know the request
 		done(fault.New(fault.InvalidTransactionState, "producer %d has no open transaction in %s/%d: this cluster has never had one",
 			m.Marker.Producer, m.Topic, m.Partition))
 		return
@@ -239,11 +239,11 @@ func (r *Relay) AbortInPartition(m broker.Mark, done func(error)) {
 
 func (r *Relay) mark(q mark, done func(error)) {
 	q.Mark.Deadline = r.by(q.Mark.Deadline)
-	e := errand[mark, refusal]{
-		r: r, deadline: q.Mark.Deadline, items: []mark{q}, twice: !q.ByHand, errOf: errOfRefusal,
-		place: func(q mark) place { return placeOf(q.Mark.Topic, q.Mark.Partition) },
-		ask:   func(q []mark) question { return q[0] },
-		done:  func(a []refusal) { done(a[0].Err) },
+	e := splitRequest[mark, itemError]{
+		r: r, deadline: q.Mark.Deadline, items: []mark{q}, idempotent: !q.ByHand, errOf: errOfItem,
+		target: func(q mark) target { return targetOf(q.Mark.Topic, q.Mark.Partition) },
+		ask:    func(q []mark) brokerRequest { return q[0] },
+		done:   func(a []itemError) { done(a[0].Err) },
 	}
 	e.run()
 }

@@ -5,38 +5,38 @@ import (
 	"strings"
 )
 
-// Answer is what came of asking one address of the join list.
+// Answer is the response, or the failure, of one address of the join list.
 type Answer struct {
 	Address string
-	// Trouble says what is wrong with the address, as what follows "which": "does not answer". Empty: it has answered,
-	// and the fields below say what.
+	// Trouble describes the failure as a clause to follow "which": "does not answer". If it is empty, the fields below hold the
+	// response.
 	Trouble string
 
-	Directory uint64   // who answers: the number of its data directory
-	Cluster   string   // that it belongs to; empty: it is new
+	Directory uint64   // the id of the responding node's data directory
+	Cluster   string   // its cluster; empty if it is new
 	Join      []string // its own list
-	Sees      []uint64 // what Sees made of its own last answers
+	Sees      []uint64 // the result of Sees for its own last round
 }
 
-// Action is what a new member does next.
+// Action is what a new node does next.
 type Action uint8
 
 // The actions.
 const (
-	Wait  Action = iota // and ask again
+	Wait  Action = iota // and retry
 	Found               // a cluster
 	Join                // one, at any of Decision.At
 )
 
-// Decision is what follows from the answers.
+// Decision is the result of Decide.
 type Decision struct {
 	Do      Action
 	Cluster string   // to join
-	At      []string // addresses of its members
-	Why     string   // in one sentence, for whom it waits
+	At      []string // addresses of its nodes
+	Why     string   // what the node waits for, in one sentence
 }
 
-// Sees lists who is behind the addresses; 0 stands for those who have not answered.
+// Sees lists the directory id at each address; 0 for an address that has not responded.
 func Sees(answers []Answer) []uint64 {
 	out := make([]uint64, len(answers))
 	for i, a := range answers {
@@ -47,8 +47,8 @@ func Sees(answers []Answer) []uint64 {
 	return out
 }
 
-// Decide says what the new member with the directory self does. answers has one for each address of its list, in the
-// order of the list, which is the same for all members; its own answer is among them if the list names it.
+// Decide returns the next action of the new node with the directory id self. answers has one element for each join address, in
+// the order of the list, which is the same on all nodes. It includes the node's own response if the list names it.
 func Decide(self uint64, answers []Answer) Decision {
 	if d, ok := joinable(answers); ok {
 		return d
@@ -66,10 +66,10 @@ func Decide(self uint64, answers []Answer) Decision {
 			}
 			return ""
 		},
-		// Whoever has been asked to let it into a cluster that is gone meanwhile has not seen those who are here now.
+		// A node that has sent a join request to a cluster that no longer exists has not yet seen the nodes that are here now.
 		func(a Answer) string {
 			if a.Directory != self && !slices.Equal(a.Sees, sees) {
-				return "has not reached the same members yet"
+				return "has not reached the same nodes yet"
 			}
 			return ""
 		},
@@ -80,14 +80,14 @@ func Decide(self uint64, answers []Answer) Decision {
 	}
 	switch {
 	case !slices.ContainsFunc(sees, func(d uint64) bool { return d != self }):
-		return Decision{Why: "waiting for others: the addresses to join lead to this member alone"}
+		return Decision{Why: "waiting for others: the addresses to join lead to this node alone"}
 	case sees[0] != self:
 		return Decision{Why: "waiting for " + list[0] + ", which founds the cluster"}
 	}
 	return Decision{Do: Found}
 }
 
-// joinable looks for members of a cluster. Where there are several clusters, nobody can tell which one is meant.
+// joinable looks for nodes of an existing cluster. If there are several clusters, the choice is ambiguous.
 func joinable(answers []Answer) (Decision, bool) {
 	d := Decision{Do: Join}
 	for _, a := range answers {
@@ -103,9 +103,9 @@ func joinable(answers []Answer) (Decision, bool) {
 	return d, len(d.At) > 0
 }
 
-// waits names all addresses with which something is wrong.
+// waits names all addresses for which wrong returns a reason.
 func waits(answers []Answer, wrong func(Answer) string) string {
-	var who []string // of those with the same reason
+	var who []string // addresses with the same reason
 	var parts []string
 	last := ""
 	flush := func() {

@@ -1,12 +1,12 @@
-// Package founding decides how a new directory becomes a member of a cluster: it waits, founds one, or joins one.
+// Package founding decides how a new node enters a cluster: it waits, founds (bootstraps) a cluster, or joins one.
 //
-//	what each address of the join list answers → Decide → wait for somebody │ found │ join
+//	the response of each join address → Decide → wait │ found │ join
 //
-// A cluster is founded by the member at the first address, once all addresses have answered that they are new, have the
-// same list, and see the same members behind it. Whoever has data answers for its cluster, and is joined.
+// The node at the first address founds the cluster, once all addresses have responded that they are new, have the same join list,
+// and see the same nodes at those addresses. A node that has data responds with its cluster, and the new node joins that.
 //
-// Invariant: of new members with one list at most one founds a cluster, whatever gets lost, is restarted or comes back
-// empty. So a member that has lost its data never founds a second cluster beside the others, but waits for them.
+// Invariant: among new nodes with the same list, at most one founds a cluster, despite lost messages, restarts and wiped disks.
+// So a node that has lost its data never founds a second cluster, but waits for the other nodes.
 //
-// It must not ask anybody: answers come in, a decision goes out.
+// It must not send requests: it is a pure function from responses to a decision.
 package founding

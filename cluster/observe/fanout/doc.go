@@ -1,12 +1,12 @@
-// Package fanout asks every member of a cluster, this one included, for a report that has a name: what it has logged, what
-// it counts. The bytes of a request and of a report belong to whoever offers the name.
+// Package fanout requests a named report, such as logs or metrics, from every node of a cluster, including this one. The code
+// that registers a name defines the encoding of its requests and reports.
 //
-//	Offer("logs", f)                      on every member, at its start
-//	AskAll("logs", request) → this member:   f, on the caller's goroutine
-//	                        → other members: link → clerk → pool → f → link
+//	Offer("logs", f)                    on every node, at its start
+//	AskAll("logs", request) → this node:   f, on the caller's goroutine
+//	                        → other nodes: link → handler → pool → f → link
 //
-// Invariants: there is one Answer for each member of the table; a member that is dead, away, slow or of a build without the
-// report is an error in its own Answer, and delays the others' until the deadline at most; nothing runs while nobody asks.
+// Invariants: there is one Response for each node in the metadata table. A node that is dead, away, slow or without the report
+// yields an error in its own Response, and delays the others until the deadline at most. Nothing runs between requests.
 //
-// It must not look at rights: members trust each other. Who asks has checked them before, or filters what comes.
+// It must not check ACLs: nodes trust each other. The caller authorizes the request first, or filters the responses.
 package fanout

@@ -9,19 +9,19 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// KindName is the kind of the actor that takes the questions of other members.
+// KindName is the kind of the actor that handles the requests of other nodes.
 const KindName = "inquiry"
 
-const clerkName = "clerk"
+const handlerName = "clerk"
 
-// question asks for a report.
-type question struct {
+// reportRequest requests a report.
+type reportRequest struct {
 	Name     string
 	Request  []byte
 	Deadline time.Time
 }
 
-func (q question) check() error {
+func (q reportRequest) check() error {
 	if len(q.Request) > MaxRequestBytes {
 		return fault.New(fault.RecordTooLarge, "the request for report %q has %d bytes, at most %d are sent",
 			q.Name, len(q.Request), MaxRequestBytes)
@@ -29,59 +29,59 @@ func (q question) check() error {
 	return nil
 }
 
-// reported answers a question.
-type reported []byte
+// reportResponse is the response to a reportRequest.
+type reportResponse []byte
 
-// Codecs says how questions and reports travel; now is the member's clock. Reports take the bulk lane, where they delay
-// neither votes nor records.
+// Codecs returns the codecs of requests and reports; now is the node's clock. Reports use the bulk lane, where they delay neither
+// votes nor records.
 func Codecs(now func() time.Time) []actors.Codec {
-	return []actors.Codec{plain.Message[question](60, now), {
-		Number: 61, Type: reported(nil), Bulk: true,
+	return []actors.Codec{plain.Message[reportRequest](60, now), {
+		Number: 61, Type: reportResponse(nil), Bulk: true,
 		Encode: func(m any) ([]byte, error) {
-			r := m.(reported)
+			r := m.(reportResponse)
 			return append(make([]byte, actors.LetterRoom, actors.LetterRoom+len(r)), r...), nil
 		},
-		Decode: func(b []byte) (any, error) { return reported(b), nil },
+		Decode: func(b []byte) (any, error) { return reportResponse(b), nil },
 	}}
 }
 
-// clerk hands the questions of other members to the desk's pool. It never blocks.
-type clerk struct{ desk *Registry }
+// handler passes the requests of other nodes to the registry's pool. It never blocks.
+type handler struct{ registry *Registry }
 
-// finished is a report or an error, on its way to who asked.
+// finished carries a report or an error back to the handler, which sends it to the caller.
 type finished struct {
-	to     actors.Asker
-	answer any
+	to       actors.Asker
+	response any
 }
 
 // Receive implements actors.Actor.
-func (k clerk) Receive(c actors.Context, m any) {
+func (k handler) Receive(c actors.Context, m any) {
 	switch m := m.(type) {
-	case question:
+	case reportRequest:
 		k.take(c, m)
 	case finished:
-		c.ReplyTo(m.to, m.answer)
+		c.ReplyTo(m.to, m.response)
 	case actors.Started, actors.Stopping:
 	default:
 		c.Unknown(m)
 	}
 }
 
-func (k clerk) take(c actors.Context, q question) {
-	d, to, post := k.desk, c.Asker(), c.Post()
+func (k handler) take(c actors.Context, q reportRequest) {
+	d, to, post := k.registry, c.Asker(), c.Post()
 	err := d.work.Submit(func() {
-		ctx, cancel := context.WithTimeout(d.life, q.Deadline.Sub(d.o.Now()))
+		ctx, cancel := context.WithTimeout(d.ctx, q.Deadline.Sub(d.o.Now()))
 		defer cancel()
-		if ctx.Err() != nil { // nobody waits any more, or the member closes: who asked hears of either
+		if ctx.Err() != nil { // the deadline has passed or the node is closing; the caller notices either by itself
 			return
 		}
 		if report, err := d.report(ctx, q); err != nil {
 			post(finished{to, err})
 		} else {
-			post(finished{to, reported(report)})
+			post(finished{to, reportResponse(report)})
 		}
 	})
 	if err != nil {
-		c.Reply(fault.New(fault.ThrottlingQuotaExceeded, "member %d takes no question now: %w", d.self, err).WithHint("retry later"))
+		c.Reply(fault.New(fault.ThrottlingQuotaExceeded, "node %d accepts no request now: %w", d.self, err).WithHint("retry later"))
 	}
 }

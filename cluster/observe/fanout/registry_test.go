@@ -54,7 +54,7 @@ func TestAskAll(t *testing.T) {
 		echo := func(_ context.Context, b []byte) ([]byte, error) { return fmt.Appendf(nil, "%s!", b), nil }
 		for id, r := range map[record.MemberID]Reporter{
 			here: echo, fine: echo,
-			slow:      func(ctx context.Context, _ []byte) ([]byte, error) { <-desks[slow].life.Done(); return nil, ctx.Err() },
+			slow:      func(ctx context.Context, _ []byte) ([]byte, error) { <-desks[slow].ctx.Done(); return nil, ctx.Err() },
 			refusing:  func(context.Context, []byte) ([]byte, error) { return nil, fault.New(fault.InvalidRequest, "no") },
 			panicking: func(context.Context, []byte) ([]byte, error) { panic("bug") },
 			verbose:   func(context.Context, []byte) ([]byte, error) { return make([]byte, MaxReportBytes+1), nil },
@@ -63,7 +63,7 @@ func TestAskAll(t *testing.T) {
 		}
 		began := time.Now()
 		answers := desks[here].AskAll(t.Context(), "r", []byte("hi"))
-		if len(answers) != dead || time.Since(began) != UsualTime {
+		if len(answers) != dead || time.Since(began) != DefaultTimeout {
 			t.Fatalf("%d answers after %v", len(answers), time.Since(began))
 		}
 		want := map[record.MemberID]fault.Code{

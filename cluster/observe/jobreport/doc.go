@@ -1,12 +1,12 @@
-// Package jobreport is what a job in a process of its own tells the cluster: its figures, and the lines that it has logged.
+// Package jobreport carries the metrics and log lines of a job, which runs in its own process, to the cluster.
 //
-//	job: heartbeat + empty Tag → a member answers with the Tag; Apache Kafka and older members pass over it, and get no more
-//	job: heartbeat + Bulletin, each second → Kafka door: may it read the group? → Board: figures; logbook: lines
+//	job: heartbeat + empty Tag → a node responds with the Tag; Apache Kafka and older nodes ignore it, and get no reports
+//	job: heartbeat + Report, each second → Kafka gateway: may it read the group? → Store: metrics; logbuffer: lines
 //
-// A heartbeat needs no address, port or right that the job has not got already, and the member fetches nothing.
+// Reports travel in heartbeats, so the job needs no further address, port or ACL, and the node never connects to the job.
 //
-// Invariants: a bulletin speaks for the application that is named as its group, and for no other; nothing in it is believed;
-// one that comes twice counts once; the board is bounded, and forgets a copy that is silent.
+// Invariants: a report applies only to the application named by its group; its content is untrusted; a duplicate counts once; the
+// Store is bounded, and forgets a job instance that stops reporting.
 //
-// It must stay small: jobs link it.
+// It must stay small, because jobs link it.
 package jobreport

@@ -9,13 +9,13 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Tag is the tagged field of Kafka's Heartbeat, from version 4, that carries a Bulletin as JSON. In the answer it says that the
-// member takes them; if it is not empty, it says what was wrong with this one. Kafka counts its own tags from 0.
+// Tag is the tagged field (KIP-482) of Kafka's Heartbeat, from version 4, that carries a Report as JSON. In the response it means
+// that the node accepts reports; a non-empty value is the error for this report. Kafka numbers its own tags from 0.
 const Tag uint32 = 0x4d53
 
-// The limits of a bulletin.
+// The limits of a report.
 const (
-	// MaxLines, and MaxLineBytes as logbuffer.Query counts them, are what a job puts into one.
+	// MaxLines and MaxLineBytes, counted as in logbuffer.Query, bound the log lines that a job puts into one report.
 	MaxLines     = 300
 	MaxLineBytes = 128 << 10
 
@@ -25,22 +25,22 @@ const (
 	maxNameBytes = 249
 )
 
-// Report is one message of a copy of a job. Builds may differ: keys are only added.
+// Report is one message from a job instance. Builds may differ, so keys are only ever added.
 type Report struct {
 	Instance record.MemberID `json:"instance"`
-	// StartedMs names the run, and Number counts its bulletins from 1.
+	// StartedMs identifies the run, and Number counts its reports from 1.
 	StartedMs int64  `json:"started_ms"`
 	Number    uint64 `json:"number"`
-	// Ended says that the run is over, and has no figures any more.
+	// Ended means that the run is over, and has no metrics any more.
 	Ended   bool             `json:"ended,omitempty"`
 	Figures Figures          `json:"figures"`
 	Lines   []logbuffer.Line `json:"lines,omitempty"`
 }
 
-// Figures are what a copy has counted since its run began, and how it is now.
+// Figures are the metrics of a job instance: its counters since the run began, and its current state.
 type Figures struct {
 	Tasks     map[app.TaskState]int `json:"tasks"`
-	Restarts  int64                 `json:"restarts"` // these three are of the tasks that it has now
+	Restarts  int64                 `json:"restarts"` // these three cover its current tasks
 	Late      int64                 `json:"late"`
 	Skipped   int64                 `json:"skipped"`
 	Usage     app.Usage             `json:"usage"`
@@ -49,16 +49,16 @@ type Figures struct {
 	Outputs   []app.Traffic         `json:"outputs"`
 	Degraded  app.Degraded          `json:"degraded,omitzero"` // without its detail
 
-	Goroutines int64 `json:"goroutines"` // these two are of the whole process
+	Goroutines int64 `json:"goroutines"` // these two cover the whole process
 	HeapBytes  int64 `json:"heap_bytes"`
 }
 
-// States are those of tasks that Figures count.
+// States are the task states that Figures count.
 var States = []app.TaskState{
 	app.TaskStarting, app.TaskRestoring, app.TaskRunning, app.TaskPaused, app.TaskRestarting, app.TaskMoving, app.TaskFailed, app.TaskStopped,
 }
 
-// FiguresOf takes the figures of a report, without those of the process.
+// FiguresOf extracts the metrics from an application's report, without those of the process.
 func FiguresOf(r app.Report) Figures {
 	f := Figures{Tasks: map[app.TaskState]int{}, Usage: r.Usage, Operators: r.Operators, Inputs: r.Inputs, Outputs: r.Outputs}
 	f.Degraded = r.Degraded
@@ -69,7 +69,7 @@ func FiguresOf(r app.Report) Figures {
 	return f.bounded()
 }
 
-// bounded is a copy of the figures within the limits, in which no name comes twice.
+// bounded returns a copy of the metrics within the limits, without duplicate names.
 func (f Figures) bounded() Figures {
 	tasks := map[app.TaskState]int{}
 	for _, state := range States {
@@ -87,7 +87,7 @@ func (f Figures) bounded() Figures {
 	return f
 }
 
-// first is at most n items whose names differ, and can be labels.
+// first returns at most n items with distinct names that are valid as label values.
 func first[T any](all []T, n int, name func(T) string) []T {
 	var some []T
 	for _, item := range all[:min(len(all), n)] {
@@ -100,14 +100,14 @@ func first[T any](all []T, n int, name func(T) string) []T {
 	return some
 }
 
-// weight is more than the bytes of the operators and topics in JSON.
+// weight is an upper bound on the size of the operators and topics in JSON.
 func (f Figures) weight() (n int) {
-	const beside = 100 // a name: keys and numbers
+	const overhead = 100 // per name: keys and numbers
 	for _, o := range f.Operators {
-		n += beside + logbuffer.Weigh(o.Node)
+		n += overhead + logbuffer.Weigh(o.Node)
 	}
 	for _, t := range slices.Concat(f.Inputs, f.Outputs) {
-		n += beside + logbuffer.Weigh(t.Topic)
+		n += overhead + logbuffer.Weigh(t.Topic)
 	}
 	return n
 }

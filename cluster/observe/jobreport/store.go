@@ -13,30 +13,30 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// The limits of a board.
+// The limits of a Store.
 const (
-	// Stale is how long a copy may be silent before it is forgotten.
+	// Stale is how long a job instance may go without a report before it is forgotten.
 	Stale = 30 * time.Second
 
-	maxCopies      = 2048
-	maxCopiesOfOne = 256 // application
+	maxInstances      = 2048
+	maxInstancesOfApp = 256 // application
 
-	// The weight of the operators and topics of all copies, and of those of one application: it has to fit into the report of a
-	// member, beside its own metrics. Beyond it a copy is known without them.
+	// The limits on the size of the operators and topics of all instances, and of those of one application. They must fit into
+	// the node's report along with its own metrics. Beyond a limit, an instance is stored without its operators and topics.
 	maxWeight      = 4 << 20
 	maxWeightOfOne = 1 << 20
 
-	// maxObjects bounds what JSON becomes in memory, where "{}" is a whole line.
+	// maxObjects bounds the memory of decoded JSON, in which "{}" becomes a whole line.
 	maxObjects = 64 << 10
 )
 
-// Store has the newest figures of the copies that tell this member. It is safe for concurrent use.
+// Store holds the latest metrics of the job instances that report to this node. It is safe for concurrent use.
 type Store struct {
-	book *logbuffer.Buffer
+	logs *logbuffer.Buffer
 
 	mu     sync.Mutex
 	copies map[name]*posted
-	weight int            // of all copies
+	weight int            // of all instances
 	ofApp  map[string]int // and by application, where it is not 0
 }
 
@@ -52,32 +52,33 @@ type posted struct {
 	weight int
 }
 
-// Copy is what is known of one copy of a job. It travels between members as JSON, and is read-only.
+// Copy is the latest state of one job instance. It is sent between nodes as JSON, and is read-only.
 type Copy struct {
 	App       string
 	Instance  record.MemberID
 	StartedMs int64
-	Age       time.Duration // of the figures
+	Age       time.Duration // of the metrics
 	Ended     bool
 	Figures   Figures
 }
 
-// NewStore makes an empty board, which puts lines into book.
-func NewStore(book *logbuffer.Buffer) *Store {
-	return &Store{book: book, copies: map[name]*posted{}, ofApp: map[string]int{}}
+// NewStore returns an empty Store, which puts log lines into logs.
+func NewStore(logs *logbuffer.Buffer) *Store {
+	return &Store{logs: logs, copies: map[name]*posted{}, ofApp: map[string]int{}}
 }
 
-// Take reads a bulletin of an application, for which its sender may speak. It keeps none of the bytes. The error is for the sender.
+// Take decodes and stores a report of an application, for which the sender is already authorized. It does not retain the bytes.
+// The error is meant for the sender.
 func (b *Store) Take(app string, text []byte, now time.Time) error {
 	if err := plan.CheckTopicName(app); err != nil {
 		return fmt.Errorf("the group is no application: %w", err)
 	}
 	if len(text) > maxBytes || bytes.Count(text, []byte{','}) > maxObjects {
-		return fmt.Errorf("a bulletin of %d bytes is too large", len(text))
+		return fmt.Errorf("a report of %d bytes is too large", len(text))
 	}
 	var in Report
 	if err := json.Unmarshal(text, &in); err != nil {
-		return fmt.Errorf("the bulletin cannot be read: %.200s", err.Error())
+		return fmt.Errorf("the report cannot be read: %.200s", err.Error())
 	}
 	c := Copy{App: app, Instance: in.Instance, StartedMs: in.StartedMs, Ended: in.Ended}
 	if !in.Ended {
@@ -87,13 +88,13 @@ func (b *Store) Take(app string, text []byte, now time.Time) error {
 	if fresh {
 		instance := strconv.FormatUint(uint64(in.Instance), 10)
 		for _, l := range in.Lines[:min(len(in.Lines), MaxLines)] {
-			b.book.Take(app, instance, l, now)
+			b.logs.Take(app, instance, l, now)
 		}
 	}
 	return err
 }
 
-// post reports whether a bulletin comes for the first time.
+// post stores a report, and returns whether it is new rather than a duplicate.
 func (b *Store) post(p *posted) (fresh bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -122,8 +123,8 @@ func (b *Store) makeRoom(app string, now time.Time) error {
 			same++
 		}
 	}
-	if same >= maxCopiesOfOne || len(b.copies) >= maxCopies {
-		return fmt.Errorf("the member keeps the figures of %d copies of a job, and of %d in all", maxCopiesOfOne, maxCopies)
+	if same >= maxInstancesOfApp || len(b.copies) >= maxInstances {
+		return fmt.Errorf("the node keeps the metrics of %d instances of a job, and of %d in all", maxInstancesOfApp, maxInstances)
 	}
 	return nil
 }
@@ -151,7 +152,7 @@ func (b *Store) weigh(app string, more int) {
 	}
 }
 
-// Copies are those that have told something lately, in no order.
+// Copies returns the job instances that have reported recently, in no order.
 func (b *Store) Copies(now time.Time) (all []Copy) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -164,8 +165,8 @@ func (b *Store) Copies(now time.Time) (all []Copy) {
 	return all
 }
 
-// Running puts the Copies of several members together: the newest of each, unless that has ended. A copy whose group has
-// moved is known to two members for a while.
+// Running merges the Copies of several nodes: it keeps the newest state of each instance, unless the instance has ended. After a
+// group's coordinator moves, two nodes know the instance for a while.
 func Running(all []Copy) (running []Copy) {
 	newest := map[name]Copy{}
 	for _, c := range all {

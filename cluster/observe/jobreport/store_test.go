@@ -21,7 +21,8 @@ func text(b Report) []byte {
 }
 
 func linesOf(b *Store) []logbuffer.Line {
-	return b.book.Read(logbuffer.Query{Own: true, Apps: true, Connectors: true, Level: slog.LevelDebug - 4, Lines: 1e6, Bytes: 1e9}, noon).Lines
+	all := logbuffer.Query{Own: true, Apps: true, Connectors: true, Level: slog.LevelDebug - 4, Lines: 1e6, Bytes: 1e9}
+	return b.logs.Read(all, noon).Lines
 }
 
 // Goal: a copy is known while it tells, once, and speaks for its own application only. Method: its life, with a bulletin that
@@ -65,9 +66,9 @@ func TestLimits(t *testing.T) {
 	for n := range maxOperators + 1 {
 		in.Figures.Operators = append(in.Figures.Operators, app.Operator{Node: fmt.Sprint(n)})
 	}
-	for n := range maxCopiesOfOne + 1 {
+	for n := range maxInstancesOfApp + 1 {
 		in.Instance = record.MemberID(n)
-		if err := b.Take("shop", text(in), noon); (err != nil) != (n == maxCopiesOfOne) {
+		if err := b.Take("shop", text(in), noon); (err != nil) != (n == maxInstancesOfApp) {
 			t.Fatalf("copy %d: %v", n, err)
 		}
 	}

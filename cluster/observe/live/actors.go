@@ -5,19 +5,19 @@ import (
 	"slices"
 )
 
-// MaxActors is how many actors of one member are listed.
+// MaxActors is how many actors of one node are listed.
 const MaxActors = 25_000
 
-// Actors is those of one member. Its JSON keys are stable, and its lists are never null.
+// Actors lists the actors of one node. Its JSON keys are stable, and its lists are never null.
 type Actors struct {
 	Member   int64   `json:"member"`
-	Error    string  `json:"error,omitempty"` // why it has told nothing
+	Error    string  `json:"error,omitempty"` // why the node has not reported
 	Kinds    []Kind  `json:"kinds"`           // ascending
 	Actors   []Actor `json:"actors"`          // ascending by kind and name
 	Unlisted int     `json:"unlisted"`
 }
 
-// Kind is all actors of a kind. Received and Restarts count from the member's start, with actors that have ended.
+// Kind sums up all actors of a kind. Received and Restarts count from the node's start, and include stopped actors.
 type Kind struct {
 	Kind     string `json:"kind"`
 	Count    int    `json:"count"`
@@ -26,7 +26,7 @@ type Kind struct {
 	Mailbox  int    `json:"mailbox"`
 }
 
-// Actor is one that lives now.
+// Actor is a running actor.
 type Actor struct {
 	Kind     string `json:"kind"`
 	Name     string `json:"name"`
@@ -36,8 +36,8 @@ type Actor struct {
 	SinceMs  int64  `json:"since_ms"`
 }
 
-// ListActors sums actors up by kind, and lists at most limit: first those that have crashed or have work waiting, then those of
-// rare kinds. totals has Received and Restarts. It takes all over.
+// ListActors sums up actors by kind, and lists at most limit of them: first those that have crashed or have queued messages, then
+// those of rare kinds. totals supplies Received and Restarts. It takes ownership of all.
 func ListActors(member int64, all []Actor, totals map[string]Kind, limit int) Actors {
 	kinds, restarts := map[string]Kind{}, map[string]int64{}
 	for _, a := range all {
@@ -69,7 +69,7 @@ func ListActors(member int64, all []Actor, totals map[string]Kind, limit int) Ac
 	return out
 }
 
-// byName has "orders/2" before "orders/10".
+// byName sorts "orders/2" before "orders/10".
 func byName(a, b Actor) int {
 	if c := cmp.Compare(a.Kind, b.Kind); c != 0 {
 		return c

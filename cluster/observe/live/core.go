@@ -9,59 +9,60 @@ import (
 )
 
 const (
-	// silenceMs is how long a member may say nothing before it counts as gone.
+	// silenceMs is how long a node may be silent before it counts as down.
 	silenceMs = 3000
-	// handoverMs is how long the groups of a member that is gone are still shown: others take them over meanwhile.
+	// handoverMs is how long the groups of a node that is down are still shown, while other nodes take them over.
 	handoverMs = 5000
 )
 
-// Sample is what is known at one moment.
+// Sample is the input of one Step.
 type Sample struct {
 	AtMs             int64
 	Cluster          string
 	Self, Controller record.MemberID
 	Seats            []Seat // ascending by id
 	Topics           []Shape
-	Apps             map[string]Placed // of a cluster: also those whose hosts tell nothing
+	Apps             map[string]Placed // in a cluster: includes those whose hosts report nothing
 	Warnings         []string          // see Health
 
-	// Leader is who is known to lead a partition, or 0. It is asked only of those that no Part has.
+	// Leader returns the known leader of a partition, or 0. It is called only for partitions that no Part covers.
 	Leader func(topic string, p record.Partition) record.MemberID
 }
 
-// Seat is a member of the metadata, and what has come from it since the last Sample: at most one of Part, Mute and Lost.
+// Seat is the sample of one node in the metadata: what has arrived from it since the last Sample. At most one of Part, Mute and
+// Lost is set.
 type Seat struct {
 	ID       record.MemberID
 	Address  string
 	Replicas int
 
 	Part *Part
-	Mute string // it has answered with this instead
+	Mute string // the error that it returned instead of a Part
 	Lost bool   // it cannot be reached
 
-	HeardMs int64 // when the controller heard of it last; 0: not known
+	HeardMs int64 // its last heartbeat at the controller; 0 if unknown
 }
 
-// Placed is an application as the metadata has it.
+// Placed is an application as recorded in the metadata.
 type Placed struct {
 	Tasks  int
 	Paused bool
 }
 
-// Core makes states of samples. The zero value is ready; it is for one goroutine.
+// Core computes states from samples. The zero value is ready; it is not safe for concurrent use.
 type Core struct {
 	members map[record.MemberID]*watched
 	logs    logs
 	offline int64 // partitions, in the last state
 }
 
-// watched is one member over time.
+// watched tracks one node across samples.
 type watched struct {
 	rates
-	firstMs, heardMs, toldMs int64 // when it was first asked, last answered, and last gave a Part
-	goneMs                   int64 // 0: it is up
-	vague                    bool  // goneMs is only when that was noticed
-	mute                     string
+	firstMs, heardMs, reportedMs int64 // when it was first polled, last responded, and last sent a Part
+	goneMs                       int64 // 0: it is up
+	estimated                    bool  // goneMs is only an estimate
+	mute                         string
 }
 
 // Step takes the next sample. Rates are 0 in the first state.
@@ -72,56 +73,56 @@ func (c *Core) Step(s Sample) *State {
 		Members: map[string]Member{}, Topics: make(map[string]Topic, len(s.Topics)), Groups: map[string]Group{},
 		Apps: map[string]App{}, Connectors: map[string]Connector{}, Clients: map[string]Client{},
 	}
-	telling, leaving := c.watch(s)
-	leads := c.addTopics(is, s, telling)
+	reporting, leaving := c.watch(s)
+	leads := c.addTopics(is, s, reporting)
 	c.addMembers(is, s, leads)
-	groups := c.addGroups(is, leaving, telling)
-	c.addApps(is, s.Apps, telling, groups)
-	addConnectors(is, telling)
-	addClients(is, telling)
+	groups := c.addGroups(is, leaving, reporting)
+	c.addApps(is, s.Apps, reporting, groups)
+	addConnectors(is, reporting)
+	addClients(is, reporting)
 	return is
 }
 
-// watch finds the members whose newest part counts, and those that have only just ceased to tell.
-func (c *Core) watch(s Sample) (telling, leaving []*rates) {
+// watch returns the nodes whose latest part is valid, and those that have only just stopped reporting.
+func (c *Core) watch(s Sample) (reporting, leaving []*rates) {
 	all := make(map[record.MemberID]*watched, len(s.Seats))
 	for _, seat := range s.Seats {
 		w := cmp.Or(c.members[seat.ID], &watched{firstMs: s.AtMs})
 		all[seat.ID] = w
-		w.hear(seat, s.AtMs)
+		w.update(seat, s.AtMs)
 		switch {
-		case w.tells():
-			telling = append(telling, &w.rates)
-		case w.part != nil && s.AtMs-w.toldMs <= handoverMs:
+		case w.reports():
+			reporting = append(reporting, &w.rates)
+		case w.part != nil && s.AtMs-w.reportedMs <= handoverMs:
 			leaving = append(leaving, &w.rates)
 		}
 	}
 	c.members = all
-	return telling, leaving
+	return reporting, leaving
 }
 
-func (w *watched) hear(s Seat, nowMs int64) {
+func (w *watched) update(s Seat, nowMs int64) {
 	switch {
 	case s.Part != nil:
 		w.take(s.Part)
-		w.heardMs, w.toldMs, w.goneMs, w.mute = nowMs, nowMs, 0, ""
+		w.heardMs, w.reportedMs, w.goneMs, w.mute = nowMs, nowMs, 0, ""
 	case s.Mute != "":
 		w.heardMs, w.goneMs, w.mute = nowMs, 0, s.Mute
 	case w.goneMs == 0 && (s.Lost || nowMs-max(w.firstMs, w.heardMs) > silenceMs):
-		w.goneMs, w.vague, w.mute = cmp.Or(w.heardMs, w.firstMs), w.heardMs == 0, ""
+		w.goneMs, w.estimated, w.mute = cmp.Or(w.heardMs, w.firstMs), w.heardMs == 0, ""
 	}
-	if w.goneMs != 0 && w.vague && s.HeardMs != 0 {
-		w.goneMs, w.vague = min(w.goneMs, s.HeardMs), false
+	if w.goneMs != 0 && w.estimated && s.HeardMs != 0 {
+		w.goneMs, w.estimated = min(w.goneMs, s.HeardMs), false
 	}
 }
 
-func (w *watched) tells() bool { return w.part != nil && w.goneMs == 0 && w.mute == "" }
+func (w *watched) reports() bool { return w.part != nil && w.goneMs == 0 && w.mute == "" }
 
-// addTopics returns how many partitions members lead that they have not told of.
-func (c *Core) addTopics(is *State, s Sample, telling []*rates) (leads map[record.MemberID]int64) {
+// addTopics returns, by node, how many partitions it leads but has not reported.
+func (c *Core) addTopics(is *State, s Sample, reporting []*rates) (leads map[record.MemberID]int64) {
 	c.logs.begin(s.Topics)
 	rate := map[string]float64{}
-	for _, r := range telling {
+	for _, r := range reporting {
 		for i, log := range r.part.Logs {
 			if c.logs.take(log) && r.logs[i] > 0 {
 				rate[log.Topic] += r.logs[i]
@@ -171,8 +172,8 @@ func (c *Core) addMembers(is *State, s Sample, leads map[record.MemberID]int64) 
 		case !m.Up:
 			h.Reasons = append(h.Reasons, "member "+id+" is gone")
 		case w.mute != "":
-			h.Notes = append(h.Notes, "member "+id+" tells no figures: "+w.mute)
-		case w.tells():
+			h.Notes = append(h.Notes, "member "+id+" reports no metrics: "+w.mute)
+		case w.reports():
 			m.FreeBytes = w.part.FreeBytes
 			for _, log := range w.part.Logs {
 				m.Leads += int64(len(log.Bounds))

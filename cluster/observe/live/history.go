@@ -16,8 +16,8 @@ const (
 // History is the lags of all groups over the last ten minutes. The zero value is ready; it is for one goroutine at a time.
 type History struct {
 	logs   logs
-	step   int64 // the newest, counted from 1970
-	groups map[string]*course
+	step   int64 // the newest step, counted from the Unix epoch
+	groups map[string]*groupHistory
 	rows   int
 
 	// Of the last Note: its time, and the groups of its first part.
@@ -25,9 +25,9 @@ type History struct {
 	own   []GroupPart
 }
 
-// course is one group.
-type course struct {
-	seen     int64 // the last step in which it was there
+// groupHistory is the history of one group.
+type groupHistory struct {
+	seen     int64 // the last step in which the group existed
 	rows     map[place]*row
 	unlisted int
 }
@@ -42,7 +42,7 @@ type row struct {
 	seen int64 // the last step in which the group had the partition
 	lags [Steps]int64
 
-	lag    int64     // the last that was known
+	lag    int64     // the last known lag
 	unread []arrival // oldest first
 }
 
@@ -61,11 +61,11 @@ type LagsRow struct {
 	Lags      []int64 `json:"lags"`
 }
 
-// Note takes the logs and groups of the members that have told at one moment.
+// Note records the logs and groups that the nodes have reported at one moment.
 func (h *History) Note(nowMs int64, topics []Shape, parts []*Part) {
 	step := nowMs / StepMs
 	if h.groups == nil || step < h.step-1 { // the clock was set back
-		h.groups, h.rows, h.step = map[string]*course{}, 0, step
+		h.groups, h.rows, h.step = map[string]*groupHistory{}, 0, step
 	}
 	h.step, h.nowMs, h.own = max(h.step, step), nowMs, nil
 	if len(parts) > 0 {
@@ -85,7 +85,7 @@ func (h *History) Note(nowMs int64, topics []Shape, parts []*Part) {
 	}
 }
 
-// forget drops what was not there for ten minutes, and the rows of topics that are gone.
+// forget drops groups and rows not seen for ten minutes, and the rows of deleted topics.
 func (h *History) forget() {
 	for name, c := range h.groups {
 		for at, r := range c.rows {
@@ -103,7 +103,7 @@ func (h *History) forget() {
 func (h *History) note(g GroupPart) {
 	c := h.groups[g.Name]
 	if c == nil {
-		c = &course{}
+		c = &groupHistory{}
 		h.groups[g.Name] = c
 	}
 	c.seen, c.unlisted = h.step, 0
@@ -121,15 +121,15 @@ func (h *History) note(g GroupPart) {
 			case p[1] < 0 || b.round != h.logs.round:
 				r.put(h.step, -1)
 			default:
-				r.put(h.step, b.behind(p[1]))
-				r.track(h.nowMs, b.end, b.behind(p[1]))
+				r.put(h.step, b.lagFrom(p[1]))
+				r.track(h.nowMs, b.end, b.lagFrom(p[1]))
 			}
 		}
 	}
 }
 
-// row is nil where there is no room for another.
-func (h *History) row(c *course, at place) *row {
+// row finds or creates a row; nil if there is no room for another.
+func (h *History) row(c *groupHistory, at place) *row {
 	if r := c.rows[at]; r != nil || h.rows >= MaxRows {
 		return r
 	}
@@ -153,7 +153,7 @@ func (r *row) put(step, lag int64) {
 
 func slot(step int64) int64 { return (step%Steps + Steps) % Steps }
 
-// Of is the history of a group up to the last Note; false where it has none.
+// Of returns the history of a group up to the last Note, or false if there is none.
 func (h *History) Of(group string) (Lags, bool) {
 	c := h.groups[group]
 	if c == nil {

@@ -2,10 +2,10 @@ package live
 
 import "slices"
 
-// maxArrivals bounds what a row remembers of when its unread records came.
+// maxArrivals bounds how many arrival times of unread records a row keeps.
 const maxArrivals = 16
 
-// arrival says that a partition ended at an offset when it was looked at.
+// arrival is the end offset of a partition at one time.
 type arrival struct{ end, atMs int64 }
 
 // track notes the end of the partition, and forgets the ends that the group has reached.
@@ -29,12 +29,12 @@ func (r *row) track(nowMs, end, lag int64) {
 	}
 }
 
-// LagTotal is how far a group is behind over all partitions.
+// LagTotal is the lag of a group over all partitions.
 type LagTotal struct {
 	Group   string
 	Members int64
 	Records int64
-	// Seconds is at least how long its oldest unread record has been in the log. It does not depend on the timestamps of records.
+	// Seconds is a lower bound on how long the oldest unread record has been in the log. It does not depend on record timestamps.
 	Seconds float64
 }
 

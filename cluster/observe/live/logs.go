@@ -1,6 +1,6 @@
 package live
 
-// logs is where all partitions begin and end, by topic. What a leader has told last stays while there is none.
+// logs holds the start and end offsets of all partitions, by topic. A partition without a leader keeps the last reported ones.
 type logs struct {
 	round  uint64
 	topics map[string]*extent
@@ -8,16 +8,16 @@ type logs struct {
 
 type extent struct {
 	life       uint64
-	round      uint64 // in which the metadata had it last
+	round      uint64 // the last round in which the metadata had the topic
 	partitions []bounds
 }
 
 type bounds struct {
 	start, end int64
-	round      uint64 // in which a leader told of it last; 0: none has
+	round      uint64 // the last round in which a leader reported it; 0 for never
 }
 
-// begin starts a round with the topics that there are.
+// begin starts a round with the current topics.
 func (l *logs) begin(shapes []Shape) {
 	l.round++
 	if l.topics == nil {
@@ -41,14 +41,14 @@ func (l *logs) begin(shapes []Shape) {
 	}
 }
 
-// take notes what a leader tells. It is false where that is of another topic than the metadata has under the name.
+// take records a leader's report. It returns false if the report is about another incarnation of the topic than the metadata has.
 func (l *logs) take(log Log) bool {
 	e := l.topics[log.Topic]
 	if e == nil || e.life != log.Life {
 		return false
 	}
 	for _, b := range log.Bounds {
-		// Of two that believe to lead, the one that does is ahead.
+		// If two nodes claim to lead, the real leader is ahead.
 		if at := e.at(b[0]); at != nil && (at.round != l.round || b[2] > at.end) {
 			*at = bounds{start: b[1], end: b[2], round: l.round}
 		}
@@ -64,29 +64,29 @@ func (e *extent) at(partition int64) *bounds {
 	return &e.partitions[partition]
 }
 
-// behind is how many records there are from an offset on.
-func (b *bounds) behind(offset int64) int64 {
+// lagFrom returns the number of records from an offset to the end.
+func (b *bounds) lagFrom(offset int64) int64 {
 	if b == nil {
 		return 0
 	}
 	return max(0, b.end-max(offset, b.start))
 }
 
-// records is how many the topic holds.
+// records returns the number of records in the topic.
 func (e *extent) records() (n int64) {
 	if e != nil {
 		for i := range e.partitions {
-			n += e.partitions[i].behind(0)
+			n += e.partitions[i].lagFrom(0)
 		}
 	}
 	return n
 }
 
-// lag is how far positions are behind. Where nothing is committed, nobody knows where the reader will begin.
+// lag sums the lag of committed offsets. It skips partitions without a commit, where the consumer's start is unknown.
 func (e *extent) lag(positions [][3]int64) (n int64) {
 	for _, p := range positions {
 		if p[1] >= 0 {
-			n += e.at(p[0]).behind(p[1])
+			n += e.at(p[0]).lagFrom(p[1])
 		}
 	}
 	return n
@@ -97,7 +97,7 @@ func (e *extent) unread(positions [][3]int64) int64 {
 	n := e.records()
 	for _, p := range positions {
 		b := e.at(p[0])
-		n -= b.behind(0) - b.behind(p[1])
+		n -= b.lagFrom(0) - b.lagFrom(p[1])
 	}
 	return max(0, n)
 }

@@ -8,14 +8,14 @@ import (
 	"github.com/millstream-io/millstream/cluster/observe/traffic"
 )
 
-// Part is what one member knows by itself. It travels as JSON, also between builds: keys are only added.
+// Part is one node's local report. It is sent as JSON, also between builds, so keys are only ever added.
 type Part struct {
-	Uptime     time.Duration   `json:"uptime"` // by a clock that never jumps
+	Uptime     time.Duration   `json:"uptime"` // by a monotonic clock
 	FreeBytes  int64           `json:"free_bytes"`
 	Reasons    []string        `json:"reasons,omitempty"`
 	Notes      []string        `json:"notes,omitempty"`
 	Damaged    int64           `json:"damaged,omitempty"`
-	Troubled   int64           `json:"troubled,omitempty"` // of the partitions that it leads
+	Troubled   int64           `json:"troubled,omitempty"` // among the partitions that it leads
 	Logs       []Log           `json:"logs,omitempty"`     // ascending by topic
 	Groups     []GroupPart     `json:"groups,omitempty"`   // that it coordinates, ascending by name
 	Apps       []AppPart       `json:"apps,omitempty"`
@@ -23,14 +23,14 @@ type Part struct {
 	Flows      []traffic.Flow  `json:"flows,omitempty"`
 }
 
-// Log is the partitions of a topic that a member leads, ascending. Each is its number, its start and its high watermark.
+// Log lists the partitions of a topic that a node leads, ascending: partition, log start offset and high watermark.
 type Log struct {
 	Topic  string     `json:"topic"`
-	Life   uint64     `json:"life"` // tells it from other topics that have had the name
+	Life   uint64     `json:"life"` // distinguishes topics that have had the same name
 	Bounds [][3]int64 `json:"bounds"`
 }
 
-// GroupPart is a group as its coordinator has it.
+// GroupPart is a group as its coordinator reports it.
 type GroupPart struct {
 	Name    string      `json:"name"` // valid UTF-8
 	State   string      `json:"state"`
@@ -38,14 +38,13 @@ type GroupPart struct {
 	Topics  []Positions `json:"topics,omitempty"` // ascending
 }
 
-// Positions are those of a group in a topic, ascending. Each is the partition, the offset or -1, and when that was committed, in
-// milliseconds since 1970.
+// Positions lists the committed offsets of a group in a topic, ascending: partition, offset or -1, and commit time in Unix ms.
 type Positions struct {
 	Topic string     `json:"topic"`
 	At    [][3]int64 `json:"at"`
 }
 
-// AppPart is what the tasks of an application on one member are and have done.
+// AppPart is the state and counters of an application's tasks on one node.
 type AppPart struct {
 	Name        string         `json:"name"`
 	Paused      bool           `json:"paused,omitempty"`
@@ -61,37 +60,37 @@ type AppPart struct {
 	Degraded    app.Degraded   `json:"degraded,omitzero"`
 }
 
-// TopicPart is how many records tasks have read of a topic, or written to it.
+// TopicPart is how many records tasks have read from a topic, or written to it.
 type TopicPart struct {
 	Topic    string `json:"topic"`
 	Records  int64  `json:"records"`
 	Internal bool   `json:"internal,omitempty"`
 }
 
-// OperatorPart is how many records have come to a node, and left it.
+// OperatorPart counts the records into and out of an operator.
 type OperatorPart struct {
 	Node string `json:"node"`
 	In   int64  `json:"in"`
 	Out  int64  `json:"out"`
 }
 
-// ConnectorPart is a connector, and what its tasks on one member are and have done.
+// ConnectorPart is a connector, with the state and counters of its tasks on one node.
 type ConnectorPart struct {
 	Name    string           `json:"name"`
 	Type    string           `json:"type"`
 	Class   string           `json:"class"`
 	Group   string           `json:"group,omitempty"` // of a sink
 	Wish    string           `json:"wish"`
-	Tasks   int64            `json:"tasks"` // on all members
+	Tasks   int64            `json:"tasks"` // on all nodes
 	Failed  int64            `json:"failed,omitempty"`
-	Held    int64            `json:"held,omitempty"` // tasks that wait for a right, or after deaths of the node
+	Held    int64            `json:"held,omitempty"` // tasks held back by a missing ACL, or after crashes of the node
 	Error   string           `json:"error,omitempty"`
 	Records map[string]int64 `json:"records,omitempty"` // by topic, from 0 on
 
 	Degraded app.Degraded `json:"degraded,omitzero"`
 }
 
-// Shape is a topic as the metadata has it.
+// Shape is a topic as recorded in the metadata.
 type Shape struct {
 	Name                 string
 	Life                 uint64

@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// Diff is the JSON merge patch (RFC 7386) that makes the JSON of is of that of was. What has not changed costs a comparison and
-// no byte.
+// Diff returns the JSON merge patch (RFC 7386) that turns the state was into the state is. An unchanged value costs a comparison
+// and no output.
 func Diff(was, is *State) []byte {
 	var o object
 	o.number("at_ms", was.AtMs, is.AtMs)
@@ -138,7 +138,7 @@ func (a Transfer) diff(b Transfer) (o object) {
 	return o
 }
 
-// diffEach patches a map: null for what has gone, all of what has come, and what has changed of the rest; ascending by name.
+// diffEach patches a map, in name order: null for a removed entry, the whole value for a new one, and the changes for the rest.
 func diffEach[V any](was, is map[string]V, diff func(a, b V) object) (o object) {
 	changed, stayed := map[string][]byte{}, 0
 	for name, b := range is {
@@ -185,7 +185,7 @@ func (o object) closed() []byte {
 	return append(o, '}')
 }
 
-// key begins a member, and returns what its value is to be appended to.
+// key starts a JSON member, and returns the buffer to which its value is appended.
 func (o object) key(name string) []byte {
 	if o == nil {
 		o = append(make(object, 0, 64), '{')
@@ -238,7 +238,7 @@ func (o *object) list(key string, a, b []string) {
 	}
 }
 
-// optional patches a member that is left out while it is zero.
+// optional patches a JSON member that is omitted while it is zero.
 func optional[T comparable](o *object, key string, a, b T) {
 	var zero T
 	switch {
@@ -251,6 +251,6 @@ func optional[T comparable](o *object, key string, a, b T) {
 }
 
 func marshal(v any) []byte {
-	b, _ := json.Marshal(v) // a State has only texts and finite numbers
+	b, _ := json.Marshal(v) // a State has only strings and finite numbers
 	return b
 }

@@ -15,16 +15,16 @@ const (
 	commitSlack = 1500 * time.Millisecond
 )
 
-// rates is what has changed each second between the last two parts of one member. The zero value has seen none.
+// rates holds the per-second changes between the last two parts of one node. The zero value has seen no part.
 type rates struct {
 	part   *Part
-	logs   []float64 // beside part.Logs
+	logs   []float64 // parallel to part.Logs
 	counts map[counter]float64
 	rates  map[counter]float64
-	paces  map[reader]map[int64]pace // by partition; only those that have moved lately
+	paces  map[reader]map[int64]pace // by partition; only those with a recent commit
 }
 
-// counter names a number that grows.
+// counter identifies a monotonic counter.
 type counter struct {
 	what     measure
 	of, item string
@@ -39,7 +39,7 @@ const (
 	appOutput
 	operatorIn
 	operatorOut
-	connectorRecords // it and those below are known to begin at 0 when they are first told
+	connectorRecords // this and the following are known to start at 0 when first reported
 	flowRecords
 	flowBytes
 )
@@ -49,7 +49,7 @@ type reader struct{ group, topic string }
 // pace is the rate of a group in a partition. Commits are seconds apart, so it holds until the next one is due.
 type pace struct {
 	rate         float64
-	moved, until time.Duration // of the member's uptime
+	moved, until time.Duration // of the node's uptime
 }
 
 // take makes p the newest part.
@@ -57,7 +57,7 @@ func (r *rates) take(p *Part) {
 	was, counted := r.part, r.counts
 	r.part, r.counts = p, countsOf(p)
 	r.logs, r.rates = make([]float64, len(p.Logs)), map[counter]float64{}
-	if was == nil || p.Uptime <= was.Uptime || p.Uptime-was.Uptime > longestSpan { // or it has started again
+	if was == nil || p.Uptime <= was.Uptime || p.Uptime-was.Uptime > longestSpan { // or the node has restarted
 		r.paces = nil
 		return
 	}
@@ -99,7 +99,7 @@ func (r *rates) takeGroups(was []GroupPart, span time.Duration) {
 	}
 }
 
-// moved notes a commit. A single one of a group without members may be a reset, which reads nothing.
+// moved records a commit. A single commit of a group without members may be an offset reset, which reads nothing.
 func (r *rates) moved(at reader, partition int64, rate float64, took time.Duration, hasMembers bool) {
 	if r.paces == nil {
 		r.paces = map[reader]map[int64]pace{}
@@ -115,7 +115,7 @@ func (r *rates) moved(at reader, partition int64, rate float64, took time.Durati
 
 // reading is the rate of a group in a topic.
 func (r *rates) reading(group, topic string) float64 {
-	var thousandths int64 // whole, so that the order of the sum does not matter
+	var thousandths int64 // an integer, so that the order of the sum does not matter
 	for _, p := range r.paces[reader{group, topic}] {
 		if r.part.Uptime < p.until {
 			thousandths += int64(min(p.rate, 1e12) * 1000)
@@ -158,7 +158,7 @@ func countsOf(p *Part) map[counter]float64 {
 	return all
 }
 
-// find looks a name up in a list that ascends by it, and drops what stands before: names are asked for in that order too.
+// find looks up a name in a list sorted by name, and drops the elements before it: lookups come in the same order.
 func find[T any](rest *[]T, name string, nameOf func(T) string) (found T, ok bool) {
 	for ; len(*rest) > 0; *rest = (*rest)[1:] {
 		switch first := (*rest)[0]; {
@@ -186,7 +186,7 @@ func pair(was, is [][3]int64, f func(a, b [3]int64)) {
 	}
 }
 
-// add sums rates with three digits and at most three decimals, so that a steady one changes seldom.
+// add sums rates, rounded to three significant digits and at most three decimals, so that a steady rate seldom changes.
 func add(a, b float64) float64 {
 	sum := min(a+b, 1e15)
 	if !(sum > 0) {

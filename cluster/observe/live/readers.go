@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/observe/traffic"
 )
 
-// The states of applications and connectors that are made here. They are spelled as their own routes spell them.
+// The states of applications and connectors that this package derives. They are spelled as in their own HTTP routes.
 const (
 	appRunning = "running"
 	appPaused  = "paused"
@@ -19,15 +19,15 @@ const (
 	connectorFailed  = "FAILED"
 )
 
-// addGroups returns the positions of each. Of two members that have a group, one that still tells counts.
-func (c *Core) addGroups(is *State, leaving, telling []*rates) map[string][]Positions {
+// addGroups returns the committed offsets of each group. If two nodes have a group, the one that still reports wins.
+func (c *Core) addGroups(is *State, leaving, reporting []*rates) map[string][]Positions {
 	positions := map[string][]Positions{}
-	for i, r := range slices.Concat(leaving, telling) {
+	for i, r := range slices.Concat(leaving, reporting) {
 		for _, part := range r.part.Groups {
 			g := Group{State: part.State, Members: part.Members, Topics: make(map[string]Reading, len(part.Topics))}
 			for _, t := range part.Topics {
 				e := c.logs.topics[t.Topic]
-				if e == nil { // it is deleted, and the group is about to hear
+				if e == nil { // the topic is deleted, and the group does not know yet
 					continue
 				}
 				read := Reading{Lag: e.lag(t.At)}
@@ -61,9 +61,9 @@ func newApp() App {
 	return App{State: appRunning, Inputs: map[string]Edge{}, Outputs: map[string]Edge{}, Operators: map[string]Operator{}}
 }
 
-func (c *Core) addApps(is *State, placed map[string]Placed, telling []*rates, groups map[string][]Positions) {
+func (c *Core) addApps(is *State, placed map[string]Placed, reporting []*rates, groups map[string][]Positions) {
 	degraded := map[string]app.Degraded{}
-	for _, r := range telling {
+	for _, r := range reporting {
 		for _, part := range r.part.Apps {
 			a, known := is.Apps[part.Name]
 			if !known {
@@ -128,9 +128,9 @@ func (c *Core) addInputs(a *App, p AppPart, r *rates, positions []Positions) {
 	a.Rate = add(a.Rate, sum)
 }
 
-func addConnectors(is *State, telling []*rates) {
+func addConnectors(is *State, reporting []*rates) {
 	groups, held, degraded := map[string]string{}, map[string]bool{}, map[string]app.Degraded{}
-	for _, r := range telling {
+	for _, r := range reporting {
 		for _, part := range r.part.Connectors {
 			c, known := is.Connectors[part.Name]
 			if !known {
@@ -166,10 +166,10 @@ func addConnectors(is *State, telling []*rates) {
 	}
 }
 
-func addClients(is *State, telling []*rates) {
-	for _, r := range telling {
+func addClients(is *State, reporting []*rates) {
+	for _, r := range reporting {
 		for _, f := range r.part.Flows {
-			if _, exists := is.Topics[f.Topic]; !exists && f.Topic != traffic.Other { // it is deleted
+			if _, exists := is.Topics[f.Topic]; !exists && f.Topic != traffic.Other { // the topic is deleted
 				continue
 			}
 			c, known := is.Clients[f.Client]

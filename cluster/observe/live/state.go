@@ -4,7 +4,7 @@ package live
 type State struct {
 	AtMs       int64                `json:"at_ms"`
 	Cluster    string               `json:"cluster"`
-	Member     int64                `json:"member"` // who tells
+	Member     int64                `json:"member"` // the reporting node
 	Health     Health               `json:"health"`
 	Members    map[string]Member    `json:"members"`
 	Topics     map[string]Topic     `json:"topics"`
@@ -14,29 +14,29 @@ type State struct {
 	Clients    map[string]Client    `json:"clients"`
 }
 
-// Health is that of all members. OK means that there are no Reasons.
+// Health is the health of all nodes. OK means that there are no Reasons.
 type Health struct {
 	OK       bool     `json:"ok"`
 	Reasons  []string `json:"reasons"`
-	Warnings []string `json:"warnings"` // what else keeps `millstream cluster health` from being well
+	Warnings []string `json:"warnings"` // other findings of `millstream cluster health`
 	Notes    []string `json:"notes"`
 	Damaged  int64    `json:"damaged"`  // ranges, classes and partitions
-	Troubled int64    `json:"troubled"` // partitions without a leader, with replicas that are behind, or on the move
+	Troubled int64    `json:"troubled"` // partitions that are offline, under-replicated or moving
 }
 
-// Member is one member.
+// Member is the state of one node.
 type Member struct {
 	Address     string `json:"address"`
 	Controller  bool   `json:"controller"`
 	Up          bool   `json:"up"`
 	GoneSinceMs int64  `json:"gone_since_ms,omitempty"`
-	Error       string `json:"error,omitempty"` // why it tells nothing although it is up
+	Error       string `json:"error,omitempty"` // why it reports nothing although it is up
 	Leads       int64  `json:"leads"`
 	Replicas    int64  `json:"replicas"`
 	FreeBytes   int64  `json:"free_bytes"` // -1: not known
 }
 
-// Topic is one topic. Records and Rate count offsets, so also the markers of transactions and what compaction has taken.
+// Topic is one topic. Records and Rate count offsets, so they include transaction markers and compacted records.
 type Topic struct {
 	Partitions int64   `json:"partitions"`
 	Replicas   int64   `json:"replicas"`
@@ -46,7 +46,7 @@ type Topic struct {
 	Offline    int64   `json:"offline"` // partitions without a leader
 }
 
-// Group is one group of consumers, or the positions of an application or a sink.
+// Group is a consumer group, or the committed offsets of an application or a sink.
 type Group struct {
 	State   string             `json:"state"`
 	Members int64              `json:"members"`
@@ -56,7 +56,7 @@ type Group struct {
 	Topics  map[string]Reading `json:"topics"`
 }
 
-// Reading is how fast a topic is read, and how many records wait.
+// Reading is the read rate and the lag in one topic.
 type Reading struct {
 	Lag  int64   `json:"lag"`
 	Rate float64 `json:"rate"`
@@ -85,7 +85,7 @@ type App struct {
 // Edge is a topic of an application or a connector.
 type Edge struct {
 	Rate     float64 `json:"rate"`
-	Lag      *int64  `json:"lag,omitempty"`      // nil where it is written
+	Lag      *int64  `json:"lag,omitempty"`      // nil for an output topic
 	Internal bool    `json:"internal,omitempty"` // a repartition topic
 }
 
@@ -110,7 +110,7 @@ type Connector struct {
 	// The records that it has lately dropped, and the reason for the last one.
 	Degraded       int64  `json:"degraded,omitempty"`
 	DegradedReason string `json:"degraded_reason,omitempty"`
-	Warnings       int64  `json:"warnings,omitempty"` // how many things it goes on without
+	Warnings       int64  `json:"warnings,omitempty"` // problems that do not stop it
 }
 
 // Client is all clients of one id, by topic.

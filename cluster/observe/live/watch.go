@@ -2,7 +2,7 @@ package live
 
 import "context"
 
-// Watch is a series of samples, for one goroutine.
+// Watch is a series of samples. It is not safe for concurrent use.
 type Watch interface {
 	// Sample takes the next sample, within a fraction of a second whatever other nodes do.
 	Sample(ctx context.Context) *State

@@ -10,28 +10,29 @@ import (
 	"time"
 )
 
-// The limits of a book. A usual line weighs about 600 bytes.
+// The limits of a Buffer. A typical line takes about 600 bytes.
 const (
-	// RingBytes is what is kept of one owner, and BufferBytes of all together.
+	// RingBytes is the limit for one owner, and BufferBytes for all owners together.
 	RingBytes   = 2 << 20
 	BufferBytes = 16 << 20
-	// LinesPerSecond is the allowance of an owner. Errors have another one as large, so that no flood of warnings hides them.
+	// LinesPerSecond is the rate limit of an owner. Errors have a separate limit of the same size, so that a flood of warnings
+	// cannot hide them.
 	LinesPerSecond = 1000
 
-	maxShelves = 256 // of one kind; the one that was silent longest makes room
+	maxRings = 256 // of one kind; the least recently written is evicted
 )
 
-// Buffer keeps lines. It is safe for concurrent use.
+// Buffer keeps recent log lines in memory. It is safe for concurrent use.
 type Buffer struct {
-	life    uint64
-	shelves atomic.Pointer[map[owner]*shelf] // replaced under mu, never changed
+	incarnation uint64
+	rings       atomic.Pointer[map[owner]*ring] // replaced under mu, never changed
 
 	mu    sync.Mutex
 	last  uint64 // the number of the newest line
 	bytes int
 }
 
-// owner is whom lines are about. The zero value is the member.
+// owner is what log lines are about. The zero value is the node.
 type owner struct {
 	kind kind
 	name string
@@ -40,25 +41,25 @@ type owner struct {
 type kind uint8
 
 const (
-	ofMember kind = iota
+	ofNode kind = iota
 	ofApp
-	ofJob // apart from ofApp: what comes over the network takes no shelf from what runs here
+	ofJob // separate from ofApp, so that remote jobs cannot evict the rings of local applications
 	ofConnector
-	ofAudit // the member's lines about whom it has refused
+	ofAudit // the node's lines about denied requests
 )
 
-// shelf has the lines of one owner.
-type shelf struct {
+// ring is the ring buffer of one owner.
+type ring struct {
 	owner   owner
-	second  atomic.Int64    // since 1970, that used is about
-	used    [2]atomic.Int64 // of the allowances: below errors, and for them
-	leftOut atomic.Int64    // and not told yet
+	second  atomic.Int64    // the Unix second to which used refers
+	used    [2]atomic.Int64 // lines counted against the rate limits: below Error, and Error
+	dropped atomic.Int64    // dropped lines that are not reported yet
 
-	// Under Book.mu. What entries has is never written again, so a copy of the slice may be read without the lock.
+	// Guarded by Buffer.mu. Elements of entries are never overwritten, so a copy of the slice may be read without the lock.
 	entries []*entry
 	bytes   int
-	written uint64 // the number of the newest line, when it came or when the shelf was made
-	gone    uint64 // the number of the newest line that has made room
+	written uint64 // Buffer.last when the ring was last written or created
+	gone    uint64 // the number of the newest evicted line
 }
 
 type entry struct {
@@ -67,15 +68,15 @@ type entry struct {
 	bytes  int
 }
 
-// New makes an empty book.
+// New returns an empty Buffer.
 func New() *Buffer {
-	b := &Buffer{life: rand.Uint64() | 1}
-	b.shelves.Store(&map[owner]*shelf{})
+	b := &Buffer{incarnation: rand.Uint64() | 1}
+	b.rings.Store(&map[owner]*ring{})
 	return b
 }
 
-// Take keeps a line that a copy of a job has sent, as one of its application whatever it says. Nothing of it is believed:
-// it is clipped, and its time is now at the latest.
+// Take stores a line sent by a job instance, always under the job's application. The line is untrusted: it is truncated, and its
+// time is capped at now.
 func (b *Buffer) Take(app, instance string, l Line, now time.Time) {
 	level := min(max(l.Level, slog.LevelDebug-4), slog.LevelError+4)
 	if s := b.admit(owner{ofJob, app}, level, now); s != nil {
@@ -85,38 +86,39 @@ func (b *Buffer) Take(app, instance string, l Line, now time.Time) {
 	}
 }
 
-// admit returns the shelf for a line, or nil where the line is beyond its owner's allowance.
-func (b *Buffer) admit(o owner, level slog.Level, now time.Time) *shelf {
-	s := (*b.shelves.Load())[o]
+// admit returns the ring for a line, or nil if the line exceeds its owner's rate limit.
+func (b *Buffer) admit(o owner, level slog.Level, now time.Time) *ring {
+	s := (*b.rings.Load())[o]
 	if s == nil {
 		s = b.open(o)
 	}
-	// Goroutines come a little out of order, so the second before is no new one. A clock that was set back is.
+	// Goroutines arrive slightly out of order, so the previous second does not reset the count. A clock that was set back further
+	// does.
 	if was, is := s.second.Load(), now.Unix(); is != was && is != was-1 && s.second.CompareAndSwap(was, is) {
 		s.used[0].Store(0)
 		s.used[1].Store(0)
-		b.tellLeftOut(s, now)
+		b.reportDropped(s, now)
 	}
 	used := &s.used[0]
 	if level >= slog.LevelError {
 		used = &s.used[1]
 	}
 	if used.Load() >= LinesPerSecond || used.Add(1) > LinesPerSecond {
-		s.leftOut.Add(1)
+		s.dropped.Add(1)
 		return nil
 	}
 	return s
 }
 
-func (b *Buffer) tellLeftOut(s *shelf, now time.Time) {
-	if n := s.leftOut.Swap(0); n > 0 {
+func (b *Buffer) reportDropped(s *ring, now time.Time) {
+	if n := s.dropped.Swap(0); n > 0 {
 		l := s.owner.notice(now, "lines are left out: too many came in a second")
 		l.Attrs["lines"] = strconv.FormatInt(n, 10)
 		b.put(s, l)
 	}
 }
 
-// notice is a line of the book's own about an owner.
+// notice returns a line about an owner that the buffer itself generates.
 func (o owner) notice(now time.Time, message string) Line {
 	l := Line{TimeMs: now.UnixMilli(), Level: slog.LevelWarn, App: o.name}
 	if o.kind == ofConnector {
@@ -126,15 +128,15 @@ func (o owner) notice(now time.Time, message string) Line {
 	return l
 }
 
-func (b *Buffer) open(o owner) *shelf {
+func (b *Buffer) open(o owner) *ring {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	all := *b.shelves.Load()
+	all := *b.rings.Load()
 	if s := all[o]; s != nil {
 		return s
 	}
 	all = maps.Clone(all)
-	var stalest *shelf
+	var stalest *ring
 	count := 0
 	for _, s := range all {
 		if s.owner.kind != o.kind {
@@ -145,21 +147,21 @@ func (b *Buffer) open(o owner) *shelf {
 			stalest = s
 		}
 	}
-	if count >= maxShelves {
+	if count >= maxRings {
 		b.bytes -= stalest.bytes
 		delete(all, stalest.owner)
 	}
-	all[o] = &shelf{owner: o, written: b.last}
-	b.shelves.Store(&all)
+	all[o] = &ring{owner: o, written: b.last}
+	b.rings.Store(&all)
 	return all[o]
 }
 
-func (b *Buffer) put(s *shelf, l Line) {
+func (b *Buffer) put(s *ring, l Line) {
 	e := &entry{Line: l, bytes: l.weight()}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	all := *b.shelves.Load()
-	if all[s.owner] != s { // it has just made room
+	all := *b.rings.Load()
+	if all[s.owner] != s { // the ring has just been evicted
 		return
 	}
 	b.last++
@@ -181,8 +183,9 @@ func (b *Buffer) put(s *shelf, l Line) {
 	}
 }
 
-// trim drops the oldest eighth of a shelf, so that it is seldom needed. The rest is copied: readers may have the array.
-func (b *Buffer) trim(s *shelf) {
+// trim drops the oldest eighth of a ring, so that it is seldom needed. It copies the rest, because readers may hold the old
+// array.
+func (b *Buffer) trim(s *ring) {
 	n, freed := 0, 0
 	for ; freed <= s.bytes/8; n++ {
 		freed += s.entries[n].bytes

@@ -108,14 +108,14 @@ func TestQuietOwnersKeepTheirLines(t *testing.T) {
 		for i := range 12 * 500 {
 			log.Info("noise", "app", "noisy"+strconv.Itoa(i%12), "text", long)
 		}
-		for i := range 2 * maxShelves {
+		for i := range 2 * maxRings {
 			b.Take("job"+strconv.Itoa(i), "1", Line{Message: "hello"}, time.Now())
 		}
 		p, weight := b.Read(all(), time.Now()), 0
 		for _, l := range p.Lines {
 			weight += l.weight()
 		}
-		if weight != b.bytes || weight > BufferBytes || weight < BufferBytes/2 || len(p.Apps) != 13+maxShelves ||
+		if weight != b.bytes || weight > BufferBytes || weight < BufferBytes/2 || len(p.Apps) != 13+maxRings ||
 			p.Lines[0].Message != "of the member" || len(only(b, "quiet")) != 1 {
 			t.Errorf("%d bytes, %d counted, %d applications, first %v", weight, b.bytes, len(p.Apps), p.Lines[0].Message)
 		}
@@ -145,7 +145,7 @@ func TestFollow(t *testing.T) {
 		})
 	}
 	q, next := all(), map[string]int{}
-	q.After, q.Lines = &Cursor{Life: b.life + 2, Line: 99}, 37 // of a member's former life
+	q.After, q.Lines = &Cursor{Life: b.incarnation + 2, Line: 99}, 37 // of a member's former life
 	for read := 0; read < owners*each; {
 		p := b.Read(q, time.Now())
 		for _, l := range p.Lines {

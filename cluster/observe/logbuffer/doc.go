@@ -1,18 +1,19 @@
-// Package logbuffer keeps the newest lines that a member or a job has logged, in memory, by whom they are about.
+// Package logbuffer keeps the most recent log lines of a node or a job in memory, in one ring buffer for each owner.
 //
-//	slog.Logger → Handler → the program's own handler, if it wants the level
-//	                      → whose line? → allowance → text, clipped → shelf of its owner → Read(Query) → Page
+//	slog.Logger → Handler → the program's own handler, if it is enabled for the level
+//	                      → find owner → rate limit → format, truncate → owner's ring → Read(Query) → Page
 //	lines of a job → Take ───────────────↗
 //
-// An owner is the member itself, its refusals, an application, a connector, or the jobs of an application. It is found by the attributes
-// app, task and connector, and by the identity of a task's actor.
+// An owner is the node itself, its audit lines, an application, a connector, or the jobs of an application. The attributes app,
+// task and connector determine it, or the identity of a task's actor.
 //
 // Invariants:
-//   - Everything is bounded: a line, a shelf, the shelves of a kind, and all together, where the fullest shelf gives way.
-//   - An owner has an allowance of lines a second. Beyond it a line costs a counter: no lock, no text. The count becomes a line.
-//   - The one lock is held to append a pointer, or to copy the headers of the shelves; never to format or to search.
-//   - Lines have rising numbers, so a reader with a Cursor gets each once, or hears that some have gone.
-//   - Nothing runs by itself.
+//   - Everything is bounded: a line, a ring, the rings of a kind, and the total. At the total limit, the fullest ring is trimmed.
+//   - Each owner has a rate limit. A line beyond it only increments a counter, without locking or formatting. The count is logged
+//     later.
+//   - The only lock is held to append a pointer, or to copy the slice headers of the rings; never to format or to search.
+//   - Line numbers increase, so a reader with a Cursor gets each line once, or a warning that lines were evicted.
+//   - There is no goroutine and no timer.
 //
-// It must not know of rights or of other members, and must stay small: jobs link it.
+// It must not know about ACLs or other nodes, and must stay small, because jobs link it.
 package logbuffer

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// Handler returns a handler that keeps lines in the book, and passes on to next those that next wants. The book gets all from
-// Info up, and below that what next gets.
-func (b *Buffer) Handler(next slog.Handler) slog.Handler { return &handler{book: b, next: next} }
+// Handler returns a handler that stores lines in the buffer, and forwards to next the lines for which next is enabled. The buffer
+// gets all lines from Info up, and below that the lines that next gets.
+func (b *Buffer) Handler(next slog.Handler) slog.Handler { return &handler{buffer: b, next: next} }
 
 type handler struct {
-	book   *Buffer
+	buffer *Buffer
 	next   slog.Handler
 	about  subject
 	attrs  []pair
@@ -21,14 +21,13 @@ type handler struct {
 	audit  bool
 }
 
-// insisting marks the context of a line whose level was set apart from the program's.
-type insisting struct{}
+// forceKey marks the context of a line whose level was configured separately from the program's.
+type forceKey struct{}
 
-// Insist has the line that is handled with the context passed on whatever its level: for a handler in front that has
-// levels of its own.
-func Insist(ctx context.Context) context.Context { return context.WithValue(ctx, insisting{}, true) }
+// Insist returns a context whose lines are forwarded whatever their level. It is for a wrapping handler that has its own levels.
+func Insist(ctx context.Context) context.Context { return context.WithValue(ctx, forceKey{}, true) }
 
-// Behind is the program's own handler behind h, or h where that is none of a book.
+// Behind returns the program's own handler that h wraps, or h if h is not the handler of a Buffer.
 func Behind(h slog.Handler) slog.Handler {
 	if ours, ok := h.(*handler); ok {
 		return ours.next
@@ -36,7 +35,7 @@ func Behind(h slog.Handler) slog.Handler {
 	return h
 }
 
-// Audited is a logger whose lines say who was refused what. A book keeps them apart, for a Query with Audit.
+// Audited returns a logger for lines about denied requests. A Buffer keeps them separately, for a Query with Audit.
 func Audited(log *slog.Logger) *slog.Logger {
 	ours, ok := log.Handler().(*handler)
 	if !ok {
@@ -55,7 +54,7 @@ func (h *handler) Enabled(ctx context.Context, level slog.Level) bool {
 // Handle implements slog.Handler.
 func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 	h.keep(r)
-	if h.next.Enabled(ctx, r.Level) || ctx.Value(insisting{}) != nil {
+	if h.next.Enabled(ctx, r.Level) || ctx.Value(forceKey{}) != nil {
 		return h.next.Handle(ctx, r)
 	}
 	return nil
@@ -64,7 +63,7 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 func (h *handler) keep(r slog.Record) {
 	about := h.about
 	if h.prefix == "" {
-		r.Attrs(func(a slog.Attr) bool { about.hear(a); return true })
+		r.Attrs(func(a slog.Attr) bool { about.note(a); return true })
 	}
 	if r.Time.IsZero() {
 		r.Time = time.Now()
@@ -79,19 +78,19 @@ func (h *handler) keep(r slog.Record) {
 	case l.App != "":
 		o = owner{ofApp, l.App}
 	}
-	s := h.book.admit(o, r.Level, r.Time)
+	s := h.buffer.admit(o, r.Level, r.Time)
 	if s == nil {
 		return
 	}
 	attrs := append(make([]pair, 0, len(h.attrs)+r.NumAttrs()), h.attrs...)
 	r.Attrs(func(a slog.Attr) bool { attrs = flatten(attrs, h.prefix, a); return true })
 	l.TimeMs, l.Level = r.Time.UnixMilli(), r.Level
-	l.fill(r.Message, slices.DeleteFunc(attrs, l.says))
-	h.book.put(s, l)
+	l.fill(r.Message, slices.DeleteFunc(attrs, l.hasField))
+	h.buffer.put(s, l)
 }
 
-// says reports whether the line has a field for an attribute.
-func (l *Line) says(a pair) bool {
+// hasField reports whether the line has a field for an attribute.
+func (l *Line) hasField(a pair) bool {
 	return a == pair{"app", l.App} || a == pair{"connector", l.Connector} || a == pair{"task", l.Task} ||
 		a.key == "task" && a.value == l.App+"/"+l.Task
 }
@@ -102,7 +101,7 @@ func (h *handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	with.next, with.attrs = h.next.WithAttrs(attrs), slices.Clip(h.attrs)
 	for _, a := range attrs {
 		if h.prefix == "" {
-			with.about.hear(a)
+			with.about.note(a)
 		}
 		with.attrs = flatten(with.attrs, h.prefix, a)
 	}
@@ -119,7 +118,7 @@ func (h *handler) WithGroup(name string) slog.Handler {
 	return &with
 }
 
-// flatten appends an attribute as text. A value that says how it is logged, as those with secrets do, is asked.
+// flatten appends an attribute as text. It resolves a slog.LogValuer, which is how values hide their secrets.
 func flatten(to []pair, prefix string, a slog.Attr) []pair {
 	v := a.Value.Resolve()
 	switch v.Kind() {
@@ -135,7 +134,7 @@ func flatten(to []pair, prefix string, a slog.Attr) []pair {
 		return append(to, pair{prefix + a.Key, v.Time().Format(time.RFC3339Nano)})
 	case slog.KindAny:
 		switch is := v.Any().(type) {
-		case nil: // an error that there was not
+		case nil: // a nil error
 			return to
 		case []byte:
 			return append(to, pair{prefix + a.Key, string(is[:min(len(is), MaxLineBytes)])})
@@ -144,10 +143,10 @@ func flatten(to []pair, prefix string, a slog.Attr) []pair {
 	return append(to, pair{prefix + a.Key, v.String()})
 }
 
-// subject is the attributes that say whom a line is about. The first of each counts.
+// subject is the attributes that determine the owner of a line. The first occurrence of each counts.
 type subject struct{ app, connector, task, kind, identity string }
 
-func (s *subject) hear(a slog.Attr) {
+func (s *subject) note(a slog.Attr) {
 	var into *string
 	switch a.Key {
 	case "app":
@@ -166,7 +165,7 @@ func (s *subject) hear(a slog.Attr) {
 	}
 }
 
-// line is a line about the subject. Tasks, standbys and global tables, and their actors, are named APP/TASK.
+// line returns a line about the subject. Tasks, standbys and global tables, and their actors, are named APP/TASK.
 func (s subject) line() Line {
 	if s.connector != "" {
 		return Line{Connector: s.connector, Task: s.task}
@@ -176,7 +175,7 @@ func (s subject) line() Line {
 	}
 	app, task, full := strings.Cut(s.task, "/")
 	switch {
-	case full && (s.app == "" || s.app == app) && !strings.Contains(app, ":"): // with a colon it is the index of a stream
+	case full && (s.app == "" || s.app == app) && !strings.Contains(app, ":"): // a name with a colon is the index of a stream
 		return Line{App: app, Task: task}
 	case s.app != "":
 		return Line{App: s.app, Task: s.task}

@@ -10,26 +10,27 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The limits of a line. What is longer ends in "…".
+// The limits of a line. Truncated text ends in "…".
 const (
 	MaxLineBytes    = 8 << 10 // message and attributes together: room for a stack
 	maxMessageBytes = 1 << 10
 	maxValueBytes   = 6 << 10
-	maxNameBytes    = 256 // of a key, and of who the line is about
+	maxNameBytes    = 256 // of an attribute key, and of an owner's name
 	maxAttrs        = 32
 )
 
-// Line is one line of a log. One that a Book has handed out is read-only.
+// Line is one log line. Lines returned by a Buffer are read-only.
 type Line struct {
 	TimeMs  int64           `json:"time_ms"`
-	Member  record.MemberID `json:"member"` // that keeps it
+	Member  record.MemberID `json:"member"` // the node that stores it
 	Level   slog.Level      `json:"level"`  // "INFO" in JSON
 	Message string          `json:"message"`
-	// App or Connector is whom it is about; none of them: the member. Task is one of theirs, as in "0_3".
+	// App or Connector is the owner of the line; if both are empty, it is the node. Task is one of the owner's tasks, as in
+	// "0_3".
 	App       string `json:"app,omitempty"`
 	Connector string `json:"connector,omitempty"`
 	Task      string `json:"task,omitempty"`
-	// Instance is the copy of a job that has sent it; see host.Host.ID.
+	// Instance is the job instance that sent the line; see host.Host.ID.
 	Instance string            `json:"instance,omitempty"`
 	Attrs    map[string]string `json:"attrs"` // never nil; those in groups are "group.key"
 }
@@ -37,7 +38,7 @@ type Line struct {
 // pair is an attribute as text.
 type pair struct{ key, value string }
 
-// fill gives the line its texts, within the limits. It shares no memory with them.
+// fill sets the message and attributes of the line, within the limits. It copies them.
 func (l *Line) fill(message string, attrs []pair) {
 	l.Message = clip(message, maxMessageBytes)
 	l.App, l.Connector, l.Task = clip(l.App, maxNameBytes), clip(l.Connector, maxNameBytes), clip(l.Task, maxNameBytes)
@@ -64,7 +65,7 @@ func pairsOf(attrs map[string]string) []pair {
 
 const ellipsis = "…"
 
-// clip makes valid text of at most n bytes, in memory of its own.
+// clip returns a copy of s as valid UTF-8 of at most n bytes.
 func clip(s string, n int) string {
 	s = strings.ToValidUTF8(s[:min(len(s), n+utf8.UTFMax)], "?")
 	if len(s) <= n {
@@ -73,7 +74,7 @@ func clip(s string, n int) string {
 	return strings.ToValidUTF8(s[:n-len(ellipsis)], "") + ellipsis
 }
 
-// weight is more than the bytes of the line in JSON, and about those in memory.
+// weight is an upper bound on the line's size in JSON, and about its size in memory.
 func (l *Line) weight() int {
 	n := 400 + Weigh(l.Message) + Weigh(l.App) + Weigh(l.Connector) + Weigh(l.Task) + Weigh(l.Instance)
 	for key, value := range l.Attrs {
@@ -82,14 +83,14 @@ func (l *Line) weight() int {
 	return n
 }
 
-// Weigh is at least the bytes that valid text has in JSON, without its quotes.
+// Weigh returns an upper bound on the size of valid UTF-8 text in JSON, without its quotes.
 func Weigh(s string) int {
 	n := len(s)
 	for i := range len(s) {
 		switch c := s[i]; {
 		case c == '"', c == '\\', c == '\n', c == '\t':
 			n++
-		case c < ' ', c == '<', c == '>', c == '&', c == 0xe2: // the last begins U+2028
+		case c < ' ', c == '<', c == '>', c == '&', c == 0xe2: // the last is the first byte of U+2028
 			n += 5
 		}
 	}

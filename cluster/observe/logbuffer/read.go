@@ -8,58 +8,58 @@ import (
 	"time"
 )
 
-// Query says which lines are wanted. It travels between members as JSON.
+// Query selects log lines. It is sent between nodes as JSON.
 type Query struct {
-	// Own, Apps and Connectors are whose: the member's, those of applications and their jobs, those of connectors.
+	// Own, Apps and Connectors select owners: the node, applications and their jobs, and connectors.
 	Own, Apps, Connectors bool
-	// Audit adds those of the member's that went through Audited.
+	// Audit adds the node's lines that were logged through Audited.
 	Audit bool
-	// Only is the one application or connector that is meant, if any. Hidden are applications that are not.
+	// Only restricts the query to one application or connector, if set. Hidden lists applications to exclude.
 	Only   string
 	Hidden []string
 
-	Level    slog.Level // the least
-	Contains string     // in any text of the line, whatever the case
+	Level    slog.Level // the minimum level
+	Contains string     // in any text of the line, ignoring case
 	SinceMs  int64
 
-	// After, where it is not nil, asks for the oldest lines behind it. Otherwise it is the newest.
+	// After, if not nil, selects the oldest lines after the cursor. Otherwise the query selects the newest lines.
 	After *Cursor
-	// Lines and Bytes bound the page. Bytes are those of its JSON, counted generously; one line is given whatever it weighs.
+	// Lines and Bytes bound the page. Bytes is an upper estimate of its JSON; the first line is returned whatever its size.
 	Lines, Bytes int
 }
 
-// Cursor is how far a book has been read. The zero value, and that of another book, is before all lines.
+// Cursor is how far a Buffer has been read. The zero value, and a cursor of another Buffer, is before all lines.
 type Cursor struct{ Life, Line uint64 }
 
-// Page answers a Query.
+// Page is the result of a Query.
 type Page struct {
 	Lines []Line // oldest first
-	// Next is the After that goes on behind this page.
+	// Next is the After that continues after this page.
 	Next Cursor
-	// Cut says that there are more lines than fit: newer ones with After, else older ones.
+	// Cut means that more lines match than fit: newer ones with After, else older ones.
 	Cut bool
 	// Apps are the applications that were searched.
 	Apps []string
 }
 
-// held is a shelf as it was at one moment.
-type held struct {
+// ringSnapshot is a ring at one moment.
+type ringSnapshot struct {
 	owner   owner
 	entries []*entry
 	gone    uint64
 }
 
-// Read searches the book, on the caller's goroutine. Where lines behind q.After have made room for newer ones, the page
-// begins with a warning for each owner who has lost some.
+// Read searches the buffer, on the caller's goroutine. If lines after q.After have been evicted, the page begins with a warning
+// for each owner that lost some.
 func (b *Buffer) Read(q Query, now time.Time) Page {
-	shelves, last := b.look(q, now)
-	p, word := Page{Lines: []Line{}, Next: Cursor{b.life, last}}, strings.ToLower(q.Contains)
+	rings, last := b.snapshot(q, now)
+	p, word := Page{Lines: []Line{}, Next: Cursor{b.incarnation, last}}, strings.ToLower(q.Contains)
 	var after uint64
-	if q.After != nil && q.After.Life == b.life {
+	if q.After != nil && q.After.Life == b.incarnation {
 		after = q.After.Line
 	}
 	var found []*entry
-	for _, s := range shelves {
+	for _, s := range rings {
 		from, _ := slices.BinarySearchFunc(s.entries, after+1, func(e *entry, n uint64) int { return cmp.Compare(e.number, n) })
 		if q.After != nil && s.gone > after {
 			if gap := s.gap(now); gap.TimeMs >= q.SinceMs { // else they were too old anyway
@@ -89,8 +89,8 @@ func (b *Buffer) Read(q Query, now time.Time) Page {
 	return p
 }
 
-// gap stands in the place of the last line that has gone.
-func (s held) gap(now time.Time) *entry {
+// gap returns the warning that replaces the last evicted line.
+func (s ringSnapshot) gap(now time.Time) *entry {
 	l := s.owner.notice(now, "lines are missing: newer ones took their place before they were read")
 	if len(s.entries) > 0 {
 		l.TimeMs = s.entries[0].TimeMs
@@ -98,15 +98,15 @@ func (s held) gap(now time.Time) *entry {
 	return &entry{Line: l, number: s.gone, bytes: l.weight()}
 }
 
-// look takes the shelves that a query is about, and the number of the newest line of all.
-func (b *Buffer) look(q Query, now time.Time) (shelves []held, last uint64) {
+// snapshot returns the rings that a query selects, and the number of the newest line overall.
+func (b *Buffer) snapshot(q Query, now time.Time) (rings []ringSnapshot, last uint64) {
 	hidden := map[string]bool{}
 	for _, name := range q.Hidden {
 		hidden[name] = true
 	}
 	wanted := func(o owner) bool {
 		switch {
-		case o.kind == ofMember:
+		case o.kind == ofNode:
 			return q.Own
 		case o.kind == ofAudit:
 			return q.Own && q.Audit
@@ -117,22 +117,22 @@ func (b *Buffer) look(q Query, now time.Time) (shelves []held, last uint64) {
 		}
 		return q.Apps && !hidden[o.name]
 	}
-	for o, s := range *b.shelves.Load() {
-		if wanted(o) && s.second.Load() != now.Unix() { // its flood is over, or it would have told itself
-			b.tellLeftOut(s, now)
+	for o, s := range *b.rings.Load() {
+		if wanted(o) && s.second.Load() != now.Unix() { // the burst is over, so no further line will report the dropped ones
+			b.reportDropped(s, now)
 		}
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for o, s := range *b.shelves.Load() {
+	for o, s := range *b.rings.Load() {
 		if wanted(o) {
-			shelves = append(shelves, held{o, s.entries, s.gone})
+			rings = append(rings, ringSnapshot{o, s.entries, s.gone})
 		}
 	}
-	return shelves, b.last
+	return rings, b.last
 }
 
-// fit takes what a page has room for, from the end that the query wants.
+// fit returns the lines that fit into a page, from the end that the query selects.
 func fit(all []*entry, q Query) (some []*entry, cut bool) {
 	n := 0
 	for room := q.Bytes; n < min(len(all), q.Lines); n++ {

@@ -10,31 +10,31 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 )
 
-// The names that mean something.
+// Reserved names.
 const (
 	// Other stands for the clients, or the topics, that came when the table was full.
 	Other = "(other)"
 	// Nameless stands for clients that have sent no id.
 	Nameless = "(no id)"
-	// Console is the client whose reads are left out: who looks must not change the picture.
+	// Console is the client whose reads are not counted, so that looking at the traffic does not change it.
 	Console = "millstream-console"
-	// InProcess is the Remote of a program's clients inside the member's process. What the engine asks for itself is caller.Local.
+	// InProcess is the Remote of an embedding program's clients. The engine's own requests use caller.Local.
 	InProcess = "in-process"
 )
 
 const (
 	slots      = 8192 // of pairs; a power of two
-	otherSlots = 1024 // of topics, for the pairs that have found none
-	probes     = 16   // slots at which a pair may be
+	otherSlots = 1024 // for topics whose pairs have found no slot
+	probes     = 16   // slots probed for a pair
 
 	maxClientBytes = 128
 
-	// keepSeconds is how long a pair is kept without a record. Flows lists it a second longer, so that what is not listed begins
-	// anew and never comes back with its old counts.
+	// keepSeconds is how long a pair is kept without a record. Flows lists it a second longer, so that a pair that is no longer
+	// listed restarts from zero and never returns with its old counts.
 	keepSeconds = 60
 )
 
-// Table is the counts of a member. It is safe for concurrent use. The nil Table counts nothing.
+// Table holds the counts of a node. It is safe for concurrent use. The nil Table counts nothing.
 type Table struct {
 	began  time.Time
 	seed   maphash.Seed
@@ -53,11 +53,12 @@ type key struct {
 type Count struct {
 	key
 	serial         uint64
-	last           atomic.Int64 // when it was asked for, in seconds of the table
+	last           atomic.Int64 // last use, in seconds since the table was created
 	records, bytes atomic.Int64
 }
 
-// Flow is a Count at one moment. Its figures only grow while Serial stays the same. Several may have one client and topic.
+// Flow is a snapshot of a Count. Its counters only grow while Serial stays the same. Several flows may have the same client and
+// topic.
 type Flow struct {
 	Serial  uint64 `json:"serial"`
 	Client  string `json:"client"` // valid UTF-8
@@ -70,7 +71,7 @@ type Flow struct {
 // New makes an empty table.
 func New() *Table { return &Table{began: time.Now(), seed: maphash.MakeSeed()} }
 
-// Writer is where to count what who writes to a topic; nil for the engine itself.
+// Writer returns the Count for a client's writes to a topic; nil for the engine itself.
 func (t *Table) Writer(who caller.Who, topic string) *Count {
 	if t == nil || isEngine(who) {
 		return nil
@@ -78,7 +79,7 @@ func (t *Table) Writer(who caller.Who, topic string) *Count {
 	return t.count(key{client: who.ClientID, topic: topic})
 }
 
-// Reader is where to count what who reads of a topic; nil for the engine itself and for the console.
+// Reader returns the Count for a client's reads of a topic; nil for the engine itself and for the console.
 func (t *Table) Reader(who caller.Who, topic string) *Count {
 	if isEngine(who) {
 		return nil
@@ -86,7 +87,7 @@ func (t *Table) Reader(who caller.Who, topic string) *Count {
 	return t.Taker(who, topic)
 }
 
-// Taker is Reader for what queues hand out. The engine takes only on behalf of clients, so that counts too.
+// Taker is Reader for queue deliveries. The engine takes only on behalf of clients, so its takes count too.
 func (t *Table) Taker(who caller.Who, topic string) *Count {
 	if t == nil || who.ClientID == Console {
 		return nil
@@ -142,7 +143,7 @@ func (t *Table) count(k key) *Count {
 	return t.find(t.rest[0][:], k, now)
 }
 
-// find returns the count of a key, which it makes where there is room; else nil.
+// find returns the Count of a key, and creates it if there is room; else nil.
 func (t *Table) find(in []atomic.Pointer[Count], k key, now int64) *Count {
 	at := maphash.String(t.seed, k.client)*31 + maphash.String(t.seed, k.topic)
 	for {
@@ -163,7 +164,7 @@ func (t *Table) find(in []atomic.Pointer[Count], k key, now int64) *Count {
 			if free == nil {
 				free, old = slot, c
 			}
-			if c == nil { // no slot is ever emptied, so nothing lies behind
+			if c == nil { // slots are never emptied, so the key is in no later slot
 				break
 			}
 		}

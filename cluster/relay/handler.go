@@ -9,46 +9,46 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// KindName is the kind of desks.
+// KindName is the actor kind of the handlers of forwarded requests.
 const KindName = "relay"
 
-// desks is how many each member has. A broker checks records where it is asked, so there are some; and questions about one
-// partition go to the same, so that they keep their order. Members of all builds have this many.
-const desks = 4
+// handlers is the number of handlers on each node, in all builds. There are several because the broker validates records on the
+// handler's goroutine. Requests for one partition go to the same handler, so that they keep their order.
+const handlers = 4
 
-// desk asks this member's broker what other members want to know. It never blocks.
-type desk struct {
+// handler passes the requests that other nodes forward to the local broker. It never blocks.
+type handler struct {
 	port   broker.Inner
 	system *actors.System
-	open   map[call]func()                   // ends the questions that may be given up
-	takers map[record.MemberID]map[call]bool // the takes among them, of the members that are watched for that
+	open   map[call]func()                   // cancel functions of the cancelable requests
+	takers map[record.MemberID]map[call]bool // the takes among them, by calling node; those nodes are watched
 }
 
-// answered is the broker's answer, on its way to who asked.
+// answered carries the broker's response back to the handler, which sends it to the caller.
 type answered struct {
 	to   actors.Asker
 	call call
 	m    any
 }
 
-// departed says that a member has gone, or closes.
+// departed reports that a node is down or closing.
 type departed struct{ member record.MemberID }
 
-// giveUp asks for a question to be answered at once, because nobody wants more.
-type giveUp struct{ Call call }
+// cancelRequest makes a waiting request respond at once, because its caller no longer waits.
+type cancelRequest struct{ Call call }
 
 // Receive implements actors.Actor.
-func (d *desk) Receive(c actors.Context, m any) {
+func (d *handler) Receive(c actors.Context, m any) {
 	switch m := m.(type) {
-	case question:
+	case brokerRequest:
 		d.ask(c, m)
 	case job:
 		d.work(c, m)
 	case answered:
-		d.answer(c, m)
+		d.respond(c, m)
 	case departed:
 		d.departed(m.member)
-	case giveUp:
+	case cancelRequest:
 		if cancel := d.open[m.Call]; cancel != nil {
 			cancel()
 		}
@@ -59,13 +59,13 @@ func (d *desk) Receive(c actors.Context, m any) {
 	}
 }
 
-func (d *desk) ask(c actors.Context, q question) {
+func (d *handler) ask(c actors.Context, q brokerRequest) {
 	to, post, name := c.Asker(), c.Post(), call{}
 	if named, ok := q.(interface{ name() call }); ok {
 		name = named.name()
 	}
-	// The answer is read after this, even where the broker gives it at once.
-	cancel := q.put(d.port, func(m any) { post(answered{to, name, m}) })
+	// The response is handled after this method returns, even if the broker responds at once.
+	cancel := q.serve(d.port, func(m any) { post(answered{to, name, m}) })
 	if cancel != nil && name != (call{}) {
 		d.open[name] = cancel
 	}
@@ -74,18 +74,19 @@ func (d *desk) ask(c actors.Context, q question) {
 	}
 }
 
-func (d *desk) answer(c actors.Context, m answered) {
+func (d *handler) respond(c actors.Context, m answered) {
 	delete(d.open, m.call)
 	if t, ok := m.m.(taken); ok && (!d.takers[m.call.From][m.call] || !m.to.Open()) {
 		t.giveBack(d.port)
-		m.m = fault.New(fault.Unreachable, "member %d did not wait for the records that it had asked for", m.call.From)
+		m.m = fault.New(fault.Unreachable, "node %d did not wait for the records that it had requested", m.call.From)
 	}
 	delete(d.takers[m.call.From], m.call)
 	c.ReplyTo(m.to, m.m)
 }
 
-// watch sees to it that a take ends with the member that waits for it: it could stay for an hour, and get records for nobody.
-func (d *desk) watch(c actors.Context, name call) {
+// watch cancels a take when the calling node goes down. Otherwise the take could wait for an hour, and get records that no client
+// receives.
+func (d *handler) watch(c actors.Context, name call) {
 	if d.takers[name.From] == nil {
 		d.takers[name.From] = map[call]bool{}
 		post := c.Post()
@@ -94,7 +95,7 @@ func (d *desk) watch(c actors.Context, name call) {
 	d.takers[name.From][name] = true
 }
 
-func (d *desk) departed(member record.MemberID) {
+func (d *handler) departed(member record.MemberID) {
 	for name := range d.takers[member] {
 		if cancel := d.open[name]; cancel != nil {
 			cancel()
@@ -103,7 +104,7 @@ func (d *desk) departed(member record.MemberID) {
 	delete(d.takers, member)
 }
 
-func (d *desk) work(c actors.Context, j job) {
+func (d *handler) work(c actors.Context, j job) {
 	to, port := c.Asker(), d.port
 	c.Go(func() any {
 		ctx, cancel := context.WithDeadline(context.Background(), j.until())

@@ -15,18 +15,18 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// town is three members with one topic, "t". All know who leads its partitions, 0 for nobody.
-type town struct {
+// testCluster is three members with one topic, "t". All know who leads its partitions, 0 for nobody.
+type testCluster struct {
 	net     *mem.Network
-	members [4]*house
+	members [4]*testNode
 	topic   broker.Topic
 
 	mu    sync.Mutex
 	leads map[record.Partition]record.MemberID
 }
 
-// house is a member: its relay, over a broker that is a fake.
-type house struct {
+// testNode is a member: its relay, over a broker that is a fake.
+type testNode struct {
 	*Relay
 	fake *fake
 	link link.Link
@@ -35,7 +35,7 @@ type house struct {
 // fake is the broker of one member. It has what was put into its partitions, and no offsets.
 type fake struct {
 	broker.Inner
-	w    *town
+	w    *testCluster
 	self record.MemberID
 
 	frozen atomic.Bool // it answers no Produce
@@ -46,8 +46,8 @@ type fake struct {
 }
 
 // newTown begins in a bubble. Each partition has replicas on the named members, of which the first leads.
-func newTown(t testing.TB, o Options, replicas ...[]record.MemberID) *town {
-	w := &town{net: mem.New(1), leads: map[record.Partition]record.MemberID{}}
+func newTown(t testing.TB, o Options, replicas ...[]record.MemberID) *testCluster {
+	w := &testCluster{net: mem.New(1), leads: map[record.Partition]record.MemberID{}}
 	w.topic = broker.Topic{Name: "t", ID: record.TopicID{1}}
 	for p, on := range replicas {
 		var of placement.Partition
@@ -69,7 +69,7 @@ func newTown(t testing.TB, o Options, replicas ...[]record.MemberID) *town {
 	return w
 }
 
-func (w *town) build(t testing.TB, id record.MemberID, o Options) {
+func (w *testCluster) build(t testing.TB, id record.MemberID, o Options) {
 	s := actors.New(actors.Options{Member: id})
 	for _, c := range Codecs(time.Now) {
 		s.RegisterCodec(c)
@@ -91,18 +91,18 @@ func (w *town) build(t testing.TB, id record.MemberID, o Options) {
 		l.Close()
 		s.Close()
 	})
-	w.members[id] = &house{r, f, l}
+	w.members[id] = &testNode{r, f, l}
 }
 
 func on(m ...record.MemberID) []record.MemberID { return m }
 
-func (w *town) move(p record.Partition, to record.MemberID) {
+func (w *testCluster) move(p record.Partition, to record.MemberID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.leads[p] = to
 }
 
-func (w *town) leader(p record.Partition) record.MemberID {
+func (w *testCluster) leader(p record.Partition) record.MemberID {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.leads[p]
@@ -148,12 +148,12 @@ func (f *fake) Produce(p broker.Produce, done func(broker.Produced)) {
 	}
 	err := f.refuse(p.Partition)
 	if err == nil {
-		f.put(p.Partition, p.TransactionalID+string(p.Frame[broker.FrameRoom:]))
+		f.serve(p.Partition, p.TransactionalID+string(p.Frame[broker.FrameRoom:]))
 	}
 	done(broker.Produced{Err: err})
 }
 
-func (f *fake) put(p record.Partition, batch string) {
+func (f *fake) serve(p record.Partition, batch string) {
 	f.mu.Lock()
 	f.has[p] = batch
 	waits := f.waits
@@ -167,21 +167,21 @@ func (f *fake) put(p record.Partition, batch string) {
 // Fetch has the newest of each partition; without any it waits.
 func (f *fake) Fetch(q broker.Fetch, done func(broker.Fetched)) func() {
 	var over atomic.Bool
-	answer := func() {
+	respond := func() {
 		if over.CompareAndSwap(false, true) {
 			a, _ := f.read(q)
 			done(a)
 		}
 	}
 	if _, found := f.read(q); found || !time.Now().Before(q.Deadline) {
-		answer()
+		respond()
 		return func() {}
 	}
 	f.mu.Lock()
-	f.waits = append(f.waits, answer)
+	f.waits = append(f.waits, respond)
 	f.mu.Unlock()
-	time.AfterFunc(time.Until(q.Deadline), answer)
-	return answer
+	time.AfterFunc(time.Until(q.Deadline), respond)
+	return respond
 }
 
 func (f *fake) read(q broker.Fetch) (a broker.Fetched, found bool) {

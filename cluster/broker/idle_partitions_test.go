@@ -47,9 +47,9 @@ func TestRestIsStirred(t *testing.T) {
 			synctest.Wait()
 			return at
 		}
-		want := func(what string, at <-chan broker.Fetched, stirred ...*broker.Resting) {
+		want := func(what string, at <-chan broker.Fetched, changed ...*broker.Resting) {
 			t.Helper()
-			if a := <-at; a.Stirred != (len(stirred) > 0) || !slices.Equal(rest.Stirred(), stirred) || time.Now() != zero {
+			if a := <-at; a.Stirred != (len(changed) > 0) || !slices.Equal(rest.Stirred(), changed) || time.Now() != zero {
 				t.Fatalf("%s: %+v after %s", what, a, time.Since(zero))
 			}
 		}

@@ -14,13 +14,13 @@ import (
 	"github.com/millstream-io/millstream/proto/api/wire"
 )
 
-// writer writes what members exchange often: numbers as varints, texts and bytes behind their length.
+// writer encodes the frequent messages between nodes: numbers as varints, strings and bytes with a length prefix.
 type writer struct {
 	b   []byte
-	bad error // why something could not be written
+	bad error // the encoding error, if any
 }
 
-// newWriter leaves the room that bulk messages need in front, and expects n bytes.
+// newWriter reserves the header space that bulk messages need, and capacity for n bytes.
 func newWriter(n int) *writer {
 	return &writer{b: make([]byte, actors.LetterRoom, actors.LetterRoom+n)}
 }
@@ -44,7 +44,7 @@ func (w *writer) flag(set bool) {
 	}
 }
 
-// nullable writes bytes of which nil is not the same as none.
+// nullable writes bytes, and distinguishes nil from empty.
 func (w *writer) nullable(b []byte) {
 	if b == nil {
 		w.number(-1)
@@ -54,7 +54,7 @@ func (w *writer) nullable(b []byte) {
 	w.raw(b)
 }
 
-// left writes a deadline as what is left until then.
+// left writes a deadline as the time that remains.
 func (w *writer) left(deadline, now time.Time) { w.number(int64(deadline.Sub(now))) }
 
 func (w *writer) err(err error) {
@@ -62,14 +62,14 @@ func (w *writer) err(err error) {
 		w.count(0)
 		return
 	}
-	b, _ := proto.Marshal(wire.ErrorOf(err)) // its texts are made valid
+	b, _ := proto.Marshal(wire.ErrorOf(err)) // cannot fail: ErrorOf makes the strings valid UTF-8
 	w.count(len(b))
 	w.raw(b)
 }
 
 var errShort = errors.New("it ends too early")
 
-// reader reads what a writer wrote. After something that cannot be, all else is zero and bad says why.
+// reader decodes the output of a writer. After invalid input, all reads return zero and bad holds the error.
 type reader struct {
 	b   []byte
 	bad error
@@ -87,7 +87,7 @@ func (r *reader) number() int64 {
 	return v
 }
 
-// count reads how many of something follow, each of which takes a byte at least.
+// count reads the length of a list whose elements take at least one byte each.
 func (r *reader) count() int {
 	v, n := binary.Uvarint(r.b)
 	if n <= 0 || v > uint64(len(r.b)-n) {
@@ -123,7 +123,7 @@ func (r *reader) nullable() []byte {
 	return r.raw(int(min(n, int64(len(r.b)+1))))
 }
 
-// list reads a count and as many items; nil for none. Memory is taken as they come, so a wrong count costs little.
+// list reads a count and that many items; nil for none. It allocates as items are read, so a wrong count costs little memory.
 func list[T any](r *reader, item func() T) (all []T) {
 	n := r.count()
 	if n > 0 {
@@ -135,11 +135,11 @@ func list[T any](r *reader, item func() T) (all []T) {
 	return all
 }
 
-// longest bounds what another member may say of time.
-const longest = 24 * time.Hour
+// maxDuration bounds the durations that are accepted from another node.
+const maxDuration = 24 * time.Hour
 
 func (r *reader) left(now time.Time) time.Time {
-	return now.Add(max(-longest, min(longest, time.Duration(r.number()))))
+	return now.Add(max(-maxDuration, min(maxDuration, time.Duration(r.number()))))
 }
 
 func (r *reader) err() error {
@@ -155,7 +155,7 @@ func (r *reader) err() error {
 	return wire.Refusal(e)
 }
 
-// end is the error of all that was read. Nothing may be left.
+// end returns the error of all reads. Trailing bytes are an error.
 func (r *reader) end() error {
 	if r.bad == nil && len(r.b) > 0 {
 		return errors.New("it is longer than it says")

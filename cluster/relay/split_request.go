@@ -1,0 +1,175 @@
+package relay
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// leaderBackoff is the delay before a forwarded request is retried. It grows to about the time that a leader election takes.
+var leaderBackoff = backoff.Policy{Min: 20 * time.Millisecond, Max: 200 * time.Millisecond, Jitter: 0.2}
+
+// retriable reports whether a retry may succeed, at another node or later at the same one.
+func retriable(err error) bool {
+	switch fault.CodeOf(err) {
+	case fault.NotLeader, fault.NotCoordinator, fault.LeaderNotAvailable, fault.Unreachable:
+		return true
+	}
+	return false
+}
+
+// coordinatorUnready reports whether a coordinator may be able to respond soon.
+func coordinatorUnready(err error) bool {
+	code := fault.CodeOf(err)
+	return code == fault.CoordinatorNotAvailable || code == fault.CoordinatorLoadInProgress
+}
+
+// remoteError translates an error from another node. This node knows the partition, so a node that does not know it only has
+// stale metadata.
+func (r *Relay) remoteError(from record.MemberID, err error) error {
+	switch fault.CodeOf(err) {
+	case fault.UnknownTopicOrPartition, fault.UnknownTopicID:
+		if from != r.o.Self {
+			return fault.New(fault.LeaderNotAvailable, "node %d does not know the partition yet: %w", from, err).
+				WithHint("retry in a moment")
+		}
+	}
+	return err
+}
+
+// canRetry reports whether the relay is open, and a retry after delay would start before the deadline.
+func (r *Relay) canRetry(delay time.Duration, deadline time.Time) bool {
+	return !r.closed.Load() && r.o.Now().Add(delay).Before(deadline)
+}
+
+// orShort returns err, or else the error for a response with fewer items than its request.
+func orShort(err error) error {
+	if err != nil {
+		return err
+	}
+	return fault.New(fault.Unknown, "another node returned fewer items than were requested")
+}
+
+// share is the items of a request that one node serves, by index.
+type share struct {
+	member  record.MemberID
+	indexes []int
+}
+
+// shareOut splits items by node, in the order in which the nodes first occur.
+func shareOut(items []int, of func(int) record.MemberID) []share {
+	var out []share
+	at := map[record.MemberID]int{}
+	for _, i := range items {
+		m := of(i)
+		n, ok := at[m]
+		if !ok {
+			n, at[m] = len(out), len(out)
+			out = append(out, share{member: m})
+		}
+		out[n].indexes = append(out[n].indexes, i)
+	}
+	return out
+}
+
+// splitRequest is a request whose items have leaders on several nodes. An item that fails because its leader has moved is retried
+// until the deadline.
+type splitRequest[Q, A any] struct {
+	r                *Relay
+	deadline         time.Time
+	items            []Q
+	target           func(Q) target
+	ask              func([]Q) brokerRequest
+	errOf            func(*A) *error
+	refused          A    // the result of an item after a transport error
+	idempotent       bool // may be retried even if its outcome is unknown
+	awaitCoordinator bool // is also retried while a coordinator is not ready
+	done             func([]A)
+
+	out     []A
+	routes  []route
+	retries int
+}
+
+// responses is the response to a request with several items.
+type responses[A any] struct{ All []A }
+
+func (e *splitRequest[Q, A]) run() {
+	e.out, e.routes = make([]A, len(e.items)), make([]route, len(e.items))
+	all := make([]int, len(e.items))
+	for i := range all {
+		all[i] = i
+	}
+	e.round(all)
+}
+
+// round sends one attempt for the given items.
+func (e *splitRequest[Q, A]) round(which []int) {
+	if len(which) == 0 {
+		e.done(e.out)
+		return
+	}
+	for _, i := range which {
+		e.routes[i] = e.r.lead(e.target(e.items[i]))
+	}
+	shares := shareOut(which, func(i int) record.MemberID { return e.routes[i].member })
+	var left atomic.Int64
+	left.Store(int64(len(shares)))
+	for _, s := range shares {
+		items := make([]Q, len(s.indexes))
+		for n, i := range s.indexes {
+			items[n] = e.items[i]
+		}
+		ask(e.r, e.routes[s.indexes[0]], 0, e.deadline, e.ask(items), func(a responses[A], err error) {
+			e.take(s, a.All, err)
+			if left.Add(-1) == 0 {
+				e.settle(which)
+			}
+		})
+	}
+}
+
+// take stores the response of one node.
+func (e *splitRequest[Q, A]) take(s share, all []A, err error) {
+	for n, i := range s.indexes {
+		if len(all) == len(s.indexes) {
+			e.out[i] = all[n]
+		} else {
+			e.out[i] = e.refused
+			*e.errOf(&e.out[i]) = orShort(err)
+		}
+		why := e.errOf(&e.out[i])
+		*why = e.r.remoteError(s.member, *why)
+	}
+}
+
+// settle completes the request, or retries the items that another node may serve.
+func (e *splitRequest[Q, A]) settle(which []int) {
+	var again []int
+	for _, i := range which {
+		err := *e.errOf(&e.out[i])
+		if retriable(err) && (e.idempotent || fault.CodeOf(err) != fault.Unreachable) || e.awaitCoordinator && coordinatorUnready(err) {
+			again = append(again, i)
+		}
+	}
+	delay := leaderBackoff.Delay(e.retries)
+	if len(again) == 0 || !e.r.canRetry(delay, e.deadline) {
+		e.done(e.out)
+		return
+	}
+	e.retries++
+	time.AfterFunc(delay, func() { e.round(again) })
+}
+
+// defaultTimeout bounds a request without a deadline.
+const defaultTimeout = 30 * time.Second
+
+func (r *Relay) by(deadline time.Time) time.Time {
+	if deadline.IsZero() {
+		return r.o.Now().Add(defaultTimeout)
+	}
+	return deadline
+}
