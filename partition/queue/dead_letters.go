@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -19,11 +20,8 @@ const (
 	ReasonExhausted = "too many deliveries"
 )
 
-// The pause after dead letters could not be written doubles from the first to the longest.
-const (
-	firstPause   = 100 * time.Millisecond
-	longestPause = 10 * time.Second
-)
+// deadLetterBackoff is the delay after dead letters could not be written.
+var deadLetterBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 10 * time.Second}
 
 // DeadLetter is a record that is given up, and has to be copied to Config.DeadLetters.
 type DeadLetter struct {
@@ -36,7 +34,7 @@ type DeadLetter struct {
 type letters struct {
 	underWay bool
 	failure  string
-	pause    time.Duration
+	delay    time.Duration
 	retryAt  time.Time
 }
 
@@ -67,8 +65,8 @@ func (q *Queue) Copied(now time.Time, written []record.Offset, err error) {
 		q.letters = letters{}
 		return
 	}
-	pause := min(max(2*q.letters.pause, firstPause), longestPause)
-	q.letters = letters{failure: err.Error(), pause: pause, retryAt: now.Add(pause)}
+	delay := deadLetterBackoff.Next(q.letters.delay)
+	q.letters = letters{failure: err.Error(), delay: delay, retryAt: now.Add(delay)}
 }
 
 func (q *Queue) exhausted(n *note) bool {

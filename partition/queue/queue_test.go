@@ -185,7 +185,7 @@ func TestHolds(t *testing.T) {
 
 	r.now = r.NextTick(r.now)
 	r.Tick(r.now)
-	for _, pause := range []time.Duration{firstPause, 2 * firstPause} {
+	for _, pause := range []time.Duration{deadLetterBackoff.Min, 2 * deadLetterBackoff.Min} {
 		equal(t, "letters", fmt.Sprint(r.DeadLetters(r.now, 9), r.DeadLetters(r.now, 9)), "[{1 1 too many deliveries}] []")
 		r.Copied(r.now, nil, errors.New("no room"))
 		holds(HeldDeadLetter)

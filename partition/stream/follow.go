@@ -158,7 +158,7 @@ func (c *Core) onFetched(in Fetched) {
 		c.trouble = c.add(in.Batches)
 	}
 	c.dropUnwanted()
-	switch waited := c.now.Sub(c.fetchSince) >= lastPause; {
+	switch waited := c.now.Sub(c.fetchSince) >= retryBackoff.Max; {
 	case c.index.End() > c.fetchFrom && (c.trouble == nil || c.index.End() > before), c.view.LogStart > c.fetchFrom, waited:
 		c.again = retry{}
 	default:

@@ -3,6 +3,8 @@ package stream
 import (
 	"container/heap"
 	"time"
+
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 // timer is something that happens at a time. Its zero value is not set.
@@ -87,16 +89,13 @@ func earlier(a, b time.Time) time.Time {
 
 // retry spaces the tries of something that fails.
 type retry struct {
-	pause time.Duration
+	delay time.Duration
 	at    time.Time // not before
 }
 
-const (
-	firstPause = 20 * time.Millisecond
-	lastPause  = 2 * time.Second
-)
+var retryBackoff = backoff.Policy{Min: 20 * time.Millisecond, Max: 2 * time.Second}
 
 func (r *retry) failed(now time.Time) {
-	r.pause = min(max(2*r.pause, firstPause), lastPause)
-	r.at = now.Add(r.pause)
+	r.delay = retryBackoff.Next(r.delay)
+	r.at = now.Add(r.delay)
 }
