@@ -42,7 +42,7 @@ func (w *trio) streamsWaitForAnUpgrade(ctx context.Context) {
 	for _, err := range []error{
 		described, withoutReplica, u.configure(config.KeyStream, `{"subjects":["t.>"]}`), u.configure(config.KeyKeepPerKey, "2"),
 	} {
-		if fault.CodeOf(err) != fault.UnsupportedVersion || !strings.Contains(err.Error(), "member 3") {
+		if fault.CodeOf(err) != fault.UnsupportedVersion || !strings.Contains(err.Error(), "node 3") {
 			w.t.Errorf("with an earlier build: %v", err)
 		}
 	}

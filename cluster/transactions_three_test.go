@@ -215,7 +215,7 @@ func TestHostsWaitForAnUpgrade(t *testing.T) {
 		w.runsBuild(w.ctx, 6)
 		w.run(1, 2)
 		<-time.After(time.Minute)
-		if a, said := w.table(), w.logged("member 3 reads up to 6; finish the upgrade"); len(a.Hosts)+len(a.Tasks) > 0 || said != 2 {
+		if a, said := w.table(), w.logged("node 3 reads up to 6; finish the upgrade"); len(a.Hosts)+len(a.Tasks) > 0 || said != 2 {
 			w.t.Errorf("%d hosts have %d tasks, and said %d times why they wait", len(a.Hosts), len(a.Tasks), said)
 		}
 		began := time.Now()
@@ -237,7 +237,7 @@ func TestTransactionsWaitForAnUpgrade(t *testing.T) {
 		w.runsBuild(ctx, 6)
 		begin := time.Now()
 		err := tryInit(t, w.member(2), "x", time.Minute).Err
-		if !fault.CodeOf(err).Retryable() || !strings.Contains(err.Error(), "member 3") || time.Since(begin) > time.Second {
+		if !fault.CodeOf(err).Retryable() || !strings.Contains(err.Error(), "node 3") || time.Since(begin) > time.Second {
 			t.Errorf("after %v: %v", time.Since(begin), err)
 		}
 		if synctest.Wait(); w.member(1).table.Load().Topics[config.TransactionsTopic] != nil {

@@ -8,27 +8,28 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// Raft tells each new commit index with an append of its own, which is answered. That is half of all messages where batches are small.
-// A follower that nobody reads at learns it with the next append instead, or with a heartbeat when the writes pause.
+// Raft announces each new commit index with a separate append, which gets a response. With small batches that is half of all
+// messages. A follower without consumers learns the commit index from the next append instead, or from a heartbeat when writes
+// pause.
 
-// readerLasts is how long after its last wait a reader is expected back.
-const readerLasts = 5 * time.Second
+// readerLinger is how long after its last wait a consumer is expected to fetch from this follower again.
+const readerLinger = 5 * time.Second
 
-// isRead reports whether this follower wants each commit index at once.
+// isRead reports whether this follower has consumers, and so needs each commit index at once.
 func (r *Replica) isRead() bool {
 	return r.cfg.Machine != nil || len(r.watches) > 0 || r.now.Before(r.rely.readUntil)
 }
 
-// expectReader notes a reader that may wait at this follower. The first one asks for the commit index that was left out.
+// expectReader records that a consumer may wait at this follower. For the first one it requests the omitted commit index.
 func (r *Replica) expectReader() {
 	first := !r.isRead()
-	r.rely.readUntil = r.now.Add(readerLasts)
+	r.rely.readUntil = r.now.Add(readerLinger)
 	if first && !r.leading && r.lead != raft.None && r.commit < r.log.End().Index {
 		r.say(raftpb.MsgHeartbeatResp, r.lead, 0, nil)
 	}
 }
 
-// onlyCommits reports whether an append is needless. One that follows a heartbeat never is: it finds out what was lost.
+// onlyCommits reports whether an append can be omitted. An append after a heartbeat never can: it detects lost entries.
 func (r *Replica) onlyCommits(m *raftpb.Message, to *peer) bool {
 	if !r.acknowledged || len(m.Entries) > 0 || to.reads || !to.present() || r.changesMembers() {
 		return false
@@ -36,7 +37,7 @@ func (r *Replica) onlyCommits(m *raftpb.Message, to *peer) bool {
 	return r.progress(to.id).State == tracker.StateReplicate
 }
 
-// tellCommit makes up for an append that was left out before the follower said that it is read.
+// tellCommit sends the commit index that was omitted before the follower reported its consumers.
 func (r *Replica) tellCommit(id uint64) {
 	if p := r.peer(id); r.leading && p.reads && p.told < r.commit {
 		for i := range r.eff.Send {

@@ -2,14 +2,15 @@ package partition
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// A new replica gets the log of its leader, and perhaps the rest from the next one. Each of them has given up, at a time
-// of its own, tombstones that the group no longer keeps, and what these hid. So a leader gives nothing of that part of
-// the log before it has none of either: else the new replica could have a record from one, and never hear from the other
-// that it was deleted. Older replicas hold all of that part, or no tombstone in it could go.
+// A new replica copies the log from its leader, and perhaps the rest from the next leader. Each leader drops expired tombstones,
+// and the records that they deleted, at its own time. So a leader sends nothing of that part of the log until it has dropped
+// both. Otherwise the new replica could get a record from one leader, and never get its tombstone from the other. Older replicas
+// hold all of that part; otherwise no tombstone in it could expire.
 //
-// Where commit markers may go, it is enough that a pass has made the batches plain: no marker is missed behind those.
+// Where commit markers may be dropped, it is enough that a pass has made the batches non-transactional: those need no marker.
 
-// withheld reports whether a message must not be sent yet, and sees to it that it can be soon. Raft takes it for lost.
+// withheld reports whether a message must not be sent yet, and schedules the compaction that will allow it. Raft treats it as
+// lost.
 func (r *Replica) withheld(m raftpb.Message) bool {
 	c := &r.clean
 	switch t := c.marks.Horizon(); {
@@ -30,11 +31,10 @@ func (r *Replica) withheld(m raftpb.Message) bool {
 	return true
 }
 
-// compacts reports whether passes go over the log. Where the topic is not compacted any more, one may still be owed.
+// compacts reports whether compaction passes run on the log. One may still be due after the topic has stopped being compacted.
 func (r *Replica) compacts() bool { return r.cfg.Settings.Compact || r.clean.waited }
 
-// reread keeps what compaction has changed on the disk from being sent as it was: from memory, or by a read that began
-// before.
+// reread prevents sending entries in their form before compaction, whether from memory or from a read that began earlier.
 func (r *Replica) reread() {
 	r.log.Reread(r.clean.marks.Horizon())
 	r.stale = r.fetching

@@ -12,56 +12,56 @@ import (
 	"github.com/millstream-io/millstream/proto/backoff"
 )
 
-// election is the timer of a replica that does not lead. Raft's own clock stands there: it would need ten ticks a second, and
-// would let all groups of a node campaign at once, again and again.
+// election is the election timer of a replica that does not lead. Raft's own clock is stopped on such a replica: it would need
+// ten ticks a second, and would let all groups of a node campaign at once, repeatedly.
 //
 //	a leader is known ── silent, ended, or its node is down ──▶ wait for the turn ──▶ due ── permit ──▶ campaign ── back off ──▶ due …
 type election struct {
-	at       time.Time // when the leader is given up, or the next campaign is due
-	due      bool      // it waits for a permit, or for a majority that it can reach
-	tries    int       // campaigns since a leader was known, or a peer came
-	terms    int       // that have begun since a leader was known
-	votesAt  time.Time // until then votes may be on their way, and nobody should disturb them
-	yielded  bool      // it has put this campaign off for another's; only once, since that one may never win
+	at       time.Time // when the leader times out, or the next campaign is due
+	due      bool      // waits for a permit, or for a reachable majority
+	tries    int       // campaigns since a leader was known, or a peer connected
+	terms    int       // terms begun since a leader was known
+	votesAt  time.Time // until then votes may be in flight, and no campaign should disrupt them
+	yielded  bool      // this campaign was postponed for another replica's; only once, since that one may never win
 	rejected int       // votes against this candidate
 }
 
 const (
-	// pledgeTimeouts is how many election timeouts a follower waits for the pledge of a leader whose node is up. That node tells of
-	// the leader's end, so silence only means that it is busy.
+	// pledgeTimeouts is how many election timeouts a follower waits for the pledge of a leader whose node is up. That node would
+	// report the leader's end, so silence only means that the leader is busy.
 	pledgeTimeouts = 10
-	mostBackOff    = 4 // doublings of the pause between campaigns
+	maxBackoff     = 4 // doublings of the delay between campaigns
 )
 
 func (r *Replica) timeout() time.Duration {
 	return time.Duration(r.cfg.ElectionTicks) * r.cfg.TickInterval
 }
 
-// jitter is a duration below most. It follows from the replica and the time, so that a run can be replayed.
+// jitter returns a duration below most. It is derived from the replica and the time, so that a run can be replayed.
 func (r *Replica) jitter(most time.Duration) time.Duration {
 	return time.Duration(rand.NewPCG(uint64(r.cfg.ID), uint64(r.now.UnixNano())).Uint64() % uint64(most))
 }
 
 func (e *election) set(at time.Time) { e.at, e.due = at, false }
 
-// afterTicks is the time of a tick, which is the same for all replicas of a node.
+// afterTicks returns the time of the nth next tick. Ticks are aligned for all replicas of a node.
 func (r *Replica) afterTicks(n int) time.Time {
 	return r.nextTick().Add(time.Duration(n-1) * r.cfg.TickInterval)
 }
 
-// awaitLeader begins the time for which the leader may be silent.
+// awaitLeader restarts the timeout for the leader's silence.
 func (r *Replica) awaitLeader() {
 	ticks := r.cfg.ElectionTicks * 3 / 2
 	switch {
 	case r.left():
-		ticks = 1 // see takeLeave
+		ticks = 1 // see requestDismissal
 	case r.peer(r.lead).contact.State == liveness.Up && r.rely.over < r.term:
 		ticks = pledgeTimeouts * r.cfg.ElectionTicks
 	}
 	r.election = election{at: r.afterTicks(ticks)}
 }
 
-// loseLeader forgets the leader first: a replica gives no vote while it believes in one.
+// loseLeader forgets the leader first: a replica grants no vote while it knows a leader.
 func (r *Replica) loseLeader() {
 	if r.leading || r.lead == raft.None {
 		return
@@ -71,7 +71,7 @@ func (r *Replica) loseLeader() {
 	r.awaitTurn()
 }
 
-// awaitTurn sets the first campaign. Voters take different ticks, so that one of them gets all votes.
+// awaitTurn schedules the first campaign. Voters use different ticks, so that one of them gets all votes.
 func (r *Replica) awaitTurn() {
 	e, self := &r.election, uint64(r.cfg.ID)
 	others := slices.DeleteFunc(slices.Clone(r.conf.Voters), func(id uint64) bool {
@@ -83,7 +83,7 @@ func (r *Replica) awaitTurn() {
 		at = r.nextTick()
 	case slices.Contains(others, preferred):
 		at = r.now.Add(2*r.timeout() + r.jitter(r.timeout()))
-	default: // by the group, so that not the same node gets all leaders
+	default: // varies by group, so that one node does not get all leaders
 		turn := max(slices.Index(others, self), 0) + int(uint32(r.cfg.Group.Partition))
 		at = r.afterTicks(1 + turn%max(len(others), 1))
 	}
@@ -94,7 +94,7 @@ func (r *Replica) awaitTurn() {
 	e.set(at)
 }
 
-// preferred is the replica that is to lead where this life has not known a leader yet, or raft.None.
+// preferred returns the replica that should lead if this incarnation has not known a leader yet, or raft.None.
 func (r *Replica) preferred() uint64 {
 	if r.lastLead != raft.None || len(r.cfg.Voters) < 2 {
 		return raft.None
@@ -102,24 +102,25 @@ func (r *Replica) preferred() uint64 {
 	return uint64(r.cfg.Voters[0])
 }
 
-// awaitVotes leaves time to an election that is under way. Its votes have to be synced, so each one that fails gets the next more.
+// awaitVotes gives a running election time to finish. Its votes need an fsync, so each failed election gives the next one more
+// time.
 func (r *Replica) awaitVotes() {
 	e := &r.election
-	e.votesAt = r.now.Add(r.timeout() * time.Duration(1+min(e.terms, mostBackOff)))
+	e.votesAt = r.now.Add(r.timeout() * time.Duration(1+min(e.terms, maxBackoff)))
 	e.terms, e.rejected = e.terms+1, 0
 	e.set(e.votesAt.Add(r.jitter(r.timeout())))
 }
 
-// noteElection takes in a message that raft is about to see.
+// noteElection inspects a message before raft processes it.
 func (r *Replica) noteElection(m *raftpb.Message) {
 	e := &r.election
 	switch {
 	case r.leading:
 	case m.Type == raftpb.MsgPreVote && m.Term > r.term && m.From == r.lead:
-		r.loseLeader() // it has begun anew
+		r.loseLeader() // the leader has restarted
 	case m.Type == raftpb.MsgPreVote && m.Term > r.term && r.lead == raft.None && r.now.After(e.votesAt):
 		end := r.log.End()
-		if m.LogTerm < end.Term || m.LogTerm == end.Term && m.Index < end.Index { // it cannot win, and waits for this one
+		if m.LogTerm < end.Term || m.LogTerm == end.Term && m.Index < end.Index { // the sender cannot win, and needs this replica to campaign
 			if soon := r.nextTick(); !e.due && soon.Before(e.at) {
 				e.set(soon)
 			}
@@ -142,7 +143,7 @@ func (r *Replica) noteElection(m *raftpb.Message) {
 	}
 }
 
-// fromLeader reports whether raft has taken a message as one of its leader.
+// fromLeader reports whether raft has accepted a message as coming from its leader.
 func (r *Replica) fromLeader(m *raftpb.Message) bool {
 	return m.Term == r.term && m.From == r.lead && (m.Type == raftpb.MsgApp || m.Type == raftpb.MsgHeartbeat || m.Type == raftpb.MsgSnap)
 }
@@ -162,7 +163,7 @@ func (r *Replica) onElectionTimer() {
 	}
 	switch {
 	case r.left():
-		r.takeLeave()
+		r.requestDismissal()
 		e.set(r.nextTick())
 	case r.lead != raft.None:
 		r.loseLeader()
@@ -183,7 +184,7 @@ func (r *Replica) greet() {
 	}
 }
 
-// wantsCampaign reports whether only a permit is missing. Without a majority nothing is tried until a peer comes.
+// wantsCampaign reports whether only a permit is missing. Without a reachable majority, no campaign starts until a peer connects.
 func (r *Replica) wantsCampaign() bool {
 	return r.election.due && r.lead == raft.None && r.reachesMajority(notDown)
 }
@@ -191,7 +192,7 @@ func (r *Replica) wantsCampaign() bool {
 func (r *Replica) campaign() {
 	e := &r.election
 	first := 2 * r.cfg.TickInterval
-	delay := backoff.Policy{Min: first, Max: first << mostBackOff}.Delay(e.tries)
+	delay := backoff.Policy{Min: first, Max: first << maxBackoff}.Delay(e.tries)
 	e.tries, e.yielded = e.tries+1, false
 	e.set(r.now.Add(delay + r.jitter(delay/2)))
 	err := r.node.Campaign()

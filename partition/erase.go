@@ -11,26 +11,26 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// An order to erase a record is the control entry of a log that has no Machine. Builds that do not know it step over it. Every replica
-// carries it out by itself: it has the store rewrite the span that holds the record.
+// An erasure order is a control entry in a log that has no Machine. Builds that do not know it skip it. Each replica executes it
+// independently: the store rewrites the span that holds the record.
 
 const (
-	maxErasures   = 250_000 // that wait on the leader
-	erasureChecks = 10      // a log with orders is looked at this many times more often
+	maxErasures   = 250_000 // pending on the leader
+	erasureChecks = 10      // a log with pending orders is checked this many times more often
 )
 
-// erasing is the orders that this replica has still to carry out.
+// erasing is the erasure orders that this replica has yet to execute.
 type erasing struct {
 	waiting erasure.List
 	through uint64 // the orders through this entry are in waiting, or done
-	unsaved bool   // the carried row says something else
-	urgent  bool   // and a replay would not make up for it
+	unsaved bool   // the carried row is out of date
+	urgent  bool   // and a replay would not restore the difference
 
-	at       time.Time // no rewrite begins before
+	at       time.Time // earliest next rewrite
 	underWay *Rewrite
-	told     bool // that one failed was logged
+	told     bool // the failure of a rewrite was logged
 
-	// What was applied when the spans were asked for: they are right for that much. 0 where they were not asked for.
+	// The applied index when the spans were requested: they are valid up to there. 0 if they were not requested.
 	measured uint64
 	end      record.Offset
 }
@@ -55,7 +55,8 @@ func (r *Replica) onErase(in Erase) {
 	r.enqueue(p, err)
 }
 
-// checkOrder refuses an order behind a log start that passes its record: a replica may have let go of that, and cannot rewrite it.
+// checkOrder rejects an order that follows a log start past its record: a replica may have released that record, and cannot
+// rewrite it.
 func (r *Replica) checkOrder(payload []byte) error {
 	o, err := erasure.Decode(payload)
 	must(err == nil, "a proposed order: %v", err)
@@ -65,8 +66,8 @@ func (r *Replica) checkOrder(payload []byte) error {
 	return nil
 }
 
-// commitOrder takes in a control entry, if it is an order that is not known yet. It may be a command instead: who only inspects a log
-// opens it without its machine.
+// commitOrder records a control entry if it is a new order. The entry may be a command instead, because tools that only inspect a
+// log open it without its machine.
 func (r *Replica) commitOrder(e state.Entry) {
 	x := &r.erase
 	if r.cfg.Machine != nil || e.Index <= x.through {
@@ -84,7 +85,7 @@ func (r *Replica) commitOrder(e state.Entry) {
 	}
 }
 
-// carryErasures puts the orders that wait into the next write, unless an earlier one has them.
+// carryErasures adds the pending orders to the next write, unless an earlier write has them.
 func (r *Replica) carryErasures() {
 	if x := &r.erase; x.unsaved {
 		r.write.row(RowErasures, x.waiting.Append(nil, x.through))
@@ -92,8 +93,8 @@ func (r *Replica) carryErasures() {
 	}
 }
 
-// keepFrom is the offset from which the store must keep the log. What it has let go of may lie in its files for long, and cannot be
-// rewritten, so an order holds it back.
+// keepFrom is the offset from which the store must keep the log. Released records may stay in the store's files for long and
+// cannot be rewritten, so a pending order holds the offset back.
 func (r *Replica) keepFrom() record.Offset {
 	if w := r.erase.waiting; len(w) > 0 {
 		return min(w[0].Offset, r.tail.LogStart)
@@ -101,7 +102,7 @@ func (r *Replica) keepFrom() record.Offset {
 	return r.tail.LogStart
 }
 
-// erasureAt is when the log should be looked at for orders; the zero time for never.
+// erasureAt is when to check the log for pending orders; the zero time for never.
 func (r *Replica) erasureAt() time.Time {
 	x := &r.erase
 	if len(x.waiting) == 0 || x.underWay != nil {
@@ -113,14 +114,14 @@ func (r *Replica) erasureAt() time.Time {
 	return x.at
 }
 
-// measuring notes that the spans are asked for.
+// measuring records that the spans were requested.
 func (r *Replica) measuring() {
 	end, ok := r.log.At(r.applied)
 	must(ok, "the applied entry %d is not in memory", r.applied)
 	r.erase.measured, r.erase.end = r.applied, end.Next()
 }
 
-// planErasure has the span rewritten that holds the oldest record that waits.
+// planErasure requests the rewrite of the span that holds the oldest pending record.
 func (r *Replica) planErasure(spans []state.Span) {
 	x := &r.erase
 	through, end := x.measured, x.end
@@ -140,7 +141,7 @@ func (r *Replica) planErasure(spans []state.Span) {
 	}
 }
 
-// onRewritten takes in what the store has done.
+// onRewritten handles the result of a rewrite.
 func (r *Replica) onRewritten(in Rewritten) {
 	x := &r.erase
 	if in.By != r.cfg.Incarnation || x.underWay == nil {
@@ -153,7 +154,7 @@ func (r *Replica) onRewritten(in Rewritten) {
 	case in.Err != nil:
 		x.at = r.now.Add(r.cfg.RetentionCheck)
 		r.erasureFailed(in.Err)
-	case in.Through < k.Through: // the store is not ready to close what it writes to
+	case in.Through < k.Through: // the store is not ready to seal its active bucket
 		x.at = r.now.Add(r.cfg.RetentionCheck / erasureChecks)
 	default:
 		r.cfg.Logger.Info("records erased", "partition", r.cfg.Name, "records", len(k.Orders),
@@ -168,14 +169,14 @@ func (r *Replica) onRewritten(in Rewritten) {
 	r.lookLater()
 }
 
-// forgetOrders ends orders that wait.
+// forgetOrders removes completed orders from the pending list.
 func (r *Replica) forgetOrders(done erasure.List) {
 	r.erase.waiting, r.erase.unsaved = r.erase.waiting.Without(done), true
 	r.viewStale = true
 	r.carryErasures()
 }
 
-// erasureFailed says once that a rewrite did not come to its end. On a full disk, orders must not keep the log from making room.
+// erasureFailed logs, once, that a rewrite did not finish. On a full disk, orders must not prevent the log from freeing space.
 func (r *Replica) erasureFailed(err error) {
 	x := &r.erase
 	if errors.Is(err, fault.CorruptRecord) {
@@ -192,7 +193,8 @@ func (r *Replica) erasureFailed(err error) {
 	}
 }
 
-// noteTombstone tells compaction of a tombstone that has come into what it has gone over, so that the key goes in its time.
+// noteTombstone informs compaction of a new tombstone in the part that it has already cleaned, so that the key is removed in
+// time.
 func (r *Replica) noteTombstone(index uint64) {
 	if c := &r.clean; index > 0 && index <= c.cleaned && (c.waiting == 0 || index < c.waiting) {
 		c.waiting = index

@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	maxHolds   = 10_000           // producers whose batches wait for their coordinator
-	longestAsk = 30 * time.Second // and how long, where the request has no deadline
+	maxHolds    = 10_000           // producers whose batches wait for their coordinator
+	maxHoldTime = 30 * time.Second // timeout of that wait, if the request has no deadline
 )
 
-// hold is the batch that would begin a transaction here, and what its producer has sent behind it, while the coordinator is
-// asked. None of it has a place in the log yet.
+// hold is the first batch of a transaction in this partition and the producer's later batches, held while the transaction
+// coordinator is queried. None of them has an offset yet.
 type hold struct {
 	Enlist
 	waiting intake
 }
 
-// holds is all that waits for coordinators. Only a leader has any.
+// holds is all batches that wait for coordinators. Only a leader has any.
 type holds struct {
 	list  []*hold // oldest first
 	of    map[record.ProducerID]*hold
@@ -29,21 +29,21 @@ type holds struct {
 	asked uint32
 }
 
-// enlist holds a batch and asks its coordinator.
+// enlist holds a batch and queries its coordinator.
 func (r *Replica) enlist(p pending, b record.Batch) error {
 	hs := &r.holds
 	if len(hs.list) >= maxHolds {
 		return fault.New(fault.ThrottlingQuotaExceeded, "%d producers wait for their coordinators in front of %s already",
 			len(hs.list), r.cfg.Name).WithHint("try again in a moment")
 	}
-	// With the term in it, no answer to an earlier leadership or life is taken for this one.
+	// The id includes the term, so a response to an earlier leadership or incarnation cannot match.
 	hs.asked++
 	h := &hold{Enlist: Enlist{
 		Token: r.term<<32 | uint64(hs.asked), Transaction: p.txn.Transaction,
 		Producer: b.ProducerID(), Epoch: b.ProducerEpoch(), Deadline: p.deadline,
 	}}
 	if h.Deadline.IsZero() {
-		h.Deadline = r.now.Add(longestAsk)
+		h.Deadline = r.now.Add(maxHoldTime)
 	}
 	if err := r.holdBack(h, p); err != nil {
 		return err
@@ -57,7 +57,7 @@ func (r *Replica) enlist(p pending, b record.Batch) error {
 	return nil
 }
 
-// holdBack lets a batch wait. What waits is counted apart from the intake, so that it keeps no marker out.
+// holdBack adds a batch to a hold. Held bytes are counted separately from the intake, so that they cannot block a marker.
 func (r *Replica) holdBack(h *hold, p pending) error {
 	if r.holds.bytes > r.cfg.MaxIntakeBytes {
 		return fault.New(fault.ThrottlingQuotaExceeded, "%d bytes wait for coordinators in front of %s already", r.holds.bytes,
@@ -77,14 +77,14 @@ func (r *Replica) onEnlisted(in Enlisted) {
 		r.cfg.Observer.dropped("answer of a coordinator that nobody waits for")
 		return
 	}
-	r.letGo(r.holds.list[i], in.Err)
+	r.endHold(r.holds.list[i], in.Err)
 }
 
-// letGo ends a hold. The batches that it was asked for are refused with err, or may begin their transaction; any other has its
-// turn anew.
+// endHold ends a hold. The batches that the query was about are rejected with err, or may begin their transaction; other batches
+// are checked again.
 //
-// Invariant: they go to the front of the intake, so no marker takes its place between the answer and them.
-func (r *Replica) letGo(h *hold, err error) {
+// Invariant: they go to the front of the intake, so no marker is appended between the coordinator's response and them.
+func (r *Replica) endHold(h *hold, err error) {
 	hs := &r.holds
 	hs.list = slices.DeleteFunc(hs.list, func(other *hold) bool { return other == h })
 	delete(hs.of, h.Producer)
@@ -104,25 +104,25 @@ func (r *Replica) letGo(h *hold, err error) {
 	r.intake.pushFront(back)
 }
 
-// void refuses what waits for a transaction that a marker ends: whatever the coordinator has said is out of date, and no
-// further marker would come. The next transaction's batches wait on.
-func (r *Replica) void(m record.Marker) {
+// rejectEnded rejects the held batches of a transaction that a marker ends: the coordinator's response is stale, and no further
+// marker would come. The batches of the next transaction keep waiting.
+func (r *Replica) rejectEnded(m record.Marker) {
 	switch h := r.holds.of[m.Producer]; {
 	case h == nil:
 	case h.Epoch < m.Epoch:
-		r.letGo(h, fault.New(fault.InvalidProducerEpoch, "producer %d epoch %d, epoch %d has taken over in %s",
+		r.endHold(h, fault.New(fault.InvalidProducerEpoch, "producer %d epoch %d, epoch %d has taken over in %s",
 			h.Producer, h.Epoch, m.Epoch, r.cfg.Name).WithHint("its transaction has ended: it timed out, or a newer instance took over"))
 	case h.Epoch == m.Epoch && !m.Bumped:
-		r.letGo(h, fault.New(fault.InvalidTransactionState, "the transaction of producer %d ended while its batch was on the way to %s",
-			h.Producer, r.cfg.Name).WithHint("wait for the answers to all batches before a transaction is ended"))
+		r.endHold(h, fault.New(fault.InvalidTransactionState, "the transaction of producer %d ended while its batch was on the way to %s",
+			h.Producer, r.cfg.Name).WithHint("wait for the responses to all batches before a transaction is ended"))
 	}
 }
 
-// expireHolds answers what has waited too long. An answer that never comes does not hold the producer's retries for ever.
+// expireHolds fails the holds that have timed out, so that a lost response does not block the producer's retries forever.
 func (r *Replica) expireHolds(over func(time.Time) bool) {
 	for _, h := range slices.Clone(r.holds.list) {
 		if over(h.Deadline) {
-			r.letGo(h, r.notEnlisted(h))
+			r.endHold(h, r.notEnlisted(h))
 			continue
 		}
 		r.holds.bytes -= h.waiting.bytes
@@ -132,11 +132,11 @@ func (r *Replica) expireHolds(over func(time.Time) bool) {
 }
 
 func (r *Replica) notEnlisted(h *hold) error {
-	return fault.New(fault.RequestTimedOut, "the coordinator of %q did not answer in time; the batch was not appended to %s",
+	return fault.New(fault.RequestTimedOut, "the coordinator of %q did not respond in time; the batch was not appended to %s",
 		h.ID, r.cfg.Name).WithHint("try again")
 }
 
-// dropHolds refuses all that waits.
+// dropHolds rejects all held batches.
 func (r *Replica) dropHolds(err error) {
 	for _, h := range r.holds.list {
 		for _, p := range h.waiting.drop() {

@@ -10,16 +10,17 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// follow is which replicas are in sync: they answer, and hold what was committed an election timeout ago.
+// follow tracks the in-sync replicas (ISR): those that respond, and hold what was committed an election timeout ago.
 type follow struct {
-	inSync    []record.ReplicaID // as the last view told
+	inSync    []record.ReplicaID // as published in the last view
 	marks     [2]uint64          // the commit index when the last two periods began
 	until     time.Time          // when this period ends
 	commit    uint64             // the commit index at the last count
 	countedAt time.Time
 }
 
-// countInSync tells readers which replicas keep up. It runs at each tick of a leader, and when a peer comes or goes.
+// countInSync recomputes and publishes the in-sync replicas. It runs at each tick of a leader, and when a peer connects or
+// disconnects.
 func (r *Replica) countInSync() {
 	f := &r.follow
 	if !r.ready || !r.ticks() {
@@ -44,15 +45,15 @@ func (r *Replica) countInSync() {
 	}
 }
 
-// releaseCommitted answers whoever waits for a committed entry that enough replicas hold.
+// releaseCommitted responds to the requests that wait for a committed entry that enough replicas hold.
 func (r *Replica) releaseCommitted() {
 	if list := r.waits[onCommit]; len(list) > 0 && list[0].index <= r.commit {
 		r.release(onCommit, r.heldByEnough())
 	}
 }
 
-// heldByEnough is the last committed entry that as many replicas hold as the topic asks for, or all of them where
-// there are fewer. Readers do not wait for that: what is committed is not lost by less than a majority.
+// heldByEnough is the last committed entry that min.insync.replicas replicas hold, or all replicas if there are fewer. Consumers
+// do not wait for it: losing a committed entry takes the loss of a majority.
 func (r *Replica) heldByEnough() uint64 {
 	voters := len(r.conf.Voters)
 	wanted := min(r.cfg.Settings.MinInsync, voters)

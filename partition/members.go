@@ -17,39 +17,39 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// ErrRemoved is in Effects.Stop when the group goes on without this replica, and needs nothing of what it has stored.
+// ErrRemoved is in Effects.Stop when the raft group has removed this replica, and needs none of its data.
 var ErrRemoved = errors.New("the replica was removed from its group")
 
-// members is how the leader brings the membership to what was asked for. Of all this the log has only the steps: a
-// new leader ends a step that it finds half done, and is asked for the rest.
+// members is the leader's state for changing the raft membership to the requested one. The log holds only the single steps: a new
+// leader completes a half-done step, and gets the request for the rest again.
 type members struct {
-	wanted wish // what was asked for; zero for nothing
+	wanted desiredMembers // the requested membership; zero for none
 	asked  []asked
-	cancel bool // wanted is to be who votes, as soon as that is plain
+	cancel bool // set wanted to the current voters, as soon as those are certain
 	pace   pace
-	sole   bool            // this life began as the whole group, and leads as soon as that is written
+	sole   bool            // this incarnation began as the only replica, and leads as soon as that is written
 	index  uint64          // changes through here are in Replica.conf
-	coming state.EntryType // what is on its way through the log; 0 for nothing
-	at     uint64          // where it has its place; 0 for not yet
-	mark   uint64          // who holds the log through here has caught up
-	known  uint64          // a majority knows for good what the membership was before this entry; see settled
+	coming state.EntryType // the change in flight through the log; 0 for none
+	at     uint64          // its index; 0 until it has one
+	mark   uint64          // a learner that holds the log through this index has caught up
+	known  uint64          // a majority durably knows the membership before this entry; see settled
 }
 
-// wish is who the replicas are to be, both ascending. Learners get the log and have no say.
-type wish struct{ voters, learners []uint64 }
+// desiredMembers is a requested membership, both lists ascending. Learners replicate the log but do not vote.
+type desiredMembers struct{ voters, learners []uint64 }
 
-func (w wish) equal(o wish) bool {
+func (w desiredMembers) equal(o desiredMembers) bool {
 	return slices.Equal(w.voters, o.voters) && slices.Equal(w.learners, o.learners)
 }
 
-// asked is somebody who waits for the membership.
+// asked is a request that waits for the membership change.
 type asked struct {
 	req      ReqID
 	deadline time.Time
 }
 
 func (r *Replica) onChangeMembers(in ChangeMembers) {
-	wanted := wish{sortedIDs(in.Voters), sortedIDs(in.Learners)}
+	wanted := desiredMembers{sortedIDs(in.Voters), sortedIDs(in.Learners)}
 	all := slices.Sorted(slices.Values(slices.Concat(wanted.voters, wanted.learners)))
 	switch m := &r.members; {
 	case !in.Cancel && (len(wanted.voters) == 0 || all[0] == 0 || len(slices.Compact(slices.Clone(all))) < len(all)):
@@ -62,7 +62,7 @@ func (r *Replica) onChangeMembers(in ChangeMembers) {
 		r.refuse(in.Req, r.notLeader())
 	default:
 		if !m.wanted.equal(wanted) || in.Cancel {
-			r.refuseAsked(fault.New(fault.InvalidRequest, "somebody asked for other replicas of %s meanwhile", r.cfg.Name))
+			r.refuseAsked(fault.New(fault.InvalidRequest, "other replicas were requested for %s meanwhile", r.cfg.Name))
 			m.wanted, m.mark = wanted, r.commit
 		}
 		m.cancel, m.pace.rate = in.Cancel, in.Rate
@@ -88,9 +88,9 @@ func (r *Replica) refuseAsked(err error) {
 	r.members.asked = nil
 }
 
-// stepMembers takes the next step on the way to the voters that were asked for, one after the other: learners are
-// added, and once they hold the log, one joint change makes them voters and takes the others out. A joint membership is
-// left by a leader that stays: another hands its leadership on first, or nobody would tell the rest that it is over.
+// stepMembers takes the next step towards the requested voters. First it adds learners. Once they hold the log, one joint
+// consensus change promotes them and removes the other replicas. Only a leader that stays may leave the joint configuration. Any
+// other leader transfers its leadership first; otherwise no replica would tell the rest that the change is over.
 func (r *Replica) stepMembers() {
 	m := &r.members
 	if !r.ready || m.coming != 0 || r.stopped != nil {
@@ -105,7 +105,7 @@ func (r *Replica) stepMembers() {
 		return
 	}
 	if m.cancel {
-		m.cancel, m.wanted = false, wish{voters: slices.Sorted(slices.Values(r.conf.Voters))}
+		m.cancel, m.wanted = false, desiredMembers{voters: slices.Sorted(slices.Values(r.conf.Voters))}
 	}
 	if m.wanted.voters == nil {
 		return
@@ -123,13 +123,13 @@ func (r *Replica) stepMembers() {
 		for _, a := range m.asked {
 			r.reply(Reply{Req: a.req, Base: segment.NoOffset, AppendTimeMs: -1, Voters: voters})
 		}
-		m.wanted, m.asked = wish{}, nil
+		m.wanted, m.asked = desiredMembers{}, nil
 	}
 }
 
-// nextMembers is the next change on the way from conf, which is not joint, to wanted. It is empty while a learner has to
-// catch up, and where wanted is reached.
-func nextMembers(conf raftpb.ConfState, wanted wish, caughtUp func(uint64) bool) (c raftpb.ConfChangeV2, reached bool) {
+// nextMembers returns the next change from conf, which is not joint, towards wanted. It is empty while a learner has to catch up,
+// and once wanted is reached.
+func nextMembers(conf raftpb.ConfState, wanted desiredMembers, caughtUp func(uint64) bool) (c raftpb.ConfChangeV2, reached bool) {
 	add := func(t raftpb.ConfChangeType, id uint64) {
 		c.Changes = append(c.Changes, raftpb.ConfChangeSingle{Type: t, NodeID: id})
 	}
@@ -161,19 +161,20 @@ func nextMembers(conf raftpb.ConfState, wanted wish, caughtUp func(uint64) bool)
 			add(raftpb.ConfChangeRemoveNode, id)
 		}
 	}
-	// Left by a change of ours: raft would put its own behind the log at a time at which an entry may have its place
-	// there already.
+	// Leave the joint configuration explicitly: raft would append its own change at an index that may already be assigned to
+	// another entry.
 	c.Transition = raftpb.ConfChangeTransitionJointExplicit
 	return c, len(c.Changes) == 0
 }
 
-// settled reports whether the group can do without whoever is no member any more. Each replica stores how far the log is
-// committed with the next entry only, and the membership goes by that: after a crash of all it could still need the votes
-// of those that left. So one more entry must be committed, which came after the change was: whoever holds it knows.
+// settled reports whether the group no longer needs its former members. Each replica stores its commit index only with the next
+// entry, and derives the membership from it. After a crash of all replicas, the group could therefore still need the votes of
+// those that left. So one more entry must be committed, proposed after the change was committed: every replica that holds it
+// knows the change.
 func (r *Replica) settled() bool {
 	m := &r.members
 	if m.known <= m.index && m.coming == 0 {
-		r.proposeEntry(state.EntryClean, compaction.Clean{}.Append(nil)) // says nothing, but it is not empty: see raftlog.Roll
+		r.proposeEntry(state.EntryClean, compaction.Clean{}.Append(nil)) // has no effect, but is not empty: see raftlog.Roll
 	}
 	return m.known > m.index
 }
@@ -184,7 +185,7 @@ func (r *Replica) proposeMembers(c raftpb.ConfChangeV2) {
 	r.proposeEntry(state.EntryConf, b)
 }
 
-// proposeEntry puts an entry into the row of what waits for a place in the log.
+// proposeEntry queues an entry for the log.
 func (r *Replica) proposeEntry(t state.EntryType, b []byte) {
 	before := len(r.intake.queue)
 	r.enqueue(pending{
@@ -195,17 +196,17 @@ func (r *Replica) proposeEntry(t state.EntryType, b []byte) {
 	}
 }
 
-// commitMembers keeps the membership in the tail row that of the commit index.
+// commitMembers keeps the membership in the tail row consistent with the commit index.
 func (r *Replica) commitMembers(e state.Entry) {
 	if e.Index <= r.tail.ConfIndex {
-		return // the log start that began this log had it
+		return // already included in the log start that began this log
 	}
 	var conf raftpb.ConfState
 	err := conf.Unmarshal(r.tail.Conf)
 	must(err == nil, "membership in the tail row: %v", err)
 	conf, err = raftlog.Changed(conf, e.Payload())
 	if err != nil && r.witness {
-		return // it has missed a change
+		return // this replica has missed a change
 	}
 	must(err == nil, "committed entry %d: %v", e.Index, err)
 	r.tail.Conf, err = conf.Marshal()
@@ -222,7 +223,8 @@ func (r *Replica) applyMembers(e state.Entry) {
 			m.known = e.Index
 		}
 	}
-	// Others may commit an entry before the own disk has it. Then it is applied in a later Step, which shows nothing else that is new.
+	// Other replicas may commit an entry before the local disk has it. It is then applied in a later Step, which changes nothing
+	// else in the view.
 	r.viewStale = r.viewStale || e.Index == r.members.index+1 // see votersSettled
 	if e.Type != state.EntryConf || e.Index <= r.members.index {
 		return
@@ -236,7 +238,7 @@ func (r *Replica) applyMembers(e state.Entry) {
 	}
 	must(err == nil, "applied entry %d: %v", e.Index, err)
 	r.conf, r.members.index, r.members.sole, r.voters = conf, e.Index, false, nil
-	r.log.SetConf(conf) // first: raft may begin to send to who is new
+	r.log.SetConf(conf) // first, because raft may start sending to the new replicas
 	got := r.node.ApplyConfChange(change)
 	must(got.Equivalent(conf) == nil, "entry %d makes the membership %v, raft says %v", e.Index, conf, *got)
 	r.viewStale = true
@@ -248,17 +250,18 @@ func (r *Replica) applyMembers(e state.Entry) {
 		"outgoing", conf.VotersOutgoing, "learners", conf.Learners)
 }
 
-// votersSettled reports whether the voters need nobody who decided before them. A leader is the first to know that a change
-// is over, and others do once an entry behind it is committed.
+// votersSettled reports whether the voters no longer need any former voter. The leader is the first to know that a change is
+// over; other replicas know once a later entry is committed.
 func (r *Replica) votersSettled() bool {
 	return len(r.conf.VotersOutgoing) == 0 && (!r.leading || r.applied > r.members.index)
 }
 
-// left reports whether this replica knows itself to be no member any more.
+// left reports whether this replica knows that it is no longer a member of the raft group.
 func (r *Replica) left() bool { return len(r.conf.Voters) > 0 && !r.member(uint64(r.cfg.ID)) }
 
-// takeLeave asks those who are members to be dismissed, in the way in which a replica does that does not know yet.
-func (r *Replica) takeLeave() {
+// requestDismissal makes the voters dismiss this removed replica. It sends them a pre-vote, as a replica would that does not know
+// of its removal.
+func (r *Replica) requestDismissal() {
 	if !r.left() {
 		return
 	}
@@ -275,8 +278,8 @@ func (r *Replica) member(id uint64) bool {
 	return slices.Contains(c.Voters, id) || slices.Contains(c.Learners, id) || slices.Contains(c.VotersOutgoing, id)
 }
 
-// Members says who replicates the partition, as far as this replica has applied it: who decides now, beside whom while
-// one membership passes into the next, and who still gets the log.
+// Members returns the raft membership that this replica has applied: the voters, the outgoing voters during a joint consensus
+// change, and the learners.
 func (r *Replica) Members() (voters, outgoing, learners []record.ReplicaID) {
 	ids := func(from []uint64) (to []record.ReplicaID) {
 		for _, id := range from {
@@ -287,12 +290,12 @@ func (r *Replica) Members() (voters, outgoing, learners []record.ReplicaID) {
 	return ids(r.conf.Voters), ids(r.conf.VotersOutgoing), ids(r.conf.Learners)
 }
 
-// joins reports whether a replica that was told to join has nothing yet.
+// joins reports whether a replica that was told to join has no entries yet.
 func (r *Replica) joins() bool { return r.tail.First == 1 }
 
-// dismisses reports whether a message comes from a replica that was removed, and has it told so once the group can do
-// without it. It asks for votes until then: most often the others stopped speaking to it before it could know that it was
-// removed. A leader does not know of members that joined in a later term than its own, but they are in that term.
+// dismisses reports whether a message comes from a removed replica, and dismisses that replica once the group no longer needs it.
+// Until then the replica keeps requesting votes: usually the others stopped sending to it before it could learn of its removal. A
+// leader does not know members that joined in a later term than its own, but their messages carry that term.
 func (r *Replica) dismisses(m raftpb.Message) bool {
 	if m.Type != raftpb.MsgPreVote || !r.ready || m.Term > r.term+1 || r.member(m.From) {
 		return false

@@ -6,8 +6,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Goal: replicas come one by one as learners, leftovers of an earlier wish go, and all that decide change at once, when who
-// is new has caught up. Method: the next step from several memberships.
+// Goal: replicas come one by one as learners, leftovers of an earlier request go, and all that decide change at once, when who is
+// new has caught up. Method: the next step from several memberships.
 func TestNextMembers(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -32,7 +32,7 @@ func TestNextMembers(t *testing.T) {
 		{"swap", raftpb.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}, []uint64{1, 2, 4}, []uint64{3}, true, "v4 l3", false, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			change, reached := nextMembers(c.conf, wish{c.wanted, c.learners}, func(uint64) bool { return c.caughtUp })
+			change, reached := nextMembers(c.conf, desiredMembers{c.wanted, c.learners}, func(uint64) bool { return c.caughtUp })
 			got := raftpb.ConfChangesToString(change.Changes)
 			if got != c.want || reached != c.reached {
 				t.Errorf("got %q, reached %v", got, reached)

@@ -2,18 +2,19 @@ package partition
 
 import "github.com/millstream-io/millstream/proto/record"
 
-// Observer hears what a replica does, for metrics. Any of its functions may be nil. They run inside Step and must not block.
+// Observer receives the events of a replica, for metrics. Any of its functions may be nil. They run inside Step and must not
+// block.
 type Observer struct {
-	// LeaderChanged hears who leads from epoch on; leader is 0 while nobody does.
+	// LeaderChanged reports the leader from epoch on; leader is 0 while there is none.
 	LeaderChanged func(epoch record.Epoch, leader record.ReplicaID, self bool)
-	// Proposed hears of an entry of so many batches and payload bytes.
+	// Proposed reports an entry with its number of batches and payload bytes.
 	Proposed func(batches, bytes int)
-	// Waiting hears how many payload bytes wait because too much is uncommitted.
+	// Waiting reports how many payload bytes wait because too much is uncommitted.
 	Waiting func(bytes int)
-	// Compacted hears of a pass over the log: bytes of frames before and after, and how many applied entries lie behind
-	// what is clean.
+	// Compacted reports a compaction pass: the bytes of frames before and after, and the number of applied entries after the
+	// clean part.
 	Compacted func(before, after int64, behind uint64)
-	// Dropped hears that an input was of no use, and why: a constant phrase.
+	// Dropped reports that an input was ignored, and why: a constant phrase.
 	Dropped func(why string)
 }
 

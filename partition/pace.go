@@ -14,16 +14,16 @@ import (
 
 // Limits of the throttle.
 const (
-	paceBurst = 200 * time.Millisecond // of its rate that a copy may make up for: raft asks only with each heartbeat
+	paceBurst = 200 * time.Millisecond // unused time that a copy may make up for: raft retries only with each heartbeat
 	leastRead = 64 << 10
 )
 
-// pace throttles the copy of the log to learners. It holds back reads from the disk, and no messages: raft would take those for
-// lost. What is written meanwhile is allowed on top of the rate, so a copy always comes to an end.
+// pace throttles the replication of the log to learners. It delays disk reads rather than messages, which raft would treat as
+// lost. New writes are allowed on top of the rate, so a copy always finishes.
 type pace struct {
 	rate   int64     // bytes per second; 0 for no limit
-	next   time.Time // no read begins before
-	paid   bool      // the read under way counts
+	next   time.Time // earliest next read
+	paid   bool      // the read in progress counts against the rate
 	copied segment.Copied
 }
 
@@ -38,7 +38,8 @@ func (p *pace) grew(bytes int) {
 	}
 }
 
-// allowance is how many bytes may be read now from an index on, for whoever lags there; 0 for none. A voter is never held back.
+// allowance is how many bytes may be read now from an index on, for the replicas that lag there; 0 for none. A voter is never
+// throttled.
 func (r *Replica) allowance(from uint64) int {
 	p := &r.members.pace
 	p.paid = p.rate > 0 && len(r.conf.Learners) > 0
@@ -54,7 +55,7 @@ func (r *Replica) allowance(from uint64) int {
 	return int(min(max(p.rate/32, leastRead), readAhead))
 }
 
-// fetched hands entries from the disk to those who wait for them, without waiting for their next heartbeat.
+// fetched sends entries read from disk to the followers that need them, without waiting for their next heartbeat.
 func (r *Replica) fetched(entries []state.Entry) {
 	if len(entries) == 0 || !r.leading {
 		return
@@ -74,14 +75,14 @@ func (r *Replica) fetched(entries []state.Entry) {
 		}
 	})
 	for _, id := range waiting {
-		r.answerFor(id)
+		r.respondFor(id)
 	}
 }
 
 // CatchesUp reports whether this replica reads or holds old entries for a follower that lags.
 func (r *Replica) CatchesUp() bool { return r.node != nil && (r.fetching || r.log.HasWindows()) }
 
-// dropSent lets go of the old entries that every follower which answers has been sent.
+// dropSent releases the old entries that were sent to every responsive follower.
 func (r *Replica) dropSent() {
 	if r.node == nil || !r.log.HasWindows() {
 		return
@@ -97,7 +98,7 @@ func (r *Replica) dropSent() {
 	r.log.KeepWindows(from)
 }
 
-// countCopied tells readers how far the learners that are to vote have come. It runs at each tick.
+// countCopied publishes the progress of the learners that are to become voters. It runs at each tick.
 func (r *Replica) countCopied() {
 	var now segment.Copied
 	if r.ready && len(r.conf.Learners) > 0 {

@@ -15,21 +15,21 @@ import (
 
 // Replicas rely on the heartbeats between their nodes (package liveness) after a handshake in the context of raft's messages:
 //
-//	follower ── response with a stamp: this life of mine, in this session ──▶ leader   the follower is present
-//	follower ◀── heartbeat with a pledge for that life and session ────────── leader   the follower relies on it, and stops its timer
+//	follower ── response with a stamp: my incarnation, in this session ─────▶ leader   the follower is present
+//	follower ◀── heartbeat with a pledge for that incarnation and session ─── leader   the follower relies on it, and stops its timer
 //	follower ── response with a stamp that says so ─────────────────────────▶ leader   the leader may stop its own
 //
-// Each side then hears of it when the other ends, stops leading, or the session is over. A pledge names the follower's life, so that
-// one which was delayed cannot reach a life that has missed the leader's end.
+// Each side is then notified when the other stops, stops leading, or the session ends. A pledge names the follower's incarnation,
+// so that a delayed pledge cannot reach an incarnation that has missed the leader's end.
 
-// life is one incarnation of a replica as its peer knows it. Zero is none.
+// life identifies one incarnation of a replica to its peers. Zero is none.
 type life struct{ session, incarnation uint64 }
 
 // peer is another replica of the group.
 type peer struct {
 	id      uint64
-	contact liveness.Contact // with its node, as of the last look
-	ended   life             // its lives through this one are over
+	contact liveness.Contact // with its node, as of the last refresh
+	ended   life             // its incarnations through this one have ended
 	follower
 }
 
@@ -37,29 +37,29 @@ type peer struct {
 type follower struct {
 	life    life
 	relies  bool      // it has no election timer
-	reads   bool      // a reader waits there
+	reads   bool      // a consumer waits there
 	heardAt time.Time // its last response
 	commit  uint64    // the commit index that it has confirmed
-	told    uint64    // and the last that it was sent
-	match   uint64    // how much of the log it had at the last tick
-	movedAt time.Time // the last tick at which it had more than before, or everything
-	moved   bool      // it had more at the last tick
+	told    uint64    // the last commit index sent to it
+	match   uint64    // its match index at the last tick
+	movedAt time.Time // the last tick at which it had made progress, or had the whole log
+	moved   bool      // it had made progress at the last tick
 }
 
-// present reports whether the leader would have heard of it if the follower had ended.
+// present reports whether the leader would have been notified if the follower had stopped.
 func (p *peer) present() bool {
 	return p.contact.State == liveness.Up && p.life.session == p.contact.Session &&
 		(p.ended.session != p.life.session || p.ended.incarnation < p.life.incarnation)
 }
 
-// reliance is what a follower has from its leader.
+// reliance is a follower's record of its leader's pledge.
 type reliance struct {
 	term, session uint64    // of the last pledge
 	over          uint64    // the leader has ended this term, or has released this replica from it
-	readUntil     time.Time // a reader is expected to wait here until then
+	readUntil     time.Time // a consumer is expected to wait here until then
 }
 
-// The contexts. Older builds are sent none of them, and those of ReadIndex have 8 bytes.
+// The context formats. None of them is sent to older builds, and ReadIndex contexts have 8 bytes.
 const (
 	stampKind  = 's'
 	pledgeKind = 'p'
@@ -106,7 +106,7 @@ func (r *Replica) lookAt(p *peer) {
 	}
 }
 
-// refreshContacts looks at the nodes of all peers, and reports whether one has changed.
+// refreshContacts reads the liveness of all peers' nodes, and reports whether any has changed.
 func (r *Replica) refreshContacts() (changed bool) {
 	for _, p := range r.peers {
 		was := p.contact
@@ -125,12 +125,12 @@ func (r *Replica) refreshContacts() (changed bool) {
 	return changed
 }
 
-// peersChanged reacts to a peer that has come or gone.
+// peersChanged reacts to a peer that has connected or disconnected.
 func (r *Replica) peersChanged() {
 	switch {
 	case r.leading:
 		r.countInSync()
-		r.hurry()
+		r.resetTickBackoff()
 	case r.relies():
 	case r.node.BasicStatus().Lead == raft.None:
 		r.awaitTurn()
@@ -144,7 +144,7 @@ func (r *Replica) onContactsChanged() {
 		return
 	}
 	r.refreshContacts()
-	if r.permit.state == permitAsked { // a monitor that begins anew has no queue
+	if r.permit.state == permitAsked { // a restarted monitor has lost its queue
 		r.eff.Permit = WantPermit
 	}
 }
@@ -169,7 +169,7 @@ func (r *Replica) onPeerEnded(in PeerEnded) {
 	}
 }
 
-// forgetFollowers begins a term.
+// forgetFollowers resets the state of all followers at the start of a term.
 func (r *Replica) forgetFollowers() {
 	r.peers = slices.DeleteFunc(r.peers, func(p *peer) bool { return !r.member(p.id) })
 	for _, p := range r.peers {
@@ -177,7 +177,7 @@ func (r *Replica) forgetFollowers() {
 	}
 }
 
-// relies reports whether this follower would hear of it if its leader had ended.
+// relies reports whether this follower would be notified if its leader stopped.
 func (r *Replica) relies() bool {
 	if r.leading || r.lead == raft.None || r.rely.term != r.term || r.rely.over >= r.term {
 		return false
@@ -194,7 +194,7 @@ func (r *Replica) answers(id uint64) bool {
 	return p.present() || p.contact.State != liveness.Down && !p.heardAt.IsZero() && r.now.Sub(p.heardAt) < r.timeout()*3/2
 }
 
-// hear takes our contexts off a message, and reports whether raft is to see it.
+// hear removes our contexts from a message, and reports whether raft should process the message.
 func (r *Replica) hear(m *raftpb.Message) bool {
 	switch m.Type {
 	case raftpb.MsgHeartbeat:
@@ -213,14 +213,14 @@ func (r *Replica) hear(m *raftpb.Message) bool {
 			r.hearLost(m.From)
 			return false
 		}
-		r.hearResponse(m)
+		r.onResponse(m)
 	case raftpb.MsgPreVote:
 		r.hearLost(m.From)
 	}
 	return true
 }
 
-// inSession reports whether a session is the current one with a peer. A message may be ahead of ContactsChanged.
+// inSession reports whether a session is the current one with a peer. A message may arrive before ContactsChanged.
 func (r *Replica) inSession(p *peer, session uint64) bool {
 	if p.contact.Session != session {
 		r.refreshContacts()
@@ -228,17 +228,17 @@ func (r *Replica) inSession(p *peer, session uint64) bool {
 	return p.contact.Session == session
 }
 
-// hearLost hears from a replica that knows no leader.
+// hearLost handles a greeting from a replica that knows no leader.
 func (r *Replica) hearLost(from uint64) {
 	if !r.leading {
 		return
 	}
 	r.peer(from).relies = false
 	r.peers = slices.DeleteFunc(r.peers, func(p *peer) bool { return p.id == from && !r.member(from) })
-	r.hurry()
+	r.resetTickBackoff()
 }
 
-func (r *Replica) hearResponse(m *raftpb.Message) {
+func (r *Replica) onResponse(m *raftpb.Message) {
 	l, stamped := decodeLife(m.Context, stampKind, stampSize)
 	var flags byte
 	if stamped {
@@ -263,7 +263,7 @@ func (r *Replica) hearResponse(m *raftpb.Message) {
 	}
 }
 
-// annotate puts our contexts on the messages of this Step, and takes out those that the heartbeats of the nodes make needless.
+// annotate adds our contexts to the messages of this Step, and drops the messages that node heartbeats make redundant.
 func (r *Replica) annotate() {
 	kept := 0
 	for i := range r.eff.Send {
@@ -302,19 +302,19 @@ func (r *Replica) stamp(m *raftpb.Message) {
 		flags |= stampReads
 	}
 	m.Commit = r.commit
-	if flags != stampRelies || m.Type != raftpb.MsgAppResp { // which most are: they cost no allocation
+	if flags != stampRelies || m.Type != raftpb.MsgAppResp { // most messages skip this, and cost no allocation
 		m.Context = append(life{p.contact.Session, uint64(r.cfg.Incarnation)}.encode(stampKind), flags)
 	}
 }
 
-// say sends a message that raft has not made.
+// say sends a message that raft has not generated.
 func (r *Replica) say(kind raftpb.MessageType, to, commit uint64, context []byte) {
 	r.eff.Send = append(r.eff.Send, raftpb.Message{
 		Type: kind, From: uint64(r.cfg.ID), To: to, Term: r.term, Commit: commit, Context: context,
 	})
 }
 
-// reachesMajority reports whether most voters are this replica, or are reached.
+// reachesMajority reports whether this replica and the reachable voters form a majority.
 func (r *Replica) reachesMajority(reached func(*peer) bool) bool {
 	return r.majorityOf(r.conf.Voters, reached) && (len(r.conf.VotersOutgoing) == 0 || r.majorityOf(r.conf.VotersOutgoing, reached))
 }

@@ -6,13 +6,14 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// PermitEffect is what a replica says to the semaphore of its node, which package liveness has. What one event causes in thousands of
-// groups needs a permit: a campaign, a transfer of the leadership, and the wake-up of a leader for a node that has come back.
+// PermitEffect is a replica's request to the semaphore of its node, which package liveness implements. An action that one event
+// can trigger in thousands of groups needs a permit: a campaign, a leadership transfer, and waking a leader for a node that has
+// come back.
 type PermitEffect uint8
 
-// The effects. The zero value says nothing.
+// The effects. The zero value requests nothing.
 const (
-	WantPermit    PermitEffect = iota + 1 // give Permitted when it is this replica's turn
+	WantPermit    PermitEffect = iota + 1 // deliver Permitted when it is this replica's turn
 	ReleasePermit                         // the permit is free again, or not wanted any more
 )
 
@@ -26,21 +27,21 @@ const (
 
 type permit struct {
 	state permitState
-	until time.Time // it is released then, unless a peer answers
+	until time.Time // the permit is released then, unless a peer responds
 	most  time.Time // and then in any case
 }
 
-// permitTicks is how long a permit is held without an answer.
+// permitTicks is how long a permit is held without a response.
 const permitTicks = 3
 
 func (r *Replica) needsPermit() bool {
 	if r.leading {
-		return r.quiet.stirred || r.transfer.wanted
+		return r.quiet.wakePending || r.transfer.wanted
 	}
 	return r.wantsCampaign()
 }
 
-// plan decides what the timers do from now on, and reports whether it gave raft more to do.
+// plan schedules the timers, and reports whether it gave raft more to do.
 func (r *Replica) plan() (acted bool) {
 	if r.node == nil || r.stopped != nil {
 		return false
@@ -76,7 +77,7 @@ func (r *Replica) onPermitted() {
 	}
 }
 
-// keepPermit notes that a peer answers.
+// keepPermit extends the permit because a peer has responded.
 func (r *Replica) keepPermit() {
 	if p := &r.permit; p.state == permitHeld {
 		p.until = r.afterTicks(permitTicks)
@@ -94,7 +95,7 @@ func (r *Replica) usePermit() {
 	if r.transfer.wanted {
 		r.handOn()
 	}
-	if r.quiet.stirred {
+	if r.quiet.wakePending {
 		r.awaken()
 		r.tick()
 	}

@@ -12,28 +12,29 @@ import (
 	"github.com/millstream-io/millstream/partition/liveness"
 )
 
-// quiet is the clock of a leader. It stands while there is nothing to do and each follower has everything or is on a node that is down.
-// While the leader only waits, ticks come ever more seldom.
+// quiet is the tick clock of a leader. It stops (the group quiesces) while there is nothing to do, and each follower has the
+// whole log or is on a node that is down. While the leader only waits, the ticks back off.
 //
-// Followers on nodes of older builds know no heartbeats between nodes. They get a sign once in an election timeout instead, and answer it.
+// Nodes of older builds have no node heartbeats. Followers there get a marked raft heartbeat, the sign, once per election timeout
+// instead, and respond to it.
 type quiet struct {
-	asleep  bool
-	stirred bool // asleep, and a follower needs something: it waits for a permit
+	asleep      bool
+	wakePending bool // asleep, but a follower needs entries: the leader waits for a permit
 
 	backOff      int    // doublings of the time between ticks
 	last, commit uint64 // of the log at the last tick
 
-	still    int       // ticks in which only signs were missing for sleep
-	signedAt time.Time // the last sign, while it sleeps; zero where nobody needs one
+	still    int       // consecutive ticks in which only the need for signs prevented sleep
+	signedAt time.Time // the last sign, while asleep; zero if no follower needs one
 }
 
-// mostTickBackOff makes 3.2 s of 100 ms.
-const mostTickBackOff = 5
+// maxTickBackoff lets a tick interval of 100 ms grow to 3.2 s.
+const maxTickBackoff = 5
 
-// sign marks the heartbeats of a quiet leader. The answer has it, too, where the follower cannot be quiet.
+// sign marks the heartbeats of a quiet leader. The response carries it too if the follower cannot be quiet.
 var sign = []byte("quiet")
 
-// rest is how far a leader may rest.
+// rest is how far a leader may quiesce.
 type rest uint8
 
 const (
@@ -42,7 +43,7 @@ const (
 	restFully
 )
 
-// awaken lets the clock go on.
+// awaken restarts the clock.
 func (r *Replica) awaken() {
 	if r.quiet.asleep {
 		r.tickAt, r.quiet = r.nextTick(), quiet{}
@@ -52,8 +53,8 @@ func (r *Replica) awaken() {
 	}
 }
 
-// hurry ends the back-off.
-func (r *Replica) hurry() {
+// resetTickBackoff returns to the normal tick interval.
+func (r *Replica) resetTickBackoff() {
 	if r.quiet.backOff > 0 {
 		r.tickAt, r.quiet.backOff = r.nextTick(), 0
 	}
@@ -69,7 +70,7 @@ func (r *Replica) planTicks() {
 	if r.hasWork() {
 		r.awaken()
 		if q.backOff > 0 && (r.log.End().Index != q.last || r.commit != q.commit || r.isUrgent()) {
-			r.hurry()
+			r.resetTickBackoff()
 		}
 		return
 	}
@@ -80,16 +81,16 @@ func (r *Replica) planTicks() {
 		r.write.flushCommit()
 		*q = quiet{asleep: true}
 	case rest == restFully:
-		q.stirred, q.signedAt = false, time.Time{}
+		q.wakePending, q.signedAt = false, time.Time{}
 	case !q.asleep || signs && rest == restWithSigns:
 	case signs:
 		r.awaken()
 	default:
-		q.stirred = true
+		q.wakePending = true
 	}
 }
 
-// hasWork reports whether a leader has to tick whatever its followers have.
+// hasWork reports whether a leader has to tick regardless of its followers' progress.
 func (r *Replica) hasWork() bool {
 	last := r.log.End().Index
 	return !r.ready || r.commit < last || r.applied < last || len(r.intake.queue) > 0 || r.hasDuties()
@@ -111,7 +112,7 @@ func (r *Replica) isUrgent() bool {
 		slices.ContainsFunc(r.peers, func(p *peer) bool { return p.contact.State == liveness.Unknown && r.member(p.id) })
 }
 
-// mayRest looks at the followers of a leader that has no work.
+// mayRest decides from the followers' progress how far a leader without work may quiesce.
 func (r *Replica) mayRest() rest {
 	all := restFully
 	for _, ids := range [...][]uint64{r.conf.Voters, r.conf.Learners} {
@@ -169,9 +170,9 @@ func (r *Replica) onLeaderTimer() {
 	case !r.quiet.asleep:
 		r.tick()
 	case slices.ContainsFunc(r.peers, func(p *peer) bool { return r.needsSign(p) && p.heardAt.Before(r.quiet.signedAt) }):
-		r.awaken() // raft deposes it if most of the others are gone
+		r.awaken() // raft steps down if a majority is unreachable
 	default:
-		r.giveSign()
+		r.sendSign()
 	}
 }
 
@@ -185,7 +186,7 @@ func (r *Replica) tick() {
 	r.giveUpSnapshots()
 	r.stepAside()
 	r.stepMembers()
-	r.takeLeave()
+	r.requestDismissal()
 	r.countInSync()
 	r.countCopied()
 	r.members.mark = r.commit
@@ -195,7 +196,7 @@ func (r *Replica) tick() {
 		}
 	}
 	q := &r.quiet
-	q.backOff = min(q.backOff+1, mostTickBackOff)
+	q.backOff = min(q.backOff+1, maxTickBackoff)
 	if moved || r.isUrgent() {
 		q.backOff = 0
 	}
@@ -207,7 +208,7 @@ func (r *Replica) tick() {
 	if r.hasWork() || r.mayRest() != restWithSigns {
 		q.still = 0
 	} else if q.still >= r.cfg.ElectionTicks/2 {
-		r.giveSign()
+		r.sendSign()
 	}
 }
 
@@ -230,8 +231,8 @@ func (r *Replica) noteProgress() bool {
 	return moved
 }
 
-// tickRaft lets raft send heartbeats and check its quorum. A follower that is present counts as active however late it answers, so
-// that a leader stays one under any load. One whose majority is down is deposed within four ticks instead of twenty.
+// tickRaft lets raft send heartbeats and check its quorum. A present follower counts as active however late it responds, so that
+// load alone never deposes a leader. A leader whose majority is down steps down within four ticks instead of twenty.
 func (r *Replica) tickRaft() {
 	ticks := 1
 	if !r.reachesMajority(notDown) {
@@ -242,19 +243,19 @@ func (r *Replica) tickRaft() {
 	}
 	for _, p := range r.peers {
 		if p.present() && r.member(p.id) && !r.progress(p.id).RecentActive {
-			r.answerFor(p.id)
+			r.respondFor(p.id)
 		}
 	}
 }
 
-// answerFor gives raft a heartbeat response in the name of a follower, on which it sends what that one lacks.
-func (r *Replica) answerFor(id uint64) {
+// respondFor gives raft a heartbeat response on behalf of a follower, which makes raft send the entries that the follower lacks.
+func (r *Replica) respondFor(id uint64) {
 	if err := r.node.Step(raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: id, To: uint64(r.cfg.ID), Term: r.term}); err != nil {
 		r.cfg.Observer.dropped("message that raft refused")
 	}
 }
 
-// needsHeartbeat reports whether one of raft's periodic heartbeats would tell a follower anything, or find out anything.
+// needsHeartbeat reports whether one of raft's periodic heartbeats would give the follower or the leader any new information.
 func (r *Replica) needsHeartbeat(id uint64) bool {
 	p := r.peer(id)
 	if !p.present() || !p.relies {
@@ -263,7 +264,7 @@ func (r *Replica) needsHeartbeat(id uint64) bool {
 	switch pr := r.progress(id); {
 	case pr.State != tracker.StateReplicate:
 		return true
-	case pr.Match < r.log.End().Index: // appends are on their way
+	case pr.Match < r.log.End().Index: // appends are in flight
 		return pr.IsLearner || r.now.Sub(p.movedAt) >= r.timeout()
 	default:
 		return !p.moved && p.commit < r.commit
@@ -274,8 +275,8 @@ func (r *Replica) needsSign(p *peer) bool {
 	return p.contact.State == liveness.Unknown && r.member(p.id)
 }
 
-// giveSign tells the followers on older builds that the leader is there and nothing happens.
-func (r *Replica) giveSign() {
+// sendSign tells the followers on older builds that the leader is alive and idle.
+func (r *Replica) sendSign() {
 	r.quiet = quiet{asleep: true, signedAt: r.now}
 	for _, p := range r.peers {
 		if r.needsSign(p) {
@@ -284,7 +285,7 @@ func (r *Replica) giveSign() {
 	}
 }
 
-// hearSign takes the sign off a message before raft sees it, and reports whether the leader may be silent until the next one.
+// hearSign removes the sign from a message before raft sees it, and reports whether the leader may be silent until the next sign.
 func (r *Replica) hearSign(m *raftpb.Message) (signed bool) {
 	signed = bytes.Equal(m.Context, sign)
 	if m.Type == raftpb.MsgHeartbeat {

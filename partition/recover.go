@@ -11,8 +11,8 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// recover makes this replica the whole group, once. All of its log counts: the commit index that it has stored lags behind what was
-// acknowledged. The changed tail is stored with the election that follows the replay.
+// recover makes this replica the only voter, once. Its whole log counts as committed, because the stored commit index lags behind
+// what was acknowledged. The changed tail is stored with the election that follows the replay.
 func (r *Replica) recover() (err error) {
 	t := &r.tail
 	if r.cfg.RecoveredIn <= t.Term {
@@ -25,8 +25,8 @@ func (r *Replica) recover() (err error) {
 	return nil
 }
 
-// Founding returns the tail and the rows of a log that begins behind an index, with the state of its machine there. One replica
-// votes, and the learners get what follows.
+// Founding returns the tail and the rows of a log that starts after an index, with the state of its machine at that index. One
+// replica is the voter, and the learners replicate the later entries.
 func Founding(index, term uint64, voter record.ReplicaID, learners []record.ReplicaID, machine []byte) (state.Tail, []state.Row) {
 	conf, err := (&raftpb.ConfState{Voters: []uint64{uint64(voter)}, Learners: sortedIDs(learners)}).Marshal()
 	must(err == nil, "encode membership: %v", err)
@@ -37,7 +37,7 @@ func Founding(index, term uint64, voter record.ReplicaID, learners []record.Repl
 	}
 }
 
-// VotersOf says who decides about a stored log. Error: fault.CorruptRecord.
+// VotersOf returns the voters of a stored log. Error: fault.CorruptRecord.
 func VotersOf(tail state.Tail) (voters []record.ReplicaID, err error) {
 	var conf raftpb.ConfState
 	if err := conf.Unmarshal(tail.Conf); err != nil {

@@ -9,16 +9,16 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// Transaction stands beside the transactional batch of an Append. The first batch that a transaction brings to a
-// partition waits, and all of its producer behind it, until the coordinator has said that it knows of the partition: else
-// no marker would ever come. With Add the coordinator is asked to note the partition (KIP-890), without whether it has.
+// Transaction accompanies the transactional batch of an Append. The first batch of a transaction in a partition waits, with all
+// later batches of its producer, until the coordinator confirms that the partition is in the transaction; otherwise no marker
+// would ever come. With Add the coordinator is asked to add the partition (KIP-890); without Add, only to verify it.
 type Transaction struct {
 	ID       string
 	Add      bool
 	ClientID string
 }
 
-// Enlist asks the coordinator of a transactional id about this partition; the answer comes back as Enlisted.
+// Enlist queries the coordinator of a transactional id about this partition; the response comes back as Enlisted.
 type Enlist struct {
 	Token uint64
 	Transaction
@@ -27,16 +27,16 @@ type Enlist struct {
 	Deadline time.Time
 }
 
-// Enlisted answers an Enlist effect. An error is the answer to the batches that waited, as it is.
+// Enlisted is the response to an Enlist effect. An error is passed unchanged to the batches that waited.
 type Enlisted struct {
 	Token uint64
 	Err   error
 }
 
-// Mark asks for a marker to be appended. Only the leader does it. The reply comes when it is committed, and applied where
-// there is a Machine. To ask again is no fault. Errors: fault.InvalidProducerEpoch where the producer has gone on to a newer
-// epoch, fault.TransactionCoordinatorFenced where a newer coordinator has written; with ByHand fault.InvalidTransactionState
-// where the producer has no open transaction of that epoch.
+// Mark requests that the leader append a transaction marker. The reply comes when the marker is committed, and applied if there
+// is a Machine. It is safe to retry. Errors: fault.InvalidProducerEpoch if the producer has a newer epoch;
+// fault.TransactionCoordinatorFenced if a newer coordinator has written; with ByHand, fault.InvalidTransactionState if the
+// producer has no open transaction of that epoch.
 type Mark struct {
 	Req      ReqID
 	Marker   record.Marker
@@ -47,7 +47,7 @@ type Mark struct {
 func (Enlisted) input() {}
 func (Mark) input()     {}
 
-// transactional is what a pending request has beside its frame: the transaction of a batch, or the Mark of a marker.
+// transactional is what a pending request carries in addition to its frame: the transaction of a batch, or the Mark of a marker.
 type transactional struct {
 	Transaction
 	enlisted bool // the coordinator knows of the partition, and no marker has come since
@@ -79,12 +79,12 @@ func (r *Replica) checkMarker(p pending) (settled bool, err error) {
 	case done:
 		r.repeated(p, waiter{req: p.req, index: index, base: segment.NoOffset, stampMs: -1, deadline: p.deadline})
 	default:
-		r.void(m.Marker)
+		r.rejectEnded(m.Marker)
 	}
 	return done, err
 }
 
-// checkTransactional refuses a batch that cannot belong to a transaction. Only the rows of a machine need no sequence.
+// checkTransactional rejects a batch that cannot belong to a transaction. Only the rows of a machine need no sequence number.
 func (r *Replica) checkTransactional(p pending, b record.Batch) error {
 	switch {
 	case p.txn == nil:
@@ -97,7 +97,7 @@ func (r *Replica) checkTransactional(p pending, b record.Batch) error {
 	return nil
 }
 
-// lastStable is the first offset that readers of committed records may not see.
+// lastStable is the last stable offset: the first offset that read_committed consumers may not see.
 func (r *Replica) lastStable() record.Offset {
 	return max(r.producers.Stable(r.commitEnd), r.tail.LogStart)
 }

@@ -127,7 +127,8 @@ func TestTransactionWaitsForAll(t *testing.T) {
 	}
 }
 
-// Goal: the number of producers that wait for coordinators is bounded, and an answer makes room. Method: small batches of ever new ones.
+// Goal: the number of producers that wait for coordinators is bounded, and a response makes room. Method: small batches of ever
+// new ones.
 func TestHoldCount(t *testing.T) {
 	r, now := lead(t, partition.Config{}), time.UnixMilli(1)
 	var token uint64

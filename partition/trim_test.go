@@ -13,8 +13,9 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// Goal: a follower that takes a snapshot between the commit of some entries and their way to its disk forgets nothing that they say: the
-// replay begins behind the snapshot. Method: a log start, a mark of compaction and an order to erase; a crash behind the snapshot's write.
+// Goal: a follower that takes a snapshot between the commit of some entries and their way to its disk forgets nothing that they
+// say: the replay begins after the snapshot. Method: a log start, a mark of compaction and an order to erase; a crash after the
+// snapshot's write.
 func TestSnapshotBetweenCommitAndApply(t *testing.T) {
 	var b record.Builder
 	if err := b.Append(&record.Record{Value: []byte("v")}); err != nil {

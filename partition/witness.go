@@ -7,12 +7,12 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// A replica that cannot replay its log knows neither its producers nor its machine. It still knows the index and the term of each
-// entry that it has acknowledged, and that is all that raft needs of a follower. So it goes on as a witness: it votes and stores
-// what is appended, and never leads, serves or applies anything. Without it, one wrong byte on each of two replicas would take the
-// majority from the third, which is whole and the only one that could renew them.
+// A replica that cannot replay its log has neither producer state nor a machine. It still knows the index and the term of each
+// entry that it has acknowledged, which is all that raft needs of a follower. So it continues as a witness: it votes and stores
+// appended entries, but never leads, serves or applies. Otherwise one corrupt byte on each of two replicas would cost the third
+// its majority, although the third is intact and the only one that could rebuild them.
 
-// replayPast goes on behind an entry that the replay could not take, and reports whether it does.
+// replayPast continues the replay after an entry that it could not process, and reports whether that is possible.
 func (r *Replica) replayPast(err error) bool {
 	if !r.cfg.Witness || !errors.Is(err, fault.CorruptRecord) || len(r.conf.Voters) < 2 {
 		return false

@@ -5,7 +5,7 @@ import (
 	"hash/crc32"
 )
 
-// derivedFrom is the size of a frame from which on it is cheaper to derive its sum than to read it.
+// derivedFrom is the frame size from which deriving the checksum is cheaper than reading the frame.
 const derivedFrom = 8 << 10
 
 // FrameSum is the CRC-32C of all bytes of a sealed frame. For a large one it follows from the checksum in the header, and the
@@ -14,7 +14,7 @@ func FrameSum(f []byte) uint32 {
 	if len(f) < derivedFrom {
 		return crc32.Checksum(f, castagnoli)
 	}
-	// The two sums differ by what the checksum field adds, carried through the bytes behind it.
+	// The two sums differ by what the checksum field adds, carried through the bytes after it.
 	const behind = frameAtCRC + 4
 	added := crc32.Checksum(f[:frameAtCRC], castagnoli) ^ crc32.Checksum(f[:behind], castagnoli)
 	for n, k := len(f)-behind, 0; n > 0; n, k = n>>1, k+1 {

@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// limited asks for partitions in an order, under limits of the answer and of each partition.
+// limited asks for partitions in an order, under limits of the response and of each partition.
 func limited(answer, partition int, from []record.Offset, order ...int) broker.Fetch {
 	f := broker.Fetch{MinBytes: 1, MaxBytes: answer, Deadline: soon()}
 	for _, p := range order {
@@ -21,11 +21,10 @@ func limited(answer, partition int, from []record.Offset, order ...int) broker.F
 	return f
 }
 
-// Goal: only the first batch of an answer may be larger than the answer or its partition may be; and whoever
-// begins with another partition each time reads all of them to their end, also beside partitions that always
-// have more. Method: batches of 900 bytes and small ones under limits of about 1000, in memory, on the disk,
-// and one of each; the reader moves partitions that gave something to the end of its list, as Kafka's
-// consumer does.
+// Goal: only the first batch of a response may be larger than the response or its partition may be; and whoever begins with
+// another partition each time reads all of them to their end, also beside partitions that always have more. Method: batches of
+// 900 bytes and small ones under limits of about 1000, in memory, on the disk, and one of each; the reader moves partitions that
+// gave something to the end of its list, as Kafka's consumer does.
 func TestFetchLimits(t *testing.T) {
 	const batches = 8
 	for name, tail := range map[string]int{"memory": 0, "disk": 1, "both": 5000} {
@@ -63,8 +62,7 @@ func TestFetchLimits(t *testing.T) {
 	}
 }
 
-// checkLimits fails where more than the first batch of an answer breaks a limit. It returns the bytes of each
-// partition.
+// checkLimits fails where more than the first batch of a response breaks a limit. It returns the bytes of each partition.
 func checkLimits(t *testing.T, l [2]int, order []int, a broker.Fetched) (gave []int) {
 	t.Helper()
 	total, first := 0, true
@@ -105,9 +103,9 @@ func rotated(order, gave []int) (next []int) {
 	return next
 }
 
-// Goal: a partition that has to be read from the disk is not starved by one behind it that is in memory; and
-// where no job may start it says so, while a partition that only found no room is no error. Method: such a
-// pair under a limit for one batch; a pool that refuses.
+// Goal: a partition that has to be read from the disk is not starved by one after it that is in memory; and where no job may
+// start it says so, while a partition that only found no room is no error. Method: such a pair under a limit for one batch; a
+// pool that rejects.
 func TestFetchKeepsOrder(t *testing.T) {
 	m := start(t, 3, func(m *member) { m.tail = 2500 })
 	for range 5 { // the first of them are on the disk only

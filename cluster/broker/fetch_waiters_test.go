@@ -88,8 +88,8 @@ func TestBellRangBeforeTheReaderWasThere(t *testing.T) {
 	})
 }
 
-// Goal: a bell has room for 10,000 that wait, however many have waited there before. Method: twice as many come and go, then
-// they stay.
+// Goal: a Bell has room for 10,000 that wait, however many have waited there before. Method: twice as many come and go, then they
+// stay.
 func TestBellIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const most = 10_000

@@ -36,10 +36,9 @@ func forged(codec record.Codec, change func(b []byte)) []byte {
 	return f
 }
 
-// Goal: nothing gets into a log that stops its readers, whatever the topic, and the refusal tells the client
-// not to send it again; the partition takes good batches behind it. Method: one batch for each kind of
-// damage, with a right checksum, under every codec; then one whose checksum is wrong, which is worth another
-// try.
+// Goal: nothing gets into a log that stops its readers, whatever the topic, and the error tells the client not to send it again;
+// the partition takes good batches after it. Method: one batch for each kind of damage, with a right checksum, under every codec;
+// then one whose checksum is wrong, which is worth another try.
 func TestBrokenBatches(t *testing.T) {
 	m := start(t, 1, nil)
 	m.create("compacted", 1, config.KeyCleanupPolicy, "compact")
@@ -100,9 +99,9 @@ func TestBombs(t *testing.T) {
 	all.Wait()
 }
 
-// Goal: a header that is wrong about timestamps is put right and not refused, as with Kafka: sarama leaves
-// the highest one out. Searches by time, and readers, see what the records say. Method: batches that name
-// none, a low and a high one, and the broker's time, which is not theirs to give.
+// Goal: a header that is wrong about timestamps is put right and not rejected, as with Kafka: sarama leaves the highest one out.
+// Searches by time, and readers, see what the records say. Method: batches that name none, a low and a high one, and the broker's
+// time, which is not theirs to give.
 func TestHeadersPutRight(t *testing.T) {
 	m := start(t, 1, nil)
 	at := time.Now().UnixMilli() - 1000

@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: topics are told by name, one by name or id, and the cluster by its members. Method: a member with two topics.
+// Goal: topics are told by name, one by name or id, and the cluster by its nodes. Method: a node with two topics.
 func TestMetadata(t *testing.T) {
 	m := start(t, 2, nil)
 	m.create("a", 1)
@@ -31,8 +31,8 @@ func TestMetadata(t *testing.T) {
 	}
 }
 
-// Goal: what can be refused without its records is refused so, and nothing else; asking costs no memory, since it is done
-// for each partition of a Produce. Method: a table of sizes and places, and a count of allocations.
+// Goal: what can be rejected without its records is rejected so, and nothing else; asking costs no memory, since it is done for
+// each partition of a Produce. Method: a table of sizes and places, and a count of allocations.
 func TestCheckProduce(t *testing.T) {
 	m := start(t, 1, nil)
 	topic := broker.TopicRef{Name: "t"}

@@ -35,7 +35,7 @@ func (m *member) putWithin(id record.ProducerID, seq record.Sequence) {
 	wantCode(m.t, "produce", (<-m.send(transacting(m.t, id, seq, 1000))).Err, fault.None)
 }
 
-// marking gives a marker for partition 0 of "t" to an intent.
+// marking gives a marker for partition 0 of "t" to a Port method.
 func (m *member) marking(intent func(broker.Mark, func(error)), marker record.Marker) error {
 	return <-once(m.t, func(done func(error)) {
 		intent(broker.Mark{PartitionName: broker.PartitionName{Topic: "t"}, Marker: marker, Deadline: soon()}, done)
@@ -47,7 +47,7 @@ func (m *member) endWithin(id record.ProducerID, commit bool) {
 	wantCode(m.t, "mark", m.marking(m.broker.Mark, record.Marker{Producer: id, Commit: commit}), fault.None)
 }
 
-// batchWords tells an answer: the offset of each batch, with "m" for a marker and "-" for a header alone.
+// batchWords tells a response: the offset of each batch, with "m" for a marker and "-" for a header alone.
 func batchWords(t *testing.T, a broker.Fetched) string {
 	defer a.Release()
 	p := a.Partitions[0]
@@ -145,8 +145,8 @@ func TestReadCommittedWaits(t *testing.T) {
 	}
 }
 
-// Goal: the coordinator is asked what the producer said, and a producer hears its refusals in words that it expects of a partition.
-// Method: each answer in turn; then a batch without an id, and a replica without a coordinator.
+// Goal: the coordinator is asked what the producer said, and a producer hears its errors in words that it expects of a partition.
+// Method: each response in turn; then a batch without an id, and a replica without a coordinator.
 func TestProduceAsksCoordinator(t *testing.T) {
 	answers := make(chan error, 1)
 	m := start(t, 1, func(m *member) {
@@ -200,7 +200,7 @@ func TestAbortInPartition(t *testing.T) {
 }
 
 // Goal: on a full disk no id is given out and no transaction grows, while ends and verifications still go to the coordinator.
-// Method: a member that coordinates nothing, and so answers what comes that far with fault.NotCoordinator.
+// Method: a node that coordinates nothing, and so answers what comes that far with fault.NotCoordinator.
 func TestTransactionsOnFullDisk(t *testing.T) {
 	m, id := start(t, 1, nil), "a"
 	add := func(verify bool) error {

@@ -24,7 +24,7 @@ type countingLog struct {
 	reads, bytes int
 }
 
-// add appends a batch of n records whose values begin with their offsets. Compaction has taken those that keep refuses.
+// add appends a batch of n records whose values begin with their offsets. Compaction has taken those that keep rejects.
 func (s *countingLog) add(t *testing.T, n, size int, codec record.Codec, keep func(record.Offset) bool) {
 	var b record.Builder
 	base := s.view(0).HighWatermark
@@ -88,7 +88,7 @@ func (s *countingLog) pick(recent *recentBatches, start record.Offset, most int,
 func newShelf() *countingLog { return &countingLog{has: map[record.Offset]bool{}} }
 
 // Goal: each wanted offset is read, known as gone, or left because of the limit, whatever the batches look like. Method: random
-// logs with compression, gaps and a log start, and random wishes, against what was written.
+// logs with compression, gaps and a log start, and random offsets, against what was written.
 func TestPickRecords(t *testing.T) {
 	for seed := range uint64(30) {
 		rng, s, recent := rand.New(rand.NewPCG(seed, 0)), newShelf(), new(recentBatches)

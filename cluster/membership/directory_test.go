@@ -104,8 +104,8 @@ func TestJoinOnce(t *testing.T) {
 	}
 }
 
-// Goal: a directory whose member file is missing or damaged is never taken for a new one. Method: a log without the
-// file; one damaged copy, and two.
+// Goal: a directory whose node file is missing or damaged is never taken for a new one. Method: a log without the file; one
+// damaged copy, and two.
 func TestDamagedMemberFile(t *testing.T) {
 	path := t.TempDir()
 	d := open(t, path)
@@ -130,7 +130,7 @@ func TestDamagedMemberFile(t *testing.T) {
 	}
 }
 
-// Goal: whatever lies in a member file, it is read or refused. Method: any bytes.
+// Goal: whatever lies in a node file, it is read or rejected. Method: any bytes.
 func FuzzMemberFile(f *testing.F) {
 	path := f.TempDir()
 	d, err := membership.Open(path)

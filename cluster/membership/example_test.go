@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/membership"
 )
 
-// A member starts: its directory counts that, and has or gets a place in a cluster.
+// A node starts: its directory counts that, and has or gets a place in a cluster.
 func ExampleSettle() {
 	path, _ := os.MkdirTemp("", "millstream-")
 	defer func() { _ = os.RemoveAll(path) }()

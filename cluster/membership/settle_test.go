@@ -42,7 +42,7 @@ func (c *controller) letIn(_ context.Context, who membership.Newcomer) (membersh
 	return membership.Admission{Member: id, Metadata: record.ReplicaID(id) * 10, Neighbours: others}, nil
 }
 
-// member is a member-to-be and what it has said.
+// member is a new node and what it has said.
 type member struct {
 	t    *testing.T
 	o    membership.Options
@@ -73,7 +73,7 @@ func (m *member) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// start has the member settle, and serve its link then.
+// start has the node settle, and serve its link then.
 func (m *member) start(ctx context.Context) {
 	m.o.Directory = open(m.t, m.path)
 	begin(m.t, m.o.Directory)
@@ -93,7 +93,7 @@ func (m *member) start(ctx context.Context) {
 	}()
 }
 
-// settled waits until the member has its place.
+// settled waits until the node has its place.
 func (m *member) settled() membership.Standing {
 	m.t.Helper()
 	select {
@@ -105,7 +105,7 @@ func (m *member) settled() membership.Standing {
 	return m.is
 }
 
-// hears waits until the member says something with all of the words.
+// hears waits until the node says something with all of the words.
 func (m *member) hears(words ...string) {
 	m.t.Helper()
 	var last string
@@ -121,7 +121,7 @@ func (m *member) hears(words ...string) {
 	}
 }
 
-// three are new members with one list, and their controller.
+// three are new nodes with one list, and their controller.
 func three(t *testing.T) ([]*member, *controller) {
 	before := goleak.IgnoreCurrent()
 	t.Cleanup(func() { goleak.VerifyNone(t, before) })
@@ -139,8 +139,8 @@ func three(t *testing.T) ([]*member, *controller) {
 	return all, c
 }
 
-// Goal: three new members with one list found one cluster, whoever comes first, and remember it. Method: over TCP, with
-// a secret; the last one starts when the others wait for it; one member sends newcomers on to another.
+// Goal: three new nodes with one list found one cluster, whoever comes first, and remember it. Method: over TCP, with a secret;
+// the last one starts when the others wait for it; one node sends newcomers on to another.
 func TestFoundTogether(t *testing.T) {
 	all, c := three(t)
 	c.places = []membership.Neighbour{{Member: 1, Address: all[0].o.Address}}
@@ -180,8 +180,8 @@ func TestFoundTogether(t *testing.T) {
 	}
 }
 
-// Goal: one member with data grows into more, and a newcomer whose answer got lost gets the same id again. Method: the
-// list names that member alone; the first answer is given when the newcomer is gone.
+// Goal: one node with data grows into more, and a newcomer whose response got lost gets the same id again. Method: the list names
+// that node alone; the first response is given when the newcomer is gone.
 func TestGrow(t *testing.T) {
 	all, c := three(t)
 	one, two := all[0], all[1]
@@ -218,8 +218,8 @@ func TestGrow(t *testing.T) {
 	}
 }
 
-// Goal: a new member that cannot found a cluster says why, in one line that names the other side. Method: two members,
-// one mistake at a time; the wait ends with the context, and its error says the same.
+// Goal: a new node that cannot found a cluster says why, in one line that names the other side. Method: two nodes, one mistake at
+// a time; the wait ends with the context, and its error says the same.
 func TestWaits(t *testing.T) {
 	for name, test := range map[string]struct {
 		with func(one, two *member)
@@ -230,7 +230,7 @@ func TestWaits(t *testing.T) {
 		}, ", which cannot be spoken to: the other side"},
 		"list":  {func(one, two *member) { two.o.Join = two.o.Join[:1] }, ", which was told to join "},
 		"build": {func(one, two *member) { two.o.Versions = link.Versions{Build: "later", Oldest: 7, Newest: 8} }, "works with versions"},
-		"alone": {func(one, two *member) { one.o.Join = []string{one.o.Address} }, "lead to this member alone"},
+		"alone": {func(one, two *member) { one.o.Join = []string{one.o.Address} }, "lead to this node alone"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			all, _ := three(t)
@@ -259,7 +259,7 @@ func TestWaits(t *testing.T) {
 	}
 }
 
-// Goal: what cannot work is refused at once. Method: one mistake at a time.
+// Goal: what cannot work is rejected at once. Method: one mistake at a time.
 func TestSettleRefuses(t *testing.T) {
 	for want, with := range map[string]func(*membership.Options){
 		"not host:port": func(o *membership.Options) { o.Join = []string{"a"} },

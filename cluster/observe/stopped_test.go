@@ -9,7 +9,7 @@ import (
 )
 
 // Goal: applications that have stopped give their labels back, but for the last few, and one that runs keeps its counts.
-// Method: more short runs than there are labels, each scraped; a second Run of the one that stays is refused in between.
+// Method: more short runs than there are labels, each scraped; a second Run of the one that stays is rejected in between.
 func TestAppsComeAndGo(t *testing.T) {
 	var reports []app.Report
 	m := New(Options{Snapshot: func() Snapshot { return Snapshot{Started: true, Partitions: partitionsOf("t", 0), Apps: reports} }})

@@ -8,8 +8,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: the metrics of members of different builds make one valid whole. Method: one has a label "member" of its own, and a
-// metric that is of another type at the other; a third tells nothing, a fourth nonsense.
+// Goal: the metrics of nodes of different builds make one valid whole. Method: one has a label "member" of its own, and a metric
+// that is of another type at the other; a third tells nothing, a fourth nonsense.
 func TestTogether(t *testing.T) {
 	one, two := New(Options{}), New(Options{})
 	counters(one.registry, "changed", "It is a counter here.", "member").WithLabelValues("theirs").Inc()

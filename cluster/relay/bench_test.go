@@ -8,10 +8,10 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// BenchmarkProduce is what a record costs on its way to a broker that does nothing: asked by itself, through a relay at the
-// member that leads, and from another member over a network that costs nothing.
+// BenchmarkProduce is what a record costs on its way to a broker that does nothing: asked by itself, through a relay at the node
+// that leads, and from another node over a network that costs nothing.
 func BenchmarkProduce(b *testing.B) {
-	w := newTown(b, Options{}, on(1), on(2))
+	w := newTestCluster(b, Options{}, on(1), on(2))
 	for _, test := range []struct {
 		name string
 		port broker.Port

@@ -78,8 +78,8 @@ func codecOf(t testing.TB, m any) (actors.Codec, []byte) {
 	return actors.Codec{}, nil
 }
 
-// Goal: the messages that members exchange often arrive as they were, and what is cut short is refused. Method: one of each,
-// whole and at every shorter length.
+// Goal: the messages that nodes exchange often arrive as they were, and what is cut short is rejected. Method: one of each, whole
+// and at every shorter length.
 func TestCodecs(t *testing.T) {
 	for _, m := range messages() {
 		c, b := codecOf(t, m)
@@ -110,8 +110,8 @@ func TestCodecs(t *testing.T) {
 	}
 }
 
-// Goal: records are copied once on each side. Method: the allocations for a large produce and a large answer, and
-// whose memory the records are in after reading them.
+// Goal: records are copied once on each side. Method: the allocations for a large produce and a large response, and whose memory
+// the records are in after reading them.
 func TestCopies(t *testing.T) {
 	const size = 1 << 20
 	for _, m := range []any{
@@ -144,7 +144,7 @@ func TestCopies(t *testing.T) {
 	}
 }
 
-// Goal: no bytes of another member bring this one down. Method: messages as they are made here, changed by the fuzzer, to the
+// Goal: no bytes of another node bring this one down. Method: messages as they are made here, changed by the fuzzer, to the
 // codecs with an encoding of their own and to those of plain structs.
 func FuzzDecode(f *testing.F) {
 	codecs := Codecs(at)

@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// testCluster is three members with one topic, "t". All know who leads its partitions, 0 for nobody.
+// testCluster is three nodes with one topic, "t". All know who leads its partitions, 0 for nobody.
 type testCluster struct {
 	net     *mem.Network
 	members [4]*testNode
@@ -25,14 +25,14 @@ type testCluster struct {
 	leads map[record.Partition]record.MemberID
 }
 
-// testNode is a member: its relay, over a broker that is a fake.
+// testNode is a node: its relay, over a broker that is a fake.
 type testNode struct {
 	*Relay
 	fake *fake
 	link link.Link
 }
 
-// fake is the broker of one member. It has what was put into its partitions, and no offsets.
+// fake is the broker of one node. It has what was put into its partitions, and no offsets.
 type fake struct {
 	broker.Inner
 	w    *testCluster
@@ -45,8 +45,8 @@ type fake struct {
 	waits []func()
 }
 
-// newTown begins in a bubble. Each partition has replicas on the named members, of which the first leads.
-func newTown(t testing.TB, o Options, replicas ...[]record.MemberID) *testCluster {
+// newTestCluster begins in a bubble. Each partition has replicas on the named nodes, of which the first leads.
+func newTestCluster(t testing.TB, o Options, replicas ...[]record.MemberID) *testCluster {
 	w := &testCluster{net: mem.New(1), leads: map[record.Partition]record.MemberID{}}
 	w.topic = broker.Topic{Name: "t", ID: record.TopicID{1}}
 	for p, on := range replicas {
@@ -130,7 +130,7 @@ func (f *fake) refuse(p record.Partition) error {
 	return nil
 }
 
-// ListOffsets answers with 100 times the member and the partition.
+// ListOffsets answers with 100 times the node and the partition.
 func (f *fake) ListOffsets(_ broker.Who, q []broker.OffsetQuery, _ time.Time, done func([]broker.OffsetAnswer)) {
 	out := make([]broker.OffsetAnswer, len(q))
 	for i, q := range q {

@@ -13,11 +13,11 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: questions about several partitions go to those who lead, and their answers come back in order. Method: partitions that
-// three members lead, and one that does not exist; then one moves while it is asked for, and has no leader at last.
+// Goal: requests about several partitions go to those who lead, and their responses come back in order. Method: partitions that
+// three nodes lead, and one that does not exist; then one moves while it is asked for, and has no leader at last.
 func TestErrand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, Options{}, on(1), on(2), on(3), on(1, 2, 3), on(2))
+		w := newTestCluster(t, Options{}, on(1), on(2), on(3), on(1, 2, 3), on(2))
 		q := make([]broker.OffsetQuery, 6)
 		for i := range q {
 			q[i] = broker.OffsetQuery{Topic: "t", Partition: record.Partition(5 - i)}
@@ -47,7 +47,7 @@ func TestErrand(t *testing.T) {
 	})
 }
 
-// wait is a Fetch of all partitions by member 1, on its way.
+// wait is a Fetch of all partitions by node 1, on its way.
 func (w *testCluster) wait(most int) (cancel func(), response func() (text string, took time.Duration)) {
 	f := broker.Fetch{MinBytes: 1, MaxBytes: most, Deadline: time.Now().Add(10 * time.Second)}
 	for p := range w.topic.Partitions {
@@ -68,9 +68,8 @@ func (w *testCluster) wait(most int) (cancel func(), response func() (text strin
 	}
 }
 
-// Goal: a Fetch that waits at several members ends with the first news, when the client goes, when its time is up, or when a
-// leader moves to where there is news; and a member that does not answer holds nobody up. Method: each of these, by the time
-// that it took.
+// Goal: a Fetch that waits at several nodes ends with the first news, when the client goes, when its time is up, or when a leader
+// moves to where there is news; and a node that does not answer holds nobody up. Method: each of these, by the time that it took.
 func TestFetch(t *testing.T) {
 	for name, test := range map[string]struct {
 		most int
@@ -100,7 +99,7 @@ func TestFetch(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newTown(t, Options{}, on(1), on(2), on(3))
+				w := newTestCluster(t, Options{}, on(1), on(2), on(3))
 				cancel, response := w.wait(test.most)
 				time.AfterFunc(time.Second, func() { test.do(w, cancel) })
 				if got, took := response(); got != test.want || took != test.took {
@@ -111,11 +110,11 @@ func TestFetch(t *testing.T) {
 	}
 }
 
-// Goal: what a replica of this member has is read here, though others lead, and what it does not have comes from them. Method:
-// two partitions that member 2 leads, of which member 1 has one.
+// Goal: what a replica of this node has is read here, though others lead, and what it does not have comes from them. Method: two
+// partitions that node 2 leads, of which node 1 has one.
 func TestFetchNear(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, Options{}, on(2, 1), on(2, 1))
+		w := newTestCluster(t, Options{}, on(2, 1), on(2, 1))
 		w.members[1].fake.serve(0, "here")
 		w.members[2].fake.serve(0, "there")
 		w.members[2].fake.serve(1, "far")
@@ -127,11 +126,11 @@ func TestFetchNear(t *testing.T) {
 	})
 }
 
-// Goal: what goes to other members has limits, and its room comes back. Method: appends of four bytes with room for six, the
-// second before the first is answered.
+// Goal: what goes to other nodes has limits, and its room comes back. Method: appends of four bytes with room for six, the second
+// before the first is answered.
 func TestLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, Options{MaxBytes: broker.FrameRoom + 6, MaxRequests: 2}, on(1), on(2))
+		w := newTestCluster(t, Options{MaxBytes: broker.FrameRoom + 6, MaxRequests: 2}, on(1), on(2))
 		produce := func(p record.Partition, text string) chan error {
 			done := make(chan error, 1)
 			frame := append(make([]byte, broker.FrameRoom), text...)
@@ -159,11 +158,11 @@ func TestLimits(t *testing.T) {
 	})
 }
 
-// Goal: who writes through a member hears soon that the leader has changed, though the old one is frozen and its connection
-// stays; as long as nobody else leads, it waits. Method: a leader that does not answer, and another one two seconds later.
+// Goal: who writes through a node hears soon that the leader has changed, though the old one is frozen and its connection stays;
+// as long as nobody else leads, it waits. Method: a leader that does not answer, and another one two seconds later.
 func TestFrozenLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, Options{}, on(2, 3, 1))
+		w := newTestCluster(t, Options{}, on(2, 3, 1))
 		w.members[2].fake.frozen.Store(true)
 		var begun = time.Now()
 		answered := make(chan broker.Produced, 1)
@@ -185,10 +184,10 @@ func TestFrozenLeader(t *testing.T) {
 	})
 }
 
-// Goal: the leader hears of the transaction that a batch belongs to. Method: a produce at another member, and what arrives.
+// Goal: the leader hears of the transaction that a batch belongs to. Method: a produce at another node, and what arrives.
 func TestProduceWithin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, Options{}, on(2))
+		w := newTestCluster(t, Options{}, on(2))
 		p := broker.Produce{
 			Topic: "t", Frame: append(make([]byte, broker.FrameRoom), "batch"...), TransactionalID: "txn:", Deadline: time.Now().Add(time.Second),
 		}

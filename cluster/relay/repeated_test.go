@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// refusing is a member that answers ends of transactions with one refusal after the other.
+// refusing is a node that answers ends of transactions with one error after the other.
 type refusing struct {
 	*fake
 	with []fault.Code
@@ -24,10 +24,10 @@ func (r *refusing) EndTransaction(_ broker.EndTransaction, done func(broker.Ende
 }
 
 // Goal: a producer hears that it is fenced only of a commit that was asked for once. Method: a coordinator fences at once, and
-// after it has gone with the first question.
+// after it has gone with the first request.
 func TestRepeatedCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newTown(t, Options{}, on(1)).members[1]
+		h := newTestCluster(t, Options{}, on(1)).members[1]
 		for want, with := range map[fault.Code][]fault.Code{
 			fault.ProducerFenced:          {fault.ProducerFenced},
 			fault.CoordinatorNotAvailable: {fault.NotCoordinator, fault.ProducerFenced},

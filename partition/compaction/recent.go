@@ -8,25 +8,25 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// recentBytes is what a list of offsets takes besides them, also while the list of all lists grows.
+// recentBytes is the overhead of one list of offsets, including the growth of the list of all lists.
 const recentBytes = 48
 
-// Leave has the pass leave the newest n records of each key, tombstones among them, instead of one. It comes before the first
-// Add. With more than 1, a key takes 8 bytes for each, so that fewer keys fit, and the driver has to ask TurnBack.
+// Leave makes the pass keep the newest n records of each key, including tombstones, instead of one. Call it before the first Add.
+// With n > 1 a key takes 8 bytes for each record, so fewer keys fit, and the driver must call TurnBack.
 func (b *Builder) Leave(n int) {
 	if n > 1 {
 		b.leave, b.keys = n, newKeyMap(max(1, b.keys.most*BytesPerKey/(BytesPerKey+recentBytes+8*n)))
 	}
 }
 
-// TurnBack ends the reading of dirty entries, and reports whether the clean ones have to be given to Recall: some of the newest
-// records of a key that was written to may lie there.
+// TurnBack ends the reading of dirty entries, and reports whether the clean entries must be passed to Recall: they may hold some
+// of the newest records of a key that was written.
 func (b *Builder) TurnBack() bool {
 	return b.cleaned > 0 && slices.ContainsFunc(b.recent, func(r []record.Offset) bool { return len(r) < b.leave })
 }
 
-// Recall goes over a clean entry, once at most; others are passed by. To leave one out is safe: more records stay then. Error:
-// fault.CorruptRecord for a payload that is no row of batches.
+// Recall scans a clean entry, at most once; it ignores other entries. Omitting an entry is safe: more records are kept then.
+// Error: fault.CorruptRecord for a payload that is not a sequence of batches.
 func (b *Builder) Recall(e state.Entry) error {
 	if e.Type != state.EntryRecords || e.Through() > b.cleaned {
 		return nil
@@ -51,11 +51,11 @@ func (b *Builder) Recall(e state.Entry) error {
 
 // put notes a record of a dirty entry, and returns false where there is no room for its key.
 func (b *Builder) put(k keyAt) bool {
-	beyond := !b.added // the first entry of a pass must fit: else no pass would ever come further
+	beyond := !b.added // the first entry of a pass must fit; otherwise no pass would make progress
 	if b.leave <= 1 {
 		return b.keys.put(k.hash, k.offset, beyond)
 	}
-	list, known := b.keys.newest(k.hash) // until Plan, the map has places in recent instead of offsets
+	list, known := b.keys.newest(k.hash) // until Plan, the map holds indexes into recent instead of offsets
 	if !known {
 		list = record.Offset(len(b.recent))
 		if !b.keys.put(k.hash, list, beyond) {
@@ -67,7 +67,7 @@ func (b *Builder) put(k keyAt) bool {
 	return true
 }
 
-// among puts an offset into an ascending list of the n highest, which never has room for more.
+// among inserts an offset into an ascending list of the n highest offsets, whose capacity never exceeds n.
 func among(list []record.Offset, o record.Offset, n int) []record.Offset {
 	at, there := slices.BinarySearch(list, o)
 	switch {
@@ -83,7 +83,7 @@ func among(list []record.Offset, o record.Offset, n int) []record.Offset {
 	return slices.Insert(list, at, o)
 }
 
-// settleRecent leaves in the map, for each key, the offset below which its records go.
+// settleRecent stores in the map, for each key, the offset below which its records are removed.
 func (b *Builder) settleRecent() {
 	if b.leave <= 1 {
 		return
@@ -94,7 +94,7 @@ func (b *Builder) settleRecent() {
 			continue
 		}
 		list := b.recent[s.behind-1]
-		s.behind = 1 // none is below offset 0
+		s.behind = 1 // no record is below offset 0
 		if len(list) == b.leave {
 			s.behind = list[0] + 1
 		}

@@ -7,22 +7,23 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// AbortedIn returns the aborted transactions of which a record may lie in [from, to). It must give the same answer for as long as
-// a pass takes, on any goroutine.
+// AbortedIn returns the aborted transactions that may have a record in [from, to). Its result must stay the same during a pass,
+// on any goroutine.
 type AbortedIn func(from, to record.Offset) []record.Aborted
 
-// Decided tells what is known of transactions: all that have a record below offset stable have ended, and those of them that aborted
-// does not list are committed. The pass ends before the entry that holds stable. Without this call all are taken for committed.
+// Decided supplies the state of transactions: all that have a record below offset stable have ended, and those that aborted does
+// not list are committed. The pass ends before the entry that holds stable. Without this call, all transactions count as
+// committed.
 func (b *Builder) Decided(stable record.Offset, aborted AbortedIn) {
 	b.stable, b.aborted = stable, aborted
 }
 
-// Release lets commit markers go through an index, however long tombstones stay. Who copies this log to another replica must not
-// give it a batch of that part before a pass has made it plain.
+// Release allows removing commit markers through an index, however long tombstones are kept. A caller that copies this log to
+// another replica must not send a batch of that part before a pass has made it non-transactional.
 func (b *Builder) Release(commits uint64) { b.commits = commits }
 
-// Commits are the commit markers that a pass has left: the index of the last one, when that was appended, in milliseconds since
-// 1970, and about how many bytes of the log all of them take. The zero value is none.
+// Commits describes the commit markers that a pass has kept: the index of the last one, its append time in Unix ms, and the
+// approximate bytes of all of them in the log. The zero value is none.
 type Commits struct {
 	Last         uint64
 	AppendTimeMs int64
@@ -40,7 +41,7 @@ func (in AbortedIn) has(b record.Batch) bool {
 	})
 }
 
-// appendSettled appends what stays of a batch of a transaction, as a plain one: of an aborted one no record.
+// appendSettled appends what remains of a transactional batch, as a non-transactional one. No record of an aborted batch remains.
 func (p *Plan) appendSettled(dst []byte, e state.Entry, b record.Batch) []byte {
 	if p.aborted.has(b) {
 		p.entry.Dropped += int64(b.Count())
@@ -56,13 +57,14 @@ func (p *Plan) appendSettled(dst []byte, e state.Entry, b record.Batch) []byte {
 	return dst
 }
 
-// appendMarker is appendBatch for a control batch, which waits and goes as a tombstone does. One that commits may go sooner.
+// appendMarker is appendBatch for a control batch, which is kept and removed like a tombstone. A commit marker may be removed
+// sooner.
 func (p *Plan) appendMarker(dst []byte, e state.Entry, b record.Batch) (out []byte, same bool) {
 	m, err := b.Marker()
 	switch commits := err == nil && m.Commit; {
 	case p.index <= p.tombstones:
 		p.entry.Unmarked = Place{p.index, b.BaseOffset()}
-	case commits && p.index <= p.commits: // not Unmarked: abort markers in front of it stay
+	case commits && p.index <= p.commits: // not Unmarked: abort markers before it stay
 		p.entry.Released++
 	case commits:
 		p.entry.Commits = Commits{p.index, e.AppendTimeMs, p.entry.Commits.Bytes + int64(state.FrameRoom+len(b))}

@@ -12,14 +12,14 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// MaxSubjects is how many subjects a stream may be bound to. MaxStreamBytes bounds the value of KeyStream: it is what a string
-// of Kafka's older requests holds, which describe it.
+// MaxSubjects is how many subjects a stream may be bound to. MaxStreamBytes bounds the value of KeyStream: it is the longest
+// string in the older versions of Kafka's requests that describe it.
 const (
 	MaxSubjects    = 1024
 	MaxStreamBytes = 1<<15 - 1
 )
 
-// spellStream accepts the value of KeyStream. The empty one binds nothing.
+// spellStream validates and normalizes the value of KeyStream. An empty value binds nothing.
 func spellStream(value string) (string, error) {
 	if value == "" {
 		return "", nil
@@ -33,10 +33,10 @@ func spellStream(value string) (string, error) {
 }
 
 func readStream(value string) (spelled string, err error) {
-	if len(value) > 8*MaxStreamBytes { // it may shrink by being spelled anew
+	if len(value) > 8*MaxStreamBytes { // normalizing may shrink it
 		return "", streamTooLong(len(value))
 	}
-	if !utf8.ValidString(value) { // JSON would let it pass in Client, and the metadata log holds only text
+	if !utf8.ValidString(value) { // JSON would accept it in Client, but the metadata log holds only valid UTF-8
 		return "", errors.New("it is not UTF-8")
 	}
 	var s Stream
@@ -73,7 +73,7 @@ func (s *Stream) check() error {
 	case len(s.Subjects) == 0 || len(s.Subjects) > MaxSubjects:
 		return fmt.Errorf("it has %d subjects, not 1 to %d", len(s.Subjects), MaxSubjects)
 	case s.Prefix != "" && (!dot || !nats.ValidSubject(tokens)):
-		return fmt.Errorf("prefix %q is not a subject with a dot behind it", clip(s.Prefix))
+		return fmt.Errorf("prefix %q is not a subject followed by a dot", clip(s.Prefix))
 	case s.Retention != RetainToLimits && s.Retention != RetainInterest && s.Retention != RetainWork:
 		return fmt.Errorf("retention %q is neither %s nor %s", clip(string(s.Retention)), RetainInterest, RetainWork)
 	case min(s.MaxRecords, s.MaxBytes, s.MaxPerSubject, int64(s.MaxRecordBytes), int64(s.MaxQueues), int64(s.DuplicateWindow)) < 0:
@@ -96,7 +96,7 @@ func (s *Stream) check() error {
 	return nil
 }
 
-// storedStream reads what was accepted once; nil where it binds nothing.
+// storedStream parses a value that was validated earlier; nil if it binds nothing.
 func storedStream(value string) *Stream {
 	s := new(Stream)
 	if json.Unmarshal([]byte(value), s) != nil || len(s.Subjects) == 0 {

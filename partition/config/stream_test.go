@@ -7,7 +7,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Goal: a binding has one spelling, is read back as it was accepted, and what is none is refused with its cause. Method: a table.
+// Goal: a binding has one spelling, is read back as it was accepted, and what is none is rejected with its cause. Method: a
+// table.
 func TestStreamKey(t *testing.T) {
 	topic, err := Parse(map[string]*string{KeyStream: ptr(` { "max_records": 5, "prefix": "a.", "subjects": ["a.>", "b"] }` + "\r\n")})
 	if want := `{"subjects":["a.>","b"],"prefix":"a.","max_records":5}`; err != nil || topic.Overrides[KeyStream] != want {

@@ -1,15 +1,15 @@
-// Package erasure takes single records out of a log for good.
+// Package erasure permanently removes single records from a log.
 //
 //	Order ─ Append → a control entry → committed → Decode → List.Add ─┬→ Append → a carried row
-//	                                                                  └→ NewEraser → Keep, for each entry of a stretch
+//	                                                                  └→ NewEraser → Keep, for each entry of a span
 //
-// A record goes as one that compaction takes. Where it becomes a tombstone instead, its key stays. That is for compacted logs: each
-// replica has dropped other older records of the key, and none of them may become the newest.
+// A record is removed in the same way as by compaction. In a compacted log it becomes a tombstone instead, and its key stays:
+// replicas differ in which older records of the key they have dropped, and none of those may become the newest.
 //
 // Invariants:
-//   - every batch keeps its header, so a replay learns the same of producers and transactions;
+//   - every batch keeps its header, so a replay rebuilds the same producer and transaction state;
 //   - every other record keeps its offset, time and bytes;
-//   - to erase twice changes nothing.
+//   - erasing twice changes nothing.
 //
 // It must not read a clock or a disk, or start goroutines.
 package erasure

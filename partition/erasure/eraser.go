@@ -7,20 +7,20 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// Eraser carries orders out on the entries that a store rewrites. One goroutine at a time.
+// Eraser executes erasure orders on the entries that a store rewrites. It is not safe for concurrent use.
 type Eraser struct {
 	orders    List
 	filter    record.Filter
 	tombstone uint64
 }
 
-// NewEraser keeps orders, which must not change.
+// NewEraser returns an Eraser that retains orders, which must not change.
 func NewEraser(orders List) *Eraser { return &Eraser{orders: orders} }
 
-// Tombstone is the lowest index of an entry in which a tombstone was ordered; 0 for none. Not while Keep runs.
+// Tombstone is the lowest index of an entry in which an order asks for a tombstone; 0 for none. Do not call it while Keep runs.
 func (x *Eraser) Tombstone() uint64 { return x.tombstone }
 
-// Keep is the Keep of a state.Compaction. Something stays of every entry. Errors: those of a batch that cannot be read.
+// Keep is the Keep of a state.Compaction. It never removes a whole entry. Errors: those of a batch that cannot be read.
 func (x *Eraser) Keep(e state.Entry) (kept state.Entry, some bool, err error) {
 	if e.Type != state.EntryRecords || len(x.between(e.Base, e.Last)) == 0 {
 		return e, true, nil
@@ -46,7 +46,7 @@ func (x *Eraser) between(first, last record.Offset) List {
 	return x.orders[from:max(from, x.orders.Below(last+1))]
 }
 
-// appendBatch appends what stays of b. A marker is no record of a client, and stays.
+// appendBatch appends what remains of b. A marker is not a client's record, and is kept.
 func (x *Eraser) appendBatch(dst []byte, index uint64, b record.Batch) ([]byte, error) {
 	if b.Control() || len(x.between(b.BaseOffset(), b.LastOffset())) == 0 {
 		return append(dst, b...), nil

@@ -35,7 +35,7 @@ func (o Order) flag() uint64 {
 	return 0
 }
 
-// Decode is the opposite of Order.Append. Error: fault.CorruptRecord.
+// Decode is the inverse of Order.Append. Error: fault.CorruptRecord.
 func Decode(b []byte) (Order, error) {
 	if len(b) != orderSize || b[0] != orderVersion || b[1] > math.MaxInt8 || b[9] > 1 {
 		return Order{}, fault.New(fault.CorruptRecord, "no order to erase of version %d in %d bytes", orderVersion, len(b))
@@ -43,7 +43,7 @@ func Decode(b []byte) (Order, error) {
 	return Order{record.Offset(binary.BigEndian.Uint64(b[1:])), b[9] == 1}, nil
 }
 
-// List is orders by ascending offset, one for a record.
+// List is a list of orders by ascending offset, at most one for each record.
 type List []Order
 
 // Below returns how many orders are for records below an offset.
@@ -52,7 +52,7 @@ func (l List) Below(o record.Offset) int {
 	return n
 }
 
-// Add returns the list with o, in the same array. Of two orders for one record the first counts.
+// Add returns the list with o added, in the same array. Of two orders for one record the first wins.
 func (l List) Add(o Order) List {
 	at := l.Below(o.Offset)
 	if at < len(l) && l[at].Offset == o.Offset {
@@ -61,7 +61,7 @@ func (l List) Add(o Order) List {
 	return slices.Insert(l, at, o)
 }
 
-// Without returns the list less the records of done, in the same array.
+// Without returns the list without the records of done, in the same array.
 func (l List) Without(done List) List {
 	return slices.DeleteFunc(l, func(o Order) bool {
 		at := done.Below(o.Offset)
@@ -69,8 +69,8 @@ func (l List) Without(done List) List {
 	})
 }
 
-// Append appends the row of a list that has the orders through an index of the log: version, index, and for each order a varint of
-// twice the offsets between it and the one before, plus 1 for a tombstone.
+// Append appends the row of a list that has the orders through an index of the log: version, index, and one varint for each
+// order. The varint is twice the number of offsets between the order and the previous one, plus 1 for a tombstone.
 func (l List) Append(dst []byte, through uint64) []byte {
 	dst = binary.BigEndian.AppendUint64(append(dst, listVersion), through)
 	next := record.Offset(0)
@@ -80,7 +80,7 @@ func (l List) Append(dst []byte, through uint64) []byte {
 	return dst
 }
 
-// DecodeList is the opposite of List.Append. Error: fault.CorruptRecord.
+// DecodeList is the inverse of List.Append. Error: fault.CorruptRecord.
 func DecodeList(b []byte) (l List, through uint64, err error) {
 	if len(b) < listHeader || b[0] != listVersion {
 		return nil, 0, fault.New(fault.CorruptRecord, "no list of erasures of version %d in %d bytes", listVersion, len(b))

@@ -12,7 +12,7 @@ type State uint8
 const (
 	// Unknown is a node that is connected and sends no heartbeats: it runs an older build. Groups use raft's own heartbeats with it.
 	Unknown State = iota
-	// Down is a node that is not connected, is silent, or does not hear this one.
+	// Down is a node that is not connected, is silent, or does not receive this node's heartbeats.
 	Down
 	// Up is a node in a session with this one.
 	Up
@@ -35,26 +35,26 @@ func (c Contacts) Of(node record.MemberID) Contact {
 	return Contact{State: Down}
 }
 
-// Heartbeat is what one node tells another each Interval.
+// Heartbeat is the message that one node sends another each Interval.
 type Heartbeat struct {
 	From, To record.MemberID
-	Epoch    uint64 // of the sender towards this node; it goes up whenever the sender loses a session
+	Epoch    uint64 // of the sender towards this node; it increases whenever the sender loses a session
 	Sequence uint64 // orders the heartbeats of an epoch
-	Echo     uint64 // the receiver's epoch as the sender has heard it; 0 where it hears nothing
+	Echo     uint64 // the receiver's epoch as last received by the sender; 0 if it receives nothing
 
 	Ended  []Ended // that were not acknowledged yet
 	Offset uint64  // how many came before them in this epoch
-	Ack    uint64  // how many of the receiver's have arrived, in the epoch Echo
+	Ack    uint64  // how many of the receiver's Ended have arrived, in the epoch Echo
 }
 
 // Ended says that other replicas of a group cannot rely on a replica any more.
 type Ended struct {
 	Group       record.TopicPartition
 	Replica     record.ReplicaID
-	Term        uint64 // not 0: it has stopped leading this term
-	Incarnation uint64 // not 0: this life of it is over
+	Term        uint64 // not 0: it has stopped leading in this term
+	Incarnation uint64 // not 0: this incarnation has stopped
 
-	Session uint64 // in which it arrived; incarnations begin anew with each process
+	Session uint64 // in which it arrived; incarnations restart with each process
 }
 
 // EndedBetween reports what has ended between two views of a replica. Either is nil where the replica has none.
@@ -72,7 +72,7 @@ func EndedBetween(group record.TopicPartition, before, now *segment.View) (e End
 	return e, e.Term != 0 || e.Incarnation != 0
 }
 
-// Input is one thing that happened. A Heartbeat is one of another node, an Ended one of a replica here.
+// Input is one event. A Heartbeat comes from another node, an Ended from a local replica.
 type Input interface{ input() }
 
 // Tick says that Interval has passed.
@@ -81,7 +81,7 @@ type Tick struct{}
 // Connected says that the link to a node is up.
 type Connected struct{ Node record.MemberID }
 
-// Disconnected says that it is not any more.
+// Disconnected says that the link to a node is down.
 type Disconnected struct{ Node record.MemberID }
 
 // Want asks for a permit for a replica. It may be repeated.
@@ -100,8 +100,8 @@ func (Release) input()      {}
 
 // Effects is what must happen because of one Step.
 type Effects struct {
-	Contacts Contacts // not nil: they have changed, and every replica has to hear so
-	Ended    []Ended  // of other nodes, for the replicas of their groups here
+	Contacts Contacts // not nil: they have changed, and every replica must be notified
+	Ended    []Ended  // from other nodes, for the local replicas of their groups
 	Send     []Heartbeat
 	Permit   []record.ReplicaID
 }

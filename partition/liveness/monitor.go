@@ -13,13 +13,13 @@ const Interval = 200 * time.Millisecond
 const (
 	silentTicks  = 8    // without a heartbeat, after which a node is down
 	unknownTicks = 2    // after connecting, until a node that has sent none counts as an older build
-	mostEnded    = 4096 // in one heartbeat
+	maxEnded     = 4096 // in one heartbeat
 )
 
-// Monitor is the liveness of one node. It is not safe for concurrent use.
+// Monitor is the failure detector of one node. It is not safe for concurrent use.
 type Monitor struct {
 	self    record.MemberID
-	epoch   uint64  // the last that was given out
+	epoch   uint64  // the last one assigned
 	peers   []*peer // that are connected
 	permits permits
 	eff     Effects
@@ -27,23 +27,23 @@ type Monitor struct {
 
 // peer is another node.
 type peer struct {
-	id       record.MemberID
-	contact  Contact
-	speaks   bool // it has sent a heartbeat on this connection
-	silent   int  // ticks since the last one, or since it connected
-	epoch    uint64
-	sequence uint64
-	ended    []Ended // that it has not acknowledged
-	offset   uint64  // how many it has
+	id              record.MemberID
+	contact         Contact
+	sendsHeartbeats bool // it has sent a heartbeat on this connection
+	silent          int  // ticks since its last heartbeat, or since it connected
+	epoch           uint64
+	sequence        uint64
+	ended           []Ended // that it has not acknowledged
+	offset          uint64  // how many it has acknowledged
 
-	heard heard
+	last lastHeartbeat
 }
 
-// heard is the newest heartbeat of a peer; zero where it is silent.
-type heard struct{ epoch, sequence, ended uint64 }
+// lastHeartbeat is the newest heartbeat of a peer; zero if the peer is silent.
+type lastHeartbeat struct{ epoch, sequence, ended uint64 }
 
-// New makes the monitor of a node that is connected with nobody. epoch has to be above every epoch of the monitors before it on this
-// node, as the time in nanoseconds is.
+// New returns the monitor of a node without connections. epoch must exceed every epoch of earlier monitors on this node; the time
+// in nanoseconds does.
 func New(self record.MemberID, epoch uint64) *Monitor {
 	return &Monitor{self: self, epoch: epoch}
 }
@@ -68,7 +68,7 @@ func (m *Monitor) Step(in Input) Effects {
 			m.permits.release(in.Replica)
 		}
 		for _, p := range m.peers {
-			if p.contact.State == Up { // else nobody there relies on a replica here
+			if p.contact.State == Up { // otherwise no replica there relies on a local replica
 				p.ended = append(p.ended, in)
 			}
 		}
@@ -87,14 +87,14 @@ func (m *Monitor) tick() {
 	for _, p := range m.peers {
 		p.silent++
 		switch {
-		case p.speaks && p.silent >= silentTicks:
-			p.heard = heard{}
+		case p.sendsHeartbeats && p.silent >= silentTicks:
+			p.last = lastHeartbeat{}
 			m.set(p, Contact{State: Down})
-		case !p.speaks && p.silent >= unknownTicks:
+		case !p.sendsHeartbeats && p.silent >= unknownTicks:
 			m.set(p, Contact{State: Unknown})
 		}
 		// An older build drops heartbeats. It still gets some: the first ones may have been lost.
-		if p.speaks || p.silent < silentTicks || p.silent%silentTicks == 0 {
+		if p.sendsHeartbeats || p.silent < silentTicks || p.silent%silentTicks == 0 {
 			m.send(p)
 		}
 	}
@@ -117,14 +117,14 @@ func (m *Monitor) receive(h Heartbeat) {
 		return
 	}
 	p := m.peers[at]
-	if h.Epoch < p.heard.epoch || h.Epoch == p.heard.epoch && h.Sequence <= p.heard.sequence {
+	if h.Epoch < p.last.epoch || h.Epoch == p.last.epoch && h.Sequence <= p.last.sequence {
 		return
 	}
-	news := h.Epoch != p.heard.epoch
+	news := h.Epoch != p.last.epoch
 	if news {
-		p.heard = heard{epoch: h.Epoch}
+		p.last = lastHeartbeat{epoch: h.Epoch}
 	}
-	p.speaks, p.silent, p.heard.sequence = true, 0, h.Sequence
+	p.sendsHeartbeats, p.silent, p.last.sequence = true, 0, h.Sequence
 	if h.Echo == p.epoch {
 		news = news || p.contact.State != Up
 		m.set(p, Contact{State: Up, Session: p.epoch + h.Epoch})
@@ -133,12 +133,12 @@ func (m *Monitor) receive(h Heartbeat) {
 		m.set(p, Contact{State: Down})
 	}
 	for i, e := range h.Ended {
-		if h.Offset+uint64(i) >= p.heard.ended {
+		if h.Offset+uint64(i) >= p.last.ended {
 			e.Session = p.epoch + h.Epoch
 			m.eff.Ended = append(m.eff.Ended, e)
 		}
 	}
-	p.heard.ended = max(p.heard.ended, h.Offset+uint64(len(h.Ended)))
+	p.last.ended = max(p.last.ended, h.Offset+uint64(len(h.Ended)))
 	if news { // a session begins within a round trip, not within intervals
 		m.send(p)
 	}
@@ -151,7 +151,7 @@ func (p *peer) acknowledge(n uint64) {
 	}
 }
 
-// set changes the contact with a peer, and publishes all of them if it is another.
+// set changes the contact with a peer, and publishes all of them if it differs.
 func (m *Monitor) set(p *peer, c Contact) {
 	if p.contact == c {
 		return
@@ -168,7 +168,7 @@ func (m *Monitor) set(p *peer, c Contact) {
 	}
 }
 
-// renew begins an epoch. What was still to be told is void: the peer sees the session end.
+// renew starts a new epoch. Unacknowledged notifications are dropped, because the peer sees the session end.
 func (m *Monitor) renew(p *peer) {
 	m.epoch++
 	p.epoch, p.ended, p.offset = m.epoch, nil, 0
@@ -176,9 +176,9 @@ func (m *Monitor) renew(p *peer) {
 
 func (m *Monitor) send(p *peer) {
 	p.sequence++
-	n := min(len(p.ended), mostEnded)
+	n := min(len(p.ended), maxEnded)
 	m.eff.Send = append(m.eff.Send, Heartbeat{
-		From: m.self, To: p.id, Epoch: p.epoch, Sequence: p.sequence, Echo: p.heard.epoch,
-		Ended: p.ended[:n:n], Offset: p.offset, Ack: p.heard.ended,
+		From: m.self, To: p.id, Epoch: p.epoch, Sequence: p.sequence, Echo: p.last.epoch,
+		Ended: p.ended[:n:n], Offset: p.offset, Ack: p.last.ended,
 	})
 }

@@ -107,15 +107,15 @@ func TestOlderBuild(t *testing.T) {
 // Goal: a heartbeat names only what has changed, and no more than a limit. Method: more ends than one holds.
 func TestEndsAreToldOnce(t *testing.T) {
 	p := newPair()
-	for i := range record.ReplicaID(mostEnded + 5) {
+	for i := range record.ReplicaID(maxEnded + 5) {
 		p.step(1, Ended{Replica: i, Term: 1})
 	}
-	if p.tick(1); len(p.ended[2]) != mostEnded {
+	if p.tick(1); len(p.ended[2]) != maxEnded {
 		t.Errorf("%d in the first heartbeat", len(p.ended[2]))
 	}
 	p.tick(5)
 	p.step(1, Tick{})
-	if n := len(p.ended[2]); n != mostEnded+5 || p.ended[2][n-1].Session != p.session(t) || len(p.onTheWay[0].Ended) > 0 {
+	if n := len(p.ended[2]); n != maxEnded+5 || p.ended[2][n-1].Session != p.session(t) || len(p.onTheWay[0].Ended) > 0 {
 		t.Errorf("%d have arrived, and %d are still sent", n, len(p.onTheWay[0].Ended))
 	}
 }
@@ -194,7 +194,7 @@ func TestPermits(t *testing.T) {
 	}
 }
 
-// Goal: only the end of a term as leader or of a life is told. Method: pairs of views.
+// Goal: only the end of a term as leader or of an incarnation is told. Method: pairs of views.
 func TestEndedBetween(t *testing.T) {
 	follower, leader := &segment.View{Epoch: 2, Incarnation: 7}, &segment.View{Epoch: 2, Incarnation: 7, Leader: true}
 	for i, c := range []struct {

@@ -6,16 +6,16 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Permits is how many replicas of a node may campaign, hand their leadership on or wake up at a time. It is enough to fill the groups
-// of the store, and few enough to be answered within raft's timeouts on a small machine.
+// Permits is how many replicas of a node may campaign, transfer leadership or wake up at a time. It is enough to fill the store's
+// write groups, and few enough that a small machine responds within raft's timeouts.
 const Permits = 128
 
-// permitTicks is after how many ticks a permit is taken from a replica that does not release it: that one has crashed or hangs.
+// permitTicks is the number of ticks after which an unreleased permit is revoked: its replica has crashed or hangs.
 const permitTicks = 25
 
 // permits is a semaphore with a queue. The zero value is ready.
 type permits struct {
-	queue   []record.ReplicaID // also has those that have withdrawn
+	queue   []record.ReplicaID // includes replicas that have withdrawn
 	waiting map[record.ReplicaID]bool
 	held    map[record.ReplicaID]int // for how many ticks
 }
@@ -24,7 +24,7 @@ func (p *permits) want(id record.ReplicaID) {
 	if p.waiting == nil {
 		p.waiting, p.held = map[record.ReplicaID]bool{}, map[record.ReplicaID]int{}
 	}
-	delete(p.held, id) // an earlier life had it, or its grant is on the way
+	delete(p.held, id) // an earlier incarnation had it, or its grant is on the way
 	if !p.waiting[id] {
 		p.waiting[id] = true
 		p.queue = append(p.queue, id)

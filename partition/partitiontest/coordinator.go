@@ -10,16 +10,16 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// seat is where a coordinator runs, and for which id.
-type seat struct {
+// coordinatorKey is the host that a coordinator runs on, and its id.
+type coordinatorKey struct {
 	h  *host
 	id string
 }
 
-// coordinator is the shell of a txn.Coordinator. It does not hear that its host has ceased to lead: the core must find out.
+// coordinator is the shell of a txn.Coordinator. It is not notified when its host stops leading: the core must find out.
 type coordinator struct {
 	w *Transactions
-	seat
+	coordinatorKey
 	life   int // of the host
 	term   record.Epoch
 	core   *txn.Coordinator
@@ -52,7 +52,7 @@ func (w *Transactions) resume(h *host, term record.Epoch) {
 
 func (w *Transactions) query(h *host, question any, done answer) {
 	h.ask(func(req partition.ReqID) partition.Input {
-		return partition.Query{Req: req, Question: question, Deadline: w.now.Add(patience)}
+		return partition.Query{Req: req, Question: question, Deadline: w.now.Add(requestTimeout)}
 	}, func(r partition.Reply) { h.live(0, func() { done(r.Answer, r.Err) }) })
 }
 
@@ -72,11 +72,11 @@ func (w *Transactions) coordinatorAt(h *host, id string) *coordinator {
 	if h == nil || !h.view.Ready {
 		return nil
 	}
-	at := seat{h, id}
+	at := coordinatorKey{h, id}
 	if co := w.coordinators[at]; co != nil && co.alive() && co.term == h.view.Epoch {
 		return co
 	}
-	co := &coordinator{w: w, seat: at, life: h.life, term: h.view.Epoch, askers: map[txn.ReqID]answer{}}
+	co := &coordinator{w: w, coordinatorKey: at, life: h.life, term: h.view.Epoch, askers: map[txn.ReqID]answer{}}
 	w.coordinators[at] = co
 	w.query(h, txn.Load{ID: id}, co.loaded)
 	return co
@@ -164,7 +164,7 @@ func (co *coordinator) step(in txn.Input) {
 // carryOut does at once what the core asks for, unless that is to stay in memory for a while.
 func (co *coordinator) carryOut(effect func()) {
 	if co.w.o.Break == DecideInMemory {
-		co.h.live(patience, effect)
+		co.h.live(requestTimeout, effect)
 	} else {
 		effect()
 	}
@@ -173,7 +173,7 @@ func (co *coordinator) carryOut(effect func()) {
 func (co *coordinator) append(a txn.Append) {
 	w := co.w
 	co.h.ask(func(req partition.ReqID) partition.Input {
-		return partition.Append{Req: req, Acks: -1, Epoch: co.term, Frame: a.Frame, Deadline: w.now.Add(patience)}
+		return partition.Append{Req: req, Acks: -1, Epoch: co.term, Frame: a.Frame, Deadline: w.now.Add(requestTimeout)}
 	}, func(r partition.Reply) {
 		if fault.CodeOf(r.Err) == fault.RequestTimedOut {
 			w.reached["row-uncertain"]++
@@ -196,7 +196,7 @@ func (co *coordinator) mark(m txn.Mark) {
 	}, func(_ any, err error) { co.step(txn.Marked{Token: m.Token, Err: err}) })
 }
 
-// enlist asks the coordinator for a replica that holds a batch back.
+// enlist queries the coordinator on behalf of a replica that holds a batch.
 func (j *journal) enlist(h *host, e partition.Enlist) {
 	w, life := j.w, h.life
 	done := func(_ any, err error) {

@@ -17,13 +17,13 @@ import (
 type erasures struct {
 	answered []record.Offset
 	orders   map[place]record.Offset // that leaders put into the log
-	erased   map[record.Offset]bool  // by orders that were committed; known in the end
+	erased   map[record.Offset]bool  // by committed orders; known at the end of the run
 }
 
 // sparse reports whether the log may lack records.
 func (c *Cluster) sparse() bool { return c.o.Compact || c.o.Erase }
 
-// scheduleErasures lets somebody erase records now and then: any, the newest, and the oldest with the log start behind it.
+// scheduleErasures erases records now and then: a random one, the newest, and the oldest with the log start moved past it.
 func (c *Cluster) scheduleErasures() {
 	if c.now.Sub(c.start) > c.o.Chaos {
 		return
@@ -58,7 +58,7 @@ func (c *Cluster) scheduleErasures() {
 	}
 }
 
-// erase has the store carry orders out.
+// erase has the store execute erasure orders.
 func (h *host) erase(k partition.Rewrite) {
 	if h.c.o.Break == EraseNext {
 		k.Orders = slices.Clone(k.Orders).Add(erasure.Order{Offset: k.Orders[0].Offset + 1})
@@ -67,13 +67,13 @@ func (h *host) erase(k partition.Rewrite) {
 	work, eraser := k.Compaction(h.id)
 	h.store.Compact(work, func(r state.CompactionResult, err error) {
 		if errors.Is(err, fault.DiskFull) {
-			h.excuse()
+			h.exempt()
 		}
 		if h.up && h.life == life {
 			h.c.reached["rewritten"]++
 			h.live(0, func() {
 				if errors.Is(err, fault.DiskFull) {
-					h.excuse()
+					h.exempt()
 				}
 				h.step(partition.Rewritten{By: by, Through: r.Through, Tombstone: eraser.Tombstone(), Err: h.told(err)})
 			})
@@ -82,8 +82,8 @@ func (h *host) erase(k partition.Rewrite) {
 	h.settle()
 }
 
-// excuse notes that the host need not erase what lies below its log start now.
-func (h *host) excuse() {
+// exempt notes that the host need not erase what lies below its log start now.
+func (h *host) exempt() {
 	if h.view != nil {
 		h.excused = max(h.excused, h.view.LogStart)
 	}
@@ -107,8 +107,8 @@ func (h *History) is(s seen) bool {
 	return s == h.final(s.offset) || h.erased[s.offset] && s == left(h.final(s.offset))
 }
 
-// checkErased: P13, an order that was answered is committed, and no file of a replica holds a record that a committed order names.
-// Copies are let off that were never committed, and so is a record below the start of a log that began anew or whose disk was full.
+// checkErased: P13, an acknowledged order is committed, and no file of a replica holds a record that a committed order names.
+// Copies that were never committed are exempt, and so is a record below the start of a log that was reset or whose disk was full.
 func (c *Cluster) checkErased() {
 	h := &c.history
 	for _, o := range h.answered {

@@ -22,7 +22,7 @@ type journal struct {
 	at    record.Offset                         // of a reader that follows the leaders
 
 	stable     record.Offset // the highest last stable offset that a leader has shown
-	stableTerm record.Epoch  // and the newest that has
+	stableTerm record.Epoch  // the newest term whose leader has shown it
 }
 
 // line is one offset.
@@ -65,7 +65,7 @@ func (j *journal) stepped(h *host, eff partition.Effects) {
 	}
 }
 
-// fetch reads as a broker does; nothing where the host can't.
+// fetch reads as a broker does; it returns nothing if the host cannot serve.
 func fetch(h *host, v *segment.View, at record.Offset, maxBytes int) [][]byte {
 	pieces, ok := v.Cached(at, maxBytes)
 	if !ok {
@@ -89,7 +89,7 @@ func split(pieces [][]byte, at record.Offset) (batches []record.Batch) {
 	return batches
 }
 
-// copy takes the next batch. T6: a marker ends one transaction, the whole of it, and not before somebody has asked for that.
+// copy takes the next batch. T6: a marker ends one transaction, the whole of it, and not before that was requested.
 func (j *journal) copy(b record.Batch) {
 	at, id := j.end(), b.ProducerID()
 	must(b.BaseOffset() == at && b.Count() == 1, "%s was changed before anybody saw it at offset %d", b, at)
@@ -126,7 +126,7 @@ func (j *journal) copy(b record.Batch) {
 	j.lines = append(j.lines, l)
 }
 
-// lastStable is the last stable offset as readers are told it.
+// lastStable is the last stable offset as reported to consumers.
 func (j *journal) lastStable(v *segment.View) record.Offset {
 	if j.w.o.Break == ReadUnstable {
 		return v.HighWatermark
@@ -135,7 +135,7 @@ func (j *journal) lastStable(v *segment.View) record.Offset {
 }
 
 // checkStable: T4, the last stable offset is where the oldest open transaction begins, and never goes back: neither in one
-// life of a replica, nor from one leader to the next.
+// incarnation of a replica, nor from one leader to the next.
 func (j *journal) checkStable(h *host, v *segment.View) {
 	stable := j.lastStable(v)
 	if h.view != nil && stable < j.lastStable(h.view) {
@@ -148,7 +148,7 @@ func (j *journal) checkStable(h *host, v *segment.View) {
 		j.stable, j.stableTerm = stable, v.Epoch
 	}
 	if end := v.HighWatermark; end > 0 && end <= j.end() {
-		// A follower that was sent a snapshot or a compacted log may know of ends that lie behind what it has.
+		// A follower that was sent a snapshot or a compacted log may know of transaction ends after its own log end.
 		want := max(j.lines[end-1].stable, v.LogStart)
 		if stable < want || stable > want && (v.Ready || !j.c.o.Compact && !j.c.o.Trim && !j.c.o.Move) {
 			j.fail("T4", "host %d calls %d of %d stable, open transactions begin at %d", h.id, stable, end, want)
@@ -168,7 +168,7 @@ func (j *journal) poll() {
 	}
 }
 
-// read reads committed records, as Kafka's clients do or as all others, and returns where to go on.
+// read reads committed records, as Kafka's clients do or as all others, and returns the next offset.
 func (j *journal) read(h *host, at record.Offset) record.Offset {
 	v := h.view.Stable()
 	for at = max(at, v.LogStart); at < v.LastStable; {
@@ -239,8 +239,8 @@ func (j *journal) checkEnd() {
 	}
 }
 
-// checkOutcomes: T2, a transaction ends the same way everywhere; T3, one whose commit was acknowledged is committed, with each
-// of its records once; T1, one whose commit nobody asked for is not.
+// checkOutcomes: T2, a transaction ends the same way everywhere; T3, one whose commit was acknowledged is committed, with each of
+// its records once; T1, one whose commit was never requested is not.
 func (w *Transactions) checkOutcomes() {
 	committed := make([]int, len(w.made))
 	for _, j := range w.logs {

@@ -13,12 +13,11 @@ import (
 	"github.com/millstream-io/millstream/state/engine"
 )
 
-// maxHosts is how many hosts a run has at most, those included that have left.
+// maxHosts is how many hosts a run has at most, including those that have left.
 const maxHosts = 40
 
-// mover does what the controller of a cluster does: it knows which replicas the group is to have, starts those that
-// join, asks the leader for the change until it is made, and takes away what is left over. It also makes anew what was
-// lost.
+// mover acts as the controller of a cluster: it knows the target replicas of the group, starts those that join, requests the
+// change from the leader until it is made, and removes the leftover replicas. It also replaces lost replicas.
 type mover struct {
 	c       *Cluster
 	members []record.ReplicaID       // as last confirmed
@@ -36,12 +35,12 @@ func newMover(c *Cluster) *mover {
 	}
 	if c.o.Move {
 		c.after(c.between(0, 3*time.Second), m.tick)
-		c.after(c.between(0, 5*time.Second), m.misfortune)
+		c.after(c.between(0, 5*time.Second), m.loseDisk)
 	}
 	return m
 }
 
-// done reports whether all replicas are there that should be, and no other.
+// done reports whether exactly the wanted replicas exist.
 func (m *mover) done() bool {
 	for _, h := range m.c.hosts {
 		if slices.Contains(m.members, h.id) == h.out {
@@ -51,7 +50,7 @@ func (m *mover) done() bool {
 	return m.wanted == nil
 }
 
-// target is what the group is to be.
+// target is the wanted membership.
 func (m *mover) target() []record.ReplicaID {
 	if m.wanted != nil {
 		return m.wanted
@@ -59,7 +58,7 @@ func (m *mover) target() []record.ReplicaID {
 	return m.members
 }
 
-// steady reports whether the group would bear the loss of any one member for good.
+// steady reports whether the group would survive the permanent loss of any one member.
 func (m *mover) steady() bool {
 	lost := slices.ContainsFunc(m.members, func(id record.ReplicaID) bool { return !m.c.host(id).whole() })
 	return m.wanted == nil && !lost && len(m.members) >= 3
@@ -84,11 +83,11 @@ func (m *mover) tick() {
 	}
 }
 
-// whole reports whether a host has all that it ever had.
+// whole reports whether a host has lost no data.
 func (h *host) whole() bool { return !h.out && !h.sick && !h.ended }
 
-// choose wants one replica, three or five: some of those that are there, and new ones. In the end it only replaces what
-// was lost. Who was once to leave may have left, and does not come back under its id.
+// choose picks a target of one, three or five replicas, from existing and new ones. At the end of the run it only replaces lost
+// replicas. A replica that was once to leave may have left, and never returns under its id.
 func (m *mover) choose(over bool) {
 	from := m.target()
 	m.wanted = nil
@@ -119,7 +118,7 @@ func (m *mover) choose(over bool) {
 	}
 }
 
-// reached takes away whoever is left over: most find out by themselves, sooner or later.
+// reached removes the leftover replicas; most detect their removal by themselves, sooner or later.
 func (m *mover) reached() {
 	m.c.reached[fmt.Sprint("from-", len(m.members), "-to-", len(m.wanted))]++
 	before := m.members
@@ -153,10 +152,10 @@ func (c *Cluster) join() record.ReplicaID {
 
 func (c *Cluster) host(id record.ReplicaID) *host { return c.hosts[id-1] }
 
-// misfortune makes a member lose its disk, or come back with an older copy of it. A group bears that of one member at a
-// time, and that one is not let in again under its old id.
-func (m *mover) misfortune() {
-	m.c.after(m.c.between(500*time.Millisecond, 4*time.Second), m.misfortune)
+// loseDisk makes a member lose its disk, or come back with an older copy of it. A group survives that for one member at a time,
+// and that member is not admitted again under its old id.
+func (m *mover) loseDisk() {
+	m.c.after(m.c.between(500*time.Millisecond, 4*time.Second), m.loseDisk)
 	h := m.c.host(m.members[m.c.rng.IntN(len(m.members))])
 	if !m.steady() || m.c.o.Damage || m.c.now.Sub(m.c.start) > m.c.o.Chaos {
 		return
@@ -169,8 +168,8 @@ func (m *mover) misfortune() {
 	m.restore(h, h.store.Disk().Copy(), h.starts)
 }
 
-// restore brings back a copy of a member's disk after a while. One that was made since the last start can't be told from
-// the disk that it was made of, so the member starts anew before.
+// restore brings back a copy of a member's disk after a while. A copy made since the last start is indistinguishable from the
+// original, so the member restarts first.
 func (m *mover) restore(h *host, copied *engine.MemoryDisk, starts int) {
 	m.c.after(m.c.between(time.Second, 4*time.Second), func() {
 		switch {
@@ -185,8 +184,8 @@ func (m *mover) restore(h *host, copied *engine.MemoryDisk, starts int) {
 	})
 }
 
-// begins gives a host another disk and lets it start there. A member finds out what it is: it counts its starts on the
-// disk, and the cluster knows the count.
+// begins gives a host another disk and starts it there. The member detects a stale disk: it counts its starts on the disk, and
+// the cluster knows the count.
 func (h *host) begins(disk *engine.MemoryDisk, starts int) {
 	h.leave()
 	h.starts = starts
@@ -206,14 +205,14 @@ func (h *host) begins(disk *engine.MemoryDisk, starts int) {
 	h.begin()
 }
 
-// leave ends a host for good.
+// leave stops a host permanently.
 func (h *host) leave() {
 	h.c.note('l', uint64(h.id))
 	h.up, h.out, h.replica, h.view, h.settling = false, true, nil, nil, false
 	h.life++
 }
 
-// removed hears that a replica ended because it is no member any more.
+// removed handles a replica that stopped because it is no longer a member.
 func (h *host) removed() {
 	h.c.reached["removed"]++
 	if m := h.c.mover; slices.Contains(m.target(), h.id) {
@@ -222,7 +221,7 @@ func (h *host) removed() {
 	h.leave()
 }
 
-// dismiss carries the news to a replica that it was removed.
+// dismiss notifies a replica that it was removed.
 func (n *network) dismiss(from, to record.ReplicaID) {
 	if n.lossy && n.c.chance(0.1) {
 		return
@@ -235,7 +234,7 @@ func (n *network) dismiss(from, to record.ReplicaID) {
 	})
 }
 
-// dropTypes makes ordinary entries of changes of the membership that hold nothing but their type.
+// dropTypes turns membership changes that hold nothing but their type into ordinary entries.
 func (c *Cluster) dropTypes(m *raftpb.Message) {
 	for i := range m.Entries {
 		if e := &m.Entries[i]; c.o.Break == DropType && e.Type != raftpb.EntryNormal {
@@ -247,7 +246,7 @@ func (c *Cluster) dropTypes(m *raftpb.Message) {
 	}
 }
 
-// checkMembers: P12, in the end all replicas agree on who they are.
+// checkMembers: P12, in the end all replicas agree on the membership.
 func (c *Cluster) checkMembers() {
 	for _, id := range c.mover.members {
 		if h := c.host(id); h.replica != nil && !h.sick && !h.agrees() {
@@ -258,13 +257,13 @@ func (c *Cluster) checkMembers() {
 	}
 }
 
-// agrees reports whether a host knows who the members are.
+// agrees reports whether a host knows the current membership.
 func (h *host) agrees() bool {
 	voters, outgoing, learners := h.replica.Members()
 	return slices.Equal(voters, h.c.mover.members) && len(learners)+len(outgoing) == 0
 }
 
-// endsWith ends a host for good where that is what the error means.
+// endsWith stops a host permanently if the error requires that.
 func (h *host) endsWith(err error) bool {
 	if errors.Is(err, partition.ErrRemoved) {
 		h.removed()

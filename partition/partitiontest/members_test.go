@@ -42,8 +42,8 @@ func TestSlowLeaderShowsSettledVoters(t *testing.T) {
 	}
 }
 
-// Goal: a leader whose peers leave while it asks them whether it still leads goes on answering questions. Method: a new question
-// behind every answer, so that one is under way at each step of the change.
+// Goal: a leader whose peers leave while it asks them whether it still leads goes on answering requests. Method: a new request
+// after every response, so that one is in flight at each step of the change.
 func TestQuestionsOutliveTheirPeers(t *testing.T) {
 	for s := range uint64(20) {
 		c := scripted(t, Options{Seed: s, Machine: true})
@@ -104,7 +104,7 @@ func TestGrowAndShrink(t *testing.T) {
 	}
 }
 
-// Goal: what nobody can join, or would stand still with two replicas, is refused with a way out. Method: ask for it.
+// Goal: what nobody can join, or would stand still with two replicas, is rejected with a way out. Method: ask for it.
 func TestRefusedMembers(t *testing.T) {
 	c := scripted(t, Options{Seed: 63})
 	for _, wanted := range [][]record.ReplicaID{{}, {1, 2}, {1, 2, 2}, {0, 1, 2}} {

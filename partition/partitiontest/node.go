@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// node is the liveness of one process of a host. It outlives restarts of the replica.
+// node is the failure detector of one process of a host. It outlives restarts of the replica.
 type node struct {
 	h        *host
 	monitor  *liveness.Monitor
@@ -67,7 +67,7 @@ func (n *node) step(in liveness.Input) {
 	}
 }
 
-// tell leaves an input in the mailbox of the replica's present life.
+// tell puts an input into the mailbox of the replica's current incarnation.
 func (n *node) tell(in partition.Input) {
 	n.h.live(n.h.c.between(0, time.Millisecond), func() { n.h.step(in) })
 }
@@ -87,7 +87,7 @@ func (n *node) send(beat liveness.Heartbeat) {
 	}
 }
 
-// showView replaces the view of the replica, and has the node tell others what has ended with the one before.
+// showView replaces the view of the replica, and has the node notify its peers of what ended with the previous view.
 func (h *host) showView(v *segment.View) {
 	if e, ok := liveness.EndedBetween(record.TopicPartition{}, h.view, v); ok && h.c.o.Break != HideEnd {
 		h.node.step(e)

@@ -12,24 +12,24 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The shape of a run with transactions, and how long anybody waits for an answer in it.
+// The shape of a run with transactions, and its request timeouts.
 const (
 	dataPartitions   = 3
 	transactionalIDs = 3
-	patience         = 400 * time.Millisecond
+	requestTimeout   = 400 * time.Millisecond
 )
 
 // Transactions is a run of a partition of coordinators and some of records, each with replicas and faults of its own. Of
 // Options it takes Seed, Replicas, Chaos (default 10 s), Trim, Compact, Move and Break. Not safe for concurrent use.
 //
-// The last transactional id speaks the protocol before version 2. That is safe only while no message arrives after its sender
-// has given up, so the network spares it that. What belongs to the others may come at any time, and twice.
+// The last transactional id uses the protocol before version 2. That is safe only if no message arrives after its sender has
+// given up, so the network guarantees that for this id. Messages of the other ids may arrive at any time, and twice.
 type Transactions struct {
 	*loop
 	o            Options
 	rows         *Cluster
 	logs         []*journal
-	coordinators map[seat]*coordinator
+	coordinators map[coordinatorKey]*coordinator
 	lives        []*transactor
 	made         []*transaction
 	producers    record.ProducerID // the last that was given out
@@ -52,7 +52,7 @@ func (p *part) stepped(h *host, eff partition.Effects) {
 // NewTransactions makes a run whose replicas are starting. The caller has made crypto/rand replayable.
 func NewTransactions(o Options) *Transactions {
 	o.Chaos = orDefault(o.Chaos, 10*time.Second)
-	w := &Transactions{loop: newLoop(o.Seed), o: o, coordinators: map[seat]*coordinator{}}
+	w := &Transactions{loop: newLoop(o.Seed), o: o, coordinators: map[coordinatorKey]*coordinator{}}
 	each := Options{Seed: o.Seed, Replicas: o.Replicas, Chaos: o.Chaos, Compact: o.Compact, Move: o.Move, BucketBytes: 6 << 10}
 	w.rows = newCluster(each, w.loop, &part{machine: func() partition.Machine { return txn.New() }, step: w.rowsStepped})
 	for i := range record.Partition(dataPartitions) {
@@ -62,7 +62,7 @@ func NewTransactions(o Options) *Transactions {
 		w.logs = append(w.logs, j)
 	}
 	for id := range transactionalIDs {
-		w.after(w.between(0, time.Second), func() { w.bear(id) })
+		w.after(w.between(0, time.Second), func() { w.spawn(id) })
 	}
 	return w
 }
@@ -75,7 +75,8 @@ func (w *Transactions) clusters() []*Cluster {
 	return all
 }
 
-// Run plays chaos, then peace until every transaction has ended, then a crash of all. It returns the broken properties.
+// Run injects faults, then runs without faults until every transaction has ended, then crashes all hosts. It returns the violated
+// properties.
 func (w *Transactions) Run() []string {
 	all := w.clusters()
 	for _, c := range all {
@@ -131,23 +132,23 @@ func (w *Transactions) await(limit time.Duration, fact func() bool) bool {
 	return true
 }
 
-// maxLate is how long a message may be under way.
+// maxLate is how long a message may be in flight.
 const maxLate = 1500 * time.Millisecond
 
-// answer is how a call ends.
+// answer receives the result of a call.
 type answer func(any, error)
 
-// call carries a request to serve and its answer back; done runs once. Unless late may happen, a request is served only while
-// its sender waits, and by the deadline that the sender has.
+// call delivers a request to serve, and its response back; done runs once. Unless late is set, a request is served only while its
+// sender waits, and by the sender's deadline.
 func (w *Transactions) call(late bool, serve func(deadline time.Time, reply answer), done answer) {
-	over, deadline := false, w.now.Add(patience)
+	over, deadline := false, w.now.Add(requestTimeout)
 	finish := func(a any, err error) {
 		if !over {
 			over = true
 			done(a, err)
 		}
 	}
-	w.after(patience, func() { finish(nil, fault.New(fault.RequestTimedOut, "no answer")) })
+	w.after(requestTimeout, func() { finish(nil, fault.New(fault.RequestTimedOut, "no answer")) })
 	reply := func(a any, err error) { w.carry(false, func() { finish(a, err) }) }
 	w.carry(late, func() {
 		switch {
@@ -155,7 +156,7 @@ func (w *Transactions) call(late bool, serve func(deadline time.Time, reply answ
 			if over {
 				w.reached["late"]++
 			}
-			serve(w.now.Add(patience), reply)
+			serve(w.now.Add(requestTimeout), reply)
 		case w.now.Before(deadline):
 			serve(deadline, reply)
 		}
@@ -175,7 +176,7 @@ func (w *Transactions) carry(twice bool, deliver func()) {
 	}
 }
 
-// claimant returns a host that says it leads, which may be one that was replaced; or nil.
+// claimant returns a host that claims to lead, which may be deposed; or nil.
 func (c *Cluster) claimant() *host {
 	var all []*host
 	for _, h := range c.hosts {
@@ -189,7 +190,7 @@ func (c *Cluster) claimant() *host {
 	return all[c.rng.IntN(len(all))]
 }
 
-// replaced reports whether somebody has led in a later epoch than that of a view.
+// replaced reports whether any host has led in a later epoch than that of a view.
 func (c *Cluster) replaced(v *segment.View) bool {
 	for term := range c.history.leaders {
 		if term > v.Epoch {
@@ -199,7 +200,7 @@ func (c *Cluster) replaced(v *segment.View) bool {
 	return false
 }
 
-// request gives an input to a host that says it leads.
+// request gives an input to a host that claims to lead.
 func (c *Cluster) request(make func(partition.ReqID) partition.Input, reply answer) {
 	if h := c.claimant(); h != nil {
 		h.ask(make, func(r partition.Reply) { reply(nil, r.Err) })

@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// transactor is one life of a transactional producer. It goes on until it is fenced, also beside the next life.
+// transactor is one incarnation of a transactional producer. It goes on until it is fenced, also beside the next incarnation.
 type transactor struct {
 	w       *Transactions
 	number  int
@@ -20,11 +20,11 @@ type transactor struct {
 	timeout time.Duration
 	is      txn.Producer
 	next    [dataPartitions]record.Sequence
-	round   int // answers that belong to an earlier one are dropped
+	round   int // responses from an earlier round are dropped
 	ended   bool
 }
 
-// transaction is one of a producer, as that knows it.
+// transaction is a transaction as its producer knows it.
 type transaction struct {
 	number  int
 	by      txn.Producer
@@ -35,8 +35,8 @@ type transaction struct {
 	missing int // partitions that are not written yet
 }
 
-// bear begins a life of an id.
-func (w *Transactions) bear(id int) {
+// spawn starts a new incarnation of an id.
+func (w *Transactions) spawn(id int) {
 	p := &transactor{
 		w: w, number: id, id: nameOf(id), timeout: w.between(time.Second, 4*time.Second), is: txn.Producer{ID: record.NoProducer, Epoch: -1},
 	}
@@ -47,7 +47,7 @@ func (w *Transactions) bear(id int) {
 
 func (p *transactor) busy() bool { return !p.ended }
 
-// end ends this life. Where it is the newest of its id, another follows.
+// end ends this incarnation. Where it is the newest of its id, another follows.
 func (p *transactor) end() {
 	p.ended = true
 	p.round++
@@ -58,12 +58,12 @@ func (p *transactor) end() {
 			}
 		}
 		if !p.w.healed {
-			p.w.bear(p.number)
+			p.w.spawn(p.number)
 		}
 	})
 }
 
-// persist tries until it succeeds or the round is over. A producer that hears of a newer epoch asks for the next one.
+// persist tries until it succeeds or the round is over. A producer that learns of a newer epoch requests the next one.
 func (p *transactor) persist(try func(answer), then func(any)) {
 	round := p.round
 	try(func(a any, err error) {
@@ -75,7 +75,7 @@ func (p *transactor) persist(try func(answer), then func(any)) {
 		case code == fault.ProducerFenced || code == fault.InvalidProducerEpoch || code == fault.InvalidProducerIDMapping:
 			p.fenced(err)
 		case code == fault.InvalidTransactionState && !p.w.holds(p):
-			p.init() // how a partition, or a coordinator that only verifies, may tell of an end by others
+			p.init() // how a partition, or a coordinator that only verifies, may report an end caused by others
 		case !code.Retryable() && code != fault.DiskFull && code != fault.StorageError:
 			p.w.history.fail("T7", "%s, %+v, did nothing wrong and is refused: %v", p.id, p.is, err)
 			p.end()
@@ -97,15 +97,15 @@ func (p *transactor) fenced(err error) {
 	p.init()
 }
 
-// holds reports whether the newest coordinator takes a life for the owner of its id, where that can be told.
+// holds reports whether the newest coordinator considers an incarnation the owner of its id, if that can be determined.
 func (w *Transactions) holds(p *transactor) bool {
 	l := w.rows.leader()
-	co := w.coordinators[seat{l, p.id}]
+	co := w.coordinators[coordinatorKey{l, p.id}]
 	if co == nil || !co.alive() || co.core == nil || co.term != l.view.Epoch || w.rows.replaced(l.view) {
 		return false
 	}
 	var row txn.Row
-	co.request(txn.Describe{}, w.now.Add(patience), func(a any, _ error) { row, _ = a.(txn.Row) })
+	co.request(txn.Describe{}, w.now.Add(requestTimeout), func(a any, _ error) { row, _ = a.(txn.Row) })
 	return row.Producer == p.is
 }
 
@@ -167,7 +167,7 @@ func (p *transactor) begin() {
 	case n < 3:
 		meanwhile(p.end)
 	case n < 5:
-		meanwhile(func() { w.bear(p.number) })
+		meanwhile(func() { w.spawn(p.number) })
 	case n < 7:
 		meanwhile(p.init)
 	case n < 9:

@@ -14,14 +14,14 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// Limits of one user, rule or quota, in bytes.
+// Limits of one user, ACL or quota, in bytes.
 const (
 	MaxUserBytes = 1024 // the name of a user, which may be the subject of a certificate
 	MaxNameBytes = 4096 // the name of a resource, and a client id
 	MaxSaltBytes = 1024
 )
 
-// WellFormed reports whether a rule has a meaning. It looks at no limit: what was stored once stays well formed.
+// WellFormed reports whether an ACL is valid. It checks no limit, so that an ACL that was stored once stays well formed.
 func WellFormed(r access.Rule) bool { return checkMeaning(r) == nil }
 
 func checkMeaning(r access.Rule) error {
@@ -31,27 +31,27 @@ func checkMeaning(r access.Rule) error {
 	case r.Host != wildcard && !address(r.Host).IsValid():
 		return invalid("the host %.100q is no IP address", r.Host).WithHint("write one address, or * for all: names and ranges are not matched")
 	case r.Permission != access.Allow && r.Permission != access.Deny:
-		return invalid("the permission is %s", r.Permission).WithHint("a rule allows or denies")
+		return invalid("the permission is %s", r.Permission).WithHint("an ACL allows or denies")
 	case r.Operation < access.All || r.Operation > access.IdempotentWrite:
 		return invalid("the operation is %s", r.Operation).WithHint("name one such as read, write or all")
 	case kindAt(r.Kind) < 0:
 		return invalid("the kind of resource is %s", r.Kind).WithHint("take topic, group, cluster, transactional-id or subject")
 	case r.Pattern != access.Literal && r.Pattern != access.Prefixed:
-		return invalid("the pattern is %s", r.Pattern).WithHint("a rule is literal or prefixed")
+		return invalid("the pattern is %s", r.Pattern).WithHint("an ACL is literal or prefixed")
 	case r.Name == "":
 		return invalid("no %s is named", r.Kind).WithHint("give a name")
 	case r.Kind == access.Cluster && r.Name != access.ClusterName:
-		return invalid("%.100q is not the name of the cluster in a rule", r.Name).WithHint("write %s", access.ClusterName)
+		return invalid("%.100q is not the name of the cluster in an ACL", r.Name).WithHint("write %s", access.ClusterName)
 	case r.Kind == access.Subject && r.Pattern == access.Prefixed:
-		return invalid("a rule for subjects cannot be prefixed").WithHint("end its name with .> instead")
+		return invalid("an ACL for subjects cannot be prefixed").WithHint("end its name with .> instead")
 	case r.Kind == access.Subject && !nats.ValidFilter(r.Name):
 		return invalid("%.100q is no filter of subjects", r.Name).WithHint("write tokens between dots: * is one token, > at the end the rest")
 	}
 	return nil
 }
 
-// CheckRule refuses a rule that cannot be stored. As in Kafka, an operation that the kind does not have is no fault. Error:
-// fault.InvalidRequest.
+// CheckRule rejects an ACL that cannot be stored. As in Kafka, an operation that does not apply to the resource kind is not an
+// error. Error: fault.InvalidRequest.
 func CheckRule(r access.Rule) error {
 	if err := checkMeaning(r); err != nil {
 		return err
@@ -59,10 +59,10 @@ func CheckRule(r access.Rule) error {
 	return checkRuleTexts(r.Principal, r.Host, r.Name)
 }
 
-// CheckFilter refuses a filter with a text that no rule can have. Error: fault.InvalidRequest.
+// CheckFilter rejects a filter with a string that no ACL can have. Error: fault.InvalidRequest.
 func CheckFilter(f access.Filter) error { return checkRuleTexts(f.Principal, f.Host, f.Name) }
 
-// CheckQuestion refuses a question that has no meaning. Error: fault.InvalidRequest.
+// CheckQuestion rejects an invalid authorization request. Error: fault.InvalidRequest.
 func CheckQuestion(q access.Question) error {
 	r := access.Rule{
 		Principal: access.UserPrefix + q.User, Host: cmp.Or(q.Host, wildcard), Permission: access.Allow, Operation: q.Operation,
@@ -70,7 +70,7 @@ func CheckQuestion(q access.Question) error {
 	}
 	switch {
 	case q.User == "":
-		return invalid("the question names no user").WithHint("give one")
+		return invalid("the request names no user").WithHint("give one")
 	case r.Kind == access.Cluster:
 		r.Name = access.ClusterName
 	}
@@ -87,7 +87,7 @@ func checkRuleTexts(principal, host, name string) error {
 	return checkText(fault.InvalidRequest, "the name of the resource", name, MaxNameBytes)
 }
 
-// CheckUser refuses a change that no table can take. Errors: fault.UnacceptableCredential, fault.UnsupportedSASLMechanism,
+// CheckUser rejects a change that no table can accept. Errors: fault.UnacceptableCredential, fault.UnsupportedSASLMechanism,
 // fault.DuplicateResource, fault.InvalidRequest.
 func CheckUser(c access.UserChange) error {
 	if err := checkText(fault.UnacceptableCredential, "the name of the user", c.Name, MaxUserBytes); err != nil {
@@ -99,10 +99,10 @@ func CheckUser(c access.UserChange) error {
 	case len(c.Set)+len(c.Remove) == 0:
 		return invalid("the change of user %q is empty", c.Name).WithHint("set or remove a credential")
 	case len(c.Set) > 0 && c.Name == Admin:
-		return fault.New(fault.UnacceptableCredential, "the password of user %q is in the configuration of each member", c.Name).
+		return fault.New(fault.UnacceptableCredential, "the password of user %q is in the configuration of each node", c.Name).
 			WithHint("change it there, or choose another name")
 	case len(c.Set) > 0 && (c.Name == wildcard || c.Name == access.Anonymous):
-		return fault.New(fault.UnacceptableCredential, "the name %q has a meaning of its own in rules", c.Name).WithHint("choose another")
+		return fault.New(fault.UnacceptableCredential, "the name %q has a meaning of its own in ACLs", c.Name).WithHint("choose another")
 	}
 	var seen [math.MaxUint8 + 1]bool
 	mechanisms := slices.Clone(c.Remove)
@@ -140,12 +140,12 @@ func checkCredential(c access.Credential) error {
 	return nil
 }
 
-// CheckQuota refuses a change that no table can take. Error: fault.InvalidRequest.
+// CheckQuota rejects a change that no table can accept. Error: fault.InvalidRequest.
 func CheckQuota(c access.QuotaChange) error {
 	user, client := c.Entity.User, c.Entity.ClientID
 	switch {
 	case c.Entity == access.Entity{}:
-		return invalid("the quota is for nobody").WithHint("name a user, a client id, or the default of either")
+		return invalid("the quota names no entity").WithHint("name a user, a client id, or the default of either")
 	case user.Default && user.Name != "" || client.Default && client.Name != "":
 		return invalid("the quota is for a name and for the default").WithHint("choose one of them")
 	}
@@ -174,7 +174,7 @@ func CheckQuota(c access.QuotaChange) error {
 	return nil
 }
 
-// checkText keeps out what would garble a log or a terminal.
+// checkText rejects text that would garble a log or a terminal.
 func checkText(code fault.Code, what, text string, maxBytes int) error {
 	switch {
 	case len(text) > maxBytes:

@@ -9,14 +9,14 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// Allows reports whether the rules let a user, who comes from the IP address host, do something. Without a host only rules for all
-// hosts count.
+// Allows reports whether the ACLs allow an operation for a user who connects from the IP address host. Without a host, only ACLs
+// for all hosts apply.
 func (t *Table) Allows(user, host string, op access.Operation, r access.Resource) bool {
-	v := t.judge(user, host, op, r)
+	v := t.evaluate(user, host, op, r)
 	return v.allowed()
 }
 
-// AllowsAny reports whether there is a resource of a kind to which the user may do something.
+// AllowsAny reports whether the user may perform an operation on any resource of a kind.
 func (t *Table) AllowsAny(user, host string, op access.Operation, kind access.Kind) bool {
 	k := kindAt(kind)
 	if t == nil || k < 0 {
@@ -39,11 +39,11 @@ func (t *Table) AllowsAny(user, host string, op access.Operation, kind access.Ki
 	return false
 }
 
-// verdict collects what the rules say about one question.
+// verdict collects the ACLs that match one authorization request.
 type verdict struct {
 	op   access.Operation
 	host string
-	from netip.Addr // of host, once a rule has asked for it
+	from netip.Addr // host, parsed once an ACL needs it
 	read bool
 
 	allow, deny *rule // the first that were found
@@ -51,7 +51,7 @@ type verdict struct {
 
 func (v *verdict) allowed() bool { return v.allow != nil && v.deny == nil }
 
-func (t *Table) judge(user, host string, op access.Operation, r access.Resource) verdict {
+func (t *Table) evaluate(user, host string, op access.Operation, r access.Resource) verdict {
 	v, k := verdict{op: op, host: host}, kindAt(r.Kind)
 	if t == nil || k < 0 || r.Kind == access.Subject && !nats.ValidFilter(r.Name) {
 		return v
@@ -63,17 +63,17 @@ func (t *Table) judge(user, host string, op access.Operation, r access.Resource)
 		switch {
 		case g == nil:
 		case r.Kind == access.Subject:
-			v.hearOfSubject(&g[k], r.Name)
+			v.matchSubject(&g[k], r.Name)
 		default:
-			v.hearNamed(g[k][byName], r.Name)
-			v.hearPrefixes(g[k][byPrefix], r.Name)
-			v.hearNamed(g[k][byTrial], wildcard)
+			v.matchNamed(g[k][byName], r.Name)
+			v.matchPrefixes(g[k][byPrefix], r.Name)
+			v.matchNamed(g[k][byTrial], wildcard)
 		}
 	}
 	return v
 }
 
-// overruled reports whether a rule denies all that one allows.
+// overruled reports whether a deny ACL covers everything that an allow ACL allows.
 func (v *verdict) overruled(both [2]*grants, k int, allow *rule) bool {
 	v.deny = nil
 	for _, g := range both {
@@ -82,22 +82,22 @@ func (v *verdict) overruled(both [2]*grants, k int, allow *rule) bool {
 		}
 		way := wayOf(&allow.Rule)
 		if way == byName {
-			v.hearNamed(g[k][byName], allow.Name)
+			v.matchNamed(g[k][byName], allow.Name)
 		}
 		if way != byTrial {
-			v.hearPrefixes(g[k][byPrefix], allow.Name)
+			v.matchPrefixes(g[k][byPrefix], allow.Name)
 		}
 		for _, r := range g[k][byTrial] {
 			if r.Kind != access.Subject || nats.Covers(r.Name, allow.Name) {
-				v.hear(r)
+				v.match(r)
 			}
 		}
 	}
 	return v.deny != nil
 }
 
-// hear takes a rule whose name fits.
-func (v *verdict) hear(r *rule) {
+// match considers an ACL whose resource name matches.
+func (v *verdict) match(r *rule) {
 	first := &v.allow
 	if r.Permission == access.Deny {
 		first = &v.deny
@@ -107,7 +107,7 @@ func (v *verdict) hear(r *rule) {
 	}
 }
 
-// concerns reports whether a rule is about the operation and the host.
+// concerns reports whether an ACL applies to the operation and the host.
 func (v *verdict) concerns(r *rule) bool {
 	if !covers(r, v.op) {
 		return false
@@ -121,7 +121,7 @@ func (v *verdict) concerns(r *rule) bool {
 	return r.from == v.from
 }
 
-// covers reports whether a rule is about an operation. Only one that allows implies others.
+// covers reports whether an ACL applies to an operation. Only allow ACLs imply other operations.
 func covers(r *rule, op access.Operation) bool {
 	switch has := r.Operation; {
 	case has == op || has == access.All:
@@ -135,29 +135,29 @@ func covers(r *rule, op access.Operation) bool {
 	}
 }
 
-// firstFrom finds the first rule whose name is not below name.
+// firstFrom finds the first ACL whose name is not below name.
 func firstFrom(list []*rule, name string) int {
 	i, _ := slices.BinarySearchFunc(list, name, func(r *rule, name string) int { return strings.Compare(r.Name, name) })
 	return i
 }
 
-// hearNamed hears the rules of one name, and returns those below it.
-func (v *verdict) hearNamed(list []*rule, name string) []*rule {
+// matchNamed considers the ACLs of one name, and returns those that sort before it.
+func (v *verdict) matchNamed(list []*rule, name string) []*rule {
 	if len(list) == 0 {
 		return nil
 	}
 	first := firstFrom(list, name)
 	for i := first; i < len(list) && list[i].Name == name; i++ {
-		v.hear(list[i])
+		v.match(list[i])
 	}
 	return list[:first]
 }
 
-// hearPrefixes hears the rules whose names begin name, the longest first. A shorter prefix sorts before the nearest rule below name,
-// so it begins that rule's name too: what the two have in common is the next to look for.
-func (v *verdict) hearPrefixes(list []*rule, name string) {
+// matchPrefixes considers the ACLs whose names are prefixes of name, longest first. A shorter prefix sorts before the nearest ACL
+// below name, so it is a prefix of that ACL's name too: their common prefix is the next to look for.
+func (v *verdict) matchPrefixes(list []*rule, name string) {
 	for name != "" {
-		list = v.hearNamed(list, name)
+		list = v.matchNamed(list, name)
 		if len(list) == 0 {
 			return
 		}
@@ -169,19 +169,19 @@ func (v *verdict) hearPrefixes(list []*rule, name string) {
 	}
 }
 
-func (v *verdict) hearOfSubject(lists *[ways][]*rule, filter string) {
+func (v *verdict) matchSubject(lists *[ways][]*rule, filter string) {
 	if nats.Literal(filter) {
-		v.hearNamed(lists[byName], filter)
+		v.matchNamed(lists[byName], filter)
 	} else {
-		v.hearFilters(lists[byName], filter)
+		v.matchFilters(lists[byName], filter)
 	}
-	v.hearFilters(lists[byTrial], filter)
+	v.matchFilters(lists[byTrial], filter)
 }
 
-func (v *verdict) hearFilters(list []*rule, filter string) {
+func (v *verdict) matchFilters(list []*rule, filter string) {
 	for _, r := range list {
 		if r.Permission == access.Deny && nats.Overlap(r.Name, filter) || r.Permission == access.Allow && nats.Covers(r.Name, filter) {
-			v.hear(r)
+			v.match(r)
 		}
 	}
 }

@@ -8,43 +8,43 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// Explain says what Allows says, and why. The command is safe to paste into a shell, whatever the names are. There is none where no
-// rule can have these names.
+// Explain returns the decision of Allows, and its reason. The suggested command is safe to paste into a shell, whatever the names
+// are. There is no command if no ACL can have these names.
 func (t *Table) Explain(q access.Question) access.Explanation {
 	if q.Resource.Kind == access.Cluster {
 		q.Resource.Name = access.ClusterName
 	}
-	v := t.judge(q.User, q.Host, q.Operation, q.Resource)
+	v := t.evaluate(q.User, q.Host, q.Operation, q.Resource)
 	asked := fmt.Sprintf("%s for user %.200q on %s", q.Operation, q.User, resourceInWords(q.Resource))
 	switch {
 	case v.deny != nil:
 		r := v.deny.Rule
-		reason := fmt.Sprintf("%s is denied by the rule %s", asked, ruleInWords(r))
+		reason := fmt.Sprintf("%s is denied by the ACL %s", asked, ruleInWords(r))
 		if v.allow == nil {
-			reason += ", and no rule allows it"
+			reason += ", and no ACL allows it"
 		}
 		return access.Explanation{Rule: &r, Reason: reason, Command: Removal(r)}
 	case v.allow != nil:
 		r := v.allow.Rule
-		return access.Explanation{Allowed: true, Rule: &r, Reason: fmt.Sprintf("%s is allowed by the rule %s", asked, ruleInWords(r))}
+		return access.Explanation{Allowed: true, Rule: &r, Reason: fmt.Sprintf("%s is allowed by the ACL %s", asked, ruleInWords(r))}
 	}
 	wanted := access.Rule{
 		Principal: access.UserPrefix + q.User, Host: wildcard, Permission: access.Allow, Operation: q.Operation,
 		Kind: q.Resource.Kind, Name: q.Resource.Name, Pattern: access.Literal,
 	}
-	e := access.Explanation{Reason: "no rule allows " + asked + t.nearMiss(q)}
+	e := access.Explanation{Reason: "no ACL allows " + asked + t.nearMiss(q)}
 	if CheckRule(wanted) != nil {
-		e.Reason += "; no rule can name exactly this"
+		e.Reason += "; no ACL can name exactly this"
 		return e
 	}
 	if q.User == wildcard || q.Resource.Name == wildcard && q.Resource.Kind != access.Subject {
-		e.Reason += `; mind that "*" in a rule stands for all`
+		e.Reason += `; mind that "*" in an ACL stands for all`
 	}
 	e.Command = "millstream acl allow " + Words(wanted)
 	return e
 }
 
-// nearMiss names a rule that was probably meant to allow what is asked.
+// nearMiss names an ACL that was probably meant to allow the request.
 func (t *Table) nearMiss(q access.Question) string {
 	k := kindAt(q.Resource.Kind)
 	if t == nil || k < 0 {
@@ -55,9 +55,9 @@ func (t *Table) nearMiss(q access.Question) string {
 		if g == nil {
 			continue
 		}
-		v.hearNamed(g[k][byPrefix], wildcard)
+		v.matchNamed(g[k][byPrefix], wildcard)
 		if q.Resource.Kind == access.Subject && !nats.Match(wildcard, q.Resource.Name) {
-			v.hearNamed(g[k][byTrial], wildcard)
+			v.matchNamed(g[k][byTrial], wildcard)
 		}
 	}
 	if v.allow == nil {
@@ -66,14 +66,14 @@ func (t *Table) nearMiss(q access.Question) string {
 	return "; " + Warning(v.allow.Rule)
 }
 
-// Warning says why a rule probably does not do what was meant: its asterisk looks like a wildcard, and is none or another. It is
-// empty for most.
+// Warning explains why an ACL probably does not do what was meant: its asterisk looks like a wildcard, but is a literal or a
+// different wildcard. It is empty for most ACLs.
 func Warning(r access.Rule) string {
 	switch {
 	case r.Name == wildcard && r.Pattern == access.Prefixed:
-		return fmt.Sprintf(`the prefixed rule "*" is for names that begin with an asterisk: the literal "*" is every %s`, r.Kind)
+		return fmt.Sprintf(`the prefixed ACL "*" is for names that begin with an asterisk: the literal "*" is every %s`, r.Kind)
 	case r.Name == wildcard && r.Kind == access.Subject:
-		return `the rule "*" is for subjects of one token: ">" is every subject`
+		return `the ACL "*" is for subjects of one token: ">" is every subject`
 	case r.Name != wildcard && r.Kind != access.Subject && strings.HasSuffix(r.Name, wildcard):
 		return fmt.Sprintf("the * in %q is a letter like any other; names that begin so are %q with --prefix",
 			r.Name, strings.TrimRight(r.Name, wildcard))
@@ -81,7 +81,7 @@ func Warning(r access.Rule) string {
 	return ""
 }
 
-// resourceInWords shortens the name, which is as long as a client likes.
+// resourceInWords shortens the name, whose length the client controls.
 func resourceInWords(r access.Resource) string {
 	if r.Kind == access.Cluster {
 		return r.String()

@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// model is rules as plainly as they can be said: a set, gone through for every question.
+// model is ACLs as plainly as they can be said: a set, gone through for every request.
 type model struct {
 	rules     map[access.Rule]bool
 	allowWins bool // the negative control
@@ -82,7 +82,7 @@ func (m model) allows(user, host string, op access.Operation, of access.Resource
 	return allowed && (!denied || m.allowWins)
 }
 
-// allowsAny tries each name, and one behind it that no rule has.
+// allowsAny tries each name, and one after it that no ACL has.
 func (m model) allowsAny(user, host string, op access.Operation) bool {
 	return slices.ContainsFunc(append(someNames[:len(someNames):len(someNames)], "z"), func(name string) bool {
 		return name != "*" && m.allows(user, host, op, access.Resource{Kind: access.Topic, Name: name}) ||
@@ -105,7 +105,7 @@ func anyRule(rng *rand.Rand) access.Rule {
 	return r
 }
 
-// differs changes a table and a model alike, and returns the first answer in which they differ.
+// differs changes a table and a model alike, and returns the first response in which they differ.
 func differs(seed uint64, m model) string {
 	rng := rand.New(rand.NewPCG(seed, 7))
 	var table *Table
@@ -164,7 +164,7 @@ func answersDiffer(rng *rand.Rand, table *Table, m model) string {
 	return ""
 }
 
-// Goal: the table answers as the rules say, through any changes, and earlier tables stay. Method: seeded changes and questions
+// Goal: the table answers as the ACLs say, through any changes, and earlier tables stay. Method: seeded changes and requests
 // against a model that knows no index. The control is a model in which allowing wins.
 func TestAgainstModel(t *testing.T) {
 	for seed := range uint64(100) {

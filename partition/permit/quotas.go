@@ -8,11 +8,11 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// HasQuotas reports whether anybody has a limit.
+// HasQuotas reports whether any quota is set.
 func (t *Table) HasQuotas() bool { return t != nil && t.quotas.count > 0 }
 
-// Limit returns the limit of that key for a client of a user, and the entity that has it. As in Kafka, the first of these counts:
-// the user, the default user, no user; and for each of them the client id, the default client id, no client id.
+// Limit returns the limit of that key for a client of a user, and the entity that has it. As in Kafka, the first of these
+// applies: the user, the default user, no user; and for each of them the client id, the default client id, no client id.
 func (t *Table) Limit(user, clientID, key string) (rate float64, of access.Entity, ok bool) {
 	if !t.HasQuotas() {
 		return 0, access.Entity{}, false
@@ -32,7 +32,7 @@ func (t *Table) Limit(user, clientID, key string) (rate float64, of access.Entit
 	return 0, access.Entity{}, false
 }
 
-// Quotas returns all quotas, ascending by user and client id: none, the default, then names. They are the caller's.
+// Quotas returns all quotas, ascending by user and client id: none, the default, then names. The caller owns them.
 func (t *Table) Quotas() []access.Quota {
 	if !t.HasQuotas() {
 		return nil

@@ -5,7 +5,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Limits of a table. Every member has all of it in memory, and in each snapshot of the metadata.
+// Limits of a table. Every node has all of it in memory, and in each snapshot of the metadata.
 const (
 	MaxUsers  = 100_000
 	MaxRules  = 250_000
@@ -13,10 +13,10 @@ const (
 	MaxBytes  = 32 << 20 // of all together, as they are stored
 )
 
-// itemBytes is more than the numbers and the framing of one stored item take.
+// itemBytes is an upper bound on the numbers and the framing of one stored item.
 const itemBytes = 24
 
-// RuleBytes is at least what a rule takes when it is stored.
+// RuleBytes is an upper bound on the stored size of an ACL.
 func RuleBytes(r access.Rule) int { return itemBytes + len(r.Principal) + len(r.Host) + len(r.Name) }
 
 func userBytes(name string, credentials []access.Credential) (n int) {
@@ -39,10 +39,10 @@ func quotaBytes(e access.Entity, limits map[string]float64) (n int) {
 	return n + itemBytes + len(e.User.Name) + len(e.ClientID.Name)
 }
 
-// UserBytes is at least what the change of a user takes when it is stored.
+// UserBytes is an upper bound on the stored size of a user change.
 func UserBytes(c access.UserChange) int { return itemBytes + len(c.Name) + userBytes("", c.Set) }
 
-// QuotaBytes is at least what the change of a quota takes when it is stored.
+// QuotaBytes is an upper bound on the stored size of a quota change.
 func QuotaBytes(c access.QuotaChange) int {
 	n := itemBytes + len(c.Entity.User.Name) + len(c.Entity.ClientID.Name) + quotaBytes(access.Entity{}, c.Set)
 	for _, key := range c.Remove {
@@ -51,14 +51,14 @@ func QuotaBytes(c access.QuotaChange) int {
 	return n
 }
 
-// Room is what a table still takes. It checks the changes of one request, and counts those that it lets pass. What only replaces or
-// removes passes in a full table too.
+// Room is the remaining capacity of a table. It validates the changes of one request, and counts those that it accepts. A change
+// that only replaces or removes is accepted even in a full table.
 type Room struct {
 	table                       *Table
 	users, rules, quotas, bytes int
 }
 
-// Room returns the room of the table.
+// Room returns the remaining capacity of the table.
 func (t *Table) Room() *Room {
 	if t == nil {
 		return &Room{}
@@ -91,12 +91,12 @@ func (r *Room) User(c access.UserChange) error {
 	return r.take("users", &r.users, 0, MaxUsers, grows)
 }
 
-// Rule checks a rule that is to be added. Errors: those of CheckRule, fault.PolicyViolation where the table is full.
+// Rule checks an ACL that is to be added. Errors: those of CheckRule, fault.PolicyViolation where the table is full.
 func (r *Room) Rule(rule access.Rule) error {
 	if err := CheckRule(rule); err != nil || r.table.has(rule) {
 		return err
 	}
-	return r.take("rules", &r.rules, 1, MaxRules, RuleBytes(rule))
+	return r.take("ACLs", &r.rules, 1, MaxRules, RuleBytes(rule))
 }
 
 // Quota checks a change. Errors: those of CheckQuota, fault.PolicyViolation where the table is full.
@@ -113,8 +113,8 @@ func (r *Room) take(what string, count *int, more, most, bytes int) error {
 		return fault.New(fault.PolicyViolation, "the cluster has %d %s, and takes no more", *count, what).
 			WithHint("remove those that are not needed")
 	case bytes > 0 && r.bytes+bytes > MaxBytes:
-		return fault.New(fault.PolicyViolation, "users, rules and quotas would take more than %d MiB", MaxBytes>>20).
-			WithHint("remove those that are not needed; one prefixed rule can stand for many")
+		return fault.New(fault.PolicyViolation, "users, ACLs and quotas would take more than %d MiB", MaxBytes>>20).
+			WithHint("remove those that are not needed; one prefixed ACL can stand for many")
 	}
 	*count, r.bytes = *count+more, r.bytes+bytes
 	return nil

@@ -13,7 +13,7 @@ import (
 // wildcard stands for every user, every host, and as a literal name for every resource but subjects.
 const wildcard = "*"
 
-// rule is a rule with its host as an address, which is zero for all hosts.
+// rule is an ACL with its host parsed as an address, which is zero for all hosts.
 type rule struct {
 	access.Rule
 	from netip.Addr
@@ -22,10 +22,11 @@ type rule struct {
 // kinds are the kinds of resources, in the order of grants.
 var kinds = [...]access.Kind{access.Topic, access.Group, access.Cluster, access.TransactionalID, access.Subject}
 
-// grants are the rules of one principal by kind, then by the way in which they are found. Each list is in the order of compareRules.
+// grants are the ACLs of one principal by kind, then by the way in which they are found. Each list is in the order of
+// compareRules.
 type grants [len(kinds)][ways][]*rule
 
-// The ways to find a rule.
+// The ways to find an ACL.
 const (
 	byName   = iota // it is for one name
 	byPrefix        // it is prefixed
@@ -45,7 +46,7 @@ func wayOf(r *access.Rule) int {
 	return byName
 }
 
-// address reads an IP address. All its spellings give the same, and what is none gives the zero one.
+// address parses an IP address. All its spellings give the same value, and an invalid one gives zero.
 func address(host string) netip.Addr {
 	host, _, _ = strings.Cut(host, "%")
 	if host == "" || host == wildcard {
@@ -58,8 +59,8 @@ func address(host string) netip.Addr {
 	return a.Unmap()
 }
 
-// spelled is the one spelling of a host that the table has.
-func spelled(host string) string {
+// canonicalHost returns the spelling of a host that the table stores.
+func canonicalHost(host string) string {
 	if a := address(host); a.IsValid() {
 		return a.String()
 	}
@@ -75,7 +76,7 @@ func compareRules(a, b *access.Rule) int {
 		cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Permission, b.Permission))
 }
 
-// compareLists is 0 for two rules that belong in the same list.
+// compareLists is 0 for two ACLs that belong in the same list.
 func compareLists(a, b *rule) int {
 	return cmp.Or(strings.Compare(a.Principal, b.Principal), cmp.Compare(a.Kind, b.Kind), cmp.Compare(wayOf(&a.Rule), wayOf(&b.Rule)))
 }
@@ -88,7 +89,7 @@ func userOf(principal string) string { return strings.TrimPrefix(principal, acce
 
 func (t *Table) grantsOf(user string) *grants { return getIn(t.grants, shardOf(user), user) }
 
-// has reports whether the table has a rule.
+// has reports whether the table has an ACL.
 func (t *Table) has(r access.Rule) bool {
 	if t == nil || !WellFormed(r) {
 		return false
@@ -97,17 +98,17 @@ func (t *Table) has(r access.Rule) bool {
 	if g == nil {
 		return false
 	}
-	r.Host = spelled(r.Host)
+	r.Host = canonicalHost(r.Host)
 	_, found := search(g[kindAt(r.Kind)][wayOf(&r)], &r)
 	return found
 }
 
-// changeRules adds or removes rules. Each list is copied once, however many of them are for it.
+// changeRules adds or removes ACLs. Each list is copied once, however many of them are for it.
 func (d *draft) changeRules(rules []access.Rule, add bool) {
 	sorted := make([]*rule, 0, len(rules))
 	for _, r := range rules {
 		if WellFormed(r) {
-			r.Host = spelled(r.Host)
+			r.Host = canonicalHost(r.Host)
 			sorted = append(sorted, &rule{r, address(r.Host)})
 		}
 	}
@@ -128,7 +129,7 @@ func (d *draft) changeRules(rules []access.Rule, add bool) {
 	}
 }
 
-// changeList takes sorted rules that belong in one list.
+// changeList takes sorted ACLs that belong in one list.
 func (d *draft) changeList(rules []*rule, add bool) {
 	user, g := userOf(rules[0].Principal), &grants{}
 	if was := d.grantsOf(user); was != nil {
@@ -174,12 +175,12 @@ func (g *grants) empty() bool {
 	return true
 }
 
-// Rules returns the rules that a filter selects, ascending by resource and principal. They are the caller's.
+// Rules returns the ACLs that a filter matches, ascending by resource and principal. The caller owns them.
 func (t *Table) Rules(f access.Filter) []access.Rule {
 	if t == nil {
 		return nil
 	}
-	f.Host = spelled(f.Host)
+	f.Host = canonicalHost(f.Host)
 	var found []*access.Rule
 	if f.Principal != "" {
 		found = t.grantsOf(userOf(f.Principal)).selected(nil, &f)
@@ -215,7 +216,7 @@ func (g *grants) selected(found []*access.Rule, f *access.Filter) []*access.Rule
 	return found
 }
 
-// selects is a filter but for the kind.
+// selects reports whether a filter matches an ACL, ignoring the kind.
 func selects(f *access.Filter, r *access.Rule) bool {
 	switch {
 	case !is(f.Principal, r.Principal) || !is(f.Host, r.Host) || !is(f.Permission, r.Permission) || !is(f.Operation, r.Operation):
@@ -232,7 +233,7 @@ func selects(f *access.Filter, r *access.Rule) bool {
 	return r.Name == f.Name || r.Name == wildcard
 }
 
-// is compares a field of a filter, which selects all where it is zero.
+// is compares a field of a filter; a zero field matches everything.
 func is[T comparable](wanted, have T) bool {
 	var all T
 	return wanted == all || wanted == have

@@ -47,13 +47,13 @@ var examples = Of(nil, said(
 	"allow ann read subject a.>", "deny ann read subject a.secret", "allow ann write subject >", "deny eve write topic -x prefix",
 ), nil)
 
-// Goal: rules mean what they mean in Kafka, and each answer says what decides or what to type. Method: examples.
+// Goal: ACLs mean what they mean in Kafka, and each response says what decides or what to type. Method: examples.
 func TestExamples(t *testing.T) {
 	for _, c := range []struct{ question, reason, command string }{
-		{"ann read topic orders", `allowed by the rule [allow read for user "ann" on topic "orders"]`, ""},
+		{"ann read topic orders", `allowed by the ACL [allow read for user "ann" on topic "orders"]`, ""},
 		{"ann describe topic orders", "[allow read", ""},
-		{"ann describe-configs topic orders", "no rule allows", "allow ann describe-configs topic orders"},
-		{"ann read group orders", `no rule allows read for user "ann" on group "orders"`, "allow ann read group orders"},
+		{"ann describe-configs topic orders", "no ACL allows", "allow ann describe-configs topic orders"},
+		{"ann read group orders", `no ACL allows read for user "ann" on group "orders"`, "allow ann read group orders"},
 		{"ann write topic logs-1", `every topic that begins with "logs-"`, ""},
 		{"ann write topic logs-secret-1", "denied by", "rm ann write topic logs-secret --deny --prefix"},
 		{"ann describe topic logs-secret-1", "allowed", ""},
@@ -61,7 +61,7 @@ func TestExamples(t *testing.T) {
 		{"bob describe group g 10.0.0.1", "from 10.0.0.1", "rm bob all group '*' --deny --host 10.0.0.1"},
 		{"bob describe cluster any ::1%lo", "on the cluster]", ""},
 		{"bob describe cluster any [::0001]", "allowed", ""},
-		{"bob alter cluster any", "no rule", "allow bob alter cluster"},
+		{"bob alter cluster any", "no ACL", "allow bob alter cluster"},
 		{"cid all topic orders", "allowed", ""},
 		{"cid all topic pay", "denied", "rm cid read topic pay --deny"},
 		{"dan read topic orders", `the literal "*" is every topic`, "allow dan read topic orders"},
@@ -69,9 +69,9 @@ func TestExamples(t *testing.T) {
 		{"dan read subject a.b", `">" is every subject`, "allow dan read subject a.b"},
 		{"ann read subject a.b.*", "allowed", ""},
 		{"ann read subject a.*", "denied", "rm ann read subject a.secret --deny"},
-		{"ann read subject *.b", "no rule", "allow ann read subject '*.b'"},
+		{"ann read subject *.b", "no ACL", "allow ann read subject '*.b'"},
 		{"eve read group *", "stands for all", "allow eve read group '*'"},
-		{"eve write topic -xy", "and no rule allows it", "rm --deny --prefix -- eve write topic -x"},
+		{"eve write topic -xy", "and no ACL allows it", "rm --deny --prefix -- eve write topic -x"},
 	} {
 		q := asking(c.question)
 		e := examples.Explain(q)
@@ -86,7 +86,7 @@ func TestExamples(t *testing.T) {
 	} {
 		e := examples.Explain(access.Question{User: "ann", Operation: access.Write, Resource: r})
 		if e.Allowed || e.Command != "" || strings.Contains(e.Reason, "\n") || len(e.Reason) > 1000 {
-			t.Errorf("what no rule can name: %+v", e)
+			t.Errorf("what no ACL can name: %+v", e)
 		}
 	}
 }
@@ -111,7 +111,7 @@ func TestQuoting(t *testing.T) {
 	}
 }
 
-// Goal: filters select as Kafka's do. Method: examples, by the names of the rules.
+// Goal: filters select as Kafka's do. Method: examples, by the names of the ACLs.
 func TestFilters(t *testing.T) {
 	for want, f := range map[string]access.Filter{
 		"* logs- logs-secret":      {Kind: access.Topic, Name: "logs-secret-1", Pattern: access.Matching},
@@ -135,7 +135,7 @@ func TestFilters(t *testing.T) {
 	}
 }
 
-// crowdRules are 50 rules for each of so many users.
+// crowdRules are 50 ACLs for each of so many users.
 func crowdRules(users int) (rules []access.Rule) {
 	for u := range users {
 		for i := range 50 {
@@ -205,7 +205,7 @@ func BenchmarkAllows(b *testing.B) {
 	}
 }
 
-// BenchmarkOneByOne makes a table of 1,000 users with 50 rules each, by a change for each rule.
+// BenchmarkOneByOne makes a table of 1,000 users with 50 ACLs each, by a change for each ACL.
 func BenchmarkOneByOne(b *testing.B) {
 	rules := crowdRules(1000)
 	b.ReportAllocs()

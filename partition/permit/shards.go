@@ -61,7 +61,7 @@ func putIn[K comparable, V any](s *shards[K, V], shared shards[K, V], at uint8, 
 	}
 }
 
-// valuesIn goes over all of them, in no order.
+// valuesIn iterates over all values, in no order.
 func valuesIn[K comparable, V any](s shards[K, V]) iter.Seq[*V] {
 	return func(yield func(*V) bool) {
 		if s.all == nil {

@@ -2,12 +2,12 @@ package permit
 
 import "github.com/millstream-io/millstream/proto/access"
 
-// Table is the users, rules and quotas of a cluster. It is immutable and safe for concurrent use. The nil Table is empty: its
+// Table is the users, ACLs and quotas of a cluster. It is immutable and safe for concurrent use. The nil Table is empty: its
 // methods may be called.
 type Table struct {
 	users     shards[string, User]
 	grants    shards[string, grants] // by the name of a user, and "*"
-	everybody *grants                // those of "*" again, which every question needs
+	everybody *grants                // those of "*" again, which every request needs
 	quotas    shards[access.Entity, access.Quota]
 	rules     int
 	bytes     int // about what all of it takes when it is stored
@@ -16,14 +16,14 @@ type Table struct {
 // Change is what With does, in the order of the fields.
 type Change struct {
 	Users  []access.UserChange
-	Life   uint64 // of the users that it makes: not 0, and another than ever before
+	Life   uint64 // incarnation of the users that it creates: not 0, and never used before
 	Remove []access.Rule
 	Add    []access.Rule
 	Quotas []access.QuotaChange
 }
 
-// With returns the table after a change: t itself where nothing changes, nil where nothing is left. To add what is there, or to
-// remove what is not, does nothing. The bytes of credentials belong to the table from then on.
+// With returns the table after a change: t itself where nothing changes, nil where nothing is left. Adding an existing item, or
+// removing a missing one, does nothing. The bytes of credentials belong to the table from then on.
 func (t *Table) With(c Change) *Table {
 	d := &draft{}
 	if t != nil {
@@ -40,7 +40,7 @@ func (t *Table) With(c Change) *Table {
 	return d.done(t)
 }
 
-// Of makes the table whose lists these are, nil of empty ones. The bytes of credentials belong to it from then on.
+// Of builds a table from these lists, nil if all are empty. The table owns the bytes of credentials from then on.
 func Of(users []*User, rules []access.Rule, quotas []access.Quota) *Table {
 	d := &draft{}
 	for _, u := range users {
@@ -53,7 +53,7 @@ func Of(users []*User, rules []access.Rule, quotas []access.Quota) *Table {
 	return d.done(nil)
 }
 
-// Counts says how many users, rules and quotas there are.
+// Counts says how many users, ACLs and quotas there are.
 func (t *Table) Counts() (users, rules, quotas int) {
 	if t == nil {
 		return 0, 0, 0
@@ -61,7 +61,7 @@ func (t *Table) Counts() (users, rules, quotas int) {
 	return t.users.count, t.rules, t.quotas.count
 }
 
-// done returns what has become of t.
+// done returns the resulting table: t itself if nothing has changed.
 func (d *draft) done(t *Table) *Table {
 	switch {
 	case d.Table == d.shared:
@@ -74,7 +74,7 @@ func (d *draft) done(t *Table) *Table {
 	return &next
 }
 
-// draft is a table that nobody has seen yet, and the one that it began as.
+// draft is an unpublished table, and the table that it was copied from.
 type draft struct {
 	Table
 	shared Table

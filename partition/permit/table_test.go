@@ -18,8 +18,8 @@ func credential(m access.Mechanism, salt string) access.Credential {
 	return access.Credential{Mechanism: m, Iterations: access.MinIterations, Salt: []byte(salt), StoredKey: key, ServerKey: key}
 }
 
-// Goal: a user keeps one life through new passwords, goes with the last, and has another life when made anew; printing one shows no
-// key. Method: one user through these changes.
+// Goal: a user keeps one incarnation through new passwords, goes with the last, and has another incarnation when made anew;
+// printing one shows no key. Method: one user through these changes.
 func TestUsers(t *testing.T) {
 	short, long := credential(access.ScramSHA256, "pepper"), credential(access.ScramSHA512, "pepper")
 	change := func(table *Table, life uint64, set []access.Credential, remove ...access.Mechanism) *Table {
@@ -73,8 +73,8 @@ func TestLimit(t *testing.T) {
 	}
 }
 
-// Goal: what has no meaning, or would garble a log, is refused with its code and a hint. Method: break one thing of a good rule, user
-// or quota; the unbroken ones are the control.
+// Goal: what has no meaning, or would garble a log, is rejected with its code and a hint. Method: break one thing of a good ACL,
+// user or quota; the unbroken ones are the control.
 func TestRefusals(t *testing.T) {
 	type (
 		r = access.Rule

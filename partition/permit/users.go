@@ -8,13 +8,13 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// Admin is the user whose password is in the configuration of a member, and never in the table.
+// Admin is the user whose password is in the configuration of a node, and never in the table.
 const Admin = "admin"
 
-// User is somebody who has a password. It is immutable.
+// User is a principal with a password. It is immutable.
 type User struct {
 	Name        string
-	Life        uint64              // not 0; another one when a name is made anew
+	Life        uint64              // incarnation: not 0, and different when the name is recreated
 	Credentials []access.Credential // at least one, ascending by mechanism
 }
 

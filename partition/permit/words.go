@@ -7,10 +7,10 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// Words is a rule as `millstream acl allow` and `deny` take it, safe to paste into a shell.
+// Words formats an ACL as arguments of `millstream acl allow` and `deny`, safe to paste into a shell.
 func Words(r access.Rule) string { return wordsOf(r) }
 
-// Removal is the command line that removes a rule.
+// Removal is the command line that removes an ACL.
 func Removal(r access.Rule) string {
 	if r.Permission == access.Deny {
 		return "millstream acl rm " + wordsOf(r, "--deny")
@@ -44,7 +44,8 @@ func Arguments(words []string, options ...string) string {
 	return strings.Join(line, " ")
 }
 
-// Quoted makes one word of a shell. A backslash stands outside the quotes too, because not every shell leaves it alone inside.
+// Quoted quotes a string as one shell word. A backslash is written outside the quotes, because some shells interpret it inside
+// them.
 func Quoted(word string) string {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.,:/@+"
 	if word != "" && strings.Trim(word, plain) == "" {

@@ -11,11 +11,11 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Aborts lists the aborted transactions of a partition. A value never changes, so it may be shared without a copy: the
-// table only appends behind what it has given away. The zero value lists none.
+// Aborts lists the aborted transactions of a partition. A value never changes, so it may be shared without a copy: the table only
+// appends after the part that it has shared. The zero value lists none.
 type Aborts struct{ list []abort } // in the order of their markers
 
-// abort is an aborted transaction. No transaction behind it in the list begins below stable, which ends a search.
+// abort is an aborted transaction. No transaction after it in the list begins below stable, which ends a search.
 type abort struct {
 	record.Aborted
 	stable record.Offset
@@ -42,13 +42,14 @@ func (a Aborts) In(from, to record.Offset) []record.Aborted {
 	return found
 }
 
-// reaching is the index of the first transaction whose marker lies at or behind an offset.
+// reaching is the index of the first transaction whose marker is at or after an offset.
 func (a Aborts) reaching(offset record.Offset) int {
 	return sort.Search(len(a.list), func(i int) bool { return a.list[i].Last >= offset })
 }
 
-// append encodes the list, which may be long, as varints: the count, then for each the producer, how far its marker is behind
-// the one before, how far it begins before its marker, and how far stable is before the offset behind that.
+// append encodes the list, which may be long, as varints: the count, then for each transaction the producer id, the distance of
+// its marker from the previous marker, the distance from its first offset to its marker, and the distance from stable to the
+// offset after its marker.
 func (a Aborts) append(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(len(a.list)))
 	last := record.Offset(0)
@@ -62,12 +63,12 @@ func (a Aborts) append(b []byte) []byte {
 	return b
 }
 
-// decodeAborts reads what append wrote, and returns what is behind it. Error: fault.CorruptRecord.
+// decodeAborts reads what append wrote, and returns the remaining bytes. Error: fault.CorruptRecord.
 func decodeAborts(b []byte) (a Aborts, rest []byte, err error) {
 	next := func(least, most int64) int64 {
 		v, n := binary.Uvarint(b)
 		if err != nil || n <= 0 || n > 1 && b[n-1] == 0 || v > math.MaxInt64 || int64(v) < least || int64(v) > most {
-			err = fault.New(fault.CorruptRecord, "producer snapshot is damaged behind %d aborted transactions", len(a.list))
+			err = fault.New(fault.CorruptRecord, "producer snapshot is damaged after %d aborted transactions", len(a.list))
 			return 0
 		}
 		b = b[n:]

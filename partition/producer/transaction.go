@@ -8,19 +8,20 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// MaxOpen bounds the open transactions of a partition, whose producers are never forgotten. MaxAborted bounds the aborted
-// ones that still have records in its log: 32 MB of memory, and about 5 MB of a snapshot. At either no further one begins.
+// MaxOpen bounds the open transactions of a partition, whose producers are never forgotten. MaxAborted bounds the aborted ones
+// that still have records in its log: 32 MB of memory, and about 5 MB of a snapshot. At either limit no further transaction
+// begins.
 const (
 	MaxOpen    = MaxProducers / 2
 	MaxAborted = 1 << 20
 )
 
-// transacting is what transactions add to a producer. It outlives the producer's epochs.
+// transacting is the transaction state of a producer. It outlives the producer's epochs.
 type transacting struct {
 	ever        bool // it has written a transactional batch or a marker; else the rest is zero
 	open        bool
 	first       record.Offset // of the open transaction
-	coordinator record.Epoch  // the highest that has written a marker, or record.NoEpoch
+	coordinator record.Epoch  // the highest coordinator epoch that has written a marker, or record.NoEpoch
 }
 
 // opened is a transaction without a marker.
@@ -55,16 +56,16 @@ func (s *State) ForgetAborted(below record.Offset) {
 	}
 }
 
-// Continues reports whether a transactional batch belongs to a transaction that is open here, pending entries counted.
-// Any other would begin one, of which the coordinator has to know first.
+// Continues reports whether a transactional batch belongs to a transaction that is open in this partition, counting pending
+// entries. Any other batch would begin a transaction, which the coordinator must know of first.
 func (s *State) Continues(b record.Batch) bool {
 	p, _ := s.get(b.ProducerID())
 	return p.txn.open && p.epoch == b.ProducerEpoch()
 }
 
-// CheckBegin says whether a producer may begin a transaction. Errors: fault.ThrottlingQuotaExceeded at MaxOpen,
-// fault.PolicyViolation at MaxAborted, fault.ConcurrentTransactions while the one of an older epoch is open. That one asks
-// for another try: the marker may have gone to a newer leader, of whom this one has not heard.
+// CheckBegin checks whether a producer may begin a transaction. Errors: fault.ThrottlingQuotaExceeded at MaxOpen,
+// fault.PolicyViolation at MaxAborted, fault.ConcurrentTransactions while a transaction of an older epoch is open. The last is
+// retriable: the marker may have gone to a newer leader that this one does not know of.
 func (s *State) CheckBegin(id record.ProducerID) error {
 	switch p, _ := s.get(id); {
 	case p.txn.open:
@@ -80,12 +81,12 @@ func (s *State) CheckBegin(id record.ProducerID) error {
 	return nil
 }
 
-// CheckMarker says whether a marker may be appended. One that has had its effect must not be: then done is true, and index is
-// an entry at or behind the one that did it, 0 where that came from a snapshot. Errors: fault.InvalidProducerEpoch,
-// fault.TransactionCoordinatorFenced, and by hand fault.InvalidTransactionState.
+// CheckMarker checks whether a marker may be appended. A marker that has already taken effect must not be: then done is true, and
+// index is an entry at or after the original marker, or 0 if that came from a snapshot. Errors: fault.InvalidProducerEpoch,
+// fault.TransactionCoordinatorFenced, and with byHand fault.InvalidTransactionState.
 //
-// Only a bumped marker can be known for a repetition. Any other is appended even where nothing is open: that it is committed
-// proves that this table was the newest.
+// Only a marker with a bumped epoch can be recognized as a duplicate. Any other marker is appended even if no transaction is
+// open: its commit proves that this table was current.
 func (s *State) CheckMarker(m record.Marker, byHand bool) (index uint64, done bool, err error) {
 	p, known := s.get(m.Producer)
 	repeated := known && m.Bumped && m.Epoch == p.epoch
@@ -106,10 +107,10 @@ func (s *State) CheckMarker(m record.Marker, byHand bool) (index uint64, done bo
 	return 0, false, nil
 }
 
-// transact notes what a batch means for the transaction of its producer.
+// transact updates the transaction state of a batch's producer.
 //
-// Log compaction empties only what has been decided, and a marker only when nothing aborted is left in front of it. So an
-// emptied batch opens nothing, and an emptied marker ends a transaction as a commit does. aborted is true for any other abort.
+// Log compaction empties only decided batches, and a marker only when no aborted record is left before it. So an emptied batch
+// opens no transaction, and an emptied marker ends a transaction like a commit. aborted is true for any other abort.
 func (t *transacting) transact(b record.Batch) (aborted bool) {
 	if !t.ever {
 		*t = transacting{ever: true, coordinator: record.NoEpoch}
@@ -126,13 +127,13 @@ func (t *transacting) transact(b record.Batch) (aborted bool) {
 	}
 	m, err := b.Marker()
 	if err != nil {
-		return true // nobody has said that it is committed
+		return true // not known to be a commit
 	}
 	t.coordinator = max(t.coordinator, m.CoordinatorEpoch)
 	return !m.Commit
 }
 
-// track keeps the lists of open and of aborted transactions behind a committed batch.
+// track updates the lists of open and of aborted transactions after a committed batch.
 func (s *State) track(b record.Batch, before, after transacting, aborted bool) {
 	switch {
 	case !before.open && after.open:

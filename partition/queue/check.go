@@ -22,7 +22,7 @@ const (
 	MaxClientBytes = 160 << 10
 )
 
-// CheckName refuses what JetStream does not take as the name of a consumer, and control characters. Error: fault.InvalidConfig.
+// CheckName rejects names that JetStream does not accept for a consumer, and control characters. Error: fault.InvalidConfig.
 func CheckName(name string) error {
 	odd := func(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune(`.*>/\`, r) }
 	if name == "" || len(name) > MaxNameBytes || strings.ContainsFunc(name, odd) {
@@ -32,7 +32,7 @@ func CheckName(name string) error {
 	return nil
 }
 
-// WithDefaults returns the settings with defaults for what is zero. With a Backoff, AckWait is its first.
+// WithDefaults returns the settings with defaults for zero values. With a Backoff, AckWait is its first element.
 func (c Config) WithDefaults() Config {
 	if len(c.Backoff) > 0 {
 		c.AckWait = c.Backoff[0]
@@ -43,7 +43,7 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Validate names all that is wrong with the settings. Error: fault.InvalidConfig.
+// Validate reports all problems of the settings. Error: fault.InvalidConfig.
 func (c Config) Validate() error {
 	var wrong []string
 	check := func(ok bool, format string, args ...any) {
@@ -105,7 +105,7 @@ func (c Config) Equal(o Config) bool {
 		c.MaxWaiting == o.MaxWaiting && c.Idle == o.Idle && bytes.Equal(c.Client, o.Client)
 }
 
-// CheckUpdate refuses new settings that change what never changes. Error: fault.InvalidConfig.
+// CheckUpdate rejects new settings that change an immutable one. Error: fault.InvalidConfig.
 func (c Config) CheckUpdate(to Config) error {
 	if what := c.fixed(to); what != "" {
 		return fault.New(fault.InvalidConfig, "%s can not be updated", what).WithHint("delete the queue and make it again")
@@ -113,7 +113,7 @@ func (c Config) CheckUpdate(to Config) error {
 	return nil
 }
 
-// fixed names, in JetStream's words, a setting that differs and never changes.
+// fixed returns the JetStream name of an immutable setting that differs.
 func (c Config) fixed(o Config) string {
 	switch {
 	case c.Start != o.Start:
@@ -134,8 +134,8 @@ func sameSet(a, b []string) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
-// wait is how long the delivery of this number waits for its acknowledgement. Time must pass between two deliveries, or one
-// moment could hand a record to every taker.
+// wait returns the ack wait for the delivery with this count. It is never zero; otherwise a record could be delivered to every
+// waiting take at the same instant.
 func (c *Config) wait(count int32) time.Duration {
 	wait := c.AckWait
 	if len(c.Backoff) > 0 {

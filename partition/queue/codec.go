@@ -11,8 +11,8 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// rowVersion is the first byte of every value. Signed varints follow; a text has its length in front, a list its count, and
-// a time is seconds and nanoseconds since 1970.
+// rowVersion is the first byte of every value. Signed varints follow; a string has its length in front, a list its count, and a
+// time is seconds and nanoseconds since 1970.
 const rowVersion = 1
 
 const nanosPerMs = int64(time.Millisecond)
@@ -97,8 +97,8 @@ func (q *Queue) decodeChosen(r *reader) {
 	q.unsaved.chosenRows++
 }
 
-// encode writes the page's ledger, and of each note its count and stage in one number, then how its offset, sequence and times
-// differ from the note before: five bytes, as a rule. Times are in ms, and due is rounded up.
+// encode writes the page's ledger, then for each pending record its count and stage in one number, and the deltas of its offset,
+// sequence and times from the previous record: usually five bytes. Times are in ms, and due is rounded up.
 func (p *page) encode() []byte {
 	b := appendNumbers(append(make([]byte, 0, 32+6*len(p.notes)), rowVersion), int64(p.ledger.kind))
 	var offset, before, since, due int64
@@ -136,8 +136,8 @@ func (q *Queue) decodePage(r *reader, id int) {
 		r.fail()
 	}
 	// Rows come in the order of their numbers.
-	q.book.slots = append(q.book.slots, make([]slot, id+1-len(q.book.slots))...)
-	q.book.slots[id] = slot{page: p, saved: true}
+	q.pageTable.slots = append(q.pageTable.slots, make([]slot, id+1-len(q.pageTable.slots))...)
+	q.pageTable.slots[id] = slot{page: p, saved: true}
 	p.ledger.pages = append(p.ledger.pages, p)
 	p.ledger.count += len(p.notes)
 }
@@ -161,7 +161,7 @@ func (q *Queue) decodeRow(row state.StateRow) error {
 		q.decodePositions(r)
 	case number == int64(q.unsaved.chosenRows) && row.Key[0] == keyChosen:
 		q.decodeChosen(r)
-	case number >= 0 && number < mostPages && row.Key[0] == keyPage:
+	case number >= 0 && number < maxPages && row.Key[0] == keyPage:
 		q.decodePage(r, int(number))
 	default:
 		r.fail()
@@ -172,7 +172,7 @@ func (q *Queue) decodeRow(row state.StateRow) error {
 	return nil
 }
 
-// reader reads a value. Once something is wrong, all the rest reads as zero.
+// reader decodes a value. After an error, all further reads return zero.
 type reader struct {
 	rest   []byte
 	failed bool

@@ -7,23 +7,23 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Acks says what ends a delivery.
+// Acks is the acknowledgement policy.
 type Acks uint8
 
-// The ways to acknowledge.
+// The acknowledgement policies.
 const (
 	AckEach Acks = iota // each record by itself
 	AckUpTo             // an acknowledgement counts for all earlier records too
 	AckNone             // a record is done when it is delivered
 )
 
-// Start says where a new queue begins.
+// Start is the deliver policy: where a new queue begins.
 type Start uint8
 
-// The places to begin.
+// The deliver policies.
 const (
 	StartFirst          Start = iota // at the oldest record
-	StartNew                         // behind the newest
+	StartNew                         // after the newest
 	StartLast                        // at the newest that passes the filters
 	StartLastPerSubject              // with the newest of each subject, then all that follow
 	StartOffset                      // at Config.StartOffset
@@ -37,7 +37,7 @@ const (
 	DefaultMaxWaiting = 512
 )
 
-// Config is what a queue is made with. Zero values are the defaults. Acks, the start and Transient never change.
+// Config is the settings of a queue. Zero values are the defaults. Acks, the start and Transient never change.
 type Config struct {
 	Filters []string // subjects with wildcards, which do not overlap; none: all records
 
@@ -46,16 +46,16 @@ type Config struct {
 	StartTime   time.Time
 
 	Acks          Acks
-	AckWait       time.Duration   // after which a record that is out is delivered again
+	AckWait       time.Duration   // after which an unacknowledged record is redelivered
 	Backoff       []time.Duration // instead of AckWait, by the number of the delivery; the last one repeats
 	MaxDeliveries int             // after which a record is given up; 0: never
-	DeadLetters   string          // the topic that gets a copy of what is given up; empty: none
-	MaxOut        int             // records that may be out at one time; -1: as many as the engine allows
+	DeadLetters   string          // the dead-letter topic; empty: none
+	MaxOut        int             // limit on unacknowledged records; -1: the engine's limit
 	MaxWaiting    int             // takes that may wait at one time
 
 	PausedUntil time.Time     // nothing is delivered before
-	Idle        time.Duration // the queue is deleted when nobody has used it for so long; 0: never
+	Idle        time.Duration // the queue is deleted after being unused for this long; 0: never
 	Transient   bool          // it has no rows, and ends with the term of the partition's leader
 
-	Client json.RawMessage `json:",omitempty"` // what a client has set and the engine has no use for
+	Client json.RawMessage `json:",omitempty"` // client settings that the engine stores but does not use
 }

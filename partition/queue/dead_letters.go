@@ -11,8 +11,9 @@ import (
 // MaxReasonBytes is how much of Settlement.Reason a dead letter gets.
 const MaxReasonBytes = 256
 
-// mostReasons is how many dead letters may wait with a worker's reason. More get ReasonRejected, so that the rows stay small.
-const mostReasons = 16 << 10
+// maxReasons is how many pending dead letters may keep a worker's reason. Further ones get ReasonRejected, so that the rows stay
+// small.
+const maxReasons = 16 << 10
 
 // The reasons of dead letters for which no worker has given one.
 const (
@@ -30,30 +31,30 @@ type DeadLetter struct {
 	Reason     string
 }
 
-// letters is how the writing of dead letters goes.
-type letters struct {
-	underWay bool
+// deadLetterWrites is the state of writing dead letters.
+type deadLetterWrites struct {
+	inFlight bool
 	failure  string
 	delay    time.Duration
 	retryAt  time.Time
 }
 
-// DeadLetters returns at most limit records to copy now, by offset. After any, it returns none until Copied is called. Ask
-// after every call that takes a time. Until they are copied they count as out, so a queue whose dead letters cannot be
-// written stops at MaxOut.
+// DeadLetters returns at most limit records to copy now, by offset. Once it has returned any, it returns none until Copied is
+// called. Call it after every method that takes a time. The records count as unacknowledged until they are copied, so a queue
+// whose dead letters cannot be written stops at MaxOut.
 func (q *Queue) DeadLetters(now time.Time, limit int) (due []DeadLetter) {
-	if q.dying.count == 0 || q.letters.underWay || now.Before(q.letters.retryAt) {
+	if q.dying.count == 0 || q.letters.inFlight || now.Before(q.letters.retryAt) {
 		return nil
 	}
 	for _, n := range q.dying.appendFirst(nil, limit) {
 		due = append(due, DeadLetter{Offset: n.offset, Deliveries: int(n.count), Reason: n.words})
 	}
-	q.letters.underWay = len(due) > 0
+	q.letters.inFlight = len(due) > 0
 	return due
 }
 
-// Copied answers DeadLetters: the copies of these are durable, or the log has the records no more. The others come again,
-// after a pause if there is an error.
+// Copied reports the result of DeadLetters: the copies of these records are durable, or the records are no longer in the log. The
+// others are returned again, after a backoff if there is an error.
 func (q *Queue) Copied(now time.Time, written []record.Offset, err error) {
 	for _, offset := range written {
 		if n := q.dying.find(offset); n != nil {
@@ -62,11 +63,11 @@ func (q *Queue) Copied(now time.Time, written []record.Offset, err error) {
 		}
 	}
 	if err == nil {
-		q.letters = letters{}
+		q.letters = deadLetterWrites{}
 		return
 	}
 	delay := deadLetterBackoff.Next(q.letters.delay)
-	q.letters = letters{failure: err.Error(), delay: delay, retryAt: now.Add(delay)}
+	q.letters = deadLetterWrites{failure: err.Error(), delay: delay, retryAt: now.Add(delay)}
 }
 
 func (q *Queue) exhausted(n *note) bool {
@@ -77,7 +78,7 @@ func (q *Queue) exhaust(now time.Time, n *note) {
 	if q.cfg.DeadLetters == "" {
 		q.keep(now, n)
 	} else {
-		q.condemn(n, ReasonExhausted)
+		q.markDead(n, ReasonExhausted)
 	}
 }
 
@@ -86,21 +87,21 @@ func (q *Queue) reject(now time.Time, n *note, reason string) {
 	case q.cfg.DeadLetters == "":
 		q.givenUp++
 		q.finish(now, n)
-	case reason == "" || q.dying.count >= mostReasons:
-		q.condemn(n, ReasonRejected)
+	case reason == "" || q.dying.count >= maxReasons:
+		q.markDead(n, ReasonRejected)
 	default:
-		q.condemn(n, strings.Clone(strings.ToValidUTF8(reason[:min(len(reason), MaxReasonBytes)], "")))
+		q.markDead(n, strings.Clone(strings.ToValidUTF8(reason[:min(len(reason), MaxReasonBytes)], "")))
 	}
 }
 
-func (q *Queue) condemn(n *note, reason string) {
+func (q *Queue) markDead(n *note, reason string) {
 	q.erase(n)
 	q.enter(&q.dying, n)
 	q.schedule(n, dying, 0)
 	n.words = reason
 }
 
-// keep gives up a record of which there will be no copy.
+// keep gives up a record without a dead letter.
 func (q *Queue) keep(now time.Time, n *note) {
 	q.givenUp++
 	if !q.retaining || q.kept.count >= MostKept {

@@ -10,8 +10,8 @@ import (
 // MostOldest bounds Description.Oldest.
 const MostOldest = 10_000
 
-// Hold returns why Take would hand out nothing, or NotHeld. The queue knows nothing of transactions: where it says HeldEmpty,
-// the stream may know better.
+// Hold returns why Take would deliver nothing, or NotHeld. The queue knows nothing of transactions: where it says HeldEmpty, the
+// stream may know better.
 func (q *Queue) Hold(now time.Time) Hold {
 	switch {
 	case q.Ready(now):
@@ -30,8 +30,8 @@ func (q *Queue) Hold(now time.Time) Hold {
 
 func (q *Queue) lettersFail() bool { return q.dying.count > 0 && q.letters.failure != "" }
 
-// Describe tells of the queue, and lists so many of the oldest records that are not done. Name, Waiting and Bound are left
-// to the caller. A queue that could deliver is HeldNoTaker, since who waits would have been served. Config is read-only.
+// Describe describes the queue, and lists the given number of its oldest unfinished records. The caller fills in Name, Waiting
+// and Bound. A queue that could deliver is HeldNoTaker, since a waiting take would have been served. Config is read-only.
 func (q *Queue) Describe(now time.Time, oldest int) Description {
 	hold := q.Hold(now)
 	d := Description{

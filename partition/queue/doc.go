@@ -1,21 +1,23 @@
-// Package queue is the core of one queue on one partition: which records are out, until when, and which are done.
+// Package queue is the core of one queue (a JetStream consumer) on one partition. It tracks which records are out (delivered and
+// unacknowledged), until when, and which are done.
 //
-// A cursor walks over the records of a Source. What it has passed is done, unless the queue has a note of it:
+// A cursor walks over the records of a Source. A record that it has passed is done, unless the queue has a note for it:
 //
 //	cursor ─┬────────────→ Take → held ── Ack ─────────────────────────────→ done
 //	        └→ delayed ──→  ↑      ├ ack wait over, Later, Unsent → ready ─┐   ↑
 //	                        └──────┼───────────────────────────────────────┘   │
 //	                               └ Reject, MaxDeliveries → DeadLetters → Copied
 //
-// The notes lie in pages, by offset, and each page is a row. Two more rows have the settings and the positions.
+// Notes are stored in pages, by offset, and each page is a row. Two more rows hold the settings and the cursor and floor offsets.
 //
 // Invariants:
-//   - A record that is held is not delivered again before its wait is over or its holder has given it back.
-//   - The rows of all calls of Changes so far are the whole queue. A queue restored from them may deliver again what was
-//     done since, and never leaves out a record.
+//   - A held record is not redelivered before its ack wait has expired or its holder has returned it.
+//   - The rows from all calls of Changes so far are the whole queue. A queue restored from them may redeliver records that were
+//     done since, but never skips a record.
 //   - A record that is given up is done only when its dead letter is written, if the queue has a topic for them.
-//   - Whatever can happen without a call happens at NextTick.
-//   - Taking and settling a record cost O(log n) of what is out. New, Restore, Update, Resync, Reset and Cut look at all of it.
+//   - All time-driven changes happen at NextTick.
+//   - Taking and settling a record cost O(log n) in the number of records that are out. New, Restore, Update, Resync, Reset and
+//     Cut visit all of them.
 //
 // It must not do I/O and reads no clock. One goroutine at a time uses a Queue.
 package queue

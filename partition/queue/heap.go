@@ -1,8 +1,8 @@
 package queue
 
-// heap has its least note on top: by offset, or by due time and then offset. Notes know their place in it.
+// heap is a min-heap of notes: by offset, or by due time and then offset. Each note stores its index in the heap.
 //
-// Most notes come in order, since they wait equally long. Those stand in a line, where nothing has to be sorted.
+// Most notes arrive in order, since they wait equally long. Those go into a linked list, the line, which needs no sorting.
 type heap struct {
 	notes      []*note
 	head, tail *note // of the line
@@ -10,7 +10,7 @@ type heap struct {
 	byDue      bool
 }
 
-// inLine is note.at for one that stands in the line.
+// inLine is note.at for a note in the line.
 const inLine = -1
 
 // roomyHeap is the capacity above which an empty heap gives its memory back.
@@ -25,7 +25,7 @@ func (h *heap) top() *note {
 
 func (h *heap) push(n *note) {
 	h.count++
-	if late := h.tail; late != nil && h.less(n, late) { // one that waits for long must not close the line to all others
+	if late := h.tail; late != nil && h.less(n, late) { // a note with a late due time must not keep all others out of the line
 		h.leaveLine(late)
 		h.sortIn(late)
 	}

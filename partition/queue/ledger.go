@@ -7,16 +7,16 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// pageNotes is the most notes of a page. Two neighbours never both have a quarter of it or less, so few records that stay out
-// for long need few rows, however far apart they lie.
+// pageNotes is the maximum number of notes in a page. Two adjacent pages are never both a quarter full or less, so a few
+// long-pending records need few rows, however far apart they are.
 const pageNotes = 512
 
-// ledger is notes in the order of their offsets.
+// ledger is a list of notes in offset order.
 type ledger struct {
-	book  *book
-	kind  byte
-	pages []*page // none is empty
-	count int
+	pageTable *pageTable
+	kind      byte
+	pages     []*page // none is empty
+	count     int
 }
 
 // page is a run of notes, and one row.
@@ -26,9 +26,9 @@ type page struct {
 	notes  []*note
 }
 
-// book gives pages their numbers, and knows which rows are behind. Numbers are used again, so a busy queue writes the same
-// few keys.
-type book struct {
+// pageTable numbers the pages, and tracks which of their rows are dirty. Numbers are reused, so a busy queue writes the same few
+// keys.
+type pageTable struct {
 	slots []slot
 	free  []int
 	dirty []int
@@ -39,7 +39,7 @@ type slot struct {
 	dirty, saved bool
 }
 
-func (b *book) open(l *ledger) *page {
+func (b *pageTable) open(l *ledger) *page {
 	p := &page{ledger: l, id: len(b.slots)}
 	if last := len(b.free) - 1; last >= 0 {
 		p.id, b.free = b.free[last], b.free[:last]
@@ -51,13 +51,13 @@ func (b *book) open(l *ledger) *page {
 	return p
 }
 
-func (b *book) close(p *page) {
+func (b *pageTable) close(p *page) {
 	b.slots[p.id].page = nil
 	b.free = append(b.free, p.id)
 	b.touch(p.id)
 }
 
-func (b *book) touch(id int) {
+func (b *pageTable) touch(id int) {
 	if s := &b.slots[id]; !s.dirty {
 		s.dirty, b.dirty = true, append(b.dirty, id)
 	}
@@ -70,7 +70,7 @@ func (l *ledger) first() *note {
 	return l.pages[0].notes[0]
 }
 
-// notes returns all in a slice of their own, so the ledger may change while the caller walks it.
+// notes returns all notes in a new slice, so the ledger may change while the caller iterates.
 func (l *ledger) notes() []*note { return l.appendFirst(nil, l.count) }
 
 func (l *ledger) appendFirst(to []*note, n int) []*note {
@@ -125,7 +125,7 @@ func (l *ledger) insert(n *note) {
 		return
 	}
 	p.notes, n.page = slices.Insert(p.notes, i, n), p
-	l.book.touch(p.id)
+	l.pageTable.touch(p.id)
 	if len(p.notes) > pageNotes {
 		l.addPage(at+1, p.notes[pageNotes/2:]...)
 		p.notes = slices.Delete(p.notes, pageNotes/2, len(p.notes))
@@ -133,7 +133,7 @@ func (l *ledger) insert(n *note) {
 }
 
 func (l *ledger) addPage(at int, notes ...*note) {
-	p := l.book.open(l)
+	p := l.pageTable.open(l)
 	p.adopt(notes)
 	l.pages = slices.Insert(l.pages, at, p)
 }
@@ -148,7 +148,7 @@ func (p *page) adopt(notes []*note) {
 func (l *ledger) remove(n *note) {
 	p := n.page
 	l.count--
-	l.book.touch(p.id)
+	l.pageTable.touch(p.id)
 	if len(p.notes) == 1 {
 		at := l.pageOf(n.offset)
 		l.dropPage(at)
@@ -167,17 +167,17 @@ func (l *ledger) remove(n *note) {
 	}
 }
 
-// join makes one page of the one at an index and the next, if they are small.
+// join merges the page at an index with the next, if both are small.
 func (l *ledger) join(at int) {
 	if at < 0 || at+1 >= len(l.pages) || len(l.pages[at].notes)+len(l.pages[at+1].notes) > pageNotes/2 {
 		return
 	}
 	l.pages[at].adopt(l.pages[at+1].notes)
-	l.book.touch(l.pages[at].id)
+	l.pageTable.touch(l.pages[at].id)
 	l.dropPage(at + 1)
 }
 
 func (l *ledger) dropPage(at int) {
-	l.book.close(l.pages[at])
+	l.pageTable.close(l.pages[at])
 	l.pages = slices.Delete(l.pages, at, at+1)
 }

@@ -6,28 +6,28 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Delivery is one handing out of a record.
+// Delivery is one delivery of a record.
 type Delivery struct {
 	Offset   record.Offset
 	Count    int    // how often the record was delivered, this time included
 	Sequence uint64 // counts all deliveries of the queue, from 1
-	Pending  int64  // records that the queue had not delivered yet, behind this one
+	Pending  int64  // records that the queue had not delivered yet, after this one
 }
 
-// Outcome is what a worker says of a record that it has got.
+// Outcome is a worker's acknowledgement of a delivered record.
 type Outcome uint8
 
 // The outcomes.
 const (
 	Ack     Outcome = iota // it is done
 	Later                  // deliver it again, after Settlement.Delay
-	Working                // its wait for an acknowledgement begins again
+	Working                // restart its ack wait
 	Reject                 // give it up now: a dead letter
-	Unsent                 // nobody got it: deliver it again at once, and do not count this time
+	Unsent                 // no worker received it: redeliver it at once, and do not count this delivery
 )
 
-// Settlement is the outcome of one record. One of a record that is done, or that the stream does not have, changes nothing,
-// but that an Ack under AckUpTo still counts for the earlier ones.
+// Settlement is the outcome of one record. For a record that is done, or not in the stream, it changes nothing, except that an
+// Ack under AckUpTo still covers the earlier records.
 type Settlement struct {
 	Offset  record.Offset
 	Outcome Outcome
@@ -37,9 +37,9 @@ type Settlement struct {
 	Count int
 }
 
-// Position is a place in a queue.
+// Position is a point in a queue: an offset and a delivery sequence.
 type Position struct {
-	Next     record.Offset // the offset behind it, which is JetStream's stream sequence
+	Next     record.Offset // the offset after it, which is JetStream's stream sequence
 	Sequence uint64        // of deliveries
 	At       time.Time     // when it last moved; zero: not in this term
 }
@@ -50,7 +50,7 @@ type Out struct {
 	Count  int       // deliveries so far; 0 for one that its header delays
 	Since  time.Time // of the newest delivery
 	Due    time.Time // when it is delivered (again)
-	Holder string    // who took it last, where that is known; empty while it waits for its next delivery
+	Holder string    // the last worker that took it, if known; empty while it waits for its next delivery
 }
 
 // Hold is why a queue delivers nothing now.
@@ -73,11 +73,11 @@ type Description struct {
 	Name      string
 	Config    Config // with the defaults filled in
 	Created   time.Time
-	Delivered Position // behind the newest first delivery
+	Delivered Position // after the newest first delivery
 	Floor     Position // all before it is done
 
-	Pending     int64 // not delivered yet, exactly; the delayed ones among them
-	Delayed     int   // by their header, as far as the queue has come
+	Pending     int64 // exact count of undelivered records, including delayed ones
+	Delayed     int   // delayed by their header, up to the cursor
 	Out         int   // delivered and not done
 	Redelivered int   // of those, delivered more than once
 	GivenUp     int64 // since the queue was made
@@ -86,5 +86,5 @@ type Description struct {
 
 	Hold   Hold
 	Detail string // more about Hold, such as the error of the dead letters
-	Oldest []Out  // the first that are not done, as many as were asked for
+	Oldest []Out  // the first unfinished records, as many as requested
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// stage is where a note is in its course. The numbers are in rows.
+// stage is the state of a note. The numbers are stored in rows.
 type stage uint8
 
 const (
@@ -18,13 +18,13 @@ const (
 	kept                 // given up without a dead letter; see SetRetaining
 )
 
-// note is a record that the cursor has passed and that is not done. Times are in ns since 1970.
+// note tracks a pending record: one that the cursor has passed and that is not done. Times are in Unix ns.
 type note struct {
 	offset     record.Offset
 	due, since int64
 	before     uint64 // deliveries before the cursor passed it: the floor's sequence while it is the first
-	sequence   uint64 // of its newest delivery; 0 if this life has made none
-	words      string // the holder, or why it is dying
+	sequence   uint64 // of its newest delivery; 0 if this incarnation has made none
+	words      string // the holder, or the reason for its dead letter
 	page       *page
 	prev, next *note // in the line of its heap
 	at         int32 // in its heap
@@ -32,8 +32,8 @@ type note struct {
 	state      stage
 }
 
-// mostSpare bounds the notes that wait to be used again, which spares a busy queue the garbage collector.
-const mostSpare = 1024
+// maxSpare bounds the free list of notes, which saves a busy queue garbage collection.
+const maxSpare = 1024
 
 func (q *Queue) newNote(offset record.Offset) (n *note) {
 	if last := len(q.spare) - 1; last >= 0 {
@@ -128,16 +128,16 @@ func (q *Queue) schedule(n *note, s stage, due int64) {
 	q.loosen(n)
 	n.due = due
 	q.stage(n, s)
-	q.book.touch(n.page.id)
+	q.pageTable.touch(n.page.id)
 }
 
-// finish makes a record done. Its note is not to be used any more.
+// finish marks a record as done. Its note must not be used afterwards.
 func (q *Queue) finish(now time.Time, n *note) {
 	q.forget(now, n)
 	q.tellDone(n.offset)
 	if q.plain.count == 0 {
 		q.spare = nil
-	} else if len(q.spare) < mostSpare {
+	} else if len(q.spare) < maxSpare {
 		*n = note{}
 		q.spare = append(q.spare, n)
 	}
@@ -157,7 +157,7 @@ func (q *Queue) forget(now time.Time, n *note) {
 	}
 }
 
-// raiseFloor moves the floor up to the first record that is not done, if the one that has just gone was before it.
+// raiseFloor moves the ack floor up to the first unfinished record, if the record just removed was before it.
 func (q *Queue) raiseFloor(now time.Time, gone record.Offset) {
 	floor := Position{Next: q.delivered.Next, Sequence: q.delivered.Sequence, At: now}
 	for _, l := range [...]*ledger{&q.plain, &q.delayed, &q.dying} {

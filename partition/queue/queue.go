@@ -16,7 +16,7 @@ const (
 	MostKept    = 1 << 20 // see SetRetaining
 )
 
-// Source is the records of a stream that pass a queue's filters. Others do not exist for any of its methods but End.
+// Source is the records of a stream that pass a queue's filters. All its methods except End ignore other records.
 type Source interface {
 	Next(from record.Offset) (Entry, bool) // the first from an offset on
 	Get(offset record.Offset) (Entry, bool)
@@ -31,7 +31,7 @@ type Entry struct {
 	NotBefore time.Time // zero: no header delays it
 }
 
-// Begin is where Config.Start lies in a stream.
+// Begin is Config.Start resolved to offsets of a stream.
 type Begin struct {
 	From   record.Offset   // every record from here on is delivered
 	Chosen []record.Offset // and before them these, ascending and below From: for StartLastPerSubject. The queue owns them.
@@ -45,7 +45,7 @@ type Queue struct {
 	start   record.Offset
 	begin   Begin // Chosen is dropped when the floor has passed it
 
-	cursor record.Offset // what lies before it is done or has a note
+	cursor record.Offset // records before it are done or have a note
 	ahead  record.Offset // no record lies between the cursor and this; it saves searching the same gap again
 	end    record.Offset // records from here on have not been counted
 	fresh  int64         // records from the cursor on
@@ -53,8 +53,8 @@ type Queue struct {
 	delivered, floor Position
 	givenUp          int64
 
-	book                        book
-	plain, delayed, dying, kept ledger // every note is in one of them
+	pageTable                   pageTable
+	plain, delayed, dying, kept ledger // every note is in one of these
 	timers                      heap   // notes that wait for a time
 	again, first                heap   // notes that are ready, and were or were not delivered before
 	out, redelivered, unsent    int    // notes that were delivered, more than once, and never
@@ -62,12 +62,12 @@ type Queue struct {
 	spare                       []*note
 	stuckUntil                  time.Time // of the delayed record at the cursor, for which there is no room
 
-	letters   letters
+	letters   deadLetterWrites
 	retaining bool
 	done      []record.Offset
-	// heir says that an earlier life may have delivered what the rows do not tell.
-	heir    bool
-	unsaved unsaved
+	// inherited means that an earlier incarnation may have made deliveries that the rows do not record.
+	inherited bool
+	unsaved   unsaved
 }
 
 // New returns a queue that has delivered nothing. The settings have passed Validate, and the queue owns them.
@@ -85,29 +85,29 @@ func New(now time.Time, cfg Config, src Source, begin Begin) *Queue {
 func blank(cfg Config, src Source) *Queue {
 	q := &Queue{cfg: cfg, src: src, timers: heap{byDue: true}}
 	for kind, l := range q.ledgers() {
-		l.book, l.kind = &q.book, byte(kind)
+		l.pageTable, l.kind = &q.pageTable, byte(kind)
 	}
 	return q
 }
 
-// ledgers has them in the order of their numbers in rows.
+// ledgers returns the ledgers in the order of their numbers in rows.
 func (q *Queue) ledgers() [4]*ledger { return [...]*ledger{&q.plain, &q.delayed, &q.dying, &q.kept} }
 
 // Config returns the settings with their defaults. They are read-only.
 func (q *Queue) Config() Config { return q.cfg }
 
-// Delivered returns the position behind the newest first delivery.
+// Delivered returns the position after the newest first delivery.
 func (q *Queue) Delivered() Position { return q.delivered }
 
-// Floor returns the position before which all is done.
+// Floor returns the ack floor: the position before which all records are done.
 func (q *Queue) Floor() Position { return q.floor }
 
 // Pending returns how many records were not delivered yet.
 func (q *Queue) Pending() int64 { return q.fresh + int64(q.unsent) }
 
-// Update changes the settings, but for PausedUntil, to ones that have passed Validate and CheckUpdate. The queue owns them.
-// src has the new filters. The queue goes on where it is: it forgets records that no longer pass them, without calling them
-// done, and does not go back for those that pass them only now, for which Needs is false. Reset goes back.
+// Update changes the settings, except PausedUntil, to ones that have passed Validate and CheckUpdate. The queue owns them. src
+// has the new filters. The queue continues from its cursor. It forgets records that no longer match, without reporting them as
+// done, and does not go back for records that match only now; Needs is false for those. Reset goes back.
 func (q *Queue) Update(now time.Time, cfg Config, src Source) {
 	old := q.cfg
 	q.cfg, q.src = cfg.WithDefaults(), src
@@ -117,7 +117,7 @@ func (q *Queue) Update(now time.Time, cfg Config, src Source) {
 		q.Resync(now)
 	}
 	if old.DeadLetters != cfg.DeadLetters {
-		q.letters = letters{underWay: q.letters.underWay}
+		q.letters = deadLetterWrites{inFlight: q.letters.inFlight}
 	}
 	for _, n := range q.plain.notes() {
 		switch change := q.cfg.wait(n.count) - old.wait(n.count); {
@@ -134,13 +134,13 @@ func (q *Queue) Update(now time.Time, cfg Config, src Source) {
 	}
 }
 
-// Pause has the queue deliver nothing before a time; zero ends the pause. Ack waits go on.
+// Pause stops deliveries until a time; zero ends the pause. Ack waits keep running.
 func (q *Queue) Pause(until time.Time) {
 	q.cfg.PausedUntil, q.unsaved.config = until, true
 }
 
-// Reset forgets what is out, and delivers again from an offset, nil for the floor. Deliveries count from 1 again. What it
-// skips is not told by Done. Error: fault.InvalidRequest for an offset before where the queue was told to start.
+// Reset forgets the records that are out, and redelivers from an offset, nil for the floor. Delivery counts restart at 1. Done
+// does not report skipped records. Error: fault.InvalidRequest for an offset before the queue's configured start.
 func (q *Queue) Reset(to *record.Offset) error {
 	from, least := q.floor.Next, q.start
 	switch q.cfg.Start {
@@ -163,7 +163,7 @@ func (q *Queue) Reset(to *record.Offset) error {
 			}
 		}
 	}
-	q.heir, q.letters = false, letters{underWay: q.letters.underWay}
+	q.inherited, q.letters = false, deadLetterWrites{inFlight: q.letters.inFlight}
 	q.moveTo(from)
 	return nil
 }
@@ -173,10 +173,10 @@ func (q *Queue) moveTo(offset record.Offset) {
 	q.recount()
 }
 
-// SetRetaining says whether the stream removes records that no queue needs: work-queue and interest retention. Call it after
-// New and Restore, and when that changes. Only then Done collects offsets. And only then a record that has run out of
-// deliveries, without a topic for dead letters, is kept: it is out no more, but needed until it is acknowledged or
-// removed, as in JetStream. Beyond MostKept such records are done.
+// SetRetaining sets whether the stream removes records that no queue needs: work-queue and interest retention. Call it after New
+// and Restore, and on each change. Only with it does Done collect offsets. And only with it is a record kept that has run out of
+// deliveries and has no dead-letter topic: it is no longer out, but is needed until it is acknowledged or removed, as in
+// JetStream. Beyond MostKept, such records are done.
 func (q *Queue) SetRetaining(on bool) {
 	q.retaining = on
 	if !on {
@@ -211,7 +211,7 @@ func (q *Queue) wants(offset record.Offset) bool {
 	return chosen
 }
 
-// nanos is a time as notes have it. What lies beyond their range is never.
+// nanos converts a time to the form that notes store. A time beyond their range becomes never.
 func nanos(t time.Time) int64 {
 	if t.Unix() >= math.MaxInt64/int64(time.Second) {
 		return never

@@ -142,8 +142,8 @@ func TestAckNone(t *testing.T) {
 	equal(t, "rows", len(r.Changes())+len(r.Erase()), 0)
 }
 
-// Goal: an ack of what this life has not delivered counts only where an earlier life may have. Method: the same acks go to a
-// new queue, a restored one, and one that was reset.
+// Goal: an ack of what this incarnation has not delivered counts only where an earlier incarnation may have. Method: the same
+// acks go to a new queue, a restored one, and one that was reset.
 func TestAckOfAnEarlierLife(t *testing.T) {
 	r := newRig(t, Config{}, recordsOf(4))
 	r.says(Ack, 2)
@@ -258,7 +258,7 @@ func TestCut(t *testing.T) {
 	r.takes(9, "2×1")
 }
 
-// Goal: wrong names and settings are refused, and equal ones known. Method: tables.
+// Goal: wrong names and settings are rejected, and equal ones known. Method: tables.
 func TestChecks(t *testing.T) {
 	for _, name := range []string{"", "a b", "a.b", "*", ">", "a/b", `a\b`, "a\n", strings.Repeat("a", MaxNameBytes+1)} {
 		equal(t, name, fault.CodeOf(CheckName(name)), fault.InvalidConfig)

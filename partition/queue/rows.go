@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// The first bytes of keys. Those of pages and of chosen offsets go on with a number of four bytes.
+// The first bytes of keys. Those of pages and of chosen offsets continue with a number of four bytes.
 const (
 	keyConfig   = 'c'
 	keyChosen   = 'l'
@@ -20,10 +20,10 @@ const (
 
 const (
 	chosenPerRow = 16 << 10
-	mostPages    = 1 << 17 // more than the limits of a queue can fill
+	maxPages     = 1 << 17 // more than the limits of a queue can fill
 )
 
-// unsaved is what the rows do not have yet, beside pages.
+// unsaved tracks the unsaved changes other than pages.
 type unsaved struct {
 	config, chosen bool
 	chosenRows     int       // that exist
@@ -43,11 +43,11 @@ func (q *Queue) positions() positions {
 
 // Dirty reports whether Changes may return rows.
 func (q *Queue) Dirty() bool {
-	return !q.cfg.Transient && (q.unsaved.config || q.unsaved.chosen || len(q.book.dirty) > 0 || q.unsaved.positions != q.positions())
+	return !q.cfg.Transient && (q.unsaved.config || q.unsaved.chosen || len(q.pageTable.dirty) > 0 || q.unsaved.positions != q.positions())
 }
 
-// Changes returns the rows that have changed since the last call; none for a transient queue. They must be saved all or none,
-// and after those of the calls before. A key has at most 5 bytes, a value at most 256 KiB. The caller owns them.
+// Changes returns the rows that have changed since the last call; none for a transient queue. They must be saved atomically, and
+// after those of the calls before. A key has at most 5 bytes, a value at most 256 KiB. The caller owns them.
 func (q *Queue) Changes() (rows []state.StateRow) {
 	if !q.Dirty() {
 		return nil
@@ -70,8 +70,8 @@ func (q *Queue) Changes() (rows []state.StateRow) {
 		}
 		u.chosenRows = n
 	}
-	for _, id := range q.book.dirty {
-		s := &q.book.slots[id]
+	for _, id := range q.pageTable.dirty {
+		s := &q.pageTable.slots[id]
 		if s.page != nil {
 			rows = append(rows, state.StateRow{Key: numbered(keyPage, id), Value: s.page.encode()})
 		} else if s.saved {
@@ -79,12 +79,12 @@ func (q *Queue) Changes() (rows []state.StateRow) {
 		}
 		s.dirty, s.saved = false, s.page != nil
 	}
-	q.book.dirty = q.book.dirty[:0]
+	q.pageTable.dirty = q.pageTable.dirty[:0]
 	u.config, u.chosen, u.positions = false, false, q.positions()
 	return rows
 }
 
-// Erase returns, in place of Changes, what deletes all rows of the queue. The queue is not used afterwards.
+// Erase returns, in place of Changes, the changes that delete all rows of the queue. The queue is not used afterwards.
 func (q *Queue) Erase() []state.StateRow {
 	if q.cfg.Transient {
 		return nil
@@ -93,7 +93,7 @@ func (q *Queue) Erase() []state.StateRow {
 	for n := range q.unsaved.chosenRows {
 		rows = append(rows, state.StateRow{Key: numbered(keyChosen, n)})
 	}
-	for id, s := range q.book.slots {
+	for id, s := range q.pageTable.slots {
 		if s.saved {
 			rows = append(rows, state.StateRow{Key: numbered(keyPage, id)})
 		}
@@ -103,13 +103,14 @@ func (q *Queue) Erase() []state.StateRow {
 
 func numbered(kind byte, n int) []byte { return binary.BigEndian.AppendUint32([]byte{kind}, uint32(n)) }
 
-// Restore returns the queue that has these rows, in any order; it keeps none of their bytes. source is called once, with its
-// settings. What was out stays so until its time, without a holder. Errors: fault.CorruptRecord, fault.UnsupportedVersion.
+// Restore rebuilds a queue from its rows, in any order, and does not retain their bytes. source is called once, with the queue's
+// settings. Records that were out stay out until they are due, without a holder. Errors: fault.CorruptRecord,
+// fault.UnsupportedVersion.
 func Restore(now time.Time, rows []state.StateRow, source func(Config) Source) (*Queue, error) {
 	q := blank(Config{}, nil)
 	rows = slices.SortedFunc(slices.Values(rows), func(a, b state.StateRow) int { return slices.Compare(a.Key, b.Key) })
 	if len(rows) < 2 || string(rows[0].Key) != string(keyConfig) || string(rows[len(rows)-1].Key) != string(keyPosition) {
-		return nil, corrupt("its settings or its positions are missing")
+		return nil, corrupt("its settings or its offsets are missing")
 	}
 	for i, row := range rows {
 		if i > 0 && slices.Equal(row.Key, rows[i-1].Key) {
@@ -122,16 +123,16 @@ func Restore(now time.Time, rows []state.StateRow, source func(Config) Source) (
 	if err := q.assemble(); err != nil {
 		return nil, err
 	}
-	q.src, q.heir = source(q.cfg), true
+	q.src, q.inherited = source(q.cfg), true
 	q.Resync(now)
 	return q, nil
 }
 
 // assemble puts decoded pages in order, and checks that the rows fit each other.
 func (q *Queue) assemble() error {
-	for id, s := range slices.Backward(q.book.slots) {
+	for id, s := range slices.Backward(q.pageTable.slots) {
 		if s.page == nil {
-			q.book.free = append(q.book.free, id)
+			q.pageTable.free = append(q.pageTable.free, id)
 		}
 	}
 	var offsets []record.Offset

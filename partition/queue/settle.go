@@ -8,23 +8,23 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// mostAdopted bounds the notes of a queue that catches up with what an earlier life has delivered.
-const mostAdopted = 2*MostOut + MostDelayed
+// maxAdopted bounds the notes of a queue that catches up with what an earlier incarnation has delivered.
+const maxAdopted = 2*MostOut + MostDelayed
 
-// Settle takes outcomes, in their order. A record that was given up stays so.
+// Settle applies outcomes, in order. A record that was given up stays given up.
 //
-// A restored queue also takes those of records that it has not delivered, since an earlier life may have. For that, its Source
-// must have come as far as that life's had: an offset from Source.End on is no record. With AckUpTo, an Ack counts for all
-// earlier records but those that a header delays and that were not delivered, even if its own record is gone.
+// A restored queue also accepts outcomes for records that it has not delivered, since an earlier incarnation may have. For that,
+// its Source must have caught up with that incarnation's: an offset from Source.End on is not a record. With AckUpTo, an Ack
+// covers all earlier records except undelivered ones that a header delays, even if its own record is gone.
 //
-// Error: fault.InvalidRequest, for the first settlement that cannot be taken. The others count.
+// Error: fault.InvalidRequest, for the first invalid settlement. The others still apply.
 func (q *Queue) Settle(now time.Time, settlements []Settlement) (err error) {
 	for i := 0; i < len(settlements); {
 		run := i + 1
 		for settlements[i].Outcome == Unsent && run < len(settlements) && settlements[run].Outcome == Unsent {
 			run++
 		}
-		// Deliveries that nobody got are undone from the newest on, which gives their sequences back.
+		// Unsent deliveries are undone newest first, which frees their sequence numbers.
 		for j := run - 1; j >= i; j-- {
 			if refusal := q.settle(now, &settlements[j]); err == nil {
 				err = refusal
@@ -48,7 +48,7 @@ func (q *Queue) settle(now time.Time, s *Settlement) error {
 	upTo := s.Outcome == Ack && q.cfg.Acks == AckUpTo
 	if s.Offset >= q.cursor {
 		err := q.catchUp(s.Offset, upTo)
-		coversEarlier := upTo && q.heir && s.Offset < q.end
+		coversEarlier := upTo && q.inherited && s.Offset < q.end
 		if err != nil || s.Offset >= q.cursor && !coversEarlier {
 			return err
 		}
@@ -65,17 +65,17 @@ func (q *Queue) settle(now time.Time, s *Settlement) error {
 	return nil
 }
 
-// catchUp moves the cursor behind a record that an earlier life has delivered. Those before it stay pending.
+// catchUp moves the cursor past a record that an earlier incarnation has delivered. Those before it stay pending.
 func (q *Queue) catchUp(offset record.Offset, evenIfGone bool) error {
-	if !q.heir || offset >= q.end {
+	if !q.inherited || offset >= q.end {
 		return nil
 	}
 	if _, there := q.src.Get(offset); !evenIfGone && (!there || !q.wants(offset)) {
 		return nil
 	}
-	room := int64(mostAdopted - q.plain.count - q.delayed.count - q.dying.count)
+	room := int64(maxAdopted - q.plain.count - q.delayed.count - q.dying.count)
 	if int64(offset-q.cursor) >= room && q.fresh-q.src.Count(offset+1) > room {
-		return fault.New(fault.InvalidRequest, "offset %d lies too far behind %d, up to which the queue has delivered", offset, q.cursor).
+		return fault.New(fault.InvalidRequest, "offset %d is too far past %d, up to which the queue has delivered", offset, q.cursor).
 			WithHint("settle only records that the queue has handed out")
 	}
 	for e, ok := q.atCursor(); ok && e.Offset <= offset; e, ok = q.atCursor() {
@@ -84,7 +84,7 @@ func (q *Queue) catchUp(offset record.Offset, evenIfGone bool) error {
 	return nil
 }
 
-// inherit notes a delivery that an earlier life has made.
+// inherit notes a delivery that an earlier incarnation has made.
 func (q *Queue) inherit(now time.Time, n *note, count int32) {
 	q.delivered = Position{Next: max(q.delivered.Next, n.offset+1), Sequence: q.delivered.Sequence + 1, At: now}
 	q.hold(now, n, count)
@@ -97,12 +97,12 @@ func (q *Queue) apply(now time.Time, n *note, s *Settlement) {
 		}
 		return
 	}
-	if count := int32(min(max(s.Count, 1), math.MaxInt32)); count > n.count && q.heir && n.sequence == 0 {
+	if count := int32(min(max(s.Count, 1), math.MaxInt32)); count > n.count && q.inherited && n.sequence == 0 {
 		q.inherit(now, n, count)
 	}
 	switch {
-	case n.count == 0 && !q.heir:
-	case n.count == 0: // this life's delivery was undone, so the outcome is of an earlier life's
+	case n.count == 0 && !q.inherited:
+	case n.count == 0: // this incarnation's delivery was undone, so the outcome is of an earlier incarnation's
 		if s.Outcome == Ack || s.Outcome == Reject {
 			q.inherit(now, n, 1)
 			q.apply(now, n, s)
@@ -125,7 +125,7 @@ func (q *Queue) apply(now time.Time, n *note, s *Settlement) {
 	}
 }
 
-// undo takes back a delivery that nobody got.
+// undo takes back a delivery that no worker received.
 func (q *Queue) undo(s *Settlement) {
 	n := q.find(s.Offset)
 	newest := s.Offset+1 == q.delivered.Next

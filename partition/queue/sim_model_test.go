@@ -7,11 +7,11 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// model is a queue the naive way: a struct for every record of the stream, and a scan for every question.
+// model is a queue the naive way: a struct for every record of the stream, and a scan for every request.
 type model struct {
 	cfg       Config
 	retaining bool
-	heir      bool
+	inherited bool
 	items     []item
 	givenUp   int64
 	done      []record.Offset
@@ -21,7 +21,7 @@ type item struct {
 	there, done, dying, kept bool
 	delayed                  bool // by its header, and never delivered
 	putOff                   bool // by Later
-	mine                     bool // this life has delivered it
+	mine                     bool // this incarnation has delivered it
 	count                    int
 	due                      time.Time
 }
@@ -138,7 +138,7 @@ func (m *model) settle(now time.Time, s Settlement) {
 	if !it.open() {
 		return
 	}
-	if s.Outcome != Unsent && m.heir && !it.mine && s.Count > it.count {
+	if s.Outcome != Unsent && m.inherited && !it.mine && s.Count > it.count {
 		*it = item{there: true, count: s.Count, due: now.Add(m.wait(s.Count))}
 	}
 	switch {

@@ -281,7 +281,7 @@ func (w *world) settle(all ...Settlement) {
 
 func (w *world) pass() { w.now = w.now.Add(w.ms(400)) }
 
-// save is one try: the rows may not arrive, or the answer may not. Then the same rows go again.
+// save is one try: the rows may not arrive, or the response may not. Then the same rows go again.
 func (w *world) save() {
 	if w.saving == nil {
 		w.saving, w.unsaved = &save{w.q.Changes(), w.m.clone(), w.unsaved}, nil
@@ -345,7 +345,7 @@ func (w *world) crash() {
 	}
 	w.q, w.m, w.saving, w.unsaved, w.letters = q, w.saved.clone(), nil, nil, nil
 	w.q.SetRetaining(w.m.retaining)
-	w.m.heir = true
+	w.m.inherited = true
 	w.m.follow(w.src)
 	for i := range w.m.items {
 		w.m.items[i].mine = false

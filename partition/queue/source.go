@@ -7,8 +7,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Added tells the queue of a record that its Source has got, in the order of offsets. One that the Source had at New, Restore
-// or Resync is not counted twice.
+// Added notifies the queue of a new record in its Source, in offset order. A record that the Source had at New, Restore or Resync
+// is not counted twice.
 func (q *Queue) Added(offset record.Offset) {
 	if offset < q.end {
 		return
@@ -22,7 +22,7 @@ func (q *Queue) Added(offset record.Offset) {
 	}
 }
 
-// Removed tells the queue, once, of a record that its Source had and has no more. Done does not tell of it.
+// Removed notifies the queue, once, of a record that was removed from its Source. Done does not report it.
 func (q *Queue) Removed(now time.Time, offset record.Offset) {
 	if offset < q.cursor {
 		if n := q.find(offset); n != nil {
@@ -34,14 +34,14 @@ func (q *Queue) Removed(now time.Time, offset record.Offset) {
 	}
 }
 
-// Resync stands for all calls of Added and Removed that are due, as after a purge. It costs one Count, and one Get for each
-// record that is out, delayed or chosen.
+// Resync replaces all outstanding calls of Added and Removed, as after a purge. It costs one Count, and one Get for each record
+// that is out, delayed or chosen.
 func (q *Queue) Resync(now time.Time) {
 	end := q.src.End()
 	for _, l := range q.ledgers() {
 		for _, n := range l.notes() {
 			if n.offset >= end {
-				break // the stream has not come so far in this life
+				break // the stream has not come so far in this incarnation
 			}
 			if _, there := q.src.Get(n.offset); !there {
 				q.forget(now, n)
@@ -51,8 +51,8 @@ func (q *Queue) Resync(now time.Time) {
 	q.recount()
 }
 
-// Cut tells a restored queue where the partition's log ends, stable or not. A log that has lost its tail gives those offsets
-// to new records, which the queue would take for done. Where the queue has not come so far, nothing changes.
+// Cut gives a restored queue the end of the partition's log, stable or not. A log that has lost its tail reuses those offsets for
+// new records, which the queue would treat as done. If the queue has not reached that offset, nothing changes.
 func (q *Queue) Cut(now time.Time, logEnd record.Offset) {
 	if q.cfg.Start == StartOffset {
 		logEnd = max(logEnd, q.cfg.StartOffset)
@@ -119,7 +119,7 @@ func (q *Queue) atCursor() (e Entry, ok bool) {
 	return e, ok
 }
 
-// pass moves the cursor behind the record that atCursor has returned.
+// pass moves the cursor past the record that atCursor has returned.
 func (q *Queue) pass(e Entry) {
 	q.cursor = e.Offset + 1
 	q.fresh--

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Ask is what a taker wants.
+// Ask is the limits of one take.
 type Ask struct {
 	Records int // at most
 	Bytes   int // at most, of Entry.Bytes and Extra for each; 0: any
@@ -14,8 +14,8 @@ type Ask struct {
 	Holder  string
 }
 
-// Take hands records out: first those that were delivered before, then the others, each kind by offset. The caller owns the
-// deliveries. tooLarge says that the next record would have passed Ask.Bytes.
+// Take delivers records: first redeliveries, then new records, each kind by offset. The caller owns the deliveries. tooLarge
+// means that the next record would have exceeded Ask.Bytes.
 func (q *Queue) Take(now time.Time, ask Ask) (deliveries []Delivery, tooLarge bool) {
 	q.Tick(now)
 	bytes := 0
@@ -36,7 +36,7 @@ func (q *Queue) Take(now time.Time, ask Ask) (deliveries []Delivery, tooLarge bo
 	return deliveries, false
 }
 
-// Ready reports whether Take would hand out a record. Like Take, it may change rows.
+// Ready reports whether Take would deliver a record. Like Take, it may change rows.
 func (q *Queue) Ready(now time.Time) bool {
 	q.Tick(now)
 	_, _, ok := q.peek(now)
@@ -50,7 +50,7 @@ func (q *Queue) Tick(now time.Time) {
 			q.exhaust(now, n)
 			continue
 		}
-		// The row stays as it is: its time tells the next life the same.
+		// The row is unchanged: the next incarnation derives the same from its due time.
 		q.loosen(n)
 		q.stage(n, ready)
 	}
@@ -68,7 +68,7 @@ func (q *Queue) NextTick(now time.Time) (next time.Time) {
 		}
 	}
 	consider(q.Pending() > 0 || q.again.count > 0, q.cfg.PausedUntil)
-	consider(q.dying.count > 0 && !q.letters.underWay, q.letters.retryAt)
+	consider(q.dying.count > 0 && !q.letters.inFlight, q.letters.retryAt)
 	consider(q.fresh > 0, q.stuckUntil)
 	return next
 }
@@ -138,7 +138,7 @@ func (q *Queue) deliver(now time.Time, e Entry, n *note, holder string) Delivery
 	return d
 }
 
-// hold begins the wait for the acknowledgement of a delivery.
+// hold starts the ack wait of a delivery.
 func (q *Queue) hold(now time.Time, n *note, count int32) {
 	if n.page.ledger == &q.delayed {
 		q.erase(n)

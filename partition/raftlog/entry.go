@@ -6,9 +6,9 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// ToRaft gives an entry in raft's words. An entry without payload is raft's own empty one: raft carries no
-// bytes for it, and every replica makes the same frame for it. Of a change of the membership raft carries the payload
-// alone, because it reads it itself, and so every replica makes the frame of that, too.
+// ToRaft converts an entry to raft's type. An entry without payload is raft's own empty entry: raft carries no bytes for it, and
+// every replica builds the same frame. For a membership change raft carries only the payload, because raft decodes it, so every
+// replica builds that frame too.
 func ToRaft(e state.Entry) raftpb.Entry {
 	r := raftpb.Entry{Type: raftpb.EntryNormal, Index: e.Index, Term: e.Term}
 	switch {
@@ -23,9 +23,9 @@ func ToRaft(e state.Entry) raftpb.Entry {
 	return r
 }
 
-// FromRaft opens an entry that raft wants stored behind prev. Its frame is verified; those of raft's own empty
-// entry, of a change of the membership and of the entries of a run follow from prev. The type of an entry is that
-// which raft gave it, also where there is no payload. Errors: fault.CorruptRecord.
+// FromRaft opens an entry that raft wants stored after prev. Its frame is verified; those of raft's own empty entry, of a
+// membership change and of the entries of a run follow from prev. The type of an entry is the one that raft gave it, even if
+// there is no payload. Errors: fault.CorruptRecord.
 func FromRaft(r raftpb.Entry, prev state.Entry) (state.Entry, error) {
 	t, payload := state.EntryControl, []byte(nil)
 	if r.Type != raftpb.EntryNormal {
@@ -46,5 +46,5 @@ func FromRaft(r raftpb.Entry, prev state.Entry) (state.Entry, error) {
 	return e, nil
 }
 
-// Follows reports whether the frame of an entry is made from the entry before it, on every replica anew.
+// Follows reports whether every replica builds the frame of an entry itself, from the previous entry.
 func Follows(e state.Entry) bool { return e.Type == state.EntryConf || len(e.Frame) == state.FrameRoom }

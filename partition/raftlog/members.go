@@ -10,9 +10,9 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Changed is the membership that follows from conf by one committed change, the payload of a state.EntryConf. Raft
-// comes to the same when the entry is applied; a tail row needs it when the entry is committed. Error:
-// fault.CorruptRecord for a payload that is no change, or none that can follow.
+// Changed returns the membership after applying one committed change, the payload of a state.EntryConf, to conf. Raft computes
+// the same when the entry is applied; the tail row needs it already when the entry is committed. Error: fault.CorruptRecord for a
+// payload that is not a change, or not a valid one for conf.
 func Changed(conf raftpb.ConfState, payload []byte) (raftpb.ConfState, error) {
 	var change raftpb.ConfChangeV2
 	if err := change.Unmarshal(payload); err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // Goal: a change of the membership stays one on its way through raft and the store, also where it has no content, and every
-// replica makes the same frame for it. Method: there and back, behind the same entry.
+// replica makes the same frame for it. Method: there and back, after the same entry.
 func TestMembershipEntryKeepsItsType(t *testing.T) {
 	prev := state.Entry{Index: 6, Term: 2, Base: 10, Last: 12, AppendTimeMs: 1000, MaxTimestampMs: 900}
 	join, err := (&raftpb.ConfChangeV2{Changes: []raftpb.ConfChangeSingle{{NodeID: 4}}}).Marshal()

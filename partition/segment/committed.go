@@ -2,7 +2,7 @@ package segment
 
 import "github.com/millstream-io/millstream/proto/record"
 
-// Stable returns what a reader of committed records may see: v as if its high watermark were the last stable offset.
+// Stable returns what a read_committed consumer may see: v as if its high watermark were the last stable offset.
 func (v *View) Stable() *View {
 	if v.LastStable >= v.HighWatermark {
 		return v
@@ -12,11 +12,11 @@ func (v *View) Stable() *View {
 	return &stable
 }
 
-// AbortedAmong returns the aborted transactions that have records in batches that were read from v, ascending by First. It
-// names no other: a Kafka client drops all that a named producer wrote until it sees the marker, which compaction may have
-// taken once the records were gone.
+// AbortedAmong returns the aborted transactions that have records in batches read from v, ascending by First. It lists no others:
+// a Kafka client drops all records of a listed producer until it sees the marker, which compaction may have removed once the
+// records were gone.
 func (v *View) AbortedAmong(batches [][]byte) []record.Aborted {
-	s := v.sieve(batches)
+	s := v.abortFilter(batches)
 	if s == nil {
 		return nil
 	}
@@ -37,9 +37,9 @@ func (v *View) AbortedAmong(batches [][]byte) []record.Aborted {
 	return among
 }
 
-// WithAborted returns what a Kafka client gets of batches that were read from v, and AbortedAmong of that. A pass of
-// compaction may overtake a read, and take a marker whose records were read before. The answer then ends in front of that
-// producer's next batch, which the client would drop with them.
+// WithAborted returns the part of batches read from v that a Kafka client gets, and AbortedAmong of that part. A compaction pass
+// may overtake a read, and remove a marker whose records were already read. The response then ends before that producer's next
+// batch, which the client would otherwise drop too.
 func (v *View) WithAborted(batches [][]byte) ([][]byte, []record.Aborted) {
 	among := v.AbortedAmong(batches)
 	if len(among) == 0 {
@@ -68,10 +68,10 @@ func (v *View) WithAborted(batches [][]byte) ([][]byte, []record.Aborted) {
 	return batches, among
 }
 
-// WithoutAborted returns batches that were read from v, with only the headers of those that were aborted. The bytes of
-// batches do not change; what stays of them is not copied.
+// WithoutAborted returns batches read from v, with the aborted ones reduced to their headers. It does not modify the bytes of
+// batches, and does not copy those that it keeps.
 func (v *View) WithoutAborted(batches [][]byte) [][]byte {
-	s := v.sieve(batches)
+	s := v.abortFilter(batches)
 	if s == nil {
 		return batches
 	}
@@ -103,15 +103,15 @@ func (v *View) WithoutAborted(batches [][]byte) [][]byte {
 	return out
 }
 
-// sieve finds the aborted transactions of batches that are shown to it in the order of the log.
-type sieve struct {
+// abortFilter finds the aborted transactions of batches that are passed to it in log order.
+type abortFilter struct {
 	aborted []record.Aborted // ascending by First
-	begun   int              // how many of them
+	begun   int              // how many of them have begun
 	newest  map[record.ProducerID]int
 }
 
-// sieve returns nil where none of the batches can be aborted.
-func (v *View) sieve(batches [][]byte) *sieve {
+// abortFilter returns nil if none of the batches can be aborted.
+func (v *View) abortFilter(batches [][]byte) *abortFilter {
 	if v.Aborts.Len() == 0 || len(batches) == 0 {
 		return nil
 	}
@@ -123,11 +123,11 @@ func (v *View) sieve(batches [][]byte) *sieve {
 	if len(aborted) == 0 {
 		return nil
 	}
-	return &sieve{aborted: aborted, newest: map[record.ProducerID]int{}}
+	return &abortFilter{aborted: aborted, newest: map[record.ProducerID]int{}}
 }
 
 // find returns which transaction a batch has aborted records of.
-func (s *sieve) find(b record.Batch) (i int, ok bool) {
+func (s *abortFilter) find(b record.Batch) (i int, ok bool) {
 	if !b.Transactional() || b.Control() || b.Count() == 0 {
 		return 0, false
 	}
@@ -138,7 +138,7 @@ func (s *sieve) find(b record.Batch) (i int, ok bool) {
 	return i, ok && b.BaseOffset() < s.aborted[i].Last
 }
 
-// first cuts off the first of some batches, which come from a log and so are whole. It returns nil behind the last.
+// first splits off the first batch. The batches come from a log, and so are complete. It returns nil after the last.
 func first(batches []byte) (record.Batch, []byte) {
 	if len(batches) == 0 {
 		return nil, nil

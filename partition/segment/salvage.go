@@ -8,9 +8,10 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// Salvage returns v with the last stable offset and the aborted transactions of a log that no replica can run on any more. table
-// holds what the entries before index from did, and takes the others. Damaged ones are stepped over; a transaction that was open
-// there stays so, because its marker may be what is lost. It blocks on the disk. Errors: those of the store, but for damage.
+// Salvage returns v with the last stable offset and the aborted transactions of a log on which no replica can run any more. table
+// holds the effect of the entries before index from, and receives the others. Damaged entries are skipped; a transaction that was
+// open there stays open, because the lost entry may be its marker. It blocks on the disk. Errors: those of the store, except
+// damage.
 func (v *View) Salvage(store state.LogStore, table *producer.State, from uint64) (*View, error) {
 	stable := v.HighWatermark
 	for from = max(from, 1); from <= v.commit; {

@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// draft is a flight in the making.
+// draft is an append that is being assembled.
 type draft struct {
 	*flight
 	batch record.Builder
@@ -21,7 +21,7 @@ type draft struct {
 	sweeps   bool // they may remove the newest record of a subject
 }
 
-// drafted is what a draft has of a subject.
+// drafted is a draft's records of one subject.
 type drafted struct {
 	records int64
 	last    record.Offset
@@ -36,7 +36,7 @@ type proposed struct {
 	bytes   int64
 }
 
-// decide decides the next proposal of p behind what the draft has. It reports false where that has to wait.
+// decide decides the next proposal of p, after the records already in the draft. It returns false if the proposal has to wait.
 func (c *Core) decide(d *draft, p *publishing) bool {
 	r := proposed{Proposal: &p.proposals[p.next]}
 	if r.Record.TimestampMs <= 0 {
@@ -47,7 +47,7 @@ func (c *Core) decide(d *draft, p *publishing) bool {
 		r.id = header(&r.Record, nats.HeaderMsgID)
 	}
 	if c.rules().Sealed {
-		c.board(d, p, Receipt{Verdict: Sealed}, -1)
+		c.attach(d, p, Receipt{Verdict: Sealed}, -1)
 		return true
 	}
 	if d.records > 0 && d.batch.Size()+record.RecordSize(&r.Record) > min(batchBytes, c.settings.MaxBatchBytes) || !c.prepare(d, p, &r) {
@@ -61,7 +61,7 @@ func (c *Core) decide(d *draft, p *publishing) bool {
 		c.decideMarker(d, p, &r)
 		return true
 	}
-	// The order is that of a NATS server.
+	// The checks run in the same order as in a NATS server.
 	receipt := c.checkSequences(d, &r)
 	if receipt.Verdict == Stored && len(r.id) > 0 && c.duplicate(d, p, r.id) {
 		return true
@@ -72,22 +72,22 @@ func (c *Core) decide(d *draft, p *publishing) bool {
 	if receipt.Verdict == Stored && c.discardsNew() {
 		receipt.Verdict = c.checkLimits(d, &r)
 		if receipt.Verdict != Stored && d.records > 0 {
-			return false // the draft may displace records, which only the index can tell
+			return false // the draft may displace records, which only the index can determine
 		}
 	}
 	if receipt.Verdict == Stored {
 		c.store(d, p, &r)
 	} else {
-		c.board(d, p, receipt, -1)
+		c.attach(d, p, receipt, -1)
 	}
 	return true
 }
 
-// prepare reports whether all is known that a proposal depends on, and guards the draft if the proposal needs that.
+// prepare reports whether everything that a proposal depends on is known, and guards the draft if the proposal needs that.
 func (c *Core) prepare(d *draft, p *publishing, r *proposed) bool {
 	conditional := r.LastSequence != nil || r.SubjectSequence != nil || r.LastID != "" || c.discardsNew()
 	d.guarded = d.guarded && d.records > 0
-	if pub := &c.pub; conditional || len(r.id) > 0 && (!pub.told || d.guarded) {
+	if pub := &c.pub; conditional || len(r.id) > 0 && (!pub.bounded || d.guarded) {
 		if !c.ready() || len(pub.flights) > 0 || d.records > 0 && !d.guarded || c.index.End() < max(p.view.End, pub.end, c.wholeAt) {
 			return false
 		}
@@ -96,7 +96,7 @@ func (c *Core) prepare(d *draft, p *publishing, r *proposed) bool {
 		}
 		return r.SubjectSequence == nil || !d.sweeps || p.markers
 	}
-	return len(r.id) == 0 || c.serving && c.index.End() >= max(p.view.LastStable, c.pub.toldAt) && len(c.pub.ids) < maxUnreadIDs
+	return len(r.id) == 0 || c.serving && c.index.End() >= max(p.view.LastStable, c.pub.boundedAt) && len(c.pub.ids) < maxUnreadIDs
 }
 
 func (c *Core) discardsNew() bool {
@@ -144,21 +144,22 @@ func (c *Core) subjectSequence(d *draft, r *proposed, filter *index.Filter) (las
 	return last
 }
 
-// duplicate takes the next proposal of p if its message id is in the window. It is answered when the first copy is committed.
+// duplicate handles the next proposal of p if its message id is in the duplicate window. It gets its response when the first copy
+// is committed.
 func (c *Core) duplicate(d *draft, p *publishing, id []byte) bool {
 	first, ok := c.pub.ids[string(id)]
 	if !ok || first.timeMs <= c.now.Add(-c.settings.Limits.DuplicateWindow).UnixMilli() {
 		offset, ok := c.index.Duplicate(c.now, id)
 		if ok {
-			c.board(d, p, Receipt{Verdict: Duplicate, Sequence: sequence(offset)}, -1)
+			c.attach(d, p, Receipt{Verdict: Duplicate, Sequence: sequence(offset)}, -1)
 		}
 		return ok
 	}
 	if f := first.flight; f.landed {
-		c.board(d, p, Receipt{Verdict: Duplicate, Sequence: sequence(f.base + record.Offset(first.place))}, -1)
+		c.attach(d, p, Receipt{Verdict: Duplicate, Sequence: sequence(f.base + record.Offset(first.place))}, -1)
 	} else {
 		p.receipts[p.next] = Receipt{Verdict: Duplicate}
-		f.riders = append(f.riders, rider{p, p.next, first.place})
+		f.dependents = append(f.dependents, dependent{p, p.next, first.place})
 	}
 	return true
 }
@@ -196,12 +197,12 @@ func (c *Core) store(d *draft, p *publishing, r *proposed) {
 		d.batch.Reserve(state.FrameRoom)
 	}
 	if err := d.batch.Append(&r.Record); err != nil {
-		c.board(d, p, Receipt{Verdict: Failed, Err: err}, -1)
+		c.attach(d, p, Receipt{Verdict: Failed, Err: err}, -1)
 		return
 	}
 	place := d.records
 	d.records++
-	c.board(d, p, Receipt{}, place)
+	c.attach(d, p, Receipt{}, place)
 	if len(r.id) > 0 {
 		id := string(r.id)
 		d.ids, c.pub.ids[id] = append(d.ids, id), idPlace{d.flight, place, r.Record.TimestampMs}
@@ -219,11 +220,12 @@ func (c *Core) store(d *draft, p *publishing, r *proposed) {
 		l.MaxRecords > 0 && c.index.Records()+int64(d.records) > l.MaxRecords || l.MaxBytes > 0 && c.index.Bytes()+d.bytes > l.MaxBytes
 }
 
-// board gives the next proposal of p its receipt. One that was decided behind records of a guarded draft holds only if they do.
-func (c *Core) board(d *draft, p *publishing, receipt Receipt, place int) {
+// attach gives the next proposal of p its receipt. A receipt that was decided after records of a guarded draft is valid only if
+// those are committed.
+func (c *Core) attach(d *draft, p *publishing, receipt Receipt, place int) {
 	p.receipts[p.next] = receipt
 	if place >= 0 || d.guarded && d.records > 0 {
-		d.riders = append(d.riders, rider{p, p.next, place})
+		d.dependents = append(d.dependents, dependent{p, p.next, place})
 	} else {
 		c.conclude(p, p.next)
 	}

@@ -10,49 +10,49 @@ import (
 // Effects say what must happen after a Step. Appends keep their order; nothing else depends on order.
 type Effects struct {
 	Replies []Reply
-	Load    bool // fence older lives and read the rows
+	Load    bool // fence older incarnations and read the rows
 	Save    *Save
 	Fetch   *Fetch
-	Recall  bool // end the wait of the fetch that is under way
+	Recall  bool // end the wait of the fetch in flight
 	Appends []Append
 	Trim    record.Offset // delete the records before it; 0: none
 	Buries  []Bury
 	Counts  Counts
 
 	Wake time.Time // when the core wants a Tick; zero: never
-	Idle bool      // the life may end, and nothing is lost or late
-	Stop error     // the life is over
+	Idle bool      // the incarnation may end, and nothing is lost or late
+	Stop error     // the incarnation is over
 }
 
-// Reply answers a Request with what its type names, or with an error.
+// Reply is the response to a Request with what its type names, or with an error.
 type Reply struct {
 	Req    ReqID
 	Answer any
 }
 
-// Save asks for rows to be stored, all or none. A nil Value deletes its row. It may have no rows, and then only proves that no
-// newer life has begun. Sequence rises with each save of a life, from 1: a save that arrives behind one with a higher number must
-// change nothing.
+// Save requests that rows be stored atomically. A nil Value deletes its row. A save without rows only proves that no newer
+// incarnation has started. Sequence rises with each save of an incarnation, from 1: a save that arrives after one with a higher
+// number must change nothing.
 type Save struct {
 	Sequence uint64
 	Rows     []state.StateRow // read-only
 }
 
-// Fetch asks for the batches from an offset on, as soon as there are any below the last stable offset.
+// Fetch requests the batches from an offset on, as soon as there are any below the last stable offset.
 type Fetch struct {
 	From     record.Offset
 	MaxBytes int // but at least one batch
 }
 
-// Append asks for batches to be committed behind those of all earlier Appends, or refused. Frame holds state.FrameRoom bytes of
-// room, then whole batches.
+// Append requests that batches be committed after those of all earlier Appends, or rejected. Frame holds state.FrameRoom free
+// bytes, then whole batches.
 type Append struct {
 	Token     uint64
 	Frame     []byte
 	ExpectEnd *record.Offset // as in partition.Append
 }
 
-// Bury asks for copies of records to be written to a topic of dead letters. Records that the log has lost are left out.
+// Bury requests that records be copied to a dead-letter topic. Records that are no longer in the log are skipped.
 type Bury struct {
 	Token   uint64
 	Queue   string
@@ -60,7 +60,7 @@ type Bury struct {
 	Letters []Letter // ascending
 }
 
-// Letter is a record that a queue has given up.
+// Letter is a dead letter: a record that a queue has given up.
 type Letter struct {
 	Offset     record.Offset
 	Deliveries int
@@ -70,9 +70,9 @@ type Letter struct {
 // Counts say what has happened since the last Step, for metrics.
 type Counts struct {
 	Stored, Duplicates, Refused int // proposals
-	Retried                     int // appends that were decided again, because another door wrote first
-	Delivered, Redelivered      int // records; the second are among the first
+	Retried                     int // appends that were decided again, because another gateway wrote first
+	Delivered, Redelivered      int // records; Delivered includes Redelivered
 	Settled                     int
 	DeadLetters                 int // that were written
-	Queues                      int // how many more there are, or fewer
+	Queues                      int // the change in their number
 }

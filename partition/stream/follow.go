@@ -15,19 +15,20 @@ const (
 	blocksAtOnce = 16 // from the cache
 )
 
-// follower is how the index gets the log.
+// follower is the state of feeding the log into the index.
 type follower struct {
 	loading bool
-	goal    record.Offset // the index is built when it has come here
+	goal    record.Offset // the index is built when it reaches this offset
 
-	// Compaction takes a record for a newer one, which the index may not have yet. Until it has come here, it may miss a subject.
+	// Compaction removes a record in favor of a newer one, which the index may not have yet. Until the index reaches this offset,
+	// it may miss a subject.
 	wholeAt record.Offset
 
 	fetching   bool
 	fetchFrom  record.Offset
 	fetchSince time.Time
 	again      retry // of the load, then of the fetch
-	trouble    error // of their last try
+	trouble    error // of their last attempt
 }
 
 func (c *Core) load() {
@@ -65,7 +66,7 @@ func (c *Core) beginIndex() {
 	c.index, c.goal = x, c.view.LastStable
 }
 
-// reindex begins the index anew, for settings that it cannot take as it is. The queues rest meanwhile.
+// reindex rebuilds the index, for settings that it cannot apply in place. The queues pause meanwhile.
 func (c *Core) reindex() {
 	if c.serving {
 		c.tend()
@@ -77,14 +78,14 @@ func (c *Core) reindex() {
 		c.gatherIndex()
 	}
 	if c.index.Err() != nil {
-		return // the life ends with this Step
+		return // the incarnation ends with this Step
 	}
 	c.Close()
 	c.serving, c.out.Recall = false, c.fetching
 	c.beginIndex()
 }
 
-// follow brings the index up to date with what is known, and asks for more.
+// follow brings the index up to date with what is known, and requests more.
 func (c *Core) follow() {
 	if c.index == nil {
 		return
@@ -129,8 +130,8 @@ func (c *Core) open() {
 	c.beginRetention()
 }
 
-// expire removes what is too old. Whoever asks finds that done, so only a stream that gives space back or writes markers needs
-// a timer for it.
+// expire removes expired records. It runs before every request, so only a stream that frees space or writes markers needs a timer
+// for it.
 func (c *Core) expire() {
 	c.index.Expire(c.now)
 	held := c.ownsLog() && c.index.Keep() < c.index.First() // by message ids
@@ -204,7 +205,7 @@ func (c *Core) onMissing(offsets []record.Offset) {
 	}
 }
 
-// notYet tells how far the stream has come, to a request that cannot wait any longer.
+// notYet returns the error for a request that cannot wait any longer, with the stream's progress.
 func (c *Core) notYet() error {
 	doing, hint := "is loading its queues", "it goes on with that: try again in a moment"
 	switch {

@@ -9,16 +9,17 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// Settings are what a stream obeys of its topic. They are compared with ==, so Stream stays the same pointer until it changes.
+// Settings are the topic settings that apply to a stream. They are compared with ==, so Stream stays the same pointer until it
+// changes.
 type Settings struct {
 	Stream        *config.Stream // nil: the topic has none
-	Prefix        string         // what keys leave out of subjects: config.Topic.SubjectPrefix
+	Prefix        string         // the part of subjects that keys omit: config.Topic.SubjectPrefix
 	Limits        index.Limits   // what the stream keeps
 	MaxBatchBytes int            // max.message.bytes
 }
 
-// How many subjects the index counts, at some 200 bytes each, for a topic that is not bound. Its keys may all differ, it may have
-// many partitions, and its queues do without the counts.
+// How many subjects the index counts, at about 200 bytes each. A topic without bound subjects gets fewer: its keys may all
+// differ, it may have many partitions, and its queues do not need the counts.
 const (
 	plainSubjects     = 100_000
 	compactedSubjects = 1_000_000
@@ -35,19 +36,19 @@ func (s Settings) maxSubjects() int {
 	return plainSubjects
 }
 
-// View is where the log stands at its leader.
+// View is the state of the log at its leader.
 type View struct {
-	Leads      bool // the replica is ready in the term of this life; else the rest says nothing
+	Leads      bool // the replica is ready in the term of this incarnation; else the rest is meaningless
 	Open       bool // a transaction is open at LastStable
 	LogStart   record.Offset
 	LastStable record.Offset
-	End        record.Offset // of the log, with what is not committed yet
+	End        record.Offset // of the log, including uncommitted records
 }
 
 // Input is one thing that happened: a request, a completion, or time passing.
 type Input interface{ input() }
 
-// ReqID pairs a Request with its Reply. The shell gives a new one to each request of one life.
+// ReqID pairs a Request with its Reply. The shell assigns a new id to each request of one incarnation.
 type ReqID uint64
 
 // Request brings one of the requests of this package, such as Publish or Take. It gets one Reply.
@@ -58,47 +59,49 @@ type Request struct {
 	View     View // read when it arrived
 }
 
-// Cancel ends the wait of a Take, which is answered empty. For one that was answered it does nothing.
+// Cancel ends the wait of a Take, which gets an empty response. It does nothing for a Take that has completed.
 type Cancel struct{ Req ReqID }
 
-// Missing names records that the stream has answered with and the log does not have any more.
+// Missing names records that the stream has returned but that are no longer in the log.
 type Missing struct{ Offsets []record.Offset }
 
 // Configure replaces the settings.
 type Configure struct{ Settings Settings }
 
-// Tick says that the time named by Effects.Wake has come. The shell also gives one after New, to begin.
+// Tick says that the time named by Effects.Wake has come. The shell also delivers one after New, to start the core.
 type Tick struct{}
 
-// Loaded answers Effects.Load with all rows of the stream, in any order.
+// Loaded is the response to Effects.Load: all rows of the stream, in any order.
 type Loaded struct {
 	Rows []state.StateRow
 	View View // read after the rows
 	Err  error
 }
 
-// Saved answers Effects.Save. After fault.FencedLeaderEpoch the life is over; after any other error the next save has its rows too.
+// Saved is the response to Effects.Save. After fault.FencedLeaderEpoch the incarnation is over; after any other error the next
+// save has its rows too.
 type Saved struct{ Err error }
 
-// Fetched answers Effects.Fetch with whole batches below the last stable offset, ascending, the first of which may begin before
-// the offset that was asked for. Aborted ones have no records. The core keeps none of their bytes.
+// Fetched is the response to Effects.Fetch: whole batches below the last stable offset, ascending, the first of which may begin
+// before the offset that was asked for. Aborted ones have no records. The core keeps none of their bytes.
 type Fetched struct {
 	Batches [][]byte
 	View    View // read after the batches
 	Err     error
 }
 
-// Appended answers an Append. Base is the offset of its first record. A fault.ConditionFailed has a record.EndsAt inside.
+// Appended is the response to an Append. Base is the offset of its first record. A fault.ConditionFailed has a record.EndsAt
+// inside.
 type Appended struct {
 	Token uint64
 	Base  record.Offset
 	Err   error
 }
 
-// Trimmed answers Effects.Trim.
+// Trimmed is the response to Effects.Trim.
 type Trimmed struct{ Err error }
 
-// Buried answers a Bury.
+// Buried is the response to a Bury.
 type Buried struct {
 	Token uint64
 	Err   error

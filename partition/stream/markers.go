@@ -12,22 +12,22 @@ import (
 const (
 	markersAtOnce = 1024
 
-	// markEvery is how long lapsed records gather. Their markers are guarded, so each round lets the publishes run empty.
+	// markEvery is how long lapsed records accumulate. Their markers are guarded, so each round drains the publishes in flight.
 	markEvery = 100 * time.Millisecond
 
-	// markPatience is how long no marker may get into the log before the lapsed records go without. Other doors could keep them in the
-	// stream, and the log from being cut, for ever.
-	markPatience = time.Minute
+	// markTimeout is how long markers may fail to get into the log before the lapsed records are removed without them. Otherwise
+	// writes through other gateways could keep those records in the stream, and prevent trimming the log, forever.
+	markTimeout = time.Minute
 )
 
-// marking has markers written for the records that have lapsed in the index, in rounds. A round stands in the line of publishes
-// like one with conditions, but gives way to those behind it as soon as another door is in its way.
+// marking writes markers for the records that have lapsed in the index, in rounds. A round is queued like a conditional publish,
+// but yields to later publishes as soon as a write through another gateway conflicts with it.
 type marking struct {
-	busy    bool          // a round is not answered
+	busy    bool          // a round is in progress
 	through record.Offset // the markers of the last one lie below it
 	next    time.Time     // no round begins earlier
 	again   retry
-	since   time.Time // lapsed records have waited, and no round has got through
+	since   time.Time // since when lapsed records have waited without a successful round
 }
 
 // mark begins a round when it is time.
@@ -38,12 +38,12 @@ func (c *Core) mark() {
 		return
 	}
 	m.since = earlier(m.since, c.now)
-	if c.due(m.since.Add(markPatience)) {
+	if c.due(m.since.Add(markTimeout)) {
 		c.index.RemoveLapsed()
 		m.since = time.Time{}
 		return
 	}
-	if m.busy || c.index.End() < m.through || c.behindTransaction() || !c.due(m.next) || !c.due(m.again.at) {
+	if m.busy || c.index.End() < m.through || c.blockedByTransaction() || !c.due(m.next) || !c.due(m.again.at) {
 		return
 	}
 	headers := []record.Header{
@@ -69,21 +69,22 @@ func (c *Core) mark() {
 func (c *Core) decideMarker(d *draft, p *publishing, r *proposed) {
 	lapsed := record.Offset(*r.SubjectSequence - 1)
 	if _, followed := d.subjects[r.subject]; followed || !c.index.HasLapsed(lapsed) {
-		c.board(d, p, Receipt{Verdict: WrongSubjectSequence}, -1)
+		c.attach(d, p, Receipt{Verdict: WrongSubjectSequence}, -1)
 		return
 	}
-	// It takes the place of its record, so only its bytes can be too many. It must not push out what DiscardNew protects.
+	// The marker replaces its record, so only the byte limit can be exceeded. It must not displace records that DiscardNew
+	// protects.
 	r.bytes -= c.index.OldestBytes(r.subject)
 	if s := c.rules(); s.DiscardNew && s.MaxBytes > 0 && r.bytes > 0 && c.index.Bytes()+d.bytes+r.bytes > s.MaxBytes {
 		c.index.Remove(lapsed)
-		c.board(d, p, Receipt{Verdict: TooManyBytes}, -1)
+		c.attach(d, p, Receipt{Verdict: TooManyBytes}, -1)
 		return
 	}
-	r.Record.TimestampMs = c.now.UnixMilli() // its life begins with this try
+	r.Record.TimestampMs = c.now.UnixMilli() // its time to live starts with this attempt
 	c.store(d, p, r)
 }
 
-// onMarked ends a round. What has failed is still lapsed, or the log has its marker after all.
+// onMarked ends a round. A record whose marker failed is still lapsed, unless the log has the marker after all.
 func (c *Core) onMarked(receipts []Receipt) {
 	m, failed := &c.marking, 0
 	for _, r := range receipts {

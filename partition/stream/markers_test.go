@@ -23,7 +23,7 @@ func (l *logged) deleteMarker() bool { return header(&l.Record, nats.HeaderMarke
 // brief makes a record that lives for a second.
 func brief(key string) Proposal { return proposal(key, "v", nats.HeaderTTL, "1s") }
 
-// story lists the keys of the log, with ! behind those of markers.
+// story lists the keys of the log, with ! after those of markers.
 func (w *world) story() string {
 	var keys []string
 	for _, r := range w.log {
@@ -60,7 +60,7 @@ func TestMarker(t *testing.T) {
 	same(t, "records, log start, events", []int{len(w.log), int(w.start), len(w.events)}, []int{2, 2, 0})
 }
 
-// Goal: only the last record of a subject leaves a marker, and only if time takes it. Method: a table, each also with a member that
+// Goal: only the last record of a subject leaves a marker, and only if time takes it. Method: a table, each also with a node that
 // is down while the records expire.
 func TestWhatLeavesAMarker(t *testing.T) {
 	long, forever := strings.Repeat("k", 3000), proposal("a", "v")
@@ -141,7 +141,8 @@ func TestMarkerYields(t *testing.T) {
 	}
 }
 
-// Goal: a marker is written once, wherever a life ends. Method: a crash and a change of the leader behind each event from the lapse on.
+// Goal: a marker is written once, wherever an incarnation ends. Method: a crash and a change of the leader after each event from
+// the lapse on.
 func TestMarkerOnce(t *testing.T) {
 	for events := range 40 {
 		w := markingWorld(uint64(events), config.Stream{MaxPerSubject: 1})
@@ -191,7 +192,7 @@ func TestMarkersKeptOut(t *testing.T) {
 			fill(t, w, "y")
 			same(t, "the publish is prompt", w.now.Sub(began) < markEvery, true)
 			same(t, "meanwhile", got[Description](t, w, Describe{}).Records, int64(1))
-			w.run(markPatience, nil)
+			w.run(markTimeout, nil)
 		},
 		"retention":  func(w *world) { w.start = 1; w.restart() },
 		"turned off": func(w *world) { set(w, func(s *config.Stream) { s.MarkerTTL = 0 }) },
@@ -205,7 +206,8 @@ func TestMarkersKeptOut(t *testing.T) {
 	}
 }
 
-// Goal: markers that lose against another door give way to a publish, and come when it pauses. Method: a foreign record each 100 µs.
+// Goal: markers that lose against another gateway give way to a publish, and come when it pauses. Method: a foreign record each
+// 100 µs.
 func TestMarkersOnABusyLog(t *testing.T) {
 	w := markingWorld(1, config.Stream{})
 	got[Published](t, w, Publish{[]Proposal{brief("a")}})

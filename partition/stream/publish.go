@@ -11,33 +11,33 @@ import (
 
 // Limits of publishes.
 const (
-	maxLineBytes = 256 << 20 // of those that are not answered
-	maxFlights   = 64        // appends under way
-	batchBytes   = 256 << 10 // who wants one record reads its whole batch
+	maxLineBytes = 256 << 20 // of publishes without a response
+	maxFlights   = 64        // appends in flight
+	batchBytes   = 256 << 10 // a read of one record reads its whole batch
 	maxUnreadIDs = 1 << 20   // message ids that are appended and not in the index, which an open transaction holds up
 
-	// maxHold is how long a proposal that waits for other writers may hold up the publishes behind it.
+	// maxHold is how long a proposal that waits for other writers may hold up the publishes after it.
 	maxHold = time.Second
 )
 
-// publisher is the line of publishes, and the appends that they are in.
+// publisher is the queue of publishes, and the appends that carry them.
 type publisher struct {
 	line    []*publishing // with proposals to decide, in the order of their arrival
 	bytes   int
-	flights []*flight // under way, the oldest first
+	flights []*flight // in flight, oldest first
 	token   uint64
 
 	end record.Offset // the log reaches at least so far, or will
 
-	// An append without an answer, of this life or an earlier one, may have stored message ids. The answer to any later one
-	// tells below which offset.
-	told   bool
-	toldAt record.Offset
-	doubt  uint64 // answers up to this token tell nothing
+	// An append without a response, of this incarnation or an earlier one, may have stored message ids. The response to any later
+	// append bounds their offsets.
+	bounded   bool
+	boundedAt record.Offset
+	doubt     uint64 // responses up to this token give no such bound
 
 	ids       map[string]idPlace // of flights, until the index has them
 	unread    []*flight          // committed ones that have ids
-	lostSince time.Time          // since when other doors have always written first
+	lostSince time.Time          // since when other gateways have always written first
 }
 
 // publishing is one Publish, or one round of markers.
@@ -54,19 +54,20 @@ type publishing struct {
 	timer     timer
 }
 
-// flight is one append, and the receipts that hold if it is committed.
+// flight is one append in flight, and the receipts that are valid if it commits.
 type flight struct {
-	token   uint64
-	guarded bool // it was decided on a log that ends at base, and is refused by any other
-	records int
-	base    record.Offset
-	landed  bool
-	riders  []rider
-	ids     []string
+	token      uint64
+	guarded    bool // it was decided on a log that ends at base, and fails at any other log end
+	records    int
+	base       record.Offset
+	landed     bool
+	dependents []dependent
+	ids        []string
 }
 
-// rider is a proposal that waits for a flight. place is that of its record in the flight, or of its first copy; else -1.
-type rider struct {
+// dependent is a proposal that waits for a flight. place is the index of its record, or of its first copy, in the flight; else
+// -1.
+type dependent struct {
 	of    *publishing
 	i     int
 	place int
@@ -91,7 +92,7 @@ func (c *Core) onPublish(r Request, body Publish) {
 	}
 }
 
-// enqueue puts proposals into the line. Those that are not decided by a time fail.
+// enqueue queues proposals. Those that are not decided by until fail.
 func (c *Core) enqueue(p *publishing, until time.Time) {
 	p.receipts, p.open = make([]Receipt, len(p.proposals)), len(p.proposals)
 	for i := range p.proposals {
@@ -99,14 +100,14 @@ func (c *Core) enqueue(p *publishing, until time.Time) {
 	}
 	c.pub.bytes += p.bytes
 	c.pub.line = append(c.pub.line, p)
-	p.timer.ring = func() { c.abandon(p, c.whyHeld()) }
+	p.timer.fire = func() { c.abandon(p, c.whyHeld()) }
 	c.timers.set(&p.timer, until)
 }
 
 // publish decides what can be decided, and appends it.
 //
-// Invariant: a guarded flight is alone. Behind one that is refused, another could find the end that it expects by chance, made
-// of another door's records; and one without a guard would overtake it.
+// Invariant: a guarded flight is the only one in flight. After a rejected one, another guarded flight could find its expected log
+// end by chance, from another gateway's records; and an unguarded flight would overtake it.
 func (c *Core) publish() {
 	for len(c.pub.line) > 0 && len(c.pub.flights) < maxFlights && (len(c.pub.flights) == 0 || !c.pub.flights[0].guarded) {
 		d := draft{flight: &flight{}}
@@ -131,7 +132,7 @@ func (c *Core) fill(d *draft) {
 		c.pub.line[0] = nil
 		c.pub.line = c.pub.line[1:]
 	}
-	if d.records == 0 { // those who had lost have their answers
+	if d.records == 0 { // the publishes that lost a race have their responses
 		c.pub.lostSince = time.Time{}
 	}
 }
@@ -148,10 +149,9 @@ func (c *Core) send(d *draft) {
 	c.out.Appends = append(c.out.Appends, a)
 }
 
-// makeWay gives the first publish up, where an open transaction has held it for long and others wait behind it.
-// Markers give way at once.
+// makeWay fails the first publish if an open transaction has blocked it for long and others wait after it. Markers yield at once.
 func (c *Core) makeWay() bool {
-	if len(c.pub.line) < 2 || len(c.pub.flights) > 0 || !c.behindTransaction() {
+	if len(c.pub.line) < 2 || len(c.pub.flights) > 0 || !c.blockedByTransaction() {
 		return false
 	}
 	if !c.pub.line[0].markers && !c.due(c.stableSince.Add(maxHold)) {
@@ -166,8 +166,8 @@ func (c *Core) whyHeld() error {
 	switch {
 	case !c.ready() || c.trouble != nil:
 		return c.notYet()
-	case c.behindTransaction():
-		return fault.New(fault.RequestTimedOut, "the publish depends on records of %s behind offset %d, where a transaction is open",
+	case c.blockedByTransaction():
+		return fault.New(fault.RequestTimedOut, "the publish depends on records of %s after offset %d, where a transaction is open",
 			c.name, c.view.LastStable).WithHint("nothing was appended: try again when the transaction has ended")
 	case !c.pub.lostSince.IsZero():
 		return fault.New(fault.RequestTimedOut, "others wrote to %s each time between the check of the publish and its append", c.name).
@@ -216,42 +216,42 @@ func (c *Core) onAppended(in Appended) {
 	c.pub.flights = slices.Delete(c.pub.flights, i, i+1)
 	switch code := fault.CodeOf(in.Err); code {
 	case fault.None:
-		c.land(f, in.Base)
+		c.onCommitted(f, in.Base)
 	case fault.ConditionFailed:
 		c.decideAgain(f, in.Err)
 	default:
-		c.crash(f, in.Err)
+		c.failFlight(f, in.Err)
 		if code == fault.NotLeader || code == fault.FencedLeaderEpoch {
 			c.stop(in.Err)
 		}
 	}
 }
 
-// land answers those who waited for a flight that is committed.
-func (c *Core) land(f *flight, base record.Offset) {
+// onCommitted responds to the proposals that waited for a committed flight.
+func (c *Core) onCommitted(f *flight, base record.Offset) {
 	f.base, f.landed, c.pub.lostSince = base, true, time.Time{}
 	c.pub.learn(f, base, base+record.Offset(f.records))
-	for _, r := range f.riders {
+	for _, r := range f.dependents {
 		if r.place >= 0 {
 			r.of.receipts[r.i].Sequence = sequence(base + record.Offset(r.place))
 		}
 		c.conclude(r.of, r.i)
 	}
-	f.riders = nil
+	f.dependents = nil
 	if len(f.ids) > 0 {
 		c.pub.unread = append(c.pub.unread, f)
 	}
 }
 
-// learn takes what the answer to a flight tells: all earlier appends lie below before, and the log reaches to end.
+// learn records what the response to a flight shows: all earlier appends are below before, and the log reaches end.
 func (p *publisher) learn(f *flight, before, end record.Offset) {
 	p.end = max(p.end, end)
-	if !p.told && f.token > p.doubt {
-		p.told, p.toldAt = true, before
+	if !p.bounded && f.token > p.doubt {
+		p.bounded, p.boundedAt = true, before
 	}
 }
 
-// decideAgain puts the proposals of a flight that another door has got ahead of back into the line.
+// decideAgain requeues the proposals of a flight that lost the race against another gateway's write.
 func (c *Core) decideAgain(f *flight, err error) {
 	c.out.Counts.Retried++
 	c.pub.forget(f)
@@ -260,7 +260,7 @@ func (c *Core) decideAgain(f *flight, err error) {
 	}
 	c.pub.end = max(c.pub.end, f.base+1)
 	var back []*publishing
-	for _, r := range f.riders {
+	for _, r := range f.dependents {
 		switch p := r.of; {
 		case p.abandoned:
 			p.receipts[r.i] = Receipt{Verdict: Failed, Err: c.whyHeld()}
@@ -279,13 +279,13 @@ func (c *Core) decideAgain(f *flight, err error) {
 	}
 }
 
-// crash fails those who waited for a flight that was refused, or of which nobody knows.
-func (c *Core) crash(f *flight, err error) {
+// failFlight fails the proposals that waited for a flight that was rejected, or whose outcome is unknown.
+func (c *Core) failFlight(f *flight, err error) {
 	c.pub.forget(f)
 	if len(f.ids) > 0 && !refusedForSure(err) {
-		c.pub.told, c.pub.doubt = false, max(c.pub.doubt, f.token)
+		c.pub.bounded, c.pub.doubt = false, max(c.pub.doubt, f.token)
 	}
-	for _, r := range f.riders {
+	for _, r := range f.dependents {
 		r.of.receipts[r.i] = Receipt{Verdict: Failed, Err: err}
 		c.conclude(r.of, r.i)
 	}
@@ -296,7 +296,7 @@ func refusedForSure(err error) bool {
 	return code.Family() == fault.FamilyCaller || code == fault.RecordTooLarge || code == fault.ThrottlingQuotaExceeded
 }
 
-// forget takes the message ids of a flight out.
+// forget removes the message ids of a flight.
 func (p *publisher) forget(f *flight) {
 	for _, id := range f.ids {
 		if p.ids[id].flight == f {

@@ -17,7 +17,7 @@ func codeOf(answer any) fault.Code {
 	return fault.CodeOf(err)
 }
 
-// got asks, and fails the test unless the answer is an A.
+// got asks, and fails the test unless the response is an A.
 func got[A any](t *testing.T, w *world, body any) A {
 	t.Helper()
 	answer := w.ask(body)
@@ -119,7 +119,7 @@ func TestSharedAppends(t *testing.T) {
 	}
 }
 
-// Goal: an open transaction holds up only the publishes that depend on it, and those say why. Method: all kinds behind one.
+// Goal: an open transaction holds up only the publishes that depend on it, and those say why. Method: all kinds after one.
 func TestOpenTransaction(t *testing.T) {
 	w := newWorld(1, &config.Stream{DuplicateWindow: time.Minute})
 	got[Published](t, w, Publish{[]Proposal{withID("a", "0")}})
@@ -139,7 +139,7 @@ func TestOpenTransaction(t *testing.T) {
 	same(t, "alone it waits for the end", held.Receipts, []Receipt{{Sequence: 5}})
 }
 
-// Goal: message ids get through while another door writes all the time, and a condition that never does keeps nobody else out.
+// Goal: message ids get through while another gateway writes all the time, and a condition that never does keeps nobody else out.
 // Method: a foreign record each 100 µs.
 func TestBusyLog(t *testing.T) {
 	w := newWorld(1, &config.Stream{DuplicateWindow: time.Minute})

@@ -12,10 +12,11 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// maxWeight bounds the settings of all queues, so that their rows leave room for what is out: some 20,000 of NATS clients.
+// maxWeight bounds the settings of all queues, so that their rows leave room for pending records: about 20,000 queues of NATS
+// clients.
 const maxWeight = 24 << 20
 
-// weightOf is about the bytes that a queue takes while nothing is out.
+// weightOf estimates the bytes of a queue without pending records.
 func weightOf(name string, cfg queue.Config) int {
 	n := 400 + 3*len(name) + 2*len(cfg.Client) + 8*len(cfg.Backoff)
 	for _, filter := range cfg.Filters {
@@ -67,7 +68,7 @@ func (c *Core) putQueue(req ReqID, p PutQueue) error {
 	return nil
 }
 
-// object says why the stream takes no such settings for a queue, nil for a new one.
+// object explains why the stream rejects these settings for a queue. s is nil for a new queue.
 func (c *Core) object(s *slot, name string, cfg queue.Config) (Objection, string) {
 	limit, others, weight := c.rules().MaxQueues, len(c.names), c.weight+weightOf(name, cfg)
 	if s != nil {
@@ -102,7 +103,7 @@ func overlap(a, b []string) bool {
 }
 
 func (c *Core) makeQueue(name string, cfg queue.Config, begin queue.Begin) *slot {
-	// The time of its making tells it from an earlier queue of the name, also within one Step.
+	// The creation time distinguishes it from an earlier queue of the same name, even within one Step.
 	c.lastMade = c.lastMade.Add(time.Nanosecond)
 	if c.lastMade.Before(c.now) {
 		c.lastMade = c.now
@@ -122,12 +123,12 @@ func (c *Core) updateQueue(s *slot, cfg queue.Config) {
 	c.live.add(s)
 }
 
-// versionOf depends on nothing but the settings and the time of the making, so it is the same in the next life.
+// versionOf depends on only the settings and the creation time, so it is the same in the next incarnation.
 func (c *Core) versionOf(s *slot) uint64 {
 	d, h := s.q.Describe(c.now, 0), fnv.New64a()
 	paused := d.Config.PausedUntil.UnixMilli()
 	d.Config.StartTime, d.Config.PausedUntil = time.Time{}, time.Time{}
-	_, _ = fmt.Fprint(h, d.Created.UnixNano(), paused, d.Config) // a hash takes all
+	_, _ = fmt.Fprint(h, d.Created.UnixNano(), paused, d.Config) // writing to a hash never fails
 	return max(h.Sum64(), 1)
 }
 
@@ -195,7 +196,7 @@ func (c *Core) describeQueue(s *slot, oldest int) queue.Description {
 	return d
 }
 
-// replyOf answers when what was done to a queue is durable.
+// replyOf responds once the change to a queue is durable.
 func (c *Core) replyOf(s *slot, req ReqID, answer any) {
 	if s.q.Config().Transient {
 		c.reply(req, answer)

@@ -68,7 +68,7 @@ func TestPutQueue(t *testing.T) {
 	}
 }
 
-// Goal: a queue begins where it is told. Method: each start, behind a filter.
+// Goal: a queue begins where it is told. Method: each start, with a filter.
 func TestStarts(t *testing.T) {
 	for start, want := range map[queue.Start][]record.Offset{
 		queue.StartFirst: {0, 1, 2}, queue.StartNew: nil, queue.StartLast: {2}, queue.StartLastPerSubject: {1, 2},
@@ -166,7 +166,7 @@ func TestDormantQueue(t *testing.T) {
 	same(t, "pending", described(t, w, "q").Pending, int64(300))
 }
 
-// Goal: questions find what there is; removals obey the settings, and only a purge moves the start of a plain topic. Method: a
+// Goal: requests find what there is; removals obey the settings, and only a purge moves the start of a plain topic. Method: a
 // table.
 func TestRecords(t *testing.T) {
 	w := newWorld(1, nil)
@@ -210,8 +210,8 @@ func TestNewPrefix(t *testing.T) {
 	same(t, "pending", described(t, w, "q").Pending, int64(1))
 }
 
-// Goal: a limit that was raised does not come back with the next life. Method: a crash right behind the first publish, with the new
-// limit saved or not.
+// Goal: a limit that was raised does not come back with the next incarnation. Method: a crash right after the first publish, with
+// the new limit saved or not.
 func TestRaisedLimit(t *testing.T) {
 	for _, refusal := range []error{nil, errLost} {
 		for _, limits := range [][2]config.Stream{{{MaxRecords: 1}, {MaxRecords: 9}}, {{MaxPerSubject: 1, MaxBytes: 999}, {MaxBytes: 999}}} {
@@ -275,7 +275,7 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// Goal: the keys of rows stay as they are, a save that is refused tells who waits and is made good, and rows of a newer build
+// Goal: the keys of rows stay as they are, a save that is rejected tells who waits and is made good, and rows of a newer build
 // are not ignored. Method: look at the rows.
 func TestRows(t *testing.T) {
 	w := newWorld(1, nil)

@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// filterOf checks and compiles filters, of which an empty one passes all.
+// filterOf validates and compiles filters. An empty filter matches everything.
 func filterOf(filters ...string) (*index.Filter, error) {
 	for _, f := range filters {
 		if f != "" && !nats.ValidFilter(f) {
@@ -82,7 +82,7 @@ func (c *Core) find(req ReqID, q Find) error {
 	return nil
 }
 
-// startOf is the offset from which a Find looks.
+// startOf is the offset from which a Find searches.
 func (c *Core) startOf(q Find) record.Offset {
 	if !q.Time.IsZero() {
 		return c.index.FirstAt(q.Time)
@@ -99,7 +99,7 @@ func (c *Core) findNext(filter *index.Filter, q Find, limit int) (found Found) {
 		}
 		found.Offsets, from = append(found.Offsets, e.Offset), e.Offset+1
 	}
-	if q.Limit > 0 { // counting behind a filter may read the whole index
+	if q.Limit > 0 { // counting with a filter may read the whole index
 		found.More = c.index.Count(filter, from)
 	}
 	return found
@@ -120,7 +120,7 @@ func (c *Core) purge(req ReqID, p Purge) error {
 	}
 	first := c.index.First()
 	c.replySaved(req, Removed{Records: c.index.Purge(filter, p.Before, p.Keep)})
-	// One that leaves the oldest record alone is no reason to cut off what has only expired, or has a successor.
+	// A purge that keeps the oldest record is no reason to trim records that have only expired or been superseded.
 	c.saver.purged = c.saver.purged || c.index.First() > first || filter == nil && p.Before <= 0 && p.Keep <= 0
 	return nil
 }

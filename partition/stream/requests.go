@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Publish appends records, each if the stream as it is behind those before allows it. It is answered with Published when
+// Publish appends records, each if the state of the stream after the previous ones allows it. The response is Published, once
 // they are committed. Publishes of one caller keep their order. The core owns the bytes.
 type Publish struct{ Records []Proposal }
 
@@ -23,7 +23,7 @@ type Proposal struct {
 	LastID          string  // message id of the newest record; empty: any
 }
 
-// Verdict is what became of a Proposal.
+// Verdict is the outcome of a Proposal.
 type Verdict uint8
 
 // The verdicts. With all but the first, nothing was appended.
@@ -40,7 +40,7 @@ const (
 	Failed // Receipt.Err says why; after a time-out or a change of the leader it may have been appended
 )
 
-// Receipt answers a Proposal.
+// Receipt is the response to a Proposal.
 type Receipt struct {
 	Verdict  Verdict
 	Sequence uint64 // of the record, of its first copy, or what the condition has found instead
@@ -48,17 +48,17 @@ type Receipt struct {
 	Err      error
 }
 
-// Published answers Publish, in its order.
+// Published is the response to Publish, in the order of its proposals.
 type Published struct{ Receipts []Receipt }
 
-// Describe asks for a Description. Like every question, it sees all that was acknowledged before it and is stable.
+// Describe requests a Description. Like every read, it sees all stable records that were acknowledged before it.
 type Describe struct {
 	Subjects string // count the records of each subject that matches; empty: of none
-	Skip     int    // so many of these subjects, in their order
+	Skip     int    // how many of these subjects to skip, in their order
 	Removed  bool   // list the removed offsets between First and End
 }
 
-// MaxListed is the most subjects, and the most removed offsets, that a Description lists.
+// MaxListed is the maximum number of subjects, and of removed offsets, in a Description.
 const MaxListed = 100_000
 
 // Description is a stream at one moment. An empty one has First == End.
@@ -79,7 +79,7 @@ type SubjectCount struct {
 	Records int64
 }
 
-// Find asks for records, and is answered with Found. None is fault.RecordNotFound.
+// Find searches for records; the response is Found. Error if there is none: fault.RecordNotFound.
 type Find struct {
 	By      FindBy
 	Offset  record.Offset
@@ -99,43 +99,42 @@ const (
 	FindLastPerSubject               // the newest of each subject that passes them, as far as it lies from Offset on
 )
 
-// Found answers Find, ascending.
+// Found is the response to Find, ascending.
 type Found struct {
 	Offsets []record.Offset
 	More    int64 // that would have come without the limit; FindNext counts them only where Limit is given
 }
 
-// Purge removes the records that pass a filter. It is answered with Removed when that is durable. Error:
-// fault.PolicyViolation where the stream denies it.
+// Purge removes the records that pass a filter. The response is Removed when that is durable. Error: fault.PolicyViolation where
+// the stream denies it.
 type Purge struct {
 	Filter string        // empty: all
 	Before record.Offset // only those before it; 0: all
-	Keep   int64         // but the newest so many
+	Keep   int64         // except this many of the newest
 }
 
-// Remove removes one record, and is answered with Removed when that is durable. Errors: fault.RecordNotFound,
-// fault.PolicyViolation.
+// Remove removes one record, and responds with Removed when that is durable. Errors: fault.RecordNotFound, fault.PolicyViolation.
 type Remove struct {
 	Offset record.Offset
-	Erase  bool // it leaves the log too. The broker sees to that, before the core gets the request.
+	Erase  bool // also erase it from the log. The broker does that before the core gets the request.
 }
 
-// CheckRemove is refused as Remove would be, or answered with Done. It changes nothing.
+// CheckRemove fails as Remove would, or responds with Done. It changes nothing.
 type CheckRemove struct{ Offset record.Offset }
 
-// Removed answers Purge and Remove.
+// Removed is the response to Purge and Remove.
 type Removed struct{ Records int64 }
 
-// PutQueue makes a queue or changes it, and is answered with Put when that is durable. To make one that is there with the
-// same settings is no error. Errors: fault.UnknownQueue, fault.QueueAlreadyExists, fault.InvalidConfig.
+// PutQueue creates or updates a queue, and responds with Put once that is durable. Creating an existing queue with the same
+// settings is not an error. Errors: fault.UnknownQueue, fault.QueueAlreadyExists, fault.InvalidConfig.
 type PutQueue struct {
 	Name   string
 	Config queue.Config // a change leaves PausedUntil as it is
 	Mode   PutMode
-	Spread bool // other partitions have the queue already, so it is not refused for a topic of dead letters that is missing
+	Spread bool // other partitions have the queue already, so a missing dead-letter topic is not an error
 }
 
-// PutMode says whether the queue of a PutQueue may be there.
+// PutMode says whether the queue of a PutQueue may exist.
 type PutMode uint8
 
 // The modes.
@@ -143,10 +142,10 @@ const (
 	CreateOrUpdate PutMode = iota
 	Create
 	Update
-	Ensure // make it where it is missing, else leave it as it is
+	Ensure // create it if it is missing, else leave it unchanged
 )
 
-// Objection is why a stream takes no such queue. Doors have codes of their own for these.
+// Objection is why a stream rejects a queue. Gateways map these to their own codes.
 type Objection uint8
 
 // The objections.
@@ -159,43 +158,43 @@ const (
 	WorkOverlaps               // another queue gets some of the same subjects
 )
 
-// Put answers PutQueue. With an Objection nothing was done, and Why says it in words.
+// Put is the response to PutQueue. With an Objection nothing was done, and Why says it in words.
 type Put struct {
 	Queue     queue.Description
 	Objection Objection
 	Why       string
 }
 
-// DeleteQueue deletes a queue, and is answered with Done when that is durable. Who waits at it gets fault.UnknownQueue.
+// DeleteQueue deletes a queue, and responds with Done when that is durable. Waiting takes get fault.UnknownQueue.
 type DeleteQueue struct{ Name string }
 
-// PauseQueue has a queue deliver nothing until a time; zero ends the pause. It is answered with queue.Description.
+// PauseQueue has a queue deliver nothing until a time; zero ends the pause. The response is queue.Description.
 type PauseQueue struct {
 	Name  string
 	Until time.Time
 }
 
-// ResetQueue forgets what is out, and delivers again from an offset, nil for the floor. Deliveries count from 1 again. It is
-// answered with queue.Description. Error: fault.InvalidRequest for an offset before where the queue was told to start.
+// ResetQueue forgets the records that are out, and redelivers from an offset, nil for the floor. Delivery counts restart at 1.
+// The response is queue.Description. Error: fault.InvalidRequest for an offset before the queue's configured start.
 type ResetQueue struct {
 	Name string
 	To   *record.Offset
 }
 
-// DescribeQueues asks for one queue, or with no name for a page of all, by name. Error: fault.UnknownQueue.
+// DescribeQueues describes one queue or, without a name, a page of all queues sorted by name. Error: fault.UnknownQueue.
 type DescribeQueues struct {
 	Name        string
 	Skip, Limit int
 	Oldest      int // how many of the records that are not done each description lists
 }
 
-// Queues answers DescribeQueues.
+// Queues is the response to DescribeQueues.
 type Queues struct {
 	Queues []queue.Description
 	Total  int
 }
 
-// Take asks a queue for records, and is answered with Taken as soon as there is one, or empty after Wait. Takes that wait are
+// Take requests records from a queue, and responds with Taken as soon as there is one, or empty after Wait. Waiting takes are
 // served in turn. Errors: fault.UnknownQueue; fault.ThrottlingQuotaExceeded when too many wait.
 type Take struct {
 	Name    string
@@ -204,36 +203,36 @@ type Take struct {
 	Extra   int
 	Strict  bool // not even the first record may be larger than Bytes
 	Wait    time.Duration
-	Holder  string // who asks, for descriptions
+	Holder  string // the worker, for descriptions
 	Push    bool   // it stands for a subscriber of a push consumer
 }
 
-// Taken answers Take.
+// Taken is the response to Take.
 type Taken struct {
 	Deliveries []queue.Delivery
 	Ready      bool           // there is more to take at once
-	TooLarge   bool           // the next record would have passed Bytes
+	TooLarge   bool           // the next record would have exceeded Bytes
 	Hold       queue.Hold     // why there is nothing
-	Delivered  queue.Position // behind these
+	Delivered  queue.Position // after these deliveries
 	AckWait    time.Duration  // of the queue
-	Version    uint64         // of the queue's settings: another one after each change, and for a new queue of the same name
+	Version    uint64         // of the queue's settings: differs after each change, and for a new queue of the same name
 }
 
-// Settle tells a queue what became of records. It is answered with Done: with Durable when no later life can forget it,
-// else at once, and is durable within 100 ms. Error: fault.UnknownQueue.
+// Settle reports the outcomes of records to a queue. The response is Done. With Durable it comes once no later incarnation can
+// lose the outcomes; otherwise it comes at once, and they are durable within 100 ms. Error: fault.UnknownQueue.
 type Settle struct {
 	Name        string
 	Settlements []queue.Settlement
 	Durable     bool
 }
 
-// Flush is answered with Done when what was delivered and settled before it is durable.
+// Flush responds with Done once all earlier deliveries and settlements are durable.
 type Flush struct{}
 
-// Done answers what has nothing to tell.
+// Done is the empty response.
 type Done struct{}
 
-// Listed is a queue as its rows tell it, without waking its stream.
+// Listed is a queue as read from its rows, without activating its stream.
 type Listed struct {
 	Topic     string
 	Partition record.Partition

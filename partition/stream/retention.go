@@ -10,9 +10,9 @@ const sweepAtOnce = 1 << 15
 
 // retention removes what queues are done with.
 //
-// An acknowledgement and the removal that follows from it are in one save. A work queue needs no more than that. With interest
-// retention a record also goes when its queues do, so a sweep looks at all that may be concerned, and at all in a new life.
-// Requests wait for it.
+// An acknowledgement and the removal that it causes are in one save, which is all that a work queue needs. With interest
+// retention a record is also removed when its queues are deleted, so a sweep checks all records that may be affected, and all
+// records in a new incarnation. Requests wait for the sweep.
 type retention struct {
 	unwanted []record.Offset // that have just been added
 	sweeping bool
@@ -35,7 +35,7 @@ func (c *Core) beginRetention() {
 	c.sweepFrom(0)
 }
 
-// needed reports whether a queue that gets a record is not done with it.
+// needed reports whether any matching queue still needs a record.
 func (c *Core) needed(offset record.Offset, subject string) bool {
 	return !c.all.visit(subject, func(s *slot) bool { return !s.q.Needs(offset) })
 }
@@ -64,7 +64,7 @@ func (c *Core) firstNeeded(s *slot) record.Offset {
 	return s.q.Floor().Next
 }
 
-// loseInterest is for a queue that is about to need less.
+// loseInterest schedules a sweep for a queue that is about to need fewer records.
 func (c *Core) loseInterest(s *slot) { c.sweepFrom(c.firstNeeded(s)) }
 
 func (c *Core) sweepFrom(from record.Offset) {

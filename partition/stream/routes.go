@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// routes finds the queues whose filters a subject passes, at a cost that does not depend on the others. It is a tree of tokens.
+// routes finds the queues whose filters match a subject, at a cost independent of the other queues. It is a trie of tokens.
 type routes struct {
 	next map[string]*routes
 	here []*slot // whose filter ends here
 }
 
-// filtersOf has a filter for a queue without one.
+// filtersOf returns the filters of a queue, or a match-all filter if it has none.
 func filtersOf(s *slot) []string {
 	if filters := s.q.Config().Filters; len(filters) > 0 {
 		return filters
@@ -55,8 +55,8 @@ func (r *routes) removeAt(filter string, s *slot) {
 	}
 }
 
-// visit calls f with each queue that gets a subject, until it returns false, and reports whether it never did. The filters of
-// one queue do not overlap, so none comes twice.
+// visit calls f for each queue that matches a subject, until f returns false, and reports whether it visited all. The filters of
+// one queue do not overlap, so no queue is visited twice.
 func (r *routes) visit(subject string, f func(*slot) bool) bool {
 	if len(r.next) == 0 {
 		return true

@@ -22,13 +22,14 @@ const (
 
 const nameVersion = 1
 
-// How long changes gather for which nobody waits. The first leaves the save half of the 100 ms that Settle promises.
+// How long changes accumulate if no request waits for them. The first value leaves the save half of the 100 ms that Settle
+// promises.
 const (
 	queuesGather = 50 * time.Millisecond
 	indexGathers = time.Second
 )
 
-// saver has one save under way at a time, with all that has changed.
+// saver keeps one save in flight at a time, with all changes so far.
 type saver struct {
 	index  map[string][]byte           // all rows of the index
 	loaded map[string][]state.StateRow // those of each queue, until it is restored
@@ -40,11 +41,11 @@ type saver struct {
 	at      time.Time         // when the next one begins at the latest
 
 	sequence uint64
-	flying   *saving
+	inFlight *saving
 	again    retry
 }
 
-// saving is a save that is under way.
+// saving is a save in flight.
 type saving struct {
 	rows    map[string][]byte
 	waiting []Reply
@@ -52,7 +53,7 @@ type saving struct {
 	keep    record.Offset
 }
 
-// sort takes the loaded rows apart. Error: fault.UnsupportedVersion.
+// sort splits the loaded rows by their owner. Error: fault.UnsupportedVersion.
 func (s *saver) sort(rows []state.StateRow) error {
 	s.index, s.loaded, s.rows = map[string][]byte{}, map[string][]state.StateRow{}, map[string][]byte{}
 	for _, row := range rows {
@@ -93,7 +94,8 @@ func (c *Core) restoreQueues() error {
 	return nil
 }
 
-// replySaved answers behind a save that begins from now on. Even one without rows proves that no other life has begun.
+// replySaved responds after a save that begins later than this call. Even a save without rows proves that no other incarnation
+// has started.
 func (c *Core) replySaved(req ReqID, answer any) {
 	c.saver.waiting = append(c.saver.waiting, Reply{req, answer})
 }
@@ -101,7 +103,7 @@ func (c *Core) replySaved(req ReqID, answer any) {
 // flush begins no save where no queue has changed, so an idle stream costs nothing.
 func (c *Core) flush(req ReqID) {
 	durable := func(s *slot) bool { return !s.q.Config().Transient }
-	if s := &c.saver; s.flying == nil && len(s.queues)+len(s.rows) == 0 && !slices.ContainsFunc(c.touched, durable) {
+	if s := &c.saver; s.inFlight == nil && len(s.queues)+len(s.rows) == 0 && !slices.ContainsFunc(c.touched, durable) {
 		c.reply(req, Done{})
 		return
 	}
@@ -147,9 +149,9 @@ func (c *Core) gatherQueues() {
 }
 
 // saved reports whether the rows have all that cannot be derived.
-func (c *Core) saved() bool { return c.saver.flying == nil && c.saver.at.IsZero() }
+func (c *Core) saved() bool { return c.saver.inFlight == nil && c.saver.at.IsZero() }
 
-// save begins one when it is time.
+// save starts a save when one is due.
 func (c *Core) save() {
 	s := &c.saver
 	switch {
@@ -160,22 +162,22 @@ func (c *Core) save() {
 	case c.index.Unsaved():
 		s.at = earlier(s.at, c.now.Add(indexGathers))
 	}
-	if s.flying != nil || s.at.IsZero() || !c.due(s.at) || !c.due(s.again.at) {
+	if s.inFlight != nil || s.at.IsZero() || !c.due(s.at) || !c.due(s.again.at) {
 		return
 	}
 	c.gatherQueues()
 	c.gatherIndex()
 	s.sequence++
-	s.flying = &saving{rows: s.rows, waiting: s.waiting, purged: s.purged, keep: c.index.Keep()}
+	s.inFlight = &saving{rows: s.rows, waiting: s.waiting, purged: s.purged, keep: c.index.Keep()}
 	c.out.Save = &Save{Sequence: s.sequence, Rows: rowsOf(s.rows)}
 	s.rows, s.waiting, s.purged, s.at = map[string][]byte{}, nil, false, time.Time{}
 }
 
-// onSaved puts the rows of a save that has failed into the next, which is right whether it was stored or not. So the deletion
-// of a queue can also mend one that was refused as too large.
+// onSaved moves the rows of a failed save into the next one, which is correct whether or not they were stored. So deleting a
+// queue can also repair a save that was rejected as too large.
 func (c *Core) onSaved(err error) {
-	s, f := &c.saver, c.saver.flying
-	s.flying = nil
+	s, f := &c.saver, c.saver.inFlight
+	s.inFlight = nil
 	switch fault.CodeOf(err) {
 	case fault.None:
 		s.again = retry{}

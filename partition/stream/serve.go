@@ -11,7 +11,7 @@ const maxWaiters = 1 << 17
 
 // waiter is a request that waits for the index to have what was stable when it arrived.
 type waiter struct {
-	Request // Body is nil once it is refused
+	Request // Body is nil once it is rejected
 	arrived time.Time
 	due     time.Time
 	timer   timer
@@ -34,15 +34,15 @@ func (c *Core) onRequest(r Request) {
 		w := &waiter{Request: r, arrived: c.now, due: c.lastMoment(r.Deadline)}
 		switch r.Body.(type) {
 		case Settle, Flush:
-			w.View.LastStable = 0 // it is about records that were handed out
+			w.View.LastStable = 0 // it concerns records that were already delivered
 		}
-		w.timer.ring = func() { c.refuse(w, c.notYet()) }
+		w.timer.fire = func() { c.refuse(w, c.notYet()) }
 		c.timers.set(&w.timer, w.due)
 		c.waiters = append(c.waiters, w)
 	}
 }
 
-// serve answers requests in their order, as far as the index has come.
+// serve handles requests in order, as far as the index has caught up.
 func (c *Core) serve() {
 	for {
 		if c.serving {
@@ -64,7 +64,7 @@ func (c *Core) serve() {
 	}
 }
 
-// handle answers a request, now or later, or returns why not.
+// handle responds to a request, now or later, or returns its error.
 func (c *Core) handle(w *waiter) error {
 	switch r := w.Body.(type) {
 	case Take:
@@ -110,7 +110,7 @@ func (c *Core) refuse(w *waiter, err error) {
 	}
 }
 
-// refuseAll tells those for whom nothing was done why the life ends.
+// refuseAll fails all unprocessed requests with the reason why the incarnation ends.
 func (c *Core) refuseAll() {
 	for _, w := range c.waiters {
 		c.refuse(w, c.stopped)

@@ -21,7 +21,7 @@ const briefKeys = "brief."
 
 func (l *logged) brief() bool { return strings.HasPrefix(string(l.Key), briefKeys) }
 
-// writeBrief writes a record that expires soon, through any door.
+// writeBrief writes a record that expires soon, through any gateway.
 func (s *simulation) writeBrief() {
 	ttl := time.Duration(1+s.rand.IntN(60)) * time.Millisecond
 	p := proposal(briefKeys+s.key(), "brief", record.HeaderTTL, ttl.String())

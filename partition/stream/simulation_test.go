@@ -193,7 +193,7 @@ func (s *simulation) publish() {
 	})
 }
 
-// judge checks a receipt. A refusal must have been right at some moment between the request and now.
+// judge checks a receipt. An error must have been right at some moment between the request and now.
 func (s *simulation) judge(p Proposal, r Receipt, from record.Offset) {
 	switch r.Verdict {
 	case Stored:
@@ -245,7 +245,7 @@ func (s *simulation) acknowledge(l *life, name string, durable bool) {
 		if s.lost() {
 			outcome = queue.Later
 		}
-		// A deposed life knows nothing of what later ones have handed out.
+		// A deposed incarnation knows nothing of what later ones have handed out.
 		if l == s.life || l.serving && l.queues[name].q.Needs(o) && o < l.queues[name].q.Delivered().Next {
 			settle.Settlements = append(settle.Settlements, queue.Settlement{Offset: o, Outcome: outcome})
 			s.settled[taken{name, o}] = s.settled[taken{name, o}] || outcome == queue.Ack
@@ -434,8 +434,8 @@ func (s *simulation) checkCounts() {
 	}
 }
 
-// Goal: the whole core keeps its promises, whatever fails. Method: from each seed, publishers, workers and other doors act on a
-// stream of one kind while answers get lost, lives crash and leaders change; then all is compared with the log.
+// Goal: the whole core keeps its promises, whatever fails. Method: from each seed, publishers, workers and other gateways act on
+// a stream of one kind while responses get lost, lives crash and leaders change; then all is compared with the log.
 func TestSeeds(t *testing.T) {
 	t.Parallel()
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {

@@ -8,15 +8,15 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// A queue that nobody has looked at for dormantAfter, and that was told of dormantNews records since, is told of no more. It counts
-// again when it is needed. So idle queues do not slow a busy stream down.
+// A queue that has not been accessed for dormantAfter, and was notified of dormantNews records since, becomes dormant: it gets no
+// more notifications, and recounts when it is next needed. So idle queues do not slow down a busy stream.
 const (
 	dormantAfter = 10 * time.Second
 	dormantNews  = 256
 )
 
-// lettersAtOnce bounds a Bury.
-const lettersAtOnce = 64
+// deadLettersAtOnce bounds a Bury.
+const deadLettersAtOnce = 64
 
 // slot is a queue in its stream.
 type slot struct {
@@ -27,8 +27,8 @@ type slot struct {
 	timer   timer
 
 	used   time.Time // by a worker: Config.Idle counts from here
-	looked time.Time // by anybody
-	news   int       // records that it was told of since
+	looked time.Time // by any request
+	news   int       // records that it was notified of since then
 
 	dormant  bool // it is not in Core.live
 	touched  bool // it is in Core.touched
@@ -37,15 +37,15 @@ type slot struct {
 	gone     bool
 }
 
-// burial is a Bury that is under way.
-type burial struct {
+// deadLetterWrite is a Bury in flight.
+type deadLetterWrite struct {
 	of      *slot
 	offsets []record.Offset
 }
 
 func (c *Core) enter(name string, q *queue.Queue) *slot {
 	s := &slot{name: name, q: q, used: c.now, looked: c.now}
-	s.timer.ring = func() { c.ring(s) }
+	s.timer.fire = func() { c.fire(s) }
 	q.SetRetaining(c.retaining())
 	i, _ := slices.BinarySearch(c.names, name)
 	c.queues[name], c.names = s, slices.Insert(c.names, i, name)
@@ -82,7 +82,7 @@ func (c *Core) drop(s *slot) {
 	c.release(s.q.Done())
 }
 
-// use finds a queue, up to date, and has it tended afterwards.
+// use finds a queue, brings it up to date, and schedules it for tend.
 func (c *Core) use(name string) (*slot, error) {
 	s := c.queues[name]
 	if s == nil {
@@ -104,18 +104,18 @@ func (c *Core) touch(s *slot) {
 	}
 }
 
-// told follows the news of a record to a queue.
-func (c *Core) told(s *slot) {
+// notified runs after a queue was notified of a record.
+func (c *Core) notified(s *slot) {
 	if len(s.takers) > 0 || s.q.Dirty() && !s.unsaved {
 		c.touch(s)
 	} else if s.news++; s.news%dormantNews == 0 && c.now.Sub(s.looked) >= dormantAfter {
-		c.drowsy = append(c.drowsy, s)
+		c.toMakeDormant = append(c.toMakeDormant, s)
 	}
 }
 
-func (c *Core) ring(s *slot) {
+func (c *Core) fire(s *slot) {
 	if !c.serving {
-		return // open touches all
+		return // open touches all queues
 	}
 	c.touch(s)
 	if at := s.idleAt(); !at.IsZero() && !at.After(c.now) {
@@ -123,7 +123,7 @@ func (c *Core) ring(s *slot) {
 	}
 }
 
-// idleAt is when the queue is deleted, unless somebody uses it; zero: never. A pause does not count.
+// idleAt is when the queue is deleted, unless it is used; zero: never. A pause does not count.
 func (s *slot) idleAt() time.Time {
 	cfg := s.q.Config()
 	switch {
@@ -135,7 +135,7 @@ func (s *slot) idleAt() time.Time {
 	return s.used.Add(cfg.Idle)
 }
 
-// tend does what follows from the changes of queues. What one is done with may change others.
+// tend processes the consequences of changes to queues. Records that one queue is done with may affect others.
 func (c *Core) tend() {
 	for i := 0; i < len(c.touched); i++ {
 		s := c.touched[i]
@@ -154,31 +154,31 @@ func (c *Core) tend() {
 	}
 	clear(c.touched)
 	c.touched = c.touched[:0]
-	for _, s := range c.drowsy {
+	for _, s := range c.toMakeDormant {
 		if !s.gone && !s.dormant && s.news > 0 {
 			s.dormant = true
 			c.live.remove(s)
 		}
 	}
-	c.drowsy = nil
+	c.toMakeDormant = nil
 }
 
 func (c *Core) bury(s *slot) {
-	due := s.q.DeadLetters(c.now, lettersAtOnce)
+	due := s.q.DeadLetters(c.now, deadLettersAtOnce)
 	if len(due) == 0 {
 		return
 	}
-	c.lastBurial++
-	b, under := Bury{Token: c.lastBurial, Queue: s.name, Topic: s.q.Config().DeadLetters}, burial{of: s}
+	c.lastDeadLetterWrite++
+	b, under := Bury{Token: c.lastDeadLetterWrite, Queue: s.name, Topic: s.q.Config().DeadLetters}, deadLetterWrite{of: s}
 	for _, l := range due {
 		b.Letters, under.offsets = append(b.Letters, Letter(l)), append(under.offsets, l.Offset)
 	}
-	c.burials[b.Token], c.out.Buries = under, append(c.out.Buries, b)
+	c.deadLetterWrites[b.Token], c.out.Buries = under, append(c.out.Buries, b)
 }
 
 func (c *Core) onBuried(in Buried) {
-	b := c.burials[in.Token]
-	delete(c.burials, in.Token)
+	b := c.deadLetterWrites[in.Token]
+	delete(c.deadLetterWrites, in.Token)
 	if in.Err != nil {
 		b.offsets = nil
 	}

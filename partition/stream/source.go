@@ -63,7 +63,7 @@ type observer struct{ c *Core }
 func (o observer) Added(offset record.Offset, subject string) {
 	o.c.live.visit(subject, func(s *slot) bool {
 		s.q.Added(offset)
-		o.c.told(s)
+		o.c.notified(s)
 		return true
 	})
 	if o.c.interested() && !o.c.needed(offset, subject) {
@@ -75,7 +75,7 @@ func (o observer) Added(offset record.Offset, subject string) {
 func (o observer) Removed(offset record.Offset, subject string) {
 	o.c.live.visit(subject, func(s *slot) bool {
 		s.q.Removed(o.c.now, offset)
-		o.c.told(s)
+		o.c.notified(s)
 		return true
 	})
 }

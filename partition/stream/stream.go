@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Config is what one life of a stream begins with.
+// Config is what one incarnation of a stream begins with.
 type Config struct {
 	Name     string // for errors: "orders/0"
 	Topic    record.TopicID
@@ -17,7 +17,7 @@ type Config struct {
 	Cache    func(wipe bool) (index.Cache, error) // as index.Options.Open; a Step calls it
 }
 
-// Core is one life of a stream. One goroutine at a time uses it.
+// Core is one incarnation of a stream. One goroutine at a time uses it.
 type Core struct {
 	name     string
 	topic    record.TopicID
@@ -29,7 +29,7 @@ type Core struct {
 	stopped error
 	timers  timers
 
-	view        View      // the furthest that anybody has seen
+	view        View      // the most advanced view seen so far
 	stableSince time.Time // since when an open transaction has kept view.LastStable where it is
 
 	index   *index.Index // nil until the rows are loaded
@@ -43,31 +43,31 @@ type Core struct {
 	saver   saver
 	trimmer trimmer
 
-	queues    map[string]*slot
-	names     []string // of the queues, ascending
-	all, live routes   // to all queues, and to those that are not dormant
-	touched   []*slot  // to tend
-	drowsy    []*slot  // to make dormant
-	transient int
-	weight    int // of all queues
-	lastMade  time.Time
+	queues        map[string]*slot
+	names         []string // of the queues, ascending
+	all, live     routes   // to all queues, and to those that are not dormant
+	touched       []*slot  // to tend
+	toMakeDormant []*slot  // to make dormant
+	transient     int
+	weight        int // of all queues
+	lastMade      time.Time
 
-	takers     map[ReqID]*taker
-	burials    map[uint64]burial
-	lastBurial uint64
+	takers              map[ReqID]*taker
+	deadLetterWrites    map[uint64]deadLetterWrite
+	lastDeadLetterWrite uint64
 }
 
-// New makes a core. Its first Step asks for the rows.
+// New returns a core. Its first Step requests the rows.
 func New(cfg Config) *Core {
 	return &Core{
 		name: cfg.Name, topic: cfg.Topic, cache: cfg.Cache, settings: cfg.Settings,
-		queues: map[string]*slot{}, takers: map[ReqID]*taker{}, burials: map[uint64]burial{},
+		queues: map[string]*slot{}, takers: map[ReqID]*taker{}, deadLetterWrites: map[uint64]deadLetterWrite{},
 		pub: publisher{ids: map[string]idPlace{}},
 	}
 }
 
-// Step takes what has happened, in its order, and says what must happen. It reads no clock, and does no I/O but through the
-// index's cache. After Effects.Stop it does nothing.
+// Step takes events in order, and returns what must happen. It reads no clock, and does no I/O except through the index's cache.
+// After Effects.Stop it does nothing.
 func (c *Core) Step(now time.Time, inputs ...Input) Effects {
 	if c.stopped != nil {
 		return Effects{Stop: c.stopped}
@@ -79,7 +79,7 @@ func (c *Core) Step(now time.Time, inputs ...Input) Effects {
 	if c.stopped == nil {
 		c.advance()
 	}
-	if c.index != nil && c.index.Err() != nil { // what it has said in this Step may be wrong
+	if c.index != nil && c.index.Err() != nil { // the index's results in this Step may be wrong
 		c.stopped = fault.New(fault.LeaderNotAvailable, "the index of %s is made again: %w", c.name, c.index.Err())
 		c.out = Effects{Counts: Counts{Queues: c.out.Counts.Queues}}
 	} else if c.stopped != nil {
@@ -93,7 +93,7 @@ func (c *Core) Step(now time.Time, inputs ...Input) Effects {
 // Close closes the cache, and may block on the disk. The core is not used afterwards.
 func (c *Core) Close() {
 	if c.index != nil {
-		_ = c.index.Close() // a cache that is damaged is wiped by the next life
+		_ = c.index.Close() // a cache that is damaged is wiped by the next incarnation
 	}
 }
 
@@ -124,7 +124,7 @@ func (c *Core) accept(in Input) {
 
 // advance does all that can be done now.
 func (c *Core) advance() {
-	c.timers.ring(c.now)
+	c.timers.fire(c.now)
 	c.load()
 	c.follow()
 	if c.stopped != nil {
@@ -145,7 +145,7 @@ func (c *Core) advance() {
 }
 
 func (c *Core) idle() bool {
-	busy := len(c.timers) + len(c.waiters) + len(c.takers) + len(c.burials) + len(c.pub.line) + len(c.pub.flights) + c.transient
+	busy := len(c.timers) + len(c.waiters) + len(c.takers) + len(c.deadLetterWrites) + len(c.pub.line) + len(c.pub.flights) + c.transient
 	return busy == 0 && c.ready() && !c.settings.Stream.Tended() && c.saved() && !c.trimmer.busy()
 }
 
@@ -158,7 +158,7 @@ func (c *Core) onConfigure(s Settings) {
 	if c.serving {
 		c.index.SetLimits(s.Limits)
 		if c.index.Unsaved() {
-			c.saver.at = c.now // until then, the next life would bring back what the old limits have removed
+			c.saver.at = c.now // until then, the next incarnation would bring back what the old limits have removed
 		}
 	}
 	switch {
@@ -170,7 +170,7 @@ func (c *Core) onConfigure(s Settings) {
 	}
 }
 
-// see takes note of where the log stands.
+// see records the state of the log.
 func (c *Core) see(v View) {
 	if !v.Leads {
 		return
@@ -181,8 +181,8 @@ func (c *Core) see(v View) {
 	c.view.LogStart, c.view.End = max(c.view.LogStart, v.LogStart), max(c.view.End, v.End)
 }
 
-// behindTransaction reports whether the index has come to an open transaction.
-func (c *Core) behindTransaction() bool {
+// blockedByTransaction reports whether the index has reached an open transaction.
+func (c *Core) blockedByTransaction() bool {
 	return c.serving && c.view.Open && c.index.End() >= c.view.LastStable
 }
 
@@ -213,7 +213,7 @@ func (c *Core) due(t time.Time) bool {
 	return true
 }
 
-// lastMoment is when to answer a request at the latest, so that its sender hears why and not only that time is up.
+// lastMoment is the latest time to respond to a request, so that its sender gets the reason rather than a timeout.
 func (c *Core) lastMoment(deadline time.Time) time.Time {
 	if deadline.IsZero() {
 		return deadline

@@ -38,13 +38,13 @@ func (c *Core) take(w *waiter, t Take) error {
 		c.dismiss(k, fault.New(fault.ThrottlingQuotaExceeded, "%d takes wait at queue %q already", len(s.takers)-1, s.name).
 			WithHint("let fewer wait, or allow the queue more"))
 	default:
-		k.timer.ring = func() { c.giveUp(k) }
+		k.timer.fire = func() { c.giveUp(k) }
 		c.timers.set(&k.timer, until)
 	}
 	return nil
 }
 
-// serveTakers hands out what there is, in turn. Each gets a share, so that one worker does not take all while others idle.
+// serveTakers delivers the available records, in turn. Each gets a share, so that one worker does not take all while others idle.
 func (c *Core) serveTakers(s *slot) {
 	for len(s.takers) > 0 && s.q.Ready(c.now) {
 		k, taken := s.takers[0], Taken{}
@@ -66,7 +66,7 @@ func (c *Core) serveTakers(s *slot) {
 	}
 }
 
-// handOut keeps to the engine's limit of bytes, which is no reason for TooLarge.
+// handOut enforces the engine's byte limit, which does not set TooLarge.
 func (c *Core) handOut(q *queue.Queue, t Take, records int) (deliveries []queue.Delivery, tooLarge bool) {
 	ask := queue.Ask{Records: records, Bytes: t.Bytes, Extra: t.Extra, Strict: t.Strict, Holder: t.Holder}
 	if t.Bytes <= 0 || t.Bytes > maxTakeBytes {
@@ -81,14 +81,14 @@ func (c *Core) handOut(q *queue.Queue, t Take, records int) (deliveries []queue.
 	return q.Take(c.now, ask)
 }
 
-// giveUp ends a wait with nothing.
+// giveUp ends a wait with an empty response.
 func (c *Core) giveUp(k *taker) {
 	hold := c.holdOf(k.at.q.Hold(c.now))
 	c.answer(k, Taken{Hold: hold, Ready: hold == queue.NotHeld})
 }
 
 func (c *Core) holdOf(h queue.Hold) queue.Hold {
-	if h == queue.HeldEmpty && c.behindTransaction() {
+	if h == queue.HeldEmpty && c.blockedByTransaction() {
 		return queue.HeldOpen
 	}
 	return h
@@ -122,7 +122,7 @@ func (c *Core) onCancel(req ReqID) {
 	if !found {
 		return
 	}
-	if t, ok := c.waiters[i].Body.(Take); ok { // it keeps its turn, so that its answer tells of the queue
+	if t, ok := c.waiters[i].Body.(Take); ok { // it keeps its turn, so that its response describes the queue
 		t.Wait = 0
 		c.waiters[i].Body = t
 		if !c.serving {

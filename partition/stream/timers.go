@@ -11,7 +11,7 @@ import (
 type timer struct {
 	at    time.Time
 	place int // in the heap, from 1
-	ring  func()
+	fire  func()
 }
 
 // timers holds those that are set, so that the stream needs one alarm however many queues it has.
@@ -35,10 +35,10 @@ func (h *timers) set(t *timer, at time.Time) {
 
 func (h *timers) stop(t *timer) { h.set(t, time.Time{}) }
 
-// ring takes out and rings all whose time has come.
-func (h *timers) ring(now time.Time) {
+// fire removes and runs all timers that are due.
+func (h *timers) fire(now time.Time) {
 	for len(*h) > 0 && !(*h)[0].at.After(now) {
-		heap.Pop(h).(*timer).ring()
+		heap.Pop(h).(*timer).fire()
 	}
 }
 
@@ -87,7 +87,7 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// retry spaces the tries of something that fails.
+// retry is the backoff state of a failing operation.
 type retry struct {
 	delay time.Duration
 	at    time.Time // not before

@@ -6,21 +6,21 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// trimEvery is the least time between two moves of the log start, but for purges. It is also how long a removed record stays in
-// the log at least, for the reader that it has just been handed to.
+// trimEvery is the minimum time between two moves of the log start, except for purges. It is also the minimum time that a removed
+// record stays in the log, for a reader to which it was just delivered.
 const trimEvery = time.Second
 
-// trimmer moves the log start up behind what the stream has removed.
+// trimmer moves the log start past the records that the stream has removed.
 type trimmer struct {
-	keep   record.Offset // no life needs the records before it
-	to     record.Offset // of the next trim; 0: none
-	at     time.Time     // and when
-	flying record.Offset
-	done   record.Offset
-	again  retry
+	keep     record.Offset // no incarnation needs the records before it
+	to       record.Offset // of the next trim; 0: none
+	at       time.Time     // and when
+	inFlight record.Offset
+	done     record.Offset
+	again    retry
 }
 
-func (t *trimmer) busy() bool { return t.to > 0 || t.flying > 0 }
+func (t *trimmer) busy() bool { return t.to > 0 || t.inFlight > 0 }
 
 func (t *trimmer) saved(keep record.Offset, purged bool) {
 	t.keep = keep
@@ -29,9 +29,9 @@ func (t *trimmer) saved(keep record.Offset, purged bool) {
 	}
 }
 
-// ownsLog reports whether the log start follows the stream. It does not without config.Stream, nor where the topic's compaction is
-// stricter than the stream's own limit: the index drops a record as soon as it has a successor, but the log owes it to its readers
-// for min.compaction.lag.ms.
+// ownsLog reports whether the log start follows the stream. It does not without config.Stream, nor where the topic's compaction
+// is stricter than the stream's own limit: the index drops a record as soon as it has a successor, but the log must keep it for
+// its consumers for min.compaction.lag.ms.
 func (c *Core) ownsLog() bool {
 	return c.settings.Stream != nil && c.settings.Limits.MaxPerSubject == max(c.settings.Stream.MaxPerSubject, 0)
 }
@@ -46,21 +46,21 @@ func (c *Core) trim() {
 	if t.to <= t.done {
 		t.to = 0
 	}
-	if t.to == 0 && t.flying == 0 && t.keep > t.done && c.ownsLog() {
+	if t.to == 0 && t.inFlight == 0 && t.keep > t.done && c.ownsLog() {
 		t.to, t.at = t.keep, c.now.Add(trimEvery)
 	}
-	if t.to > 0 && t.flying == 0 && c.due(t.at) && c.due(t.again.at) {
-		c.out.Trim, t.flying, t.to = t.to, t.to, 0
+	if t.to > 0 && t.inFlight == 0 && c.due(t.at) && c.due(t.again.at) {
+		c.out.Trim, t.inFlight, t.to = t.to, t.to, 0
 	}
 }
 
 func (c *Core) onTrimmed(err error) {
 	t := &c.trimmer
 	if err == nil {
-		t.done, t.again = max(t.done, t.flying), retry{}
+		t.done, t.again = max(t.done, t.inFlight), retry{}
 	} else {
-		t.to = max(t.to, t.flying)
+		t.to = max(t.to, t.inFlight)
 		t.again.failed(c.now)
 	}
-	t.flying = 0
+	t.inFlight = 0
 }

@@ -59,7 +59,7 @@ type logged struct {
 
 func (l *logged) visible() bool { return !l.marker && !l.aborted }
 
-// life is a core with its shell.
+// life is one incarnation: a core with its shell.
 type life struct {
 	*Core
 	term    int
@@ -121,7 +121,7 @@ func (w *world) begin() {
 	w.give(w.life, Tick{})
 }
 
-// end ends a life. What it has sent goes on.
+// end ends an incarnation. What it has sent goes on.
 func (w *world) end(l *life) {
 	l.over = true
 	for _, req := range slices.Sorted(maps.Keys(l.asked)) {
@@ -135,7 +135,7 @@ func (w *world) restart() {
 	w.begin()
 }
 
-// depose begins a new term, and returns the old life, which does not know.
+// depose begins a new term, and returns the old incarnation, which does not know.
 func (w *world) depose() *life {
 	old := w.life
 	old.view = w.viewOf(old)
@@ -171,7 +171,7 @@ func (w *world) configure(s Settings) {
 	w.give(w.life, Configure{s})
 }
 
-// send asks a life, and has done called with the answer or the error.
+// send asks an incarnation, and has done called with the response or the error.
 func (w *world) send(l *life, body any, done func(any)) ReqID {
 	if l.over {
 		done(fault.New(fault.NotLeader, "the life has ended"))
@@ -187,7 +187,7 @@ func (w *world) send(l *life, body any, done func(any)) ReqID {
 	return l.lastReq
 }
 
-// ask waits for the answer; nil if none comes.
+// ask waits for the response; nil if none comes.
 func (w *world) ask(body any) (answer any) {
 	w.send(w.life, body, func(a any) { answer = a })
 	w.run(patience, func() bool { return answer != nil })
@@ -339,7 +339,7 @@ func (w *world) write(records []logged, done func(error)) {
 	})
 }
 
-// produce is another door.
+// produce is another gateway.
 func (w *world) produce(key string, inTransaction bool) {
 	w.produceRecord(record.Record{Key: []byte(key), Value: []byte("foreign")}, inTransaction)
 }
@@ -408,7 +408,7 @@ func (w *world) load(l *life) {
 	w.give(l, in)
 }
 
-// save may tell of a time-out, and arrive behind later ones.
+// save may tell of a time-out, and arrive after later ones.
 func (w *world) save(l *life, s Save) {
 	answer, delay := func(err error) { w.soon(func() { w.give(l, Saved{Err: err}) }) }, w.delay()
 	if w.lost() {

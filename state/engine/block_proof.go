@@ -7,19 +7,19 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// provenBytes is the size from which on it is remembered that a frame was verified. The checksum of a smaller one costs
-// less than finding its row.
+// provenBytes is the frame size from which a successful verification is remembered. For a smaller frame the checksum costs less
+// than the lookup.
 const provenBytes = 4 << 10
 
-// proofs says which frames have been verified in the memory of one block. That memory does not change while the block
-// lasts, and what is read from the disk again is another block, without proofs.
+// proofs records which frames have been verified in the memory of one cached block. That memory does not change while the block
+// exists, and data that is read from disk again is another block, without proofs.
 //
 // No two frames of provenBytes begin in the same provenBytes of a block, so each has a slot of its own. The first slot
 // is for the frame that reaches in from the block before. A slot holds where its frame begins and how long it is.
 type proofs [1 + blockBytes/provenBytes]atomic.Uint64
 
-// openHeld is state.OpenFrame for a frame that may stand in blocks that its reader holds. Where all of them say that it
-// was verified there, the checksum is left out. Damage is never remembered: each reader finds it.
+// openHeld is state.OpenFrame for a frame that may lie in blocks that its reader holds. If all of them record that it was
+// verified there, the checksum is skipped. Damage is never remembered: each reader detects it.
 func openHeld(frame []byte, held []state.Hold) (state.Entry, error) {
 	if len(frame) < provenBytes {
 		return state.OpenFrame(frame)
@@ -40,8 +40,8 @@ func openHeld(frame []byte, held []state.Hold) (state.Entry, error) {
 	return e, err
 }
 
-// eachProof calls fn for each held block in whose memory some bytes of a frame stand, with the frame's slot there and
-// what that holds once it is verified. A copy stands in none.
+// eachProof calls fn for each held block that contains bytes of a frame, with the frame's slot there and the slot's value for a
+// verified frame. A copied frame is in no block.
 func eachProof(frame []byte, held []state.Hold, fn func(slot *atomic.Uint64, proof uint64, bytes int)) {
 	for _, h := range held {
 		b, ok := h.(*block)

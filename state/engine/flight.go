@@ -2,22 +2,22 @@ package engine
 
 import "time"
 
-// Under a heavy load a durable class keeps processor and disk busy at once: a large group is synced beside the committer,
-// which meanwhile writes the next one. Nobody hears of either before it is durable. Small groups gain nothing by that: two
-// syncs take longer than one for both.
+// Under heavy load a durable class keeps the CPU and the disk busy at once: a large group is synced in the background, while the
+// committer writes the next one. Neither is acknowledged before it is durable. Small groups gain nothing from that: two syncs
+// take longer than one for both.
 const overlapBytes = groupValueBytes / 4 * 3
 
-// large reports whether so much is worth a write of its own while the disk is busy.
+// large reports whether a group is worth a separate write while the disk is busy.
 func (g groupSize) large() bool { return g.valueBytes+g.inlineBytes >= overlapBytes }
 
-// flight is a group that has been written and whose sync has begun. A class has one at most.
+// flight is a group that has been written and whose fsync is in flight. A class has at most one.
 type flight struct {
 	g       *group
 	flush   *flush
 	written written
 }
 
-// written is what is told of a group when the disk is through with it.
+// written is what is reported about a group once the disk has finished it.
 type written struct {
 	rows   int
 	bytes  int64
@@ -25,8 +25,8 @@ type written struct {
 	began  time.Time
 }
 
-// mayFly reports whether a group is to be synced beside the committer. The store shows such a group before it is durable,
-// so it must only add entries: nothing builds on those before their writer has heard of them.
+// mayFly reports whether a group is synced in the background. The store exposes such a group before it is durable, so it
+// must only add entries: nothing depends on those before they are acknowledged to their writer.
 func (c *class) mayFly(g *group, t *txn) bool {
 	if c.relaxed() || c.s.byHand || t.changes || g.barrier != nil || g.turn != nil {
 		return false
@@ -36,7 +36,7 @@ func (c *class) mayFly(g *group, t *txn) bool {
 	return c.flight != nil || g.size.plus(c.waiting).large()
 }
 
-// fly begins the sync of the group that was written last. No other one flies.
+// fly starts the background sync of the last written group. No other sync is in flight.
 func (c *class) fly(g *group, w written) {
 	f := &flight{g: g, flush: c.newFlush(), written: w}
 	c.mu.Lock()
@@ -48,19 +48,19 @@ func (c *class) fly(g *group, w written) {
 	})
 }
 
-// overlapsLocked reports whether the next group is to be written before the one that flies has landed.
+// overlapsLocked reports whether to write the next group before the sync in flight has finished.
 func (c *class) overlapsLocked() bool {
 	return !c.flight.flush.over() && c.readyLocked() && c.waiting.large()
 }
 
-// landsFirst reports whether a group flies, and the committer has nothing to do but to wait for it.
+// landsFirst reports whether a sync is in flight, and the committer can only wait for it.
 func (c *class) landsFirst() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.flight != nil && !c.overlapsLocked()
 }
 
-// land waits for the group that flies, if any, and settles it. Error: fault.StorageError.
+// land waits for the sync in flight, if any, and settles its group. Error: fault.StorageError.
 func (c *class) land() error {
 	f := c.flight
 	if f == nil {

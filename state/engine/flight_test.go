@@ -13,7 +13,7 @@ import (
 )
 
 // heldFlight is a store whose log has one durable entry, a second one whose sync waits for the test, and a third one that was
-// written behind it.
+// written after it.
 type heldFlight struct {
 	*Store
 	c       *class
@@ -97,7 +97,7 @@ func TestGroupsOverlap(t *testing.T) {
 	}
 }
 
-// Goal: a sync that fails takes the group behind it along, whose own sync would succeed. Method: fail the held one.
+// Goal: a sync that fails takes the group after it along, whose own sync would succeed. Method: fail the held one.
 func TestFailedFlightFailsTheNext(t *testing.T) {
 	t.Parallel()
 	h := holdFlight(t)
@@ -110,7 +110,7 @@ func TestFailedFlightFailsTheNext(t *testing.T) {
 }
 
 // Goal: a power cut that tears the first of two groups in flight and leaves the second one whole is no damage, and nothing is
-// left of the second one that could come back behind new groups. Method: tear a copy at the group's front, or in its value.
+// left of the second one that could come back after new groups. Method: tear a copy at the group's front, or in its value.
 func TestPowerCutBetweenTwoGroups(t *testing.T) {
 	t.Parallel()
 	h := holdFlight(t)
@@ -136,7 +136,7 @@ func TestPowerCutBetweenTwoGroups(t *testing.T) {
 }
 
 // Goal: a flipped bit in a group that overlapped with another is damage and no torn end: it costs that entry, is found, and what
-// was acknowledged behind it stays. Method: kill the store after one more group; flip bits in fronts and values of a copy.
+// was acknowledged after it stays. Method: kill the store after one more group; flip bits in fronts and values of a copy.
 func TestFlippedBitsInOverlappedGroups(t *testing.T) {
 	t.Parallel()
 	h := holdFlight(t)

@@ -5,18 +5,19 @@ import (
 	"time"
 )
 
-// A flush begins when this much is loose, long before a limit holds writers up. Small flushes also keep the disk free for
-// the durable classes: their groups wait behind whatever it has been given.
+// A flush starts when this much is loose (written but not synced), long before a limit blocks writers. Small flushes also keep
+// the disk free for the durable classes, whose groups queue after all earlier I/O.
 const (
 	flushBytes  = 4 << 20
 	flushGroups = mostLooseGroups / 2
 )
 
-// flush is one sync of groups that were put. It may run beside the committer, which goes on writing behind them.
+// flush is one sync of groups that were written without one. It may run concurrently with the committer, which keeps writing
+// after them.
 type flush struct {
 	c        *class
 	b        bucket
-	groups   uint64 // of those that are loose
+	groups   uint64 // how many of the loose groups it covers
 	bytes    int64
 	sequence uint64 // of the last of the groups
 
@@ -49,7 +50,7 @@ func (f *flush) run() {
 		err = f.b.sync()
 	}
 	if err != nil {
-		_ = s.fence(fmt.Errorf("sync class %s: %w", f.c.id, err)) // wait tells
+		_ = s.fence(fmt.Errorf("sync class %s: %w", f.c.id, err)) // wait returns the error
 	}
 	f.took = s.o.Now().Sub(began)
 }
@@ -64,13 +65,13 @@ func (f *flush) over() bool {
 	}
 }
 
-// wait returns when run has. Error: fault.StorageError, also for what went wrong beside it.
+// wait blocks until run has returned. Error: fault.StorageError, also for a concurrent failure.
 func (f *flush) wait() error {
 	<-f.done
 	return f.c.s.fencedErr()
 }
 
-// flushBeside begins a flush and does not wait for it. No other one runs.
+// flushBeside starts a flush in the background. No other flush is running.
 func (c *class) flushBeside() {
 	if c.loose.groups == 0 || c.s.fencedErr() != nil {
 		return
@@ -93,7 +94,8 @@ func (c *class) flushIfMuch() {
 	}
 }
 
-// flushInTurn begins a flush because its time has come. What an alarm of earlier groups finds is durable sooner than it need be.
+// flushInTurn starts a flush because its timer has fired. A timer set for earlier groups only makes later ones durable sooner
+// than necessary.
 func (c *class) flushInTurn() {
 	if c.awaitFlush() == nil { // an error has fenced the store
 		c.flushBeside()
@@ -113,6 +115,6 @@ func (c *class) awaitFlush() error {
 	}
 	l.groups, l.bytes = l.groups-f.groups, l.bytes-f.bytes
 	c.committed(f.sequence)
-	c.s.o.Observer.committed(c.id, 0, 0, f.took) // when it is true
+	c.s.o.Observer.committed(c.id, 0, 0, f.took) // reported once the groups are durable
 	return nil
 }

@@ -122,7 +122,7 @@ func TestFlushHoldsWritersAtTheLimit(t *testing.T) {
 	}
 }
 
-// Goal: a flush that fails is never made good by a later sync. Method: a write that must be durable waits behind a held flush,
+// Goal: a flush that fails is never made good by a later sync. Method: a write that must be durable waits after a held flush,
 // which then fails.
 func TestFailedFlushFences(t *testing.T) {
 	t.Parallel()

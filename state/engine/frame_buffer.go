@@ -15,7 +15,7 @@ func alignedMemory(size, to int64) []byte {
 	return b[skip : skip+size : skip+size]
 }
 
-// groupBuffer is the room in which a group is put together.
+// groupBuffer is the buffer in which a group is assembled.
 type groupBuffer struct{ kept []byte }
 
 // take returns n bytes that begin at a multiple of frameBlock. They are valid until the next call.

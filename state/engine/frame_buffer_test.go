@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// Goal: a buffer fits direct writes at every size, and a member with small groups pays for no huge page.
+// Goal: a buffer fits direct writes at every size, and a node with small groups pays for no huge page.
 // Method: sizes around each border, one after the other; what is kept is looked at.
 func TestGroupBuffer(t *testing.T) {
 	var g groupBuffer

@@ -7,8 +7,8 @@ import (
 	"github.com/millstream-io/millstream/state/interrupt"
 )
 
-// What is acknowledged before it is durable has no reason to wait for the disk, so its frame file is written through the page
-// cache. Only the newest part stays there: pages that are used again cost less than fresh ones, and nobody else's are pushed out.
+// A write that is acknowledged before it is durable need not wait for the disk, so its frame file is written through the page
+// cache. Only the newest part stays there: reused pages cost less than fresh ones, and other programs' pages are not evicted.
 const keptCached = mostLooseBytes
 
 // writeThroughCache lets all further writes go through the page cache.
@@ -30,7 +30,7 @@ func (f *frameFile) keepCached() error {
 	return f.writeThroughCache()
 }
 
-// inCache reports whether a place is kept in the page cache. To read it past the cache would wait for it to be written back.
+// inCache reports whether a file offset is kept in the page cache. Reading it with direct I/O would wait for its writeback.
 func (f *frameFile) inCache(at int64) bool { return f.cached && at >= f.written.Load()-keptCached }
 
 // shedCache drops from the page cache what is not kept there.
@@ -40,8 +40,8 @@ func (f *frameFile) shedCache() {
 	}
 }
 
-// uncache makes durable what a killed process has written, and makes reads tell what the disk has: after a sync that failed, the
-// page cache goes on showing what never got there.
+// uncache makes the writes of a killed process durable, and makes reads return what the disk has: after a failed sync, the page
+// cache keeps showing data that never reached the disk.
 func (f *frameFile) uncache() error {
 	if err := f.sync(); err != nil {
 		return err

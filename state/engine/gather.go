@@ -5,7 +5,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// wanted is what a reader asks for: entries [lo, hi) of a replica.
+// wanted is what a reader requests: entries [lo, hi) of a replica.
 type wanted struct {
 	id       record.ReplicaID
 	lo, hi   uint64
@@ -14,8 +14,8 @@ type wanted struct {
 	begin int // how many entries dst had when the reader came
 }
 
-// behind is what is left to read behind some entries.
-func (w wanted) behind(es []state.Entry) wanted {
+// after returns what is left to read after some entries.
+func (w wanted) after(es []state.Entry) wanted {
 	for _, e := range es {
 		w.lo, w.maxBytes = e.Through()+1, w.maxBytes-len(e.Frame)
 	}
@@ -25,15 +25,15 @@ func (w wanted) behind(es []state.Entry) wanted {
 // found counts the entries of a reader, at a moment when it was certain that they are the newest of their indexes.
 type found int
 
-// gather calls read until it has what a reader wants. Buckets may be taken away meanwhile, and then an older entry may have
-// been found in the place of one that is gone: what was found since the last look is read again. What was found before that
-// and is committed stays, so that a reader comes on however often it happens.
+// gather calls read until it has the wanted entries. Buckets may be removed meanwhile, and then read may have found an older
+// entry instead of a removed one. So the entries found since the last check are read again. Earlier entries that are committed
+// are kept, so that the reader makes progress however often this happens.
 func (s *Store) gather(
 	w wanted, dst []state.Entry, read func(v view, w wanted, dst []state.Entry, sure *found) ([]state.Entry, error),
 ) ([]state.Entry, error) {
 	w.begin = len(dst)
 	for {
-		left := w.behind(dst[w.begin:])
+		left := w.after(dst[w.begin:])
 		done := len(dst) > w.begin && (left.lo >= w.hi || left.maxBytes <= 0)
 		v, err := s.view(w.id)
 		if err != nil || done {
@@ -41,7 +41,7 @@ func (s *Store) gather(
 		}
 		if !v.known || left.lo < v.tail.First || left.lo > v.tail.Last || left.lo >= w.hi {
 			if len(dst) > w.begin {
-				return dst, nil // the log was cut meanwhile
+				return dst, nil // the log was truncated meanwhile
 			}
 			return dst, outOfLog(v, w.lo)
 		}
@@ -62,7 +62,7 @@ func (s *Store) gather(
 	}
 }
 
-// still reports whether nothing was taken away since a view was taken, and notes that the entries so far are right.
+// still reports whether no bucket was removed since a view was taken, and records that the entries so far are valid.
 func (s *Store) still(v view, dst []state.Entry, sure *found) bool {
 	if !s.sure(v, nil) {
 		return false

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// The log store keeps a part of the files open that the process may have, and in no case more than mostFiles: most of
-// them are mapped, and the kernel bounds mappings too.
+// The log store uses a fraction of the process's file limit, and never more than mostFiles: most of the files are mapped, and the
+// kernel bounds mappings too.
 const (
 	filesPart  = 4
 	leastFiles = 64
@@ -16,14 +16,14 @@ const (
 // filesKept is how many files of sealed buckets stay open in a process that may open limit files.
 func filesKept(limit uint64) int { return int(min(max(limit/filesPart, leastFiles), mostFiles)) }
 
-// openBuckets are the sealed buckets that are open, so that a log of any length needs a bounded number of files. When
-// there are too many, those that nobody has read since the last look are closed; their next reader opens them again.
+// openBuckets are the sealed buckets that are open, so that a log of any length needs a bounded number of files. When there are
+// too many, those not read since the last sweep are closed; their next reader opens them again.
 type openBuckets struct {
 	mu    sync.Mutex
 	most  int // files
 	files int
 	all   []openBucketFiles
-	next  int // of all, to be looked at
+	next  int // index in all where the next sweep continues
 }
 
 type openBucketFiles struct {
@@ -47,7 +47,7 @@ func (o *openBuckets) add(h *handle, files int) error {
 			o.next++
 			continue
 		}
-		closed, err := one.h.rest()
+		closed, err := one.h.closeIdle()
 		if !closed {
 			o.next++
 			continue
@@ -64,8 +64,8 @@ func (o *openBuckets) add(h *handle, files int) error {
 	return nil
 }
 
-// rest closes a sealed bucket until somebody reads it again. It reports false where somebody is reading it now.
-func (h *handle) rest() (closed bool, err error) {
+// closeIdle closes a sealed bucket until its next read. It returns false if the bucket is being read.
+func (h *handle) closeIdle() (closed bool, err error) {
 	if !h.mu.TryLock() {
 		return false, nil
 	}

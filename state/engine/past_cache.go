@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// pastCache is what a store knows of its volume: whether files can be read and written past the page cache. Some file
-// systems take the flag when a file is opened, and refuse the first read or write. After one refusal all files of the
-// store go through the cache, and the log says so once. A nil *pastCache has heard of no refusal.
+// pastCache records whether the store's volume supports direct I/O, which bypasses the page cache. Some file systems accept the
+// flag when a file is opened, but reject the first read or write. After one rejection all files of the store use the page cache,
+// which is logged once. A nil *pastCache has seen no rejection.
 type pastCache struct {
 	refused atomic.Bool
 	log     *slog.Logger

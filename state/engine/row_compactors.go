@@ -8,27 +8,27 @@ import (
 	"github.com/millstream-io/millstream/state/interrupt"
 )
 
-// Badger's compactors look for work 20 times a second each, which would be most of what an idle member does. They find
-// none before an index has some tables, and most indexes never have. So an index runs without them until there is work,
-// and again when that is done and nobody writes. Badger is told so when it is opened, and in no other way: each change
-// closes and opens it, while readers and the writer wait.
+// Badger's compactors each poll for work 20 times a second, which would be most of the CPU time of an idle node. They find no
+// work until an index has several tables, which most indexes never have. So an index runs without compactors until there is work,
+// and again once that is done and writes have stopped. Badger takes this option only when it is opened, so each change closes and
+// reopens it, while readers and the writer wait.
 
 const (
-	compactorsLook   = memTableBytes / 8 // bytes of rows between two looks for work
+	compactorsLook   = memTableBytes / 8 // bytes of rows between two checks for work
 	compactorsLinger = 10 * time.Second  // they stay until no row has come for so long
 )
 
-// compactors says whether those of an index run.
+// compactors is the state of an index's Badger compactors.
 type compactors struct {
 	running bool         // under rowStore.mu
 	linger  *time.Timer  // under rowStore.mu; nil before they ran
-	put     atomic.Int64 // bytes of rows since the last look
+	put     atomic.Int64 // bytes of rows since the last check
 	may     func() bool  // whether the disk allows to close and open Badger now; nil: always
 }
 
 func (c *compactors) mayChange() bool { return c.may == nil || c.may() }
 
-// lacksCompactors reports whether there is work for compactors, and they may be started. It looks only now and then.
+// lacksCompactors reports whether there is work for compactors, and they may be started. It checks only now and then.
 func (s *rowStore) lacksCompactors() bool {
 	c := &s.compactors
 	if c.put.Load() < compactorsLook || s.enter() != nil {
@@ -45,7 +45,7 @@ func (s *rowStore) lacksCompactors() bool {
 	return false
 }
 
-// startCompactors is for the one who writes. Where somebody is inside, it is left to the next call. An error is final.
+// startCompactors is called by the writer. If the index is in use, it leaves the start to the next call. An error is final.
 func (s *rowStore) startCompactors() error {
 	if !s.mu.TryLock() {
 		return nil
@@ -73,7 +73,7 @@ func (s *rowStore) stopCompactors() {
 		c.linger.Reset(compactorsLinger)
 	default:
 		if err := s.reopen(false); err != nil {
-			s.options.Logger.Errorf("%v", err) // as what goes wrong in Badger's own goroutines
+			s.options.Logger.Errorf("%v", err) // logged like errors of Badger's own goroutines
 		}
 	}
 }
@@ -92,7 +92,7 @@ func (s *rowStore) reopen(compact bool) error {
 	}
 	if err == nil {
 		s.log.next = ""
-		_ = s.log.take(s.options.Dir, s.log.last) // for the rows that wait; the next group hears what is wrong
+		_ = s.log.take(s.options.Dir, s.log.last) // for the pending rows; the next group gets any error
 	}
 	if err != nil {
 		s.closed = fmt.Errorf("open rows %s again: %w", s.options.Dir, err)

@@ -10,12 +10,12 @@ import (
 	"github.com/millstream-io/millstream/state/interrupt"
 )
 
-// Badger writes each row to a log of its own, through the mapping of a file with holes. Where the volume has no block
-// for a hole, the process ends. So the blocks are taken before the group is written, also for the rows that wait: a
-// reader may put those into the index when another program has long filled the volume.
+// Badger writes each row to its own log, through the mapping of a sparse file. If the volume has no block for a hole, the process
+// crashes. So the blocks are allocated before the group is written, also for the pending rows: a reader may put those into the
+// index long after another program has filled the volume.
 
 const (
-	// rowLogStep is what is taken at a time: the largest folio of the page cache, which needs all its blocks at once.
+	// rowLogStep is the unit of allocation: the largest folio of the page cache, which needs all its blocks at once.
 	rowLogStep = 2 << 20
 	// rowLogSlack is for the rows that wait, and for those that are only replaced.
 	rowLogSlack = 256 << 10
@@ -23,14 +23,15 @@ const (
 	rowLogBytes = 2 * memTableBytes
 )
 
-// rowLog follows the log that Badger writes to. But for the atomics, it belongs to who writes groups or has locked rowStore.mu.
+// rowLog tracks the log that Badger writes to. Except for the atomics, it belongs to the writer of groups or the holder of
+// rowStore.mu.
 type rowLog struct {
 	number int          // of its file
 	next   string       // the file that follows when the memtable is full
-	taken  int64        // from the beginning of the file
+	taken  int64        // bytes allocated, from the beginning of the file
 	last   int64        // bytes of the last group, which may have begun the next file
 	sent   atomic.Int64 // bytes in the file, at the most
-	grown  atomic.Bool  // Badger has taken rows since the last look for next
+	grown  atomic.Bool  // Badger has received rows since the last check for next
 }
 
 func rowLogName(dir string, number int) string {
@@ -54,7 +55,7 @@ func (l *rowLog) find(dir string) error {
 	return nil
 }
 
-// left reports whether Badger may have gone on to another file. Most small groups send it no rows, and need not ask.
+// left reports whether Badger may have gone on to another file. Most small groups send it no rows, and need no check.
 func (l *rowLog) left() bool {
 	if l.next == "" {
 		return true
@@ -66,7 +67,7 @@ func (l *rowLog) left() bool {
 	return err == nil
 }
 
-// take takes the blocks for n more bytes.
+// take allocates the blocks for n more bytes.
 func (l *rowLog) take(dir string, n int64) error {
 	if l.left() {
 		if err := l.find(dir); err != nil {
@@ -94,7 +95,7 @@ func (l *rowLog) take(dir string, n int64) error {
 	return nil
 }
 
-// reserve takes from the volume what the index needs for the rows of a group. Error: errNoRoom, or one that is final.
+// reserve allocates the disk space that the index needs for the rows of a group. Error: errNoRoom, or one that is final.
 func (s *rowStore) reserve(rows []row) error {
 	if err := s.enter(); err != nil {
 		return err

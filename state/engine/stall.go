@@ -2,8 +2,8 @@ package engine
 
 import "time"
 
-// Stalled is for how long a write has waited while its class finished no group at all; 0 where none waits. It does not touch the
-// disk, which may hang.
+// Stalled returns how long a write has waited while its class finished no group; 0 if no write waits. It does not touch the disk,
+// which may hang.
 func (s *Store) Stalled() (longest time.Duration) {
 	now := s.o.Now()
 	for _, c := range s.classes {

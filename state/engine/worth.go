@@ -8,37 +8,37 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// A bucket holds many logs, and compaction of one of them copies what is alive of all. So it is weighed what all that
-// ask have to gain in the buckets that they lie in, and all whom that pays get their turn together.
+// A bucket holds many logs, and compacting one of them copies the live data of all. So the store weighs the combined gain of all
+// candidate logs in their buckets, and all logs for which that pays off get their turn together.
 const (
-	worthPart   = 4                // a bucket is gone over when so large a part of it is dirty, 1/4
-	patientPart = 8                // or when its dirt is so old, as a part of BucketAge, 3 h: then a bucket is gone over for less
-	worthFixed  = 64 << 10         // bytes of dirt that are worth the work that any pass makes, once they are a minute old
-	turnLasts   = time.Minute      // for all to notice that it is their turn
-	forgetAsker = 3 * time.Minute  // after its last question
-	youngBucket = 20 * time.Second // a bucket is not closed for compaction before: others want to be in the same rewrite
-	mostYoung   = 10 * time.Minute // nor before that, at most, in a class where one after the other is closed and none are merged
+	worthPart       = 4                // a bucket is rewritten when this fraction of it is dirty, 1/4
+	patientPart     = 8                // or, however little is dirty, when that is as old as this fraction of BucketAge, 3 h
+	worthFixed      = 64 << 10         // dirty bytes that justify the fixed cost of a pass, once they are a minute old
+	turnLasts       = time.Minute      // time for all candidates to notice their turn
+	forgetCandidate = 3 * time.Minute  // after its last call of Worth
+	youngBucket     = 20 * time.Second // minimum age of a bucket sealed for compaction, so that other logs can join the rewrite
+	mostYoung       = 10 * time.Minute // upper limit of that age in a class that keeps sealing buckets and merges none
 )
 
-// turns knows who asked whether compaction is worth it.
+// turns tracks the logs that are candidates for compaction.
 type turns struct {
-	mu     sync.Mutex
-	askers map[record.ReplicaID]*asker
+	mu         sync.Mutex
+	candidates map[record.ReplicaID]*candidate
 }
 
-// asker is a log that should be compacted, and the size of the buckets that it lies in.
-type asker struct {
+// candidate is a log that should be compacted, and the sizes of its buckets.
+type candidate struct {
 	state.Dirt
 	in    map[*handle]int64
 	asked time.Time
-	until time.Time // it is its turn; the zero time where it is not
+	until time.Time // end of its turn; zero if it is not its turn
 }
 
 // Worth implements state.Weigher.
 func (s *Store) Worth(d state.Dirt) bool {
 	v, err := s.view(d.Replica)
 	if err != nil || s.byHand {
-		return true // Compact says what is wrong
+		return true // Compact reports the error
 	}
 	at, err := s.holding(v)
 	if err != nil {
@@ -50,7 +50,7 @@ func (s *Store) Worth(d state.Dirt) bool {
 			in[p.h] = n
 		}
 	}
-	return s.turns.ask(s.o.Now(), s.o.BucketAge/patientPart, asker{Dirt: d, in: in})
+	return s.turns.ask(s.o.Now(), s.o.BucketAge/patientPart, candidate{Dirt: d, in: in})
 }
 
 // sizeOf returns the bytes of a bucket. The files of one that is written to are larger than what is in them.
@@ -63,77 +63,77 @@ func (s *Store) sizeOf(h *handle) (int64, error) {
 	return h.vol.size(h.id)
 }
 
-// ask notes what a log has to gain, and reports whether it is its turn.
-func (t *turns) ask(now time.Time, patience time.Duration, a asker) bool {
+// ask records what a log would gain, and reports whether it is its turn.
+func (t *turns) ask(now time.Time, patience time.Duration, a candidate) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for id, k := range t.askers {
-		if now.Sub(k.asked) > forgetAsker {
-			delete(t.askers, id)
+	for id, k := range t.candidates {
+		if now.Sub(k.asked) > forgetCandidate {
+			delete(t.candidates, id)
 		}
 	}
-	if k := t.askers[a.Replica]; k != nil && now.Before(k.until) {
+	if k := t.candidates[a.Replica]; k != nil && now.Before(k.until) {
 		return true
 	}
 	a.asked = now
-	if t.askers == nil {
-		t.askers = map[record.ReplicaID]*asker{}
+	if t.candidates == nil {
+		t.candidates = map[record.ReplicaID]*candidate{}
 	}
-	t.askers[a.Replica] = &a
+	t.candidates[a.Replica] = &a
 	if a.Overdue {
 		a.until = now.Add(turnLasts)
 		return true
 	}
-	paid := t.paid(now, patience)
+	worthwhile := t.worthwhile(now, patience)
 	bytes, oldest := int64(0), now.UnixMilli()
-	for _, k := range paid {
+	for _, k := range worthwhile {
 		bytes, oldest = bytes+k.Bytes, min(oldest, k.SinceMs)
 	}
 	waited := time.Duration(now.UnixMilli()-oldest) * time.Millisecond
-	if paid[a.Replica] == nil || float64(bytes)*waited.Minutes() < worthFixed {
+	if worthwhile[a.Replica] == nil || float64(bytes)*waited.Minutes() < worthFixed {
 		return false
 	}
-	for _, k := range paid {
+	for _, k := range worthwhile {
 		k.until = now.Add(turnLasts)
 	}
 	return true
 }
 
-// paid returns those who lie only in buckets that are worth to be gone over for all of them.
-func (t *turns) paid(now time.Time, patience time.Duration) map[record.ReplicaID]*asker {
-	paid := make(map[record.ReplicaID]*asker, len(t.askers))
-	for id, k := range t.askers {
-		paid[id] = k
+// worthwhile returns the candidates whose buckets are all worth rewriting for those candidates together.
+func (t *turns) worthwhile(now time.Time, patience time.Duration) map[record.ReplicaID]*candidate {
+	worthwhile := make(map[record.ReplicaID]*candidate, len(t.candidates))
+	for id, k := range t.candidates {
+		worthwhile[id] = k
 	}
 	for dropped := true; dropped; {
 		dropped = false
 		dirt := map[*handle]int64{}
-		for _, k := range paid {
+		for _, k := range worthwhile {
 			for h := range k.in {
 				dirt[h] += k.Bytes
 			}
 		}
-		for id, k := range paid {
+		for id, k := range worthwhile {
 			if now.UnixMilli()-k.SinceMs >= patience.Milliseconds() {
 				continue
 			}
 			for h, bytes := range k.in {
 				if worthPart*dirt[h] < bytes {
-					delete(paid, id)
+					delete(worthwhile, id)
 					dropped = true
 					break
 				}
 			}
 		}
 	}
-	return paid
+	return worthwhile
 }
 
-// served forgets who has had its turn.
+// served forgets a candidate that has had its turn.
 func (t *turns) served(id record.ReplicaID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.askers, id)
+	delete(t.candidates, id)
 }
 
 // sealFor closes the active buckets in which compactions want to change something, unless they are too young.
@@ -159,8 +159,9 @@ func (s *Store) sealFor(ks []*compaction) error {
 	return nil
 }
 
-// oldEnough reports whether the active bucket may be closed for a compaction now. Only the class of compacted logs merges small
-// buckets. Elsewhere records are erased, and who does that without a pause waits ever longer, so that there are few of them.
+// oldEnough reports whether the active bucket may be sealed for a compaction now. Only the class of compacted logs merges small
+// buckets. In other classes the rewrites are erasures, and continuous erasures wait longer each time, so that there are few small
+// buckets.
 func (c *class) oldEnough() bool {
 	age, least := c.age(), max(c.young, youngBucket)
 	if age < least {

@@ -43,7 +43,7 @@ func TestTurns(t *testing.T) {
 				d := state.Dirt{
 					Replica: record.ReplicaID(i + 1), Bytes: l.grows * int64(at/(30*time.Second)), SinceMs: begin.UnixMilli(),
 				}
-				if got[i] == 0 && turns.ask(begin.Add(at), 3*time.Hour, asker{Dirt: d, in: l.in}) {
+				if got[i] == 0 && turns.ask(begin.Add(at), 3*time.Hour, candidate{Dirt: d, in: l.in}) {
 					got[i] = at
 					turns.served(d.Replica)
 				}
@@ -57,7 +57,7 @@ func TestTurns(t *testing.T) {
 	}
 	var turns turns
 	late := state.Dirt{Replica: 1, Bytes: 1, SinceMs: 1, Overdue: true}
-	if !turns.ask(time.UnixMilli(2), time.Hour, asker{Dirt: late, in: map[*handle]int64{own: mib}}) {
+	if !turns.ask(time.UnixMilli(2), time.Hour, candidate{Dirt: late, in: map[*handle]int64{own: mib}}) {
 		t.Error("what is overdue waits")
 	}
 }

@@ -1,11 +1,11 @@
-// Package interrupt deals with system calls that a signal has broken off. Go's scheduler and profiler send signals all
-// the time, and some file systems then answer with EINTR. Package os repeats most of its calls by itself; every other
-// call, of golang.org/x/sys/unix or syscall, goes through Repeat.
+// Package interrupt retries system calls that a signal has interrupted. Go's scheduler and profiler send signals all the time,
+// and some file systems then return EINTR. Package os retries most of its calls by itself; every other call, of
+// golang.org/x/sys/unix or syscall, goes through Repeat.
 //
-//	Repeat(call) → EINTR? once more → what the call says at last
+//	Repeat(call) → EINTR? retry → the final result of the call
 //
-// Invariants: an interrupted call has done nothing or a part of what it does again; any other error comes back as it is,
-// and is never tried again.
+// Invariants: an interrupted call has done nothing, or a part of what its retry does; any other error is returned unchanged, and
+// never retried.
 //
 // It must not know what is being called.
 package interrupt

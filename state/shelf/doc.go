@@ -1,7 +1,8 @@
-// Package shelf keeps the database of a task open between two users. Closing one waits for the disk, and opening it reads all its
-// tables. A task that moves waits for neither: it leaves its rows to a standby, and takes those of one.
+// Package shelf is a cache of open state stores: it keeps the database of a task open between two users. Closing a database waits
+// for the disk, and opening one reads all its tables. A task that moves waits for neither: it hands its state store to a standby,
+// and takes over that of a standby.
 //
 //	Put → Open takes it | Wipe, Clear or time closes it
 //
-// Invariant: a database that was put is taken once or closed, and is nobody's reason to be refused meanwhile.
+// Invariant: a database that was put is either taken once or closed, and never makes an Open fail meanwhile.
 package shelf

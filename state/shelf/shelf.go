@@ -13,7 +13,7 @@ import (
 // keepTime is how long a database waits for its next user: longer than a move takes.
 const keepTime = 2 * time.Second
 
-// Shelf is state.States with a place for open databases. It is safe for concurrent use.
+// Shelf is state.States with a cache of open databases. It is safe for concurrent use.
 type Shelf struct {
 	state.States
 	log     *slog.Logger
@@ -21,29 +21,29 @@ type Shelf struct {
 	held    sync.Map      // *shelved, by the name of the task
 }
 
-// shelved is a database that belongs to whoever claims it first.
-type shelved struct {
+// cachedDB is a database that belongs to the first caller that claims it.
+type cachedDB struct {
 	name  string
 	timer *time.Timer
 	db    atomic.Pointer[state.StateDB]
 	gone  chan struct{} // closed when it is in use again, or closed
 }
 
-// New makes a shelf that closes so many databases at a time.
+// New returns a Shelf that closes at most the given number of databases concurrently.
 func New(states state.States, closers int, log *slog.Logger) *Shelf {
 	return &Shelf{States: states, log: log, closers: make(chan struct{}, max(1, closers))}
 }
 
-// Put takes an open database, and closes it unless somebody asks for it soon.
+// Put takes an open database, and closes it unless it is opened again soon.
 func (s *Shelf) Put(name string, db state.StateDB) {
-	k := &shelved{name: name, gone: make(chan struct{})}
+	k := &cachedDB{name: name, gone: make(chan struct{})}
 	k.db.Store(&db)
 	k.timer = time.AfterFunc(keepTime, func() { s.close(k) })
 	s.held.Store(name, k)
 }
 
-// claim calls use with the database, or waits until who came first is done with that.
-func (s *Shelf) claim(k *shelved, use func(state.StateDB)) {
+// claim calls use with the database, or waits until an earlier claim has finished.
+func (s *Shelf) claim(k *cachedDB, use func(state.StateDB)) {
 	if db := k.db.Swap(nil); db != nil {
 		use(*db)
 		s.held.CompareAndDelete(k.name, k)
@@ -52,21 +52,21 @@ func (s *Shelf) claim(k *shelved, use func(state.StateDB)) {
 	<-k.gone
 }
 
-func (s *Shelf) close(k *shelved) {
+func (s *Shelf) close(k *cachedDB) {
 	s.closers <- struct{}{}
 	defer func() { <-s.closers }()
 	s.claim(k, func(db state.StateDB) {
-		if err := db.Close(); err != nil { // whoever opens it next finds what is wrong
-			s.log.Warn("rows not closed in good order", "task", k.name, "err", err)
+		if err := db.Close(); err != nil { // the next Open detects any damage
+			s.log.Warn("state store not closed cleanly", "task", k.name, "err", err)
 		}
 	})
 }
 
-// Clear closes the databases whose names begin so. It blocks on the disk.
+// Clear closes the databases whose names start with prefix. It blocks on the disk.
 func (s *Shelf) Clear(prefix string) {
-	var closing []*shelved
+	var closing []*cachedDB
 	for _, held := range s.held.Range {
-		if k := held.(*shelved); strings.HasPrefix(k.name, prefix) {
+		if k := held.(*cachedDB); strings.HasPrefix(k.name, prefix) {
 			k.timer.Reset(0)
 			closing = append(closing, k)
 		}
@@ -79,7 +79,7 @@ func (s *Shelf) Clear(prefix string) {
 // Open implements state.States.
 func (s *Shelf) Open(name string) (db state.StateDB, err error) {
 	if k, ok := s.held.Load(name); ok {
-		s.claim(k.(*shelved), func(open state.StateDB) { db = open })
+		s.claim(k.(*cachedDB), func(open state.StateDB) { db = open })
 	}
 	if db == nil {
 		return s.States.Open(name)
@@ -90,7 +90,7 @@ func (s *Shelf) Open(name string) (db state.StateDB, err error) {
 // Wipe implements state.States.
 func (s *Shelf) Wipe(name string) error {
 	if k, ok := s.held.Load(name); ok {
-		s.close(k.(*shelved))
+		s.close(k.(*cachedDB))
 	}
 	return s.States.Wipe(name)
 }

@@ -39,7 +39,7 @@ func TestStrangersAreRefused(t *testing.T) {
 		"no secret":       {join(), "the other side has a cluster secret and this member has none"},
 		"another cluster": {foreign, "look at the addresses: they lead to another cluster"},
 		"another member's address": {join(append(secret, "--link-advertise", w.Link[1])...),
-			w.Link[1] + " is the address of member "},
+			w.Link[1] + " is the address of node "},
 		"a copy of a member": {func(t *testing.T) *harness.Server { return startCopy(t, w, secret) }, "or used twice"},
 		"a client of Kafka": {func(t *testing.T) *harness.Server {
 			c := connect(t, w.Link[0])

@@ -119,7 +119,7 @@ func (r *reading) ask() (round, error) {
 	if err != nil {
 		return round{}, err
 	}
-	ctx, cancel := context.WithTimeout(r.c.Context(), fanout.DefaultTimeout)
+	ctx, cancel := context.WithTimeout(r.c.Context(), fanout.UsualTime)
 	defer cancel()
 	answers := r.o.Logs(ctx, asked)
 	if err := r.c.Context().Err(); err != nil {

@@ -9,7 +9,7 @@ import (
 
 var list = []string{"a:1", "b:1", "c:1"}
 
-// all are the answers of three new members, whom with changes.
+// all are the answers of three new nodes, whom with changes.
 func all(with func([]founding.Answer)) []founding.Answer {
 	out := make([]founding.Answer, 3)
 	for i := range out {
@@ -21,8 +21,8 @@ func all(with func([]founding.Answer)) []founding.Answer {
 	return out
 }
 
-// Goal: a new member does the right thing, and says for whom it waits. Method: a table of what three addresses answer,
-// as members 1 and 2 hear it.
+// Goal: a new node does the right thing, and says for whom it waits. Method: a table of what three addresses answer, as nodes 1
+// and 2 hear it.
 func TestDecide(t *testing.T) {
 	type answers = []founding.Answer
 	const silent = "does not answer"
@@ -52,9 +52,9 @@ func TestDecide(t *testing.T) {
 		"no list": {1, func(a answers) { a[1].Join = nil },
 			founding.Decision{Why: "waiting for b:1, which was told to join nobody instead of a:1,b:1,c:1"}},
 		"another view": {1, func(a answers) { a[1].Sees = []uint64{2, 2, 3} },
-			founding.Decision{Why: "waiting for b:1, which has not reached the same members yet"}},
+			founding.Decision{Why: "waiting for b:1, which has not reached the same nodes yet"}},
 		"all addresses are its own": {1, func(a answers) { a[1].Directory, a[2].Directory = 1, 1 },
-			founding.Decision{Why: "waiting for others: the addresses to join lead to this member alone"}},
+			founding.Decision{Why: "waiting for others: the addresses to join lead to this node alone"}},
 	} {
 		if got := founding.Decide(test.self, all(test.with)); !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%s: %+v, not %+v", name, got, test.want)

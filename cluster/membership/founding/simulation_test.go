@@ -15,7 +15,7 @@ var seeds = flag.Int("seeds", 500, "how many worlds the simulation goes through"
 
 type decider func(self uint64, answers []founding.Answer) founding.Decision
 
-// server is a member-to-be. Its disk outlives restarts, and nothing else does.
+// server is a new node. Its disk outlives restarts, and nothing else does.
 type server struct {
 	directory uint64 // disk
 	cluster   string // disk
@@ -24,7 +24,7 @@ type server struct {
 	answers []founding.Answer // of this round
 	sees    []uint64
 	asks    *founding.Decision // the cluster that it asks to be let in
-	let     string             // the answer, on its way
+	let     string             // the response, on its way
 }
 
 // world is some servers at the addresses of one list, on a bad network.
@@ -34,7 +34,7 @@ type world struct {
 	servers  []*server
 	list     []string
 	made     uint64 // directories and clusters so far
-	bad      bool   // answers get lost, servers stop, disks get lost
+	bad      bool   // responses get lost, servers stop, disks get lost
 	cut      int    // a server that reaches nobody but itself; -1: none
 	loseDisk bool
 	log      strings.Builder
@@ -87,7 +87,7 @@ func (w *world) step() {
 
 func (w *world) lost() bool { return w.bad && w.rng.IntN(10) == 0 }
 
-// reaches says whether a question from one server to another is answered.
+// reaches says whether a request from one server to another is answered.
 func (w *world) reaches(from, to int) bool {
 	return w.servers[to].up && (from == to || w.cut != from && w.cut != to && !w.lost())
 }
@@ -101,7 +101,7 @@ func (w *world) join(i int, s *server) {
 	s.asks = nil
 }
 
-// ask puts the question to the next address, and acts on the answers when it has all.
+// ask puts the request to the next address, and acts on the answers when it has all.
 func (w *world) ask(i int, s *server) {
 	at := len(s.answers)
 	a := founding.Answer{Address: w.list[at], Trouble: "does not answer"}
@@ -150,8 +150,8 @@ func (w *world) play() string {
 	return ""
 }
 
-// Goal: new members always end as one cluster. Method: three to five of them start, stop, lose answers and disks as a
-// seed says; at no time there are two clusters, and when all is well there is one.
+// Goal: new nodes always end as one cluster. Method: three to five of them start, stop, lose answers and disks as a seed says; at
+// no time there are two clusters, and when all is well there is one.
 func TestSeeds(t *testing.T) {
 	for seed := range uint64(*seeds) {
 		w := newWorld(seed, 3+int(seed%3), founding.Decide)
@@ -161,8 +161,8 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// Goal: a member that comes back empty while it reaches nobody waits, and joins the others later. Method: each member
-// of a cluster in turn.
+// Goal: a node that comes back empty while it reaches nobody waits, and joins the others later. Method: each node of a cluster in
+// turn.
 func TestComesBackEmpty(t *testing.T) {
 	for seed := range uint64(100) {
 		w := newWorld(seed, 3, founding.Decide)
@@ -190,8 +190,8 @@ func TestComesBackEmpty(t *testing.T) {
 	}
 }
 
-// Goal: the simulation sees a second cluster. Method: members that found one as soon as a majority has answered, and
-// members that do not ask whom the others see.
+// Goal: the simulation sees a second cluster. Method: nodes that found one as soon as a majority has answered, and nodes that do
+// not ask whom the others see.
 func TestNegativeControls(t *testing.T) {
 	majority := func(self uint64, answers []founding.Answer) founding.Decision {
 		if d := founding.Decide(self, answers); d.Do == founding.Join {

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// wires carries letters between systems. A member without one is dead.
+// wires carries messages between systems. A node without one is dead.
 type wires struct {
 	from    record.MemberID
 	systems map[record.MemberID]*actors.System
@@ -29,7 +29,7 @@ func (w wires) PostBulk(to record.MemberID, letter []byte) error {
 	return fault.New(fault.Unreachable, "member %d is not connected", to)
 }
 
-// Goal: each member has its own answer, whatever is wrong with the others. Method: one of each kind of member, in fake time.
+// Goal: each node has its own response, whatever is wrong with the others. Method: one of each kind of node, in fake time.
 func TestAskAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const here, slow, fine, refusing, panicking, verbose, without, older, away, dead = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10
@@ -63,7 +63,7 @@ func TestAskAll(t *testing.T) {
 		}
 		began := time.Now()
 		answers := desks[here].AskAll(t.Context(), "r", []byte("hi"))
-		if len(answers) != dead || time.Since(began) != DefaultTimeout {
+		if len(answers) != dead || time.Since(began) != UsualTime {
 			t.Fatalf("%d answers after %v", len(answers), time.Since(began))
 		}
 		want := map[record.MemberID]fault.Code{

@@ -25,8 +25,8 @@ func linesOf(b *Store) []logbuffer.Line {
 	return b.logs.Read(all, noon).Lines
 }
 
-// Goal: a copy is known while it tells, once, and speaks for its own application only. Method: its life, with a bulletin that
-// comes twice and a move of its group.
+// Goal: a copy is known while it tells, once, and speaks for its own application only. Method: its life, with a report that comes
+// twice and a move of its group.
 func TestLifeOfACopy(t *testing.T) {
 	old, b := NewStore(logbuffer.New()), NewStore(logbuffer.New())
 	first := Report{Instance: 7, StartedMs: 1, Number: 1, Figures: Figures{Late: 1}, Lines: []logbuffer.Line{
@@ -60,7 +60,7 @@ func TestLifeOfACopy(t *testing.T) {
 	}
 }
 
-// Goal: a board is bounded, and one job cannot fill it. Method: too many copies, each with too many operators.
+// Goal: a Store is bounded, and one job cannot fill it. Method: too many copies, each with too many operators.
 func TestLimits(t *testing.T) {
 	b, in := NewStore(logbuffer.New()), Report{Number: 1}
 	for n := range maxOperators + 1 {
@@ -87,8 +87,8 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// Goal: what jobs say fits into the report of a member, and no job takes the room of another. Method: jobs with many copies, whose
-// names are dear in JSON, and a modest one behind the first.
+// Goal: what jobs say fits into the report of a node, and no job takes the room of another. Method: jobs with many copies, whose
+// names are dear in JSON, and a modest one after the first.
 func TestJobsShareTheRoom(t *testing.T) {
 	b, in := NewStore(logbuffer.New()), Report{Number: 1}
 	for n := range maxOperators {
@@ -118,7 +118,7 @@ func TestJobsShareTheRoom(t *testing.T) {
 	}
 }
 
-// Goal: whatever a sender says stays within its application and the limits. Method: any bytes as a bulletin.
+// Goal: whatever a sender says stays within its application and the limits. Method: any bytes as a report.
 func FuzzTake(f *testing.F) {
 	f.Add([]byte(`{"instance":1,"figures":{"tasks":{"running":1,"x":2},"inputs":[{"topic":"a"},{"topic":"a"}]},` +
 		`"lines":[{"level":"ERROR+99","app":"b","attrs":{"k":"v"}},{}]}`))

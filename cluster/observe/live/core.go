@@ -166,13 +166,13 @@ func (c *Core) addMembers(is *State, s Sample, leads map[record.MemberID]int64) 
 		}
 		whose := ""
 		if len(s.Seats) > 1 {
-			whose = "member " + id + ": "
+			whose = "node " + id + ": "
 		}
 		switch {
 		case !m.Up:
-			h.Reasons = append(h.Reasons, "member "+id+" is gone")
+			h.Reasons = append(h.Reasons, "node "+id+" is gone")
 		case w.mute != "":
-			h.Notes = append(h.Notes, "member "+id+" reports no metrics: "+w.mute)
+			h.Notes = append(h.Notes, "node "+id+" reports no metrics: "+w.mute)
 		case w.reports():
 			m.FreeBytes = w.part.FreeBytes
 			for _, log := range w.part.Logs {

@@ -22,7 +22,7 @@ func newWorld() *world {
 	return &world{nowMs: 1_000_000, topics: []Shape{{Name: "t", Life: 1, Partitions: 2, Replicas: 1}}}
 }
 
-// step has a seat for each member, from 1 on. A part without an uptime gets the time.
+// step has a sample for each node, from 1 on. A part without an uptime gets the time.
 func (w *world) step(seats ...Seat) *State {
 	w.nowMs += 1000
 	for i := range seats {
@@ -35,7 +35,7 @@ func (w *world) step(seats ...Seat) *State {
 	})
 }
 
-// leading is a member whose partitions of "t" end at ends; -1 is one that it does not lead.
+// leading is a node whose partitions of "t" end at ends; -1 is one that it does not lead.
 func leading(life uint64, ends ...int64) Seat {
 	log := Log{Topic: "t", Life: life}
 	for p, end := range ends {
@@ -46,8 +46,8 @@ func leading(life uint64, ends ...int64) Seat {
 	return Seat{Part: &Part{Logs: []Log{log}}}
 }
 
-// Goal: the rate of a topic is never negative or absurd. Method: it grows, a leader moves, an answer is late, a member starts again,
-// and the topic is made again.
+// Goal: the rate of a topic is never negative or absurd. Method: it grows, a leader moves, a response is late, a node starts
+// again, and the topic is made again.
 func TestRateOfATopic(t *testing.T) {
 	w := newWorld()
 	want := func(what string, s *State, records int64, rate float64) {
@@ -72,7 +72,8 @@ func TestRateOfATopic(t *testing.T) {
 	}
 }
 
-// Goal: a member is gone when it is lost or silent, since it was heard of last, and one of another build is not. Method: each in turn.
+// Goal: a node is gone when it is lost or silent, since it was heard of last, and one of another build is not. Method: each in
+// turn.
 func TestMembers(t *testing.T) {
 	w := newWorld()
 	w.leader = 2
@@ -97,7 +98,7 @@ func TestMembers(t *testing.T) {
 }
 
 // Goal: a group that commits every five seconds has a steady rate that ends, and a reset is no reading. Method: a group with a
-// member and one without.
+// node and one without.
 func TestRateOfAGroup(t *testing.T) {
 	w := newWorld()
 	step := func(offset, atMs, reset int64) *State {
@@ -123,7 +124,7 @@ func TestRateOfAGroup(t *testing.T) {
 	}
 }
 
-// Goal: applications and clients are summed over members, and counters that fall give no rate. Method: two members, of which one
+// Goal: applications and clients are summed over nodes, and counters that fall give no rate. Method: two nodes, of which one
 // begins anew.
 func TestSumsOverMembers(t *testing.T) {
 	w := newWorld()

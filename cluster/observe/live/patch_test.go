@@ -98,7 +98,7 @@ func TestPatchesGiveTheState(t *testing.T) {
 	}
 }
 
-// Goal: no part that another member may send does harm. Method: two parts in a row, as JSON, through the core and the history.
+// Goal: no part that another node may send does harm. Method: two parts in a row, as JSON, through the core and the history.
 func FuzzPart(f *testing.F) {
 	f.Add(`{"uptime":1,"logs":[{"topic":"t","life":1,"bounds":[[0,0,5],[9,0,1]]}],
 		"groups":[{"name":"g","topics":[{"topic":"t","at":[[0,1,0]]}]}]}`,

@@ -98,7 +98,7 @@ func TestFlood(t *testing.T) {
 	})
 }
 
-// Goal: the book is bounded, and those who say much pay for it. Method: more long lines than fit, and more jobs than shelves.
+// Goal: the buffer is bounded, and those who say much pay for it. Method: more long lines than fit, and more jobs than rings.
 func TestQuietOwnersKeepTheirLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, log := newLog()
@@ -145,7 +145,7 @@ func TestFollow(t *testing.T) {
 		})
 	}
 	q, next := all(), map[string]int{}
-	q.After, q.Lines = &Cursor{Life: b.incarnation + 2, Line: 99}, 37 // of a member's former life
+	q.After, q.Lines = &Cursor{Life: b.incarnation + 2, Line: 99}, 37 // of a node's former life
 	for read := 0; read < owners*each; {
 		p := b.Read(q, time.Now())
 		for _, l := range p.Lines {

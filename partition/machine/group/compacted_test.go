@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// transactedLog makes a log of random positions, deletions and markers, and the table that a replica has of its producers.
+// transactedLog makes a log of random offsets, deletions and markers, and the table that a replica has of its producers.
 func transactedLog(rng *rand.Rand, n record.Offset) (log []state.Entry, table *producer.State) {
 	table = producer.New()
 	for at := range n {
@@ -29,7 +29,7 @@ func transactedLog(rng *rand.Rand, n record.Offset) (log []state.Entry, table *p
 }
 
 // Goal: a machine that is given a compacted log, from its beginning or from where it had come, ends as one that had all: with the
-// same positions and the same open transactions. Method: random logs, one pass in which some markers may go. The control takes
+// same offsets and the same open transactions. Method: random logs, one pass in which some markers may go. The control takes
 // aborted transactions for committed.
 func TestCompactedLogGivesTheSameMachine(t *testing.T) {
 	const n = 40

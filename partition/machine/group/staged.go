@@ -7,14 +7,15 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// stage holds the positions of open transactions. Of two rows of one position the later one in the log counts, whenever their
-// transactions end: so Kafka has it, and so log compaction leaves it. A row that can no longer count is not kept.
+// stage holds the pending offset commits of open transactions. Of two rows for one group and partition, the later one in the log
+// wins, whenever their transactions end. Kafka does the same, and log compaction keeps that row. A row that can no longer win is
+// dropped.
 type stage struct {
-	rows map[string]map[TopicPartition][]staged // in the order of the log, one of each producer
-	keys map[record.ProducerID]map[key]struct{} // where each producer has one
+	rows map[string]map[TopicPartition][]staged // in log order, one for each producer
+	keys map[record.ProducerID]map[key]struct{} // the keys for which each producer has a row
 }
 
-// staged is a position that counts when the open transaction of its producer commits.
+// staged is an offset commit that takes effect when the open transaction of its producer commits.
 type staged struct {
 	producer record.ProducerID
 	value
@@ -24,15 +25,15 @@ func newStage() stage {
 	return stage{rows: map[string]map[TopicPartition][]staged{}, keys: map[record.ProducerID]map[key]struct{}{}}
 }
 
-// of returns the rows of a position, oldest first. They are valid until the stage changes.
+// of returns the rows of a key, oldest first. They are valid until the stage changes.
 func (s *stage) of(k key) []staged { return s.rows[k.group][k.TopicPartition] }
 
-// find returns the place of a producer's row among those of a position, or -1.
+// find returns the index of a producer's row among the rows of a key, or -1.
 func (s *stage) find(k key, id record.ProducerID) int {
 	return slices.IndexFunc(s.of(k), func(r staged) bool { return r.producer == id })
 }
 
-// add puts a row behind the others of its position, and takes an earlier one of its producer out.
+// add appends a row to those of its key, and removes an earlier row of the same producer.
 func (s *stage) add(k key, r staged) {
 	if i := s.find(k, r.producer); i >= 0 {
 		s.remove(k, i, i+1)
@@ -45,7 +46,7 @@ func (s *stage) add(k key, r staged) {
 	s.keys[r.producer][k] = struct{}{}
 }
 
-// remove takes the rows [from, to) of a position out.
+// remove removes the rows [from, to) of a key.
 func (s *stage) remove(k key, from, to int) {
 	if from == to {
 		return
@@ -65,7 +66,7 @@ func (s *stage) remove(k key, from, to int) {
 	s.rows[k.group][k.TopicPartition] = rows
 }
 
-// end takes a marker in. Positions do not depend on each other, so their order does not matter.
+// end applies a transaction marker. Keys are independent of each other, so their order does not matter.
 func (m *Machine) end(marker record.Marker) {
 	for k := range m.stage.keys[marker.Producer] {
 		i := m.stage.find(k, marker.Producer)
@@ -80,7 +81,7 @@ func (m *Machine) end(marker record.Marker) {
 	}
 }
 
-// foreseen returns the positions of a group as they are when all open transactions commit. It is not to be changed.
+// foreseen returns the offsets that a group will have if all open transactions commit. The result is read-only.
 func (m *Machine) foreseen(group string) map[TopicPartition]value {
 	if len(m.stage.rows[group]) == 0 {
 		return m.groups[group]

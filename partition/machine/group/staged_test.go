@@ -30,7 +30,7 @@ func deletion(p record.Partition) state.Entry {
 	return records(batchOf(appendKey(nil, "g", TopicPartition{"t", p}), nil))
 }
 
-// position asks for the stable position of group g in a partition of topic t.
+// position asks for the stable offset of group g in a partition of topic t.
 func position(m *Machine, p record.Partition) (offset record.Offset, unstable bool) {
 	for _, c := range m.Query(Question{Group: "g", Partitions: []TopicPartition{{"t", p}}, Stable: true}).(Answer) {
 		return c.Offset, c.Unstable
@@ -38,9 +38,9 @@ func position(m *Machine, p record.Partition) (offset record.Offset, unstable bo
 	return -1, false
 }
 
-// Goal: a position is that of the last row in the log that is plain or of a committed transaction, and unstable while an open
-// one has a row behind it; a snapshot loses nothing of that. Method: random rows, deletions and markers of three producers, against
-// a list of all rows; one machine goes through a snapshot at each step.
+// Goal: an offset is that of the last row in the log that is plain or of a committed transaction, and unstable while an open one
+// has a row after it; a snapshot loses nothing of that. Method: random rows, deletions and markers of three producers, against a
+// list of all rows; one machine goes through a snapshot at each step.
 func TestTransactionsCountInTheOrderOfTheLog(t *testing.T) {
 	type written struct {
 		partition record.Partition
@@ -93,8 +93,8 @@ func TestTransactionsCountInTheOrderOfTheLog(t *testing.T) {
 	}
 }
 
-// Goal: only who asks for stable positions hears of open transactions, also where it names no partition. Method: one committed
-// position, and one that only a transaction has.
+// Goal: only who asks for stable offsets hears of open transactions, also where it names no partition. Method: one committed
+// offset, and one that only a transaction has.
 func TestUnstableIsToldToWhoAsks(t *testing.T) {
 	m := replay([]state.Entry{records(commit(0, NoGeneration, 5)), records(commitBy(7, 1, NoGeneration, 6))})
 	if got := m.Query(Question{Group: "g"}).(Answer); len(got) != 1 || got[0].Unstable {
@@ -106,8 +106,8 @@ func TestUnstableIsToldToWhoAsks(t *testing.T) {
 	}
 }
 
-// Goal: the generation of a staged position fences at a leader that never admitted it, and the position counts although a newer
-// owner has come, unless that has committed. Method: rows that are only applied, as on a follower.
+// Goal: the generation of a staged offset fences at a leader that never admitted it, and the offset counts although a newer owner
+// has come, unless that has committed. Method: rows that are only applied, as on a follower.
 func TestStagedGenerations(t *testing.T) {
 	m := replay([]state.Entry{records(commitBy(7, 0, 5, 50))})
 	for _, old := range [][]byte{commit(0, 4, 1), commitBy(8, 0, 4, 1), deletion(0).Frame} {
@@ -129,7 +129,7 @@ func TestStagedGenerations(t *testing.T) {
 	}
 }
 
-// Goal: a transaction brings nothing but positions, and names who it is. Method: a marker, a deletion and members, each given to
+// Goal: a transaction brings nothing but offsets, and names who it is. Method: a marker, a deletion and members, each given to
 // Admit; commits without id or producer.
 func TestWhatNoTransactionTakes(t *testing.T) {
 	members := batchOf(appendMetadataKey(nil, "g"), unhex(metadataBytes3))
@@ -146,8 +146,8 @@ func TestWhatNoTransactionTakes(t *testing.T) {
 	}
 }
 
-// Goal: earlier builds read every snapshot without an open transaction, and damage in one with some is refused. Method: the bytes
-// before, during and after a transaction; every cut; a row twice.
+// Goal: earlier builds read every snapshot without an open transaction, and damage in one with some is rejected. Method: the
+// bytes before, during and after a transaction; every cut; a row twice.
 func TestSnapshotOfTransactions(t *testing.T) {
 	m := replay([]state.Entry{records(commit(0, 1, 1))})
 	before := m.Snapshot()

@@ -7,20 +7,20 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Standings asks where the groups of the partition stand, as far as the limits allow; answered by Stood.
+// Standings requests the committed offsets of the partition's groups, as far as the limits allow; the response is Stood.
 type Standings struct{ MaxGroups, MaxPositions int }
 
-// Stood answers Standings.
+// Stood is the response to Standings.
 type Stood struct {
 	Groups  []Standing // ascending by name
 	LeftOut int
 }
 
-// Standing is a group with its positions, ascending by topic and partition. A partition that a member was given, and in which
-// nothing is committed, has the offset -1.
+// Standing is a group with its committed offsets, ascending by topic and partition. An assigned partition without a commit has
+// the offset -1.
 type Standing struct {
 	Group     string
-	Members   int // when its metadata was stored
+	Members   int // as of its last stored metadata
 	Positions []Committed
 }
 
@@ -41,11 +41,11 @@ func (m *Machine) standings(q Standings) (all Stood) {
 	return all
 }
 
-// unread are the partitions of a group's members that have no position.
+// unread returns the assigned partitions of a group that have no committed offset.
 func unread(about *Metadata, rows map[TopicPartition]value) []Committed {
 	given := map[TopicPartition]Committed{}
 	for _, member := range about.Members {
-		parts, _ := Assigned(about.ProtocolType, member.Assignment) // bytes that are not understood name none
+		parts, _ := Assigned(about.ProtocolType, member.Assignment) // an assignment that cannot be decoded names no partition
 		for _, p := range parts {
 			if _, ok := rows[p]; !ok {
 				given[p] = Committed{Position: Position{TopicPartition: p, Offset: -1, LeaderEpoch: record.NoEpoch}, Generation: NoGeneration}

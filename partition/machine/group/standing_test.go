@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Goal: Standings has the positions of a group, and leaves out a group that is over a limit. Method: commit twice, ask with limits.
+// Goal: Standings has the offsets of a group, and leaves out a group that is over a limit. Method: commit twice, ask with limits.
 func TestStandings(t *testing.T) {
 	m := New()
 	if m.Apply(records(commit(1, 0, 7))) != nil || m.Apply(records(commit(0, 0, 5))) != nil {

@@ -41,7 +41,7 @@ func TestWhoMayCommitInATransaction(t *testing.T) {
 	d.want(fault.None, transacting(Identity{}, NoGeneration, 7))
 }
 
-// Goal: a member whose positions reach the log behind the next generation is refused: their new owner may have read them already.
+// Goal: a member whose offsets reach the log after the next generation is rejected: their new owner may have read them already.
 // Method: hold the append while a second member joins and both get their assignments; the control has no rebalance.
 func TestCommitThatAGenerationHasPassed(t *testing.T) {
 	for rebalance, want := range map[bool]fault.Code{false: fault.None, true: fault.IllegalGeneration} {
@@ -63,8 +63,8 @@ func TestCommitThatAGenerationHasPassed(t *testing.T) {
 	}
 }
 
-// Goal: what refuses a commit in a transaction costs only its sender, and makes no group. Method: refusals that end the
-// coordinator after a plain commit.
+// Goal: what rejects a commit in a transaction costs only its sender, and makes no group. Method: errors that end the coordinator
+// after a plain commit.
 func TestRefusedTransactionKeepsTheCoordinator(t *testing.T) {
 	for _, code := range []fault.Code{fault.NotLeader, fault.LeaderNotAvailable, fault.Closing} {
 		d := newDesk(t)
@@ -105,7 +105,7 @@ func TestDeletionsTakeStagedPositions(t *testing.T) {
 	}
 }
 
-// Goal: a position does not expire while a transaction is about to move it; its neighbour does. Method: two old positions, one with
+// Goal: an offset does not expire while a transaction is about to move it; its neighbour does. Method: two old offsets, one with
 // a new row in a transaction that stays open beyond the retention.
 func TestStagedPositionsDoNotExpire(t *testing.T) {
 	d := newDesk(t)

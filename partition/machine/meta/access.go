@@ -12,10 +12,10 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// MaxAccessBytes is the most that one AccessChange may have, by its Bytes. Who has more asks several times.
+// MaxAccessBytes is the maximum Bytes of one AccessChange. A larger change needs several requests.
 const MaxAccessBytes = 256 << 10
 
-// AccessChange asks for users, rules and quotas to change.
+// AccessChange requests changes to users, ACLs and quotas.
 type AccessChange struct {
 	Users  []access.UserChange
 	Remove []access.Rule // as the table lists them
@@ -23,7 +23,7 @@ type AccessChange struct {
 	Quotas []access.QuotaChange
 }
 
-// Bytes is at least what its items take in the log.
+// Bytes is an upper bound on the size of its items in the log.
 func (c AccessChange) Bytes() (n int) {
 	for _, u := range c.Users {
 		n += permit.UserBytes(u)
@@ -39,15 +39,15 @@ func (c AccessChange) Bytes() (n int) {
 	return n
 }
 
-// ChangeAccess makes one command of the items that can be taken, none where there is no such item. errs has what permit.Room says
-// of each, in the order of the fields. What the table has already is in the command too: the table may be that of a controller
-// who has been replaced, and only the log can tell. err refuses all: fault.UnsupportedVersion, fault.InvalidRequest.
+// ChangeAccess builds one command from the valid items, or none if no item is valid. errs has the result of permit.Room for each
+// item, in the order of the fields. The command also includes what the table already has: the table may be that of a deposed
+// controller, and only the log is authoritative. err rejects all items: fault.UnsupportedVersion, fault.InvalidRequest.
 func (p Policy) ChangeAccess(t *placement.Table, c AccessChange) (_ Command, errs []error, err error) {
 	if err := KnowAccess(t); err != nil {
 		return Command{}, nil, err
 	}
 	if n := c.Bytes(); n > MaxAccessBytes {
-		return Command{}, nil, fault.New(fault.InvalidRequest, "a change of users, rules and quotas has %d bytes", n).
+		return Command{}, nil, fault.New(fault.InvalidRequest, "a change of users, ACLs and quotas has %d bytes", n).
 			WithHint("ask for at most %d at a time", MaxAccessBytes)
 	}
 	room := t.Access.Room()
@@ -64,7 +64,7 @@ func (p Policy) ChangeAccess(t *placement.Table, c AccessChange) (_ Command, err
 	return Command{&diskv1.MetadataCommand{Version: versionOfAccess, Change: change}}, errs, nil
 }
 
-// storedIf returns the stored form of the items that pass a check, and adds to errs what it says of each.
+// storedIf returns the stored form of the items that pass a check, and appends the result of each check to errs.
 func storedIf[T, S any](items []T, check func(T) error, store func(T) S, errs *[]error) (stored []S) {
 	for _, item := range items {
 		err := check(item)
@@ -76,7 +76,7 @@ func storedIf[T, S any](items []T, check func(T) error, store func(T) S, errs *[
 	return stored
 }
 
-// changeAccess refuses nothing. The index of the command is the life of the users that it makes, which no other can have.
+// changeAccess never rejects. The index of the command, which is unique, becomes the Life of the users that it creates.
 func (m *Machine) changeAccess(s *diskv1.StoredAccess, index uint64) {
 	c, _ := changeOf(s)
 	c.Life = index
@@ -91,13 +91,13 @@ func (m *Machine) restoreAccess(s *diskv1.MetadataSnapshot) error {
 	}
 	c, ok := changeOf(s.Access)
 	if !ok || s.Version < snapshotOfAccess || len(c.Remove) > 0 {
-		return damaged("it has a user, a rule or a quota without a meaning")
+		return damaged("it has an invalid user, ACL or quota")
 	}
 	users, quotas := make([]*permit.User, len(c.Users)), make([]access.Quota, len(c.Quotas))
 	for i, u := range c.Users {
 		users[i] = (&permit.User{Name: u.Name, Life: s.Access.Users[i].Life, Credentials: u.Set})
 		if users[i].Life == 0 {
-			return damaged("user %q has no life", u.Name)
+			return damaged("user %q has no incarnation number", u.Name)
 		}
 	}
 	for i, q := range c.Quotas {
@@ -105,7 +105,7 @@ func (m *Machine) restoreAccess(s *diskv1.MetadataSnapshot) error {
 	}
 	m.table.Access = permit.Of(users, c.Add, quotas)
 	if u, r, q := m.table.Access.Counts(); u != len(users) || r != len(c.Add) || q != len(quotas) {
-		return damaged("a user, a rule or a quota stands in it twice or is empty")
+		return damaged("a user, an ACL or a quota occurs in it twice or is empty")
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func storedQuota(q access.QuotaChange) *diskv1.StoredQuota {
 	return s
 }
 
-// changeOf reads what was stored, and reports whether all of it has a meaning. It looks at no limit.
+// changeOf decodes a stored change, and reports whether all of it is well-formed. It checks no limit.
 func changeOf(s *diskv1.StoredAccess) (c permit.Change, ok bool) {
 	ok = true
 	c.Users = readAll(s.GetUsers(), userOf, &ok)
@@ -167,7 +167,7 @@ func changeOf(s *diskv1.StoredAccess) (c permit.Change, ok bool) {
 	return c, ok && len(c.Users)+len(c.Remove)+len(c.Add)+len(c.Quotas) > 0
 }
 
-// readAll clears ok where one cannot be read.
+// readAll decodes all items, and clears ok if one is invalid.
 func readAll[S, T any](stored []S, read func(S) (T, bool), ok *bool) []T {
 	items := slices.Grow([]T(nil), len(stored))
 	for _, s := range stored {
@@ -177,7 +177,7 @@ func readAll[S, T any](stored []S, read func(S) (T, bool), ok *bool) []T {
 	return items
 }
 
-// word is a stored number as a word of package access, where none is 0.
+// word converts a stored number to an enum of package access, in which 0 is no valid value.
 func word[T ~uint8](n uint32) T {
 	if n > math.MaxUint8 {
 		return 0

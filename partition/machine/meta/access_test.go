@@ -44,7 +44,7 @@ func revoke(name string) AccessChange {
 	}
 }
 
-// decided is the command of a change, whichever builds the members have.
+// decided is the command of a change, whichever builds the nodes have.
 func decided(t *placement.Table, c AccessChange) Command {
 	command, _, err := policy.ChangeAccess(&placement.Table{Access: t.Access}, c)
 	must(err == nil && !command.IsZero(), "change access: %v", err)
@@ -60,7 +60,7 @@ func anyOfAccess(rng *rand.Rand, t *placement.Table) Command {
 	return decided(t, grant(name))
 }
 
-// granted is a single member whose third command was grant("a").
+// granted is a single node whose third command was grant("a").
 func granted() *Machine {
 	m, _ := replay([]state.Entry{
 		entry(1, initCluster("c", 1)), entry(2, registerMember(1, "", "")), entry(3, decided(&placement.Table{}, grant("a"))),
@@ -74,7 +74,7 @@ func snapshotOf(m *Machine) stored {
 	return s
 }
 
-// The command of grant("a"), the snapshot behind it, and the command of revoke("a").
+// The command of grant("a"), the snapshot after it, and the command of revoke("a").
 const (
 	storedGrant = "080b8a0193010a510a0161124c08011080201a0173222001010101010101010101010101010101010101010101010101010101010101012a20" +
 		"02020202020202020202020202020202020202020202020202020202020202021a180a06557365723a6112033a3a3118032004280232017438" +
@@ -118,7 +118,7 @@ func TestStoredAccess(t *testing.T) {
 	}
 }
 
-// Goal: a change waits for the build of every member, fits an entry, and only its good items reach the log. Method: one table or
+// Goal: a change waits for the build of every node, fits an entry, and only its good items reach the log. Method: one table or
 // request for each.
 func TestChangeAccess(t *testing.T) {
 	for newest, want := range map[uint32]fault.Code{versionOfErasure: fault.UnsupportedVersion, Newest: fault.None} {
@@ -146,13 +146,13 @@ func TestChangeAccess(t *testing.T) {
 	}
 }
 
-// Goal: damaged users, rules and quotas are refused, in a snapshot and in a command. Method: break one thing at a time; the unbroken
-// one is the control.
+// Goal: damaged users, rules and quotas are rejected, in a snapshot and in a command. Method: break one thing at a time; the
+// unbroken one is the control.
 func TestAccessDamage(t *testing.T) {
 	type all = *diskv1.StoredAccess
 	for name, c := range map[string]struct {
 		breaks            func(all)
-		snapshot, command bool // is refused
+		snapshot, command bool // is rejected
 	}{
 		"none":           {func(all) {}, false, false},
 		"empty":          {func(s all) { s.Reset() }, true, true},

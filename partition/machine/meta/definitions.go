@@ -13,14 +13,14 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// keptRequests is how many requests for definitions the machine knows again. It is part of the format: with another number the same
-// log gives another state.
+// keptRequests is how many requests for definitions the machine remembers, to detect retries. It is part of the format: with
+// another number, the same log gives another state.
 const keptRequests = 1024
 
-// definitionKey tells one definition from all others.
+// definitionKey identifies a definition.
 type definitionKey struct{ kind, name string }
 
-// DefinitionBytes is what changes count against definition.MaxRequestBytes: at least what they take in the log.
+// DefinitionBytes is the size of changes as counted against definition.MaxRequestBytes: an upper bound on their size in the log.
 func DefinitionBytes(changes []definition.Change) (n int) {
 	for _, c := range changes {
 		n += written(c).Bytes()
@@ -36,7 +36,7 @@ func written(c definition.Change) definition.Definition {
 	return definition.Definition{Kind: c.Kind, Name: c.Name, Body: c.Body, Owner: c.Owner}
 }
 
-// CheckDefinitions refuses a request that no table would take. Errors: fault.InvalidRequest, fault.PolicyViolation for a limit.
+// CheckDefinitions rejects a request that no table would accept. Errors: fault.InvalidRequest, fault.PolicyViolation for a limit.
 func CheckDefinitions(changes []definition.Change) error {
 	seen := make(map[definitionKey]bool, len(changes))
 	for _, c := range changes {
@@ -51,7 +51,7 @@ func CheckDefinitions(changes []definition.Change) error {
 		case d.Kind == "" || d.Name == "":
 			return fault.New(fault.InvalidRequest, "a definition has no kind or no name")
 		case seen[key]:
-			return fault.New(fault.InvalidRequest, "%q stands in the request twice", d.Name).WithHint("name each definition once")
+			return fault.New(fault.InvalidRequest, "%q occurs in the request twice", d.Name).WithHint("name each definition once")
 		case len(d.Body) > definition.MaxBytes:
 			return fault.New(fault.PolicyViolation, "the definition of %q has %d bytes, and one may have %d KiB",
 				d.Name, len(d.Body), definition.MaxBytes>>10).WithHint("make it shorter, or make several of it")
@@ -66,9 +66,9 @@ func CheckDefinitions(changes []definition.Change) error {
 	return nil
 }
 
-// ChangeDefinitions makes one command of all changes, none where there is no change. request is a random number, the same each time
-// that it is asked again. Expect is left to Apply, which alone knows whether the request was taken before. What does not make the
-// definitions larger passes in a full table too. Errors: those of CheckDefinitions and KnowDefinitions.
+// ChangeDefinitions builds one command from all changes, or none if there is no change. request is a random number that stays the
+// same across retries. Apply checks Expect, because only Apply knows whether the request was applied before. A change that does
+// not enlarge the definitions is accepted even in a full table. Errors: those of CheckDefinitions and KnowDefinitions.
 func (p Policy) ChangeDefinitions(t *placement.Table, request uint64, changes []definition.Change) (Command, error) {
 	if err := cmp.Or(KnowDefinitions(t), CheckDefinitions(changes)); err != nil || len(changes) == 0 {
 		return Command{}, err
@@ -101,7 +101,7 @@ func (p Policy) ChangeDefinitions(t *placement.Table, request uint64, changes []
 
 func (m *Machine) changeDefinitions(s *diskv1.ChangeDefinitions) error {
 	if slices.Contains(m.requests, s.Request) {
-		return nil // its answer was lost
+		return nil // a retry after a lost response
 	}
 	touched, added := make(map[definitionKey]bool, len(s.Changes)), map[string][]definition.Definition{}
 	for _, c := range s.Changes {
@@ -145,7 +145,7 @@ func otherVersion(name string, is, expected uint64) error {
 	case expected == 0:
 		what = "defined"
 	}
-	return fault.New(fault.ConditionFailed, "somebody else has %s %q in the meantime", what, name).WithHint("look again, and ask again")
+	return fault.New(fault.ConditionFailed, "another request has %s %q in the meantime", what, name).WithHint("check, and retry")
 }
 
 func wellFormedDefinitions(s *diskv1.ChangeDefinitions) bool {
@@ -160,7 +160,7 @@ func wellFormedDefinitions(s *diskv1.ChangeDefinitions) bool {
 	return s.GetRequest() != 0 && len(seen) > 0
 }
 
-// storedDefinitions is also there when all have been dropped, so that versions never go back.
+// storedDefinitions returns a value even after all definitions were dropped, so that versions never go back.
 func (m *Machine) storedDefinitions() *diskv1.StoredDefinitions {
 	s := &diskv1.StoredDefinitions{Version: m.lastDefinition, Requests: m.requests}
 	for _, kind := range slices.Sorted(maps.Keys(m.table.Definitions)) {
@@ -177,7 +177,7 @@ func (m *Machine) restoreDefinitions(snapshot *diskv1.MetadataSnapshot) error {
 		return nil
 	}
 	if snapshot.Version < snapshotOfDefinitions || len(s.Requests) == 0 {
-		return damaged("it has definitions that nobody has asked for")
+		return damaged("it has definitions without a request")
 	}
 	kinds, last := map[string][]definition.Definition{}, definition.Definition{}
 	for _, stored := range s.Definitions {

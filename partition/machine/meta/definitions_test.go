@@ -31,7 +31,7 @@ func drop(name string, expect uint64) definition.Change {
 	return c
 }
 
-// defining is the command of changes, whichever builds the members have.
+// defining is the command of changes, whichever builds the nodes have.
 func defining(request uint64, changes ...definition.Change) Command {
 	c, err := policy.ChangeDefinitions(&placement.Table{}, request, changes)
 	must(err == nil, "change definitions: %v", err)
@@ -51,7 +51,7 @@ func anyOfDefinitions(rng *rand.Rand, t *placement.Table) Command {
 	return defining(uint64(1+rng.IntN(20)), changes...)
 }
 
-// defined is a single member whose third command wrote b and a.
+// defined is a single node whose third command wrote b and a.
 func defined() *Machine {
 	m, _ := replay([]state.Entry{
 		entry(1, initCluster("c", 1)), entry(2, registerMember(1, "", "")), entry(3, defining(1, put("b", 0, 1), put("a", 0, 2))),
@@ -133,8 +133,8 @@ func manyDefinitions(prefix string, count, bytes int) (changes []definition.Chan
 	return changes
 }
 
-// Goal: each limit refuses with its figure, and a full table can still be made smaller. Method: a table that is filled to the last
-// definition of the largest size, and one request for each.
+// Goal: each limit rejects with its figure, and a full table can still be made smaller. Method: a table that is filled to the
+// last definition of the largest size, and one request for each.
 func TestDefinitionLimits(t *testing.T) {
 	m, most := defined(), definition.MaxBytes
 	for i := range uint64(5) {
@@ -173,8 +173,8 @@ func TestDefinitionLimits(t *testing.T) {
 	}
 }
 
-// Goal: damaged definitions are refused, in a snapshot and in a command. Method: break one thing at a time; the unbroken ones are the
-// control.
+// Goal: damaged definitions are rejected, in a snapshot and in a command. Method: break one thing at a time; the unbroken ones
+// are the control.
 func TestDefinitionDamage(t *testing.T) {
 	for name, breaks := range map[string]func(stored){
 		"none":          func(stored) {},

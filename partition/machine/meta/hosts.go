@@ -14,8 +14,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// CheckOffer refuses what could not be brought into the table. Errors: fault.InvalidRequest for a bad name or too many tasks,
-// fault.InvalidReplicaAssignment for an unknown member, those of Readable.
+// CheckOffer rejects a host's heartbeat that could not be stored in the table. Errors: fault.InvalidRequest for a bad name or too
+// many tasks, fault.InvalidReplicaAssignment for an unknown node, those of Readable.
 func CheckOffer(t *placement.Table, o placement.Offer) error {
 	if err := config.CheckName(o.App); err != nil {
 		return fault.New(fault.InvalidRequest, "application name: %w", err)
@@ -34,7 +34,7 @@ func CheckOffer(t *placement.Table, o placement.Offer) error {
 	return Readable(t, Command{&diskv1.MetadataCommand{Version: versionOfHosts}})
 }
 
-// ChangeApp brings what placement.PlanTasks has made of t into the table; there is no command where it is there.
+// ChangeApp builds the command that stores the result of placement.PlanTasks for t; there is none if the table has it already.
 func (p Policy) ChangeApp(t *placement.Table, is *placement.App) Command {
 	was := t.App(is.Name)
 	c := &diskv1.ChangeApp{App: is.Name, After: was.Revision, Hosting: storedHosting(is)}
@@ -51,7 +51,7 @@ func (p Policy) ChangeApp(t *placement.Table, is *placement.App) Command {
 	return Command{&diskv1.MetadataCommand{Version: versionOfHosts, Change: &diskv1.MetadataCommand_ChangeApp{ChangeApp: c}}}
 }
 
-// PauseApp has the hosts of an application take no records, or go on. Error, also when it is applied: fault.UnknownApp.
+// PauseApp pauses or resumes an application on its hosts. Error, also when it is applied: fault.UnknownApp.
 func (p Policy) PauseApp(app string, paused bool) (Command, error) {
 	if app == "" {
 		return Command{}, notHosted(app)
@@ -62,7 +62,7 @@ func (p Policy) PauseApp(app string, paused bool) (Command, error) {
 }
 
 func notHosted(app string) error {
-	return fault.New(fault.UnknownApp, "no member runs application %q", app).WithHint("check the name with a listing of applications")
+	return fault.New(fault.UnknownApp, "no node runs application %q", app).WithHint("check the name with a listing of applications")
 }
 
 func wellFormedApp(c *diskv1.ChangeApp) bool {
@@ -84,7 +84,7 @@ func (m *Machine) changeApp(c *diskv1.ChangeApp) error {
 		if on != 0 && m.table.Members[on] == nil {
 			return unknownMember(on)
 		}
-		stale = stale || t.Epoch != 0 && (t.Epoch != at.Epoch || on != at.Member) // a life never changes its member
+		stale = stale || t.Epoch != 0 && (t.Epoch != at.Epoch || on != at.Member) // a task attempt never changes its node
 	}
 	if stale {
 		return fault.New(fault.NotController, "application %s has changed since this was planned", c.App).WithHint("plan again")
@@ -170,7 +170,7 @@ func storedHosting(a *placement.App) *diskv1.AppHosting {
 	return s
 }
 
-// putTask adds a task to an application that nobody else sees yet.
+// putTask adds a task to an application that is not published yet.
 func (m *Machine) putTask(a *placement.App, t *diskv1.StoredTask, epoch uint64) {
 	a.Tasks[t.Name] = placement.Task{
 		Member: record.MemberID(t.MemberId), Epoch: epoch, Producer: m.producers[a.Name][t.Name],

@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: a plan comes into the table whole and once, gives each new life an epoch and a producer epoch of its own, and is the
-// same after a snapshot. Method: random offers of three members; each command is applied twice.
+// Goal: a plan comes into the table whole and once, gives each new incarnation an epoch and a producer epoch of its own, and is
+// the same after a snapshot. Method: random offers of three nodes; each command is applied twice.
 func TestChangeApp(t *testing.T) {
 	m, index, rng := New(), uint64(0), rand.New(rand.NewPCG(1, 1))
 	apply := func(c Command) error { index++; return m.Apply(entry(index, c)) }

@@ -10,12 +10,11 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// RegisterMember adds a member or replaces what is known of it. What it says of where other members reach it must be whole,
-// or not there at all. Errors: fault.InvalidRequest for that, and for the id 0 or one that Kafka's 32 bits cannot carry;
-// those of CheckLife.
+// RegisterMember adds a node or replaces its registration. The fields by which other nodes reach it must be all set or all empty.
+// Errors: fault.InvalidRequest for that, and for the id 0 or an id beyond Kafka's 32 bits; those of CheckLife.
 func (p Policy) RegisterMember(t *placement.Table, m placement.Member) (Command, error) {
 	if m.ID == 0 || m.ID > math.MaxInt32 {
-		return Command{}, fault.New(fault.InvalidRequest, "member id %d is not in 1 to %d", m.ID, math.MaxInt32)
+		return Command{}, fault.New(fault.InvalidRequest, "node id %d is not in 1 to %d", m.ID, math.MaxInt32)
 	}
 	if t.Removed[m.ID] != nil {
 		return Command{}, Removed(m.ID)
@@ -25,7 +24,7 @@ func (p Policy) RegisterMember(t *placement.Table, m placement.Member) (Command,
 	}
 	if m.Metadata == 0 || m.Start == 0 || m.Newest < versionOfSeveral {
 		return Command{}, fault.New(fault.InvalidRequest,
-			"member %d can be reached at %s, but does not say its metadata replica (%d), start (%d) or newest format (%d)",
+			"node %d can be reached at %s, but does not say its metadata replica (%d), start (%d) or newest format (%d)",
 			m.ID, m.Link, m.Metadata, m.Start, m.Newest)
 	}
 	if was, ok := t.Members[m.ID]; ok {
@@ -36,15 +35,15 @@ func (p Policy) RegisterMember(t *placement.Table, m placement.Member) (Command,
 	c := registerReachable(m)
 	c.stored.Version = versionOfOperations
 	if m.Listeners == "" || Readable(t, c) != nil {
-		m.Listeners = "" // it registers them once all can read that
+		m.Listeners = "" // it registers its listeners once all nodes can read them
 		c = registerReachable(m)
 	}
 	return c, nil
 }
 
-// JoinMember gives a new data directory its ids, which the table has afterwards (placement.Table.ByDirectory); there is no
-// command where it has them. Errors: fault.InvalidRequest without a directory or a link, where no member can be reached, or
-// with the link of a member that is there; fault.UnsupportedVersion for a build that cannot read the metadata log.
+// JoinMember assigns ids to a new data directory, which the table then has (placement.Table.ByDirectory); there is no command if
+// it has them already. Errors: fault.InvalidRequest without a directory or a link address, if no node is reachable, or for the
+// link address of a live node; fault.UnsupportedVersion for a build that cannot read the metadata log.
 func (p Policy) JoinMember(t *placement.Table, directory uint64, link string, newest uint32) (Command, error) {
 	others := t.MembersByID()
 	there := slices.IndexFunc(others, func(m *placement.Member) bool { return m.Link == link && !m.Away })
@@ -52,24 +51,24 @@ func (p Policy) JoinMember(t *placement.Table, directory uint64, link string, ne
 	case joined:
 		return Command{}, nil
 	case directory == 0 || link == "":
-		return Command{}, fault.New(fault.InvalidRequest, "directory %d at %q cannot join: both have to be said", directory, link)
+		return Command{}, fault.New(fault.InvalidRequest, "directory %d at %q cannot join: both are required", directory, link)
 	case !t.Joinable():
-		return Command{}, fault.New(fault.InvalidRequest, "nobody can join: the members do not say where to reach them").
-			WithHint("start the first member with an address for other members")
+		return Command{}, fault.New(fault.InvalidRequest, "no node can join: the cluster's nodes have no link address").
+			WithHint("start the first node with an address for other nodes")
 	case there >= 0:
-		return Command{}, fault.New(fault.InvalidRequest, "%s is the address of member %d, which is there", link, others[there].ID).
-			WithHint("give each member an address of its own; one that takes the place of another waits until that has gone")
+		return Command{}, fault.New(fault.InvalidRequest, "%s is the address of node %d, which is up", link, others[there].ID).
+			WithHint("give each node an address of its own; one that takes the place of another waits until that has gone")
 	case newest < readByAll(t):
 		return Command{}, fault.New(fault.UnsupportedVersion,
-			"the member at %s reads metadata up to version %d, the cluster writes version %d", link, newest, readByAll(t)).
-			WithHint("start it with the build of the other members")
+			"the node at %s reads metadata up to version %d, the cluster writes version %d", link, newest, readByAll(t)).
+			WithHint("start it with the build of the other nodes")
 	}
 	return several(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_JoinMember{
 		JoinMember: &diskv1.JoinMember{Directory: directory, Link: link, Newest: newest},
 	}}), nil
 }
 
-// MarkMember says that nobody has heard of a member since a time, in ms since 1970, or that it is back.
+// MarkMember marks a node as away since a time, in Unix ms, or as back.
 func (p Policy) MarkMember(m record.MemberID, away bool, sinceMs int64) Command {
 	mark := &diskv1.MarkMember{MemberId: uint64(m), Away: away}
 	if away {
@@ -78,29 +77,29 @@ func (p Policy) MarkMember(m record.MemberID, away bool, sinceMs int64) Command 
 	return several(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_MarkMember{MarkMember: mark}})
 }
 
-// CheckLife refuses who speaks for a member and is not what registered as it last. Errors: fault.FencedInstanceID for an
-// older start or another life of the same one; fault.InvalidRequest for a member or a start that has not registered.
+// CheckLife fences a process that is not the latest registered incarnation of its node. Errors: fault.FencedInstanceID for an
+// older start, or another incarnation of the same start; fault.InvalidRequest for a node or a start that has not registered.
 func CheckLife(t *placement.Table, m record.MemberID, start, life uint64) error {
 	was, ok := t.Members[m]
 	if t.Removed[m] != nil {
 		return Removed(m)
 	}
 	if !ok || was.Start == 0 || start > was.Start {
-		return fault.New(fault.InvalidRequest, "start %d of member %d has not registered", start, m).
+		return fault.New(fault.InvalidRequest, "start %d of node %d has not registered", start, m).
 			WithHint("register it first")
 	}
 	return notOlder(was, start, life)
 }
 
-// notOlder refuses a start of a member that another one has overtaken. What such a directory has acknowledged is not all in
-// it, so its replicas would vote against what they have promised.
+// notOlder rejects a start of a node that a later start has superseded. Such a data directory lacks some of what the node has
+// acknowledged, so its replicas would break their raft promises.
 func notOlder(was *placement.Member, start, life uint64) error {
 	switch {
 	case start < was.Start:
-		return fenced("member %d begins with start %d, and was started %d times already: its data directory is an older copy",
+		return fenced("node %d begins with start %d, and was started %d times already: its data directory is an older copy",
 			was.ID, start, was.Start)
 	case start == was.Start && life != was.Life:
-		return fenced("start %d of member %d has registered from another process: there are two copies of its data directory",
+		return fenced("start %d of node %d has registered from another process: there are two copies of its data directory",
 			start, was.ID)
 	}
 	return nil
@@ -113,11 +112,11 @@ func registerMember(id record.MemberID, address, rack string) Command {
 }
 
 func registerReachable(m placement.Member) Command {
-	m.Away, m.Directory = false, 0 // the machine knows
+	m.Away, m.Directory = false, 0 // the machine has these already
 	return several(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_RegisterMember{RegisterMember: storedMember(&m)}})
 }
 
-// several makes a command of what only clusters of several members have.
+// several builds a command that only multi-node clusters use.
 func several(c *diskv1.MetadataCommand) Command {
 	c.Version = versionOfSeveral
 	return Command{c}
@@ -144,7 +143,7 @@ func wellFormedMember(c *diskv1.RegisterMember) bool {
 		(!reachable(&is) || is.Link != "" && is.Metadata != 0 && is.Start != 0)
 }
 
-// memberOf is a member as it registers.
+// memberOf is a node as it registers.
 func memberOf(c *diskv1.RegisterMember) placement.Member {
 	return placement.Member{
 		ID: record.MemberID(c.GetMemberId()), Address: c.GetAddress(), Rack: c.GetRack(), Link: c.GetLink(), GRPC: c.GetGrpc(),
@@ -153,7 +152,7 @@ func memberOf(c *diskv1.RegisterMember) placement.Member {
 	}
 }
 
-// withStanding adds what the cluster has decided of a member, which only snapshots have.
+// withStanding adds the state that the cluster has assigned to a node, which only snapshots carry.
 func withStanding(is placement.Member, c *diskv1.RegisterMember) placement.Member {
 	is.State, is.Successor, is.AwaySinceMs = placement.State(c.GetState()), record.MemberID(c.GetSuccessor()), c.GetAwaySinceMs()
 	is.LeaderRate, is.FollowerRate = c.GetLeaderRate(), c.GetFollowerRate()
@@ -168,30 +167,30 @@ func (m *Machine) registerMember(c *diskv1.RegisterMember) error {
 		return Removed(is.ID)
 	case is.Link == "":
 		if known && was.Link != "" && len(m.table.Members) > 1 {
-			return fault.New(fault.InvalidRequest, "member %d does not say any more where %d others reach it", is.ID,
-				len(m.table.Members)-1).WithHint("start it with its address for other members")
+			return fault.New(fault.InvalidRequest, "node %d does not say any more where %d others reach it", is.ID,
+				len(m.table.Members)-1).WithHint("start it with its address for other nodes")
 		}
 	case known:
 		if err := notOlder(was, is.Start, is.Life); err != nil {
 			return err
 		}
 		if was.Metadata != 0 && was.Metadata != is.Metadata {
-			return fenced("member %d has replica %d of the metadata log, not %d: another data directory has its id",
+			return fenced("node %d has replica %d of the metadata log, not %d: another data directory has its id",
 				is.ID, was.Metadata, is.Metadata)
 		}
 		is.Directory, is.State, is.Successor = was.Directory, was.State, was.Successor
 		is.LeaderRate, is.FollowerRate = was.LeaderRate, was.FollowerRate
 	case len(m.table.Members) > 0:
-		return fenced("member %d has never joined this cluster, or the cluster has lost that", is.ID)
+		return fenced("node %d has never joined this cluster, or the cluster has lost that", is.ID)
 	}
 	if !m.freeMetadata(is) {
-		return fault.New(fault.InvalidRequest, "replica %d of the metadata log is not for member %d", is.Metadata, is.ID)
+		return fault.New(fault.InvalidRequest, "replica %d of the metadata log is not for node %d", is.Metadata, is.ID)
 	}
 	m.putMember(is)
 	return nil
 }
 
-// freeMetadata reports whether the metadata replica of a member, if it has one, was given and belongs to nobody else.
+// freeMetadata reports whether the metadata replica of a node, if it has one, was assigned and belongs to no other node.
 func (m *Machine) freeMetadata(is placement.Member) bool {
 	if is.Metadata == 0 {
 		return true
@@ -204,15 +203,15 @@ func (m *Machine) freeMetadata(is placement.Member) bool {
 	return is.Metadata < m.nextReplica
 }
 
-// joinMember gives ids. Removed members keep their rows, so the id behind the highest was never given. The new one is away
-// until it registers.
+// joinMember assigns ids. Removed nodes keep their rows, so the id after the highest was never used. The new node is away until
+// it registers.
 func (m *Machine) joinMember(c *diskv1.JoinMember) error {
 	if _, joined := m.table.ByDirectory(c.Directory); joined {
 		return nil
 	}
 	last := m.lastMember()
 	if last >= math.MaxInt32 {
-		return fault.New(fault.PolicyViolation, "no member can join: the ids are used up")
+		return fault.New(fault.PolicyViolation, "no node can join: the ids are used up")
 	}
 	is := placement.Member{
 		ID: last + 1, Link: c.Link, Metadata: m.nextReplica, Newest: c.Newest, Directory: c.Directory, Away: true,
@@ -222,7 +221,7 @@ func (m *Machine) joinMember(c *diskv1.JoinMember) error {
 	return nil
 }
 
-// lastMember is the highest id that a member may ever have had.
+// lastMember is the highest id that a node may ever have had.
 func (m *Machine) lastMember() record.MemberID {
 	last := max(m.nextMember, 1) - 1
 	for _, members := range []map[record.MemberID]*placement.Member{m.table.Members, m.table.Removed} {

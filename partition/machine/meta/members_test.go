@@ -56,8 +56,8 @@ func TestJoin(t *testing.T) {
 	}
 }
 
-// Goal: a copy of a data directory is refused, and told what to do; every newer start is taken. Method: registrations of a
-// member that has begun five times, decided and applied.
+// Goal: a copy of a data directory is rejected, and told what to do; every newer start is taken. Method: registrations of a node
+// that has begun five times, decided and applied.
 func TestOlderCopiesAreRefused(t *testing.T) {
 	c := newCluster(t, 2)
 	is := *c.m.Table().Members[2]
@@ -100,7 +100,7 @@ func TestOlderCopiesAreRefused(t *testing.T) {
 	}
 }
 
-// Goal: nobody writes what a member cannot read, and who is told so hears which member and what to do. Method: members of several
+// Goal: nobody writes what a node cannot read, and who is told so hears which node and what to do. Method: nodes of several
 // builds; one that registers with another build.
 func TestReadable(t *testing.T) {
 	c := newCluster(t, 3)
@@ -115,8 +115,8 @@ func TestReadable(t *testing.T) {
 		says    string
 	}{
 		"known by all":              {c.m.Table(), mark, ""},
-		"known by nobody":           {c.m.Table(), newer, fmt.Sprint("member 1 reads up to ", Newest)},
-		"a build that says nothing": {alone.Table(), mark, "member 1 reads up to 4"},
+		"known by nobody":           {c.m.Table(), newer, fmt.Sprint("node 1 reads up to ", Newest)},
+		"a build that says nothing": {alone.Table(), mark, "node 1 reads up to 4"},
 		"what it wrote itself":      {alone.Table(), placeTasks("a", map[string]record.MemberID{"0_0": 1}), ""},
 		"it has a new build now":    {alone.Table(), first, ""},
 	} {
@@ -130,7 +130,7 @@ func TestReadable(t *testing.T) {
 	}
 }
 
-// storedSeveral is what format version 5 added: one command of each kind, behind a cluster that has its id.
+// storedSeveral is what format version 5 added: one command of each kind, after a cluster that has its id.
 var storedSeveral = []string{
 	"08051a1c08011203683a311a01722203683a322a03683a333001380240034805",
 	"08055a09084d1203693a321805",
@@ -144,7 +144,7 @@ var storedSeveral = []string{
 const storedSeveralSnapshot = "080410091a01632006280130013a1c08011203683a311a01722203683a322a03683a3330013802400348053a0d08" +
 	"022203693a3230024805584d422f0a017412107eca7ef2126809aa71a3ffe5f69ab6712a180a0608041002180112060804100218011206080510011801"
 
-// Goal: what format version 5 added is read for ever, and a single member writes none of it. Method: its bytes, kept here.
+// Goal: what format version 5 added is read for ever, and a single node writes none of it. Method: its bytes, kept here.
 func TestStoredSeveral(t *testing.T) {
 	c := newCluster(t, 1)
 	id := record.TopicID{}
@@ -190,7 +190,7 @@ func TestStoredSeveral(t *testing.T) {
 	}
 }
 
-// Goal: a member whom nobody can join writes byte for byte what it wrote before others could. Method: the stored log of version 1
+// Goal: a node whom nobody can join writes byte for byte what it wrote before others could. Method: the stored log of version 1
 // decided anew, and stored snapshots that were read.
 func TestSingleMemberWritesAsBefore(t *testing.T) {
 	m := New()

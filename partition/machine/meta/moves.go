@@ -11,9 +11,9 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// ReplicaChange asks for the partitions of a topic to have other replicas: as many as Replicas says, -1 for the default, or,
-// where Assignment is not empty, on the members that it names for each partition, preferred leader first. No members
-// cancel the move of a partition.
+// ReplicaChange requests other replicas for the partitions of a topic: a replication factor in Replicas, -1 for the default, or,
+// if Assignment is not empty, the nodes of each partition, preferred leader first. An empty list of nodes cancels the move of a
+// partition.
 type ReplicaChange struct {
 	Topic      string
 	Replicas   int
@@ -41,7 +41,7 @@ func (p Policy) AlterReplicas(t *placement.Table, r ReplicaChange) (Command, err
 	return p.MoveReplicas(topic, moves, r.Replicas != -1), nil
 }
 
-// reassign puts partitions where somebody wants them, and pins them there.
+// reassign assigns partitions to the requested nodes, and pins them there.
 func (p Policy) reassign(t *placement.Table, topic *placement.Topic, plan map[record.Partition][]record.MemberID) (Command, error) {
 	var cancels []placement.Move
 	plan = maps.Clone(plan)
@@ -58,7 +58,7 @@ func (p Policy) reassign(t *placement.Table, topic *placement.Topic, plan map[re
 		return Command{}, err
 	}
 	if canPin(t) {
-		moves = moves[:0] // also those that are there already are to stay
+		moves = moves[:0] // partitions that are already in place are pinned too
 		for n, members := range plan {
 			moves = append(moves, placement.Move{Topic: topic.ID, Partition: n, Members: members, Pin: placement.Pinned})
 		}
@@ -66,11 +66,11 @@ func (p Policy) reassign(t *placement.Table, topic *placement.Topic, plan map[re
 	return p.MoveReplicas(topic, append(moves, cancels...), len(plan) > 0), nil
 }
 
-// canPin reports whether what somebody places by hand is noted. A member that nobody can join has no balancer.
+// canPin reports whether manual assignments are recorded. A node that no other can join has no balancer.
 func canPin(t *placement.Table) bool { return t.Joinable() && KnowOperations(t) == nil }
 
-// PinLeader makes the replica on a member the preferred leader of a partition, for good. There is no command where that cannot be
-// noted, or the member is to give up its replica.
+// PinLeader makes the replica on a node the permanent preferred leader of a partition. There is no command if pins cannot be
+// recorded, or if the replica is being moved away.
 func (p Policy) PinLeader(t *placement.Table, tp record.TopicPartition, m record.MemberID) Command {
 	topic, partition, _ := t.Partition(tp)
 	move := staying(tp, partition)
@@ -95,7 +95,7 @@ func (p Policy) Unpin(topic *placement.Topic) Command {
 	return p.MoveReplicas(topic, moves, false)
 }
 
-// staying is the move that changes nothing, and holds only while nobody else does.
+// staying is a move that changes nothing, and applies only if no other change came first.
 func staying(tp record.TopicPartition, p placement.Partition) placement.Move {
 	move := placement.Move{Topic: tp.Topic, Partition: tp.Partition}
 	for _, r := range p.Wished() {
@@ -104,8 +104,8 @@ func staying(tp record.TopicPartition, p placement.Partition) placement.Move {
 	return move
 }
 
-// MoveReplicas puts the replicas of partitions of one topic where a plan says. named tells that somebody named their number,
-// so that it does not follow the default any more. Nothing to do is no command.
+// MoveReplicas moves the replicas of one topic's partitions according to a plan. named means that the replication factor was set
+// explicitly, so that it no longer follows the default. There is no command if there is nothing to do.
 func (p Policy) MoveReplicas(topic *placement.Topic, moves []placement.Move, named bool) Command {
 	if len(moves) == 0 && (!named || !topic.DefaultReplicas && topic.RestoreReplicas == 0) {
 		return Command{}
@@ -122,8 +122,7 @@ func (p Policy) MoveReplicas(topic *placement.Topic, moves []placement.Move, nam
 	return moved
 }
 
-// ReplicasMoved says that those who were to take over a partition have done so. It is refused where others are wished for
-// by then.
+// ReplicasMoved records that the target replicas have taken over a partition. It is rejected if the target has changed meanwhile.
 func (p Policy) ReplicasMoved(tp record.TopicPartition, replicas []record.ReplicaID) Command {
 	return several(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_ReplicasMoved{ReplicasMoved: &diskv1.ReplicasMoved{
 		TopicId: tp.Topic[:], Partition: int32(tp.Partition), Replicas: numbers(replicas),
@@ -152,7 +151,7 @@ func numbers[T ~uint64](ids []T) []uint64 {
 	return all
 }
 
-// wellFormedMoves says that partitions ascend, and that each names members once.
+// wellFormedMoves checks that partitions ascend, and that no move names a node twice.
 func wellFormedMoves(moves []*diskv1.PartitionMove) bool {
 	for i, m := range moves {
 		if m.GetPartition() < 0 || i > 0 && moves[i-1].GetPartition() >= m.GetPartition() || len(m.GetMembers()) == 0 && !m.GetCancel() ||
@@ -200,7 +199,7 @@ func (m *Machine) moveReplicas(c *diskv1.MoveReplicas) error {
 	return nil
 }
 
-// move says how a partition goes on after one move of a command.
+// move returns the state of a partition after one move of a command.
 func (m *Machine) move(was placement.Partition, c *diskv1.PartitionMove, next *record.ReplicaID) (placement.Partition, error) {
 	switch {
 	case len(c.Expected) > 0 && !hasIDs(was.Wished(), c.Expected):
@@ -211,7 +210,7 @@ func (m *Machine) move(was placement.Partition, c *diskv1.PartitionMove, next *r
 	case was.Cancelled:
 		return was, placement.Cancelling()
 	}
-	is, err := m.wish(was, c, next)
+	is, err := m.retarget(was, c, next)
 	is.Pin = cmp.Or(placement.Pin(c.Pin), was.Pin)
 	if is.Pin == placement.Unpin {
 		is.Pin = placement.NotPinned
@@ -223,11 +222,11 @@ func hasIDs(replicas []placement.Replica, ids []uint64) bool {
 	return slices.EqualFunc(replicas, ids, func(r placement.Replica, id uint64) bool { return uint64(r.ID) == id })
 }
 
-// wish says how a partition goes on when it is to live on other members. next is the next free replica id.
+// retarget returns the state of a partition that is to move to other nodes. next is the next free replica id.
 //
-// While a move is under way nobody here knows how far it has come. So whoever may decide about the log stays until the
-// move is over, and whoever was to leave cannot be called back: it may have left, and its id must never come back.
-func (m *Machine) wish(was placement.Partition, c *diskv1.PartitionMove, next *record.ReplicaID) (is placement.Partition, err error) {
+// The machine does not know the progress of a running move. So every replica that may be a voter stays until the move is over,
+// and a replica that was to leave cannot be recalled: it may have left, and its id must never be reused.
+func (m *Machine) retarget(was placement.Partition, c *diskv1.PartitionMove, next *record.ReplicaID) (is placement.Partition, err error) {
 	have := slices.DeleteFunc(slices.Clone(was.All()), func(r placement.Replica) bool {
 		return slices.Contains(c.Lost, uint64(r.ID))
 	})
@@ -240,7 +239,7 @@ func (m *Machine) wish(was placement.Partition, c *diskv1.PartitionMove, next *r
 			return is, unknownMember(on)
 		}
 		at := slices.IndexFunc(have, func(r placement.Replica) bool { return r.Member == on })
-		if newest, _ := was.On(on); slices.Contains(have, newest) { // the member may have a damaged one beside it
+		if newest, _ := was.On(on); slices.Contains(have, newest) { // the node may have a damaged replica in addition
 			at = slices.Index(have, newest)
 		}
 		switch {
@@ -254,7 +253,7 @@ func (m *Machine) wish(was placement.Partition, c *diskv1.PartitionMove, next *r
 		}
 	}
 	if len(was.Next) == 0 && len(is.Next) == len(was.Replicas) && containsAll(was.Replicas, is.Next) {
-		return placement.Partition{Replicas: is.Next}, nil // only another order
+		return placement.Partition{Replicas: is.Next}, nil // only the order changes
 	}
 	for _, r := range have {
 		if slices.Contains(was.Replicas, r) || !slices.Contains(is.Next, r) {
@@ -284,9 +283,9 @@ func (m *Machine) replicasMoved(c *diskv1.ReplicasMoved) error {
 	switch {
 	case !ok || c.Cancelled != was.Cancelled || c.Cancelled && stay == nil || !c.Cancelled && !hasIDs(was.Wished(), c.Replicas):
 		return fault.New(fault.InvalidRequest, "partition %s/%d is not to live in the replicas %v", topic.Name, c.Partition, c.Replicas).
-			WithHint("somebody asked for others meanwhile: look again")
+			WithHint("other replicas were requested meanwhile: check again")
 	case len(was.Next) == 0:
-		return nil // told twice
+		return nil // a duplicate
 	}
 	moved := *topic
 	moved.Partitions = slices.Clone(topic.Partitions)
@@ -298,8 +297,8 @@ func (m *Machine) replicasMoved(c *diskv1.ReplicasMoved) error {
 	return nil
 }
 
-// voting picks the replicas with these ids: in the order that was wished where the move was too far to be cancelled. It is nil where
-// the partition lacks one of them.
+// voting returns the replicas with these ids, in the requested order if the move was too far along to be cancelled. It returns
+// nil if the partition lacks one of them.
 func voting(p placement.Partition, ids []uint64) []placement.Replica {
 	for _, among := range [][]placement.Replica{p.Replicas, p.Next, p.All()} {
 		picked := slices.DeleteFunc(slices.Clone(among), func(r placement.Replica) bool { return !slices.Contains(ids, uint64(r.ID)) })
@@ -310,7 +309,7 @@ func voting(p placement.Partition, ids []uint64) []placement.Replica {
 	return nil
 }
 
-// followsDefault lets the number of a new topic's replicas go up with the default.
+// followsDefault lets the replication factor of a new topic rise with the default.
 func followsDefault(c Command) Command {
 	c.stored.GetCreateTopic().DefaultReplicas = true
 	c.stored.Version = max(c.stored.Version, versionOfSeveral)

@@ -26,8 +26,8 @@ func newHomes() *homes {
 	return &homes{at: map[record.ReplicaID]string{}, gone: map[record.ReplicaID]bool{}, was: map[record.ReplicaID]bool{}}
 }
 
-// check finds what no table may do to replicas: give an id twice or take it back into use, leave a partition without a replica, or
-// put two of one partition on a member.
+// check finds what no table may do to replicas: give an id twice or take it back into use, leave a partition without a replica,
+// or put two of one partition on a node.
 func (h *homes) check(t *placement.Table) error {
 	now := map[record.ReplicaID]bool{}
 	for _, m := range t.MembersByID() {
@@ -35,7 +35,7 @@ func (h *homes) check(t *placement.Table) error {
 			if err := h.live(now, m.Metadata, fmt.Sprintf("metadata on %d", m.ID)); err != nil {
 				return err
 			}
-			delete(now, m.Metadata) // the only member may stop saying it, and begin again
+			delete(now, m.Metadata) // the only node may stop saying it, and begin again
 		}
 	}
 	for _, topic := range t.TopicsByName() {
@@ -159,7 +159,7 @@ func TestHomesFindFaults(t *testing.T) {
 	}
 }
 
-// cluster is a machine with members that have all joined and registered.
+// cluster is a machine with nodes that have all joined and registered.
 type cluster struct {
 	t  *testing.T
 	m  *Machine
@@ -204,7 +204,7 @@ func (c *cluster) join(directory uint64) {
 	}
 }
 
-// register begins the next start of a member.
+// register begins the next start of a node.
 func (c *cluster) register(m placement.Member) {
 	c.t.Helper()
 	m.Link, m.Newest, m.Start = fmt.Sprintf("host:%d", m.ID), Newest, m.Start+1
@@ -215,7 +215,7 @@ func (c *cluster) register(m placement.Member) {
 	c.apply(command)
 }
 
-// move asks for members of partition 0 of topic t.
+// move asks for nodes of partition 0 of topic t.
 func (c *cluster) move(lost []record.ReplicaID, members ...record.MemberID) error {
 	c.t.Helper()
 	topic := c.m.Table().Topics["t"]
@@ -227,7 +227,7 @@ func (c *cluster) moved(ids ...record.ReplicaID) error {
 	return c.try(policy.ReplicasMoved(record.TopicPartition{Topic: c.m.Table().Topics["t"].ID}, ids))
 }
 
-// Goal: a partition goes to other members step by step: who stays keeps its id, who is new joins, who may vote stays until the
+// Goal: a partition goes to other nodes step by step: who stays keeps its id, who is new joins, who may vote stays until the
 // others have taken over, and who was to leave is not called back. Method: one partition through moves that change on the way.
 func TestMoves(t *testing.T) {
 	type replicas = []placement.Replica

@@ -12,8 +12,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// SetMemberState puts a member into a state. Whether the others can take over is for the caller to check: see
-// placement.CheckDrain and placement.CheckLeave.
+// SetMemberState puts a node into a state. Whether the others can take over is for the caller to check: see placement.CheckDrain
+// and placement.CheckLeave.
 func (p Policy) SetMemberState(m record.MemberID, s placement.State, successor record.MemberID) Command {
 	return operation(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_SetMemberState{
 		SetMemberState: &diskv1.SetMemberState{MemberId: uint64(m), State: uint32(s), Successor: uint64(successor)},
@@ -26,12 +26,12 @@ type BalancerChange struct {
 	MoveRate     int64          // bytes per second, or placement.Unlimited
 	ReplaceAfter time.Duration
 
-	// Member has rates of its own, in bytes per second. With -1 it follows MoveRate again.
+	// Member is the node whose own rates follow, in bytes per second. With -1 it follows MoveRate again.
 	Member                   record.MemberID
 	LeaderRate, FollowerRate int64
 }
 
-// LeastReplaceAfter is the shortest time after which a member that is away may be replaced unasked.
+// LeastReplaceAfter is the shortest time after which a node that is away may be replaced automatically.
 const LeastReplaceAfter = 10 * time.Second
 
 // SetBalancer changes settings of the balancer; there is no command for no change. Error: fault.InvalidConfig.
@@ -84,11 +84,11 @@ func (m *Machine) setMemberState(c *diskv1.SetMemberState) error {
 	was, ok := m.table.Members[id]
 	switch {
 	case !ok && m.table.Removed[id] != nil && state >= placement.StateLeaving:
-		return nil // told twice
+		return nil // a duplicate
 	case !ok:
 		return unknownMember(id)
 	case state == placement.StateRemoved && (was.State != placement.StateLeaving || m.table.Keeps(id)):
-		return fault.New(fault.InvalidReplicaAssignment, "member %d still has replicas, or is to stay", id)
+		return fault.New(fault.InvalidReplicaAssignment, "node %d still has replicas, or is to stay", id)
 	}
 	is := *was
 	is.State, is.Successor = state, record.MemberID(c.Successor)
@@ -99,7 +99,7 @@ func (m *Machine) setMemberState(c *diskv1.SetMemberState) error {
 	return nil
 }
 
-// remove keeps of a member what refuses its id and its data directory.
+// remove keeps only what is needed to reject the node's id and data directory later.
 func (m *Machine) remove(id record.MemberID) {
 	t, was := m.edit(), m.table.Members[id]
 	t.Members, m.sharedMembers = maps.Clone(t.Members), false
@@ -130,8 +130,8 @@ func (m *Machine) setBalancer(c *diskv1.SetBalancer) error {
 	return nil
 }
 
-// storeOperations adds the balancer and the removed members to a snapshot, and raises its version where an earlier build would lose
-// something that matters. That the balancer is on does not: such a build has none.
+// storeOperations adds the balancer and the removed nodes to a snapshot, and raises its version where an earlier build would lose
+// something that matters. An enabled balancer does not count: such a build has no balancer.
 func (m *Machine) storeOperations(s *diskv1.MetadataSnapshot) {
 	b := m.table.Balancer
 	if b != (placement.Balancer{}) {
@@ -153,7 +153,7 @@ func (m *Machine) storeOperations(s *diskv1.MetadataSnapshot) {
 	}
 }
 
-// operated reports whether a partition has something that came with versionOfOperations.
+// operated reports whether a partition uses a feature of versionOfOperations.
 func operated(p placement.Partition) bool {
 	return p.Pin != placement.NotPinned || p.Cancelled || slices.ContainsFunc(p.Replicas, func(r placement.Replica) bool {
 		newest, _ := p.On(r.Member)
@@ -173,7 +173,7 @@ func (m *Machine) restoreOperations(s *diskv1.MetadataSnapshot) error {
 	for _, stored := range s.GetRemoved() {
 		is := restoredMember(stored)
 		if is.ID == 0 || m.table.Members[is.ID] != nil || m.table.Removed[is.ID] != nil {
-			return damaged("removed member %d stands in it twice or has no id", is.ID)
+			return damaged("removed node %d occurs in it twice or has no id", is.ID)
 		}
 		if m.table.Removed == nil {
 			m.table.Removed = map[record.MemberID]*placement.Member{}

@@ -25,8 +25,9 @@ func (c *cluster) sameAfterRestore(version uint32) {
 	}
 }
 
-// Goal: a member is removed only when it keeps nothing; then it stays refused, and its id is never given again, also after a snapshot.
-// Method: the member with the highest id leaves.
+// Goal: a node is removed only when it keeps nothing; then it stays rejected, and its id is never given again, also after a
+// snapshot.
+// Method: the node with the highest id leaves.
 func TestMemberIsRemoved(t *testing.T) {
 	c := newCluster(t, 4)
 	c.apply(createTopic("t", false, nil, [][]record.MemberID{{1, 2, 4}}))
@@ -53,7 +54,8 @@ func TestMemberIsRemoved(t *testing.T) {
 	}
 }
 
-// Goal: a member of an earlier build holds the new commands back, but for its own removal when it is dead. Method: one of four is old.
+// Goal: a node of an earlier build holds the new commands back, but for its own removal when it is dead. Method: one of four is
+// old.
 func TestOperationsWaitForAllMembers(t *testing.T) {
 	c := newCluster(t, 4)
 	c.apply(createTopic("t", false, nil, [][]record.MemberID{{1, 2, 4}}))
@@ -105,8 +107,8 @@ func TestBalancerIsStored(t *testing.T) {
 	}
 }
 
-// Goal: after a recovery nothing is given out that the lost members may have given, and topics remember their number of replicas. Method:
-// one of three survives.
+// Goal: after a recovery nothing is given out that the lost nodes may have given, and topics remember their number of replicas.
+// Method: one of three survives.
 func TestRecover(t *testing.T) {
 	c := newCluster(t, 3)
 	c.apply(createTopic("t", false, nil, [][]record.MemberID{{1, 2, 3}, {1, 2, 3}}))

@@ -9,15 +9,15 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Newest is the newest version of a command that this build reads: what it says of itself when it registers.
+// Newest is the newest command version that this build reads. A node reports it when it registers.
 const Newest = versionOfOperations
 
-// Readable refuses a command that a member would not understand, which would end its replica of the metadata log. A member
-// that says nothing of its build is taken to read what a single member writes. One that is away does not count where the cluster
-// has given it up, or does so by this command: it would block every later feature for ever. Error: fault.UnsupportedVersion.
+// Readable rejects a command that some node could not decode, which would stop that node's replica of the metadata log. A node
+// that reports no build is assumed to read what a single node writes. An away node is ignored if the cluster has given it up, or
+// does so by this command; otherwise it would block every later feature forever. Error: fault.UnsupportedVersion.
 func Readable(t *placement.Table, c Command) error {
 	if v := c.stored.Version; v >= versionOfTransactions && v <= Newest && len(t.Members) == 1 {
-		return nil // a single member writes it too, and is who asks
+		return nil // a single node writes this version too, and is then the caller
 	}
 	for _, m := range t.MembersByID() {
 		newest := m.Newest
@@ -26,9 +26,9 @@ func Readable(t *placement.Table, c Command) error {
 		}
 		newest = max(newest, versionOfSeveral-1)
 		if c.stored.Version > newest && !givenUp(t, m, c) {
-			return fault.New(fault.UnsupportedVersion, "this needs version %d of the metadata, and member %d reads up to %d",
+			return fault.New(fault.UnsupportedVersion, "this needs version %d of the metadata, and node %d reads up to %d",
 				c.stored.Version, m.ID, newest).
-				WithHint("start every member with the newest build, then ask again")
+				WithHint("start every node with the newest build, then retry")
 		}
 	}
 	return nil
@@ -40,13 +40,13 @@ func givenUp(t *placement.Table, m *placement.Member, c Command) bool {
 	return m.Away && (named || m.State == placement.StateLeaving || t.Abandoned(m.ID))
 }
 
-// KnowOperations refuses states of members, the balancer and recoveries while a member has a build without them. Error:
+// KnowOperations rejects node states, the balancer and recoveries while any node runs a build without them. Error:
 // fault.UnsupportedVersion.
 func KnowOperations(t *placement.Table) error {
-	return know(t, versionOfOperations, "this works when every member has a build that knows it")
+	return know(t, versionOfOperations, "this works when every node has a build that knows it")
 }
 
-// Upgrading reports whether a member lacks the commands of the balancer, or members that are there run different builds.
+// Upgrading reports whether a node lacks the commands of the balancer, or the live nodes run different builds.
 func Upgrading(t *placement.Table) bool {
 	versions := map[uint32]bool{}
 	for _, m := range t.Members {
@@ -57,46 +57,47 @@ func Upgrading(t *placement.Table) bool {
 	return len(versions) > 1 || KnowOperations(t) != nil
 }
 
-// KnowTransactions refuses to begin with transactions while a member has a build without them. Error:
+// KnowTransactions rejects the first use of transactions while any node runs a build without them. Error:
 // fault.UnsupportedVersion.
 func KnowTransactions(t *placement.Table) error {
 	return Readable(t, Command{&diskv1.MetadataCommand{Version: versionOfTransactions}})
 }
 
-// KnowStreams refuses to begin with streams and queues while a member has a build without them. Error: fault.UnsupportedVersion.
+// KnowStreams rejects the first use of streams and queues while any node runs a build without them. Error:
+// fault.UnsupportedVersion.
 func KnowStreams(t *placement.Table) error {
-	return know(t, versionOfStreams, "streams and queues begin when every member has a build that knows them")
+	return know(t, versionOfStreams, "streams and queues begin when every node has a build that knows them")
 }
 
-// KnowErasure refuses to erase a record while a member has a build that would keep it. Error: fault.UnsupportedVersion.
+// KnowErasure rejects an erasure while any node runs a build that would keep the record. Error: fault.UnsupportedVersion.
 func KnowErasure(t *placement.Table) error {
-	return know(t, versionOfErasure, "records can be erased when every member has a build that does it")
+	return know(t, versionOfErasure, "records can be erased when every node has a build that does it")
 }
 
-// KnowAccess refuses users, rules and quotas while a member has a build without them. Error: fault.UnsupportedVersion.
+// KnowAccess rejects users, ACLs and quotas while a node has a build without them. Error: fault.UnsupportedVersion.
 func KnowAccess(t *placement.Table) error {
-	return know(t, versionOfAccess, "users, rules and quotas begin when every member has a build that knows them")
+	return know(t, versionOfAccess, "users, ACLs and quotas begin when every node has a build that knows them")
 }
 
-// KnowDefinitions refuses definitions while a member has a build without them. Error: fault.UnsupportedVersion.
+// KnowDefinitions rejects definitions while a node has a build without them. Error: fault.UnsupportedVersion.
 func KnowDefinitions(t *placement.Table) error {
-	return know(t, versionOfDefinitions, "definitions can be stored when every member has a build that knows them")
+	return know(t, versionOfDefinitions, "definitions can be stored when every node has a build that knows them")
 }
 
-// KnowRevisions refuses a query that a member would compile to another topology. Error: fault.UnsupportedVersion.
+// KnowRevisions rejects a query that a node would compile to another topology. Error: fault.UnsupportedVersion.
 func KnowRevisions(t *placement.Table) error {
-	return know(t, versionOfRevisions, "a query can have these settings when every member has a build that knows them")
+	return know(t, versionOfRevisions, "a query can have these settings when every node has a build that knows them")
 }
 
 func know(t *placement.Table, version uint32, when string) error {
 	if err, ok := errors.AsType[*fault.Error](Readable(t, Command{&diskv1.MetadataCommand{Version: version}})); ok {
 		return fault.New(fault.UnsupportedVersion, "%s: %s", when, err.Message).
-			WithHint("finish the upgrade of all members, then try again")
+			WithHint("finish the upgrade of all nodes, then try again")
 	}
 	return nil
 }
 
-// readByAll is the newest version that the log of a cluster may hold, where others can join it.
+// readByAll is the newest version that the metadata log of a joinable cluster may hold.
 func readByAll(t *placement.Table) uint32 {
 	version := uint32(Newest)
 	for _, m := range t.Members {

@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// How far a recovery raises counters. The survivors may not know the last values that were given, and clients and logs may.
+// How far a recovery raises counters. The survivors may not know the last assigned values, but clients and logs may.
 const (
 	TermGap     = 1000
 	memberGap   = 100
@@ -19,14 +19,14 @@ const (
 	producerGap = 1_000_000_000
 )
 
-// Survivor is the replica that a partition goes on with. Without a Replica it begins anew, empty, on the member.
+// Survivor is the replica from which a partition continues. Without a Replica, the partition restarts empty on the node.
 type Survivor struct {
 	Replica record.ReplicaID
 	Member  record.MemberID
-	Term    uint64 // the newest that is known of the partition
+	Term    uint64 // the newest known term of the partition
 }
 
-// RecoverPartition makes one replica the whole group of a partition. The others are dropped, and new ones follow by
+// RecoverPartition makes one replica the only voter of a partition. The others are dropped, and new ones follow by
 // placement.Raise.
 func (p Policy) RecoverPartition(tp record.TopicPartition, s Survivor) Command {
 	return operation(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_RecoverPartition{RecoverPartition: &diskv1.RecoverPartition{
@@ -46,8 +46,8 @@ func (m *Machine) recoverPartition(c *diskv1.RecoverPartition) error {
 	case m.table.Members[s.Member] == nil:
 		return unknownMember(s.Member)
 	case !ok || s.Replica != 0 && !has:
-		return fault.New(fault.InvalidReplicaAssignment, "partition %s/%d has no replica %d on member %d", topic.Name, c.Partition,
-			s.Replica, s.Member).WithHint("it has changed meanwhile: look again")
+		return fault.New(fault.InvalidReplicaAssignment, "partition %s/%d has no replica %d on node %d", topic.Name, c.Partition,
+			s.Replica, s.Member).WithHint("it has changed meanwhile: check again")
 	}
 	recovered := *topic
 	recovered.Partitions = slices.Clone(topic.Partitions)
@@ -73,15 +73,15 @@ func (m *Machine) keepOnly(topic *placement.Topic, n int, s Survivor, term uint6
 	topic.Partitions[n] = placement.Partition{Replicas: []placement.Replica{is}}
 }
 
-// Recovery says how a cluster goes on that has lost the majority of its metadata.
+// Recovery describes how a cluster continues after losing the majority of its metadata log.
 type Recovery struct {
-	ClusterID string            // a new one, so that the other members cannot come back
+	ClusterID string            // a new one, so that the other nodes cannot come back
 	Index     uint64            // at which the new metadata log begins
 	Members   []record.MemberID // the survivors, which the table must know
 	Survivor  func(record.TopicPartition) Survivor
 }
 
-// Recover rewrites the state outside of any log: the caller stores its Snapshot as the beginning of a new one. Each survivor gets a
+// Recover rewrites the state outside of any log: the caller stores its Snapshot as the start of a new log. Each survivor gets a
 // new replica of that log, and no task stays placed.
 func (m *Machine) Recover(r Recovery) {
 	t := m.editTopics()

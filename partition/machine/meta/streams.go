@@ -10,8 +10,8 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// checkStream refuses a binding of subjects that does not go with the other topics, or with what the topic had before. The
-// machine asks too: two requests may be planned against the same table.
+// checkStream rejects a binding of subjects that conflicts with other topics, or with the topic's previous binding. The machine
+// checks too, because two requests may be planned against the same table.
 func checkStream(t *placement.Table, topic string, partitions int, before, after *config.Stream) error {
 	if after == nil {
 		return nil
@@ -26,7 +26,7 @@ func checkStream(t *placement.Table, topic string, partitions int, before, after
 	if before != nil && slices.Equal(before.Subjects, after.Subjects) {
 		return nil
 	}
-	// The first by name is told, so that every replica says the same.
+	// The first conflict by name is reported, so that every replica returns the same error.
 	var taker, mine, theirs string
 	for name, other := range t.Topics {
 		if name == topic || other.Config.Stream == nil || taker != "" && taker < name {

@@ -46,7 +46,7 @@ func TestStreamsNeedTheirBuild(t *testing.T) {
 	}
 }
 
-// Goal: no member leads a stream with subject delete markers whose build would write none, and other streams do not wait for an
+// Goal: no node leads a stream with subject delete markers whose build would write none, and other streams do not wait for an
 // upgrade. Method: the versions of commands and snapshot, with markers and without.
 func TestMarkersNeedTheirBuild(t *testing.T) {
 	for value, want := range map[string][2]uint32{

@@ -13,9 +13,9 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// Goal: builds without transactions refuse metadata that has their topic, in the log and in a snapshot, and the topic is not
-// made while such a build is a member. Method: the versions of command and snapshot, with the topic of offsets as the
-// control; a member alone, three of this build, and one of the three with the build before.
+// Goal: builds without transactions refuse metadata that has their topic, in the log and in a snapshot, and the topic is not made
+// while such a build is a node. Method: the versions of command and snapshot, with the topic of offsets as the control; a node
+// alone, three of this build, and one of the three with the build before.
 func TestTransactionsNeedTheirBuild(t *testing.T) {
 	plan := func(table *placement.Table, name string) Command {
 		planned, err := policy.CreateTopic(table, NewTopic{Name: name, Internal: true, Wanted: placement.Wanted{Partitions: 1, Replicas: -1}})
@@ -45,7 +45,7 @@ func TestTransactionsNeedTheirBuild(t *testing.T) {
 	}
 	table.Members[2].Newest = versionOfHosts
 	for _, err := range []error{Readable(table, c), KnowTransactions(table)} {
-		if fault.CodeOf(err) != fault.UnsupportedVersion || !strings.Contains(err.Error(), "member 2") {
+		if fault.CodeOf(err) != fault.UnsupportedVersion || !strings.Contains(err.Error(), "node 2") {
 			t.Errorf("one of the build before: %v", err)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // formatVersion is the first byte of a record's key, of a head's value and of a snapshot. Numbers are big-endian.
 //
 //	key       version, topic id, partition (4), and the row's key; with none it is the key of the head
-//	head      version, term (4), count of the life (8), number of the save (8)
+//	head      version, term (4), count of the incarnation (8), number of the save (8)
 //	snapshot  version, then for each stream: topic id, partition, the head without a version, and the number of rows (4);
 //	          for each row the lengths of key (2) and value (4), key and value. Both are ascending.
 const formatVersion = 1
@@ -28,7 +28,7 @@ const (
 
 var be = binary.BigEndian
 
-// head says who has written last. The number of an Open is 0.
+// head identifies the last writer. The number of an Open is 0.
 type head struct {
 	Life
 	number uint64
@@ -58,7 +58,7 @@ func compareStreams(a, b Stream) int {
 	return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Partition, b.Partition))
 }
 
-// change is one record: a row, or without a Key the head, which is zero where it is deleted. Its bytes are the payload's.
+// change is one record: a row, or the head if it has no Key. A deleted head is zero. Its bytes alias the payload.
 type change struct {
 	stream Stream
 	state.StateRow
@@ -121,7 +121,7 @@ func (m *Machine) Snapshot() []byte {
 	return b
 }
 
-// Restore replaces the state by a snapshot, of which it keeps nothing. On an error the state is as it was. Errors:
+// Restore replaces the state with a snapshot, and does not retain its bytes. After an error the state is unchanged. Errors:
 // fault.CorruptRecord, fault.UnsupportedVersion.
 func (m *Machine) Restore(snapshot []byte) error {
 	if err := checkVersion("a snapshot", snapshot, 1); err != nil {

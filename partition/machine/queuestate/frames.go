@@ -13,11 +13,11 @@ import (
 )
 
 // Limits, in bytes of keys and values and RowBytes for each row. All rows of a partition must fit one snapshot, which is one
-// message between members.
+// message between nodes.
 const (
 	MaxKeyBytes       = 1 << 10
 	MaxValueBytes     = 256 << 10
-	MaxSaveBytes      = 32 << 20 // with what it deletes
+	MaxSaveBytes      = 32 << 20 // including its deletions
 	MaxStreamBytes    = 32 << 20
 	MaxPartitionBytes = 56 << 20 // of all streams that share a partition of __queue_state
 	RowBytes          = 40
@@ -34,37 +34,38 @@ func PartitionOf(s Stream, n int32) record.Partition {
 	return record.Partition(crc32.ChecksumIEEE(appendStream(nil, s)) % uint32(n))
 }
 
-// Life is the right to save the rows of a stream, until a later one is opened. The zero Life is before all others.
+// Life is an incarnation of a stream's actor, and its fencing token: it may save the stream's rows until a later one is opened.
+// The zero Life is before all others.
 type Life struct {
 	Term  record.Epoch // of the stream's partition
-	Count uint64       // of the stream's lives
+	Count uint64       // of the stream's incarnations
 }
 
-// dropped is the life that fences a deleted stream, behind all others.
+// dropped is the incarnation that fences a deleted stream, after all others.
 var dropped = Life{Term: math.MaxInt32, Count: math.MaxInt64}
 
-// Next returns the life to open in a term, where l is what Last has answered.
+// Next returns the incarnation to open in a term, where l is the response to Last.
 func (l Life) Next(term record.Epoch) Life { return Life{Term: term, Count: l.Count + 1} }
 
 func (l Life) compare(o Life) int {
 	return cmp.Or(cmp.Compare(l.Term, o.Term), cmp.Compare(l.Count, o.Count))
 }
 
-// OpenFrame returns what begins a life, and fences those of earlier terms and the earlier ones of its own. Like all frames it
-// has state.FrameRoom free bytes in front, and is appended with acks -1. Only who hears that it was appended has the life:
-// after an unknown outcome, ask Last again. The append is refused with fault.FencedLeaderEpoch where that life or a later
-// one has begun, and with fault.PolicyViolation where the partition is full.
+// OpenFrame returns the frame that starts an incarnation, and fences those of earlier terms and the earlier ones of its own term.
+// Like all frames it has state.FrameRoom free bytes in front, and is appended with acks -1. Only a caller whose append is
+// acknowledged owns the incarnation: after an unknown outcome, query Last again. The append fails with fault.FencedLeaderEpoch if
+// that incarnation or a later one has started, and with fault.PolicyViolation if the partition is full.
 func OpenFrame(s Stream, life Life, nowMs int64) []byte {
 	return frame(s, &head{Life: life}, nil, nowMs)
 }
 
-// SaveFrame returns what stores rows, all or none; a nil Value deletes, and of two with one key the later counts. Without
-// rows it proves that the life is not fenced. number rises with each save of a life, from 1. To repeat a save, make its frame
-// again with the same number and rows, or put its rows into the next. Error: fault.RecordTooLarge beyond the limits of a
-// key, a value or a save.
+// SaveFrame returns the frame that stores rows atomically. A nil Value deletes, and of two rows with one key the later wins.
+// Without rows it proves that the incarnation is not fenced. number rises with each save of an incarnation, from 1. To retry a
+// save, build its frame again with the same number and rows, or put its rows into the next save. Error: fault.RecordTooLarge
+// beyond the limits of a key, a value or a save.
 //
-// The append is refused with fault.FencedLeaderEpoch where the life is over, with fault.OutOfOrderSequence behind a save with
-// a higher number, and with fault.PolicyViolation where it makes the stream or the partition larger than its limit.
+// The append fails with fault.FencedLeaderEpoch if the incarnation is fenced, with fault.OutOfOrderSequence after a save with a
+// higher number, and with fault.PolicyViolation if it takes the stream or the partition over its limit.
 func SaveFrame(s Stream, life Life, number uint64, rows []state.StateRow, nowMs int64) ([]byte, error) {
 	rows = slices.Clone(rows)
 	slices.Reverse(rows)
@@ -92,7 +93,7 @@ func checkRows(rows []state.StateRow) error {
 	return nil
 }
 
-// frame makes the batches of an append. Without a head it deletes the stream's.
+// frame makes the batches of an append. Without a head it deletes the stream's head.
 func frame(s Stream, h *head, rows []state.StateRow, nowMs int64) []byte {
 	var (
 		b   record.Builder

@@ -54,9 +54,9 @@ func (l *entries) compacted(t *testing.T, tombstones uint64) (left entries) {
 	return left
 }
 
-// Goal: no stale record enters the log while leaders change and lose what they have admitted; a new life always gets in; and
-// the log, its compacted form and snapshots give one state. Method: lives of one stream send frames that come late and
-// twice to three replicas, which lead in turn. The negative control leaves Admit out.
+// Goal: no stale record enters the log while leaders change and lose what they have admitted; a new incarnation always gets in;
+// and the log, its compacted form and snapshots give one state. Method: lives of one stream send frames that come late and twice
+// to three replicas, which lead in turn. The negative control leaves Admit out.
 func TestChangingLeaders(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(40) {
@@ -87,7 +87,7 @@ func TestChangingLeaders(t *testing.T) {
 	}
 }
 
-// firstStale returns the index of the first entry that is older than the one before, or opens its life again; or -1.
+// firstStale returns the index of the first entry that is older than the one before, or opens its incarnation again; or -1.
 func firstStale(log entries) int {
 	var last head
 	return slices.IndexFunc(log, func(e state.Entry) bool {

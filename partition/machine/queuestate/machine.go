@@ -18,7 +18,7 @@ type Machine struct {
 	streams map[Stream]*stream
 	bytes   int
 
-	// What was admitted here and is not applied, and by how much all that will grow the partition.
+	// The appends that were admitted here but not applied yet, and by how much they will grow the partition.
 	admitted map[Stream]admitted
 	growth   int
 }
@@ -38,7 +38,7 @@ type admitted struct {
 // New returns the machine of an empty partition.
 func New() *Machine { return &Machine{streams: map[Stream]*stream{}, admitted: map[Stream]admitted{}} }
 
-// Admit refuses what is stale, too large, or no frame of this package. Errors: those that OpenFrame and SaveFrame name,
+// Admit rejects a frame that is stale, too large, or not built by this package. Errors: those that OpenFrame and SaveFrame name,
 // fault.InvalidRequest, fault.CorruptRecord, fault.UnsupportedVersion.
 func (m *Machine) Admit(t state.EntryType, payload []byte) error {
 	if t != state.EntryRecords {
@@ -93,7 +93,7 @@ func (m *Machine) admitSave(id Stream, h head, rows []state.StateRow) error {
 		return fenced(id, h.Life, last.Life)
 	}
 	if h.number < last.number {
-		return fault.New(fault.OutOfOrderSequence, "save %d of stream %s/%d comes behind save %d", h.number, id.Topic, id.Partition, last.number).
+		return fault.New(fault.OutOfOrderSequence, "save %d of stream %s/%d comes after save %d", h.number, id.Topic, id.Partition, last.number).
 			WithHint("go on with the later one")
 	}
 	growth := 0
@@ -111,8 +111,8 @@ func (m *Machine) admitSave(id Stream, h head, rows []state.StateRow) error {
 	return nil
 }
 
-// admitDrop lets in the fence of a deleted stream. Tombstones may follow once that is committed, since no row can come
-// any more, and that of the head only with those of all rows that are left.
+// admitDrop admits the fence of a deleted stream. Tombstones may follow once the fence is committed, since no further row can
+// come. The head's tombstone is admitted only together with those of all remaining rows.
 func (m *Machine) admitDrop(id Stream, h head, rows []state.StateRow) error {
 	if h.Life == dropped && len(rows) == 0 {
 		m.admit(id, admitted{head: head{Life: dropped}})
@@ -226,7 +226,7 @@ func sizeOf(key, value []byte) int {
 }
 
 func fenced(id Stream, life, last Life) error {
-	return fault.New(fault.FencedLeaderEpoch, "life %d of stream %s/%d, in term %d, is not the one that may save: the last is %d, in term %d",
+	return fault.New(fault.FencedLeaderEpoch, "incarnation %d of stream %s/%d, in term %d, is fenced: the last is %d, in term %d",
 		life.Count, id.Topic, id.Partition, life.Term, last.Count, last.Term).WithHint("ask the partition's leader again")
 }
 

@@ -85,7 +85,7 @@ func has(t *testing.T, m *Machine, s Stream, want string) {
 	}
 }
 
-// Goal: only the last life saves, and only forwards. Method: lives and saves come late, twice, and before their commit.
+// Goal: only the last incarnation saves, and only forwards. Method: lives and saves come late, twice, and before their commit.
 func TestFences(t *testing.T) {
 	m := New()
 	refused(t, m, saveOf(t, one, Life{1, 1}, 1, nil), fault.FencedLeaderEpoch)
@@ -164,7 +164,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// Goal: of a dropped stream only tombstones are left, whatever was under way. Method: a save is admitted while the drop begins;
+// Goal: of a dropped stream only tombstones are left, whatever was in flight. Method: a save is admitted while the drop begins;
 // the rows need more than one step; another stream has only an Open that was lost.
 func TestDrop(t *testing.T) {
 	t.Parallel()

@@ -25,8 +25,8 @@ const (
 
 var be = binary.BigEndian
 
-// Frame returns a batch that stores the row, or deletes it where it is Dead, behind state.FrameRoom free bytes. The row
-// comes from a Machine or a Coordinator.
+// Frame returns a batch that stores the row, or deletes it if it is Dead, after state.FrameRoom free bytes. The row comes from a
+// Machine or a Coordinator.
 func (r Row) Frame() []byte {
 	rec := record.Record{TimestampMs: r.UpdatedMs, Key: encodeKey(r.ID)}
 	if r.State != Dead {
@@ -98,7 +98,7 @@ func appendSized(b, body []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(body))), body...)
 }
 
-// decodeRow reads a record, of which it keeps nothing; without a value the row is Dead. Errors: fault.CorruptRecord,
+// decodeRow decodes a record, and does not retain its bytes; without a value the row is Dead. Errors: fault.CorruptRecord,
 // fault.UnsupportedVersion.
 func decodeRow(key, value []byte) (Row, error) {
 	k := fields{rest: key}
@@ -129,7 +129,7 @@ func decodeRow(key, value []byte) (Row, error) {
 	return r, nil
 }
 
-// takeTag reads a tagged field, or steps over one that is not known.
+// takeTag reads a tagged field, or skips an unknown one.
 func (r *Row) takeTag(tag uint64, f *fields) {
 	switch tag {
 	case tagPrevious:
@@ -147,7 +147,7 @@ func (r *Row) takeTag(tag uint64, f *fields) {
 	}
 }
 
-// fields reads what a row or a snapshot is made of. Once something is missing, short is set and all the rest reads as zero.
+// fields decodes the fields of a row or a snapshot. Once the input is truncated, short is set and all further reads return zero.
 type fields struct {
 	rest  []byte
 	short bool
@@ -164,7 +164,7 @@ func (f *fields) bytes(n uint64) (b []byte) {
 	return b
 }
 
-// number reads so many bytes, big-endian.
+// number reads size bytes, big-endian.
 func (f *fields) number(size uint64) (v uint64) {
 	for _, b := range f.bytes(size) {
 		v = v<<8 | uint64(b)

@@ -9,11 +9,11 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Settings are what all transactional ids of a member obey.
+// Settings apply to all transactional ids of a node.
 type Settings struct {
-	// MaxTimeout is the longest that a producer may ask its transactions to stay open.
+	// MaxTimeout is the longest transaction timeout that a producer may request.
 	MaxTimeout time.Duration
-	// Expiry is how long an id is kept that nobody uses.
+	// Expiry is how long an unused id is kept.
 	Expiry time.Duration
 	// MaxPartitions is how many partitions one transaction may write to: they are all in its row.
 	MaxPartitions int
@@ -26,58 +26,60 @@ func DefaultSettings() Settings {
 	return Settings{MaxTimeout: 15 * time.Minute, Expiry: 7 * 24 * time.Hour, MaxPartitions: 10_000, MaxWaiting: 16_384}
 }
 
-// Effects is what must happen because of one Step. Each Append, Mark and Allocate must be answered once, if only by a timeout.
+// Effects is what must happen because of one Step. Each Append, Mark and Allocate must get exactly one result, if only by a
+// timeout.
 type Effects struct {
 	Replies  []Reply
-	Appends  []Append // one at most, and none while another is under way
+	Appends  []Append // one at most, and none while another is in flight
 	Marks    []Mark
 	Allocate bool      // get a new producer id; it comes back as Allocated
-	Decided  []bool    // for each transaction that is ending from now on, whether it commits; for counting
-	TimedOut *Row      // not nil: this transaction is aborted because it was open for too long; for a log
-	Wake     time.Time // give Tick at this time; zero: never
-	Idle     bool      // nothing is open, and nothing is held that is not in the log: the coordinator may be dropped
-	Stop     error     // not nil: somebody else decides for this id; give no more input, and refuse whoever waits with this
+	Decided  []bool    // for each transaction decided in this Step, whether it commits; for metrics
+	TimedOut *Row      // not nil: this transaction was aborted by its timeout; for logging
+	Wake     time.Time // deliver Tick at this time; zero: never
+	Idle     bool      // no transaction is open, and all state is in the log: the coordinator may be dropped
+	Stop     error     // not nil: another coordinator has this id; deliver no more input, and fail waiting requests with this error
 }
 
-// Reply answers one request. Answer is of the type that the request names, nil with an error.
+// Reply is the response to one request. Answer has the type that the request names, or is nil with an error.
 type Reply struct {
 	Req    ReqID
 	Answer any
 	Err    error
 }
 
-// Append is a frame for the log of the id's partition, to be taken only in the term that is the coordinator's epoch. Its end
-// comes back as Appended.
+// Append is a frame for the log of the id's partition. The log must accept it only in the term that is the coordinator's epoch.
+// Its result comes back as Appended.
 type Append struct {
 	Token uint64
 	Frame []byte
 }
 
-// Mark asks for a marker in a partition, whoever leads it. Its end comes back as Marked.
+// Mark requests a marker in a partition, at its current leader. Its result comes back as Marked.
 type Mark struct {
 	Token uint64
 	TopicPartition
 	Marker record.Marker
 }
 
-// Coordinator decides for one transactional id. It is a pure state machine and not safe for concurrent use: one actor owns it.
+// Coordinator is the transaction coordinator of one transactional id. It is a pure state machine and not safe for concurrent use:
+// one actor owns it.
 type Coordinator struct {
 	set   Settings
 	epoch record.Epoch
 	row   Row // as decided; the log follows
 
-	// The partitions of the last transaction that had any. A producer mostly writes to the same ones again, so the first row
-	// of the next names them too, and spares a write for each.
+	// The partitions of the last transaction that had any. A producer mostly writes to the same partitions again, so the first
+	// row of the next transaction lists them too, which saves a write for each.
 	expected []TopicPartition
 	abortAt  time.Time // of the open transaction
 
 	log    writer
 	marks  markers
-	parked []waiter  // for the transaction before to end, or for a producer id; in the order in which they came
+	parked []waiter  // waiting for the previous transaction to end, or for a producer id; in arrival order
 	held   []waiter  // decided, and waiting for the log
 	nextAt time.Time // no waiter's deadline is earlier
 
-	spare      record.ProducerID // allocated and not given out yet, or record.NoProducer
+	spare      record.ProducerID // allocated and not assigned yet, or record.NoProducer
 	allocating bool
 
 	token uint64
@@ -86,8 +88,8 @@ type Coordinator struct {
 	eff   Effects
 }
 
-// NewCoordinator makes the coordinator of the id whose row Load has returned. Its epoch is the term of the leader that
-// answered.
+// NewCoordinator makes the coordinator of the id whose row Load has returned. Its epoch is the term of the leader that served
+// Load.
 func NewCoordinator(stored Row, epoch record.Epoch, set Settings) *Coordinator {
 	if stored.State == Dead {
 		stored = absent(stored.ID)
@@ -95,13 +97,13 @@ func NewCoordinator(stored Row, epoch record.Epoch, set Settings) *Coordinator {
 	return &Coordinator{set: set, epoch: epoch, row: stored, spare: record.NoProducer}
 }
 
-// SetClock says how far the time of the next Steps is ahead of what most members say. Rows get their times by the latter.
+// SetClock sets how far the time of the next Steps is ahead of the cluster's median clock. Rows use the median clock.
 func (c *Coordinator) SetClock(ahead time.Duration) { c.ahead = ahead }
 
-// State returns where the id is now; the log may not have it yet.
+// State returns the current state of the id; the log may not have it yet.
 func (c *Coordinator) State() State { return c.row.State }
 
-// OpenSinceMs returns when the transaction began while State is Open, in ms since 1970, and -1 else.
+// OpenSinceMs returns when the transaction began while State is Open, in Unix ms, and -1 else.
 func (c *Coordinator) OpenSinceMs() int64 {
 	if !c.row.State.Open() {
 		return -1
@@ -143,15 +145,15 @@ func (c *Coordinator) Step(now time.Time, in Input) Effects {
 	}
 	eff := c.eff
 	c.eff = Effects{}
-	eff.Wake = earliest(earliest(c.nextAt, c.abortAt), earliest(c.log.wake(), c.marks.againAt))
+	eff.Wake = earliest(earliest(c.nextAt, c.abortAt), earliest(c.log.wake(), c.marks.retryAt))
 	eff.Idle = !c.row.State.Open() && c.log.settled() && len(c.parked) == 0 && !c.allocating
 	return eff
 }
 
 func (c *Coordinator) wallMs() int64 { return c.now.Add(-c.ahead).UnixMilli() }
 
-// timeOut aborts a transaction that has been open for too long. The time that it has left is taken from the row once, so
-// that no clock that is set can make it longer than its timeout.
+// timeOut aborts a transaction that has been open for too long. Its remaining time is read from the row once, so that a clock
+// change cannot extend it beyond its timeout.
 func (c *Coordinator) timeOut() {
 	if c.row.State != Ongoing {
 		return
@@ -201,7 +203,7 @@ func (c *Coordinator) notFound() error {
 		WithHint("check the name with a listing of transactions")
 }
 
-// earliest takes zero for never.
+// earliest returns the earlier time; zero means never.
 func earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b

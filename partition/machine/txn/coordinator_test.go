@@ -43,7 +43,7 @@ func newBench(t *testing.T, epoch record.ProducerEpoch, s State) *bench {
 
 func (b *bench) stored() Row { return b.m.Query(Load{"id"}).(Row) }
 
-// takeOver begins a term; what was under way is lost.
+// takeOver begins a term; what was in flight is lost.
 func (b *bench) takeOver() {
 	b.term++
 	b.c, b.appends, b.marks, b.wantsID = NewCoordinator(b.stored(), b.term, b.set), nil, nil, false
@@ -81,7 +81,7 @@ func (b *bench) pass(d time.Duration) {
 	b.now = end
 }
 
-// write ends the write under way.
+// write ends the write in flight.
 func (b *bench) write(arrives bool, err error) {
 	a := b.appends[0]
 	if b.appends = nil; arrives {
@@ -92,7 +92,7 @@ func (b *bench) write(arrives bool, err error) {
 	b.step(Appended{a.Token, err})
 }
 
-// mark ends the oldest marker under way.
+// mark ends the oldest marker in flight.
 func (b *bench) mark(err error) {
 	m := b.marks[0]
 	b.marks = b.marks[1:]
@@ -152,7 +152,7 @@ func letters(all []TopicPartition) (s string) {
 // parse reads a request: a verb, which ends in 2 for version 2, then producer/epoch, then topics of one letter.
 func parse(words string) Request {
 	var verb, topics string
-	p := nobody
+	p := noProducer
 	_, _ = fmt.Sscanf(words, "%s %d/%d %s", &verb, &p.ID, &p.Epoch, &topics) // what is left out stays as it is
 	verb, bump := strings.CutSuffix(verb, "2")
 	switch verb {
@@ -371,8 +371,8 @@ func TestUncertainWrite(t *testing.T) {
 	}
 }
 
-// Goal: a coordinator that was replaced does not answer for the transaction of another. Method: it is asked for what it has
-// done already, and its write is refused.
+// Goal: a coordinator that was replaced does not answer for the transaction of another. Method: it is asked for what it has done
+// already, and its write is rejected.
 func TestReplacedCoordinator(t *testing.T) {
 	for _, words := range []string{"commit 1/0", "add 1/1 a", "add 2/0 a", "verify 1/0 a", "init 1/1"} {
 		b := newBench(t, 0, CompleteCommit)
@@ -384,7 +384,7 @@ func TestReplacedCoordinator(t *testing.T) {
 	}
 }
 
-// Goal: a marker is asked for until its partition is done with. Method: each kind of refusal.
+// Goal: a marker is asked for until its partition is done with. Method: each kind of error.
 func TestMarkerRefused(t *testing.T) {
 	for code, want := range map[fault.Code]string{
 		fault.InvalidProducerEpoch: "done", fault.UnknownTopicOrPartition: "done", fault.TransactionCoordinatorFenced: "stop",
@@ -421,7 +421,7 @@ func TestLimits(t *testing.T) {
 	b.set.MaxPartitions, b.set.MaxWaiting = 2, 2
 	b.takeOver()
 	for _, d := range []time.Duration{0, -time.Second, 15*time.Minute + time.Millisecond} {
-		b.expect(b.send(Init{Has: nobody, Timeout: d}), "invalid transaction timeout")
+		b.expect(b.send(Init{Has: noProducer, Timeout: d}), "invalid transaction timeout")
 	}
 	first := b.send(parse("init"))
 	b.send(parse("init"))

@@ -6,17 +6,17 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// ReqID pairs a request with its Reply. The shell gives a new one, above 0, to each request of one life.
+// ReqID pairs a request with its Reply. The shell assigns a new id, above 0, to each request of one incarnation.
 type ReqID uint64
 
-// Input is one thing that happened to a transactional id: a request, the end of an effect, or time passing.
+// Input is one event for a transactional id: a request, the result of an effect, or time passing.
 type Input interface{ input() }
 
 // Request is an Input that comes from outside. Numbered returns it with a number, which its Reply carries.
 //
-// One with a Deadline may wait until then; zero is for ever. It ends with fault.ConcurrentTransactions where the
-// transaction before was still ending, and with fault.CoordinatorNotAvailable where the log or a producer id kept it
-// waiting: it may have taken effect then. Both say: ask again.
+// A request with a Deadline may wait until then; zero means forever. It fails with fault.ConcurrentTransactions if the previous
+// transaction was still ending, and with fault.CoordinatorNotAvailable if it was waiting for the log or for a producer id; it may
+// have taken effect then. Both errors are retriable.
 type Request interface {
 	Input
 	Numbered(r ReqID) Request
@@ -28,14 +28,14 @@ type Producer struct {
 	Epoch record.ProducerEpoch
 }
 
-// nobody is the Producer of an id that has none.
-var nobody = Producer{record.NoProducer, -1}
+// noProducer is the Producer of an id that has none.
+var noProducer = Producer{record.NoProducer, -1}
 
-// Init gives the transactional id to the asker, and is answered with a Producer when what was open has been aborted. Who
-// had the id before is fenced. Has is what the asker had, to go on after a fault (KIP-360), or has record.NoProducer.
-// Timeout is how long each of its transactions may stay open.
+// Init assigns the transactional id to the caller, and responds with a Producer once any open transaction is aborted. The
+// previous owner is fenced. Has is the caller's previous producer id and epoch, to continue after an error (KIP-360), or has
+// record.NoProducer. Timeout is the transaction timeout.
 //
-// Errors: fault.InvalidTransactionTimeout, fault.ProducerFenced, fault.InvalidRequest for what CheckID refuses.
+// Errors: fault.InvalidTransactionTimeout, fault.ProducerFenced, fault.InvalidRequest for what CheckID rejects.
 type Init struct {
 	Req      ReqID
 	Has      Producer
@@ -44,9 +44,9 @@ type Init struct {
 	Deadline time.Time
 }
 
-// Add notes partitions of the open transaction, and begins one where none is open; answered with nothing. With OnlyVerify
-// nothing is noted. Bump says that the producer speaks transaction version 2, which spares most writes. The caller has
-// checked that the partitions exist.
+// Add adds partitions to the open transaction, and begins a transaction if none is open; the response is empty. With OnlyVerify
+// nothing is added. Bump means that the producer uses transaction version 2, which saves most writes. The caller has checked that
+// the partitions exist.
 //
 // Errors: fault.ProducerFenced, fault.InvalidProducerIDMapping, fault.InvalidTransactionState for what OnlyVerify does not
 // find, fault.PolicyViolation beyond Settings.MaxPartitions, fault.InvalidRequest.
@@ -60,9 +60,9 @@ type Add struct {
 	Deadline   time.Time
 }
 
-// End commits or aborts the open transaction. It is answered when the log has the decision, with the Producer of the next
-// transaction. With Bump the epoch ends with the transaction (version 2, KIP-890), and an empty one may be aborted. To ask
-// again is no fault.
+// End commits or aborts the open transaction. It responds with the Producer of the next transaction, once the log has the
+// decision. With Bump the producer epoch is bumped (version 2, KIP-890), and an empty transaction may be aborted. It is safe to
+// retry.
 //
 // Errors: fault.ProducerFenced, fault.InvalidProducerIDMapping, fault.InvalidTransactionState.
 type End struct {
@@ -70,45 +70,45 @@ type End struct {
 	Producer Producer
 	Commit   bool
 	Bump     bool
-	Await    bool // with Bump: answer when the markers are written
+	Await    bool // with Bump: respond once the markers are written
 	Deadline time.Time
 }
 
-// Abort aborts the open transaction and fences its producer; answered with nothing when the markers are written. Errors:
+// Abort aborts the open transaction and fences its producer; the empty response comes once the markers are written. Errors:
 // fault.TransactionalIDNotFound, fault.InvalidTransactionState where none is open.
 type Abort struct {
 	Req      ReqID
 	Deadline time.Time
 }
 
-// Describe asks what the id is; answered at once by a Row, whose Partitions are those that wait for a marker. Error:
-// fault.TransactionalIDNotFound.
+// Describe requests the state of the id. The response comes at once: a Row, whose Partitions are those that still need a marker.
+// Error: fault.TransactionalIDNotFound.
 type Describe struct{ Req ReqID }
 
-// Expire asks for the id to be forgotten if nobody has used it for Settings.Expiry. It has no reply.
+// Expire deletes the id if it has been unused for Settings.Expiry. It has no reply.
 type Expire struct{}
 
-// Appended says how the Append of the same token ended: nil when it is committed.
+// Appended is the result of the Append with the same token: nil once it is committed.
 type Appended struct {
 	Token uint64
 	Err   error
 }
 
-// Allocated answers Effects.Allocate with a producer id that nobody ever had.
+// Allocated is the response to Effects.Allocate: a producer id that was never used.
 type Allocated struct {
 	ID  record.ProducerID
 	Err error
 }
 
-// Marked says how the Mark of the same token ended. The partition is done with after nil, fault.InvalidProducerEpoch and
-// fault.UnknownTopicOrPartition, which must therefore mean that the topic was deleted, not that a member has yet to hear of
-// it. fault.TransactionCoordinatorFenced ends the coordinator. After any other error the marker is asked for again.
+// Marked is the result of the Mark with the same token. The partition is finished after nil, fault.InvalidProducerEpoch and
+// fault.UnknownTopicOrPartition. The last must therefore mean that the topic was deleted, not that a node has stale metadata.
+// fault.TransactionCoordinatorFenced stops the coordinator. After any other error the marker is retried.
 type Marked struct {
 	Token uint64
 	Err   error
 }
 
-// Tick says that the time named by Effects.Wake has come. The shell also gives one after NewCoordinator, to begin.
+// Tick says that the time named by Effects.Wake has come. The shell also delivers one after NewCoordinator, to start it.
 type Tick struct{}
 
 func (Init) input()      {}

@@ -22,31 +22,31 @@ const maxBatchBytes = 16 << 20
 // and, like it, is used by one goroutine at a time.
 type Machine struct{ rows map[string]Row }
 
-// Load asks for one id; answered by a Row, which is Dead where the id does not exist.
+// Load requests one id; the response is a Row, which is Dead where the id does not exist.
 type Load struct{ ID string }
 
-// List asks for all ids of the partition; answered by a []Row, ascending by id.
+// List requests all ids of the partition; the response is a []Row, ascending by id.
 type List struct{}
 
-// Unfinished asks for the ids whose State is Open: they need a Coordinator though nobody asks for it. Answered by a
-// []string, ascending.
+// Unfinished requests the ids whose State is Open: they need a Coordinator even without a request. The response is a []string,
+// ascending.
 type Unfinished struct{}
 
-// Aged asks for ids without an open transaction that were last used before BeforeMs; answered by a []string, ascending, of
-// at most Limit.
+// Aged requests ids without an open transaction that were last used before BeforeMs; the response is a []string, ascending, of at
+// most Limit.
 type Aged struct {
 	BeforeMs int64
 	Limit    int
 }
 
-// Size asks how many ids there are, which costs nothing; answered by an int.
+// Size asks how many ids there are, which costs nothing; the response is an int.
 type Size struct{}
 
-// Count asks for numbers; answered by Counted.
+// Count requests counts; the response is Counted.
 type Count struct{}
 
-// Counted answers Count: how many ids there are, how many of them are Open, and when the oldest of those began, in ms since
-// 1970, or -1.
+// Counted is the response to Count: how many ids there are, how many of them are Open, and when the oldest of those began, in
+// Unix ms, or -1.
 type Counted struct {
 	IDs, Open int
 	OldestMs  int64
@@ -55,7 +55,7 @@ type Counted struct {
 // New returns the machine of an empty partition.
 func New() *Machine { return &Machine{rows: map[string]Row{}} }
 
-// Admit refuses what is no row. Errors: fault.InvalidRequest, fault.CorruptRecord, fault.UnsupportedVersion.
+// Admit rejects anything that is not a row. Errors: fault.InvalidRequest, fault.CorruptRecord, fault.UnsupportedVersion.
 func (m *Machine) Admit(t state.EntryType, payload []byte) error {
 	if t != state.EntryRecords {
 		return fault.New(fault.InvalidRequest, "the log of transactional ids takes records, no commands")
@@ -80,7 +80,7 @@ func (m *Machine) put(r Row) {
 	}
 }
 
-// Query answers Load, List, Unfinished, Aged, Size and Count.
+// Query serves Load, List, Unfinished, Aged, Size and Count.
 func (m *Machine) Query(question any) any {
 	switch q := question.(type) {
 	case Load:
@@ -100,7 +100,7 @@ func (m *Machine) Query(question any) any {
 	case Count:
 		return m.count()
 	}
-	must(false, "question of type %T", question)
+	must(false, "query of type %T", question)
 	return nil
 }
 
@@ -113,7 +113,7 @@ func (m *Machine) Snapshot() []byte {
 	return b
 }
 
-// Restore replaces the state by a snapshot, of which it keeps nothing. On an error the state is as it was. Errors:
+// Restore replaces the state with a snapshot, and does not retain its bytes. After an error the state is unchanged. Errors:
 // fault.CorruptRecord, fault.UnsupportedVersion.
 func (m *Machine) Restore(snapshot []byte) error {
 	f := fields{rest: snapshot}

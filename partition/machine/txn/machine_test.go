@@ -52,7 +52,8 @@ func unhex(t testing.TB, s string) []byte {
 	return b
 }
 
-// Goal: rows are in Kafka's format, and what is not is refused. Method: bytes written by hand, both ways, and cut at every length.
+// Goal: rows are in Kafka's format, and what is not is rejected. Method: bytes written by hand, both ways, and cut at every
+// length.
 func TestRowFormat(t *testing.T) {
 	want, key, value := fullRow(), unhex(t, "0000 0002 6964"), unhex(t, fullValue)
 	if k, v := encodeKey(want.ID), encodeValue(&want); !bytes.Equal(k, key) || !bytes.Equal(v, value) {
@@ -101,7 +102,7 @@ func filled(t testing.TB) *Machine {
 	return m
 }
 
-// Goal: the machine answers from the newest row of each id, also behind a snapshot. Method: every question of both.
+// Goal: the machine answers from the newest row of each id, also after a snapshot. Method: every request of both.
 func TestQuestions(t *testing.T) {
 	m, restored := filled(t), New()
 	if err := restored.Restore(m.Snapshot()); err != nil {

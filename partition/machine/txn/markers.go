@@ -8,23 +8,23 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// markers is the end of a transaction on its way to the partitions.
+// markers tracks the writing of a transaction's markers to its partitions.
 type markers struct {
-	after   uint64                     // the change that decided
+	after   uint64                     // the change that holds the decision
 	open    map[TopicPartition]*target // those without a marker; nil until the log has the decision
 	sent    map[uint64]*target
-	againAt time.Time // no target is due earlier
-	failed  *target   // the last that did
+	retryAt time.Time // no target is due earlier
+	failed  *target   // the last target that failed
 }
 
 type target struct {
 	TopicPartition
-	againAt  time.Time // zero while it is under way
+	retryAt  time.Time // zero while the marker is in flight
 	failures int
 	err      error
 }
 
-// trouble ends a sentence with what holds the markers up, if anything is known to.
+// trouble returns a suffix for an error message that says what delays the markers, if that is known.
 func (m *markers) trouble() string {
 	if t := m.failed; t != nil && m.open[t.TopicPartition] != nil {
 		return fmt.Sprintf(": %s/%d takes no marker: %v", t.Topic, t.Partition, t.err)
@@ -32,38 +32,38 @@ func (m *markers) trouble() string {
 	return ""
 }
 
-// mark asks for the markers that are due, and completes the transaction when none is missing.
+// mark requests the markers that are due, and completes the transaction when none is missing.
 func (c *Coordinator) mark() {
 	m := &c.marks
 	if !c.row.State.ending() || c.log.durable < m.after {
 		return
 	}
 	if m.open == nil {
-		m.open, m.sent, m.againAt = map[TopicPartition]*target{}, map[uint64]*target{}, c.now
+		m.open, m.sent, m.retryAt = map[TopicPartition]*target{}, map[uint64]*target{}, c.now
 		for _, p := range c.row.Partitions {
-			m.open[p] = &target{TopicPartition: p, againAt: c.now}
+			m.open[p] = &target{TopicPartition: p, retryAt: c.now}
 		}
 	}
 	if len(m.open) == 0 {
 		c.complete()
 		return
 	}
-	if m.againAt.IsZero() || c.now.Before(m.againAt) {
+	if m.retryAt.IsZero() || c.now.Before(m.retryAt) {
 		return
 	}
-	m.againAt = time.Time{}
+	m.retryAt = time.Time{}
 	marker := record.Marker{
 		Producer: c.row.Producer.ID, Epoch: c.row.Producer.Epoch, Commit: c.row.State.committed(), CoordinatorEpoch: c.epoch,
 		Bumped: c.row.cause != byNothing,
 	}
 	for _, p := range c.row.Partitions {
 		switch t := m.open[p]; {
-		case t == nil || t.againAt.IsZero():
-		case c.now.Before(t.againAt):
-			m.againAt = earliest(m.againAt, t.againAt)
+		case t == nil || t.retryAt.IsZero():
+		case c.now.Before(t.retryAt):
+			m.retryAt = earliest(m.retryAt, t.retryAt)
 		default:
 			c.token++
-			m.sent[c.token], t.againAt = t, time.Time{}
+			m.sent[c.token], t.retryAt = t, time.Time{}
 			c.eff.Marks = append(c.eff.Marks, Mark{c.token, p, marker})
 		}
 	}
@@ -83,8 +83,8 @@ func (c *Coordinator) onMarked(in Marked) {
 		c.stop(in.Err)
 	default:
 		t.failures++
-		t.againAt, t.err = c.now.Add(retryBackoff.Delay(t.failures-1)), in.Err
-		m.againAt, m.failed = earliest(m.againAt, t.againAt), t
+		t.retryAt, t.err = c.now.Add(retryBackoff.Delay(t.failures-1)), in.Err
+		m.retryAt, m.failed = earliest(m.retryAt, t.retryAt), t
 	}
 }
 

@@ -23,7 +23,7 @@ func walk(t *testing.T, seed uint64, lie bool) error {
 			p := j.given[max(0, len(j.given)-1-rng.IntN(8)/5)]
 			verb := []string{"add2", "add2", "add2", "add2", "add2", "commit2", "commit2", "abort2", "init", "hand"}[rng.IntN(10)]
 			if verb == "init" && rng.IntN(2) == 0 {
-				p = nobody
+				p = noProducer
 			}
 			in := parse(fmt.Sprintf("%s %d/%d %c", verb, p.ID, p.Epoch, 'a'+rng.IntN(3)))
 			j.asked[b.send(in)] = in

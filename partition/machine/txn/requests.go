@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// A row keeps maxClientBytes of a client id, and names at most maxExpected partitions that nobody has asked for.
+// A row keeps maxClientBytes of a client id, and lists at most maxExpected partitions that the producer has not added.
 const (
 	maxClientBytes = 255
 	maxExpected    = 256
@@ -28,7 +28,8 @@ func (c *Coordinator) onInit(in Init) verdict {
 		return verdict{sure: true, err: fault.New(fault.InvalidTransactionTimeout, "a transaction timeout of %v", in.Timeout).
 			WithHint("ask for 1ms to %v", longest)}
 	}
-	// Who comes with the epoch before has not heard why that ended. Once the next is in use, it is a request that came late.
+	// A producer with the previous epoch has missed the response that ended it. Once the next epoch is in use, such a request is
+	// stale.
 	goesOn, behind := in.Has.ID != record.NoProducer && r.State != Dead, r.owned(in.Has) && r.State != Ongoing
 	switch {
 	case goesOn && !r.owns(in.Has) && !behind:
@@ -63,7 +64,7 @@ func (c *Coordinator) onInit(in Init) verdict {
 func (c *Coordinator) onAdd(in Add) verdict {
 	r := &c.row
 	if !r.owns(in.Producer) {
-		return c.stranger(in.Producer)
+		return c.rejectNonOwner(in.Producer)
 	}
 	var added []TopicPartition
 	for _, p := range in.Partitions {
@@ -80,7 +81,7 @@ func (c *Coordinator) onAdd(in Add) verdict {
 		}
 	}
 	if len(added) == 0 {
-		// Without the bump an epoch does not tell which transaction is meant: this may be one that another has ended.
+		// Without the bump, the epoch does not identify the transaction: another coordinator may have ended this one.
 		return verdict{sure: in.OnlyVerify || in.Bump}
 	}
 	if r.State.ending() {
@@ -121,7 +122,7 @@ func (c *Coordinator) onEnd(in End) verdict {
 	case in.Commit && r.owned(in.Producer) && r.cause == byEnd && r.State.committed():
 		return c.endAgain(in) // a producer that is resumed from a checkpoint does not know of the bump
 	case !r.owns(in.Producer):
-		return c.stranger(in.Producer)
+		return c.rejectNonOwner(in.Producer)
 	case r.State == Ongoing:
 	case !in.Bump && r.State != Empty:
 		return c.endAgain(in)
@@ -151,7 +152,7 @@ func (c *Coordinator) onEnd(in End) verdict {
 	return verdict{answer: r.owner()}
 }
 
-// endAgain answers an End of the transaction that was decided last.
+// endAgain handles a retried End of the last decided transaction.
 func (c *Coordinator) endAgain(in End) verdict {
 	r := &c.row
 	if r.State.committed() != in.Commit {
@@ -186,7 +187,8 @@ func (c *Coordinator) onAbort(waited bool) verdict {
 	return later
 }
 
-// abort ends the open transaction and its epoch without its producer. With mayGoOn that can ask for the next one.
+// abort ends the open transaction and its epoch without a request from its producer. With mayGoOn the producer can request the
+// next epoch.
 func (c *Coordinator) abort(mayGoOn bool) {
 	r := &c.row
 	r.former, r.cause = r.Producer, byAbort
@@ -207,8 +209,8 @@ func (c *Coordinator) prepare(commit bool) {
 	c.abortAt, c.marks = time.Time{}, markers{after: c.log.wanted}
 }
 
-// stranger refuses who is not the id's producer.
-func (c *Coordinator) stranger(p Producer) verdict {
+// rejectNonOwner rejects a producer that does not own the id.
+func (c *Coordinator) rejectNonOwner(p Producer) verdict {
 	if r := &c.row; p.ID < 0 || p.ID != r.Producer.ID && p.ID != r.former.ID && p.ID != r.next {
 		return verdict{err: fault.New(fault.InvalidProducerIDMapping, "producer %d does not have transactional id %q", p.ID, r.ID).
 			WithHint("the id has expired or was taken over: begin with a new producer")}

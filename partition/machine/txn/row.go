@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// State is where a transactional id is in its course. Names and numbers are Kafka's.
+// State is the state of a transactional id. Names and numbers are Kafka's.
 type State uint8
 
 // The states.
@@ -36,7 +36,7 @@ func (s State) String() string {
 	return [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead"}[s]
 }
 
-// Open reports whether readers may be waiting for the transaction: it goes on, or its markers are on their way.
+// Open reports whether consumers may be waiting for the transaction: it is ongoing, or its markers are being written.
 func (s State) Open() bool { return s == Ongoing || s.ending() }
 
 func (s State) ending() bool { return s == PrepareCommit || s == PrepareAbort }
@@ -53,21 +53,21 @@ func (p TopicPartition) compare(q TopicPartition) int {
 	return cmp.Or(cmp.Compare(p.Topic, q.Topic), cmp.Compare(p.Partition, q.Partition))
 }
 
-// Row is what is known of a transactional id. Times are in ms since 1970.
+// Row is what is known of a transactional id. Times are in Unix ms.
 type Row struct {
 	ID       string
 	Producer Producer
 	State    State
 	Timeout  time.Duration
-	// Partitions are ascending, and not to be changed. In the log those of an Ongoing transaction may include some of the
-	// one before, which it is expected to write to.
+	// Partitions are ascending and read-only. In the log, those of an Ongoing transaction may include partitions of the previous
+	// transaction, which it is expected to write to.
 	Partitions []TopicPartition
 	StartMs    int64 // of the last transaction, or -1
 	UpdatedMs  int64
-	ClientID   string // of who began the last transaction, or took the id
+	ClientID   string // of the producer that began the last transaction, or took the id
 
-	version int16             // of transactions, as the producer last spoke it: 0 or 2
-	former  Producer          // what Producer was before it last changed; Epoch is -1 where its owner must not go on
+	version int16             // the transaction version that the producer last used: 0 or 2
+	former  Producer          // the previous Producer; Epoch is -1 if its owner must not continue
 	cause   cause             // of that change
 	next    record.ProducerID // takes over when the markers are written, or record.NoProducer
 }
@@ -77,17 +77,17 @@ type cause uint8
 
 const (
 	byNothing cause = iota // the producer has ended a transaction since, and kept its epoch
-	byInit                 // it was asked for
+	byInit                 // by an Init
 	byEnd                  // with its transaction
 	byAbort                // the coordinator aborted its transaction
 )
 
-// lastEpoch is given to markers only.
+// lastEpoch is reserved for markers.
 const lastEpoch record.ProducerEpoch = math.MaxInt16
 
 // absent is the row of an id that does not exist.
 func absent(id string) Row {
-	return Row{ID: id, Producer: nobody, State: Dead, StartMs: -1, former: nobody, next: record.NoProducer}
+	return Row{ID: id, Producer: noProducer, State: Dead, StartMs: -1, former: noProducer, next: record.NoProducer}
 }
 
 // owner is what the next request of the id's producer carries.
@@ -101,13 +101,13 @@ func (r *Row) owner() Producer {
 // owns reports whether p may begin and end transactions.
 func (r *Row) owns(p Producer) bool { return r.State != Dead && p == r.owner() && p.Epoch != lastEpoch }
 
-// owned reports whether p is what the id's producer had before, and may still believe in.
+// owned reports whether p is the previous id and epoch of the owner, which it may still be using.
 func (r *Row) owned(p Producer) bool { return p == r.former && p.Epoch >= 0 }
 
 // MaxIDBytes is how long a transactional id may be: the codec counts it in 16 bits.
 const MaxIDBytes = math.MaxInt16
 
-// CheckID refuses what can't be a transactional id, with fault.InvalidRequest.
+// CheckID rejects an invalid transactional id with fault.InvalidRequest.
 func CheckID(id string) error {
 	if id == "" || len(id) > MaxIDBytes {
 		return fault.New(fault.InvalidRequest, "a transactional id of %d bytes", len(id)).

@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// waiter is a request that has not been answered.
+// waiter is a request without a response yet.
 type waiter struct {
 	in       Request
 	req      ReqID
@@ -19,12 +19,12 @@ type waiter struct {
 	change  uint64 // which the log must have
 }
 
-// verdict is what becomes of a request.
+// verdict is the outcome of a request.
 type verdict struct {
 	answer any
 	err    error
 	later  bool // it can't be decided yet
-	sure   bool // it holds though another coordinator may have taken over
+	sure   bool // it is valid even if another coordinator has taken over
 }
 
 func (c *Coordinator) request(w waiter) {
@@ -67,7 +67,7 @@ func (c *Coordinator) decide(w waiter) {
 	c.nextAt = earliest(c.nextAt, w.deadline)
 }
 
-// unpark decides anew about all that waited.
+// unpark decides all parked requests again.
 func (c *Coordinator) unpark() {
 	parked := c.parked
 	c.parked = nil
@@ -76,7 +76,7 @@ func (c *Coordinator) unpark() {
 	}
 }
 
-// release answers those whose row the log has.
+// release responds to the requests whose row is in the log.
 func (c *Coordinator) release() {
 	c.held = slices.DeleteFunc(c.held, func(w waiter) bool {
 		if w.change <= c.log.durable {
@@ -89,7 +89,7 @@ func (c *Coordinator) release() {
 	}
 }
 
-// dropLate answers those whose deadline has come.
+// dropLate fails the requests whose deadline has passed.
 func (c *Coordinator) dropLate() {
 	if c.nextAt.IsZero() || c.now.Before(c.nextAt) {
 		return
@@ -119,7 +119,7 @@ func (c *Coordinator) tooLate(w waiter) error {
 		WithHint("try again: the request may have taken effect")
 }
 
-// newID takes the producer id that is at hand, or asks for one.
+// newID takes the spare producer id, or requests one.
 func (c *Coordinator) newID() (id record.ProducerID, ok bool) {
 	id, c.spare = c.spare, record.NoProducer
 	if id == record.NoProducer && !c.allocating {

@@ -6,17 +6,17 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// linger is how long the row of a completed transaction waits for the first of the next, which stands in for it. Nobody
-// needs it: without it the next coordinator writes the markers once more.
+// linger is how long the row of a completed transaction waits for the first row of the next, which supersedes it. The row is
+// optional: without it, the next coordinator writes the markers again.
 const linger = 10 * time.Millisecond
 
-// writer keeps the log up with the row. Changes are counted; a write carries all so far.
+// writer persists the row to the log. Changes are numbered, and a write includes all changes so far.
 type writer struct {
 	wanted, sent, durable uint64
 
-	token    uint64    // of the write under way, or 0
-	lazyAt   time.Time // not zero: there is a change that nobody waits for, to be written then
-	againAt  time.Time // not zero: the last write has failed, and the next waits until then
+	token    uint64    // of the write in flight, or 0
+	lazyAt   time.Time // not zero: when to write a change that no request waits for
+	retryAt  time.Time // not zero: the last write has failed, and the next waits until then
 	failures int
 	err      error
 }
@@ -25,9 +25,9 @@ func (w *writer) want() { w.wanted, w.lazyAt = w.wanted+1, time.Time{} }
 
 func (w *writer) settled() bool { return w.durable == w.wanted && w.lazyAt.IsZero() }
 
-func (w *writer) wake() time.Time { return earliest(w.lazyAt, w.againAt) }
+func (w *writer) wake() time.Time { return earliest(w.lazyAt, w.retryAt) }
 
-// changed notes that the row is another.
+// changed records that the row has changed.
 func (c *Coordinator) changed() {
 	c.row.UpdatedMs = c.wallMs()
 	c.log.want()
@@ -38,7 +38,7 @@ func (c *Coordinator) write() {
 	if !w.lazyAt.IsZero() && !c.now.Before(w.lazyAt) {
 		w.want()
 	}
-	if w.token != 0 || w.durable == w.wanted || c.now.Before(w.againAt) {
+	if w.token != 0 || w.durable == w.wanted || c.now.Before(w.retryAt) {
 		return
 	}
 	r := c.row
@@ -49,12 +49,12 @@ func (c *Coordinator) write() {
 		r.UpdatedMs = c.wallMs()
 	}
 	c.token++
-	w.token, w.sent, w.againAt = c.token, w.wanted, time.Time{}
+	w.token, w.sent, w.retryAt = c.token, w.wanted, time.Time{}
 	c.eff.Appends = append(c.eff.Appends, Append{w.token, r.Frame()})
 }
 
-// onAppended takes the end of a write. One that failed may be in the log all the same, so nothing is taken back: the row is
-// written until the log has it, or the term is over.
+// onAppended handles the result of a write. A failed write may be in the log anyway, so nothing is rolled back: the row is
+// rewritten until the log has it, or the term is over.
 func (c *Coordinator) onAppended(in Appended) {
 	w := &c.log
 	if w.token == 0 || in.Token != w.token {
@@ -70,6 +70,6 @@ func (c *Coordinator) onAppended(in Appended) {
 		c.stop(in.Err)
 	default:
 		w.failures++
-		w.againAt = c.now.Add(retryBackoff.Delay(w.failures - 1))
+		w.retryAt = c.now.Add(retryBackoff.Delay(w.failures - 1))
 	}
 }

@@ -19,20 +19,20 @@ type block struct {
 	count int // of bits in live
 	maxMs int64
 	dueMs int64    // no time to live in it ends earlier
-	timed bool     // some have one, whether it counts or not
-	sieve []uint64 // a Bloom filter of its subjects; nil while it is open
+	timed bool     // some record has a time to live, whether or not it is honored
+	bloom []uint64 // a Bloom filter of its subjects; nil while it is open
 
 	lapsed *bitmap // those of live that wait for a marker; nil until one does
 
-	*facts        // nil where only the cache has them
-	cached bool   // the cache has them
-	used   uint64 // when they were last asked for
+	*facts        // nil if only the cache has the facts
+	cached bool   // the cache has the facts
+	used   uint64 // when the facts were last used
 }
 
-// facts are all records of a block that the log had, removed or not, from an offset on.
+// facts is the metadata of all records of a block that the log had, removed or not, from an offset on.
 type facts struct {
-	serial uint64 // no other facts of the index have it
-	begin  int    // what lies before this place in the block is not known
+	serial uint64 // unique within the index
+	begin  int    // records before this index in the block are unknown
 	list   []fact
 	extras []extra
 	names  []string
@@ -44,7 +44,7 @@ type facts struct {
 
 func (b *block) has(o record.Offset) bool { return b.live.has(int(o - b.base)) }
 
-// blockFrom returns the place of the first block that ends behind an offset.
+// blockFrom returns the index of the first block that ends after an offset.
 func (x *Index) blockFrom(o record.Offset) int {
 	n := len(x.blocks)
 	if n == 0 || o < x.blocks[0].base+blockOffsets {
@@ -68,9 +68,9 @@ func (x *Index) blockOf(o record.Offset) *block {
 func (x *Index) openAt(o record.Offset) *block {
 	if x.open == nil {
 		base := o - o%blockOffsets
-		x.shelf.clock++
+		x.blockCache.clock++
 		x.open = &block{base: base, maxMs: -never, dueMs: never, facts: &facts{
-			serial: x.shelf.clock, begin: int(max(x.shelf.begin, base) - base), list: make([]fact, 0, x.shelf.lastFacts),
+			serial: x.blockCache.clock, begin: int(max(x.blockCache.begin, base) - base), list: make([]fact, 0, x.blockCache.lastFacts),
 		}}
 		x.blocks = append(x.blocks, x.open)
 	}
@@ -97,7 +97,7 @@ func (x *Index) sealBefore(o record.Offset) {
 	if b == nil || o < b.base+blockOffsets {
 		return
 	}
-	x.open, x.shelf.lastFacts = nil, len(b.list)
+	x.open, x.blockCache.lastFacts = nil, len(b.list)
 	for _, s := range b.subjects {
 		x.subjects.release(s)
 	}
@@ -105,18 +105,18 @@ func (x *Index) sealBefore(o record.Offset) {
 		x.drop(b)
 		return
 	}
-	b.sieve = make([]uint64, min(1<<bits.Len(uint(len(b.names)/6)), maxSieveWords))
+	b.bloom = make([]uint64, min(1<<bits.Len(uint(len(b.names)/6)), maxBloomWords))
 	for slot, s := range b.subjects {
 		if s == nil {
-			b.sift(hashOf(b.names[slot]))
+			b.addToBloom(hashOf(b.names[slot]))
 		} else {
-			b.sift(s.hash)
+			b.addToBloom(s.hash)
 		}
 	}
 	if x.subjects.blind {
 		clear(b.subjects) // one for each record, which weigh does not count
 	}
-	x.shelve(b)
+	x.storeSealed(b)
 }
 
 // drop forgets a block that is not open and has no record left.
@@ -126,25 +126,25 @@ func (x *Index) drop(b *block) {
 	} else {
 		x.blocks = slices.Delete(x.blocks, i, i+1)
 	}
-	x.shelf.discard(b)
+	x.blockCache.discard(b)
 }
 
-// maxSieveWords makes a sieve cost half a byte for each record at most.
-const maxSieveWords = 256
+// maxBloomWords limits a Bloom filter to half a byte per record.
+const maxBloomWords = 256
 
-// probe returns the word of the sieve that stands for a hash, and three bits of it.
+// probe returns the word of the Bloom filter for a hash, and a mask of three bits in it.
 func (b *block) probe(hash uint64) (word *uint64, mask uint64) {
-	return &b.sieve[(hash>>32)&uint64(len(b.sieve)-1)], 1<<(hash&63) | 1<<(hash>>6&63) | 1<<(hash>>12&63)
+	return &b.bloom[(hash>>32)&uint64(len(b.bloom)-1)], 1<<(hash&63) | 1<<(hash>>6&63) | 1<<(hash>>12&63)
 }
 
-func (b *block) sift(hash uint64) {
+func (b *block) addToBloom(hash uint64) {
 	word, mask := b.probe(hash)
 	*word |= mask
 }
 
 // mayHave reports whether a subject with one of the hashes may be in the block. Nil stands for any.
 func (b *block) mayHave(hashes []uint64) bool {
-	if hashes == nil || b.sieve == nil {
+	if hashes == nil || b.bloom == nil {
 		return true
 	}
 	for _, hash := range hashes {
@@ -155,7 +155,7 @@ func (b *block) mayHave(hashes []uint64) bool {
 	return false
 }
 
-// hashOf is FNV-1a, stirred so that all bits depend on the last byte.
+// hashOf is FNV-1a, mixed so that all bits depend on the last byte.
 func hashOf(name string) uint64 {
 	h := uint64(14695981039346656037)
 	for i := range len(name) {
@@ -165,7 +165,7 @@ func hashOf(name string) uint64 {
 	return h ^ h>>29
 }
 
-// from returns the place in list of the first record at or behind a place in the block.
+// from returns the index in list of the first record at or after an index in the block.
 func (c *facts) from(at int) int {
 	if len(c.list) == 0 {
 		return 0
@@ -188,7 +188,7 @@ func (c *facts) entry(base record.Offset, f *fact) Entry {
 	return e
 }
 
-// weigh notes about how much memory complete facts take.
+// weigh estimates the memory of complete facts.
 func (c *facts) weigh() {
 	c.bytes = 24*cap(c.list) + 40*cap(c.extras) + 24*cap(c.names)
 	for _, name := range c.names {

@@ -13,7 +13,8 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// Cache is where blocks lie that are not in memory; a state.StateDB is one. It may lose all, or be of another time or topic.
+// Cache stores the blocks that are not in memory; a state.StateDB implements it. It may lose everything, be stale, or belong to
+// another topic.
 type Cache interface {
 	Get(dst, key []byte) (value []byte, ok bool, err error)
 	Apply(rows []state.StateRow, mark []byte) error
@@ -22,15 +23,15 @@ type Cache interface {
 }
 
 const (
-	smallBlocks      = 4        // a stream of no more opens no cache
-	leastBlockBytes  = 32 << 10 // what a block in memory counts for at least, so that they are few
+	smallBlocks      = 4        // a stream with at most this many blocks opens no cache
+	leastBlockBytes  = 32 << 10 // minimum charge for a block in memory, which bounds their number
 	maxUncachedBytes = 1 << 30  // of blocks that the cache has not taken
 	maxWriteBytes    = 4 << 20  // of one Apply, and a block more
 	maxDeletes       = 4096     // of one Apply
 )
 
-// shelf has the facts of the blocks that are not open, in memory or in the cache.
-type shelf struct {
+// blockCache holds the facts of the sealed blocks, in memory or in the Cache.
+type blockCache struct {
 	cache Cache
 	mark  mark
 	begin record.Offset // where the index began to see the log
@@ -43,14 +44,14 @@ type shelf struct {
 	dead          []record.Offset // blocks to delete from the cache
 
 	clock     uint64
-	lastFacts int // how many the last block had
+	lastFacts int // how many facts the last block had
 	buffer    []byte
 }
 
-// Load takes the records from End to the end of its block from the cache, as Add does, and reports whether the cache had them.
-// If not, they have to come from the log; later blocks may be there again, so ask before each read.
+// Load takes the records from End to the end of its block from the cache, as Add does, and reports whether the cache had them. If
+// not, they have to come from the log; later blocks may be there again, so call Load before each read.
 func (x *Index) Load(now time.Time) bool {
-	h, o := &x.shelf, &x.options
+	h, o := &x.blockCache, &x.options
 	base := x.end - x.end%blockOffsets
 	if x.err != nil || base+blockOffsets > o.End || o.End-h.begin <= smallBlocks*blockOffsets {
 		return false
@@ -100,8 +101,8 @@ func (x *Index) replay(nowMs int64, base record.Offset, facts *facts) {
 
 // Close closes the cache, if one is open. The index is not to be used afterwards.
 func (x *Index) Close() error {
-	cache := x.shelf.cache
-	x.shelf.cache, x.options.Open = nil, nil
+	cache := x.blockCache.cache
+	x.blockCache.cache, x.options.Open = nil, nil
 	if cache == nil {
 		return nil
 	}
@@ -110,7 +111,7 @@ func (x *Index) Close() error {
 
 // openCache opens the cache if it can, and wipes one that is damaged or not of this log.
 func (x *Index) openCache() {
-	h, o := &x.shelf, &x.options
+	h, o := &x.blockCache, &x.options
 	if h.cache != nil || o.Open == nil {
 		return
 	}
@@ -132,14 +133,14 @@ func (x *Index) openCache() {
 	}
 }
 
-// lose ends the index, and leaves the next one an empty cache.
+// lose fails the index, and leaves an empty cache for the next one.
 func (x *Index) lose(err error) {
 	if x.err != nil {
 		return
 	}
 	x.err = fmt.Errorf("read the cache of a stream's index: %w", err)
 	open := x.options.Open
-	_ = x.Close() // the first error is the one to tell
+	_ = x.Close() // the first error is the one to report
 	if open == nil || errors.Is(err, fault.Closing) {
 		return
 	}
@@ -151,12 +152,12 @@ func (x *Index) lose(err error) {
 var errNoBlock = fault.New(fault.CorruptRecord, "a block is missing or damaged")
 
 func (x *Index) fetch(base record.Offset) (*facts, error) {
-	value, ok, err := x.shelf.cache.Get(x.shelf.buffer[:0], blockKey(base))
+	value, ok, err := x.blockCache.cache.Get(x.blockCache.buffer[:0], blockKey(base))
 	if err != nil {
 		return nil, err
 	}
 	if ok {
-		x.shelf.buffer = value
+		x.blockCache.buffer = value
 		if facts, ok := decodeFacts(base, value); ok {
 			return facts, nil
 		}
@@ -166,7 +167,7 @@ func (x *Index) fetch(base record.Offset) (*facts, error) {
 
 // factsOf returns the facts of a block; nil only with Err.
 func (x *Index) factsOf(b *block) *facts {
-	h := &x.shelf
+	h := &x.blockCache
 	h.clock++
 	b.used = h.clock
 	if b.facts != nil || h.cache == nil {
@@ -196,9 +197,9 @@ func (c *facts) cover(live *bitmap) bool {
 	return rest == bitmap{}
 }
 
-// hold counts a block that the cache has too as in memory, and lets those go that were not asked for longest. Two always stay:
-// the one that is read, and the one that limits remove from.
-func (h *shelf) hold(b *block, most int) {
+// hold counts a cached block as loaded, and evicts the least recently used blocks from memory. Two always stay: the one being
+// read, and the one from which limits remove records.
+func (h *blockCache) hold(b *block, most int) {
 	h.loaded = append(h.loaded, b)
 	h.loadedBytes += max(b.bytes, leastBlockBytes)
 	for h.loadedBytes > most && len(h.loaded) > 2 {
@@ -206,7 +207,7 @@ func (h *shelf) hold(b *block, most int) {
 	}
 }
 
-func (h *shelf) unload(b *block) {
+func (h *blockCache) unload(b *block) {
 	if i := slices.Index(h.loaded, b); i >= 0 {
 		h.loaded = slices.Delete(h.loaded, i, i+1)
 		h.loadedBytes -= max(b.bytes, leastBlockBytes)
@@ -215,7 +216,7 @@ func (h *shelf) unload(b *block) {
 }
 
 // discard forgets the facts of a block without records.
-func (h *shelf) discard(b *block) {
+func (h *blockCache) discard(b *block) {
 	if b.cached {
 		h.unload(b)
 		h.dead = append(h.dead, b.base)
@@ -225,9 +226,10 @@ func (h *shelf) discard(b *block) {
 	}
 }
 
-// shelve takes a block that was open. What the cache does not take stays in memory, and is offered again with the next block.
-func (x *Index) shelve(b *block) {
-	h := &x.shelf
+// storeSealed stores a block that has just been sealed. A block that the cache rejects stays in memory, and is retried with the
+// next block.
+func (x *Index) storeSealed(b *block) {
+	h := &x.blockCache
 	b.weigh()
 	h.clock++
 	b.used = h.clock
@@ -249,19 +251,19 @@ func (x *Index) shelve(b *block) {
 		x.lose(err)
 	case h.uncachedBytes > maxUncachedBytes && x.err == nil:
 		x.err = fault.New(fault.DiskFull, "the index of the stream has %d MiB in memory that no state database takes",
-			h.uncachedBytes>>20).WithHint("make room on the member's disk, or keep fewer records in the topic")
+			h.uncachedBytes>>20).WithHint("make room on the node's disk, or keep fewer records in the topic")
 	}
 }
 
-// write gives the cache the oldest blocks that it lacks, and deletes some that nobody needs.
+// write stores the oldest uncached blocks in the cache, and deletes some obsolete ones.
 func (x *Index) write() error {
-	h := &x.shelf
+	h := &x.blockCache
 	m, dead := h.mark, h.dead[:min(len(h.dead), maxDeletes)]
 	var rows []state.StateRow
 	for _, base := range dead {
 		rows = append(rows, state.StateRow{Key: blockKey(base)})
 	}
-	for ; m.low < min(m.end, x.first-x.first%blockOffsets) && len(rows) < maxDeletes; m.low += blockOffsets { // of earlier lives
+	for ; m.low < min(m.end, x.first-x.first%blockOffsets) && len(rows) < maxDeletes; m.low += blockOffsets { // of earlier incarnations
 		rows = append(rows, state.StateRow{Key: blockKey(m.low)})
 	}
 	if m.low >= m.end {

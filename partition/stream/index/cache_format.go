@@ -13,7 +13,7 @@ const cacheVersion = 1
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// mark says what a cache is of. Its blocks lie in [low, end).
+// mark identifies the log that a cache belongs to. Its blocks lie in [low, end).
 //
 //	version, topic id, low, end, prefix
 type mark struct {
@@ -69,7 +69,7 @@ func (c *facts) encode(b []byte, base record.Offset) []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// decodeFacts keeps nothing of b.
+// decodeFacts does not retain b.
 func decodeFacts(base record.Offset, b []byte) (*facts, bool) {
 	n := len(b) - crc32.Size
 	if n < 0 || binary.BigEndian.Uint32(b[n:]) != crc32.Checksum(b[:n], castagnoli) {

@@ -105,8 +105,8 @@ func TestLongStreamLivesInTheCache(t *testing.T) {
 	fill(x, long, rare)
 	o.End = long
 	x = begin(t, o)
-	if read := fill(x, long, rare); read != 5 || x.Records() != long || len(x.shelf.loaded) != 2 {
-		t.Fatalf("%d records from the log, %d in all, %d blocks in memory", read, x.Records(), len(x.shelf.loaded))
+	if read := fill(x, long, rare); read != 5 || x.Records() != long || len(x.blockCache.loaded) != 2 {
+		t.Fatalf("%d records from the log, %d in all, %d blocks in memory", read, x.Records(), len(x.blockCache.loaded))
 	}
 	for _, subject := range []string{"rare.one", "rare.*"} {
 		d.reads = 0
@@ -120,7 +120,7 @@ func TestLongStreamLivesInTheCache(t *testing.T) {
 	}
 }
 
-// Goal: no cache leads to a wrong answer. Method: spoil one in each way, and begin again whenever Err says so.
+// Goal: no cache leads to a wrong result. Method: spoil one in each way, and begin again whenever Err says so.
 func TestSpoiledCache(t *testing.T) {
 	t.Parallel()
 	good := &disk{}

@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// checkpoint is what the rows say, and what has changed since.
+// checkpoint is the content of the rows, and the changes since they were written.
 type checkpoint struct {
 	through record.Offset // T of the rows that the index began with
 	floor   record.Offset // and their first offset
@@ -19,18 +19,18 @@ type checkpoint struct {
 
 	stored  map[int64]struct{} // chunks that have a row
 	dirty   map[int64]struct{}
-	touched int64 // one of dirty plus 1, to spare the map
+	touched int64 // one key of dirty plus 1, to save map lookups
 	unsaved bool
-	tighten bool // limits have changed, and were not applied to what is there
+	tighten bool // limits have changed, and were not applied to the existing records
 }
 
-// Unsaved reports whether something was removed, or a limit changed, that a rebuild might not find again without Changes. Who
-// has asked for it waits until the rows are durable; for what time and limits have removed, a checkpoint a second is enough.
+// Unsaved reports whether a removal or a change of limits might be lost in a rebuild without Changes. A request that caused it
+// waits until the rows are durable; for removals by time and limits, one checkpoint a second is enough.
 func (x *Index) Unsaved() bool { return x.saved.unsaved && x.end >= x.saved.through }
 
-// Changes makes a checkpoint at End, and returns the rows that differ from the last one. They are to be written in their order,
-// best at once: a part of them from the front loses nothing that the last checkpoint had. Keys have at most 9 bytes, values about
-// 4 KiB. It returns nil while a rebuild has not come to its checkpoint, and with Err.
+// Changes makes a checkpoint at End, and returns the rows that differ from the last one. Write them in order, preferably
+// atomically: any prefix of them loses nothing that the last checkpoint had. Keys have at most 9 bytes, values about 4 KiB. It
+// returns nil while a rebuild has not reached its checkpoint, and with Err.
 func (x *Index) Changes() []state.StateRow {
 	c := &x.saved
 	if x.err != nil || x.end < c.through {
@@ -80,7 +80,7 @@ func (x *Index) chunkAt(n int64) *chunk {
 func (x *Index) restore(rows []state.StateRow) error {
 	c, o := &x.saved, &x.options
 	*c = checkpoint{chunks: map[int64][]byte{}, stored: map[int64]struct{}{}, dirty: map[int64]struct{}{}}
-	c.unsaved = o.Limits.ofLog() != Limits{} // a later life must know them, if they are raised meanwhile
+	c.unsaved = o.Limits.ofLog() != Limits{} // a later incarnation must know these limits, in case they are raised meanwhile
 	for _, row := range rows {
 		if row.Value == nil {
 			continue
@@ -105,7 +105,7 @@ func (x *Index) restore(rows []state.StateRow) error {
 			x.lastID = "" // later records were there
 		}
 	}
-	// What a chunk says from T on is of a checkpoint that was not written to its end, or of records that the log has lost.
+	// A chunk's content from T on comes from an incomplete checkpoint, or describes records that the log has lost.
 	for n, value := range c.chunks {
 		if from := c.through - record.Offset(n*chunkOffsets); from < chunkOffsets {
 			if k, _ := decodeChunk(value); k.next(int(max(from, 0)), true) < chunkOffsets {
@@ -113,12 +113,12 @@ func (x *Index) restore(rows []state.StateRow) error {
 			}
 		}
 	}
-	x.shelf.begin = x.end
+	x.blockCache.begin = x.end
 	x.resume()
 	return nil
 }
 
-// resume does what waits for the rebuild to come to its checkpoint.
+// resume does the work that was deferred until the rebuild reaches its checkpoint.
 func (x *Index) resume() {
 	c := &x.saved
 	if x.end < c.through {

@@ -6,8 +6,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Expire removes the records whose age or time to live is over, or lets them lapse, and forgets the message ids that have left the
-// window. It belongs behind a rebuild, not into it: limits would find fewer records than they did.
+// Expire removes the records whose age or time to live is over, or lets them lapse, and forgets the message ids that have left
+// the window. Call it after a rebuild, not during one: limits would find fewer records than they did originally.
 func (x *Index) Expire(now time.Time) {
 	nowMs := now.UnixMilli()
 	if !x.marking() {
@@ -32,7 +32,7 @@ func (x *Index) NextExpiry() (time.Time, bool) {
 	return time.UnixMilli(ms), true
 }
 
-// endOfAge moves aged to the oldest record that MaxAge does not spare, and returns when it goes. A record without a timestamp
+// endOfAge moves aged to the oldest record that MaxAge does not spare, and returns when it expires. A record without a timestamp
 // has no age: it stays as long as the log has it.
 func (x *Index) endOfAge() int64 {
 	for x.limits.MaxAge > 0 {
@@ -100,7 +100,7 @@ func (x *Index) expireIn(b *block, nowMs int64) {
 	}
 }
 
-// later adds a span that is not negative to a time, and stops at never.
+// later adds a span that is not negative to a time, and saturates at never.
 func later(ms, span int64) int64 {
 	if ms > never-span {
 		return never

@@ -9,7 +9,7 @@ import (
 )
 
 // MaxSubjectBytes is the longest subject, and the longest LastID, that the index keeps as it is. The end of a longer one is
-// replaced by a digest: it still is told from all others, but wildcards do not see the tokens there.
+// replaced by a digest: it stays distinct from all others, but wildcards do not see the tokens there.
 const MaxSubjectBytes = nats.ShortBytes
 
 // StoredBytes is what a record counts for in Bytes and MaxBytes: as much as in the file store of a NATS server. headerBytes is
@@ -27,13 +27,13 @@ const (
 	headersOverhead = 4
 )
 
-// fact is what a block knows of a record. It does not depend on limits, so the cache outlives their changes.
+// fact is the metadata of one record. It does not depend on limits, so the cache stays valid when they change.
 type fact struct {
 	ms    int64
 	size  uint32 // of headers and value
 	at    uint16 // offset within the block
 	slot  uint16 // of its subject among the block's names
-	extra uint16 // its place among the block's extras, if flags has one of hasExtra
+	extra uint16 // its index among the block's extras, if flags has one of hasExtra
 	flags flags
 }
 
@@ -53,7 +53,7 @@ const (
 	hasExtra = hasID | hasLife | hasDelay
 )
 
-// extra is what few records have. Spans are 0 for none.
+// extra is the metadata that few records have. Durations are 0 for none.
 type extra struct {
 	id                          digest
 	lifeMs, natsLifeMs, delayMs int64
@@ -67,8 +67,8 @@ func (f *fact) stored(subject string) int64 {
 	return n
 }
 
-// read returns the facts of a record and its message id, and leaves its subject in x.name. Of a header that repeats the first
-// counts; one that cannot be read counts for nothing.
+// read returns the facts of a record and its message id, and leaves its subject in x.name. The first occurrence of a repeated
+// header wins, and an invalid header is ignored.
 func (x *Index) read(r *record.Record) (f fact, more extra, id []byte) {
 	x.name = nats.Shorten(nats.AppendSubject(x.name[:0], x.options.Prefix, r.Key))
 	f = fact{ms: r.TimestampMs, size: uint32(len(r.Value))}

@@ -13,7 +13,7 @@ type Filter struct {
 	literals map[string]struct{}
 	wild     *node // nil where all are literals
 
-	index    *Index        // of which the rest is true
+	index    *Index        // the index to which the fields below refer
 	from, to record.Offset // no record in between passes
 	serial   uint64        // of the facts that verdicts are for
 	verdicts []verdict     // by slot
@@ -56,7 +56,7 @@ func NewFilter(subjects ...string) *Filter {
 	return f
 }
 
-// Match reports whether a subject, as the index spells it, passes.
+// Match reports whether a subject, as the index stores it, passes.
 func (f *Filter) Match(subject string) bool {
 	if f == nil {
 		return true
@@ -74,7 +74,7 @@ func (f *Filter) on(x *Index) {
 	}
 }
 
-// passes is Match, asked once for each subject of a block.
+// passes is Match, evaluated once for each subject of a block.
 func (f *Filter) passes(facts *facts, slot uint16) bool {
 	if f == nil {
 		return true

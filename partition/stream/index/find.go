@@ -145,7 +145,7 @@ func (x *Index) Removed(limit int) (offsets []record.Offset) {
 	return offsets
 }
 
-// find returns what is known of a record of the stream, or nils.
+// find returns the metadata of a record of the stream, or nils.
 func (x *Index) find(o record.Offset) (*block, *facts, *fact) {
 	b := x.blockOf(o)
 	if b == nil || !b.has(o) {
@@ -168,7 +168,7 @@ func (x *Index) liveFrom(o record.Offset) record.Offset {
 	return x.end
 }
 
-// visitor is shown a record, which it may remove, and says whether to go on.
+// visitor is called for a record, which it may remove, and returns whether to continue.
 type visitor func(*block, *facts, *fact) bool
 
 // sweep is scan from the first record on.
@@ -176,8 +176,8 @@ func (x *Index) sweep(filter *Filter, to record.Offset, visit visitor) {
 	x.scan(filter, x.first, to, visit)
 }
 
-// scan visits the records in [from, to) that pass a filter. Beyond the first block it asks the summaries of the subjects where to
-// look: at once for literals, else when the blocks have cost as much as going through all subjects does.
+// scan visits the records in [from, to) that match a filter. Beyond the first block it narrows the search with the subject
+// summaries: at once for literals, otherwise once the blocks have cost as much as iterating over all subjects.
 func (x *Index) scan(filter *Filter, from, to record.Offset, visit visitor) {
 	filter.on(x)
 	var hashes []uint64

@@ -26,7 +26,7 @@ func (x *Index) Duplicate(now time.Time, id []byte) (record.Offset, bool) {
 // LastID is the message id of the newest record, removed or not; empty if that has none.
 func (x *Index) LastID() string { return x.lastID }
 
-// digest stands for a message id of any length. Nobody can find two ids with the same.
+// digest is a collision-resistant hash of a message id of any length.
 type digest [16]byte
 
 func digestOf(id []byte) digest {
@@ -38,7 +38,7 @@ func digestOf(id []byte) digest {
 type ids struct {
 	order  []sighting
 	gone   int64            // how many have left the front of order
-	serial map[digest]int64 // place in order, plus gone
+	serial map[digest]int64 // index in order, plus gone
 }
 
 type sighting struct {
@@ -60,7 +60,7 @@ func (x *Index) remember(nowMs int64, id digest, o record.Offset, ms int64) {
 	d.order = append(d.order, sighting{id, o, ms})
 }
 
-// forget drops from the front what is not later than horizon, or more than most.
+// forget drops from the front the ids that are not later than horizon, or exceed most.
 func (d *ids) forget(horizon int64, most int) {
 	for len(d.order) > 0 && (d.order[0].ms <= horizon || len(d.order) > most) {
 		if id := d.order[0].id; d.serial[id] == d.gone {

@@ -9,14 +9,14 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// Options say what an index is of.
+// Options configure an index.
 type Options struct {
 	Topic  record.TopicID
-	Prefix string // what keys leave out of subjects
+	Prefix string // the part of subjects that keys omit
 	Limits Limits // as the topic has them now
 
-	// Start and End are the log start and the last stable offset, as a leader knows them that has applied all that was
-	// committed. What rows or cache say beyond End is taken to be of records that the log has lost, and is forgotten.
+	// Start and End are the log start and the last stable offset, from a leader that has applied all committed entries. Anything
+	// in the rows or the cache beyond End is assumed to describe records that the log has lost, and is forgotten.
 	Start, End record.Offset
 
 	// Open opens the cache of this partition; with wipe an empty one in its place. It is called when the stream is large
@@ -38,8 +38,8 @@ type Entry struct {
 	NotBefore time.Time // zero without record.HeaderDelay
 }
 
-// Observer hears of each record that enters or leaves, when the index has changed. It may read the index, not change it. A
-// record is added before those go that it displaces.
+// Observer is notified of each record that is added or removed, after the index has changed. It may read the index, but not
+// change it. A record is added before the records that it displaces are removed.
 type Observer interface {
 	Added(offset record.Offset, subject string)
 	Removed(offset record.Offset, subject string)
@@ -63,12 +63,12 @@ type Index struct {
 	aged  record.Offset // records before it are spared by MaxAge, lapsed, or gone
 	dueMs int64         // no time to live ends earlier
 
-	lapses   lapses
-	subjects subjects
-	ids      ids
-	saved    checkpoint
-	shelf    shelf
-	name     []byte // of the record at hand
+	lapses     lapses
+	subjects   subjects
+	ids        ids
+	saved      checkpoint
+	blockCache blockCache
+	name       []byte // of the record at hand
 }
 
 // never is later than any time, in milliseconds, and nowhere is above any offset.
@@ -92,14 +92,14 @@ func New(o Options, rows []state.StateRow) (*Index, error) {
 	return x, nil
 }
 
-// Observe sets who hears of changes from now on; nil for nobody.
+// Observe sets the observer of later changes; nil for none.
 func (x *Index) Observe(o Observer) { x.observer = o }
 
-// Err is not nil once the index has lost facts to a damaged cache (which it has wiped then), or has no room for more. What it
-// has answered since the last nil may be wrong, and it gives no more Changes. Close it and make a new one.
+// Err is not nil once the index has lost facts to a damaged cache (which it has wiped then), or has no room for more. Its results
+// since the last nil may be wrong, and it gives no more Changes. Close it and make a new one.
 func (x *Index) Err() error { return x.err }
 
-// End is the offset behind all that the index has seen.
+// End is the offset after everything that the index has seen.
 func (x *Index) End() record.Offset { return x.end }
 
 // First is the offset of the oldest record, End where there is none.
@@ -165,12 +165,12 @@ func (x *Index) Advance(to record.Offset) {
 	x.resume()
 }
 
-// Trim says that the log start has moved to an offset: the records before it go.
+// Trim says that the log start has moved to an offset: the records before it are removed.
 func (x *Index) Trim(start record.Offset) {
 	x.removeBefore(start)
 	x.Advance(start)
-	if len(x.shelf.dead) > 0 && x.shelf.cache != nil {
-		_ = x.write() // only to give room back: the next block tries again, and minds the error
+	if len(x.blockCache.dead) > 0 && x.blockCache.cache != nil {
+		_ = x.write() // only to free space: the next block retries, and handles the error
 	}
 }
 
@@ -213,7 +213,7 @@ func (x *Index) admit(nowMs int64, o record.Offset, name []byte, f fact, more *e
 	x.resume()
 }
 
-// enter makes a record of the open block one of the stream.
+// enter adds a record of the open block to the stream.
 func (x *Index) enter(b *block, o record.Offset, s *subject, f fact, more *extra) {
 	stored := f.stored(s.name)
 	b.live.set(int(f.at))

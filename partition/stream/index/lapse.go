@@ -2,8 +2,8 @@ package index
 
 import "github.com/millstream-io/millstream/proto/record"
 
-// lapses counts the lapsed records: those whose time is over, and that stay until their subject gets another record, as a rule its
-// marker. So a marker that is owed needs no row: a rebuild finds the record again, or what has replaced it.
+// lapses counts the lapsed records: expired records that stay until their subject gets another record, usually its delete marker.
+// So a pending marker needs no row: a rebuild finds the record again, or its replacement.
 //
 // Invariant: a lapsed record is the only one of its subject, as long as subjects are counted.
 type lapses struct {
@@ -40,13 +40,13 @@ func (x *Index) RemoveLapsed() {
 
 func (x *Index) marking() bool { return x.limits.Markers && !x.subjects.blind }
 
-// retire takes a record whose time is over: it lapses if its subject is owed a marker, and else goes.
+// retire handles an expired record: it lapses if its subject needs a marker, and is removed otherwise.
 func (x *Index) retire(b *block, facts *facts, f *fact) {
 	o := b.base + record.Offset(f.at)
 	if b.hasLapsed(o) {
 		return
 	}
-	// A name that may be clipped does not tell the key for a marker.
+	// A name that may be truncated does not give the key for a marker.
 	if x.marking() && f.flags&isMarker == 0 && len(facts.names[f.slot]) < MaxSubjectBytes {
 		s := x.subjectIn(facts, f.slot)
 		x.dropMarkerBefore(s, o)
@@ -64,8 +64,8 @@ func (x *Index) retire(b *block, facts *facts, f *fact) {
 	x.saved.unsaved = true
 }
 
-// dropMarkerBefore removes a marker with a time to live that is all a subject has beside the record at an offset. If that marker
-// outlived the record, nothing would ever tell that the record has gone.
+// dropMarkerBefore removes a marker with a time to live if it is the subject's only record besides the one at an offset. If that
+// marker outlived the record, no marker would ever report the record's removal.
 func (x *Index) dropMarkerBefore(s *subject, o record.Offset) {
 	if s.count != 2 {
 		return

@@ -8,7 +8,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: lapsed records need no memory but bits, are found again behind a checkpoint, and go when subjects are not counted any more.
+// Goal: lapsed records need no memory but bits, are found again after a checkpoint, and go when subjects are not counted any
+// more.
 // Method: a stream that lives in its cache ages out as a whole.
 func TestLapses(t *testing.T) {
 	t.Parallel()
@@ -18,8 +19,8 @@ func TestLapses(t *testing.T) {
 	fill(x, n, distinct)
 	x.Expire(late)
 	x.Add(late, &record.Record{Offset: n, TimestampMs: late.UnixMilli(), Key: []byte(distinct(0))})
-	if x.Lapses() != n-1 || x.Has(0) || len(x.shelf.loaded) > 2 {
-		t.Fatalf("%d have lapsed, and %d blocks are in memory", x.Lapses(), len(x.shelf.loaded))
+	if x.Lapses() != n-1 || x.Has(0) || len(x.blockCache.loaded) > 2 {
+		t.Fatalf("%d have lapsed, and %d blocks are in memory", x.Lapses(), len(x.blockCache.loaded))
 	}
 	x.Purge(nil, blockOffsets-1, 0)
 	o.End = n + 1

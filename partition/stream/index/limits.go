@@ -8,21 +8,21 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Limits say what a stream keeps; 0 is no limit. At a limit the oldest records go.
+// Limits say what a stream keeps; 0 is no limit. At a limit the oldest records are removed.
 type Limits struct {
 	MaxRecords, MaxBytes, MaxPerSubject int64
-	AllowRollup, AllowTTL               bool // Nats-Rollup and Nats-TTL count
+	AllowRollup, AllowTTL               bool // Nats-Rollup and Nats-TTL are honored
 
-	// These go by the clock, not by the log, and are no part of a checkpoint.
-	MaxAge          time.Duration // a record goes when it and those before it are so old, by their timestamps
+	// These depend on the clock, not on the log, and are not part of a checkpoint.
+	MaxAge          time.Duration // a record expires when it and all earlier ones are this old, by their timestamps
 	DuplicateWindow time.Duration
-	Markers         bool // the last record of a subject does not go when its time is over: it lapses
+	Markers         bool // the last record of a subject lapses instead of being removed when it expires
 }
 
 // LimitsOf returns the limits of a topic's streams.
 func LimitsOf(t *config.Topic) Limits {
 	var l Limits
-	if t.RetentionMs > 0 && t.RetentionMs < math.MaxInt64/2/int64(time.Millisecond) { // a longer one is none
+	if t.RetentionMs > 0 && t.RetentionMs < math.MaxInt64/2/int64(time.Millisecond) { // a longer retention means no limit
 		l.MaxAge = time.Duration(t.RetentionMs) * time.Millisecond
 	}
 	if s := t.Stream; s != nil {
@@ -36,14 +36,14 @@ func LimitsOf(t *config.Topic) Limits {
 	return l
 }
 
-// ofLog leaves out what goes by the clock.
+// ofLog returns the limits without those that depend on the clock.
 func (l Limits) ofLog() Limits {
 	l.MaxAge, l.DuplicateWindow, l.Markers = 0, 0, false
 	return l
 }
 
-// loosenedTo gives way where other limits of the log keep more. Nobody knows where behind a checkpoint a limit was raised, and
-// it is better that a record comes back than that one is lost.
+// loosenedTo relaxes each limit that other sets higher. It is unknown where after a checkpoint a limit was raised, and it is
+// better that a record comes back than that one is lost.
 func (l Limits) loosenedTo(other Limits) Limits {
 	looser := func(a, b int64) int64 {
 		if a == 0 || b == 0 {
@@ -57,8 +57,8 @@ func (l Limits) loosenedTo(other Limits) Limits {
 	return l
 }
 
-// SetLimits puts limits in force from End on, and removes what is beyond them but for age, which is left to Expire. Within a
-// rebuild that has not come to its checkpoint yet, they are in force from there on.
+// SetLimits puts limits in force from End on, and removes the records beyond them, except by age, which is left to Expire. Within
+// a rebuild that has not reached its checkpoint yet, they are in force from there on.
 func (x *Index) SetLimits(l Limits) {
 	old := x.limits
 	x.limits = l
@@ -78,7 +78,7 @@ func (x *Index) SetLimits(l Limits) {
 	x.resume()
 }
 
-// tighten applies new limits to the records that are there.
+// tighten applies new limits to the existing records.
 func (x *Index) tighten() {
 	if most := x.limits.MaxPerSubject; most > 0 && x.subjects.anyAbove(most) {
 		x.sweep(nil, x.end, func(b *block, facts *facts, f *fact) bool {
@@ -96,7 +96,7 @@ func (x *Index) enforce(o record.Offset, s *subject, flags flags) {
 	most := x.limits.MaxPerSubject
 	// A marker may be newer than the checkpoint that would have allowed its rollup.
 	if (x.limits.AllowRollup || x.limits.Markers && flags&isMarker != 0) && flags&(rollsAll|rollsSubject) != 0 {
-		x.saved.unsaved = true // compaction may take the record that says so
+		x.saved.unsaved = true // compaction may remove the record that caused this
 		switch {
 		case flags&rollsAll != 0:
 			x.removeBefore(o)
@@ -122,7 +122,7 @@ func (x *Index) enforceTotals() {
 	l := &x.limits
 	for l.MaxRecords > 0 && x.records > l.MaxRecords || l.MaxBytes > 0 && x.bytes > l.MaxBytes {
 		if x.lapses.count > 0 && x.Remove(x.firstLapsed()) {
-			continue // a record whose time is over pushes no other out
+			continue // an expired record displaces no other
 		}
 		if !x.removeAt(x.first) {
 			return
@@ -179,7 +179,7 @@ func (x *Index) removeFact(b *block, facts *facts, f *fact) {
 	x.remove(b, held{b.base + record.Offset(f.at), f.stored(name)}, name, x.subjectIn(facts, f.slot))
 }
 
-// remove is the one way out of the stream. s is nil where subjects are not counted.
+// remove is the only path by which a record leaves the stream. s is nil if subjects are not counted.
 func (x *Index) remove(b *block, h held, name string, s *subject) {
 	if b.hasLapsed(h.offset) {
 		b.lapsed.clear(int(h.offset - b.base))

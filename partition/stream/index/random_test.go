@@ -16,8 +16,8 @@ import (
 
 var seeds = flag.Int("index-seeds", 40, "how many random histories TestAgainstModel goes through")
 
-// Goal: an index answers as a list does, whatever happens, and also after it was made again of its rows, of a log that was cut and
-// compacted meanwhile, and of any older cache or none. Method: random operations on both, and random questions after each.
+// Goal: an index answers as a list does, whatever happens, and also after it was made again of its rows, of a log that was cut
+// and compacted meanwhile, and of any older cache or none. Method: random operations on both, and random requests after each.
 func TestAgainstModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(*seeds) {

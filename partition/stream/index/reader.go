@@ -16,13 +16,13 @@ func appendNumbers(b []byte, numbers ...int64) []byte {
 
 func appendText(b []byte, s string) []byte { return append(appendNumbers(b, int64(len(s))), s...) }
 
-// reader reads rows and blocks. Behind a fault it gives zeros.
+// reader decodes rows and blocks. After an error it returns zeros.
 type reader struct {
 	rest []byte
 	bad  bool
 }
 
-// done reports whether all was read, and was well.
+// done reports whether all input was read without error.
 func (r *reader) done() bool { return !r.bad && len(r.rest) == 0 }
 
 func (r *reader) fail() { r.rest, r.bad = nil, true }
@@ -44,7 +44,7 @@ func (r *reader) byte() byte {
 	return 0
 }
 
-// number reads one from 0 to most.
+// number reads a number from 0 to most.
 func (r *reader) number(most int64) int64 {
 	v, n := binary.Uvarint(r.rest)
 	if n <= 0 || most < 0 || v > uint64(most) {
@@ -69,7 +69,7 @@ func (r *reader) offset() record.Offset { return record.Offset(r.number(never)) 
 
 func (r *reader) text() []byte { return r.take(int(r.number(int64(len(r.rest))))) }
 
-// texts reads so many into one allocation.
+// texts reads n strings into one allocation.
 func (r *reader) texts(n int) []string {
 	ahead := *r
 	for range n {

@@ -29,7 +29,7 @@ const (
 	chunkOffsets = 8 * blockOffsets
 )
 
-// head is the row that makes a checkpoint count.
+// head is the row that makes a checkpoint valid.
 type head struct {
 	through, first record.Offset
 	keep           record.Offset // a rebuild needs nothing of the log before it

@@ -67,9 +67,9 @@ func (x *Index) Subjects(filter *Filter, skip, limit int) (page []SubjectCount, 
 }
 
 const (
-	maxOwn    = 128     // records that one subject knows without a block
-	maxOwned  = 8 << 20 // and all subjects together, beyond the two that any may know
-	maxHashes = 64      // subjects for which it pays to ask the summary of each block
+	maxOwn    = 128     // records that one subject tracks without reading a block
+	maxOwned  = 8 << 20 // the same for all subjects together, beyond two for each
+	maxHashes = 64      // subjects for which it pays to check the summary of each block
 )
 
 // maxNameBytes bounds all subjects together.
@@ -89,14 +89,14 @@ type subject struct {
 	hash  uint64
 	count int64
 
-	// Both were offsets of its records, and none lies outside. They are made exact when somebody asks.
+	// Both were offsets of its records, and no record lies outside them. They are made exact on demand.
 	first, last record.Offset
 
 	// own are its oldest records, so that MaxPerSubject reads no blocks: keys are written in any order.
 	own []held
 
 	in   record.Offset // the end of the last block that it was put into,
-	slot uint16        // and its place among the names there
+	slot uint16        // and its index among the names there
 
 	lapsed bool // its only record, at last, waits for a marker
 }
@@ -107,7 +107,7 @@ type held struct {
 	stored int64
 }
 
-// subjectFor returns the summary for a record that is added. Where subjects are not counted, nobody else knows it.
+// subjectFor returns the summary for a record that is added. Where subjects are not counted, the summary is not stored.
 func (x *Index) subjectFor(name []byte) *subject {
 	t := &x.subjects
 	if s := t.named[string(name)]; s != nil {
@@ -159,7 +159,7 @@ func (t *subjects) enter(s *subject, h held, own bool) {
 	s.last = h.offset
 }
 
-// own lets a subject know its next record, if there is room.
+// own adds a record to the subject's own list, if there is room.
 func (t *subjects) own(s *subject, h held) bool {
 	if len(s.own) >= maxOwn || len(s.own) >= 2 && t.owned >= maxOwned {
 		return false
@@ -217,8 +217,8 @@ func (t *subjects) matching(filter *Filter) iter.Seq[*subject] {
 	}
 }
 
-// narrow returns between which offsets the records from an offset on lie that pass a filter, and the hashes of their subjects
-// if these are few.
+// narrow returns the offset range of the records from an offset on that match a filter, and the hashes of their subjects if these
+// are few.
 func (t *subjects) narrow(filter *Filter, from record.Offset) (lo, hi record.Offset, hashes []uint64) {
 	lo = nowhere
 	for s := range t.matching(filter) {
@@ -247,8 +247,8 @@ func (t *subjects) anyAbove(most int64) bool {
 // only is the filter of one subject.
 func only(name string) *Filter { return &Filter{literals: map[string]struct{}{name: {}}} }
 
-// oldestOf returns the oldest record of a subject that has some; false only with Err. What else of the subject is in the same
-// block is noted on the way.
+// oldestOf returns the oldest record of a subject that has some; false only with Err. It also notes the subject's other records
+// in the same block.
 func (x *Index) oldestOf(s *subject) (held, bool) {
 	if len(s.own) == 0 {
 		var in *block

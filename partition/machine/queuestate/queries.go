@@ -8,41 +8,40 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// PageBytes bounds an answer to Load, Queues and Drop, which may pass it by one row.
+// PageBytes bounds a response to Load, Queues and Drop, which may exceed it by one row.
 const PageBytes = 1 << 20
 
-// The row of each durable queue by which it is listed: its key is this and the name, its value this version and what the
-// client has set.
+// The row that lists a durable queue: its key is this prefix and the name, its value this version and the client's settings.
 const (
 	queuePrefix  = "n"
 	queueVersion = 1
 )
 
-// Last asks for the last life of a stream that was opened or may still be; answered by a Life, which is zero for none.
+// Last requests the latest incarnation of a stream that was opened or may still be; the response is a Life, zero for none.
 type Last struct{ Stream Stream }
 
-// Load asks for the rows of a stream whose keys lie behind After; answered by Loaded.
+// Load requests the rows of a stream whose keys sort after After; the response is Loaded.
 type Load struct {
 	Stream Stream
 	After  []byte // the last key of the page before; empty for the first
 }
 
-// Loaded answers Load. Pages fit each other as long as Life is the asker's, who is fenced otherwise.
+// Loaded is the response to Load. Pages are consistent as long as Life is the caller's; otherwise the caller is fenced.
 type Loaded struct {
 	Life Life
 	Rows []state.StateRow // ascending, and read-only
 	More bool
 }
 
-// Streams asks for all streams of the partition; answered by a []Stream, ascending.
+// Streams requests all streams of the partition; the response is a []Stream, ascending.
 type Streams struct{}
 
-// Queues asks for the durable queues of the partition that lie behind After; answered by Listed.
+// Queues requests the durable queues of the partition that sort after After; the response is Listed.
 type Queues struct {
 	After Queue // the last of the page before; zero for the first. Its Client does not count.
 }
 
-// Listed answers Queues.
+// Listed is the response to Queues.
 type Listed struct {
 	Queues []Queue // by stream and name
 	More   bool
@@ -55,26 +54,26 @@ type Queue struct {
 	Client []byte // of its queue.Config; read-only
 }
 
-// HasQueues asks whether a stream has a durable queue; answered by Has.
+// HasQueues asks whether a stream has a durable queue; the response is Has.
 type HasQueues struct{ Stream Stream }
 
-// Has answers HasQueues.
+// Has is the response to HasQueues.
 type Has struct{ Queues bool }
 
-// Drop asks for the next step in removing a stream whose topic is deleted; answered by Dropping. Ask and append until there is
-// no frame: then only tombstones are left. The first step fences all lives. Any step may be repeated, by anybody.
+// Drop requests the next step in removing a stream whose topic is deleted; the response is Dropping. Query and append until there
+// is no frame: then only tombstones are left. The first step fences all incarnations. Any caller may repeat any step.
 type Drop struct {
 	Stream Stream
 	NowMs  int64
 }
 
-// Dropping answers Drop. The caller owns the frame.
+// Dropping is the response to Drop. The caller owns the frame.
 type Dropping struct{ Frame []byte }
 
-// Size asks how many bytes count towards MaxPartitionBytes, which costs nothing; answered by an int.
+// Size asks how many bytes count towards MaxPartitionBytes, which costs nothing; the response is an int.
 type Size struct{}
 
-// Query answers Last, Load, Streams, Queues, HasQueues, Drop and Size.
+// Query serves Last, Load, Streams, Queues, HasQueues, Drop and Size.
 func (m *Machine) Query(question any) any {
 	switch q := question.(type) {
 	case Last:
@@ -98,7 +97,7 @@ func (m *Machine) Query(question any) any {
 	case Size:
 		return m.bytes
 	}
-	must(false, "question of type %T", question)
+	must(false, "query of type %T", question)
 	return nil
 }
 
