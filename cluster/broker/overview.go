@@ -247,7 +247,9 @@ func (s *overviewBuilder) topic(t *placement.Topic, leaderOf func(record.TopicPa
 
 // replicas fills in the state of a partition's replicas, and finds the nodes that the partition cannot lose. need is how many
 // replicas must acknowledge a write.
-func (s *overviewBuilder) replicas(is *PartitionState, p placement.Partition, voters []placement.Replica, inSync []record.MemberID, need int) {
+func (s *overviewBuilder) replicas(
+	is *PartitionState, p placement.Partition, voters []placement.Replica, inSync []record.MemberID, need int,
+) {
 	for _, r := range p.All() {
 		if !slices.Contains(is.Replicas, r.Member) {
 			is.Replicas = append(is.Replicas, r.Member)
