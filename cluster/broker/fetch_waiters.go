@@ -18,9 +18,9 @@ const maxWaiters = 10_000
 // the replica's actor costs two messages and a timer per partition and response. A waiter is only a list element, and needs no
 // removal. The zero value is ready, and it is safe for concurrent use.
 type Bell struct {
-	mu        sync.Mutex
+	mu      sync.Mutex
 	waiters []waiter
-	resting   []*Resting
+	resting []*Resting
 }
 
 // waiter is a delayed fetch at one partition.

@@ -101,10 +101,10 @@ func listOf(join []string) ([]string, error) {
 
 // joiner is a new node that looks for its cluster.
 type joiner struct {
-	o             Options
-	c             *contact
+	o      Options
+	c      *contact
 	server *link.Porch
-	met           int // see Standing
+	met    int // see Standing
 
 	reason, before, logged string
 }
