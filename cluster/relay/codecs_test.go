@@ -22,7 +22,7 @@ func at() time.Time { return noon }
 // messages are one of each that has a codec of its own, with everything in it.
 func messages() []any {
 	who := broker.Who{ClientID: "c", Remote: "10.0.0.1:1"}
-	refusal := fault.New(fault.NotLeader, "replica 2 does not lead").WithHint("retry")
+	itemError := fault.New(fault.NotLeader, "replica 2 does not lead").WithHint("retry")
 	frame := append(make([]byte, broker.FrameRoom), "records"...)
 	get := query.Get{
 		Target: query.Target{App: "a", Store: "s", Kind: plan.StoreWindow, KeyFormat: "string", ValueFormat: "json"},
@@ -38,7 +38,7 @@ func messages() []any {
 			{}, {Batches: [][]byte{[]byte("one")}, Aborted: []record.Aborted{{Producer: 7, First: 1, Last: 1 << 40}, {First: 2, Last: 3}}},
 		}},
 		broker.Produced{Base: 1 << 40, LogStart: 7, AppendTimeMs: -1},
-		broker.Produced{Base: -1, LogStart: -1, AppendTimeMs: -1, Err: refusal, Records: []broker.BadRecord{{Index: 4, Message: "no key"}}},
+		broker.Produced{Base: -1, LogStart: -1, AppendTimeMs: -1, Err: itemError, Records: []broker.BadRecord{{Index: 4, Message: "no key"}}},
 		fetch{call{2, 1 << 63}, broker.Fetch{
 			Who: who, MinBytes: 1, MaxBytes: 1 << 20, Deadline: noon.Add(-time.Second), ReadCommitted: true,
 			Partitions: []broker.FetchPartition{
@@ -47,14 +47,14 @@ func messages() []any {
 		}},
 		broker.Fetched{Partitions: []broker.FetchedPartition{
 			{HighWatermark: 10, LastStable: 9, LogStart: 1, Batches: [][]byte{[]byte("one"), []byte("two!")}},
-			{HighWatermark: -1, LastStable: -1, LogStart: -1, Err: refusal},
+			{HighWatermark: -1, LastStable: -1, LogStart: -1, Err: itemError},
 			{Diverging: &broker.EpochEnd{Epoch: 2, End: 5}},
 			{Batches: [][]byte{[]byte("three")}},
 		}},
 		heartbeat{who, "g", noon.Add(time.Minute), group.Heartbeat{Who: group.Identity{ID: "m", Instance: "i"}, Generation: 8}},
 		queryRow{who, get, noon.Add(time.Second)},
 		queryRows{who, []query.Get{get, {Target: get.Target, Row: []byte{}, Owner: []byte("other"), Partition: 3}}, noon},
-		rowAnswers{[]query.Answer{{Got: query.Got{Value: []byte("value"), Found: true}}, {Index: 1, Err: refusal}}},
+		rowAnswers{[]query.Answer{{Got: query.Got{Value: []byte("value"), Found: true}}, {Index: 1, Err: itemError}}},
 		query.Got{Value: []byte("value"), Found: true, Partition: 2, Window: time.Hour},
 		query.Got{Partition: 1},
 	}...)
@@ -78,8 +78,8 @@ func codecOf(t testing.TB, m any) (actors.Codec, []byte) {
 	return actors.Codec{}, nil
 }
 
-// Goal: the messages that members exchange often arrive as they were, and what is cut short is refused. Method: one of each,
-// whole and at every shorter length.
+// Goal: the messages that nodes exchange often arrive as they were, and what is cut short is rejected. Method: one of each, whole
+// and at every shorter length.
 func TestCodecs(t *testing.T) {
 	for _, m := range messages() {
 		c, b := codecOf(t, m)
@@ -110,8 +110,8 @@ func TestCodecs(t *testing.T) {
 	}
 }
 
-// Goal: records are copied once on each side. Method: the allocations for a large produce and a large answer, and
-// whose memory the records are in after reading them.
+// Goal: records are copied once on each side. Method: the allocations for a large produce and a large response, and whose memory
+// the records are in after reading them.
 func TestCopies(t *testing.T) {
 	const size = 1 << 20
 	for _, m := range []any{
@@ -144,7 +144,7 @@ func TestCopies(t *testing.T) {
 	}
 }
 
-// Goal: no bytes of another member bring this one down. Method: messages as they are made here, changed by the fuzzer, to the
+// Goal: no bytes of another node bring this one down. Method: messages as they are made here, changed by the fuzzer, to the
 // codecs with an encoding of their own and to those of plain structs.
 func FuzzDecode(f *testing.F) {
 	codecs := Codecs(at)

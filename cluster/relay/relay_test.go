@@ -13,11 +13,11 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: questions about several partitions go to those who lead, and their answers come back in order. Method: partitions that
-// three members lead, and one that does not exist; then one moves while it is asked for, and has no leader at last.
+// Goal: requests about several partitions go to those who lead, and their responses come back in order. Method: partitions that
+// three nodes lead, and one that does not exist; then one moves while it is asked for, and has no leader at last.
 func TestErrand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, Options{}, on(1), on(2), on(3), on(1, 2, 3), on(2))
+		w := newTestCluster(t, Options{}, on(1), on(2), on(3), on(1, 2, 3), on(2))
 		q := make([]broker.OffsetQuery, 6)
 		for i := range q {
 			q[i] = broker.OffsetQuery{Topic: "t", Partition: record.Partition(5 - i)}
@@ -47,8 +47,8 @@ func TestErrand(t *testing.T) {
 	})
 }
 
-// wait is a Fetch of all partitions by member 1, on its way.
-func (w *town) wait(most int) (cancel func(), answer func() (text string, took time.Duration)) {
+// wait is a Fetch of all partitions by node 1, on its way.
+func (w *testCluster) wait(most int) (cancel func(), response func() (text string, took time.Duration)) {
 	f := broker.Fetch{MinBytes: 1, MaxBytes: most, Deadline: time.Now().Add(10 * time.Second)}
 	for p := range w.topic.Partitions {
 		f.Partitions = append(f.Partitions, broker.FetchPartition{Topic: "t", Partition: record.Partition(p), MaxBytes: most})
@@ -68,42 +68,41 @@ func (w *town) wait(most int) (cancel func(), answer func() (text string, took t
 	}
 }
 
-// Goal: a Fetch that waits at several members ends with the first news, when the client goes, when its time is up, or when a
-// leader moves to where there is news; and a member that does not answer holds nobody up. Method: each of these, by the time
-// that it took.
+// Goal: a Fetch that waits at several nodes ends with the first news, when the client goes, when its time is up, or when a leader
+// moves to where there is news; and a node that does not answer holds nobody up. Method: each of these, by the time that it took.
 func TestFetch(t *testing.T) {
 	for name, test := range map[string]struct {
 		most int
-		do   func(w *town, cancel func())
+		do   func(w *testCluster, cancel func())
 		want string
 		took time.Duration
 	}{
-		"at its deadline":      {99, func(*town, func()) {}, "[] [] []", 10 * time.Second},
-		"with news":            {99, func(w *town, _ func()) { w.members[3].fake.put(2, "c") }, "[] [] [c]", time.Second},
-		"when the client goes": {99, func(_ *town, cancel func()) { cancel() }, "[] [] []", time.Second},
-		"without who is slow": {99, func(w *town, _ func()) {
+		"at its deadline":      {99, func(*testCluster, func()) {}, "[] [] []", 10 * time.Second},
+		"with news":            {99, func(w *testCluster, _ func()) { w.members[3].fake.serve(2, "c") }, "[] [] [c]", time.Second},
+		"when the client goes": {99, func(_ *testCluster, cancel func()) { cancel() }, "[] [] []", time.Second},
+		"without who is slow": {99, func(w *testCluster, _ func()) {
 			w.net.Set(2, 1, mem.Faults{Delay: time.Hour})
-			w.members[3].fake.put(2, "c")
+			w.members[3].fake.serve(2, "c")
 		}, "[] request timed out [c]", 2 * time.Second},
-		"without who is cut off": {99, func(w *town, _ func()) {
+		"without who is cut off": {99, func(w *testCluster, _ func()) {
 			w.net.Set(2, 1, mem.Faults{Cut: true})
-			time.AfterFunc(time.Second, func() { w.members[3].fake.put(2, "c") })
+			time.AfterFunc(time.Second, func() { w.members[3].fake.serve(2, "c") })
 		}, "[] member unreachable [c]", 2 * time.Second},
-		"where the leader is now": {99, func(w *town, _ func()) {
-			w.members[2].fake.put(2, "new")
+		"where the leader is now": {99, func(w *testCluster, _ func()) {
+			w.members[2].fake.serve(2, "new")
 			w.move(2, 2)
-			w.members[3].fake.put(0, "") // wakes who waits there
+			w.members[3].fake.serve(0, "") // wakes who waits there
 		}, "[] [] [new]", time.Second},
-		"within its limit": {3, func(w *town, _ func()) {
-			w.members[1].fake.put(0, "aaaa")
+		"within its limit": {3, func(w *testCluster, _ func()) {
+			w.members[1].fake.serve(0, "aaaa")
 		}, "[aaaa] [] []", time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newTown(t, Options{}, on(1), on(2), on(3))
-				cancel, answer := w.wait(test.most)
+				w := newTestCluster(t, Options{}, on(1), on(2), on(3))
+				cancel, response := w.wait(test.most)
 				time.AfterFunc(time.Second, func() { test.do(w, cancel) })
-				if got, took := answer(); got != test.want || took != test.took {
+				if got, took := response(); got != test.want || took != test.took {
 					t.Errorf("got %s after %s, want %s after %s", got, took, test.want, test.took)
 				}
 			})
@@ -111,27 +110,27 @@ func TestFetch(t *testing.T) {
 	}
 }
 
-// Goal: what a replica of this member has is read here, though others lead, and what it does not have comes from them. Method:
-// two partitions that member 2 leads, of which member 1 has one.
+// Goal: what a replica of this node has is read here, though others lead, and what it does not have comes from them. Method: two
+// partitions that node 2 leads, of which node 1 has one.
 func TestFetchNear(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, Options{}, on(2, 1), on(2, 1))
-		w.members[1].fake.put(0, "here")
-		w.members[2].fake.put(0, "there")
-		w.members[2].fake.put(1, "far")
-		if _, answer := w.wait(99); true {
-			if got, took := answer(); got != "[here] [far]" || took != 0 {
+		w := newTestCluster(t, Options{}, on(2, 1), on(2, 1))
+		w.members[1].fake.serve(0, "here")
+		w.members[2].fake.serve(0, "there")
+		w.members[2].fake.serve(1, "far")
+		if _, response := w.wait(99); true {
+			if got, took := response(); got != "[here] [far]" || took != 0 {
 				t.Errorf("got %s after %s", got, took)
 			}
 		}
 	})
 }
 
-// Goal: what goes to other members has limits, and its room comes back. Method: appends of four bytes with room for six, the
-// second before the first is answered.
+// Goal: what goes to other nodes has limits, and its room comes back. Method: appends of four bytes with room for six, the second
+// before the first is answered.
 func TestLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, Options{MaxBytes: broker.FrameRoom + 6, MaxQuestions: 2}, on(1), on(2))
+		w := newTestCluster(t, Options{MaxBytes: broker.FrameRoom + 6, MaxRequests: 2}, on(1), on(2))
 		produce := func(p record.Partition, text string) chan error {
 			done := make(chan error, 1)
 			frame := append(make([]byte, broker.FrameRoom), text...)
@@ -159,11 +158,11 @@ func TestLimits(t *testing.T) {
 	})
 }
 
-// Goal: who writes through a member hears soon that the leader has changed, though the old one is frozen and its connection
-// stays; as long as nobody else leads, it waits. Method: a leader that does not answer, and another one two seconds later.
+// Goal: who writes through a node hears soon that the leader has changed, though the old one is frozen and its connection stays;
+// as long as nobody else leads, it waits. Method: a leader that does not answer, and another one two seconds later.
 func TestFrozenLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, Options{}, on(2, 3, 1))
+		w := newTestCluster(t, Options{}, on(2, 3, 1))
 		w.members[2].fake.frozen.Store(true)
 		var begun = time.Now()
 		answered := make(chan broker.Produced, 1)
@@ -185,18 +184,18 @@ func TestFrozenLeader(t *testing.T) {
 	})
 }
 
-// Goal: the leader hears of the transaction that a batch belongs to. Method: a produce at another member, and what arrives.
+// Goal: the leader hears of the transaction that a batch belongs to. Method: a produce at another node, and what arrives.
 func TestProduceWithin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, Options{}, on(2))
+		w := newTestCluster(t, Options{}, on(2))
 		p := broker.Produce{
 			Topic: "t", Frame: append(make([]byte, broker.FrameRoom), "batch"...), TransactionalID: "txn:", Deadline: time.Now().Add(time.Second),
 		}
 		produced := make(chan error, 1)
 		w.members[1].Produce(p, func(a broker.Produced) { produced <- a.Err })
 		err := <-produced
-		_, answer := w.wait(100)
-		if got, _ := answer(); err != nil || got != "[txn:batch]" {
+		_, response := w.wait(100)
+		if got, _ := response(); err != nil || got != "[txn:batch]" {
 			t.Errorf("%s, %v", got, err)
 		}
 	})

@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// node is the liveness of one process of a host. It outlives restarts of the replica.
+// node is the failure detector of one process of a host. It outlives restarts of the replica.
 type node struct {
 	h        *host
 	monitor  *liveness.Monitor
@@ -31,7 +31,8 @@ func (h *host) startNode() {
 // after schedules run in this process. Heartbeats never end, so they do not count as steps.
 func (n *node) after(d time.Duration, run func()) {
 	n.h.c.after(d, func() {
-		if n.h.c.steps--; n.h.up && n.h.node == n {
+		n.h.c.steps--
+		if n.h.up && n.h.node == n {
 			run()
 		}
 	})
@@ -66,7 +67,7 @@ func (n *node) step(in liveness.Input) {
 	}
 }
 
-// tell leaves an input in the mailbox of the replica's present life.
+// tell puts an input into the mailbox of the replica's current incarnation.
 func (n *node) tell(in partition.Input) {
 	n.h.live(n.h.c.between(0, time.Millisecond), func() { n.h.step(in) })
 }
@@ -86,7 +87,7 @@ func (n *node) send(beat liveness.Heartbeat) {
 	}
 }
 
-// showView replaces the view of the replica, and has the node tell others what has ended with the one before.
+// showView replaces the view of the replica, and has the node notify its peers of what ended with the previous view.
 func (h *host) showView(v *segment.View) {
 	if e, ok := liveness.EndedBetween(record.TopicPartition{}, h.view, v); ok && h.c.o.Break != HideEnd {
 		h.node.step(e)
@@ -129,7 +130,8 @@ func (c *Cluster) checkRest() {
 	c.runUntil(5*time.Second, nil)
 	messages, ticks := c.reached["message"], c.reached["tick"]
 	c.runUntil(5*time.Second, nil)
-	if messages, ticks = c.reached["message"]-messages, c.reached["tick"]-ticks; messages+ticks > 0 {
+	messages, ticks = c.reached["message"]-messages, c.reached["tick"]-ticks
+	if messages+ticks > 0 {
 		c.history.fail("P14", "%d messages and %d ticks in five idle seconds: %s", messages, ticks, c.state())
 	}
 	c.reached["rested"]++

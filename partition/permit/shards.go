@@ -53,14 +53,15 @@ func putIn[K comparable, V any](s *shards[K, V], shared shards[K, V], at uint8, 
 	} else {
 		values[k] = v
 	}
-	if s.count += len(values); s.count == 0 {
+	s.count += len(values)
+	if s.count == 0 {
 		s.all = nil
 	} else if len(values) == 0 {
 		s.all[at] = nil
 	}
 }
 
-// valuesIn goes over all of them, in no order.
+// valuesIn iterates over all values, in no order.
 func valuesIn[K comparable, V any](s shards[K, V]) iter.Seq[*V] {
 	return func(yield func(*V) bool) {
 		if s.all == nil {

@@ -142,8 +142,8 @@ func TestAckNone(t *testing.T) {
 	equal(t, "rows", len(r.Changes())+len(r.Erase()), 0)
 }
 
-// Goal: an ack of what this life has not delivered counts only where an earlier life may have. Method: the same acks go to a
-// new queue, a restored one, and one that was reset.
+// Goal: an ack of what this incarnation has not delivered counts only where an earlier incarnation may have. Method: the same
+// acks go to a new queue, a restored one, and one that was reset.
 func TestAckOfAnEarlierLife(t *testing.T) {
 	r := newRig(t, Config{}, recordsOf(4))
 	r.says(Ack, 2)
@@ -185,7 +185,7 @@ func TestHolds(t *testing.T) {
 
 	r.now = r.NextTick(r.now)
 	r.Tick(r.now)
-	for _, pause := range []time.Duration{firstPause, 2 * firstPause} {
+	for _, pause := range []time.Duration{deadLetterBackoff.Min, 2 * deadLetterBackoff.Min} {
 		equal(t, "letters", fmt.Sprint(r.DeadLetters(r.now, 9), r.DeadLetters(r.now, 9)), "[{1 1 too many deliveries}] []")
 		r.Copied(r.now, nil, errors.New("no room"))
 		holds(HeldDeadLetter)
@@ -258,7 +258,7 @@ func TestCut(t *testing.T) {
 	r.takes(9, "2×1")
 }
 
-// Goal: wrong names and settings are refused, and equal ones known. Method: tables.
+// Goal: wrong names and settings are rejected, and equal ones known. Method: tables.
 func TestChecks(t *testing.T) {
 	for _, name := range []string{"", "a b", "a.b", "*", ">", "a/b", `a\b`, "a\n", strings.Repeat("a", MaxNameBytes+1)} {
 		equal(t, name, fault.CodeOf(CheckName(name)), fault.InvalidConfig)

@@ -3,13 +3,15 @@ package stream
 import (
 	"container/heap"
 	"time"
+
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 // timer is something that happens at a time. Its zero value is not set.
 type timer struct {
 	at    time.Time
 	place int // in the heap, from 1
-	ring  func()
+	fire  func()
 }
 
 // timers holds those that are set, so that the stream needs one alarm however many queues it has.
@@ -33,10 +35,10 @@ func (h *timers) set(t *timer, at time.Time) {
 
 func (h *timers) stop(t *timer) { h.set(t, time.Time{}) }
 
-// ring takes out and rings all whose time has come.
-func (h *timers) ring(now time.Time) {
+// fire removes and runs all timers that are due.
+func (h *timers) fire(now time.Time) {
 	for len(*h) > 0 && !(*h)[0].at.After(now) {
-		heap.Pop(h).(*timer).ring()
+		heap.Pop(h).(*timer).fire()
 	}
 }
 
@@ -85,18 +87,15 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// retry spaces the tries of something that fails.
+// retry is the backoff state of a failing operation.
 type retry struct {
-	pause time.Duration
+	delay time.Duration
 	at    time.Time // not before
 }
 
-const (
-	firstPause = 20 * time.Millisecond
-	lastPause  = 2 * time.Second
-)
+var retryBackoff = backoff.Policy{Min: 20 * time.Millisecond, Max: 2 * time.Second}
 
 func (r *retry) failed(now time.Time) {
-	r.pause = min(max(2*r.pause, firstPause), lastPause)
-	r.at = now.Add(r.pause)
+	r.delay = retryBackoff.Next(r.delay)
+	r.at = now.Add(r.delay)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// wires carries letters between systems. A member without one is dead.
+// wires carries messages between systems. A node without one is dead.
 type wires struct {
 	from    record.MemberID
 	systems map[record.MemberID]*actors.System
@@ -29,7 +29,7 @@ func (w wires) PostBulk(to record.MemberID, letter []byte) error {
 	return fault.New(fault.Unreachable, "member %d is not connected", to)
 }
 
-// Goal: each member has its own answer, whatever is wrong with the others. Method: one of each kind of member, in fake time.
+// Goal: each node has its own response, whatever is wrong with the others. Method: one of each kind of node, in fake time.
 func TestAskAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const here, slow, fine, refusing, panicking, verbose, without, older, away, dead = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10
@@ -54,7 +54,7 @@ func TestAskAll(t *testing.T) {
 		echo := func(_ context.Context, b []byte) ([]byte, error) { return fmt.Appendf(nil, "%s!", b), nil }
 		for id, r := range map[record.MemberID]Reporter{
 			here: echo, fine: echo,
-			slow:      func(ctx context.Context, _ []byte) ([]byte, error) { <-desks[slow].life.Done(); return nil, ctx.Err() },
+			slow:      func(ctx context.Context, _ []byte) ([]byte, error) { <-desks[slow].ctx.Done(); return nil, ctx.Err() },
 			refusing:  func(context.Context, []byte) ([]byte, error) { return nil, fault.New(fault.InvalidRequest, "no") },
 			panicking: func(context.Context, []byte) ([]byte, error) { panic("bug") },
 			verbose:   func(context.Context, []byte) ([]byte, error) { return make([]byte, MaxReportBytes+1), nil },

@@ -21,11 +21,12 @@ func text(b Report) []byte {
 }
 
 func linesOf(b *Store) []logbuffer.Line {
-	return b.book.Read(logbuffer.Query{Own: true, Apps: true, Connectors: true, Level: slog.LevelDebug - 4, Lines: 1e6, Bytes: 1e9}, noon).Lines
+	all := logbuffer.Query{Own: true, Apps: true, Connectors: true, Level: slog.LevelDebug - 4, Lines: 1e6, Bytes: 1e9}
+	return b.logs.Read(all, noon).Lines
 }
 
-// Goal: a copy is known while it tells, once, and speaks for its own application only. Method: its life, with a bulletin that
-// comes twice and a move of its group.
+// Goal: a copy is known while it tells, once, and speaks for its own application only. Method: its life, with a report that comes
+// twice and a move of its group.
 func TestLifeOfACopy(t *testing.T) {
 	old, b := NewStore(logbuffer.New()), NewStore(logbuffer.New())
 	first := Report{Instance: 7, StartedMs: 1, Number: 1, Figures: Figures{Late: 1}, Lines: []logbuffer.Line{
@@ -59,15 +60,15 @@ func TestLifeOfACopy(t *testing.T) {
 	}
 }
 
-// Goal: a board is bounded, and one job cannot fill it. Method: too many copies, each with too many operators.
+// Goal: a Store is bounded, and one job cannot fill it. Method: too many copies, each with too many operators.
 func TestLimits(t *testing.T) {
 	b, in := NewStore(logbuffer.New()), Report{Number: 1}
 	for n := range maxOperators + 1 {
 		in.Figures.Operators = append(in.Figures.Operators, app.Operator{Node: fmt.Sprint(n)})
 	}
-	for n := range maxCopiesOfOne + 1 {
+	for n := range maxInstancesOfApp + 1 {
 		in.Instance = record.MemberID(n)
-		if err := b.Take("shop", text(in), noon); (err != nil) != (n == maxCopiesOfOne) {
+		if err := b.Take("shop", text(in), noon); (err != nil) != (n == maxInstancesOfApp) {
 			t.Fatalf("copy %d: %v", n, err)
 		}
 	}
@@ -86,8 +87,8 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// Goal: what jobs say fits into the report of a member, and no job takes the room of another. Method: jobs with many copies, whose
-// names are dear in JSON, and a modest one behind the first.
+// Goal: what jobs say fits into the report of a node, and no job takes the room of another. Method: jobs with many copies, whose
+// names are dear in JSON, and a modest one after the first.
 func TestJobsShareTheRoom(t *testing.T) {
 	b, in := NewStore(logbuffer.New()), Report{Number: 1}
 	for n := range maxOperators {
@@ -117,7 +118,7 @@ func TestJobsShareTheRoom(t *testing.T) {
 	}
 }
 
-// Goal: whatever a sender says stays within its application and the limits. Method: any bytes as a bulletin.
+// Goal: whatever a sender says stays within its application and the limits. Method: any bytes as a report.
 func FuzzTake(f *testing.F) {
 	f.Add([]byte(`{"instance":1,"figures":{"tasks":{"running":1,"x":2},"inputs":[{"topic":"a"},{"topic":"a"}]},` +
 		`"lines":[{"level":"ERROR+99","app":"b","attrs":{"k":"v"}},{}]}`))

@@ -29,7 +29,7 @@ const (
 	chunkOffsets = 8 * blockOffsets
 )
 
-// head is the row that makes a checkpoint count.
+// head is the row that makes a checkpoint valid.
 type head struct {
 	through, first record.Offset
 	keep           record.Offset // a rebuild needs nothing of the log before it
@@ -98,7 +98,8 @@ func (c *chunk) next(at int, set bool) int {
 		if !set {
 			w = ^w
 		}
-		if w >>= at & 63; w != 0 {
+		w >>= at & 63
+		if w != 0 {
 			return at + bits.TrailingZeros64(w)
 		}
 	}
