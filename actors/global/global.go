@@ -1,9 +1,7 @@
 package global
 
 import (
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
@@ -28,29 +26,31 @@ type (
 	Halt struct{}
 )
 
-// Kind makes the kind. Steps run on the system's pool, and take no worker from the tasks that wait for the table. A keeper that
-// the system stops leaves its rows to be closed with all others.
+// Kind makes the kind. Steps run on the system's pool, and take no worker from the tasks that wait for the table.
 func Kind() actors.Kind {
-	return actors.Kind{Name: KindName, New: func(actors.Identity) actors.Actor { return &shell{} }}
+	return actors.Kind{Name: KindName, New: func(actors.Identity) actors.Actor {
+		s := &shell{}
+		s.stepper = actors.NewStepper(actors.Steps[task.Input, task.GlobalEffects]{
+			Receive: s.receive, Apply: s.apply, Discard: task.Discard, Step: s.step, Close: s.closeCore,
+			OnPanic:   func(reason any, _ []byte) error { return fmt.Errorf("keeper of a global table panicked: %v", reason) },
+			MaxInputs: 1, // the next fetch of one partition overlaps the step of another
+		})
+		return s.stepper
+	}}
 }
 
 // shell is the life of a keeper.
 type shell struct {
 	k          Keep
 	asker      actors.Asker
+	stepper    *actors.Stepper[task.Input, task.GlobalEffects] // the core bounds its requests, and so the queue
 	core       *task.Global
-	queue      []task.Input // the core bounds its requests
 	alarm      actors.Alarm
 	partitions int
-	busy       bool // a job works on the core
 	halted     bool
 }
 
-// closed is the end of the last job; that of the others is task.GlobalEffects.
-type closed struct{ err error }
-
-// Receive implements actors.Actor.
-func (s *shell) Receive(c actors.Context, m any) {
+func (s *shell) receive(c actors.Context, m any) {
 	switch m := m.(type) {
 	case actors.Started:
 	case Keep:
@@ -60,25 +60,15 @@ func (s *shell) Receive(c actors.Context, m any) {
 		s.look()
 	case task.Tick:
 		s.alarm.Rang()
-		s.queue = append(s.queue, m)
+		s.stepper.Push(m)
 	case task.Input:
-		s.queue = append(s.queue, m)
+		s.stepper.Push(m)
 	case Halt:
 		s.halted = true
-	case task.GlobalEffects:
-		s.carry(c, m)
-	case closed:
-		c.ReplyTo(s.asker, m.err)
-		c.Stop(nil)
-	case actors.Stopping:
-		for _, in := range s.queue {
-			task.Discard(in)
-		}
-		return
+		s.stepper.Close()
 	default:
 		c.Unknown(m)
 	}
-	s.run(c)
 }
 
 // look tells the core of another number of partitions.
@@ -87,43 +77,31 @@ func (s *shell) look() {
 		return
 	}
 	if is := s.k.Partitions(); is != s.partitions {
-		s.partitions, s.queue = is, append(s.queue, task.Described{Partitions: is})
+		s.partitions = is
+		s.stepper.Push(task.Described{Partitions: is})
 	}
 }
 
-// run begins the next job, unless one is under way.
-func (s *shell) run(c actors.Context) {
-	if s.busy || len(s.queue) == 0 && !s.halted {
-		return
-	}
-	core, now := s.core, c.Now()
-	if s.busy = true; s.halted {
-		c.Go(func() any { return closed{core.Close()} })
-		return
-	}
-	in := s.queue[0]
-	s.queue = slices.Delete(s.queue, 0, 1)
-	c.Go(func() any { return step(core, now, in) })
+func (s *shell) step(now time.Time, inputs []task.Input, e *task.GlobalEffects) (err error) {
+	*e, err = s.core.Step(now, inputs[0])
+	return err
 }
 
-func step(core *task.Global, now time.Time, in task.Input) (end any) {
-	defer func() {
-		if r := recover(); r != nil { // else nobody could open these rows again
-			end = closed{errors.Join(fmt.Errorf("keeper of a global table panicked: %v", r), core.Close())}
-		}
-	}()
-	e, err := core.Step(now, in)
-	if err != nil {
-		return closed{errors.Join(err, core.Close())}
+func (s *shell) apply(c actors.Context, e task.GlobalEffects, err error) {
+	switch {
+	case s.stepper.Closed():
+		c.ReplyTo(s.asker, err)
+		c.Stop(nil)
+	case !s.halted:
+		post := c.Post()
+		e.Carry(s.k.Ports, s.k.Config.App, func(in task.Input) { post(in) })
+		s.alarm.Set(c, e.Wake, task.Tick{})
 	}
-	return e
 }
 
-func (s *shell) carry(c actors.Context, e task.GlobalEffects) {
-	if s.busy = false; s.halted {
-		return
+func (s *shell) closeCore() error {
+	if s.core == nil {
+		return nil
 	}
-	post := c.Post()
-	e.Carry(s.k.Ports, s.k.Config.App, func(in task.Input) { post(in) })
-	s.alarm.Set(c, e.Wake, task.Tick{})
+	return s.core.Close()
 }

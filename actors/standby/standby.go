@@ -1,9 +1,7 @@
 package standby
 
 import (
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
@@ -27,111 +25,91 @@ type Ports struct {
 }
 
 // Kind makes the kind. open is asked once a life; it must not block. submit runs a job that may wait for the disk. Whoever
-// hosts a standby begins its next life. One that the system stops leaves its rows to be closed with all others.
+// hosts a standby begins its next life.
 func Kind(open func(actors.Identity) Ports, submit func(job func()) error) actors.Kind {
-	return actors.Kind{Name: KindName, New: func(id actors.Identity) actors.Actor { return &shell{p: open(id), submit: submit} }}
+	return actors.Kind{Name: KindName, New: func(id actors.Identity) actors.Actor {
+		s := &shell{p: open(id)}
+		s.stepper = actors.NewStepper(actors.Steps[task.Input, task.Effects]{
+			Receive: s.receive, Apply: s.apply, Discard: task.Discard, Step: s.step, Close: s.closeCore, Submit: submit,
+			OnPanic:   func(reason any, _ []byte) error { return fmt.Errorf("standby panicked: %v", reason) },
+			MaxInputs: 1, // the next fetch of one changelog overlaps the step of another
+		})
+		return s.stepper
+	}}
 }
 
-// shell is one life of a standby.
+// shell is one incarnation of a standby.
 type shell struct {
 	p        Ports
-	submit   func(job func()) error
-	core     *task.Standby
-	queue    []task.Input
+	stepper  *actors.Stepper[task.Input, task.Effects]
+	core     *task.Standby // nil before Started and after the handover
 	alarm    actors.Alarm
-	busy     bool // a job works on the core
 	halted   bool
 	caughtUp bool
 }
 
-// The ends of jobs.
-type (
-	stepped struct {
-		effects  task.Effects
-		caughtUp bool
-	}
-	closed struct{ err error }
-)
-
-// Receive implements actors.Actor.
-func (s *shell) Receive(c actors.Context, m any) {
+func (s *shell) receive(c actors.Context, m any) {
 	switch m := m.(type) {
 	case actors.Started:
-		var err error
-		if s.core, err = task.NewStandby(s.p.Config); err != nil {
-			c.Stop(err)
-			return
-		}
-		s.queue = append(s.queue, task.Open{})
+		s.start(c)
 	case task.Tick:
 		s.alarm.Rang()
-		s.queue = append(s.queue, m)
+		s.stepper.Push(m)
 	case task.Input:
-		s.queue = append(s.queue, m)
+		s.stepper.Push(m)
 	case Halt:
-		s.halted = true
-	case stepped:
-		s.carry(c, m)
-	case closed:
-		c.Stop(m.err)
-	case actors.Stopping:
-		s.release()
-		return
+		s.halt(c)
 	default:
 		c.Unknown(m)
 	}
-	s.run(c)
 }
 
-// run begins the next job, unless one is under way.
-func (s *shell) run(c actors.Context) {
-	if s.busy || len(s.queue) == 0 && !s.halted {
+func (s *shell) start(c actors.Context) {
+	var err error
+	if s.core, err = task.NewStandby(s.p.Config); err != nil {
+		c.Stop(err)
 		return
 	}
-	if s.busy = true; s.halted {
-		s.p.Leaves(s.core.HandOver())
-		c.Stop(nil)
-		return
-	}
-	core, now, post, in := s.core, c.Now(), c.Post(), s.queue[0]
-	s.queue = slices.Delete(s.queue, 0, 1)
-	if err := s.submit(func() { post(step(core, now, in)) }); err != nil {
-		c.Go(func() any { return shut(core, err) })
-	}
+	s.stepper.Push(task.Open{})
 }
 
-func step(core *task.Standby, now time.Time, in task.Input) (end any) {
-	defer func() {
-		if r := recover(); r != nil { // else the task would wait for these rows for ever
-			end = shut(core, fmt.Errorf("standby panicked: %v", r))
-		}
-	}()
-	e, err := core.Step(now, in)
+// halt hands the state stores over and stops. While a job is running, it leaves that to apply.
+func (s *shell) halt(c actors.Context) {
+	s.halted = true
+	if s.stepper.Busy() {
+		return
+	}
+	s.p.Leaves(s.core.HandOver())
+	s.core = nil
+	c.Stop(nil)
+}
+
+func (s *shell) step(now time.Time, inputs []task.Input, e *task.Effects) (err error) {
+	*e, err = s.core.Step(now, inputs[0])
+	return err
+}
+
+func (s *shell) apply(c actors.Context, e task.Effects, err error) {
 	if err != nil {
-		return shut(core, err)
+		c.Stop(err)
+		return
 	}
-	return stepped{e, core.CaughtUp()}
-}
-
-func shut(core *task.Standby, why error) closed { return closed{errors.Join(why, core.Close())} }
-
-func (s *shell) carry(c actors.Context, m stepped) {
-	if s.busy = false; s.halted {
+	if s.halted {
+		s.halt(c)
 		return
 	}
 	post := c.Post()
-	task.Carry(s.p.Ports, s.p.Config.ID, m.effects, func(in task.Input) { post(in) })
-	s.alarm.Set(c, m.effects.Wake, task.Tick{})
-	if m.caughtUp && !s.caughtUp {
+	task.Carry(s.p.Ports, s.p.Config.ID, e, func(in task.Input) { post(in) })
+	s.alarm.Set(c, e.Wake, task.Tick{})
+	if !s.caughtUp && s.core.CaughtUp() {
 		s.caughtUp = true
 		s.p.CaughtUp()
 	}
 }
 
-func (s *shell) release() {
-	for _, in := range s.queue {
-		if f, ok := in.(task.Fetched); ok && f.Release != nil {
-			f.Release()
-		}
+func (s *shell) closeCore() error {
+	if s.core == nil {
+		return nil
 	}
+	return s.core.Close()
 }

@@ -76,6 +76,6 @@ func Kind(ports func(actors.Identity) Ports, submit func(job func()) error, rest
 	return actors.Kind{
 		Name:    KindName,
 		Restart: restart,
-		New:     func(id actors.Identity) actors.Actor { return &shell{p: ports(id), submit: submit} },
+		New:     func(id actors.Identity) actors.Actor { return newShell(ports(id), submit).stepper },
 	}
 }

@@ -1,9 +1,8 @@
 package stream
 
 import (
+	"errors"
 	"fmt"
-	"runtime/debug"
-	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
@@ -25,12 +24,9 @@ const (
 // shell is one life of a stream.
 type shell struct {
 	p        Ports
-	submit   func(job func()) error
+	stepper  *actors.Stepper[stream.Input, stream.Effects]
 	core     *stream.Core
-	settings stream.Settings // that the core has, or gets with the inbox
-	inbox    []stream.Input
-	running  bool // a job works on the core
-	owner    atomic.Uint32
+	settings stream.Settings // that the core has, or gets with the queued inputs
 	post     func(any)
 
 	lastReq stream.ReqID
@@ -46,37 +42,27 @@ type shell struct {
 	queues int       // what Count was told in all
 }
 
-// Who closes the core when the life ends: a job that is still running, else the shell.
-const (
-	ownedByShell uint32 = iota
-	ownedByJob
-	leftToJob
-)
-
 type asker struct {
 	actors.Asker
 	ticket uint64
 }
 
-// stepped is the end of a job.
-type stepped struct {
-	effects stream.Effects
-	crash   error
-}
-
 // slept says that the stream may have been idle for long enough.
 type slept struct{}
 
-// Receive implements actors.Actor.
-func (s *shell) Receive(c actors.Context, m any) {
-	panics := true
-	defer func() {
-		if panics { // the life gets no Stopping
-			s.end(c)
-		}
-	}()
-	s.receive(c, m)
-	panics = false
+func newShell(p Ports, submit func(job func()) error) *shell {
+	s := &shell{p: p}
+	s.stepper = actors.NewStepper(actors.Steps[stream.Input, stream.Effects]{
+		Receive: s.receive, Apply: s.apply, OnEnd: s.end, Step: s.step, Close: s.closeCore,
+		OnPanic: func(reason any, stack []byte) error { return fmt.Errorf("panic in a step: %v\n%s", reason, stack) },
+		Submit: func(job func()) error {
+			if err := submit(job); err != nil { // the member closes: each stream has one job at most
+				return fault.New(fault.Closing, "no worker for stream %s: %w", p.Name, err)
+			}
+			return nil
+		},
+	})
+	return s
 }
 
 func (s *shell) receive(c actors.Context, m any) {
@@ -86,26 +72,22 @@ func (s *shell) receive(c actors.Context, m any) {
 	case Request:
 		s.request(c, m)
 	case GiveUp:
-		s.giveUp(c, m.Ticket)
+		s.giveUp(m.Ticket)
 	case Reconfigured:
-		s.reconfigure(c)
+		s.configure()
 	case stream.Tick:
 		s.alarm.Rang()
-		s.take(c, m)
+		s.stepper.Push(m)
 	case stream.Fetched:
 		s.configure() // the records may have been written under a limit that was just raised
-		s.take(c, m)
+		s.stepper.Push(m)
 	case stream.Input:
-		s.take(c, m)
-	case stepped:
-		s.finish(c, m)
+		s.stepper.Push(m)
 	case slept:
 		s.naps = false
 		s.rest(c)
 	case Over:
 		c.Stop(nil)
-	case actors.Stopping:
-		s.end(c)
 	default:
 		c.Unknown(m)
 	}
@@ -119,7 +101,7 @@ func (s *shell) start(c actors.Context) {
 	s.post, s.asked, s.settings, s.unfetch = c.Post(), c.Now(), s.p.Settings(), func() {}
 	s.askers, s.tickets = map[stream.ReqID]asker{}, map[uint64]stream.ReqID{}
 	s.core = stream.New(stream.Config{Name: s.p.Name, Topic: s.p.Topic, Settings: s.settings, Cache: s.p.Cache})
-	s.take(c, stream.Tick{})
+	s.stepper.Push(stream.Tick{})
 }
 
 func (s *shell) request(c actors.Context, r Request) {
@@ -130,71 +112,37 @@ func (s *shell) request(c actors.Context, r Request) {
 	if r.Ticket != 0 {
 		s.tickets[r.Ticket] = s.lastReq
 	}
-	s.take(c, stream.Request{Req: s.lastReq, Body: r.Body, Deadline: r.Deadline, View: s.p.View()})
+	s.stepper.Push(stream.Request{Req: s.lastReq, Body: r.Body, Deadline: r.Deadline, View: s.p.View()})
 }
 
-func (s *shell) giveUp(c actors.Context, ticket uint64) {
+func (s *shell) giveUp(ticket uint64) {
 	if req, ok := s.tickets[ticket]; ok {
-		s.take(c, stream.Cancel{Req: req})
+		s.stepper.Push(stream.Cancel{Req: req})
 	}
-}
-
-func (s *shell) reconfigure(c actors.Context) {
-	s.configure()
-	s.run(c)
 }
 
 func (s *shell) configure() {
 	if now := s.p.Settings(); now != s.settings {
 		s.settings = now
-		s.inbox = append(s.inbox, stream.Configure{Settings: now})
+		s.stepper.Push(stream.Configure{Settings: now})
 	}
 }
 
-func (s *shell) take(c actors.Context, in stream.Input) {
-	s.inbox = append(s.inbox, in)
-	s.run(c)
+func (s *shell) step(now time.Time, inputs []stream.Input, e *stream.Effects) error {
+	*e = s.core.Step(now, inputs...)
+	return nil
 }
 
-// run gives all that waits to a job, unless one is running.
-func (s *shell) run(c actors.Context) {
-	if s.running || len(s.inbox) == 0 {
+// apply carries out the effects of a job.
+func (s *shell) apply(c actors.Context, e stream.Effects, err error) {
+	if errors.Is(err, fault.Closing) {
+		c.Stop(err)
 		return
 	}
-	core, inputs, now := s.core, s.inbox, c.Now()
-	s.running, s.inbox = true, nil
-	s.owner.Store(ownedByJob)
-	err := s.submit(func() {
-		done := step(core, now, inputs)
-		if done.crash != nil || !s.owner.CompareAndSwap(ownedByJob, ownedByShell) {
-			core.Close()
-		}
-		s.post(done)
-	})
-	if err != nil { // the member closes: each stream has one job at most
-		s.owner.Store(ownedByShell)
-		c.Stop(fault.New(fault.Closing, "no worker for stream %s: %w", s.p.Name, err))
-	}
-}
-
-func step(core *stream.Core, now time.Time, inputs []stream.Input) (done stepped) {
-	defer func() {
-		if reason := recover(); reason != nil {
-			done.crash = fmt.Errorf("panic in a step: %v\n%s", reason, debug.Stack())
-		}
-	}()
-	return stepped{effects: core.Step(now, inputs...)}
-}
-
-// finish carries out what a job has decided, and starts the next one.
-func (s *shell) finish(c actors.Context, done stepped) {
-	if done.crash != nil {
-		s.end(c) // the life gets no Stopping
-		c.Fail(done.crash)
+	if err != nil {
+		c.Fail(err)
 		return
 	}
-	e := done.effects
-	s.running = false
 	s.count(e.Counts) // whoever gets a reply finds its effect in the metrics
 	if e.Stop == nil {
 		s.act(e, c.Now())
@@ -211,7 +159,6 @@ func (s *shell) finish(c actors.Context, done stepped) {
 	}
 	s.alarm.Set(c, e.Wake, stream.Tick{})
 	s.idle = e.Idle
-	s.run(c)
 	s.rest(c)
 }
 
@@ -255,7 +202,7 @@ func (s *shell) count(n stream.Counts) {
 
 // rest ends the activation where it has been idle for long enough. Whoever asks in this moment is refused, and finds the next.
 func (s *shell) rest(c actors.Context) {
-	if !s.idle || s.running || s.naps {
+	if !s.idle || !s.stepper.Idle() || s.naps {
 		return
 	}
 	if left := s.asked.Add(IdleFor).Sub(c.Now()); left > 0 {
@@ -266,16 +213,17 @@ func (s *shell) rest(c actors.Context) {
 	c.Stop(nil)
 }
 
-// end gives the core up, once. A job that is still running, or has crashed, closes it, else a new one: that may wait for the disk.
-func (s *shell) end(c actors.Context) {
-	core := s.core
-	if core == nil {
-		return
+// end cancels the fetch and removes the stream's queues from the metrics.
+func (s *shell) end() {
+	if s.core != nil {
+		s.count(stream.Counts{Queues: -s.queues})
+		s.unfetch()
 	}
-	s.core = nil
-	s.count(stream.Counts{Queues: -s.queues})
-	s.unfetch()
-	if !s.owner.CompareAndSwap(ownedByJob, leftToJob) {
-		c.Go(func() any { core.Close(); return nil })
+}
+
+func (s *shell) closeCore() error {
+	if s.core != nil {
+		s.core.Close()
 	}
+	return nil
 }

@@ -86,6 +86,7 @@ func (s *shell) end(c actors.Context, err error) {
 		return
 	}
 	s.over = true
+	s.stepper.Halt()
 	if s.calls.crew.Busy() == 0 {
 		c.Stop(err)
 		return

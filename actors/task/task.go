@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"sync/atomic"
 	"time"
 
@@ -70,7 +69,7 @@ func (c *Crash) Unwrap() error { return c.Err }
 func Kind(open func(actors.Identity) Ports, submit func(job func()) error) actors.Kind {
 	return actors.Kind{
 		Name: KindName,
-		New:  func(id actors.Identity) actors.Actor { return &shell{p: open(id), submit: submit} },
+		New:  func(id actors.Identity) actors.Actor { return newShell(open(id), submit).stepper },
 	}
 }
 
@@ -78,27 +77,32 @@ func Kind(open func(actors.Identity) Ports, submit func(job func()) error) actor
 type shell struct {
 	p       Ports
 	submit  func(job func()) error
-	core    atomic.Pointer[task.Core] // nil before the first job
-	queue   []task.Input
-	urgent  []task.Input // go in front of queue
-	hurry   atomic.Bool  // something waits for the job that runs: it is to end behind its record
-	sent    atomic.Bool  // the answer to a Send waits for the job that runs
-	slice   func()       // forgets the end of the slice of the job that runs
-	running bool         // a job works on the core
+	stepper *actors.Stepper[task.Input, []task.Effects]
+	core    *task.Core  // made by the first job
+	hurry   atomic.Bool // something waits for the job that runs: it is to end behind its record
+	sent    atomic.Bool // the answer to a Send waits for the job that runs
+	slice   func()      // forgets the end of the slice of the job that runs
 	over    bool
-	owner   atomic.Uint32
 	revoke  context.CancelFunc // tells user code to give up
 	alarm   actors.Alarm
 	post    func(any)
 	calls   calls
 }
 
-// Who closes the core when the life ends: a job that is still running, else the shell.
-const (
-	ownedByShell uint32 = iota
-	ownedByJob
-	leftToJob
-)
+func newShell(p Ports, submit func(job func()) error) *shell {
+	s := &shell{p: p, submit: submit}
+	s.stepper = actors.NewStepper(actors.Steps[task.Input, []task.Effects]{
+		Receive: s.receive, BeforeJob: s.beforeJob, Apply: s.apply, OnEnd: s.stop, Discard: task.Discard,
+		Step: s.step, OnPanic: s.panicked, Close: s.closeCore,
+		Submit: func(job func()) error {
+			if err := submit(job); err != nil { // the member closes, or far too many tasks wait
+				return fmt.Errorf("run task %s: %w", p.Config.ID, err)
+			}
+			return nil
+		},
+	})
+	return s
+}
 
 // arrived carries an answer of a port.
 type arrived struct{ in task.Input }
@@ -111,42 +115,31 @@ type sliceOver struct{}
 // worker that others wait for, until all that was fetched is done.
 const slice = 100 * time.Millisecond
 
-// stepped is the end of a job.
-type stepped struct {
-	effects []task.Effects
-	err     error // the task is over; *Crash where another life may follow
-}
-
-// Receive implements actors.Actor.
-func (s *shell) Receive(c actors.Context, m any) {
+func (s *shell) receive(c actors.Context, m any) {
 	switch m := m.(type) {
 	case actors.Started:
 		s.start(c)
 	case arrived:
-		s.take(c, m.in)
+		s.take(m.in)
 	case task.Tick:
 		s.alarm.Rang()
-		s.take(c, m)
-	case stepped:
-		s.finish(c, m)
+		s.take(m)
 	case callsEnded:
-		s.run(c)
+		s.takeCalls()
 	case *Crash:
 		s.end(c, m)
 	case callsOver:
 		c.Stop(m.err)
 	case task.Finish:
-		s.take(c, m)
+		s.take(m)
 	case task.Pause:
-		s.interrupt(c, m)
+		s.interrupt(m)
 	case task.Skip:
-		s.interrupt(c, m)
+		s.interrupt(m)
 	case Halt:
-		s.interrupt(c, task.Stop{})
+		s.interrupt(task.Stop{})
 	case sliceOver:
 		s.hurry.Store(true)
-	case actors.Stopping:
-		s.stop()
 	default:
 		c.Unknown(m)
 	}
@@ -160,178 +153,118 @@ func (s *shell) start(c actors.Context) {
 	}
 	s.p.Config.Context, s.revoke = context.WithCancel(base)
 	s.p.Config.Interrupted, s.p.Config.Answered = s.hurry.Load, s.sent.Load
-	s.take(c, task.Open{})
+	s.take(task.Open{})
 }
 
-// take queues an input and starts a job unless one is running.
-func (s *shell) take(c actors.Context, in task.Input) {
-	s.queue = append(s.queue, in)
+// take queues an input.
+func (s *shell) take(in task.Input) {
+	s.stepper.Push(in)
 	if _, ok := in.(task.Sent); ok {
 		s.sent.Store(true)
 	}
-	s.run(c)
 }
 
 // interrupt is take for what does not wait until everything that was fetched is processed: a batch of slow records
 // may take hours. It waits for the record that user code is at.
-func (s *shell) interrupt(c actors.Context, in task.Input) {
-	s.urgent = append(s.urgent, in)
+func (s *shell) interrupt(in task.Input) {
+	s.stepper.PushUrgent(in)
 	s.hurry.Store(true)
-	s.run(c)
 }
 
-func (s *shell) run(c actors.Context) {
-	if s.running || s.over {
-		return
+// takeCalls queues the results of all completed calls as one input. While a job runs they accumulate, until apply takes them.
+func (s *shell) takeCalls() {
+	if !s.stepper.Busy() && s.calls.ended.Load() != nil {
+		s.stepper.Push(s.calls.take())
 	}
-	if s.calls.ended.Load() != nil {
-		s.queue = append(s.queue, s.calls.take())
-	}
-	if len(s.urgent)+len(s.queue) == 0 {
-		return
-	}
-	s.running = true
+}
+
+func (s *shell) beforeJob(c actors.Context) {
 	s.hurry.Store(false)
 	s.sent.Store(false)
-	s.owner.Store(ownedByJob)
-	queue, now, post := append(s.urgent, s.queue...), c.Now(), s.post
-	s.queue, s.urgent = nil, nil
-	err := s.submit(func() {
-		done, core := s.timed(now, queue)
-		s.core.Store(core)
-		if !s.owner.CompareAndSwap(ownedByJob, ownedByShell) {
-			closeCore(core) // the life is over: nobody else will
-			return
-		}
-		post(done)
-	})
-	if err != nil { // the member closes, or far too many tasks wait
-		s.owner.Store(ownedByShell)
-		release(queue)
-		c.Stop(fmt.Errorf("run task %s: %w", s.p.Config.ID, err))
-		return
-	}
 	s.slice = c.After(slice, sliceOver{})
 }
 
-// timed is steps with the stopwatch running.
-func (s *shell) timed(now time.Time, queue []task.Input) (stepped, *task.Core) {
+// step feeds the core with inputs until one fails. The first job of a life makes the core: that calls user code too.
+func (s *shell) step(now time.Time, inputs []task.Input, effects *[]task.Effects) (err error) {
 	if w := s.p.Stopwatch; w != nil {
 		w.Start()
 		defer w.Stop()
 	}
-	return steps(s.core.Load(), s.p.Config, now, queue)
-}
-
-// steps feeds a core with inputs until one fails. The first job of a life makes the core: that calls user code
-// too. A panic of user code ends it like an error, but may be followed by another life.
-func steps(
-	core *task.Core, cfg task.Config, now time.Time, queue []task.Input,
-) (done stepped, made *task.Core) {
-	made = core
 	defer func() {
-		if r := recover(); r != nil {
-			done.err = crash(made, cfg.ID, fmt.Errorf("user code panicked: %v", r), debug.Stack())
-			closeCore(made)
+		for _, in := range inputs {
+			task.Discard(in)
 		}
-		release(queue)
 	}()
-	if made == nil {
-		var err error
-		if made, err = task.New(cfg); err != nil {
-			return stepped{err: err}, nil
+	if s.core == nil {
+		if s.core, err = task.New(s.p.Config); err != nil {
+			return err
 		}
 	}
-	for len(queue) > 0 {
-		in := queue[0]
-		queue = queue[1:]
-		e, err := made.Step(now, in)
+	for len(inputs) > 0 {
+		in := inputs[0]
+		inputs = inputs[1:]
+		e, err := s.core.Step(now, in)
 		if again := (*task.RestartError)(nil); errors.As(err, &again) {
-			err = crash(nil, cfg.ID, err, nil)
+			return &Crash{Task: s.p.Config.ID, Err: err}
 		}
 		if err != nil {
-			done.err = err
-			return done, made
+			return err
 		}
-		done.effects = append(done.effects, e)
+		*effects = append(*effects, e)
 	}
-	return done, made
+	return nil
 }
 
-func crash(core *task.Core, id task.ID, err error, stack []byte) *Crash {
-	c := &Crash{Task: id, Err: err, Stack: stack}
-	if core != nil {
-		c.Topic, c.Partition, c.Offset, _ = core.Record()
+// panicked makes a Crash of a panic of user code: it ends this life like an error, but another may follow.
+func (s *shell) panicked(reason any, stack []byte) error {
+	c := &Crash{Task: s.p.Config.ID, Err: fmt.Errorf("user code panicked: %v", reason), Stack: stack}
+	if s.core != nil {
+		c.Topic, c.Partition, c.Offset, _ = s.core.Record()
 	}
 	return c
 }
 
-// release gives back the bytes of inputs that no Step takes any more.
-func release(queue []task.Input) {
-	for _, in := range queue {
-		if f, ok := in.(task.Fetched); ok && f.Release != nil {
-			f.Release()
-		}
-	}
-}
-
-// finish carries out what a job decided and starts the next one.
-func (s *shell) finish(c actors.Context, m stepped) {
-	s.running = false
+// apply carries out what a job decided.
+func (s *shell) apply(c actors.Context, effects []task.Effects, err error) {
 	s.slice()
 	if s.over { // a call has panicked meanwhile
 		return
 	}
 	stopped := false
-	for _, e := range m.effects {
+	for _, e := range effects {
 		task.Carry(s.p.Ports, s.p.Config.ID, e, func(in task.Input) { s.post(arrived{in}) })
 		for _, call := range e.Call {
 			s.call(call)
 		}
 		stopped = stopped || e.Stopped
 	}
-	switch {
-	case m.err != nil || stopped:
-		s.end(c, m.err)
-	default:
-		if n := len(m.effects); n > 0 {
-			s.alarm.Set(c, m.effects[n-1].Wake, task.Tick{})
-		}
-		s.run(c)
+	if err != nil || stopped {
+		s.end(c, err)
+		return
 	}
+	if n := len(effects); n > 0 {
+		s.alarm.Set(c, effects[n-1].Wake, task.Tick{})
+	}
+	s.takeCalls()
 }
 
-// stop gives the core up. With a job still running it is left to it: its context has ended, so user code that
-// looks at it returns soon. Else a worker closes it, which calls user code and the disk.
+// stop ends the context of user code, so that a job that is still running returns soon.
 func (s *shell) stop() {
 	if s.revoke != nil {
 		s.revoke()
 	}
-	s.over = true
 	s.hurry.Store(true)
-	core := s.core.Load()
-	if !s.owner.CompareAndSwap(ownedByJob, leftToJob) && core != nil {
-		if err := s.submit(func() { closeCore(core) }); err != nil {
-			closeCore(core) // no worker is left to do it
-		}
-	}
 	if !s.calls.waited && s.calls.crew.Busy() > 0 {
 		s.awaitCalls(func() {})
 	}
-	s.release()
-}
-
-func (s *shell) release() {
-	release(s.queue)
-	s.queue = nil
 }
 
 // closeCore ends the processors of a core that did not end by itself. A processor that panics even then is
 // left alone.
-func closeCore(core *task.Core) {
-	if core == nil {
-		return
-	}
+func (s *shell) closeCore() error {
 	defer func() { _ = recover() }()
-	_ = core.Close() // why the task ended is reported already
+	if s.core != nil {
+		_ = s.core.Close() // why the task ended is reported already
+	}
+	return nil
 }

@@ -107,11 +107,12 @@ func (e GlobalEffects) Carry(p Ports, app string, deliver func(Input)) {
 	}
 }
 
-// Discard gives back the bytes of an answer to a Global that no Step takes.
+// Discard releases the fetched bytes of an input that no Step will take.
 func Discard(in Input) {
 	if a, ok := in.(globalAnswer); ok {
-		release(a.Input)
+		in = a.Input
 	}
+	release(in)
 }
 
 // Step takes Described, whenever the number of partitions may have changed, Tick, or what Carry has delivered. It may block on the
