@@ -23,7 +23,7 @@ func (m *Member) openSQL(ctx context.Context) error {
 	}
 	m.reached("starting the queries of SQL")
 	m.sql = statements.New(*m.config.SQL, statements.Ports{
-		Port: m.port(), Guarded: m.guarded(m.port()), Client: m.ownClient(), Querier: m, Registry: m.Schemas(),
+		System: m.system, Port: m.port(), Guarded: m.guarded(m.port()), Client: m.ownClient(), Querier: m, Registry: m.Schemas(),
 		Definitions: m.definitions, Define: m.define, OwnerOf: m.ownerOf, Allows: m.allows, LetIn: m.loginHolds, Note: m.note,
 		CatchUp:       func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		KnowRevisions: func() error { return meta.KnowRevisions(m.table.Load()) },

@@ -8,18 +8,18 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/crashloop"
-	"github.com/millstream-io/millstream/topology/plan"
-
+	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/crashloop"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/state/serde/registered"
 	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/format"
 )
@@ -77,7 +77,8 @@ func (c *Config) Validate() error {
 
 // Ports is the member as an Engine knows it. All are needed.
 type Ports struct {
-	Port     broker.Port // not guarded
+	System   *actors.System // runs the reconciler
+	Port     broker.Port    // not guarded
 	Guarded  broker.Port
 	Client   *client.Client // not guarded
 	Querier  topology.Querier

@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql/format"
 )
 
@@ -31,10 +31,9 @@ type Engine struct {
 	outputs  atomic.Pointer[outputs]
 	sessions *transient.Sessions
 
-	read    atomic.Pointer[catalog]                  // the newest one that was read
-	hosted  atomic.Pointer[map[string]*hosted]       // by application; what the reconciler has published
-	writers atomic.Pointer[map[string][]*plan.Graph] // of these, by the topic that they write
-	stirred chan struct{}                            // has the reconciler look again
+	read     atomic.Pointer[catalog]  // the newest one that was read
+	compiled atomic.Pointer[compiled] // what the reconciler has published
+	active   map[string]*run          // by application; only the reconciler's mailbox uses it
 
 	life context.Context
 	end  context.CancelFunc
@@ -44,14 +43,14 @@ type Engine struct {
 // New makes an engine that runs nothing yet. It needs a Stop.
 func New(c Config, p Ports) *Engine {
 	c.Limits = c.Limits.withDefaults()
-	e := &Engine{config: c, ports: p, formats: format.BuiltIn(), sessions: transient.New(c.Limits.Limits), stirred: make(chan struct{}, 1)}
+	e := &Engine{config: c, ports: p, formats: format.BuiltIn(), sessions: transient.New(c.Limits.Limits), active: map[string]*run{}}
 	if c.Formats != nil {
 		e.formats = maps.Clone(e.formats)
 		maps.Copy(e.formats, c.Formats(p.Registry))
 	}
-	e.hosted.Store(&map[string]*hosted{})
-	e.writers.Store(&map[string][]*plan.Graph{})
+	e.compiled.Store(&compiled{})
 	e.life, e.end = context.WithCancel(context.Background())
+	p.System.Register(actors.Kind{Name: reconcilerKind, New: e.newReconciler, Restart: reconcilerRestarts})
 	return e
 }
 
@@ -63,7 +62,11 @@ func (e *Engine) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	e.runs.Go(e.reconcile)
+	reconciler, err := e.ports.System.Activate(reconcilerKind, reconcilerName, 1)
+	if err != nil {
+		return err
+	}
+	e.runs.Go(func() { e.forwardChanges(reconciler) })
 	e.runs.Go(e.keepHouse)
 	return nil
 }
@@ -72,8 +75,10 @@ func (e *Engine) Start(ctx context.Context) error {
 // has the engine calls it.
 func (e *Engine) Stop() (wait func()) {
 	e.end()
+	stopped := e.ports.System.Stop(reconcilerKind, reconcilerName)
 	return func() {
 		e.sessions.Close()
+		<-stopped // no run starts after this
 		e.runs.Wait()
 	}
 }

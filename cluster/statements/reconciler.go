@@ -2,74 +2,162 @@ package statements
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"reflect"
+	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql"
 )
 
-// The pauses before a query that has ended with an error is run again. One that has lasted for longestRetry begins with the first.
+// The actor kind of the reconciler, and the name of its one activation.
 const (
-	firstRetry   = 250 * time.Millisecond
-	longestRetry = 30 * time.Second
+	reconcilerKind = "sql"
+	reconcilerName = "reconciler"
 )
 
-// hosted is a query as this member has compiled it. Only what is atomic changes.
-type hosted struct {
-	recipe
-	plan     *sql.Plan // nil: it does not compile here
-	failures *failures
-
-	held      atomic.Pointer[string] // the right that its owner lacks
-	suspected atomic.Pointer[string] // why it waits after deaths of the node; nil or empty: it does not
-	trouble   atomic.Pointer[string] // why it does not compile, or what has ended its last run
-	running   atomic.Bool            // Run has been called, and has not returned
+// reconcilerRestarts never gives up: no other node can start and stop the queries of this node.
+var reconcilerRestarts = supervise.Policy{
+	Restarts: math.MaxInt, Within: 10 * time.Minute, Pause: 100 * time.Millisecond, MaxPause: 30 * time.Second, Jitter: 0.2,
 }
 
-func (h *hosted) runs() bool { return h.running.Load() && h.held.Load() == nil }
+// reconciler is the actor that makes the queries running on this node match the catalog. Each pass compares the whole desired state
+// with the whole actual state, so a new incarnation needs no history. The actual state is Engine.active, which outlives a crash:
+// queries keep running while the reconciler restarts.
+type reconciler struct {
+	e       *Engine
+	stepper *actors.Stepper[reconcile, desired]
+}
+
+// reconcile requests a pass, because the metadata has changed or a run has ended. Requests that arrive during a pass share the next.
+type reconcile struct{}
+
+// compiled is one catalog as this node has compiled it. It is immutable.
+type compiled struct {
+	catalog *catalog
+	hosted  map[string]*hosted       // by application
+	writers map[string][]*plan.Graph // by the topic that they write
+}
+
+// desired is the result of a pass.
+type desired struct {
+	*compiled
+	runnable map[string]*hosted // by application: compiled, authorized and not paused
+}
 
 // run is the goroutine that keeps a query running.
 type run struct {
-	of   *hosted
-	end  context.CancelFunc
-	over atomic.Bool
+	of     *hosted
+	cancel context.CancelFunc
+	done   atomic.Bool
 }
 
-// hosting is a query as this member has it now; nil where the reconciler has not come to it yet.
-func (e *Engine) hosting(q *query) *hosted {
-	if h := (*e.hosted.Load())[q.App]; h != nil && reflect.DeepEqual(h.recipe, q.recipe) {
-		return h
-	}
-	return nil
+func (e *Engine) newReconciler(actors.Identity) actors.Actor {
+	r := &reconciler{e: e}
+	r.stepper = actors.NewStepper(actors.Steps[reconcile, desired]{
+		Receive: r.receive, Step: r.findDesired, Apply: r.apply,
+		OnPanic: func(reason any, stack []byte) error {
+			return fmt.Errorf("panic while reconciling queries: %v\n%s", reason, stack)
+		},
+		Close: func() error { return nil }, // a pass holds nothing open
+	})
+	return r.stepper
 }
 
-// reconcile runs what the catalog says, until Stop.
-func (e *Engine) reconcile() {
-	runs := map[string]*run{}
-	var seen *catalog
+// forwardChanges sends the reconciler a message for each version of the metadata, until Stop. A message that is dropped during a
+// restart does no harm, because every incarnation begins with a pass.
+func (e *Engine) forwardChanges(to actors.Ref) {
 	for {
-		c, changed := e.catalog()
-		if c != seen {
-			e.compileAll(c)
-			seen = c
-		}
-		e.steer(c, runs)
+		_, changed := e.ports.Definitions(definitionKind)
+		to.Tell(reconcile{})
 		select {
 		case <-changed:
-		case <-e.stirred:
 		case <-e.life.Done():
 			return
 		}
 	}
 }
 
-func (e *Engine) compileAll(c *catalog) {
+func (r *reconciler) receive(c actors.Context, m any) {
+	switch m.(type) {
+	case actors.Started, reconcile:
+		r.stepper.Push(reconcile{})
+	default:
+		c.Unknown(m)
+	}
+}
+
+// findDesired runs on the pool: compiling calls user-defined formats, and takes long for a large catalog.
+func (r *reconciler) findDesired(_ time.Time, _ []reconcile, d *desired) error {
+	c, _ := r.e.catalog()
+	d.compiled, d.runnable = r.e.compiled.Load(), map[string]*hosted{}
+	if d.catalog != c {
+		d.compiled = r.e.compileAll(c)
+	}
+	for app, h := range d.hosted {
+		if q := c.queries[app]; h.plan != nil && r.e.permitted(q, h) && q.Paused == "" {
+			d.runnable[app] = h
+		}
+	}
+	return nil
+}
+
+// apply publishes the compiled queries, then stops and starts runs.
+func (r *reconciler) apply(c actors.Context, d desired, err error) {
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	e := r.e
+	e.compiled.Store(d.compiled)
+	maps.DeleteFunc(e.active, func(_ string, r *run) bool { return r.done.Load() })
+	stop, start := planRuns(e.active, d.runnable)
+	for _, app := range stop {
+		e.active[app].cancel()
+	}
+	for _, app := range start {
+		if e.life.Err() == nil {
+			e.active[app] = e.startRun(d.catalog.queries[app], d.runnable[app], c.Self())
+		}
+	}
+}
+
+// planRuns decides which applications to stop and which to start. It is pure. A query whose plan has changed is only stopped: it
+// starts in a later pass, after its old run has ended, because an application cannot run twice on a node.
+func planRuns(active map[string]*run, runnable map[string]*hosted) (stop, start []string) {
+	for _, app := range slices.Sorted(maps.Keys(active)) {
+		if runnable[app] != active[app].of {
+			stop = append(stop, app)
+		}
+	}
+	for _, app := range slices.Sorted(maps.Keys(runnable)) {
+		if active[app] == nil {
+			start = append(start, app)
+		}
+	}
+	return stop, start
+}
+
+// startRun gives a query a goroutine and not a worker of the pool, because Ports.Run blocks for as long as the query runs.
+func (e *Engine) startRun(q *query, h *hosted, reconciler actors.Ref) *run {
+	ctx, cancel := context.WithCancel(e.life)
+	r := &run{of: h, cancel: cancel}
+	e.runs.Go(func() {
+		defer cancel()
+		e.keepRunning(ctx, q, h)
+		r.done.Store(true)
+		reconciler.Tell(reconcile{})
+	})
+	return r
+}
+
+// compileAll compiles the queries that are new or changed, and keeps the others as they are published.
+func (e *Engine) compileAll(c *catalog) *compiled {
 	if err := c.unreadable(); err != nil {
 		e.ports.Logger.Warn("definitions of sql are left out", "err", err)
 	}
@@ -92,44 +180,7 @@ func (e *Engine) compileAll(c *catalog) {
 	for _, q := range c.live(func(q *query) bool { return all[q.App].plan != nil }) {
 		writers[q.Sink.Topic] = append(writers[q.Sink.Topic], all[q.App].plan.Topology.Graph())
 	}
-	e.writers.Store(&writers)
-	e.hosted.Store(&all)
-}
-
-// Writers lists the plans of the persistent queries that write a topic, also of those that are paused. It does not block.
-func (e *Engine) Writers(topic string) []*plan.Graph { return (*e.writers.Load())[topic] }
-
-// steer ends the runs that are not wanted, and begins those that are. A query begins when its former run is over.
-func (e *Engine) steer(c *catalog, runs map[string]*run) {
-	maps.DeleteFunc(runs, func(_ string, r *run) bool { return r.over.Load() })
-	wanted := map[string]*hosted{}
-	for app, h := range *e.hosted.Load() {
-		if q := c.queries[app]; h.plan != nil && e.permitted(q, h) && q.Paused == "" {
-			wanted[app] = h
-		}
-	}
-	for app, r := range runs {
-		if wanted[app] != r.of {
-			r.end()
-		}
-	}
-	for app, h := range wanted {
-		if runs[app] != nil || e.life.Err() != nil {
-			continue
-		}
-		ctx, end := context.WithCancel(e.life)
-		r := &run{of: h, end: end}
-		runs[app] = r
-		e.runs.Go(func() {
-			defer end()
-			e.keepRunning(ctx, c.queries[app], h)
-			r.over.Store(true)
-			select {
-			case e.stirred <- struct{}{}:
-			default:
-			}
-		})
-	}
+	return &compiled{catalog: c, hosted: all, writers: writers}
 }
 
 // permitted reports whether the owner of a query has all rights that it needs, and notes which one is missing.
@@ -147,50 +198,4 @@ func (e *Engine) permitted(q *query, h *hosted) bool {
 		e.ports.Logger.Info("query has its rights again", "query", q.ID, "app", q.App, "user", q.owner.Name)
 	}
 	return true
-}
-
-// keepRunning runs a query until ctx ends, and again after an error.
-func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
-	defer h.trouble.Store(nil)
-	for retry := firstRetry; ; retry = min(2*retry, longestRetry) {
-		began := e.ports.Now()
-		err := e.runOnce(ctx, q, h)
-		if ctx.Err() != nil {
-			break
-		}
-		if e.ports.Now().Sub(began) > longestRetry {
-			retry = firstRetry
-		}
-		why := fmt.Sprintf("%v; it is tried again", err)
-		h.trouble.Store(&why)
-		e.ports.Logger.Warn("query has ended, and is tried again", "query", q.ID, "app", q.App, "in", retry, "err", err)
-		if !pause(ctx, retry) {
-			break
-		}
-	}
-	// Others may have cleared it away while this member still made its topics.
-	if c, _ := e.catalog(); e.life.Err() == nil && c.queries[q.App] == nil && c.unreadable() == nil {
-		_ = e.clearAway(q.App) // where it still runs, that member does the same
-	}
-}
-
-func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
-	// Run would make them, with nobody's right to.
-	for _, topic := range append(q.topics(), q.Sink.Topic) {
-		if _, err := e.ports.Port.Topic(inside, broker.TopicRef{Name: topic}); err != nil {
-			return fmt.Errorf("topic %s is not there", topic)
-		}
-	}
-	h.trouble.Store(nil)
-	end, err := e.admit(ctx, h)
-	if err != nil {
-		return err
-	}
-	defer end()
-	h.running.Store(true)
-	defer h.running.Store(false)
-	if err := e.ports.Run(ctx, h.plan.Topology); err != nil {
-		return err
-	}
-	return errors.New("its tasks have stopped")
 }

@@ -1,0 +1,77 @@
+package statements_test
+
+import (
+	"bytes"
+	"io"
+	"log/slog"
+	"net/http"
+	"runtime/debug"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/state/serde/registered"
+	"github.com/millstream-io/millstream/topology/sql/format"
+)
+
+// panickingFormat panics, while it is broken, whenever the reconciler compiles a query with it. Statements still bind.
+type panickingFormat struct {
+	format.Format
+	broken atomic.Bool
+	panics atomic.Int64
+}
+
+func (f *panickingFormat) Writer(s format.Spec) (format.Writer, error) {
+	if f.broken.Load() && bytes.Contains(debug.Stack(), []byte("(*reconciler)")) {
+		f.panics.Add(1)
+		panic("a bug in a format")
+	}
+	return f.Format.Writer(s)
+}
+
+// Goal: after a panic the reconciler restarts with backoff and never gives up, running queries are not disturbed, and all queries
+// then converge on the catalog. Method: a format panics in the reconciler for ten minutes, during which one query is created and
+// another is paused.
+func TestReconcilerRestartsAfterPanic(t *testing.T) {
+	json := &panickingFormat{Format: format.BuiltIn()["JSON"]}
+	formats := func(registered.Registry) format.Formats { return format.Formats{"JSON": json} }
+	withMember(t, cluster.Config{SQL: &statements.Config{Formats: formats}}, func(w world) {
+		w.do(sales + "CREATE " + totals + "CREATE STREAM copied AS SELECT amount FROM sales")
+		json.broken.Store(true)
+		w.has(w.do("CREATE STREAM doubled AS SELECT 2 * amount AS n FROM sales").Notes, "still starting")
+		w.has(w.do("PAUSE copied").Notes, "has not stopped")
+		w.do("INSERT INTO sales VALUES ('x', 1)")
+		w.holds("totals", `{"id":"x","total":1}`)
+		w.holds("copied", `{"amount":1}`)
+		<-time.After(10 * time.Minute)
+		if n := json.panics.Load(); n < 25 || n > 40 || !w.log.has("a bug in a format") { // 9 until the delay is 30 s, then about 22
+			t.Fatalf("%d panics, or none in the log", n)
+		}
+
+		json.broken.Store(false)
+		w.states("CSAS_COPIED_2 PAUSED", "CSAS_DOUBLED_3 RUNNING", "CTAS_TOTALS_1 RUNNING")
+		w.becomes(func() any { return len(w.m.AppReports()) }, "2")
+		w.do("INSERT INTO sales VALUES ('x', 2)")
+		w.holds("doubled", `{"n":2}`, `{"n":4}`)
+		w.holds("totals", `{"id":"x","total":1}`, `{"id":"x","total":3}`)
+		w.holds("copied", `{"amount":1}`)
+	})
+}
+
+// Goal: operators see the reconciler among the actors. Method: GET /api/v1/actors on a node with SQL.
+func TestReconcilerIsListed(t *testing.T) {
+	w := world{t: t}
+	m, err := cluster.Start(t.Context(), cluster.Config{
+		DataDir: t.TempDir(), HTTP: "127.0.0.1:0", SQL: &statements.Config{}, Logger: slog.New(slog.DiscardHandler),
+	})
+	w.ok(err)
+	defer func() { w.ok(m.Close()) }()
+	response, err := http.Get("http://" + m.HTTPAddr() + "/api/v1/actors")
+	w.ok(err)
+	defer func() { w.ok(response.Body.Close()) }()
+	body, err := io.ReadAll(response.Body)
+	w.ok(err)
+	w.has(string(body), `"kind":"sql","name":"reconciler"`)
+}
