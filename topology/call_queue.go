@@ -8,6 +8,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -182,14 +183,7 @@ func (q *callQueue) rest(p *pendingCall, now time.Time, wait time.Duration) {
 
 // backoff is the wait behind so many attempts.
 func (o callOptions) backoff(attempts int) time.Duration {
-	wait := o.first
-	for ; attempts > 1; attempts-- {
-		if wait > o.longest/2 {
-			return o.longest
-		}
-		wait *= 2
-	}
-	return wait
+	return backoff.Policy{Min: o.first, Max: o.longest}.Delay(attempts - 1)
 }
 
 // finishable returns the record that is finished next, whatever the time is, or nil.

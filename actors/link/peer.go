@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -195,10 +196,7 @@ func (p *peer) lose(l Lane, items []item) {
 // rest waits before the next dial: twice as long each time, and never as long as the others. A member that connects by
 // itself can be reached at once.
 func (p *peer) rest(tries int) {
-	pause := p.h.o.MinPause << min(tries, 20)
-	if pause > p.h.o.MaxPause || pause <= 0 {
-		pause = p.h.o.MaxPause
-	}
+	pause := backoff.Policy{Min: p.h.o.MinPause, Max: p.h.o.MaxPause}.Delay(tries)
 	timer := time.NewTimer(pause/2 + rand.N(pause))
 	defer timer.Stop()
 	select {

@@ -4,6 +4,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"time"
+
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 // Policy says how often and how soon an activation gets another life. The zero value never restarts: the
@@ -81,14 +83,7 @@ func (p Policy) pause(n int, rng *rand.Rand) time.Duration {
 	if limit <= 0 {
 		limit = math.MaxInt64
 	}
-	d := min(max(p.Pause, 0), limit)
-	for range n {
-		if d > limit/2 {
-			d = limit
-			break
-		}
-		d *= 2
-	}
+	d := backoff.Policy{Min: p.Pause, Max: limit}.Delay(n) // the jitter comes from rng, so that a seed repeats it
 	if p.Jitter > 0 && rng != nil {
 		d -= time.Duration(min(p.Jitter, 1) * rng.Float64() * float64(d))
 	}

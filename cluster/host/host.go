@@ -21,6 +21,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/host/assignor"
 	"github.com/millstream-io/millstream/cluster/host/kafka"
 	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/engine/statedb"
@@ -220,7 +221,7 @@ func (h *Host) watch(ctx context.Context, topics []string) error {
 		if err == nil {
 			return nil
 		}
-		if !fault.CodeOf(err).Retryable() || !pause(ctx, assignor.Beat) {
+		if !fault.CodeOf(err).Retryable() || backoff.Sleep(ctx, assignor.Beat) != nil {
 			return fmt.Errorf("ask for topics: %w", err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology"
@@ -53,19 +54,10 @@ func patiently[A any](ctx context.Context, h *Host, wait bool, ask func() (A, er
 			return a, last
 		}
 		code := fault.CodeOf(err)
-		if !wait || code != fault.UnknownApp && code != fault.TaskNotRunning || h.closing.Err() != nil || !pause(ctx, waitPause) {
+		starting := code == fault.UnknownApp || code == fault.TaskNotRunning
+		if !wait || !starting || h.closing.Err() != nil || backoff.Sleep(ctx, waitPause) != nil {
 			return a, err
 		}
-	}
-}
-
-// pause waits; false: ctx has ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	apphost "github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/host/assignor"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -117,7 +118,7 @@ func (h *hold) join(ctx context.Context) error {
 		case code == fault.InconsistentGroupProtocol, err == nil && len(j.Entries) != 1:
 			return fault.New(fault.NonEmptyGroup, "application %q runs, or its group has other members", h.to.group).
 				WithHint("stop it everywhere first; a copy that was killed counts until its session is over")
-		case !code.Retryable() || !pause(ctx, assignor.Beat):
+		case !code.Retryable() || backoff.Sleep(ctx, assignor.Beat) != nil:
 			return err
 		}
 	}

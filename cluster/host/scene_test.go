@@ -20,6 +20,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
@@ -106,7 +107,7 @@ func (s *scene) must(err error) {
 func (s *scene) await(objection func() error) {
 	s.Helper()
 	for err := objection(); err != nil; err = objection() {
-		if !pause(s.ctx, 20*time.Millisecond) {
+		if backoff.Sleep(s.ctx, 20*time.Millisecond) != nil {
 			s.Fatal(err)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -50,7 +51,7 @@ const (
 )
 
 func (t *teller) run(ctx context.Context) {
-	for pause(ctx, tellEvery) {
+	for backoff.Sleep(ctx, tellEvery) == nil {
 		if t.coordinator.Load() == listens && t.ready.Load() == nil {
 			t.prepare(false)
 		}

@@ -3,6 +3,8 @@ package statements
 import (
 	"context"
 	"time"
+
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 const (
@@ -30,7 +32,7 @@ func (e *Engine) admit(ctx context.Context, h *hosted) (end func(), err error) {
 	}
 	ctx, stop := context.WithCancel(ctx)
 	e.runs.Go(func() {
-		for pause(ctx, trialPoll) {
+		for backoff.Sleep(ctx, trialPoll) == nil {
 			if waiting, now, err := e.backlog(ctx, h); err == nil && (!waiting || now != offsets) {
 				attempt.End()
 				return

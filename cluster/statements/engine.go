@@ -167,15 +167,3 @@ func codeOf(err error, otherwise fault.Code) fault.Code {
 	}
 	return otherwise
 }
-
-// pause waits, and reports whether ctx goes on.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

@@ -8,11 +8,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// longestWait is the longest pause between two looks at a topic that a headless file waits for.
-const longestWait = 2 * time.Second
+// headlessBackoff is the delay between two checks of a topic that a headless file waits for.
+var headlessBackoff = backoff.Policy{Min: 20 * time.Millisecond, Max: 2 * time.Second}
 
 // startHeadless makes the catalog what the file says. Statements whose topics are not there or empty yet are made when they can be.
 func (e *Engine) startHeadless(ctx context.Context) error {
@@ -35,12 +36,12 @@ func (e *Engine) startHeadless(ctx context.Context) error {
 var errOtherFile = errors.New("a member has started with another file since")
 
 func (e *Engine) keepImposing(all []syntax.Statement, found string, waits error) {
-	for told, d := "", firstRound; waits != nil; d = min(2*d, longestWait) {
+	for told, attempt := "", 0; waits != nil; attempt++ {
 		if why := waits.Error(); why != told {
 			told = why
 			e.ports.Logger.Warn("statements of the sql file wait", "why", why)
 		}
-		if !pause(e.life, d) {
+		if headlessBackoff.Wait(e.life, attempt) != nil {
 			return
 		}
 		still, err := e.impose(e.life, all, found)

@@ -9,15 +9,13 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql"
 )
 
-// The pauses before a query that has ended with an error is run again. One that has lasted for longestRetry begins with the first.
-const (
-	firstRetry   = 250 * time.Millisecond
-	longestRetry = 30 * time.Second
-)
+// queryBackoff is the delay before a failed query runs again. It resets after a run that has lasted longer than Max.
+var queryBackoff = backoff.Policy{Min: 250 * time.Millisecond, Max: 30 * time.Second}
 
 // hosted is a query as this member has compiled it. Only what is atomic changes.
 type hosted struct {
@@ -47,19 +45,19 @@ func (e *Engine) Writers(topic string) []*plan.Graph { return e.compiled.Load().
 // keepRunning runs a query until ctx ends, and again after an error.
 func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
 	defer h.trouble.Store(nil)
-	for retry := firstRetry; ; retry = min(2*retry, longestRetry) {
+	for retry := queryBackoff.Min; ; retry = queryBackoff.Next(retry) {
 		began := e.ports.Now()
 		err := e.runOnce(ctx, q, h)
 		if ctx.Err() != nil {
 			break
 		}
-		if e.ports.Now().Sub(began) > longestRetry {
-			retry = firstRetry
+		if e.ports.Now().Sub(began) > queryBackoff.Max {
+			retry = queryBackoff.Min
 		}
 		why := fmt.Sprintf("%v; it is tried again", err)
 		h.trouble.Store(&why)
 		e.ports.Logger.Warn("query has ended, and is tried again", "query", q.ID, "app", q.App, "in", retry, "err", err)
-		if !pause(ctx, retry) {
+		if backoff.Sleep(ctx, retry) != nil {
 			break
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -57,7 +58,7 @@ func (e *Engine) keepHouse() {
 			e.weigh(c)
 			weighed = now
 		}
-		round = min(2*round, longest)
+		round = backoff.Policy{Min: firstRound, Max: longest}.Next(round)
 		timer.Reset(round)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/plan"
 )
@@ -94,12 +95,8 @@ func settled(d app.Description, g *plan.Graph) bool {
 
 // poll asks until done says so, and reports whether it has.
 func poll(ctx context.Context, done func() bool) bool {
-	for d := time.Millisecond; !done(); d = min(2*d, 100*time.Millisecond) {
-		if !pause(ctx, d) {
-			return false
-		}
-	}
-	return true
+	policy := backoff.Policy{Min: time.Millisecond, Max: 100 * time.Millisecond}
+	return backoff.Retry(ctx, policy, func() (bool, error) { return !done(), nil }) == nil
 }
 
 // awaitStart waits until a query runs, and else returns a note.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -488,7 +489,7 @@ type pause struct {
 }
 
 func (p *pause) begin(now time.Time) {
-	p.last = min(max(2*p.last, firstPause), highestPause)
+	p.last = backoff.Policy{Min: firstPause, Max: highestPause}.Next(p.last)
 	p.until = now.Add(p.last)
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/watermark"
 )
@@ -90,7 +91,8 @@ func (c *Core) isBusy(in *inputPartition) bool {
 // settleSurveys decides, once an answer has had its effects, how soon the next one is needed.
 func (c *Core) settleSurveys() (err error) {
 	s := &c.surveys
-	if s.pace = min(2*s.pace, slowestSurvey); s.taken || c.time.moved {
+	s.pace = backoff.Policy{Max: slowestSurvey}.Next(s.pace)
+	if s.taken || c.time.moved {
 		s.pace = busySurvey
 	}
 	s.waits, s.answered, c.time.moved = s.waits && !c.time.moved, false, false

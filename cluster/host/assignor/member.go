@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -278,7 +279,7 @@ func (m *Member) takeSynced(a Synced) {
 // again decides what follows a refusal of the coordinator.
 func (m *Member) again(err error) {
 	m.phase, m.must, m.joinAt = settled, true, m.now.Add(m.pause)
-	m.pause = min(max(2*m.pause, firstPause), maxPause)
+	m.pause = backoff.Policy{Min: firstPause, Max: maxPause}.Next(m.pause)
 	switch code := fault.CodeOf(err); {
 	case code == fault.RebalanceInProgress, code == fault.IllegalGeneration, code == fault.MemberIDRequired:
 		m.pause = min(m.pause, firstPause) // the others wait

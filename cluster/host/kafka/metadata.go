@@ -14,6 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -169,7 +170,7 @@ func (p *Port) refresh(ctx context.Context, all bool) error {
 		if m.asked.After(called) {
 			return nil
 		}
-		sleep(ctx, refreshGap-time.Since(m.asked))
+		_ = backoff.Sleep(ctx, refreshGap-time.Since(m.asked))
 	}
 	began, req := time.Now(), kmsg.NewPtrMetadataRequest()
 	if !all {

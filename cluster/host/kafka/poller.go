@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 const (
@@ -70,7 +71,7 @@ func (o *poller) dispatch() {
 	o.busy[lane], o.starting = true, true
 	o.p.work.Go(func() {
 		if pause > 0 {
-			sleep(o.p.ctx, pause)
+			_ = backoff.Sleep(o.p.ctx, pause)
 		}
 		o.poll(lane)
 	})

@@ -11,17 +11,21 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
 // Times of the port.
 const (
-	requestTime   = 10 * time.Second // for a request whose caller names no deadline, and beyond the wait of a fetch
-	closeTime     = time.Second      // that Close leaves to transactions which are being ended
-	firstPause    = time.Millisecond // between two tries
-	maxPause      = 200 * time.Millisecond
-	maxBriefPause = 10 * time.Millisecond // while the markers of a transaction are written
+	requestTime = 10 * time.Second // for a request whose caller names no deadline, and beyond the wait of a fetch
+	closeTime   = time.Second      // that Close leaves to transactions which are being ended
 )
+
+// retryBackoff is the delay between two attempts of a request. All tasks retry together when a broker fails, hence the jitter.
+var retryBackoff = backoff.Policy{Min: time.Millisecond, Max: 200 * time.Millisecond, Jitter: 0.2}
+
+// markerBackoff replaces retryBackoff while the markers of a transaction are being written, which delays the task's next commit.
+var markerBackoff = backoff.Policy{Min: time.Millisecond, Max: 10 * time.Millisecond}
 
 // Config says how to reach a cluster. Only Seeds is needed.
 type Config struct {
@@ -150,7 +154,7 @@ func (p *Port) startIn(group *sync.WaitGroup, deadline time.Time, f func(context
 // retry calls try until it succeeds, fails in a way that does not pass, or ctx ends. It returns what the cluster said last.
 func retry(ctx context.Context, try func() error) error {
 	var last error
-	for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+	for attempt := 0; ctx.Err() == nil; attempt++ {
 		err := try()
 		if !passing(err) {
 			return err
@@ -158,10 +162,11 @@ func retry(ctx context.Context, try func() error) error {
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
+		policy := retryBackoff
 		if fault.CodeOf(err) == fault.ConcurrentTransactions {
-			pause = min(pause, maxBriefPause)
+			policy, attempt = markerBackoff, min(attempt, 4) // a later error of another kind continues from this short delay
 		}
-		sleep(ctx, pause)
+		_ = policy.Wait(ctx, attempt) // the loop checks ctx
 	}
 	if last == nil || ctx.Err() == context.Canceled {
 		return broken(ctx.Err(), "ask the cluster")
@@ -173,15 +178,6 @@ func retry(ctx context.Context, try func() error) error {
 func passing(err error) bool {
 	code := fault.CodeOf(err)
 	return code.Retryable() && code != fault.UnknownTopicOrPartition && code != fault.CorruptRecord && code != fault.Closing
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }
 
 // turn is a lock that one can give up waiting for.

@@ -55,7 +55,7 @@ func (p *Port) end(ctx context.Context, by host.Transactor, commit bool) (next h
 	if err != nil {
 		return next, err
 	}
-	sleep(ctx, firstPause)
+	_ = markerBackoff.Wait(ctx, 0)
 	err = retry(ctx, func() error {
 		if !p.undescribed.Load() {
 			err := p.marked(ctx, by.ID)

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/query"
 	"github.com/millstream-io/millstream/topology/sql"
@@ -97,9 +98,6 @@ func patiently[A any](s *session, ask func() (A, error)) (a A, err error) {
 			return a, fault.New(fault.TaskNotRunning, "the query that keeps the table has not answered within %s: %w", taskWait, err).
 				WithHint("ask again in a moment; SHOW QUERIES tells how it is")
 		}
-		select {
-		case <-time.After(taskPause):
-		case <-s.ctx.Done():
-		}
+		_ = backoff.Sleep(s.ctx, taskPause) // the loop checks the context
 	}
 }

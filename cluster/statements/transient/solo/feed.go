@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/task"
@@ -59,10 +60,7 @@ func (r *run) locate() error {
 		if !fault.CodeOf(err).Retryable() || !time.Now().Before(by) {
 			return err
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-r.ctx.Done():
-		}
+		_ = backoff.Sleep(r.ctx, retryPause) // the next line checks the context
 		if err := r.look(); err != nil {
 			return err
 		}
