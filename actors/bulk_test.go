@@ -21,8 +21,8 @@ var heavyCodec = Codec{
 	Decode: func(b []byte) (any, error) { return heavy(b), nil },
 }
 
-// Goal: large messages get to another member and back like small ones. Method: questions of several sizes, also to an actor
-// whose name does not fit the room in front of the message.
+// Goal: large messages get to another node and back like small ones. Method: requests of several sizes, also to an actor whose
+// name does not fit the room before the message.
 func TestBulk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mem.New(1)
@@ -43,8 +43,8 @@ func TestBulk(t *testing.T) {
 	})
 }
 
-// Goal: a letter is read as protobuf has it, wherever its body stands, and a body at its end is not copied. Method: letters
-// that protobuf has written, with and without something behind the body.
+// Goal: a remote message is decoded as protobuf decodes it, wherever its body stands, and a body at its end is not copied.
+// Method: messages that protobuf has written, with and without something after the body.
 func TestReadLetter(t *testing.T) {
 	ends := &letterv1.Letter{Kind: letterv1.Letter_KIND_ASK, Id: 7, Actor: "k/one@1", Type: 3, Body: []byte("body")}
 	inside := proto.Clone(ends).(*letterv1.Letter)

@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// Resident is an activation at one moment.
+// Resident is a snapshot of one activation, for the actors listing.
 type Resident struct {
 	Identity           // its incarnation is 0
-	Since    time.Time // when it was activated here
-	Mailbox  int       // messages that wait, without the one that is being read
-	Restarts int       // crashes that were followed by another life
+	Since    time.Time // when it was activated on this node
+	Mailbox  int       // queued messages, without the one being handled
+	Restarts int       // crashes that were followed by a restart
 }
 
-// Census lists the activations that have not ended, in no order. It sends no message and wakes nobody, but looks at every
+// Census lists the activations that have not ended, in no order. It sends no message and wakes no actor, but visits every
 // activation.
 func (s *System) Census() []Resident {
 	s.mu.Lock()
@@ -25,7 +25,7 @@ func (s *System) Census() []Resident {
 		a.mu.Lock()
 		all[i] = Resident{Identity: a.id, Since: a.since, Restarts: a.restarts}
 		if a.current != nil {
-			all[i].Mailbox = max(0, a.current.queue.UserMessageCount()) // the library counts a message after it is there
+			all[i].Mailbox = max(0, a.current.queue.UserMessageCount()) // protoactor counts a message only after enqueuing it
 		}
 		a.mu.Unlock()
 	}

@@ -12,22 +12,22 @@ import (
 	letterv1 "github.com/millstream-io/millstream/proto/letter/v1"
 )
 
-// Codec says how the messages of one type travel to other members. A message without one stays on its member.
+// Codec serializes one message type for other nodes. A message without a codec cannot leave its node.
 type Codec struct {
-	// Number names the type between members: from 1, and never given to another type.
+	// Number identifies the type on the wire. It starts at 1 and is never reused for another type.
 	Number uint32
 	// Type is a value of the type: Heartbeat{}, or (*Heartbeat)(nil).
 	Type any
-	// Encode and Decode run on any goroutine and must not block. Encode gives the bytes up; those of Decode are its own,
-	// and come from another member: an error ends the connection to it.
+	// Encode and Decode run on any goroutine and must not block. Encode's result belongs to the caller. Decode owns its input,
+	// which comes from another node: an error closes the connection to that node.
 	Encode func(m any) ([]byte, error)
 	Decode func(b []byte) (any, error)
-	// Bulk says that messages of the type are large and may wait: they delay no others, and keep no order with them.
-	// Encode leaves LetterRoom bytes free in front of them, so that they are not copied again.
+	// Bulk marks messages that are large and not urgent: they delay no other messages and are not ordered with them. Encode must
+	// leave LetterRoom bytes free at the front, so that the payload is not copied again.
 	Bulk bool
 }
 
-// LetterRoom is the room in bytes that Encode leaves in front of the messages of a bulk codec.
+// LetterRoom is the headroom, in bytes, that a bulk codec's Encode leaves for the envelope of a remote message.
 const LetterRoom = 256
 
 // Protobuf is the codec of a protobuf message, as in Protobuf[pb.Example](1); actors see *pb.Example.
@@ -45,14 +45,14 @@ func Protobuf[T any, P interface {
 	}
 }
 
-// codecs are those of a system. They are replaced and never changed.
+// codecs is the codec table of a system. It is copied on write.
 type codecs struct {
 	numbers map[uint32]*Codec
 	types   map[reflect.Type]*Codec
 }
 
-// RegisterCodec makes a type of messages known to all members that do the same. It panics on a codec that is not
-// complete, and on a number or type that has one: those are mistakes in the program.
+// RegisterCodec enables a message type between all nodes that register it. It panics on an incomplete codec, and on a number or
+// type that is already registered: those are programming errors.
 func (s *System) RegisterCodec(c Codec) {
 	must(c.Number > 0 && c.Type != nil && c.Encode != nil && c.Decode != nil, "register codec %d of %T: not complete",
 		c.Number, c.Type)
@@ -66,7 +66,7 @@ func (s *System) RegisterCodec(c Codec) {
 	s.codecs.Store(next)
 }
 
-// encode writes a letter that says m. No message has the number 0.
+// encode writes a remote message with the body m. A nil m has the type number 0.
 func (c *codecs) encode(l *letterv1.Letter, m any) (letter []byte, bulk bool, err error) {
 	if m == nil {
 		letter, err = proto.Marshal(l)
@@ -90,10 +90,10 @@ func (c *codecs) encode(l *letterv1.Letter, m any) (letter []byte, bulk bool, er
 	return letter, false, err
 }
 
-// letterBody is the number of Letter.Body.
+// letterBody is the protobuf field number of Letter.Body.
 const letterBody protowire.Number = 6
 
-// around writes a letter in the room in front of its body.
+// around writes the envelope into the headroom before the body.
 func around(b []byte, l *letterv1.Letter) ([]byte, error) {
 	head, err := proto.Marshal(l)
 	if err != nil {
@@ -109,7 +109,7 @@ func around(b []byte, l *letterv1.Letter) ([]byte, error) {
 	return b[at:], nil
 }
 
-// readLetter reads a letter. The body that ends it is not copied.
+// readLetter decodes the envelope of a remote message. The body, which comes last, is not copied.
 func readLetter(b []byte) (*letterv1.Letter, error) {
 	l := new(letterv1.Letter)
 	for rest := b; len(rest) > 0; {
@@ -132,7 +132,7 @@ func readLetter(b []byte) (*letterv1.Letter, error) {
 	return l, proto.Unmarshal(b, l)
 }
 
-// decode makes a message of what another member sent. known is false for a number of a newer build.
+// decode decodes a message body from another node. known is false for a type number of a newer build.
 func (c *codecs) decode(number uint32, b []byte) (m any, known bool, err error) {
 	if number == 0 {
 		return nil, true, nil

@@ -10,19 +10,19 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// AnyEpoch makes On point to whoever holds the name when a message arrives.
+// AnyEpoch makes On address whichever activation holds the name when a message arrives.
 const AnyEpoch uint64 = math.MaxUint64
 
-// Courier brings letters to other members, in order: link.Link is one.
+// Courier is the transport that delivers remote messages to other nodes, in order. link.Link implements it.
 type Courier interface {
-	// Post sends a letter, which is the courier's from now on, and never blocks. Nil means that it arrives, or that
-	// System.Gone is called. owed says that the other member waits for it, so that no limit may stop it.
+	// Post takes ownership of a message and never blocks. After nil, either the message arrives or System.Gone is called. owed
+	// marks a message that the other node is waiting for, which no queue limit may reject.
 	Post(to record.MemberID, letter []byte, owed bool) error
-	// PostBulk is Post for letters that are large and may wait. They keep no order with the others.
+	// PostBulk is Post for large messages that are not urgent. They are not ordered with the others.
 	PostBulk(to record.MemberID, letter []byte) error
 }
 
-// Attach connects the system to other members. It is called once, before there are any. What the courier hears goes to
+// Attach connects the system to other nodes. Call it once, before any peer is connected. The transport passes what it receives to
 // Letter and Gone:
 //
 //	system := actors.New(…)
@@ -30,11 +30,11 @@ type Courier interface {
 //	system.Attach(l)
 //	l.Connect(2)
 func (s *System) Attach(c Courier) {
-	must(c != nil && s.courier.CompareAndSwap(nil, &c), "attach twice, or nobody")
+	must(c != nil && s.courier.CompareAndSwap(nil, &c), "attach: called twice, or with nil")
 }
 
-// On points to an activation on any member, whether it is there or not: who has the name is found when a message arrives.
-// Tell, Ask and Watch mean what they mean here, but that messages to another member, and their answers, need a Codec.
+// On returns a Ref to an activation on any node, whether or not it exists: the name is resolved when a message arrives. Tell, Ask
+// and Watch behave as they do locally, except that remote messages and their responses need a Codec.
 func (s *System) On(at record.MemberID, kind, name string, epoch uint64) Ref {
 	id := Identity{Kind: kind, Name: name, Epoch: epoch}
 	process, found := s.lib.ProcessRegistry.Get(actor.NewPID(addressOf(at), id.String()))
@@ -42,13 +42,13 @@ func (s *System) On(at record.MemberID, kind, name string, epoch uint64) Ref {
 	return refFar(far{process.(*member), id})
 }
 
-// Addresses of the library name members.
+// memberAddress is the prefix of a node's address in protoactor.
 const memberAddress = "member:"
 
 func addressOf(id record.MemberID) string { return memberAddress + strconv.FormatUint(uint64(id), 10) }
 
-// resolve finds the process of a PID on another member. The library keeps what it returns for as long as the PID lives,
-// so there is one process for each member, for as long as the system lives.
+// resolve finds the process of a PID on another node. Protoactor caches the result for the lifetime of the PID, so each node has
+// one process for the lifetime of the system.
 func (s *System) resolve(pid *actor.PID) (actor.Process, bool) {
 	text, ok := strings.CutPrefix(pid.Address, memberAddress)
 	id, err := strconv.ParseUint(text, 10, 64)
@@ -58,7 +58,7 @@ func (s *System) resolve(pid *actor.PID) (actor.Process, bool) {
 	return s.member(record.MemberID(id)), true
 }
 
-// member finds or makes the process of another member.
+// node returns the process of another node, and creates it if needed.
 func (s *System) member(id record.MemberID) *member {
 	if m, ok := s.members.Load(id); ok {
 		return m.(*member)
@@ -67,5 +67,5 @@ func (s *System) member(id record.MemberID) *member {
 	return m.(*member)
 }
 
-// Gone is for the courier: a member is not connected any more. Whoever waits for it hears so at once.
+// Gone is called by the transport when a node disconnects. All requests and watches on that node fail at once.
 func (s *System) Gone(id record.MemberID, why error) { s.member(id).gone(why) }

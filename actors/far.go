@@ -8,7 +8,7 @@ import (
 	letterv1 "github.com/millstream-io/millstream/proto/letter/v1"
 )
 
-// far is an activation on another member. Equal ones share a handle, so that a Ref stays small and comparable.
+// far is an activation on another node. Equal values share a handle, so that a Ref stays small and comparable.
 type far struct {
 	m  *member
 	id Identity
@@ -27,12 +27,12 @@ func (h farHandle) ask(deadline time.Time, m any, reply func(any, error)) {
 	h.shared.Value().ask(deadline, m, reply)
 }
 
-// String names the activation and its member.
+// String names the activation and its node.
 func (h farHandle) String() string { return h.shared.Value().String() }
 
 func (f far) String() string { return f.id.String() + " on " + f.m.name }
 
-// here finds the activation where the member is this one.
+// here looks up the activation if its node is the local one.
 func (f far) here() (r Ref, here bool) {
 	s := f.m.sys
 	if f.m.id != s.o.Member {
@@ -41,7 +41,7 @@ func (f far) here() (r Ref, here bool) {
 	return s.holder(f.id), true
 }
 
-// letter encodes what is said to the activation.
+// letter encodes a remote message for the activation.
 func (f far) letter(l *letterv1.Letter, m any) (b []byte, bulk bool, err error) {
 	l.Actor = f.id.String()
 	if b, bulk, err = f.m.sys.codecs.Load().encode(l, m); err != nil {
@@ -50,7 +50,7 @@ func (f far) letter(l *letterv1.Letter, m any) (b []byte, bulk bool, err error) 
 	return b, bulk, nil
 }
 
-// tell drops and counts what cannot be sent.
+// tell drops and counts a message that cannot be sent.
 func (f far) tell(m any) {
 	s := f.m.sys
 	if r, here := f.here(); here {
@@ -69,13 +69,13 @@ func (f far) tell(m any) {
 	}
 }
 
-// distant is the request of a wait whose answer comes from another member.
+// distant is a pending request whose response comes from another node.
 type distant struct {
 	far
-	n uint64 // names the wait on the way
+	n uint64 // the correlation id
 }
 
-// ask sends a question and waits for its answer in the member's name.
+// ask sends a request and registers a wait for its response with the remote node.
 func (f far) ask(deadline time.Time, m any, reply func(any, error)) {
 	s := f.m.sys
 	if r, here := f.here(); here {
@@ -104,7 +104,7 @@ func (f far) ask(deadline time.Time, m any, reply func(any, error)) {
 	}
 }
 
-// watch has the other member tell when the activation ends.
+// watch asks the remote node to report when the activation ends.
 func (f far) watch(ended func(error)) (stop func()) {
 	if r, here := f.here(); here {
 		return r.Watch(ended)
@@ -119,7 +119,7 @@ func (f far) watch(ended func(error)) (stop func()) {
 	}
 	return func() {
 		if f.m.unwatch(n) != nil {
-			// When it does not arrive, the member is gone, and its watch with it.
+			// If this message is lost, the node has disconnected, which also ends the watch.
 			_ = f.m.send(&letterv1.Letter{Kind: letterv1.Letter_KIND_UNWATCH, Id: n}, true)
 		}
 	}

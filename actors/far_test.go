@@ -22,7 +22,7 @@ import (
 
 var _ Courier = link.Link(nil)
 
-// text is a message between members.
+// text is a message between nodes.
 type text string
 
 var textCodec = Codec{
@@ -69,14 +69,14 @@ func joinBy(t testing.TB, open func(link.Options) (link.Link, error), id record.
 	return c
 }
 
-// meet connects two members, inside a bubble.
+// meet connects two nodes, inside a bubble.
 func meet(a, b *colleague) {
 	a.link.Connect(2)
 	b.link.Connect(1)
 	advance(time.Second)
 }
 
-// echo answers a text with itself, "mute" not at all, and "fail" with a refusal.
+// echo answers a text with itself, "mute" not at all, and "fail" with a rejection.
 var echo = kindOf("k", quick(5), func(c Context, m any) {
 	switch m {
 	case text("mute"):
@@ -95,8 +95,8 @@ var echo = kindOf("k", quick(5), func(c Context, m any) {
 	}
 })
 
-// Goal: an ask on another member means what it means here: an answer, or a refusal with its code and hint. Method: one
-// question of each kind.
+// Goal: an ask on another node means what it means here: a response, or a rejection with its code and hint. Method: one request
+// of each kind.
 func TestFarAsk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mem.New(1)
@@ -120,7 +120,7 @@ func TestFarAsk(t *testing.T) {
 			{one, text("nothing"), nil, fault.None},
 			{one, text("fail"), nil, fault.DiskFull},
 			{one, text("crash"), nil, fault.LeaderNotAvailable},
-			{one, text("secret"), nil, fault.InvalidRequest}, // an answer without a codec
+			{one, text("secret"), nil, fault.InvalidRequest}, // a response without a codec
 			{one, struct{}{}, nil, fault.InvalidRequest},
 			{one, 1.0, nil, fault.UnsupportedVersion},
 			{one, text("mute"), nil, fault.RequestTimedOut},
@@ -148,7 +148,7 @@ func TestFarAsk(t *testing.T) {
 	})
 }
 
-// Goal: On means the same for the member itself, with no courier and no codec. Method: a system that knows its id.
+// Goal: On means the same for the node itself, with no courier and no codec. Method: a system that knows its id.
 func TestOnItself(t *testing.T) {
 	s, ref := start(t, Options{Member: 5}, kindOf("k", quick(1), func(c Context, m any) { c.Reply(m) }))
 	one := s.On(5, "k", "one", 1)
@@ -173,7 +173,7 @@ func TestOnItself(t *testing.T) {
 	}
 }
 
-// overTCP is two members that are connected, the second with echo.
+// overTCP is two nodes that are connected, the second with echo.
 func overTCP(t testing.TB) (a, b *colleague) {
 	t.Helper()
 	var listeners [3]net.Listener
@@ -201,8 +201,8 @@ func overTCP(t testing.TB) (a, b *colleague) {
 	return a, b
 }
 
-// Goal: the same holds between members that reach each other over TCP. Method: many questions at a time; then one member
-// closes with some open.
+// Goal: the same holds between nodes that reach each other over TCP. Method: many requests at a time; then one node closes with
+// some open.
 func TestFarOverTCP(t *testing.T) {
 	a, b := overTCP(t)
 	one := a.On(2, "k", "one", 3)
@@ -220,8 +220,8 @@ func TestFarOverTCP(t *testing.T) {
 	wantCode(t, <-last, fault.Unreachable)
 }
 
-// Goal: what waits for a member hears at once when it goes, and nothing more. Method: questions and watches are open,
-// with an hour to go; the way is cut in one direction.
+// Goal: pending requests fail at once when their node disconnects, and nothing more. Method: requests and watches are open, with
+// an hour to go; the network is cut in one direction.
 func TestFarGone(t *testing.T) {
 	for name, cut := range map[string][2]record.MemberID{"there": {1, 2}, "back": {2, 1}} {
 		t.Run(name, func(t *testing.T) {
@@ -265,7 +265,7 @@ func TestFarGone(t *testing.T) {
 	}
 }
 
-// Goal: a watch tells the end of an activation, once, and not that of a life. Method: the same on this member and from
+// Goal: a watch tells the end of an activation, once, and not that of an incarnation. Method: the same on this node and from
 // another one.
 func TestWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -311,8 +311,8 @@ func TestWatch(t *testing.T) {
 	})
 }
 
-// Goal: each question is answered exactly once, whatever the network does, and nothing is left behind. Method: faults of
-// all kinds from a seed, and a connection that breaks on the way.
+// Goal: each request is answered exactly once, whatever the network does, and nothing is left behind. Method: faults of all kinds
+// from a seed, and a connection that breaks on the way.
 func TestFarFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mem.New(7)
@@ -363,7 +363,7 @@ func TestFarFaults(t *testing.T) {
 	})
 }
 
-// Goal: a letter that cannot be read is an error, whoever it is for. Method: bytes that are none, a kind that there is
+// Goal: a remote message that cannot be read is an error, whoever it is for. Method: bytes that are none, a kind that there is
 // not, a bad address, a bad message.
 func TestUnreadableLetters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -386,7 +386,7 @@ func TestUnreadableLetters(t *testing.T) {
 	})
 }
 
-// Goal: no letter of another member brings this one down. Method: letters as they are made here, changed by the fuzzer.
+// Goal: no message of another node brings this one down. Method: messages as they are made here, changed by the fuzzer.
 func FuzzLetter(f *testing.F) {
 	s, _ := start(f, Options{}, kindOf("k", supervise.Policy{}, func(c Context, m any) { c.Reply(m) }))
 	s.RegisterCodec(textCodec)

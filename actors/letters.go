@@ -10,16 +10,16 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// maxPatience bounds the deadline that another member asks for.
+// maxPatience caps the timeout of a request from another node.
 const maxPatience = time.Hour
 
-// Letter is for the courier: it takes what another member has posted, in order, and never blocks. An error says that the
-// letter cannot be read. A message of a type that this build does not know is refused, or dropped if nobody waits: the
-// member may be a newer build.
+// Letter handles a remote message. The transport calls it in the order of sending, and it never blocks. An error means that the
+// message cannot be decoded. A message of an unknown type is rejected, or dropped if no response is expected: the sender may be a
+// newer build.
 func (s *System) Letter(from record.MemberID, letter []byte) error {
 	l, err := readLetter(letter)
 	if err != nil {
-		return fmt.Errorf("read a letter of member %d: %w", from, err)
+		return fmt.Errorf("read a message of member %d: %w", from, err)
 	}
 	m := s.member(from)
 	switch l.Kind {
@@ -39,12 +39,12 @@ func (s *System) Letter(from record.MemberID, letter []byte) error {
 		err = fmt.Errorf("kind %d is not known", l.Kind)
 	}
 	if err != nil {
-		return fmt.Errorf("read a letter of member %d: %w", from, err)
+		return fmt.Errorf("read a message of member %d: %w", from, err)
 	}
 	return nil
 }
 
-// find returns the activation that a letter is for; the zero Ref where it is not here.
+// find returns the target of a remote message, or the zero Ref if it is not active on this node.
 func (m *member) find(actor string) (Ref, Identity, error) {
 	id, err := identity.Parse(actor)
 	if err != nil {
@@ -53,7 +53,7 @@ func (m *member) find(actor string) (Ref, Identity, error) {
 	return m.sys.holder(id), id, nil
 }
 
-// holder returns who has the name at the epoch; the zero Ref where nobody has.
+// holder returns the activation with that name and epoch, or the zero Ref.
 func (s *System) holder(id Identity) Ref {
 	r, found := s.Lookup(id.Kind, id.Name)
 	if !found || id.Epoch != AnyEpoch && r.Identity().Epoch != id.Epoch {
@@ -102,7 +102,7 @@ func (m *member) asked(l *letterv1.Letter) error {
 	return nil
 }
 
-// reply sends an answer back. One that cannot be sent becomes a refusal, which can.
+// reply sends a response. If the response cannot be sent, an error is sent instead.
 func (m *member) reply(n uint64, answer any, err error) {
 	if err == nil {
 		var b []byte
@@ -117,12 +117,12 @@ func (m *member) reply(n uint64, answer any, err error) {
 	}
 }
 
-// refuse answers with an error. If that does not arrive, the member has gone, and knows.
+// refuse sends an error response. If that is lost, the node has disconnected and fails the request itself.
 func (m *member) refuse(n uint64, why error) {
 	_ = m.send(&letterv1.Letter{Kind: letterv1.Letter_KIND_REFUSE, Id: n, Error: refusalOf(why)}, true)
 }
 
-// answered takes the answer to a question of ours.
+// answered handles the response to a request from this node.
 func (m *member) answered(l *letterv1.Letter) error {
 	w := m.settle(l.Id)
 	if w == nil {
@@ -134,11 +134,11 @@ func (m *member) answered(l *letterv1.Letter) error {
 	err := errorOf(l.Error)
 	switch {
 	case l.Kind == letterv1.Letter_KIND_REFUSE && err == nil:
-		err = fault.New(fault.Unknown, "ask %s: refused without a reason", f)
+		err = fault.New(fault.Unknown, "ask %s: rejected without a reason", f)
 	case bad != nil:
-		answer, err = nil, fault.New(fault.Unknown, "ask %s: its answer cannot be read: %w", f, bad)
+		answer, err = nil, fault.New(fault.Unknown, "ask %s: its response cannot be read: %w", f, bad)
 	case !known:
-		err = fault.New(fault.UnsupportedVersion, "ask %s: its answer has type %d, which is not known here", f, l.Type)
+		err = fault.New(fault.UnsupportedVersion, "ask %s: its response has type %d, which is not known here", f, l.Type)
 	}
 	if w.life.shard.take(w) {
 		m.sys.answer(w.reply, answer, err)
@@ -146,7 +146,7 @@ func (m *member) answered(l *letterv1.Letter) error {
 	return bad
 }
 
-// watchedBy has the member hear when an activation here ends.
+// watchedBy registers the remote node's watch on a local activation.
 func (m *member) watchedBy(l *letterv1.Letter) error {
 	r, _, err := m.find(l.Actor)
 	if err != nil {
@@ -156,7 +156,7 @@ func (m *member) watchedBy(l *letterv1.Letter) error {
 	m.mu.Lock()
 	full := len(m.watched) >= maxOpen
 	if !full {
-		m.watched[n] = func() {} // so that an end which comes at once is not noted after it
+		m.watched[n] = func() {} // registered first, because the activation may end at once
 	}
 	m.mu.Unlock()
 	if full {

@@ -15,22 +15,22 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// maxOpen bounds what one member may have open with another: questions, and watches.
+// maxOpen limits the pending requests, and the watches, between two nodes.
 const maxOpen = 1 << 16
 
-// member is what a system knows of another member: the library's process behind every PID there, and what is open
-// between the two. A Ref leads to it, so it lives as long as the system.
+// member is the state of one remote node: protoactor's process for every PID there, and the pending requests and watches. Refs
+// point to it, so it lives as long as the system.
 type member struct {
 	sys  *System
 	id   record.MemberID
 	name string
 
 	mu      sync.Mutex
-	next    uint64                 // the name of a question or a watch; begins anywhere, so that a restart repeats none
-	asks    map[uint64]*wait       // that were sent there
-	watches map[uint64]func(error) // of activations there
-	watched map[uint64]func()      // of activations here, for the member: they end the watch
-	life    *life                  // holds asks; ends when the member goes
+	next    uint64                 // the next id of a request or watch; starts at random, so that a restart reuses none
+	asks    map[uint64]*wait       // requests sent to the node
+	watches map[uint64]func(error) // watches on the node's activations
+	watched map[uint64]func()      // cancels the node's watches on local activations
+	life    *life                  // owns the waits of asks; ends when the node disconnects
 	closed  bool
 }
 
@@ -43,7 +43,7 @@ func newMember(s *System, id record.MemberID) *member {
 	return m
 }
 
-// born makes what the waits of questions hang on: a life of no kind.
+// born creates the owner of the pending requests: an incarnation without a kind.
 func (m *member) born() *life {
 	return &life{
 		act: &activation{sys: m.sys, pidName: m.name}, id: Identity{Kind: "member", Name: m.name},
@@ -51,7 +51,7 @@ func (m *member) born() *life {
 	}
 }
 
-// post sends a letter that has a message.
+// post sends a remote message that has a body.
 func (m *member) post(letter []byte, bulk bool) error {
 	switch c := m.sys.courier.Load(); {
 	case c == nil:
@@ -78,7 +78,7 @@ func (m *member) send(l *letterv1.Letter, owed bool) error {
 	return m.alone()
 }
 
-// await begins a wait for an answer.
+// await registers a pending request.
 func (m *member) await(f far, at time.Duration, reply func(any, error)) (*wait, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -86,18 +86,18 @@ func (m *member) await(f far, at time.Duration, reply func(any, error)) (*wait, 
 		return nil, closing(f.String())
 	}
 	if len(m.asks) >= maxOpen {
-		return nil, fault.New(fault.ThrottlingQuotaExceeded, "ask %s: %d questions are open", f, maxOpen).
+		return nil, fault.New(fault.ThrottlingQuotaExceeded, "ask %s: %d requests are pending", f, maxOpen).
 			WithHint("retry later")
 	}
 	m.next++
 	w := &wait{life: m.life, at: at, msg: &distant{f, m.next}, reply: reply}
-	// Under the lock that gone takes first: the life has not ended.
-	must(m.life.shard.add(w), "%s: its life has ended", m.name)
+	// gone takes this lock first, so the incarnation has not ended.
+	must(m.life.shard.add(w), "%s: its incarnation has ended", m.name)
 	m.asks[m.next] = w
 	return w, nil
 }
 
-// settle takes a question that has its answer, or nil.
+// settle removes and returns a pending request, or nil.
 func (m *member) settle(n uint64) *wait {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -106,7 +106,7 @@ func (m *member) settle(n uint64) *wait {
 	return w
 }
 
-// watch notes who hears of an end there.
+// watch registers a watcher of a remote activation.
 func (m *member) watch(ended func(error)) (n uint64, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -129,20 +129,20 @@ func (m *member) unwatch(n uint64) func(error) {
 	return ended
 }
 
-// ended tells whoever watches, once.
+// ended notifies a watcher, once.
 func (m *member) ended(n uint64, why error) {
 	if ended := m.unwatch(n); ended != nil {
 		m.sys.tellEnd(ended, why)
 	}
 }
 
-// gone refuses everything that waits for the member, and ends what it watches here.
+// gone fails everything that waits for the node, and cancels the node's watches on local activations.
 func (m *member) gone(why error) {
 	m.end(fault.New(fault.Unreachable, "%s is gone: %w", m.name, why).
 		WithHint("refresh the routing and retry; the first try may have taken effect"), false)
 }
 
-// close is gone for good: the system closes.
+// close is a permanent gone, for when the system closes.
 func (m *member) close() { m.end(closing(m.name), true) }
 
 func (m *member) end(why error, closed bool) {
@@ -166,15 +166,15 @@ func (m *member) end(why error, closed bool) {
 	}
 }
 
-// SendUserMessage implements the library's Process: what it sends to a PID on the member goes there.
+// SendUserMessage implements protoactor's Process: it sends a message to a PID on the remote node.
 func (m *member) SendUserMessage(pid *actor.PID, message any) {
 	if id, err := identity.Parse(pid.Id); err == nil {
 		far{m, id}.tell(actor.UnwrapEnvelopeMessage(message))
 	}
 }
 
-// SendSystemMessage implements the library's Process. Its own messages stay here: Ref.Watch does what they would.
+// SendSystemMessage implements protoactor's Process. System messages are not forwarded: Ref.Watch replaces them.
 func (m *member) SendSystemMessage(*actor.PID, any) {}
 
-// Stop implements the library's Process. Nobody stops an activation from another member.
+// Stop implements protoactor's Process. An activation cannot be stopped remotely.
 func (m *member) Stop(*actor.PID) {}

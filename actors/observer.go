@@ -1,17 +1,17 @@
 package actors
 
-// Observer hears what the runtime does. Any of its functions may be nil. They run on many goroutines, often, and must not
-// block.
+// Observer receives the runtime's metrics. Any of its functions may be nil. They are called often, on many goroutines, and must
+// not block.
 type Observer struct {
-	// Received hears of a message that is handed to an actor of the kind.
+	// Received counts a message delivered to an actor of the kind.
 	Received func(kind string)
-	// Dropped hears of n messages for actors of the kind that reached nobody.
+	// Dropped counts n undelivered messages for actors of the kind.
 	Dropped func(kind string, why Drop, n int)
-	// Restarted hears of a crash that is followed by another life.
+	// Restarted counts a crash that is followed by a restart.
 	Restarted func(kind string)
-	// TimedOut hears of an Ask that reached its deadline.
+	// TimedOut counts an Ask that reached its deadline.
 	TimedOut func(kind string)
-	// PoolWaiting hears how many jobs wait for a worker.
+	// PoolWaiting reports how many jobs wait for a worker.
 	PoolWaiting func(jobs int)
 }
 

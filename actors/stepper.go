@@ -55,7 +55,7 @@ type Stepper[I, R any] struct {
 	closed  bool
 }
 
-// The values of Stepper.owner. They decide who closes the core when the incarnation ends during a job.
+// The values of Stepper.owner. They decide which side closes the core when the incarnation ends during a job.
 const (
 	ownedByActor uint32 = iota
 	ownedByJob
@@ -177,7 +177,7 @@ func (s *Stepper[I, R]) work() {
 		return
 	}
 	s.closeCore()
-	if !s.closing { // the result of the step reaches nobody
+	if !s.closing { // the result of the step is dropped
 		s.life.act.sys.o.Observer.dropped(s.life.id.Kind, DropStale, 1)
 	}
 }

@@ -9,20 +9,19 @@ import (
 	"github.com/millstream-io/millstream/topology/window"
 )
 
-// agenda is what an operator has to come back to, in the order of time. Its entries are rows of the operator's store, behind
-// window.Mark and with empty values. Their keys are a stored format:
+// agenda is an operator's persistent timers, ordered by time. Its entries are rows in the operator's state store, with keys after
+// window.Mark and empty values. The keys are a stored format:
 //
 //	0xff [letter of the agenda][time in milliseconds, not negative, 8 bytes][what]
 //
-// It remembers where its first entry is, so that to ask whether one is due reads nothing as a rule, and no walk passes
-// twice over what was deleted.
+// It caches its first entry, so checking whether a timer is due usually reads nothing, and no scan passes deleted entries twice.
 type agenda struct {
 	rows   plan.Rows
 	store  *plan.Store
 	prefix []byte
 	hi     []byte
 
-	head  []byte // no entry is in front of it
+	head  []byte // no entry precedes it
 	known bool   // head is the first entry, or hi where there is none
 	key   []byte
 	taken []byte
@@ -48,7 +47,7 @@ func (a *agenda) keyOf(ms int64, what []byte) []byte {
 	return a.key
 }
 
-// add makes an entry, unless it is there.
+// add creates an entry, unless it exists.
 func (a *agenda) add(ms int64, what []byte) error {
 	key := a.keyOf(ms, what)
 	if bytes.Compare(key, a.head) < 0 {
@@ -57,7 +56,7 @@ func (a *agenda) add(ms int64, what []byte) error {
 	return storeError(a.store, "write", a.rows.Put(key, []byte{}))
 }
 
-// remove deletes an entry, if it is there.
+// remove deletes an entry, if it exists.
 func (a *agenda) remove(ms int64, what []byte) error {
 	key := a.keyOf(ms, what)
 	if bytes.Equal(key, a.head) {
@@ -84,7 +83,7 @@ func (a *agenda) first() (ms int64, ok bool, err error) {
 	return int64(binary.BigEndian.Uint64(a.head[len(a.prefix):])), true, nil
 }
 
-// take deletes and returns the first entry, if its time is not behind until. what is valid until the next take.
+// take deletes and returns the first entry, unless its time is after until. what is valid until the next take.
 func (a *agenda) take(until int64) (ms int64, what []byte, ok bool, err error) {
 	if ms, ok, err = a.first(); err != nil || !ok || ms > until {
 		return 0, nil, false, err
@@ -93,7 +92,7 @@ func (a *agenda) take(until int64) (ms int64, what []byte, ok bool, err error) {
 	return ms, a.taken, true, storeError(a.store, "delete from", a.rows.Delete(a.head))
 }
 
-// work takes entry after entry up to a time, also those that do adds on its way.
+// work takes all entries up to a time, including those that do adds meanwhile.
 func (a *agenda) work(until int64, do func(ms int64, what []byte) error) error {
 	for {
 		ms, what, ok, err := a.take(until)

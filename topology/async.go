@@ -11,17 +11,18 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// Async turns every value into another one by a call that is slow, to another service mostly, and keeps the key. Each task
-// makes up to n calls at once, on goroutines of their own: call must be safe for that, cannot reach stores, and has to
-// return when its ctx ends. Records of one key are called one after the other, and their results keep that order; other keys
-// overtake them. Records without a key are in no order. A null value stays null without a call, in its place.
+// Async maps every value with a slow call, typically to another service, and keeps the key (asynchronous I/O). Each task makes up
+// to n calls concurrently, on separate goroutines: call must be safe for concurrent use, cannot access state stores, and must
+// return when its ctx ends. Records with the same key are called one at a time, and their results keep that order; results of
+// different keys may be reordered. Records without a key are unordered. A null value stays null without a call, and keeps its
+// place in the order.
 //
-// A call that fails is made again (CallAttempts, CallBackoff, CallTimeout, Permanent). Then the error goes to the node's
-// policy at StageProcess; RetryAfter holds up only that key.
+// A failed call is retried (see CallAttempts, CallBackoff, CallTimeout and Permanent). After the last attempt, the error goes to
+// the node's error policy at StageProcess; RetryAfter delays only that key.
 //
-// Records that are unfinished at a commit are kept in the store "<name>-calls", with the serdes of s, and the next life of
-// the task calls for them again. So a call can be repeated, also with ExactlyOnce; its result counts once. name is unique in
-// the topology, and also names the repartition topic if keys were changed. Further options: Backlog, InOrder.
+// Records that are unfinished at a commit are saved in the store "<name>-calls", with the serdes of s, and are called again after
+// the task restarts. A call can therefore be repeated, even with ExactlyOnce, but its result counts once. name must be unique in
+// the topology; it also names the repartition topic if keys were changed. Further options: Backlog, InOrder.
 func Async[K, V, W any](
 	s Stream[K, V], name string, n int, call func(context.Context, Record[K, V]) (W, error), opts ...Option,
 ) Stream[K, W] {
@@ -65,14 +66,14 @@ const (
 	maxCalls        = 1 << 16
 	defaultBacklog  = 10_000
 	maxBacklogBytes = 16 << 20
-	maxRowWithInput = 900 << 10 // bytes: it still fits a batch of the changelog
+	maxRowWithInput = 900 << 10 // bytes: small enough for a changelog batch
 	defaultAttempts = 3
 	defaultBackoff  = 100 * time.Millisecond
 	longestBackoff  = 10 * time.Second
 	defaultTimeout  = 30 * time.Second
 )
 
-// callOptions is how an Async makes its calls.
+// callOptions configures the calls of an Async.
 type callOptions struct {
 	slots, attempts, backlog int
 	first, longest, timeout  time.Duration
@@ -86,7 +87,7 @@ func (o *nodeOptions) callOptions() *callOptions {
 	return o.calls
 }
 
-// callOption is an option of Async that is refused with a reason unless it is ok.
+// callOption returns an option of Async that is rejected with the given reason unless ok is true.
 func callOption(set func(*callOptions), ok bool, format string, args ...any) Option {
 	return onlyNode(func(o *nodeOptions) {
 		if set(o.callOptions()); !ok {
@@ -95,37 +96,37 @@ func callOption(set func(*callOptions), ok bool, format string, args ...any) Opt
 	})
 }
 
-// CallAttempts says how often Async tries the call for a record before the error goes to the policy; without it 3 times.
-// A new life of the task counts anew.
+// CallAttempts sets how many times Async tries the call for a record before the error goes to the error policy. The default is 3.
+// The count starts again when the task restarts.
 func CallAttempts(n int) Option {
 	return callOption(func(c *callOptions) { c.attempts = n }, n >= 1, "CallAttempts is %d, 1 is the least", n)
 }
 
-// CallBackoff says how long Async waits behind a call that failed: first, and then twice as long each time up to longest.
-// Without it that is 100 ms and 10 s. A key that waits takes none of the n calls.
+// CallBackoff sets how long Async waits after a failed call: first, then twice as long each time, up to longest. The defaults are
+// 100 ms and 10 s. A key that is waiting does not occupy one of the n concurrent calls.
 func CallBackoff(first, longest time.Duration) Option {
 	return callOption(func(c *callOptions) { c.first, c.longest = first, longest }, time.Millisecond <= first && first <= longest,
 		"CallBackoff is from %s to %s, it begins at a millisecond or more and does not get shorter", first, longest)
 }
 
-// CallTimeout says when the context of each call of Async ends; without it after 30 s.
+// CallTimeout sets the timeout of the context of each call of Async. The default is 30 s.
 func CallTimeout(d time.Duration) Option {
 	return callOption(func(c *callOptions) { c.timeout = d }, d >= time.Millisecond, "CallTimeout is %s, a millisecond is the least", d)
 }
 
-// Backlog says how many unfinished records Async holds in a task before that stops reading; without it 10,000, or twice the
-// calls if that is more. It also stops at 16 MiB. So far it reads ahead of slow keys to find others.
+// Backlog sets how many unfinished records Async holds per task before the task stops reading (backpressure). The default is
+// 10,000, or twice the number of concurrent calls if that is more. Reading also stops at 16 MiB. Up to these limits, Async reads
+// past slow keys to find other work.
 func Backlog(records int) Option {
 	return callOption(func(c *callOptions) { c.backlog = records }, records >= 1, "Backlog is %d, 1 is the least", records)
 }
 
-// InOrder lets Async give all results of a task out in the order of their records. Calls still run at once, but a slow one
-// holds up the results behind it. It is for windows behind a repartition topic, for which results that were overtaken could be
-// late.
+// InOrder makes Async emit all results of a task in the order of their input records. Calls still run concurrently, but a slow
+// call delays the results after it. Use it before a repartition topic that feeds windows, where reordered results could be late.
 func InOrder() Option { return callOption(func(c *callOptions) { c.inOrder = true }, true, "") }
 
-// Permanent marks the error of a call of Async as one that another attempt would meet again: it goes to the policy at once.
-// Its text stays the same, and nil stays nil.
+// Permanent marks the error of an Async call as not retryable, so that it goes to the error policy at once. The error's text is
+// unchanged, and nil stays nil.
 func Permanent(err error) error {
 	if err == nil {
 		return nil
@@ -140,7 +141,7 @@ type permanentError struct {
 
 func (e permanentError) Unwrap() error { return e.error }
 
-// stageOf tells at which stage a call failed, and whether for good.
+// stageOf returns the stage at which a call failed, and whether the error is permanent.
 func stageOf(err error) (s Stage, permanent bool) {
 	if p, ok := errors.AsType[permanentError](err); ok {
 		return p.stage, true
@@ -150,15 +151,15 @@ func stageOf(err error) (s Stage, permanent bool) {
 
 type attemptKey struct{}
 
-// Attempt tells a call of Async, by its context, which attempt for its record it is in this life of the task, from 1 on. It
-// is 0 for any other context.
+// Attempt returns, from the context of an Async call, the number of the attempt for its record, starting at 1. The count starts
+// again when the task restarts. It is 0 for any other context.
 func Attempt(ctx context.Context) int {
 	n, _ := ctx.Value(attemptKey{}).(int)
 	return n
 }
 
-// asyncOperator is what of an Async knows the types. Records wait as bytes: so a call has a copy of its own, and the same in
-// every attempt and every life.
+// asyncOperator is the typed part of an Async. Records wait as bytes, so each call decodes its own copy, which is the same in
+// every attempt and after a restart.
 type asyncOperator[K, V, W any] struct {
 	queue              *callQueue
 	call               func(context.Context, Record[K, V]) (W, error)
@@ -207,7 +208,7 @@ func (a *asyncOperator[K, V, W]) forward(row *callRow, result any) (err error) {
 	return a.next(&a.out)
 }
 
-// mindsTime reports whether stream time may matter to somebody behind n in its task.
+// mindsTime reports whether an operator downstream of n in its task may depend on stream time.
 func mindsTime(n *plan.Node, seen map[*plan.Node]bool) bool {
 	return slices.ContainsFunc(n.Next, func(next *plan.Node) bool {
 		if seen[next] {

@@ -9,43 +9,44 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// Bound is a place in each partition of a topic, where a bounded run begins or ends.
+// Bound is an offset in each partition of a topic, at which a bounded run starts or ends.
 type Bound = plan.Bound
 
-// AtStart is the oldest record that is still there.
+// AtStart is the oldest record that is still retained.
 func AtStart() Bound { return Bound{Kind: plan.BoundStart} }
 
-// AtEnd is the place behind the newest record that a reader of committed records can see when the run begins.
+// AtEnd is the offset after the newest record that a read_committed consumer can see when the run starts.
 func AtEnd() Bound { return Bound{Kind: plan.BoundEnd} }
 
 // AtOffset is the same offset in every partition.
 func AtOffset(o record.Offset) Bound { return Bound{Kind: plan.BoundOffset, Offset: o} }
 
-// AtOffsets is an offset for each partition. One that is not named is read from its start, or to its end.
+// AtOffsets is an offset for each partition. A partition that is not listed is read from its start, or to its end.
 func AtOffsets(by map[record.Partition]record.Offset) Bound {
 	return Bound{Kind: plan.BoundOffsets, Offsets: maps.Clone(by)}
 }
 
-// AtTime is, in each partition, the first record whose timestamp is t or later. The log is asked for it: Topic.EventTime plays no part.
+// AtTime is, in each partition, the first record whose timestamp is t or later. It uses the record timestamps in the log, not
+// Topic.EventTime.
 func AtTime(t time.Time) Bound {
 	return Bound{Kind: plan.BoundTime, Time: t.Truncate(time.Millisecond)}
 }
 
-// BoundsOption is what Between returns: it can be given to NewBuilder, for all sources, and to a source, for that one.
+// BoundsOption is the result of Between. Pass it to NewBuilder to bound all sources, or to a source to bound only that one.
 type BoundsOption interface {
 	BuilderOption
 	SourceOption
 }
 
-// Between makes a run bounded: it reads from one place up to another, which is left out, and then ends by itself, with nil, once all
-// that follows from those records is committed. Windows, joins and suppressed rows that still wait are given out before. Sources
-// without bounds of their own have those of the builder, else they are read to their ends.
+// Between makes a run bounded, like a batch job: it reads from from (inclusive) to to (exclusive), and returns nil once all
+// results of those records are committed. Open windows, joins and suppressed rows are flushed first. Sources without their own
+// bounds use the builder's, or else are read to their ends.
 //
-// No bound lies beyond the end that a partition has when the run begins. A run that is interrupted goes on with the same bounds. An
-// application never goes back: where it has committed a position beyond from, it begins there.
+// No bound lies beyond a partition's end at the start of the run. An interrupted run resumes with the same bounds. An application
+// never rewinds: if it has committed an offset beyond from, it starts there.
 func Between(from, to Bound) BoundsOption { return boundsOption{From: from, To: to} }
 
-// UntilEnd is Between(AtStart(), AtEnd()): each run reads what has come since the one before.
+// UntilEnd is Between(AtStart(), AtEnd()): each run reads the records that have arrived since the previous run.
 func UntilEnd() BoundsOption { return Between(AtStart(), AtEnd()) }
 
 type boundsOption plan.Bounds
@@ -62,7 +63,7 @@ func (o boundsOption) applySource(n *nodeOptions) {
 	}
 }
 
-// fault says what is wrong with the bounds; "": nothing.
+// fault returns what is wrong with the bounds, or "".
 func (o boundsOption) fault() string {
 	from, to := o.From, o.To
 	backwards := from.Kind == plan.BoundEnd || to.Kind == plan.BoundStart ||
@@ -90,8 +91,8 @@ func (o boundsOption) fault() string {
 	return ""
 }
 
-// settleBounds gives every source of a bounded topology its bounds. One whose topic the topology writes itself has none: it is read
-// for as long as that goes on.
+// settleBounds gives every source of a bounded topology its bounds. A source whose topic the topology itself writes has none: it
+// is read for as long as it is written.
 func (b *Builder) settleBounds() {
 	if b.bounds == nil && slices.ContainsFunc(b.nodes, func(n *node) bool { return n.Bounds != nil }) {
 		b.bounds = &plan.Bounds{To: AtEnd()}
@@ -104,14 +105,14 @@ func (b *Builder) settleBounds() {
 			n.Bounds = b.bounds
 		}
 		if n.Bounds != nil && n.Start == plan.StartLatest {
-			b.faults = append(b.faults, refused(n.at, "%s begins behind the newest record, where a bounded run ends", n.Name).
+			b.faults = append(b.faults, refused(n.at, "%s begins after the newest record, where a bounded run ends", n.Name).
 				WithHint("leave FromLatest out: Between says where it begins"))
 		}
 	}
 }
 
-// Finish implements plan.Finishing. Stream time goes from one thing that waits to the next, so that nothing which one operator gives
-// out is late for another.
+// Finish implements plan.Finishing. Stream time advances from one pending timer to the next, so that no operator's output is late
+// for another.
 func (in *instance) Finish(lastTurns bool) (did bool, err error) {
 	if in.within {
 		if err := in.undo(); err != nil {
@@ -123,7 +124,7 @@ func (in *instance) Finish(lastTurns bool) (did bool, err error) {
 		in.planLastTurns()
 	}
 	in.finishing = true
-	for _, s := range in.schedules { // also those that a last turn has made
+	for _, s := range in.schedules { // including those that a final punctuation has added
 		s.cancelled = s.cancelled || !s.last
 	}
 	if at := in.NextPunctuation(); !at.IsZero() {
@@ -142,13 +143,13 @@ func (in *instance) Finish(lastTurns bool) (did bool, err error) {
 	return true, in.Advance(at)
 }
 
-// planLastTurns has every schedule called once more: at once, or when stream time has come to it.
+// planLastTurns schedules one final call of every schedule: at once, or when stream time reaches it.
 func (in *instance) planLastTurns() {
 	for _, s := range in.schedules {
 		switch s.last = true; {
 		case s.by == WallClockTime:
 			s.due = in.rt.Now()
-		case s.due.IsZero() && !in.streamTime.IsZero(): // no record has come in this life
+		case s.due.IsZero() && !in.streamTime.IsZero(): // no record has arrived in this task attempt
 			s.due = in.streamTime.Add(s.every)
 		}
 	}

@@ -130,8 +130,8 @@ func sumsOfSums(b *topology.Builder) {
 	topology.Map(long.ToStream(), func(w topology.Windowed[string], v int64) (string, int64) { return w.Key, v }).To(summed)
 }
 
-// Goal: at the end all windows are given out, once and complete, also those that are fed by the last results of others, whenever the
-// tasks crash. For a later run these windows are over, and newer ones are not.
+// Goal: at the end all windows are emitted, once and complete, also those that are fed by the last results of others, whenever
+// the tasks crash. For a later run these windows are over, and newer ones are not.
 func TestEndClosesWindows(t *testing.T) {
 	topo := bounded(t, sumsOfSums, topology.UntilEnd(), topology.ExactlyOnce())
 	for crash := 0; crash < 400; crash += 3 {
@@ -149,7 +149,7 @@ func TestEndClosesWindows(t *testing.T) {
 	}
 }
 
-// Goal: no window is closed by the clock while a run still has records for it. Method: a record in front of a repartition topic is
+// Goal: no window is closed by the clock while a run still has records for it. Method: a record before a repartition topic is
 // tried again for a minute.
 func TestNoIdleTimeInBoundedRun(t *testing.T) {
 	tries := 0
@@ -191,7 +191,7 @@ func (h *hoarder) Process(_ *topology.ProcessorContext[string, int64], r topolog
 
 func (*hoarder) Close() error { return nil }
 
-// Goal: every schedule has one last turn, and none after that; slow calls in front of it and behind it are waited for.
+// Goal: every schedule has one last turn, and none after that; slow calls before it and after it are waited for.
 func TestLastTurns(t *testing.T) {
 	double := func(_ context.Context, r topology.Record[string, int64]) (int64, error) { return 2 * r.Value, nil }
 	for _, by := range []topology.TimeKind{topology.WallClockTime, topology.StreamTime} {

@@ -140,8 +140,8 @@ func TestBuildDays(t *testing.T) {
 	}
 }
 
-// Goal: a topic of results that two places declare for one calendar can be read by both, and one of another calendar
-// is refused. Method: two declarations in one topology.
+// Goal: a topic of results that two places declare for one calendar can be read by both, and one of another calendar is rejected.
+// Method: two declarations in one topology.
 func TestCalendarTopicTwice(t *testing.T) {
 	days := func(zone string) topology.Topic[topology.Windowed[string], int64] {
 		return topology.NewTopic("days", topology.WindowedSerdeFor(serde.String, topology.Daily(zone)), serde.Int64)

@@ -20,12 +20,12 @@ type typedCalls interface {
 	forward(row *callRow, result any) error
 }
 
-// callQueue is the unfinished records of one Async in one task. Each goes one way:
+// callQueue holds the unfinished records of one Async in one task. Each goes through these states:
 //
-//	fresh → behind others of its key → ready → running → done → passed on
-//	                                     ↑ resting ← ┘ └ → failed → its policy → dropped, or resting
+//	fresh → queued for its key → ready → running → done → passed on
+//	                                 ↑ resting ← ┘ └ → failed → its policy → dropped, or resting
 //
-// Invariant: of a key only one record is ready, running, resting or failed, and it is the oldest that is not done.
+// Invariant: only one record per key is ready, running, resting (in backoff) or failed, and it is the oldest that is not done.
 type callQueue struct {
 	callOptions
 	all       *callSet
@@ -37,7 +37,7 @@ type callQueue struct {
 	typed     typedCalls
 	holds     bool // its records hold stream time back
 
-	fresh      []*pendingCall // brought by what is not settled yet
+	fresh      []*pendingCall // added by processing that is not settled yet
 	freshBytes int
 
 	order   list.List               // of *pendingCall, by arrival; those that are in the store come first
@@ -49,7 +49,7 @@ type callQueue struct {
 	running int
 	bytes   int
 	number  uint64    // of the newest
-	again   time.Time // nothing is finished before: a policy behind the operator wants a result once more
+	again   time.Time // nothing is finished before this time, because a downstream policy retries a result
 	scratch []byte
 }
 
@@ -59,7 +59,7 @@ type pendingCall struct {
 	queue    *callQueue
 	number   uint64
 	element  *list.Element
-	next     *pendingCall // of its key
+	next     *pendingCall // the next record with the same key
 	stored   bool
 	skipped  bool // on request
 	attempts int
@@ -69,11 +69,11 @@ type pendingCall struct {
 	hold     heapPlace
 }
 
-// take notes a record, which counts once it is settled.
+// take adds a record, which takes effect once it is settled.
 func (q *callQueue) take(m *Meta, key, value []byte) error {
 	from := q.rt.Origin()
 	if from.Topic != m.Topic || from.Offset != m.Offset {
-		from.Record = nil // it only set off what had waited in a window or a processor
+		from.Record = nil // the input only triggered something that waited in a window or a processor
 	}
 	holdMs := q.all.holdFor(m.Time, from.Record != nil)
 	if q.freshBytes >= maxBacklogBytes { // one input has become many records, each with a copy of it
@@ -105,7 +105,7 @@ func (q *callQueue) settle(done bool) {
 	q.fresh, q.freshBytes = q.fresh[:0], 0
 }
 
-// add puts a record behind the others of its key.
+// add queues a record after the others with its key.
 func (q *callQueue) add(p *pendingCall, number uint64) {
 	p.number, q.number, p.element = number, number, q.order.PushBack(p)
 	q.bytes += len(p.row.bytes)
@@ -119,7 +119,7 @@ func (q *callQueue) add(p *pendingCall, number uint64) {
 	q.offer(p)
 }
 
-// offer gives a record its turn, and those behind it as far as they need no call.
+// offer makes a record eligible to run, and also its successors as long as they need no call.
 func (q *callQueue) offer(p *pendingCall) {
 	for ; p != nil; p = q.passTurn(p) {
 		if p.row.rec.Value != nil && !p.skipped {
@@ -130,7 +130,7 @@ func (q *callQueue) offer(p *pendingCall) {
 	}
 }
 
-// passTurn returns the record that follows p in its key, if any.
+// passTurn returns the next record with p's key, if any.
 func (q *callQueue) passTurn(p *pendingCall) *pendingCall {
 	if p.next == nil && p.row.rec.Key != nil {
 		delete(q.last, string(p.row.rec.Key))
@@ -138,7 +138,7 @@ func (q *callQueue) passTurn(p *pendingCall) *pendingCall {
 	return p.next
 }
 
-// start appends the calls for which there are slots, the oldest records first.
+// start appends calls for the free slots, oldest records first.
 func (q *callQueue) start(now time.Time, calls []plan.Call) []plan.Call {
 	for len(q.resting) > 0 && q.resting[0].rank <= now.UnixNano() {
 		q.offer(q.resting.pop())
@@ -174,19 +174,19 @@ func (q *callQueue) ended(now time.Time, p *pendingCall, result any, err error) 
 	}
 }
 
-// longestRest keeps the time of an attempt within what nanoseconds since 1970 can say.
+// longestRest keeps the time of the next attempt representable in Unix nanoseconds.
 const longestRest = 100 * 365 * 24 * time.Hour
 
 func (q *callQueue) rest(p *pendingCall, now time.Time, wait time.Duration) {
 	q.resting.push(p, &p.turn, now.Add(min(wait, longestRest)).UnixNano())
 }
 
-// backoff is the wait behind so many attempts.
+// backoff is the delay after the given number of attempts.
 func (o callOptions) backoff(attempts int) time.Duration {
 	return backoff.Policy{Min: o.first, Max: o.longest}.Delay(attempts - 1)
 }
 
-// finishable returns the record that is finished next, whatever the time is, or nil.
+// finishable returns the next record to finish, regardless of the time, or nil.
 func (q *callQueue) finishable() *pendingCall {
 	switch {
 	case len(q.failed) > 0:
@@ -197,7 +197,7 @@ func (q *callQueue) finishable() *pendingCall {
 	return q.done[0].call
 }
 
-// finish passes the result of p on, or asks the policy. It changes nothing where it ends with an error.
+// finish forwards the result of p, or applies the error policy. After an error, it has changed nothing.
 func (q *callQueue) finish(now time.Time, p *pendingCall) error {
 	q.rt.Resume(p.row.origin())
 	in := q.all.in
@@ -243,19 +243,19 @@ func (q *callQueue) remove(p *pendingCall) {
 	q.offer(q.passTurn(p))
 }
 
-// full reports whether the backlog is, or whether all slots have work and as much again waits: what is read early would only
-// have to be stored.
+// full reports whether the backlog is full, or all slots are busy and as many records again are ready: reading further would only
+// add records to store.
 func (q *callQueue) full() bool {
 	n := q.order.Len()
 	return n >= q.backlog || q.bytes >= maxBacklogBytes || n >= 2*q.slots && q.running+len(q.ready) >= q.slots
 }
 
-// unkept reports whether a record is not in the store.
+// unkept reports whether any record is not in the store yet.
 func (q *callQueue) unkept() bool {
 	return q.order.Len() > 0 && !q.order.Back().Value.(*pendingCall).stored
 }
 
-// keep stores the records that have come since the last time and are still there.
+// keep stores the records that have arrived since the last call and are still unfinished.
 func (q *callQueue) keep() error {
 	for e := q.order.Back(); e != nil && !e.Value.(*pendingCall).stored; e = e.Prev() {
 		p := e.Value.(*pendingCall)
@@ -267,7 +267,7 @@ func (q *callQueue) keep() error {
 	return nil
 }
 
-// load takes in what an earlier life has left.
+// load reads the records that an earlier task attempt has left.
 func (q *callQueue) load() error {
 	var damaged error
 	err := q.rows.Range(callKey(1), nil, false, func(key, value []byte) bool {
@@ -284,7 +284,7 @@ func (q *callQueue) load() error {
 	return storeError(q.store, "walk", errors.Join(err, damaged))
 }
 
-// skip marks records, and ends the wait of those that have their turn.
+// skip marks records as skipped, and ends the backoff of those that are eligible to run.
 func (q *callQueue) skip(skipped func(string, record.Offset) bool) {
 	for e := q.order.Front(); e != nil; e = e.Next() {
 		p := e.Value.(*pendingCall)
@@ -302,7 +302,7 @@ func (q *callQueue) skip(skipped func(string, record.Offset) bool) {
 // callHeap has the record with the lowest rank first.
 type callHeap []*heapPlace
 
-// heapPlace is where a record is in a heap.
+// heapPlace is the position of a record in a heap.
 type heapPlace struct {
 	heap  *callHeap // nil: in none
 	call  *pendingCall

@@ -11,23 +11,23 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// callRow is an unfinished record of an Async. It is a stored format. The key of its row is its number in the order of arrival,
-// from 1 on, in 8 bytes, big-endian. The value is
+// callRow is an unfinished record of an Async. It is a stored format. The row key is its sequence number, from 1, as 8 bytes,
+// big-endian. The value is
 //
 //	event time | hold | topic | offset | record | 0, or 1 and timestamp, or 2 and timestamp and the input record
 //
-// The event time has 8 bytes, as in every row; other numbers are signed varints, times in milliseconds since 1970. Bytes have
-// their length in front, -1 for null. A record is key, value, the number of headers, and the key and value of each. The input
-// record is what a dead letter is made of: 0 says that there is none, and 1 that it has the bytes of the record.
+// The event time has 8 bytes, as in every row; other numbers are signed varints, times in milliseconds since 1970. Byte strings
+// are prefixed with their length, -1 for null. A record is key, value, the number of headers, and the key and value of each. The
+// input record is what a dead letter is made of: 0 means that there is none, and 1 that it equals the record.
 //
-// The row with number 0 has only a time, in 8 bytes: where stream time would be if no record held it back.
+// The row with number 0 holds only a time, in 8 bytes: the stream time if no record held it back.
 type callRow struct {
-	bytes  []byte // all of it; the rest points into them, and nothing is ever changed
+	bytes  []byte // the whole row; the other fields point into it, and it never changes
 	holdMs int64  // stream time stays at or before it
 	topic  string
 	offset record.Offset
-	rec    record.Record // as it came to the operator, with its event time
-	raw    record.Record // as it was read; rec where that is not known
+	rec    record.Record // as it reached the operator, with its event time
+	raw    record.Record // as it was read; equal to rec if that is not known
 }
 
 // What follows the record in a row.
@@ -103,7 +103,7 @@ func decodeCallRow(value []byte) (callRow, error) {
 	return row, nil
 }
 
-// callRowReader takes a row apart. Once it is broken what it returns means nothing.
+// callRowReader parses a row. Once broken is set, its results are meaningless.
 type callRowReader struct {
 	rest   []byte
 	broken bool
@@ -138,7 +138,7 @@ func (r *callRowReader) record(ms int64) record.Record {
 	return rec
 }
 
-// meta is what the record carried, with headers of its own.
+// meta returns the record's metadata, with copied headers.
 func (r *callRow) meta(p record.Partition) Meta {
 	m := Meta{Time: time.UnixMilli(r.rec.TimestampMs), Topic: r.topic, Partition: p, Offset: r.offset}
 	if len(r.rec.Headers) > 0 {

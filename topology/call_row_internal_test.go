@@ -20,7 +20,7 @@ func callRows() [][]byte {
 	return rows
 }
 
-// Goal: the rows of unfinished records stay as earlier builds have stored them, and one that is cut short is refused. Method:
+// Goal: the rows of unfinished records stay as earlier builds have stored them, and one that is cut short is rejected. Method:
 // their bytes.
 func TestCallRowBytes(t *testing.T) {
 	const front = "0000000000000102" + "0e" + "0274" + "06" + "01" + "0276" + "02" + "0268" + "01"
@@ -41,7 +41,7 @@ func TestCallRowBytes(t *testing.T) {
 	}
 }
 
-// Goal: any bytes are refused, or are a row that means the same when it is written again. Method: fuzzing.
+// Goal: any bytes are rejected, or are a row that means the same when it is written again. Method: fuzzing.
 func FuzzCallRow(f *testing.F) {
 	for _, row := range callRows() {
 		f.Add(row)

@@ -11,25 +11,25 @@ import (
 	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// callSet is all Asyncs of an instance, and the stream time that their records hold back.
+// callSet holds all Asyncs of an instance, and the stream time that their records hold back.
 //
-// Invariant: where somebody behind an Async minds stream time, that is not later when a result comes than it would be if the
-// call had been made on the spot.
+// Invariant: if an operator downstream of an Async uses stream time, a result arrives at a stream time no later than with a
+// synchronous call.
 type callSet struct {
 	in      *instance
-	queues  []*callQueue // those further behind first
+	queues  []*callQueue // downstream queues first
 	running map[uint64]*pendingCall
 	id      uint64 // of the last call
 
 	holding callHeap   // by the stream time that they allow
-	ahead   heldTime   // where stream time would be without them; it counts where it is later
-	atMs    int64      // the hold of the result that is being passed on
-	passing bool       // one is
-	keeper  *callQueue // whose store has the row for ahead; nil: nobody minds stream time
+	ahead   heldTime   // the stream time without any holds; relevant only if it is later
+	atMs    int64      // the hold of the result being forwarded
+	passing bool       // a result is being forwarded
+	keeper  *callQueue // the queue whose store has the row for ahead; nil: no operator uses stream time
 	kept    time.Time  // in that row; zero: there is none
 }
 
-// heldTime is a stream time with the record that has brought it.
+// heldTime is a stream time with the record that caused it.
 type heldTime struct {
 	time   time.Time
 	source *plan.Node
@@ -101,7 +101,7 @@ func (s *callSet) Start(now time.Time, calls []plan.Call) []plan.Call {
 	return calls
 }
 
-// begin names a call.
+// begin assigns an id to a call.
 func (s *callSet) begin(p *pendingCall) uint64 {
 	s.id++
 	s.running[s.id] = p
@@ -116,7 +116,7 @@ func (s *callSet) Ended(now time.Time, id uint64, result any, err error) {
 	p.queue.ended(now, p, result, err)
 }
 
-// next returns the record that is finished next, or nil. A full queue lets those in front of it wait, and nobody the last.
+// next returns the next record to finish, or nil. A full queue blocks the queues upstream of it; the last queue is never blocked.
 func (s *callSet) next(now time.Time) *pendingCall {
 	for _, q := range s.queues {
 		if p := q.finishable(); p != nil && !now.Before(q.again) {
@@ -230,8 +230,8 @@ func (s *callSet) Skip(skipped func(topic string, offset record.Offset) bool) {
 	}
 }
 
-// holdFor is the latest stream time at which the result for a record may come. For one that is made of the record which is being
-// processed, that is where stream time would be now; what a window gives out is from earlier.
+// holdFor returns the latest stream time at which a record's result may arrive. For a record derived directly from the current
+// input, that is the unheld stream time; the output of a window is older.
 func (s *callSet) holdFor(eventTime time.Time, direct bool) int64 {
 	now := s.in.streamMs()
 	ahead := max(now, s.ahead.time.UnixMilli())
@@ -256,7 +256,7 @@ func (s *callSet) unhold(p *pendingCall) {
 	}
 }
 
-// holdsBack reports whether stream time has to wait for unfinished records, and then moves it as far towards t as they allow.
+// holdsBack reports whether stream time must wait for unfinished records. If so, it advances it towards t as far as they allow.
 func (s *callSet) holdsBack(t time.Time, source *plan.Node, offset record.Offset) bool {
 	if len(s.holding) == 0 {
 		return false
@@ -279,8 +279,8 @@ func (s *callSet) catchUp() {
 	}
 }
 
-// release ends the work on a record: stream time goes on, and what that makes due is done. After an error the record holds
-// it as before.
+// release completes a record: stream time advances, and the timers that become due fire. After an error, the record still holds
+// stream time back.
 func (s *callSet) release(p *pendingCall) error {
 	before := s.in.clock
 	s.unhold(p)

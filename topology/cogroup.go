@@ -8,13 +8,13 @@ import (
 	"github.com/millstream-io/millstream/state/serde"
 )
 
-// Cogrouped is several grouped streams whose records go into the same results; see Cogroup.
+// Cogrouped is several grouped streams that are aggregated into the same results; see Cogroup.
 type Cogrouped[K, A any] struct {
 	begin func() A
 	parts []CogroupPart[K, A]
 }
 
-// CogroupPart is one grouped stream of a cogroup, whatever the type of its values: what Adding and TryAdding return.
+// CogroupPart is one grouped stream of a cogroup, with any value type. Adding and TryAdding return one.
 type CogroupPart[K, A any] interface {
 	// builder is that of its stream.
 	builder() *Builder
@@ -22,12 +22,12 @@ type CogroupPart[K, A any] interface {
 	// keys is the serde of its keys; nil: not known.
 	keys() serde.Serde[K]
 
-	// ready brings all records of a key into one task, and returns the node that emits them and the serde of their keys.
-	// join lets them flow into the cogroup.
+	// ready brings all records of a key into one task, and returns the node that emits them and the serde of their keys. join
+	// connects them to the cogroup.
 	ready(name string, key serde.Serde[K]) (from *node, own serde.Serde[K], join func(into *cogroup[K, A]))
 }
 
-// Adder is a grouped stream, and how its records are brought into the results of a cogroup.
+// Adder is a grouped stream, with the function that aggregates its records into the results of a cogroup.
 type Adder[K, V, A any] struct {
 	g      Grouped[K, V]
 	f      any // the user's function
@@ -35,33 +35,33 @@ type Adder[K, V, A any] struct {
 	late   *Stream[K, V]
 }
 
-// Adding makes a part of a cogroup: add brings one record of g into a result, as that of Aggregate does.
+// Adding returns a part of a cogroup. add aggregates one record of g into a result, as in Aggregate.
 func Adding[K, V, A any](g Grouped[K, V], add func(K, V, A) A) Adder[K, V, A] {
 	return Adder[K, V, A]{g: g, f: add, update: func(begin func() A) update[K, V, A] { return aggregating(begin, add) }}
 }
 
-// TryAdding is Adding with the whole record and an error, which goes to the policy of the node that keeps the results.
+// TryAdding is Adding with the whole record and an error, which goes to the error policy of the aggregating node.
 func TryAdding[K, V, A any](g Grouped[K, V], add func(context.Context, Record[K, V], A) (A, error)) Adder[K, V, A] {
 	return Adder[K, V, A]{g: g, f: add, update: func(begin func() A) update[K, V, A] { return tryAggregating(begin, add) }}
 }
 
-// LateInto lets CogroupWindowed and CogroupSessions set into to a stream of the records of this part that come too late.
+// LateInto makes CogroupWindowed and CogroupSessions set *into to a stream of this part's late records.
 func (a Adder[K, V, A]) LateInto(into *Stream[K, V]) Adder[K, V, A] {
 	a.late = into
 	return a
 }
 
-// Cogroup gathers grouped streams that have the same keys, and values of any types, for one table with one store: begin
-// makes the first result of a key, and each part brings its records in. Go on with Aggregate, CogroupWindowed or
-// CogroupSessions. Records without a key or a value are skipped and counted.
+// Cogroup aggregates several grouped streams, with the same key type and any value types, into one table with one state store
+// (KIP-150). begin creates the initial result of a key, and each part adds its records. Continue with Aggregate, CogroupWindowed
+// or CogroupSessions. Records without a key or a value are skipped and counted.
 //
-// The topics of all parts have to have the same number of partitions, and to write keys alike. A part whose key was changed
-// goes through a repartition topic: "<store>-1" for the first part and so on, unless its group is Named.
+// The topics of all parts must be co-partitioned: the same number of partitions, and the same key encoding. A part whose key was
+// changed goes through a repartition topic: "<store>-1" for the first part and so on, unless its group is Named.
 func Cogroup[K, A any](begin func() A, first CogroupPart[K, A], others ...CogroupPart[K, A]) Cogrouped[K, A] {
 	return Cogrouped[K, A]{begin: begin, parts: append([]CogroupPart[K, A]{first}, others...)}
 }
 
-// Aggregate keeps one result for each key. A result that its serde writes as null removes the row.
+// Aggregate keeps one result per key. A result that its serde encodes as null deletes the row.
 func (c Cogrouped[K, A]) Aggregate(store Store[K, A], opts ...Option) Table[K, A] {
 	all := c.gather(store.name)
 	t := aggregate(all.grouped(), "aggregate", store, addShare[K, A], opts)
@@ -69,7 +69,7 @@ func (c Cogrouped[K, A]) Aggregate(store Store[K, A], opts ...Option) Table[K, A
 	return t
 }
 
-// CogroupWindowed keeps one result for each key and window, of whatever kind. Option: EmitFinal.
+// CogroupWindowed keeps one result per key and window, for any kind of Windows. Option: EmitFinal.
 func CogroupWindowed[K, A any](c Cogrouped[K, A], w Windows, store WindowStore[K, A], opts ...Option) Table[Windowed[K], A] {
 	all := c.gather(store.name)
 	t := aggregateWindowed(all.grouped(), "aggregateWindowed", w, store, addShare[K, A], opts)
@@ -77,7 +77,7 @@ func CogroupWindowed[K, A any](c Cogrouped[K, A], w Windows, store WindowStore[K
 	return t.Table
 }
 
-// CogroupSessions keeps one result for each key and session, which the records of all parts make together; see
+// CogroupSessions keeps one result per key and session; the records of all parts form the sessions together. See
 // AggregateSessions. Option: EmitFinal.
 func CogroupSessions[K, A any](
 	c Cogrouped[K, A], w SessionWindows, merge func(k K, earlier, later A) A, store SessionStore[K, A], opts ...Option,
@@ -88,7 +88,7 @@ func CogroupSessions[K, A any](
 	return t.Table
 }
 
-// share stands for the value of the record that a part is passing on: the aggregators need not know its type.
+// share hides the value type of a part's record from the aggregators.
 type share[A any] struct {
 	add  func(sum A, has bool) (A, error)
 	late func() error
@@ -102,7 +102,7 @@ func addShare[K, A any](_ *instance, r *Record[K, *share[A]], sum A, has bool) (
 type cogroup[K, A any] struct {
 	*stream[K, *share[A]]
 	begin func() A
-	lates []func(aggregator *node) // of the parts that want their late records
+	lates []func(aggregator *node) // of the parts that use LateInto
 }
 
 func (c Cogrouped[K, A]) gather(store string) *cogroup[K, A] {
@@ -144,7 +144,7 @@ func (c *cogroup[K, A]) grouped() Grouped[K, *share[A]] {
 	return Grouped[K, *share[A]]{&grouped[K, *share[A]]{s: Stream[K, *share[A]]{c.stream}}}
 }
 
-// settle gives the late records of an aggregator back to their parts; late is nil where it has no windows.
+// settle routes an aggregator's late records back to their parts; late is nil if it has no windows.
 func (c *cogroup[K, A]) settle(aggregator *node, late *stream[K, *share[A]]) {
 	for _, set := range c.lates {
 		set(aggregator)
@@ -183,7 +183,7 @@ func (a Adder[K, V, A]) ready(name string, key serde.Serde[K]) (*node, serde.Ser
 	}
 }
 
-// passShares returns what takes the records of one part.
+// passShares returns the receiver for the records of one part.
 func passShares[K, V, A any](in *instance, f update[K, V, A], late flow[K, V], next flow[K, *share[A]]) flow[K, V] {
 	var present *Record[K, V]
 	out := Record[K, *share[A]]{Value: &share[A]{

@@ -68,7 +68,7 @@ func TestCogroupInWindows(t *testing.T) {
 	r.want(got(r, lateOnes)+" "+got(r, lateRemarks), "k=1@2 k=b@3")
 }
 
-// Goal: parts whose keys would not meet are refused. Method: topics with different numbers of partitions, and keys that are
+// Goal: parts whose keys would not meet are rejected. Method: topics with different numbers of partitions, and keys that are
 // written in different ways.
 func TestCogroupIsCoPartitioned(t *testing.T) {
 	with := func(other topology.Topic[string, string]) func(b *topology.Builder) {

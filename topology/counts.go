@@ -6,10 +6,10 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// outlet is who receives a stream or the changes of a table, while these are being built.
+// outlet lists the readers of a stream or of a table's changes, while the topology is being built.
 type outlet struct {
 	readers []*plan.Node
-	of      *outlet // it is that one with other serdes, and is counted there
+	of      *outlet // this outlet is that one with other serdes, and is counted there
 }
 
 func (o *outlet) add(reader *node) {
@@ -23,10 +23,10 @@ func (o *outlet) add(reader *node) {
 type gauge struct {
 	from    *plan.Node
 	readers []*plan.Node
-	records *int64 // since they were last taken; nil: as many as from was given
+	records *int64 // since they were last taken; nil: equal to the input count of from
 }
 
-// counts is what an instance counts with.
+// counts holds the record counters of an instance.
 type counts struct {
 	gauges  []gauge        // by the ID of from, once the instance is open
 	own     map[int]*int64 // of the nodes that count themselves
@@ -36,7 +36,7 @@ type counts struct {
 
 var _ plan.Counting = (*instance)(nil)
 
-// passesAll reports whether nodes of a kind emit exactly one record for each that they are given: these need no counter.
+// passesAll reports whether nodes of a kind emit exactly one record per input, and so need no counter.
 func passesAll(kind string) bool {
 	switch kind {
 	case "map", "mapValues", "selectKey", "groupBy", "selectId", "peek", "merge", "toStream", "cogroup":
@@ -45,7 +45,7 @@ func passesAll(kind string) bool {
 	return false
 }
 
-// countsItself reports whether nodes of a kind count what they emit in emitted, which spares each record a call.
+// countsItself reports whether nodes of a kind count their own output in emitted, which saves a call per record.
 func countsItself(kind string) bool {
 	return kind == kindSource || kind == "filter" || kind == "filterNot"
 }
@@ -65,7 +65,7 @@ func (c *counts) counter(from *plan.Node, readers ...*plan.Node) *int64 {
 	return records
 }
 
-// counted returns next with a counter in front of it, unless nobody reads the outlet.
+// counted wraps next with a counter, unless the outlet has no readers.
 func counted[R any](in *instance, from *node, o *outlet, next func(*R) error) func(*R) error {
 	if len(o.readers) == 0 {
 		return next
@@ -77,7 +77,7 @@ func counted[R any](in *instance, from *node, o *outlet, next func(*R) error) fu
 	}
 }
 
-// countedStream is counted for a stream, where most kinds of nodes need nothing in front of next.
+// countedStream is counted for a stream, where most kinds of nodes need no wrapper.
 func countedStream[R any](in *instance, from *node, o *outlet, next func(*R) error) func(*R) error {
 	switch {
 	case len(o.readers) == 0:
@@ -93,7 +93,7 @@ func countedStream[R any](in *instance, from *node, o *outlet, next func(*R) err
 
 // TakeCounts implements plan.Counting.
 //
-// Invariant: a node has a higher ID than all that feed it, so what it was given is known when its gauge is read.
+// Invariant: a node has a higher ID than all its parents, so its input count is known when its gauge is read.
 func (c *counts) TakeCounts(into []plan.Count) {
 	clear(c.given)
 	for _, g := range c.gauges {

@@ -12,14 +12,15 @@ import (
 // whyDuplicate is why de-duplication skips a record.
 const whyDuplicate = plan.WhyDuplicate
 
-// Deduplicate drops the records whose key has passed before, with an event time at most within apart; they are counted as
-// skipped. A duplicate does not make that time longer. Records without a key or a value pass, and are not remembered.
+// Deduplicate drops a record if one with the same key has passed before and their event times differ by at most within. Dropped
+// records are counted as skipped. A duplicate does not extend the interval. Records without a key or a value pass, and are not
+// remembered.
 //
-// seen has a row for each key that is remembered: how many records had it, and the time of the one that passed. The row goes
-// when stream time has passed that by twice within. A record that is more than within behind stream time is late, unless it
-// is known to be a duplicate: it is counted and not remembered, and passes, or goes to the output of LateTo instead.
+// seen has a row for each remembered key: the number of records with that key, and the time of the one that passed. The row is
+// deleted when stream time is twice within past that time. A record more than within behind stream time is late, unless it is a
+// known duplicate: it is counted and not remembered, and it passes, or goes to the stream of LateTo instead.
 //
-// Where the key was changed before, the stream goes through a repartition topic, named after the store or by Named.
+// If the key was changed upstream, the stream goes through a repartition topic, named after the store or by Named.
 func (s Stream[K, V]) Deduplicate(within time.Duration, seen Store[K, int64], opts ...Option) Stream[K, V] {
 	must(s.stream != nil, "Deduplicate is called on a Stream that no source made")
 	o := gather(opts)
@@ -28,10 +29,10 @@ func (s Stream[K, V]) Deduplicate(within time.Duration, seen Store[K, int64], op
 	return deduplicateInPlace(s, n, o, within, seen, func(r *Record[K, V]) (K, bool) { return r.Key, !r.NullKey })
 }
 
-// DeduplicateBy is Stream.Deduplicate by an id that f takes from each record with a value; where ok is false the record has
-// none, and passes. Records keep their keys. They go through a repartition topic by their ids, named after the store or by
-// Named, so that duplicates are found whatever their keys and partitions are. Behind it records of one key are in order only
-// if they have the same id; SameKey spares the topic and keeps the order.
+// DeduplicateBy is Stream.Deduplicate by an id that f extracts from each record with a value. If ok is false, the record has no
+// id and passes. Records keep their keys. They are repartitioned by id, through a topic named after the store or by Named, so
+// that duplicates are found across keys and partitions. Downstream, records with the same key keep their order only if they have
+// the same id; SameKey avoids the topic and keeps the order.
 func DeduplicateBy[K, V, I any](
 	s Stream[K, V], f func(K, V) (id I, ok bool), within time.Duration, seen Store[I, int64], opts ...Option,
 ) Stream[K, V] {
@@ -64,14 +65,14 @@ func DeduplicateBy[K, V, I any](
 	return out
 }
 
-// SameKey tells DeduplicateBy that records with the same id have the same key, as those have that a producer sends again.
+// SameKey tells DeduplicateBy that records with the same id also have the same key, as a producer's retries do.
 func SameKey() Option { return specialOption(optSameKey, func(*nodeOptions) {}) }
 
-// keyedByID returns the records of s, whole, under their ids.
+// keyedByID returns the whole records of s, keyed by their ids.
 func keyedByID[K, V, I any](s Stream[K, V], o nodeOptions, seen Store[I, int64], f func(K, V) (I, bool)) Stream[I, Record[K, V]] {
 	n := s.b.add("selectId", nodeOptions{onError: o.onError}, 0)
 	n.pure = true
-	hinted := &node{Node: n.Node, at: n.at, meets: true} // a serde that is missing is one of the stream, not of a topic
+	hinted := &node{Node: n.Node, at: n.at, meets: true} // a missing serde is reported for the stream, not for a topic
 	whole := packedSerde[K, V]{resolve(s.b, hinted, "key", s.key), resolve(s.b, hinted, "value", s.value)}
 	s.b.needs(n, f)
 	return rekey(s, n, seen.key, whole, func(_ *instance, next flow[I, Record[K, V]]) flow[K, V] {
@@ -117,12 +118,12 @@ func (s packedSerde[K, V]) Decode(b []byte, info serde.Info) (r Record[K, V], er
 	return r, err
 }
 
-// packedKeyInfo keeps a serde that has a schema for each topic from taking a key within a value for the topic's own.
+// packedKeyInfo stops a serde with a schema per topic from mistaking a key nested in a value for the topic's key.
 func packedKeyInfo(of serde.Info) serde.Info {
 	return serde.Info{Topic: of.Topic + "-packed", IsKey: true}
 }
 
-// deduplicateInPlace lets n de-duplicate a stream whose records with the same id are in one task.
+// deduplicateInPlace makes n de-duplicate a stream whose records with the same id are already in one task.
 func deduplicateInPlace[K, V, I any](
 	s Stream[K, V], n *node, o nodeOptions, within time.Duration, seen Store[I, int64], idOf func(*Record[K, V]) (I, bool),
 ) Stream[K, V] {
@@ -140,7 +141,7 @@ func deduplicateInPlace[K, V, I any](
 	return out
 }
 
-// deduplicating gives n its stores, and returns what it emits, a stream like s, and what makes it in an instance.
+// deduplicating gives n its stores. It returns n's output, a stream like s, and the function that instantiates the operator.
 func deduplicating[K, V, I any](
 	s Stream[K, V], n *node, o nodeOptions, within time.Duration, seen Store[I, int64],
 ) (Stream[K, V], func(*instance) *deduplicator[K, V, I]) {
@@ -165,11 +166,11 @@ func deduplicating[K, V, I any](
 	}
 }
 
-// deduplicator is de-duplication as one task runs it. The store "<name>-expiry" is a timeline with the id of each record that
-// has passed.
+// deduplicator is the de-duplication operator of one task. The store "<name>-expiry" is a timeline with the id of each record
+// that has passed.
 //
-// A record that is not late is at most within behind stream time. While that follows the records, such a record is within reach of the
-// last one of its id that has passed, if of any. Where the watermark is behind, the others are kept in the second store too:
+// A record that is not late is at most within behind stream time. While stream time follows the records, comparing with the last
+// passed record of its id is enough. When the watermark lags, earlier passed records are kept in the second store too:
 //
 //	[passMark][length of id][id][time, 8 bytes] → [time, 8 bytes]
 type deduplicator[K, V, I any] struct {
@@ -243,7 +244,7 @@ func (d *deduplicator[K, V, I]) keepPass(id []byte, ms int64) error {
 	return storeError(d.timeline.store, "write", d.timeline.rows.Put(d.key, d.key[len(d.key)-timeSize:]))
 }
 
-// passedNear reports whether a record within reach of a time has passed that is not the newest of its id.
+// passedNear reports whether a passed record of an id, other than the newest, is within the interval of a time.
 func (d *deduplicator[K, V, I]) passedNear(id []byte, ms int64) (near bool, err error) {
 	d.key, d.hi = appendPassKey(d.key[:0], id, max(ms-d.within, 0)), appendPassKey(d.hi[:0], id, max(ms+d.within+1, 0))
 	err = d.timeline.rows.Range(d.key, d.hi, false, func(_, _ []byte) bool {

@@ -2,25 +2,25 @@ package topology
 
 import "time"
 
-// How long a transaction of a task may stay open. Without ExactlyOnce only the application itself waits for it, and its functions
-// may take long.
+// The transaction timeouts of tasks. Without ExactlyOnce, only the application itself waits for a transaction, and its functions
+// may be slow.
 const (
 	exactTransactionTimeout = 30 * time.Second
 	innerTransactionTimeout = 15 * time.Minute
 	leastTransactionTimeout = time.Second
 )
 
-// ExactlyOnce has outputs come once, whatever crashes; stores count each record once without it, too. What a task writes between
-// two commits is one transaction with its changelogs and its input offsets. Readers that ask for committed records, as all
-// topologies do, see an output when that has committed: within about 100 ms. What functions do to the world outside may still be
-// repeated.
+// ExactlyOnce enables exactly-once semantics for outputs, across any crash (KIP-98, KIP-447). State stores count each record once
+// even without it. Everything that a task writes between two commits forms one transaction with its changelogs and input offsets.
+// read_committed consumers, which include all topologies, see an output once it has committed, within about 100 ms. External side
+// effects of your functions may still be repeated.
 func ExactlyOnce() BuilderOption {
 	return builderOption(func(b *Builder) { b.exactlyOnce = true })
 }
 
-// TransactionTimeout is how long a transaction of a task may stay open: a task that has vanished holds readers up no longer, and one
-// that takes longer for a single record begins again at its last commit. Without it that is 30 s with ExactlyOnce, else 15 minutes.
-// It is never more than the member allows.
+// TransactionTimeout sets how long a task's transaction may stay open. A task that has vanished blocks read_committed consumers
+// no longer than that, and a task that takes longer for a single record restarts from its last commit. The default is 30 s with
+// ExactlyOnce, and otherwise 15 minutes. It is capped at the cluster's maximum.
 func TransactionTimeout(d time.Duration) BuilderOption {
 	return builderOption(func(b *Builder) {
 		if b.transactionTimeout = d; d < leastTransactionTimeout {

@@ -10,20 +10,20 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// whyStale is why a foreign-key join skips a response: its row is gone, or has another foreign key by now.
+// whyStale is why a foreign-key join skips a response: the left row is gone, or has another foreign key by now.
 const whyStale = plan.WhyStale
 
-// What a right row writes in one step is held in memory, and cannot be cut into transactions. So after tellBytes, counting each
-// response with tellOverhead, its other subscribers wait for a further turn.
+// The responses that a right row causes in one step are held in memory, and cannot be split across transactions. So after
+// tellBytes, counting tellOverhead per response, the remaining subscribers wait for a later step.
 const (
 	tellBytes    = 4 << 20
 	tellOverhead = 32
 )
 
-// foreignLeft is the left side of a foreign-key join as one task runs it. As a plan.Chain it takes the responses.
+// foreignLeft is the left side of a foreign-key join in one task. As a plan.Chain, it processes the responses.
 //
-// Invariant: a result is always made of the left row as it is now, and of a response for the foreign key that it has now.
-// Those of one foreign key come in order, and one follows every subscription, so the last result is the right one.
+// Invariant: a result is always built from the current left row and a response for its current foreign key. Responses for one
+// foreign key arrive in order, and every subscription gets one, so the last result is correct.
 type foreignLeft[K, L, F, R, O any] struct {
 	*foreignJoin[K, L, F, R, O]
 	in   *instance
@@ -49,7 +49,7 @@ func newForeignLeft[K, L, F, R, O any](in *instance, j *foreignJoin[K, L, F, R, 
 	}
 }
 
-// foreignKey returns the foreign key of a row, if there is a row; nil: it has none.
+// foreignKey returns the foreign key of a row, or nil if there is no row or it has none.
 func (j *foreignLeft[K, L, F, R, O]) foreignKey(e *encoder[F], k K, l L, has bool) ([]byte, error) {
 	if !has {
 		return nil, nil
@@ -58,9 +58,9 @@ func (j *foreignLeft[K, L, F, R, O]) foreignKey(e *encoder[F], k K, l L, has boo
 	return e.encode(j.foreignInfo, key, !ok)
 }
 
-// take moves the subscription of a left row that has changed. One that is gone or names no right row waits for a response
-// too: were the result to change with the same record, a join of it with the left table would see both changed at once,
-// and could not tell what was before.
+// take moves the subscription of a changed left row. A row that is deleted or has no foreign key waits for a response too: if the
+// result changed with the same record, a join of the result with the left table would see both sides change at once, and could
+// not know their previous values.
 func (j *foreignLeft[K, L, F, R, O]) take(c *change[K, L]) error {
 	key, err := j.key.encode(j.keyInfo, c.Key, false)
 	if err != nil {
@@ -72,7 +72,7 @@ func (j *foreignLeft[K, L, F, R, O]) take(c *change[K, L]) error {
 			return err
 		}
 	}
-	was, _ := j.foreignKey(&j.oldForeign, c.Key, c.Old, c.HasOld) // one that has no encoding was never asked for
+	was, _ := j.foreignKey(&j.oldForeign, c.Key, c.Old, c.HasOld) // a key that cannot be encoded was never subscribed to
 	if was != nil && (is == nil || !bytes.Equal(was, is)) {
 		if err := j.subscribe(was, join.Subscription{Left: key}, &c.Meta); err != nil {
 			return err
@@ -119,7 +119,7 @@ func (j *foreignLeft[K, L, F, R, O]) Process(raw *record.Record) error {
 	return j.in.end()
 }
 
-// answered takes what the row of a foreign key is.
+// answered handles a response with the right row of a foreign key.
 func (j *foreignLeft[K, L, F, R, O]) answered(k K, foreign []byte, r Opt[R], m *Meta) error {
 	l, ms, has, err := j.look(k)
 	if err != nil {
@@ -134,7 +134,7 @@ func (j *foreignLeft[K, L, F, R, O]) answered(k K, foreign []byte, r Opt[R], m *
 	return j.settle(k, Opt[L]{l, has}, r, m)
 }
 
-// settle makes the result of a key, and tells the change unless value and time are what they were.
+// settle computes the result of a key, and emits the change unless value and time are unchanged.
 func (j *foreignLeft[K, L, F, R, O]) settle(k K, l Opt[L], r Opt[R], m *Meta) error {
 	v, ok, err := j.how.row(j.in, j.joins, k, l, r, true)
 	if err != nil {
@@ -169,8 +169,7 @@ func (j *foreignLeft[K, L, F, R, O]) settle(k K, l Opt[L], r Opt[R], m *Meta) er
 	return j.next(&j.change)
 }
 
-// foreignRight is the right side of a foreign-key join as one task runs it. As a plan.Chain it takes the subscriptions,
-// and keeps them:
+// foreignRight is the right side of a foreign-key join in one task. As a plan.Chain, it processes and stores the subscriptions:
 //
 //	[length of foreign key][foreign key][left key] → [time, 8 bytes]
 type foreignRight[F, R any] struct {
@@ -186,9 +185,9 @@ type foreignRight[F, R any] struct {
 	keyInfo, rowInfo serde.Info
 	row, hi, at      []byte
 	sent             record.Record
-	room             int    // bytes that a walk may still write
-	rest             []byte // the subscription with which the next walk begins; empty: none
-	failed           error  // within a walk
+	room             int    // bytes that the current scan may still write
+	rest             []byte // the subscription at which the next scan starts; empty: none
+	failed           error  // an error during a scan
 	visit            func(key, row []byte) bool
 	heard, told      *int64 // count subscriptions and responses
 }
@@ -203,8 +202,8 @@ func newForeignRight[K, L, F, R, O any](in *instance, j *foreignJoin[K, L, F, R,
 	return r
 }
 
-// Process implements plan.Chain. A subscription has the time of the other table, and is nothing to what else the task
-// does: it leaves stream time as it is, and so makes nothing due.
+// Process implements plan.Chain. A subscription carries the other table's time, which is unrelated to this task's other inputs,
+// so it does not advance stream time or fire timers.
 func (j *foreignRight[F, R]) Process(raw *record.Record) error {
 	var k F
 	s, err := join.SplitSubscription(raw.Value)
@@ -230,7 +229,7 @@ func (j *foreignRight[F, R]) Process(raw *record.Record) error {
 	return nil
 }
 
-// note keeps a subscription and answers it, or ends it. One without a foreign key is only answered.
+// note stores a subscription and responds to it, or removes it. A subscription without a foreign key only gets a response.
 func (j *foreignRight[F, R]) note(k F, s join.Subscription, raw *record.Record) (err error) {
 	var v Opt[R]
 	var ms int64
@@ -257,7 +256,8 @@ func (j *foreignRight[F, R]) note(k F, s join.Subscription, raw *record.Record) 
 	return j.send(j.sink.Topic)
 }
 
-// prepare makes sent a response, but for its key. A value that has no encoding, and that the policy lets go, is no row.
+// prepare builds a response in sent, except for its key. A value that cannot be encoded, and that the policy skips, counts as no
+// row.
 func (j *foreignRight[F, R]) prepare(foreign []byte, v R, has bool, ms int64, headers []record.Header) error {
 	value, err := j.value.encode(j.rowInfo, v, !has)
 	if err != nil {
@@ -268,7 +268,7 @@ func (j *foreignRight[F, R]) prepare(foreign []byte, v R, has bool, ms int64, he
 	return err
 }
 
-// take tells a change of a right row to all who have subscribed to it.
+// take sends a change of a right row to all its subscribers.
 func (j *foreignRight[F, R]) take(c *change[F, R]) error {
 	key, err := j.key.encode(j.keyInfo, c.Key, false)
 	if err != nil {
@@ -280,7 +280,7 @@ func (j *foreignRight[F, R]) take(c *change[F, R]) error {
 	return j.tellFrom(key, nil)
 }
 
-// goOn tells further subscribers what a row is by now: the last that each of them hears is then right.
+// goOn sends the current row to the remaining subscribers, so that the last response of each is correct.
 func (j *foreignRight[F, R]) goOn(k F, from []byte, raw *record.Record) error {
 	v, ms, ok, err := j.look(k)
 	if err != nil {
@@ -295,7 +295,7 @@ func (j *foreignRight[F, R]) goOn(k F, from []byte, raw *record.Record) error {
 	return j.tellFrom(raw.Key, from)
 }
 
-// tellFrom sends the prepared response to the subscribers of a foreign key from a left key on, as far as one step may.
+// tellFrom sends the prepared response to the subscribers of a foreign key, starting at a left key, up to the limit of one step.
 func (j *foreignRight[F, R]) tellFrom(foreign, from []byte) error {
 	j.row = join.AppendSized(j.row[:0], foreign)
 	j.at, j.hi = append(append(j.at[:0], j.row...), from...), join.AppendBehind(j.hi[:0], j.row)

@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// GlobalTable is a whole topic as a table, of which every host has a copy for all its tasks. So any record can be joined with any
-// row, without a repartition topic. It is a small value that can be used many times.
+// GlobalTable is a whole topic as a table, like Kafka Streams' GlobalKTable (KIP-99). Every host keeps a full copy for all its
+// tasks, so any record can be joined with any row without repartitioning. It is a small value that can be reused.
 type GlobalTable[K, V any] struct {
 	b     *Builder
 	store *plan.Store
@@ -24,12 +24,13 @@ type global struct {
 	at     callSite
 }
 
-// GlobalTableFrom keeps the newest committed value of every key of a topic, over all its partitions, in a store on every host. A
-// null value deletes the row; records without a key are passed over. A task that uses the table takes no record before the copy has
-// all that the topic had when the host began. From then on the copy follows the topic at its own pace: event time plays no part.
+// GlobalTableFrom keeps the newest committed value of every key of a topic, across all partitions, in a state store on every
+// host. A null value deletes the row; records without a key are ignored. A task that uses the table processes no record until the
+// copy has everything that the topic had when the host started. After that, the copy follows the topic at its own pace,
+// regardless of event time.
 //
-// Rows are the bytes of the records, so store and topic need the same serdes. The store may be InMemory, and has no changelog: the
-// topic is that. Queries read it by its handle, and so do processors, with Using and Open.
+// Rows are the raw bytes of the records, so the store and the topic need the same serdes. The store may be InMemory. It has no
+// changelog, because the topic serves as one. Queries read it by its handle, and so do processors, with Using and Open.
 func GlobalTableFrom[K, V any](b *Builder, t Topic[K, V], store Store[K, V]) GlobalTable[K, V] {
 	must(b != nil, "GlobalTableFrom without a builder")
 	at := caller()
@@ -71,7 +72,7 @@ func GlobalTableFrom[K, V any](b *Builder, t Topic[K, V], store Store[K, V]) Glo
 	return table
 }
 
-// writesAlike reports whether the serde of a topic, if it has one, has the encoding of that of a store.
+// writesAlike reports whether a topic's serde, if it has one, has the same encoding as a store's.
 func writesAlike[T any](topic, store serde.Serde[T]) bool {
 	return topic == nil || serde.Format(topic) == serde.Format(store)
 }
@@ -84,7 +85,7 @@ func (b *Builder) global(store string) *global {
 	return nil
 }
 
-// settleGlobals takes the wishes of processors for global tables out of the uses, and looks for names that are taken twice.
+// settleGlobals separates the processors' uses of global tables from those of ordinary stores, and checks for duplicate names.
 func (b *Builder) settleGlobals() {
 	b.uses = slices.DeleteFunc(b.uses, func(u use) bool {
 		g := b.global(u.handle.Name())
@@ -109,7 +110,7 @@ func (b *Builder) settleGlobals() {
 	}
 }
 
-// addGlobals tells a graph and its sub-topologies which global tables they have.
+// addGlobals records the global tables in a graph and its sub-topologies.
 func (b *Builder) addGlobals(graph *plan.Graph) {
 	slices.SortFunc(b.globals, func(x, y *global) int { return cmp.Compare(x.Name, y.Name) })
 	for _, g := range b.globals {
@@ -131,10 +132,10 @@ func (in *instance) globalRows(s *plan.Store) (plan.Rows, error) {
 	return rt.GlobalRows(s)
 }
 
-// JoinGlobal looks up every record of a stream in a global table, under the key that key takes from the record: f gets both values
-// where the table has that row as the record comes; records without a row are dropped. The result has the record's key and time.
-// Records without a value are skipped and counted; one without a key is joined like any other, with the zero key. A row that cannot
-// be decoded fails the record that asks for it, at StageDecode.
+// JoinGlobal joins a stream with a global table. It looks each record up under the key that key extracts from it, and calls f
+// with both values if the table has that row when the record is processed; records without a match are dropped. The result has
+// the record's key and time. Records without a value are skipped and counted; a record without a key is joined like any other,
+// with the zero key. A row that cannot be decoded fails the record that looks it up, at StageDecode.
 func JoinGlobal[K, L, G, R, O any](
 	s Stream[K, L], t GlobalTable[G, R], key func(K, L) G, f func(L, R) O, opts ...Option,
 ) Stream[K, O] {
@@ -142,15 +143,15 @@ func JoinGlobal[K, L, G, R, O any](
 	return joinGlobal(s, t, globalJoin[K, L, G, R, O]{kind: "joinGlobal", key: key, f: f, call: call}, opts)
 }
 
-// LeftJoinGlobal is JoinGlobal with a result for every record: f is called with ok false where the table has no row, and where the
-// key that is taken from the record is one that its serde writes as null.
+// LeftJoinGlobal is JoinGlobal with a result for every record. f is called with ok false if the table has no row, or if the
+// extracted key encodes as null.
 func LeftJoinGlobal[K, L, G, R, O any](
 	s Stream[K, L], t GlobalTable[G, R], key func(K, L) G, f func(l L, r R, ok bool) O, opts ...Option,
 ) Stream[K, O] {
 	return joinGlobal(s, t, globalJoin[K, L, G, R, O]{kind: "leftJoinGlobal", left: true, key: key, f: f, call: f}, opts)
 }
 
-// globalJoin is what the forms of a join of a stream and a global table differ in.
+// globalJoin holds what differs between the variants of a join with a global table.
 type globalJoin[K, L, G, R, O any] struct {
 	kind string
 	left bool
@@ -173,7 +174,7 @@ func joinGlobal[K, L, G, R, O any](s Stream[K, L], t GlobalTable[G, R], how glob
 	})
 }
 
-// globalJoiner is a join of a stream and a global table as one task runs it.
+// globalJoiner is the join of a stream and a global table in one task.
 type globalJoiner[K, L, G, R, O any] struct {
 	in   *instance
 	node *plan.Node
@@ -202,7 +203,7 @@ func (j *globalJoiner[K, L, G, R, O]) take(l *Record[K, L]) error {
 	}
 	var r R
 	if found {
-		if r, _, err = j.rows.decode(row); err != nil { // anybody may have written it
+		if r, _, err = j.rows.decode(row); err != nil { // any producer may have written the row
 			return j.in.rt.Refuse(StageDecode, j.node, err)
 		}
 	} else if j.in.unmatched(j.node); !j.how.left {

@@ -100,7 +100,7 @@ func TestGlobalTableIsReadFirst(t *testing.T) {
 	}
 }
 
-// Goal: a row that cannot be decoded fails the record that asks for it, which can be tried again once the row is mended.
+// Goal: a row that cannot be decoded fails the record that asks for it, which can be tried again once the row is repaired.
 func TestGlobalRowThatCannotBeDecoded(t *testing.T) {
 	var stage topology.Stage
 	d := tt.New(t, pricing(t, false, priceStore, topology.OnError(func(_ context.Context, e *topology.RecordError) topology.Decision {
@@ -191,7 +191,7 @@ func TestGlobalTableFaults(t *testing.T) {
 	}
 }
 
-// Goal: every drawing shows a global table, its topic and who reads it; it adds no sub-topology and no topic.
+// Goal: every drawing shows a global table, its topic and its readers; it adds no sub-topology and no topic.
 func TestGlobalTablesAreDrawn(t *testing.T) {
 	g := pricing(t, false, priceStore).Graph()
 	described, err := plan.JSON(g)

@@ -7,19 +7,18 @@ import (
 	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// shortestIdle is the least that IdleAfter takes.
+// shortestIdle is the minimum for IdleAfter.
 const shortestIdle = time.Second
 
-// IdleAfter lets time go on where no records come. Without it stream time stands still then, and a final result
-// (EmitFinal) waits for a record that is newer than its window. With it a task whose inputs have brought nothing for
-// longer than after moves its stream time on by itself, as fast as the clock runs. So the final result of a window
-// comes at the latest its size, its grace and after later than its last record did; the same goes for left records of
-// joins of streams that meet nobody, and for schedules by StreamTime. What comes for such a window afterwards is late,
-// and counted.
+// IdleAfter lets stream time advance while no records arrive. Without it, stream time stops then, and a final result (EmitFinal)
+// waits for a record that is newer than its window. With it, a task whose inputs have been silent for longer than after advances
+// its stream time with the wall clock. The final result of a window then comes at most the window size plus the grace period plus
+// after later than its last record. The same applies to unmatched records of stream-stream left joins, and to schedules by
+// StreamTime. Records that arrive for such a window afterwards are late, and counted.
 //
-// Time in which a task has records to read, is paused or does not run is no idle time, and a restart begins the wait
-// anew: what has piled up meanwhile is not late. after is at least a second; it should be longer than the pauses that
-// the producers make while they still have older records to send. A bounded run takes no notice of it.
+// Time during which a task has records to read, is paused or is not running does not count as idle, and a restart starts the wait
+// again, so a backlog is never late. after must be at least a second. It should be longer than any pause of the producers while
+// they still have older records to send. A bounded run ignores this option.
 func IdleAfter(after time.Duration) BuilderOption {
 	return builderOption(func(b *Builder) {
 		if b.idleAfter = after; after < shortestIdle {
@@ -28,7 +27,7 @@ func IdleAfter(after time.Duration) BuilderOption {
 	})
 }
 
-// wait is the stream time, in milliseconds since 1970, at which an operator has something to do; not ok: never.
+// wait returns the stream time, in Unix milliseconds, at which an operator has something to do; ok is false for never.
 type wait = func() (ms int64, ok bool, err error)
 
 // Due implements plan.Waiting.

@@ -14,7 +14,7 @@ func at(t time.Time, v string) texts { return texts{Key: "k", Value: v, Meta: to
 
 // Goal: the final result of the last window comes by the clock, at the stated bound and not before, once, whatever
 // happens to the task meanwhile; what comes for the window later is late; and the next window closes in the same way.
-// Method: an hour with one record, and each kind of new life before and behind its end.
+// Method: an hour with one record, and each kind of new task attempt before and after its end.
 func TestIdleWindowsClose(t *testing.T) {
 	for name, again := range map[string]func(d *topologytest.Driver){
 		"running": func(*topologytest.Driver) {},
@@ -105,8 +105,8 @@ func TestIdleJoinsAndSchedules(t *testing.T) {
 	}
 }
 
-// Goal: without anything that waits, and without the option, stream time stands still; a bound below a second is
-// refused. Method: look at the clocks after an hour.
+// Goal: without anything that waits, and without the option, stream time stands still; a bound below a second is rejected.
+// Method: look at the clocks after an hour.
 func TestIdleWithoutNeed(t *testing.T) {
 	topologyOf := func(opts ...topology.BuilderOption) *topology.Topology {
 		b := topology.NewBuilder("app", opts...)

@@ -12,11 +12,10 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// JoinGrace lets the records of a stream wait before they are looked up in a versioned table, until stream time has passed
-// their own time and grace: versions that come that much out of order are still found. Records leave in the order of their
-// times. They wait in the store "<name>-buffer", with the name given by Named, or else "<table's store>-join". grace is at
-// most the history of the table. Stream time moves with the records: where none may come for long, give the builder
-// IdleAfter.
+// JoinGrace delays the lookup of a stream's records in a versioned table until stream time has passed their own time plus grace
+// (KIP-923), so that versions that arrive that much out of order are still found. Records are emitted in event-time order. They
+// wait in the store "<name>-buffer", where name comes from Named, or else is "<table's store>-join". grace must not exceed the
+// table's history. Stream time advances only with records: if the inputs may be silent for long, give the builder IdleAfter.
 func JoinGrace(grace time.Duration) Option {
 	return specialOption(optJoinGrace, func(o *nodeOptions) {
 		if o.joinGrace = grace; grace < 0 || grace%time.Millisecond != 0 {
@@ -25,13 +24,13 @@ func JoinGrace(grace time.Duration) Option {
 	})
 }
 
-// LateTo sets into to a stream of the records that come too late for a versioned table, for a look-up in one, or for
+// LateTo sets *into to a stream of the records that are too late for a versioned table, for a lookup in one, or for
 // de-duplication.
 func LateTo[K, V any](into *Stream[K, V]) Option {
 	return specialOption(optLateTo, func(o *nodeOptions) { o.lateLeft = into })
 }
 
-// joinAsOf lets n look s up in a table as of the records' times. finish is the rest of the join.
+// joinAsOf makes n look the records of s up in a table as of their event times. finish is the rest of the join.
 func joinAsOf[K, L, R, O any](
 	s Stream[K, L], t Table[K, R], n *node, o nodeOptions, finish func(*instance) *tableJoiner[K, L, R, O],
 ) {
@@ -58,7 +57,7 @@ func joinAsOf[K, L, R, O any](
 		}
 		j := open(in)
 		w.now, w.then, w.leave = j.take, j.takeWaited, w.release
-		// In front of all others: when its time leaps, the table must not forget what the records have waited for.
+		// Before all other timers: when stream time jumps, the table must not expire the versions that the records wait for.
 		in.timers = slices.Insert(in.timers, 0, w.advance)
 		in.resets = append(in.resets, w.reset)
 		in.awaits(n, w.due, n.delay)
@@ -66,7 +65,7 @@ func joinAsOf[K, L, R, O any](
 	})
 }
 
-// asOfJoiner is a join of a stream and a versioned table as one task runs it.
+// asOfJoiner is the join of a stream and a versioned table in one task.
 type asOfJoiner[K, L, R, O any] struct {
 	*tableJoiner[K, L, R, O]
 	asOf lookupAsOf[K, R]
@@ -88,7 +87,7 @@ func (j *asOfJoiner[K, L, R, O]) take(l *Record[K, L]) error {
 	return j.result(l, r.Value, r.Ok)
 }
 
-// takeWaited is take for a record that was within the history when it came: nothing that it could find has gone.
+// takeWaited is take for a record that was within the history on arrival, so no version that it could find has expired.
 func (j *asOfJoiner[K, L, R, O]) takeWaited(l *Record[K, L]) error {
 	r, _, err := j.asOf(l.Key, l.Time.UnixMilli())
 	if err != nil {
@@ -97,16 +96,16 @@ func (j *asOfJoiner[K, L, R, O]) takeWaited(l *Record[K, L]) error {
 	return j.result(l, r.Value, r.Ok)
 }
 
-// waitingRoom keeps records until stream time has passed their time and the grace. Its store is a timeline: the name of a
-// row is its number among those of the same time, 4 bytes, and its note is a join.Packed.
+// waitingRoom buffers records until stream time has passed their time plus the grace period. Its store is a timeline: a row's
+// name is its 4-byte sequence number among records with the same time, and its note is a join.Packed.
 type waitingRoom[K, V any] struct {
 	in       *instance
 	node     *plan.Node
 	rows     *rowsOf[K, V]
 	timeline *timeline
 	grace    int64
-	now      flow[K, V] // takes what does not wait
-	then     flow[K, V] // takes what has waited
+	now      flow[K, V] // receives records that need not wait
+	then     flow[K, V] // receives records that have waited
 	leave    func(ms int64, name, note []byte) error
 
 	lastMs       int64  // time of the record that was kept last; -1: not known
@@ -139,7 +138,7 @@ func (w *waitingRoom[K, V]) take(r *Record[K, V]) error {
 	return w.timeline.add(ms, w.lo, w.note)
 }
 
-// place finds the number of a new record.
+// place finds the sequence number of a new record.
 func (w *waitingRoom[K, V]) place(ms int64) error {
 	if ms == w.lastMs {
 		w.number++

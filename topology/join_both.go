@@ -8,11 +8,11 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// gate is a join of tables of which one cause can change both sides. The side that hears of it first would find the other
-// changed already, and could not tell what the result was before. So the join gathers changes while it is held, and then
-// gives one for each key.
+// gate is a table-table join in which one cause can change both sides. The side that is notified first would find the other
+// already changed, and could not know the previous result. So the join collects changes while it is held, and then emits one per
+// key.
 //
-// Invariant: joins are released in the order in which they were made, so one has heard of all in front of it by then.
+// Invariant: joins are released in the order of their creation, so each has by then received the changes of all joins upstream.
 type gate interface {
 	hold()
 	release() error
@@ -35,8 +35,8 @@ func (b *Builder) ancestors(n *node) []bool {
 	return is
 }
 
-// commonCauses finds what can change the tables of two nodes at once: the tables in front of both, and stream time, with
-// which final results can be looked up before they are given out.
+// commonCauses finds what can change the tables of two nodes at once: tables upstream of both, and stream time, which makes final
+// results visible to lookups before they are emitted.
 func (b *Builder) commonCauses(l, r *node) (tables []*node, byTime bool) {
 	left, right := b.ancestors(l), b.ancestors(r)
 	for _, n := range b.nodes {
@@ -48,7 +48,7 @@ func (b *Builder) commonCauses(l, r *node) (tables []*node, byTime bool) {
 	return tables, byTime
 }
 
-// holding holds the joins that n reaches on both sides while next takes a change.
+// holding holds the joins that n reaches on both sides, while next processes a change.
 func holding[K, V any](in *instance, n *node, next tableFlow[K, V]) tableFlow[K, V] {
 	gates := make([]gate, len(n.gates))
 	for i, g := range n.gates {
@@ -78,27 +78,28 @@ func releaseAll(gates []gate) error {
 	return nil
 }
 
-// holdForTimers holds the joins behind final results until their own timers, if stream time has moved and those are to come.
+// holdForTimers holds the joins downstream of final results until their own timers fire, if stream time has advanced and timers
+// are pending.
 func (in *instance) holdForTimers() {
 	for _, g := range in.gates {
 		g.holdForTimer()
 	}
 }
 
-// lastTimer is the timer of an operator that waits for those in front of it.
+// lastTimer is the timer of an operator that must fire after those upstream.
 type lastTimer struct {
 	node int
 	run  func(streamTime int64) error
 }
 
-// resetGates forgets what a record has left that came to no end.
+// resetGates discards the leftovers of a record whose processing failed.
 func (in *instance) resetGates() {
 	for _, g := range in.gates {
 		g.reset()
 	}
 }
 
-// gatheredSide is what a gatherer knows of one side of a key.
+// gatheredSide is a gatherer's state for one side of a key.
 type gatheredSide[V any] struct {
 	before, now Opt[V]
 	ms          int64 // event time of now
@@ -112,7 +113,7 @@ func (s *gatheredSide[V]) note(before, now Opt[V], at time.Time) {
 	s.now, s.ms, s.changed = now, at.UnixMilli(), true
 }
 
-// findSide looks a side up that has not changed.
+// findSide looks up a side that has not changed.
 func findSide[K, V any](s *gatheredSide[V], look lookup[K, V], k K) (err error) {
 	if !s.changed {
 		s.now.Value, s.ms, s.now.Ok, err = look(k)
@@ -129,7 +130,7 @@ type gathered[K, L, R any] struct {
 	r    gatheredSide[R]
 }
 
-// gatherer is a gate as one task runs it. It keeps nothing beyond the record that is being processed.
+// gatherer is a gate in one task. It keeps no state beyond the current record.
 type gatherer[K, L, R, O any] struct {
 	in     *instance
 	node   *node
@@ -142,10 +143,10 @@ type gatherer[K, L, R, O any] struct {
 	key     encoder[K]
 	keyInfo serde.Info
 	holds   int  // by tables
-	timed   bool // it is held until its timer
+	timed   bool // it is held until its timer fires
 	keys    []gathered[K, L, R]
 	index   map[string]int // of keys; nil without any
-	looked  int            // so many of keys have both sides
+	looked  int            // how many entries of keys have both sides
 	out     change[K, O]
 }
 
@@ -207,7 +208,7 @@ func (g *gatherer[K, L, R, O]) takeRight(c *change[K, R]) error {
 	return g.settle()
 }
 
-// entry is nil where the key was refused.
+// entry returns nil if the key was rejected.
 func (g *gatherer[K, L, R, O]) entry(k K, m *Meta) (*gathered[K, L, R], error) {
 	key, err := g.key.encode(g.keyInfo, k, false)
 	if err != nil {
@@ -225,8 +226,8 @@ func (g *gatherer[K, L, R, O]) entry(k K, m *Meta) (*gathered[K, L, R], error) {
 	return &g.keys[i], nil
 }
 
-// settle does what the holds allow. Sides that have not changed are looked up as soon as no table is in the middle of a
-// change, since a timer may let their windows expire.
+// settle proceeds as far as the holds allow. Unchanged sides are looked up as soon as no table is in the middle of a change,
+// because a timer may expire their windows.
 func (g *gatherer[K, L, R, O]) settle() error {
 	if g.holds > 0 {
 		return nil
@@ -238,7 +239,7 @@ func (g *gatherer[K, L, R, O]) settle() error {
 			err = findSide(&e.r, g.right, e.key)
 		}
 		if err != nil {
-			e.l, e.r = gatheredSide[L]{}, gatheredSide[R]{} // no result, if the policy lets it go
+			e.l, e.r = gatheredSide[L]{}, gatheredSide[R]{} // no result, if the policy skips the error
 			if err := g.in.stopped(g.node.Node, err); err != nil {
 				return err
 			}
@@ -256,7 +257,7 @@ func (g *gatherer[K, L, R, O]) settle() error {
 	return nil
 }
 
-// keptKeys is for how many keys a gatherer keeps its room.
+// keptKeys is the capacity, in keys, that a gatherer retains.
 const keptKeys = 8
 
 func (g *gatherer[K, L, R, O]) reset() {

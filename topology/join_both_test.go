@@ -74,7 +74,7 @@ func drawTable(t *rapid.T, name string, all []modelled) modelled {
 		func(x, y opt) (string, bool) { return bracketed(x, y), x.Ok || y.Ok })
 }
 
-// Goal: however joins of tables share what is in front of them, an aggregate behind them takes out what it has brought in. Method:
+// Goal: however joins of tables share what is before them, an aggregate after them takes out what it has brought in. Method:
 // random tables of tables, whose rows are counted by key and value; some records are tried again. In the end each row counts once.
 func TestJoinsOfRelatedTables(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -7,16 +7,16 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// JoinForeign joins each row of the left table with the row of the right one whose key it names: foreign tells that key,
-// always the same for the same row, and ok false where the row has none. The result has the keys of the left table, and a
-// row for each whose right row is there, with the later time of the two. It is kept in store, and follows every change on
-// either side: one of a right row changes all left rows that name it.
+// JoinForeign is a foreign-key join (KIP-213): it joins each row of the left table with the right row whose key it refers to.
+// foreign extracts that key; it must be deterministic, and returns ok false if the row has none. The result is keyed like the
+// left table, and has a row for each left row whose right row exists, with the later of their two times. It is kept in store and
+// follows every change on either side: a change of a right row updates all left rows that refer to it.
 //
-// The tables may have any numbers of partitions, and may be the same. A left row asks the task that has its right row, over
-// the repartition topic "<store>-subscription", and is answered over "<store>-response". So a result follows its cause by
-// one or two commits, and of changes in quick succession only the last may show. Both tables have to be partitioned by
-// their keys as repartition topics are, which is how Kafka's producer in Java does it; else call Repartition in front of
-// ToTable. The right values are written by the serde of their store, or by that of Table.WithValue.
+// The tables may have different partition counts, and may be the same table. A left row subscribes at the task that has its right
+// row, through the repartition topic "<store>-subscription", and gets responses through "<store>-response". A result therefore
+// follows its cause by one or two commits, and of several quick changes only the last may appear. Both tables must be partitioned
+// by key as repartition topics are, which is how Kafka's Java producer does it; otherwise call Repartition before ToTable. The
+// right values are encoded with the serde of their store, or that of Table.WithValue.
 func JoinForeign[K, L, F, R, O any](
 	l Table[K, L], r Table[F, R], foreign func(K, L) (key F, ok bool), f func(L, R) O, store Store[K, O], opts ...Option,
 ) Table[K, O] {
@@ -27,7 +27,8 @@ func JoinForeign[K, L, F, R, O any](
 	}}, store, opts)
 }
 
-// LeftJoinForeign is JoinForeign with a row for every left one: ok says whether it has a foreign key whose row is there.
+// LeftJoinForeign is JoinForeign with a result for every left row. ok says whether the row has a foreign key whose right row
+// exists.
 func LeftJoinForeign[K, L, F, R, O any](
 	l Table[K, L], r Table[F, R], foreign func(K, L) (key F, ok bool), f func(l L, r R, ok bool) O, store Store[K, O],
 	opts ...Option,
@@ -39,8 +40,8 @@ func LeftJoinForeign[K, L, F, R, O any](
 	}}, store, opts)
 }
 
-// TryJoinForeign is JoinForeign with the task's context, the left key and an error, which goes to the node's policy. Where
-// that lets the record go, the key has no row in the result. The record is one of the topic of responses.
+// TryJoinForeign is JoinForeign with the task's context, the left key, and an error, which goes to the node's error policy. If
+// the policy skips the record, the key has no row in the result. The failed record is one from the response topic.
 func TryJoinForeign[K, L, F, R, O any](
 	l Table[K, L], r Table[F, R], foreign func(K, L) (key F, ok bool),
 	f func(ctx context.Context, k K, l L, r R) (O, error), store Store[K, O], opts ...Option,
@@ -118,7 +119,8 @@ func joinForeign[K, L, F, R, O any](
 	return Table[K, O]{j.out}
 }
 
-// checkKeyed refuses a table of windows: its rows are in the task of the key without the window, where nobody would ask.
+// checkKeyed rejects a windowed table: its rows are partitioned by the key without the window, so subscriptions would go to the
+// wrong task.
 func (b *Builder) checkKeyed(n *node, store string) {
 	if d := b.stores[store]; d != nil && d.Kind != plan.StoreKeyValue {
 		b.faults = append(b.faults, refused(n.at, "%s joins the windows of store %q, which are not partitioned by their keys",
@@ -137,7 +139,7 @@ func (j *foreignJoin[K, L, F, R, O]) connect(b *Builder) {
 	j.l.attach(j.asks, func(in *instance) tableFlow[K, L] { return left(in).take })
 	j.r.attach(j.answers, func(in *instance) tableFlow[F, R] { return right(in).take })
 	b.connect(j.asks, j.subscriptions.sink)
-	b.connect(j.asks, j.joins) // which looks into the left table
+	b.connect(j.asks, j.joins) // joins reads the left table
 	b.connect(j.subscriptions.source, j.answers)
 	b.connect(j.answers, j.responses.sink)
 	b.connect(j.responses.source, j.joins)

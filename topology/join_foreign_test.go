@@ -153,7 +153,7 @@ func TestTryJoinForeign(t *testing.T) {
 }
 
 // Goal: each of the two topics takes the partitions of the side that reads it, also where neither side has a number of its
-// own. Method: sides behind repartition topics, one of them fed by the other.
+// own. Method: sides after repartition topics, one of them fed by the other.
 func TestJoinForeignPartitions(t *testing.T) {
 	for want, sides := range map[string]func(l, r topology.Stream[string, string]) (_, _ topology.Stream[string, string]){
 		"2 5": func(l, r topology.Stream[string, string]) (_, _ topology.Stream[string, string]) {

@@ -78,7 +78,7 @@ func TestOuterJoinStream(t *testing.T) {
 }
 
 // Goal: each side waits for as long as its own partners can come; records without a key meet nobody at once, those without a
-// value are skipped, and late ones are no results. Method: right records that come only behind left ones.
+// value are skipped, and late ones are no results. Method: right records that come only after left ones.
 func TestOuterJoinSides(t *testing.T) {
 	r := newRig(t, outerJoined(topology.Within(0).After(10*ms)), 1)
 	send(r, lefts, 100, "a", "x")

@@ -37,7 +37,7 @@ var (
 	lastReceipt = topology.KV[bill, receipt]("last-receipt", nil, nil)
 )
 
-// Goal: with StructsAsJSON a topology of structs names no serde at all: not for topics, behind joins and other keys, nor
+// Goal: with StructsAsJSON a topology of structs names no serde at all: not for topics, after joins and other keys, nor
 // for stores; without it each place is a fault that names the option. What JSON would lose is a fault in any case.
 // Method: the same topology with and without; a struct without exported fields.
 func TestStructsAsJSON(t *testing.T) {

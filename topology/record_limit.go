@@ -1,7 +1,8 @@
 package topology
 
-// MaxRecordBytes bounds what one input record may write to topics and stores, all of which is in memory until the record is done. One that
-// would write more has no effect, and meets the error policy of its source. Results that become due with its time do not count.
+// MaxRecordBytes limits what one input record may write to topics and state stores, all of which stays in memory until the record
+// is done. A record that would write more has no effect, and goes to the error policy of its source. Results that its event time
+// makes due, such as closed windows, do not count.
 func MaxRecordBytes(n int) BuilderOption {
 	return builderOption(func(b *Builder) {
 		if b.recordBytes = n; n < 1<<20 {

@@ -11,14 +11,14 @@ import (
 	"github.com/millstream-io/millstream/topology/window"
 )
 
-// SessionWindows is how the records of a key are divided into sessions; see Sessions, and the methods Grace and Retention.
+// SessionWindows describes how the records of a key are divided into sessions; see Sessions, and the methods Grace and Retention.
 type SessionWindows = window.Sessions
 
-// Sessions returns sessions that end where a key has no record for longer than gap. One is over when stream time has
-// passed its last record, the gap and the grace.
+// Sessions returns session windows that end when a key has no record for longer than gap. A session closes when stream time has
+// passed its last record plus the gap and the grace period.
 func Sessions(gap time.Duration) SessionWindows { return window.Gap(gap) }
 
-// Session is a key in one session: Start and End are the times of its first and its last record.
+// Session is a key in one session. Start and End are the times of its first and last record.
 type Session[K any] struct {
 	Key        K
 	Start, End time.Time
@@ -34,8 +34,8 @@ func sessionKey[K any](k K, start, end int64) Session[K] {
 	return Session[K]{Key: k, Start: time.UnixMilli(start), End: time.UnixMilli(end)}
 }
 
-// SessionSerde returns a serde for keys in sessions. It writes the key, 8 bytes of end and 8 of start, in milliseconds, as
-// the serializer for session windows of Kafka Streams does.
+// SessionSerde returns a serde for session keys. It writes the key, then the end and the start as 8 bytes of milliseconds each,
+// like the session window serializer of Kafka Streams.
 func SessionSerde[K any](key serde.Serde[K]) serde.Serde[Session[K]] { return sessionSerde[K]{key} }
 
 type sessionSerde[K any] struct{ key serde.Serde[K] }
@@ -59,28 +59,28 @@ func (s sessionSerde[K]) Decode(b []byte, info serde.Info) (Session[K], error) {
 	return sessionKey(k, int64(binary.BigEndian.Uint64(b[at+timeSize:])), int64(binary.BigEndian.Uint64(b[at:]))), err
 }
 
-// SessionTable is a table of results by key and session. Give its Table to functions that take one.
+// SessionTable is a table of results by key and session. Pass its Table field to functions that take a Table.
 //
-// A record that makes a session longer, or joins two, makes another key: the rows of the sessions before are deleted,
-// and then the new one is written. A session that is over never changes.
+// A record that extends a session, or merges two, produces a new key: the previous sessions' rows are deleted, and then the new
+// row is written. A closed session never changes.
 type SessionTable[K, V, A any] struct {
 	Table[Session[K], A]
 	late *stream[K, V]
 }
 
-// Late returns the records that no session has taken: those within or before a session of their key that is over, and
-// those whose own would be over at once. They are counted whether somebody looks at them here or not.
+// Late returns the records that no session has accepted: those within or before a closed session of their key, and those whose
+// own session would close at once. They are counted whether or not this stream is used.
 func (t SessionTable[K, V, A]) Late() Stream[K, V] { return Stream[K, V]{t.late} }
 
-// CountSessions counts the records of each key and session that have a value. Option: EmitFinal.
+// CountSessions counts the records that have a value, per key and session. Option: EmitFinal.
 func CountSessions[K, V any](
 	g Grouped[K, V], w SessionWindows, store SessionStore[K, int64], opts ...Option,
 ) SessionTable[K, V, int64] {
 	return aggregateSessions(g, "countSessions", w, store, one[K, V], func(_ K, a, b int64) int64 { return a + b }, opts)
 }
 
-// ReduceSessions combines the values of each key and session: f gets the result so far and the next value, or the results
-// of an earlier and a later session that become one. Option: EmitFinal.
+// ReduceSessions combines the values per key and session. f receives the result so far and the next value, or the results of an
+// earlier and a later session that merge. Option: EmitFinal.
 func ReduceSessions[K, V any](
 	g Grouped[K, V], w SessionWindows, f func(sum, next V) V, store SessionStore[K, V], opts ...Option,
 ) SessionTable[K, V, V] {
@@ -89,9 +89,8 @@ func ReduceSessions[K, V any](
 	return t
 }
 
-// AggregateSessions combines the values of each key and session with a result of another type; see Aggregate. Where a
-// record joins two sessions, merge makes one result of theirs before add brings the record in. It may change what it is
-// given. Option: EmitFinal.
+// AggregateSessions aggregates the values per key and session into a result of another type; see Aggregate. When a record merges
+// two sessions, merge combines their results before add applies the record. It may modify its arguments. Option: EmitFinal.
 func AggregateSessions[K, V, A any](
 	g Grouped[K, V], w SessionWindows, begin func() A, add func(K, V, A) A, merge func(k K, earlier, later A) A,
 	store SessionStore[K, A], opts ...Option,
@@ -102,7 +101,7 @@ func AggregateSessions[K, V, A any](
 	return t
 }
 
-// TryAggregateSessions is AggregateSessions with the whole record and an error, which goes to the node's policy.
+// TryAggregateSessions is AggregateSessions with the whole record and an error, which goes to the node's error policy.
 func TryAggregateSessions[K, V, A any](
 	g Grouped[K, V], w SessionWindows, begin func() A, add func(context.Context, Record[K, V], A) (A, error),
 	merge func(k K, earlier, later A) A, store SessionStore[K, A], opts ...Option,
@@ -152,7 +151,7 @@ func aggregateSessions[K, V, A any](
 	return SessionTable[K, V, A]{Table: Table[Session[K], A]{t}, late: late.stream}
 }
 
-// lookInSessions finds results in a store. Where only final ones are given out, the others are not there yet.
+// lookInSessions looks results up in a store. With final results only, open sessions are not visible.
 func lookInSessions[K, A any](in *instance, rows *rowsOf[K, A], w SessionWindows, final bool) lookup[Session[K], A] {
 	var row []byte
 	return func(k Session[K]) (none A, _ int64, _ bool, _ error) {

@@ -8,11 +8,11 @@ import (
 	"github.com/millstream-io/millstream/topology/window"
 )
 
-// sessionAggregator keeps one result a key and session. Each session is in one of two agendas, by its row key:
+// sessionAggregator keeps one result per key and session. Each session is in one of two agendas, by its row key:
 //
-//	open (at an end that it once had) → over: given out, if final → kept (at its end) → expired: deleted
+//	open (at a former end) → closed: emitted, if final → kept (at its end) → expired: deleted
 //
-// A session that grows keeps its row key and its entry, which is put off when it comes up. So a record writes one row.
+// A growing session keeps its row key and its agenda entry, which is postponed when it fires. So a record writes only one row.
 //
 // Invariant: the sessions of a key do not overlap, so the order of their starts is that of their ends.
 type sessionAggregator[K, V, A any] struct {
@@ -22,19 +22,19 @@ type sessionAggregator[K, V, A any] struct {
 	windows SessionWindows
 	update  update[K, V, A]
 	merge   func(K, A, A) A
-	final   bool // results are given out when their session is over
-	old     bool // changes carry the row before them
+	final   bool // results are emitted when their session closes
+	old     bool // changes carry the previous row
 	next    tableFlow[Session[K], A]
 	late    flow[K, V]
 
 	open, kept  *agenda
 	close, drop func(end int64, row []byte) error
-	gave        bool // a final result, since the mark was written
+	gave        bool // a final result was emitted since the mark was written
 
-	ms      int64            // of the record that is being brought in
-	near    []nearSession[A] // that it joins, the last one first
-	covered bool             // a session that is over reaches as far as ms
-	failed  error            // within a walk
+	ms      int64            // the time of the current record
+	near    []nearSession[A] // the sessions that it joins, the latest first
+	covered bool             // a closed session extends to ms
+	failed  error            // an error during a scan
 	visit   func(key, row []byte) bool
 	row, hi []byte
 	out     change[Session[K], A]
@@ -56,7 +56,7 @@ func (a *sessionAggregator[K, V, A]) start(n *node) {
 	}
 }
 
-// timedKey returns the encoded key of a record that windows can take; nil where it was skipped, or refused.
+// timedKey returns the encoded key of a record that is valid for windows, or nil if the record was skipped or rejected.
 func timedKey[K, V, A any](in *instance, n *plan.Node, rows *rowsOf[K, A], r *Record[K, V]) ([]byte, error) {
 	switch {
 	case r.NullKey:
@@ -127,7 +127,7 @@ func (a *sessionAggregator[K, V, A]) find(key []byte, ms int64) error {
 	return a.failed
 }
 
-// meet looks at one session on the way back, and reports whether an earlier one can matter.
+// meet examines one session in a backward scan, and reports whether an earlier one can matter.
 func (a *sessionAggregator[K, V, A]) meet(key, row []byte) bool {
 	var s nearSession[A]
 	var err error
@@ -142,13 +142,13 @@ func (a *sessionAggregator[K, V, A]) meet(key, row []byte) bool {
 		return false
 	}
 	if s.sum, _, a.failed = a.rows.decode(row); a.old && a.failed == nil {
-		s.old, _, a.failed = a.rows.decode(row) // the user's functions may change the one that they are given
+		s.old, _, a.failed = a.rows.decode(row) // the user's functions may modify their argument
 	}
 	a.near = append(a.near, s)
 	return a.failed == nil && s.start > a.ms
 }
 
-// replace puts the joined session, whose row is value, in the place of those that were near.
+// replace replaces the nearby sessions with the merged one, whose row is value.
 func (a *sessionAggregator[K, V, A]) replace(key, value []byte, joined *change[Session[K], A], r *Record[K, V]) error {
 	start, end, listed := joined.Key.Start.UnixMilli(), joined.Key.End.UnixMilli(), false
 	for _, s := range slices.Backward(a.near) {
@@ -186,7 +186,7 @@ func (a *sessionAggregator[K, V, A]) tell(c *change[Session[K], A]) error {
 	return a.next(&a.out)
 }
 
-// init moves stream time on to where the last final result was given out: no such session takes a record again.
+// init advances stream time to where the last final result was emitted, so that no such session accepts a record again.
 func (a *sessionAggregator[K, V, A]) init() error {
 	row, ok, err := a.rows.Get(window.Mark())
 	if err != nil || !ok {
@@ -199,13 +199,13 @@ func (a *sessionAggregator[K, V, A]) init() error {
 	return a.rows.wrap("decode a row of", err)
 }
 
-// due is when the first open session is over, unless it has grown.
+// due returns when the first open session closes, unless it has grown.
 func (a *sessionAggregator[K, V, A]) due() (ms int64, ok bool, err error) {
 	end, ok, err := a.open.first()
 	return a.windows.OverAt(end), ok, err
 }
 
-// advance closes what is over, in the order of the ends, and removes what has expired.
+// advance closes sessions in the order of their ends, and removes expired ones.
 func (a *sessionAggregator[K, V, A]) advance(streamTime int64) error {
 	a.gave = false
 	if err := a.open.work(streamTime-a.windows.OverAt(0), a.close); err != nil {
@@ -220,8 +220,8 @@ func (a *sessionAggregator[K, V, A]) advance(streamTime int64) error {
 	return a.kept.work(streamTime-a.windows.Kept().Milliseconds()-1, a.drop)
 }
 
-// unchanged returns the row of a session that still has that end. One that has grown is listed as open at its present end;
-// one that ends earlier is another session with the same start, which has its own entry.
+// unchanged returns the row of a session that still has that end. A session that has grown is rescheduled at its current end. One
+// that ends earlier is another session with the same start, which has its own entry.
 func (a *sessionAggregator[K, V, A]) unchanged(end int64, key []byte) (row []byte, ok bool, err error) {
 	row, ok, err = a.rows.Get(key)
 	if err != nil || !ok {

@@ -13,8 +13,8 @@ import (
 	"github.com/millstream-io/millstream/topology/window"
 )
 
-// SessionStore is a store of results by session, with the types of its keys and values; see Store. Queries and tests read
-// it; processors cannot.
+// SessionStore is a typed handle of a state store with results by session; see Store. Queries and tests can read it; processors
+// cannot.
 type SessionStore[K, V any] struct{ decl[K, V] }
 
 // SessionKV declares a store for results by session; see KV.
@@ -22,11 +22,11 @@ func SessionKV[K, V any](name string, key serde.Serde[K], value serde.Serde[V], 
 	return SessionStore[K, V](KV(name, key, value, opts...))
 }
 
-// OrJSON is the handle as an application with StructsAsJSON has it; see Store.OrJSON.
+// OrJSON returns the handle as an application with StructsAsJSON uses it; see Store.OrJSON.
 func (s SessionStore[K, V]) OrJSON() SessionStore[K, V] { return SessionStore[K, V]{withJSON(s.decl)} }
 
-// DecodeRow returns the session of a row in the application app, and its result. ok is false for the rows with which the
-// operator keeps its place. The error of a damaged row is fault.CorruptRecord.
+// DecodeRow decodes a row of the application app into its session and result. ok is false for the operator's bookkeeping rows. A
+// corrupt row gives fault.CorruptRecord.
 func (s SessionStore[K, V]) DecodeRow(app string, rowKey, row []byte) (session Session[K], v V, ok bool, err error) {
 	if window.Inner(rowKey) {
 		return session, v, false, nil
@@ -41,8 +41,8 @@ func (s SessionStore[K, V]) DecodeRow(app string, rowKey, row []byte) (session S
 	return Session[K]{Key: k, Start: time.UnixMilli(start), End: end}, v, err == nil, err
 }
 
-// Bounds returns the encoded key, and between which row keys its sessions stand that begin at from or later, and before to:
-// lo ≤ row key < hi. A zero to has no upper bound.
+// Bounds returns the encoded key, and the range lo ≤ row key < hi of its sessions that start in [from, to). A zero to means no
+// upper bound.
 func (s SessionStore[K, V]) Bounds(app string, k K, from, to time.Time) (key, lo, hi []byte, err error) {
 	if key, err = queryKey(s.decl, app, k); err != nil {
 		return nil, nil, nil, err
@@ -58,14 +58,14 @@ func startsBetween(from, to time.Time) (first, behind int64) {
 	return max(from.UnixMilli(), 0), max(to.UnixMilli(), 0)
 }
 
-// sessionHandle is a SessionStore as a StoreHandle, which it is not itself so that Using does not take it.
+// sessionHandle adapts a SessionStore to StoreHandle. SessionStore itself does not implement that, so that Using cannot take it.
 type sessionHandle[K, V any] struct{ decl[K, V] }
 
 func (sessionHandle[K, V]) kind() plan.StoreKind  { return plan.StoreSession }
 func (sessionHandle[K, V]) same(StoreHandle) bool { return false }
 
-// SessionRange returns the sessions of one key that begin at from or later, and before to, in their order: open ones too. A
-// zero to has no upper bound. See Querier for what it sees and for errors.
+// SessionRange returns the sessions of one key that start in [from, to), in order, including open ones. A zero to means no upper
+// bound. See Querier for consistency and errors.
 func SessionRange[K, V any](
 	ctx context.Context, q Querier, app string, s SessionStore[K, V], k K, from, to time.Time, opts ...QueryOption,
 ) iter.Seq2[Row[Session[K], V], error] {
@@ -79,8 +79,8 @@ func SessionRange[K, V any](
 	return s.sessions(ctx, q, scan, from, to)
 }
 
-// SessionScan returns the sessions of all keys that begin at from or later, and before to, task by task and key by key; see
-// Scan. A zero to has no upper bound. It reads the other sessions on its way.
+// SessionScan returns the sessions of all keys that start in [from, to), by task and then by key; see Scan. A zero to means no
+// upper bound. It also reads the sessions outside that range.
 func SessionScan[K, V any](
 	ctx context.Context, q Querier, app string, s SessionStore[K, V], from, to time.Time, opts ...QueryOption,
 ) iter.Seq2[Row[Session[K], V], error] {

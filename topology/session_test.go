@@ -95,7 +95,7 @@ func TestSessionsAndLateRecords(t *testing.T) {
 }
 
 // Goal: final results come once, in the order of their ends, also when stream time is lost or the record is tried again.
-// Method: a session that has grown past another one, a failure behind the operator, and a restart.
+// Method: a session that has grown past another one, a failure after the operator, and a restart.
 func TestFinalSessions(t *testing.T) {
 	failures := 0
 	r := newRig(t, func(b *topology.Builder) {
@@ -134,7 +134,7 @@ func TestSessionsExpire(t *testing.T) {
 	r.want(rowsInHex(r, "per-session"), "")
 }
 
-// Goal: the merger gets the earlier result first; a record that is refused changes nothing. Method: values joined as text.
+// Goal: the merger gets the earlier result first; a record that is rejected changes nothing. Method: values joined as text.
 func TestSessionsMergeInOrder(t *testing.T) {
 	out := topology.NewTopic("texts", sessionsOut.Key, serde.String)
 	r := newRig(t, func(b *topology.Builder) {

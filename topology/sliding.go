@@ -7,24 +7,24 @@ import (
 	"github.com/millstream-io/millstream/topology/window"
 )
 
-// Sliding returns windows of the records of a key that are at most apart from each other, one for each distinct set of
-// them (KIP-450): one that ends with each record, and one that begins a millisecond behind each record and is not empty.
-// Records that are exactly apart are in one window, so the End of a Windowed key, which no window includes, is apart and a
-// millisecond behind its Start. A topic of results has the serde WindowedSerdeFor.
+// Sliding returns sliding windows (KIP-450): one for each distinct set of a key's records whose times differ by at most apart.
+// One window ends with each record, and one starts a millisecond after each record unless it would be empty. Both bounds are
+// inclusive, so the exclusive End of a Windowed key is apart plus a millisecond after its Start. Use WindowedSerdeFor for a topic
+// of results.
 //
-// A record is late when the window that ends with it is over. Windows that are not over take it all the same. A record
-// costs as much as there are records of its key within apart of it.
+// A record is late if the window that ends with it has closed. Windows that are still open accept it anyway. The cost of a record
+// is proportional to the number of records of its key within apart of it.
 func Sliding(apart time.Duration) Windows { return window.Sliding(apart) }
 
-// slider brings records into sliding windows. Their rows are those of any windows, so the aggregator gives out final
-// results and lets rows expire. Beside them each key has its window.Steps, until the last of these is over: a new window
-// begins as a copy of that at the step before it.
+// slider aggregates records into sliding windows. Their rows are ordinary window rows, so the aggregator emits final results and
+// expires rows. Each key also has its window.Steps until the last of them closes: a new window starts as a copy of the window at
+// the previous step.
 type slider[K, V, A any] struct {
 	*windowAggregator[K, V, A]
-	ends *agenda // each key that has steps, at what was once its last
+	ends *agenda // each key that has steps, at the time of a former last step
 
 	steps   window.Steps
-	changes []slid[A] // of the record that is being brought in
+	changes []slid[A] // caused by the current record
 	written []byte    // their rows
 	scratch []byte
 	visit   func(ms int64, key []byte) error
@@ -33,7 +33,7 @@ type slider[K, V, A any] struct {
 // slid is the change of one window, before it is stored.
 type slid[A any] struct {
 	start, ms int64
-	from, to  int // of its row in written; the same: it has none
+	from, to  int // the range of its row in written; equal: it has none
 	sum, old  A
 	hasOld    bool
 }
@@ -41,7 +41,7 @@ type slid[A any] struct {
 // edge stands for the start of window.Steps.Edge.
 const edge = -1
 
-// sliderOf returns what takes records in the place of a.take.
+// sliderOf returns the function that replaces a.take.
 func sliderOf[K, V, A any](a *windowAggregator[K, V, A]) flow[K, V] {
 	s := &slider[K, V, A]{windowAggregator: a, ends: newAgenda(a.in, a.rows.store, 'e')}
 	s.visit = s.forget
@@ -60,7 +60,7 @@ func (s *slider[K, V, A]) slide(r *Record[K, V]) error {
 	}
 	ms := r.Time.UnixMilli()
 	left := max(ms+1-s.windows.Size().Milliseconds(), 0)
-	if s.windows.OverAt(ms+1) < 0 { // beyond what milliseconds can say: late, as for other windows
+	if s.windows.OverAt(ms+1) < 0 { // overflows the milliseconds: late, as for other windows
 		ms, left = -1, -1
 	}
 	if ms >= s.steps.From {
@@ -89,7 +89,7 @@ func (s *slider[K, V, A]) read(key []byte) (had bool, err error) {
 	return true, s.rows.wrap("decode a row of", s.steps.Decode(row))
 }
 
-// load reads the steps of a key, without those that are over: the last of them becomes the edge.
+// load reads the steps of a key, without the closed ones; the last of those becomes the edge.
 func (s *slider[K, V, A]) load(key []byte) (had bool, err error) {
 	if had, err = s.read(key); err != nil {
 		return false, err
@@ -106,7 +106,7 @@ func (s *slider[K, V, A]) load(key []byte) (had bool, err error) {
 	return had, nil
 }
 
-// rowBefore returns the row of what windows hold that begin right before step i; empty: nothing.
+// rowBefore returns the row of windows that start just before step i; empty if they hold nothing.
 func (s *slider[K, V, A]) rowBefore(i int, key []byte) ([]byte, error) {
 	if i == 0 {
 		return s.steps.Edge, nil
@@ -119,8 +119,8 @@ func (s *slider[K, V, A]) rowBefore(i int, key []byte) ([]byte, error) {
 	return row, nil
 }
 
-// prepare works out the changes and the steps that a record makes, and stores nothing: so one that is refused leaves no
-// trace. taken is false where it was refused and dealt with. left is the start of the window that ends with it.
+// prepare computes the changes and steps that a record causes without storing anything, so a rejected record leaves no trace.
+// taken is false if the record was rejected and the error handled. left is the start of the window that ends with the record.
 func (s *slider[K, V, A]) prepare(key []byte, left int64, r *Record[K, V]) (taken bool, err error) {
 	clear(s.changes)
 	s.changes, s.written = s.changes[:0], s.written[:0]
@@ -154,7 +154,7 @@ func (s *slider[K, V, A]) prepare(key []byte, left int64, r *Record[K, V]) (take
 	return true, nil
 }
 
-// add notes the change of the window at start: the record, and what is there before step i. own says that this is the
+// add records the change of the window at start: the record, plus the contents before step i. own means that those are the
 // window's own row.
 func (s *slider[K, V, A]) add(start int64, i int, own bool, key []byte, r *Record[K, V]) (taken bool, err error) {
 	row, err := s.rowBefore(i, key)
@@ -168,7 +168,7 @@ func (s *slider[K, V, A]) add(start int64, i int, own bool, key []byte, r *Recor
 		}
 	}
 	if c.hasOld = has && own && s.old; c.hasOld {
-		if c.old, _, err = s.rows.decode(row); err != nil { // the user's function may change the one that it is given
+		if c.old, _, err = s.rows.decode(row); err != nil { // the user's function may modify its argument
 			return false, err
 		}
 	}
@@ -183,7 +183,7 @@ func (s *slider[K, V, A]) add(start int64, i int, own bool, key []byte, r *Recor
 	return true, nil
 }
 
-// copyTo notes a new window at start with what is there before step i, if that is anything.
+// copyTo records a new window at start with the contents before step i, if there are any.
 func (s *slider[K, V, A]) copyTo(start int64, i int, key []byte) error {
 	row, err := s.rowBefore(i, key)
 	if err != nil || len(row) == 0 {
@@ -202,7 +202,7 @@ func (s *slider[K, V, A]) note(c slid[A], row []byte) {
 	s.changes, s.written = append(s.changes, c), append(s.written, row...)
 }
 
-// store writes what prepare has worked out, and gives it out window by window.
+// store writes what prepare has computed, and emits it window by window.
 func (s *slider[K, V, A]) store(key []byte, had bool, r *Record[K, V]) error {
 	for i := range s.changes {
 		c := &s.changes[i]
@@ -234,7 +234,7 @@ func (s *slider[K, V, A]) storeWindow(c *slid[A], key, row []byte, r *Record[K, 
 	return s.next(&s.out)
 }
 
-// forget removes the steps of a key if the last is still the one at ms, and else comes back later.
+// forget removes the steps of a key if the last one is still at ms, and otherwise reschedules itself.
 func (s *slider[K, V, A]) forget(ms int64, key []byte) error {
 	if _, err := s.read(key); err != nil {
 		return err

@@ -41,9 +41,9 @@ func TestSlidingAndLateRecords(t *testing.T) {
 	r.want(got(r, lateOnes), "k=1@89 k=1@95 k=1@97")
 }
 
-// Goal: however late records are, a window holds those that came before it was over; a record that is refused is in none;
-// one that is tried again counts once; and nothing stays behind. Method: random times far beyond the grace, with the
-// least retention and restarts. Each record is a bit of the result.
+// Goal: however late records are, a window holds those that came before it was over; a record that is rejected is in none; one
+// that is tried again counts once; and nothing stays behind. Method: random times far beyond the grace, with the least retention
+// and restarts. Each record is a bit of the result.
 func TestSlidingHoldsWhatCameInTime(t *testing.T) {
 	const apart, grace = 10, 3
 	for seed := range uint64(200) {
@@ -102,8 +102,8 @@ func lastSlides(t *testing.T, r *rig) map[int64]int64 {
 	return last
 }
 
-// Goal: who needs the row before a change gets that of the window itself, unchanged by the user's function. Method: lists that
-// grow in place, behind a filter that they leave.
+// Goal: an operator that needs the row before a change gets that of the window itself, unchanged by the user's function. Method:
+// lists that grow in place, after a filter that they leave.
 func TestSlidingTellsTheRowBefore(t *testing.T) {
 	lists := topology.WindowKV("lists", serde.String, serde.JSON[map[int64]bool]())
 	r := newRig(t, func(b *topology.Builder) {

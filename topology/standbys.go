@@ -2,12 +2,12 @@ package topology
 
 import "cmp"
 
-// mostStandbys is the most that Standbys takes.
+// mostStandbys is the maximum for Standbys.
 const mostStandbys = 99
 
-// Standbys says on how many other members the stores of each task are kept up to date, so that one of these can take the
-// task over at once. Only members that run the topology stand by, and only for stores with a changelog. Without it there is
-// one in a cluster of three or more members, else none.
+// Standbys sets the number of standby replicas: on how many other nodes the state stores of each task are kept up to date, so
+// that one of them can take the task over at once. Only nodes that run the topology host standbys, and only for stores with a
+// changelog. The default is one in a cluster of three or more nodes, and otherwise none.
 func Standbys(n int) BuilderOption {
 	return builderOption(func(b *Builder) {
 		if b.standbys = cmp.Or(n, -1); n < 0 || n > mostStandbys {

@@ -7,13 +7,13 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// MaxAhead bounds how far a single record may move stream time: one whose event time is more than d ahead of the
-// clock does not move it at all. Such a record is processed like any other, and counted; what follows it with the
-// right time does not become late. Without the option one wrong time, of a device whose clock is years ahead, makes
-// every record that follows late, and their windows stay empty.
+// MaxAhead protects stream time from timestamps in the future: a record whose event time is more than d ahead of the wall clock
+// does not advance it at all. Such a record is processed like any other, and counted, and later records with correct times do not
+// become late. Without this option, one wrong timestamp, say from a device whose clock is years ahead, makes all following
+// records late, and their windows stay empty.
 //
-// Stream time that such a record has moved before the option was given goes back to the clock when the application
-// starts again. d is at least a millisecond; a few minutes leave room for clocks that differ a little.
+// If such a record advanced stream time before the option was set, stream time goes back to the wall clock when the application
+// restarts. d must be at least a millisecond; a few minutes allow for clock skew.
 func MaxAhead(d time.Duration) BuilderOption {
 	return builderOption(func(b *Builder) {
 		if b.maxAhead = d; d < time.Millisecond {
@@ -26,14 +26,14 @@ func MaxAhead(d time.Duration) BuilderOption {
 type clock struct {
 	streamTime time.Time // the watermark: the highest event time so far, as far as the limit has allowed
 
-	maxAhead  time.Duration // 0: records may move it as far as they like
-	source    *plan.Node    // that has read the record which moved it; nil: see plan.Clock
+	maxAhead  time.Duration // 0: no limit
+	source    *plan.Node    // read the record that last advanced it; nil: see plan.Clock
 	offset    record.Offset // of that record
 	ahead     int64         // records that were too far ahead
 	lastAhead plan.TimedRecord
 }
 
-// move takes the time of a record into account that is ahead of stream time, or the newest of its source.
+// move handles the time of a record that is ahead of stream time, or is the newest of its source.
 func (in *instance) move(t time.Time, source *plan.Node, offset record.Offset) error {
 	if in.tooFar(t) {
 		in.ahead++
@@ -62,7 +62,8 @@ func (in *instance) tooFar(t time.Time) bool {
 	return in.maxAhead > 0 && t.After(in.rt.Now().Add(in.maxAhead))
 }
 
-// resume moves stream time on to where an earlier life was, and returns that: the clock, where it was too far ahead.
+// resume advances stream time to that of an earlier task attempt, and returns it. A time too far ahead is replaced by the wall
+// clock.
 func (in *instance) resume(t time.Time) time.Time {
 	if in.tooFar(t) {
 		t = in.rt.Now().Truncate(time.Millisecond)

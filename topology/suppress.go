@@ -8,47 +8,47 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// Suppression says how long Suppress holds changes back, and how many; see UntilWindowsClose and UntilTimeLimit. It is a
-// value: its methods return a changed copy.
+// Suppression says how long Suppress buffers changes, and how many; see UntilWindowsClose and UntilTimeLimit. It is a value: its
+// methods return a modified copy.
 type Suppression struct {
 	windows bool
 	timed   bool
 	limit   time.Duration
 	bound   BufferBound
 	bounded bool
-	early   bool // a full buffer gives out its oldest changes; else it is a failure
+	early   bool // a full buffer emits its oldest changes; otherwise it fails
 }
 
-// UntilWindowsClose holds the changes of a table of windows or sessions back until these are over: one final result for
-// each, and nothing for those that were deleted before. Other than EmitFinal it can stand behind Filter, MapTableValues and
-// joins of tables, and leaves the table with every change to others.
+// UntilWindowsClose buffers the changes of a windowed or session table until the window closes. It emits one final result per
+// window, and nothing for windows that were deleted before. Unlike EmitFinal, it can follow Filter, MapTableValues and table
+// joins, and other readers of the table still see every change.
 func UntilWindowsClose() Suppression { return Suppression{windows: true} }
 
-// UntilTimeLimit holds the changes of a key back until stream time is d behind the first of them, and gives out the last.
-// Further changes do not prolong the wait.
+// UntilTimeLimit buffers the changes of a key until stream time is d past the first of them, and emits the last. Further changes
+// do not extend the wait.
 func UntilTimeLimit(d time.Duration) Suppression { return Suppression{timed: true, limit: d} }
 
-// BufferBound is how much each task may hold back. 0 does not bound; one of the two is above.
+// BufferBound limits the buffer of each task. 0 means no limit; at least one field must be positive.
 type BufferBound struct {
 	Keys  int
 	Bytes int // of the encoded keys and values
 }
 
-// EmitEarlyAbove gives out the changes that are due first while more than b is held back. It is for UntilTimeLimit: the
+// EmitEarlyAbove emits the changes that are due first while the buffer exceeds b. It is only for UntilTimeLimit, because the
 // result of an open window is not final.
 func (s Suppression) EmitEarlyAbove(b BufferBound) Suppression {
 	s.bound, s.bounded, s.early = b, true, true
 	return s
 }
 
-// FailAbove stops the application, whatever its error policy is, at the record with which more than b would be held back.
-// Nothing is lost: it goes on there with a higher bound.
+// FailAbove stops the application, whatever its error policy, at the record that would make the buffer exceed b. Nothing is lost:
+// with a higher bound, it resumes at that record.
 func (s Suppression) FailAbove(b BufferBound) Suppression {
 	s.bound, s.bounded, s.early = b, true, false
 	return s
 }
 
-// faults says what is wrong with s for a table that has windows, or has none.
+// faults returns what is wrong with s, for a table with or without windows.
 func (s Suppression) faults(windowed bool) (all []string) {
 	switch {
 	case !s.windows && !s.timed:
@@ -67,10 +67,10 @@ func (s Suppression) faults(windowed bool) (all []string) {
 	return all
 }
 
-// Suppress returns the table with fewer changes: those of a key are held back as until says, and only the last of them is
-// given out, with its own time and without headers. Whoever joins with the result sees what was given out. They wait in a
-// store of that name, on the disk and with a changelog. Both kinds of waiting count in stream time: where no records may
-// come for long, give the builder IdleAfter.
+// Suppress returns the table with fewer changes (KIP-328): those of a key are buffered as until says, and only the last is
+// emitted, with its own time and without headers. A join with the result sees only what was emitted. The buffer is a state store
+// of that name, on disk and with a changelog. Both kinds of suppression use stream time: if the inputs may be silent for long,
+// give the builder IdleAfter.
 func (t Table[K, V]) Suppress(name string, until Suppression, opts ...Option) Table[K, V] {
 	n := t.operator("suppress", opts, 0)
 	n.meets, n.awaitsWindows, n.Timing.UsesStreamTime = true, until.windows, true
@@ -80,7 +80,7 @@ func (t Table[K, V]) Suppress(name string, until Suppression, opts ...Option) Ta
 	}
 	if name == "" {
 		t.b.fault(n.at, "%s has an empty name", n.Name)
-		name = n.Name // only to go on collecting faults
+		name = n.Name // only to continue collecting errors
 	}
 	value := orDefault(t.b, t.value)
 	if value == nil {
@@ -113,8 +113,8 @@ func (t Table[K, V]) Suppress(name string, until Suppression, opts ...Option) Ta
 	return Table[K, V]{out}
 }
 
-// WithValue returns the same table with a serde for its values: that with which Suppress, JoinForeign, and sinks that name
-// none, write them. It is what a table of structs needs behind MapTableValues or a join.
+// WithValue returns the same table with a serde for its values, which Suppress, JoinForeign, and sinks without a serde use. A
+// table of structs needs it after MapTableValues or a join.
 func (t Table[K, V]) WithValue(value serde.Serde[V]) Table[K, V] {
 	must(t.table != nil, "WithValue is called on a Table that no operator made")
 	out := *t.table
@@ -126,7 +126,7 @@ func (t Table[K, V]) WithValue(value serde.Serde[V]) Table[K, V] {
 	return Table[K, V]{&out}
 }
 
-// overBoth is when the windows of two tables that are joined are over; nil where one has none.
+// overBoth returns when the windows of both joined tables have closed; nil if one has no windows.
 func overBoth[K any](l, r func(K) int64) func(K) int64 {
 	if l == nil || r == nil {
 		return nil

@@ -42,7 +42,7 @@ func TestSuppressUntilTimeLimit(t *testing.T) {
 	r.want(fmt.Sprint(got(r, released), " ", r.retries, rowsInHex(r, "held")), "b=null@15 2")
 }
 
-// Goal: one result comes for each window when it is over, of every kind, behind filters, maps and joins; none for what was
+// Goal: one result comes for each window when it is over, of every kind, after filters, maps and joins; none for what was
 // deleted before. Method: the same records in each, and stream time right before and at the end of the first.
 func TestSuppressUntilWindowsClose(t *testing.T) {
 	until := topology.UntilWindowsClose()
@@ -73,8 +73,8 @@ func TestSuppressUntilWindowsClose(t *testing.T) {
 	r.want(rowsInHex(r, "tens")+rowsInHex(r, "sums")+rowsInHex(r, "sessions")+rowsInHex(r, "slid"), "")
 }
 
-// Goal: joins and regroupings behind Suppress see what was given out. Method: a sum over all keys, and look-ups while a
-// first and a second change wait.
+// Goal: joins and regroupings after Suppress see what was emitted. Method: a sum over all keys, and look-ups while a first and a
+// second change wait.
 func TestSuppressShowsWhatWasGivenOut(t *testing.T) {
 	asks, found := topology.NewTopic("asks", serde.String, serde.Int64), topology.NewTopic("found", serde.String, serde.Int64)
 	r := newRig(t, func(b *topology.Builder) {
@@ -94,7 +94,7 @@ func TestSuppressShowsWhatWasGivenOut(t *testing.T) {
 	r.want(got(r, released), "all=110@10 all=120@20")
 }
 
-// Goal: a full buffer gives out what is due first, by keys and by bytes, also after a restart. Method: room for two.
+// Goal: a full buffer emits what is due first, by keys and by bytes, also after a restart. Method: room for two.
 func TestSuppressEmitsEarly(t *testing.T) {
 	for _, bound := range []topology.BufferBound{{Keys: 2}, {Bytes: 18}} {
 		r := newRig(t, suppressed(topology.UntilTimeLimit(time.Hour).EmitEarlyAbove(bound), new(0)), 1)

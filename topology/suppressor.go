@@ -10,19 +10,19 @@ import (
 	"github.com/millstream-io/millstream/topology/window"
 )
 
-// suppressor holds changes back. Its rows are a stored format, with numbers of 8 bytes and times in milliseconds:
+// suppressor buffers changes. Its rows are a stored format, with numbers of 8 bytes and times in milliseconds:
 //
 //	'h' key → [when it is due][time of the last change][nothing, or a change as appendChange writes it]
 //	0xff    → [number of keys][their bytes], while there are any
 //
-// and the agenda 'd' has each key at when it is due. The old row of a change is the one that was given out last.
+// and the agenda 'd' has each key at its due time. The old row of a change is the one that was emitted last.
 type suppressor[K, V any] struct {
 	in    *instance
 	node  *plan.Node
 	rows  *rowsOf[K, V]
 	until Suppression
 	over  func(K) int64
-	old   bool // changes carry the row before them
+	old   bool // changes carry the previous row
 	next  tableFlow[K, V]
 	due   *agenda
 	visit func(ms int64, key []byte) error
@@ -31,7 +31,7 @@ type suppressor[K, V any] struct {
 	out                change[K, V]
 }
 
-// heldChange is the row of a key that is held back. Values are encoded; nil: there is none.
+// heldChange is the buffered row of a key. Values are encoded; nil: there is none.
 type heldChange struct {
 	due, ms            int64
 	newValue, oldValue []byte
@@ -39,7 +39,7 @@ type heldChange struct {
 
 const heldByte = 'h'
 
-// totalsKey is the row key of how much is held back.
+// totalsKey is the row key of the buffer's totals.
 var totalsKey = window.Mark()
 
 func (h *heldChange) append(dst []byte) []byte {
@@ -64,10 +64,10 @@ func splitHeld(row []byte) (h heldChange, err error) {
 	return h, nil
 }
 
-// size is what it counts for with its key, in bytes.
+// size is what the change and its key count against the bound, in bytes.
 func (h *heldChange) size(key []byte) int { return len(key) + len(h.newValue) + len(h.oldValue) }
 
-// readHeld returns what is held back under a row key. It is valid until the next call of rows.
+// readHeld returns the buffered change under a row key. It is valid until the next call on rows.
 func readHeld[K, V any](rows *rowsOf[K, V], rowKey []byte) (h heldChange, ok bool, err error) {
 	row, ok, err := rows.Get(rowKey)
 	if err != nil || !ok {
@@ -85,7 +85,7 @@ func heldValue[K, V any](rows *rowsOf[K, V], b []byte) (v V, ok bool, err error)
 	return v, err == nil, rows.wrap("decode a row of", err)
 }
 
-// lookBehindHeld finds what was given out: the row before the changes that are held back, whose time is not known.
+// lookBehindHeld looks up what was last emitted: the row before the buffered changes, whose time is not known.
 func lookBehindHeld[K, V any](rows *rowsOf[K, V], look lookup[K, V]) lookup[K, V] {
 	var rowKey []byte
 	return func(k K) (v V, ms int64, ok bool, err error) {
@@ -117,7 +117,7 @@ func (s *suppressor[K, V]) take(c *change[K, V]) error {
 	if err := s.hold(key, c); err != nil {
 		return s.in.stopped(s.node, err)
 	}
-	if !s.until.windows { // a window waits for the timer: others in front may still have a last word on it
+	if !s.until.windows { // a window waits for the timer, because upstream operators may still update it
 		err = s.advance(s.in.streamMs())
 	}
 	if err != nil || !s.until.bounded {
@@ -126,7 +126,7 @@ func (s *suppressor[K, V]) take(c *change[K, V]) error {
 	return s.bound()
 }
 
-// hold puts a change in the place of what is held back of its key.
+// hold replaces the buffered change of a key.
 func (s *suppressor[K, V]) hold(key []byte, c *change[K, V]) error {
 	s.key = append(append(s.key[:0], heldByte), key...)
 	h, had, err := readHeld(s.rows, s.key)
@@ -142,7 +142,7 @@ func (s *suppressor[K, V]) hold(key []byte, c *change[K, V]) error {
 	if h.newValue, err = s.rows.value.encode(s.rows.valueInfo, c.New, !c.HasNew); err != nil {
 		return encodeError{err}
 	}
-	if s.until.windows && h.newValue == nil && h.oldValue == nil { // nobody has seen that window
+	if s.until.windows && h.newValue == nil && h.oldValue == nil { // that window was never emitted
 		if !had {
 			return nil
 		}
@@ -165,7 +165,7 @@ func (s *suppressor[K, V]) hold(key []byte, c *change[K, V]) error {
 	return s.count(1, h.size(key))
 }
 
-// first begins to hold the changes of a key back.
+// first starts buffering the changes of a key.
 func (s *suppressor[K, V]) first(c *change[K, V]) (h heldChange, err error) {
 	if h.due = max(c.Time.UnixMilli(), 0) + s.until.limit.Milliseconds(); s.until.windows {
 		h.due = s.over(c.Key)
@@ -200,7 +200,7 @@ func (s *suppressor[K, V]) totals() (held BufferBound, err error) {
 	return BufferBound{Keys: int(binary.BigEndian.Uint64(row)), Bytes: int(binary.BigEndian.Uint64(row[timeSize:]))}, nil
 }
 
-// count changes the totals. They are kept without a bound too, since the next version of the topology may have one.
+// count updates the totals. They are kept even without a bound, because the next version of the topology may have one.
 func (s *suppressor[K, V]) count(keys, bytes int) error {
 	if keys == 0 && bytes == 0 {
 		return nil
@@ -217,10 +217,10 @@ func (s *suppressor[K, V]) count(keys, bytes int) error {
 	return s.rows.wrap("write", s.rows.Put(totalsKey, s.row))
 }
 
-// advance gives out what is due at a stream time.
+// advance emits what is due at a stream time.
 func (s *suppressor[K, V]) advance(streamTime int64) error { return s.due.work(streamTime, s.visit) }
 
-// bound sees to it that no more is held back than may be.
+// bound enforces the buffer's limit.
 func (s *suppressor[K, V]) bound() error {
 	until := s.in.streamMs()
 	if s.until.early {
@@ -236,7 +236,7 @@ func (s *suppressor[K, V]) bound() error {
 			return err
 		}
 		if !ok {
-			// No policy is asked: a change that is skipped would leave a wrong table, and waiting makes no room.
+			// The error policy does not apply: skipping a change would leave a wrong table, and retrying frees no space.
 			return fault.New(fault.InvalidRequest, "%s would hold back %d keys in %d bytes, more than its bound of %+v",
 				s.node, held.Keys, held.Bytes, most).WithHint("raise the bound of FailAbove: it goes on at this record")
 		}
@@ -246,7 +246,7 @@ func (s *suppressor[K, V]) bound() error {
 	}
 }
 
-// release gives out what is held back of a key.
+// release emits the buffered change of a key.
 func (s *suppressor[K, V]) release(_ int64, key []byte) error {
 	s.key = append(append(s.key[:0], heldByte), key...)
 	h, ok, err := readHeld(s.rows, s.key)

@@ -12,14 +12,14 @@ import (
 // timelineMark is the first byte of the row keys of a timeline. Other rows of its store begin with a lower one.
 const timelineMark = 1
 
-// timelineStep is how many rows of a timeline are read at a time, and timelineStepBytes how many bytes end a step sooner.
+// timelineStep is how many rows of a timeline are read at a time, and timelineStepBytes the size that ends a read sooner.
 const (
 	timelineStep      = 256
 	timelineStepBytes = 256 << 10
 )
 
-// timeline is rows of a store that wait for stream time, in the order of their times. Other than the entries of an agenda
-// they are many, carry a note, are never taken back, and leave in bulk:
+// timeline is a time-ordered queue of rows in a store, which wait for stream time. Unlike the entries of an agenda, they are
+// numerous, carry a note, are never cancelled, and leave in bulk:
 //
 //	[timelineMark][time, 8 bytes][name] → [time, 8 bytes][note]
 type timeline struct {
@@ -31,11 +31,11 @@ type timeline struct {
 	until    int64
 	due      []timelineRow
 	bytes    []byte // of due
-	failed   error  // within a walk
+	failed   error  // an error during a scan
 	visit    func(key, row []byte) bool
 }
 
-// timelineRow is where a row that was read is in timeline.bytes.
+// timelineRow is the position of a row in timeline.bytes.
 type timelineRow struct{ key, row, end int }
 
 func newTimeline(in *instance, s *plan.Store) *timeline {
@@ -52,7 +52,7 @@ func appendTimelineKey(dst []byte, ms int64, name []byte) []byte {
 	return append(appendTime(append(dst, timelineMark), ms), name...)
 }
 
-// add notes something for a time, in milliseconds since 1970, that is not negative.
+// add adds a row for a time, in Unix milliseconds, which must not be negative.
 func (a *timeline) add(ms int64, name, note []byte) error {
 	a.next = min(a.next, ms)
 	a.key = appendTimelineKey(a.key[:0], ms, name)
@@ -60,8 +60,8 @@ func (a *timeline) add(ms int64, name, note []byte) error {
 	return storeError(a.store, "write", a.rows.Put(a.key, a.row))
 }
 
-// run removes the rows of the times before until, and calls do with each. It does so between walks: a change within one
-// costs a layer of its own.
+// run removes the rows before until, and calls do with each. It does so between scans, because a write during a scan costs an
+// extra layer.
 func (a *timeline) run(until int64, do func(ms int64, name, note []byte) error) error {
 	for a.next < until {
 		if err := a.read(until); err != nil {
@@ -89,7 +89,7 @@ func (a *timeline) first() (int64, error) {
 	return a.next, err
 }
 
-// read copies the next rows before until to due, and makes next the time of the one behind them.
+// read copies the next rows before until to due, and sets next to the time of the row after them.
 func (a *timeline) read(until int64) error {
 	a.key = appendTimelineKey(a.key[:0], a.next, nil)
 	a.next, a.until, a.due, a.bytes, a.failed = noTime, until, a.due[:0], a.bytes[:0], nil
@@ -115,7 +115,7 @@ func (a *timeline) collect(key, row []byte) bool {
 	return true
 }
 
-// besideStore is a store that an operator keeps beside that of a handle, and in the same way. Its values begin with a time.
+// besideStore returns an auxiliary store with the same settings as a handle's. Its values begin with a time.
 func besideStore(h StoreHandle, suffix string) StoreHandle {
 	spec := storeSpec{inMemory: h.kept().inMemory, changelogOff: h.kept().changelogOff}
 	return Store[[]byte, []byte]{decl[[]byte, []byte]{name: h.Name() + suffix, spec: spec, inner: true}}

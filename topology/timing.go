@@ -6,9 +6,10 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// WrittenBy tells that other applications write the topic of a source. Its records are not in time order then, so the source follows
-// the watermarks of these applications, and a join waits until they have processed their input. Only their plans are used: they may run
-// anywhere on the same cluster, and hold time back for as long as they have lag. A node knows by itself what its SQL queries write.
+// WrittenBy declares that other applications write a source's topic. Its records are then not in time order, so the source
+// follows those applications' watermarks, and a join waits until they have processed their input. Only their plans are used: they
+// may run anywhere on the same cluster, and they hold the watermark back for as long as they have lag. A node of the cluster
+// already knows which topics its SQL queries write.
 func WrittenBy(writers ...*Topology) SourceOption {
 	return sourceOption(func(o *nodeOptions) {
 		for _, w := range writers {
@@ -21,13 +22,13 @@ func WrittenBy(writers ...*Topology) SourceOption {
 	})
 }
 
-// TableFirst lets a join of a stream and a table read the table to its end first: a record finds every row that was acknowledged before
-// the record was read, whatever their event times are. The times of such a table do not move stream time.
+// TableFirst makes a stream-table join read the table to its end first: a record finds every row that was acknowledged before the
+// record was read, whatever their event times. The times of such a table do not advance stream time.
 func TableFirst() Option { return specialOption(optTableFirst, func(*nodeOptions) {}) }
 
-// IdleInputsAfter is how long a partition that is read to its end has to be silent before it no longer holds watermarks back. The
-// default is 3 seconds, or IdleAfter if that is less. It should be longer than the pauses of producers that still have older records to
-// send. d is at least a millisecond.
+// IdleInputsAfter sets how long a fully read partition must be silent before it is idle and no longer holds watermarks back. The
+// default is 3 seconds, or IdleAfter if that is less. It should be longer than any pause of the producers while they still have
+// older records to send. d must be at least a millisecond.
 func IdleInputsAfter(d time.Duration) BuilderOption {
 	return builderOption(func(b *Builder) {
 		if b.idleInputs = d; d < time.Millisecond {
@@ -36,22 +37,22 @@ func IdleInputsAfter(d time.Duration) BuilderOption {
 	})
 }
 
-// timing is what a node has to do with the nodes before and behind it in its task.
+// timing is how a node relates in event time to the nodes upstream and downstream in its task.
 type timing struct {
-	delay time.Duration // for how long it may keep a record, in stream time
+	delay time.Duration // how long it may delay a record, in stream time
 	span  time.Duration // size and grace of the windows of the table that it emits
 	// awaitsWindows marks a node whose delay is the span of its table.
 	awaitsWindows bool
 
-	behind  time.Duration // the delays before it: windows there stay open that much longer
-	retimed bool          // records may have got another time before they leave it
-	toSink  bool          // what it emits may be written
+	behind  time.Duration // the sum of upstream delays: its windows stay open that much longer
+	retimed bool          // records may have a changed time when they leave it
+	toSink  bool          // its output may reach a sink
 }
 
-// calendarSlack is more than a change of the clocks adds to a day.
+// calendarSlack exceeds what a daylight saving change adds to a day.
 const calendarSlack = 3 * time.Hour
 
-// spanOf is the longest time from the start of a window until it is over.
+// spanOf is the longest time from the start of a window until it closes.
 func spanOf(w Windows) time.Duration {
 	if w.Calendar() != "" {
 		return w.Size() + w.Wait() + calendarSlack
@@ -59,10 +60,10 @@ func spanOf(w Windows) time.Duration {
 	return w.Size() + w.Wait()
 }
 
-// deferBy notes that n may keep a record for a time.
+// deferBy records that n may delay a record by d.
 func (n *node) deferBy(d time.Duration) { n.delay, n.Timing.Defers = d, true }
 
-// settleTiming passes delays and changes of time along the edges. A node has a higher ID than all that feed it.
+// settleTiming propagates delays and time changes along the edges. A node has a higher ID than all its parents.
 func (b *Builder) settleTiming() {
 	for _, n := range b.nodes {
 		if n.awaitsWindows {
@@ -94,7 +95,7 @@ func (b *Builder) fedBy(n *node) (all []*node) {
 	return all
 }
 
-// unmatched counts a record that has found no partner at n.
+// unmatched counts a record that has found no match at n.
 func (in *instance) unmatched(n *plan.Node) {
 	if in.joins != nil {
 		in.joins.CountUnmatched(n)

@@ -2,14 +2,14 @@ package topology
 
 import "github.com/millstream-io/millstream/topology/join"
 
-// wait notes in the index that the record which was just kept has met nobody.
+// wait indexes the record that was just buffered as unmatched.
 func (b *buffer[K, V]) wait(key []byte, ms int64, number uint32) error {
 	b.waiting = min(b.waiting, ms)
 	b.row = join.AppendIndex(b.row[:0], key, ms, number)
 	return b.rows.wrap("write", b.rows.Put(b.row, []byte{}))
 }
 
-// due is when the first record that has met nobody is given out.
+// due returns when the first unmatched record is emitted.
 func (b *buffer[K, V]) due() (ms int64, ok bool, err error) {
 	if err := b.findWaiting(b.waiting); err != nil || b.waiting == noTime {
 		return 0, false, err
@@ -17,7 +17,7 @@ func (b *buffer[K, V]) due() (ms int64, ok bool, err error) {
 	return b.side.OverAt(b.waiting), true, nil
 }
 
-// overdue is a time before which no record is to be given out alone at a stream time; noTime: none is.
+// overdue returns a time before which no unmatched record is due at a stream time; noTime if none is due.
 func (b *buffer[K, V]) overdue(streamTime int64) int64 {
 	if b.alone == nil || !b.side.Over(b.waiting, streamTime) {
 		return noTime
@@ -25,8 +25,8 @@ func (b *buffer[K, V]) overdue(streamTime int64) int64 {
 	return b.waiting
 }
 
-// giveUp gives out the records up to a time that have met nobody and whose window is over, in the order of their times and
-// of their keys' bytes, and finds out which of the others is the next.
+// giveUp emits the unmatched records up to a time whose join window has closed, ordered by time and key bytes, and finds the next
+// one.
 func (b *buffer[K, V]) giveUp(streamTime, last int64) error {
 	over := min(b.side.LastOver(streamTime), last) + 1
 	b.lo, b.hi = join.AppendIndexTime(b.lo[:0], b.waiting), join.AppendIndexTime(b.hi[:0], over)
@@ -40,7 +40,7 @@ func (b *buffer[K, V]) giveUp(streamTime, last int64) error {
 	return b.findWaiting(over)
 }
 
-// findWaiting finds the first record from a time on that has met nobody.
+// findWaiting finds the first unmatched record at or after a time.
 func (b *buffer[K, V]) findWaiting(from int64) error {
 	b.waiting, b.lo = noTime, join.AppendIndexTime(b.lo[:0], from)
 	return b.rows.wrap("walk", b.rows.Range(b.lo, nil, false, b.visitNext))

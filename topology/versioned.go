@@ -10,14 +10,14 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// VersionedKV declares a key-value store that also knows what its keys held at earlier event times, as far back as
-// history from the latest of its task's versions; see KV. The newest value of a key stays for ever, and is what Get, Range
-// and Scan read.
+// VersionedKV declares a versioned key-value store (KIP-889); see KV. It also keeps the values of its keys at earlier event
+// times, as far back as history from the latest version in its task. The newest value of a key is kept for ever, and is what Get,
+// Range and Scan read.
 //
-// TableFrom and ToTable make a table in it that follows event time instead of the order of arrival: a record that is older
-// than the newest of its key becomes an earlier version, and is no change of the table. One that is older than the history
-// is late: it is counted and goes to the output of LateTo. JoinTable looks records up in such a table as of their own times,
-// also behind Filter and MapTableValues. Processors open the store with OpenVersioned, and queries ask GetAsOf.
+// With TableFrom and ToTable, the table follows event time instead of arrival order: a record older than the newest of its key
+// becomes an earlier version, and does not change the table. A record older than the history is late: it is counted and goes to
+// the stream of LateTo. JoinTable looks records up in such a table as of their own event times (a temporal join), also after
+// Filter and MapTableValues. Processors open the store with OpenVersioned, and queries use GetAsOf.
 func VersionedKV[K, V any](
 	name string, key serde.Serde[K], value serde.Serde[V], history time.Duration, opts ...StoreOption,
 ) Store[K, V] {
@@ -26,7 +26,7 @@ func VersionedKV[K, V any](
 	return s
 }
 
-// ownHistory gives a versioned store, which n has made, that of its older versions.
+// ownHistory adds the history store to a versioned store that n has created.
 func (b *Builder) ownHistory(n *node, d *declared) {
 	history := d.handle.kept().history
 	if n.Kind != "toTable" && n.Kind != "process" {
@@ -39,17 +39,17 @@ func (b *Builder) ownHistory(n *node, d *declared) {
 	d.History, d.Versions = history, b.own(n, besideStore(d.handle, historySuffix), 0).Store
 }
 
-// pastRows is how a versioned table is looked into as of a time.
+// pastRows looks up a versioned table as of a time.
 type pastRows[K, V any] struct {
 	store *plan.Store
 	look  func(*instance) lookupAsOf[K, V]
 }
 
-// lookupAsOf returns the value that a key had at a time, in milliseconds since 1970. known is false where that is before the
-// history, and what is kept does not tell.
+// lookupAsOf returns the value that a key had at a time, in Unix milliseconds. known is false if the time is before the history
+// and the retained versions do not decide it.
 type lookupAsOf[K, V any] = func(k K, ms int64) (v Opt[V], known bool, err error)
 
-// derivedPast is the past of a table whose rows are what row makes of those of another; nil where that has none.
+// derivedPast returns the history of a table that row derives from another; nil if that has none.
 func derivedPast[K, V, W any](of *pastRows[K, V], row func(in *instance, k K, v V) (W, bool, error)) *pastRows[K, W] {
 	if of == nil {
 		return nil
@@ -88,7 +88,7 @@ func toVersionedTable[K, V any](s Stream[K, V], store Store[K, V], o nodeOptions
 	return Table[K, V]{t}
 }
 
-// versionKeeper is ToTable for a versioned store: it stores what comes, and tells the change if that is the newest version.
+// versionKeeper is the operator of toVersionedTable: it stores each record, and emits a change if that is the newest version.
 type versionKeeper[K, V any] struct {
 	*Versioned[K, V]
 	node *plan.Node
@@ -138,13 +138,13 @@ func (t *versionKeeper[K, V]) take(r *Record[K, V]) error {
 	return t.next(&t.out)
 }
 
-// Versioned is a versioned store in the hands of a processor; see KeyValue and VersionedKV.
+// Versioned is a processor's access to a versioned store; see KeyValue and VersionedKV.
 type Versioned[K, V any] struct {
 	rows     *rowsOf[K, V]
 	versions *versions
 }
 
-// OpenVersioned opens a store of VersionedKV that Using connected the processor to. Init is the place for it.
+// OpenVersioned opens a VersionedKV store that Using has connected to the processor. Call it in Init.
 func OpenVersioned[K, V any](ctx StoreContext, store Store[K, V]) (*Versioned[K, V], error) {
 	in, s, err := connectedStore(ctx, store.name)
 	if err != nil {
@@ -164,8 +164,8 @@ func openVersioned[K, V any](in *instance, s *plan.Store, store Store[K, V]) *Ve
 	return &Versioned[K, V]{rows: openRows(in, s, store.decl), versions: in.versionsOf(s)}
 }
 
-// Put makes v the value of a key from an event time on, up to its next version; one with the same time is replaced. kept is
-// false, and nothing changes, where the time is before the history. A value that the serde writes as null is a deletion.
+// Put sets the value of a key from an event time until its next version; a version with the same time is replaced. If the time is
+// before the history, kept is false and nothing changes. A value that the serde encodes as null is a deletion.
 func (s *Versioned[K, V]) Put(k K, v V, at time.Time) (kept bool, err error) {
 	value, err := s.rows.value.encode(s.rows.valueInfo, v, false)
 	if err != nil {
@@ -174,7 +174,7 @@ func (s *Versioned[K, V]) Put(k K, v V, at time.Time) (kept bool, err error) {
 	return s.put(k, value, at.UnixMilli())
 }
 
-// Delete lets a key have no value from an event time on; see Put.
+// Delete removes the value of a key from an event time on; see Put.
 func (s *Versioned[K, V]) Delete(k K, at time.Time) (kept bool, err error) {
 	return s.put(k, nil, at.UnixMilli())
 }
@@ -187,7 +187,7 @@ func (s *Versioned[K, V]) put(k K, value []byte, ms int64) (kept bool, err error
 	return kept, err
 }
 
-// Get returns the newest value of a key, and the event time since which it holds.
+// Get returns the newest value of a key, and the event time from which it is valid.
 func (s *Versioned[K, V]) Get(k K) (v V, since time.Time, ok bool, err error) {
 	key, err := s.keyOf(k)
 	if err != nil {
@@ -200,8 +200,8 @@ func (s *Versioned[K, V]) Get(k K) (v V, since time.Time, ok bool, err error) {
 	return v, since, ok, err
 }
 
-// GetAsOf returns the value that a key had at an event time, and since when. For a time before the history it finds a value
-// only if that still held when the history begins.
+// GetAsOf returns the value that a key had at an event time, and the time from which it was valid. For a time before the history,
+// it finds a value only if that was still valid at the start of the history.
 func (s *Versioned[K, V]) GetAsOf(k K, at time.Time) (v V, since time.Time, ok bool, err error) {
 	key, err := s.keyOf(k)
 	if err != nil {
@@ -237,9 +237,9 @@ func (s *Versioned[K, V]) lookAsOf(k K, ms int64) (v Opt[V], known bool, err err
 	return v, true, s.rows.wrap("decode a row of", err)
 }
 
-// GetAsOf returns the row that a key had at an event time in a store of VersionedKV; its Time is since when. For a time
-// before the history it finds a row only if that still held when the history begins. See Querier for what it sees and for
-// errors.
+// GetAsOf returns the row that a key had at an event time in a VersionedKV store; the row's Time is when it became valid. For a
+// time before the history, it finds a row only if that was still valid at the start of the history. See Querier for consistency
+// and errors.
 func GetAsOf[K, V any](
 	ctx context.Context, q Querier, app string, s Store[K, V], k K, at time.Time, opts ...QueryOption,
 ) (r Row[K, V], ok bool, err error) {
@@ -251,7 +251,7 @@ func GetAsOf[K, V any](
 	if err != nil {
 		return r, false, err
 	}
-	// The newest version is read first: if another follows it meanwhile, the history only gains.
+	// The newest version is read first: if it is replaced meanwhile, the history only gains a version.
 	spec, ms := querySpecOf(opts), at.UnixMilli()
 	target := targetOf(s.decl, app, s.kind())
 	got, err := q.QueryRow(ctx, query.Get{Target: target, Row: key, Owner: key, Partition: spec.partition, Wait: spec.wait})
@@ -277,7 +277,7 @@ func GetAsOf[K, V any](
 	return r, err == nil, err
 }
 
-// lastVersion returns the first row of a scan of a history; value is nil where there is none, or a deletion.
+// lastVersion returns the first row of a history scan; value is nil if there is none, or for a deletion.
 func lastVersion(ctx context.Context, q Querier, s query.Scan) (ms int64, value []byte, err error) {
 	for row, err := range scanRows(ctx, q, s, func(r query.Row, _ time.Duration) ([]byte, bool, error) { return r.Value, true, nil }) {
 		if err != nil {

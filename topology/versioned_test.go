@@ -90,7 +90,7 @@ func TestJoinAsOf(t *testing.T) {
 	r.want(got(r, lateLefts), "k=x@29 k=x@10")
 }
 
-// Goal: a table keeps its versions behind Filter and MapTableValues, and an inner join drops what finds none. Method: three
+// Goal: a table keeps its versions after Filter and MapTableValues, and an inner join drops what finds none. Method: three
 // versions, of which the second is filtered.
 func TestJoinAsOfDerived(t *testing.T) {
 	r := newRig(t, func(b *topology.Builder) {
@@ -106,7 +106,7 @@ func TestJoinAsOfDerived(t *testing.T) {
 	r.want(got(r, pairsOut), "k=xA@10 k=xC@12")
 }
 
-// Goal: with a grace records find versions that come behind them; they leave once, in the order of their times and then of
+// Goal: with a grace records find versions that come after them; they leave once, in the order of their times and then of
 // their coming, with their headers, also when the table's time leaps over its whole history. Method: a restart and a retry
 // while they wait.
 func TestJoinGrace(t *testing.T) {

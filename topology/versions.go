@@ -9,42 +9,41 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// historySuffix makes the name of the store that has the older versions of a versioned one.
+// historySuffix ends the name of the store with the older versions of a versioned store.
 const historySuffix = "-history"
 
 // versionMark is the first byte of the row keys of versions, below timelineMark.
 const versionMark = 0
 
-// versions is a versioned store as one task keeps it, in bytes. The newest value of a key is a plain row of the store
-// itself, so whatever reads a key-value store reads this one. The store "<name>-history" has all other versions, and
-// deletions:
+// versions is the untyped versioned store of one task. The newest value of a key is a plain row of the main store, so any reader
+// of a key-value store can read it. The store "<name>-history" has all other versions, and deletions:
 //
 //	[versionMark][length of key][key][time, 8 bytes] → [time, 8 bytes][1][value], or [time, 8 bytes][0] for a deletion
 //
-// Its timeline has, under the key, the times at which a version follows another or is a deletion. When the history has
-// passed such a time, what is older goes, and so does the deletion. The history counts back from the store's own clock, the
-// latest time of a version, so that records of other topics make no version late:
+// Its timeline has, under the key, the times at which a version replaces another or is a deletion. When the history has passed
+// such a time, older versions are removed, and so is the deletion. The history counts back from the store's own clock, the latest
+// time of a version, so that records of other topics make no version late:
 //
 //	[versionMark] → [time, 8 bytes]
 //
-// Invariant: the versions of a key that are kept are its newest ones without a gap. So one that is found for a time is
-// the right one, however old the time is.
+// Invariant: the retained versions of a key are its newest ones, without a gap. So a version found for a time is correct, however
+// old the time is.
 type versions struct {
 	in       *instance
 	store    *plan.Store
 	latest   plan.Rows
 	history  plan.Rows
 	timeline *timeline
-	aheadMs  int64 // the latest time of a version that was ahead of the watermark: the clock follows up to there
+	aheadMs  int64 // the latest time of a version that was ahead of the watermark: the clock follows up to it
 
 	key, hi, row []byte
-	found        []byte // the row that a walk has met; empty: none
+	found        []byte // the row that a scan has found; empty: none
 
 	visitOne  func(key, row []byte) bool
 	expireKey func(ms int64, key, note []byte) error
 }
 
-// versionsOf returns the one versions of a store in an instance.
+// versionsOf returns an instance's single versions value for a store.
 func (in *instance) versionsOf(s *plan.Store) *versions {
 	if v := in.versioned[s]; v != nil {
 		return v
@@ -61,7 +60,7 @@ func (in *instance) versionsOf(s *plan.Store) *versions {
 
 var versionClock = []byte{versionMark}
 
-// horizon is the first time of the history, in milliseconds since 1970. It is negative in a new store.
+// horizon is the start of the history, in Unix milliseconds. It is negative in a new store.
 func (v *versions) horizon() (int64, error) {
 	clock := int64(-1)
 	row, ok, err := v.history.Get(versionClock)
@@ -76,7 +75,7 @@ func (v *versions) setClock(ms int64) error {
 	return storeError(v.store.Versions, "write", v.history.Put(versionClock, v.row))
 }
 
-// advance removes what the history has passed.
+// advance removes the versions that have left the history.
 func (v *versions) advance(streamTime int64) error {
 	horizon, err := v.horizon()
 	if err != nil {
@@ -110,8 +109,8 @@ func splitVersion(row []byte) (ms int64, value []byte, err error) {
 	return 0, nil, fault.New(fault.CorruptRecord, "row of %d bytes is no version", len(row))
 }
 
-// put makes a value, or nil for a deletion, the version of a key at a time. kept is false where that is before the history;
-// newest says that no version is later.
+// put stores a value, or nil for a deletion, as the version of a key at a time. kept is false if the time is before the history;
+// newest means that no version is later.
 func (v *versions) put(key, value []byte, ms int64) (kept, newest bool, err error) {
 	horizon, err := v.horizon()
 	if err != nil || ms < max(horizon, 0) {
@@ -131,7 +130,7 @@ func (v *versions) put(key, value []byte, ms int64) (kept, newest bool, err erro
 	if err := v.setClock(clock); err != nil {
 		return false, false, err
 	}
-	if v.in.timersAt == now { // no timer follows, and nobody who waits for a version is due
+	if v.in.timersAt == now { // no timer follows, and no record that waits for a version is due
 		err = v.advance(now)
 	}
 	return true, newest, err
@@ -173,7 +172,7 @@ func (v *versions) place(key, value []byte, ms int64) (newest bool, err error) {
 	return true, v.keep(key, nil, ms)
 }
 
-// newest reads the row of the store itself. The value is valid until the next call.
+// newest reads the row of the main store. The value is valid until the next call.
 func (v *versions) newest(key []byte) (ms int64, value []byte, ok bool, err error) {
 	row, ok, err := v.latest.Get(key)
 	if err == nil && ok {
@@ -182,7 +181,7 @@ func (v *versions) newest(key []byte) (ms int64, value []byte, ok bool, err erro
 	return ms, value, ok, storeError(v.store, "read", err)
 }
 
-// makeRoom removes what the history has of a key at a time, and finds the time of the next version there.
+// makeRoom removes a key's version at a time from the history, and finds the time of the next version there.
 func (v *versions) makeRoom(key []byte, ms int64) (next int64, ok bool, err error) {
 	if next, _, ok, err = v.find(key, uint64(ms), math.MaxUint64, false); err != nil || !ok || next > ms {
 		return next, ok, err
@@ -194,7 +193,7 @@ func (v *versions) makeRoom(key []byte, ms int64) (next int64, ok bool, err erro
 	return next, ok, err
 }
 
-// insert keeps a version that is in front of the one at next.
+// insert stores a version that precedes the one at next.
 func (v *versions) insert(key, value []byte, ms, next int64) error {
 	if err := v.keep(key, value, ms); err != nil {
 		return err
@@ -220,8 +219,8 @@ func (v *versions) remove(key []byte, ms int64) error {
 	return storeError(v.store.Versions, "delete from", v.history.Delete(v.key))
 }
 
-// asOf finds the version of a key that holds at a time; its value is nil for a deletion, and valid until the next call.
-// Where there is none, known says whether there was none either before old versions went.
+// asOf finds the version of a key that is valid at a time. Its value is nil for a deletion, and valid until the next call. If
+// there is none, known says whether that also held before old versions expired.
 func (v *versions) asOf(key []byte, ms int64) (since int64, value []byte, known bool, err error) {
 	since, value, ok, err := v.newest(key)
 	if err == nil && (!ok || since > ms) {
@@ -249,8 +248,8 @@ func (v *versions) noteOne(_, row []byte) bool {
 	return false
 }
 
-// expire removes the version of a key before a time at which another one begins, and that one if it is a deletion. Older ones have
-// gone in their turn: to walk from the first time on would pass all their deleted rows again.
+// expire removes the version of a key that precedes a time at which another starts, and that one too if it is a deletion. Older
+// versions were removed earlier; scanning from the start would pass all their tombstones again.
 func (v *versions) expire(ms int64, key, _ []byte) error {
 	at, value, ok, err := v.find(key, 0, uint64(ms)+1, true)
 	if ok && err == nil && at == ms {

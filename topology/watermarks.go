@@ -10,22 +10,22 @@ import (
 
 var _ watermark.Instance = (*instance)(nil)
 
-// watermarks is what an instance keeps for a task that holds its stream time back.
+// watermarks is an instance's state for a task that holds its stream time back.
 type watermarks struct {
-	limitMs  int64   // records move stream time no further
+	limitMs  int64   // records advance stream time no further
 	newest   []int64 // by ID of a source
 	beyondMs int64   // the newest time of a record that was beyond the limit
 	recordMs int64   // the time of the record that is being processed
 
-	// chained says that an operator may give an old record to one that uses stream time: time must not leap over what is due.
+	// chained means that an operator may pass an old record to one that uses stream time, so time must not jump over due timers.
 	chained   bool
-	resumedMs int64 // up to here an earlier life has read ahead, so there are no stops
+	resumedMs int64 // an earlier task attempt has read ahead up to here, so there are no stops
 	stops     stops
 
 	inTimers bool
-	pending  []wait // the oldest time that an operator may still bring to a sink
+	pending  []wait // the oldest time that an operator may still send to a sink
 	shifts   []*shift
-	shiftMs  int64 // of an earlier life
+	shiftMs  int64 // of an earlier task attempt
 }
 
 func newWatermarks(b *Builder) watermarks {
@@ -35,7 +35,7 @@ func newWatermarks(b *Builder) watermarks {
 	}
 }
 
-// awaits notes that n waits for stream time. due is when its first record leaves, which is then at most delay old.
+// awaits records that n waits for stream time. due returns when its first record is emitted, which is then at most delay old.
 func (in *instance) awaits(n *node, due wait, delay time.Duration) {
 	if in.waits = append(in.waits, due); !n.toSink {
 		return
@@ -72,7 +72,7 @@ func (in *instance) Resume(source *plan.Node, newestMs, shiftMs int64) {
 		newestMs = in.rt.Now().UnixMilli()
 	}
 	in.newest[source.ID], in.resumedMs = newestMs, max(in.resumedMs, newestMs)
-	if in.calls == nil { // else it may be the calls that hold stream time back
+	if in.calls == nil { // otherwise the calls may be holding stream time back
 		in.beyondMs = in.resumedMs
 	}
 }
@@ -119,7 +119,7 @@ func earliest(waits []wait) (first int64, err error) {
 	return first, nil
 }
 
-// passDue moves stream time from one thing that is due to the next, as far as they are before ms.
+// passDue advances stream time from one due timer to the next, as long as they are before ms.
 func (in *instance) passDue(ms int64) error {
 	for in.calls == nil || len(in.calls.holding) == 0 {
 		due, err := in.firstWait()
@@ -157,7 +157,7 @@ func (in *instance) Shift() int64 {
 	return most
 }
 
-// shift is how far the newest record of a sink was behind the record that it was made of.
+// shift is how much older a sink's newest record was than the input that it was derived from.
 type shift struct{ newestMs, ms int64 }
 
 func (in *instance) newShift() *shift {
@@ -166,14 +166,14 @@ func (in *instance) newShift() *shift {
 	return s
 }
 
-// wrote notes a record of a sink. One that is too far ahead moves nobody's time.
+// wrote records the time of a sink's record. A time that is too far ahead is ignored, as readers ignore it.
 func (in *instance) wrote(s *shift, t time.Time) {
 	if ms := t.UnixMilli(); ms >= s.newestMs && in.recordMs != watermark.None && !in.tooFar(t) {
 		s.newestMs, s.ms = ms, in.recordMs-ms
 	}
 }
 
-// Of the records that are beyond the limit, one in stopRecords gives a stop. At maxStops every other one goes.
+// One in stopRecords of the records beyond the limit is sampled as a stop. At maxStops, every second stop is dropped.
 const (
 	stopRecords = 4096
 	maxStops    = 4096
@@ -183,7 +183,7 @@ const (
 type stops struct {
 	times   []int64 // ascending
 	records int     // since the last sample
-	halved  int     // how often
+	halved  int     // how often the sample was halved
 }
 
 func (s *stops) note(ms int64) {
@@ -200,7 +200,7 @@ func (s *stops) note(ms int64) {
 	s.times, s.halved = s.times[:maxStops/2], s.halved+1
 }
 
-// after is the first stop behind a time, or Never.
+// after returns the first stop after a time, or Never.
 func (s *stops) after(ms int64) int64 {
 	at, _ := slices.BinarySearch(s.times, ms+1)
 	if s.times = s.times[at:]; len(s.times) == 0 {

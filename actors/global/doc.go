@@ -1,9 +1,8 @@
-// Package global is the shell of the keeper of a global table: it keeps a host's copy of a topic up to date.
+// Package global is the actor that maintains a global table: it keeps a host's copy of a topic up to date.
 //
-//	Keep → answers, Changed, Tick → queue → one job at a time: task.Global.Step → effects → ports
+//	Keep → responses, Changed, Tick → actors.Stepper: task.Global.Step on the pool → effects → ports
 //
-// Invariants: the core is touched by one job at a time; a keeper that ends by Halt or by an error has closed its rows when it
-// answers Keep.
+// Invariants: one job at a time uses the core; after Halt or an error, the state store is closed before Keep gets its response.
 //
 // It must not write to a log, call user code, or block.
 package global

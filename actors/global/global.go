@@ -11,35 +11,37 @@ import (
 // KindName is the name of the kind.
 const KindName = "global"
 
-// What a keeper is asked and told.
+// The messages of the actor.
 type (
-	// Keep is its first message. It is answered when the keeper has ended: with the error that ended it, or that of closing
-	// the rows.
+	// Keep is the first message. The response comes when the actor ends: the error that ended it, or the error of closing the
+	// state store.
 	Keep struct {
 		Config     task.GlobalConfig
 		Ports      task.Ports
-		Partitions func() int // of the topic, 0 where it is not there; it must not block
+		Partitions func() int // the topic's partition count, 0 if it does not exist; must not block
 	}
-	// Changed says that the topic may have come, gone or grown.
+	// Changed signals that the topic may have been created, deleted or expanded.
 	Changed struct{}
-	// Halt ends the keeper.
+	// Halt stops the actor.
 	Halt struct{}
 )
 
-// Kind makes the kind. Steps run on the system's pool, and take no worker from the tasks that wait for the table.
+// Kind returns the actor kind. Steps run on the system's pool, so they take no worker from the tasks that wait for the table.
 func Kind() actors.Kind {
 	return actors.Kind{Name: KindName, New: func(actors.Identity) actors.Actor {
 		s := &shell{}
 		s.stepper = actors.NewStepper(actors.Steps[task.Input, task.GlobalEffects]{
 			Receive: s.receive, Apply: s.apply, Discard: task.Discard, Step: s.step, Close: s.closeCore,
-			OnPanic:   func(reason any, _ []byte) error { return fmt.Errorf("keeper of a global table panicked: %v", reason) },
+			OnPanic: func(reason any, _ []byte) error {
+				return fmt.Errorf("the actor of a global table panicked: %v", reason)
+			},
 			MaxInputs: 1, // the next fetch of one partition overlaps the step of another
 		})
 		return s.stepper
 	}}
 }
 
-// shell is the life of a keeper.
+// shell is one incarnation of the actor.
 type shell struct {
 	k          Keep
 	asker      actors.Asker
@@ -71,9 +73,9 @@ func (s *shell) receive(c actors.Context, m any) {
 	}
 }
 
-// look tells the core of another number of partitions.
+// look passes a changed partition count to the core.
 func (s *shell) look() {
-	if s.core == nil { // Keep is on its way
+	if s.core == nil { // Keep has not arrived yet
 		return
 	}
 	if is := s.k.Partitions(); is != s.partitions {

@@ -6,28 +6,28 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/group"
 )
 
-// RosterKind is the name of the kind of which each member has one actor: it knows the groups that are awake.
+// RosterKind is the actor kind that tracks the active consumer groups of a node. Each node has one.
 const RosterKind = "group-roster"
 
-// The messages of a roster. Those of one group come in the order in which they happened.
+// The messages of the roster. Those of one group arrive in order.
 type (
-	// Changed tells what a group is now.
+	// Changed reports the current state of a group.
 	Changed struct {
 		Group   string
 		Epoch   uint64
 		Summary group.Summary
 	}
-	// Ended says that the coordinator of an epoch has gone, and holds nothing any more.
+	// Ended reports that the coordinator of an epoch has stopped and holds no memory any more.
 	Ended struct {
 		Group string
 		Epoch uint64
 	}
-	// List is answered with what all groups are, a map[string]group.Summary that is the asker's.
+	// List requests all groups. The response is a map[string]group.Summary, which the caller owns.
 	List struct{}
 )
 
-// Roster makes the kind. held is told what all groups hold in memory, in bytes; it is called in Receive and must not
-// block. A life that follows a crash learns of a group when that changes.
+// Roster returns the actor kind. held receives the memory of all groups, in bytes; it is called in Receive and must not block.
+// After a crash, the roster learns of each group again when that group changes.
 func Roster(held func(bytes int), restart supervise.Policy) actors.Kind {
 	return actors.Kind{
 		Name:    RosterKind,
@@ -39,7 +39,7 @@ func Roster(held func(bytes int), restart supervise.Policy) actors.Kind {
 type roster struct {
 	held  func(bytes int)
 	awake map[string]Changed
-	bytes int // the sum of theirs
+	bytes int // the sum over all groups
 }
 
 // Receive implements actors.Actor.

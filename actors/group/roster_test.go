@@ -10,8 +10,8 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/group"
 )
 
-// Goal: a roster knows who is awake and what they hold, and late news of a former coordinator change nothing. Method: a
-// table of messages, and the list and the sum after each.
+// Goal: a roster knows which groups are active and what they hold, and late news of a former coordinator change nothing. Method:
+// a table of messages, and the list and the sum after each.
 func TestRoster(t *testing.T) {
 	system := actors.New(actors.Options{OnUnknown: func(_ actors.Identity, m any) { t.Errorf("unknown %T", m) }})
 	defer system.Close()

@@ -1,7 +1,7 @@
-// Package heartbeat is the shell of a node's liveness.Monitor. It has a mailbox and a goroutine of its own, so a heartbeat never waits
-// behind the messages of partitions.
+// Package heartbeat is the actor of a node's liveness.Monitor. It has its own mailbox and goroutine, so a heartbeat never queues
+// behind partition traffic.
 //
-//	timer, link, replicas → Monitor.Step → Ports: publish contacts, tell replicas, send heartbeats
+//	timer, link, replicas → Monitor.Step → Ports: publish contacts, notify replicas, send heartbeats
 //
-// It must not decide anything, and never block.
+// It must not make decisions or block.
 package heartbeat

@@ -14,18 +14,18 @@ const (
 	Name     = "node"
 )
 
-// Ports is what the activation works with. Its functions run in Receive and must not block.
+// Ports holds the actor's dependencies. Its functions run in Receive and must not block.
 type Ports struct {
 	Self      record.MemberID
-	Connected func() []record.MemberID // asked when a life begins
+	Connected func() []record.MemberID // called when an incarnation starts
 	Send      func(to record.MemberID, h *peerv1.Heartbeat)
-	Publish   func(liveness.Contacts) // and tell every replica
+	Publish   func(liveness.Contacts) // also notifies every replica
 	Ended     func(liveness.Ended)
 	Permit    func(record.ReplicaID)
 	Ticked    func()
 }
 
-// Kind makes the kind. It takes every liveness.Input, and the heartbeats of other nodes as they arrive.
+// Kind returns the actor kind. It accepts every liveness.Input, and the heartbeats of other nodes.
 func Kind(ports func(actors.Identity) Ports, restart supervise.Policy) actors.Kind {
 	return actors.Kind{Name: KindName, Restart: restart, New: func(id actors.Identity) actors.Actor { return &shell{p: ports(id)} }}
 }

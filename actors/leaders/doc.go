@@ -1,12 +1,12 @@
-// Package leaders is what members know of who leads: each tells the others which partitions it leads, in which epoch and
-// with which replicas in sync, everything when it connects and changes afterwards.
+// Package leaders spreads partition leadership between nodes. Each node announces the partitions that it leads, with their leader
+// epochs and in-sync replicas: all of them when a peer connects, and only changes afterwards.
 //
-//	a replica here leads, or no more → Local ─┐ 20 ms ─▶ Told to each member that is connected
-//	a member came ──────────────────────▶ Came ─▶ Told, with everything
-//	another member's Told ─▶ Ports.Publish: who leads what elsewhere
+//	a local replica gains or loses leadership → Local → 20 ms → Told to each connected node
+//	a node connects → Came → Told, with all partitions
+//	Told from another node → Ports.Publish: the remote leaders
 //
-// Clients may ask any member where a leader is. A member that has a replica of the partition knows it from there; of all
-// others it knows by what it was told, which may be old for a moment: who is asked and does not lead says who does.
+// Clients may ask any node for a leader. A node with a replica of the partition knows the leader from raft. For other partitions
+// it relies on announcements, which may briefly be stale; a node that is wrongly addressed as the leader names the current one.
 //
-// Invariants: what a member has told is forgotten when it goes; of two that claim a partition the higher epoch counts.
+// Invariants: a node's announcements are dropped when it disconnects; if two nodes claim a partition, the higher epoch wins.
 package leaders

@@ -10,16 +10,16 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// KindName is the name of the kind, and Name that of its one activation on each member.
+// KindName is the name of the kind, and Name that of its one activation on each node.
 const (
 	KindName = "leaders"
 	Name     = "member"
 )
 
-// gather is how long changes wait for others: after a failover many partitions change hands at once.
+// gather is how long changes are batched: after a failover, many partitions change their leader at once.
 const gather = 20 * time.Millisecond
 
-// Lead is one partition that a member leads.
+// Lead is one partition that a node leads.
 type Lead struct {
 	Partition record.TopicPartition
 	Replica   record.ReplicaID
@@ -27,16 +27,16 @@ type Lead struct {
 	InSync    []record.MemberID
 }
 
-// Local tells of a partition whose replica lives here; Epoch is record.NoEpoch where it does not lead.
+// Local reports the leadership of a local replica. Epoch is record.NoEpoch if the replica is not the leader.
 type Local struct{ Lead }
 
-// Came says that a member is connected, Gone that it is no more.
+// Came reports that a node has connected, and Gone that it has disconnected.
 type (
 	Came struct{ Member record.MemberID }
 	Gone struct{ Member record.MemberID }
 )
 
-// Told is what one member tells another. All says that it leads nothing else.
+// Told is a leadership announcement from one node to another. All marks a complete list.
 type Told struct {
 	From  record.MemberID
 	All   bool
@@ -44,10 +44,10 @@ type Told struct {
 	Over  []record.TopicPartition
 }
 
-// Known is who leads what elsewhere. It is immutable.
+// Known holds the partitions that other nodes lead. It is immutable.
 type Known map[record.MemberID]map[record.TopicPartition]Lead
 
-// Leader finds who leads a partition.
+// Leader finds the leader of a partition.
 func (k Known) Leader(tp record.TopicPartition) (on record.MemberID, l Lead, ok bool) {
 	for m, leads := range k {
 		if is, has := leads[tp]; has && (!ok || is.Epoch > l.Epoch) {
@@ -57,14 +57,14 @@ func (k Known) Leader(tp record.TopicPartition) (on record.MemberID, l Lead, ok 
 	return on, l, ok
 }
 
-// Ports is what the activation works with. Its functions run in Receive and must not block.
+// Ports holds the actor's dependencies. Its functions run in Receive and must not block.
 type Ports struct {
 	Self    record.MemberID
 	Tell    func(to record.MemberID, m Told)
 	Publish func(Known)
 }
 
-// Kind makes the kind.
+// Kind returns the actor kind.
 func Kind(ports func(actors.Identity) Ports, restart supervise.Policy) actors.Kind {
 	return actors.Kind{
 		Name: KindName, Restart: restart,
@@ -81,7 +81,7 @@ type shell struct {
 	p     Ports
 	mine  map[record.TopicPartition]Lead
 	fresh map[record.TopicPartition]bool // changed since the last Told
-	here  map[record.MemberID]bool       // who is connected
+	here  map[record.MemberID]bool       // the connected nodes
 	known Known
 }
 
@@ -110,7 +110,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 
 func (s *shell) change(c actors.Context, l Lead) {
 	if is, leads := s.mine[l.Partition]; leads && l.Epoch == record.NoEpoch && l.Replica != 0 && l.Replica != is.Replica {
-		return // a damaged replica, whose successor on this member leads
+		return // a damaged replica, whose replacement on this node is the leader
 	}
 	if l.Epoch == record.NoEpoch {
 		delete(s.mine, l.Partition)
@@ -143,7 +143,7 @@ func (s *shell) told(m Told) {
 	if !m.All {
 		leads = maps.Clone(s.known[m.From])
 		if leads == nil {
-			return // it has gone, or tells everything soon
+			return // the node has disconnected, or will soon send a complete list
 		}
 	}
 	for _, tp := range m.Over {
@@ -155,7 +155,7 @@ func (s *shell) told(m Told) {
 	s.replace(m.From, leads)
 }
 
-// replace publishes what one member has told; nil forgets it.
+// replace publishes the announcements of one node; nil removes them.
 func (s *shell) replace(of record.MemberID, leads map[record.TopicPartition]Lead) {
 	s.known = maps.Clone(s.known)
 	if leads == nil {

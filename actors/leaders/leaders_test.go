@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: each member knows who leads elsewhere, also what began before it came, and forgets a member that has gone. Method:
+// Goal: each node knows the leaders on other nodes, also what began before it came, and forgets a node that has gone. Method:
 // three actors that tell each other directly, in fake time.
 func TestMembersKnowLeaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -43,7 +43,7 @@ func TestMembersKnowLeaders(t *testing.T) {
 				t.Errorf("member %d knows %v, %+v", i, on, l)
 			}
 		}
-		refs[2].Tell(Local{Lead{Partition: tp, Epoch: 5}}) // member 1 does not know yet that it is over
+		refs[2].Tell(Local{Lead{Partition: tp, Epoch: 5}}) // node 1 does not know yet that it is over
 		wait()
 		if on, _, _ := known[3].Leader(tp); on != 2 {
 			t.Errorf("member 3 takes member %d for the leader", on)

@@ -14,7 +14,8 @@ import (
 	"github.com/millstream-io/millstream/actors/link"
 )
 
-// The benchmarks have two members in one process, over TCP on the loopback interface: the CPU time and the memory are those of both.
+// The benchmarks have two nodes in one process, over TCP on the loopback interface: the CPU time and the memory are those of
+// both.
 
 // benchBoth runs a benchmark over both carriers.
 func benchBoth(b *testing.B, name string, secured bool, run func(*testing.B, opener)) {

@@ -9,42 +9,41 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Carrier brings batches from one member to another. The link above it decides who is spoken to and what is sent; a
-// carrier only connects, carries bytes in order, and says when a connection is lost.
+// Carrier is the transport below a link. The link decides which nodes to connect and what to send; a carrier only connects,
+// delivers batches in order, and reports lost connections.
 type Carrier interface {
-	// Serve begins to take connections and returns at once. Each lane of each goes to in.
+	// Serve starts accepting connections and returns at once. Every inbound lane is passed to in.
 	Serve(in Inbound)
-	// Dial connects to a member and exchanges greetings on each lane. It returns what the member said on the control
-	// lane. It blocks until ctx ends.
+	// Dial connects to a node and exchanges greetings on each lane. It returns the node's greeting on the control lane. It blocks
+	// at most until ctx ends.
 	Dial(ctx context.Context, to record.MemberID, mine *Greeting) (Conn, *Greeting, error)
-	// Close ends what came in, stops to listen, and returns when no goroutine of the carrier is left.
+	// Close closes the listener and all inbound connections, and returns when the carrier's goroutines have exited.
 	Close()
 }
 
-// Conn is a connection to a member.
+// Conn is a connection to a node.
 type Conn interface {
 	// Send hands a batch over and may block until there is room for it. One goroutine sends on a lane at a time.
 	Send(l Lane, batch mem.BufferSlice) error
-	// Done is closed when the connection has ended; Err says why then.
+	// Done is closed when the connection has ended. Err then returns the reason.
 	Done() <-chan struct{}
 	Err() error
-	// Close ends the connection, releases whoever blocks in Send, and returns when no goroutine of it is left.
+	// Close ends the connection, unblocks Send, and returns when the connection's goroutines have exited.
 	Close()
 }
 
-// Inbound is the side of a link that hears others.
+// Inbound is the receiving side of a link.
 type Inbound struct{ h *hub }
 
-// Greet judges who begins a lane. The greeting that it returns is the answer. An error is for the other side to read: the
-// lane ends with it.
+// Greet validates the greeting of a new lane and returns the response greeting. An error is sent to the dialer and ends the lane.
 func (in Inbound) Greet(g *Greeting, from string) (*Visit, *Greeting, error) {
 	return in.h.admit(g, from)
 }
 
-// Refused notes that somebody was turned away before a greeting.
+// Refused logs a connection that was rejected before its greeting.
 func (in Inbound) Refused(from string, why error) {
 	in.h.said.warn(in.h.o.Logger, "link refused", from, why)
 }
 
-// ErrNobodyListens is in the error of a Dial that has reached the machine of a member, and found no process there.
+// ErrNobodyListens is wrapped by the error of a Dial whose connection was rejected: the machine is up, but the process is not.
 var ErrNobodyListens = errors.New("nobody listens")

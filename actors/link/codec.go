@@ -8,12 +8,12 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// codec hands batches through as they are and encodes greetings as protobuf. What is on the wire is a peerv1.Batch.
+// codec passes batches through unchanged and encodes greetings as protobuf. The wire format is peerv1.Batch.
 type codec struct{ encoding.CodecV2 }
 
 func newCodec() codec { return codec{encoding.GetCodecV2("proto")} }
 
-// parcel is a batch as it travels. Whoever receives one has to free its data.
+// parcel is an encoded batch. The receiver must free its data.
 type parcel struct{ data mem.BufferSlice }
 
 // Marshal implements encoding.CodecV2.

@@ -24,7 +24,7 @@ func overBoth(t *testing.T, test func(*testing.T, opener)) {
 	}
 }
 
-// mixed opens one member without framing.
+// mixed opens one node without framing.
 func mixed(old record.MemberID) opener {
 	return func(o link.Options) (link.Link, error) {
 		if o.Member == old {
@@ -57,7 +57,7 @@ func TestContract(t *testing.T) {
 	})
 }
 
-// Goal: the contract holds between a member that offers framing and one that does not. Method: the suite.
+// Goal: the contract holds between a node that offers framing and one that does not. Method: the suite.
 func TestContractMixed(t *testing.T) {
 	linktest.Run(t, func(testing.TB) linktest.Ground { return groundOf(mixed(2)) })
 }

@@ -12,19 +12,19 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// First bytes of what a side sends when it speaks TLS. HTTP/2 begins with "P" and with a frame of settings, which is
-// short.
+// The first byte of a TLS connection, in each direction. HTTP/2 differs: it begins with "P", or with a short settings frame.
 const (
 	tlsAlert = 0x15
 	tlsHello = 0x16
-	// Kafka's clients begin with the size of their first request, which is far below 16 MiB.
+	// A Kafka client begins with the size of its first request, which is far below 16 MiB.
 	kafkaSize = 0
 )
 
-// refusal is an alert of TLS, "access denied". Both kinds of clients understand it.
+// rejection is the TLS alert "access denied". Both TLS and plaintext clients recognize it.
 var refusal = []byte{tlsAlert, 3, 3, 0, 2, 2, 49}
 
-// lastWords is how long a refused side has to read why: a connection that is closed while it sends loses them.
+// lastWords is how long a rejected peer has to read the reason. Closing while the peer still sends would reset the connection and
+// lose it.
 const lastWords = 200 * time.Millisecond
 
 var (
@@ -33,7 +33,7 @@ var (
 	errWeHave   = errors.New("this member has a cluster secret and the other side does not speak TLS")
 )
 
-// makeCredentials decides how connections begin: with TLS where there is a secret.
+// makeCredentials sets up the handshake: TLS if there is a cluster secret.
 func (t *transport) makeCredentials() (err error) {
 	d := &doorway{insecure.NewCredentials(), !t.o.secured(), func(from string, why error) { t.refusals(from, why) }, nil}
 	if t.framing > 0 {
@@ -55,9 +55,9 @@ func (t *transport) makeCredentials() (err error) {
 	return nil
 }
 
-// proving is TLS whose connections end with the secret that they were proved by.
+// proving is TLS whose connections are closed when the secret that authenticated them is removed.
 type proving struct {
-	credentials.TransportCredentials // of the side that dials
+	credentials.TransportCredentials // for the dialer
 	server                           credentials.TransportCredentials
 	s                                *Secrets
 }
@@ -79,12 +79,12 @@ func (p *proving) ClientHandshake(ctx context.Context, authority string, conn ne
 	return c.begun(p.TransportCredentials.ClientHandshake(ctx, authority, c))
 }
 
-// begun takes the result of the handshake.
+// begun handles the result of the handshake.
 func (c *proved) begun(through net.Conn, info credentials.AuthInfo, err error) (net.Conn, credentials.AuthInfo, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	shown, _ := info.(credentials.TLSInfo) // without it there is no key, and that is refused
+	shown, _ := info.(credentials.TLSInfo) // without TLS info there is no key, which is rejected
 	if err := c.keep(shown.State); err != nil {
 		_ = c.Close()
 		return nil, nil, err
@@ -92,13 +92,13 @@ func (c *proved) begun(through net.Conn, info credentials.AuthInfo, err error) (
 	return through, info, nil
 }
 
-// doorway says in plain words why a connection does not begin, on both sides. gRPC keeps that for itself. It also
-// takes framed lanes out of the connections that come in.
+// doorway wraps the handshake to explain failures on both sides, which gRPC would hide. It also separates framed lanes from
+// inbound gRPC connections.
 type doorway struct {
 	credentials.TransportCredentials
 	plain   bool
 	refused func(from string, why error)
-	lane    func(*laneConn) // serves a framed lane to its end; nil: there are none
+	lane    func(*laneConn) // serves a framed lane until it ends; nil: framing is off
 }
 
 // Clone implements credentials.TransportCredentials.
@@ -110,7 +110,7 @@ func (d *doorway) Clone() credentials.TransportCredentials {
 func (d *doorway) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(conn, first); err != nil {
-		return nil, nil, err // somebody looked whether the port is open
+		return nil, nil, err // a port probe
 	}
 	seen := newSocket(&opened{Conn: conn, first: first})
 	var err error
@@ -137,19 +137,20 @@ func (d *doorway) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo
 			return through, info, nil
 		}
 	}
-	if !errors.Is(err, net.ErrClosed) && !errors.Is(err, io.EOF) { // else a side has closed, for reasons of its own
+	if !errors.Is(err, net.ErrClosed) && !errors.Is(err, io.EOF) { // otherwise one side simply closed
 		d.refused(conn.RemoteAddr().String(), explain(err))
 	}
 	return nil, nil, err
 }
 
-// dispatch serves a framed lane within gRPC's handshake: so that deadline holds for the greeting, and Stop waits for the lane.
+// dispatch serves a framed lane inside gRPC's handshake, so that the handshake deadline covers the greeting and Stop waits for
+// the lane.
 func (d *doorway) dispatch(s *socket, tls net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	d.lane(newLaneConn(s, tls))
 	return nil, nil, credentials.ErrConnDispatched
 }
 
-// turnAway says no in a way that both kinds of clients understand, and leaves them time to read it.
+// turnAway sends the rejection alert, and gives the peer time to read it.
 func turnAway(conn net.Conn) {
 	if _, err := conn.Write(refusal); err != nil {
 		return
@@ -175,19 +176,19 @@ func (d *doorway) ClientHandshake(ctx context.Context, authority string, conn ne
 
 const noTLS = "begin TLS with the cluster secret"
 
-// explain says what an error of TLS means here.
+// explain translates a TLS error into its cause on a link.
 func explain(err error) error {
 	var alert *net.OpError
 	switch {
 	case errors.Is(err, errOtherSecret), errors.Is(err, errTheyHave), errors.Is(err, errWeHave):
-		return fmt.Errorf("%w: give all members the same", err)
+		return fmt.Errorf("%w: give all members the same secret", err)
 	case errors.As(err, &alert) && alert.Op == "remote error":
-		return fmt.Errorf("the other side does not take this member's cluster secret: give all members the same: %w", err)
+		return fmt.Errorf("the other side does not accept this member's cluster secret: give all members the same secret: %w", err)
 	}
 	return fmt.Errorf(noTLS+": %w", err)
 }
 
-// opened is a connection whose first byte was read.
+// opened is a connection whose first byte has been peeked.
 type opened struct {
 	net.Conn
 	first []byte
@@ -203,7 +204,7 @@ func (o *opened) Read(b []byte) (int, error) {
 	return o.Conn.Read(b)
 }
 
-// answered is a connection without TLS that notices when the other side wants it.
+// answered is a plaintext connection that detects when the peer requires TLS.
 type answered struct {
 	net.Conn
 	looked bool

@@ -13,17 +13,17 @@ import (
 	"github.com/millstream-io/millstream/proto/uncleared"
 )
 
-// batch is what a member sent at a time.
+// batch is the messages that a node sent together.
 type batch struct {
 	raft    []raftpb.Message
-	sizes   []int // of raft, as in item.size
+	sizes   []int // of the raft messages, as in item.size
 	letters [][]byte
 	bytes   int
 }
 
 var errTruncated = errors.New("it ends too early")
 
-// What a lane keeps for its next batch: a buffer for heads of so many bytes, and room for so many messages.
+// The largest buffers that a lane keeps for its next batch: bytes of message heads, and number of messages.
 const (
 	keptHead     = 64 << 10
 	keptMessages = 4096
@@ -36,15 +36,15 @@ type source interface {
 	Remaining() int
 }
 
-// decoder reads the batches of one lane. A batch is valid until the next one, or reset. Its messages and letters stay valid:
-// they share no memory with what was read, nor one entry with another.
+// decoder reads the batches of one lane. A batch is valid until the next read or reset. Its messages stay valid: they share no
+// memory with the input, and entries share none with each other.
 type decoder struct {
 	r    source
 	b    batch
 	head []byte
 
-	frames int // that the last message still waits for
-	next   int // the entry to look at for the next one
+	frames int // still expected for the last message
+	next   int // the entry at which the search for the next frame's owner starts
 }
 
 // decode reads a batch that is in memory.
@@ -54,7 +54,7 @@ func (d *decoder) decode(data mem.BufferSlice) (*batch, error) {
 	return d.read(r)
 }
 
-// read reads a batch. An error says that the other side is not to be trusted with this connection.
+// read reads a batch. After an error, the connection must be closed.
 func (d *decoder) read(r source) (*batch, error) {
 	d.reset()
 	d.r, d.b.bytes = r, r.Remaining()
@@ -69,7 +69,7 @@ func (d *decoder) read(r source) (*batch, error) {
 	return &d.b, nil
 }
 
-// reset lets go of the last batch, so that an idle lane keeps no entry in memory.
+// reset drops the last batch, so that an idle lane keeps no entry in memory.
 func (d *decoder) reset() {
 	d.r, d.frames = nil, 0
 	d.b = batch{raft: emptied(d.b.raft), sizes: emptied(d.b.sizes), letters: emptied(d.b.letters)}
@@ -117,7 +117,7 @@ func (d *decoder) field(b *batch) error {
 	return fmt.Errorf("field %d is not known", num)
 }
 
-// message reads a message of raft without the data of its entries.
+// message reads a raft message without the data of its entries.
 func (d *decoder) message(b *batch, size int) error {
 	head := slices.Grow(d.head[:0], size)[:size]
 	if size <= keptHead {
@@ -140,7 +140,7 @@ func (d *decoder) message(b *batch, size int) error {
 		return fmt.Errorf("a message of raft: %w", err)
 	}
 	if !travels(m.Type) {
-		return fmt.Errorf("a message of raft has type %d, which no member sends", m.Type)
+		return fmt.Errorf("a raft message has type %d, which no member sends", m.Type)
 	}
 	d.next = 0
 	for i := range m.Entries {
@@ -155,7 +155,7 @@ func (d *decoder) message(b *batch, size int) error {
 	return nil
 }
 
-// frame reads the data of the next entry that waits for it.
+// frame reads the data of the next entry that expects a frame.
 func (d *decoder) frame(b *batch, size int) error {
 	entries := b.raft[len(b.raft)-1].Entries
 	for entries[d.next].Data == nil {
@@ -169,7 +169,7 @@ func (d *decoder) frame(b *batch, size int) error {
 	return err
 }
 
-// own reads n bytes into a buffer of their own, never nil.
+// own reads n bytes into a new buffer, which is never nil.
 func (d *decoder) own(n int) ([]byte, error) {
 	b := uncleared.Bytes(n)
 	if _, err := io.ReadFull(d.r, b); err != nil {
@@ -196,12 +196,12 @@ func (d *decoder) varint() (uint64, error) {
 	return 0, errors.New("a varint is too long")
 }
 
-// flat refuses messages inside of messages, which only local ones have: a deep nest of them would end the process, since
-// the generated code follows it on the stack. It counts the entries on the way.
+// flat rejects nested messages, which only local raft messages have. Deep nesting would overflow the stack of the generated
+// decoder and end the process. It also counts the entries.
 func flat(head []byte) (entries int, err error) {
 	for len(head) > 0 {
 		if tag := head[0]; tag&0x87 == byte(protowire.VarintType) && protowire.Number(tag>>3) != messageResponses {
-			// Most fields are numbers with a tag of one byte. Unmarshal checks them.
+			// Most fields are varints with a one-byte tag. Unmarshal validates them.
 			n := 1
 			for n < len(head)-1 && head[n] >= 0x80 {
 				n++
@@ -214,7 +214,7 @@ func flat(head []byte) (entries int, err error) {
 			return 0, fmt.Errorf("a message of raft: %w", protowire.ParseError(n))
 		}
 		if num == messageResponses || typ == protowire.StartGroupType || typ == protowire.EndGroupType {
-			return 0, fmt.Errorf("a message of raft has field %d of wire type %d", num, typ)
+			return 0, fmt.Errorf("a raft message has field %d of wire type %d", num, typ)
 		}
 		size := protowire.ConsumeFieldValue(num, typ, head[n:])
 		if size < 0 {
@@ -228,7 +228,7 @@ func flat(head []byte) (entries int, err error) {
 	return entries, nil
 }
 
-// travels reports whether members send messages of a type to each other. The others are what raft says to itself.
+// travels reports whether a message type is sent between nodes. The other types are internal to raft.
 func travels(t raftpb.MessageType) bool {
 	switch t {
 	case raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp,

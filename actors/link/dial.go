@@ -24,7 +24,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// dialled is a connection to a member whose lanes are streams of gRPC.
+// dialled is an outbound connection whose lanes are gRPC streams.
 type dialled struct {
 	client  *rpc.ClientConn
 	cancel  context.CancelCauseFunc
@@ -33,7 +33,7 @@ type dialled struct {
 	readers sync.WaitGroup
 }
 
-// Dial implements Carrier. It begins with gRPC, which every build speaks, and offers framing in the first greeting.
+// Dial implements Carrier. It starts with gRPC, which every build supports, and offers framing in the first greeting.
 func (t *transport) Dial(ctx context.Context, to record.MemberID, mine *Greeting) (Conn, *Greeting, error) {
 	addresses, err := t.o.Addresses(ctx, to)
 	if err == nil && len(addresses) == 0 {
@@ -42,8 +42,8 @@ func (t *transport) Dial(ctx context.Context, to record.MemberID, mine *Greeting
 	if err != nil {
 		return nil, nil, fmt.Errorf("find member %d: %w", to, err)
 	}
-	var refused atomic.Bool  // gRPC hands on only the words of an error
-	var reached atomic.Value // the address: a name may stand for several
+	var refused atomic.Bool  // gRPC passes on only the text of an error
+	var reached atomic.Value // the address reached: a name may resolve to several
 	client, err := t.client(addresses[0], func(ctx context.Context) (net.Conn, error) {
 		conn, err := t.reach(ctx, addresses)
 		refused.Store(errors.Is(err, syscall.ECONNREFUSED))
@@ -69,11 +69,11 @@ func (t *transport) Dial(ctx context.Context, to record.MemberID, mine *Greeting
 	late()
 	c.Close()
 	if err == nil && theirs.Framing > t.framing {
-		err = fmt.Errorf("it answers with version %d of framing, which was not offered", theirs.Framing)
+		err = fmt.Errorf("it responds with framing version %d, which was not offered", theirs.Framing)
 	}
 	if err == nil {
 		var conn Conn
-		clock := theirs.ClockUs // of the middle of the dial, as Peer.Skew takes it
+		clock := theirs.ClockUs // taken in the middle of the dial, as Peer.Skew assumes
 		if conn, theirs, err = t.dialFramed(ctx, reached.Load().(string), addresses[0], mine); err == nil {
 			theirs.ClockUs = clock
 			return conn, theirs, nil
@@ -85,14 +85,14 @@ func (t *transport) Dial(ctx context.Context, to record.MemberID, mine *Greeting
 	return nil, nil, fmt.Errorf("dial member %d at %v: %w", to, addresses, err)
 }
 
-// client prepares a connection, which is made with the first lane and not made again: the link dials anew.
+// client prepares a connection, which is established with the first lane. gRPC never reconnects it: the link redials.
 func (t *transport) client(name string, reach func(context.Context) (net.Conn, error)) (*rpc.ClientConn, error) {
 	return rpc.NewClient("passthrough:///"+name,
 		rpc.WithTransportCredentials(t.creds), rpc.WithNoProxy(), rpc.WithDisableServiceConfig(), rpc.WithDisableRetry(),
 		rpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return reach(ctx) }),
 		rpc.WithIdleTimeout(0),
 		rpc.WithConnectParams(rpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: t.o.DialTimeout}),
-		rpc.WithStaticStreamWindowSize(64<<10), rpc.WithStaticConnWindowSize(64<<10), // nothing but greetings comes back
+		rpc.WithStaticStreamWindowSize(64<<10), rpc.WithStaticConnWindowSize(64<<10), // only greetings come back
 		rpc.WithReadBufferSize(4<<10), rpc.WithWriteBufferSize(ioBuffer),
 		experimental.WithBufferPool(wire.Buffers()),
 		rpc.WithKeepaliveParams(keepalive.ClientParameters{Time: dialledPingAfter, Timeout: pingWait}),
@@ -100,8 +100,7 @@ func (t *transport) client(name string, reach func(context.Context) (net.Conn, e
 	)
 }
 
-// greet begins the lanes, one after the other, and returns what the member said on the first. It stops there if the
-// member agrees to framing.
+// greet opens the lanes in turn, and returns the node's greeting on the first. It stops there if the node accepts framing.
 func (c *dialled) greet(mine *Greeting) (theirs *Greeting, err error) {
 	for l := range Lanes {
 		stream, err := peerv1.NewLinkClient(c.client).Carry(c.ctx)
@@ -109,7 +108,7 @@ func (c *dialled) greet(mine *Greeting) (theirs *Greeting, err error) {
 			return nil, plain(err)
 		}
 		mine.Lane = uint32(l)
-		// Its error is that of the answer, which says more.
+		// The receive that follows returns a better error.
 		_ = stream.Send(&peerv1.Batch{Greeting: mine})
 		answer, err := stream.Recv()
 		if err != nil {
@@ -125,7 +124,7 @@ func (c *dialled) greet(mine *Greeting) (theirs *Greeting, err error) {
 	}
 	for _, stream := range c.lanes {
 		c.readers.Go(func() {
-			// The member has nothing more to say but how the lane ends.
+			// The node sends nothing more except the lane's final status.
 			err := stream.RecvMsg(new(Greeting))
 			if err == nil {
 				err = errors.New("it greets twice")
@@ -136,7 +135,7 @@ func (c *dialled) greet(mine *Greeting) (theirs *Greeting, err error) {
 	return theirs, nil
 }
 
-// plain is an error of gRPC in the words of whoever made it.
+// plain strips gRPC's wrapping from an error.
 func plain(err error) error {
 	text := status.Convert(err).Message()
 	if quoted, ok := strings.CutPrefix(text, "connection error: desc = "); ok {

@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Numbers in peerv1.Batch and in raftpb.
+// Field numbers in peerv1.Batch and raftpb.
 const (
 	batchRaft    protowire.Number = 2
 	batchFrames  protowire.Number = 3
@@ -25,30 +25,28 @@ const (
 	entryData  protowire.Number = 4
 )
 
-// apart is the size from which a frame is not copied beside its message: below it a copy costs less than a buffer of its
-// own.
+// apart is the size from which a frame is sent without copying. Below it, a copy is cheaper than a separate buffer.
 const apart = 1 << 10
 
-// itemBytes is what a queue needs for a message beside its bytes, and about what a receiver needs: many small messages
-// count for what they take.
+// itemBytes is the approximate overhead of a message in a queue and at the receiver, so that many small messages count for their
+// real memory.
 const itemBytes = 256
 
-// item is a message that waits for a lane: encoded, but for the frames, which are the sender's.
+// item is a queued message. It is encoded, except for its frames, which still belong to the sender.
 type item struct {
 	head  []byte
-	first []byte   // the first frame, or nil: most messages have one at most, which needs no slice of frames then
+	first []byte   // the first frame, or nil; most messages have at most one, and then need no slice
 	more  [][]byte // the other frames
-	size  int      // what it takes of the lane's limit: its bytes and itemBytes
+	size  int      // what counts against the lane's limit: its bytes plus itemBytes
 
 	letter   bool
-	owed     bool // it is taken beyond the limit
-	idle     bool // an append without entries: nothing is lost when a newer one of the pair stands behind it
+	owed     bool // accepted even above the limit
+	idle     bool // an append without entries, which a newer append of the same pair makes redundant
 	kind     raftpb.MessageType
 	from, to record.ReplicaID
 }
 
-// itemOf encodes a message of raft. It is done where the message is made, so that nobody reads it later: raft goes on
-// with the slice of entries.
+// itemOf encodes a raft message. It runs in the sender's goroutine, because raft reuses the slice of entries afterwards.
 func itemOf(m *raftpb.Message) item {
 	it := item{kind: m.Type, from: record.ReplicaID(m.From), to: record.ReplicaID(m.To)}
 	it.idle = m.Type == raftpb.MsgApp && len(m.Entries) == 0
@@ -97,7 +95,7 @@ func (it *item) frames(yield func([]byte) bool) {
 	}
 }
 
-// letterOf encodes a letter.
+// letterOf encodes a remote message.
 func letterOf(letter []byte) item {
 	b := make([]byte, 0, 1+protowire.SizeVarint(uint64(len(letter))))
 	b = protowire.AppendTag(b, batchLetters, protowire.BytesType)
@@ -114,7 +112,7 @@ func sizeOfEntry(e *raftpb.Entry) int {
 	return n
 }
 
-// appendEntry appends an entry to its message. Data that is there is said to be empty: a frame stands for it.
+// appendEntry appends an entry to its message. Non-nil data is encoded as empty, because a frame carries it.
 func appendEntry(b []byte, e *raftpb.Entry) []byte {
 	b = protowire.AppendTag(b, messageEntries, protowire.BytesType)
 	b = protowire.AppendVarint(b, uint64(sizeOfEntry(e)))
@@ -130,14 +128,14 @@ func appendEntry(b []byte, e *raftpb.Entry) []byte {
 // keptJoin is the largest buffer for heads and small frames that a lane keeps.
 const keptJoin = 2 * DefaultBatchBytes
 
-// joiner makes batches. A batch is valid until reset, after which the next one uses its memory.
+// joiner assembles batches. A batch is valid until reset, after which the next one reuses its memory.
 type joiner struct {
 	b      []byte
 	pieces []mem.SliceBuffer
-	out    mem.BufferSlice // points into pieces: a slice in an interface would be an allocation
+	out    mem.BufferSlice // points into pieces, because a slice in an interface would allocate
 }
 
-// join makes one batch of what waits: heads and small frames go to one buffer, large frames stay where they are.
+// join assembles one batch: heads and small frames are copied into one buffer, and large frames are referenced.
 func (j *joiner) join(items []item) mem.BufferSlice {
 	room, pieces := 0, 1
 	for i := range items {
@@ -158,7 +156,7 @@ func (j *joiner) join(items []item) mem.BufferSlice {
 		it := &items[i]
 		b = append(b, it.head...)
 		for f := range it.frames {
-			if !it.letter { // a letter's head has its length
+			if !it.letter { // a remote message's head includes its length
 				b = protowire.AppendTag(b, batchFrames, protowire.BytesType)
 				b = protowire.AppendVarint(b, uint64(len(f)))
 			}
@@ -179,7 +177,7 @@ func (j *joiner) join(items []item) mem.BufferSlice {
 	return j.out
 }
 
-// reset lets go of the frames of the last batch.
+// reset drops the frames of the last batch.
 func (j *joiner) reset() {
 	j.pieces, j.out = emptied(j.pieces), emptied(j.out)
 	if cap(j.b) > keptJoin {

@@ -6,11 +6,11 @@ import (
 	"sync"
 )
 
-// maxVisitors is how many connections a link takes at a time: each member has one for each lane, and more for a moment.
+// maxVisitors limits the inbound connections of a link. Each node has one per lane, and briefly more.
 const maxVisitors = 1024
 
-// entrance is the listener of a link. It closes with all that came through it: gRPC would wait for a connection that
-// never begins.
+// entrance is the listener of a link. Closing it closes all accepted connections, because gRPC would wait for one that never
+// starts its handshake.
 type entrance struct {
 	net.Listener
 	refused func(from string, why error)
@@ -20,7 +20,7 @@ type entrance struct {
 	closed bool
 }
 
-// guest is a connection that came in.
+// guest is an accepted connection.
 type guest struct {
 	net.Conn
 	e *entrance
@@ -30,7 +30,7 @@ func newEntrance(l net.Listener, refused func(from string, why error)) *entrance
 	return &entrance{Listener: l, refused: refused, guests: map[*guest]struct{}{}}
 }
 
-// Accept implements net.Listener. A connection too many is closed at once.
+// Accept implements net.Listener. A connection above the limit is closed at once.
 func (e *entrance) Accept() (net.Conn, error) {
 	for {
 		conn, err := e.Listener.Accept()

@@ -25,7 +25,7 @@ func (replica) Receive(c actors.Context, m any) {
 	}
 }
 
-// Two members, each with its actors and its link. Member 1 sends an append to a replica of member 2.
+// Two nodes, each with its actors and its link. Node 1 sends an append to a replica of node 2.
 func ExampleOpen() {
 	listeners := map[record.MemberID]net.Listener{}
 	for _, id := range []record.MemberID{1, 2} {
@@ -74,7 +74,7 @@ func ExampleOpen() {
 	}}, false)
 	<-taken
 
-	// An actor of member 2, asked from member 1: there is none of that name.
+	// An actor of node 2, asked from node 1: there is none of that name.
 	answer := make(chan error)
 	one.On(2, "replica", "33", actors.AnyEpoch).Ask(time.Now().Add(time.Minute), nil, func(_ any, err error) { answer <- err })
 	fmt.Println(fault.CodeOf(<-answer))

@@ -7,13 +7,13 @@ import (
 	"io"
 )
 
-// framing is the version of framed TCP that this build speaks, and laneProtocol its name in the handshake of TLS (ALPN).
+// framing is the version of framed TCP that this build supports, and laneProtocol is its ALPN name.
 const (
 	framing      = 1
 	laneProtocol = "millstream-lane/1"
 )
 
-// frameKind is the first byte of a frame. Its size follows in four bytes, big-endian, and then so many bytes.
+// frameKind is the first byte of a frame. A four-byte big-endian size follows, then the payload.
 type frameKind byte
 
 // The kinds of frames. None is the first byte of TLS, HTTP/2 or Kafka's protocol.
@@ -21,9 +21,9 @@ const (
 	frameGreeting frameKind = 0xf1 + iota // a peerv1.Greeting; the first frame in both directions
 	frameBatch                            // a peerv1.Batch, from the side that dialled
 	frameAlive                            // empty, in both directions
-	frameTaken                            // four bytes: how many more bytes of batches the receiver has handed on
-	frameEnd                              // text: why the receiver refuses or ends the lane
-	frameDenied                           // text: why Options.Admit of the receiver refuses
+	frameTaken                            // four bytes: how many more bytes of batches the receiver has delivered
+	frameEnd                              // text: why the receiver rejects or ends the lane
+	frameDenied                           // text: the error of the receiver's Options.Admit
 )
 
 const (
@@ -35,23 +35,23 @@ func appendFrameHeader(b []byte, kind frameKind, size int) []byte {
 	return binary.BigEndian.AppendUint32(append(b, byte(kind)), uint32(size))
 }
 
-// frameReader reads the frames of a connection. Between two calls of next it is the source of one frame's bytes.
+// frameReader reads the frames of a connection. Between two calls of next, it is the source of one frame's payload.
 type frameReader struct {
 	from   io.Reader
 	buffer []byte
 	unread []byte // of buffer
-	direct int    // a read of so many bytes bypasses the buffer
+	direct int    // a read of at least this size bypasses the buffer
 	left   int    // of the frame
-	broken error  // of from; all other errors are the sender's fault
+	broken error  // the I/O error of from; all other errors are the sender's fault
 	header [frameHeaderBytes]byte
 }
 
-// resize takes another buffer. What is unread stays in the old one.
+// resize switches to a new buffer. Unread bytes stay in the old one.
 func (r *frameReader) resize(bufferBytes, direct int) {
 	r.buffer, r.direct = make([]byte, bufferBytes), direct
 }
 
-// next begins a frame, after the one before was read to its end. It checks the size; a batch may have maxBatch bytes.
+// next starts a frame, after the previous one has been read completely. It validates the size; a batch may have maxBatch bytes.
 func (r *frameReader) next(maxBatch int) (frameKind, error) {
 	r.left = frameHeaderBytes
 	if _, err := io.ReadFull(r, r.header[:]); err != nil {
@@ -77,7 +77,7 @@ func (r *frameReader) next(maxBatch int) (frameKind, error) {
 	return kind, nil
 }
 
-// rest reads what is left of a frame that is no batch.
+// rest reads the remainder of a frame that is not a batch.
 func (r *frameReader) rest() ([]byte, error) {
 	b := make([]byte, r.left)
 	if _, err := io.ReadFull(r, b); err != nil {
@@ -144,7 +144,7 @@ func (r *frameReader) receive(b []byte) (int, error) {
 	return 0, err
 }
 
-// unexpected refuses a frame that has no place where it came.
+// unexpected is the error for a frame that is not valid at this point.
 func unexpected(kind frameKind) error {
 	return fmt.Errorf("a frame of kind %#x is not expected here", kind)
 }

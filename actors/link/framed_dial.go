@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// framed is a connection to a member whose lanes are TCP connections. They end together.
+// framed is an outbound connection whose lanes are separate TCP connections. They end together.
 type framed struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -28,12 +28,12 @@ type framed struct {
 // outLane is the sending end of a lane.
 type outLane struct {
 	*laneConn
-	inFlight atomic.Int64  // bytes that were sent and not handed on
-	room     chan struct{} // rings when those become fewer
+	inFlight atomic.Int64  // bytes sent and not yet delivered
+	room     chan struct{} // signalled when inFlight decreases
 }
 
-// dialFramed begins all lanes at a time with the member that has agreed to framing at an address. name is for TLS. It returns what
-// the member said on the control lane.
+// dialFramed opens all lanes concurrently to a node that has accepted framing. name is the TLS server name. It returns the node's
+// greeting on the control lane.
 func (t *transport) dialFramed(ctx context.Context, address, name string, mine *Greeting) (Conn, *Greeting, error) {
 	c := new(framed)
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
@@ -59,7 +59,7 @@ func (t *transport) dialFramed(ctx context.Context, address, name string, mine *
 	return c, theirs[Control], nil
 }
 
-// dialLane connects, proves the secret and greets.
+// dialLane connects, authenticates and greets.
 func (t *transport) dialLane(ctx context.Context, address, name string, mine *Greeting) (c *laneConn, theirs *Greeting, err error) {
 	conn, err := t.try(ctx, address, 1)
 	if err != nil {
@@ -67,7 +67,7 @@ func (t *transport) dialLane(ctx context.Context, address, name string, mine *Gr
 	}
 	s := newSocket(conn)
 	late := context.AfterFunc(ctx, func() { _ = s.Close() })
-	if Lane(mine.Lane) == Control { // the others may stand still, which the kernel would take for a cut
+	if Lane(mine.Lane) == Control { // the other lanes may stall, which the kernel would mistake for a network failure
 		err = limitUnacknowledged(conn, pingWait)
 	}
 	var through net.Conn
@@ -88,11 +88,11 @@ func (t *transport) dialLane(ctx context.Context, address, name string, mine *Gr
 	return c, theirs, nil
 }
 
-// beginLane is the handshake of TLS for the side that dials a framed lane.
+// beginLane performs the dialer's TLS handshake for a framed lane.
 func (s *Secrets) beginLane(conn net.Conn, name string) (net.Conn, error) {
 	config := s.config()
 	config.NextProtos, config.DynamicRecordSizingDisabled = []string{laneProtocol}, true
-	config.ServerName, _, _ = net.SplitHostPort(name) // as gRPC tells it, for proxies that route by it; it may be empty
+	config.ServerName, _, _ = net.SplitHostPort(name) // as gRPC sends it, for proxies that route by SNI; may be empty
 	below := &proved{Conn: conn, s: s}
 	through := tls.Client(below, config)
 	err := through.Handshake()
@@ -119,7 +119,7 @@ func (c *laneConn) greet(mine *Greeting) (*Greeting, error) {
 	return c.readGreeting()
 }
 
-// ending reads a frame that ends the lane, and returns why.
+// ending reads a frame that ends the lane, and returns the reason.
 func (c *laneConn) ending(kind frameKind) error {
 	if kind != frameEnd && kind != frameDenied {
 		return unexpected(kind)
@@ -134,7 +134,7 @@ func (c *laneConn) ending(kind frameKind) error {
 	return err
 }
 
-// listen reads what the receiver says, and returns why the lane has ended.
+// listen reads the receiver's frames, and returns why the lane has ended.
 func (l *outLane) listen() error {
 	var count [takenBytes]byte
 	for {
@@ -173,7 +173,7 @@ func (c *framed) Send(l Lane, batch mem.BufferSlice) error {
 	return err
 }
 
-// fail ends the connection after a write has failed. The receiver may have said why, which is the better error.
+// fail ends the connection after a failed write. It prefers the receiver's reason, if one arrives.
 func (c *framed) fail(err error) {
 	if err == nil {
 		return

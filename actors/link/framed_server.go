@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// serveLane takes one framed lane, and returns when it has ended. The deadline of the handshake holds until it has greeted.
+// serveLane serves one framed lane until it ends. The handshake deadline applies until the greeting has arrived.
 func (t *transport) serveLane(c *laneConn) {
 	defer c.close()
 	v := t.admitLane(c)
@@ -30,7 +30,7 @@ func (t *transport) serveLane(c *laneConn) {
 	wg.Wait()
 }
 
-// admitLane exchanges the greetings. Nil: the lane has ended.
+// admitLane exchanges the greetings. It returns nil if the lane has ended.
 func (t *transport) admitLane(c *laneConn) *Visit {
 	from := c.socket.RemoteAddr().String()
 	var theirs *Greeting
@@ -42,7 +42,7 @@ func (t *transport) admitLane(c *laneConn) *Visit {
 		theirs, err = c.readGreeting()
 	}
 	if err != nil {
-		if c.in.broken == nil { // else a side has closed, for reasons of its own
+		if c.in.broken == nil { // otherwise one side simply closed
 			t.in.Refused(from, err)
 			c.writeEnd(err)
 		}
@@ -63,7 +63,7 @@ func (t *transport) admitLane(c *laneConn) *Visit {
 	return v
 }
 
-// writeEnd tells the side that dialled why the lane ends, if it still listens.
+// writeEnd sends the dialer the reason why the lane ends, as a best effort.
 func (c *laneConn) writeEnd(why error) {
 	kind, text := frameEnd, why.Error()
 	if errors.As(why, new(notAdmitted)) {
@@ -74,7 +74,7 @@ func (c *laneConn) writeEnd(why error) {
 	}
 }
 
-// takeAll hands on the batches of a lane, and returns why it has ended.
+// takeAll delivers the batches of a lane, and returns why the lane has ended.
 func (c *laneConn) takeAll(v *Visit, maxBatch int) error {
 	for taken := 0; ; {
 		switch kind, err := c.in.next(maxBatch); {

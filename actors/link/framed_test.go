@@ -30,7 +30,7 @@ func (c *counted) Accept() (net.Conn, error) {
 	return conn, err
 }
 
-// end is one of two connected members, and what it has heard.
+// end is one of two connected nodes, and what it has heard.
 type end struct {
 	door
 	listener *counted
@@ -38,7 +38,7 @@ type end struct {
 	came     chan struct{}
 }
 
-// connect opens members 1 and 2, and waits until they are connected. Each takes the other as its peer before it is dialled.
+// connect opens nodes 1 and 2, and waits until they are connected. Each takes the other as its peer before it is dialled.
 func connect(t testing.TB, open opener, with func(*link.Options)) (one, two *end) {
 	t.Helper()
 	ends, peers := map[record.MemberID]*end{}, make(chan struct{})
@@ -91,8 +91,8 @@ func appendOf(bytes int) *raftpb.Message {
 		Entries: []raftpb.Entry{{Term: 3, Index: 1<<20 + 1, Data: make([]byte, bytes)}}}
 }
 
-// Goal: lanes are framed where both members can, and else gRPC in both directions, at the first dial and without a complaint. Method:
-// count the connections of each pair, with a secret and without, and read the logs.
+// Goal: lanes are framed where both nodes can, and else gRPC in both directions, at the first dial and without a complaint.
+// Method: count the connections of each pair, with a secret and without, and read the logs.
 func TestNegotiation(t *testing.T) {
 	for _, secret := range []string{"", formerSecret} {
 		for old, connections := range []int32{1 + link.Lanes, 1} {
@@ -139,8 +139,8 @@ func TestStalledIsNotSilent(t *testing.T) {
 	}
 }
 
-// Goal: the lanes of a link end with their secret, and leave nothing behind in Secrets. Method: one member swaps two secrets, and then
-// loses the one that the other has proved.
+// Goal: the lanes of a link end with their secret, and leave nothing behind in Secrets. Method: one node swaps two secrets, and
+// then loses the one that the other has proved.
 func TestLanesEndWithTheirSecret(t *testing.T) {
 	overBoth(t, func(t *testing.T, open opener) {
 		var rings [3]*link.Secrets
@@ -165,7 +165,7 @@ func TestLanesEndWithTheirSecret(t *testing.T) {
 	})
 }
 
-// Goal: a member hears that the process of another one is gone. Method: close one, so that its port refuses.
+// Goal: a node hears that the process of another one is gone. Method: close one, so that its port rejects.
 func TestNobodyListens(t *testing.T) {
 	overBoth(t, func(t *testing.T, open opener) {
 		down := make(chan error, 1000)

@@ -14,7 +14,7 @@ import (
 
 func join(items []item) mem.BufferSlice { return new(joiner).join(items) }
 
-// samples are messages as members send them.
+// samples are messages as nodes send them.
 func samples() []raftpb.Message {
 	return []raftpb.Message{
 		{Type: raftpb.MsgHeartbeat, From: 1, To: 2, Term: 3, Commit: 4, Context: []byte("read")},
@@ -26,8 +26,8 @@ func samples() []raftpb.Message {
 	}
 }
 
-// Goal: whatever a member sends, reading it ends, and ends the same after another trip. Method: batches as they are made
-// here, changed by the fuzzer and cut in two buffers.
+// Goal: whatever a node sends, reading it ends, and ends the same after another trip. Method: batches as they are made here,
+// changed by the fuzzer and cut in two buffers.
 func FuzzDecode(f *testing.F) {
 	all := []item{letterOf([]byte("letter")), letterOf([]byte{})}
 	for _, m := range samples() {
@@ -68,8 +68,8 @@ func (nowhere) Dial(ctx context.Context, _ record.MemberID, _ *Greeting) (Conn, 
 	return nil, nil, ctx.Err()
 }
 
-// Goal: no greeting brings a member down, and only the right one gets in. Method: a member with one peer, and greetings
-// that the fuzzer makes.
+// Goal: no greeting brings a node down, and only the right one gets in. Method: a node with one peer, and greetings that the
+// fuzzer makes.
 func FuzzGreeting(f *testing.F) {
 	l, err := Over(Options{Cluster: "test", Member: 1, Receive: func(Arrival) {}}, nowhere{})
 	if err != nil {

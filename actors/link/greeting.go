@@ -12,10 +12,10 @@ import (
 // protocol is the version of proto/peer/v1 that this build speaks.
 const protocol = 1
 
-// Greeting is the first message of each lane, in both directions. A Carrier carries it and does not look inside.
+// Greeting is the handshake message, the first on each lane in both directions. A Carrier treats it as opaque.
 type Greeting = peerv1.Greeting
 
-// greeting says who this is to the member that is to hear it.
+// greeting returns this node's greeting for another node.
 func (h *hub) greeting(to record.MemberID, session uint64) *Greeting {
 	o := &h.o
 	return &Greeting{
@@ -25,8 +25,7 @@ func (h *hub) greeting(to record.MemberID, session uint64) *Greeting {
 	}
 }
 
-// judge says why a member that greets so must not be spoken to; nil when it may be. Both sides judge, so each of them
-// can say why.
+// judge returns why a node with this greeting must be rejected, or nil. Both sides check, so that both can log the reason.
 func (h *hub) judge(g *Greeting) error {
 	o := &h.o
 	refuse := func(format string, args ...any) *fault.Error {
@@ -39,13 +38,13 @@ func (h *hub) judge(g *Greeting) error {
 			WithHint("run builds that are one release apart at most")
 	case g.Cluster != o.Cluster:
 		return refuse("member %d belongs to cluster %q", o.Member, o.Cluster).
-			WithHint("look at the addresses: they lead to another cluster")
+			WithHint("check the addresses: they lead to another cluster")
 	case g.Member == uint64(o.Member):
 		return refuse("has the id of the member that it speaks to").
 			WithHint("a data directory was copied, or the address is the member's own")
 	case g.To != uint64(o.Member):
 		return refuse("looks for member %d, but member %d answers", g.To, o.Member).
-			WithHint("look at the address of member %d", g.To)
+			WithHint("check the address of member %d", g.To)
 	case g.Newest < o.Versions.Oldest || g.Oldest > o.Versions.Newest:
 		return refuse("works with versions %d to %d, member %d, build %q, with %d to %d", g.Oldest, g.Newest,
 			o.Member, o.Versions.Build, o.Versions.Oldest, o.Versions.Newest).
@@ -54,7 +53,7 @@ func (h *hub) judge(g *Greeting) error {
 	return nil
 }
 
-// peerOf says what a greeting told; took is how long its way may have taken.
+// peerOf converts a greeting to a Peer. took is the longest time that it may have been in transit.
 func (h *hub) peerOf(g *Greeting, took time.Duration) Peer {
 	return Peer{
 		Member: record.MemberID(g.Member), Start: g.Start, Life: g.Life,
@@ -63,13 +62,13 @@ func (h *hub) peerOf(g *Greeting, took time.Duration) Peer {
 	}
 }
 
-// notAdmitted is a refusal by Options.Admit of the other side. Carriers keep it apart from other errors.
+// notAdmitted is an error from the other side's Options.Admit. Carriers distinguish it from other errors.
 type notAdmitted struct{ why error }
 
 // Error implements error.
 func (n notAdmitted) Error() string { return n.why.Error() }
 
-// admits asks Options.Admit.
+// admits calls Options.Admit.
 func (h *hub) admits(p Peer) error {
 	if err := h.o.Admit(p); err != nil {
 		return fmt.Errorf("member %d, start %d, is not admitted by member %d: %w", p.Member, p.Start, h.o.Member, err)
@@ -77,28 +76,28 @@ func (h *hub) admits(p Peer) error {
 	return nil
 }
 
-// stranger refuses a member that is no peer here.
+// stranger is the error for a node that is not a peer.
 func stranger(g *Greeting, here record.MemberID) error {
 	return fault.New(fault.UnknownMember, "member %d is no peer of member %d", g.Member, here).
-		WithHint("it is let in once the cluster's table names it")
+		WithHint("it is admitted once the cluster's metadata lists it")
 }
 
-// doubled refuses a member while another process is connected as the same one.
+// doubled is the error for a node whose id is already connected from another process.
 func doubled(g *Greeting, here uint64) error {
 	return fault.New(fault.InvalidRequest, "member %d, start %d: its start %d is still connected", g.Member, g.Start, here).
 		WithHint("if this goes on, a data directory was copied while its member runs: end the copy")
 }
 
-// overtaken refuses what an older connection still has to say.
+// overtaken is the error for a connection that a newer one has replaced.
 func overtaken(g *Greeting) error {
 	return fault.New(fault.InvalidRequest, "member %d, start %d: a later start or connection of it is here", g.Member, g.Start).
 		WithHint("a data directory was copied if this goes on")
 }
 
-// maxNameBytes bounds the names in a greeting, which end in the log.
+// maxNameBytes limits the names in a greeting, which are logged.
 const maxNameBytes = 256
 
-// sane refuses a greeting that nobody could read.
+// sane rejects a greeting with oversized names.
 func sane(g *Greeting) error {
 	if len(g.Cluster) > maxNameBytes || len(g.Build) > maxNameBytes {
 		return fmt.Errorf("a greeting has a name of more than %d bytes", maxNameBytes)

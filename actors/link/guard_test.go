@@ -23,7 +23,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// door is the listener of a link that gets visits from others than links.
+// gateway is the listener of a link that gets visits from others than links.
 type door struct {
 	link.Link
 	address string
@@ -71,8 +71,8 @@ func openDoorWith(t *testing.T, open opener, secret string) *door {
 	return d
 }
 
-// Goal: a batch that cannot be read ends its connection with the reason, and the next visitor is served. Method: a
-// client of gRPC that greets as a member does, and then sends a message that only raft itself may make.
+// Goal: a batch that cannot be read ends its connection with the reason, and the next visitor is served. Method: a client of gRPC
+// that greets as a node does, and then sends a message that only raft itself may make.
 func TestBadBatch(t *testing.T) {
 	d := openDoor(t, "")
 	conn, err := rpc.NewClient(d.address, rpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -109,7 +109,7 @@ func frame(kind byte, payload string) string {
 	return string(binary.BigEndian.AppendUint32([]byte{kind}, uint32(len(payload)))) + payload
 }
 
-// say sends bytes to a door, and returns all that comes back until the door closes the connection.
+// say sends bytes to a gateway, and returns all that comes back until the gateway closes the connection.
 func (d *door) say(t *testing.T, said string) string {
 	t.Helper()
 	conn, err := net.Dial("tcp", d.address)
@@ -170,8 +170,8 @@ func TestBadFrames(t *testing.T) {
 	}
 }
 
-// Goal: whoever speaks no TLS, or TLS without the secret, gets nothing from a member that has one. Method: plain bytes,
-// and a handshake with a certificate of nobody.
+// Goal: whoever speaks no TLS, or TLS without the secret, gets nothing from a node that has one. Method: plain bytes, and a
+// handshake with a certificate of nobody.
 func TestIntruders(t *testing.T) { overBoth(t, intruders) }
 
 func intruders(t *testing.T, open opener) {

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// hub is the Link on any carrier.
+// hub implements Link on any carrier.
 type hub struct {
 	o       Options
 	carrier Carrier
@@ -21,17 +21,17 @@ type hub struct {
 	ctx     context.Context // ends when Close begins
 	cancel  context.CancelFunc
 	session atomic.Uint64
-	closed  chan struct{} // when Close is through
+	closed  chan struct{} // closed when Close has finished
 
-	peers atomic.Pointer[map[record.MemberID]*peer] // replaced under mu, never changed
+	peers atomic.Pointer[map[record.MemberID]*peer] // copied on write, under mu
 
 	mu      sync.Mutex
-	leaving map[record.MemberID]*peer // forgotten, but not quiet yet
+	leaving map[record.MemberID]*peer // forgotten peers whose goroutines still run
 	closing bool
 	wg      sync.WaitGroup
 }
 
-// Over opens a link on a carrier. The carrier is the link's from now on, and closed if Over fails.
+// Over opens a link on a carrier. The link takes ownership of the carrier, and closes it if Over fails.
 func Over(o Options, c Carrier) (Link, error) {
 	if err := o.Validate(); err != nil {
 		c.Close()
@@ -40,7 +40,7 @@ func Over(o Options, c Carrier) (Link, error) {
 	h := &hub{o: o.withDefaults(), carrier: c, closed: make(chan struct{}), leaving: map[record.MemberID]*peer{}}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.peers.Store(&map[record.MemberID]*peer{})
-	// Later than any session of an earlier process, so that it overtakes what is left of that one.
+	// Higher than any session of an earlier process, so that it replaces that process's leftover connections.
 	h.session.Store(uint64(h.o.Now().UnixNano()))
 	c.Serve(Inbound{h})
 	return h, nil
@@ -80,7 +80,7 @@ func (h *hub) Forget(id record.MemberID) {
 	p.cancel()
 }
 
-// left is called by a peer that is quiet.
+// left is called by a peer whose goroutines have exited.
 func (h *hub) left(p *peer) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -138,7 +138,7 @@ func (h *hub) post(to record.MemberID, letter []byte, owed bool, l Lane) error {
 	it := letterOf(letter)
 	it.owed = owed
 	if it.size > h.o.MaxMessageBytes {
-		return fault.New(fault.RecordTooLarge, "a letter to member %d has %d bytes, at most %d are sent", to, len(letter),
+		return fault.New(fault.RecordTooLarge, "a message to member %d has %d bytes, at most %d are sent", to, len(letter),
 			h.o.MaxMessageBytes)
 	}
 	switch ok, why := p.lanes[l].put(it); {

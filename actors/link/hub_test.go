@@ -31,8 +31,8 @@ func (silent) Done() <-chan struct{}            { return nil }
 func (silent) Err() error                       { return nil }
 func (silent) Close()                           {}
 
-// Goal: the side that dials refuses too: an answer from the wrong place gets no message. Method: one mistake at a time in
-// a greeting that is right otherwise.
+// Goal: the side that dials rejects too: a response from the wrong place gets no message. Method: one mistake at a time in a
+// greeting that is right otherwise.
 func TestWrongAnswers(t *testing.T) {
 	for why, spoil := range map[string]func(*Greeting){
 		"":                     func(*Greeting) {},

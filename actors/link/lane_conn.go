@@ -14,23 +14,23 @@ import (
 
 // Sizes of a framed lane, in bytes.
 const (
-	// laneWindow bounds what was sent and not handed on: no batch begins beyond it. TCP's own buffers grow to many times as
-	// much, and what waits there can neither be dropped nor overtaken.
+	// laneWindow limits the bytes sent and not yet delivered: no batch starts above it. TCP's buffers grow many times larger, and
+	// data queued there can be neither dropped nor superseded.
 	laneWindow = 2 << 20
-	// takenAfter is how much a receiver hands on before it says so.
+	// takenAfter is how many bytes a receiver delivers before it acknowledges them.
 	takenAfter = laneWindow / 2
 
-	recordBytes = 16 << 10                   // the most that a record of TLS holds
+	recordBytes = 16 << 10                   // the maximum payload of a TLS record
 	corkBytes   = DefaultBatchBytes + 64<<10 // a full batch with the overhead of TLS
 
 	socketBuffer = 256 << 10 // below TLS
-	smallBuffer  = 2 << 10   // above TLS, which has the record in memory anyway; and wherever no batches come
+	smallBuffer  = 2 << 10   // above TLS, which buffers the record anyway; also for directions without batches
 	smallDirect  = 512
 	plainBuffer  = 64 << 10 // without TLS, where a copy is cheaper than a system call up to plainDirect
 	plainDirect  = 32 << 10
 )
 
-// laneConn is one end of a lane that is a TCP connection of its own.
+// laneConn is one end of a lane that has its own TCP connection.
 type laneConn struct {
 	socket *socket
 	tls    net.Conn // above socket; nil without a secret
@@ -39,7 +39,7 @@ type laneConn struct {
 	writing sync.Mutex
 	header  [frameHeaderBytes]byte
 	pieces  [][]byte
-	vector  net.Buffers // pieces, as writev uses them up
+	vector  net.Buffers // the pieces, which writev consumes
 }
 
 func newLaneConn(s *socket, tls net.Conn) *laneConn {
@@ -56,7 +56,7 @@ func (c *laneConn) top() net.Conn {
 	return c.socket
 }
 
-// expectBatches makes the buffers for large reads, which only a peer that has greeted gets.
+// expectBatches allocates the large read buffers, which a peer gets only after a valid greeting.
 func (c *laneConn) expectBatches() {
 	if c.tls != nil {
 		c.socket.buffer = make([]byte, socketBuffer)
@@ -65,15 +65,15 @@ func (c *laneConn) expectBatches() {
 	}
 }
 
-// close never blocks, and may be called again.
+// close never blocks, and is idempotent.
 func (c *laneConn) close() {
-	_ = c.socket.Close() // first: TLS would wait for room for its last alert
+	_ = c.socket.Close() // first, because TLS would block on sending its close alert
 	if c.tls != nil {
-		_ = c.tls.Close() // Secrets forget the connection
+		_ = c.tls.Close() // removes the connection from Secrets
 	}
 }
 
-// write sends a frame that is no batch.
+// write sends a frame that is not a batch.
 func (c *laneConn) write(kind frameKind, payload []byte) error {
 	b := append(appendFrameHeader(make([]byte, 0, frameHeaderBytes+len(payload)), kind, len(payload)), payload...)
 	c.writing.Lock()
@@ -103,7 +103,7 @@ func (c *laneConn) readGreeting() (*Greeting, error) {
 	return g, nil
 }
 
-// keepAlive tells the other side again and again that this one is there, until ctx ends or a write fails.
+// keepAlive sends keep-alive frames until ctx ends or a write fails.
 func (c *laneConn) keepAlive(ctx context.Context, every time.Duration) error {
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
@@ -141,7 +141,7 @@ func (c *laneConn) writeBatch(batch mem.BufferSlice, size int) error {
 	return err
 }
 
-// sendBuffers are what a batch needs on its way through TLS. Lanes share them, since most are idle.
+// sendBuffers holds the buffers for sending a batch over TLS. They are pooled, because most lanes are idle.
 type sendBuffers struct {
 	record [recordBytes]byte
 	cork   [corkBytes]byte
@@ -149,7 +149,7 @@ type sendBuffers struct {
 
 var sendPool = sync.Pool{New: func() any { return new(sendBuffers) }}
 
-// writeRecords sends the pieces as full records of TLS, in one system call.
+// writeRecords sends the pieces as full TLS records, in one system call.
 func (c *laneConn) writeRecords() error {
 	buffers := sendPool.Get().(*sendBuffers)
 	defer sendPool.Put(buffers)
@@ -161,7 +161,7 @@ func (c *laneConn) writeRecords() error {
 	return err
 }
 
-// encrypt hands the pieces to TLS. Only a record that is made of several pieces is copied together first.
+// encrypt writes the pieces to TLS. Only a record that spans several pieces is copied first.
 func (c *laneConn) encrypt(record []byte) (err error) {
 	for _, p := range c.pieces {
 		for len(p) > 0 && err == nil {

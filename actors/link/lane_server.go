@@ -16,13 +16,13 @@ import (
 
 var errNoGreeting = errors.New("a lane begins without a greeting")
 
-// lanes serves what other members send.
+// lanes is the gRPC service for inbound lanes.
 type lanes struct {
 	peerv1.UnimplementedLinkServer
 	t *transport
 }
 
-// Carry takes one lane.
+// Carry serves one lane.
 func (s *lanes) Carry(stream rpc.BidiStreamingServer[peerv1.Batch, Greeting]) error {
 	first, err := stream.Recv()
 	if err != nil {
@@ -33,14 +33,14 @@ func (s *lanes) Carry(stream rpc.BidiStreamingServer[peerv1.Batch, Greeting]) er
 		s.t.in.Refused(from, errNoGreeting)
 		return status.Error(codes.InvalidArgument, errNoGreeting.Error())
 	}
-	if both := min(first.Greeting.Framing, s.t.framing); both > 0 { // the member is judged on the lanes that it dials next
+	if both := min(first.Greeting.Framing, s.t.framing); both > 0 { // the node is validated on the framed lanes that it dials next
 		return stream.Send(&Greeting{Framing: both, ClockUs: s.t.o.Now().UnixMicro()})
 	}
 	v, mine, err := s.t.in.Greet(first.Greeting, from)
 	if err != nil {
 		code := codes.FailedPrecondition
 		if errors.As(err, new(notAdmitted)) {
-			code = codes.PermissionDenied // and nothing else has this code
+			code = codes.PermissionDenied // no other error uses this code
 		}
 		return status.Error(code, err.Error())
 	}
@@ -48,7 +48,7 @@ func (s *lanes) Carry(stream rpc.BidiStreamingServer[peerv1.Batch, Greeting]) er
 		v.End(fmt.Errorf("greet: %w", err))
 		return err
 	}
-	// Only the return of this function ends a wait for the next batch.
+	// Only returning from this function interrupts a pending receive.
 	ended := make(chan error, 1)
 	s.t.serving.Go(func() { ended <- takeAll(stream, v) })
 	select {
@@ -63,7 +63,7 @@ func (s *lanes) Carry(stream rpc.BidiStreamingServer[peerv1.Batch, Greeting]) er
 	return status.Error(codes.Aborted, err.Error())
 }
 
-// callerOf is the address of who calls.
+// callerOf returns the remote address.
 func callerOf(ctx context.Context) string {
 	if p, ok := grpcpeer.FromContext(ctx); ok {
 		return p.Addr.String()
@@ -71,7 +71,7 @@ func callerOf(ctx context.Context) string {
 	return "unknown"
 }
 
-// takeAll hands on the batches of a lane until it ends.
+// takeAll delivers the batches of a lane until it ends.
 func takeAll(stream rpc.ServerStream, v *Visit) error {
 	for {
 		var p parcel

@@ -8,42 +8,41 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Link reaches the other members. Safe for concurrent use; none of its methods but Close blocks.
+// Link connects this node to the others. Safe for concurrent use; only Close blocks.
 type Link interface {
-	// Connect makes a member a peer: it is dialled until Forget, and may dial this one. Again for a peer: nothing
-	// happens.
+	// Connect makes a node a peer: it is dialled until Forget, and may dial this node. It is idempotent.
 	Connect(id record.MemberID)
-	// Forget ends what leads to and from a peer and refuses it from now on. Options.Gone hears of it soon.
+	// Forget closes the connections to and from a peer, and rejects it from now on. Options.Gone is called soon afterwards.
 	Forget(id record.MemberID)
-	// Send gives a message of raft to a member that has the replica m.To. bulk says that the message may wait for more
-	// urgent ones: appends to a learner, entries from the disk. m itself is not kept; the data of its entries is, and
-	// must never change. What cannot be sent is dropped, and Options.Lost hears of it, maybe before Send returns.
+	// Send sends a raft message to the node that has the replica m.To. bulk marks a message that is not urgent: appends to a
+	// learner, or entries read from disk. m is not retained, but the data of its entries is, and must never change. A message
+	// that cannot be sent is dropped and reported to Options.Lost, possibly before Send returns.
 	Send(to record.MemberID, m *raftpb.Message, bulk bool)
-	// Post sends a letter, which is the link's from now on. Nil means that it is on its way: it arrives, or
-	// Options.Gone is called, maybe before Post returns. owed says that the member waits for it: it is taken whatever
-	// else waits, so it has to be small. Errors: fault.Unreachable when the member is not connected both ways,
-	// fault.ThrottlingQuotaExceeded when too much waits for it, fault.RecordTooLarge.
+	// Post sends a remote message and takes ownership of it. After nil, either the message arrives or Options.Gone is called,
+	// possibly before Post returns. owed marks a message that the node is waiting for: it bypasses the queue limit, so it must be
+	// small. Errors: fault.Unreachable if the node is not connected in both directions, fault.ThrottlingQuotaExceeded if its
+	// queue is full, fault.RecordTooLarge.
 	Post(to record.MemberID, letter []byte, owed bool) error
-	// PostBulk is Post for a letter that is large and may wait: it goes by the bulk lane, and no order holds between it
-	// and those of Post.
+	// PostBulk is Post for a large message that is not urgent. It uses the bulk lane, and is not ordered with the messages of
+	// Post.
 	PostBulk(to record.MemberID, letter []byte) error
-	// Close ends everything and returns when it is quiet. It may be called again. It must not be called by a function
-	// of Options.
+	// Close closes all connections and waits for the link's goroutines. It is idempotent, and must not be called from a callback
+	// in Options.
 	Close()
 }
 
-// Lane is one of the streams between two members.
+// Lane is one of the streams between two nodes.
 type Lane uint8
 
 // The lanes.
 const (
-	// Control has what is small and urgent: votes, heartbeats, answers, most letters.
+	// Control carries small, urgent messages: votes, heartbeats, responses, and most remote messages.
 	Control Lane = iota
-	// Log has the appends to voters.
+	// Log carries the appends to voters.
 	Log
-	// Bulk has what may take long: snapshots, appends to learners, old entries, large letters.
+	// Bulk carries large transfers: snapshots, appends to learners, old entries, and large remote messages.
 	Bulk
-	// Lanes is their number.
+	// Lanes is the number of lanes.
 	Lanes = 3
 )
 
@@ -55,7 +54,7 @@ func (l Lane) String() string {
 	return [Lanes]string{"control", "log", "bulk"}[l]
 }
 
-// laneOf says where a message of raft goes.
+// laneOf returns the lane of a raft message.
 func laneOf(m *raftpb.Message, bulk bool) Lane {
 	switch {
 	case m.Type == raftpb.MsgSnap, bulk && m.Type == raftpb.MsgApp:
@@ -66,47 +65,44 @@ func laneOf(m *raftpb.Message, bulk bool) Lane {
 	return Control
 }
 
-// Arrival is a message of raft from another member, for the replica Message.To. The data of each entry is a buffer of
-// its own, which is the receiver's.
+// Arrival is a raft message from another node, for the replica Message.To. Each entry's data is a separate buffer, which the
+// receiver owns.
 type Arrival struct {
 	From    record.MemberID
 	Message raftpb.Message
 	claim   claim
 }
 
-// Done gives back the room that the message takes in the window of its lane. It must be called once the receiver does
-// not count the message as waiting any more, also when it is thrown away: a lane whose window is full stands still. An
-// actor that is asked instead of told gives an exact moment for it: the answer, or the refusal. It may be called again
-// and by any goroutine.
+// Done releases the message's share of its lane's receive window. It must be called once the message is no longer queued at the
+// receiver, also if it is discarded: a lane with a full window stalls. With Ask, the response or the error marks that moment
+// exactly. Done is idempotent and may be called on any goroutine.
 func (a Arrival) Done() { a.claim.release() }
 
-// Place is the room of an Arrival in its window, without the message.
+// Place is an Arrival's reservation in the receive window, without the message.
 type Place struct{ claim claim }
 
-// Place returns what has to be kept for Done.
+// Place returns the part of the Arrival that Done needs.
 func (a Arrival) Place() Place { return Place{a.claim} }
 
 // Done is Arrival.Done.
 func (p Place) Done() { p.claim.release() }
 
-// Holds reports whether the message was given room in a window. If not, as on the control lane, Done does nothing and need
-// not be called.
+// Holds reports whether the message has a reservation in a window. If not, as on the control lane, Done is a no-op.
 func (a Arrival) Holds() bool { return a.claim.held != nil }
 
-// Lost names a message of raft that was not sent. Raft wants to hear of a lost append (ReportUnreachable) and of a lost
-// snapshot (ReportSnapshot). What was on its way when a connection broke may be lost too: only Options.Gone tells of
-// that.
+// Lost identifies a raft message that was not sent. Raft needs to know of a lost append (ReportUnreachable) and a lost snapshot
+// (ReportSnapshot). Messages in flight when a connection broke may be lost too; only Options.Gone indicates that.
 type Lost struct {
-	Member   record.MemberID  // that it was for
-	From, To record.ReplicaID // its sender, who is here, and its receiver
+	Member   record.MemberID  // the destination
+	From, To record.ReplicaID // the local sender, and the receiver
 	Type     raftpb.MessageType
 	Why      Drop
 }
 
-// Append reports whether it has entries of the log, or asks for an answer to some.
+// Append reports whether the message was a log append, possibly without entries.
 func (l Lost) Append() bool { return l.Type == raftpb.MsgApp }
 
-// LogStart reports whether it is what a replica begins with.
+// LogStart reports whether the message was a snapshot, from which a replica starts.
 func (l Lost) LogStart() bool { return l.Type == raftpb.MsgSnap }
 
 // Drop says why a message was lost.
@@ -114,13 +110,13 @@ type Drop uint8
 
 // The reasons of drops.
 const (
-	// DropAbsent: the member is not connected, or no peer.
+	// DropAbsent: the node is not connected, or is not a peer.
 	DropAbsent Drop = iota
-	// DropFull: too many bytes wait for the member.
+	// DropFull: the node's queue is full.
 	DropFull
-	// DropBroken: the connection broke while the message waited or was sent.
+	// DropBroken: the connection broke while the message was queued or being sent.
 	DropBroken
-	// DropTooLarge: the message is larger than any member would take.
+	// DropTooLarge: the message is larger than any node would accept.
 	DropTooLarge
 )
 
@@ -132,11 +128,11 @@ func (d Drop) String() string {
 	return [...]string{"absent", "full", "broken", "too large"}[d]
 }
 
-// Peer is what a member said of itself when it connected.
+// Peer is what a node reported about itself in its greeting.
 type Peer struct {
 	Member   record.MemberID
-	Start    uint64 // how often it has been started
-	Life     uint64 // which life of its data this is
+	Start    uint64 // how many times the node has started
+	Life     uint64 // the incarnation of its data directory
 	Versions Versions
-	Skew     time.Duration // its wall clock less ours, as far as the way there allows to tell
+	Skew     time.Duration // its wall clock minus ours, within the uncertainty of the network delay
 }

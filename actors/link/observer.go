@@ -2,18 +2,18 @@ package link
 
 import "github.com/millstream-io/millstream/proto/record"
 
-// Observer hears what a link does. Any of its functions may be nil. They run on many goroutines, often, and must not
+// Observer receives a link's metrics. Any of its functions may be nil. They are called often, on many goroutines, and must not
 // block.
 type Observer struct {
-	// Sent hears of a batch that went to a member: how many messages and how many bytes.
+	// Sent counts a batch sent to a node.
 	Sent func(to record.MemberID, l Lane, messages, bytes int)
-	// Received hears of a batch that came in.
+	// Received counts a received batch.
 	Received func(from record.MemberID, l Lane, messages, bytes int)
-	// Dropped hears of a message that was not sent.
+	// Dropped counts a message that was not sent.
 	Dropped func(to record.MemberID, l Lane, why Drop)
-	// Stalled hears that a lane waits because the messages before were not Done.
+	// Stalled counts a lane that waits because earlier messages are not Done.
 	Stalled func(from record.MemberID, l Lane)
-	// Dialled hears of each try to reach a member; err is nil when it was reached.
+	// Dialled counts each attempt to reach a node; err is nil on success.
 	Dialled func(to record.MemberID, err error)
 }
 

@@ -24,89 +24,89 @@ const (
 	DefaultMaxPause        = 5 * time.Second
 )
 
-// MinSecretBytes is the least length of a cluster secret. Whoever reaches a member's port can try to guess the secret at
-// home, so it should be made by a machine: 32 random hexadecimal digits, for example.
+// MinSecretBytes is the minimum length of a cluster secret. Anyone who can reach a node's port can attack the secret offline, so
+// it should be random: 32 hexadecimal digits, for example.
 const MinSecretBytes = 16
 
-// Versions says what a build can work with: both sides of a link need one version in common.
+// Versions is the range that a build supports. Both sides of a link need one version in common.
 type Versions struct {
-	Build          string // for people
-	Oldest, Newest uint32 // of what members store and send
+	Build          string // for messages to operators
+	Oldest, Newest uint32 // of the formats that nodes store and send
 }
 
 // Options configure a link. Cluster, Member, Listener, Addresses and Receive have to be set.
 type Options struct {
-	// Cluster and Member say who this is; Start is how often the member has been started, and Life which life of its
-	// data this is.
+	// Cluster and Member identify this node. Start counts its starts, and Life is the incarnation of its data directory.
 	Cluster  string
 	Member   record.MemberID
 	Start    uint64
 	Life     uint64
 	Versions Versions
-	// Secret is what all members of the cluster know. With one, links speak TLS 1.3; without, they stay on the loopback
-	// interface. Every member has it, or none.
+	// Secret is shared by all nodes of the cluster. With a secret, links use TLS 1.3; without one, they are limited to the
+	// loopback interface. Either all nodes have it, or none.
 	Secret []byte
-	// Secrets stand in the place of Secret where it may change. Only Open looks at them.
+	// Secrets replaces Secret where the secret can be rotated. Only Open uses it.
 	Secrets *Secrets
-	// Listener takes the connections of other members. The link closes it.
+	// Listener accepts the connections of other nodes. The link closes it.
 	Listener net.Listener
-	// Addresses finds where a member listens: "host:port", the best first. It is asked before each dial, and names are
-	// looked up each time. It may block until ctx ends.
+	// Addresses returns a node's "host:port" addresses, the preferred one first. It is called before each dial, and names are
+	// resolved each time. It may block until ctx ends.
 	Addresses func(ctx context.Context, id record.MemberID) ([]string, error)
 
-	// Urgent is a replica whose messages all take the control lane, so that they never wait behind the appends of others. May be 0.
+	// Urgent is a replica whose messages all use the control lane, so that they never queue behind other replicas' appends. May
+	// be 0.
 	Urgent record.ReplicaID
 
-	// Receive takes the messages of raft, on one goroutine for each peer and lane. It must not block. See Arrival.Done.
+	// Receive handles raft messages, on one goroutine per peer and lane. It must not block. See Arrival.Done.
 	Receive func(Arrival)
-	// Letter takes what others Post, in the order in which it was sent. The bytes are its own. It must not block. An
-	// error says that the letter cannot be read, and costs the connection. Nil: letters are thrown away.
+	// Letter handles remote messages in the order of their Post, and owns the bytes. It must not block. An error means that the
+	// message is malformed, and closes the connection. Nil discards the messages.
 	Letter func(from record.MemberID, letter []byte) error
-	// Lost hears of messages of raft that were dropped, on any goroutine. It must not block nor call the link. May be
-	// nil.
+	// Lost is called for each dropped raft message, on any goroutine. It must not block or call the link. May be nil.
 	Lost func(Lost)
-	// Admit says why a member that greets must not be heard; nil when it may be. Both sides ask theirs, each time before a
-	// connection counts, and maybe for each of its lanes. It must not block. Nil admits all.
+	// Admit returns why a node must be rejected, or nil. Both sides call their own Admit before each connection is used, possibly
+	// once per lane. It must not block. Nil admits all nodes.
 	Admit func(Peer) error
-	// Refused hears that another member does not admit this one, and why, after each try. It must not block. May be nil.
+	// Refused is called after each dial that another node did not admit, with the reason. It must not block. May be nil.
 	Refused func(by record.MemberID, why error)
-	// Down hears that nothing listens where a member did, after each try: its process is gone. It must not block. May be nil.
+	// Down is called after each dial that found no listener, which means that the node's process is gone. It must not block. May
+	// be nil.
 	Down func(id record.MemberID)
-	// Contact answers those who belong to no cluster yet, on the same port and with the same secret. Only Open serves it.
+	// Contact serves nodes that have not joined a cluster yet, on the same port and with the same secret. Only Open serves it.
 	// May be nil.
 	Contact peerv1.ContactServer
-	// Came hears that a member is connected both ways, Gone that it is no more, and why; by turns for each member. They
-	// must not block. Either may be nil.
+	// Came is called when a node is connected in both directions, and Gone, with the reason, when it no longer is. They alternate
+	// for each node, and must not block. Either may be nil.
 	Came func(Peer)
 	Gone func(id record.MemberID, why error)
 
-	// ControlBytes, LogBytes and BulkBytes bound what waits for one member on a lane. A message that is larger than that
-	// is taken when nothing else waits.
+	// ControlBytes, LogBytes and BulkBytes limit the send queue of a lane to one node. A larger message is accepted when the
+	// queue is empty.
 	ControlBytes int
 	LogBytes     int
 	BulkBytes    int
-	// WindowBytes bounds what of one member's log and bulk lane has been received and is not Done, for each of the two.
-	// 0 means LogBytes.
+	// WindowBytes is the receive window of a node's log lane, and of its bulk lane: the bytes received and not yet Done. 0 means
+	// LogBytes.
 	WindowBytes int
-	// BatchBytes is what is sent at a time, or one message where that is larger.
+	// BatchBytes limits the size of a batch. A larger message is sent alone.
 	BatchBytes int
-	// MaxMessageBytes is the largest message that is sent or taken.
+	// MaxMessageBytes is the largest message that is sent or accepted.
 	MaxMessageBytes int
-	// DialTimeout is how long a connection may take to be made. The pause before the next try grows from MinPause to
-	// MaxPause, and varies by half.
+	// DialTimeout limits one connection attempt. The backoff before the next grows from MinPause to MaxPause, with a jitter of
+	// plus or minus a half.
 	DialTimeout time.Duration
 	MinPause    time.Duration
 	MaxPause    time.Duration
 
-	// Logger takes changes of peers and refusals; nil drops them.
+	// Logger receives peer changes and rejections; nil discards them.
 	Logger *slog.Logger
-	// Now is the wall clock that greetings tell; nil means time.Now.
+	// Now is the wall clock sent in greetings; nil means time.Now.
 	Now func() time.Time
-	// Observer counts.
+	// Observer receives metrics.
 	Observer Observer
 }
 
-// Validate names everything that is wrong.
+// Validate reports all invalid options.
 func (o Options) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -131,7 +131,7 @@ func (o Options) Validate() error {
 	return errors.Join(errs...)
 }
 
-// secured reports whether links speak TLS.
+// secured reports whether links use TLS.
 func (o Options) secured() bool { return len(o.Secret) > 0 || o.Secrets != nil }
 
 func (o Options) withDefaults() Options {
@@ -181,7 +181,7 @@ func orDefault[T int | time.Duration](v, def T) T {
 	return v
 }
 
-// limit is what may wait for one member on a lane.
+// limit is the size of a lane's send queue to one node.
 func (o *Options) limit(l Lane) int {
 	return [Lanes]int{o.ControlBytes, o.LogBytes, o.BulkBytes}[l]
 }

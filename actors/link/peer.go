@@ -14,17 +14,17 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// peer is another member: the connection to it, and what it sends.
+// peer is another node, with the connections to and from it.
 //
-//	run: dial → greet → carry until it breaks → pause → dial …
+//	run: dial → greet → carry until it breaks → backoff → dial …
 type peer struct {
 	h      *hub
 	id     record.MemberID
 	ctx    context.Context // ends when the peer is forgotten or the link closes
 	cancel context.CancelFunc
-	before <-chan struct{} // closed when the last life of this peer is quiet; nil: there was none
+	before <-chan struct{} // closed when the previous peer of this id has stopped; nil: there was none
 	quiet  chan struct{}
-	heard  chan struct{} // rings when the member has made a connection: it can be reached now
+	heard  chan struct{} // signalled when the node has dialled this one, so it is reachable now
 
 	lanes   [Lanes]*queue
 	windows [Lanes]*window // nil for control
@@ -33,10 +33,10 @@ type peer struct {
 	up atomic.Bool // connected both ways
 
 	mu  sync.Mutex
-	out *Peer    // who answered on our connection; nil while there is none
-	in  *session // the member's own connection
+	out *Peer    // the greeting on the outbound connection; nil while there is none
+	in  *session // the inbound connection
 
-	telling sync.Mutex // keeps Came and Gone in turn
+	telling sync.Mutex // keeps Came and Gone alternating
 	toldOut *Peer
 	toldIn  *session
 }
@@ -51,7 +51,7 @@ func newPeer(h *hub, id record.MemberID) *peer {
 	return p
 }
 
-// run keeps a connection to the member until the peer is forgotten.
+// run keeps a connection to the node until the peer is forgotten.
 func (p *peer) run() {
 	defer p.h.left(p)
 	defer close(p.quiet)
@@ -113,7 +113,7 @@ func (p *peer) dial() (Conn, *Peer, error) {
 	return conn, &theirs, nil
 }
 
-// carry sends what waits until the connection ends. What is left then is lost.
+// carry sends queued messages until the connection ends. The remaining ones are lost.
 func (p *peer) carry(conn Conn, theirs *Peer) {
 	var pumps sync.WaitGroup
 	for l := range Lanes {
@@ -137,11 +137,12 @@ func (p *peer) carry(conn Conn, theirs *Peer) {
 	pumps.Wait()
 }
 
-// gatherBelow is the size below which a batch lets the goroutines that are ready run first, and takes what they send along. The
-// scheduler runs a pump right after whoever woke it, so each message would have a system call of its own. Nothing waits for a timer.
+// gatherBelow is the batch size below which the sender yields once, to include what runnable goroutines are about to send. Go's
+// scheduler runs the pump right after the goroutine that woke it, so each message would otherwise cost a system call. No timer is
+// involved.
 const gatherBelow = 64 << 10
 
-// pump sends what waits for a lane, all of it at a time.
+// pump sends the queued messages of a lane in batches.
 func (p *peer) pump(conn Conn, l Lane) {
 	q := p.lanes[l]
 	var items []item
@@ -184,7 +185,7 @@ func (p *peer) pump(conn Conn, l Lane) {
 	}
 }
 
-// lose tells of messages whose connection broke. Letters are told by Gone.
+// lose reports raft messages whose connection broke. Gone covers the remote actor messages.
 func (p *peer) lose(l Lane, items []item) {
 	for i := range items {
 		if it := &items[i]; !it.letter {
@@ -193,8 +194,8 @@ func (p *peer) lose(l Lane, items []item) {
 	}
 }
 
-// rest waits before the next dial: twice as long each time, and never as long as the others. A member that connects by
-// itself can be reached at once.
+// rest waits before the next dial, with exponential backoff and jitter. An inbound connection from the node ends the wait,
+// because the node is reachable then.
 func (p *peer) rest(tries int) {
 	pause := backoff.Policy{Min: p.h.o.MinPause, Max: p.h.o.MaxPause}.Delay(tries)
 	timer := time.NewTimer(pause/2 + rand.N(pause))
@@ -206,7 +207,7 @@ func (p *peer) rest(tries int) {
 	}
 }
 
-// setOut notes that the member has answered on our connection, or that there is none.
+// setOut records the greeting on the outbound connection, or that there is no such connection.
 func (p *peer) setOut(out *Peer, why error) {
 	p.mu.Lock()
 	p.out = out
@@ -215,8 +216,8 @@ func (p *peer) setOut(out *Peer, why error) {
 	p.settle(why)
 }
 
-// settle tells what has changed. Whoever changes something calls it afterwards, so the last call sees all. A connection
-// that was replaced is told as lost: what was on its way there may be.
+// settle calls Came or Gone for what has changed. Every change is followed by a call, so the last call sees the final state. A
+// replaced connection is reported as Gone, because its messages in flight may be lost.
 func (p *peer) settle(why error) {
 	p.telling.Lock()
 	defer p.telling.Unlock()

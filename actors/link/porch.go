@@ -20,36 +20,38 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// maxPlainBytes is the largest message that is not a batch: greetings, and what Contact says.
+// maxPlainBytes is the largest message that is not a batch: greetings, and the messages of Contact.
 const maxPlainBytes = 64 << 10
 
-// maxQuestions is how many questions one visitor may ask at a time.
+// maxQuestions limits the concurrent requests of one connection.
 const maxQuestions = 4
 
-// ErrSilent is wrapped by errors of Ask where nobody has answered.
+// ErrSilent is wrapped by errors of Ask when no response came.
 var ErrSilent = errors.New("does not answer")
 
 var errNoMember = errors.New("does not speak as members do: name the address of its link, not one for clients")
 
 // PorchOptions configure a Porch. Listener and Contact have to be set.
 type PorchOptions struct {
-	// Listener is that of the link to come. It has to know deadlines, as those of package net do.
+	// Listener is the listener of the future link. It must support deadlines, as those of package net do.
 	Listener net.Listener
 	Secret   []byte   // as in Options
 	Secrets  *Secrets // as in Options
-	// Contact answers. Each question ends with its context at the latest.
+	// Contact handles the requests. Each must return when its context ends.
 	Contact peerv1.ContactServer
-	Logger  *slog.Logger // takes refusals; nil drops them
+	Logger  *slog.Logger // receives rejections; nil discards them
 }
 
-// Porch is the port of a link while the member belongs to no cluster: it only serves Contact, and asks that of others.
+// Porch is the bootstrap endpoint on a link's port, used until the node has joined a cluster. It only serves Contact, and calls
+// Contact on other nodes.
 type Porch struct {
 	t    *transport
 	said said
 	lent *lent
 }
 
-// OpenPorch opens a porch. The listener stays the caller's. Beyond the loopback interface a secret is required.
+// OpenPorch opens a bootstrap endpoint. The caller keeps ownership of the listener. A secret is required except on the loopback
+// interface.
 func OpenPorch(o PorchOptions) (*Porch, error) {
 	t := &transport{o: Options{
 		Cluster: "none", Member: 1, Listener: o.Listener, Secret: o.Secret, Secrets: o.Secrets, Logger: o.Logger, Contact: o.Contact,
@@ -72,22 +74,22 @@ func OpenPorch(o PorchOptions) (*Porch, error) {
 	peerv1.RegisterContactServer(t.server, o.Contact)
 	t.serving.Go(func() {
 		if err := t.server.Serve(newEntrance(p.lent, t.refusals)); err != nil && !errors.Is(err, rpc.ErrServerStopped) {
-			t.o.Logger.Error("link takes no connections any more", "err", err)
+			t.o.Logger.Error("link no longer accepts connections", "err", err)
 		}
 	})
 	return p, nil
 }
 
-// Close ends what goes on and returns when it is quiet. The listener is as it was: Open can go on with it, and who
-// calls meanwhile waits.
+// Close ends all requests and waits for them. The listener stays open, so Open can take it over; connections in between wait in
+// its backlog.
 func (p *Porch) Close() error {
 	p.t.server.Stop()
 	p.t.serving.Wait()
 	return p.lent.giveBack()
 }
 
-// Ask has a question put to whoever listens at an address. It blocks until ctx ends at the latest. Its error completes
-// a sentence that begins with the address, and wraps ErrSilent where nobody has answered.
+// Ask sends a request to an address, and blocks at most until ctx ends. Its error completes a sentence that begins with the
+// address, and wraps ErrSilent if no response came.
 func (p *Porch) Ask(ctx context.Context, address string, question func(context.Context, peerv1.ContactClient) error) error {
 	var unreached atomic.Pointer[error]
 	client, err := p.t.client(address, func(ctx context.Context) (net.Conn, error) {
@@ -108,7 +110,7 @@ func (p *Porch) Ask(ctx context.Context, address string, question func(context.C
 	return blame(err, unreached.Load())
 }
 
-// blame says what came of a question, as what follows an address.
+// blame words the error of a request so that it can follow an address.
 func blame(err error, unreached *error) error {
 	var unknown *net.DNSError
 	why := plain(err)
@@ -125,14 +127,14 @@ func blame(err error, unreached *error) error {
 	return fmt.Errorf("refuses: %w", why)
 }
 
-// answer has Contact answer a question, and notes whom it refuses.
+// answer passes a request to Contact, and logs rejections.
 func (t *transport) answer(ctx context.Context, question any, _ *rpc.UnaryServerInfo, handle rpc.UnaryHandler) (
 	answer any, err error,
 ) {
 	defer func() {
 		if r := recover(); r != nil {
 			t.o.Logger.Error("contact panicked", "err", fmt.Sprint(r), "stack", string(debug.Stack()))
-			err = status.Error(codes.Internal, "the question could not be handled")
+			err = status.Error(codes.Internal, "the request could not be handled")
 		}
 	}()
 	answer, err = handle(ctx, question)
@@ -143,7 +145,7 @@ func (t *transport) answer(ctx context.Context, question any, _ *rpc.UnaryServer
 	return nil, status.Error(codes.FailedPrecondition, err.Error())
 }
 
-// lent is a listener that somebody else goes on with.
+// lent is a borrowed listener, which its owner continues to use.
 type lent struct {
 	net.Listener
 	clock interface{ SetDeadline(time.Time) error }
@@ -167,7 +169,7 @@ func (l *lent) Accept() (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-// Close implements net.Listener: it only ends Accept.
+// Close implements net.Listener. It only interrupts Accept.
 func (l *lent) Close() error {
 	if l.over.Swap(true) {
 		return nil

@@ -93,8 +93,8 @@ func (p *porch) meet(ctx context.Context, address string, mine *peerv1.Introduct
 	return build, err
 }
 
-// Goal: a port answers first contacts before there is a link on it, and with the link too. Method: a porch whose
-// listener a link goes on with, with a secret and without.
+// Goal: a port serves bootstrap requests before it has a link, and with the link too. Method: a Porch whose listener a link takes
+// over, with a secret and without.
 func TestPorch(t *testing.T) {
 	for _, secret := range []string{"", "0123456789abcdef"} {
 		one, two := openPorch(t, secret, "one"), openPorch(t, secret, "two")
@@ -125,7 +125,7 @@ func TestPorch(t *testing.T) {
 	}
 }
 
-// Goal: who cannot be spoken to is told so in plain words, on both sides where there are two. Method: one mistake at a
+// Goal: a connection that cannot work is explained in plain words, on both sides where there are two. Method: one mistake at a
 // time.
 func TestPorchRefuses(t *testing.T) {
 	const right, wrong = "0123456789abcdef", "fedcba9876543210"
@@ -140,8 +140,8 @@ func TestPorchRefuses(t *testing.T) {
 		from, to *porch
 		address  string
 		build    string
-		says     string // to who asks
-		logs     string // of who is asked
+		says     string // at the client
+		logs     string // at the server
 	}{
 		{other, locked, "", "", "cannot be spoken to: the other side", "secret"},
 		{open, locked, "", "", "secret", "this member has a cluster secret"},
@@ -172,7 +172,7 @@ func TestPorchRefuses(t *testing.T) {
 	}
 }
 
-// closing is the address of somebody who closes connections as soon as they say something, as the door for Kafka does.
+// closing is the address of a server that closes connections as soon as they say something, as the gateway for Kafka does.
 func closing(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -6,35 +6,35 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// queue holds what waits for one lane to one member, within a limit in bytes.
+// queue is the send queue of one lane to one node, limited in bytes.
 type queue struct {
 	limit int
-	bell  chan struct{} // holds a value while something may wait
+	bell  chan struct{} // signalled when the queue may be non-empty
 
 	mu     sync.Mutex
 	open   bool // while there is a connection
 	items  []item
 	first  int // items[:first] were taken
-	bytes  int // of what waits and of what is being sent
-	before int // how many items were ever moved out of items, so that a place keeps its number
+	bytes  int // queued and being sent
+	before int // how many items were ever compacted away, so that an item's index stays valid
 	idle   map[pair]int
 }
 
-// pair is the two ends of one replica's messages to another.
+// pair is a sending and a receiving replica.
 type pair struct{ from, to record.ReplicaID }
 
 func newQueue(limit int) *queue {
 	return &queue{limit: limit, bell: make(chan struct{}, 1), idle: map[pair]int{}}
 }
 
-// begin lets messages in.
+// begin opens the queue.
 func (q *queue) begin() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.open = true
 }
 
-// put adds a message. A message that is larger than the limit waits alone.
+// put adds a message. A message above the limit is accepted only into an empty queue.
 func (q *queue) put(it item) (ok bool, why Drop) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -57,8 +57,7 @@ func (q *queue) put(it item) (ok bool, why Drop) {
 	return true, 0
 }
 
-// overtake drops an append without entries that still waits when another of the same pair comes: that one says all of
-// it, and more.
+// overtake drops a queued append without entries when a newer append of the same pair supersedes it.
 func (q *queue) overtake(it *item) {
 	if len(q.idle) == 0 || it.letter {
 		return
@@ -74,7 +73,7 @@ func (q *queue) overtake(it *item) {
 	*old = item{}
 }
 
-// take moves what waits to into, in order: at most most bytes, or one message. sent has to hear of them.
+// take moves queued messages to into, in order: at most most bytes, or one message. The caller must report them to sent.
 func (q *queue) take(most int, into []item) (items []item, bytes int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -86,7 +85,7 @@ func (q *queue) take(most int, into []item) (items []item, bytes int) {
 		if it.idle {
 			delete(q.idle, pair{it.from, it.to})
 		}
-		if it.head != nil { // else it was overtaken
+		if it.head != nil { // otherwise it was superseded
 			bytes += it.size
 			into = append(into, *it)
 		}
@@ -97,7 +96,7 @@ func (q *queue) take(most int, into []item) (items []item, bytes int) {
 	return into, bytes
 }
 
-// compact keeps the memory of the queue in proportion to what waits.
+// compact keeps the queue's memory proportional to its contents.
 func (q *queue) compact() {
 	if q.first == len(q.items) || q.first >= 64 && q.first*2 >= len(q.items) {
 		n := copy(q.items, q.items[q.first:])
@@ -108,14 +107,14 @@ func (q *queue) compact() {
 	}
 }
 
-// sent gives back the room of what was taken.
+// sent releases the space of messages that were taken.
 func (q *queue) sent(bytes int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.bytes -= bytes
 }
 
-// end lets nothing more in and returns what waits.
+// end closes the queue and returns its messages.
 func (q *queue) end() []item {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -133,7 +132,7 @@ func (q *queue) end() []item {
 	return left
 }
 
-// isOpen reports whether there is a connection, for a look before a message is encoded.
+// isOpen reports whether there is a connection, so that the caller can skip encoding.
 func (q *queue) isOpen() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

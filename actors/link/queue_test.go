@@ -22,8 +22,8 @@ func named(name byte, size int, idle bool) item {
 	return item{head: []byte{name}, size: size, idle: idle, kind: raftpb.MsgApp, from: 1, to: 2}
 }
 
-// Goal: a queue keeps the order and its limit, but for a large message that is alone and for what is owed. Method: one
-// queue through its life.
+// Goal: a queue keeps the order and its limit, but for a large message that is alone and for what is owed. Method: one queue
+// through its incarnation.
 func TestQueue(t *testing.T) {
 	q := newQueue(100)
 	put := func(it item, want Drop, taken bool) {

@@ -7,26 +7,26 @@ import (
 	"time"
 )
 
-// Refusals repeat with each dial of the other side: the same one is logged once in a while.
+// Rejections repeat with each dial of the other side, so identical log lines are rate-limited.
 const (
 	saidAgain = time.Minute
 	maxSaid   = 256
 )
 
-// ports of whoever dials are others each time.
+// ports matches the dialer's port, which differs on each attempt.
 var ports = regexp.MustCompile(`:\d+`)
 
-// usual is how long a member may take to be there, or to hear of another one, before that is worth a warning.
+// usual is how long a node may take to start, or to learn of another node, before a warning is logged.
 const usual = 3 * time.Second
 
-// said remembers what was logged, and since when there is something to log that may pass.
+// said rate-limits warnings. It remembers what was logged, and since when a transient condition has lasted.
 type said struct {
 	mu    sync.Mutex
 	lines map[string]time.Time
 	since map[string]time.Time
 }
 
-// unless warns of what passes by itself where all goes well, once it has lasted for longer than usual.
+// unless warns about a normally transient condition, once it has lasted longer than usual.
 func (s *said) unless(log *slog.Logger, message, who string, why error) {
 	key, now := message+"\x00"+ports.ReplaceAllString(who, ""), time.Now()
 	s.mu.Lock()
@@ -45,14 +45,14 @@ func (s *said) unless(log *slog.Logger, message, who string, why error) {
 	s.warn(log, message, who, why)
 }
 
-// passed says that what unless was told of is over.
+// passed records that a transient condition has ended.
 func (s *said) passed(message, who string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.since, message+"\x00"+ports.ReplaceAllString(who, ""))
 }
 
-// warn logs why something was refused, unless it did a moment ago.
+// warn logs a rejection, unless the same one was logged recently.
 func (s *said) warn(log *slog.Logger, message, who string, why error) {
 	key, now := ports.ReplaceAllString(message+"\x00"+who+"\x00"+why.Error(), ""), time.Now()
 	s.mu.Lock()

@@ -14,13 +14,13 @@ import (
 	"time"
 )
 
-// secretUse keeps the key apart from whatever else may be made of the secret.
+// secretUse separates this key from any other that is derived from the secret.
 const secretUse = "millstream link v1"
 
 var errOtherSecret = errors.New("the other side has another cluster secret")
 
-// key is what every member derives from a cluster secret. No certificate has to be made or renewed; the one here only carries
-// the key.
+// key is derived from a cluster secret by every node. No certificate has to be issued or renewed: the one here only carries the
+// key.
 type key struct {
 	cert   *tls.Certificate
 	public ed25519.PublicKey
@@ -44,15 +44,15 @@ func keyOf(secret []byte) (key, error) {
 	return key{&tls.Certificate{Certificate: [][]byte{cert}, PrivateKey: private}, public}, nil
 }
 
-// config makes TLS in which each end proves that it has the key of a secret that the other one knows.
+// config returns a mutual TLS configuration in which each side proves that it has the key of a secret that the other knows.
 func (s *Secrets) config() *tls.Config {
 	first := func() (*tls.Certificate, error) { return (*s.keys.Load())[0].cert, nil }
 	return &tls.Config{
 		GetCertificate:       func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return first() },
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return first() },
 		MinVersion:           tls.VersionTLS13,
-		// Names and authorities mean nothing here. What counts is checked below, and TLS has the other side sign with
-		// the key that it shows.
+		// Host names and CAs do not apply. The public key is verified below, and TLS makes the peer sign with the key that it
+		// presents.
 		InsecureSkipVerify:     true,
 		ClientAuth:             tls.RequireAnyClientCert,
 		SessionTicketsDisabled: true,
@@ -65,7 +65,7 @@ func (s *Secrets) config() *tls.Config {
 	}
 }
 
-// shownKey is the key of the other side, nil where it shows none as members do.
+// shownKey returns the peer's public key, or nil if it did not present one as nodes do.
 func shownKey(state tls.ConnectionState) ed25519.PublicKey {
 	if len(state.PeerCertificates) != 1 {
 		return nil

@@ -10,19 +10,19 @@ import (
 	"sync/atomic"
 )
 
-// MaxSecrets is how many cluster secrets a member may know at a time. Changing one takes two.
+// MaxSecrets is how many cluster secrets a node may have at a time. A rotation needs two.
 const MaxSecrets = 8
 
-// Secrets are the cluster secrets of a member, which may change while it runs. It proves itself with the first, and takes who
-// proves any. They are safe for concurrent use, and may serve a Porch and then a link.
+// Secrets are the cluster secrets of a node, which can be rotated while it runs. The node authenticates with the first, and
+// accepts peers with any of them. They are safe for concurrent use, and may serve a Porch and then a link.
 type Secrets struct {
-	keys atomic.Pointer[[]key] // replaced under mu, never changed
+	keys atomic.Pointer[[]key] // copied on write, under mu
 
 	mu     sync.Mutex
 	proved map[*proved]struct{}
 }
 
-// NewSecrets takes 1 to MaxSecrets secrets of at least MinSecretBytes each. Its errors tell nothing of them.
+// NewSecrets takes 1 to MaxSecrets secrets of at least MinSecretBytes each. Its errors do not reveal them.
 func NewSecrets(secrets ...[]byte) (*Secrets, error) {
 	s := &Secrets{proved: map[*proved]struct{}{}}
 	if _, err := s.Replace(secrets...); err != nil {
@@ -31,8 +31,8 @@ func NewSecrets(secrets ...[]byte) (*Secrets, error) {
 	return s, nil
 }
 
-// Replace takes other secrets, and ends the connections whose other side has proved one that is gone. It says how many those were.
-// On an error, as of NewSecrets, all stays as it was.
+// Replace installs new secrets, closes the connections that were authenticated with a removed one, and returns their number. Its
+// errors are those of NewSecrets, and leave everything unchanged.
 func (s *Secrets) Replace(secrets ...[]byte) (ended int, err error) {
 	if len(secrets) == 0 || len(secrets) > MaxSecrets {
 		return 0, fmt.Errorf("there are %d secrets, 1 to %d are taken", len(secrets), MaxSecrets)
@@ -56,7 +56,7 @@ func (s *Secrets) Replace(secrets ...[]byte) (ended int, err error) {
 	}
 	s.mu.Unlock()
 	for _, c := range gone {
-		_ = c.Close() // whoever reads it ends the rest
+		_ = c.Close() // its reader cleans up the rest
 	}
 	return len(gone), nil
 }
@@ -66,14 +66,14 @@ func (s *Secrets) knows(theirs ed25519.PublicKey) bool {
 	return slices.ContainsFunc(*s.keys.Load(), func(k key) bool { return k.public.Equal(theirs) })
 }
 
-// proved is a connection below TLS, and the key that its other side has proved.
+// proved is a connection below TLS, with the key that its peer has authenticated with.
 type proved struct {
 	net.Conn
 	s      *Secrets
 	theirs ed25519.PublicKey
 }
 
-// keep has a connection end with its secret. That may have gone since the handshake looked at it.
+// keep ties a connection to its secret, which may have been removed since the handshake checked it.
 func (c *proved) keep(state tls.ConnectionState) error {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()

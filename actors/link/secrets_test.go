@@ -41,7 +41,7 @@ func porchOf(t *testing.T, secrets ...string) (*porch, *link.Secrets) {
 	return p, ring
 }
 
-// Goal: two members speak when each knows the first secret of the other, and only then. Method: each pair of the four stages of a
+// Goal: two nodes speak when each knows the first secret of the other, and only then. Method: each pair of the four stages of a
 // change, in both directions.
 func TestStagesOfAChange(t *testing.T) {
 	var stages []*porch

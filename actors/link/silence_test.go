@@ -87,8 +87,8 @@ func forward(from, to net.Conn, frozen chan struct{}) {
 	}
 }
 
-// Goal: a member whose network falls silent is noticed within seconds, and found again. Method: both ways lead over a
-// wire that is frozen once; connections that are made later work.
+// Goal: a node whose network falls silent is noticed within seconds, and found again. Method: both ways lead over a wire that is
+// frozen once; connections that are made later work.
 func TestSilence(t *testing.T) {
 	integration.Only(t)
 	if testing.Short() {
@@ -101,14 +101,14 @@ func TestSilence(t *testing.T) {
 	})
 }
 
-// Goal: both members notice when the framed lanes of one direction, or of both, fall silent. Method: as above, with short times.
+// Goal: both nodes notice when the framed lanes of one direction, or of both, fall silent. Method: as above, with short times.
 func TestSilentLanes(t *testing.T) {
 	t.Parallel()
 	silence(t, link.OpenHasty, 1)
 	silence(t, link.OpenHasty, 2)
 }
 
-// silence freezes the wires to so many of two members.
+// silence freezes the wires to so many of two nodes.
 func silence(t *testing.T, opens opener, frozen int) {
 	type event struct {
 		id   record.MemberID

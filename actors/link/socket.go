@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// socket lies below TLS, which would make a system call for each record. It also knows how long a read has been waiting.
-// It passes everything through until it is given buffers.
+// socket buffers I/O below TLS, which would otherwise make a system call per record. It also tracks how long a read has been
+// blocked. It is unbuffered until it is given buffers.
 type socket struct {
 	net.Conn
 	made    time.Time
@@ -80,9 +80,9 @@ func (s *socket) uncork() error {
 	return err
 }
 
-// watch returns an error when one read has waited for quiet and then for grace, and nil when ctx ends. A lane that stands still
-// does not read, so it is never silent. The grace is counted in steps, and a pause of this process is only one of them: with a
-// deadline it would blame the peer for bytes that wait in the socket.
+// watch returns an error when one read has been blocked for quiet plus grace, and nil when ctx ends. A stalled lane does not
+// read, so it never counts as silent. The grace is counted in steps, so that a pause of this process counts as only one; a
+// deadline would blame the peer for bytes that already wait in the socket.
 func (s *socket) watch(ctx context.Context, quiet, grace time.Duration) error {
 	const steps = 3
 	timer := time.NewTimer(quiet)

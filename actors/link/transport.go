@@ -25,25 +25,25 @@ const (
 	headerBytes  = 8 << 10
 )
 
-// A member asks whoever has said nothing for pingAfter whether it is there, and ends the connection if no answer comes
-// within pingWait. The side that dialled notices by bytes that nobody acknowledges for pingWait; while it sends nothing,
-// it asks after dialledPingAfter, which is gRPC's least. Framed lanes keep these times, but say unasked that they are there.
+// Keep-alive times. The receiver pings a peer that has been silent for pingAfter, and closes the connection if no response comes
+// within pingWait. The dialer detects failure by bytes that stay unacknowledged for pingWait; when idle, it pings after
+// dialledPingAfter, which is gRPC's minimum. Framed lanes use the same times, but send keep-alives unprompted.
 const (
 	pingAfter        = 2 * time.Second
 	pingWait         = 3 * time.Second
 	dialledPingAfter = 10 * time.Second
 )
 
-// pace is those times for framed lanes. Tests shorten them.
+// pace holds the keep-alive times of framed lanes. Tests shorten them.
 type pace struct{ after, wait, dialledAfter time.Duration }
 
-// transport is the Carrier over TCP. Its lanes are framed where both sides can, else streams of gRPC.
+// transport is the Carrier over TCP. Its lanes are framed if both sides support that, and otherwise gRPC streams.
 type transport struct {
 	o       Options
 	creds   credentials.TransportCredentials
 	secrets *Secrets // nil: no TLS
 	codec   codec
-	framing uint32 // the version that is offered and taken; 0: none
+	framing uint32 // the version that is offered and accepted; 0: none
 	pace    pace
 
 	server   *rpc.Server
@@ -94,7 +94,7 @@ func isLocal(a net.Addr) bool {
 	return !ok || tcp.IP.IsLoopback()
 }
 
-// newServer makes a server for other members that takes messages of so many bytes, and so many streams of a connection.
+// newServer returns a gRPC server with limits on the message size and on the streams per connection.
 func (t *transport) newServer(bytes int, streams uint32, more ...rpc.ServerOption) *rpc.Server {
 	return rpc.NewServer(append(more,
 		rpc.Creds(t.creds), rpc.ForceServerCodecV2(t.codec), rpc.UnaryInterceptor(t.answer),
@@ -120,7 +120,7 @@ func (t *transport) Serve(in Inbound) {
 	t.serving.Go(func() {
 		err := t.server.Serve(newEntrance(t.o.Listener, in.Refused))
 		if err != nil && !errors.Is(err, rpc.ErrServerStopped) {
-			t.o.Logger.Error("link takes no connections any more", "err", err)
+			t.o.Logger.Error("link no longer accepts connections", "err", err)
 		}
 	})
 }
@@ -135,8 +135,8 @@ func (t *transport) Close() {
 	t.serving.Wait()
 }
 
-// reach makes the connection itself: names are looked up each time, and the first address that answers is taken. Each has
-// its share of the time that is left.
+// reach dials the addresses in order, resolving names each time, and returns the first connection. Each address gets an equal
+// share of the remaining time.
 func (t *transport) reach(ctx context.Context, addresses []string) (net.Conn, error) {
 	var errs []error
 	for i, a := range addresses {

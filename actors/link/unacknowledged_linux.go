@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// limitUnacknowledged has the kernel end a connection whose bytes nobody acknowledges for so long, as gRPC does for its own.
+// limitUnacknowledged sets TCP_USER_TIMEOUT, as gRPC does: the kernel closes a connection whose bytes stay unacknowledged that
+// long.
 func limitUnacknowledged(conn net.Conn, limit time.Duration) error {
 	tcp, ok := conn.(syscall.Conn)
 	if !ok {

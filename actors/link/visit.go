@@ -17,7 +17,7 @@ var (
 	errClosed = errors.New("its connection has ended")
 )
 
-// session is one connection that a member made: its lanes end together.
+// session is one inbound connection. Its lanes end together.
 type session struct {
 	start, number uint64
 
@@ -33,7 +33,7 @@ func (s *session) end(why error) {
 	})
 }
 
-// Visit is one lane of a connection that another member made.
+// Visit is one lane of an inbound connection.
 type Visit struct {
 	p *peer
 	s *session
@@ -41,11 +41,11 @@ type Visit struct {
 	d decoder
 }
 
-// admit judges who begins a lane.
+// admit validates the greeting of a new inbound lane.
 func (h *hub) admit(g *Greeting, from string) (*Visit, *Greeting, error) {
 	v, err := h.visit(g)
 	if err != nil {
-		if fault.CodeOf(err) == fault.UnknownMember { // it may be new, and the table on its way
+		if fault.CodeOf(err) == fault.UnknownMember { // the node may be new, with the metadata still in transit
 			h.said.unless(h.o.Logger, "link refused", from, err)
 		} else {
 			h.said.warn(h.o.Logger, "link refused", from, err)
@@ -65,7 +65,7 @@ func (h *hub) visit(g *Greeting) (*Visit, error) {
 	if g.Lane >= Lanes {
 		return nil, fmt.Errorf("member %d begins lane %d, there are %d", g.Member, g.Lane, Lanes)
 	}
-	if err := h.admits(h.peerOf(g, 0)); err != nil { // first: a member that was removed is no peer, and has to hear why
+	if err := h.admits(h.peerOf(g, 0)); err != nil { // first, because a removed node is no longer a peer but must learn why
 		return nil, notAdmitted{err}
 	}
 	p := h.peer(record.MemberID(g.Member))
@@ -79,8 +79,8 @@ func (h *hub) visit(g *Greeting) (*Visit, error) {
 	return &Visit{p: p, s: s, l: Lane(g.Lane)}, nil
 }
 
-// enter finds the session of a lane, or begins it, which ends the one before of the same process. One of another process
-// has to end by itself: it does so in moments, unless that process still runs.
+// enter finds the session of a lane, or starts one, which replaces an earlier session of the same process. A session of another
+// process must end by itself, which happens quickly unless that process is still running.
 func (p *peer) enter(g *Greeting) (*session, error) {
 	p.mu.Lock()
 	old := p.in
@@ -104,7 +104,7 @@ func (p *peer) enter(g *Greeting) (*session, error) {
 		old.end(errAgain)
 	}
 	p.settle(errAgain)
-	if p.ctx.Err() != nil { // forgotten: run may have looked before
+	if p.ctx.Err() != nil { // the peer was forgotten, and run may have already cleaned up
 		p.expel()
 		return nil, errForgotten
 	}
@@ -115,7 +115,7 @@ func (p *peer) enter(g *Greeting) (*session, error) {
 	return s, nil
 }
 
-// expel ends the connection that the member made.
+// expel closes the inbound connection.
 func (p *peer) expel() {
 	p.mu.Lock()
 	s := p.in
@@ -126,17 +126,17 @@ func (p *peer) expel() {
 	}
 }
 
-// Done is closed when the lane has to end; Err says why then.
+// Done is closed when the lane must end. Err then returns the reason.
 func (v *Visit) Done() <-chan struct{} { return v.s.done }
 
 // Err says why the lane ended. It may be called when Done is closed.
 func (v *Visit) Err() error { return v.s.why }
 
-// Take hands on what the member sent, in order, and frees data as soon as it is read. It blocks while the receivers hold
-// too much. An error ends the connection, and so does a panic of a receiver.
+// Take delivers a batch, in order, and frees data as soon as it is decoded. It blocks while the receive window is full. An error,
+// or a receiver's panic, ends the connection.
 func (v *Visit) Take(data mem.BufferSlice) error {
 	return v.take(func() (*batch, error) {
-		defer data.Free() // not later: the receivers may take their time
+		defer data.Free() // free it now, because the receivers may be slow
 		b, err := v.d.decode(data)
 		if err != nil {
 			return nil, v.refuse(err)
@@ -177,7 +177,7 @@ func (v *Visit) take(read func() (*batch, error)) (err error) {
 		return err
 	}
 	h, p := v.p.h, v.p
-	// What an older connection still had must not come in between.
+	// Messages left over from an older connection must not interleave with these.
 	p.taking[v.l].Lock()
 	defer p.taking[v.l].Unlock()
 	h.o.Observer.received(p.id, v.l, len(b.raft)+len(b.letters), b.bytes)
@@ -193,7 +193,7 @@ func (v *Visit) take(read func() (*batch, error)) (err error) {
 			return v.s.why
 		}
 		if err := h.o.Letter(p.id, letter); err != nil {
-			return v.refuse(fmt.Errorf("read a letter: %w", err))
+			return v.refuse(fmt.Errorf("read an actor message: %w", err))
 		}
 	}
 	return nil
@@ -236,7 +236,7 @@ func (v *Visit) hold(n int) (claim, error) {
 	}
 }
 
-// End says that the lane has ended, whoever ended it. The other lanes of the connection end too.
+// End reports that the lane has ended, for whatever reason. The connection's other lanes end too.
 func (v *Visit) End(why error) {
 	if why == nil {
 		why = errClosed

@@ -2,7 +2,7 @@ package link
 
 import "sync"
 
-// window bounds what has been received and is not done. The zero value takes everything.
+// window is a receive window: it limits the bytes that are received and not yet done. The zero value has no limit.
 type window struct {
 	limit int
 	bell  chan struct{}
@@ -14,7 +14,7 @@ type window struct {
 
 func newWindow(limit int) *window { return &window{limit: limit, bell: make(chan struct{}, 1)} }
 
-// held is the part of a window that one message has. It serves another message after its release. Its window's mu guards it.
+// held is one message's reservation in a window. It is reused after its release, and guarded by the window's mu.
 type held struct {
 	w    *window
 	size int
@@ -27,7 +27,7 @@ type claim struct {
 	turn uint64
 }
 
-// hold takes n bytes; more than the limit only when nothing else is held. False: there is no room now.
+// hold reserves n bytes, and returns false if there is no room. More than the limit is granted only when the window is empty.
 func (w *window) hold(n int) (claim, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -45,7 +45,7 @@ func (w *window) hold(n int) (claim, bool) {
 	return claim{h, h.turn}, true
 }
 
-// release gives the room back, once.
+// release frees the reservation, once.
 func (c claim) release() {
 	h := c.held
 	if h == nil {
@@ -64,7 +64,7 @@ func (c claim) release() {
 	ring(w.bell)
 }
 
-// ring leaves a value in a channel of size 1, unless one is there.
+// ring signals a channel of capacity 1 without blocking.
 func ring(bell chan struct{}) {
 	select {
 	case bell <- struct{}{}:

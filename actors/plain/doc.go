@@ -1,13 +1,12 @@
-// Package plain lets messages that are plain Go structs travel between members: requests to the controller, for example.
+// Package plain is the codec for messages between nodes that are plain Go structs, such as requests to the controller.
 //
 //	Message[controller.CreateTopics](2, now) → actors.Codec
 //
-// The encoding is JSON: a build may add fields, and another that does not know them goes on without. So the name
-// of a field is wire format: a renamed field keeps its old name in a json tag, and a test of package cluster checks that.
+// The encoding is JSON, so a build may add fields and older builds ignore them. Field names are therefore wire format: a renamed
+// field keeps its old name in a json tag, which a test of package cluster checks.
 //
-// What a message says
-// of time is told anew where it arrives, because clocks of members differ: a field of type time.Time is a deadline, and
-// travels as what is left of it. Errors keep their code, text and hint.
+// The clocks of nodes differ, so a field of type time.Time is treated as a deadline and sent as the remaining time. Errors keep
+// their code, message and hint.
 //
-// It is for what is rare. Records and heartbeats have codecs of their own.
+// It is meant for infrequent messages. Records and heartbeats have their own codecs.
 package plain

@@ -11,22 +11,23 @@ import (
 	"github.com/millstream-io/millstream/proto/api/wire"
 )
 
-// envelope is what travels. Left and Errors are those of the message in the order of its fields, which has none itself.
+// envelope is the wire format. Left and Errors hold the message's deadlines and errors in field order; those fields are cleared
+// in Message.
 type envelope struct {
 	Message any             // a pointer
 	Left    []time.Duration `json:",omitempty"`
 	Errors  []*apiv1.Error  `json:",omitempty"`
 }
 
-// never stands for a deadline that is not there.
+// never encodes the absence of a deadline.
 const never = time.Duration(-1 << 63)
 
-// Message is the codec of a struct; only its exported fields travel. now is the member's clock.
+// Message returns the codec of a struct. Only exported fields are sent. now is the node's clock.
 func Message[T any](number uint32, now func() time.Time) actors.Codec {
 	return codecOf(number, reflect.TypeFor[T](), now)
 }
 
-// codecOf takes the type as a value, so that nothing more is compiled for each of the many messages.
+// codecOf takes the type as a value, so that the compiler does not instantiate it for each of the many message types.
 func codecOf(number uint32, of reflect.Type, now func() time.Time) actors.Codec {
 	return actors.Codec{
 		Number: number, Type: reflect.Zero(of).Interface(),
@@ -76,14 +77,14 @@ func decode(b []byte, of reflect.Type, now time.Time) (any, error) {
 	return m.Elem().Interface(), nil
 }
 
-// visitor sees the deadlines and errors of a message.
+// visitor is called for each deadline and error of a message.
 type visitor struct {
 	deadline func(*time.Time)
 	err      func(*error)
 }
 
-// visit goes over a struct and the structs and lists in it. A list is copied before it is changed: the sender may still
-// look at it.
+// visit walks a struct and its nested structs and slices. A slice is copied before it is changed, because the sender may still
+// read it.
 func visit(v reflect.Value, see visitor) {
 	switch at := v.Addr().Interface().(type) {
 	case *time.Time:
@@ -116,7 +117,7 @@ func visit(v reflect.Value, see visitor) {
 // mayHold reports whether a deadline or an error may be in a value of this type.
 func mayHold(t reflect.Type) bool { return t.Kind() == reflect.Struct || t == reflect.TypeFor[error]() }
 
-// Large has the messages of a codec travel by the bulk lane.
+// Large makes the messages of a codec use the bulk lane.
 func Large(c actors.Codec) actors.Codec {
 	encode := c.Encode
 	c.Bulk, c.Encode = true, func(m any) ([]byte, error) {

@@ -59,7 +59,7 @@ func TestThereAndBack(t *testing.T) {
 	}
 }
 
-// FuzzDecode: whatever another member sends is a message or an error.
+// FuzzDecode: whatever another node sends is a message or an error.
 func FuzzDecode(f *testing.F) {
 	c := Message[request](1, time.Now)
 	b, err := c.Encode(request{Topics: []item{{"a", errors.New("x")}}, Deadline: time.Now()})

@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Crew runs jobs that mostly wait, each at once on a goroutine of its own: who gives them limits their number. The zero value
-// is useful. Safe for concurrent use.
+// Crew is a goroutine group for jobs that mostly wait. Each job starts at once on its own goroutine, so the caller must limit
+// their number. The zero value is ready to use. Safe for concurrent use.
 type Crew struct {
 	mu    sync.Mutex
 	busy  int
-	quiet chan struct{} // closed when the last job returns; nil while nobody waits for that
+	quiet chan struct{} // closed when the last job returns; nil unless Wait is in progress
 }
 
-// Start runs a job and returns at once. A panic is the job's own matter.
+// Start runs a job and returns at once. The job must recover from its own panics.
 func (c *Crew) Start(job func()) {
 	c.mu.Lock()
 	c.busy++
@@ -40,7 +40,7 @@ func (c *Crew) Busy() int {
 	return c.busy
 }
 
-// Wait blocks until all jobs have returned, but no longer than patience, and returns how many have not.
+// Wait blocks until all jobs have returned or the timeout has passed, and returns how many are still running.
 func (c *Crew) Wait(patience time.Duration) (left int) {
 	c.mu.Lock()
 	if c.busy == 0 {

@@ -7,14 +7,15 @@ import (
 )
 
 const (
-	// perRunner is how many mailboxes may wait for each runner before one more starts. A turn takes microseconds, less than waking a thread.
+	// perRunner is how many mailboxes may queue per runner before another runner starts. Draining a mailbox takes microseconds,
+	// less than waking a thread.
 	perRunner = 8
-	// longTurn is how long the queue may stand still before its runners count as taken by a mailbox that never gets empty, or that blocks.
+	// longTurn is how long the queue may stall before its runners are assumed to be stuck in mailboxes that block or never drain.
 	longTurn = 5 * time.Millisecond
 )
 
-// Runners is a dispatcher for mailboxes of which there are thousands: a few goroutines drain them in the order in which they became busy.
-// So they cannot crowd out the goroutines of others in Go's scheduler. Safe for concurrent use.
+// Runners is a dispatcher for thousands of mailboxes: a few goroutines drain them in the order in which they became busy, so they
+// cannot starve other goroutines in Go's scheduler. Safe for concurrent use.
 type Runners struct {
 	pool *Pool
 	most int
@@ -23,14 +24,14 @@ type Runners struct {
 	queue      []func() // the waiting ones are queue[head:]
 	head       int
 	active     int    // runners of this generation
-	generation uint64 // runners of an older one end with their turn
+	generation uint64 // runners of an older generation exit after their current mailbox
 	turns      uint64
 	timer      *time.Timer
 	armed      bool
-	armedAt    uint64 // turns
+	armedAt    uint64 // the value of turns when the timer was armed
 }
 
-// NewRunners makes a dispatcher whose goroutines belong to a pool: its Close waits for them.
+// NewRunners returns a dispatcher whose goroutines belong to a pool. The pool's Close waits for them.
 func NewRunners(p *Pool) *Runners { return &Runners{pool: p, most: runtime.GOMAXPROCS(0)} }
 
 // Throughput returns the number of messages that a mailbox handles before it lets other goroutines run.
@@ -94,7 +95,7 @@ func (r *Runners) arm() {
 	}
 }
 
-// check leaves the runners to their mailboxes where none has begun a turn for long, and starts a new one.
+// check abandons the current runners and starts a new one if none has taken a mailbox for longTurn.
 func (r *Runners) check() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

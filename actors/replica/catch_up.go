@@ -7,17 +7,17 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// MaxCatchUps is how many leaders of a node read old entries for their followers at a time. Each holds megabytes, and after a node's
-// absence thousands have a follower that lags. The others are asked again by raft.
+// MaxCatchUps is how many leaders on a node may read old entries for lagging followers at the same time. Each read holds
+// megabytes, and after a node's outage thousands of partitions have a lagging follower. Raft retries the others.
 const MaxCatchUps = 16
 
-// catchUpLasts is how long after its last read a replica loses its turn: it may have crashed.
+// catchUpLasts is how long after its last read a replica loses its slot, in case it has crashed.
 const catchUpLasts = 10 * time.Second
 
-// catchUps is who has a turn. The zero value is ready, and safe for concurrent use.
+// catchUps holds the catch-up slots. The zero value is ready, and safe for concurrent use.
 type catchUps [MaxCatchUps]atomic.Pointer[catchUp]
 
-// catchUp is a replica, and when it has read last. It is immutable.
+// catchUp is a replica with the time of its last read. It is immutable.
 type catchUp struct {
 	id   record.ReplicaID
 	read time.Time
@@ -34,7 +34,7 @@ func (c *catchUps) leave(id record.ReplicaID) {
 	c.replace(nil, func(is *catchUp) bool { return is != nil && is.id == id })
 }
 
-// replace changes the first turn that fits, and reports whether there is one.
+// replace swaps the first matching slot, and reports whether there was one.
 func (c *catchUps) replace(by *catchUp, fits func(*catchUp) bool) bool {
 	for i := range c {
 		if is := c[i].Load(); fits(is) && c[i].CompareAndSwap(is, by) {

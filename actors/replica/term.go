@@ -7,8 +7,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// termOf returns the term in which a replica with this view leads. It is record.NoEpoch where there is no view,
-// where another replica leads, and as long as nothing is committed in the term: nobody may decide by its log yet.
+// termOf returns the term in which a replica with this view is the leader. It is record.NoEpoch if there is no view, if another
+// replica leads, or while nothing is committed in the term, because the log cannot be trusted until then.
 func termOf(v *segment.View) record.Epoch {
 	if v == nil || !v.Leader || !v.Ready {
 		return record.NoEpoch
@@ -16,7 +16,7 @@ func termOf(v *segment.View) record.Epoch {
 	return v.Epoch
 }
 
-// hide takes the view away, so that no reader believes in a leader that is not there.
+// hide withdraws the view, so that readers do not see a leader that has stopped.
 func (s *shell) hide() {
 	if s.p.View != nil {
 		s.turn(s.p.View.Swap(nil), nil)
@@ -30,7 +30,7 @@ func (s *shell) shown(v *segment.View) {
 	}
 }
 
-// turn tells Leads and Stands what is different between two views that followed each other, over all lives.
+// turn reports the difference between two consecutive views to Leads and Stands, also across incarnations.
 func (s *shell) turn(before, now *segment.View) {
 	if s.p.Turned != nil {
 		s.p.Turned(before, now)

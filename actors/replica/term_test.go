@@ -48,8 +48,8 @@ func (k *terms) all() []record.Epoch {
 	return slices.Clone(k.told)
 }
 
-// Goal: every beginning and end of a term is told once, in order, over all lives, and whoever has an answer of the
-// leader finds the beginning told. Method: appends, a crash, a stop.
+// Goal: every beginning and end of a term is reported once, in order, across incarnations, and the beginning is reported before
+// the leader's first response. Method: appends, a crash, a stop.
 func TestTermsAreTold(t *testing.T) {
 	var k terms
 	b := newBench(t, newDrive(nil))

@@ -1,9 +1,10 @@
-// Package scrub reads all logs of a node in the background, so that damage is found while the other replicas are still whole, and not
-// by the reader or the new replica that needs the bytes one day.
+// Package scrub verifies all logs of a node in the background, so that corruption is found while the other replicas are still
+// intact, and not later by a consumer or a new replica.
 //
-//	timer → the replicas here, from a random one on → a chunk on the pool → rest → the next chunk … → the next pass
+//	timer → the local replicas, from a random one → one chunk on the pool → throttle → the next chunk … → the next pass
 //
-// The store verifies what it reads, and whoever watches it reports damage: the scrubber only goes on behind it.
+// The log store verifies checksums as it reads, and its observer reports corruption. The scrubber only continues after the
+// damaged range.
 //
-// It must not write, and never reads faster than Rate.
+// It must not write, or read faster than Rate.
 package scrub

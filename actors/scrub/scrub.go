@@ -21,20 +21,20 @@ const (
 	Rate      = 16 << 20
 	chunk     = 1 << 20
 	leastRest = 2 * time.Millisecond
-	// firstPass is how long after a start the first pass begins at the latest. When the last one was is not stored.
+	// firstPass is the longest delay between a node's start and its first pass. The time of the last pass is not persisted.
 	firstPass = time.Hour
 )
 
-// Ports is what the scrubber works with. Its functions run in Receive and must not block.
+// Ports holds the scrubber's dependencies. Its functions run in Receive and must not block.
 type Ports struct {
 	Store    state.LogStore
-	Interval time.Duration             // from the beginning of one pass to that of the next
-	Replicas func() []record.ReplicaID // that live here
+	Interval time.Duration             // between the starts of two passes
+	Replicas func() []record.ReplicaID // the local replicas
 	Read     func(bytes int)
 	Passed   func()
 }
 
-// Kind makes the kind.
+// Kind returns the actor kind.
 func Kind(p Ports, restart supervise.Policy) actors.Kind {
 	return actors.Kind{Name: KindName, Restart: restart, New: func(actors.Identity) actors.Actor { return &shell{p: p} }}
 }
@@ -48,10 +48,10 @@ type shell struct {
 // begin starts a pass.
 type begin struct{}
 
-// place is where a pass goes on in the first log that is left: entries [next, end). Zero is before the log.
+// place is the unverified range [next, end) of the current log. The zero value means that the log has not been started.
 type place struct{ next, end uint64 }
 
-// read says that a chunk has been read.
+// read reports that a chunk has been read.
 type read struct {
 	place
 	bytes int
@@ -63,7 +63,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case actors.Started:
 		c.After(min(s.p.Interval, firstPass), begin{})
 	case begin:
-		// From a random one on, so that a node that is restarted often does not only verify the same logs.
+		// Start at a random replica, so that a node that restarts often does not keep verifying the same logs.
 		all := s.p.Replicas()
 		from := rand.IntN(len(all) + 1)
 		s.began, s.left = c.Now(), slices.Concat(all[from:], all[:from])
@@ -110,7 +110,7 @@ func verify(store state.LogStore, id record.ReplicaID, at place) read {
 	case len(entries) > 0:
 	case fault.CodeOf(err) == fault.CorruptRecord:
 		r.next++
-	default: // the log has been trimmed or cut meanwhile, or has gone
+	default: // the log was trimmed, truncated or deleted meanwhile
 		tail, _, err := store.Load(id)
 		if r.next = tail.First; err != nil || tail.First <= at.next {
 			return read{}

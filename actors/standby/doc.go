@@ -1,9 +1,9 @@
-// Package standby is the shell of a standby: it keeps the rows of a task up to date that runs on another member.
+// Package standby is the actor of a standby replica: it keeps the state stores of a task that runs on another node up to date.
 //
-//	Fenced, Fetched, Tick → queue → one job at a time: task.Standby.Step → effects → ports
+//	Fenced, Fetched, Tick → actors.Stepper: task.Standby.Step on a worker → effects → ports
 //
-// Invariants: the core is touched by one job at a time; a life that ends by Halt or by an error has closed its rows, or handed
-// them over, when its end is reported.
+// Invariants: one job at a time uses the core; after Halt or an error, the state stores are handed over or closed before the stop
+// is reported.
 //
 // It must not write to a log, call user code, or block.
 package standby

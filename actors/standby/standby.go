@@ -11,21 +11,21 @@ import (
 // KindName is the name of the kind. Its identities are named as task.ID prints them.
 const KindName = "standby"
 
-// Halt ends a standby, which hands its rows over. It has no reply: the end is reported by the system's OnStopped.
+// Halt stops a standby, which hands its state stores over. It has no reply: the system's OnStopped reports the stop.
 type Halt struct{}
 
-// Ports is what one life of a standby works with. Its functions must not block.
+// Ports holds the dependencies of one incarnation of a standby. Its functions must not block.
 type Ports struct {
 	Config task.Config // with LeaveRows
 	Ports  task.Ports
-	// CaughtUp is called when the rows have all of the changelogs for the first time.
+	// CaughtUp is called when the standby first reaches the end of all its changelogs.
 	CaughtUp func()
-	// Leaves gets what task.Standby.HandOver returns, before the end is reported.
+	// Leaves receives the result of task.Standby.HandOver, before the stop is reported.
 	Leaves func(*task.Warm)
 }
 
-// Kind makes the kind. open is asked once a life; it must not block. submit runs a job that may wait for the disk. Whoever
-// hosts a standby begins its next life.
+// Kind returns the actor kind. open is called once per incarnation and must not block. submit runs a job that may block on the
+// disk. The standby's host restarts it; the kind does not.
 func Kind(open func(actors.Identity) Ports, submit func(job func()) error) actors.Kind {
 	return actors.Kind{Name: KindName, New: func(id actors.Identity) actors.Actor {
 		s := &shell{p: open(id)}

@@ -1,18 +1,18 @@
-// Package stream is the shell of one partition as a stream: it feeds stream.Core with what arrives and carries out what that
-// decides.
+// Package stream is the actor that serves one partition as a stream: it feeds stream.Core with inputs and carries out its
+// effects.
 //
-//	Request, answers of ports, Tick → inbox → one job on the pool: core.Step with all of them → replies, ports
+//	Request, port responses, Tick → actors.Stepper: core.Step with all queued inputs → replies, ports
 //
-// An activation lives beside the partition's leader, with that leader's term as its epoch. It begins when it is asked, or is
-// woken. When the term is over it is told, and ends: whoever waits is refused and asks the next one. It also ends by itself,
-// without an error, when nobody has asked for a while and the core has nothing to watch. So a new term has to wake the streams
-// that are tended and those that have durable queues, and no others.
+// An activation runs on the partition's leader, with the leader's term as its epoch. A request or a waker activates it. When the
+// term ends, it stops; pending requests fail and are retried at the next leader. It also passivates, without an error, when it
+// has had no request for a while and the core has nothing to watch. A new term must therefore wake the streams that enforce
+// limits and those with durable queues, and no others.
 //
-// The index may read its cache from the disk, so Steps run on the pool, one job at a time. What arrives meanwhile waits for the
-// next job, which is why many publishers share one append.
+// The index may read its cache from disk, so steps run on a pool, one job at a time. Inputs that arrive meanwhile are batched
+// into the next job, which is how many publishers share one append.
 //
-// Invariants: the core is touched by one job at a time, and closed once, behind the last; a request is answered exactly once;
-// every fetch is cancelled, however the life ends.
+// Invariants: one job at a time uses the core, which is closed once, after the last job; a request gets exactly one response;
+// every fetch is cancelled, however the incarnation ends.
 //
-// It must not decide anything about records or queues, and never block.
+// It must not make decisions about records or queues, or block.
 package stream

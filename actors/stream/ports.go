@@ -11,67 +11,68 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// KindName is the name of the kind. Whoever activates it chooses the names of its identities.
+// KindName is the name of the kind. The caller of Activate chooses the names of its identities.
 const KindName = "stream"
 
-// Request is asked, with the same deadline. Body is one of the requests of partition/stream, by value, and the answer is what
-// that names, by value, or an error. Requests of one goroutine keep their order. After fault.NotLeader from the runtime the
-// stream may just have gone to sleep: activate it and ask again, unless it was a Publish.
+// Request is sent with Ask, with the same deadline. Body is a request of partition/stream, by value; the response is the type
+// documented there, by value, or an error. Requests from one goroutine keep their order. fault.NotLeader from the runtime may
+// mean that the stream has just passivated: activate it and retry, unless the request was a Publish.
 type Request struct {
 	Body     any
 	Deadline time.Time
-	Ticket   uint64 // names a Take for GiveUp: unique among those of this member; 0: none
+	Ticket   uint64 // identifies a Take for GiveUp; unique on this node; 0: none
 }
 
-// GiveUp is told, and ends the wait of the Take with that ticket. The Take is answered all the same.
+// GiveUp ends the wait of the Take with that ticket. The Take still gets a response.
 type GiveUp struct{ Ticket uint64 }
 
-// Missing is told when the log does not have records that an answer has named. They leave the stream and its queues.
+// Missing reports that the log lacks records that a response has named. They are removed from the stream and its queues.
 type Missing = stream.Missing
 
-// Reconfigured is told when Ports.Settings may have changed.
+// Reconfigured signals that Ports.Settings may have changed.
 type Reconfigured struct{}
 
-// Over tells a stream that its term is over: it ends, and the runtime refuses whoever waits for it.
+// Over signals that the leader's term has ended. The stream stops, and the runtime fails its pending requests.
 type Over struct{}
 
-// Ports is what one life of a stream works with. Its functions must not block, but for Cache. Those with done are called in
-// Receive, and done runs exactly once, on any goroutine.
+// Ports holds the dependencies of one incarnation of a stream. Its functions must not block, except Cache. Those with done are
+// called in Receive, and done runs exactly once, on any goroutine.
 type Ports struct {
 	Name  string // for errors: "orders/0"
 	Topic record.TopicID
 
-	// Settings is read for each request, so it is cheap.
+	// Settings is called for each request, so it must be cheap.
 	Settings func() stream.Settings
-	// View has all that was acknowledged before the call. Any goroutine calls it.
+	// View includes everything acknowledged before the call. It may be called on any goroutine.
 	View func() stream.View
-	// Fetch reads committed batches as stream.Fetched describes them, and waits until the deadline for the first. The deadline
-	// alone is no error. After cancel, which any goroutine may call, done still runs. The batches are only read, and never given back.
+	// Fetch reads committed batches as stream.Fetched describes, and waits until the deadline for the first. Reaching the
+	// deadline is not an error. done still runs after cancel, which any goroutine may call. The batches are read-only and are
+	// never released.
 	Fetch func(f stream.Fetch, deadline time.Time, done func(batches [][]byte, err error)) (cancel func())
-	// Append appends with acks=all, in the order of the calls, if the leader's term is still the activation's epoch. It owns
-	// the frame. base is that of stream.Appended. fault.NotLeader and fault.FencedLeaderEpoch end the life.
+	// Append appends with acks=all, in the order of the calls, if the leader's term is still the activation's epoch. It owns the
+	// frame. base is that of stream.Appended. fault.NotLeader and fault.FencedLeaderEpoch end the incarnation.
 	Append func(frame []byte, expectEnd *record.Offset, deadline time.Time, done func(base record.Offset, err error))
 	// Trim deletes the records before an offset.
 	Trim func(to record.Offset, deadline time.Time, done func(error))
 
-	// Load fences all older lives of the stream, and reads its rows behind that. After an error it is called again;
-	// fault.FencedLeaderEpoch says that a newer life has begun.
+	// Load fences all older incarnations of the stream, then reads its rows. It is retried after an error;
+	// fault.FencedLeaderEpoch means that a newer incarnation has started.
 	Load func(deadline time.Time, done func([]state.StateRow, error))
 	// Save stores rows. Its errors are those of stream.Saved.
 	Save func(s stream.Save, deadline time.Time, done func(error))
-	// Bury reads the records and writes their dead letters. After an error it is called again.
+	// Bury reads the records and writes them to the dead-letter topic. It is retried after an error.
 	Bury func(b stream.Bury, deadline time.Time, done func(error))
 
-	// Cache opens the state database of the index, with wipe an empty one in its place, on the pool, and may block. The life closes
-	// it, maybe after the next life has begun. Nil keeps all in memory.
+	// Cache opens the index's state database; with wipe, it replaces it with an empty one. It runs on the pool and may block. The
+	// incarnation closes the database, possibly after the next one has started. Nil keeps the index in memory.
 	Cache func(wipe bool) (index.Cache, error)
-	// Count is told what has happened, in Receive. However a life ends, its Queues add up to 0. May be nil.
+	// Count receives metrics, in Receive. However an incarnation ends, its Queues deltas sum to 0. May be nil.
 	Count func(stream.Counts)
 }
 
-// Kind makes the kind; ports is asked once a life for what the named stream works with. Zero Ports say that its partition is
-// not led here any more: the activation ends. submit runs a job on one of the workers that streams have for themselves, so that
-// they and the replicas do not wait for each other; it returns at once, with an error where the job will never run.
+// Kind returns the actor kind. ports is called once per incarnation; zero Ports mean that this node no longer leads the
+// partition, and the activation stops. submit runs a job on the streams' own workers, so that streams and replicas do not wait
+// for each other. It returns at once, with an error if the job will never run.
 func Kind(ports func(actors.Identity) Ports, submit func(job func()) error, restart supervise.Policy) actors.Kind {
 	return actors.Kind{
 		Name:    KindName,

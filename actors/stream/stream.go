@@ -12,16 +12,16 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// IdleFor is how long a stream that has nothing to watch keeps its actor after the last request. It is long because the next
-// life may have to read the whole log.
+// IdleFor is how long a stream with nothing to watch stays active after its last request. It is long because the next incarnation
+// may have to read the whole log.
 const IdleFor = 5 * time.Minute
 
 const (
-	effectTime = 10 * time.Second // bounds one try of what the core asks for; it asks again by itself
-	fetchTime  = time.Hour        // a fetch that ends empty costs a Step, and tells nothing
+	effectTime = 10 * time.Second // the timeout of one effect; the core retries by itself
+	fetchTime  = time.Hour        // long, because an empty fetch costs a Step for nothing
 )
 
-// shell is one life of a stream.
+// shell is one incarnation of a stream.
 type shell struct {
 	p        Ports
 	stepper  *actors.Stepper[stream.Input, stream.Effects]
@@ -33,13 +33,13 @@ type shell struct {
 	askers  map[stream.ReqID]asker
 	tickets map[uint64]stream.ReqID
 
-	unfetch func() // ends the wait of the newest fetch
+	unfetch func() // cancels the newest fetch
 
 	alarm  actors.Alarm
-	idle   bool      // as the core said last
-	asked  time.Time // the newest request, or the start
-	naps   bool      // a timer will look whether it is time to sleep
-	queues int       // what Count was told in all
+	idle   bool      // as last reported by the core
+	asked  time.Time // the time of the newest request, or of the start
+	naps   bool      // the passivation timer is running
+	queues int       // the sum of the deltas passed to Count
 }
 
 type asker struct {
@@ -47,7 +47,7 @@ type asker struct {
 	ticket uint64
 }
 
-// slept says that the stream may have been idle for long enough.
+// slept signals that the stream may have been idle long enough to passivate.
 type slept struct{}
 
 func newShell(p Ports, submit func(job func()) error) *shell {
@@ -56,7 +56,7 @@ func newShell(p Ports, submit func(job func()) error) *shell {
 		Receive: s.receive, Apply: s.apply, OnEnd: s.end, Step: s.step, Close: s.closeCore,
 		OnPanic: func(reason any, stack []byte) error { return fmt.Errorf("panic in a step: %v\n%s", reason, stack) },
 		Submit: func(job func()) error {
-			if err := submit(job); err != nil { // the member closes: each stream has one job at most
+			if err := submit(job); err != nil { // the node is closing: the pool cannot be full, with one job per stream
 				return fault.New(fault.Closing, "no worker for stream %s: %w", p.Name, err)
 			}
 			return nil
@@ -105,7 +105,7 @@ func (s *shell) start(c actors.Context) {
 }
 
 func (s *shell) request(c actors.Context, r Request) {
-	s.configure() // who has changed the topic finds the change here, whether Reconfigured has come or not
+	s.configure() // a client must see its own topic change, even if Reconfigured has not arrived
 	s.lastReq++
 	s.asked = c.Now()
 	s.askers[s.lastReq] = asker{c.Asker(), r.Ticket}
@@ -143,7 +143,7 @@ func (s *shell) apply(c actors.Context, e stream.Effects, err error) {
 		c.Fail(err)
 		return
 	}
-	s.count(e.Counts) // whoever gets a reply finds its effect in the metrics
+	s.count(e.Counts) // before the replies, so that a client sees its request in the metrics
 	if e.Stop == nil {
 		s.act(e, c.Now())
 	}
@@ -162,7 +162,7 @@ func (s *shell) apply(c actors.Context, e stream.Effects, err error) {
 	s.rest(c)
 }
 
-// act begins what comes back as input.
+// act starts the effects whose results come back as inputs.
 func (s *shell) act(e stream.Effects, now time.Time) {
 	post, view, deadline := s.post, s.p.View, now.Add(effectTime)
 	for _, a := range e.Appends {
@@ -200,7 +200,8 @@ func (s *shell) count(n stream.Counts) {
 	}
 }
 
-// rest ends the activation where it has been idle for long enough. Whoever asks in this moment is refused, and finds the next.
+// rest passivates the stream if it has been idle long enough. A concurrent request fails, and its retry activates the stream
+// again.
 func (s *shell) rest(c actors.Context) {
 	if !s.idle || !s.stepper.Idle() || s.naps {
 		return

@@ -20,7 +20,7 @@ import (
 )
 
 // bench is one stream with an empty log, whose fetches end only when they are cancelled. What it does with records is tested in
-// the core, and with a whole member.
+// the core, and with a whole node.
 type bench struct {
 	ref      actors.Ref
 	stopped  chan struct{}
@@ -56,7 +56,7 @@ func (b *bench) ports(actors.Identity) Ports {
 	}
 }
 
-// withBench also checks that the life leaves no fetch waiting, and no queue in the metrics.
+// withBench also checks that the incarnation leaves no fetch waiting, and no queue in the metrics.
 func withBench(t *testing.T, f func(t *testing.T, b *bench)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &bench{stopped: make(chan struct{}, 1)}
@@ -94,7 +94,7 @@ func (b *bench) ask(body any, ticket uint64) <-chan any {
 	return answer
 }
 
-// ends reports whether the life ends within a time.
+// ends reports whether the incarnation ends within a time.
 func (b *bench) ends(within time.Duration) bool {
 	select {
 	case <-b.stopped:
@@ -164,7 +164,8 @@ func TestFreshSettings(t *testing.T) {
 	})
 }
 
-// Goal: when a life cannot go on, whoever waits is told at once to ask again. Method: its term is over; its save is fenced.
+// Goal: when an incarnation cannot go on, whoever waits is told at once to ask again. Method: its term is over; its save is
+// fenced.
 func TestEnds(t *testing.T) {
 	for name, cause := range map[string]func(*bench){
 		"over":   func(b *bench) { b.ref.Tell(Over{}) },
@@ -186,7 +187,8 @@ type bug struct{ error }
 
 func (bug) Unwrap() error { panic("a bug") }
 
-// Goal: a life that crashes leaves no fetch behind, and no queue in the metrics. Method: a panic in a Step, and one in a port.
+// Goal: an incarnation that crashes leaves no fetch behind, and no queue in the metrics. Method: a panic in a Step, and one in a
+// port.
 func TestCrashes(t *testing.T) {
 	for name, cause := range map[string]func(*bench){
 		"step": func(b *bench) { b.ref.Tell(stream.Saved{Err: bug{fault.Closing}}) },

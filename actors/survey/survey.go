@@ -9,13 +9,13 @@ import (
 	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// KindName is the name of the kind. Whoever activates it chooses the names of its identities.
+// KindName is the name of the kind. The caller of Activate chooses the names of its identities.
 const KindName = "survey"
 
-// roundPause is the least time between two rounds.
+// roundPause is the minimum time between two rounds.
 const roundPause = 2 * time.Millisecond
 
-// What the actor is told.
+// The messages of the actor.
 type (
 	// Begin is its first message. Its functions must not block, and call done once, on any goroutine.
 	Begin struct {
@@ -29,7 +29,7 @@ type (
 		task.Survey
 		Done func(task.Surveyed)
 	}
-	// Halt ends the actor. Requests that wait get no answer.
+	// Halt stops the actor. Pending requests get no response.
 	Halt struct{}
 )
 
@@ -38,14 +38,14 @@ type (
 	read struct{ err error }
 )
 
-// waiting is a request with the times between which its round is to begin.
+// waiting is a pending request, with the interval in which its round must begin.
 type waiting struct {
 	Request
 	from, by time.Time
 	came     time.Time
 }
 
-// Kind makes the kind.
+// Kind returns the actor kind.
 func Kind() actors.Kind {
 	return actors.Kind{Name: KindName, New: func(actors.Identity) actors.Actor { return &shell{} }}
 }
@@ -53,13 +53,13 @@ func Kind() actors.Kind {
 type shell struct {
 	Begin
 	waiting []waiting
-	next    time.Time // the earliest by of these
-	rested  time.Time // no round begins before
+	next    time.Time // the earliest deadline among waiting
+	rested  time.Time // the earliest start of the next round
 	alarm   actors.Alarm
 
-	round   *watermark.Request // nil: none is under way
-	step    int                // how many of its reads were begun
-	answers []waiting          // that it is for
+	round   *watermark.Request // nil: no round is in progress
+	step    int                // how many of the round's reads have started
+	answers []waiting          // the requests that the round serves
 }
 
 // Receive implements actors.Actor.
@@ -90,7 +90,7 @@ func (s *shell) wait(w waiting) {
 	}
 }
 
-// plan begins a round if one is due, and else sets the alarm.
+// plan starts a round if one is due, and otherwise sets the alarm.
 func (s *shell) plan(c actors.Context) {
 	if s.round != nil || len(s.waiting) == 0 {
 		return
@@ -113,7 +113,7 @@ func (s *shell) plan(c actors.Context) {
 	s.goOn(c, nil)
 }
 
-// goOn makes the next read of the round, or ends it.
+// goOn starts the round's next read, or completes the round.
 func (s *shell) goOn(c actors.Context, err error) {
 	post := c.Post()
 	done := func(err error) { post(read{err}) }

@@ -15,14 +15,15 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// patience is how long the end of a life waits for calls whose context has ended.
+// patience is how long an ending task attempt waits for its cancelled calls.
 const patience = time.Second
 
-// calls are those of one life. Their ends pile up until a job takes them all; only the first of a pile sends a message.
+// calls tracks the asynchronous calls of one task attempt. Results accumulate on a lock-free stack until a job takes them all;
+// only the first sends a message.
 type calls struct {
 	crew   pool.Crew
 	ended  atomic.Pointer[callEnd] // the newest
-	waited bool                    // somebody waits for the crew, or has
+	waited bool                    // awaitCalls has been called
 }
 
 type callEnd struct {
@@ -30,13 +31,13 @@ type callEnd struct {
 	before *callEnd
 }
 
-// callsEnded says that there is a pile.
+// callsEnded signals that results are waiting.
 type callsEnded struct{}
 
-// callsOver says that the calls of a life that ends with err have returned, or are given up.
+// callsOver signals that the calls of an attempt that ends with err have returned or were abandoned.
 type callsOver struct{ err error }
 
-// call makes a call beside the task. A panic in it ends the life.
+// call runs a call on its own goroutine. A panic in it ends the task attempt.
 func (s *shell) call(call plan.Call) {
 	life, id, post, all := s.p.Config.Context, s.p.Config.ID, s.post, &s.calls
 	all.crew.Start(func() {
@@ -55,13 +56,13 @@ func (s *shell) call(call plan.Call) {
 		}()
 		result, err := call.Run(ctx)
 		end = &callEnd{CallEnd: task.CallEnd{ID: call.ID, Result: result, Err: err}}
-		if (err == nil || life.Err() == nil) && all.add(end) { // what fails because the life ends is not the record's fault
+		if (err == nil || life.Err() == nil) && all.add(end) { // a failure caused by cancellation is not the record's fault
 			post(callsEnded{})
 		}
 	})
 }
 
-// add piles an end up, and reports whether it is the first.
+// add pushes a result, and reports whether it is the first.
 func (c *calls) add(end *callEnd) bool {
 	for {
 		before := c.ended.Load()
@@ -71,7 +72,7 @@ func (c *calls) add(end *callEnd) bool {
 	}
 }
 
-// take returns the pile, the oldest first.
+// take removes and returns all results, oldest first.
 func (c *calls) take() (a task.Called) {
 	for end := c.ended.Swap(nil); end != nil; end = end.before {
 		a.Ends = append(a.Ends, end.CallEnd)
@@ -80,7 +81,7 @@ func (c *calls) take() (a task.Called) {
 	return a
 }
 
-// end ends the life, once its calls have heard of that and returned.
+// end ends the task attempt, after cancelling its calls and waiting for them.
 func (s *shell) end(c actors.Context, err error) {
 	if s.over {
 		return
@@ -97,7 +98,7 @@ func (s *shell) end(c actors.Context, err error) {
 	s.awaitCalls(func() { post(callsOver{err}) })
 }
 
-// awaitCalls has a worker wait for the calls, whose context has ended, tell of those that do not return, and then call done.
+// awaitCalls has a worker wait for the cancelled calls, report those that do not return, and then call done.
 func (s *shell) awaitCalls(done func()) {
 	s.calls.waited = true
 	crew, abandoned := &s.calls.crew, s.p.Abandoned

@@ -19,50 +19,50 @@ const (
 	SweeperKind = "txn-sweeper"
 )
 
-// MaxEarly is how many requests wait while the row of an id is read; further ones are refused.
+// MaxEarly is how many requests may wait while an id's row is loading. Further requests are rejected.
 const MaxEarly = 4096
 
-// idleFor is how long an id without an open transaction keeps its actor, and deadFor one that does not exist.
+// idleFor is how long an id without an open transaction stays active, and deadFor the same for an id that does not exist.
 const (
 	idleFor = 30 * time.Second
 	deadFor = time.Second
 )
 
-// effectTime bounds one try of what the core asks for. It asks again by itself.
+// effectTime is the timeout of one effect. The core retries by itself.
 const effectTime = 10 * time.Second
 
-// Over tells a coordinator that its term is over: it ends, and the runtime refuses whoever waits for it.
+// Over signals that the leader's term has ended. The coordinator stops, and the runtime fails its pending requests.
 type Over struct{}
 
-// Stored is what the log knows of an id.
+// Stored is the persisted state of an id.
 type Stored struct {
 	Row  txn.Row
-	Full error // not nil: the id does not exist, and this is why it must not be made
+	Full error // if not nil, the id does not exist, and this is why it must not be created
 }
 
-// Ports is what one coordinator works with. Its functions are called in Receive and must not block; done runs exactly once,
-// on any goroutine.
+// Ports holds the dependencies of one coordinator. Its functions are called in Receive and must not block; done runs exactly
+// once, on any goroutine.
 type Ports struct {
 	Settings txn.Settings
-	// Load reads the id's row at the leader of its partition, once everything is applied that was committed before.
+	// Load reads the id's row at the partition's leader, after all earlier commits are applied.
 	Load func(deadline time.Time, done func(Stored, error))
 	// Append adds a row to the log, if the leader's term is still the activation's epoch. It owns the frame.
 	Append func(frame []byte, deadline time.Time, done func(error))
-	// Mark has a marker written, whoever leads its partition. Its errors are those of txn.Marked.
+	// Mark writes a transaction marker at the leader of its partition. Its errors are those of txn.Marked.
 	Mark func(m txn.Mark, deadline time.Time, done func(error))
-	// Allocate gets a producer id that nobody ever had.
+	// Allocate returns a producer id that has never been used.
 	Allocate func(deadline time.Time, done func(record.ProducerID, error))
-	// Ahead is how far the clock of this member is ahead of what most members say, when it says now.
+	// Ahead is how far this node's clock, at now, is ahead of the majority of nodes.
 	Ahead func(now time.Time) time.Duration
-	// Open is told when the transaction began that readers may be waiting for, in ms since 1970; -1 when there is none, and at
-	// the end of a life that did not crash.
+	// Open receives the start of the open transaction, in Unix milliseconds, which consumers may be waiting for. It receives -1
+	// when there is none, and when an incarnation ends without a crash.
 	Open func(startMs int64)
-	// Decided is told of each transaction that is committed or aborted. timedOut is nil unless its timeout did that.
+	// Decided is called for each commit or abort. timedOut is nil unless the transaction timed out.
 	Decided func(commit bool, timedOut *txn.Row)
 }
 
-// Kind makes the kind; ports is asked once a life for what the named id works with. Zero Ports say that its partition is not
-// led here any more: the activation ends.
+// Kind returns the actor kind. ports is called once per incarnation; zero Ports mean that this node no longer leads the id's
+// partition, and the activation stops.
 func Kind(ports func(actors.Identity) Ports, restart supervise.Policy) actors.Kind {
 	return actors.Kind{
 		Name:    KindName,
@@ -71,7 +71,7 @@ func Kind(ports func(actors.Identity) Ports, restart supervise.Policy) actors.Ki
 	}
 }
 
-// shell is one life of a coordinator.
+// shell is one incarnation of a coordinator.
 type shell struct {
 	p       Ports
 	core    *txn.Coordinator
@@ -80,8 +80,8 @@ type shell struct {
 	lastReq txn.ReqID
 	askers  map[txn.ReqID]actors.Asker
 	alarm   actors.Alarm
-	nap     func() // takes the end of the nap back; nil while more is held than the log has
-	openMs  int64  // what Open was told last
+	nap     func() // cancels the passivation timer; nil while the actor holds more than the log has
+	openMs  int64  // the last value passed to Open
 }
 
 type request struct {
@@ -94,7 +94,7 @@ type loaded struct {
 	err    error
 }
 
-// slept says that the id was idle for long enough.
+// slept signals that the id has been idle long enough to passivate.
 type slept struct{}
 
 // Receive implements actors.Actor.
@@ -132,7 +132,7 @@ func (s *shell) start(c actors.Context) {
 	s.p.Load(c.Now().Add(effectTime), func(stored Stored, err error) { post(loaded{stored, err}) })
 }
 
-// begin makes the core and lets the waiting requests in.
+// begin creates the core and passes it the waiting requests.
 func (s *shell) begin(c actors.Context, l loaded) {
 	if l.err != nil {
 		c.Stop(fault.New(fault.CoordinatorNotAvailable, "load transactional id %q: %w", c.Identity().Name, l.err).
@@ -150,7 +150,7 @@ func (s *shell) begin(c actors.Context, l loaded) {
 	}
 }
 
-// request gives a request to the core, or keeps it while there is none.
+// request passes a request to the core, or queues it until the core exists.
 func (s *shell) request(c actors.Context, r request) {
 	_, makes := r.m.(txn.Init)
 	switch {
@@ -178,7 +178,7 @@ func (s *shell) step(c actors.Context, in txn.Input) {
 	now := c.Now()
 	s.core.SetClock(s.p.Ahead(now))
 	e := s.core.Step(now, in)
-	s.tell(e) // whoever gets a reply finds its effect in the metrics
+	s.tell(e) // before the replies, so that a client sees its request in the metrics
 	for _, r := range e.Replies {
 		if asker, ok := s.askers[r.Req]; ok {
 			delete(s.askers, r.Req)
@@ -195,7 +195,7 @@ func (s *shell) step(c actors.Context, in txn.Input) {
 	s.rest(c, e.Idle)
 }
 
-// act begins what comes back as input.
+// act starts the effects whose results come back as inputs.
 func (s *shell) act(c actors.Context, e txn.Effects, deadline time.Time) {
 	post := c.Post()
 	for _, a := range e.Appends {
@@ -210,7 +210,7 @@ func (s *shell) act(c actors.Context, e txn.Effects, deadline time.Time) {
 	}
 }
 
-// tell says what has ended, and what is open. The core looks at the timeout before anything else.
+// tell reports completed and open transactions. The core checks the timeout before anything else.
 func (s *shell) tell(e txn.Effects) {
 	timedOut := e.TimedOut
 	for _, commit := range e.Decided {
@@ -223,7 +223,7 @@ func (s *shell) tell(e txn.Effects) {
 	}
 }
 
-// rest begins a nap when nothing but the row is left, and ends it when there is more.
+// rest starts the passivation timer when the core is idle, and cancels it otherwise.
 func (s *shell) rest(c actors.Context, idle bool) {
 	switch {
 	case idle && s.nap == nil:
@@ -238,9 +238,9 @@ func (s *shell) rest(c actors.Context, idle bool) {
 	}
 }
 
-// sleep ends the activation. Whoever asks in this moment is refused, and finds the next one.
+// sleep stops the activation. A concurrent request fails, and its retry activates the id again.
 func (s *shell) sleep(c actors.Context) {
-	if s.nap != nil { // else the message was on its way already when the nap ended
+	if s.nap != nil { // otherwise the timer fired just before it was cancelled
 		c.Stop(nil)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// bench is one coordinator whose row comes when the test says so. What it does with a row is tested with a whole member.
+// bench is one coordinator whose row comes when the test says so. What it does with a row is tested with a whole node.
 type bench struct {
 	ref     actors.Ref
 	load    func(Stored, error)
@@ -44,7 +44,7 @@ func withBench(t *testing.T, appended error, f func(t *testing.T, b *bench)) {
 	})
 }
 
-// init asks for the id; the channel takes the refusal, or nil.
+// init asks for the id; the channel takes the rejection, or nil.
 func (b *bench) init() <-chan error {
 	answer := make(chan error, 1)
 	b.ref.Ask(time.Now().Add(time.Minute), txn.Init{Has: txn.Producer{ID: record.NoProducer}, Timeout: time.Second}, func(m any, err error) {
@@ -78,7 +78,7 @@ func TestEarlyRequests(t *testing.T) {
 }
 
 // Goal: a coordinator that cannot go on ends, says whether it meant to, and whoever waits is told at once to ask again.
-// Method: its term is over; its row cannot be read; the log refuses its term.
+// Method: its term is over; its row cannot be read; the log rejects its term.
 func TestEnds(t *testing.T) {
 	for name, c := range map[string]struct {
 		cause func(*bench)

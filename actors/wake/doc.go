@@ -1,9 +1,10 @@
-// Package wake begins the lives of coordinators that nobody asks for: those of groups, and those of transactional ids.
+// Package wake activates coordinators that receive no requests but have timeouts to enforce: those of groups and of transactional
+// ids.
 //
-//	a term begins → waker → Find: who has to watch the time? → Wake each
-//	now and then → sweeper → Aged: who has something old? → Expire each
+//	a term begins → waker → Find: the names with a running timeout → Wake each
+//	periodically → sweeper → Aged: the names with expired state → Expire each
 //
-// Invariants: a waker tries each name until it is awake or the term is over; one sweep runs at a time.
+// Invariants: a waker retries each name until it is active or the term ends; one sweep runs at a time.
 //
-// It must not know what the names stand for, and never block.
+// It must not know what the names mean, or block.
 package wake

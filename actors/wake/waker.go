@@ -8,35 +8,33 @@ import (
 	"github.com/millstream-io/millstream/actors/supervise"
 )
 
-// findTime bounds what the log may take.
+// findTime is the timeout of Find.
 const findTime = 30 * time.Second
 
-// wakeAtOnce is how many names are woken before the next message is looked at, and wakePause how long a waker waits
-// after a refusal.
+// wakeAtOnce is how many names are woken per message, and wakePause is the backoff after an error.
 const (
 	wakeAtOnce = 256
 	wakePause  = 200 * time.Millisecond
 )
 
-// WakerPorts is what a waker works with. Its functions are called in Receive and must not block.
+// WakerPorts holds the dependencies of a waker. Its functions are called in Receive and must not block.
 type WakerPorts struct {
-	// Find finds the names that need a life according to the log. done runs exactly once, on any goroutine.
+	// Find returns the names that must be active according to the log. done runs exactly once, on any goroutine.
 	Find func(deadline time.Time, done func(names []string, err error))
-	// Wake begins the life of a name in this term. Where it is refused, there are too many at the moment for
-	// example, it is tried again until the term is over.
+	// Wake activates a name in this term. After an error, such as too many activations, it is retried until the term ends.
 	Wake func(name string) error
-	// Refused is told the first refusal of Find, and that of Wake with the number of names that wait.
+	// Refused receives the first error of Find, and the first error of Wake with the number of names that wait.
 	Refused func(waiting int, err error)
 }
 
-// AwaitAwake is answered with itself when every name that Find has found was woken, or had to be put off.
+// AwaitAwake is echoed as its response once every name from Find has been woken or deferred.
 type AwaitAwake struct{}
 
-// Again has a name woken once more, after a pause: its life has ended too early.
+// Again wakes a name once more, after a backoff, because its activation ended too early.
 type Again struct{ Name string }
 
-// Waker makes a kind of which each partition has one actor beside its leader, with the leader's term as its epoch. ports is
-// asked once a life. Zero ports say that there is nothing to wake: the activation ends.
+// Waker returns a kind with one actor on each partition's leader, with the leader's term as its epoch. ports is called once per
+// incarnation. Zero ports mean that there is nothing to wake, and the activation stops.
 func Waker(kind string, ports func(actors.Identity) WakerPorts, restart supervise.Policy) actors.Kind {
 	return actors.Kind{
 		Name:    kind,
@@ -48,8 +46,8 @@ func Waker(kind string, ports func(actors.Identity) WakerPorts, restart supervis
 type waker struct {
 	p       WakerPorts
 	left    []string // names to wake
-	tried   bool     // each name once, or until the first refusal
-	refused bool     // and told so
+	tried   bool     // every name has been tried, or one has failed
+	refused bool     // an error has been reported
 	waiting []actors.Asker
 }
 
@@ -101,7 +99,7 @@ func (w *waker) found(c actors.Context, m found) {
 	w.wake(c)
 }
 
-// wake begins the lives of some names. One that is refused goes to the end of the line, so that it holds up no other.
+// wake activates some names. A name that fails moves to the end of the queue, so that it delays no others.
 func (w *waker) wake(c actors.Context) {
 	for n := 0; len(w.left) > 0; n++ {
 		if n == wakeAtOnce {
@@ -121,7 +119,7 @@ func (w *waker) wake(c actors.Context) {
 	w.tell(c)
 }
 
-// again puts a name at the end of the line. Where others stand there, a wake is on its way already.
+// again appends a name to the queue. If the queue was not empty, a wake message is already pending.
 func (w *waker) again(c actors.Context, name string) {
 	if len(w.left) == 0 {
 		c.After(wakePause, wake{})
@@ -138,7 +136,7 @@ func (w *waker) refuse(err error) {
 	}
 }
 
-// tell answers those who wait for the names.
+// tell responds to the pending AwaitAwake requests.
 func (w *waker) tell(c actors.Context) {
 	if !w.tried {
 		return

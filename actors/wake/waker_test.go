@@ -19,8 +19,8 @@ type wakes struct {
 	silent  int          // how many times the log does not answer
 	room    atomic.Int64 // how many groups may live
 	woken   []string
-	count   atomic.Int64 // of woken, for who looks while more may come
-	refused []int        // how many waited at each refusal that was told
+	count   atomic.Int64 // guards woken, which the test reads while more may come
+	refused []int        // how many waited at each rejection that was told
 }
 
 func (k *wakes) ports(actors.Identity) WakerPorts {
@@ -45,9 +45,8 @@ func (k *wakes) ports(actors.Identity) WakerPorts {
 	}
 }
 
-// Goal: every group is woken once, those for whom there is no room when there is some; who waits for that is not held
-// up by them, but by a log that does not answer. Method: fake time; more groups than are woken at once, and a room
-// that grows.
+// Goal: every group is woken once, after a retry if the activation limit was reached; AwaitAwake does not wait for those retries,
+// but does wait for an unresponsive log. Method: fake time; more groups than are woken at once, and a limit that grows.
 func TestWaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const room = wakeAtOnce + 10
@@ -83,8 +82,8 @@ func TestWaker(t *testing.T) {
 	})
 }
 
-// Goal: a name whose life has ended too early is woken again, once and not in a loop without pauses. Method: fake time; the
-// same name told twice.
+// Goal: a name whose incarnation has ended too early is woken again, once and not in a loop without pauses. Method: fake time;
+// the same name told twice.
 func TestAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &wakes{}

@@ -15,57 +15,59 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Config is what a Host works with. Only Address is needed.
+// Config configures a Host. Only Address is required.
 type Config struct {
-	// Address is where the cluster speaks the Kafka protocol: "host:port", or several with commas between them.
+	// Address is the cluster's Kafka bootstrap servers: "host:port", or several separated by commas.
 	Address string
-	// TLS, where it is not nil, is used for the connections to the cluster.
+	// TLS, if not nil, is used for the connections to the cluster.
 	TLS *tls.Config
-	// TLSFiles switches TLS on too, and adds to it whom to trust and a certificate to log in with.
+	// TLSFiles also enables TLS, and adds trusted CAs and a client certificate for mTLS.
 	TLSFiles TLSFiles
-	// SASL is how the host logs in to the cluster. Zero: it does not.
+	// SASL is how the host authenticates to the cluster. The zero value disables SASL.
 	SASL SASL
 
-	// Dir keeps the rows of tasks, and the id by which this copy is known again after a restart. No two copies may share one.
-	// "" takes the first one that is not in use below millstream/<name> in the user's cache directory, where name is that of
-	// the application for Run, and that of the program for Open.
+	// Dir holds the state stores of tasks, and the id that identifies this copy of the program across restarts. Each copy needs
+	// its own directory. "" takes the first unused one below millstream/<name> in the user's cache directory, where name is the
+	// application's for Run, and the program's for Open.
 	Dir string
-	// StateBytes is the memory of all state databases together. 0 means 256 MiB.
+	// StateBytes is the total memory of all state stores. 0 means 256 MiB.
 	StateBytes int64
-	// StateCleanupDelay is how long the rows of a task stay in Dir once it lives at another copy. 0 means 10 minutes.
+	// StateCleanupDelay is how long a task's state stays in Dir after the task has moved to another copy. 0 means 10 minutes.
 	StateCleanupDelay time.Duration
 
-	// Listen is where this copy answers the queries of the others, "host:port". Whoever reaches it can read all stores: it has
-	// neither authentication nor encryption. "" opens no listener.
+	// Listen is the "host:port" on which this copy serves interactive queries from the other copies. It has neither
+	// authentication nor encryption, so anyone who can reach it can read all state stores. "" opens no listener.
 	Listen string
-	// Advertise is where the others reach Listen. "" means Listen itself, with this machine's name where that has no host.
+	// Advertise is the address at which other copies reach Listen. "" means Listen itself, with this machine's name if Listen has
+	// no host.
 	Advertise string
 
-	// Workers is how many tasks may run user code at the same time. The share of the tasks that this copy gets goes by it.
-	// 0 means GOMAXPROCS.
+	// Workers is how many tasks may run user code at the same time. It also weights this copy's share of the tasks. 0 means
+	// GOMAXPROCS.
 	Workers int
-	// Replicas is how many replicas the topics get that the host makes. 0 leaves that to the cluster.
+	// Replicas is the replication factor of the topics that the host creates. 0 uses the cluster's default.
 	Replicas int
-	// OnlyKnownTopics makes no topic because a topology names it. Changelogs and repartition topics are still made.
+	// OnlyKnownTopics stops the host from creating the topics that a topology names. Changelogs and repartition topics are still
+	// created.
 	OnlyKnownTopics bool
-	// SessionTimeout is how long the others wait for a copy that has died or is cut off, before they take its tasks. Clusters
-	// take no less than 6 s unless they are told to. 0 means 10 s.
+	// SessionTimeout is how long the other copies wait for one that has died or is unreachable before they take over its tasks.
+	// By default, clusters accept no less than 6 s. 0 means 10 s.
 	SessionTimeout time.Duration
-	// CommitInterval is how often a task commits what it has finished. 0 means 100 ms.
+	// CommitInterval is how often a task commits its offsets and state (a checkpoint, in Flink's terms). 0 means 100 ms.
 	CommitInterval time.Duration
 
-	// Logger takes what the host has to say. Nil is silent.
+	// Logger receives the host's log. Nil discards it.
 	Logger *slog.Logger
-	// NoReports keeps figures and log lines in this process. Otherwise a Millstream cluster gets them with the heartbeats, also
-	// without a Logger, for `millstream app logs` and /metrics/cluster. Apache Kafka never gets any.
+	// NoReports keeps metrics and log lines in this process. Otherwise they are sent to a Millstream cluster with the heartbeats,
+	// even without a Logger, for `millstream app logs` and /metrics/cluster. They are never sent to Apache Kafka.
 	NoReports bool
 
 	// For tests only.
-	cutOff   func() bool   // from the coordinators of its groups
+	cutOff   func() bool   // simulates a lost connection to the group coordinators
 	patience time.Duration // see assignor.Config
 }
 
-// maxWorkers is what hosts take each other's word for.
+// maxWorkers is the highest worker count that hosts accept from each other.
 const maxWorkers = 1 << 16
 
 func (c Config) withDefaults() Config {
@@ -80,7 +82,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate reports every fault of a configuration, with the name of its field. Error: fault.InvalidConfig.
+// Validate reports every invalid field of a configuration, by name. Error: fault.InvalidConfig.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	var faults []error

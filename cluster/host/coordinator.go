@@ -18,34 +18,34 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// What hosts call themselves in a group. The type is that of consumers, so that Kafka's tools show who reads what, and its lag.
+// The protocol type and name of hosts in a group. The type is that of consumers, so that Kafka's tools show assignments and lag.
 const (
 	protocolType  = "consumer"
 	tasksProtocol = "millstream-tasks"
 )
 
-// How long an answer is waited for: to a heartbeat, to a farewell, and to a join or a sync beyond the rebalance.
+// Request timeouts: of a heartbeat, of LeaveGroup, and of a join or sync in addition to the rebalance timeout.
 const (
 	beatTime  = 2 * time.Second
 	leaveTime = 1500 * time.Millisecond
 	joinTime  = 10 * time.Second
 )
 
-// coordinator asks the coordinator of one group. Its calls block, try once, and may be made at the same time.
+// coordinator is the client of one group's coordinator. Its calls block, do not retry, and may run concurrently.
 type coordinator struct {
 	client     *kgo.Client
 	group      string
 	instance   string
 	protocol   string
-	session    time.Duration // also the time of a rebalance: hosts join at once, whatever their tasks do
+	session    time.Duration // also the rebalance timeout: hosts rejoin at once, whatever their tasks are doing
 	partitions func(topic string) int
 	cutOff     func() bool // may be nil
-	teller     *teller     // nil: heartbeats carry nothing
+	teller     *teller     // nil: heartbeats carry no reports
 
-	at atomic.Pointer[kgo.Broker] // nil: it has to be found
+	at atomic.Pointer[kgo.Broker] // nil: it must be looked up
 }
 
-// subscription is a bid as the metadata of a consumer.
+// subscription encodes a bid as consumer member metadata.
 func subscription(b assignor.Bid) []byte {
 	s := kmsg.NewConsumerMemberMetadata()
 	for _, sub := range b.Offer.Subs {
@@ -56,7 +56,7 @@ func subscription(b assignor.Bid) []byte {
 	return s.AppendTo(nil)
 }
 
-// assignment is a share as the assignment of a consumer.
+// assignment encodes a share as a consumer assignment.
 func (c *coordinator) assignment(a assignor.Assigned) []byte {
 	to := kmsg.NewConsumerMemberAssignment()
 	to.UserData = a.Share.Encode()
@@ -67,7 +67,7 @@ func (c *coordinator) assignment(a assignor.Assigned) []byte {
 	for _, name := range slices.Sorted(maps.Keys(read)) {
 		t, there := kmsg.ConsumerMemberAssignmentTopic{Topic: name}, c.partitions(name)
 		for _, p := range read[name] {
-			if int(p) < there { // the inputs of a task may differ in their number
+			if int(p) < there { // the inputs of a task may have different partition counts
 				t.Partitions = append(t.Partitions, int32(p))
 			}
 		}
@@ -92,7 +92,7 @@ func (c *coordinator) join(ctx context.Context, id string, metadata []byte) assi
 	for _, m := range a.Members {
 		var s kmsg.ConsumerMemberMetadata
 		if s.ReadFrom(m.ProtocolMetadata) != nil {
-			s.UserData = nil // the assignor refuses it
+			s.UserData = nil // the assignor rejects it
 		}
 		j.Entries = append(j.Entries, assignor.Entry{ID: m.MemberID, Bid: s.UserData})
 	}
@@ -128,7 +128,7 @@ func (c *coordinator) beat(ctx context.Context, who assignor.Who) error {
 	return c.refused(a.ErrorCode)
 }
 
-// farewell tells the last lines of a run that has left the group.
+// farewell sends the last log lines of a run that has left the group.
 func (c *coordinator) farewell() {
 	if c.teller == nil {
 		return
@@ -137,12 +137,12 @@ func (c *coordinator) farewell() {
 		q := kmsg.NewPtrHeartbeatRequest()
 		q.Group, q.Generation = c.group, -1
 		heard := c.teller.load(q)
-		a, _ := ask[*kmsg.HeartbeatResponse](ctx, c, farewellTime, q) // nobody is left to tell
+		a, _ := ask[*kmsg.HeartbeatResponse](ctx, c, farewellTime, q) // an error could not be reported any more
 		heard(a)
 	})
 }
 
-// leave takes the member out. One that has no id yet is known by its instance.
+// leave removes the member from the group. A member without an id is identified by its group.instance.id.
 func (c *coordinator) leave(ctx context.Context, who assignor.Who) error {
 	q := kmsg.NewPtrLeaveGroupRequest()
 	q.Group, q.MemberID = c.group, who.ID
@@ -154,7 +154,8 @@ func (c *coordinator) leave(ctx context.Context, who assignor.Who) error {
 	return c.refused(a.ErrorCode)
 }
 
-// ask makes a request. After any failure the coordinator is looked for anew: one whose machine is off refuses nothing.
+// ask sends a request. After any failure, the coordinator is looked up again, because one whose machine is down returns no
+// NOT_COORDINATOR.
 func ask[A kmsg.Response](ctx context.Context, c *coordinator, within time.Duration, q kmsg.Request) (a A, err error) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -191,7 +192,7 @@ func (c *coordinator) find(ctx context.Context) (*kgo.Broker, error) {
 	return at, nil
 }
 
-// failed is why there was no answer. A login that is refused does not pass.
+// failed converts the error of a request without a response. An authentication failure is not retryable.
 func (c *coordinator) failed(err error) error {
 	if kept := c.keptOut(err); kept != nil {
 		return kept
@@ -200,21 +201,21 @@ func (c *coordinator) failed(err error) error {
 	if errors.As(err, &said) && !said.Retriable {
 		return c.refused(said.Code)
 	}
-	return fault.New(fault.Unreachable, "the coordinator of group %q does not answer: %w", c.group, err)
+	return fault.New(fault.Unreachable, "the coordinator of group %q does not respond: %w", c.group, err)
 }
 
-// keptOut is the fault where err is about the login or a rule, else nil.
+// keptOut returns the fault if err is an authentication or authorization failure, and otherwise nil.
 func (c *coordinator) keptOut(err error) error {
 	return kafka.NotAdmitted(err, fmt.Sprintf("take part in group %q", c.group))
 }
 
-// groupCodes are the refusals that a member acts on.
+// groupCodes are the errors that a member reacts to.
 var groupCodes = []fault.Code{
 	fault.RebalanceInProgress, fault.IllegalGeneration, fault.UnknownMember, fault.MemberIDRequired, fault.FencedInstanceID,
 	fault.InconsistentGroupProtocol,
 }
 
-// refused is the error of an answer, or nil.
+// refused converts the error code of a response, and returns nil for none.
 func (c *coordinator) refused(code int16) error {
 	said := kerr.TypedErrorForCode(code)
 	known := slices.IndexFunc(groupCodes, func(c fault.Code) bool { return c.Kafka() == code })
@@ -222,9 +223,9 @@ func (c *coordinator) refused(code int16) error {
 	case said == nil:
 		return nil
 	case known >= 0:
-		return fault.New(groupCodes[known], "the coordinator answers %s", said.Message)
+		return fault.New(groupCodes[known], "the coordinator responds with %s", said.Message)
 	case code == fault.InvalidSessionTimeout.Kafka():
-		return fault.New(fault.InvalidSessionTimeout, "the cluster takes no session of %s", c.session).
+		return fault.New(fault.InvalidSessionTimeout, "the cluster does not accept a session timeout of %s", c.session).
 			WithHint("set Config.SessionTimeout within group.min.session.timeout.ms and group.max.session.timeout.ms, mostly 6 s to 30 min")
 	case said.Retriable:
 		c.at.Store(nil)
@@ -233,5 +234,5 @@ func (c *coordinator) refused(code int16) error {
 	if kept := c.keptOut(said); kept != nil {
 		return kept
 	}
-	return fault.New(fault.InvalidRequest, "the coordinator of group %q refuses: %w", c.group, said)
+	return fault.New(fault.InvalidRequest, "the coordinator of group %q rejects the request: %w", c.group, said)
 }

@@ -15,27 +15,27 @@ import (
 	"github.com/millstream-io/millstream/state/engine/dirlock"
 )
 
-// What is in Config.Dir.
+// The files in Config.Dir.
 const (
 	lockFile = "LOCK"
 	idFile   = "id" // the id of the copy, in decimal
 	stateDir = "state"
 )
 
-// maxSlots is how many copies of a program on one machine can do without Config.Dir.
+// maxSlots is how many copies of a program can run on one machine without Config.Dir.
 const maxSlots = 256
 
-// maxID keeps ids short enough to be read, and exact in any JSON.
+// maxID keeps ids readable, and exactly representable in any JSON parser.
 const maxID = 1e14
 
-// home is the directory of a host, which it has for itself.
+// home is a host's data directory, which it has locked.
 type home struct {
 	dir  string
 	lock *dirlock.Lock
 	id   record.MemberID
 }
 
-// takeHome takes dir, or where that is "" the first free one of the directories for name.
+// takeHome locks dir or, if that is "", the first free default directory for name.
 func takeHome(dir, name string) (*home, error) {
 	if dir != "" {
 		return takeDir(dir)
@@ -45,14 +45,14 @@ func takeHome(dir, name string) (*home, error) {
 			return h, nil
 		}
 	}
-	own := filepath.Join(os.TempDir(), fmt.Sprint("millstream-", os.Getuid())) // a user without a home, as in containers
+	own := filepath.Join(os.TempDir(), fmt.Sprint("millstream-", os.Getuid())) // a user without a home directory, as in containers
 	if err := makePrivate(own); err != nil {
 		return nil, fault.New(fault.StorageError, "take the directory %s: %w", own, err).WithHint("set Config.Dir")
 	}
 	return takeSlot(filepath.Join(own, name))
 }
 
-// makePrivate makes a directory at a place where anybody may have been first.
+// makePrivate creates a directory in a shared location, where another user may have created it first.
 func makePrivate(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -89,7 +89,7 @@ func takeDir(dir string) (*home, error) {
 	return h, nil
 }
 
-// idIn reads an id, or makes one. One that is lost costs only a wait for the session of the old one, so it is not synced.
+// idIn reads an id, or generates one. The file is not synced: losing it only costs a wait for the old id's session timeout.
 func idIn(file string) (record.MemberID, error) {
 	text, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -4,5 +4,5 @@ package host
 
 import "io/fs"
 
-// private reports whether a file is this user's alone: so is the whole temporary directory here.
+// private reports whether only this user can access a file. On these systems, the whole temporary directory is per user.
 func private(fs.FileInfo) bool { return true }

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Goal: also without ExactlyOnce, a life whose task another has taken over writes nothing more to its changelog. Method: the test
-// takes the transactional id over as a new owner would, and the copy, which knows nothing of that, gets more input. Uncommitted records
-// are read too.
+// Goal: also without ExactlyOnce, a task attempt whose task another has taken over writes nothing more to its changelog. Method:
+// the test takes the transactional id over as a new owner would, and the copy, which knows nothing of that, gets more input.
+// Uncommitted records are read too.
 func TestChangelogIsFencedByDefault(t *testing.T) {
 	s := newScene(t)
 	topo := s.wordCount()

@@ -16,21 +16,21 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// groups are the consumer groups of the applications that run here. They are the host's apphost.Placement.
+// groups holds the consumer groups of the applications on this host. It implements apphost.Placement.
 type groups struct {
 	c       Config
 	self    record.MemberID
 	address string
 	kafka   *kafka.Port
 	changed func()
-	book    *logbuffer.Buffer // nil: nothing is told
+	book    *logbuffer.Buffer // nil: no reports are sent
 	report  func(name string) (app.Report, error)
 
 	mu      sync.Mutex
 	running map[string]*membership
 	held    map[string]*hold
-	told    map[string]logbuffer.Cursor // how far the runs that have ended got in book
-	floor   uint64                      // the highest revision of the runs that have ended
+	told    map[string]logbuffer.Cursor // how far finished runs have read the log buffer
+	floor   uint64                      // the highest revision of finished runs
 	closed  bool
 	all     sync.WaitGroup // of running
 }
@@ -42,7 +42,7 @@ func newGroups(c Config, self record.MemberID, address string) *groups {
 	}
 }
 
-// add makes the membership of an application, which joins with the first offer.
+// add creates the membership of an application, which joins with the first offer.
 func (g *groups) add(app string) (*membership, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -102,7 +102,7 @@ func (g *groups) remove(m *membership) {
 	g.floor = max(g.floor, m.core.Floor())
 }
 
-// close takes no application in, and waits for those that there are.
+// close rejects new applications, and waits for the running ones.
 func (g *groups) close() {
 	g.mu.Lock()
 	g.closed = true
@@ -116,7 +116,7 @@ func (g *groups) find(app string) *membership {
 	return g.running[app]
 }
 
-// nowhere is the standing of an application that does not run here.
+// nowhere is the membership state of an application that does not run here.
 var nowhere = &assignor.Standing{Table: &placement.App{}}
 
 func (g *groups) standing(app string) *assignor.Standing {
@@ -129,7 +129,7 @@ func (g *groups) standing(app string) *assignor.Standing {
 // App implements apphost.Placement.
 func (g *groups) App(name string) *placement.App { return g.standing(name).Table }
 
-// Offer implements apphost.Placement. The member answers before any deadline.
+// Offer implements apphost.Placement. The member always responds before the deadline.
 func (g *groups) Offer(_ caller.Who, o placement.Offer, _ time.Time, done func(uint64, error)) {
 	if m := g.find(o.App); m == nil || !m.offer(o, done) {
 		done(0, fault.New(fault.Closing, "application %q is in no group", o.App))
@@ -144,7 +144,7 @@ func (g *groups) Pause(_ caller.Who, app string, _ bool, _ time.Time, done func(
 // Clear implements apphost.Placement. A group without hosts has no table.
 func (g *groups) Clear(_ caller.Who, _ string, _ time.Time, done func(error)) { done(nil) }
 
-// credentials says as which member of its group positions are committed.
+// credentials returns the member id and generation with which offsets are committed.
 func (g *groups) credentials(c apphost.Commit) (id string, generation int32, err error) {
 	if who, ok := g.holder(c.Group); ok {
 		return who.ID, who.Generation, nil

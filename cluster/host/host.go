@@ -29,17 +29,17 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// ErrClosed is what Run returns when the host was closed under it.
+// ErrClosed is returned by Run when the host is closed while it runs.
 var ErrClosed = errors.New("the host was closed")
 
-// requestTime is for what is asked without a deadline.
+// requestTime is the timeout of requests without a deadline.
 const requestTime = 30 * time.Second
 
-// local is who asks the host's applications.
+// local is the caller of the host's applications.
 var local = caller.Local("host")
 
-// Run runs one topology and blocks: it is Open, Host.Run and Host.Close. When ctx ends, the tasks finish what they have read and
-// commit, other copies go on with them, and Run returns nil; see Host.Run for a bounded run.
+// Run runs one topology and blocks. It combines Open, Host.Run and Host.Close. When ctx ends, the tasks finish the records that
+// they have read and commit, other copies take them over, and Run returns nil. See Host.Run for bounded runs.
 func Run(ctx context.Context, c Config, t *topology.Topology) error {
 	h, err := open(ctx, c, t.App())
 	if err != nil {
@@ -48,7 +48,8 @@ func Run(ctx context.Context, c Config, t *topology.Topology) error {
 	return errors.Join(h.Run(ctx, t), h.Close())
 }
 
-// notBegun is what a Run returns that has met err before it began. The end of ctx is no error, but where there was work to finish.
+// notBegun returns the result of a Run that failed with err before it started. The end of ctx is not an error, except for a
+// bounded run.
 func notBegun(ctx context.Context, t *topology.Topology, err error) error {
 	switch {
 	case ctx.Err() == nil:
@@ -62,7 +63,7 @@ func notBegun(ctx context.Context, t *topology.Topology, err error) error {
 // Host runs topologies in this process. It is safe for concurrent use.
 type Host struct {
 	c       Config
-	book    *logbuffer.Buffer // has what c.Logger was told; nil with NoReports
+	book    *logbuffer.Buffer // buffers the log lines of c.Logger; nil with NoReports
 	home    *home
 	states  *statedb.States
 	kafka   *kafka.Port
@@ -76,8 +77,8 @@ type Host struct {
 	close   func() error
 }
 
-// Open takes the directory and reaches the cluster, for which ctx is the limit. Errors: fault.InvalidConfig,
-// fault.StorageError for a directory that is in use, fault.AuthenticationFailed, and why the cluster does not answer.
+// Open locks the directory and connects to the cluster; ctx limits only that. Errors: fault.InvalidConfig, fault.StorageError if
+// the directory is in use, fault.AuthenticationFailed, or the reason why the cluster is unreachable.
 func Open(ctx context.Context, c Config) (*Host, error) { return open(ctx, c, programName()) }
 
 func open(ctx context.Context, c Config, name string) (*Host, error) {
@@ -140,7 +141,7 @@ type port struct {
 	*groups
 }
 
-// startApps starts what hosts tasks. It asks nothing of Kafka before an application runs.
+// startApps starts the task runtime. It sends no request to Kafka before an application runs.
 func (h *Host) startApps(p *port) error {
 	c := h.c
 	h.system = actors.New(actors.Options{
@@ -159,7 +160,7 @@ func (h *Host) startApps(p *port) error {
 	return h.apps.Start()
 }
 
-// stateMemory is what the state databases have in memory, by application: their names begin with it.
+// stateMemory returns the memory of the state databases by application, which is the prefix of their names.
 func (h *Host) stateMemory() map[string]int64 {
 	bytes := map[string]int64{}
 	for _, d := range h.states.InMemory() {
@@ -186,16 +187,16 @@ func (h *Host) stopped(id actors.Identity, err error) {
 	}
 }
 
-// Run runs a topology and blocks; several may run on one Host. It joins the consumer group that is named as the application,
-// whose members share the tasks, and makes the topics that are missing. When ctx ends, the tasks finish what they have read
-// and commit, this copy leaves the group, and Run returns nil. While the cluster cannot be reached it waits.
+// Run runs a topology and blocks; several may run on one Host. It creates the missing topics, and joins the consumer group named
+// after the application, whose members share the tasks. When ctx ends, the tasks finish the records that they have read and
+// commit, this copy leaves the group, and Run returns nil. While the cluster is unreachable, Run keeps retrying.
 //
-// A bounded run (topology.Between) returns nil by itself at its end, and an error that wraps that of ctx where that ends first.
+// A bounded run (topology.Between) returns nil when it has finished. If ctx ends first, it returns an error that wraps ctx.Err().
 //
-// It returns the reason when a task stops by an error, and ErrClosed when the host is closed. A panic in user code costs a life
-// of its task only. fault.PolicyViolation says that the application runs with other inputs or stores, or inside a member of the
-// cluster, or that ordinary consumers have its group. A rule that is missing ends it with fault.TopicDenied, fault.GroupDenied or
-// fault.TransactionalIDDenied, and a login that does not hold any more with fault.AuthenticationFailed.
+// Run returns the error of a task that fails, and ErrClosed when the host is closed. A panic in user code only restarts its task.
+// fault.PolicyViolation means that the application already runs with other inputs or stores, or inside a node of the cluster, or
+// that ordinary consumers use its group. A missing ACL ends Run with fault.TopicDenied, fault.GroupDenied or
+// fault.TransactionalIDDenied, and credentials that are no longer valid end it with fault.AuthenticationFailed.
 func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	g, err := h.groups.add(t.App())
 	if err != nil {
@@ -211,7 +212,7 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	return ErrClosed
 }
 
-// watch has the port know topics from now on. It waits for a cluster that does not answer.
+// watch makes the port track the metadata of topics. It retries while the cluster is unreachable.
 func (h *Host) watch(ctx context.Context, topics []string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -243,18 +244,18 @@ func topicsOf(g *plan.Graph) []string {
 	return topics
 }
 
-// ID is the number by which this copy is named in reports, logs and errors. It stays with Config.Dir.
+// ID identifies this copy in reports, logs and errors. It is stored in Config.Dir, so it survives restarts.
 func (h *Host) ID() record.MemberID { return h.home.id }
 
-// Logger is the host's logger: what it is told goes to Config.Logger, and to a Millstream cluster unless Config.NoReports is set. With
-// the attribute "app" a line is one of that application, and without it one of all that run here.
+// Logger returns the host's logger. Its lines go to Config.Logger, and to a Millstream cluster unless Config.NoReports is set. A
+// line with the attribute "app" belongs to that application; one without belongs to all applications on this host.
 func (h *Host) Logger() *slog.Logger { return h.c.Logger }
 
-// Report tells of the tasks that an application has in this process. It does not block. Error: fault.UnknownApp.
+// Report describes an application's tasks in this process. It does not block. Error: fault.UnknownApp.
 func (h *Host) Report(name string) (app.Report, error) { return h.apps.Report(name) }
 
-// Close ends every Run as the end of its context does, and gives the directory back. It waits for user code to return. It may be
-// called again.
+// Close stops every Run as if its context had ended, and unlocks the directory. It waits for user code to return. It is
+// idempotent.
 func (h *Host) Close() error { return h.close() }
 
 func (h *Host) shutdown() error {

@@ -31,7 +31,7 @@ import (
 )
 
 // Goal: a second copy takes half of the tasks while the others stay as they are, either copy answers for all rows, Kafka's tools
-// see who reads what, and after a clean stop the other goes on long before the session is over; nothing is lost or repeated.
+// see the assignments, and after a clean stop the other goes on long before the session is over; nothing is lost or repeated.
 // Method: count words through all that, with a session that outlasts the test.
 func TestTwoCopies(t *testing.T) {
 	s := newScene(t)
@@ -73,8 +73,9 @@ func TestTwoCopies(t *testing.T) {
 	s.saidOnce()
 }
 
-// Goal: a copy that is cut off from its group commits nothing once the other has its tasks, stops answering, and comes back with new
-// lives; the other takes over from its standbys. Method: exactly once; the group goes on without it while it still has a lease.
+// Goal: a copy that is cut off from its group commits nothing once the other has its tasks, stops answering, and comes back with
+// new task attempts; the other takes over from its standbys. Method: exactly once; the group goes on without it while it still
+// has a lease.
 func TestCopyThatIsCutOff(t *testing.T) {
 	s, cut := newScene(t), new(atomic.Bool)
 	topo := s.wordCount(topology.ExactlyOnce(), topology.Standbys(1))
@@ -116,7 +117,8 @@ func TestCopyThatIsCutOff(t *testing.T) {
 	s.saidOnce()
 }
 
-// Goal: an application moves out of a member and back with its counts; both at once are refused, with the reason. Method: do that.
+// Goal: an application moves out of a member and back with its counts; both at once are rejected, with the reason. Method: do
+// that.
 func TestMoveOutOfAMember(t *testing.T) {
 	s := newScene(t)
 	if s.member == nil {
@@ -157,8 +159,8 @@ func TestGroupOfConsumers(t *testing.T) {
 	}
 }
 
-// Goal: a topology that does not fit is refused before it makes a topic, and disturbs nobody; it runs after a reset, from the start,
-// and its windows can be asked for. Method: count in windows under the same name.
+// Goal: a topology that does not fit is rejected before it makes a topic, and disturbs nobody; it runs after a reset, from the
+// start, and its windows can be asked for. Method: count in windows under the same name.
 func TestAnotherTopology(t *testing.T) {
 	s := newScene(t)
 	old, h := s.start(Config{}, s.wordCount()), s.open(Config{})
@@ -300,8 +302,8 @@ func TestDefaultDir(t *testing.T) {
 	}
 }
 
-// Goal: every fault of a configuration is named, and a session that the cluster refuses too; the end of ctx before the start is none,
-// but for a bounded run. Method: have them.
+// Goal: every fault of a configuration is named, and a session that the cluster rejects too; the end of ctx before the start is
+// none, but for a bounded run. Method: have them.
 func TestConfig(t *testing.T) {
 	s := newScene(t)
 	bad := Config{Address: "a:1,b", Advertise: "x:1", Workers: -1, SessionTimeout: 1, SASL: SASL{Mechanism: "GSSAPI"}}
@@ -363,7 +365,7 @@ func TestListenerLimitsConnections(t *testing.T) {
 	}
 }
 
-// Goal: the listener refuses what is no question, too long, or for another copy. Method: post each.
+// Goal: the listener rejects a request that is malformed, too long, or for another copy. Method: post each.
 func TestListener(t *testing.T) {
 	s := newScene(t)
 	h := s.open(Config{})
@@ -394,8 +396,8 @@ func TestStrangerAtTheAddress(t *testing.T) {
 	}
 }
 
-// Goal: whatever is posted gets an answer that can be read, and a scan travels as it is: no bound is not an empty one. Method: a
-// copy that answers with the question.
+// Goal: whatever is posted gets a response that can be read, and a scan travels as it is: no bound is not an empty one. Method: a
+// copy that echoes the request.
 func FuzzQuestion(f *testing.F) {
 	f.Add([]byte(`{"To":1,"Query":{"App":"a","Store":"s","Kind":1,"Lo":"","Hi":null,"Of":"aw==","From":{"Partition":1,"After":"AA=="}}}`))
 	f.Add([]byte(`{"To":2}`))

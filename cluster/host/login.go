@@ -19,13 +19,13 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// SASL is a user of the cluster. It prints without its password.
+// SASL holds the credentials with which a host authenticates. Printing or logging it omits the password.
 type SASL struct {
 	Mechanism      string // "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512" or "OAUTHBEARER"
 	User, Password string
 
-	// Token gives the token of OAUTHBEARER. It is called for each connection, also by several at a time, and again before a token
-	// expires: so it should keep the one that it has got while that lasts.
+	// Token returns the token for OAUTHBEARER. It is called for each connection, possibly concurrently, and again before a token
+	// expires, so it should cache its token while that is valid.
 	Token func(ctx context.Context) (string, error)
 }
 
@@ -35,7 +35,7 @@ func (s SASL) Format(f fmt.State, _ rune) { _, _ = fmt.Fprintf(f, "{%s %s}", s.M
 // LogValue implements slog.LogValuer, for the same reason.
 func (s SASL) LogValue() slog.Value { return slog.StringValue(fmt.Sprint(s)) }
 
-// objection says what is wrong with it, or nothing.
+// objection returns what is wrong with the settings, or "".
 func (s SASL) objection() string {
 	byToken := strings.EqualFold(s.Mechanism, "OAUTHBEARER")
 	switch {
@@ -50,7 +50,7 @@ func (s SASL) objection() string {
 	return ""
 }
 
-// mechanism is nil where there is none of that name.
+// mechanism returns nil for an unknown mechanism.
 func (s SASL) mechanism() sasl.Mechanism {
 	switch strings.ToUpper(s.Mechanism) {
 	case "PLAIN":
@@ -76,8 +76,8 @@ func (s SASL) token(ctx context.Context) (oauth.Auth, error) {
 	return oauth.Auth{Token: token}, nil
 }
 
-// bearer hears a refusal out, as RFC 7628 section 3.2.3 wants it: only then does a broker tell its code and why. franz-go gives up
-// before, with an error that looks like one of the network.
+// bearer completes the failure exchange of RFC 7628 section 3.2.3, because only then does a broker send its error code and
+// reason. franz-go stops earlier, with what looks like a network error.
 type bearer struct{ sasl.Mechanism }
 
 // Authenticate implements sasl.Mechanism.
@@ -91,7 +91,7 @@ type bearerSession struct{ refused bool }
 // Challenge implements sasl.Session.
 func (s *bearerSession) Challenge(said []byte) (done bool, answer []byte, err error) {
 	switch {
-	case s.refused: // and still no error of the broker
+	case s.refused: // the broker has still sent no error
 		return false, nil, kerr.SaslAuthenticationFailed
 	case len(said) == 0:
 		return true, nil, nil
@@ -100,16 +100,16 @@ func (s *bearerSession) Challenge(said []byte) (done bool, answer []byte, err er
 	return false, []byte{1}, nil
 }
 
-// TLSFiles names files in PEM for the connections to the cluster.
+// TLSFiles names the PEM files for the connections to the cluster.
 type TLSFiles struct {
-	// CA has those who sign the cluster's certificates. "" trusts whom Config.TLS does, or else this machine.
+	// CA holds the authorities that sign the cluster's certificates. "" uses those of Config.TLS, or else the system's.
 	CA string
-	// Cert and Key are what the host logs in with; without Key that is in Cert. They are read for each connection, so they may
-	// be renewed while it runs.
+	// Cert and Key are the client certificate and key for mTLS; if Key is "", the key is read from Cert. They are read for each
+	// connection, so they can be renewed while the host runs.
 	Cert, Key string
 }
 
-// tlsConfig is TLS with what TLSFiles adds; nil means plain text.
+// tlsConfig combines TLS and TLSFiles; nil means plaintext.
 func (c Config) tlsConfig() (*tls.Config, error) {
 	f := c.TLSFiles
 	if f == (TLSFiles{}) {
@@ -127,7 +127,7 @@ func (c Config) tlsConfig() (*tls.Config, error) {
 	var last atomic.Pointer[tls.Certificate]
 	last.Store(&read.Certificates[0])
 	with.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		if now, err := certs.Client(certs.ClientFiles{Cert: f.Cert, Key: f.Key}); err != nil { // also between the writes of the two files
+		if now, err := certs.Client(certs.ClientFiles{Cert: f.Cert, Key: f.Key}); err != nil { // also between writes of the two files
 			c.Logger.Warn("certificate is not read anew: the one before is used", "err", err)
 		} else {
 			last.Store(&now.Certificates[0])

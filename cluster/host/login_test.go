@@ -71,8 +71,8 @@ func byToken(k *harness.Keys, token string, err error) Config {
 	return Config{TLS: k.TLS(), SASL: SASL{Mechanism: "OAUTHBEARER", Token: func(context.Context) (string, error) { return token, err }}}
 }
 
-// Goal: a job gets into a secured member in every way, and the least rules are enough. Method: a word count for each way, as a user
-// with those rules alone; then it is reset.
+// Goal: a job gets into a secured node in every way, and the minimal ACLs are enough. Method: a word count for each way, as a
+// user with those ACLs alone; then it is reset.
 func TestJobsLogIn(t *testing.T) {
 	s, k := securedScene(t)
 	for _, way := range []string{"plain", "scram-sha-256", "scram-sha-512", "token", "certificate"} {
@@ -97,8 +97,8 @@ func TestJobsLogIn(t *testing.T) {
 	}
 }
 
-// Goal: no rule is too many, and one that is missing ends the run with its code and the name. Method: each is left out in turn. Nobody
-// stops these runs, so one that tries again in silence runs into the scene's limit.
+// Goal: every ACL is needed, and one that is missing ends the run with its code and the name. Method: each is left out in turn.
+// Nobody stops these runs, so one that tries again in silence runs into the scene's limit.
 func TestMissingRulesAreTold(t *testing.T) {
 	s, k := securedScene(t)
 	for without, want := range map[string]struct {
@@ -130,7 +130,8 @@ func TestMissingRulesAreTold(t *testing.T) {
 	})
 }
 
-// Goal: a login that fails is told as that, without its secret. Method: one mistake at a time, and a user who is deleted under a run.
+// Goal: an authentication failure is reported as that, without its secret. Method: one mistake at a time, and a user who is
+// deleted under a run.
 func TestFailedLoginsAreTold(t *testing.T) {
 	s, k := securedScene(t)
 	stranger, trust := byCertificate(harness.NewKeys(t), "admin"), TLSFiles{CA: k.CA}
@@ -176,7 +177,7 @@ func TestFailedLoginsAreTold(t *testing.T) {
 }
 
 // Goal: a certificate that is renewed is shown from the next connection on, and half a renewal changes nothing. Method: the files
-// are written anew between the questions of TLS.
+// are written anew between the TLS handshakes.
 func TestCertificateIsRenewed(t *testing.T) {
 	k := harness.NewKeys(t)
 	c := byCertificate(k, "job")

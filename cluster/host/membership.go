@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// membership carries out what an assignor.Member decides. One goroutine steps the core, and each request has another.
+// membership carries out the effects of an assignor.Member. One goroutine steps the core, and each request runs on another.
 type membership struct {
 	core     *assignor.Member
 	to       *coordinator
@@ -21,7 +21,7 @@ type membership struct {
 	changed  func()
 	standing atomic.Pointer[assignor.Standing]
 
-	offers  chan offer // an application has one on its way at a time
+	offers  chan offer // an application has one offer in flight at a time
 	answers chan any
 	end     context.CancelFunc
 	work    sync.WaitGroup
@@ -44,7 +44,7 @@ func startMembership(core *assignor.Member, to *coordinator, log *slog.Logger, c
 	return m
 }
 
-// offer hands an offer over, and does not wait; false: it was not taken.
+// offer submits an offer without blocking, and reports whether it was accepted.
 func (m *membership) offer(o placement.Offer, done func(uint64, error)) bool {
 	select {
 	case m.offers <- offer{o, done}:
@@ -54,7 +54,7 @@ func (m *membership) offer(o placement.Offer, done func(uint64, error)) bool {
 	}
 }
 
-// stop gives up what is on its way, and returns when all is quiet.
+// stop cancels the requests in flight, and waits for them.
 func (m *membership) stop() {
 	m.end()
 	m.work.Wait()
@@ -115,7 +115,7 @@ func (m *membership) carry(ctx context.Context, e assignor.Effects) {
 	}
 }
 
-// ask makes a request, and tells the core what came of it.
+// ask runs a request, and passes its result to the core.
 func (m *membership) ask(ctx context.Context, request func() any) {
 	m.work.Go(func() {
 		select {
@@ -132,7 +132,7 @@ func (m *membership) leave(ctx context.Context, who assignor.Who) assignor.Left 
 	return assignor.Left{}
 }
 
-// publish lets the application see a standing, and says in the log which tasks come and go.
+// publish exposes the membership state to the application, and logs which tasks were assigned and revoked.
 func (m *membership) publish(s *assignor.Standing) {
 	was := m.standing.Swap(s)
 	if s.Table == was.Table {

@@ -23,48 +23,48 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Copies ask each other by POST, with the JSON of a question, and get that of an answer.
+// Copies query each other by HTTP POST, with JSON requests and responses.
 const (
 	rowPath  = "/v1/row"
 	pagePath = "/v1/page"
 )
 
-// The limits of that.
+// The limits of those queries.
 const (
 	maxQuestionBytes = 1 << 20
 	maxAnswerBytes   = 128 << 20 // a page has one row at least, whatever its size
-	maxQuestions     = 64        // that are answered at a time; more wait
-	maxConnections   = 4096      // that are open at a time; more wait, and leave the program its files
+	maxQuestions     = 64        // concurrent requests; more wait
+	maxConnections   = 4096      // open connections; more wait, so that the program does not run out of file descriptors
 	peerTime         = 10 * time.Second
 	peerIdle         = time.Minute
 )
 
-// question names the copy that it is meant for: another program may have its address by now.
+// question is a request that names its target copy, because another program may have that address by now.
 type question[Q any] struct {
 	To    record.MemberID
 	Query Q
 }
 
-// answer has Answered or a Refusal; what another program says has neither.
+// answer is a response, with either Answered or a Refusal. A response from another program has neither.
 type answer[A any] struct {
 	Answered bool
 	Answer   A
 	Refusal  *fault.Words
 }
 
-// peers is how a host asks the other copies for rows, and is asked.
+// peers is the client and the server for interactive queries between copies.
 type peers struct {
 	client   *http.Transport
-	listener net.Listener // nil: it is not asked
-	address  string       // of that, as the others reach it
+	listener net.Listener // nil: this copy serves no queries
+	address  string       // the advertised address of the listener
 	log      *slog.Logger
 	server   *http.Server
 
-	turns   chan struct{} // has one for each question that is being answered
+	turns   chan struct{} // a semaphore for the requests being handled
 	serving sync.WaitGroup
 }
 
-// listen opens the listener, if there is to be one.
+// listen opens the listener, if one is configured.
 func listen(c Config, connections int) (*peers, error) {
 	p := &peers{
 		client: &http.Transport{MaxIdleConnsPerHost: maxQuestions, IdleConnTimeout: peerIdle / 2, DisableCompression: true},
@@ -86,7 +86,7 @@ func listen(c Config, connections int) (*peers, error) {
 	return p, nil
 }
 
-// serve begins to answer for the tasks that are here. It passes no question on.
+// serve starts serving queries for the local tasks. It never forwards a request.
 func (p *peers) serve(closing context.Context, self record.MemberID, apps *apphost.Host) {
 	if p.listener == nil {
 		return
@@ -122,7 +122,7 @@ func answering[Q, A any](
 		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxQuestionBytes)).Decode(&q)
 		switch {
 		case err != nil:
-			err = fault.New(fault.InvalidRequest, "the question cannot be read: %w", err)
+			err = fault.New(fault.InvalidRequest, "the request cannot be read: %w", err)
 		case q.To != self:
 			err = fault.New(fault.Unreachable, "another copy answers there")
 		default:
@@ -136,11 +136,11 @@ func answering[Q, A any](
 			a.Refusal = new(fault.WordsOf(err))
 			w.WriteHeader(fault.CodeOf(err).HTTP())
 		}
-		_ = json.NewEncoder(w).Encode(a) // who has asked is gone
+		_ = json.NewEncoder(w).Encode(a) // the client has disconnected
 	}
 }
 
-// askPeer puts a query to the copy that has its task.
+// askPeer sends a query to the copy that has its task.
 func askPeer[A, Q any](ctx context.Context, p *peers, at place, path string, q Q) (A, error) {
 	var a answer[A]
 	if at.address == "" {
@@ -176,7 +176,7 @@ func (p *peers) post(ctx context.Context, url string, question, answer any) erro
 	if err != nil {
 		return fault.New(fault.Unreachable, "%w", err)
 	}
-	q.Header["Idempotency-Key"] = nil // it is sent again where an idle connection was closed in that moment
+	q.Header["Idempotency-Key"] = nil // lets net/http retry if an idle connection was closed at that moment
 	a, err := p.client.RoundTrip(q)
 	if err != nil {
 		return fault.New(fault.Unreachable, "%w", err)
@@ -186,12 +186,12 @@ func (p *peers) post(ctx context.Context, url string, question, answer any) erro
 		err = json.Unmarshal(body, answer)
 	}
 	if err != nil {
-		return fault.New(fault.Unreachable, "its answer (%s) cannot be read: %w", a.Status, err)
+		return fault.New(fault.Unreachable, "its response (%s) cannot be read: %w", a.Status, err)
 	}
 	return nil
 }
 
-// close returns when no question reads rows any more.
+// close returns when no request is reading state any more.
 func (p *peers) close() {
 	switch {
 	case p.server != nil:

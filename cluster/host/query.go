@@ -16,12 +16,12 @@ import (
 
 var _ topology.Querier = (*Host)(nil)
 
-// waitPause is the time between two tries of a query that waits for its task.
+// waitPause is the retry interval of a query that waits for its task.
 const waitPause = 20 * time.Millisecond
 
-// QueryRow reads one committed row of a store of an application that runs on this host; see topology.Get, which has types. A
-// row of another copy's task is asked for there. Errors are those of topology.Querier, and fault.InvalidConfig where that
-// copy has no Config.Listen.
+// QueryRow reads one committed row from a state store of an application that runs on this host; topology.Get is the typed form.
+// If the row's task runs on another copy, the query is forwarded there. Errors are those of topology.Querier, and
+// fault.InvalidConfig if that copy has no Config.Listen.
 func (h *Host) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
 	return patiently(ctx, h, g.Wait, func() (query.Got, error) {
 		if at := h.placeOf(g.Target, g.Partition, g.Owner); at.member != 0 {
@@ -31,8 +31,8 @@ func (h *Host) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
 	})
 }
 
-// QueryPage reads one page of committed rows; see topology.Scan, which has types. A page ends where the tasks of its copy do.
-// Errors are those of QueryRow.
+// QueryPage reads one page of committed rows; topology.Scan is the typed form. A page never spans the tasks of two copies. Errors
+// are those of QueryRow.
 func (h *Host) QueryPage(ctx context.Context, s query.Scan) (query.Page, error) {
 	first := s.Partition
 	if first == query.AnyPartition && s.Of == nil {
@@ -46,7 +46,7 @@ func (h *Host) QueryPage(ctx context.Context, s query.Scan) (query.Page, error) 
 	})
 }
 
-// patiently asks again while the application or the task does not run, if it is to wait.
+// patiently retries, if wait is set, while the application or the task is not running.
 func patiently[A any](ctx context.Context, h *Host, wait bool, ask func() (A, error)) (a A, err error) {
 	for {
 		last := err
@@ -61,14 +61,14 @@ func patiently[A any](ctx context.Context, h *Host, wait bool, ask func() (A, er
 	}
 }
 
-// place is a task at another copy.
+// place is the location of a task on another copy.
 type place struct {
 	task    string
-	member  record.MemberID // 0: it is for this host to answer, or to say what is wrong
+	member  record.MemberID // 0: this host handles the query, or reports the error
 	address string
 }
 
-// placeOf finds the task that has a partition of a store, or a key of it.
+// placeOf finds the task that has a partition or a key of a store.
 func (h *Host) placeOf(of query.Target, p record.Partition, key []byte) place {
 	s := h.groups.standing(of.App)
 	for n, sub := range s.Table.Subs {

@@ -17,10 +17,11 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Reset gives up all that an application has kept: its changelogs and repartition topics, its committed positions, and its
-// rows in this host's directory. Other copies wipe theirs when they meet the new changelogs. Its next Run begins like the first
-// one; output topics stay as they are. Without execute it only says what would be given up. An error may leave a part undone:
-// calling it again does the rest. Errors: fault.NonEmptyGroup while it runs anywhere, fault.UnknownApp where nothing is left.
+// Reset deletes all state of an application: its changelogs and repartition topics, its committed offsets, and its state stores
+// in this host's directory. Other copies wipe theirs when they see the new changelogs. The next Run starts from scratch; output
+// topics are not changed. If execute is false, Reset is a dry run that only reports what it would delete. After an error, call it
+// again to finish. Errors: fault.NonEmptyGroup while the application runs anywhere, fault.UnknownApp if nothing is left to
+// delete.
 func (h *Host) Reset(ctx context.Context, name string, execute bool) (app.Reset, error) {
 	if name == "" {
 		return app.Reset{}, fault.New(fault.InvalidRequest, "no application is named")
@@ -39,7 +40,8 @@ func (h *Host) Reset(ctx context.Context, name string, execute bool) (app.Reset,
 	return h.apps.ResetApp(ctx, local, name, execute)
 }
 
-// Commit implements apphost.Positions. A reset has no positions to take back in topics that it has deleted: they go with those.
+// Commit implements apphost.Positions. A reset need not clear offsets in topics that it has deleted: they are deleted with the
+// topics.
 func (p *port) Commit(who caller.Who, c apphost.Commit, deadline time.Time, done func(error)) {
 	if _, reset := p.holder(c.Group); reset {
 		c.Positions = slices.DeleteFunc(slices.Clone(c.Positions), func(at apphost.Position) bool {
@@ -50,17 +52,18 @@ func (p *port) Commit(who caller.Who, c apphost.Commit, deadline time.Time, done
 	p.Port.Commit(who, c, deadline, done)
 }
 
-// holdTime is the session of who resets an application. It sends no heartbeats, and has to be done by then.
+// holdTime is the session timeout of the member that resets an application. It sends no heartbeats, so the reset must finish by
+// then.
 const holdTime = time.Minute
 
-// hold is a group that has one member whose protocol nobody else knows. So no host can join it, and it cannot be had
-// while one is there.
+// hold locks a group by joining it with a protocol that no other client supports. No host can join during the hold, and the hold
+// fails while a host is a member.
 type hold struct {
 	to  *coordinator
 	who assignor.Who
 }
 
-// Hold implements apphost.Placement. Reset has the group before it asks.
+// Hold implements apphost.Placement. Reset has already locked the group.
 func (g *groups) Hold(_ caller.Who, app string, _, _ time.Time, done func(error)) {
 	if _, ok := g.holder(app); !ok {
 		done(fault.New(fault.NonEmptyGroup, "the group of application %q is not held", app))
@@ -78,7 +81,7 @@ func (g *groups) holder(app string) (assignor.Who, bool) {
 	return assignor.Who{}, false
 }
 
-// take holds the group of an application.
+// take locks the group of an application.
 func (g *groups) take(ctx context.Context, app string) (*hold, error) {
 	g.mu.Lock()
 	if g.closed {
@@ -131,6 +134,6 @@ func (g *groups) giveBack(h *hold) {
 		delete(g.held, h.to.group)
 	}
 	g.mu.Unlock()
-	_ = h.to.leave(context.Background(), h.who) // else its session ends by itself
+	_ = h.to.leave(context.Background(), h.who) // on failure, the session times out
 	h.to.client.Close()
 }

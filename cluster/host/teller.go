@@ -21,11 +21,11 @@ import (
 
 const (
 	tellEvery    = time.Second
-	farewellTime = time.Second // for the last lines of a run
+	farewellTime = time.Second // the timeout for the last log lines of a run
 )
 
-// teller has the heartbeats of one run carry its figures and lines to a cluster that takes them: see package bulletin. They
-// are gathered on a goroutine of its own, so that no heartbeat waits for that.
+// teller piggybacks the metrics and log lines of one run on its heartbeats, if the cluster accepts them: see package jobreport.
+// Reports are collected on a separate goroutine, so that no heartbeat waits for that.
 type teller struct {
 	app    string
 	self   record.MemberID
@@ -33,17 +33,17 @@ type teller struct {
 	report func() (app.Report, error)
 	log    *slog.Logger
 
-	// Of run, and of farewell after it.
+	// Owned by run, and afterwards by farewell.
 	startedMs int64
 	number    uint64
 	read      logbuffer.Cursor
 
-	coordinator atomic.Int32           // what its last answer has shown
-	ready       atomic.Pointer[[]byte] // the bulletin that has not been taken yet
+	coordinator atomic.Int32           // whether it accepts reports, by its last response
+	ready       atomic.Pointer[[]byte] // the report that is waiting to be sent
 	complaint   sync.Once
 }
 
-// What is known of a coordinator.
+// Whether a coordinator accepts reports.
 const (
 	unasked = iota
 	listens
@@ -58,7 +58,7 @@ func (t *teller) run(ctx context.Context) {
 	}
 }
 
-// prepare makes the next bulletin, and reports whether there are more lines than it holds.
+// prepare builds the next report, and returns whether more log lines remain.
 func (t *teller) prepare(ended bool) (more bool) {
 	page := t.book.Read(logbuffer.Query{
 		Own: true, Apps: true, Only: t.app, Level: slog.LevelDebug, After: &t.read, Lines: jobreport.MaxLines, Bytes: jobreport.MaxLineBytes,
@@ -66,7 +66,7 @@ func (t *teller) prepare(ended bool) (more bool) {
 	t.read, t.number = page.Next, t.number+1
 	b := jobreport.Report{Instance: t.self, StartedMs: t.startedMs, Number: t.number, Ended: ended, Lines: page.Lines}
 	if !ended {
-		r, _ := t.report() // it has no tasks before it has begun
+		r, _ := t.report() // an application that has not started has no tasks
 		heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 		metrics.Read(heap)
 		b.Figures = jobreport.FiguresOf(r)
@@ -78,8 +78,8 @@ func (t *teller) prepare(ended bool) (more bool) {
 	return page.Cut
 }
 
-// load puts into a heartbeat what is ready, or the question whether bulletins are taken. heard gets the answer, nil for none:
-// the next heartbeat goes light then, since the load may have been why.
+// load adds the waiting report to a heartbeat, or a probe for whether reports are accepted. heard must get the response, or nil
+// if there is none: the next heartbeat then carries no report, in case the report caused the failure.
 func (t *teller) load(q *kmsg.HeartbeatRequest) (heard func(*kmsg.HeartbeatResponse)) {
 	if t == nil {
 		return func(*kmsg.HeartbeatResponse) {}
@@ -110,8 +110,8 @@ func (t *teller) load(q *kmsg.HeartbeatRequest) (heard func(*kmsg.HeartbeatRespo
 	}
 }
 
-// farewell sends the last lines, which say why the run has ended, by beats that are nobody's. It gives up at the first
-// that is not answered. run must be over.
+// farewell sends the last log lines, which say why the run has ended, in heartbeats without a member id. It stops at the first
+// that gets no response. run must have returned.
 func (t *teller) farewell(beat func(context.Context)) {
 	ctx, cancel := context.WithTimeout(context.Background(), farewellTime)
 	defer cancel()

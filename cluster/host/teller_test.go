@@ -13,8 +13,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 )
 
-// Goal: only a coordinator that has said so is sent bulletins, one that got lost comes again, and the farewell tells all that is
-// left. Method: the test answers the heartbeats, as Kafka, as a member, and not at all.
+// Goal: only a coordinator that has said so is sent reports, one that got lost comes again, and the final heartbeats carry all
+// that is left. Method: the test answers the heartbeats, as Kafka, as Millstream, and not at all.
 func TestTeller(t *testing.T) {
 	book := logbuffer.New()
 	log := slog.New(book.Handler(slog.DiscardHandler))

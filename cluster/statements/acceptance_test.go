@@ -70,8 +70,9 @@ func TestPullQueryIsOneCommitBehind(t *testing.T) {
 	})
 }
 
-// Goal: JSON becomes Avro with a subject of nullable fields; a topic with a subject is declared from it; a schema that is refused, or a
-// statement behind an INSERT, leaves nothing; a query beside another has subjects of its own. Method: the member's registry.
+// Goal: JSON becomes Avro with a subject of nullable fields; a topic with a subject is declared from it; a schema that is
+// rejected, or a statement after an INSERT, leaves nothing; a query beside another has subjects of its own. Method: the node's
+// registry.
 func TestSchemas(t *testing.T) {
 	withMember(t, cluster.Config{Schemas: languages.All(), SQL: &statements.Config{Formats: schemaformat.All}}, func(w world) {
 		w.topic("a", 1, `{"id":"x","n":1}`)
@@ -103,8 +104,8 @@ func TestSchemas(t *testing.T) {
 	})
 }
 
-// Goal: a record that cannot be read is named in the dead letter, an expression that fails is counted at its place, and the query goes
-// on. Method: a member that makes no topics by their first use, and has formats with schemas but no registry.
+// Goal: a record that cannot be read is named in the dead letter, an expression that fails is counted at its place, and the query
+// goes on. Method: a node that makes no topics by their first use, and has formats with schemas but no registry.
 func TestDeadLetterAndFailures(t *testing.T) {
 	withMember(t, cluster.Config{OnlyKnownTopics: true, SQL: &statements.Config{Formats: schemaformat.All}}, func(w world) {
 		w.topic("in", 1, `{"n":0}`)

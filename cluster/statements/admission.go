@@ -10,17 +10,17 @@ import (
 const (
 	// backlogTime is how long the start of a query waits for its offsets.
 	backlogTime = 10 * time.Second
-	// trialPoll is how often a query that is tried again after its node's deaths is checked for progress.
+	// trialPoll is how often a query that is retried after a crash loop is checked for progress.
 	trialPoll = time.Second
 )
 
-// admit records that a query begins, and waits first if its node has died of it repeatedly. The caller calls end when the run is over.
-// The only error is that of ctx.
+// admit records that a query starts, and first waits if the query has repeatedly crashed this node. The caller calls end when the
+// run is over. The only error is that of ctx.
 func (e *Engine) admit(ctx context.Context, h *hosted) (end func(), err error) {
 	name := "query " + h.App
 	waiting, offsets, err := e.backlog(ctx, h)
 	switch {
-	case err != nil: // nothing is counted without the offsets
+	case err != nil: // crashes cannot be attributed without the offsets
 		return func() {}, ctx.Err()
 	case !waiting:
 		e.ports.CrashLoop.Forget(name)

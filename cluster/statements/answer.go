@@ -8,22 +8,22 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// Request is statements that somebody wants done.
+// Request is SQL text to execute, with its caller.
 type Request struct {
 	Who  caller.Who
 	Text string
-	// Properties are what SET has said before, such as auto.offset.reset.
+	// Properties are the session properties from earlier SET statements, such as auto.offset.reset.
 	Properties map[string]string
 }
 
-// Result is the answer to a statement that is no query. Of Sources, Topics, Queries, Functions and Properties the one that Kind names is
-// filled.
+// Result is the response to a statement other than SELECT or PRINT. Kind says which of Sources, Topics, Queries, Functions and
+// Properties is set.
 type Result struct {
 	Statement string
 	Kind      Kind
 	Message   string   // what was done
-	QueryID   string   // of the persistent query that was begun
-	Notes     []string // what else the user should know: that a topic was declared, say
+	QueryID   string   // of the persistent query that was started
+	Notes     []string // further information, for example that a topic was declared implicitly
 
 	Sources    []SourceReport
 	Topics     []TopicReport
@@ -32,7 +32,7 @@ type Result struct {
 	Properties map[string]string
 }
 
-// Kind says what a Result has.
+// Kind says what a Result contains.
 type Kind string
 
 // The kinds of results.
@@ -43,13 +43,13 @@ const (
 	Topics     Kind = "topics"
 	Queries    Kind = "queries"
 	Functions  Kind = "functions"
-	Properties Kind = "properties" // of SHOW PROPERTIES, SET and UNSET: all that hold now
+	Properties Kind = "properties" // of SHOW PROPERTIES, SET and UNSET: all current properties
 	Source     Kind = "source"     // of DESCRIBE: one of Sources, and with EXTENDED the Queries that read and write it
 	Function   Kind = "function"   // of DESCRIBE FUNCTION
 	Query      Kind = "query"      // of EXPLAIN: one of Queries
 )
 
-// SourceReport is a stream or a table.
+// SourceReport describes a stream or a table.
 type SourceReport struct {
 	sql.Source
 	Statement        string
@@ -58,22 +58,22 @@ type SourceReport struct {
 	RecordsPerSecond float64  // of the last minute; with EXTENDED only
 }
 
-// TopicReport is a topic.
+// TopicReport describes a topic.
 type TopicReport struct {
 	Name                 string
 	Partitions, Replicas int
 }
 
-// QueryReport is a persistent query, a push query of this member, or a statement that is explained.
+// QueryReport describes a persistent query, a push query on this node, or the statement of an EXPLAIN.
 type QueryReport struct {
 	ID, Statement string
 	Push          bool
-	State         string // RUNNING, PAUSED, STARTING, CATCHING_UP or ERROR; "" where it is only explained
-	Why           string // it is paused or does not run
+	State         string // RUNNING, PAUSED, STARTING, CATCHING_UP or ERROR; "" for a statement that is only explained
+	Why           string // why it is paused or not running
 	Owner, App    string
 	Sources       []string
 	Sink, Topic   string
-	DeadLetters   string // the topic
+	DeadLetters   string // the dead-letter topic
 	Degraded      app.Degraded
 
 	// With EXPLAIN and EXTENDED only.
@@ -82,25 +82,25 @@ type QueryReport struct {
 	LagRecords           int64
 	Late, Skipped        int64
 	Unmatched, Misplaced int64       // see app.Task
-	Failures             []Failure   // on this member
+	Failures             []Failure   // on this node
 	Watermarks           []Watermark // of the tasks that have one, or wait for one
 }
 
-// Watermark is how far event time has come in a task.
+// Watermark is how far event time has advanced in a task.
 type Watermark struct {
 	Task   string
 	TimeMs int64  // 0: it has none yet
 	HeldBy string // the input that holds it back, and why
 }
 
-// Failure is how often an expression has failed, and was NULL.
+// Failure counts how often an expression has failed and evaluated to NULL.
 type Failure struct {
 	Line, Column int
 	Why          string
 	Count        int64
 }
 
-// FunctionReport is a function or an aggregate.
+// FunctionReport describes a function or an aggregate.
 type FunctionReport struct {
 	Name        string
 	Aggregate   bool
@@ -108,11 +108,11 @@ type FunctionReport struct {
 	Description string
 }
 
-// Header is what a query tells before its first row.
+// Header is the metadata that a query sends before its first row.
 type Header = transient.Header
 
-// Rows takes the answer to a query.
+// Rows receives the result of a query.
 type Rows = transient.Rows
 
-// Ending is how a query has ended that was not cut off.
+// Ending describes how a query has ended, unless it was interrupted.
 type Ending = transient.Ending

@@ -14,39 +14,39 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// binder turns statements into steps, and a draft into the catalog that they lead to. It changes nothing else. All that it waits for is
-// the columns of a topic, from its sampler.
+// binder turns statements into steps, and applies them to a draft of the catalog. It changes nothing else. It blocks only on its
+// sampler, to find the columns of a topic.
 type binder struct {
 	asker
-	engine  *Engine // for its sessions, and for what answers tell
+	engine  *Engine // for its sessions, and for reports
 	config  *Config
 	formats format.Formats
 	sampler *sampler
 
 	draft      *catalog
-	before     *catalog        // of a headless start, whose draft begins empty; else nil
+	before     *catalog        // the catalog before a headless start, whose draft begins empty; otherwise nil
 	inFile     map[string]bool // the statements of that start
-	topics     map[string]int  // partitions of those that earlier steps make; 0: they delete it
+	topics     map[string]int  // partition counts of the topics that earlier steps create; 0: they delete it
 	properties map[string]string
-	refused    map[string]bool // folded names whose CREATE was refused
+	refused    map[string]bool // folded names whose CREATE was rejected
 
-	step  *step // of the statement at hand
-	cause error // of its first refusal that has a code
+	step  *step // of the current statement
+	cause error // the first error with a fault code
 }
 
-// step is what a statement does, in the order of its fields.
+// step is the effects of a statement, which are applied in the order of the fields.
 type step struct {
 	result  Result
 	change  change
 	topics  []broker.NewTopic
 	schemas []schemaOf
-	// Here the catalog is stored.
+	// The catalog is stored at this point.
 	into    string // the topic of records
 	records []sql.Record
-	stopped []string // applications that are waited for
+	stopped []string // applications whose stop is awaited
 	deletes string   // a topic
-	started []string // applications that are waited for
-	session string   // that is ended
+	started []string // applications whose start is awaited
+	session string   // the session to end
 	fill    func(context.Context, *Result) error
 }
 
@@ -57,13 +57,13 @@ type schemaOf struct {
 }
 
 var (
-	// errFollows is the cause of a refusal that only follows from an earlier one.
-	errFollows = errors.New("an earlier statement was refused")
-	// errNotYet is in the cause of a refusal that a first record, or a topic, would end.
+	// errFollows is the cause of an error that only results from an earlier one.
+	errFollows = errors.New("an earlier statement was rejected")
+	// errNotYet is wrapped by an error that a first record, or the topic's creation, would resolve.
 	errNotYet = errors.New("not there yet")
 )
 
-// notYet marks a refusal as one that errNotYet is in.
+// notYet makes an error match errNotYet.
 type notYet struct{ error }
 
 func (n notYet) Unwrap() []error { return []error{n.error, errNotYet} }
@@ -77,7 +77,7 @@ func (e *Engine) binder(a asker, s *sampler, draft *catalog, properties map[stri
 	return b
 }
 
-// bind leaves the draft as it was where it refuses. Every error is a *syntax.Error, or joined of such.
+// bind leaves the draft unchanged after an error. Every error is a *syntax.Error, or a join of them.
 func (b *binder) bind(st syntax.Statement) (*step, error) {
 	was, at := b.draft.draft(), st.Span().Pos
 	b.step, b.cause = &step{result: Result{Statement: st.Span().Text, Kind: Done}}, nil
@@ -138,7 +138,7 @@ func defines(st syntax.Statement) bool {
 	return false
 }
 
-// refuse gives an error a place, unless it has one.
+// refuse gives an error a position in the text, unless it has one.
 func (b *binder) refuse(at syntax.Pos, err error) error {
 	if err == nil || len(syntax.Errors(err)) > 0 {
 		return err
@@ -157,7 +157,8 @@ func (b *binder) remark(format string, args ...any) {
 	b.step.result.Notes = append(b.step.result.Notes, fmt.Sprintf(format, args...))
 }
 
-// partitions is those of a topic after the steps so far; 0 where there is none. Who calls it has seen to the right to know.
+// partitions returns a topic's partition count after the steps so far, or 0 if it does not exist. The caller must have checked
+// the permission to describe it.
 func (b *binder) partitions(topic string) int {
 	if n, ok := b.topics[topic]; ok {
 		return n
@@ -166,7 +167,7 @@ func (b *binder) partitions(topic string) int {
 	return len(t.Partitions)
 }
 
-// visible is the source that a name means, or nil, also where who asks may not know of it.
+// visible returns the source with a name, or nil if there is none or the principal may not describe it.
 func (b *binder) visible(n syntax.Name) *source {
 	if s := b.draft.source(n); s != nil && b.seesSource(s) {
 		return s
@@ -178,9 +179,9 @@ func (b *binder) visible(n syntax.Name) *source {
 type use uint8
 
 const (
-	passing use = iota // a topic is declared for this statement only
-	lasting            // a declaration is stored
-	asking             // it is stored where who asks does more with the topic than to read it
+	passing use = iota // the topic is declared for this statement only
+	lasting            // the declaration is stored
+	asking             // the declaration is stored if the principal may do more than read the topic
 )
 
 // resolver finds the sources of one statement, and remembers them.

@@ -16,16 +16,16 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// How the catalog lies in the metadata: the head, a definition for each source, and one for each query.
+// The layout of the catalog in the metadata: a head, one definition per source, and one per query.
 const (
 	definitionKind = "sql"
 	bodyVersion    = 1
-	// revisedVersion is that of a query with a revision or settings, which 0.2.0 would run as another one.
+	// revisedVersion marks a query with a revision or settings, which 0.2.0 would run differently.
 	revisedVersion = 2
 	headName       = "head"
 )
 
-// body is the JSON of a definition. It has Source, or Query, or what the head has.
+// body is the JSON of a definition. It has Source, Query, or the fields of the head.
 type body struct {
 	Version int     `json:"version"`
 	Given   uint64  `json:"given,omitempty"`
@@ -34,7 +34,7 @@ type body struct {
 	Query   *query  `json:"query,omitempty"`
 }
 
-// source is a stream or a table of the catalog. It never changes.
+// source is a stream or a table of the catalog. It is immutable.
 type source struct {
 	sql.Source
 	Statement string `json:"statement"`
@@ -44,43 +44,43 @@ type source struct {
 	owner definition.Owner
 }
 
-// recipe is all that the graph of a query is compiled from.
+// recipe is everything that a query's graph is compiled from.
 type recipe struct {
 	Statement string       `json:"statement"`
 	App       string       `json:"app"`
 	Latest    bool         `json:"latest,omitempty"`
-	Inputs    []sql.Source `json:"inputs"`             // all that Statement names, as they were when it was made
-	Topic     string       `json:"topic,omitempty"`    // that is written, whichever Statement names
+	Inputs    []sql.Source `json:"inputs"`             // all sources that Statement names, as they were at its creation
+	Topic     string       `json:"topic,omitempty"`    // the output topic, which overrides the one in Statement
 	Revision  int          `json:"revision,omitempty"` // see sql.Options
 	Settings  settings     `json:"settings,omitzero"`
 }
 
-// query is a persistent query of the catalog. It never changes.
+// query is a persistent query of the catalog. It is immutable.
 type query struct {
 	ID string `json:"id"`
 	recipe
 	Reads []string   `json:"reads"` // names of Inputs
 	Sink  sql.Source `json:"sink"`
-	Named string     `json:"named,omitempty"` // the topic that Statement names; "": it inserts into what another statement has made
+	Named string     `json:"named,omitempty"` // the topic that Statement names; "": it inserts into a source of another statement
 	State string     `json:"state"`           // sql.Plan.State
 
-	Beside bool   `json:"beside,omitempty"` // it gets the name of Sink when it has caught up
-	Paused string `json:"paused,omitempty"` // why
+	Beside bool   `json:"beside,omitempty"` // it replaces the query of Sink once it has caught up
+	Paused string `json:"paused,omitempty"` // the reason
 
-	// Ended says that what it has kept is still to be cleared away. Such a query has only ID and App.
+	// Ended marks a terminated query whose state is still to be deleted. It has only ID and App.
 	Ended bool `json:"ended,omitempty"`
 
 	owner definition.Owner
 }
 
-// catalog is all streams, tables and queries. One that was read never changes: a statement changes a draft.
+// catalog is all streams, tables and queries. A catalog that was read is immutable: a statement changes a draft.
 type catalog struct {
-	given   uint64             // the highest number that a query has got
-	file    string             // hash of the headless file that has changed it last
+	given   uint64             // the highest query number assigned
+	file    string             // hash of the headless file that changed the catalog last
 	sources map[string]*source // by folded name
 	queries map[string]*query  // by application
 
-	stored  map[string]definition.Definition // what it was read from, by name
+	stored  map[string]definition.Definition // the definitions that it was read from, by name
 	foreign []string                         // names of those that this build cannot read
 }
 
@@ -105,13 +105,13 @@ func readCatalog(all []definition.Definition) *catalog {
 	return c
 }
 
-// unreadable refuses to decide on a catalog of which a part is not understood.
+// unreadable returns an error if part of the catalog is not understood, in which case it must not be changed.
 func (c *catalog) unreadable() error {
 	if len(c.foreign) == 0 {
 		return nil
 	}
 	return fault.New(fault.UnsupportedVersion, "%d definitions of SQL were written by a later build, and this member reads up to version %d",
-		len(c.foreign), revisedVersion).WithHint("ask another member, or update this one")
+		len(c.foreign), revisedVersion).WithHint("use another member, or upgrade this one")
 }
 
 func (c *catalog) draft() *catalog {
@@ -120,7 +120,7 @@ func (c *catalog) draft() *catalog {
 	return &d
 }
 
-// changes is what makes c of the catalog that it is a draft of. It is empty where they are the same.
+// changes returns the changes from the original catalog to its draft c. It is empty if they are equal.
 func (c *catalog) changes(from *catalog) ([]definition.Change, error) {
 	var all []definition.Change
 	put := func(name string, b *body, owner definition.Owner) {
@@ -163,7 +163,7 @@ func (c *catalog) changes(from *catalog) ([]definition.Change, error) {
 	return all, c.unreadable()
 }
 
-// encode leaves < and > as they are: statements are full of them.
+// encode does not escape < and >, which are frequent in statements.
 func encode(b *body) []byte {
 	var text bytes.Buffer
 	e := json.NewEncoder(&text)
@@ -172,7 +172,7 @@ func encode(b *body) []byte {
 	return bytes.TrimSpace(text.Bytes())
 }
 
-// differing lists the keys under which two maps have not the same.
+// differing lists the keys whose values differ between two maps.
 func differing[V any](a, b map[string]*V) []string {
 	var keys []string
 	for key, v := range a {
@@ -189,12 +189,12 @@ func differing[V any](a, b map[string]*V) []string {
 	return keys
 }
 
-// sourceDefinition is a hash, since a name in quotes may be any text.
+// sourceDefinition returns a hash, because a quoted name may be any text.
 func sourceDefinition(folded string) string {
 	return fmt.Sprintf("source/%.16x", sha256.Sum256([]byte(folded)))
 }
 
-// fold is the same for all names that strings.EqualFold takes for the same.
+// fold returns the same key for all names that are equal under strings.EqualFold.
 func fold(name string) string {
 	return strings.Map(func(r rune) rune {
 		least := r
@@ -205,7 +205,7 @@ func fold(name string) string {
 	}, name)
 }
 
-// source is what a name means, or nil.
+// source returns the source with a name, or nil.
 func (c *catalog) source(n syntax.Name) *source {
 	if s := c.sources[fold(n.Text)]; s != nil && n.Matches(s.Name) {
 		return s
@@ -231,12 +231,12 @@ func (c *catalog) live(test func(*query) bool) []*query {
 
 func anyQuery(*query) bool { return true }
 
-// makers lists the query that a source was made with, and the one that is to replace it.
+// makers lists the query that produces a source, and the one that is about to replace it.
 func (c *catalog) makers(name string) []*query {
 	return c.live(func(q *query) bool { return q.makes(name) })
 }
 
-// keeper is the query that a source was made with, or nil.
+// keeper returns the query that produces a source, or nil.
 func (c *catalog) keeper(name string) *query {
 	for _, q := range c.makers(name) {
 		if !q.Beside {
@@ -257,7 +257,7 @@ func (q *query) reads(name string) bool {
 	return slices.ContainsFunc(q.Reads, func(r string) bool { return strings.EqualFold(r, name) })
 }
 
-// topics lists those that it reads.
+// topics lists the query's input topics.
 func (q *query) topics() []string {
 	var all []string
 	for _, s := range q.Inputs {
@@ -268,7 +268,7 @@ func (q *query) topics() []string {
 	return all
 }
 
-// made is the source that a query of CREATE … AS stands for.
+// made returns the source that a CREATE … AS query produces.
 func (q *query) made() *source {
 	return &source{Source: q.Sink, Statement: q.Statement, Derived: true, owner: q.owner}
 }
@@ -283,7 +283,7 @@ func (c *catalog) pause(q *query, why string) {
 	c.queries[q.App] = &paused
 }
 
-// promote moves the name to a query that has caught up, and ends the one that had it.
+// promote moves a source's name to a query that has caught up, and terminates the previous query.
 func (c *catalog) promote(q *query) {
 	if old := c.keeper(q.Sink.Name); old != nil {
 		c.end(old)
@@ -293,7 +293,7 @@ func (c *catalog) promote(q *query) {
 	c.queries[q.App], c.sources[fold(q.Sink.Name)] = &promoted, q.made()
 }
 
-// leadsTo reports whether records of one topic get into another, which may be the same, through the queries of the catalog.
+// leadsTo reports whether the catalog's queries carry records from one topic to another, which may be the same.
 func (c *catalog) leadsTo(from, to string) bool {
 	next := map[string][]string{}
 	for _, q := range c.live(anyQuery) {

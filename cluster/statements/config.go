@@ -24,25 +24,26 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/format"
 )
 
-// Config is what SQL on a member can be told. The zero value is useful. All members of a cluster should have the same.
+// Config configures SQL on a node. The zero value is ready to use. All nodes of a cluster should have the same configuration.
 type Config struct {
-	// Functions are those of the program, made by sql.Func. A member that lacks one does not run the queries that call it.
+	// Functions are the user-defined functions (UDFs), created with sql.Func. A node that lacks one does not run the queries that
+	// call it.
 	Functions []expr.Function
-	// Formats adds to the formats that are built in, such as schemaformat.All. It gets the member's registry.
+	// Formats returns formats to add to the built-in ones, as schemaformat.All does. It receives the node's schema registry.
 	Formats func(registered.Registry) format.Formats
-	// Headless is the text of a file of statements. Where it is not empty, streams, tables and queries are made to be as it says at
-	// every start, and no statement may change them.
+	// Headless is the text of a file of statements. If it is not empty, every start makes the streams, tables and queries match
+	// it, and statements cannot change them.
 	Headless string
 	Limits   Limits
 }
 
-// Limits bound queries. 0 stands for the default.
+// Limits are the resource limits of queries. 0 means the default.
 type Limits struct {
 	transient.Limits
 
-	Queries    int   // persistent ones, in the cluster: sql-max-queries
-	Tasks      int   // of one persistent query: sql-query-tasks
-	StateBytes int64 // that the stores of one take on the disks; above it the query is paused: sql-query-state-bytes
+	Queries    int   // persistent queries in the cluster: sql-max-queries
+	Tasks      int   // tasks of one persistent query: sql-query-tasks
+	StateBytes int64 // disk space of one query's state stores, above which it is paused: sql-query-state-bytes
 }
 
 // The defaults of Limits.
@@ -58,7 +59,7 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// Validate reports every fault of the configuration at once. Headless is looked at when the member starts.
+// Validate reports all invalid fields at once. Headless is checked only when the node starts.
 func (c *Config) Validate() error {
 	faults, l := []error{expr.Check(c.Functions)}, c.Limits
 	for _, limit := range []struct {
@@ -75,28 +76,29 @@ func (c *Config) Validate() error {
 	return errors.Join(faults...)
 }
 
-// Ports is the member as an Engine knows it. All are needed.
+// Ports holds an Engine's dependencies on its node. All are required.
 type Ports struct {
 	System   *actors.System // runs the reconciler
-	Port     broker.Port    // not guarded
+	Port     broker.Port    // without ACL checks
 	Guarded  broker.Port
-	Client   *client.Client // not guarded
+	Client   *client.Client // without ACL checks
 	Querier  topology.Querier
 	Registry registered.Registry
 
-	// Definitions lists those of a kind. The channel closes at the next table of the metadata.
+	// Definitions lists the definitions of a kind. The channel is closed at the next change of the metadata.
 	Definitions func(kind string) ([]definition.Definition, <-chan struct{})
-	// Define makes all changes or none. Error for a wrong Expect: fault.ConditionFailed.
+	// Define applies all changes or none. Error for a wrong Expect: fault.ConditionFailed.
 	Define func(context.Context, []definition.Change) error
-	// CatchUp waits until Definitions has all that was decided before.
+	// CatchUp waits until Definitions includes everything committed before the call.
 	CatchUp func(context.Context) error
-	// KnowRevisions says why a new query cannot have the newest revision yet: a member has an earlier build. It does not block.
+	// KnowRevisions returns an error while a node has an earlier build, so that new queries cannot use the newest revision. It
+	// does not block.
 	KnowRevisions func() error
 
 	OwnerOf func(caller.Who) definition.Owner
-	// Allows decides by the rules of now, and tells no audit.
+	// Allows checks the current ACLs, without an audit event.
 	Allows func(definition.Owner, access.Operation, access.Resource) error
-	// LetIn says whether a login still holds.
+	// LetIn returns an error if a principal's credentials are no longer valid.
 	LetIn func(*caller.Principal) error
 	Note  func(audit.Event)
 
@@ -104,11 +106,11 @@ type Ports struct {
 	// Backlog reports whether an application has records to process, and gives its committed offsets as text.
 	Backlog   func(context.Context, *plan.Graph) (waiting bool, offsets string, err error)
 	CrashLoop *crashloop.Guard
-	// AppsWithRows names the applications that have rows on the disk of this member.
+	// AppsWithRows lists the applications that have state on this node's disk.
 	AppsWithRows func() ([]string, error)
 
 	DefaultPartitions int
-	OnlyKnownTopics   bool // topics for dead letters are not made by their first record
+	OnlyKnownTopics   bool // dead-letter topics are not created by their first record
 	Logger            *slog.Logger
 	Now               func() time.Time
 }

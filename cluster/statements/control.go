@@ -77,7 +77,7 @@ func (b *binder) terminate(q *query) error {
 	return nil
 }
 
-// queriesNamed finds a query by its id, or those that make the source of that name.
+// queriesNamed finds a query by its id, or the queries that produce the source of that name.
 func (b *binder) queriesNamed(n syntax.Name) ([]*query, error) {
 	visible := b.draft.live(b.seesQuery)
 	if i := slices.IndexFunc(visible, func(q *query) bool { return n.Matches(q.ID) }); i >= 0 {
@@ -136,7 +136,7 @@ func (b *binder) steer(verb string, q *query) error {
 	return b.needToSteer(q)
 }
 
-// sessionNamed finds the push query that a TERMINATE means, among those that who asks may end.
+// sessionNamed finds the push query of a TERMINATE, among those that the principal may end.
 func (b *binder) sessionNamed(c *syntax.Control) (id string, ok bool) {
 	for _, l := range b.engine.sessions.List() {
 		if c.Verb == "TERMINATE" && !c.All && c.Query.Matches(l.ID) && b.hasSession(l, access.Alter) {
@@ -146,7 +146,7 @@ func (b *binder) sessionNamed(c *syntax.Control) (id string, ok bool) {
 	return "", false
 }
 
-// later has a result filled in when the statement is carried out, and not in a trial.
+// later defers filling a result until the statement is executed, so that a dry run skips it.
 func (b *binder) later(kind Kind, fill func(context.Context, *Result) error) {
 	b.step.result.Kind, b.step.fill = kind, fill
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// windowsKeptLonger is how long the row of a window stays in the topic of a table beyond its size and the GRACE PERIOD or RETENTION that
-// is written: the default grace, and a week to read it.
+// windowsKeptLonger is how long a window's row stays in a table's topic beyond the window size and any explicit GRACE PERIOD or
+// RETENTION: the default grace, plus a week to read it.
 const windowsKeptLonger = 8 * 24 * time.Hour
 
 func (b *binder) create(c *syntax.Create) error {
@@ -42,14 +42,14 @@ func (b *binder) create(c *syntax.Create) error {
 	return b.declare(c, old)
 }
 
-// spelled is a statement with the first spelling of its name, which is that of the topic too where it names none.
+// spelled returns a statement with the original spelling of its name, which is also the default topic name.
 func spelled(c *syntax.Create, name string) *syntax.Create {
 	again := *c
 	again.Name.Text = name
 	return &again
 }
 
-// admit decides what becomes of a statement whose name may be taken.
+// admit decides how to handle a CREATE whose name may already exist.
 func (b *binder) admit(c *syntax.Create, old *source) (done bool, _ error) {
 	switch {
 	case old == nil:
@@ -96,7 +96,7 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 	}
 	declared := s.KeyFormat
 	if b.fit(c, &s); old != nil && len(b.draft.users(old.Name)) > 0 && s.WrappedKey && !old.WrappedKey && old.KeyFormat == declared {
-		s.KeyFormat, s.WrappedKey = declared, false // its queries read such keys all the same, and could not follow another format
+		s.KeyFormat, s.WrappedKey = declared, false // its queries can read such keys anyway, and could not switch to another format
 	}
 	if old != nil {
 		if makers := b.draft.makers(s.Name); len(makers) > 0 {
@@ -122,7 +122,8 @@ func (b *binder) nearestTopic(name string) string {
 	return syntax.DidYouMean(name, known)
 }
 
-// complete finds the columns that a declaration leaves out. Where it has them and makes its topic, its schemas are registered.
+// complete infers the columns that a declaration omits. If the declaration has columns and creates its topic, its schemas are
+// registered.
 func (b *binder) complete(c *syntax.Create, s *sql.Source) error {
 	_, formatNamed := written(c, "FORMAT", "VALUE_FORMAT")
 	if s.ValueFormat == "NONE" || slices.ContainsFunc(s.Columns, func(c sql.Column) bool { return !c.Key }) {
@@ -151,7 +152,7 @@ func (b *binder) complete(c *syntax.Create, s *sql.Source) error {
 	return err
 }
 
-// place gives a source the partitions of its topic, or has the topic made.
+// place gives a source the partition count of its topic, or schedules the topic's creation.
 func (b *binder) place(c *syntax.Create, s *sql.Source) error {
 	if err := cmp.Or(config.CheckName(s.Topic), usable(s.Topic)); err != nil {
 		return err
@@ -176,12 +177,12 @@ func (b *binder) place(c *syntax.Create, s *sql.Source) error {
 	return nil
 }
 
-// topicSettings keeps the newest row of each key of a table, and those of windows not for ever.
+// topicSettings returns a topic configuration that compacts a table, and lets windowed rows expire.
 func topicSettings(c *syntax.Create, s sql.Source) map[string]string {
 	switch {
 	case !s.Table:
 		return nil
-	case c.As == nil || c.As.Window == nil: // how long another table keeps its windows is not known here
+	case c.As == nil || c.As.Window == nil: // the window retention of another table is not known here
 		return map[string]string{"cleanup.policy": "compact"}
 	}
 	var writtenMs int64
@@ -194,7 +195,7 @@ func topicSettings(c *syntax.Create, s sql.Source) map[string]string {
 	return map[string]string{"cleanup.policy": "compact,delete", config.KeyRetentionMs: strconv.FormatInt(keptMs, 10)}
 }
 
-// register has the schemas of a source registered. That takes Write on its topic.
+// register schedules the registration of a source's schemas, which needs Write on its topic.
 func (b *binder) register(s sql.Source) {
 	add := func(name string, spec format.Spec) {
 		if f, ok := b.formats[name].(format.Registered); ok && len(spec.Columns) > 0 {
@@ -205,7 +206,7 @@ func (b *binder) register(s sql.Source) {
 	add(s.ValueFormat, s.ValueSpec())
 }
 
-// usersFollow refuses to replace a source under queries that would not find in the new one what they were made for.
+// usersFollow rejects the replacement of a source if that is incompatible with the queries that use it.
 func (b *binder) usersFollow(old, next sql.Source) error {
 	users := b.draft.users(old.Name)
 	why := unlike(old, next)
@@ -225,7 +226,7 @@ func (b *binder) cannotFollow(old sql.Source, why string) error {
 		b.naming(b.draft.users(old.Name))).WithHint("TERMINATE them first, or make the new one under another name")
 }
 
-// unlike says why the records of one source are not those of another; "" where columns only come or go.
+// unlike returns why the records of two sources are incompatible, or "" if columns are only added or removed.
 func unlike(old, next sql.Source) string {
 	switch {
 	case old.Topic != next.Topic:

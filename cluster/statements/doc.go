@@ -1,17 +1,18 @@
-// Package statements carries out SQL on a member: it keeps streams, tables and persistent queries in the metadata, and runs the queries.
+// Package statements executes SQL on a node: it stores streams, tables and persistent queries in the cluster metadata, and runs
+// the queries.
 //
-//	Execute → parse → bind all against a draft → for each: make topics and schemas, store the catalog → wait until it runs
-//	the table changes → catalog → reconciler → Run of each query that may run; the janitor ends what is left to do
+//	Execute → parse → bind all against a draft → for each: create topics and schemas, store the catalog → wait until it runs
+//	metadata changes → catalog → the reconciler actor → Run for each runnable query; the maintenance loop finishes pending work
 //	Query → bind → a session of package transient
 //
-// catalog, and what binding makes of it, decide. The engine, the reconciler and the janitor wait.
+// The catalog and the binder make the decisions. The engine, the reconciler and the maintenance loop do the I/O.
 //
 // Invariants:
-//   - Every change of the catalog compares and sets its head, so it was decided on the catalog that it changes.
-//   - A query is compiled from what is stored with it, and from nothing else: all members get the same graph, at any time.
-//   - The name of an application is given once. What a query has kept is never found by another one.
-//   - What is left to do (to clear away, to move a name) stands in the catalog, so any member finishes it.
-//   - Nobody reads or writes through SQL what they could not with a client, and no refusal tells of a topic that they may not describe.
+//   - Every catalog change is a compare-and-set on the head, so it applies only to the catalog that it was decided on.
+//   - A query is compiled only from what is stored with it, so all nodes get the same graph, at any time.
+//   - An application name is never reused, so a query never finds the state of another.
+//   - Pending work (deleting state, moving a name) is recorded in the catalog, so any node can finish it.
+//   - SQL gives a principal no access that it lacks as a client, and no error reveals a topic that it may not describe.
 //
-// It must not know doors, nor link a library of Avro, Protobuf or JSON Schema.
+// It must not depend on gateways, or link an Avro, Protobuf or JSON Schema library.
 package statements

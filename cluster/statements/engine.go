@@ -15,15 +15,15 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/format"
 )
 
-// requestTime bounds what is asked of other members.
+// requestTime is the timeout of requests to other nodes.
 const requestTime = 30 * time.Second
 
-// inside is the engine itself, where it acts for nobody.
+// inside is the caller when the engine acts on its own behalf.
 var inside = caller.Local("sql")
 
 var errClosed = fault.New(fault.Closing, "the member is closing").WithHint("ask another one")
 
-// Engine is SQL on one member. It is safe for concurrent use.
+// Engine executes SQL on one node. It is safe for concurrent use.
 type Engine struct {
 	config   Config
 	ports    Ports
@@ -40,7 +40,7 @@ type Engine struct {
 	runs sync.WaitGroup
 }
 
-// New makes an engine that runs nothing yet. It needs a Stop.
+// New returns an engine that runs nothing until Start. The caller must call Stop.
 func New(c Config, p Ports) *Engine {
 	c.Limits = c.Limits.withDefaults()
 	e := &Engine{config: c, ports: p, formats: format.BuiltIn(), sessions: transient.New(c.Limits.Limits), active: map[string]*run{}}
@@ -54,8 +54,8 @@ func New(c Config, p Ports) *Engine {
 	return e
 }
 
-// Start makes the catalog what Config.Headless says, and begins to run its queries. ctx bounds the start only. Error: what is wrong
-// with that text.
+// Start applies Config.Headless to the catalog, and starts running the persistent queries. ctx limits only the start. The error
+// says what is wrong with that text.
 func (e *Engine) Start(ctx context.Context) error {
 	if e.config.Headless != "" {
 		if err := e.startHeadless(ctx); err != nil {
@@ -71,8 +71,8 @@ func (e *Engine) Start(ctx context.Context) error {
 	return nil
 }
 
-// Stop tells all queries and requests to end, and does not block. The function that it returns waits until they have. The member that
-// has the engine calls it.
+// Stop cancels all queries and requests, and does not block. The returned function waits until they have ended. The node that
+// owns the engine calls it.
 func (e *Engine) Stop() (wait func()) {
 	e.end()
 	stopped := e.ports.System.Stop(reconcilerKind, reconcilerName)
@@ -83,7 +83,7 @@ func (e *Engine) Stop() (wait func()) {
 	}
 }
 
-// catalog is that of the newest table on this member. The channel closes at the next table.
+// catalog returns the catalog in this node's newest metadata. The channel is closed at the next change of the metadata.
 func (e *Engine) catalog() (*catalog, <-chan struct{}) {
 	all, changed := e.ports.Definitions(definitionKind)
 	c := e.read.Load()
@@ -98,7 +98,7 @@ func (e *Engine) catalog() (*catalog, <-chan struct{}) {
 	return c, changed
 }
 
-// change stores what decide makes of the catalog, and has it decide again where somebody else was faster.
+// change stores the draft that decide produces. After a concurrent change, it calls decide again.
 func (e *Engine) change(ctx context.Context, decide func(draft *catalog) error) error {
 	for {
 		c, _ := e.catalog()
@@ -119,7 +119,7 @@ func (e *Engine) change(ctx context.Context, decide func(draft *catalog) error) 
 	}
 }
 
-// request is ctx, ended by Stop too.
+// request derives a context that Stop also cancels.
 func (e *Engine) request(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	forget := context.AfterFunc(e.life, cancel)
@@ -132,17 +132,17 @@ func (e *Engine) catchUp(ctx context.Context) error {
 	return e.ports.CatchUp(ctx)
 }
 
-// glanceTime is how long a question waits for the newest table.
+// glanceTime is how long a read-only statement waits for the newest metadata.
 const glanceTime = 2 * time.Second
 
-// glance is catchUp for questions: while nobody leads the metadata they are answered from what this member knows.
+// glance is catchUp for read-only statements: while the metadata has no leader, they use this node's copy.
 func (e *Engine) glance(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, glanceTime)
 	defer cancel()
 	_ = e.ports.CatchUp(ctx)
 }
 
-// refusal makes a *fault.Error of what has ended a request.
+// rejection converts the error of a request to a *fault.Error.
 func (e *Engine) refusal(err error) error {
 	var f *fault.Error
 	switch {
@@ -156,7 +156,7 @@ func (e *Engine) refusal(err error) error {
 	return fault.New(codeOf(err, fault.Unknown), "%w", err)
 }
 
-// codeOf is the code of a fault in err, or else.
+// codeOf returns the fault code in err, or the given default.
 func codeOf(err error, otherwise fault.Code) fault.Code {
 	var f *fault.Error
 	switch {

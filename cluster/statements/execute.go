@@ -13,11 +13,12 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// Execute carries out statements, none of which is a SELECT or a PRINT, and answers each. Nothing is done unless all of them bind. It
-// blocks: a statement that begins or ends a query is answered when that has happened, or after 15 seconds with a note.
+// Execute executes statements other than SELECT and PRINT, and returns one result for each. Nothing is executed unless all of
+// them are valid. It blocks: a statement that starts or stops a query returns when that has happened, or after 15 seconds with a
+// note.
 //
-// The error is a *fault.Error whose Message marks the places in r.Text. Where a statement fails only when it is carried out, the
-// results are those of the ones before it, which stay done.
+// The error is a *fault.Error whose Message marks the positions in r.Text. If a statement fails only during execution, the
+// results are those of the statements before it, which are not rolled back.
 func (e *Engine) Execute(ctx context.Context, r Request) ([]Result, error) {
 	ctx, cancel := e.request(ctx)
 	defer cancel()
@@ -70,20 +71,20 @@ func (e *Engine) parse(a asker, r Request) ([]syntax.Statement, map[string]strin
 	if err != nil {
 		return nil, nil, marked(r.Text, err)
 	}
-	if !utf8.ValidString(r.Text) { // it would not be stored as it is
+	if !utf8.ValidString(r.Text) { // JSON would not store it unchanged
 		return nil, nil, fault.New(fault.InvalidRequest, "the text is not UTF-8").WithHint("save it as that")
 	}
 	properties, err := checked(r.Properties)
 	return all, properties, err
 }
 
-// caused is an error at a place, and the fault that it has come from.
+// caused is an error with a position, and the fault that caused it.
 type caused struct{ error, cause error }
 
 func (c caused) Error() string   { return c.error.Error() }
 func (c caused) Unwrap() []error { return []error{c.error, c.cause} }
 
-// causing adds the cause that a binder knows to one of its errors.
+// causing attaches the binder's cause to one of its errors.
 func (b *binder) causing(err error) error {
 	if err == nil || b.cause == nil {
 		return err
@@ -91,7 +92,7 @@ func (b *binder) causing(err error) error {
 	return caused{err, b.cause}
 }
 
-// marking is errors with places as a user reads them.
+// marking is errors with their positions, formatted for a user.
 type marking struct {
 	text string
 	err  error
@@ -104,10 +105,10 @@ func marked(text string, err error) error {
 	return fault.New(codeOf(err, fault.InvalidRequest), "%w", marking{text, err})
 }
 
-// mostRefusals is how many statements of one request are told to be wrong.
+// mostRefusals limits how many invalid statements of one request are reported.
 const mostRefusals = 50
 
-// try binds all statements, and asks whether their topics and schemas would be taken.
+// try is a dry run: it binds all statements, and validates their topics and schemas.
 func (e *Engine) try(ctx context.Context, b *binder, text string, all []syntax.Statement) error {
 	var refusals []error
 	for _, st := range all {
@@ -130,8 +131,8 @@ func (e *Engine) try(ctx context.Context, b *binder, text string, all []syntax.S
 	return nil
 }
 
-// prepare makes the schemas and the topics of a step, or only asks whether that would be refused. A topic that somebody else has just
-// made is no error. Where the step fails afterwards they stay: another member may have come to the same statement.
+// prepare creates the schemas and topics of a step, or only validates them. A topic that was just created concurrently is not an
+// error. They are not removed if the step fails later, because another node may be executing the same statement.
 func (e *Engine) prepare(ctx context.Context, a asker, s *step, onlyAsk bool) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
@@ -153,7 +154,7 @@ func (e *Engine) prepare(ctx context.Context, a asker, s *step, onlyAsk bool) er
 	return err
 }
 
-// carryOut binds a statement to the catalog of now, and does what it says. Its error has a place.
+// carryOut binds a statement to the current catalog, and executes it. Its error has a position.
 func (e *Engine) carryOut(ctx context.Context, a asker, sm *sampler, st syntax.Statement, properties map[string]string) (Result, error) {
 	var b *binder
 	var s *step
@@ -176,7 +177,7 @@ func (e *Engine) carryOut(ctx context.Context, a asker, sm *sampler, st syntax.S
 	return s.result, nil
 }
 
-// finish does what follows the change of the catalog.
+// finish applies the effects that follow the catalog change.
 func (e *Engine) finish(ctx context.Context, a asker, s *step) error {
 	if err := e.write(ctx, s); err != nil {
 		return err
@@ -203,7 +204,7 @@ func (e *Engine) finish(ctx context.Context, a asker, s *step) error {
 	return nil
 }
 
-// write produces the rows of an INSERT. The client's partitioner is that of Kafka's clients.
+// write produces the rows of an INSERT, with the same partitioner as Kafka's clients.
 func (e *Engine) write(ctx context.Context, s *step) error {
 	if len(s.records) == 0 {
 		return nil

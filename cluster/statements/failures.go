@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// failures counts the expressions of a query that have failed, by their place in its text. It is safe for concurrent use.
+// failures counts the failed expressions of a query, by their position in its text. It is safe for concurrent use.
 type failures struct {
 	mu sync.Mutex
 	at map[syntax.Pos]*Failure

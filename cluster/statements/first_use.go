@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// firstUse declares the topic that a name means.
+// firstUse implicitly declares a stream over the topic with that name.
 func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, error) {
 	key := fold(n.Text)
 	if r.refused[key] {
@@ -48,7 +48,7 @@ func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, err
 	return s, nil
 }
 
-// stores reports whether the declaration of a topic is to be kept.
+// stores reports whether the implicit declaration of a topic is persisted.
 func (r *resolver) stores(topic string) bool {
 	switch {
 	case r.config.Headless != "" && r.before == nil:
@@ -59,7 +59,7 @@ func (r *resolver) stores(topic string) bool {
 	return r.use == lasting
 }
 
-// topicOf finds the topic that a name means, among those that who asks may know of.
+// topicOf finds the topic with a name, among those that the principal may describe.
 func (b *binder) topicOf(n syntax.Name) (string, error) {
 	var known, matching []string
 	for _, t := range b.port.Topics(b.who) {
@@ -97,7 +97,7 @@ func (b *binder) sourceNames() []string {
 	return names
 }
 
-// usable refuses the topics that hold no records of clients.
+// usable rejects internal topics.
 func usable(topic string) error {
 	if config.Reserved(topic) {
 		return fault.New(fault.InvalidTopic, "topic %s is the cluster's own, and can be neither a stream nor a table", topic)
@@ -105,7 +105,7 @@ func usable(topic string) error {
 	return nil
 }
 
-// infer makes the stream of a topic, and says from what.
+// infer derives a stream from a topic, and returns what its columns were inferred from.
 func (b *binder) infer(topic syntax.Name) (_ sql.Source, from string, _ error) {
 	if b.before != nil {
 		if s := b.before.source(topic); s != nil && s.Inferred && b.partitions(s.Topic) > 0 {
@@ -126,7 +126,7 @@ func (b *binder) infer(topic syntax.Name) (_ sql.Source, from string, _ error) {
 	return s, from, s.Check(b.formats)
 }
 
-// fillValue adds the columns of the values to a source that has none. With guess its format is that of the topic's schema, if any.
+// fillValue adds the value columns to a source that has none. With guess, the format is that of the topic's schema, if any.
 func (b *binder) fillValue(s *sql.Source, guess bool) (from string, _ error) {
 	found, err := b.sampler.values(s.Topic, s.ValueFormat, guess)
 	switch {
@@ -152,7 +152,7 @@ func (b *binder) fillValue(s *sql.Source, guess bool) (from string, _ error) {
 	return found.from, nil
 }
 
-// fillKey adds the columns of the keys from their schema, where there is one.
+// fillKey adds the key columns from the key schema, if there is one.
 func (b *binder) fillKey(s *sql.Source) error {
 	f, ok := b.formats[s.KeyFormat].(format.Registered)
 	if !ok || len(s.Columns) > 0 {
@@ -169,7 +169,7 @@ func (b *binder) fillKey(s *sql.Source) error {
 	return nil
 }
 
-// example is a source whose declaration shows where columns are written.
+// example returns a source whose declaration shows the user where to write columns.
 func example(s sql.Source) sql.Source {
 	s.Columns = nil
 	return s

@@ -11,8 +11,8 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// fit checks a declaration against the newest records of its topic. It takes the format of keys that change capture has written, where
-// none is named, and warns of all else that cannot be read. A topic that does not answer is not checked.
+// fit checks a declaration against the newest records of its topic. If no key format is named, it adopts the one that change data
+// capture has written, and it warns about all other records that cannot be read. An unavailable topic is not checked.
 func (b *binder) fit(c *syntax.Create, s *sql.Source) {
 	if b.before != nil || len(b.step.topics) > 0 || !b.may(access.Read, topicNamed(s.Topic)) {
 		return
@@ -43,7 +43,7 @@ func (b *binder) fit(c *syntax.Create, s *sql.Source) {
 		cmp.Or(m.KeyErr, m.ValueErr), advice)
 }
 
-// fitting looks for a declaration that reads all records, and keeps of s what does.
+// fitting searches for a declaration that reads all records, keeping the parts of s that work.
 func (b *binder) fitting(s sql.Source, m sql.Misfit, records []sql.Record) (sql.Source, bool) {
 	if m.ValueErr != nil {
 		s.Columns = slices.DeleteFunc(slices.Clone(s.Columns), func(c sql.Column) bool { return !c.Key })
@@ -60,7 +60,7 @@ func (b *binder) fitting(s sql.Source, m sql.Misfit, records []sql.Record) (sql.
 	return s, false
 }
 
-// otherKeys lists s with other keys, the nearest first: in another format, with the fields that they have, and as text.
+// otherKeys lists variants of s with other keys, the closest first: in another format, with the keys' own fields, and as text.
 func (b *binder) otherKeys(s sql.Source, records []sql.Record) (all []sql.Source) {
 	with := func(name string, key []row.Column, wrapped bool) {
 		other := s

@@ -15,7 +15,7 @@ import (
 // headlessBackoff is the delay between two checks of a topic that a headless file waits for.
 var headlessBackoff = backoff.Policy{Min: 20 * time.Millisecond, Max: 2 * time.Second}
 
-// startHeadless makes the catalog what the file says. Statements whose topics are not there or empty yet are made when they can be.
+// startHeadless makes the catalog match the file. Statements whose topics are still missing or empty are applied later.
 func (e *Engine) startHeadless(ctx context.Context) error {
 	all, _, err := e.parse(e.asker(inside), Request{Text: e.config.Headless})
 	if err != nil {
@@ -32,7 +32,7 @@ func (e *Engine) startHeadless(ctx context.Context) error {
 	return nil
 }
 
-// errOtherFile ends the waiting of a member: two that wait with different files would undo each other's queries for ever.
+// errOtherFile stops a node's retries: two nodes retrying with different files would undo each other's queries for ever.
 var errOtherFile = errors.New("a member has started with another file since")
 
 func (e *Engine) keepImposing(all []syntax.Statement, found string, waits error) {
@@ -54,8 +54,7 @@ func (e *Engine) keepImposing(all []syntax.Statement, found string, waits error)
 	e.ports.Logger.Info("all statements of the sql file are made")
 }
 
-// impose stores the catalog of the file, over that of the file that was found at the start. waits tells of the statements that are
-// left for later.
+// impose stores the file's catalog, replacing that of the file found at the start. waits describes the deferred statements.
 func (e *Engine) impose(ctx context.Context, all []syntax.Statement, found string) (waits, err error) {
 	if err := e.catchUp(ctx); err != nil {
 		return nil, err
@@ -95,7 +94,7 @@ func (e *Engine) impose(ctx context.Context, all []syntax.Statement, found strin
 	return waits, err
 }
 
-// missingIn names the queries of one catalog that do not live in another.
+// missingIn lists the queries of one catalog that are absent or terminated in another.
 func missingIn(c, of *catalog) (ids []string) {
 	for _, q := range of.live(func(q *query) bool { return c.queries[q.App] == nil || c.queries[q.App].Ended }) {
 		ids = append(ids, q.ID)
@@ -103,8 +102,8 @@ func missingIn(c, of *catalog) (ids []string) {
 	return ids
 }
 
-// file makes of the draft what the statements say, as if there had been nothing before. But a query that can go on where one of
-// before is does so, and what a statement that has to wait has made before stays.
+// file builds the draft from the statements alone. However, a query that is compatible with a previous one continues with its
+// state, and the previous results of a deferred statement are kept.
 func (b *binder) file(all []syntax.Statement, before *catalog) (steps []*step, waits, err error) {
 	clear(b.draft.sources)
 	clear(b.draft.queries)
@@ -123,7 +122,7 @@ func (b *binder) file(all []syntax.Statement, before *catalog) (steps []*step, w
 		switch s, refused := b.bind(st); {
 		case refused == nil:
 			if b.unchanged(known) {
-				s.schemas = nil // a member starts also while the registry does not answer
+				s.schemas = nil // a node must start even while the registry is unavailable
 			}
 			steps = append(steps, s)
 		case errors.Is(b.cause, errFollows):
@@ -143,7 +142,7 @@ func (b *binder) file(all []syntax.Statement, before *catalog) (steps []*step, w
 	return steps, waits, err
 }
 
-// unchanged reports whether what the last statement has added to a draft was there at the start before.
+// unchanged reports whether everything that the last statement added to the draft existed at the previous start.
 func (b *binder) unchanged(known *catalog) bool {
 	for _, app := range differing(known.queries, b.draft.queries) {
 		if old := b.before.queries[app]; old == nil || old.Statement != b.draft.queries[app].Statement {
@@ -163,7 +162,7 @@ func belongsInFile(st syntax.Statement) bool {
 	return false
 }
 
-// keep takes over what statements that have to wait have made before, and the declarations that this reads.
+// keep carries over the previous results of deferred statements, and the declarations that they read.
 func (b *binder) keep(waiting []syntax.Statement) {
 	var names []string
 	for _, st := range waiting {

@@ -44,8 +44,8 @@ func TestHeadless(t *testing.T) {
 	})
 }
 
-// Goal: statements whose topic is missing or empty wait and say so, while others run; what was inferred holds at later starts. Method:
-// the topic comes, then a record; the member starts again when the topic has records of another kind.
+// Goal: statements whose topic is missing or empty wait and say so, while others run; what was inferred holds at later starts.
+// Method: the topic comes, then a record; the node starts again when the topic has records of another kind.
 func TestHeadlessWaits(t *testing.T) {
 	const file = sales + "CREATE STREAM a AS SELECT n FROM late; CREATE STREAM b AS SELECT * FROM a; CREATE " + totals
 	withMember(t, cluster.Config{SQL: &statements.Config{Headless: file}}, func(w world) {

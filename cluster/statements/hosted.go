@@ -17,21 +17,21 @@ import (
 // queryBackoff is the delay before a failed query runs again. It resets after a run that has lasted longer than Max.
 var queryBackoff = backoff.Policy{Min: 250 * time.Millisecond, Max: 30 * time.Second}
 
-// hosted is a query as this member has compiled it. Only what is atomic changes.
+// hosted is a query as compiled on this node. Only its atomic fields change.
 type hosted struct {
 	recipe
 	plan     *sql.Plan // nil: it does not compile here
 	failures *failures
 
-	held      atomic.Pointer[string] // the right that its owner lacks
-	suspected atomic.Pointer[string] // why it waits after deaths of the node; nil or empty: it does not
-	trouble   atomic.Pointer[string] // why it does not compile, or what has ended its last run
+	held      atomic.Pointer[string] // the permission that its owner lacks
+	suspected atomic.Pointer[string] // why it is delayed after a crash loop; nil or empty: it is not
+	trouble   atomic.Pointer[string] // why it does not compile, or why its last run ended
 	running   atomic.Bool            // Run has been called, and has not returned
 }
 
 func (h *hosted) runs() bool { return h.running.Load() && h.held.Load() == nil }
 
-// hosting is a query as this member has it now; nil where the reconciler has not come to it yet.
+// hosting returns the query as compiled on this node, or nil if the reconciler has not processed it yet.
 func (e *Engine) hosting(q *query) *hosted {
 	if h := e.compiled.Load().hosted[q.App]; h != nil && reflect.DeepEqual(h.recipe, q.recipe) {
 		return h
@@ -39,10 +39,10 @@ func (e *Engine) hosting(q *query) *hosted {
 	return nil
 }
 
-// Writers lists the plans of the persistent queries that write a topic, also of those that are paused. It does not block.
+// Writers lists the plans of the persistent queries that write a topic, including paused ones. It does not block.
 func (e *Engine) Writers(topic string) []*plan.Graph { return e.compiled.Load().writers[topic] }
 
-// keepRunning runs a query until ctx ends, and again after an error.
+// keepRunning runs a query until ctx ends, and restarts it after an error.
 func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
 	defer h.trouble.Store(nil)
 	for retry := queryBackoff.Min; ; retry = queryBackoff.Next(retry) {
@@ -61,14 +61,14 @@ func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
 			break
 		}
 	}
-	// Others may have cleared it away while this member still made its topics.
+	// Another node may have deleted the query's state while this node was still creating its topics.
 	if c, _ := e.catalog(); e.life.Err() == nil && c.queries[q.App] == nil && c.unreadable() == nil {
-		_ = e.clearAway(q.App) // where it still runs, that member does the same
+		_ = e.clearAway(q.App) // if the query still runs elsewhere, that node does the same
 	}
 }
 
 func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
-	// Run would make them, with nobody's right to.
+	// Run would create missing topics, without any ACL check.
 	for _, topic := range append(q.topics(), q.Sink.Topic) {
 		if _, err := e.ports.Port.Topic(inside, broker.TopicRef{Name: topic}); err != nil {
 			return fmt.Errorf("topic %s is not there", topic)

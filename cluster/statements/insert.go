@@ -43,8 +43,8 @@ func (b *binder) insertQuery(i *syntax.Insert) error {
 	return nil
 }
 
-// formerInsert finds the query of the start before that an INSERT of a headless file stands for: that of the same text, else one that
-// is not in the file any more and that it can follow.
+// formerInsert finds the previous start's query for an INSERT of a headless file: the one with the same text, or else a
+// compatible one that is no longer in the file.
 func (b *binder) formerInsert(n *candidate) *query {
 	var same, similar *query
 	for _, q := range b.before.live(func(q *query) bool { return q.Named == "" && q.writes(n.Sink.Name) && b.draft.queries[q.App] == nil }) {
@@ -57,7 +57,7 @@ func (b *binder) formerInsert(n *candidate) *query {
 	return cmp.Or(same, similar)
 }
 
-// unregistered is a format that writes nothing. A writer of the real one would register its schema, which a trial must not.
+// unregistered is a format that writes nothing. The real format's writer would register its schema, which a dry run must not do.
 type unregistered struct{ format.Registered }
 
 // Writer implements format.Format.

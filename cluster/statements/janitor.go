@@ -18,16 +18,16 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The pauses of the janitor: the first one after a change of the catalog, which doubles, the longest while a query ends or catches up,
-// and the longest at all.
+// The intervals of the maintenance loop: the first after a catalog change, which then doubles; the longest while a query is
+// terminating or catching up; and the longest otherwise.
 const (
 	firstRound   = 20 * time.Millisecond
 	busyRound    = time.Second
 	longestRound = 30 * time.Second
 )
 
-// keepHouse does, until Stop, what statements have left to do, and holds queries to their limit. Every member does: the catalog
-// decides whose change counts.
+// keepHouse is the maintenance loop. Until Stop, it finishes the pending work of statements and enforces the state limit. Every
+// node runs it, and the catalog's compare-and-set decides whose change applies.
 func (e *Engine) keepHouse() {
 	e.wipeLeftRows()
 	chases := map[string]*chase{}
@@ -63,10 +63,10 @@ func (e *Engine) keepHouse() {
 	}
 }
 
-// weighingPause is the least time between two looks at the state of the queries, for each query that there is.
+// weighingPause, times the number of queries, is the minimum interval between two checks of their state size.
 const weighingPause = 100 * time.Millisecond
 
-// tidy takes a step for each query that ends or catches up, and reports whether there is one.
+// tidy advances each query that is terminating or catching up, and reports whether there is one.
 func (e *Engine) tidy(c *catalog, chases map[string]*chase) (busy bool) {
 	maps.DeleteFunc(chases, func(name string, _ *chase) bool { return c.queries[name] == nil || !c.queries[name].Beside })
 	for _, name := range slices.Sorted(maps.Keys(c.queries)) {
@@ -90,7 +90,7 @@ func (e *Engine) tidy(c *catalog, chases map[string]*chase) (busy bool) {
 	return busy
 }
 
-// forget clears away what a query has kept, and then the query. That is refused while any member runs it.
+// forget deletes a query's state, and then its catalog entry. That fails while any node still runs the query.
 func (e *Engine) forget(q *query) error {
 	if err := e.clearAway(q.App); err != nil {
 		return err
@@ -150,7 +150,7 @@ func (e *Engine) deleteIfEmpty(ctx context.Context, topic string) error {
 	return e.deleteTopic(ctx, asker{who: inside, port: e.ports.Port}, topic)
 }
 
-// wipeLeftRows deletes the rows of queries that were cleared away while this member was off.
+// wipeLeftRows deletes the local state of queries that were removed while this node was down.
 func (e *Engine) wipeLeftRows() {
 	c, _ := e.catalog()
 	if c.given == 0 || c.unreadable() != nil {
@@ -159,7 +159,7 @@ func (e *Engine) wipeLeftRows() {
 	apps, err := e.ports.AppsWithRows()
 	topics := e.ports.Port.Topics(inside)
 	for _, name := range apps {
-		// A program may have called a topology of its own like a query. That still has its changelogs.
+		// A user's topology may be named like a query. Such a topology still has its changelogs.
 		logged := slices.ContainsFunc(topics, func(t broker.Topic) bool {
 			return strings.HasPrefix(t.Name, name+"-") && strings.HasSuffix(t.Name, "-changelog")
 		})
@@ -173,7 +173,7 @@ func (e *Engine) wipeLeftRows() {
 	}
 }
 
-// describe tells of a query that runs here with all its tasks; ok is false for any other.
+// describe describes a query that runs here and has all its tasks; ok is false for any other.
 func (e *Engine) describe(q *query) (d app.Description, ok bool) {
 	h := e.hosting(q)
 	if h == nil || !h.runs() {
@@ -185,7 +185,7 @@ func (e *Engine) describe(q *query) (d app.Description, ok bool) {
 	return d, err == nil && settled(d, h.plan.Topology.Graph())
 }
 
-// follow moves the name to a query when that has caught up.
+// follow moves a source's name to a replacing query once that has caught up.
 func (e *Engine) follow(q *query, c *chase) error {
 	if d, ok := e.describe(q); !ok || !c.caughtUp(d) {
 		return nil
@@ -199,8 +199,8 @@ func (e *Engine) follow(q *query, c *chase) error {
 	})
 }
 
-// chase finds out when a query has caught up. Under load its lag is never 0, so it has to reach where its inputs ended a while ago:
-// once for each sub-topology, since what one has read is the input of the next only then.
+// chase detects when a query has caught up. Under load its lag is never 0, so it must reach the end offsets of a moment ago, once
+// per sub-topology, because one sub-topology's output is the next one's input.
 type chase struct {
 	goals   map[input]record.Offset
 	reached int
@@ -236,7 +236,7 @@ func (e *Engine) weigh(c *catalog) {
 		if h := e.hosting(q); h == nil || h.plan == nil || len(h.plan.Topology.Graph().Stores) == 0 {
 			continue
 		}
-		d, _ := e.describe(q) // what some tasks have is enough
+		d, _ := e.describe(q) // a partial description is enough
 		var bytes int64
 		for _, t := range d.Tasks {
 			bytes += t.StateBytes

@@ -15,7 +15,8 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/expr"
 )
 
-// Goal: a query goes on after a restart, a pause outlasts one, and a function that the member lacks is named. Method: three restarts.
+// Goal: a query goes on after a restart, a pause outlasts one, and a function that the node lacks is named. Method: three
+// restarts.
 func TestRestart(t *testing.T) {
 	twice := &statements.Config{Functions: []expr.Function{sql.Func("twice", func(n int64) int64 { return 2 * n })}}
 	withMember(t, cluster.Config{SQL: twice}, func(w world) {
@@ -39,7 +40,7 @@ func TestRestart(t *testing.T) {
 	})
 }
 
-// Goal: TERMINATE clears away all but the topic, also over a restart; what is made again inherits nothing; DROP is refused under
+// Goal: TERMINATE clears away all but the topic, also over a restart; what is made again inherits nothing; DROP is rejected under
 // readers, and deletes a topic only where that is nobody else's. Method: one table, made twice.
 func TestTerminateAndDrop(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
@@ -100,8 +101,8 @@ func TestTopicGoesUnderAQuery(t *testing.T) {
 	})
 }
 
-// Goal: OR REPLACE keeps state and topic where it can, else builds the new table beside the old one and moves the name; both are refused
-// where a reader could not follow. Method: a sum gets a HAVING and a column, then becomes a maximum, then gets a filter.
+// Goal: OR REPLACE keeps state and topic where it can, else builds the new table beside the old one and moves the name; both are
+// rejected where a reader could not follow. Method: a sum gets a HAVING and a column, then becomes a maximum, then gets a filter.
 func TestReplace(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.do(sales + "CREATE " + totals + "CREATE TABLE big AS SELECT * FROM totals; INSERT INTO sales VALUES ('x', 1), ('x', 4)")
@@ -134,7 +135,7 @@ func TestReplace(t *testing.T) {
 	})
 }
 
-// Goal: each limit refuses or pauses with its name. Method: limits of 1 and 2.
+// Goal: each limit rejects or pauses with its name. Method: limits of 1 and 2.
 func TestLimits(t *testing.T) {
 	withMember(t, cluster.Config{SQL: &statements.Config{Limits: statements.Limits{Queries: 1, Tasks: 4, StateBytes: 1}}}, func(w world) {
 		w.topic("wide", 5, `{"n":1}`)
@@ -170,7 +171,7 @@ func (w world) push(text string) (id string, wait func() ([]string, error)) {
 	return a.header.QueryID, func() ([]string, error) { err := <-ended; return a.rows, err }
 }
 
-// Goal: push queries are listed, and end by their LIMIT, by TERMINATE, by CloseQuery and with the member. Method: one of each.
+// Goal: push queries are listed, and end by their LIMIT, by TERMINATE, by CloseQuery and with the node. Method: one of each.
 func TestPushQueries(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.do(sales + "INSERT INTO sales VALUES ('x', 1)")

@@ -11,11 +11,11 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// slugBytes leaves room in the name of a topic for that of a store.
+// slugBytes leaves room for a store's name in a topic name.
 const slugBytes = 60
 
-// slug is what a name gives to that of an application. It has no dash, so the topics of one application never begin with the name
-// of another one and a dash.
+// slug derives the middle part of an application name. It has no dash, so one application's name plus a dash is never a prefix of
+// another's topics.
 func slug(name string) string {
 	s := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
@@ -30,7 +30,7 @@ func appName(sink string, number uint64) string { return fmt.Sprintf("sql-%s-%d"
 
 var appPattern = regexp.MustCompile(`^sql-[a-z0-9_]*-([0-9]+)$`)
 
-// gave reports whether the name of an application may be one that a query of this catalog has got.
+// gave reports whether an application name may have been assigned to a query of this catalog.
 func (c *catalog) gave(app string) bool {
 	m := appPattern.FindStringSubmatch(app)
 	if m == nil {
@@ -40,7 +40,7 @@ func (c *catalog) gave(app string) bool {
 	return err == nil && number <= c.given
 }
 
-// queryID is as ksqlDB has it.
+// queryID returns an id in the format of ksqlDB.
 func queryID(st syntax.Statement, number uint64) string {
 	c, ok := st.(*syntax.Create)
 	switch {
@@ -52,7 +52,7 @@ func queryID(st syntax.Statement, number uint64) string {
 	return fmt.Sprintf("CSAS_%s_%d", strings.ToUpper(slug(c.Name.Text)), number)
 }
 
-// topicBeside is where a query writes that is to replace another.
+// topicBeside returns the output topic of a query that will replace another.
 func topicBeside(topic string, number uint64) string {
 	suffix := fmt.Sprintf("-%d", number)
 	return topic[:min(len(topic), config.MaxNameBytes-len(suffix))] + suffix
@@ -65,10 +65,10 @@ func kindOf(table bool) string {
 	return "stream"
 }
 
-// called is a source as a message names it.
+// called names a source in a message.
 func called(s sql.Source) string { return kindOf(s.Table) + " " + syntax.QuoteName(s.Name) }
 
-// declaration is the statement that would declare a stream. It has an example where the stream has no columns.
+// declaration returns the statement that would declare a stream, with example columns if the stream has none.
 func declaration(s sql.Source) string {
 	columns := make([]string, len(s.Columns))
 	for i, c := range s.Columns {

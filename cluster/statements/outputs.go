@@ -11,14 +11,15 @@ type Output struct {
 	Err    error // why this node has no Reader
 }
 
-// outputs is made once for each catalog.
+// outputs is computed once per catalog.
 type outputs struct {
 	of      *catalog
 	byTopic map[string]*Output
 }
 
-// OutputOf describes a topic that a query writes or has made; nil for any other. A declaration over a topic that others write does not
-// count, since it may name only some fields. It does not block. It is no method, since those of Engine are public API.
+// OutputOf describes a topic that a query writes or has created, and returns nil for any other. A declaration over a topic that
+// other clients write does not count, because it may name only some fields. It does not block. It is not a method, because
+// Engine's methods are public API.
 func OutputOf(e *Engine, topic string) *Output {
 	c, _ := e.catalog()
 	all := e.outputs.Load()

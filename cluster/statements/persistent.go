@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// compile makes the plan of a query from what is stored with it.
+// compile plans a query from what is stored with it.
 func (r recipe) compile(env sql.Env) (*sql.Plan, error) {
 	all, err := syntax.Parse(r.Statement)
 	if err != nil {
@@ -67,7 +67,7 @@ func (b *binder) begin(st syntax.Statement, sink, into syntax.Name) (*candidate,
 	return &candidate{q, p.Topology.Graph(), r.env()}, nil
 }
 
-// revise gives a new query its settings, and the newest revision that all members compile alike.
+// revise gives a new query its settings, and the newest revision that all nodes compile alike.
 func (b *binder) revise(r *recipe) error {
 	r.Settings = b.settings()
 	err := b.ports.KnowRevisions()
@@ -82,7 +82,7 @@ func (b *binder) revise(r *recipe) error {
 	return nil
 }
 
-// planLike gives a candidate the revision of a query, and what that knew of its sources, if it then keeps the same state.
+// planLike gives a candidate the revision and source definitions of an existing query, if its state then stays the same.
 func (n *candidate) planLike(old *query) {
 	r := n.recipe
 	r.Revision, r.Inputs = old.Revision, slices.Clone(r.Inputs)
@@ -95,16 +95,16 @@ func (n *candidate) planLike(old *query) {
 	}
 }
 
-// writeTo has a query write into a topic, whichever its statement names.
+// writeTo overrides the output topic of a query.
 func (q *query) writeTo(topic string) { q.Topic, q.Sink.Topic = topic, topic }
 
-// follow has a candidate go on where a query is: with its application, and in its topic.
+// follow makes a candidate continue an existing query, with its application and its topic.
 func (q *query) follow(old *query) {
 	q.ID, q.App = old.ID, old.App
 	q.writeTo(old.Sink.Topic)
 }
 
-// canFollow says why a candidate cannot go on where a query is; "" where it can.
+// canFollow returns why a candidate cannot continue an existing query, or "".
 func (n *candidate) canFollow(old *query) string {
 	if n.State != old.State {
 		n.planLike(old)
@@ -168,7 +168,7 @@ func (b *binder) derive(c *syntax.Create, was *source) error {
 	return nil
 }
 
-// replace decides how a candidate takes the place of a source, and returns the query that keeps this, if any.
+// replace decides how a candidate replaces a source, and returns the query that produces the source, if any.
 func (b *binder) replace(n *candidate, was *source) (*query, error) {
 	for _, q := range b.draft.makers(was.Name) {
 		if err := b.needToEnd(q); err != nil {
@@ -203,7 +203,7 @@ func (b *binder) replace(n *candidate, was *source) (*query, error) {
 	return old, nil
 }
 
-// inherit has a query of a headless file go on where that of the start before is, if it can.
+// inherit lets a query of a headless file continue the previous start's query, if they are compatible.
 func (b *binder) inherit(n *candidate, old *query) {
 	switch {
 	case old == nil || b.draft.queries[old.App] != nil:
@@ -223,7 +223,7 @@ func sameSources(a, b []sql.Source) bool {
 	})
 }
 
-// enter puts a candidate into the draft, if it may run.
+// enter adds a candidate to the draft, if it may run.
 func (b *binder) enter(n *candidate) error {
 	p, err := n.compile(sql.Env{Formats: b.formats, Functions: b.config.Functions, Failed: func(syntax.Pos, string) {}})
 	if err != nil {
@@ -269,7 +269,7 @@ func (b *binder) withinLimits(n *candidate, g *plan.Graph) error {
 			WithHint("TERMINATE one, or raise sql-max-queries")
 	}
 	if b.before != nil && b.before.queries[n.App] != nil {
-		return nil // a member starts also where a topic has grown under a query
+		return nil // a node must start even if a query's topic has gained partitions
 	}
 	internal, err := plan.Partitions(g, b.partitions)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// The properties. They count for the queries that are made after them.
+// The session properties. They apply to queries created afterwards.
 const (
 	offsetReset     = "auto.offset.reset"    // where a query begins
 	guarantee       = "processing.guarantee" // whether its results are written in transactions
@@ -27,7 +27,7 @@ const (
 	unlimited   = "none"
 )
 
-// propertyValues says what each property takes: some words, and durations from the least on.
+// propertyValues lists the valid values of each property: keywords, and durations from a minimum.
 var propertyValues = map[string]struct {
 	words []string
 	least time.Duration // 0: no duration
@@ -39,9 +39,9 @@ var propertyValues = map[string]struct {
 	idleInputsAfter: {nil, time.Millisecond},
 }
 
-// propertyKey is the key of a property as it is kept.
+// propertyKey normalizes the key of a property.
 func propertyKey(key string) (string, error) {
-	// Clients of ksqlDB send it with the prefix of Kafka Streams.
+	// ksqlDB clients send the key with the Kafka Streams prefix.
 	kept, known := strings.TrimPrefix(strings.ToLower(key), "ksql.streams."), slices.Sorted(maps.Keys(propertyValues))
 	if !slices.Contains(known, kept) {
 		return "", fault.New(fault.InvalidRequest, "there is no property %.100q%s", key,
@@ -50,7 +50,7 @@ func propertyKey(key string) (string, error) {
 	return kept, nil
 }
 
-// property is the key and the value of a setting as they are kept.
+// property validates and normalizes a key and its value.
 func property(key, value string) (string, string, error) {
 	key, err := propertyKey(key)
 	if err != nil {
@@ -70,7 +70,7 @@ func property(key, value string) (string, string, error) {
 	return "", "", fault.New(fault.InvalidRequest, "%s is %s, not %.100q", key, strings.Join(forms, " or "), value)
 }
 
-// checked is the properties of a request as they are kept.
+// checked validates and normalizes the properties of a request.
 func checked(properties map[string]string) (map[string]string, error) {
 	kept := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
@@ -103,7 +103,7 @@ func (b *binder) set(s *syntax.Set) error {
 	return nil
 }
 
-// settings is what the properties say of how a query runs. The zero value is the defaults. It is stored with the query.
+// settings holds the properties that affect how a query runs. The zero value is the defaults. It is stored with the query.
 type settings struct {
 	AtLeastOnce       bool  `json:"at_least_once,omitempty"`
 	MaxAheadMs        int64 `json:"max_ahead_ms,omitempty"` // below 0: any distance

@@ -16,8 +16,8 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// Query answers one SELECT or PRINT, before which SETs may stand, and blocks until it ends: by itself, with ctx, by CloseQuery, or by
-// an error of out. Errors are as those of Execute.
+// Query runs one SELECT or PRINT, optionally preceded by SET statements, and writes its rows to out. It blocks until the query
+// finishes, ctx ends, CloseQuery is called, or out returns an error. Errors are as for Execute.
 func (e *Engine) Query(ctx context.Context, r Request, out Rows) (Ending, error) {
 	ctx, cancel := e.request(ctx)
 	defer cancel()
@@ -32,8 +32,8 @@ func (e *Engine) Query(ctx context.Context, r Request, out Rows) (Ending, error)
 	return ending, e.refusal(err)
 }
 
-// CloseQuery ends a query that Query runs on this member. It takes Alter on the cluster, unless who has begun it. Error:
-// fault.ResourceNotFound, also for one that who may not end.
+// CloseQuery ends a query that Query is running on this node. It needs Alter on the cluster, unless the caller started the query.
+// Error: fault.ResourceNotFound, also if the caller may not end the query.
 func (e *Engine) CloseQuery(who caller.Who, id string) error {
 	a := e.asker(who)
 	if err := a.letIn(); err != nil {
@@ -45,10 +45,10 @@ func (e *Engine) CloseQuery(who caller.Who, id string) error {
 		}
 	}
 	return fault.New(fault.ResourceNotFound, "this member runs no query %.100q", id).
-		WithHint("it may have ended; SHOW QUERIES lists those of the member that is asked")
+		WithHint("it may have ended; SHOW QUERIES lists those of the member that receives it")
 }
 
-// hasSession reports whether a session is their own, or they may do to the cluster what they want to do to it.
+// hasSession reports whether the principal owns a session, or has permission for the operation on the cluster.
 func (a asker) hasSession(l transient.Listing, op access.Operation) bool {
 	return l.Owner == a.owner.Name || a.may(op, theCluster)
 }
@@ -70,7 +70,7 @@ func (e *Engine) bindQuery(ctx context.Context, r Request) (transient.Query, err
 		}
 		return nil
 	}
-	// What this member knows mostly does: a query of what is declared asks no controller, and is answered without one.
+	// The local catalog usually suffices: a query of declared sources needs no controller, and works without one.
 	if c, _ := e.catalog(); declared(c, all[len(all)-1]) {
 		err = bind(c.draft())
 		return q, err
@@ -115,7 +115,7 @@ func (b *binder) session(all []syntax.Statement) (transient.Query, error) {
 		q.Earliest = &earliest
 	}
 	q.Allowed = func() (<-chan struct{}, error) {
-		_, changed := e.ports.Definitions("") // of no kind: the news is what counts
+		_, changed := e.ports.Definitions("") // the kind is irrelevant: only the channel is used
 		return changed, b.letIn()
 	}
 	var err error
@@ -132,7 +132,7 @@ func (b *binder) session(all []syntax.Statement) (transient.Query, error) {
 	return q, err
 }
 
-// sessionEnv finds the sources of a query before its session begins, which then waits for nobody to compile it.
+// sessionEnv resolves the sources of a query before its session starts, so that compiling does not block there.
 func (b *binder) sessionEnv(s *syntax.Select) (sql.Env, error) {
 	r := &resolver{binder: b, use: asking}
 	env := r.env()
@@ -141,21 +141,21 @@ func (b *binder) sessionEnv(s *syntax.Select) (sql.Env, error) {
 		_, refused := r.resolve(j.Right.Name)
 		err = errors.Join(err, refused)
 	}
-	if err == nil && len(b.step.result.Notes) > 0 { // a query that is refused declares nothing
+	if err == nil && len(b.step.result.Notes) > 0 { // a rejected query declares nothing
 		_, err = sql.Compile(s, env, b.trialOptions())
 	}
 	env.Source = recipe{Inputs: r.inputs}.source
 	return env, err
 }
 
-// trialOptions are those of a SELECT that does not run.
+// trialOptions are the options of a SELECT that is only compiled.
 func (b *binder) trialOptions() sql.Options {
 	return b.settings().options(sql.Options{App: "sql-explained", Revision: sql.NewestRevision, Emit: func(string, row.Row, bool) error {
 		return nil
 	}})
 }
 
-// printed spells the topic of a PRINT as it is called. The name of a stream or a table stands for its topic, where there is no other.
+// printed resolves the exact topic name of a PRINT. The name of a stream or table means its topic, unless a topic has that name.
 func (b *binder) printed(p *syntax.Print) (*syntax.Print, error) {
 	topic, err := b.topicOf(p.Topic)
 	if s := b.visible(p.Topic); s != nil && errors.Is(err, errNotYet) {
@@ -166,7 +166,7 @@ func (b *binder) printed(p *syntax.Print) (*syntax.Print, error) {
 	return &exact, b.refuse(p.Topic.Pos, err)
 }
 
-// keeper is the plan of the query whose stores have all rows of a table, or nil.
+// keeper returns the plan of the query whose state stores have all rows of a table, or nil.
 func (e *Engine) keeper(table sql.Source) *sql.Plan {
 	c, _ := e.catalog()
 	q := c.keeper(table.Name)
@@ -180,7 +180,7 @@ func (e *Engine) keeper(table sql.Source) *sql.Plan {
 	return h.plan
 }
 
-// streamTime is the highest stream time of the tasks of a query; false where one has not told its own.
+// streamTime returns the highest stream time among a query's tasks, or false if a task has not reported its own.
 func (e *Engine) streamTime(name string) (highest time.Time, ok bool) {
 	r, err := e.ports.Port.App(inside, name)
 	for _, t := range r.Tasks {

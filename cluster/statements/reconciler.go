@@ -183,19 +183,19 @@ func (e *Engine) compileAll(c *catalog) *compiled {
 	return &compiled{catalog: c, hosted: all, writers: writers}
 }
 
-// permitted reports whether the owner of a query has all rights that it needs, and notes which one is missing.
+// permitted reports whether a query's owner has all required permissions, and records the one that is missing.
 func (e *Engine) permitted(q *query, h *hosted) bool {
 	for _, r := range rightsToRun(q, h.plan.Topology.Graph()) {
 		if err := e.ports.Allows(q.owner, r.op, topicNamed(r.topic)); err != nil {
-			why := "until its owner has the right again: " + err.Error()
+			why := "until its owner has the permission again: " + err.Error()
 			if h.held.Swap(&why) == nil {
-				e.ports.Logger.Warn("query paused: its owner lacks a right", "query", q.ID, "app", q.App, "user", q.owner.Name, "err", err)
+				e.ports.Logger.Warn("query paused: its owner lacks a permission", "query", q.ID, "app", q.App, "user", q.owner.Name, "err", err)
 			}
 			return false
 		}
 	}
 	if h.held.Swap(nil) != nil {
-		e.ports.Logger.Info("query has its rights again", "query", q.ID, "app", q.App, "user", q.owner.Name)
+		e.ports.Logger.Info("query has its permissions again", "query", q.ID, "app", q.App, "user", q.owner.Name)
 	}
 	return true
 }

@@ -31,7 +31,7 @@ CREATE STREAM e AS SELECT * FROM raw;`, fault.UnknownTopicOrPartition,
 	})
 }
 
-// Goal: what cannot be done is refused with what to write. Method: a table of statements.
+// Goal: what cannot be done is rejected with what to write. Method: a table of statements.
 func TestRefusals(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.topic("no-records", 1)

@@ -100,7 +100,7 @@ func (b *binder) sourceReport(ctx context.Context, s *source, extended bool) Sou
 		Writers: b.ids(b.draft.live(func(q *query) bool { return q.writes(s.Name) })),
 	}
 	r.Columns, r.Partitions = slices.Clone(r.Columns), b.partitions(s.Topic)
-	// The text of a query names what it reads, and may have values.
+	// The text of a query reveals its inputs, and may contain literal values.
 	if q := b.draft.keeper(s.Name); s.Derived && !b.owns(s.owner) && !b.may(access.Describe, theCluster) && (q == nil || !b.seesQuery(q)) {
 		r.Statement = ""
 	}
@@ -110,7 +110,7 @@ func (b *binder) sourceReport(ctx context.Context, s *source, extended bool) Sou
 	return r
 }
 
-// traffic counts the offsets of a topic, and those of the last minute, as far as its partitions answer.
+// traffic counts the offsets of a topic, in total and in the last minute, over the partitions that respond.
 func (e *Engine) traffic(ctx context.Context, topic string, partitions int) (records int64, perSecond float64) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -134,7 +134,7 @@ func (e *Engine) traffic(ctx context.Context, topic string, partitions int) (rec
 	return since(at(client.TimestampEarliest)), float64(since(at(e.ports.Now().Add(-time.Minute).UnixMilli()))) / time.Minute.Seconds()
 }
 
-// queryReports tells of those of the queries that who asks may know of.
+// queryReports describes the queries that the principal may see.
 func (b *binder) queryReports(ctx context.Context, queries []*query, extended bool) []QueryReport {
 	apps := map[string]app.Report{}
 	for _, r := range b.ports.Port.Apps(inside) {
@@ -171,7 +171,7 @@ func (r *QueryReport) draw(p *sql.Plan) {
 func (e *Engine) measure(ctx context.Context, r *QueryReport, h *hosted) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	d, _ := e.ports.Port.DescribeApp(ctx, inside, h.App, false) // one that does not run has no figures
+	d, _ := e.ports.Port.DescribeApp(ctx, inside, h.App, false) // a query that is not running has no metrics
 	r.LagRecords, r.Failures = d.LagRecords, h.failures.list()
 	for _, t := range d.Tasks {
 		r.Late, r.Skipped = r.Late+t.Late, r.Skipped+t.Skipped

@@ -17,15 +17,15 @@ var theCluster = access.Resource{Kind: access.Cluster, Name: access.ClusterName}
 
 func topicNamed(name string) access.Resource { return access.Resource{Kind: access.Topic, Name: name} }
 
-// application stands for a query in rules, as it does for every application.
+// application returns the ACL resource of a query, as for every application.
 func application(q *query) access.Resource { return topicNamed(q.App + "-") }
 
-// asker is who has sent a statement.
+// asker is the principal that sent a statement.
 type asker struct {
 	ports *Ports
 	who   caller.Who
 	owner definition.Owner
-	port  broker.Port // shows what they may see
+	port  broker.Port // enforces the principal's ACLs
 }
 
 func (e *Engine) asker(who caller.Who) asker {
@@ -36,7 +36,7 @@ func (e *Engine) asker(who caller.Who) asker {
 	return a
 }
 
-// letIn says whether their login still holds.
+// letIn returns an error if the principal's credentials are no longer valid.
 func (a asker) letIn() error {
 	if a.who.Principal == nil {
 		return nil
@@ -44,9 +44,9 @@ func (a asker) letIn() error {
 	return a.ports.LetIn(a.who.Principal)
 }
 
-// need refuses by the rules alone, whatever exists, and tells the audit.
+// need checks the ACLs, whether or not the resource exists, and records a denial in the audit log.
 func (a asker) need(op access.Operation, r access.Resource) error {
-	if a.who.Principal == nil { // the program too is kept from what only members do
+	if a.who.Principal == nil { // even the embedding program may not do what is reserved for nodes
 		return a.ports.Allows(a.owner, op, r)
 	}
 	return a.port.Authorize(a.who, op, r)
@@ -71,7 +71,7 @@ func (a asker) seesQuery(q *query) bool {
 	return a.owns(q.owner) || a.may(access.Describe, application(q))
 }
 
-// needSource is what it takes to drop or to replace a source.
+// needSource checks the permission to drop or replace a source.
 func (a asker) needSource(s *source) error {
 	if a.owns(s.owner) {
 		return nil
@@ -79,7 +79,7 @@ func (a asker) needSource(s *source) error {
 	return a.need(access.Alter, topicNamed(s.Topic))
 }
 
-// needToSteer is what it takes to pause a query or to resume it: what it takes for any application, unless it is their own.
+// needToSteer checks the permission to pause or resume a query: the same as for any application, unless the principal owns it.
 func (a asker) needToSteer(q *query) error {
 	if a.owns(q.owner) {
 		return nil
@@ -87,7 +87,7 @@ func (a asker) needToSteer(q *query) error {
 	return a.need(access.Alter, application(q))
 }
 
-// needToEnd is what it takes to end a query or to replace it: its topics go.
+// needToEnd checks the permission to terminate or replace a query, which deletes its internal topics.
 func (a asker) needToEnd(q *query) error {
 	if err := a.needToSteer(q); err != nil || a.owns(q.owner) {
 		return err
@@ -99,7 +99,7 @@ func (a asker) mayEnd(q *query) bool {
 	return a.owns(q.owner) || a.may(access.Alter, application(q)) && a.may(access.Delete, application(q))
 }
 
-// ids lists those of the queries that they may know of.
+// ids lists the ids of the queries that the principal may see.
 func (a asker) ids(queries []*query) []string {
 	var ids []string
 	for _, q := range queries {
@@ -110,7 +110,7 @@ func (a asker) ids(queries []*query) []string {
 	return ids
 }
 
-// naming is ids for a message. It counts the others.
+// naming formats ids for a message. Hidden queries are only counted.
 func (a asker) naming(queries []*query) string {
 	ids := a.ids(queries)
 	if hidden := len(queries) - len(ids); hidden > 0 {
@@ -119,7 +119,7 @@ func (a asker) naming(queries []*query) string {
 	return strings.Join(ids, ", ")
 }
 
-// note tells the audit of a change. It leaves the statement out: that may have values.
+// note records a change in the audit log. It omits the statement, which may contain literal values.
 func (a asker) note(c change, err error) {
 	p := a.who.Principal
 	if p == nil || c.operation == "" {
@@ -135,19 +135,19 @@ func (a asker) note(c change, err error) {
 	a.ports.Note(e)
 }
 
-// change is what the audit is told of a statement.
+// change is the audit record of a statement.
 type change struct{ operation, resource, name, detail string }
 
-// clip returns a short copy: the text may be part of a large request, which must not stay in memory for it.
+// clip returns a short copy, so that a large request does not stay in memory for a substring.
 func clip(text string) string { return fmt.Sprintf("%.300s", text) }
 
-// right is something that the owner of a query has to be allowed.
+// right is a permission that a query's owner needs.
 type right struct {
 	op    access.Operation
 	topic string
 }
 
-// rightsToRun lists what a query does to topics.
+// rightsToRun lists the topic permissions that a query needs.
 func rightsToRun(q *query, g *plan.Graph) []right {
 	var all []right
 	for _, topic := range q.topics() {
@@ -160,7 +160,7 @@ func rightsToRun(q *query, g *plan.Graph) []right {
 	return all
 }
 
-// ownTopics lists those that are made for an application.
+// ownTopics lists the internal topics of an application.
 func ownTopics(g *plan.Graph) []string {
 	all := []string{g.DeadLetter}
 	for _, r := range g.Repartitions {

@@ -14,13 +14,13 @@ import (
 
 var withLogins = cluster.Config{Security: cluster.Security{AdminPassword: "the admin's password"}}
 
-// as is the world of a user who has logged in with a token.
+// as is the world of a user who has authenticated with a token.
 func (w world) as(user string) world {
 	w.who = caller.Who{Principal: &caller.Principal{Name: user, Host: "127.0.0.1", Door: "http", Super: user == "admin"}}
 	return w
 }
 
-// allow gives the user rights on the topics that begin so.
+// allow gives the user permissions on the topics that begin so.
 func (w world) allow(prefix string, ops ...access.Operation) {
 	w.t.Helper()
 	for _, op := range ops {
@@ -37,8 +37,8 @@ func (w world) forbidAll() {
 	w.ok(err)
 }
 
-// Goal: a statement takes each right that its query uses; the query stops when one goes, also over a restart, and goes on when it is
-// back; changes are in the audit. Method: rules are given one by one, then all taken and given again.
+// Goal: a statement needs each permission that its query uses; the query stops when one goes, also over a restart, and goes on
+// when it is back; changes are in the audit. Method: ACLs are given one by one, then all taken and given again.
 func TestRightsOfAQuery(t *testing.T) {
 	withMember(t, withLogins, func(w world) {
 		w.do(sales + "INSERT INTO sales VALUES ('x', 1)")
@@ -90,7 +90,8 @@ func TestRightsOfAQuery(t *testing.T) {
 	})
 }
 
-// Goal: what is somebody else's is steered with the rights that its application and its topic take. Method: bob gets them one by one.
+// Goal: controlling another user's query needs the permissions of its application and its topic. Method: bob gets them one by
+// one.
 func TestWhoMaySteer(t *testing.T) {
 	withMember(t, withLogins, func(w world) {
 		ann, bob := w.as("ann"), w.as("bob")
@@ -133,8 +134,9 @@ func TestWhoMaySteer(t *testing.T) {
 	})
 }
 
-// Goal: no answer tells whether a topic exists that who asks may not describe; who only reads stores no declaration; the audit is
-// written by nobody. Method: the same statements before and after the topic and a stream over it are made.
+// Goal: no response reveals whether a topic exists that the principal may not describe; a read-only principal stores no
+// declaration; no one can write the audit topic. Method: the same statements before and after the topic and a stream over it are
+// created.
 func TestNothingIsToldOfHiddenTopics(t *testing.T) {
 	withMember(t, withLogins, func(w world) {
 		eve := w.as("eve")

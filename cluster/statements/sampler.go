@@ -17,13 +17,13 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/format"
 )
 
-// sampleRecords is how many of the newest records tell the columns of a topic.
+// sampleRecords is how many of a topic's newest records are used to infer its columns.
 const sampleRecords = 100
 
 // fitTime is how long a declaration waits for the records that it is checked against.
 const fitTime = 5 * time.Second
 
-// sampler finds the columns of topics for one request, each once. It asks for no right.
+// sampler infers the columns of topics for one request, once per topic. It checks no ACLs.
 type sampler struct {
 	ctx     context.Context // of the request
 	client  *client.Client
@@ -32,7 +32,7 @@ type sampler struct {
 	records map[string][]sql.Record // by topic
 }
 
-// sample is what the values of a topic hold. Where it has no columns, from says what is missing.
+// sample is the inferred shape of a topic's values. If it has no columns, from says what is missing.
 type sample struct {
 	spec         format.Spec
 	format, from string
@@ -42,7 +42,7 @@ func (e *Engine) sampler(ctx context.Context) *sampler {
 	return &sampler{ctx: ctx, client: e.ports.Client, formats: e.formats, known: map[string]sample{}, records: map[string][]sql.Record{}}
 }
 
-// values reads a topic as a format says, or with guess as the schema that it has.
+// values samples a topic in the named format or, with guess, in the format of its schema.
 func (s *sampler) values(topic, name string, guess bool) (found sample, err error) {
 	key := fmt.Sprint(topic, " ", name, " ", guess)
 	if found, ok := s.known[key]; ok {
@@ -63,7 +63,7 @@ func (s *sampler) find(topic, name string, guess bool) (sample, error) {
 		spec, ok, err := s.lookUp(f, topic, false)
 		var refusal *schema.Error
 		switch {
-		case guess && errors.As(err, &refusal) && refusal.Code == schema.NotPermitted: // the member has no registry
+		case guess && errors.As(err, &refusal) && refusal.Code == schema.NotPermitted: // the node has no registry
 		case err != nil || ok:
 			return sample{spec, candidate, "the schema of subject " + topic + "-value"}, err
 		case !guess:
@@ -102,7 +102,7 @@ func (s *sampler) newest(topic string, within time.Duration) ([]sql.Record, erro
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, within)
 	defer cancel()
-	if _, err := s.client.Topic(ctx, topic); errors.Is(err, fault.UnknownTopicOrPartition) { // an earlier statement is to make it
+	if _, err := s.client.Topic(ctx, topic); errors.Is(err, fault.UnknownTopicOrPartition) { // an earlier statement will create it
 		return nil, nil
 	}
 	k := s.client.Consumer()

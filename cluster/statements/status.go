@@ -22,10 +22,10 @@ const (
 	Failing    = "ERROR"
 )
 
-// patience is how long the answer to a statement waits for queries to begin or to stop.
+// patience is how long a statement waits for queries to start or stop.
 const patience = 15 * time.Second
 
-// stateOf says what a query does, and why. h may be nil; r is what the members tell of its application.
+// stateOf returns the state of a query, with the reason. h may be nil; r is the nodes' report on its application.
 func stateOf(q *query, h *hosted, r app.Report) (state, why string) {
 	if q.Paused != "" {
 		return Paused, q.Paused
@@ -69,8 +69,8 @@ func reportOf(d app.Description) app.Report {
 	return r
 }
 
-// settled reports whether all tasks of an application are there, run one topology, and have kept their place where that is the newest
-// record.
+// settled reports whether all tasks of an application exist, run the same topology, and have committed an offset for each input
+// that starts at the latest record.
 func settled(d app.Description, g *plan.Graph) bool {
 	tasks := 0
 	for _, sub := range d.Subs {
@@ -93,13 +93,13 @@ func settled(d app.Description, g *plan.Graph) bool {
 	return true
 }
 
-// poll asks until done says so, and reports whether it has.
+// poll calls done until it returns true, and returns false if ctx ends first.
 func poll(ctx context.Context, done func() bool) bool {
 	policy := backoff.Policy{Min: time.Millisecond, Max: 100 * time.Millisecond}
 	return backoff.Retry(ctx, policy, func() (bool, error) { return !done(), nil }) == nil
 }
 
-// awaitStart waits until a query runs, and else returns a note.
+// awaitStart waits until a query runs, and otherwise returns a note.
 func (e *Engine) awaitStart(ctx context.Context, name string) (notes []string) {
 	poll(ctx, func() bool {
 		c, _ := e.catalog()
@@ -110,7 +110,7 @@ func (e *Engine) awaitStart(ctx context.Context, name string) (notes []string) {
 		h := e.hosting(q)
 		var d app.Description
 		if h != nil && h.runs() {
-			d, _ = e.ports.Port.DescribeApp(ctx, inside, name, false) // it has no tasks then
+			d, _ = e.ports.Port.DescribeApp(ctx, inside, name, false) // after an error, d has no tasks
 		}
 		switch state, why := stateOf(q, h, reportOf(d)); state {
 		case Failing, Paused:
@@ -127,7 +127,7 @@ func (e *Engine) awaitStart(ctx context.Context, name string) (notes []string) {
 	return notes
 }
 
-// awaitStop waits until no member runs an application, and else returns a note.
+// awaitStop waits until no node runs an application, and otherwise returns a note.
 func (e *Engine) awaitStop(ctx context.Context, name string) []string {
 	if poll(ctx, func() bool {
 		_, err := e.ports.Port.App(inside, name)

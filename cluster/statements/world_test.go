@@ -20,7 +20,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// world is a member with SQL in fake time, as somebody sees it.
+// world is a node with SQL in fake time, as somebody sees it.
 type world struct {
 	t   *testing.T
 	ctx context.Context
@@ -67,7 +67,7 @@ func withMember(t *testing.T, c cluster.Config, f func(w world)) {
 	})
 }
 
-// start closes the member, and starts it again with what its configuration is now.
+// start closes the node, and starts it again with what its configuration is now.
 func (w world) start() error {
 	if w.m != nil {
 		w.ok(w.m.Close())

@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// asyncStages take no time: behind a stage the order of all keys may matter.
+// asyncStages take no time, because the order across keys may matter downstream of a stage.
 var asyncStages = []stage{
 	{"async", func(s numbersStream) numbersStream {
 		return topology.Async(s, "stage", 3, func(_ context.Context, r topology.Record[string, int64]) (int64, error) {
@@ -17,7 +17,7 @@ var asyncStages = []stage{
 	}, mapFacts(func(f fact) (fact, bool) { f.v++; return f, true })},
 }
 
-// asyncEndings have results that are overtaken, by far more than any grace.
+// asyncEndings reorder results, by far more than any grace period.
 var asyncEndings = []ending{
 	{name: "asyncWindows", apply: func(l, _ numbersStream, grace time.Duration) {
 		w := topology.Hopping(25*ms, 10*ms).Grace(grace)

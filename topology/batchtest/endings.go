@@ -13,8 +13,7 @@ import (
 // Result is a final table: what the last record of each key says.
 type Result map[string]string
 
-// ending is one stateful operator at the end: it writes to Finals, and its batch form says what stands there
-// in the end.
+// ending is the final stateful operator. It writes to Finals, and its batch form computes the expected contents.
 type ending struct {
 	name  string
 	apply func(l, r numbersStream, grace time.Duration)
@@ -22,7 +21,7 @@ type ending struct {
 
 	global func(l numbersStream, t topology.GlobalTable[string, int64]) // in the place of apply: the right facts are a global table
 
-	lasting bool // it gives out results only when stream time has moved on
+	lasting bool // it emits results only when stream time has moved on
 	racing  bool // its results depend on whether a left or a right fact is taken first
 }
 

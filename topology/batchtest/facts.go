@@ -21,8 +21,8 @@ type fact struct {
 	at   int // in the order of arrival, over both topics
 }
 
-// MaxDisorder is how far a record may come behind the latest one, in milliseconds. Windows and joins have
-// that much grace, so that nothing is late.
+// MaxDisorder is how much older than the latest record a record may be, in milliseconds. Windows and joins have that much grace,
+// so that nothing is late.
 const MaxDisorder = 20
 
 var keyNames = []string{"a", "bb", "ccc", "d", ""}
@@ -63,7 +63,7 @@ func mapFacts(f func(fact) (fact, bool)) func([]fact) []fact {
 	}
 }
 
-// stages are drawn for the first place in front of an ending; the first four also for the second.
+// stages are drawn for the first position before an ending; the first four also for the second.
 var stages = slices.Concat(plainStages, windowStages, joinStages, globalStages, asyncStages)
 
 var plainStages = []stage{

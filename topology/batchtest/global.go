@@ -11,8 +11,8 @@ import (
 
 var known = topology.NewTopic("known", serde.String, serde.Int64)
 
-// Known are the records of its global table, if it has one. They have to be in their topic before the topology begins: when later
-// ones show is not defined.
+// Known returns the records of the scenario's global table, if it has one. They must be in their topic before the topology
+// starts, because it is undefined when later ones become visible.
 func (s Scenario) Known() (all []Input) {
 	for _, in := range s.Inputs() {
 		if in.To.Name == rights.Name && s.end.global != nil {
@@ -22,8 +22,8 @@ func (s Scenario) Known() (all []Input) {
 	return all
 }
 
-// AnyOrder reports whether its final table is the same however the records of different tasks overtake each other, given a grace that
-// lets none be late. It is not where the newest record of a key counts, or the first, behind a repartition topic.
+// AnyOrder reports whether the final table is independent of how records of different tasks interleave, given a grace period that
+// lets none be late. It is not if the newest or the first record of a key counts, downstream of a repartition topic.
 func (s Scenario) AnyOrder() bool {
 	moved := slices.ContainsFunc(s.front, func(f stage) bool {
 		return !slices.Contains([]string{"nothing", "filter", "mapValues"}, f.name)

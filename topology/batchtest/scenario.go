@@ -51,12 +51,12 @@ func (s Scenario) String() string {
 	return fmt.Sprintf("%s behind %s, %s", s.end.name, s.front[0].name, s.front[1].name)
 }
 
-// Lasting reports whether it gives out results when a window is over: somebody has to move the stream time on in the end.
+// Lasting reports whether the scenario emits results when a window closes, so that the test must advance stream time at the end.
 func (s Scenario) Lasting() bool { return s.end.lasting }
 
-// Racing reports whether its final table depends on the order of records over both topics. The batch evaluator goes by their
-// arrival. A task that finds several there, as after a crash, cannot know that and goes by their times: so a test has each
-// record committed before the next comes, or plays InTimeOrder.
+// Racing reports whether the final table depends on the order of records across both topics. The batch evaluator uses arrival
+// order. A task that finds several records waiting, as after a crash, uses their times instead. So a test must commit each record
+// before sending the next, or use InTimeOrder.
 func (s Scenario) Racing() bool { return s.end.racing }
 
 // InTimeOrder is the same with times that go up as the records arrive.

@@ -78,7 +78,7 @@ func shownSessions(t topology.Table[topology.Session[string], int64]) {
 	topology.SelectKey(shown, serde.String, func(s topology.Session[string], _ string) string { return sessionName(s) }).To(Finals)
 }
 
-// timesGiven counts how often each result is given out.
+// timesGiven counts how often each result is emitted.
 func timesGiven[K any](s topology.Stream[K, int64], name func(K) string) {
 	shownTable(topology.GroupBy(s, serde.String, func(k K, v int64) string { return fmt.Sprint(name(k), "=", v) }).Count(kv("given")))
 }
@@ -139,7 +139,7 @@ func sessionsOf(facts []fact) func(fact) []string {
 	}
 }
 
-// slidesOf names the sliding windows of a fact by search: those that end with a fact, or begin right behind one.
+// slidesOf names the sliding windows of a fact by search: those that end with a fact, or begin right after one.
 func slidesOf(facts []fact) func(fact) []string {
 	return func(f fact) (keys []string) {
 		times := timesOf(facts, f.key)

@@ -6,7 +6,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// AppendSized appends bytes behind their length, a varint, so that none are the beginning of others.
+// AppendSized appends bytes with a varint length prefix, so that no result is a prefix of another.
 func AppendSized(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
@@ -21,8 +21,8 @@ func CutSized(b []byte) (sized, rest []byte, ok bool) {
 	return b[n:end:end], b[end:], true
 }
 
-// AppendBehind appends the least key that is behind all which begin with prefix. A prefix that AppendSized has made
-// always has one.
+// AppendBehind appends the smallest key that sorts after all keys with the given prefix. For a prefix from AppendSized, one
+// always exists.
 func AppendBehind(dst, prefix []byte) []byte {
 	for n := len(prefix); n > 0; n-- {
 		if last := prefix[n-1]; last != 0xff {
@@ -32,11 +32,11 @@ func AppendBehind(dst, prefix []byte) []byte {
 	return nil
 }
 
-// Subscription is what a left row of a foreign-key join says to the task that has its foreign key. The foreign key is the
-// key of the record, null for a row that has none or is gone, and its value is
+// Subscription is the request of a left row in a foreign-key join to the task that has its foreign key (KIP-213). The record's
+// key is the foreign key, or null for a row that has none or is deleted. Its value is
 //
-//	[1: tell me of it | 0: no longer][left key]
-//	[2][left key]   from that task to itself: go on telling the subscribers of a change, from this one on
+//	[1: subscribe | 0: unsubscribe][left key]
+//	[2][left key]   from that task to itself: continue notifying the subscribers of a change, from this one on
 type Subscription struct {
 	Wanted bool
 	GoOn   bool // Wanted is false then
@@ -59,7 +59,7 @@ func SplitSubscription(b []byte) (Subscription, error) {
 	return Subscription{Wanted: b[0] == 1, GoOn: b[0] == 2, Left: b[1:]}, nil
 }
 
-// Response is what a left row is told of a right one. The left key is the key of the record, and its value is
+// Response carries a right row to a left row. The record's key is the left key, and its value is
 //
 //	[1: there is a row | 0: none][length of foreign key][foreign key][right value]
 //	[2]   for a subscription without a foreign key

@@ -34,7 +34,7 @@ func TestBytesOfMessages(t *testing.T) {
 	}
 }
 
-// Goal: bytes that are cut short or of another kind are refused. Method: one each.
+// Goal: bytes that are cut short or of another kind are rejected. Method: one each.
 func TestDamagedMessages(t *testing.T) {
 	_, empty := join.SplitSubscription(nil)
 	_, kind := join.SplitSubscription([]byte{3})

@@ -7,11 +7,11 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Packed is a record within one value: while it waits in a store, or travels under another key.
+// Packed is a whole record encoded as one value, for waiting in a store or being repartitioned under another key.
 //
 //	[key][value]{[key of a header][its value]}
 //
-// Each part is a varint, 0 for null and else its length and 1, and its bytes.
+// Each part is a varint, 0 for null and otherwise its length plus 1, followed by its bytes.
 type Packed struct {
 	Key, Value []byte // nil: null
 	Headers    []record.Header
@@ -47,10 +47,10 @@ func appendPart(dst, part []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(part))+1), part...)
 }
 
-// cutter takes parts from the front of bytes.
+// cutter reads parts from the front of a byte slice.
 type cutter struct {
 	rest  []byte
-	short bool // one was not there
+	short bool // a part was missing
 }
 
 func (c *cutter) part() (part []byte) {

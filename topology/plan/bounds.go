@@ -7,33 +7,33 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Bounds are what a bounded run reads of a topic: in each partition the offsets from From on that are below To.
+// Bounds is the range of a topic that a bounded run reads: in each partition, the offsets in [From, To).
 type Bounds struct{ From, To Bound }
 
-// Bound is a place in each partition of a topic. The zero value is their start.
+// Bound is an offset in each partition of a topic. The zero value is their start.
 type Bound struct {
 	Kind    BoundKind
 	Offset  record.Offset                      // of BoundOffset
-	Offsets map[record.Partition]record.Offset // of BoundOffsets; a partition that is not named has no bound on that side
+	Offsets map[record.Partition]record.Offset // of BoundOffsets; a partition that is not listed has no bound on that side
 	Time    time.Time                          // of BoundTime
 }
 
-// BoundKind says how a place is named.
+// BoundKind says how a Bound is specified.
 type BoundKind uint8
 
-// The kinds.
+// The kinds of bounds.
 const (
-	BoundStart   BoundKind = iota // the oldest record that is there
-	BoundEnd                      // behind the newest committed record, when the run begins
+	BoundStart   BoundKind = iota // the oldest retained record
+	BoundEnd                      // after the newest committed record, when the run starts
 	BoundOffset                   // the same offset in all partitions
-	BoundOffsets                  // an offset for each
+	BoundOffsets                  // an offset for each partition
 	BoundTime                     // the first record whose timestamp is not before a time
 )
 
-// String names the bounds. Runs are told apart by these words, so they stay as they are.
+// String describes the bounds. Runs are identified by this text, so it must not change.
 func (b Bounds) String() string { return "from " + b.From.String() + " to " + b.To.String() }
 
-// String names the place.
+// String describes the bound.
 func (b Bound) String() string {
 	switch b.Kind {
 	case BoundEnd:
@@ -48,12 +48,12 @@ func (b Bound) String() string {
 	return "the start"
 }
 
-// Finishing is an Instance that can give out what waits in it, because its input is over.
+// Finishing is an Instance that can flush its pending results when its input has ended.
 type Finishing interface {
 	Instance
 
-	// Finish does the next part of that, and reports whether it has done anything: it is called until it has not. Stream time moves on
-	// as far as something waits for it. With lastTurns every schedule is called once more; none goes on. A call is to be undone where
-	// it ends with an error.
+	// Finish flushes the next part, and reports whether it did anything; call it until it returns false. Stream time advances as
+	// far as a timer waits for it. With lastTurns, every schedule is called one final time. If a call returns an error, the
+	// caller must roll it back.
 	Finish(lastTurns bool) (did bool, err error)
 }

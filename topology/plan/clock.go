@@ -6,7 +6,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// TimedRecord is a record of an input of a task by its place, with its event time. The zero value is none.
+// TimedRecord identifies an input record of a task, with its event time. The zero value means none.
 type TimedRecord struct {
 	Topic  string
 	Offset record.Offset
@@ -15,26 +15,26 @@ type TimedRecord struct {
 
 // Clock is the stream time of a task, and the records that explain it.
 type Clock struct {
-	StreamTime time.Time // zero: no record has come yet
+	StreamTime time.Time // zero: no record has arrived yet
 
-	// MovedBy is the record that moved stream time to where it is. It is none where that is not known any more, or
-	// where the clock did because the inputs were idle.
+	// MovedBy is the record that last advanced stream time. It is the zero value if that is no longer known, or if the wall clock
+	// advanced it because the inputs were idle.
 	MovedBy TimedRecord
 
-	// Ahead is how many records of this life of the task were too far ahead to move stream time, and LastAhead the
-	// last of them.
+	// Ahead counts the records since the task started that were too far ahead to advance stream time, and LastAhead is the last
+	// of them.
 	Ahead     int64
 	LastAhead TimedRecord
 
 	// Newest is the highest event time that the task has read. StreamTime, its watermark, is lower while an input holds it back.
 	Newest time.Time
-	// HeldBy is the input that holds the watermark back, or that records wait for. It is the zero value where none does.
+	// HeldBy is the input that holds the watermark back, or that records wait for. It is the zero value if there is none.
 	HeldBy Hold
 }
 
 // Hold is an input partition that a task waits for. It may be an input of another task, further upstream.
 type Hold struct {
-	App       string // that reads it
+	App       string // the application that reads it
 	Topic     string
 	Partition record.Partition
 	Reason    HoldReason
@@ -43,7 +43,7 @@ type Hold struct {
 // HoldReason says why a task waits for an input.
 type HoldReason string
 
-// The reasons.
+// The reasons for a hold.
 const (
 	HoldOldest    HoldReason = "oldest input"    // it has the lowest event time of the inputs that are not idle
 	HoldPending   HoldReason = "pending results" // its task still has older results to emit, such as open windows
@@ -55,18 +55,18 @@ const (
 type Clocked interface {
 	Instance
 
-	// Clock tells where stream time is and why.
+	// Clock returns the stream time, and the reasons for it.
 	Clock() Clock
 }
 
-// Waiting is an Instance in which something can wait for stream time while no record comes.
+// Waiting is an Instance in which timers can wait for stream time while no record arrives.
 type Waiting interface {
 	Instance
 
-	// Due is the stream time at which the first of what waits is to be done; false where nothing waits.
+	// Due returns the stream time of the first timer, or false if there is none.
 	Due() (streamTime time.Time, ok bool, err error)
 
-	// Advance moves stream time on without a record, and does what that makes due. It is to be undone where it ends
-	// with an error.
+	// Advance advances stream time without a record, and fires the timers that become due. If it returns an error, the caller
+	// must roll it back.
 	Advance(streamTime time.Time) error
 }

@@ -8,52 +8,52 @@ import (
 	"strings"
 )
 
-// Diff is what would change if a new version of a topology took the place of an old one.
+// Diff is what would change if a new version of a topology replaced an old one.
 type Diff struct {
-	App     string   `json:"app"` // of the new one
+	App     string   `json:"app"` // of the new version
 	Rollout Rollout  `json:"rollout"`
 	Reasons []string `json:"reasons"` // why it is not RolloutRolling; never null
-	Loses   bool     `json:"loses"`   // one of the changes does
-	Changes []Change `json:"changes"` // every store, and what differs of all else; never null
+	Loses   bool     `json:"loses"`   // at least one change has Loses set
+	Changes []Change `json:"changes"` // every store, and all other parts that differ; never null
 }
 
-// Rollout says how a new version gets into the place of the old one.
+// Rollout says how a new version can replace the old one.
 type Rollout string
 
-// The ways.
+// The kinds of rollout.
 const (
-	RolloutRolling  Rollout = "rolling"  // both share tasks: hosts are replaced one after the other
-	RolloutStop     Rollout = "stop"     // the new one is refused until the old one has ended on all hosts
-	RolloutReset    Rollout = "reset"    // and what the old one has kept does not fit it: the application has to be reset
-	RolloutSeparate Rollout = "separate" // it has another name: it runs beside the old one, and takes nothing over
+	RolloutRolling  Rollout = "rolling"  // both can share tasks: replace the hosts one at a time
+	RolloutStop     Rollout = "stop"     // the new one is rejected until the old one has stopped on all hosts
+	RolloutReset    Rollout = "reset"    // the old state is incompatible too: the application must be reset
+	RolloutSeparate Rollout = "separate" // it has another name: it runs alongside the old one, and inherits nothing
 )
 
-// Change is what becomes of one part of a topology.
+// Change is what happens to one part of a topology.
 type Change struct {
 	Part   string `json:"part"` // store, global table, repartition, input, output, guarantee or operators
 	Name   string `json:"name"`
 	Fate   Fate   `json:"fate"`
-	Detail string `json:"detail"` // for people
-	Loses  bool   `json:"loses"`  // state, records or a guarantee would be lost, or spoilt
+	Detail string `json:"detail"` // a human-readable explanation
+	Loses  bool   `json:"loses"`  // state, records or a guarantee would be lost or corrupted
 }
 
-// Fate is what becomes of a part.
+// Fate is what happens to a part of a topology.
 type Fate string
 
-// The fates. The first five are those of stores.
+// The fates. The first five apply to state stores.
 const (
 	FateKept         Fate = "kept"         // its rows stay where they are
-	FateRestored     Fate = "restored"     // they come back from the changelog
+	FateRestored     Fate = "restored"     // its rows are restored from the changelog
 	FateEmpty        Fate = "empty"        // it starts without rows
-	FateOrphaned     Fate = "orphaned"     // nobody reads its rows any more
-	FateIncompatible Fate = "incompatible" // what is kept would be misread, or is refused
+	FateOrphaned     Fate = "orphaned"     // its rows are no longer read
+	FateIncompatible Fate = "incompatible" // its stored rows would be misread or rejected
 	FateAdded        Fate = "added"
 	FateRemoved      Fate = "removed"
 	FateChanged      Fate = "changed"
 )
 
-// Compare says what would change if the topology next took the place of old. It cannot see into functions and types, and does not
-// know how many partitions topics have.
+// Compare reports what would change if the topology next replaced old. It cannot inspect functions and types, and does not know
+// the partition counts of topics.
 func Compare(old, next GraphJSON) Diff {
 	d := &Diff{App: next.App, Rollout: RolloutRolling, Reasons: []string{}, Changes: []Change{}}
 	if old.App != next.App {
@@ -81,7 +81,7 @@ func Compare(old, next GraphJSON) Diff {
 
 func (d *Diff) note(c Change) { d.Changes, d.Loses = append(d.Changes, c), d.Loses || c.Loses }
 
-// needs notes a reason for a stop or a reset.
+// needs records a reason for a stop or a reset.
 func (d *Diff) needs(r Rollout, format string, args ...any) {
 	if d.Rollout != RolloutReset {
 		d.Rollout = r
@@ -89,7 +89,7 @@ func (d *Diff) needs(r Rollout, format string, args ...any) {
 	d.Reasons = append(d.Reasons, fmt.Sprintf(format, args...))
 }
 
-// separate is Compare for two applications.
+// separate is Compare for two different applications.
 func (d *Diff) separate(old, next GraphJSON) {
 	d.needs(RolloutSeparate, "the application is %s instead of %s", next.App, old.App)
 	for _, name := range namesIn(next.stores(), nil) {
@@ -144,7 +144,7 @@ func (d *Diff) inputs(old, next GraphJSON) {
 		case !inNext:
 			d.note(Change{"input", topic, FateRemoved, "it is read no further", false})
 		case !inOld && source.FromLatest:
-			d.note(Change{"input", topic, FateAdded, "it begins behind the newest record", false})
+			d.note(Change{"input", topic, FateAdded, "it begins after the newest record", false})
 		case !inOld:
 			d.note(Change{"input", topic, FateAdded, "it begins at the oldest record", false})
 		}
@@ -165,7 +165,7 @@ func (d *Diff) outputs(old, next GraphJSON) {
 	}
 }
 
-// operators counts nodes by their kinds: most have no name but their number.
+// operators compares the number of nodes of each kind, because most nodes are named only by their number.
 func (d *Diff) operators(old, next GraphJSON) {
 	was, is := old.kinds(), next.kinds()
 	for _, kind := range namesIn(was, is) {
@@ -212,7 +212,7 @@ func (g GraphJSON) reads(sub int) string {
 	return cmp.Or(strings.Join(topics, ", "), "(nothing)")
 }
 
-// topics returns the sources or the sinks by their topics, but for those of the application's own.
+// topics returns the sources or the sinks by topic, except for the application's internal topics.
 func (g GraphJSON) topics(kind string) map[string]NodeJSON {
 	all := map[string]NodeJSON{}
 	for _, sub := range g.Subs {
@@ -227,7 +227,7 @@ func (g GraphJSON) topics(kind string) map[string]NodeJSON {
 
 func (g GraphJSON) outputs() map[string]NodeJSON { return g.topics("sink") }
 
-// repartitions returns the partitions that were asked for, by topic.
+// repartitions returns the requested partition counts, by topic.
 func (g GraphJSON) repartitions() map[string]int {
 	all := map[string]int{}
 	for _, r := range g.Repartitions {

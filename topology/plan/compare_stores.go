@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// placed is a store of a description, with the sub-topology that has it.
+// placed is a store of a description, with its sub-topology.
 type placed struct {
 	StoreJSON
 	sub int
@@ -23,7 +23,8 @@ func (g GraphJSON) stores() map[string]*placed {
 	return all
 }
 
-// onDisk is what the database of a sub-topology's task knows of whose rows it has. A task that finds anything else wipes it.
+// onDisk returns the fingerprint that a task's database keeps of its stores. A task that finds another fingerprint wipes the
+// database.
 func (g GraphJSON) onDisk(sub int) (mark []string) {
 	for number, s := range g.Subs[sub].Stores {
 		if !s.InMemory {
@@ -63,7 +64,7 @@ func (d *Diff) stores(old, next GraphJSON) {
 // lasts reports whether the rows of a store outlive a run.
 func (s *placed) lasts() bool { return s.Changelog != "" || !s.InMemory }
 
-// fateOf says what becomes of a store that both versions have. sameDisk says that its tasks keep their databases.
+// fateOf returns what happens to a store that both versions have. sameDisk means that its tasks keep their databases.
 func fateOf(had, has *placed, sameDisk bool) Change {
 	logged := has.Changelog != "" && has.Changelog == had.Changelog
 	stays := sameDisk && !had.InMemory && !has.InMemory
@@ -75,7 +76,7 @@ func fateOf(had, has *placed, sameDisk bool) Change {
 	case had.Form != has.Form:
 		return Change{Fate: FateIncompatible, Detail: fmt.Sprintf("it was (%s), and is (%s)", had.Form, has.Form), Loses: true}
 	case !within(had.FedBy.Names(), has.FedBy.Names()) && !within(has.FedBy.Names(), had.FedBy.Names()):
-		// Inputs that meet at a store have as many partitions, so more or fewer of them leave every key in its task.
+		// Inputs that meet at a store are co-partitioned, so adding or removing some leaves every key in its task.
 		return Change{Fate: FateIncompatible, Detail: fedBy(had, has) + ": its keys may belong to other tasks", Loses: true}
 	}
 	c, details := Change{Fate: FateKept}, []string(nil)
@@ -96,7 +97,7 @@ func fateOf(had, has *placed, sameDisk bool) Change {
 	return c
 }
 
-// whyWiped says why the rows of a store do not stay where they are.
+// whyWiped returns why the local rows of a store are discarded.
 func whyWiped(had, has *placed) string {
 	switch {
 	case had.Changelog != has.Changelog && has.Changelog == "":

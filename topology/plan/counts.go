@@ -1,20 +1,20 @@
 package plan
 
-// Count is how many records a node has been given, and how many it has passed on to other nodes or written.
+// Count is how many records a node has received, and how many it has forwarded or written.
 type Count struct{ In, Out int64 }
 
-// Counting is an Instance that counts what goes from one of its nodes to another. What comes into sources and leaves sinks is for
-// the Runtime to count.
+// Counting is an Instance that counts the records between its nodes. The Runtime counts the input of sources and the output of
+// sinks.
 type Counting interface {
 	Instance
 
-	// TakeCounts adds what it has counted to into, by the IDs of the nodes, and begins at zero again.
+	// TakeCounts adds its counts to into, indexed by node ID, and resets them.
 	TakeCounts(into []Count)
 
 	// Emits reports whether any node receives what n emits.
 	Emits(n *Node) bool
 
-	// BeforeTimers has f called where the operators are done with a record and go on to what its event time has made due; nil: nothing
-	// is called.
+	// BeforeTimers registers f, which is called after the operators have processed a record and before the timers that its event
+	// time fires. nil removes it.
 	BeforeTimers(f func())
 }

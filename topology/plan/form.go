@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Form says what the rows of a store mean: rows of one form are of no use to a store of another. Hosts of different builds
-// compare these words, and descriptions in files have them, so they stay as they are.
+// Form describes the meaning of a store's rows: stores with different forms are incompatible. Hosts of different builds compare
+// this text, and saved descriptions contain it, so it must not change.
 func (s *Store) Form() string {
 	form := fmt.Sprintf("%s, keys %s, values %s", s.Kind, cmp.Or(s.KeyFormat, "unnamed"), cmp.Or(s.ValueFormat, "unnamed"))
 	switch {
@@ -26,7 +26,8 @@ func (s *Store) Form() string {
 	return form
 }
 
-// Feeds returns the topics whose records reach one of the sub-topology's stores, sorted: its keys are spread as theirs.
+// Feeds returns the sorted topics whose records reach one of the sub-topology's stores. The store's keys are partitioned like
+// theirs.
 func (s *Sub) Feeds(store *Store) (topics []string) {
 	for _, source := range s.Sources {
 		if source.reaches(store.Node, map[*Node]bool{}) {

@@ -5,26 +5,26 @@ import (
 	"strconv"
 )
 
-// NoSub is the sub-topology of what belongs to none: a global table, its node and its store.
+// NoSub is the sub-topology ID of a global table, its node and its store, which belong to no sub-topology.
 const NoSub = -1
 
-// GlobalKind is what descriptions call the store of a global table.
+// GlobalKind is the kind of a global table's store in descriptions.
 const GlobalKind = "global"
 
 // GlobalRuntime is a Runtime that has global tables.
 type GlobalRuntime interface {
 	Runtime
 
-	// GlobalRows returns the rows of one of Sub.Globals, as Rows does. They may change between any two calls, and refuse Put and
+	// GlobalRows returns the rows of one of Sub.Globals, as Rows does. They may change between any two calls, and reject Put and
 	// Delete.
 	GlobalRows(s *Store) (Rows, error)
 }
 
-// Global reports whether the store is that of a global table: a copy of the topic of its Node. A row has the key of a record as
-// it is, and as its value the record's timestamp, in milliseconds as eight bytes big-endian, in front of the record's value.
+// Global reports whether the store belongs to a global table, and so is a copy of its Node's topic. A row's key is the record's
+// key. Its value is the record's timestamp, in milliseconds as eight bytes big-endian, followed by the record's value.
 func (s *Store) Global() bool { return s.Sub == NoSub }
 
-// GlobalTopics returns the names of the topics that the topology keeps global tables of, sorted.
+// GlobalTopics returns the sorted names of the topics of the topology's global tables.
 func (g *Graph) GlobalTopics() []string {
 	var names []string
 	for _, s := range g.Globals {
@@ -34,7 +34,7 @@ func (g *Graph) GlobalTopics() []string {
 	return slices.Compact(names)
 }
 
-// GlobalJSON is one global table.
+// GlobalJSON describes one global table.
 type GlobalJSON struct {
 	Topic string    `json:"topic"`
 	Place string    `json:"place"` // file.go:line

@@ -8,14 +8,14 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// JSONVersion is the Version of the descriptions that this build writes. It goes up when a reader of the one before would
-// misjudge a description, not for a field that such a reader can do without.
+// JSONVersion is the Version of the descriptions that this build writes. It increases when a reader of the previous version would
+// misinterpret a description, but not for a field that such a reader can ignore.
 const JSONVersion = 1
 
-// Describe returns a graph without its code.
+// Describe returns the description of a graph, without its code.
 func Describe(g *Graph) GraphJSON { return describe(g) }
 
-// ParseJSON reads a description that Compare can judge, in UTF-8. Error: fault.InvalidRequest.
+// ParseJSON parses a UTF-8 description for Compare. Error: fault.InvalidRequest.
 func ParseJSON(text []byte) (GraphJSON, error) {
 	var g GraphJSON
 	err := json.Unmarshal(text, &g)
@@ -45,7 +45,7 @@ func ParseJSON(text []byte) (GraphJSON, error) {
 	return g, g.check()
 }
 
-// check refuses what no graph is described as.
+// check rejects a description that no graph would produce.
 func (g GraphJSON) check() error {
 	stores := map[string]bool{}
 	for i, sub := range g.Subs {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// TopicList is names of topics with commas between them, and an array in JSON. Unlike a slice it leaves its struct comparable.
+// TopicList is a comma-separated list of topic names, and an array in JSON. Unlike a slice, it keeps its struct comparable.
 type TopicList string
 
 func topicList(names []string) TopicList { return TopicList(strings.Join(names, ",")) }

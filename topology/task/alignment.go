@@ -7,23 +7,23 @@ import (
 	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// ahead is how much a source has read beyond the event time of the slowest partition of its group. It counts in bytes, not in time:
-// bytes are what open windows cost, and inputs may cover different years.
+// ahead is how much a source has read beyond the event time of its alignment group's slowest partition. It counts bytes and not
+// time, because bytes are what open windows cost, and inputs may cover different years.
 type ahead struct {
-	fetches []fetchSize // that are processed, oldest first
+	fetches []fetchSize // already processed, oldest first
 	bytes   int         // of these
 	reading int         // bytes of the fetch that is being processed
 	slowest watermark.Slowest
 	since   time.Time // when bytes passed the limit
 }
 
-// fetchSize is the bytes of a fetch, and the newest event time behind it.
+// fetchSize is the size of a fetch, and the newest event time after processing it.
 type fetchSize struct {
 	newestMs int64
 	bytes    int
 }
 
-// maxFetchSizes is into how many parts the limit is cut at most.
+// maxFetchSizes is the largest number of parts into which the limit is divided.
 const maxFetchSizes = 64
 
 // processed notes that the last fetch of an input is done.
@@ -39,7 +39,8 @@ func (c *Core) processed(in *inputPartition) {
 	a.fetches, a.bytes, a.reading, a.since = append(a.fetches, f), a.bytes+a.reading, 0, c.now
 }
 
-// align forgets what the slowest partition has caught up with. Its own task never pauses, so the group always goes on.
+// align drops the fetches that the slowest partition has caught up with. That partition's task never pauses, so the group always
+// makes progress.
 func (a *ahead) align(c *Core, slowest watermark.Slowest) {
 	if a.slowest = slowest; slowest.Sub == c.sub.ID && slowest.Hold.Partition == c.cfg.ID.Partition {
 		slowest.TimeMs = watermark.Never

@@ -10,23 +10,23 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// CallGrace is how long a graceful stop waits for the calls that run. Those that take longer are made again by the next life.
+// CallGrace is how long a graceful stop waits for running calls. Slower calls are repeated by the next task attempt.
 const CallGrace = time.Second
 
-// Called answers calls of Effects.Call, any number of them, each once.
+// Called delivers the results of any number of calls from Effects.Call, each once.
 type Called struct{ Ends []CallEnd }
 
 func (Called) input() {}
 
-// CallEnd is what the Run of a call has returned.
+// CallEnd is the result of a call's Run.
 type CallEnd struct {
 	ID     uint64
 	Result any
 	Err    error
 }
 
-// Unfinished reports whether operators still work on records that the positions have passed. Such records are in stores, so
-// nothing has to wait for them to commit or to stop; who wants all results of the input so far does.
+// Unfinished reports whether operators are still working on records before the current offsets. Such records are in state stores,
+// so a commit or a stop need not wait for them. A caller that wants all results of the input so far must.
 func (c *Core) Unfinished() bool { return c.calls != nil && c.calls.Unfinished() > 0 }
 
 func (c *Core) takeCalled(a Called) {
@@ -35,7 +35,7 @@ func (c *Core) takeCalled(a Called) {
 	}
 }
 
-// initCalls takes in what Init has found in the stores, and what processors have forwarded in it.
+// initCalls settles the records that Init has found in the stores, and those that processors have forwarded during Init.
 func (c *Core) initCalls() {
 	if c.calls != nil {
 		c.calls.Settle(true)
@@ -43,7 +43,7 @@ func (c *Core) initCalls() {
 	}
 }
 
-// skipCalls passes the requests to skip on to the unfinished records.
+// skipCalls applies skip requests to the unfinished records.
 func (c *Core) skipCalls() {
 	if c.calls == nil || c.phase != phaseRunning {
 		return
@@ -54,7 +54,7 @@ func (c *Core) skipCalls() {
 	})
 }
 
-// processAll is process with the results of calls, which come first: they make room for records.
+// processAll is process including the results of calls, which come first because they make room for records.
 func (c *Core) processAll() error {
 	if c.calls == nil {
 		return c.process()
@@ -69,13 +69,13 @@ func (c *Core) processAll() error {
 	}
 }
 
-// finishable reports whether a result can be passed on now.
+// finishable reports whether a result can be forwarded now.
 func (c *Core) finishable() bool {
 	c.commits.overdue = c.overdue()
 	return !c.paused && c.calls.Finishable(c.now) && c.roomToWrite()
 }
 
-// finishCalls passes results on. Each is done or undone as a whole, as a record is.
+// finishCalls forwards results. Each is applied or rolled back atomically, like a record.
 func (c *Core) finishCalls() error {
 	for c.finishable() {
 		c.begin()
@@ -87,18 +87,18 @@ func (c *Core) finishCalls() error {
 		if _, again := err.(*plan.RetryError); err != nil && !again {
 			return err
 		}
-		c.idle.looked = false // there may be more that waits now
+		c.idle.looked = false // new timers may have been set
 	}
 	return nil
 }
 
-// lingers reports whether a graceful stop still waits for calls that run, or has their results to pass on.
+// lingers reports whether a graceful stop is still waiting for running calls, or has their results to forward.
 func (c *Core) lingers() bool {
 	return c.calls != nil && c.phase == phaseDraining && c.failure == nil && !c.paused && c.now.Before(c.callsBy) &&
 		(c.calls.Running() > 0 || c.calls.Finishable(c.now))
 }
 
-// linger passes on the results that come during a graceful stop.
+// linger forwards the results that arrive during a graceful stop.
 func (c *Core) linger() error {
 	err := c.finishCalls()
 	if c.stores.lost != nil {
@@ -113,9 +113,9 @@ func (c *Core) linger() error {
 // callsFull reports whether records have to wait until others are finished.
 func (c *Core) callsFull() bool { return c.calls != nil && c.calls.Full() }
 
-// keepCalls brings the unfinished records into the rows that a snapshot is about to freeze.
+// keepCalls writes the unfinished records into the rows that a snapshot is about to freeze.
 //
-// Invariant: a record before the positions of a snapshot is finished, or in its rows.
+// Invariant: a record before the offsets of a snapshot is finished, or in its rows.
 func (c *Core) keepCalls(s *snapshot) error {
 	if c.calls == nil {
 		return nil
@@ -153,11 +153,11 @@ func (c *Core) wakeForCalls(w *time.Time) {
 	}
 }
 
-// unfinishedNote begins the offset of the oldest unfinished record in a note. It stands in front of the skips.
+// unfinishedNote is the prefix of the oldest unfinished record's offset in the commit metadata. It precedes the skips.
 const unfinishedNote = " unfinished="
 
-// Finished is the offset before which a task is done with all records, by a committed position and what is noted with it. It
-// is lower than next where calls for records are still to be made.
+// Finished returns the offset before which a task has finished all records, from a committed offset and its metadata. It is lower
+// than next if calls are still outstanding.
 func Finished(note string, next record.Offset) record.Offset {
 	_, rest, ok := strings.Cut(note, unfinishedNote)
 	digits, _, _ := strings.Cut(rest, " ")
@@ -167,7 +167,7 @@ func Finished(note string, next record.Offset) record.Offset {
 	return next
 }
 
-// encodeOpen writes what is left to do before a position, next: the oldest unfinished record and the skips.
+// encodeOpen encodes the outstanding work before the offset next: the oldest unfinished record and the skips.
 func encodeOpen(skips []Span, finished, next record.Offset) string {
 	if finished >= next {
 		return encodeSkips(skips, next)

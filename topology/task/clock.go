@@ -4,11 +4,11 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// ClockObserver is an Observer that is told of stream time too.
+// ClockObserver is an Observer that also receives stream time.
 type ClockObserver interface {
 	Observer
 
-	// Clocked tells where stream time is and why, each time that positions are about to be committed.
+	// Clocked reports the stream time and the reasons for it, before each commit.
 	Clocked(id ID, c plan.Clock)
 }
 
@@ -25,7 +25,7 @@ func (c *Core) Clock() plan.Clock {
 	return at
 }
 
-// resumeTime moves stream time on to what the positions of an earlier life tell.
+// resumeTime advances stream time to what an earlier task attempt has committed.
 func (c *Core) resumeTime(positions []Position) {
 	c.inst.SetStreamTime(c.restoredTime())
 	for _, p := range positions {
@@ -44,15 +44,15 @@ func (c *Core) resumeTime(positions []Position) {
 	}
 }
 
-// observeClock tells where stream time is to who wants to know.
+// observeClock reports the stream time, if the observer wants it.
 func (c *Core) observeClock(at plan.Clock) {
 	if o, ok := c.cfg.Observer.(ClockObserver); ok {
 		o.Clocked(c.cfg.ID, at)
 	}
 }
 
-// noteFor is what is stored with the position in a topic: the stream time, and the record that moved it if it is one
-// of that topic. Where times follow it has an @ in any case: 0.2.0 reads the stream time up to that.
+// noteFor returns the commit metadata for a topic: the stream time, and the record that advanced it if that is from this topic.
+// If times follow, it always has an @, because 0.2.0 reads the stream time up to that.
 func noteFor(at plan.Clock, topic string, timesFollow bool) string {
 	if at.MovedBy.Topic == topic {
 		return encodeNote(at.StreamTime, at.MovedBy.Offset)

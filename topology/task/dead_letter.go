@@ -16,7 +16,7 @@ const (
 	leastLetterBytes = 64
 )
 
-// deadLetter is the raw record with headers that say what became of it.
+// deadLetter returns the raw record, with headers that describe its failure.
 func deadLetter(e *plan.RecordError) *record.Record {
 	dead := *e.Record
 	dead.Headers = append(append(make([]record.Header, 0, len(e.Record.Headers)+8), e.Record.Headers...),
@@ -36,8 +36,8 @@ func deadLetter(e *plan.RecordError) *record.Record {
 	return &dead
 }
 
-// acceptable changes a dead letter that was refused for its time or its size, and says so in a header. The input still has the
-// original. It returns nil where nothing is left to try.
+// acceptable adjusts a dead letter that was rejected for its timestamp or size, and notes that in a header. The input topic still
+// has the original. It returns nil if nothing is left to try.
 func acceptable(dead *record.Record, why error, now time.Time) *record.Record {
 	again := *dead
 	again.Headers = slices.Clone(dead.Headers)
@@ -64,7 +64,7 @@ func acceptable(dead *record.Record, why error, now time.Time) *record.Record {
 	return &again
 }
 
-// truncate halves the longest parts of a record, and reports whether any is worth it.
+// truncate halves the longest parts of a record, and reports whether any was long enough.
 func truncate(r *record.Record) bool {
 	parts := []*[]byte{&r.Key, &r.Value}
 	for i := range r.Headers {

@@ -9,28 +9,29 @@ import (
 	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// eventTime is how a task decides its watermark: the lowest time of the inputs that are not idle, or the highest of all if they are.
+// eventTime computes a task's watermark: the lowest time among the inputs that are not idle, or the highest of all if all are
+// idle.
 //
-// The time of an input in time order is that of its newest record. The time of a topic that several tasks write is what surveys say of
-// them. Idleness is applied only to what was read before the end offsets of a survey, so a burst that reaches one input first cannot
-// overtake the others.
+// The time of an input in time order is that of its newest record. The time of a topic that several tasks write comes from
+// surveys of those tasks. Idleness applies only to what was read before a survey's end offsets, so a burst that reaches one input
+// first cannot overtake the others.
 type eventTime struct {
 	inst    watermark.Instance // nil: stream time follows the records
 	holds   bool               // an operator uses stream time
 	atOnce  bool               // see watermark.Survey
-	floorMs int64              // where idle inputs have let the watermark go
-	again   time.Time          // when a move is tried again that a policy has put off; zero: none waits
+	floorMs int64              // how far idle inputs have let the watermark advance
+	again   time.Time          // when to retry an advance that a policy has deferred; zero: none is pending
 	moved   bool               // since the last survey
 }
 
-// inputTime is what a task knows of event time in one of its inputs.
+// inputTime is the event-time state of one input.
 type inputTime struct {
 	watermark.Role
 	marks      watermark.Queue
 	end        record.Offset // at the newest survey
 	surveyedMs int64         // the newest time of a record that is known to be before end
-	askedMs    int64         // the newest time when the survey was asked for that is under way
-	unordered  bool          // its records say nothing of those that follow
+	askedMs    int64         // the newest time when the pending survey was requested
+	unordered  bool          // the times of its records do not bound those that follow
 	capped     bool          // see watermark.Mark
 }
 
@@ -40,7 +41,7 @@ func newInputTime(r watermark.Role) inputTime {
 	}
 }
 
-// layTime gives the inputs their roles.
+// layTime assigns the inputs their roles.
 func (c *Core) layTime() {
 	c.time.floorMs = watermark.None
 	c.time.inst, _ = c.inst.(watermark.Instance)
@@ -62,7 +63,7 @@ func (c *Core) newestOf(in *inputPartition) int64 {
 	return c.time.inst.Newest(in.source)
 }
 
-// passMarks takes what the surveys say of the offsets that the inputs have reached.
+// passMarks applies the marks whose offsets the inputs have reached.
 func (c *Core) passMarks() {
 	for _, in := range c.inputs {
 		t := &in.time
@@ -70,7 +71,7 @@ func (c *Core) passMarks() {
 			t.surveyedMs = c.newestOf(in)
 		}
 		if t.marks.Drained() && t.end >= 0 && !t.Derived {
-			t.unordered = false // what former writers have left is read
+			t.unordered = false // the records of former writers have been read
 		}
 	}
 }
@@ -87,7 +88,7 @@ func (t *inputTime) timeOf(newestMs int64) int64 {
 	}
 }
 
-// timeAhead is the time of an input with its next record.
+// timeAhead is the time of an input including its next record.
 func (c *Core) timeAhead(in *inputPartition) int64 {
 	newest, most := c.newestOf(in), c.cfg.Graph.MaxAhead
 	if in.hasHead && c.inOrder && (most == 0 || in.headMs <= c.now.Add(most).UnixMilli()) {
@@ -96,7 +97,7 @@ func (c *Core) timeAhead(in *inputPartition) int64 {
 	return in.time.timeOf(newest)
 }
 
-// holding reports whether an input has a say in the watermark.
+// holding reports whether an input affects the watermark.
 func (in *inputPartition) holding() bool { return in.time.Holds && in.there && !in.reached() }
 
 // isIdle reports whether an input was idle at the newest survey, and nothing has come since. One of a bounded run is at its end.
@@ -184,7 +185,8 @@ func (c *Core) advanceTime() (reached bool, err error) {
 
 func (c *Core) streamMs() int64 { return c.inst.StreamTime().UnixMilli() }
 
-// moveTime runs what a move of stream time makes due. No input record is at fault for an error there, so policies get an empty one.
+// moveTime fires the timers that an advance of stream time makes due. No input record is at fault for an error there, so policies
+// get an empty one.
 func (c *Core) moveTime(move func() error) error {
 	c.begin()
 	c.resumed = record.Record{TimestampMs: c.now.UnixMilli()}
@@ -198,7 +200,7 @@ func (c *Core) moveTime(move func() error) error {
 	return err
 }
 
-// heldBy names what the task waits for.
+// heldBy returns what the task waits for.
 func (c *Core) heldBy(clock plan.Clock) plan.Hold {
 	for _, in := range c.inputs {
 		if c.tooFarAhead(in) {

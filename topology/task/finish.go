@@ -7,28 +7,28 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// Finish tells a task of a bounded run that its input is over: it gives out what waits, and notes that with its positions. One that does
-// not run yet takes no notice. It may come any number of times.
+// Finish signals the end of input to a task of a bounded run: the task flushes its pending results, and records that in its
+// commit metadata. A task that is not running yet ignores it. It may be sent repeatedly.
 type Finish struct{}
 
 func (Finish) input() {}
 
-// finishing is how far a task of a bounded run is with its end.
+// finishing is a task's progress towards the end of a bounded run.
 type finishing struct {
 	told    bool
-	turned  bool            // the schedules have had their last turn in an earlier life
-	at      []record.Offset // the positions at which nothing waited any more; nil: there are none
-	outside bool            // the positions are those of a later run: it does nothing
+	turned  bool            // the schedules had their final call in an earlier task attempt
+	at      []record.Offset // the offsets at which everything was flushed; nil: not yet
+	outside bool            // the committed offsets belong to a later run, so the task does nothing
 }
 
-// bound takes the bounds of the run for an input that has its first position, and has them committed. What an earlier life of the
-// same run has noted counts, whatever the end is by now.
+// bound sets the run's bounds on an input that has its first offset, and schedules their commit. Bounds committed by an earlier
+// attempt in the same run take precedence, whatever the end offset is now.
 func (c *Core) bound(in *inputPartition, p Position) {
 	run, was := c.cfg.common.Run, decodeRunNote(p.Note)
 	in.noted = was.String() + in.noted
 	switch {
 	case run == nil:
-		in.dirty = in.dirty || was.number > 0 // no later run may take the note for its own
+		in.dirty = in.dirty || was.number > 0 // a later run must not mistake the metadata for its own
 		return
 	case was.number > run.number || was.number == run.number && was.bounds != run.bounds:
 		c.finishing.outside, in.there, in.dirty = true, false, false
@@ -42,21 +42,21 @@ func (c *Core) bound(in *inputPartition, p Position) {
 	if in.bounded = in.source.Bounds != nil; !in.bounded {
 		return
 	}
-	if in.position > p.End { // the topic is another one now
+	if in.position > p.End { // the topic was recreated
 		in.position, in.dirty = p.Start, true
 	}
 	if same {
 		in.to = was.to
 	} else {
-		span := run.spans[place{p.Topic, c.cfg.ID.Partition}] // nothing of a partition that is newer than the run
-		if in.to = span.To; span.From > p.Start {             // else a position before the start is told of, when its fetch is refused
+		span := run.spans[place{p.Topic, c.cfg.ID.Partition}] // empty for a partition that is newer than the run
+		if in.to = span.To; span.From > p.Start {             // otherwise an offset before the log start is reported when its fetch fails
 			in.position = max(in.position, span.From)
 		}
 	}
 	in.within(p.End)
 }
 
-// within keeps the bound from lying beyond the end of a topic that was made anew.
+// within limits the bound to the end of a recreated topic.
 func (in *inputPartition) within(end record.Offset) {
 	if in.bounded && in.to > end {
 		in.to, in.dirty = end, true
@@ -69,14 +69,14 @@ func (in *inputPartition) reached() bool { return in.bounded && in.position >= i
 // short reports whether the bound is still ahead.
 func (in *inputPartition) short() bool { return in.bounded && in.position < in.to }
 
-// reach goes to the bound, in front of which no record is left.
+// reach advances to the bound when no record is left before it.
 func (in *inputPartition) reach() {
 	if in.drop(); in.short() {
 		in.passed(in.to)
 	}
 }
 
-// finish gives out what waits. In a circle of sub-topologies records may come afterwards: then it does so again.
+// finish flushes pending results. In a cycle of sub-topologies, more records may arrive afterwards; it then flushes again.
 func (c *Core) finish() error {
 	inst, ok := c.inst.(plan.Finishing)
 	for did := ok; !c.finished(); {
@@ -102,7 +102,7 @@ func (c *Core) finish() error {
 	return nil
 }
 
-// finished reports whether nothing waits, and no record has come since.
+// finished reports whether everything is flushed, and no record has arrived since.
 func (c *Core) finished() bool {
 	return c.finishing.at != nil && slices.Equal(c.finishing.at, c.positions())
 }
@@ -114,7 +114,7 @@ func (c *Core) positions() (all []record.Offset) {
 	return all
 }
 
-// noteRun is what is stored of the run with the position of an input.
+// noteRun returns the run's part of an input's commit metadata.
 func (c *Core) noteRun(s *snapshot, in *inputPartition) string {
 	run := c.cfg.common.Run
 	if run == nil {

@@ -13,13 +13,14 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// Global keeps the copy of one global table on a host. It calls no user code and writes to no log. One goroutine at a time.
+// Global maintains the copy of one global table on a host. It calls no user code and writes to no log. It is not safe for
+// concurrent use.
 //
-//	Described → look at every partition → open the rows, wipe what does not fit → fetch to the ends → publish → follow
+//	Described → get every partition's offsets → open the store, wipe it if stale → fetch to the ends → publish → follow
 //
-// Whenever the rows turn out not to fit the topic it takes them from its readers and begins again at the first look.
+// Whenever the store turns out not to match the topic, Global withdraws it from readers and starts over.
 //
-// Invariant: the rows are the replay of what is committed of the topic, up to the offsets in their mark.
+// Invariant: the rows are the replay of the topic's committed records, up to the offsets in their mark.
 type Global struct {
 	cfg     GlobalConfig
 	topic   string
@@ -27,9 +28,9 @@ type Global struct {
 	effects GlobalEffects
 
 	parts  []*globalPart
-	asking int // requests that are on their way
+	asking int // requests in flight
 	turn   int // the partition that is asked first
-	round  int // how often it has begun again: older answers are dropped
+	round  int // how often it has started over: responses of older rounds are dropped
 	lookAt time.Time
 
 	db      state.StateDB // nil: not open
@@ -40,30 +41,30 @@ type Global struct {
 	records int
 }
 
-// GlobalConfig is what a Global is made from.
+// GlobalConfig configures a Global.
 type GlobalConfig struct {
 	App    string
 	Store  *plan.Store  // one of Graph.Globals
 	Copy   *GlobalCopy  // where readers find the rows
 	States state.States // has the rows, unless the store is InMemory
 
-	Retried func(err error) // told that something failed and is tried again
-	Wiped   func(why error) // told that the rows were given up
+	Retried func(err error) // called when something failed and is retried
+	Wiped   func(why error) // called when the rows were wiped
 }
 
-// globalPart is where one partition of the topic is read.
+// globalPart is the read state of one partition of the topic.
 type globalPart struct {
 	start, end record.Offset // when reading began
-	tombstones record.Offset // below it deletions were gone then
+	tombstones record.Offset // below it, tombstones had been compacted away then
 	from, next record.Offset // where reading began, and the first record that is not in the rows
 
-	known bool // start, end and tombstones are
-	doubt bool // it is to be looked at again
+	known bool // start, end and tombstones are valid
+	doubt bool // its offsets must be checked again
 	asked bool
 	pause pause
 }
 
-// GlobalEffects is what one Step of a Global wants done.
+// GlobalEffects is the effects of one Step of a Global.
 type GlobalEffects struct {
 	Fence []Fence
 	Fetch []Fetch
@@ -71,17 +72,17 @@ type GlobalEffects struct {
 	round int
 }
 
-// globalAnswer is a Fenced or a Fetched, with what it was asked for.
+// globalAnswer is a Fenced or a Fetched, with the request that it belongs to.
 type globalAnswer struct {
 	Input
 	partition record.Partition
 	round     int
 }
 
-// MaxGlobalRequests is how many requests of a Global are on their way at most.
+// MaxGlobalRequests limits the requests in flight of a Global.
 const MaxGlobalRequests = 256
 
-// globalLookInterval is how often a Global asks whether its topic is still the same one.
+// globalLookInterval is how often a Global checks whether its topic was recreated.
 const globalLookInterval = 5 * time.Second
 
 // globalInfix stands between application and store in the name of a database.
@@ -93,10 +94,10 @@ func GlobalName(app, store string) string { return app + globalInfix + store }
 // ParseGlobalName is the inverse of GlobalName.
 func ParseGlobalName(name string) (app, store string, ok bool) { return strings.Cut(name, globalInfix) }
 
-// NewGlobal makes one; it begins with Step(Described{}).
+// NewGlobal returns a Global. Its first input is Described.
 func NewGlobal(cfg GlobalConfig) *Global { return &Global{cfg: cfg, topic: cfg.Store.Node.Topic} }
 
-// Carry hands effects to the ports; answers go to deliver, once each, on any goroutine.
+// Carry passes effects to the ports. Each response goes to deliver once, on any goroutine.
 func (e GlobalEffects) Carry(p Ports, app string, deliver func(Input)) {
 	id := ID{App: app, Sub: plan.NoSub}
 	for _, f := range e.Fence {
@@ -115,8 +116,8 @@ func Discard(in Input) {
 	release(in)
 }
 
-// Step takes Described, whenever the number of partitions may have changed, Tick, or what Carry has delivered. It may block on the
-// disk. After an error only Close is left.
+// Step takes Described, whenever the number of partitions may have changed, Tick, or what Carry has delivered. It may block on
+// the disk. After an error, only Close may be called.
 func (g *Global) Step(now time.Time, in Input) (GlobalEffects, error) {
 	defer Discard(in)
 	g.now, g.effects = now, GlobalEffects{}
@@ -135,7 +136,7 @@ func (g *Global) Step(now time.Time, in Input) (GlobalEffects, error) {
 	return g.effects, nil
 }
 
-// Close takes the rows from their readers and closes them, which may block on the disk. It is idempotent.
+// Close withdraws the store from readers and closes it, which may block on the disk. It is idempotent.
 func (g *Global) Close() error {
 	db := g.db
 	g.cfg.Copy.view.Store(nil)
@@ -163,7 +164,7 @@ func (g *Global) take(in Input) error {
 	return nil
 }
 
-// resize takes the number of partitions. While there is no such topic the rows stay as they are.
+// resize handles a new partition count. While the topic does not exist, the rows are kept.
 func (g *Global) resize(partitions int) (err error) {
 	if partitions > 0 && partitions < len(g.parts) {
 		err = g.beginAgain()
@@ -179,7 +180,8 @@ func (g *Global) looked() bool {
 	return len(g.parts) > 0 && !slices.ContainsFunc(g.parts, func(p *globalPart) bool { return !p.known })
 }
 
-// beginAgain closes the rows and forgets all about the topic. Whether they still fit is decided when they are opened.
+// beginAgain closes the store and forgets the topic's state. Whether the rows are still valid is decided when the store is
+// opened.
 func (g *Global) beginAgain() error {
 	g.round, g.records = g.round+1, 0
 	for i := range g.parts {
@@ -189,7 +191,7 @@ func (g *Global) beginAgain() error {
 	return g.Close()
 }
 
-// giveUp wipes the rows: the topic has them all.
+// giveUp wipes the store, which can be rebuilt from the topic.
 func (g *Global) giveUp(why error) error {
 	if err := g.beginAgain(); err != nil {
 		why = errors.Join(why, err)
@@ -197,7 +199,7 @@ func (g *Global) giveUp(why error) error {
 	return g.wipe(why)
 }
 
-// mend deals with an error of the database.
+// mend handles an error of the database.
 func (g *Global) mend(err error) error {
 	g.opening.begin(g.now)
 	switch fault.CodeOf(err) {
@@ -210,7 +212,7 @@ func (g *Global) mend(err error) error {
 	return err
 }
 
-// later has a partition looked at again after a pause, unless the error will stay.
+// later schedules another check of a partition after a backoff, unless the error is permanent.
 func (g *Global) later(n record.Partition, p *globalPart, err error) error {
 	err = fmt.Errorf("read %s/%d@%d: %w", g.topic, n, p.next, err)
 	switch code := fault.CodeOf(err); {
@@ -255,7 +257,7 @@ func (g *Global) takeFetched(n record.Partition, p *globalPart, a Fetched) error
 	if err != nil {
 		return fmt.Errorf("read %s/%d@%d: %w", g.topic, n, next, err)
 	}
-	if len(a.Batches) == 0 && p.next < a.End { // they are there, and were not sent
+	if len(a.Batches) == 0 && p.next < a.End { // records exist, but none were returned
 		p.pause.begin(g.now)
 		return nil
 	}
@@ -276,7 +278,7 @@ func (g *Global) takeFetched(n record.Partition, p *globalPart, a Fetched) error
 	return nil
 }
 
-// publish tells readers how far the rows are, and gives them these once they have come to the ends.
+// publish reports the progress to readers, and gives them the store once it has reached the end offsets.
 func (g *Global) publish() {
 	if g.db == nil || g.view != nil {
 		return
@@ -292,8 +294,8 @@ func (g *Global) publish() {
 	}
 }
 
-// ask makes the next request for every partition that has none. Where there are too many they take turns, and those that hold up
-// the tasks come first.
+// ask sends the next request for every partition without one. Above the limit, partitions take turns, and those that block the
+// tasks come first.
 func (g *Global) ask() {
 	e := &g.effects
 	if e.round = g.round; g.db == nil && g.looked() {

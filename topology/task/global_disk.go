@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/state/mem"
 )
 
-// open opens the rows and goes on where they stand, unless they do not fit the topic.
+// open opens the store and resumes at its offsets, unless it does not match the topic.
 func (g *Global) open() error {
 	g.lookAt = g.now.Add(globalLookInterval)
 	if g.cfg.Store.InMemory {
@@ -41,7 +41,7 @@ func (g *Global) open() error {
 		return g.giveUp(err)
 	}
 	g.cfg.Retried(err)
-	g.opening.begin(g.now) // an earlier run may still hold them
+	g.opening.begin(g.now) // an earlier run may still have the store open
 	return nil
 }
 
@@ -55,7 +55,8 @@ func (g *Global) wipe(why error) error {
 	return nil
 }
 
-// mark says how far the rows are. It is that of a task, with one input for each partition, in their order, and the id of the topic.
+// mark encodes the store's progress. It has the format of a task's mark, with one input per partition, in order, and the topic
+// id.
 func (g *Global) mark() []byte {
 	m := &diskv1.TaskMark{Version: diskv1.TaskMarkVersion, ChangelogIds: map[string][]byte{g.topic: g.id[:]}}
 	for _, p := range g.parts {
@@ -66,7 +67,7 @@ func (g *Global) mark() []byte {
 	return b
 }
 
-// resume takes the offsets of a mark, or says why the rows beside it cannot be brought up to date.
+// resume takes the offsets of a mark, or returns why its rows cannot be brought up to date.
 func (g *Global) resume(mark []byte) error {
 	if mark == nil {
 		return nil
@@ -80,7 +81,7 @@ func (g *Global) resume(mark []byte) error {
 	}
 	for n, in := range m.Inputs {
 		switch at, p := record.Offset(in.Next), g.parts[n]; {
-		case at == 0: // the rows have nothing of it
+		case at == 0: // the store has no records of this partition
 		case at < p.start || at > p.end:
 			return fmt.Errorf("the rows stand at offset %d of %s/%d, which has %d to %d", at, g.topic, n, p.start, p.end)
 		case at < p.tombstones:
@@ -93,9 +94,10 @@ func (g *Global) resume(mark []byte) error {
 	return nil
 }
 
-// globalRowsOf makes rows of the records from an offset on, as plan.Store.Global describes them, and tells the offset behind these.
+// globalRowsOf converts the records from an offset on into rows, as plan.Store.Global describes, and returns the offset after
+// them.
 func globalRowsOf(chunks [][]byte, next record.Offset) (rows []state.StateRow, _ record.Offset, _ error) {
-	var room []byte // where it moves, older rows keep what they have
+	var room []byte // if it is reallocated, earlier rows keep the old buffer
 	for _, chunk := range chunks {
 		for len(chunk) > 0 {
 			b, rest, err := record.Next(chunk)
@@ -121,7 +123,7 @@ func globalRowsOf(chunks [][]byte, next record.Offset) (rows []state.StateRow, _
 				}
 				if err := state.CheckRow(row); err != nil {
 					if len(row.Key) > state.MaxRowKeyBytes {
-						continue // nobody can ask for it
+						continue // a record without a key cannot be looked up
 					}
 					return nil, r.Offset, err
 				}

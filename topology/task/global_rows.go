@@ -10,24 +10,24 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// GlobalCopy is the copy of a global table on one host, as its readers see it. One Global keeps it; any goroutine may read it. The
-// zero value has no rows yet.
+// GlobalCopy is the copy of a global table on one host, as its readers see it. One Global maintains it; any goroutine may read
+// it. The zero value has no rows yet.
 type GlobalCopy struct {
 	view   atomic.Pointer[View]
 	loaded atomic.Pointer[Restored]
 	failed atomic.Pointer[failedRead]
 }
 
-// failedRead is an error of the disk that a reader has met.
+// failedRead is a disk error that a reader has encountered.
 type failedRead struct {
 	of  *View
 	err error
 }
 
-// GlobalCopies are those of an application, by the names of their stores.
+// GlobalCopies holds the copies of an application, by store name.
 type GlobalCopies map[string]*GlobalCopy
 
-// NewGlobalCopies makes one for each global table of a topology.
+// NewGlobalCopies returns a copy for each global table of a topology.
 func NewGlobalCopies(g *plan.Graph) GlobalCopies {
 	all := GlobalCopies{}
 	for _, s := range g.Globals {
@@ -36,10 +36,10 @@ func NewGlobalCopies(g *plan.Graph) GlobalCopies {
 	return all
 }
 
-// View returns the rows; nil until they have all that the topic had when reading began.
+// View returns the rows, or nil until they include everything that the topic had when loading began.
 func (g *GlobalCopy) View() *View { return g.view.Load() }
 
-// Loaded tells how far that reading is. The offsets are sums over the partitions.
+// Loaded returns the progress of that load. The offsets are sums over the partitions.
 func (g *GlobalCopy) Loaded() Restored {
 	if r := g.loaded.Load(); r != nil {
 		return *r
@@ -47,16 +47,16 @@ func (g *GlobalCopy) Loaded() Restored {
 	return Restored{}
 }
 
-// globalPause is the time between two looks of a task at a global table that it waits for.
+// globalPause is how often a task polls a global table that it waits for.
 const globalPause = 20 * time.Millisecond
 
 // globalWait is the wait of a task for its global tables.
 type globalWait struct {
-	again time.Time           // when it looks again
-	told  map[string]Restored // what the observer has heard last, by store
+	again time.Time           // the next check
+	told  map[string]Restored // the last report to the observer, by store
 }
 
-// globalsThere reports whether all global tables that the task uses can be read. If not, it will look again soon.
+// globalsThere reports whether all global tables of the task can be read. If not, it schedules another check.
 func (c *Core) globalsThere() bool {
 	there := true
 	for _, s := range c.sub.Globals {
@@ -70,7 +70,7 @@ func (c *Core) globalsThere() bool {
 	return there
 }
 
-// globalsLoaded is globalsThere for a task that begins: its observer is told how far they are, as of stores that are restored.
+// globalsLoaded is globalsThere for a starting task. It also reports their progress to the observer, as for a restore.
 func (c *Core) globalsLoaded() bool {
 	there := c.globalsThere()
 	for _, s := range c.sub.Globals {
@@ -134,8 +134,8 @@ func (r *globalRows) Range(lo, hi []byte, reverse bool, fn func(key, value []byt
 
 var errReadAnew = fault.New(fault.Closing, "it is read anew")
 
-// lose ends the life of the task, whatever user code makes of the error, and has the copy mended. The cause is not wrapped: damage
-// here is no reason to wipe the rows of the task.
+// lose ends the task attempt, whatever user code does with the error, and has the copy repaired. The cause is not wrapped,
+// because corruption here is no reason to wipe the task's own stores.
 func (r *globalRows) lose(view *View, err error) error {
 	if err == nil {
 		return nil

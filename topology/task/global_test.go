@@ -262,7 +262,7 @@ func (d *damagedRows) Open(name string) (_ state.StateDB, err error) {
 func (d *damagedRows) Get(_, _ []byte) ([]byte, bool, error) { return nil, false, fault.CorruptRecord }
 func (d *damagedRows) Close() error                          { return d.StateDB.Close() }
 
-// Goal: damage that a task meets in a global table costs that task a life, not the record, and the table is read anew.
+// Goal: damage that a task meets in a global table costs that task a task attempt, not the record, and the table is read anew.
 func TestDamageInGlobalTable(t *testing.T) {
 	w := newGlobalWorld(t, []string{"a=1"})
 	w.states = &damagedRows{States: w.states}

@@ -7,27 +7,27 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// idlePause is the shortest time between two moves of stream time while nothing comes.
+// idlePause is the minimum interval between two advances of stream time while the inputs are idle.
 const idlePause = time.Second
 
-// idleness is how long nothing has come to a task, and how far stream time has gone on without a record. It goes on
-// only for what waits for it, and only when the ends of the inputs say that there is nothing to read:
+// idleness tracks how long a task has had no input, and how far stream time has advanced without records. Stream time advances
+// only for a pending timer, and only when the inputs' end offsets confirm that there is nothing to read:
 //
-//	quiet for Graph.IdleAfter → what waits, and when it is due → Locate → Located: still quiet → Advance
+//	quiet for Graph.IdleAfter → find the next timer → Locate → Located: still quiet → Advance
 type idleness struct {
-	since     time.Time // of the quiet; zero: there is none
+	since     time.Time // the start of the quiet period; zero: there is none
 	looked    bool      // due is known
-	due       time.Time // zero: nothing waits
-	early     time.Time // not before
-	asked     time.Time // when the ends were asked for; zero: they were not
-	confirmed time.Time // until when nothing had come; zero: not known
+	due       time.Time // zero: no timer is pending
+	early     time.Time // the earliest next advance
+	asked     time.Time // when the end offsets were requested; zero: they were not
+	confirmed time.Time // until when no record had arrived; zero: not known
 
 	// Where other tasks write an input, a survey confirms in place of Locate.
 	wantsSurvey bool
 	surveying   bool // the newest request was made for that
 }
 
-// goOn moves stream time on with the clock where nothing comes.
+// goOn advances stream time with the wall clock while the inputs are idle.
 func (c *Core) goOn() error {
 	if c.finishing.told {
 		c.idle = idleness{}
@@ -35,7 +35,7 @@ func (c *Core) goOn() error {
 	}
 	after := c.cfg.Graph.IdleAfter
 	inst, ok := c.inst.(plan.Waiting)
-	if after == 0 || !ok || c.inst.StreamTime().IsZero() || c.cfg.common.Run != nil { // a bounded run gives out what waits at its end
+	if after == 0 || !ok || c.inst.StreamTime().IsZero() || c.cfg.common.Run != nil { // a bounded run flushes at its end instead
 		return nil
 	}
 	i, quiet := &c.idle, c.quiet() && c.writersIdle()
@@ -88,19 +88,19 @@ func (c *Core) quiet() bool {
 	return !c.Unfinished()
 }
 
-// writersIdle reports whether nothing is under way to the task.
+// writersIdle reports whether nothing is in flight to the task.
 func (c *Core) writersIdle() bool {
 	return !slices.ContainsFunc(c.inputs, func(in *inputPartition) bool { return in.holding() && in.time.Derived && !c.isIdle(in) })
 }
 
-// confirm takes the ends of the inputs into account, as they were asked for.
+// confirm records that the end offsets showed no new records at the time of their request.
 func (i *idleness) confirm() {
 	if !i.asked.IsZero() {
 		i.confirmed, i.asked, i.wantsSurvey, i.surveying = i.asked, time.Time{}, false, false
 	}
 }
 
-// wake is when goOn has something to do by itself.
+// wake returns when goOn next has work.
 func (i *idleness) wake(after time.Duration) time.Time {
 	switch {
 	case after == 0 || i.since.IsZero() || !i.asked.IsZero():

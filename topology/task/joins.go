@@ -7,13 +7,13 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// JoinObserver is an Observer that is told what joins have missed.
+// JoinObserver is an Observer that also receives the misses of joins.
 type JoinObserver interface {
 	Observer
-	// Unmatched tells that a record has found no partner at n.
+	// Unmatched reports a record that has found no match at n.
 	Unmatched(id ID, n *plan.Node)
-	// Misplaced tells that a source has read a row of a joined table in another partition than that of its key's hash. harmless says that
-	// all inputs of the task have such keys: their producers probably share a partitioner.
+	// Misplaced reports that a source has read a row of a joined table from a partition other than that of its key's hash.
+	// harmless means that all inputs of the task have such keys, so their producers probably share a partitioner.
 	Misplaced(id ID, source *plan.Node, harmless bool)
 }
 
@@ -26,7 +26,7 @@ func (r runtimeOf) CountUnmatched(n *plan.Node) {
 	}
 }
 
-// watchKeys has the keys of an input checked, if it belongs to a task that joins a table and others may have written it.
+// watchKeys enables the key check for an input, if its task joins a table and other producers may have written it.
 func (c *Core) watchKeys(in *inputPartition, partitions int) {
 	joins := slices.ContainsFunc(c.inputs, func(in *inputPartition) bool { return in.time.Joined })
 	if c.joins != nil && joins && !in.source.Internal && partitions > 1 {
@@ -34,13 +34,13 @@ func (c *Core) watchKeys(in *inputPartition, partitions int) {
 	}
 }
 
-// checkKey looks whether a record that was processed is in the partition where Kafka's producer in Java, and every task, would put it.
+// checkKey checks that a processed record is in the partition that Kafka's Java producer, and every task, would choose.
 func (c *Core) checkKey(in *inputPartition) {
 	if in.head.Key == nil || record.PartitionFor(in.head.Key, in.partitions) == c.cfg.ID.Partition {
 		return
 	}
 	if in.misplaced = true; !in.time.Joined {
-		in.partitions = 0 // of a stream it is enough to know that
+		in.partitions = 0 // for a stream, one finding is enough
 		return
 	}
 	c.joins.Misplaced(c.cfg.ID, in.source, !slices.ContainsFunc(c.inputs, func(in *inputPartition) bool { return !in.misplaced }))

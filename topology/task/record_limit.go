@@ -14,7 +14,7 @@ type recordLimit struct {
 	err      error // the record has exceeded it
 }
 
-// spend counts written bytes. What a move of stream time makes due is not the record's doing.
+// spend counts written bytes. The output of timers is not charged to the record.
 func (l *recordLimit) spend(bytes int) error {
 	if l.left -= bytes; l.left >= 0 || !l.counting || l.inst.InTimers() {
 		return nil
@@ -24,8 +24,8 @@ func (l *recordLimit) spend(bytes int) error {
 	return l.err
 }
 
-// processRecord runs the operators on the next record of an input. One that exceeds the limit has no effect, and meets the policy of its
-// source.
+// processRecord runs the operators on the next record of an input. One that exceeds the limit has no effect, and goes to the
+// error policy of its source.
 func (c *Core) processRecord(in *inputPartition) error {
 	l := &c.stores.limit
 	l.left, l.counting, l.err = l.most, l.most > 0, nil

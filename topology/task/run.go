@@ -12,17 +12,17 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// Run is one bounded run of an application, as a host knows it. It is immutable. Hosts do not speak with each other: all that they
-// need stands in the notes of the committed positions.
+// Run is one bounded run of an application, as a host knows it. It is immutable. Hosts do not communicate directly: everything
+// that they need is in the metadata of the committed offsets.
 //
 //	BeginRun → tasks note run and bounds, and read up to these → Survey → Finish, sub-topology after sub-topology → Survey: done
 type Run struct {
 	graph  *plan.Graph
 	number uint64
-	bounds uint32 // a hash of what was asked for
+	bounds uint32 // a hash of the requested bounds
 	inputs int    // partitions that are read
 	spans  map[place]Span
-	feeds  [][]bool // whether records get from one sub-topology to another, by their IDs
+	feeds  [][]bool // whether records flow from one sub-topology to another, by their IDs
 }
 
 type place struct {
@@ -30,23 +30,24 @@ type place struct {
 	partition record.Partition
 }
 
-// Standing is where an application stands in one partition that it reads. The ends have to be read later than all positions.
+// Standing is an application's committed offset and the log's offsets in one input partition. The end offsets must be read after
+// all committed offsets.
 type Standing struct {
 	Position
 	Partition record.Partition
 }
 
-// runNote is what a task of a bounded run stores with a position.
+// runNote is what a task of a bounded run stores in its commit metadata.
 type runNote struct {
 	number uint64 // runs of an application count from 1
 	bounds uint32
 	to     record.Offset // noBound: the run writes the topic itself
-	ended  bool          // the task has given out all that waited
+	ended  bool          // the task has flushed all pending results
 }
 
 const noBound record.Offset = -1
 
-// runNotePrefix begins it, as in " run=3:9f86d081:4711:true". It stands in front of the skips.
+// runNotePrefix is its prefix, as in " run=3:9f86d081:4711:true". It precedes the skips.
 const (
 	runNotePrefix = " run="
 	runNoteFormat = "%d:%x:%d:%t"
@@ -59,7 +60,7 @@ func (n runNote) String() string {
 	return runNotePrefix + fmt.Sprintf(runNoteFormat, n.number, n.bounds, n.to, n.ended)
 }
 
-// decodeRunNote returns the zero value where a note tells of no run.
+// decodeRunNote returns the zero value if the metadata names no run.
 func decodeRunNote(note string) (n runNote) {
 	_, rest, ok := strings.Cut(note, runNotePrefix)
 	if !ok {
@@ -67,14 +68,14 @@ func decodeRunNote(note string) (n runNote) {
 	}
 	rest, _, _ = strings.Cut(rest, " ")
 	if _, err := fmt.Sscanf(rest, runNoteFormat, &n.number, &n.bounds, &n.to, &n.ended); err != nil || n.number == 0 {
-		return runNote{} // somebody else has stored the position
+		return runNote{} // another client has committed the offset
 	}
 	return n
 }
 
-// BeginRun goes on with the run that the positions tell of, if that has the same bounds and is not over; else it begins the next one.
-// all has every partition of every source, with its ends. offsetAt tells the first offset whose record has a time or a later one;
-// below 0: there is none.
+// BeginRun resumes the run recorded in the committed offsets, if that has the same bounds and has not finished; otherwise it
+// starts the next run. all has every partition of every source, with its end offsets. offsetAt returns the first offset whose
+// record has the time t or a later one, or a negative value if there is none.
 func BeginRun(g *plan.Graph, all []Standing, offsetAt func(topic string, p record.Partition, t time.Time) record.Offset) *Run {
 	r := &Run{graph: g, bounds: hashBounds(g), inputs: len(all), spans: map[place]Span{}, feeds: feedsOf(g)}
 	var last runNote
@@ -111,8 +112,8 @@ func (at Standing) resolve(
 	return max(at.Start, min(o, at.End-at.Pending))
 }
 
-// over reports whether a run has come to its end. Partitions without a note of it do not count: no task ends before all have one, so
-// these were added since, or have lost it.
+// over reports whether a run has finished. Partitions without its metadata do not count: no task finishes before all have it, so
+// these were added later or have lost it.
 func (r *Run) over(number uint64, all []Standing) bool {
 	return !slices.ContainsFunc(all, func(at Standing) bool {
 		n := decodeRunNote(at.Note)
@@ -120,7 +121,7 @@ func (r *Run) over(number uint64, all []Standing) bool {
 	})
 }
 
-// drained reports whether all is committed that there is to read.
+// drained reports whether everything that there is to read is committed.
 func (at Standing) drained(n runNote) bool {
 	if n.to == noBound {
 		return Finished(at.Note, at.Committed) >= at.End
@@ -147,8 +148,8 @@ func hashBounds(g *plan.Graph) (hash uint32) {
 	return hash
 }
 
-// feedsOf tells for any two sub-topologies whether records get from the first to the second, over however many others. Each feeds
-// itself.
+// feedsOf computes, for any two sub-topologies, whether records flow from the first to the second, directly or indirectly. Each
+// feeds itself.
 func feedsOf(g *plan.Graph) [][]bool {
 	feeds := make([][]bool, len(g.Subs))
 	for i, from := range g.Subs {
@@ -171,16 +172,17 @@ func feedsOf(g *plan.Graph) [][]bool {
 
 // Progress is how far a run is.
 type Progress struct {
-	Finish []int // the sub-topologies whose tasks are to be told Finish now
+	Finish []int // the sub-topologies whose tasks must be sent Finish now
 	Done   bool
 }
 
-// Survey tells how far the run is. all has every partition of every source; only those without bounds need their ends. A sub-topology
-// may finish when all tasks have begun, and all that feed it have read what there is and have finished; in a circle the lower ID goes
-// first. Error: fault.InvalidRequest, where somebody has begun a run with other bounds, or partitions are gone.
+// Survey returns the run's progress. all has every partition of every source; only those without bounds need their end offsets. A
+// sub-topology may finish when all tasks have started, and all sub-topologies that feed it have read their input and finished; in
+// a cycle, the lower ID goes first. Error: fault.InvalidRequest, if another host has started a run with other bounds, or
+// partitions are gone.
 //
-// Invariant: a position is committed when all outputs before it are in their topics. So if every position is at an end that was read
-// after all of them, no record is under way, in a circle either.
+// Invariant: an offset is committed only when all outputs before it are in their topics. So if every committed offset equals an
+// end offset that was read after all of them, no record is in flight, even in a cycle.
 func (r *Run) Survey(all []Standing) (Progress, error) {
 	if len(all) < r.inputs {
 		return Progress{}, fault.New(fault.InvalidRequest, "the run of %q began with %d partitions, and %d are left: a topic was made anew",

@@ -18,7 +18,7 @@ func boundedReader(t *testing.T, bounds topology.BoundsOption) *topology.Topolog
 	return build(t, func(b *topology.Builder) { topology.From(b, in, bounds).ForEach(func(string, string) {}) })
 }
 
-// beginBounded opens a task of the run that begins at a position, and returns the note of its first commit.
+// beginBounded opens a task of the run that begins at an offset, and returns the note of its first commit.
 func beginBounded(t *testing.T, topo *topology.Topology, at task.Position) (*harness, string) {
 	t.Helper()
 	at.Topic = "in"
@@ -32,7 +32,7 @@ func beginBounded(t *testing.T, topo *topology.Topology, at task.Position) (*har
 	return h, e.Commit.Offsets[0].Note
 }
 
-// Goal: a task comes to its bound although no record stands in front of it, and takes none behind it; but not where its replica only
+// Goal: a task comes to its bound although no record stands before it, and takes none after it; but not where its replica only
 // has not got them yet. Method: the bound is 10, and the log ends in each of the ways.
 func TestBoundWithoutRecord(t *testing.T) {
 	marker := record.Batch(record.Marker{Commit: true}.Frame(0, 0))
@@ -164,8 +164,8 @@ func FuzzRunNote(f *testing.F) {
 	})
 }
 
-// Goal: a run that was over stays so where some of its positions are gone, as after a new version that has a repartition topic less:
-// the next one reads what has come since. For that nobody finishes before all have begun.
+// Goal: a run that was over stays so where some of its offsets are gone, as after a new version that has a repartition topic
+// less: the next one reads what has come since. For that nobody finishes before all have begun.
 func TestRunWithPositionsGone(t *testing.T) {
 	g := build(t, func(b *topology.Builder) {
 		topology.From(b, in, topology.UntilEnd()).ForEach(func(string, string) {})

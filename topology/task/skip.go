@@ -11,9 +11,8 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// Skip has the task pass records of an input without calling the operators: each goes to the dead-letter topic, and what
-// cannot be read at all is left out. It is kept with the committed position until that is behind it, so it outlives the
-// task.
+// Skip makes the task skip records of an input without calling the operators: each goes to the dead-letter topic, and unreadable
+// ones are left out. It is stored in the commit metadata until the committed offset has passed it, so it survives a restart.
 type Skip struct {
 	Topic string
 	Span
@@ -21,7 +20,7 @@ type Skip struct {
 
 func (Skip) input() {}
 
-// Span is offsets [From, To) that are passed.
+// Span is a range of offsets [From, To) to skip.
 type Span struct{ From, To record.Offset }
 
 func (s Span) holds(o record.Offset) bool { return s.From <= o && o < s.To }
@@ -29,14 +28,14 @@ func (s Span) holds(o record.Offset) bool { return s.From <= o && o < s.To }
 // MaxSkips is how many spans one input partition remembers.
 const MaxSkips = 32
 
-// errSkipped is what the dead letter of a record says that somebody had passed.
+// errSkipped is the reason in the dead letter of a record that a user has skipped.
 var errSkipped = errors.New("skipped on request")
 
-// skipNote begins the spans in a note.
+// skipNote is the prefix of the spans in the commit metadata.
 const skipNote = " skip="
 
-// NoteSkip adds a span to what a task has stored with a committed position. Spans that end at or before next, the
-// position, are over. It reports false where there is no room for another one.
+// NoteSkip adds a span to a task's commit metadata. Spans that end at or before next, the committed offset, are dropped. It
+// returns false if there is no room for another span.
 func NoteSkip(note string, next record.Offset, s Span) (string, bool) {
 	next = Finished(note, next)
 	spans := openSpans(addSpan(decodeSkips(note), s), next)
@@ -44,7 +43,7 @@ func NoteSkip(note string, next record.Offset, s Span) (string, bool) {
 	return time + encodeSkips(spans, next), len(spans) <= MaxSkips
 }
 
-// Skips returns the spans that are noted with a committed position.
+// Skips returns the spans in the commit metadata.
 func Skips(note string) []Span { return decodeSkips(note) }
 
 // openSpans returns the spans that are not over at next, nil where there are none.
@@ -81,7 +80,7 @@ func decodeSkips(note string) (spans []Span) {
 		a, errA := strconv.ParseInt(from, 10, 64)
 		b, errB := strconv.ParseInt(to, 10, 64)
 		if errA != nil || errB != nil || a >= b {
-			return nil // somebody else has stored the position
+			return nil // another client has committed the offset
 		}
 		spans = append(spans, Span{record.Offset(a), record.Offset(b)})
 	}
@@ -96,17 +95,17 @@ func addSpan(spans []Span, s Span) []Span {
 	return append(slices.Clone(spans), s)
 }
 
-// takeSkip remembers a span and has it committed, also where it is already: who asks looks for the commit of this life.
-// Before the positions are known there is nothing to commit yet.
+// takeSkip records a span and forces a commit, even if the span is already committed, because the requester waits for a commit of
+// this task attempt. Until the offsets are known, there is nothing to commit.
 func (c *Core) takeSkip(s Skip) {
 	for _, in := range c.inputs {
 		if in.source.Topic != s.Topic || s.To <= in.position && c.calls == nil || len(in.skips) >= MaxSkips {
 			continue
 		}
 		in.skips = addSpan(in.skips, s.Span)
-		in.noted, in.dirty = skipNote, in.dirty || in.there // no note is that: the next one differs
+		in.noted, in.dirty = skipNote, in.dirty || in.there // no real metadata equals this, so the next one is committed
 		if in.hasHead && in.skipped(in.head.Offset) {
-			in.again = c.now // its policy may have wanted to try it again later
+			in.again = c.now // its policy may have scheduled a later retry
 		}
 	}
 	c.skipCalls()
@@ -126,7 +125,7 @@ func (c *Core) letGo(in *inputPartition) error {
 	return c.sendLetter(deadLetter(e), from)
 }
 
-// leap goes on behind what cannot be read, where that is to be passed. What is fetched beyond is fetched again.
+// leap jumps over an unreadable range, if that is to be skipped. Records fetched beyond it are fetched again.
 func (in *inputPartition) leap() bool {
 	at := slices.IndexFunc(in.skips, func(s Span) bool { return s.holds(in.position) })
 	if at < 0 {
@@ -137,7 +136,7 @@ func (in *inputPartition) leap() bool {
 	return true
 }
 
-// recordError says that a record could not be read.
+// recordError returns the error for an unreadable record.
 func (c *Core) recordError(in *inputPartition, at record.Offset, err error) *plan.RecordError {
 	return &plan.RecordError{
 		Stage: plan.StageDecode, Node: in.source, Task: c.cfg.ID.String(), Err: err,

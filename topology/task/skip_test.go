@@ -21,7 +21,7 @@ func skip(from, to record.Offset) task.Skip {
 	return task.Skip{Topic: "in", Span: task.Span{From: from, To: to}}
 }
 
-// Goal: a record that is to be passed goes to the dead-letter topic instead of the operators, and the position behind it
+// Goal: a record that is to be passed goes to the dead-letter topic instead of the operators, and the position after it
 // is committed when it is there. The request is noted with the position until then, also by a task that has nothing else
 // to commit. Method: a record that cannot be decoded, told before it is fetched.
 func TestSkip(t *testing.T) {
@@ -51,8 +51,8 @@ func TestSkip(t *testing.T) {
 	}
 }
 
-// Goal: the next life knows what the last one was told, from the note, and a range that cannot be read at all is left
-// out. Method: a note with two ranges; the first is one that a fetch refuses, the second a batch that is damaged.
+// Goal: the next task attempt knows what the last one was told, from the note, and a range that cannot be read at all is left
+// out. Method: a note with two ranges; the first is one that a fetch rejects, the second a batch that is damaged.
 func TestSkipOfDamage(t *testing.T) {
 	note, ok := task.NoteSkip("stream-time=1000", 3, task.Span{From: 3, To: 10})
 	if ok {

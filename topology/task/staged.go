@@ -13,22 +13,23 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// stagedKey is shorter than the keys of all stores. Its row has the changes that a transaction is about to make to stores without a
-// changelog: nothing else could bring them back where a life ends between that transaction and its rows.
+// stagedKey is shorter than the keys of all stores. Its row is a write-ahead record of the changes that a transaction is about to
+// make to stores without a changelog. Nothing else could recover them if the task attempt ends between that transaction's commit
+// and the write of its rows.
 var stagedKey = []byte{0}
 
-// proofNote begins what names a transaction in the notes of its positions. These alone do not tell whether it has committed: a
-// punctuation moves none.
+// proofNote is the prefix of a transaction's id in the commit metadata. The offsets alone do not show whether it has committed,
+// because a punctuation advances none.
 const proofNote = " staged="
 
-// staged is what that row holds: the positions that the transaction commits, by input, and the rows that belong to them. A first row
-// at stagedKey is none of those: it has the proof.
+// staged is the content of that row: the offsets that the transaction commits, by input, and the rows that belong to them. If the
+// first row has stagedKey, it holds the proof instead.
 type staged struct {
 	positions []record.Offset
 	rows      []state.StateRow
 }
 
-// stage writes the frozen rows of stores without a changelog beside the others, where no reader sees them.
+// stage writes the frozen rows of stores without a changelog to the staging row, where readers do not see them.
 func (c *Core) stage(of *snapshot) error {
 	s := c.stores
 	if s.disk == nil || s.dirty.frozen == nil || !slices.ContainsFunc(s.all, (*storeRows).onDiskAlone) {
@@ -53,7 +54,7 @@ func (c *Core) stage(of *snapshot) error {
 
 func (r *storeRows) onDiskAlone() bool { return r.plan.Changelog == "" && !r.plan.InMemory }
 
-// unstage applies what an earlier life has staged if its transaction has committed, and drops it otherwise.
+// unstage applies what an earlier task attempt has staged if its transaction has committed, and drops it otherwise.
 func (c *Core) unstage(committed []Position) error {
 	db := c.stores.disk
 	if db == nil {
@@ -61,7 +62,7 @@ func (c *Core) unstage(committed []Position) error {
 	}
 	row, there, err := db.Get(nil, stagedKey)
 	if err == nil && db.Mark() == nil && c.transacts && slices.ContainsFunc(c.stores.all, (*storeRows).onDiskAlone) {
-		return db.Apply(nil, c.restoredMark()) // only a mark tells another topology that what is staged is not its own
+		return db.Apply(nil, c.restoredMark()) // only a mark shows another topology that the staged rows are not its own
 	}
 	if err != nil || !there {
 		return err
@@ -89,7 +90,8 @@ func (c *Core) unstage(committed []Position) error {
 	return db.Apply(rows, mark)
 }
 
-// encode writes the number of positions and each of them as varints, and then for each row its key, whether it has a value, and that.
+// encode writes the number of offsets and each offset as varints, then each row's key, a flag for whether it has a value, and the
+// value.
 func (s staged) encode() []byte {
 	b := protowire.AppendVarint(nil, uint64(len(s.positions)))
 	for _, p := range s.positions {

@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// fit says why the rows on disk, or those in memory, cannot be brought up to date from the changelogs, or nil.
+// fit returns why the rows on disk, or those in memory, cannot be brought up to date from the changelogs, or nil.
 func (ls changelogs) fit(m mark, inMemory bool) error {
 	for i, l := range ls {
 		if l == nil || l.rows.plan.InMemory != inMemory {
@@ -30,7 +30,7 @@ func (ls changelogs) fit(m mark, inMemory bool) error {
 	return nil
 }
 
-// ids are those of the topics, by name, as far as they are known.
+// ids returns the known topic ids, by name.
 func (ls changelogs) ids() map[string][]byte {
 	ids := map[string][]byte{}
 	for _, l := range ls {
@@ -41,9 +41,9 @@ func (ls changelogs) ids() map[string][]byte {
 	return ids
 }
 
-// distrustMark is for a task that may have lived elsewhere: its input goes on at the commit, whatever the mark says, since
-// another life may have done those records again only in part. Where the two differ, stores without a changelog have missed
-// something, and begin empty.
+// distrustMark is for a task that may have run elsewhere. Its input resumes at the committed offset, whatever the mark says,
+// because another attempt may have reprocessed those records only in part. If the two differ, stores without a changelog have
+// missed updates, and start empty.
 func (c *Core) distrustMark(positions []Position) error {
 	marked := c.loaded.inputs
 	c.loaded.inputs = nil

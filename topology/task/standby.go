@@ -8,11 +8,11 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// Standby keeps the rows of a task up to date that runs elsewhere: a restore without an end. It calls no user code, shuts
-// nobody out and writes to no log. One goroutine at a time.
+// Standby is a standby replica: it keeps the state stores of a task that runs elsewhere up to date, as an endless restore. It
+// calls no user code, fences no writer, and writes to no log. It is not safe for concurrent use.
 type Standby struct{ c *Core }
 
-// NewStandby makes one; it begins with Step(Open{}).
+// NewStandby returns a Standby. Its first input is Open.
 func NewStandby(cfg Config) (*Standby, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("make a standby of task %s: %w", cfg.ID, err)
@@ -23,7 +23,7 @@ func NewStandby(cfg Config) (*Standby, error) {
 	return &Standby{c}, nil
 }
 
-// Step takes Open, Fenced, Fetched or Tick, and may block on the disk. After an error only Close is left.
+// Step takes Open, Fenced, Fetched or Tick, and may block on the disk. After an error, only Close may be called.
 func (s *Standby) Step(now time.Time, in Input) (Effects, error) {
 	c := s.c
 	c.now, c.effects = now, Effects{}
@@ -38,14 +38,14 @@ func (s *Standby) Step(now time.Time, in Input) (Effects, error) {
 	return c.effects, nil
 }
 
-// CaughtUp reports whether the rows have all that the changelogs had when they were read last.
+// CaughtUp reports whether the stores have everything that the changelogs had when they were last read.
 func (s *Standby) CaughtUp() bool { return s.c.phase == phaseRestoring && s.c.changelogs.read() }
 
-// Close closes the rows, which may block on the disk. It is idempotent.
+// Close closes the state stores, which may block on the disk. It is idempotent.
 func (s *Standby) Close() error { return s.c.stores.close() }
 
-// HandOver ends a standby without waiting for the disk. It returns the rows in memory, nil where there are none; those on disk go
-// to Config.LeaveRows.
+// HandOver ends a standby without waiting for the disk. It returns the in-memory stores, or nil if there are none; those on disk
+// go to Config.LeaveRows.
 func (s *Standby) HandOver() (w *Warm) {
 	c := s.c
 	if c.stores.memory != nil {
@@ -62,20 +62,20 @@ func (s *Standby) HandOver() (w *Warm) {
 	return w
 }
 
-// Warm is the rows that a standby had in memory. One life of its task may take them over.
+// Warm is the in-memory stores of a standby. One attempt of its task may take them over.
 type Warm struct {
 	rows       state.StateDB
 	mark       mark
 	restoredMs int64
 }
 
-// Into returns cfg with these rows to begin with. w may be nil.
+// Into returns cfg with these stores as the initial state. w may be nil.
 func (w *Warm) Into(cfg Config) Config {
 	cfg.warm = w
 	return cfg
 }
 
-// takeWarm begins the stores in memory where a standby has left them, if that still fits the changelogs.
+// takeWarm starts the in-memory stores from a standby's state, if that still matches the changelogs.
 func (c *Core) takeWarm() {
 	w := c.cfg.warm
 	if w == nil || c.changelogs.fit(w.mark, true) != nil {

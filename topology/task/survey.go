@@ -10,19 +10,20 @@ import (
 	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// Survey asks for a round of the application's watermark.Tracker that begins after the request, and Wait later at most. The tasks of a
-// host may share a round.
+// Survey requests a polling round of the application's watermark.Tracker that starts after the request, and at most Wait later.
+// The tasks of a host may share a round.
 type Survey struct {
-	Seq  uint64 // names it in the answer
+	Seq  uint64 // identifies the request in the response
 	Wait time.Duration
-	// Unchanged, unless it is 0, is a round that the task has seen. Rounds that find the same need no answer, for up to QuietSurvey.
+	// Unchanged, if not 0, is a round that the task has seen. Rounds with the same result need no response, for up to
+	// QuietSurvey.
 	Unchanged uint64
 }
 
 // QuietSurvey is how long a Survey may go unanswered while nothing changes.
 const QuietSurvey = time.Minute
 
-// Surveyed answers Survey. An error that is retryable is tried again.
+// Surveyed is the response to Survey. After a retryable error, the task repeats the request.
 type Surveyed struct {
 	Seq    uint64
 	Survey *watermark.Survey
@@ -38,22 +39,22 @@ const (
 	slowestSurvey = time.Second
 )
 
-// surveys is the requests of a task. Only the answer to the newest one counts.
+// surveys tracks a task's requests. Only the response to the newest one counts.
 type surveys struct {
 	asked  Survey
-	by     time.Time // when the round of asked begins at the latest; zero: it is answered
+	by     time.Time // the latest start of the pending request's round; zero: none is pending
 	failed pause
 
-	round        uint64        // of the newest answer; 0: there is none
-	pace         time.Duration // between those that follow the watermark
+	round        uint64        // of the newest response; 0: there is none
+	pace         time.Duration // the interval between surveys that follow the watermark
 	taken        bool          // records were taken since the newest request
 	answered     bool          // in this Step
 	settled      bool          // no survey can change anything until another record comes
 	waits        bool          // an operator waits for stream time, as of the last record or move
-	approachedMs int64         // the watermark that the operators were last told
+	approachedMs int64         // the watermark that the operators last received
 }
 
-// survey asks for one if the task needs it, and sooner than the one that is under way.
+// survey requests a survey if the task needs one sooner than the pending request.
 func (c *Core) survey() error {
 	s := &c.surveys
 	if c.taken > 0 {
@@ -88,7 +89,7 @@ func (c *Core) isBusy(in *inputPartition) bool {
 	return in.hasHead || !in.time.marks.Drained() || c.tooFarAhead(in) || in.holding() && !c.isIdle(in)
 }
 
-// settleSurveys decides, once an answer has had its effects, how soon the next one is needed.
+// settleSurveys decides, once a response has been applied, how soon the next one is needed.
 func (c *Core) settleSurveys() (err error) {
 	s := &c.surveys
 	s.pace = backoff.Policy{Max: slowestSurvey}.Next(s.pace)
@@ -97,8 +98,8 @@ func (c *Core) settleSurveys() (err error) {
 	}
 	s.waits, s.answered, c.time.moved = s.waits && !c.time.moved, false, false
 	s.settled = !slices.ContainsFunc(c.inputs, func(in *inputPartition) bool { return in.holding() && !c.isIdle(in) })
-	if s.settled && c.followsWriters() { // the writers may go on without a record for this partition
-		if !s.waits { // asking reads the stores, which would keep their database open
+	if s.settled && c.followsWriters() { // the writers may advance without a record for this partition
+		if !s.waits { // checking reads the stores, which would keep their database open
 			_, s.waits, err = c.time.inst.Due()
 		}
 		s.settled = !s.waits
@@ -179,7 +180,7 @@ func (c *Core) takeSurveyed(a Surveyed) error {
 	if c.idle.surveying {
 		c.idle.confirm()
 	} else if confirming {
-		c.idle = idleness{} // a partition has not answered: the wait begins anew
+		c.idle = idleness{} // a partition has not responded, so the wait restarts
 	}
 	return nil
 }

@@ -7,12 +7,12 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// gate holds the records of a stream back until the tables that they are looked up in are read. It compares no clocks: records that
-// were written when a survey was asked for may pass once each table has all that its sources had when that survey began.
+// gate holds a stream's records back until the tables that they are looked up in have been read. It compares no clocks: records
+// that existed when a survey was requested may pass once each table has all that its sources had when that survey began.
 type gate struct {
 	tables  []table
 	cleared record.Offset // records before it may pass
-	asked   record.Offset // written when the newest survey was asked for
+	asked   record.Offset // the end of the written records when the newest survey was requested
 	waiting []clearance   // ascending
 	since   time.Time     // when the next record began to wait; zero: it does not
 }
@@ -32,7 +32,7 @@ type clearance struct {
 // maxClearances bounds those that wait.
 const maxClearances = 32
 
-// open takes the round that answers the newest request.
+// open handles the round that serves the newest request.
 func (g *gate) open(round uint64) {
 	if len(g.tables) == 0 || g.covers(g.asked-1) {
 		return
@@ -89,7 +89,7 @@ func (c *Core) behindWaiting(row *inputPartition) bool {
 	})
 }
 
-// awaitsFirstSurvey reports whether the task does not know yet if a table behind a topic of the application is in time order.
+// awaitsFirstSurvey reports whether the task does not know yet if a table fed by a topic of the application is in time order.
 func (c *Core) awaitsFirstSurvey() bool {
 	return c.surveys.round == 0 && slices.ContainsFunc(c.inputs, func(in *inputPartition) bool {
 		return slices.ContainsFunc(in.gate.tables, func(t table) bool { return !t.first && t.time.Derived })

@@ -8,12 +8,12 @@ import (
 	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// What a note says of event time beside the stream time, in milliseconds. Each is left out where it is what a note without it means, so
-// that the notes of earlier builds are read in the same way. They stand behind the run, and in front of what is unfinished.
+// The event-time fields of the commit metadata, besides the stream time, in milliseconds. Each is omitted when it has its
+// default, so that the metadata of earlier builds is read the same way. They follow the run, and precede the unfinished offset.
 const (
-	newestNote  = " newest="  // the stream time; empty: no record has come
-	pendingNote = " pending=" // nothing is
-	shiftNote   = " shift="   // 0
+	newestNote  = " newest="  // default: the stream time; empty: no record has arrived
+	pendingNote = " pending=" // default: nothing is pending
+	shiftNote   = " shift="   // default: 0
 )
 
 // encodeTimes writes the times of an input.
@@ -33,7 +33,7 @@ func encodeTimes(t watermark.Times, streamMs int64) string {
 	return b.String()
 }
 
-// decodeTimes reads the times of a note, and its stream time.
+// decodeTimes reads the times in the commit metadata, and its stream time.
 func decodeTimes(note string) (t watermark.Times, streamMs int64) {
 	streamMs = watermark.None
 	if at, _, _ := decodeNote(note); !at.IsZero() {
@@ -56,7 +56,8 @@ func decodeTimes(note string) (t watermark.Times, streamMs int64) {
 	}, streamMs
 }
 
-// ReadProgress fills in what a committed offset and its note tell a watermark.Tracker. run is that of the tracker's application, or nil.
+// ReadProgress converts a committed offset and its metadata for a watermark.Tracker. run is that of the tracker's application, or
+// nil.
 func ReadProgress(into *watermark.Progress, committed record.Offset, note string, run *Run) {
 	into.Next, into.Bound = Finished(note, committed), noBound
 	into.Times, _ = decodeTimes(note)
@@ -65,7 +66,7 @@ func ReadProgress(into *watermark.Progress, committed record.Offset, note string
 	}
 }
 
-// keepTimes notes in a snapshot what readers of the task's outputs need to know.
+// keepTimes records in a snapshot the times that readers of the task's outputs need.
 func (c *Core) keepTimes(s *snapshot) error {
 	s.times = make([]string, len(c.inputs))
 	if c.time.inst == nil {
@@ -82,7 +83,7 @@ func (c *Core) keepTimes(s *snapshot) error {
 	return err
 }
 
-// notePending has the pending results committed that a note of an earlier build does not tell of.
+// notePending forces a commit of the pending time if metadata from an earlier build lacks it.
 func (c *Core) notePending() error {
 	if c.time.inst == nil {
 		return nil

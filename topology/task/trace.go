@@ -8,17 +8,17 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// Trace is what has become of one input record in a task. It is immutable.
+// Trace is what has happened to one input record in a task. It is immutable.
 type Trace struct {
 	Topic     string
 	Partition record.Partition
 	Offset    record.Offset
-	Alone     bool // in its batch, as a record is that somebody writes by hand
+	Alone     bool // in its batch, as a manually produced record is
 
-	// Done says that the position is committed behind the record: nothing of this is taken back, and nothing is added.
+	// Done means that the offset after the record is committed, so the trace is final.
 	Done    bool
 	Visits  []Visit       // by the IDs of their nodes, those that are Released last
-	Stores  []*plan.Store // in which it has changed rows
+	Stores  []*plan.Store // the stores in which it has changed rows
 	Outputs []Output      // none before it is Done; at most MaxTracedOutputs
 	More    int           // outputs beyond those
 }
@@ -26,14 +26,14 @@ type Trace struct {
 // MaxTracedOutputs is how many outputs a trace names.
 const MaxTracedOutputs = 100
 
-// Visit is what one node has done with a record, and with all that was made of it.
+// Visit is what one node has done with a record, and with all records derived from it.
 type Visit struct {
 	Node *plan.Node
 	plan.Count
 	Fate Fate
-	Why  string // "null key", "decode error", …; empty where Fate says all
+	Why  string // "null key", "decode error", …; empty if Fate is enough
 
-	// Released says that it is about other records, which the event time of this one has made due: windows that closed, say.
+	// Released means that the visit concerns other records, which this record's event time has made due, such as closed windows.
 	Released bool
 }
 
@@ -50,34 +50,34 @@ type Output struct {
 // Fate is what a node has done with a record.
 type Fate string
 
-// The fates. Where a node has met several records of a trace, the first of these counts that holds for any.
+// The fates. If a node has handled several records of a trace, the first fate in this list that applies to any of them is used.
 const (
-	FateFailed     Fate = "failed"      // the task has ended at it
-	FateRetried    Fate = "retried"     // it is tried again
+	FateFailed     Fate = "failed"      // the task failed on it
+	FateRetried    Fate = "retried"     // it is being retried
 	FateDeadLetter Fate = "dead letter" // it went to the dead-letter topic
-	FateSkipped    Fate = "skipped"     // the node had no use for it, or its policy let it go
-	FateLate       Fate = "late"        // a window of it was over
+	FateSkipped    Fate = "skipped"     // the node ignored it, or its policy skipped it
+	FateLate       Fate = "late"        // one of its windows was closed
 	FateWritten    Fate = "written"     // to a topic
-	FateWriting    Fate = "writing"     // that is not committed yet
-	FateStored     Fate = "stored"      // it has changed a row; Out says whether anything went on
-	FatePassed     Fate = "passed"      // something went on to the next node
+	FateWriting    Fate = "writing"     // to a topic, but not committed yet
+	FateStored     Fate = "stored"      // it has changed a row; Out says whether anything was forwarded
+	FatePassed     Fate = "passed"      // something was forwarded to the next node
 	FateWaiting    Fate = "waiting"     // for the result of a call
-	FateConsumed   Fate = "consumed"    // it has ended in a function of the user's, or where nobody receives it
-	FateFiltered   Fate = "filtered"    // nothing came of it
+	FateConsumed   Fate = "consumed"    // it has ended in a user's function, or at a node without readers
+	FateFiltered   Fate = "filtered"    // it produced no output
 )
 
-// notedFates are those that the task is told of, by rank. The others follow from what was counted.
+// notedFates are the fates that are reported to the task, by rank. The others are derived from the counters.
 var notedFates = []Fate{FateFailed, FateRetried, FateDeadLetter, FateSkipped, FateLate}
 
-// following is a trace while it grows.
+// following is a trace that is still being recorded.
 type following struct {
 	Trace
 	input         *inputPartition
 	own, released lead
-	changed       bool // since it was told
+	changed       bool // since it was last reported
 }
 
-// lead is what an output knows of the trace that it belongs to.
+// lead links an output to its trace.
 type lead struct {
 	of       *following
 	released bool
@@ -122,7 +122,7 @@ func (l *lead) refused(n *plan.Node, s plan.Stage, d plan.Decision) {
 	l.note(n, fate, s.String()+" error")
 }
 
-// stored notes that rows of s were changed, and by which node if that is beyond doubt: processors may share a store.
+// stored records that rows of s were changed, and by which node if that is certain: processors may share a store.
 func (l *lead) stored(s *plan.Store) {
 	f := l.of
 	if !slices.Contains(f.Stores, s) {
@@ -158,7 +158,7 @@ func (l *lead) written(o Output) {
 	f.Outputs = append(f.Outputs, o)
 }
 
-// told returns the trace as it is now.
+// told returns a snapshot of the trace.
 func (f *following) told(inst plan.Counting) *Trace {
 	t := f.Trace
 	t.Visits, t.Stores = slices.Clone(f.Visits), slices.Clone(f.Stores)
@@ -191,7 +191,7 @@ const (
 	kindProcess = "process"
 )
 
-// fateOf is what follows from the counts of a visit.
+// fateOf derives the fate from the counts of a visit.
 func fateOf(v *Visit, done bool, inst plan.Counting) Fate {
 	switch kind := v.Node.Kind; {
 	case kind == kindSink && !done:

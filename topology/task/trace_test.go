@@ -70,7 +70,7 @@ func TestTracesAreASample(t *testing.T) {
 }
 
 // Goal: a trace has nothing of a try that was taken back, and no output before the commit. Method: a record is written, fails
-// behind that and is tried again, when tracing is off already.
+// after that and is tried again, when tracing is off already.
 func TestTraceOfARetry(t *testing.T) {
 	errs := []error{errors.New("not yet"), nil}
 	h, f := followed(t, func(b *topology.Builder) {
@@ -91,7 +91,7 @@ func TestTraceOfARetry(t *testing.T) {
 	f.want(t, 0, "true, passed, written, consumed, out@7")
 }
 
-// Goal: an output that its topic refuses is traced to its dead letter. Method: the answer to the batch says that it is too large.
+// Goal: an output that its topic rejects is traced to its dead letter. Method: the answer to the batch says that it is too large.
 func TestTraceOfARefusedOutput(t *testing.T) {
 	h, f := followed(t, copying(topology.OnError(topology.DeadLetter.Always)))
 	sends := h.open(h.fetched(0, "a"), 1)

@@ -8,17 +8,17 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// TracesPerSecond is how many records of a task get a trace while tracing is on: the first ones of each second, and as many again of
-// those that are alone in their batches, so that a flood does not crowd out what is written by hand.
+// TracesPerSecond is how many records of a task are traced while tracing is on: the first ones of each second, and as many again
+// of those that are alone in their batches, so that heavy traffic does not crowd out manually produced records.
 const TracesPerSecond = 1000
 
 // maxFollowed bounds the traces of a task that are not done, of each of the two sorts.
 const maxFollowed = 4 * TracesPerSecond
 
-// tracer follows single records. The operators know nothing of it: a trace is what their counters say of one record.
+// tracer traces single records. The operators are unaware of it: a trace is derived from their counters during one record.
 type tracer struct {
 	busy    bool  // records may have traces in this Step
-	on      bool  // new ones are begun
+	on      bool  // new traces are started
 	present *lead // of what is being processed; nil: it has no trace
 
 	followed  []*following // that are not done, oldest first
@@ -36,7 +36,7 @@ type tracedRecord struct {
 
 type allowance struct{ begun, open int }
 
-// askTracing begins a Step for the tracer.
+// askTracing prepares the tracer for a Step.
 func (c *Core) askTracing() {
 	if c.tally.inst == nil {
 		return
@@ -53,7 +53,7 @@ func (c *Core) follow(in *inputPartition) {
 	t := &c.tracer
 	var f *following
 	if n := len(t.followed); n > 0 && !in.again.IsZero() {
-		f = t.byRecord[tracedRecord{in, in.head.Offset}] // it is tried again
+		f = t.byRecord[tracedRecord{in, in.head.Offset}] // it is being retried
 	}
 	if f == nil {
 		if f = t.admit(in); f == nil {
@@ -90,14 +90,14 @@ func (t *tracer) allowanceOf(alone bool) *allowance {
 	return &t.allowance[0]
 }
 
-// followResult goes on with the trace of a record whose call has ended, if it has one.
+// followResult continues the trace of a record whose call has ended, if it has one.
 func (c *Core) followResult() {
 	if f := c.tracer.byRecord[tracedRecord{c.current, c.raw.Offset}]; f != nil {
 		c.enter(f)
 	}
 }
 
-// enter has all that the operators do from now on belong to f.
+// enter attributes everything that the operators do from now on to f.
 func (c *Core) enter(f *following) {
 	t := &c.tracer
 	if t.counts == nil {
@@ -114,14 +114,14 @@ func (c *Core) enter(f *following) {
 	})
 }
 
-// leave ends what enter began. err is what the operators ended with: then their changes of rows were taken back.
+// leave ends what enter began. After an error err, the operators' changes to rows were rolled back.
 func (c *Core) leave(err error) {
 	c.gather(err == nil)
 	c.tracer.present = nil
 	c.tally.inst.BeforeTimers(nil)
 }
 
-// gather puts what was counted into the present trace.
+// gather adds the counters to the current trace.
 func (c *Core) gather(kept bool) {
 	l, counts := c.tracer.present, c.tracer.counts
 	c.tally.inst.TakeCounts(counts)
@@ -133,13 +133,13 @@ func (c *Core) gather(kept bool) {
 	}
 	clear(counts)
 	for _, s := range c.stores.all {
-		if s.written && kept && !l.released && s.plan.Node.Kind != kindAsync { // which only forgets that the record has waited
+		if s.written && kept && !l.released && s.plan.Node.Kind != kindAsync { // an Async only deletes the record from its backlog
 			l.stored(s.plan)
 		}
 	}
 }
 
-// acknowledged tells the traces of the records of a batch where these are.
+// acknowledged records the offsets of a batch's records in their traces.
 func (t *tracer) acknowledged(p *outPartition, o *origins, base record.Offset) {
 	from := 0
 	for _, r := range o.runs {
@@ -154,7 +154,7 @@ func (t *tracer) acknowledged(p *outPartition, o *origins, base record.Offset) {
 	}
 }
 
-// tellTraces tells the watcher of the traces that have changed, and forgets those that are done.
+// tellTraces reports the changed traces to the watcher, and forgets those that are done.
 func (c *Core) tellTraces() {
 	t := &c.tracer
 	committed := t.committed

@@ -9,20 +9,20 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// everyRound lets all batches leave.
+// everyRound lets all batches be sent.
 const everyRound = math.MaxUint64
 
-// overdueShare is the part of its timeout, as a divisor, for which a transaction takes more records.
+// overdueShare divides the transaction timeout to give the time for which a transaction accepts more records.
 const overdueShare = 10
 
-// takeOver is the request that makes the task's transactions those of this life.
+// takeOver is the request that fences earlier attempts and gives this one the task's transactional id.
 type takeOver struct {
 	asked, done bool
 	pause       pause
 }
 
-// tookOver reports whether no earlier life can commit any more, and asks for that. Only then do changelogs and positions
-// stand still, and fit each other.
+// tookOver reports whether all earlier task attempts are fenced, and requests that otherwise. Only then are changelogs and
+// committed offsets stable and consistent.
 func (c *Core) tookOver() bool {
 	t := &c.takeOver
 	if !c.transacts || t.done {
@@ -50,9 +50,10 @@ func (c *Core) takeTakenOver(a TakenOver) error {
 	return nil
 }
 
-// commitTransaction asks for the end of a snapshot's transaction, of which all is acknowledged, and then applies its rows.
+// commitTransaction requests the commit of a snapshot's transaction, whose writes are all acknowledged, and then applies its
+// rows.
 //
-// Invariant: the database has nothing that an abort could take back. So it is never wiped after a crash, and queries see
+// Invariant: the database has nothing that an abort could roll back. So it is never wiped after a crash, and queries see
 // committed rows.
 func (c *Core) commitTransaction(s *snapshot) error {
 	if s.ended {
@@ -83,8 +84,8 @@ func (c *Config) transactionTimeout() time.Duration {
 	return c.Graph.TransactionTimeout
 }
 
-// endBy is when the transaction that is being written is overdue. Its time begins with the Step that first writes for it, and a
-// Step's time is from before its user code: a slow call counts against its own transaction.
+// endBy returns when the current transaction is overdue. Its time starts with the Step that first writes to it, and a Step's time
+// is taken before its user code runs, so a slow call counts against its own transaction.
 func (c *Core) endBy() time.Time {
 	if !c.commits.endBy.IsZero() {
 		return c.commits.endBy
@@ -92,8 +93,8 @@ func (c *Core) endBy() time.Time {
 	return c.now.Add(c.cfg.transactionTimeout() / overdueShare)
 }
 
-// overdue reports whether user code has to wait for the end of a transaction. That takes several Steps, and with a slow call in
-// each of them it would never come in time.
+// overdue reports whether user code must wait for a transaction to end. Ending takes several Steps, and with a slow call in each
+// it would time out.
 //
 // Invariant: no transaction is open for longer than its share of the timeout, one call of user code, and its commit.
 func (c *Core) overdue() bool {
@@ -102,7 +103,7 @@ func (c *Core) overdue() bool {
 	return passed(c.commits.endBy) || s != nil && !s.ended && passed(s.endBy)
 }
 
-// endTransaction lets what was held back leave.
+// endTransaction releases the output that was held back.
 func (c *Core) endTransaction(s *snapshot) error {
 	s.ended, c.out.gate, c.out.inTransaction = true, everyRound, false
 	for _, l := range c.changelogs {
@@ -123,14 +124,14 @@ func (c *Core) applyEnded(s *snapshot) error {
 	return nil
 }
 
-// overtaken turns the error of a transaction that was aborted behind the task's back into the end of this life only: it
-// took too long, somebody aborted it by hand, or a former life came late with its TakeOver.
+// overtaken turns the error of an externally aborted transaction into a restart of the task: the transaction timed out, an
+// operator aborted it, or an earlier attempt's TakeOver arrived late.
 func (c *Core) overtaken(err error) error {
 	switch code := fault.CodeOf(err); {
 	case !c.transacts:
 	case code == fault.ProducerFenced, code == fault.InvalidProducerEpoch, code == fault.InvalidTransactionState,
 		code == fault.TransactionAbortable, code == fault.InvalidProducerIDMapping:
-		return &RestartError{fmt.Errorf("its transaction was aborted (by hand, by another life of the task, or after %s): %w",
+		return &RestartError{fmt.Errorf("its transaction was aborted (by hand, by another attempt of the task, or after %s): %w",
 			c.cfg.transactionTimeout(), err)}
 	}
 	return err

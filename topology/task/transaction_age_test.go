@@ -39,7 +39,7 @@ func (dawdler) Close() error { return nil }
 
 func (d dawdler) take(t time.Duration) { (*d.w).now = (*d.w).now.Add(t) }
 
-// dawdling starts a task whose transactions have shortTimeout. As its actor does, the world ends a Step behind slow user code.
+// dawdling starts a task whose transactions have shortTimeout. As its actor does, the world ends a Step after slow user code.
 func dawdling(t *testing.T, d dawdler, interval time.Duration, opts ...topology.Option) *stateWorld {
 	t.Helper()
 	var w *stateWorld

@@ -17,7 +17,7 @@ import (
 
 // transactions is the coordinator of a stateWorld.
 type transactions struct {
-	owner     record.Epoch // the life that may write; 0: none
+	owner     record.Epoch // the task attempt that may write; 0: none
 	open      []written
 	began     time.Time // with the first of them
 	ending    bool      // a Commit was asked for, and has not succeeded
@@ -36,7 +36,7 @@ func newExactWorld(t *testing.T, rng *rand.Rand, build func(*topology.Builder)) 
 	return newStateWorld(t, rng, build, topology.ExactlyOnce())
 }
 
-// abort ends the open transaction, and lets a life write the next one.
+// abort ends the open transaction, and lets a task attempt write the next one.
 func (x *transactions) abort(next record.Epoch) {
 	for _, b := range x.open {
 		if !x.forgetful {
@@ -72,7 +72,7 @@ func (p statePorts) TakeOver(_ task.ID, _ task.TakeOver, done func(task.TakenOve
 	})
 }
 
-// within notes the batch that a life is about to append.
+// within notes the batch that a task attempt is about to append.
 func (p statePorts) within(s task.Send, l *partLog) error {
 	x := &p.w.transactions
 	switch {
@@ -169,7 +169,7 @@ func TestTransactionsAreWhole(t *testing.T) {
 	}
 }
 
-// Goal: queries see no row of a transaction that has not ended, and who asks learns when the rows have it. Method: look at the
+// Goal: queries see no row of a transaction that has not ended, and the caller learns when the rows have it. Method: look at the
 // published rows at every event.
 func TestRowsAreAppliedBehindTheTransaction(t *testing.T) {
 	w := newExactWorld(t, nil, keeping)
@@ -251,7 +251,7 @@ func (d *delayer) Process(_ *topology.ProcessorContext[string, int64], r topolog
 func (*delayer) Close() error { return nil }
 
 // Goal: staged rows share the fate of their transaction, also where that moves no position. Method: a punctuation turns a row into
-// an output; a crash in front of its commit, and one behind it.
+// an output; a crash before its commit, and one after it.
 func TestStagedRowsOfAPunctuation(t *testing.T) {
 	for _, at := range []string{"committing", "task.Committed"} {
 		w := newExactWorld(t, nil, func(b *topology.Builder) {
@@ -304,8 +304,8 @@ func TestDeadLettersStayInTheirTransaction(t *testing.T) {
 	}
 }
 
-// Goal: a transaction that was aborted behind a task's back costs one life, and an id that is refused ends the task with the
-// reason. Method: abort in front of the commit; refuse TakeOver.
+// Goal: a transaction that was aborted behind a task's back costs one task attempt, and an id that is rejected ends the task with
+// the reason. Method: abort before the commit; refuse TakeOver.
 func TestAbortedTransactionCostsOneLife(t *testing.T) {
 	w := newExactWorld(t, nil, keeping)
 	w.crashAt = func(event string) bool {
@@ -327,8 +327,8 @@ func TestAbortedTransactionCostsOneLife(t *testing.T) {
 	}
 }
 
-// Goal: a task that is stopped as it begins leaves no request behind that could fence its next life. Method: Stop while TakeOver is
-// on its way.
+// Goal: a task that is stopped as it begins leaves no request after that could fence its next task attempt. Method: Stop while
+// TakeOver is on its way.
 func TestStopWaitsForTakeOver(t *testing.T) {
 	w := newStateWorld(t, nil, keeping)
 	w.start()

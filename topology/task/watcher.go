@@ -6,28 +6,28 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// Watcher learns how many records go where, and what becomes of single ones. Calls come from within a Step and must not block.
-// Nothing that it says changes an effect.
+// Watcher receives record counts and traces. It is called from within a Step and must not block. It cannot change any effect.
 type Watcher interface {
-	// Counted tells, at the end of each Step, what that has counted. c is valid during the call.
+	// Counted reports the counts of each Step, at its end. c is valid during the call.
 	Counted(c *Counts)
 
-	// Tracing is asked at the beginning of each Step whether its records are to have traces.
+	// Tracing is called at the start of each Step, and returns whether its records are traced.
 	Tracing(now time.Time) bool
 
-	// Traced tells what has become of a record so far, in place of what was told of it before. The watcher keeps t.
+	// Traced reports a record's trace so far, replacing any earlier report. The watcher owns t.
 	Traced(t *Trace)
 }
 
-// Watch has w watch the task of a Config. It stands apart from the fields, which users tune.
+// Watch sets the watcher of a Config. It is not a field, because users tune the fields.
 func Watch(c *Config, w Watcher) { c.watcher = w }
 
-// Counts is what one Step has counted. A record that is tried again counts each time at the operators that it reaches.
+// Counts is what one Step has counted. A record that is retried counts each time at the operators that it reaches.
 type Counts struct {
-	// Nodes are by ID. In of a source is the records that the task has got over, Out of a sink those that were acknowledged.
+	// Nodes is indexed by ID. In of a source counts the records that the task has finished, and Out of a sink those that were
+	// acknowledged.
 	Nodes []plan.Count
 
-	// Topic has acknowledged so many Records. Changelogs are left out.
+	// Records is how many records Topic has acknowledged. Changelogs are left out.
 	Topic   string
 	Records int
 
@@ -37,8 +37,8 @@ type Counts struct {
 // tally gathers the Counts of a Step.
 type tally struct {
 	Counts
-	inst  plan.Counting // nil: nobody watches
-	marks uint64        // of the outbox, when the operators were last asked
+	inst  plan.Counting // nil: there is no watcher
+	marks uint64        // of the outbox, when the counters were last taken
 }
 
 func newTally(cfg *Config, inst plan.Instance) (t tally) {
@@ -65,7 +65,7 @@ func (t *tally) acknowledged(topic string, o *origins) {
 	t.Topic, t.Records = topic, from
 }
 
-// tell ends a Step for the watcher.
+// tell reports a Step to the watcher.
 func (c *Core) tell() {
 	t := &c.tally
 	if t.inst == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// StoreAsOf is Store for a store of topology.VersionedKV: what a key held at an event time, as topology.GetAsOf finds it.
+// StoreAsOf is Store for a topology.VersionedKV store: it returns a key's value at an event time, as topology.GetAsOf does.
 func StoreAsOf[K, V any](d *Driver, s topology.Store[K, V], key K, at time.Time) (value V, ok bool) {
 	d.t.Helper()
 	r, ok, err := topology.GetAsOf(d.t.Context(), anyTask{d}, d.topo.App(), s, key, at)
@@ -20,7 +20,7 @@ func StoreAsOf[K, V any](d *Driver, s topology.Store[K, V], key K, at time.Time)
 	return r.Value, ok
 }
 
-// anyTask answers the questions of topology.GetAsOf from the first task that has a row for them.
+// anyTask serves the queries of topology.GetAsOf from the first task that has a matching row.
 type anyTask struct{ d *Driver }
 
 // QueryRow implements topology.Querier.

@@ -8,12 +8,12 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// maxSurveys bounds how often RunToEnd looks whether the run is over: for hours of the driver's clock.
+// maxSurveys limits how often RunToEnd checks whether the run is over. It is enough for hours on the driver's clock.
 const maxSurveys = 100_000
 
-// RunToEnd runs a bounded topology (topology.Between) to its end, or until a task fails; the clock moves on as far as that takes.
-// New starts no task of such a topology, so send its input first. Afterwards the stores can be read, and another call is a later run.
-// Restart begins a run without ending it, for what is to happen in the middle of one.
+// RunToEnd runs a bounded topology (topology.Between) to its end, or until a task fails, and advances the clock as needed. New
+// starts no task of such a topology, so send the input first. Afterwards the stores can be read, and another call starts a later
+// run. To test what happens in the middle of a run, use Restart, which starts a run without ending it.
 func (d *Driver) RunToEnd() {
 	d.t.Helper()
 	if !d.topo.Graph().Bounded {
@@ -49,7 +49,7 @@ func (d *Driver) RunToEnd() {
 	d.t.Fatalf("topologytest: the run has not ended by %s: is a record tried again for ever?", d.now)
 }
 
-// finishes runs what is queued, and reports whether that has changed a position or its note.
+// finishes runs the queued work, and reports whether that changed a committed offset or its metadata.
 func (d *Driver) finishes() bool {
 	before := d.standings()
 	d.settle()
@@ -74,7 +74,7 @@ func (d *Driver) standings() (all []task.Standing) {
 	return all
 }
 
-// position tells all about a partition that is there.
+// position returns all offsets of an existing partition.
 func (l *memoryLog) position(topic string, p record.Partition) task.Position {
 	part := l.topic(topic)[p]
 	return task.Position{
@@ -83,7 +83,7 @@ func (l *memoryLog) position(topic string, p record.Partition) task.Position {
 	}
 }
 
-// offsetAt is the first offset whose record has a time or a later one, or -1.
+// offsetAt returns the first offset whose record has the time t or a later one, or -1.
 func (l *memoryLog) offsetAt(topic string, p record.Partition, t time.Time) record.Offset {
 	for _, b := range l.topic(topic)[p].batches {
 		for r, err := range b.Records(0) {

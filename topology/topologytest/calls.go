@@ -10,13 +10,13 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// Call is one call of a topology.Async that has begun.
+// Call is a started call of a topology.Async.
 type Call struct {
 	Node    string // name of the operator
 	Key     string // the bytes of the record's key
-	Attempt int    // from 1 on
+	Attempt int    // starts at 1
 
-	// The position of the input record; Topic is empty where there is none.
+	// The offset of the input record; Topic is empty if there is none.
 	Topic     string
 	Partition record.Partition
 	Offset    record.Offset
@@ -30,15 +30,15 @@ type openCall struct {
 	r     *running
 	life  record.Epoch
 	due   time.Time
-	timed bool // its timeout is over then
+	timed bool // it ends by its timeout
 }
 
-// CallTime lets each call of topology.Async take as long on the driver's clock as f says; without it they take no time. The
-// user's function runs when that time is over, on the goroutine of the test. If the timeout of the call is shorter, the call
-// ends then with context.DeadlineExceeded, and the function does not run.
+// CallTime makes each call of topology.Async take the time that f returns, on the driver's clock. By default, calls take no time.
+// The user's function runs when that time has passed, on the test's goroutine. If the call's timeout is shorter, the call ends at
+// the timeout with context.DeadlineExceeded, and the function does not run.
 func CallTime(f func(Call) time.Duration) Option { return option(func(o *options) { o.callTime = f }) }
 
-// Calls returns the calls that have begun and not ended, in the order in which they began.
+// Calls returns the calls in flight, in the order in which they started.
 func (d *Driver) Calls() (calls []Call) {
 	d.t.Helper()
 	d.settle()
@@ -48,7 +48,7 @@ func (d *Driver) Calls() (calls []Call) {
 	return calls
 }
 
-// Finish ends one of Calls before its time: the user's function runs, and what follows from its result.
+// Finish completes one of Calls early: it runs the user's function, and processes the result.
 func (d *Driver) Finish(c Call) {
 	d.t.Helper()
 	if !slices.Contains(d.openCalls(), c.of) {
@@ -65,7 +65,7 @@ func (c *openCall) shown() Call {
 	}
 }
 
-// openCalls forgets those of lives that are over, and returns the others.
+// openCalls drops the calls of ended task attempts, and returns the others.
 func (d *Driver) openCalls() []*openCall {
 	d.calls = slices.DeleteFunc(d.calls, func(c *openCall) bool { return c.r.over || c.r.life != c.life })
 	return d.calls
@@ -87,7 +87,7 @@ func (d *Driver) beginCalls(r *running, calls []plan.Call) {
 	}
 }
 
-// endCall makes the call as one event, and answers it as another: a crash can come between the two.
+// endCall runs the call as one event and delivers its result as another, so that a crash can come between the two.
 func (d *Driver) endCall(c *openCall) {
 	d.calls = slices.DeleteFunc(d.calls, func(other *openCall) bool { return other == c })
 	d.later(func() {

@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: a bounded run ends only when all calls have, also those for what its end gives out, and closes no window before; a crash
-// anywhere changes nothing. Method: slow calls in front of final windows, behind them, and behind a repartition topic.
+// Goal: a bounded run ends only when all calls have, also those for what its end emits, and closes no window before; a crash
+// anywhere changes nothing. Method: slow calls before final windows, after them, and after a repartition topic.
 func TestAsyncInABoundedRun(t *testing.T) {
 	b, call := topology.NewBuilder("app", topology.ExactlyOnce()), new(service).call
 	in := topology.From(b, asked, topology.Between(topology.AtStart(), topology.AtEnd()))

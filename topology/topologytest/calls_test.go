@@ -46,7 +46,7 @@ func (s *service) call(_ context.Context, r job) (string, error) {
 	return strings.ToUpper(r.Value), s.down[r.Value]
 }
 
-// driver runs the service behind Async(n) between two topics.
+// driver runs the service after Async(n) between two topics.
 func (s *service) driver(t *testing.T, n int, how []topology.Option, opts ...Option) *Driver {
 	return New(t, callsTopology(t, func(in jobs) { topology.Async(in, "ask", n, s.call, how...).To(answered) }), opts...)
 }
@@ -122,7 +122,7 @@ func TestAsyncInOrder(t *testing.T) {
 }
 
 // Goal: a tombstone keeps its place without a call, records without a key wait for nobody, and time and headers pass, also
-// through the store. Method: all of them behind open calls, and a lost disk.
+// through the store. Method: all of them after open calls, and a lost disk.
 func TestAsyncNullsAndMeta(t *testing.T) {
 	s := new(service)
 	d := s.driver(t, 4, nil, byHand)
@@ -143,7 +143,7 @@ func TestAsyncNullsAndMeta(t *testing.T) {
 }
 
 // Goal: attempts follow the backoff, hold up only their key and take no slot; then the dead letter has the bytes that were read
-// and their position. Method: one slot, a value that always fails behind a MapValues, and the clock.
+// and their position. Method: one slot, a value that always fails after a MapValues, and the clock.
 func TestAsyncRetriesAndDeadLetter(t *testing.T) {
 	var at []time.Duration
 	var d *Driver
@@ -208,8 +208,8 @@ func TestAsyncRetryAfter(t *testing.T) {
 	}
 }
 
-// Goal: Fail stops the task at a record that the position has passed, in every life, and a skip gets over it: one that is noted
-// with the position, and one that the task is told. Method: two values that always fail.
+// Goal: Fail stops the task at a record that the position has passed, in every task attempt, and a skip gets over it: one that is
+// noted with the position, and one that the task is told. Method: two values that always fail.
 func TestAsyncFailAndSkip(t *testing.T) {
 	s := &service{down: map[string]error{"a1": topology.Permanent(errDown), "c1": errDown}}
 	d := s.driver(t, 4, with(topology.CallBackoff(time.Hour, time.Hour)))
@@ -239,8 +239,8 @@ func TestAsyncFailAndSkip(t *testing.T) {
 	}
 }
 
-// Goal: what fails before or behind the operator is done again without a second call or result. Method: a branch beside it and
-// an operator behind it that each fail once, with RetryAfter.
+// Goal: what fails before or after the operator is done again without a second call or result. Method: a branch beside it and
+// an operator after it that each fail once, with RetryAfter.
 func TestAsyncBetweenRetriedOperators(t *testing.T) {
 	s, failed := new(service), map[string]bool{}
 	once := func(_ context.Context, r job) error {
@@ -280,7 +280,7 @@ func TestAsyncStoresOnlyWhatWaits(t *testing.T) {
 	}
 }
 
-// Goal: what waits is bounded, by the backlog behind a slow key and by twice the calls where all have work; two operators in
+// Goal: what waits is bounded, by the backlog after a slow key and by twice the calls where all have work; two operators in
 // a row hold each other back and come to an end. Method: the committed position says how far the task has read.
 func TestAsyncBackpressure(t *testing.T) {
 	for keys, want := range map[string]record.Offset{"a": 10, "abcdefgh": 4} {
@@ -306,7 +306,7 @@ func TestAsyncBackpressure(t *testing.T) {
 }
 
 // Goal: a graceful stop waits a moment for calls that run and begins none; a pause begins none and passes nothing on. Method:
-// a quick and a slow call, with records behind them.
+// a quick and a slow call, with records after them.
 func TestAsyncStopAndPause(t *testing.T) {
 	s := new(service)
 	d := s.driver(t, 2, nil, CallTime(func(c Call) time.Duration {
@@ -347,8 +347,8 @@ func askAt(d *Driver, key string, ms int64) {
 	SendRecord(d, asked, job{Key: key, Value: key, Meta: topology.Meta{Time: time.UnixMilli(ms)}})
 }
 
-// Goal: a result that is overtaken is not late for that, also over a new life and while inputs are idle; stream time catches up
-// behind it, and what is late anyway stays so. Method: final windows behind a slow call.
+// Goal: a result that is overtaken is not late for that, also over a new task attempt and while inputs are idle; stream time
+// catches up after it, and what is late anyway stays so. Method: final windows after a slow call.
 func TestAsyncHoldsStreamTime(t *testing.T) {
 	topo := callsTopology(t, func(in jobs) { answer(finalCounts(topology.Async(in, "ask", 4, new(service).call))) },
 		topology.IdleAfter(time.Second))
@@ -423,8 +423,8 @@ func playCalls(t *testing.T, seed uint64, keepAborted bool) error {
 	return nil
 }
 
-// Goal: with stores before and behind it, every result counts once and in the order of its key, wherever a life ends. Method:
-// playCalls; the control is a log in which an abort takes nothing back.
+// Goal: with stores before and after it, every result counts once and in the order of its key, wherever a task attempt ends.
+// Method: playCalls; the control is a log in which an abort takes nothing back.
 func TestAsyncExactlyOnce(t *testing.T) {
 	for seed := range uint64(60) {
 		if err := playCalls(t, seed, false); err != nil {

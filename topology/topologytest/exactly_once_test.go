@@ -21,9 +21,9 @@ func TestExactlyOnce(t *testing.T) {
 	}
 }
 
-// Goal: a crash at any step of a commit, with or without the disk, changes no count, and with ExactlyOnce no output. Method: a word
-// count behind a repartition topic crashes after 1, 2, 3, … events, until there are no more. In the control nothing is taken back
-// that a life has written behind its last commit.
+// Goal: a crash at any step of a commit, with or without the disk, changes no count, and with ExactlyOnce no output. Method: a
+// word count after a repartition topic crashes after 1, 2, 3, … events, until there are no more. In the control nothing is taken
+// back that a task attempt has written after its last commit.
 func TestCrashAtEveryStepOfATransaction(t *testing.T) {
 	if counts, outputs := crashEverywhere(t, false, topology.ExactlyOnce()); len(counts)+len(outputs) > 0 {
 		t.Errorf("exactly once: %v, %v", counts, outputs)

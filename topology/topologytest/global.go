@@ -7,7 +7,7 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// startGlobals begins to keep the global tables, from the rows that they have left.
+// startGlobals starts maintaining the global tables, from their existing rows.
 func (d *Driver) startGlobals() {
 	d.t.Helper()
 	d.copies = task.NewGlobalCopies(d.topo.Graph())
@@ -24,7 +24,7 @@ func (d *Driver) startGlobals() {
 	}
 }
 
-// tellGlobal queues an input of who keeps a copy. Tasks that wait for that go on at once, without the clock.
+// tellGlobal queues an input for a global table. Tasks that wait for the table continue at once, without the clock advancing.
 func (d *Driver) tellGlobal(g *task.Global, kept *task.GlobalCopy, in task.Input) {
 	d.later(func() {
 		before := kept.View()

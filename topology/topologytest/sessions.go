@@ -7,8 +7,7 @@ import (
 	"github.com/millstream-io/millstream/topology/window"
 )
 
-// StoreSessions returns the sessions that a topology keeps of one key at the present time, open ones too, in their order and
-// with times in UTC; see Store.
+// StoreSessions returns the current sessions of one key, including open ones, in order and with times in UTC; see Store.
 func StoreSessions[K, V any](d *Driver, s topology.SessionStore[K, V], key K) []Pair[topology.Session[K], V] {
 	d.t.Helper()
 	if d.topo.Graph().JSON {
@@ -21,7 +20,7 @@ func StoreSessions[K, V any](d *Driver, s topology.SessionStore[K, V], key K) []
 	return sessionsBetween(d, s, lo, hi)
 }
 
-// StoreAllSessions is StoreSessions for all keys, task by task and key by key.
+// StoreAllSessions is StoreSessions for all keys, by task and then by key.
 func StoreAllSessions[K, V any](d *Driver, s topology.SessionStore[K, V]) []Pair[topology.Session[K], V] {
 	d.t.Helper()
 	if d.topo.Graph().JSON {

@@ -7,8 +7,8 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// Clocks tells where the stream time of every task is and which record has moved it there, by the name of the task:
-// "app/0_2" is partition 2 of sub-topology 0.
+// Clocks returns the stream time of every task, and the record that last advanced it, by task name: "app/0_2" is partition 2 of
+// sub-topology 0.
 func (d *Driver) Clocks() map[string]plan.Clock {
 	d.settle()
 	clocks := map[string]plan.Clock{}
@@ -18,21 +18,20 @@ func (d *Driver) Clocks() map[string]plan.Clock {
 	return clocks
 }
 
-// Passed counts the records that were let pass since the driver began, over all tasks, by operator and reason:
-// "countWindowed-2: late", "count-3: null key", "source-0: decode error, skip". A record that is tried again counts
-// again.
+// Passed counts the records that were skipped or late since the driver started, over all tasks, by operator and reason:
+// "countWindowed-2: late", "count-3: null key", "source-0: decode error, skip". A retried record counts again.
 func (d *Driver) Passed() map[string]int {
 	d.settle()
 	return maps.Clone(d.passed)
 }
 
-// Unmatched counts the records that have found no partner in a join since the driver began, by operator.
+// Unmatched counts the records that have found no match in a join since the driver started, by operator.
 func (d *Driver) Unmatched() map[string]int {
 	d.settle()
 	return maps.Clone(d.unmatched)
 }
 
-// watcher counts what tasks let pass, for the driver, and passes everything on.
+// watcher counts skipped and late records for the driver, and forwards all events.
 type watcher struct {
 	task.Observer
 	passed, unmatched map[string]int

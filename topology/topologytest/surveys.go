@@ -8,11 +8,11 @@ import (
 	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// IdleInputsAfter is for how long, on the driver's clock, a partition that is read to its end holds watermarks back, as it does on a
-// cluster. Without it such a partition is idle at once, so stream time follows each record that the test sends.
+// IdleInputsAfter sets how long, on the driver's clock, a fully read partition holds watermarks back, as it does on a cluster. By
+// default, such a partition is idle at once, so stream time follows each record that the test sends.
 func IdleInputsAfter(d time.Duration) Option { return option(func(o *options) { o.idleInputs = d }) }
 
-// surveys answers the surveys of the tasks when nothing else is left to do, and only if the answer can be a new one.
+// surveys serves the tasks' surveys when there is no other work, and only if the result can have changed.
 type surveys struct {
 	tracker  *watermark.Tracker
 	nextIdle time.Time
@@ -21,8 +21,8 @@ type surveys struct {
 // surveyRequest is the newest request of a task.
 type surveyRequest struct {
 	task.Survey
-	done func(task.Surveyed) // nil: it is answered
-	seen int                 // changes of the log at the last answer
+	done func(task.Surveyed) // nil: it has been served
+	seen int                 // the log's change count at the last response
 }
 
 // Survey implements task.Ports.
@@ -30,7 +30,7 @@ func (p ports) Survey(_ task.ID, s task.Survey, done func(task.Surveyed)) {
 	p.r.survey.Survey, p.r.survey.done = s, done
 }
 
-// survey answers the requests that are due, and reports whether there were any.
+// survey serves the requests that are due, and reports whether there were any.
 func (d *Driver) survey() bool {
 	if at := d.surveys.nextIdle; !at.IsZero() && !d.now.Before(at) {
 		d.surveys.nextIdle = time.Time{}
@@ -55,7 +55,7 @@ func (d *Driver) surveyRound() *watermark.Survey {
 		for i := range g.Partitions {
 			at := &g.Partitions[i]
 			is := d.log.position(at.Topic, at.Number)
-			if g.App != d.topo.App() { // the test stands for that application, which has nothing left to do
+			if g.App != d.topo.App() { // the test plays that application, which has no work left
 				is.Committed, is.Note = is.End, ""
 			}
 			task.ReadProgress(at, is.Committed, is.Note, d.run)

@@ -20,7 +20,7 @@ type openBatch struct {
 	base record.Offset
 }
 
-// transactionOf returns the open transaction of a task, which it begins where there is none.
+// transactionOf returns the open transaction of a task, and starts one if needed.
 func (l *memoryLog) transactionOf(id task.ID) *transaction {
 	if l.open[id] == nil {
 		l.open[id] = &transaction{}
@@ -36,7 +36,8 @@ func (t *transaction) add(part *partitionLog) {
 	part.open, t.flushed = append(part.open, openBatch{t, part.end}), false
 }
 
-// end commits or aborts the transaction of a task, if it has one. Of aborted batches readers get the headers, as from a member.
+// end commits or aborts the transaction of a task, if it has one. Readers get only the headers of aborted batches, as from a real
+// node.
 func (l *memoryLog) end(id task.ID, commit bool) error {
 	t := l.open[id]
 	if t == nil {
@@ -59,7 +60,7 @@ func (l *memoryLog) end(id task.ID, commit bool) error {
 	return l.commit(t.offsets)
 }
 
-// stable is the offset up to which a partition can be read.
+// stable is the last stable offset of a partition.
 func (p *partitionLog) stable() record.Offset {
 	if len(p.open) > 0 {
 		return p.open[0].base
@@ -67,8 +68,8 @@ func (p *partitionLog) stable() record.Offset {
 	return p.end
 }
 
-// flush has tasks commit whose outputs, or whose watermarks, nobody could read otherwise, and reports whether there were any. So a test
-// need not move the clock to see them.
+// flush makes tasks commit whose outputs or watermarks would otherwise stay invisible, and reports whether there were any. So a
+// test need not advance the clock to see them.
 func (d *Driver) flush() bool {
 	for _, r := range d.tasks {
 		if t := d.log.open[r.id]; t != nil && !t.flushed && !r.over {

@@ -6,7 +6,7 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// flow knows which way the records of a graph take.
+// flow is the record flow of a graph.
 type flow struct {
 	graph *plan.Graph
 	reach map[*plan.Node]nodes // by source, within its sub-topology
@@ -17,7 +17,7 @@ type nodes []bool
 
 func newFlow(g *plan.Graph) *flow { return &flow{graph: g, reach: map[*plan.Node]nodes{}} }
 
-// reached is n and the nodes that its records get to without a topic in between.
+// reached returns n and the nodes that its records reach without a topic in between.
 func (f *flow) reached(n *plan.Node) nodes {
 	if set, ok := f.reach[n]; ok {
 		return set
@@ -37,13 +37,13 @@ func (f *flow) reached(n *plan.Node) nodes {
 	return set
 }
 
-// reaches reports whether the records of a source get to a node that passes a test.
+// reaches reports whether the records of a source reach a node that passes a test.
 func (f *flow) reaches(source *plan.Node, test func(*plan.Node) bool) bool {
 	set := f.reached(source)
 	return slices.ContainsFunc(f.graph.Subs[source.Sub].Nodes, func(n *plan.Node) bool { return set[n.ID] && test(n) })
 }
 
-// feeding lists the sources whose records get to a node.
+// feeding lists the sources whose records reach a node.
 func (f *flow) feeding(n *plan.Node) (sources []*plan.Node) {
 	for _, s := range f.graph.Subs[n.Sub].Sources {
 		if f.reached(s)[n.ID] {
@@ -53,7 +53,7 @@ func (f *flow) feeding(n *plan.Node) (sources []*plan.Node) {
 	return sources
 }
 
-// before reports whether a node that passes a test lies on a way to sink, which is included. Sources are not.
+// before reports whether a node that passes a test lies on a path to sink, including sink but not the sources.
 func (f *flow) before(sink *plan.Node, test func(*plan.Node) bool) bool {
 	return slices.ContainsFunc(f.graph.Subs[sink.Sub].Nodes, func(n *plan.Node) bool {
 		return n.Kind != "source" && test(n) && f.reached(n)[sink.ID]
@@ -70,7 +70,7 @@ func (f *flow) sinks(topic string) (all []*plan.Node) {
 	return all
 }
 
-// writers lists the sources whose records get into the topic of a source.
+// writers lists the sources whose records reach the topic of a source.
 func (f *flow) writers(source *plan.Node) (all []*plan.Node) {
 	for _, sink := range f.sinks(source.Topic) {
 		all = append(all, f.feeding(sink)...)
@@ -78,7 +78,7 @@ func (f *flow) writers(source *plan.Node) (all []*plan.Node) {
 	return all
 }
 
-// closure lists from, and all that next leads to from there.
+// closure returns from and its transitive closure under next.
 func closure[T comparable](from T, next func(T) []T) []T {
 	all := []T{from}
 	for i := 0; i < len(all); i++ {
@@ -91,7 +91,7 @@ func closure[T comparable](from T, next func(T) []T) []T {
 	return all
 }
 
-// upstream lists a source, and those whose records get to it over any number of topics.
+// upstream lists a source, and the sources whose records reach it through any number of topics.
 func (f *flow) upstream(source *plan.Node) []*plan.Node { return closure(source, f.writers) }
 
 // cyclic reports whether the sub-topology that has a sink also gets records from that of its reader.

@@ -8,24 +8,24 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// The ends of event time, which counts in milliseconds since 1970.
+// The extremes of event time, which counts in Unix milliseconds.
 const (
 	None  int64 = math.MinInt64 // before every record
 	Never int64 = math.MaxInt64 // after every record
 )
 
-// Mark is what a survey has found out about one partition.
+// Mark is the watermark of one partition, as found by a survey.
 type Mark struct {
-	End    record.Offset // the rest holds for a reader whose position is here or beyond
+	End    record.Offset // the other fields apply to a reader at or beyond this offset
 	TimeMs int64         // the watermark of its writers; if they are idle, the highest of their times
-	AsOf   uint64        // it has all that follows from what the sources had when this round began
-	Idle   bool          // no record is under way to it, and its sources have been silent
-	HeldBy plan.Hold     // what keeps TimeMs from being later
+	AsOf   uint64        // it has all results of the source records that existed when this round began
+	Idle   bool          // no record is in flight to it, and its sources have been silent
+	HeldBy plan.Hold     // what holds TimeMs back
 	At     time.Time     // of the survey
 
 	Derived bool // applications write it, so its records are not in time order unless Ordered
 	Ordered bool // one task writes it, in the order of one input
-	Capped  bool // records may get other times on their way: stream time must not pass the newest that was read
+	Capped  bool // records may be retimed on their way: stream time must not pass the newest that was read
 }
 
 // queueLength bounds the marks that wait for a reader.
@@ -36,7 +36,7 @@ type Queue struct {
 	Passed Mark // the newest one that the reader has reached
 
 	waiting []Mark // ascending
-	stride  int    // of so many marks one is kept
+	stride  int    // one in this many marks is kept
 	since   int    // marks since the last one that was kept
 }
 
@@ -64,7 +64,7 @@ func (q *Queue) Push(m Mark) {
 	}
 }
 
-// Pass takes the marks that a position has reached.
+// Pass applies the marks that an offset has reached.
 func (q *Queue) Pass(position record.Offset) {
 	n := 0
 	for n < len(q.waiting) && q.waiting[n].End <= position {
@@ -90,16 +90,17 @@ type Instance interface {
 	plan.Waiting
 	// Limit keeps the records that follow from moving stream time beyond ms.
 	Limit(ms int64)
-	// Newest is the highest event time of a source's records, but for those that are too far ahead; None before the first.
+	// Newest is the highest event time of a source's records, except those that are too far ahead; None before the first.
 	Newest(source *plan.Node) int64
-	// Resume tells, before Init, the Newest of a source and the Shift that an earlier life has committed.
+	// Resume restores, before Init, the Newest of a source and the Shift that an earlier task attempt has committed.
 	Resume(source *plan.Node, newestMs, shiftMs int64)
-	// Approach moves stream time one step towards ms, and does what that makes due. It is to be undone where it ends with an error.
+	// Approach advances stream time one step towards ms, and fires the timers that become due. If it returns an error, the caller
+	// must roll it back.
 	Approach(ms int64) (reached bool, err error)
-	// InTimers reports whether the operators are doing what a move of stream time has made due.
+	// InTimers reports whether the operators are running timers that stream time has fired.
 	InTimers() bool
-	// Pending is the oldest event time that a deferred record may still bring to a sink; Never: there is none.
+	// Pending is the oldest event time that a deferred record may still send to a sink; Never: there is none.
 	Pending() (ms int64, err error)
-	// Shift is how far the times of written records are behind those of the records that were read, where nodes change them.
+	// Shift is how much older written records are than the records that were read, where nodes change their times.
 	Shift() int64
 }

@@ -7,11 +7,11 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// Catalog is what a cluster knows of its topics without asking.
+// Catalog is the locally known topic metadata.
 type Catalog struct {
 	// Partitions is 0 for a topic that does not exist.
 	Partitions func(topic string) int
-	// Writers lists the applications that write a topic, also those that are paused. It may be nil.
+	// Writers lists the applications that write a topic, including paused ones. It may be nil.
 	Writers func(topic string) []*plan.Graph
 }
 
@@ -24,7 +24,7 @@ type Request struct {
 	ends    map[string]int
 }
 
-// Group is the partitions in which the committed offsets of one application are needed.
+// Group lists the partitions in which one application's committed offsets are needed.
 type Group struct {
 	App        string
 	Partitions []Progress
@@ -36,7 +36,7 @@ type Partition struct {
 	Number record.Partition
 }
 
-// Progress is how far a task is in one of its inputs, as it has committed.
+// Progress is a task's committed progress in one of its inputs.
 type Progress struct {
 	Partition
 	Next  record.Offset // all records before it are finished; below 0: nothing is committed
@@ -44,14 +44,14 @@ type Progress struct {
 	Times
 }
 
-// Times is what a task commits of event time with the offset of an input.
+// Times is the event-time metadata that a task commits with the offset of an input.
 type Times struct {
 	NewestMs  int64 // of the input: see Instance.Newest
 	PendingMs int64 // of the task: see Instance.Pending
 	ShiftMs   int64 // of the task: see Instance.Shift
 }
 
-// End is where a partition begins and ends. Its End is behind the records of open transactions too.
+// End holds the start and end offsets of a partition. Its End includes the records of open transactions.
 type End struct {
 	Partition
 	Start, End record.Offset
@@ -65,18 +65,18 @@ type source struct {
 	partitions int
 	writers    []writer
 	bounded    bool // a bounded run reads it, which waits for no other application
-	foreign    bool // others write it, and are not followed
+	foreign    bool // other applications write it, and their watermarks are not followed
 
 	ends  int    // where its partitions begin in Request.Ends
-	group *Group // nil: nobody needs to know how far it is read
+	group *Group // nil: its committed offsets are not needed
 	first int    // where its partitions begin in group
-	done  bool   // false while its writers are looked for
+	done  bool   // false while its writers are being resolved
 
 	mark    Mark      // what all its partitions have in common
 	readers []reading // by partition, if it has a group
 }
 
-// writer is a sink, with the sources whose records get to it.
+// writer is a sink, with the sources whose records reach it.
 type writer struct {
 	inputs  []*source
 	defers  bool // pending results of its tasks count
@@ -119,7 +119,7 @@ func (p *planner) flow(g *plan.Graph) *flow {
 	return p.flows[g]
 }
 
-// source adds a source behind all that write its topic.
+// source adds a source after all writers of its topic.
 func (p *planner) source(g *plan.Graph, n *plan.Node) *source {
 	key := sourceKey{g.App, n.Topic}
 	if s := p.known[key]; s != nil {
@@ -149,7 +149,7 @@ func (p *planner) source(g *plan.Graph, n *plan.Node) *source {
 	return s
 }
 
-// asked is how many of a source's partitions are among the ends. Its topic may have grown since another reader has added them.
+// asked returns how many of a source's partitions are among the ends. Its topic may have grown since another reader added them.
 func (p *planner) asked(s *source) (n int) {
 	for s.ends+n < len(p.Ends) && p.Ends[s.ends+n].Topic == s.node.Topic {
 		n++
@@ -157,7 +157,7 @@ func (p *planner) asked(s *source) (n int) {
 	return n
 }
 
-// otherWriters lists the applications beside g that write the topic of one of its sources.
+// otherWriters lists the applications other than g that write the topic of one of its sources.
 func (p *planner) otherWriters(g *plan.Graph, n *plan.Node) (all []*plan.Graph) {
 	named := n.Timing.WrittenBy
 	if p.catalog.Writers != nil && !n.Internal {
@@ -178,7 +178,7 @@ func (p *planner) writer(g *plan.Graph, sink *plan.Node, reader *source) writer 
 	// In a cycle the pending results would wait for the time that they hold back.
 	w.defers = w.defers && (f != reader.flow || !f.cyclic(sink, reader.node))
 	for _, n := range f.feeding(sink) {
-		if in := p.source(g, n); in.done { // else applications feed each other
+		if in := p.source(g, n); in.done { // otherwise applications feed each other
 			p.follow(in)
 			w.inputs = append(w.inputs, in)
 		}
@@ -186,7 +186,7 @@ func (p *planner) writer(g *plan.Graph, sink *plan.Node, reader *source) writer 
 	return w
 }
 
-// follow has the committed offsets of a source read.
+// follow requests the committed offsets of a source.
 func (p *planner) follow(s *source) {
 	if s.group != nil || s.partitions == 0 {
 		return

@@ -6,16 +6,16 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// Role is what a source is to the tasks that read it.
+// Role is how a source affects event time in the tasks that read it.
 type Role struct {
-	Holds   bool // its records get to a node that uses stream time, so it holds the watermark back
-	Lookup  bool // it only fills tables that are read first: its times mean nothing to the task
+	Holds   bool // its records reach a node that uses stream time, so it holds the watermark back
+	Lookup  bool // it only fills tables that are read first, so the task ignores its times
 	Derived bool // the graph names a writer of its topic
 	Aligned bool // it pauses when it is far ahead of other sources
 	Joined  bool // it fills a table that is joined, whose keys have to be in the partitions of their hashes
 
-	Tables []Table // that its records wait for
-	// Cyclic says that one of Tables is written with the help of this sub-topology, so no input must wait while this one does.
+	Tables []Table // the tables that its records wait for
+	// Cyclic means that one of Tables depends on this sub-topology's output, so no other input may wait while this one does.
 	Cyclic bool
 }
 
@@ -25,7 +25,7 @@ type Table struct {
 	First  bool // it is read to its end first, whatever its times are
 }
 
-// Roles tells the role of each source of a sub-topology, in their order.
+// Roles returns the role of each source of a sub-topology, in their order.
 func Roles(g *plan.Graph, sub *plan.Sub) []Role {
 	f := newFlow(g)
 	roles, groups := make([]Role, len(sub.Sources)), f.alignment()
@@ -71,7 +71,7 @@ func (f *flow) tables(s *plan.Node) (all []Table) {
 	return all
 }
 
-// awaited lists the sources that have to go on before a source can be read to its end.
+// awaited lists the sources that must make progress before a source can be read to its end.
 func (f *flow) awaited(s *plan.Node) []*plan.Node {
 	all := f.writers(s)
 	for _, t := range f.tables(s) {
@@ -95,8 +95,9 @@ func (f *flow) mayPause(s *plan.Node) bool {
 	return true
 }
 
-// alignment gives a group to each source whose times meet those of other partitions behind a topic of the graph. All such sources of a
-// sub-topology are in one group, so the task with the slowest partition of a group waits for no other group.
+// alignment assigns a watermark alignment group to each source whose times meet those of other partitions downstream of a topic
+// of the graph. All such sources of a sub-topology are in one group, so the task with a group's slowest partition waits for no
+// other group.
 func (f *flow) alignment() map[*plan.Node]int {
 	groups := map[*plan.Node]int{}
 	for _, sub := range f.graph.Subs {

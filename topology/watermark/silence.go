@@ -6,7 +6,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// silence knows since when nothing was written to the partitions that no application writes.
+// silence tracks how long the partitions that no application writes have been silent.
 type silence struct {
 	idle  time.Duration
 	parts map[Partition]quiet
@@ -18,8 +18,9 @@ type quiet struct {
 	since time.Time
 }
 
-// observe takes the ends of a round. When records come after a general silence, every partition gets the whole time again: a producer
-// that loads history does not reach all partitions at the same moment. That holds for each topic, and for all topics together.
+// observe takes the end offsets of a round. When records arrive after a general silence, the idle timer of every partition
+// restarts, because a producer that loads history does not reach all partitions at the same moment. That applies to each topic,
+// and to all topics together.
 func (s *silence) observe(now time.Time, r *Request) {
 	parts := make(map[Partition]quiet, len(s.parts))
 	written, busy := map[string]bool{}, map[string]bool{}

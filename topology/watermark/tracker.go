@@ -14,8 +14,8 @@ import (
 // DefaultIdle is how long a partition has to be silent to be idle, unless the graph says otherwise.
 const DefaultIdle = 3 * time.Second
 
-// backlogAge is how old an end offset has to be for a reader that has not reached it to have a backlog. One that keeps up is never
-// waited for by alignment, however old its times are.
+// backlogAge is how old an end offset must be before a reader that has not reached it counts as having a backlog. Alignment never
+// waits for a reader that keeps up, however old its times are.
 const backlogAge = time.Second
 
 // IdleOf is how long a partition that a graph reads has to be silent to be idle.
@@ -23,7 +23,7 @@ func IdleOf(g *plan.Graph) time.Duration {
 	return cmp.Or(g.IdleInputsAfter, min(cmp.Or(g.IdleAfter, DefaultIdle), DefaultIdle))
 }
 
-// Tracker makes the surveys of one application. It needs nothing from an earlier process. One goroutine at a time.
+// Tracker computes the surveys of one application. It needs no state from an earlier process. It is not safe for concurrent use.
 type Tracker struct {
 	graph  *plan.Graph
 	idle   time.Duration
@@ -36,14 +36,14 @@ type Tracker struct {
 	last    *Survey
 }
 
-// NewTracker makes one. With an idle of 0 a partition is idle as soon as it is read to its end.
+// NewTracker returns a tracker. With an idle of 0 a partition is idle as soon as it is read to its end.
 func NewTracker(g *plan.Graph, idle time.Duration) *Tracker {
 	return &Tracker{graph: g, idle: idle, groups: newFlow(g).alignment(), silence: silence{idle: idle}}
 }
 
 // Survey is the result of one round. It is immutable.
 type Survey struct {
-	Round   uint64 // from 1 on
+	Round   uint64 // starts at 1
 	Changed uint64 // the last round whose marks differed from those before it in more than their age
 	AtOnce  bool   // a partition is idle as soon as it is read to its end
 	// NextIdle is when another partition becomes idle if nothing is written; zero: none does.
@@ -60,7 +60,7 @@ type Slowest struct {
 	Hold   plan.Hold
 }
 
-// Mark tells of a partition that the application reads; false where nothing is known of it.
+// Mark returns the mark of a partition that the application reads, or false if it is unknown.
 func (s *Survey) Mark(topic string, p record.Partition) (Mark, bool) {
 	if marks := s.marks[topic]; int(p) < len(marks) && !marks[p].At.IsZero() {
 		return marks[p], true
@@ -68,7 +68,7 @@ func (s *Survey) Mark(topic string, p record.Partition) (Mark, bool) {
 	return Mark{}, false
 }
 
-// Slowest tells whom an aligned source must not leave far behind.
+// Slowest returns the partition that an aligned source must not run far ahead of.
 func (s *Survey) Slowest(topic string) Slowest {
 	if slowest, ok := s.slowest[topic]; ok {
 		return slowest
@@ -76,7 +76,7 @@ func (s *Survey) Slowest(topic string) Slowest {
 	return Slowest{TimeMs: Never}
 }
 
-// reading is how far a task is in one input.
+// reading is a task's progress in one input.
 type reading struct {
 	Times
 	timeMs  int64
@@ -132,7 +132,7 @@ func sameMarks(a, b []Mark) bool {
 	})
 }
 
-// common is what the marks of all partitions of a source have in common: what its writers say.
+// common returns the part of the mark that all partitions of a source share, which comes from its writers.
 func (t *Tracker) common(now time.Time, s *source) Mark {
 	m := Mark{TimeMs: None, AsOf: t.round, At: now, Derived: len(s.writers) > 0 || s.foreign}
 	if len(s.writers) == 0 {
@@ -186,7 +186,7 @@ func (m *minimum) result() (ms int64, heldBy plan.Hold, idle bool) {
 	return m.highestMs, plan.Hold{}, true
 }
 
-// read works out how far the task of a partition is. m is the zero value where the partition has not answered.
+// read computes the progress of a partition's task. m is the zero value if the partition has not responded.
 func (s *source) read(now time.Time, q *Queue, m Mark, end End) reading {
 	at := s.group.Partitions[s.first+int(end.Number)]
 	if s.bounded && end.Known {

@@ -8,21 +8,20 @@ import (
 	"time"
 )
 
-// Daily returns windows of one calendar day each in a time zone, which is named as in "Europe/Berlin". A day begins
-// with its first instant, midnight as a rule, and is as long as the clocks there make it: 23 or 25 hours where they change.
-// A day that the zone skipped has no window. Check says so where the machine does not know the zone.
+// Daily returns windows of one calendar day in an IANA time zone such as "Europe/Berlin". A day starts at its first instant,
+// usually midnight, and lasts 23 or 25 hours when daylight saving time changes. A day that the zone skipped has no window. Check
+// returns an error if the machine does not know the zone.
 func Daily(zone string) Windows { return inCalendar(unitDay, zone) }
 
-// Weekly returns windows of one calendar week each in a time zone; see Daily. Weeks begin on Monday, or on another
-// FirstDay.
+// Weekly returns windows of one calendar week in a time zone; see Daily. Weeks start on Monday, unless FirstDay changes that.
 func Weekly(zone string) Windows { return inCalendar(unitWeek, zone) }
 
-// Monthly returns windows of one calendar month each in a time zone; see Daily.
+// Monthly returns windows of one calendar month in a time zone; see Daily.
 func Monthly(zone string) Windows { return inCalendar(unitMonth, zone) }
 
-// FirstDay lets Weekly windows begin on another day than Monday.
+// FirstDay makes Weekly windows start on a day other than Monday.
 func (w Windows) FirstDay(d time.Weekday) Windows {
-	c := &calendar{} // of no unit: Check refuses it
+	c := &calendar{} // without a unit, so Check rejects it
 	if w.calendar != nil && w.calendar.unit == unitWeek {
 		c.rule, c.zone = w.calendar.rule, w.calendar.zone
 	}
@@ -30,7 +29,7 @@ func (w Windows) FirstDay(d time.Weekday) Windows {
 	return w
 }
 
-// Calendar says how windows follow the calendar, "days in Europe/Berlin" for example. Of others it is "".
+// Calendar describes calendar windows, for example "days in Europe/Berlin". For other windows it returns "".
 func (w Windows) Calendar() string {
 	switch {
 	case w.calendar == nil:
@@ -41,7 +40,7 @@ func (w Windows) Calendar() string {
 	return fmt.Sprintf("%s in %s", w.calendar.unit, w.calendar.name)
 }
 
-// unit is what a calendar is cut into.
+// unit is the length of a calendar window.
 type unit uint8
 
 const (
@@ -51,31 +50,31 @@ const (
 	unitMonth
 )
 
-// String returns the name of more than one.
+// String returns the plural name.
 func (u unit) String() string { return [...]string{"windows", "days", "weeks", "months"}[u] }
 
-// size is the length that no clock has changed, of the longest month.
+// size is the nominal length, without daylight saving changes; for months, the longest.
 func (u unit) size() time.Duration {
 	return [...]time.Duration{0, 24 * time.Hour, 7 * 24 * time.Hour, 31 * 24 * time.Hour}[u]
 }
 
-// shortest is a length in milliseconds that no window falls below, whatever the clocks do; none has twice as much.
+// shortest is a lower bound on a window's length in milliseconds, under any clock change. No window is twice as long.
 func (u unit) shortest() int64 {
 	return (24*[...]int64{0, 1, 7, 28}[u] - 3) * time.Hour.Milliseconds()
 }
 
-// rule says which windows a calendar has. Two that are equal have the same.
+// rule defines the windows of a calendar. Equal rules have the same windows.
 type rule struct {
 	unit  unit
 	first time.Weekday // of a week
 	name  string       // of the zone
 }
 
-// calendar finds the windows of a rule. It is shared by all tasks: what it remembers changes no answer.
+// calendar finds the windows of a rule. All tasks share it; its cache does not affect results.
 type calendar struct {
 	rule
 	zone   *time.Location           // nil: not known here
-	recent [16]atomic.Pointer[span] // by when they begin: windows that follow each other have different places
+	recent [16]atomic.Pointer[span] // a cache by start time: consecutive windows use different slots
 }
 
 // span is one window, in milliseconds since 1970.
@@ -83,7 +82,7 @@ type span struct{ start, end int64 }
 
 func inCalendar(u unit, zone string) Windows {
 	c := &calendar{rule: rule{unit: u, first: time.Monday, name: zone}}
-	c.zone, _ = time.LoadLocation(zone) // Check says what is wrong
+	c.zone, _ = time.LoadLocation(zone) // Check reports the error
 	return Windows{size: u.size(), advance: u.size(), calendar: c}
 }
 
@@ -103,8 +102,7 @@ func (c *calendar) check() error {
 	return nil
 }
 
-// at returns the window that holds a time, of one before 1970 the first. Most times are in a window that was asked for
-// before, and cost no search.
+// at returns the window that contains a time, or the first window for a time before 1970. Most times hit the cache.
 func (c *calendar) at(ms int64) span {
 	ms = max(ms, 0)
 	place := func(start int64) *atomic.Pointer[span] { return &c.recent[start&int64(len(c.recent)-1)] }
@@ -119,8 +117,8 @@ func (c *calendar) at(ms int64) span {
 	return s
 }
 
-// find is at without a memory. Clocks that go back over midnight show the end of a day again: that belongs to the day
-// that has begun, as windows follow each other.
+// find is at without the cache. Clocks that go back over midnight repeat the end of a day; that time belongs to the new day, so
+// that windows do not overlap.
 func (c *calendar) find(ms int64) span {
 	t := time.UnixMilli(ms).In(c.zone)
 	_, offset := t.Zone()
@@ -153,7 +151,7 @@ func (c *calendar) floor(day int64) int64 {
 	return day
 }
 
-// next returns the first day of the window behind the one that begins with day.
+// next returns the first day of the window after the one that begins with day.
 func (c *calendar) next(day int64) int64 { return c.floor(day + int64(c.unit.size()/(24*time.Hour))) }
 
 // begin returns the first instant, in seconds since 1970, at which clocks of the zone show a day, or a later one where

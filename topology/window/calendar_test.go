@@ -72,7 +72,7 @@ func TestCalendarPartitionsTime(t *testing.T) {
 	})
 }
 
-// nextDay is the first day behind a day that a window can begin with.
+// nextDay is the first day after a day that a window can begin with.
 func nextDay(kind string, day time.Time, first time.Weekday) time.Time {
 	for day = day.AddDate(0, 0, 1); kind == "week" && day.Weekday() != first || kind == "month" && day.Day() != 1; {
 		day = day.AddDate(0, 0, 1)
@@ -153,8 +153,8 @@ func TestCalendarOver(t *testing.T) {
 	})
 }
 
-// Goal: calendars that cannot be are refused, with what helps; equal ones are the same; times at the end of the numbers
-// have a window too. Method: a table.
+// Goal: calendars that cannot be are rejected, with what helps; equal ones are the same; times at the end of the numbers have a
+// window too. Method: a table.
 func TestCalendarCheck(t *testing.T) {
 	for _, c := range []struct {
 		windows window.Windows

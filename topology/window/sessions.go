@@ -9,27 +9,30 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Sessions divides the records of each key where none comes for longer than a gap. It is a value: Grace and Retention
-// return a changed copy. Durations count in whole milliseconds. The zero Sessions is not valid; see Check.
+// Sessions describes session windows, which split the records of each key wherever none arrives for longer than a gap. It is a
+// value: Grace and Retention return a modified copy. Durations must be whole milliseconds. The zero Sessions is not valid; see
+// Check.
 type Sessions struct{ gap, grace, retention time.Duration }
 
-// Gap returns sessions in which a record is at most d behind the one before it.
+// Gap returns sessions in which a record is at most d after the previous one.
 func Gap(d time.Duration) Sessions { return Sessions{gap: d} }
 
-// Grace lets a session take records for that long after its last one and the gap, in stream time. Without it that is 0.
+// Grace sets the grace period: a session accepts records for that long, in stream time, after its last record plus the gap. The
+// default is 0.
 func (s Sessions) Grace(d time.Duration) Sessions {
 	s.grace = d
 	return s
 }
 
-// Retention says how long a session stays in the store, where queries and joins of tables read it: for that long after
-// its last record, in stream time. Without it that is a day more than the least, which is gap + grace.
+// Retention sets how long a session stays in the state store after its last record, in stream time, where queries and table joins
+// can read it. The minimum is gap + grace, and the default is a day more.
 func (s Sessions) Retention(d time.Duration) Sessions {
 	s.retention = d
 	return s
 }
 
-// Delayed returns the sessions for records that an operator upstream has kept for up to d: they stay open, and are kept, that much longer.
+// Delayed returns the sessions for records that an upstream operator has delayed by up to d: they stay open, and are retained,
+// that much longer.
 func (s Sessions) Delayed(d time.Duration) Sessions {
 	if s.grace += d; s.retention > 0 {
 		s.retention += d
@@ -40,7 +43,7 @@ func (s Sessions) Delayed(d time.Duration) Sessions {
 // Gap is the longest time between two records of a session.
 func (s Sessions) Gap() time.Duration { return s.gap }
 
-// Kept is the retention.
+// Kept returns the retention.
 func (s Sessions) Kept() time.Duration {
 	if s.retention == 0 {
 		return s.gap + s.grace + DefaultRetention
@@ -48,7 +51,7 @@ func (s Sessions) Kept() time.Duration {
 	return s.retention
 }
 
-// Check says everything that is wrong with s.
+// Check reports everything that is wrong with s.
 func (s Sessions) Check() error {
 	var errs []error
 	if s.gap < time.Millisecond {
@@ -68,14 +71,14 @@ func (s Sessions) Check() error {
 	return errors.Join(errs...)
 }
 
-// OverAt is the first stream time at which a session whose last record is at end takes no more, both in milliseconds.
+// OverAt returns the stream time at which a session whose last record is at end closes. Both are in milliseconds.
 func (s Sessions) OverAt(end int64) int64 { return end + (s.gap + s.grace).Milliseconds() + 1 }
 
-// sessionByte is in front of the row key of every session. No start of a window begins with it.
+// sessionByte is the prefix of every session's row key. No window start begins with it.
 const sessionByte = 0x80
 
-// AppendSessionKey appends the row key of a session. It is a stored format, in which the sessions of a key stand together
-// and in order. The value of the row is that of any store, with the end of the session as its event time.
+// AppendSessionKey appends the row key of a session. It is a stored format, in which the sessions of a key are adjacent and in
+// order. The value of the row is that of any store, with the end of the session as its event time.
 //
 //	0x80 [length of key, uvarint][key][start in milliseconds, 8 bytes]
 func AppendSessionKey(dst, key []byte, start int64) []byte {
@@ -94,7 +97,7 @@ func SplitSessionKey(row []byte) (key []byte, start int64, err error) {
 	return nil, 0, fault.New(fault.CorruptRecord, "row key of %d bytes is none of a session", len(row))
 }
 
-// OfSessions reports whether a row key, or the lower bound of some, is among those of sessions.
+// OfSessions reports whether a row key, or the lower bound of a range, is in the key space of sessions.
 func OfSessions(row []byte) bool { return len(row) > 0 && row[0] == sessionByte }
 
 // AllSessions returns the bounds of the row keys of all sessions: lo ≤ key < hi.

@@ -8,36 +8,36 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Sliding returns windows that hold records which are at most apart from each other (KIP-450). One may begin at any
-// millisecond, and both of its bounds belong to it: so its Size is apart and a millisecond.
+// Sliding returns windows whose records differ in time by at most apart (KIP-450). A window may start at any millisecond, and
+// both bounds are inclusive, so its Size is apart plus a millisecond.
 func Sliding(apart time.Duration) Windows {
 	return Windows{size: apart + time.Millisecond, advance: time.Millisecond, sliding: true}
 }
 
-// Slides reports whether records, and not the clock, decide which windows there are.
+// Slides reports whether these are sliding windows, whose bounds come from the records and not from the clock.
 func (w Windows) Slides() bool { return w.sliding }
 
-// FirstOpen returns the least start of a sliding window that is not over at a stream time, both in milliseconds.
+// FirstOpen returns the earliest start of a sliding window that is still open at a stream time. Both are in milliseconds.
 func (w Windows) FirstOpen(streamTime int64) int64 {
 	return max(streamTime-(w.size+w.grace).Milliseconds()+1, 0)
 }
 
-// Steps says where the records of one key enter and leave a window that slides along them: between two steps it holds
-// the same records. The row of the window that begins at a step has their result; where there is none, it holds none.
+// Steps lists the starts at which records of one key enter or leave a sliding window: between two steps, the window holds the
+// same records. The row of the window that starts at a step has their result; a step without a row holds no records.
 //
 // As the value of the row at AppendStepsKey it is a stored format:
 //
 //	[From, uvarint][number of Starts, uvarint][each start less the one before it or From, uvarint][Edge]
 type Steps struct {
-	From   int64   // windows that begin earlier are over
+	From   int64   // windows that start earlier are closed
 	Starts []int64 // ascending, none before From
 	Edge   []byte  // the row of a window that would begin at From, before the first step; empty: it holds nothing
 }
 
-// AppendStepsKey appends the row key of the Steps of a key: 0xff, 's', key. It stands behind Mark.
+// AppendStepsKey appends the row key of the Steps of a key: 0xff, 's', key. It sorts after Mark.
 func AppendStepsKey(dst, key []byte) []byte { return append(append(dst, markByte, 's'), key...) }
 
-// Append appends the value of their row.
+// Append appends the row's value.
 func (s *Steps) Append(dst []byte) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(s.From)), uint64(len(s.Starts)))
 	before := s.From
@@ -47,7 +47,7 @@ func (s *Steps) Append(dst []byte) []byte {
 	return append(dst, s.Edge...)
 }
 
-// Decode is the inverse of Append. It copies, into the memory that s has. The error is fault.CorruptRecord.
+// Decode is the inverse of Append. It copies the data, reusing the memory of s. The error is fault.CorruptRecord.
 func (s *Steps) Decode(row []byte) error {
 	rest, sound := row, true
 	next := func(base int64) int64 {

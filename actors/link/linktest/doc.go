@@ -1,6 +1,6 @@
-// Package linktest is the contract of link.Link as tests. Every link runs them: the one over gRPC, and the one in memory.
+// Package linktest is the conformance suite of link.Link. Every implementation runs it, over TCP and in memory.
 //
-//	Run(t, ground) → some members on that ground → what arrives, what is lost, who comes and goes
+//	Run(t, ground) → nodes on that transport → deliveries, losses, connects and disconnects
 //
-// It must not look inside a link, nor sleep: it waits for what members have heard.
+// It must not inspect a link's internals, or sleep: it waits for the events that nodes have received.
 package linktest

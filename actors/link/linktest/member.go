@@ -17,17 +17,17 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// patience is how long a fact may take to come true.
+// patience is how long a test waits for a condition.
 const patience = 20 * time.Second
 
-// Ground is what members stand on.
+// Ground is the transport under test.
 type Ground struct {
-	// Listen returns where a member listens, and the listener where Open needs one.
+	// Listen returns a node's address, and a listener if Open needs one.
 	Listen func(t testing.TB, id record.MemberID) (net.Listener, string)
 	Open   func(link.Options) (link.Link, error)
 }
 
-// cluster is the members of one test and the book of their addresses.
+// cluster is the nodes of one test, with their addresses.
 type cluster struct {
 	t testing.TB
 	g Ground
@@ -55,7 +55,7 @@ func (c *cluster) find(_ context.Context, id record.MemberID) ([]string, error) 
 	return nil, errors.New("not in the book")
 }
 
-// member is one end of a link and all that it has heard.
+// node is one end of a link, with all events that it has received.
 type member struct {
 	link.Link
 	t  testing.TB
@@ -70,10 +70,10 @@ type member struct {
 	lost     []link.Lost
 	peers    []string // "came 2", "gone 2"
 	log      bytes.Buffer
-	keeps    bool // arrivals are not Done by themselves
+	keeps    bool // Done is not called on arrivals automatically
 }
 
-// open starts a member. with changes its options.
+// open starts a node. with changes its options.
 func (c *cluster) open(id record.MemberID, with func(*link.Options)) *member {
 	c.t.Helper()
 	m := &member{t: c.t, id: id, changed: make(chan struct{})}
@@ -98,7 +98,7 @@ func (c *cluster) open(id record.MemberID, with func(*link.Options)) *member {
 	return m
 }
 
-// pair opens members 1 and 2 and waits until they are connected.
+// pair opens nodes 1 and 2 and waits until they are connected.
 func (c *cluster) pair(with func(*link.Options)) (one, two *member) {
 	c.t.Helper()
 	one, two = c.open(1, with), c.open(2, with)
@@ -109,7 +109,7 @@ func (c *cluster) pair(with func(*link.Options)) (one, two *member) {
 	return one, two
 }
 
-// note changes what a member has heard, under its lock.
+// note updates a node's events, under its lock.
 func (m *member) note(f func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -142,7 +142,7 @@ func (m *member) gone(record.MemberID, error) {
 	m.note(func() { m.peers = append(m.peers, "gone") })
 }
 
-// logged is the log of a member.
+// logged is the log of a node.
 type logged struct{ m *member }
 
 // Write implements io.Writer.
@@ -151,7 +151,7 @@ func (l logged) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// until waits for a fact, which is looked at under the member's lock.
+// until waits for a condition, which is evaluated under the node's lock.
 func (m *member) until(fact string, is func() bool) {
 	m.t.Helper()
 	late := time.NewTimer(patience)

@@ -19,7 +19,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Run checks the links of a ground. Each test closes its members and looks for goroutines that are left.
+// Run checks the links of a transport. Each test closes its nodes and checks for leaked goroutines.
 func Run(t *testing.T, ground func(t testing.TB) Ground) {
 	for _, test := range []struct {
 		name string
@@ -32,7 +32,7 @@ func Run(t *testing.T, ground func(t testing.TB) Ground) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			before := goleak.IgnoreCurrent()
-			t.Cleanup(func() { goleak.VerifyNone(t, before) }) // runs after the members have closed
+			t.Cleanup(func() { goleak.VerifyNone(t, before) }) // runs after the nodes have closed
 			test.run(newCluster(t, ground(t)))
 		})
 	}
@@ -114,8 +114,8 @@ func entries(c *cluster) {
 	}
 }
 
-// Goal: what a slow member costs is bounded on both sides, its other lanes go on, and it comes back. Method: it is done
-// with nothing; the sender hears of what does not fit; then it is done with all.
+// Goal: a slow node costs bounded memory on both sides, its other lanes continue, and it recovers. Method: the receiver calls
+// Done on nothing; the sender is told of the drops; then the receiver calls Done on everything.
 func limits(c *cluster) {
 	const mib, many = 1 << 20, 400
 	one, two := c.pair(func(o *link.Options) { o.LogBytes, o.WindowBytes = mib, mib })
@@ -129,7 +129,7 @@ func limits(c *cluster) {
 		return slices.ContainsFunc(two.arrivals, func(a link.Arrival) bool { return a.Message.Type == raftpb.MsgHeartbeat })
 	})
 	one.note(func() {
-		// A limit at each side, a window of the transport, and what is being made on the way.
+		// One limit on each side, the transport's window, and the batch being assembled.
 		if left := many - len(one.lost); left*len(data) > 7*mib {
 			c.t.Errorf("%d of %d appends were taken", left, many)
 		}
@@ -150,19 +150,19 @@ func limits(c *cluster) {
 		}
 	})
 	two.until("what waits arrives", func() bool { return len(two.arrivals) == many-len(one.lost)+1 })
-	// A batch may arrive before its sender has given back its room.
+	// A batch may arrive before its sender has released its queue space.
 	one.until("nothing waits", func() bool { return one.sent == many-len(one.lost)+1 })
 	one.Send(2, appendOf(many, data), false)
 	two.until("the next one arrives", func() bool { return two.arrivals[len(two.arrivals)-1].Message.Index == many })
 }
 
-// Goal: an append that only tells the commit is dropped when a newer one of its pair waits behind it, and no other.
-// Method: the receiver stands still meanwhile.
+// Goal: an append that only carries the commit index is dropped when a newer one of its pair is queued after it, and no other is.
+// Method: the receiver is stalled meanwhile.
 func overtakenAppends(c *cluster) {
 	one, two := c.pair(func(o *link.Options) { o.WindowBytes = 1 })
 	two.note(func() { two.keeps = true })
 	const mib = 1 << 20
-	for i := range uint64(8) { // more than the way between them holds
+	for i := range uint64(8) { // more than the transport buffers
 		one.Send(2, appendOf(i, make([]byte, mib)), false)
 	}
 	two.until("the first arrives", func() bool { return len(two.arrivals) == 1 })
@@ -177,8 +177,8 @@ func overtakenAppends(c *cluster) {
 	}
 }
 
-// Goal: a message above the limits passes when it is alone, and one that no member would take is lost at once. Method:
-// small limits, one message of each.
+// Goal: a message above the limits passes when it is alone, and one that no node would take is lost at once. Method: small
+// limits, one message of each.
 func largeOne(c *cluster) {
 	one, two := c.pair(func(o *link.Options) { o.LogBytes, o.WindowBytes, o.MaxMessageBytes = 1000, 1000, 3<<20 })
 	one.Send(2, appendOf(1, make([]byte, 3<<20)), false)
@@ -187,8 +187,8 @@ func largeOne(c *cluster) {
 	two.until("it arrives", func() bool { return two.bytes == 2<<20 })
 }
 
-// Goal: each side hears when the other goes and comes; what is sent meanwhile is lost and told. Method: a member closes
-// and is opened again, at another address.
+// Goal: each side is notified when the other disconnects and reconnects; messages sent meanwhile are reported as lost. Method: a
+// node closes and reopens at another address.
 func reconnect(c *cluster) {
 	one, two := c.pair(nil)
 	two.Close()
@@ -206,8 +206,8 @@ func reconnect(c *cluster) {
 	again.until("it arrives", func() bool { return len(again.arrivals) == 1 })
 }
 
-// Goal: of two processes that say to be one member, the one that is connected stays. Method: one with an earlier start comes
-// after it, and one with a later start.
+// Goal: of two processes that claim one node id, the connected one stays. Method: a second process with an earlier start count,
+// and one with a later one.
 func laterStart(c *cluster) {
 	one := c.open(1, nil)
 	later := c.open(2, func(o *link.Options) { o.Start = 5 })
@@ -228,7 +228,7 @@ func laterStart(c *cluster) {
 	one.says("link refused", "start 6", "start 5 is still connected")
 }
 
-// Goal: a member that is forgotten is refused until it is a peer again. Method: forget, and connect again.
+// Goal: a node that is forgotten is rejected until it is a peer again. Method: forget, and connect again.
 func forget(c *cluster) {
 	one, two := c.pair(nil)
 	one.Forget(2)
@@ -246,8 +246,8 @@ func forget(c *cluster) {
 	two.until("it arrives", func() bool { return len(two.arrivals) == 1 })
 }
 
-// Goal: letters arrive in order or their sender hears that the member has gone; one that cannot be read costs the
-// connection and nothing else. Method: many letters; a member that is no peer; a bad letter.
+// Goal: letters arrive in order or their sender hears that the node has gone; one that cannot be read costs the connection and
+// nothing else. Method: many letters; a node that is no peer; a bad letter.
 func letters(c *cluster) {
 	one, two := c.pair(nil)
 	for i := range 1000 {
@@ -306,7 +306,7 @@ func brokenConnections(c *cluster) {
 	})
 }
 
-// Goal: who does not belong here is refused, and both sides say why in one line. Method: one mistake at a time.
+// Goal: a node that does not belong is rejected, and both sides log the reason in one line. Method: one mistake at a time.
 func refusals(c *cluster) {
 	for _, test := range []struct {
 		name string
@@ -337,8 +337,8 @@ func refusals(c *cluster) {
 	two.says("link refused", "looks for member 3, but member 2 answers")
 }
 
-// Goal: a member that is not admitted is not heard, each side says why, and it hears so itself. Method: an earlier start than
-// the others remember, which comes back with a later one; a member that another one refuses while it dials.
+// Goal: nothing is delivered from a node that is not admitted, both sides log the reason, and the node is notified. Method: a
+// start count lower than the others remember, then a higher one; a node that rejects the peer that it dials.
 func admission(c *cluster) {
 	remembers := func(o *link.Options) {
 		o.Admit = func(p link.Peer) error {
@@ -371,7 +371,7 @@ func admission(c *cluster) {
 	one.until("the later start comes", func() bool { return len(one.peers) == 1 })
 }
 
-// Goal: members with one secret are connected; with another, or with none, they are refused, and both sides say why.
+// Goal: nodes with one secret are connected; with another, or with none, they are rejected, and both sides say why.
 // Method: every pair.
 func secrets(c *cluster) {
 	with := func(secret string) func(*link.Options) {
@@ -399,8 +399,8 @@ func secrets(c *cluster) {
 	}
 }
 
-// Goal: Close ends at once, whatever goes on, and may be called again. Method: a member that takes nothing, one that
-// cannot be reached, and full lanes.
+// Goal: Close ends at once, whatever goes on, and may be called again. Method: a node that takes nothing, one that cannot be
+// reached, and full lanes.
 func closes(c *cluster) {
 	one, two := c.pair(func(o *link.Options) { o.WindowBytes = 1 })
 	two.note(func() { two.keeps = true })

@@ -12,10 +12,10 @@ import (
 	"github.com/millstream-io/millstream/actors/link"
 )
 
-// windowBytes is what may be on its way on a lane, about as over TCP.
+// windowBytes limits the bytes in flight on a lane, roughly as over TCP.
 const windowBytes = 1 << 20
 
-// conn is a connection from one member to another.
+// conn is a connection from one node to another.
 type conn struct {
 	n     *Network
 	w     way
@@ -34,7 +34,7 @@ func (c *conn) end(why error) {
 	})
 }
 
-// leave tells the other member that the lanes have ended.
+// leave notifies the other node that the lanes have ended.
 func (c *conn) leave() {
 	for _, l := range c.lanes {
 		if l != nil {
@@ -55,7 +55,7 @@ func (c *conn) Send(l link.Lane, batch mem.BufferSlice) error {
 	return nil
 }
 
-// isLetter reports whether a batch, which has one message here, is of an actor: letters are field 4 of peerv1.Batch.
+// isLetter reports whether a batch, which has one message here, is a remote actor message: those are field 4 of peerv1.Batch.
 func isLetter(batch []byte) bool {
 	field, _, _ := protowire.ConsumeTag(batch)
 	return field == 4
@@ -80,18 +80,18 @@ func (c *conn) Close() {
 	c.wg.Wait()
 }
 
-// lane brings messages from one member to the other when their time has come.
+// lane delivers messages from one node to the other at their scheduled times.
 type lane struct {
 	c     *conn
 	visit *link.Visit
 	id    link.Lane
-	bell  chan struct{} // something was put
-	room  chan struct{} // something was taken
+	bell  chan struct{} // signalled after a put
+	room  chan struct{} // signalled after a take
 
 	mu    sync.Mutex
 	sent  travellers
 	bytes int
-	last  time.Time // when the latest one that keeps the order arrives
+	last  time.Time // the arrival time of the latest in-order message
 	count int
 }
 
@@ -99,7 +99,7 @@ func newLane(c *conn, id link.Lane, v *link.Visit) *lane {
 	return &lane{c: c, id: id, visit: v, bell: make(chan struct{}, 1), room: make(chan struct{}, 1)}
 }
 
-// put sends a message off. It blocks while too much is on its way.
+// put schedules a message. It blocks while the window is full.
 func (l *lane) put(b []byte, f fate) error {
 	for !l.add(b, f) {
 		select {
@@ -129,7 +129,7 @@ func (l *lane) add(b []byte, f fate) bool {
 	return true
 }
 
-// next takes the message that arrives next, or says how long that takes.
+// next takes the next message that is due, or returns how long to wait for it.
 func (l *lane) next() (b []byte, wait time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -165,7 +165,7 @@ func (l *lane) run() {
 	}
 }
 
-// idle waits for something to do; false: the connection has ended.
+// idle waits for work. It returns false if the connection has ended.
 func (l *lane) idle(wait time.Duration) bool {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
@@ -188,11 +188,11 @@ func ring(bell chan struct{}) {
 	}
 }
 
-// traveller is a message on its way.
+// traveller is a message in flight.
 type traveller struct {
 	b     []byte
 	at    time.Time
-	count int // keeps the order of those that arrive at one time
+	count int // orders messages with the same arrival time
 }
 
 // travellers is a heap.Interface.

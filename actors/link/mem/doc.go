@@ -1,14 +1,12 @@
-// Package mem connects members in one process, with the faults of a network: the link is that of package link, and only
-// the way between two members is made up here.
+// Package mem connects nodes in one process, with simulated network faults. It uses package link, and replaces only the carrier.
 //
-//	link.Send → queue → Network: drop, double, delay, hold back, cut → link.Options.Receive of the other member
+//	link.Send → queue → Network: drop, duplicate, delay, reorder, partition → link.Options.Receive of the other node
 //
-// Each message is a batch of its own, so each has its own fate. Fates follow from the seed: the n-th message of a lane
-// meets the same one in every run. Times follow the clock of package time, so that hours pass in a moment in a
-// testing/synctest bubble.
+// Each message is its own batch, so faults hit messages individually. They follow from the seed: the n-th message of a lane meets
+// the same fault in every run. Delays use package time, so hours pass instantly in a testing/synctest bubble.
 //
-// Invariants: without faults, a Network behaves as the link over gRPC does, which one suite checks on both (package
-// linktest); what is received shares no memory with what was sent.
+// Invariants: without faults, a Network behaves like the link over TCP, which package linktest checks on both; received messages
+// share no memory with sent ones.
 //
-// It must not be used by a member that is served: it is for tests.
+// It is for tests only.
 package mem

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// fated sends numbered messages from one member to another through faults, and returns what arrives.
+// fated sends numbered messages from one node to another through faults, and returns what arrives.
 func fated(t *testing.T, seed uint64, f mem.Faults) (arrived []uint64, took time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mem.New(seed)

@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// member is the Carrier of one member.
+// node is the Carrier of one node.
 type member struct {
 	n         *Network
 	id        record.MemberID
@@ -22,8 +22,8 @@ type member struct {
 	mu     sync.Mutex
 	in     link.Inbound
 	serves bool
-	conns  map[*conn]struct{} // that others made
-	wg     sync.WaitGroup     // of goroutines that deliver here
+	conns  map[*conn]struct{} // inbound
+	wg     sync.WaitGroup     // the goroutines that deliver to this node
 }
 
 // Serve implements link.Carrier.
@@ -73,7 +73,7 @@ func (m *member) Dial(ctx context.Context, to record.MemberID, mine *link.Greeti
 	return nil, nil, fmt.Errorf("dial member %d at %v: %w", to, addresses, link.ErrNobodyListens)
 }
 
-// connect greets on each lane and has the connection carry.
+// connect greets on each lane and starts delivery.
 func (m *member) connect(other *member, mine *link.Greeting) (*conn, *link.Greeting, error) {
 	w := way{m.id, other.id}
 	m.n.mu.Lock()

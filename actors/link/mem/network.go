@@ -14,27 +14,26 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Faults are what messages from one member to another meet. The zero value is a good network.
+// Faults are the faults injected into messages from one node to another. The zero value is a healthy network.
 type Faults struct {
-	// Drop, Duplicate and Reorder are the shares, from 0 to 1, of messages that get lost, arrive twice, and are held
-	// back so that later ones of their lane overtake them.
+	// Drop, Duplicate and Reorder are the fractions, from 0 to 1, of messages that are lost, delivered twice, or delayed past
+	// later messages of their lane.
 	Drop      float64
 	Duplicate float64
 	Reorder   float64
-	// OrderlyLetters has what actors say to each other arrive once at most, and in order, as real links do. Raft can do
-	// without.
+	// OrderlyLetters delivers actor messages at most once and in order, as real links do. Raft does not need that.
 	OrderlyLetters bool
-	// Delay is how long a message is on its way, and Jitter what may come on top. They alone keep the order.
+	// Delay is the latency of a message, and Jitter the random addition to it. These two alone preserve order.
 	Delay  time.Duration
 	Jitter time.Duration
-	// Cut ends the connection and has none made. The way back is not touched.
+	// Cut closes the connection and prevents new ones. The opposite direction is not affected.
 	Cut bool
 }
 
-// heldBack is how long a reordered message waits at most, beside Delay.
+// heldBack is the longest extra delay of a reordered message.
 const heldBack = 20 * time.Millisecond
 
-// Network connects the members that are opened on it. Safe for concurrent use.
+// Network connects the nodes that are opened on it. Safe for concurrent use.
 type Network struct {
 	seed uint64
 
@@ -43,7 +42,7 @@ type Network struct {
 	ways    map[way]*path
 }
 
-// way is a direction between two members.
+// way is a direction between two nodes.
 type way struct{ from, to record.MemberID }
 
 // path is the state of a way.
@@ -53,16 +52,15 @@ type path struct {
 	conn   *conn // the newest
 }
 
-// New makes a network without faults. The seed decides the fate of each message once there are some.
+// New returns a network without faults. The seed decides which messages are hit once faults are set.
 func New(seed uint64) *Network {
 	return &Network{seed: seed, members: map[record.MemberID]*member{}, ways: map[way]*path{}}
 }
 
-// Address is where a member listens: Options.Addresses may return it. Without Addresses each member is found by its id.
+// Address is where a node listens: Options.Addresses may return it. Without Addresses each node is found by its id.
 func Address(id record.MemberID) string { return "member:" + strconv.FormatUint(uint64(id), 10) }
 
-// Open opens a link on the network. Options.Listener is not used. Errors: the options are wrong, or the member is open
-// already.
+// Open opens a link on the network. Options.Listener is not used. Errors: the options are wrong, or the node is open already.
 func (n *Network) Open(o link.Options) (link.Link, error) {
 	if o.Addresses == nil {
 		o.Addresses = func(_ context.Context, id record.MemberID) ([]string, error) { return []string{Address(id)}, nil }
@@ -79,7 +77,7 @@ func (n *Network) Open(o link.Options) (link.Link, error) {
 	return link.Over(o, m)
 }
 
-// Set changes what messages from one member to another meet from now on.
+// Set changes the faults on messages from one node to another.
 func (n *Network) Set(from, to record.MemberID, f Faults) {
 	n.mu.Lock()
 	p := n.path(way{from, to})
@@ -93,7 +91,7 @@ func (n *Network) Set(from, to record.MemberID, f Faults) {
 
 var errCut = errors.New("the way is cut")
 
-// path finds or makes the state of a way. The caller holds n.mu.
+// path returns the state of a direction, and creates it if needed. The caller holds n.mu.
 func (n *Network) path(w way) *path {
 	p := n.ways[w]
 	if p == nil {
@@ -109,12 +107,12 @@ func (n *Network) path(w way) *path {
 // fate is what happens to one message.
 type fate struct {
 	copies int
-	late   time.Duration // and the order is kept
-	behind time.Duration // and others overtake
+	late   time.Duration // a delay that preserves order
+	behind time.Duration // a delay that lets later messages pass
 }
 
-// draw decides about the next message of a lane. It draws the same number each time, so that a fate does not depend on
-// the faults of those before.
+// draw decides the faults of a lane's next message. It always consumes the same amount of randomness, so that the result does not
+// depend on earlier fault settings.
 func (n *Network) draw(w way, l link.Lane, letter bool) fate {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -136,7 +134,7 @@ func (n *Network) draw(w way, l link.Lane, letter bool) fate {
 	return f
 }
 
-// find looks a member up by its address.
+// find looks a node up by its address.
 func (n *Network) find(address string) *member {
 	id, err := strconv.ParseUint(strings.TrimPrefix(address, "member:"), 10, 64)
 	if err != nil {

@@ -12,25 +12,25 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Entry is a member of the group as its leader is told of it.
+// Entry is one group member as the leader receives it in the JoinGroup response.
 type Entry struct {
-	ID  string // that the coordinator has given it
+	ID  string // the member id from the coordinator
 	Bid []byte
 }
 
-// Assigned is the leader's answer to an Entry.
+// Assigned is the leader's assignment for an Entry.
 type Assigned struct {
 	ID    string
-	Host  record.MemberID // 0: its bid could not be read
+	Host  record.MemberID // 0: its subscription could not be decoded
 	Share Share
 }
 
-// maxPlans bounds the plans of one generation. A move takes two before it needs anything of a host.
+// maxPlans limits the planning steps in one generation. A move takes two before it needs a host to act.
 const maxPlans = 8
 
-// Assign is the work of the leader: the table of a generation, for all whose topology fits the one that runs. Lives that
-// begin in it have its revision as their epoch. That is the generation, unless a host has seen a higher one: generations
-// begin again when a group is deleted.
+// Assign runs on the group leader. It computes the task table of a generation, for all members whose topology is compatible with
+// the running one. Task attempts that start in it use its revision as their epoch. The revision is the generation, unless a host
+// has seen a higher one: generations restart when a group is deleted.
 func Assign(app string, generation int32, entries []Entry) []Assigned {
 	all, bids := read(app, entries)
 	was, revision := &placement.App{}, uint64(max(generation, 1))
@@ -61,7 +61,7 @@ func Assign(app string, generation int32, entries []Entry) []Assigned {
 	return all
 }
 
-// read decodes the bids, and refuses those that are of no use.
+// read decodes the subscriptions, and rejects the unusable ones.
 func read(app string, entries []Entry) ([]Assigned, map[record.MemberID]Bid) {
 	all, bids := make([]Assigned, len(entries)), map[record.MemberID]Bid{}
 	for i, e := range entries {
@@ -89,8 +89,8 @@ func sameDir(app string) error {
 		WithHint("give each copy a Dir of its own; in one that was copied, delete the file \"id\"")
 }
 
-// welcomeBack counts a copy that has started again as a host at once, with the rows of the tasks that it had. Else they would
-// be restored elsewhere in the moment that it takes to look at its topics and its disk.
+// welcomeBack immediately counts a restarted instance as a host that has the state of its former tasks. Otherwise those tasks
+// would be restored elsewhere while it is still checking its topics and its disk.
 func welcomeBack(a *placement.App, bids map[record.MemberID]Bid) {
 	for m := range a.Hosts {
 		b := bids[m]
@@ -107,9 +107,9 @@ func welcomeBack(a *placement.App, bids map[record.MemberID]Bid) {
 	}
 }
 
-// present is a table with only those of its hosts that are still there, and why the others are not. One that comes without
-// a table has ended all lives that it has heard of, whatever the others think. Those that are newer than its bid go on: Kafka
-// keeps a static member whose join is late, and shows the leader its bid of before.
+// present reduces a table to the hosts that are still members, and returns why the others are gone. A host that joins without a
+// table has ended all task attempts that it knew of, whatever the other hosts believe. Attempts newer than its subscription
+// continue: Kafka keeps a static member (KIP-345) whose join is late, and shows the leader its previous subscription.
 func present(a *placement.App, bids map[record.MemberID]Bid) (*placement.App, map[record.MemberID]placement.Reason) {
 	is, lost := *a, map[record.MemberID]placement.Reason{}
 	is.Hosts = map[record.MemberID]placement.Host{}
@@ -130,7 +130,7 @@ func present(a *placement.App, bids map[record.MemberID]Bid) (*placement.App, ma
 	return &is, lost
 }
 
-// admit hears the offers as a controller does, those first that have been here longer.
+// admit processes the hosts' offers as the controller does, the longest-standing host first.
 func admit(app string, was *placement.App, bids map[record.MemberID]Bid) (
 	offers map[record.MemberID]placement.Offer, refused map[record.MemberID]error,
 ) {
@@ -157,7 +157,7 @@ func admit(app string, was *placement.App, bids map[record.MemberID]Bid) (
 	return offers, refused
 }
 
-// plan goes on until a step needs something of a host: each further one would cost a rebalance.
+// plan repeats planning until a step needs a host to act, because each separate step would cost a rebalance.
 func plan(app string, was *placement.App, heard placement.Heard, revision uint64) (is *placement.App) {
 	for range maxPlans {
 		is = placement.PlanTasks(tableOf(app, was, heard.Offers), app, heard)
@@ -174,7 +174,7 @@ func plan(app string, was *placement.App, heard placement.Heard, revision uint64
 	return is
 }
 
-// tableOf is the cluster as the planner is to see it: hosts are all the members that it has.
+// tableOf builds the cluster metadata for the planner, with the hosts as its only nodes.
 func tableOf(app string, a *placement.App, offers map[record.MemberID]placement.Offer) *placement.Table {
 	t := &placement.Table{Apps: map[string]*placement.App{app: a}, Members: map[record.MemberID]*placement.Member{}}
 	for m, o := range offers {

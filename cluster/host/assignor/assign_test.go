@@ -32,7 +32,7 @@ func assign(generation int32, bids ...Bid) []Assigned {
 	return Assign("shop", generation, entries)
 }
 
-// Goal: another topology is refused beside one that runs and waits beside one that ends; what cannot be read, and a second copy
+// Goal: another topology is rejected beside one that runs and waits beside one that ends; what cannot be read, and a second copy
 // of an id, disturb nobody else. Method: each beside a host with all tasks.
 func TestWhoIsRefused(t *testing.T) {
 	table := assign(1, bidOf(5, nil))[0].Share.Table
@@ -60,7 +60,8 @@ func TestWhoIsRefused(t *testing.T) {
 	}
 }
 
-// Goal: epochs go on where generations begin again, and a host without a table gets new lives. Method: one that was thrown out.
+// Goal: epochs go on where generations begin again, and a host without a table gets new task attempts. Method: one that was
+// thrown out.
 func TestEpochsOutliveGenerations(t *testing.T) {
 	table := assign(50, bidOf(1, nil), bidOf(2, nil))[0].Share.Table
 	back := bidOf(2, nil)
@@ -72,7 +73,8 @@ func TestEpochsOutliveGenerations(t *testing.T) {
 	}
 }
 
-// Goal: a host whose join is late keeps its lives: Kafka keeps a static member in the group, and shows the leader its bid of before.
+// Goal: a host whose join is late keeps its task attempts: Kafka keeps a static member in the group, and shows the leader its bid
+// of before.
 // Method: that is a first bid, which has no table.
 func TestBidOfBefore(t *testing.T) {
 	first := bidOf(2, nil)
@@ -97,7 +99,7 @@ func TestShutOutWithATable(t *testing.T) {
 	}
 }
 
-// Goal: only the life that the table has may commit. Method: ask for it, for others, and during a sync.
+// Goal: only the task attempt that the table has may commit. Method: ask for it, for others, and during a sync.
 func TestMayCommit(t *testing.T) {
 	s := Standing{Self: 1, Table: assign(4, bidOf(1, nil), bidOf(2, nil))[0].Share.Table}
 	own, other := Partitions(s.Table, 1)["by-item"][0], Partitions(s.Table, 2)["by-item"][0]

@@ -11,85 +11,85 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The times of a member.
+// The timing of a group member.
 const (
-	// Beat is how often it sends a heartbeat. The answer is the only way to learn of a rebalance, which a task that moves
-	// stands still for.
+	// Beat is the heartbeat interval. It is short because only a heartbeat response announces a rebalance, and a moving task is
+	// stopped until then.
 	Beat = 200 * time.Millisecond
-	// MinSession is the shortest session that leaves room for a lease.
+	// MinSession is the shortest session timeout that leaves room for a lease.
 	MinSession = 3 * time.Second
 
-	holdOffer  = placement.HostBeat / 2 // an offer that cannot be granted waits for a heartbeat
+	holdOffer  = placement.HostBeat / 2 // how long an offer that cannot be granted waits for a heartbeat
 	firstPause = 20 * time.Millisecond
 	maxPause   = time.Second
 )
 
-// Config is what a Member works with.
+// Config configures a Member.
 type Config struct {
 	App     string
 	Self    record.MemberID
-	Address string        // where this host answers queries
-	Session time.Duration // that the coordinator is asked for; at least MinSession
+	Address string        // where this host serves interactive queries
+	Session time.Duration // the requested session timeout; at least MinSession
 
-	// Patience is how long it tries to join a group that is somebody else's: they may be about to leave.
+	// Patience is how long the member keeps trying to join a group that other clients occupy, in case they are about to leave.
 	Patience time.Duration
 
 	Floor uint64 // the highest revision that an earlier Member of this host has seen
 }
 
-// Who is a member of the group in a generation.
+// Who identifies a group member in a generation.
 type Who struct {
-	ID         string // "": it has none yet
+	ID         string // "": not assigned yet
 	Generation int32
 }
 
-// What a Member is told, beside a placement.Offer. An error has the code of the coordinator's answer, or one that is retryable.
+// The inputs of a Member, besides placement.Offer. An error has the code from the coordinator's response, or a retryable one.
 type (
-	// Joined answers Effects.Join.
+	// Joined is the response to Effects.Join.
 	Joined struct {
 		Who
-		Entries []Entry // not nil: it leads, and is to assign
+		Entries []Entry // not nil: this member is the leader, and must assign
 		Err     error
 	}
-	// Synced answers Effects.Sync.
+	// Synced is the response to Effects.Sync.
 	Synced struct {
 		Assigned bool   // there is an assignment
-		Share    []byte // its user data
+		Share    []byte // the assignment's user data
 		Err      error
 	}
-	// Beaten answers Effects.Beat.
+	// Beaten is the response to Effects.Beat.
 	Beaten struct{ Err error }
-	// Left answers Effects.Leave, whatever came of it.
+	// Left is the response to Effects.Leave, whether or not that succeeded.
 	Left struct{}
-	// Rang says that the time of Effects.Wake has come.
+	// Rang signals that the time of Effects.Wake has come.
 	Rang struct{}
 )
 
-// Effects are what a Step wants to be done.
+// Effects are the actions that a Step requests.
 type Effects struct {
-	Standing *Standing // to be published, before the rest is done; nil: as it was
-	Answer   *Answer   // to the last offer
+	Standing *Standing // to publish before the other effects; nil: unchanged
+	Answer   *Answer   // the response to the last offer
 	Join     *Join
 	Sync     *Sync
 	Beat     *Who
-	Leave    *Who  // what else is on its way may be given up
-	Trouble  error // passes, and is worth a line in the log
+	Leave    *Who  // other requests in flight may be cancelled
+	Trouble  error // a transient error to log
 	Wake     time.Time
 }
 
-// Answer grants an offer for placement.HostTrust, or refuses it.
+// Answer is the response to an offer: a lease for placement.HostTrust, or an error.
 type Answer struct {
 	Revision uint64
 	Err      error
 }
 
-// Join asks to be in the next generation.
+// Join is a JoinGroup request.
 type Join struct {
 	ID  string
 	Bid Bid
 }
 
-// Sync asks for the assignment of a generation. The leader brings all of them.
+// Sync is a SyncGroup request. The leader's contains all assignments.
 type Sync struct {
 	Who
 	Assigned []Assigned
@@ -98,14 +98,14 @@ type Sync struct {
 type phase int
 
 const (
-	settled phase = iota // neither a join nor a sync is on its way
+	settled phase = iota // no join or sync is in flight
 	joining
 	syncing
 	leaving
 	left
 )
 
-// Member keeps one run of an application on one host in its group. It takes one offer at a time.
+// Member maintains the group membership of one run of an application on one host. It handles one offer at a time.
 type Member struct {
 	c   Config
 	now time.Time
@@ -114,47 +114,47 @@ type Member struct {
 	phase phase
 	who   Who
 	shown Standing
-	table *placement.App // as the leader has sent it; nil: none since it became this member
+	table *placement.App // as sent by the leader; nil: none since this member id was assigned
 	floor uint64
-	had   []string // tasks that were here when it was thrown out
+	had   []string // the tasks that ran here when the member was evicted
 
 	offer   placement.Offer // the newest
-	bid     placement.Offer // what it joined with last
+	bid     placement.Offer // the offer in the last join
 	turn    uint64
-	answer  time.Time // by when the offer is answered; zero: it has been
-	refusal error     // of the leader, until the next generation
-	failure error     // for good
+	answer  time.Time // the deadline of the offer's response; zero: it was sent
+	refusal error     // the leader's error, until the next generation
+	failure error     // permanent
 
-	must     bool      // it has to join
-	joinAt   time.Time // not before
-	newsAt   time.Time // when it joins for what it has to say; zero: there is nothing
+	must     bool      // a join is required
+	joinAt   time.Time // the earliest next join
+	newsAt   time.Time // when to rejoin in order to report changes; zero: there are none
 	pause    time.Duration
-	shutOut  time.Time // since then the group is somebody else's
+	shutOut  time.Time // since when other clients occupy the group
 	troubled bool
 
-	heard   time.Time // the coordinator had it as a member at this time or later
+	heard   time.Time // the coordinator confirmed the membership at this time or later
 	asked   time.Time // when the join or sync was sent
-	synced  Who       // that it has got its table as
-	beat    Who       // of the last heartbeat
+	synced  Who       // the identity under which the table was received
+	beat    Who       // the identity in the last heartbeat
 	beatAt  time.Time // when that was sent
 	beating bool
 }
 
-// NewMember makes a member, which joins when it is told the first offer.
+// NewMember returns a member, which joins when it receives the first offer.
 func NewMember(c Config) *Member {
 	return &Member{c: c, floor: c.Floor, must: true, shown: Standing{Self: c.Self, Table: &placement.App{Name: c.App}}}
 }
 
-// Standing is where it stands now.
+// Standing returns the current membership state.
 func (m *Member) Standing() *Standing {
 	s := m.shown
 	return &s
 }
 
-// Floor is the highest revision that it has seen.
+// Floor is the highest revision that the member has seen.
 func (m *Member) Floor() uint64 { return m.floor }
 
-// Step takes what has happened and says what is to be done. It does no I/O and reads no clock.
+// Step handles one input and returns its effects. It does no I/O and reads no clock.
 func (m *Member) Step(now time.Time, in any) Effects {
 	m.now, m.out = now, Effects{}
 	was := m.shown
@@ -184,7 +184,7 @@ func (m *Member) Step(now time.Time, in any) Effects {
 	return m.out
 }
 
-// due reports whether a time has come. If not, there will be a Step then.
+// due reports whether a time has come. If not, it schedules a Step for then.
 func (m *Member) due(at time.Time) bool {
 	if at.After(m.now) && (m.out.Wake.IsZero() || at.Before(m.out.Wake)) {
 		m.out.Wake = at
@@ -192,7 +192,7 @@ func (m *Member) due(at time.Time) bool {
 	return !at.After(m.now)
 }
 
-// join joins when the group wants that, or a plan needs what the host has to say.
+// join rejoins when the group is rebalancing, or when planning needs changes from this host.
 func (m *Member) join() {
 	if m.phase != settled || !m.must && !m.hasNews() || !m.due(m.joinAt) {
 		return
@@ -200,7 +200,7 @@ func (m *Member) join() {
 	m.phase, m.must, m.newsAt, m.asked, m.bid = joining, false, time.Time{}, m.now, m.offer
 	m.turn++
 	o := m.offer
-	if len(m.had) > 0 { // the host may not have said yet that these rows are without their tasks
+	if len(m.had) > 0 { // the host may not have reported this state as left by its tasks yet
 		o.Rows = map[string]placement.Rows{}
 		for _, name := range m.had {
 			o.Rows[name] = placement.OldRows
@@ -210,7 +210,7 @@ func (m *Member) join() {
 	m.out.Join = &Join{ID: m.who.ID, Bid: Bid{Turn: m.token(), Offer: o, Address: m.c.Address, Table: m.table, Floor: m.floor}}
 }
 
-// token names the last join among those of all runs of this host.
+// token identifies the last join among all runs of this host.
 func (m *Member) token() uint64 { return m.offer.Host.Run + m.turn }
 
 func (m *Member) hasNews() bool {
@@ -258,10 +258,10 @@ func (m *Member) takeSynced(a Synced) {
 	s, err := DecodeShare(a.Share)
 	switch {
 	case a.Assigned && err != nil:
-		m.fail(fault.New(fault.PolicyViolation, "group %q is led by somebody else than a copy of this application: %w", m.c.App, err).
+		m.fail(fault.New(fault.PolicyViolation, "the leader of group %q is not a copy of this application: %w", m.c.App, err).
 			WithHint("stop the other members of that group, or give the topology another id"))
 	case err != nil, s.Turn != m.token() && s.Turn != 0, s.Table != nil && s.Table.Revision <= m.floor:
-		// A static member that has started again is handed what was meant for the one before, without a rebalance.
+		// A restarted static member (KIP-345) receives its predecessor's assignment without a rebalance.
 		m.again(fault.RebalanceInProgress)
 	case s.Refusal != nil && fault.CodeOf(s.Refusal.Err()) != fault.RebalanceInProgress:
 		m.fail(s.Refusal.Err())
@@ -276,13 +276,13 @@ func (m *Member) takeSynced(a Synced) {
 	}
 }
 
-// again decides what follows a refusal of the coordinator.
+// again decides how to react to an error from the coordinator.
 func (m *Member) again(err error) {
 	m.phase, m.must, m.joinAt = settled, true, m.now.Add(m.pause)
 	m.pause = backoff.Policy{Min: firstPause, Max: maxPause}.Next(m.pause)
 	switch code := fault.CodeOf(err); {
 	case code == fault.RebalanceInProgress, code == fault.IllegalGeneration, code == fault.MemberIDRequired:
-		m.pause = min(m.pause, firstPause) // the others wait
+		m.pause = min(m.pause, firstPause) // the other members are waiting
 	case code == fault.UnknownMember:
 		if m.table != nil {
 			m.out.Trouble = fault.New(code, "group %q has gone on without this copy, which joins again", m.c.App)
@@ -292,7 +292,7 @@ func (m *Member) again(err error) {
 	case code == fault.FencedInstanceID:
 		m.fail(sameDir(m.c.App))
 	case code == fault.InconsistentGroupProtocol:
-		m.drop() // a member of the cluster may run its tasks already
+		m.drop() // a node of the cluster may already run its tasks
 		m.shutOutBy(err)
 	case code.Retryable():
 		m.trouble(err)
@@ -306,19 +306,19 @@ func (m *Member) shutOutBy(err error) {
 		m.shutOut = m.now
 	}
 	if m.pause = min(m.pause, Beat); m.now.Sub(m.shutOut) >= m.c.Patience {
-		m.fail(fault.New(fault.PolicyViolation, "a member of the cluster runs application %q, or it is being reset, or "+
+		m.fail(fault.New(fault.PolicyViolation, "a node of the cluster runs application %q, or it is being reset, or "+
 			"ordinary consumers have a group of that name: %w", m.c.App, err).WithHint("stop those first, or give the topology another id"))
 	}
 }
 
-// trouble tells of an outage once, and not before it has lasted: a coordinator that has just been made is not there either.
+// trouble reports an outage once, and only after it has lasted, because a new coordinator is briefly unavailable too.
 func (m *Member) trouble(err error) {
 	if !m.troubled && (m.pause == maxPause || !m.heard.IsZero() && !m.leased()) {
 		m.troubled, m.out.Trouble = true, err
 	}
 }
 
-// fail ends the membership for a reason, with a code that ends the application.
+// fail ends the membership, with an error code that stops the application.
 func (m *Member) fail(err error) {
 	code := fault.CodeOf(err)
 	if code != fault.PolicyViolation && code != fault.InvalidRequest && code != fault.AuthenticationFailed && !code.Denied() {
@@ -328,7 +328,7 @@ func (m *Member) fail(err error) {
 	m.drop()
 }
 
-// drop gives up the table, and with it every life here.
+// drop discards the table, which ends all task attempts on this host.
 func (m *Member) drop() {
 	if m.table == nil {
 		return
@@ -341,7 +341,7 @@ func (m *Member) drop() {
 	m.table, m.shown.Table, m.shown.Addresses = nil, &placement.App{Name: m.c.App, Revision: m.floor}, nil
 }
 
-// heartbeat goes on while a join waits: for a host that has died, a rebalance takes a whole session.
+// heartbeat continues during a join, because after a host has died, a rebalance takes a whole session timeout.
 func (m *Member) heartbeat() {
 	if m.who.Generation > 0 && !m.beating && m.due(m.beatAt.Add(Beat)) {
 		who := m.who
@@ -354,17 +354,17 @@ func (m *Member) takeBeaten(b Beaten) {
 	if m.beating = false; m.beat != m.who || m.failure != nil {
 		return
 	}
-	if code == fault.None && m.synced == m.who || code == fault.RebalanceInProgress { // heartbeats do not save who fails to sync
+	if code == fault.None && m.synced == m.who || code == fault.RebalanceInProgress { // heartbeats do not keep a member that fails to sync
 		m.hear(m.beatAt)
 	}
 	switch {
 	case code.Retryable():
 		m.trouble(b.Err)
 	case code == fault.UnknownMember && (m.phase == joining || m.phase == syncing):
-		m.turn++ // its bid has the table that is given up here, so no answer to it counts
+		m.turn++ // the join in flight carries the discarded table, so its response must be ignored
 		m.drop()
-	case code == fault.None, m.phase != settled: // the join will tell
-	case m.beatAt.Before(m.asked): // it may speak of the rebalance that has just ended; the next one tells
+	case code == fault.None, m.phase != settled: // the join's response will decide
+	case m.beatAt.Before(m.asked): // it may refer to the rebalance that has just ended; the next heartbeat decides
 	default:
 		m.again(b.Err)
 	}
@@ -376,12 +376,12 @@ func (m *Member) hear(at time.Time) {
 	}
 }
 
-// leased reports whether a lease that begins now ends while a sixth of the session is left.
+// leased reports whether a lease that starts now would end with a sixth of the session timeout left.
 func (m *Member) leased() bool {
 	return m.now.Add(placement.HostTrust).Before(m.heard.Add(m.c.Session - m.c.Session/6))
 }
 
-// leave leaves the group when nothing of the application works here, so that the others need not wait for the session.
+// leave leaves the group once the application has stopped here, so that the others need not wait for the session timeout.
 func (m *Member) leave() {
 	if !m.offer.Gone || m.phase >= leaving {
 		return
@@ -407,7 +407,7 @@ func (m *Member) answerOffer() {
 	case m.refusal != nil:
 		a.Err = m.refusal
 	default:
-		a.Err = fault.New(fault.RequestTimedOut, "the coordinator of group %q has not answered yet", m.c.App)
+		a.Err = fault.New(fault.RequestTimedOut, "the coordinator of group %q has not responded yet", m.c.App)
 	}
 	m.answer, m.out.Answer = time.Time{}, &a
 }

@@ -14,16 +14,16 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Bid is what a host joins the group with.
+// Bid is a host's subscription: the user data of its JoinGroup request.
 type Bid struct {
-	Turn    uint64 // differs from one join to the next: a coordinator rebalances only for what is new
+	Turn    uint64 // differs in each join, because a coordinator rebalances only for changed metadata
 	Offer   placement.Offer
-	Address string         // where it answers queries; "": nowhere
-	Table   *placement.App // the last one that it got as this member of the group; nil: none
-	Floor   uint64         // the highest revision that it has ever seen
+	Address string         // where the host serves interactive queries; "": nowhere
+	Table   *placement.App // the last table received under this member id; nil: none
+	Floor   uint64         // the highest revision that the host has ever seen
 }
 
-// Share is what the leader answers a Bid with: a table, or a refusal.
+// Share is a host's assignment, the leader's response to a Bid: a table, or an error.
 type Share struct {
 	Turn      uint64 // of the bid
 	Table     *placement.App
@@ -31,14 +31,14 @@ type Share struct {
 	Refusal   *fault.Words
 }
 
-// The bytes of a Bid and of a Share are magic, a version, and their JSON, deflated. Fields may be added within a version:
-// readers pass over those that they do not know.
+// A Bid or a Share is encoded as magic bytes, a version, and deflated JSON. Fields may be added within a version, because readers
+// ignore unknown ones.
 const (
 	magic   = "MST"
 	version = 1
 )
 
-// Limits of what is read.
+// Limits for decoding.
 const (
 	maxJSONBytes = 16 << 20
 	maxHosts     = 1000
@@ -47,10 +47,10 @@ const (
 	maxRevision  = math.MaxInt32 - 1 // commits carry an epoch in 32 bits
 )
 
-// Encode returns the bytes of a bid, which are the caller's.
+// Encode returns the encoded bid, which the caller owns.
 func (b Bid) Encode() []byte { return encode(b) }
 
-// Encode returns the bytes of a share, which are the caller's.
+// Encode returns the encoded share, which the caller owns.
 func (s Share) Encode() []byte { return encode(s) }
 
 // DecodeBid reads a bid. Errors: fault.UnsupportedVersion, fault.InvalidRequest.
@@ -80,7 +80,7 @@ func DecodeShare(from []byte) (s Share, err error) {
 	return s, nil
 }
 
-// deflaters take a megabyte each, and a leader needs one for every member.
+// deflaters is a pool, because each takes a megabyte and the leader compresses once per member.
 var deflaters = sync.Pool{New: func() any {
 	w, _ := flate.NewWriter(nil, flate.BestSpeed) // the level is valid
 	return w
@@ -91,7 +91,7 @@ func encode(v any) []byte {
 	w := deflaters.Get().(*flate.Writer)
 	defer deflaters.Put(w)
 	w.Reset(b)
-	_ = json.NewEncoder(w).Encode(v) // all types have a JSON, and a buffer takes everything
+	_ = json.NewEncoder(w).Encode(v) // all these types marshal, and a buffer cannot fail
 	_ = w.Close()
 	return b.Bytes()
 }
@@ -102,7 +102,7 @@ func decode(from []byte, into any) error {
 	case !ours || len(rest) == 0:
 		return fault.New(fault.InvalidRequest, "%d bytes that no host of tasks has written", len(from))
 	case rest[0] != version:
-		return fault.New(fault.UnsupportedVersion, "version %d of what hosts say to each other, where %d is known", rest[0], version).
+		return fault.New(fault.UnsupportedVersion, "version %d of the protocol between hosts, where %d is known", rest[0], version).
 			WithHint("stop all copies before you start those of this build")
 	}
 	text, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(rest[1:])), maxJSONBytes))
@@ -110,14 +110,14 @@ func decode(from []byte, into any) error {
 		err = json.Unmarshal(text, into)
 	}
 	if err != nil {
-		return fault.New(fault.InvalidRequest, "what a host has said cannot be read: %w", err)
+		return fault.New(fault.InvalidRequest, "the message of a host cannot be read: %w", err)
 	}
 	return nil
 }
 
 func within(n, most int) bool { return n >= 0 && n <= most }
 
-// tasksOf names the tasks of sub-topologies; false: there are too many.
+// tasksOf lists the tasks of sub-topologies. It returns false if there are too many.
 func tasksOf(subs []placement.Sub) (map[string]bool, bool) {
 	names := map[string]bool{}
 	for n, s := range subs {
@@ -144,5 +144,5 @@ func soundTable(a *placement.App) bool {
 	return sound && len(a.Hosts) <= maxHosts && a.Revision <= maxRevision
 }
 
-// Instance is the name of a host as a static member of groups.
+// Instance returns a host's group.instance.id, for static membership (KIP-345).
 func Instance(m record.MemberID) string { return fmt.Sprint("millstream-", uint64(m)) }

@@ -6,15 +6,15 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 )
 
-// How long news wait for more of their kind before they cost a rebalance.
+// How long changes are batched before they cause a rebalance.
 const (
 	gatherMoves = 25 * time.Millisecond
-	// gatherLeaving lets a host that stops finish all its tasks and leave, unless one of them is slow.
+	// gatherLeaving lets a stopping host finish all its tasks and leave in one rebalance, unless a task is slow.
 	gatherLeaving = time.Second
 )
 
-// news reports whether a plan would come out differently now that a host offers this, and how long that may wait. What
-// else has changed, that a standby has caught up for example, is told with the next join: every plan has one of each host.
+// news reports whether this offer would change the plan, and how long the rebalance may be delayed. Other changes, such as a
+// standby catching up, are sent with the next join: every plan is based on a new join of each host.
 func news(a *placement.App, o placement.Offer) (wait time.Duration, there bool) {
 	if o.Preparing {
 		return 0, false

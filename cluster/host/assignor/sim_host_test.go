@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// process is a Member, and around it as much of an application as it takes to tell who works on what.
+// process is a Member, and around it as much of an application as it takes to tell which host runs which task.
 type process struct {
 	w        *world
 	id       record.MemberID

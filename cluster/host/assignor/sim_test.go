@@ -43,7 +43,7 @@ type world struct {
 
 	calm    bool      // no message is lost
 	unknown time.Time // until then leases may be of a group that was deleted
-	begun   int       // lives
+	begun   int       // task attempts
 	failure string
 }
 
@@ -111,7 +111,7 @@ func (w *world) pass(d time.Duration) {
 	}
 }
 
-// allWork reports whether every task has somebody who works on it.
+// allWork reports whether every task runs on a host.
 func (w *world) allWork() bool {
 	return !slices.ContainsFunc(w.tasks, func(name string) bool { return len(w.workers(name)) == 0 })
 }

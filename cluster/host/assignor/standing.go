@@ -11,18 +11,18 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Standing is where a host stands in its group. It is immutable.
+// Standing is a host's membership state in its group. It is immutable.
 type Standing struct {
 	Self       record.MemberID
-	Table      *placement.App // never nil; without hosts while this one is in no group
+	Table      *placement.App // never nil; has no hosts while this host is not in the group
 	Addresses  map[record.MemberID]string
-	ID         string // as a member of the group
+	ID         string // the member id
 	Generation int32
-	Syncing    bool // the generation has no assignments yet, and takes no commits
+	Syncing    bool // the generation has no assignments yet, and accepts no commits
 }
 
-// MayCommit says why a life of a task must not commit its position in a partition, or nil. Errors: fault.IllegalGeneration
-// where the task is not this host's at that epoch; fault.CoordinatorLoadInProgress, which passes.
+// MayCommit returns why a task attempt must not commit its offset in a partition, or nil. Errors: fault.IllegalGeneration if this
+// host does not own the task at that epoch; fault.CoordinatorLoadInProgress, which is transient.
 func (s *Standing) MayCommit(topic string, p record.Partition, epoch uint64) error {
 	sub := slices.IndexFunc(s.Table.Subs, func(s placement.Sub) bool { return slices.Contains(s.Inputs, topic) })
 	switch t := s.Table.Tasks[placement.TaskName(sub, p)]; {
@@ -34,7 +34,7 @@ func (s *Standing) MayCommit(topic string, p record.Partition, epoch uint64) err
 	return nil
 }
 
-// Partitions lists what the tasks of a host read, by topic and ascending.
+// Partitions lists the input partitions of a host's tasks, by topic and ascending.
 func Partitions(a *placement.App, host record.MemberID) map[string][]record.Partition {
 	read := map[string][]record.Partition{}
 	for n, sub := range a.Subs {
@@ -50,7 +50,7 @@ func Partitions(a *placement.App, host record.MemberID) map[string][]record.Part
 	return read
 }
 
-// withProducers is a table in which each life on a host has a producer. That is only a name, which no other life has.
+// withProducers returns a table in which each task attempt on a host has a producer id. That id is only a unique placeholder.
 func withProducers(a *placement.App, self record.MemberID) *placement.App {
 	is := *a
 	is.Tasks = maps.Clone(a.Tasks)

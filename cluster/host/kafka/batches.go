@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Where all formats of Kafka have their length and their number.
+// Where the length and the magic byte are, in all of Kafka's message formats.
 const (
 	lengthAt  = 8
 	lengthEnd = 12
@@ -20,13 +20,13 @@ const (
 
 type abortedTransaction = kmsg.FetchResponseTopicPartitionAbortedTransaction
 
-// readable returns the whole batches in what a broker has sent of a partition, with only the headers of those that were aborted.
-// What stays is not copied. It ends before a batch that is cut short or cannot be read; the second is an error where it comes
-// first: fault.CorruptRecord, fault.UnsupportedFormat.
+// readable returns the complete batches of a fetched partition, reducing aborted batches to their headers. The other batches are
+// not copied. It stops before a truncated or unreadable batch. An unreadable first batch is an error: fault.CorruptRecord or
+// fault.UnsupportedFormat.
 func readable(sent []byte, aborted []abortedTransaction) ([][]byte, error) {
 	s := newSieve(aborted)
 	var out [][]byte
-	var headers []byte // of the aborted batches since the last that stays
+	var headers []byte // of the aborted batches since the last retained one
 	from, at := 0, 0
 	flush := func() {
 		if len(headers) > 0 {
@@ -55,7 +55,7 @@ func readable(sent []byte, aborted []abortedTransaction) ([][]byte, error) {
 	}
 }
 
-// whole returns the first batch, checked; nil where it is not all there.
+// whole returns the first batch, validated, or nil if it is truncated.
 func whole(sent []byte) (record.Batch, error) {
 	if len(sent) <= magicAt {
 		return nil, nil
@@ -63,7 +63,7 @@ func whole(sent []byte) (record.Batch, error) {
 	offset := int64(binary.BigEndian.Uint64(sent))
 	if magic := sent[magicAt]; magic < 2 {
 		return nil, fault.New(fault.UnsupportedFormat, "the records at offset %d have message format %d, of Kafka before 0.11", offset, magic).
-			WithHint("copy them to a new topic with a Kafka client, or begin behind them")
+			WithHint("copy them to a new topic with a Kafka client, or start after them")
 	}
 	if int(int32(binary.BigEndian.Uint32(sent[lengthAt:]))) > len(sent)-lengthEnd {
 		return nil, nil
@@ -78,8 +78,8 @@ func whole(sent []byte) (record.Batch, error) {
 	return b, nil
 }
 
-// sieve finds the aborted among batches that are shown to it in the order of the log: all that a producer has written from the
-// first offset of an aborted transaction up to its marker.
+// sieve identifies aborted batches, which it must see in log order: all batches of a producer from the first offset of an aborted
+// transaction up to its marker (KIP-98).
 type sieve struct {
 	ahead []abortedTransaction // ascending
 	open  map[record.ProducerID]bool

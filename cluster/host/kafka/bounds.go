@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The times that ask for the ends of a log.
+// The ListOffsets timestamps for the start and the end of a log.
 const (
 	latest   = -1
 	earliest = -2
@@ -24,7 +24,7 @@ func (p *Port) Bounds(_ caller.Who, parts []host.Partition, deadline time.Time, 
 	p.start(deadline, func(ctx context.Context) { done(p.bounds(ctx, parts)) })
 }
 
-// bounds asks for the offsets from the lowest to the highest, since all only grow.
+// bounds requests the offsets from the lowest to the highest, so that they are consistent: all of them only grow.
 func (p *Port) bounds(ctx context.Context, parts []host.Partition) []host.Bounds {
 	start, noStart := p.offsets(ctx, parts, earliest, 0)
 	stable, noStable := p.offsets(ctx, parts, latest, readCommitted)
@@ -50,7 +50,7 @@ func (p *Port) OffsetsAt(_ caller.Who, parts []host.Partition, t, deadline time.
 
 var _ host.Times = (*Port)(nil)
 
-// offsets looks a time up in partitions, with one request for each leader.
+// offsets looks up a timestamp in partitions, with one request per leader.
 func (p *Port) offsets(ctx context.Context, parts []host.Partition, timeMs int64, isolation int8) ([]record.Offset, []error) {
 	found := make([]record.Offset, len(parts))
 	return found, eachOf(ctx, len(parts), func(open []int, errs []error) error {
@@ -99,14 +99,14 @@ func offsetsRequest(asked map[host.Partition][]int, timeMs int64, isolation int8
 	return req
 }
 
-// Fence implements host.Records. It shuts nobody out, for which the protocol has no way: changelogs are written within
-// transactions, and TakeOver has done that. End is the high watermark, also where an open transaction holds readers back before it:
-// what the task has committed may lie behind that.
+// Fence implements host.Records. It fences no writer, because the protocol has no way to: changelogs are written in transactions,
+// and TakeOver has already fenced those. End is the high watermark, even if the last stable offset is lower, because the task's
+// committed records may lie after that.
 func (p *Port) Fence(who caller.Who, f host.Fence, deadline time.Time, done func(host.Fenced)) {
 	p.start(deadline, func(ctx context.Context) {
 		asked := time.Now()
 		if !f.OnlyLook {
-			if err := p.Watch(ctx, f.Topic); err != nil { // the topic may have been made anew a moment ago
+			if err := p.Watch(ctx, f.Topic); err != nil { // the topic may have just been recreated
 				done(host.Fenced{Err: err})
 				return
 			}

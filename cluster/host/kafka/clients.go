@@ -18,21 +18,22 @@ import (
 )
 
 const (
-	// lanes is how many fetches, and how many produce requests, are on their way to one broker at most. A broker works on one
-	// request of a connection at a time, and a client of franz-go has one connection for each kind: so each lane is a client.
+	// lanes limits the fetches, and the produce requests, in flight to one broker. A broker handles one request per connection at
+	// a time, and a franz-go client has one connection for each request type, so each lane is a separate client.
 	lanes = 8
-	// askingLanes of them also carry all other requests.
+	// askingLanes is how many of the lanes also carry all other requests.
 	askingLanes = 4
 
 	greetTime = 5 * time.Second
-	// clientID has ten letters, so its length is a line feed on the wire: an HTTP server refuses at once, and waits for no more.
+	// clientID has ten characters, so its length is a line feed on the wire: an HTTP server rejects the request at once instead
+	// of waiting for more.
 	clientID = "millstream"
 )
 
 // clients are the lanes. They connect when they are first used.
 type clients struct {
 	all    []*kgo.Client
-	asking [askingLanes]atomic.Int32 // requests under way
+	asking [askingLanes]atomic.Int32 // requests in flight
 	once   sync.Once
 }
 
@@ -62,11 +63,11 @@ func newClient(c Config, more ...kgo.Opt) (*kgo.Client, error) {
 	return client, nil
 }
 
-// NewClient returns a client with connections of its own, for requests that block. The caller closes it.
+// NewClient returns a client with its own connections, for requests that block. The caller closes it.
 func (p *Port) NewClient() (*kgo.Client, error) { return newClient(p.c) }
 
-// versions are the newest of each request that the port fills in: all name topics by name. Those of transactions also tell the
-// broker which protocol is meant.
+// versions returns the newest version of each request that the port can fill in; all of them identify topics by name. For
+// transactions, the version also selects the protocol (KIP-890).
 func versions(bumps bool) *kversion.Versions {
 	v := kversion.Stable()
 	newest := map[kmsg.Key]int16{
@@ -102,10 +103,10 @@ func (cs *clients) close() {
 	})
 }
 
-// anyBroker leaves it to the client where a request goes: to a coordinator, to the controller, or to whoever answers.
+// anyBroker lets the client route a request: to a coordinator, to the controller, or to any broker.
 const anyBroker = -1
 
-// ask sends a request on the lane that has least to do.
+// ask sends a request on the least busy lane.
 func ask[R kmsg.Response](ctx context.Context, p *Port, broker int32, req kmsg.Request) (R, error) {
 	cs, lane := &p.clients, 0
 	for i := range cs.asking {
@@ -135,7 +136,7 @@ func askOn[R kmsg.Response](ctx context.Context, client *kgo.Client, broker int3
 	return resp.(R), nil
 }
 
-// greet finds out whether a cluster is there, and whether it has transaction protocol 2.
+// greet checks that a cluster is reachable, and whether it supports transaction protocol 2 (KIP-890).
 func greet(ctx context.Context, c Config) (bumps bool, err error) {
 	client, err := newClient(c)
 	if err != nil {
@@ -150,12 +151,12 @@ func greet(ctx context.Context, c Config) (bumps bool, err error) {
 	brokers.Topics = []kmsg.MetadataRequestTopic{}
 	within, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
-	if _, err := brokers.RequestWith(within, client); err != nil { // a broker tells its versions before it wants a login
+	if _, err := brokers.RequestWith(within, client); err != nil { // ApiVersions needs no authentication
 		return false, ungreeted(ctx, c, at, err)
 	}
 	a, err := firstAnswer(ctx, client.DiscoveredBrokers())
 	if err != nil {
-		return false, fault.New(fault.Unreachable, "%s answers, but not at the addresses that it gives for its brokers: %w", at, err).
+		return false, fault.New(fault.Unreachable, "%s responds, but not at the addresses that it gives for its brokers: %w", at, err).
 			WithHint("have the brokers advertise addresses that this machine reaches (Kafka: advertised.listeners)")
 	}
 	return slices.ContainsFunc(a.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
@@ -163,7 +164,7 @@ func greet(ctx context.Context, c Config) (bumps bool, err error) {
 	}), nil
 }
 
-// firstAnswer asks brokers for their versions, all at once.
+// firstAnswer sends ApiVersions to all brokers concurrently, and returns the first response.
 func firstAnswer(ctx context.Context, brokers []*kgo.Broker) (*kmsg.ApiVersionsResponse, error) {
 	type answer struct {
 		resp kmsg.Response
@@ -192,7 +193,7 @@ func firstAnswer(ctx context.Context, brokers []*kgo.Broker) (*kmsg.ApiVersionsR
 	return nil, err
 }
 
-// ungreeted says why the first request had no answer, and what to try.
+// ungreeted explains why the first request got no response, with a hint.
 func ungreeted(ctx context.Context, c Config, at string, err error) error {
 	switch refused := broken(err, "log in at "+at); {
 	case ctx.Err() != nil:
@@ -210,9 +211,9 @@ func ungreeted(ctx context.Context, c Config, at string, err error) error {
 	case c.TLS == nil:
 		hint += "set TLS and SASL if the broker wants them"
 	case c.SASL == nil:
-		hint += "see that it speaks TLS with a certificate that is trusted here, and set SASL if it wants a login"
+		hint += "check that it uses TLS with a certificate that is trusted here, and set SASL if it requires authentication"
 	default:
-		hint += "see that it speaks TLS with a certificate that is trusted here, and check SASL mechanism, name and password"
+		hint += "check that it uses TLS with a certificate that is trusted here, and check SASL mechanism, name and password"
 	}
 	return fault.New(fault.Unreachable, "no Kafka broker answers at %s: %w", at, err).WithHint("%s", hint)
 }

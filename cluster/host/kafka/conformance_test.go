@@ -20,7 +20,7 @@ import (
 	"github.com/millstream-io/millstream/tests/kafkaserver"
 )
 
-// Goal: the port means the same on Millstream's door as on Apache Kafka. Method: one suite for both.
+// Goal: the port means the same on Millstream's gateway as on Apache Kafka. Method: one suite for both.
 func TestConformance(t *testing.T) {
 	t.Run("millstream", func(t *testing.T) { conform(t, startMember(t, cluster.Config{Kafka: "127.0.0.1:0"}).KafkaAddr()) })
 	t.Run("kafka", func(t *testing.T) { conform(t, kafkaserver.Start(t)) })
@@ -278,8 +278,8 @@ func testTakeOver(r *rig) {
 	same(r, "read", r.read(part, true), "kept")
 }
 
-// testAbandoned has a life end while its commit is on its way: the abort comes before the positions, or between them and the end.
-// The commit must neither move the position without the records, nor be told that it has.
+// testAbandoned has a task attempt end while its commit is on its way: the abort comes before the offsets, or between them and
+// the end. The commit must neither move the position without the records, nor be told that it has.
 func testAbandoned(r *rig) {
 	part := r.topic("", 1)[0]
 	for _, positionsFirst := range []bool{false, true} {

@@ -1,13 +1,13 @@
-// Package kafka is the cluster as a host of applications sees it from outside: topics, records, positions and transactions of
-// cluster/app/host.Port, over the Kafka protocol. It serves Apache Kafka, what speaks its protocol, and Millstream's Kafka door.
+// Package kafka implements cluster/app/host.Port over the Kafka protocol: topics, records, committed offsets and transactions for
+// a host outside the cluster. It works with Apache Kafka, compatible brokers, and Millstream's Kafka gateway.
 //
-//	a call → a goroutine of the port → the leader's or the coordinator's connection → again where that may help → done
-//	Fetch   → the leader's poller: the waiting fetches share a few long polls → whole batches, without what was aborted
-//	Produce → a real producer and its sequence are stamped in → the leader's sender: what waits leaves in one request
+//	a call → a goroutine of the port → the leader's or the coordinator's connection → retry if retryable → done
+//	Fetch   → the leader's poller: the waiting fetches share a few long polls → complete batches, without aborted records
+//	Produce → stamp the real producer id and sequence → the leader's sender: queued batches share one request
 //
-// Invariants: done runs exactly once; a fetch is answered without batches only where there are none to read; a batch that is
-// sent again carries the same producer and sequence; the connections to a broker are limited, however many tasks there are;
-// Close returns when no goroutine of the port is left.
+// Invariants: done runs exactly once; a fetch returns no batches only if there are none to read; a retried batch has the same
+// producer id and sequence; the connections to a broker are limited, however many tasks there are; Close returns when the port's
+// goroutines have exited.
 //
-// It must not know where tasks live or who is in a group: Config.Credentials says that.
+// It must not know about task placement or group membership: Config.Credentials supplies that.
 package kafka

@@ -23,25 +23,25 @@ import (
 const (
 	// endsFile is a JSON object: "<application> <topic>/<partition> <topic id>" → [{"at": RFC 3339, "end": offset}, …], oldest first.
 	endsFile = "changelog-ends.json"
-	// moments is about how many are kept of a partition. The last of as many parts of delete.retention.ms is left to clocks that
-	// differ.
+	// moments is roughly how many samples are kept per partition. The same fraction of delete.retention.ms is reserved for clock
+	// skew.
 	moments = 16
-	// maxTrust limits how long a moment counts, and so how long one of a topic that is gone is kept.
+	// maxTrust limits how long a sample is valid, and so how long samples of a deleted topic are kept.
 	maxTrust = 30 * 24 * time.Hour
 )
 
-// moment says that rows which stand at End or behind it have missed no deletion that compaction had seen by At: the log ended
-// there for readers then, or, with 0, the rows were empty.
+// moment is a sample of a changelog's end. A state store at End or later has missed no tombstone that compaction had seen by At:
+// End was the readable end of the log then or, if 0, the store was empty.
 type moment struct {
 	At  time.Time     `json:"at"`
 	End record.Offset `json:"end"`
 }
 
-// ends tells how far compaction may have dropped deletions from a changelog. The protocol does not say, and the times in the
-// records are those of events. But a deletion stays for delete.retention.ms after compaction has first seen it: so all that
-// lie behind a moment which is younger than that are still there.
+// ends estimates up to which offset compaction may have removed tombstones from a changelog. The protocol does not expose that,
+// and record timestamps are event times. But a tombstone stays for delete.retention.ms after compaction first sees it, so all
+// tombstones after a sample younger than that still exist.
 //
-// Invariant: a moment that is lost makes the answer higher, never lower.
+// Invariant: a lost sample makes the estimate higher, never lower.
 type ends struct {
 	path string // "": in memory only
 	log  *slog.Logger
@@ -79,21 +79,22 @@ func loadEnds(dir string, log *slog.Logger) *ends {
 	return e
 }
 
-// note takes a moment of a log that keeps deletions for a time, and returns the offset from which on it still has them all.
+// note records a sample of a log that keeps tombstones for the given time, and returns the offset from which all of them still
+// exist.
 func (e *ends) note(key string, m moment, kept time.Duration, now time.Time) record.Offset {
 	kept = min(kept, maxTrust)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	ms := slices.DeleteFunc(e.of[key], func(m moment) bool { return m.At.After(now) || now.Sub(m.At) >= kept-kept/moments })
 	if n := len(ms); n == 0 || m.End < ms[n-1].End || m.At.Sub(ms[n-1].At) > kept/moments {
-		// An older moment with no lower end says nothing more.
+		// An older sample whose end is not lower adds no information.
 		ms, e.dirty = append(slices.DeleteFunc(ms, func(old moment) bool { return old.End >= m.End }), m), true
 	}
 	e.of[key] = ms
 	return ms[0].End
 }
 
-// save writes the file where it is not up to date. It need not be durable.
+// save writes the file if it has changed. It need not be durable.
 func (e *ends) save() {
 	e.saving.Lock()
 	defer e.saving.Unlock()
@@ -113,7 +114,7 @@ func (e *ends) save() {
 	}
 }
 
-// noteEnd takes a moment of a changelog, and returns below which offset compaction may have dropped deletions.
+// noteEnd records a sample of a changelog, and returns the offset below which compaction may have removed tombstones.
 func (p *Port) noteEnd(who caller.Who, part host.Partition, m moment) record.Offset {
 	defer p.ends.save()
 	return p.noted(followed{who, part}, m)
@@ -133,7 +134,7 @@ func (p *Port) noted(f followed, m moment) record.Offset {
 	return p.ends.note(fmt.Sprintf("%s %s %s", f.who.ClientID, nameOf(f.Partition), t.id), m, t.set().deletions, time.Now())
 }
 
-// noteEnds takes a moment of every changelog that this process has looked at: a task that runs reads its own no more.
+// noteEnds samples every changelog that this process has used, because a running task no longer reads its own.
 func (p *Port) noteEnds(ctx context.Context) {
 	p.ends.mu.Lock()
 	all := slices.Collect(maps.Keys(p.ends.followed))

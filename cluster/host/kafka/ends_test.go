@@ -14,7 +14,8 @@ import (
 
 var silent = slog.New(slog.DiscardHandler)
 
-// Goal: rows are trusted only behind where the log ended within the time that deletions are kept, and are so for most of that time.
+// Goal: rows are trusted only after the offset at which the log ended within the time that tombstones are kept, and are so for
+// most of that time.
 // Method: a log that grows by one record a minute for three days, looked at every five; then a long pause, and a clock that is set back.
 func TestEnds(t *testing.T) {
 	const day = 24 * 60

@@ -13,26 +13,26 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// transaction is what the port keeps of a transactional id on a cluster without protocol 2. There the producer names each
-// partition to the coordinator before it writes, and its epoch and sequences go on over all its transactions, while those of
-// the host begin at 0 in each.
+// transaction is the state of a transactional id on a cluster without protocol 2 (KIP-890). There, the producer sends
+// AddPartitionsToTxn before it writes, and its epoch and sequences continue across transactions, while the host's sequences
+// restart at 0 in each.
 //
-// Invariant: nothing commits after an abort. The epoch stays, so the coordinator would take positions that were on their way for
+// Invariant: nothing commits after an abort. The epoch does not change, so the coordinator would treat offsets still in flight as
 // a new transaction, and commit them without their records.
 type transaction struct {
 	by     host.Transactor
-	asking turn // for the coordinator, which takes one change at a time
+	asking turn // serializes requests, because the coordinator accepts one change at a time
 
 	aborted atomic.Bool
 
 	mu    sync.Mutex
-	open  bool // the coordinator may know of one
+	open  bool // the coordinator may have an open transaction
 	parts map[host.Partition]*enlisted
 }
 
 type enlisted struct {
 	wanted, added bool            // in the open transaction
-	first, next   record.Sequence // of the open transaction, and behind the last batch that was taken
+	first, next   record.Sequence // the first of the open transaction, and the one after the last accepted batch
 }
 
 func newTransaction(by host.Transactor) *transaction {
@@ -56,7 +56,7 @@ func (t *transaction) usable() error {
 	return nil
 }
 
-// deliverEnlisted adds the partition of a batch to its transaction, and sends the batch with the sequence that is due there.
+// deliverEnlisted adds a batch's partition to its transaction, and sends the batch with the partition's next sequence.
 func (p *Port) deliverEnlisted(ctx context.Context, s *parcel) error {
 	t, err := p.transactionOf(host.Transactor{ID: s.transaction, Producer: s.batch.ProducerID(), Epoch: s.batch.ProducerEpoch()})
 	if err == nil {
@@ -65,7 +65,7 @@ func (p *Port) deliverEnlisted(ctx context.Context, s *parcel) error {
 	if err != nil {
 		return err
 	}
-	if _, err := p.leader(ctx, s.to); err != nil { // one that does not exist would keep the others out
+	if _, err := p.leader(ctx, s.to); err != nil { // a missing partition would fail the request for the others
 		return err
 	}
 	t.mu.Lock()
@@ -91,13 +91,13 @@ func (p *Port) deliverEnlisted(ctx context.Context, s *parcel) error {
 	switch fault.CodeOf(err) {
 	case fault.None, fault.DuplicateSequence:
 		part.next = sequence.Plus(s.batch.Count())
-	case fault.OutOfOrderSequence, fault.UnknownProducer: // the partition has forgotten the producer, and the host begins at 0
+	case fault.OutOfOrderSequence, fault.UnknownProducer: // the partition has expired the producer, and the host restarts at 0
 		part.first, part.next = 0, 0
 	}
 	return err
 }
 
-// enlist adds a partition to the transaction, and with it all that wait for the same.
+// enlist adds a partition to the transaction, together with all others that are waiting to be added.
 func (p *Port) enlist(ctx context.Context, t *transaction, own host.Partition) error {
 	if err := t.asking.take(ctx); err != nil {
 		return err
@@ -118,7 +118,7 @@ func (p *Port) enlist(ctx context.Context, t *transaction, own host.Partition) e
 		for _, a := range topic.Partitions {
 			at := host.Partition{Topic: topic.Topic, Number: record.Partition(a.Partition)}
 			refused := refusal(a.ErrorCode, nil, "add %s to the transaction of %q", nameOf(at), t.by.ID)
-			if fault.CodeOf(refused) == fault.OperationNotAttempted { // another was refused, and stays out the next time
+			if fault.CodeOf(refused) == fault.OperationNotAttempted { // another partition was rejected, and is left out of the retry
 				refused = unanswered("partition " + nameOf(at))
 			}
 			if part := t.parts[at]; part != nil {
@@ -132,7 +132,7 @@ func (p *Port) enlist(ctx context.Context, t *transaction, own host.Partition) e
 	return err
 }
 
-// addRequest is nil where own has been added meanwhile.
+// addRequest returns nil if own has been added meanwhile.
 func (t *transaction) addRequest(own host.Partition) *kmsg.AddPartitionsToTxnRequest {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -155,7 +155,7 @@ func (t *transaction) addRequest(own host.Partition) *kmsg.AddPartitionsToTxnReq
 	return req
 }
 
-// enlistGroup adds the positions of a group to a transaction.
+// enlistGroup adds a group's offsets to a transaction (AddOffsetsToTxn).
 func (p *Port) enlistGroup(ctx context.Context, by host.Transactor, group string) error {
 	t, err := p.transactionOf(by)
 	if err == nil {
@@ -176,7 +176,7 @@ func (p *Port) enlistGroup(ctx context.Context, by host.Transactor, group string
 	return refusal(a.ErrorCode, nil, "add group %q to the transaction of %q", group, by.ID)
 }
 
-// endEnlisted ends the open transaction, if there is one. The sequences of the next go on behind its own.
+// endEnlisted ends the open transaction, if any. The next transaction's sequences continue after it.
 func (p *Port) endEnlisted(ctx context.Context, by host.Transactor, commit bool) error {
 	t, err := p.transactionOf(by)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// codes are for the numbers that the error table lacks, or with which Kafka means another code than the first that travels under them.
+// codes maps the Kafka error codes that the error table lacks, or for which the table's first match is not what Kafka means.
 var codes = map[int16]fault.Code{
 	kerr.NotEnoughReplicasAfterAppend.Code:       fault.NotEnoughReplicas,
 	kerr.BrokerNotAvailable.Code:                 fault.LeaderNotAvailable,
@@ -31,7 +31,7 @@ var hints = map[int16]string{
 	kerr.TransactionalIDAuthorizationFailed.Code: "allow this user to write the transactional ids that begin with the application's name",
 	kerr.SaslAuthenticationFailed.Code:           "check the user's name and password, or the token",
 	kerr.UnsupportedSaslMechanism.Code:           "choose a SASL mechanism that the broker has enabled",
-	kerr.IllegalSaslState.Code:                   "leave SASL out, or give the address of a listener that wants a login",
+	kerr.IllegalSaslState.Code:                   "leave SASL out, or give the address of a listener that requires authentication",
 	kerr.MessageTooLarge.Code:                    "raise max.message.bytes of the topic, or write smaller records",
 	kerr.RecordListTooLarge.Code:                 "raise segment.bytes of the topic, or write smaller records",
 	kerr.InvalidReplicationFactor.Code:           "set Replicas to no more than there are brokers",
@@ -45,7 +45,7 @@ var hints = map[int16]string{
 		"transaction.state.log.replication.factor and transaction.state.log.min.isr",
 }
 
-// refusal is the fault for a number that a broker has answered with, nil for 0. said are the broker's own words, if any.
+// rejection converts a broker's error code to a fault, and 0 to nil. said is the broker's error message, if any.
 func refusal(number int16, said *string, format string, args ...any) error {
 	if number == 0 {
 		return nil
@@ -72,7 +72,7 @@ func refusal(number int16, said *string, format string, args ...any) error {
 	return fault.New(code, "%s: %s", fmt.Sprintf(format, args...), why).WithHint("%s", hints[number])
 }
 
-// NotAdmitted is the fault for an error of a client that says that its login is refused or a rule is missing; nil for all others.
+// NotAdmitted returns the fault for a client error that is an authentication or authorization failure, and nil for all others.
 func NotAdmitted(err error, what string) error {
 	f := broken(err, what)
 	if code := fault.CodeOf(f); code.Denied() || code == fault.AuthenticationFailed {
@@ -81,13 +81,13 @@ func NotAdmitted(err error, what string) error {
 	return nil
 }
 
-// broken is the fault for a request that had no answer.
+// broken returns the fault for a request without a response.
 func broken(err error, what string) error {
 	var refused *kerr.Error
 	var alert *net.OpError
 	switch {
 	case errors.As(err, &refused):
-		_, said, _ := strings.Cut(err.Error(), refused.Error()+": ") // the broker's words about a login
+		_, said, _ := strings.Cut(err.Error(), refused.Error()+": ") // the broker's message about the authentication failure
 		return refusal(refused.Code, &said, "%s", what)
 	case errors.Is(err, fault.LoginUnavailable):
 		return fault.New(fault.LoginUnavailable, "%s: %w", what, err)
@@ -97,16 +97,16 @@ func broken(err error, what string) error {
 	case errors.Is(err, context.Canceled), errors.Is(err, kgo.ErrClientClosed):
 		return fault.New(fault.Closing, "%s: %w", what, err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return fault.New(fault.RequestTimedOut, "%s: no answer in time", what)
+		return fault.New(fault.RequestTimedOut, "%s: no response in time", what)
 	case strings.Contains(err.Error(), "broker is too old"): // franz-go does not export it
 		return fault.New(fault.UnsupportedVersion, "%s: the broker does not know it", what).WithHint("use Kafka 3.0 or later")
 	}
 	return fault.New(fault.Unreachable, "%s: %w", what, err)
 }
 
-// unanswered is the fault for something that an answer has left out, as those of a broker that throttles do.
+// unanswered returns the fault for an item that a response omits, as responses of a throttling broker do.
 func unanswered(what string) error {
-	return fault.New(fault.RequestTimedOut, "the broker's answer says nothing of %s", what)
+	return fault.New(fault.RequestTimedOut, "the broker's response omits %s", what)
 }
 
 func nameOf(p host.Partition) string { return fmt.Sprintf("%s/%d", p.Topic, p.Number) }

@@ -17,7 +17,7 @@ const (
 	readCommitted  = 1
 )
 
-// Fetch implements host.Records. Where there are no records it may answer up to half a second before the deadline.
+// Fetch implements host.Records. If there are no records, it may respond up to half a second before the deadline.
 func (p *Port) Fetch(who caller.Who, f host.Fetch, deadline time.Time, done func(host.Fetched)) {
 	began := time.Now()
 	if deadline.Before(began) {
@@ -37,12 +37,12 @@ func (p *Port) Fetch(who caller.Who, f host.Fetch, deadline time.Time, done func
 		} else if f.Changelog && f.From <= w.start {
 			p.noteEnd(who, f.Partition, moment{began, 0})
 		}
-		w.got.Release = func() {} // the bytes are the collector's
+		w.got.Release = func() {} // the garbage collector frees the bytes
 		done(w.got)
 	})
 }
 
-// waiter is a fetch that has no answer yet.
+// waiter is a pending fetch.
 type waiter struct {
 	host.Fetch
 	deadline time.Time
@@ -50,10 +50,11 @@ type waiter struct {
 
 	got     host.Fetched
 	start   record.Offset // of the log
-	crowded bool          // it has records, but others have filled the answer
+	crowded bool          // the partition has records, but others filled the response
 }
 
-// pollRequest asks for what waiters want, in their order as far as topics allow. Those of one partition want the same.
+// pollRequest builds one fetch for the waiters, in their order as far as grouping by topic allows. Waiters of the same partition
+// have the same offset.
 func pollRequest(waiters []*waiter, wait time.Duration) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32((wait+time.Millisecond-1)/time.Millisecond), 1, maxAnswerBytes
@@ -78,10 +79,10 @@ func pollRequest(waiters []*waiter, wait time.Duration) *kmsg.FetchRequest {
 	return req
 }
 
-// hear gives each waiter what an answer says of its partition, and reports whether any has got records.
+// hear gives each waiter its partition of a response, and reports whether any got records.
 //
-// Only the first partition with records is sure to get a whole batch. A waiter that has got none although its log goes on is
-// crowded, and goes first the next time.
+// Only the first partition with records is guaranteed a complete batch (KIP-74). A waiter that got none although its log has more
+// is marked crowded, and goes first in the next request.
 func hear(waiters []*waiter, resp *kmsg.FetchResponse) (records bool) {
 	said := make(map[host.Partition]*kmsg.FetchResponseTopicPartition, len(waiters))
 	for _, t := range resp.Topics {
@@ -119,7 +120,7 @@ func (w *waiter) take(a *kmsg.FetchResponseTopicPartition) {
 
 func (w *waiter) empty() bool { return w.got.Err == nil && len(w.got.Batches) == 0 }
 
-// behind reports whether the log goes on where the waiter wants to read.
+// behind reports whether the log has records at the waiter's offset.
 func (w *waiter) behind() bool {
 	if w.Committed {
 		return w.From < w.got.LastStable
@@ -127,7 +128,7 @@ func (w *waiter) behind() bool {
 	return w.From < w.got.HighWatermark
 }
 
-// Damage implements host.Records. The protocol does not tell of any.
+// Damage implements host.Records. The Kafka protocol does not report corrupt ranges.
 func (p *Port) Damage(caller.Who, host.Partition, record.Offset) (to record.Offset, found bool) {
 	return 0, false
 }

@@ -95,8 +95,8 @@ func TestLastLaneWaitsBriefly(t *testing.T) {
 	same(t, "waits", [3]time.Duration(waits[lanes-3:]), [3]time.Duration{roundTime, middlePoll, shortPoll})
 }
 
-// Goal: who has records that did not fit into an answer is not told that there are none, however late it is. Method: an answer with
-// records for the first partition, of which the second is behind and the third at its end.
+// Goal: a fetch whose records did not fit into a response is not told that there are none, however late it is. Method: a response
+// with records for the first partition, of which the second is behind and the third at its end.
 func TestCrowdedFetchGoesFirst(t *testing.T) {
 	batches, _ := twoTransactors(t)
 	now := time.Now()

@@ -22,39 +22,39 @@ import (
 const (
 	refreshEvery = 3 * time.Second       // the topics that are watched
 	surveyEvery  = 5 * time.Minute       // all topics, and the settings of those that are watched
-	refreshGap   = 10 * time.Millisecond // at least, between two requests
-	spreadTime   = 5 * time.Second       // in which all brokers hear of a new topic
-	maxWatched   = 10_000                // beyond that a topic is watched only in another's place
-	maxNameBytes = 249                   // a longer name is no topic's, and could spoil the request for all
+	refreshGap   = 10 * time.Millisecond // the minimum time between two requests
+	spreadTime   = 5 * time.Second       // how long a new topic may take to reach all brokers
+	maxWatched   = 10_000                // above this, watching a topic evicts another
+	maxNameBytes = 249                   // a longer name is invalid, and could fail the whole request
 )
 
-// topic is what is known of one. It does not change.
+// topic is the metadata of one topic. It is immutable.
 type topic struct {
 	id       record.TopicID
 	leaders  []int32   // by partition; below 0: none
-	since    time.Time // when it was new, and some brokers may not have heard of it
-	settings *settings // nil: not asked for yet
+	since    time.Time // when it was new, so that some brokers may not know it yet
+	settings *settings // nil: not requested yet
 }
 
 type settings struct {
 	retentionMs int64
-	deletions   time.Duration // how long compaction keeps them at least; forEver where there is none
+	deletions   time.Duration // how long compaction keeps tombstones at least; forEver without compaction
 }
 
 const forEver = time.Duration(1<<63 - 1)
 
-// assumed are the settings of a topic whose settings this user may not see.
+// assumed is the configuration of a topic that this user may not describe.
 var assumed = settings{retentionMs: host.KeepAll, deletions: 24 * time.Hour}
 
-// metadata is what the port knows of topics.
+// metadata is the port's cache of topic metadata.
 type metadata struct {
 	asking turn
 	wake   chan struct{}
 
 	mu      sync.Mutex
 	known   map[string]*topic
-	watched map[string]error // why the cluster does not tell of it, or nil
-	asked   time.Time        // when the last refresh that succeeded began
+	watched map[string]error // the topic's error in the last response, or nil
+	asked   time.Time        // when the last successful refresh began
 }
 
 func (m *metadata) init() {
@@ -62,7 +62,7 @@ func (m *metadata) init() {
 	m.known, m.watched = map[string]*topic{}, map[string]error{}
 }
 
-// watch keeps a topic fresh from now on, and returns what is known of it: nil, perhaps with a reason, where that is nothing.
+// watch keeps a topic's metadata fresh from now on, and returns it. For an unknown topic it returns nil, possibly with an error.
 func (m *metadata) watch(name string) (*topic, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -83,8 +83,8 @@ func (m *metadata) watch(name string) (*topic, error) {
 	return m.known[name], refused
 }
 
-// Topic implements host.Topics. The topic is watched from then on. Its retention is host.KeepAll until Watch, or the next look
-// at the cluster, has brought its settings.
+// Topic implements host.Topics, and starts watching the topic. Its retention is host.KeepAll until Watch or the next refresh has
+// fetched its configuration.
 func (p *Port) Topic(_ caller.Who, name string) (host.Topic, bool) {
 	t, _ := p.topics.watch(name)
 	if t == nil {
@@ -100,15 +100,15 @@ func (t *topic) set() settings {
 	return *t.settings
 }
 
-// TopicNames implements host.Topics. What is not watched may be some minutes old.
+// TopicNames implements host.Topics. Topics that are not watched may be some minutes out of date.
 func (p *Port) TopicNames(caller.Who) []string {
 	p.topics.mu.Lock()
 	defer p.topics.mu.Unlock()
 	return slices.Sorted(maps.Keys(p.topics.known))
 }
 
-// Watch asks for topics, and keeps what Topic says of them fresh from then on. One that does not exist is no error; one that
-// this user may not see is fault.TopicDenied.
+// Watch fetches the metadata of topics, and keeps it fresh for Topic. A missing topic is not an error; one that this user may not
+// describe is fault.TopicDenied.
 func (p *Port) Watch(ctx context.Context, topics ...string) error {
 	for _, name := range topics {
 		_, _ = p.topics.watch(name)
@@ -126,14 +126,14 @@ func (p *Port) Watch(ctx context.Context, topics ...string) error {
 	return errors.Join(refused...)
 }
 
-// Survey returns when TopicNames has all topics that there were at the call.
+// Survey returns when TopicNames includes all topics that existed at the call.
 func (p *Port) Survey(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
 	return retry(ctx, func() error { return p.refresh(ctx, true) })
 }
 
-// keepFresh does what is due from time to time, until the port closes.
+// keepFresh refreshes the metadata periodically, until the port closes.
 func (p *Port) keepFresh() {
 	tick := time.NewTicker(refreshEvery)
 	defer tick.Stop()
@@ -148,7 +148,7 @@ func (p *Port) keepFresh() {
 		survey := time.Since(surveyed) > surveyEvery
 		err := p.refresh(ctx, survey)
 		if err != nil && !failing && p.ctx.Err() == nil {
-			p.c.Logger.Warn("cluster does not tell of its topics", "err", err)
+			p.c.Logger.Warn("topic metadata not refreshed", "err", err)
 		}
 		if failing = err != nil; survey {
 			surveyed = time.Now()
@@ -159,7 +159,8 @@ func (p *Port) keepFresh() {
 	}
 }
 
-// refresh returns when what is known of the watched topics, or of all, was asked for after the call. Callers share requests.
+// refresh returns when the metadata of the watched topics, or of all, comes from a request sent after the call. Concurrent
+// callers share requests.
 func (p *Port) refresh(ctx context.Context, all bool) error {
 	m, called := &p.topics, time.Now()
 	if err := m.asking.take(ctx); err != nil {
@@ -196,7 +197,8 @@ func (p *Port) refresh(ctx context.Context, all bool) error {
 	return nil
 }
 
-// learn takes an answer in. It returns whether a watched topic has come, gone or grown, and whose settings are to be asked for.
+// learn merges a metadata response. It returns whether a watched topic was created, deleted or expanded, and the topics whose
+// configuration must be fetched.
 func (m *metadata) learn(resp *kmsg.MetadataResponse, all bool, now time.Time) (changed bool, unset []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -224,13 +226,13 @@ func (m *metadata) learn(resp *kmsg.MetadataResponse, all bool, now time.Time) (
 			unset = append(unset, name)
 		}
 	}
-	if all { // those that are watched go with the next refresh
+	if all { // watched topics are removed by the next refresh
 		maps.DeleteFunc(m.known, func(name string, _ *topic) bool { _, watched := m.watched[name]; return !listed[name] && !watched })
 	}
 	return changed, unset
 }
 
-// learned is a topic after a broker has spoken of it. That broker may know less than the one before.
+// learned merges one broker's metadata of a topic, which may be older than what is already known.
 func learned(was *topic, said kmsg.MetadataResponseTopic, now time.Time) (*topic, error) {
 	err := refusal(said.ErrorCode, nil, "look up topic %q", *said.Topic)
 	switch code := fault.CodeOf(err); {
@@ -255,7 +257,7 @@ func learned(was *topic, said kmsg.MetadataResponseTopic, now time.Time) (*topic
 	return is, nil
 }
 
-// askSettings brings the settings of topics. What does not come is asked for with the next refresh.
+// askSettings fetches the configuration of topics. Failures are retried with the next refresh.
 func (p *Port) askSettings(ctx context.Context, names []string) {
 	if len(names) == 0 {
 		return
@@ -317,7 +319,7 @@ func settingsOf(configs []kmsg.DescribeConfigsResponseResourceConfig) settings {
 	return s
 }
 
-// leader returns the broker that leads a partition. It asks the cluster where it knows none.
+// leader returns the leader of a partition. It refreshes the metadata if none is known.
 func (p *Port) leader(ctx context.Context, part host.Partition) (int32, error) {
 	for asked := false; ; asked = true {
 		t, refused := p.topics.watch(part.Topic)
@@ -348,15 +350,15 @@ func (p *Port) withLeader(ctx context.Context, part host.Partition, f func(broke
 	return p.rerouted(ctx, f(broker))
 }
 
-// rerouted looks for the leaders again where what one of them answered says that they may have changed.
+// rerouted refreshes the metadata if an error suggests that leadership has changed.
 func (p *Port) rerouted(ctx context.Context, err error) error {
 	switch fault.CodeOf(err) {
-	case fault.UnknownTopicOrPartition: // whether it is gone, or the broker has not heard of it yet, the next try shows
+	case fault.UnknownTopicOrPartition: // the retry shows whether the topic is gone or the broker's metadata is stale
 		err = fault.New(fault.NotLeader, "%s", err.Error())
 	case fault.NotLeader, fault.LeaderNotAvailable, fault.FencedLeaderEpoch, fault.Unreachable, fault.StorageError, fault.RequestTimedOut:
 	default:
 		return err
 	}
-	_ = p.refresh(ctx, false) // the next try meets what is wrong
+	_ = p.refresh(ctx, false) // the retry reports any error
 	return err
 }

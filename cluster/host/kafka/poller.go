@@ -14,16 +14,16 @@ import (
 
 const (
 	roundTime  = 500 * time.Millisecond // all long polls to a broker end together, this often
-	gatherTime = 2 * time.Millisecond   // for the fetches that follow those which a round has ended
-	shortPoll  = 5 * time.Millisecond   // the wait on the last lane that is free
-	middlePoll = 50 * time.Millisecond  // and on the last but one
+	gatherTime = 2 * time.Millisecond   // how long to wait for the fetches that follow the end of a round
+	shortPoll  = 5 * time.Millisecond   // the maximum wait on the last free lane
+	middlePoll = 50 * time.Millisecond  // the maximum wait on the second to last
 )
 
-// poller has the fetches for one broker share its lanes.
+// poller multiplexes the fetches for one broker onto its lanes.
 //
-// A poll that is under way cannot take another partition, so a fetch that comes takes a free lane, with all that wait. When a
-// poll brings records for some, the others go on together. So busy partitions come to have lanes of their own, and idle ones
-// share one. The last lane never waits long: no fetch stands behind another's wait for more than shortPoll.
+// A poll in flight cannot take another partition, so a new fetch takes a free lane, together with all queued ones. When a poll
+// returns records for some partitions, the others continue together. Busy partitions thus get their own lanes, and idle ones
+// share one. The last lane never waits long, so no fetch is delayed by another's long poll for more than shortPoll.
 type poller struct {
 	p      *Port
 	broker int32
@@ -32,10 +32,10 @@ type poller struct {
 	queue    []*waiter // a task has one fetch for each of its partitions at most
 	busy     [lanes]bool
 	starting bool                    // a lane is about to take the queue
-	short    int                     // polls under way that wait for shortPoll
-	round    time.Time               // when it ends
-	idle     map[host.Partition]bool // had nothing in a whole poll: they are not worth a lane each
-	gather   time.Time               // until when those wait for each other
+	short    int                     // polls in flight that wait for shortPoll
+	round    time.Time               // when the current round ends
+	idle     map[host.Partition]bool // partitions that were empty for a whole poll, and do not deserve a lane each
+	gather   time.Time               // until when idle partitions are batched
 }
 
 func (p *Port) poller(broker int32) *poller {
@@ -63,7 +63,7 @@ func (o *poller) dispatch() {
 	}
 	var pause time.Duration
 	if !slices.ContainsFunc(o.queue, func(w *waiter) bool { return !o.idle[w.Partition] }) {
-		if o.short > 0 { // they go on with those
+		if o.short > 0 { // idle partitions join those polls
 			return
 		}
 		pause = time.Until(o.gather)
@@ -136,7 +136,7 @@ func (o *poller) take(now time.Time) (waiters []*waiter, wait time.Duration, sho
 	return waiters, max(wait, 0), short
 }
 
-// settle answers the waiters that have something or have waited enough; the others go back into the queue.
+// settle completes the waiters that have a result or have timed out, and requeues the others.
 func (o *poller) settle(waiters []*waiter, records bool, now time.Time) {
 	enough := now
 	if !records {

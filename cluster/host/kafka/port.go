@@ -15,10 +15,10 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Times of the port.
+// Timeouts of the port.
 const (
-	requestTime = 10 * time.Second // for a request whose caller names no deadline, and beyond the wait of a fetch
-	closeTime   = time.Second      // that Close leaves to transactions which are being ended
+	requestTime = 10 * time.Second // for a request without a deadline, and in addition to a fetch's wait
+	closeTime   = time.Second      // how long Close waits for transactions that are ending
 )
 
 // retryBackoff is the delay between two attempts of a request. All tasks retry together when a broker fails, hence the jitter.
@@ -27,28 +27,28 @@ var retryBackoff = backoff.Policy{Min: time.Millisecond, Max: 200 * time.Millise
 // markerBackoff replaces retryBackoff while the markers of a transaction are being written, which delays the task's next commit.
 var markerBackoff = backoff.Policy{Min: time.Millisecond, Max: 10 * time.Millisecond}
 
-// Config says how to reach a cluster. Only Seeds is needed.
+// Config says how to reach a cluster. Only Seeds is required.
 type Config struct {
 	Seeds    []string       // host:port of some brokers
 	TLS      *tls.Config    // nil: plain text
-	SASL     sasl.Mechanism // nil: no login
-	Replicas int            // of the topics that are made; 0: the broker's default
+	SASL     sasl.Mechanism // nil: no authentication
+	Replicas int            // the replication factor of created topics; 0: the broker's default
 	Logger   *slog.Logger   // nil: silent
 
-	// Dir is a folder that lasts as long as the rows of the tasks. The port keeps one small file there, which says since when
-	// they follow their changelogs. Without it, rows that are behind their changelog after a restart are restored anew.
+	// Dir is a directory that lasts as long as the tasks' state. The port keeps a small file there, with samples of the
+	// changelogs' ends. Without it, a state store that lags its changelog after a restart is restored from scratch.
 	Dir string
 
-	// Changed is called when a topic that was watched or asked for has come, gone or grown. It must not block.
+	// Changed is called when a watched or requested topic is created, deleted or expanded. It must not block.
 	Changed func()
 
-	// Credentials is asked before each try of a commit, and must not block. It gives the present id and generation of the group's
-	// member while the tasks of those positions are this host's at c.Generation, a retryable fault while the group is
-	// rebalancing, and fault.IllegalGeneration otherwise. nil: commits come from outside the group, which has to be empty.
+	// Credentials is called before each commit attempt, and must not block. It returns the current member id and generation if
+	// this host owns the offsets' tasks at c.Generation, a retryable fault while the group is rebalancing, and
+	// fault.IllegalGeneration otherwise. With nil, commits come from outside the group, which must be empty.
 	Credentials func(c host.Commit) (memberID string, generation int32, err error)
 }
 
-// Port is a cluster behind the Kafka protocol. It is safe for concurrent use.
+// Port is a cluster reached through the Kafka protocol. It is safe for concurrent use.
 type Port struct {
 	c       Config
 	bumps   bool // transaction protocol 2 (KIP-890): each transaction has an epoch of its own
@@ -56,7 +56,7 @@ type Port struct {
 	topics  metadata
 	ends    *ends
 
-	undescribed atomic.Bool // the cluster does not describe transactions to this user
+	undescribed atomic.Bool // this user cannot use DescribeTransactions
 
 	ctx    context.Context // ends with the port
 	cancel context.CancelFunc
@@ -79,8 +79,8 @@ var (
 	_ host.Forgetter    = (*Port)(nil)
 )
 
-// Dial reaches a cluster and learns its topics; ctx limits only that. It does not wait for a broker that is not there yet.
-// Errors: fault.Unreachable, fault.AuthenticationFailed, fault.LoginUnavailable, fault.InvalidConfig.
+// Dial connects to a cluster and fetches its topics; ctx limits only that. It does not wait for a broker to start. Errors:
+// fault.Unreachable, fault.AuthenticationFailed, fault.LoginUnavailable, fault.InvalidConfig.
 func Dial(ctx context.Context, c Config) (*Port, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -113,13 +113,13 @@ func open(ctx context.Context, c Config, bumps bool) (*Port, error) {
 	return p, nil
 }
 
-// Close answers what is under way with fault.Closing, and returns when all is quiet. It may be called again.
+// Close fails the calls in flight with fault.Closing, and waits for the port's goroutines. It is idempotent.
 func (p *Port) Close() {
 	p.mu.Lock()
 	p.closed = true
 	p.mu.Unlock()
 	late := time.AfterFunc(closeTime, p.cancel)
-	p.ending.Wait() // readers would else wait for the timeout of what a task has given up
+	p.ending.Wait() // otherwise consumers would wait for the timeout of an abandoned transaction
 	late.Stop()
 	p.cancel()
 	p.work.Wait()
@@ -151,7 +151,7 @@ func (p *Port) startIn(group *sync.WaitGroup, deadline time.Time, f func(context
 	}
 }
 
-// retry calls try until it succeeds, fails in a way that does not pass, or ctx ends. It returns what the cluster said last.
+// retry calls try until it succeeds, fails with an error that is not retryable, or ctx ends. It returns the cluster's last error.
 func retry(ctx context.Context, try func() error) error {
 	var last error
 	for attempt := 0; ctx.Err() == nil; attempt++ {
@@ -174,13 +174,13 @@ func retry(ctx context.Context, try func() error) error {
 	return last
 }
 
-// passing reports whether the port itself tries again after err. Topics that are missing and damage are for the caller.
+// passing reports whether the port retries after err. Missing topics and corruption are left to the caller.
 func passing(err error) bool {
 	code := fault.CodeOf(err)
 	return code.Retryable() && code != fault.UnknownTopicOrPartition && code != fault.CorruptRecord && code != fault.Closing
 }
 
-// turn is a lock that one can give up waiting for.
+// turn is a lock whose acquisition can be cancelled.
 type turn chan struct{}
 
 func newTurn() turn { return make(turn, 1) }
@@ -196,7 +196,7 @@ func (t turn) take(ctx context.Context) error {
 
 func (t turn) give() { <-t }
 
-// millisLeft is the time until ctx ends, as requests tell it to a broker.
+// millisLeft returns the time until ctx ends, for the timeout field of a request.
 func millisLeft(ctx context.Context) int32 {
 	left := requestTime
 	if deadline, ok := ctx.Deadline(); ok {

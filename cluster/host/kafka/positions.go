@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Committed implements host.Positions. Kafka keeps no generation with a position: all are Guarded.
+// Committed implements host.Positions. Kafka stores no generation with an offset, so all are Guarded.
 func (p *Port) Committed(_ caller.Who, group string, parts []host.Partition, deadline time.Time, done func(host.Committed)) {
 	p.start(deadline, func(ctx context.Context) {
 		var positions []host.Position
@@ -23,7 +23,7 @@ func (p *Port) Committed(_ caller.Who, group string, parts []host.Partition, dea
 			if err != nil || !slices.ContainsFunc(positions, func(at host.Position) bool { return at.Unstable }) {
 				return err
 			}
-			// Of an unstable position the broker has told only that.
+			// For an unstable offset (KIP-447), the broker returned only the error.
 			asked := make([]host.Partition, len(positions))
 			for i, at := range positions {
 				asked[i] = at.Partition
@@ -54,7 +54,7 @@ func (p *Port) positions(ctx context.Context, group string, parts []host.Partiti
 	}
 	resp, err := ask[*kmsg.OffsetFetchResponse](ctx, p, anyBroker, req)
 	if err == nil {
-		err = refusal(resp.ErrorCode, nil, "read the positions of group %q", group)
+		err = refusal(resp.ErrorCode, nil, "read the offsets of group %q", group)
 	}
 	var all []host.Position
 	if fault.CodeOf(err) == fault.GroupIDNotFound {
@@ -69,7 +69,7 @@ func (p *Port) positions(ctx context.Context, group string, parts []host.Partiti
 	for _, t := range resp.Topics {
 		for _, a := range t.Partitions {
 			at := noPosition(host.Partition{Topic: t.Topic, Number: record.Partition(a.Partition)})
-			switch err := refusal(a.ErrorCode, nil, "read the position of group %q in %s", group, nameOf(at.Partition)); fault.CodeOf(err) {
+			switch err := refusal(a.ErrorCode, nil, "read the offset of group %q in %s", group, nameOf(at.Partition)); fault.CodeOf(err) {
 			case fault.None:
 				at.Offset, at.LeaderEpoch, at.Note = record.Offset(a.Offset), record.Epoch(a.LeaderEpoch), *cmp.Or(a.Metadata, new(""))
 			case fault.UnstableOffsetCommit:
@@ -87,7 +87,8 @@ func noPosition(at host.Partition) host.Position {
 	return host.Position{Partition: at, Offset: -1, LeaderEpoch: record.NoEpoch, Guarded: true}
 }
 
-// inOrder returns the positions of parts; for nil all, ascending. One that is left out is not "none": its task would begin again.
+// inOrder returns the offsets of parts or, for nil, all of them in ascending order. An omitted partition is an error and not "no
+// offset", which would make its task start over.
 func inOrder(all []host.Position, parts []host.Partition) ([]host.Position, error) {
 	if parts == nil {
 		slices.SortFunc(all, func(a, b host.Position) int {
@@ -103,14 +104,14 @@ func inOrder(all []host.Position, parts []host.Partition) ([]host.Position, erro
 	for i, part := range parts {
 		at, ok := found[part]
 		if !ok {
-			return nil, unanswered("the position in " + nameOf(part))
+			return nil, unanswered("the offset in " + nameOf(part))
 		}
 		out[i] = at
 	}
 	return out, nil
 }
 
-// byTopic sorts things into one list for each topic.
+// byTopic groups items by topic.
 func byTopic[T any](things []T, topicOf func(T) string) (lists [][]T) {
 	index := map[string]int{}
 	for _, thing := range things {
@@ -123,8 +124,8 @@ func byTopic[T any](things []T, topicOf func(T) string) (lists [][]T) {
 	return lists
 }
 
-// Commit implements host.Positions. It waits for a rebalance until the deadline. That the coordinator refuses a member or its
-// generation does not say yet that the task has moved: Config.Credentials is asked again until it knows.
+// Commit implements host.Positions. It waits for a rebalance until the deadline. A rejected member id or generation does not yet
+// mean that the task has moved: Config.Credentials is called again until it knows.
 func (p *Port) Commit(_ caller.Who, c host.Commit, deadline time.Time, done func(error)) {
 	p.start(deadline, func(ctx context.Context) {
 		enlisted := c.Within == nil || p.bumps
@@ -160,7 +161,7 @@ func (p *Port) Commit(_ caller.Who, c host.Commit, deadline time.Time, done func
 }
 
 func rebalancing(err error) error {
-	return fault.New(fault.CoordinatorLoadInProgress, "the group is sharing its tasks anew: %s", err.Error())
+	return fault.New(fault.CoordinatorLoadInProgress, "the group is rebalancing its tasks: %s", err.Error())
 }
 
 func topicOfPosition(at host.Position) string { return at.Topic }
@@ -185,7 +186,7 @@ func (p *Port) commit(ctx context.Context, c host.Commit, member string, generat
 	for _, t := range resp.Topics {
 		answers += len(t.Partitions)
 		for _, a := range t.Partitions {
-			err = cmp.Or(err, refusal(a.ErrorCode, nil, "commit the position of group %q in %s/%d", c.Group, t.Topic, a.Partition))
+			err = cmp.Or(err, refusal(a.ErrorCode, nil, "commit the offset of group %q in %s/%d", c.Group, t.Topic, a.Partition))
 		}
 	}
 	return cmp.Or(err, leftOut(c, answers))
@@ -212,7 +213,7 @@ func (p *Port) commitWithin(ctx context.Context, c host.Commit, member string, g
 	for _, t := range resp.Topics {
 		answers += len(t.Partitions)
 		for _, a := range t.Partitions {
-			err = cmp.Or(err, refusal(a.ErrorCode, nil, "add the position of group %q in %s/%d to the transaction of %q",
+			err = cmp.Or(err, refusal(a.ErrorCode, nil, "add the offset of group %q in %s/%d to the transaction of %q",
 				c.Group, t.Topic, a.Partition, c.Within.ID))
 		}
 	}
@@ -221,7 +222,7 @@ func (p *Port) commitWithin(ctx context.Context, c host.Commit, member string, g
 
 func leftOut(c host.Commit, answers int) error {
 	if answers < len(c.Positions) {
-		return unanswered("some positions of group " + c.Group)
+		return unanswered("some offsets of group " + c.Group)
 	}
 	return nil
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// maxRequestBytes is how much of batches one produce request takes, where it has more than one.
+// maxRequestBytes limits a produce request that has more than one batch.
 const maxRequestBytes = 1 << 20
 
-// Produce implements host.Records. The producer in a batch outside transactions is only a name: the cluster sees one that it
-// has given out itself.
+// Produce implements host.Records. Outside transactions, a batch's producer id is only a placeholder: it is replaced with one
+// that the cluster has issued.
 func (p *Port) Produce(_ caller.Who, b host.Produce, deadline time.Time, done func(host.Produced)) {
 	p.start(deadline, func(ctx context.Context) {
 		if len(b.Frame) < state.FrameRoom+record.HeaderSize {
@@ -40,12 +40,12 @@ func (p *Port) Produce(_ caller.Who, b host.Produce, deadline time.Time, done fu
 	})
 }
 
-// parcel is a batch on its way.
+// parcel is a batch being produced.
 type parcel struct {
 	to          host.Partition
 	batch       record.Batch
 	transaction string
-	answered    chan struct{} // for each try
+	answered    chan struct{} // signalled after each attempt
 
 	ctx  context.Context // of its call
 	base record.Offset
@@ -63,13 +63,13 @@ func (p *Port) deliver(ctx context.Context, s *parcel) error {
 	})
 }
 
-// sender has the batches for one broker share its lanes: a lane that is free takes all that wait and fit into one request.
+// sender multiplexes the batches for one broker onto its lanes: a free lane takes all queued batches that fit into one request.
 type sender struct {
 	p      *Port
 	broker int32
 
 	mu       sync.Mutex
-	queue    []*parcel // a task has one batch for each partition under way at most
+	queue    []*parcel // a task has at most one batch in flight per partition
 	busy     [lanes]bool
 	starting bool // a lane is about to take the queue
 }
@@ -106,8 +106,8 @@ func (o *sender) dispatch() {
 	}
 }
 
-// take returns what fits into one request: one batch for a partition, and all of one transaction or of none. What has waited
-// beyond its deadline does not leave any more.
+// take returns the batches for one request: one per partition, and all from the same transaction or from none. Batches past their
+// deadline are not sent.
 func (o *sender) take() (parcels []*parcel) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -11,15 +11,15 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// lingerTime is how long the producer of a life that is over stays known: its last batches may be sent again.
+// lingerTime is how long the producer of a finished task attempt is remembered, because its last batches may be retried.
 const lingerTime = 5 * time.Minute
 
-// producer is the idempotent producer that the cluster has given out for one life of a task.
+// producer is the idempotent producer that the cluster has issued for one task attempt.
 type producer struct {
 	asking turn
-	is     *host.Transactor // nil until then; who has the turn may look
+	is     *host.Transactor // nil until issued; guarded by the lock
 
-	over time.Time // under the port's lock; zero while the life lasts
+	over time.Time // guarded by the port's lock; zero while the task attempt runs
 }
 
 func (p *Port) producerOf(name host.Producer) *producer {
@@ -30,7 +30,8 @@ func (p *Port) producerOf(name host.Producer) *producer {
 	return p.producers[name]
 }
 
-// deliverIdempotent sends a batch with the real producer in the place of a life's name. The sequences stay: both begin at 0.
+// deliverIdempotent sends a batch with the real producer id in place of the attempt's placeholder. The sequences are unchanged,
+// because both start at 0.
 func (p *Port) deliverIdempotent(ctx context.Context, s *parcel) error {
 	name := host.Producer{ID: s.batch.ProducerID(), Epoch: s.batch.ProducerEpoch()}
 	if name.ID == record.NoProducer {
@@ -76,7 +77,8 @@ func (p *Port) sweepProducers(now time.Time) {
 	maps.DeleteFunc(p.producers, func(_ host.Producer, r *producer) bool { return !r.over.IsZero() && now.Sub(r.over) > lingerTime })
 }
 
-// initProducer gets a new producer. With a transactional id that fences the one before, and waits for the end of what it has left.
+// initProducer sends InitProducerId. With a transactional id, that fences the previous producer and waits until its transaction
+// has ended.
 func (p *Port) initProducer(ctx context.Context, id string, timeout time.Duration) (is host.Transactor, err error) {
 	err = retry(ctx, func() error {
 		req := kmsg.NewPtrInitProducerIDRequest()

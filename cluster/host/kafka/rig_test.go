@@ -119,7 +119,7 @@ func (r *rig) delete(name string) error {
 	return await(func(done func([]error)) { r.DeleteTopics(who, []string{name}, soon(), done) })[0]
 }
 
-// frame has one record for each value, written by a life, or within a transaction where by has an id.
+// frame has one record for each value, written by a task attempt, or within a transaction where by has an id.
 func frame(t testing.TB, codec record.Codec, by host.Transactor, at record.Sequence, values ...string) []byte {
 	var b record.Builder
 	for _, v := range values {

@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Keys of the settings of topics.
+// Topic configuration keys.
 const (
 	keyCleanup        = "cleanup.policy"
 	keyRetentionMs    = "retention.ms"
@@ -25,11 +25,11 @@ const (
 	keyTimestampType  = "message.timestamp.type"
 )
 
-// dispensable are the settings that a topic is made without where the cluster refuses it, one more with each try. The defaults
-// of Kafka do for them; those for the cleanup policy and the time of retention would lose records.
+// dispensable lists the configuration keys that are dropped, one per attempt, if the cluster rejects a topic. Kafka's defaults
+// are safe for these; the defaults for the cleanup policy and the retention time would lose records.
 var dispensable = []string{keyTimestampAfter, keyTimestampType, keyRetentionBytes}
 
-// CreateTopics implements host.Topics. When done is called, Topic knows those that exist, whoever has made them.
+// CreateTopics implements host.Topics. When done is called, Topic knows all of them that exist, whichever client created them.
 func (p *Port) CreateTopics(_ caller.Who, topics []host.NewTopic, deadline time.Time, done func([]error)) {
 	p.start(deadline, func(ctx context.Context) {
 		errs := p.create(ctx, topics)
@@ -54,7 +54,7 @@ func (p *Port) CreateTopics(_ caller.Who, topics []host.NewTopic, deadline time.
 	})
 }
 
-// ready says why a topic that was made cannot be used yet.
+// ready returns why a newly created topic cannot be used yet.
 func (p *Port) ready(name string) error {
 	t, refused := p.topics.watch(name)
 	if refused == nil && (t == nil || t.settings == nil || slices.Min(t.leaders) < 0) {
@@ -68,7 +68,7 @@ func (p *Port) create(ctx context.Context, topics []host.NewTopic) []error {
 	for i, t := range topics {
 		configs[i] = maps.Clone(t.Configs)
 		if _, eventTime := t.Configs[keyTimestampAfter]; eventTime && t.Configs[keyTimestampType] == "" {
-			configs[i][keyTimestampType] = "CreateTime" // the broker's default may be its own clock
+			configs[i][keyTimestampType] = "CreateTime" // the broker's default may be LogAppendTime
 		}
 	}
 	return eachOf(ctx, len(topics), func(open []int, errs []error) error {
@@ -98,7 +98,7 @@ func (p *Port) create(ctx context.Context, topics []host.NewTopic) []error {
 	})
 }
 
-// withLess takes a setting away after a refusal that may be for it, and then returns a fault that has the topic asked for again.
+// withLess drops a configuration key after an error that it may have caused, and then returns a retryable fault.
 func (p *Port) withLess(name string, configs map[string]string, err error) error {
 	if code := fault.CodeOf(err); code != fault.InvalidConfig && code != fault.PolicyViolation && code != fault.InvalidRequest {
 		return err
@@ -113,7 +113,7 @@ func (p *Port) withLess(name string, configs map[string]string, err error) error
 	return err
 }
 
-// eachOf has one request made for n things, and again for those whose fault may pass. try gives each that is open its fault, or
+// eachOf sends one request for n items, and retries those with a retryable fault. try sets the error of each open item, or
 // returns one for all.
 func eachOf(ctx context.Context, n int, try func(open []int, errs []error) error) []error {
 	errs, open := make([]error, n), make([]int, n)
@@ -205,7 +205,7 @@ func (p *Port) DeleteTopics(_ caller.Who, names []string, deadline time.Time, do
 	})
 }
 
-// awaitGone waits until the cluster does not tell of a deleted topic any more, or ctx ends.
+// awaitGone waits until a deleted topic has left the cluster's metadata, or ctx ends.
 func (p *Port) awaitGone(ctx context.Context, name string) {
 	was, _ := p.topics.watch(name)
 	if was == nil {
@@ -213,7 +213,7 @@ func (p *Port) awaitGone(ctx context.Context, name string) {
 	}
 	p.topics.mu.Lock()
 	old := *was
-	old.since, p.topics.known[name] = time.Time{}, &old // no broker is late who says that it is not there
+	old.since, p.topics.known[name] = time.Time{}, &old // from now on, a broker that does not know the topic is believed
 	p.topics.mu.Unlock()
 	_ = retry(ctx, func() error {
 		err := p.refresh(ctx, false)

@@ -13,10 +13,10 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// abortTimeout is the transaction timeout of a producer that is made only to fence another.
+// abortTimeout is the transaction timeout of a producer that is created only to fence another.
 const abortTimeout = 10 * time.Second
 
-// Upgrading implements host.Transactions. A cluster that cannot have transactions yet says so when one is asked for.
+// Upgrading implements host.Transactions. A cluster that does not support transactions yet reports that when one starts.
 func (p *Port) Upgrading() error { return nil }
 
 // TakeOver implements host.Transactions. Error: fault.InvalidTransactionTimeout above what the brokers allow.
@@ -34,7 +34,7 @@ func (p *Port) TakeOver(_ caller.Who, id string, timeout time.Duration, deadline
 	})
 }
 
-// End implements host.Transactions. Without protocol 2 an abort is the last that a transactor does: the next comes from TakeOver.
+// End implements host.Transactions. Without protocol 2, a transactor cannot be used after an abort: TakeOver returns the next.
 func (p *Port) End(_ caller.Who, by host.Transactor, commit bool, deadline time.Time, done func(host.Transactor, error)) {
 	p.startIn(&p.ending, deadline, func(ctx context.Context) {
 		if p.bumps {
@@ -45,8 +45,8 @@ func (p *Port) End(_ caller.Who, by host.Transactor, commit bool, deadline time.
 	})
 }
 
-// end decides a transaction and waits for its markers: a coordinator answers once the decision is durable, and writes them
-// afterwards.
+// end commits or aborts a transaction and waits for its markers: a coordinator responds once the decision is durable, and writes
+// the markers afterwards.
 func (p *Port) end(ctx context.Context, by host.Transactor, commit bool) (next host.Transactor, err error) {
 	err = retry(ctx, func() (err error) {
 		next, err = p.decide(ctx, by, commit)
@@ -64,13 +64,13 @@ func (p *Port) end(ctx context.Context, by host.Transactor, commit bool) (next h
 			}
 			p.undescribed.Store(true)
 		}
-		_, err := p.decide(ctx, by, commit) // asked for the same again, Kafka says that the transaction is busy until then
+		_, err := p.decide(ctx, by, commit) // until then, Kafka responds to a repeated EndTxn with CONCURRENT_TRANSACTIONS
 		return err
 	})
 	if fault.CodeOf(err).Retryable() {
 		return next, err
 	}
-	return next, nil // also where the id was taken over meanwhile: that waits for the markers
+	return next, nil // also if the id was taken over meanwhile, which waits for the markers
 }
 
 func (p *Port) decide(ctx context.Context, by host.Transactor, commit bool) (host.Transactor, error) {
@@ -95,12 +95,12 @@ func (p *Port) marked(ctx context.Context, id string) error {
 	case len(a.TransactionStates) == 0:
 		return unanswered("transactional id " + id)
 	case strings.HasPrefix(a.TransactionStates[0].State, "Prepare"):
-		return fault.New(fault.ConcurrentTransactions, "the transaction of %q is decided, and not all its partitions have heard of it", id)
+		return fault.New(fault.ConcurrentTransactions, "the transaction of %q is decided, and not all its markers are written", id)
 	}
 	return refusal(a.TransactionStates[0].ErrorCode, nil, "look at the transaction of %q", id)
 }
 
-// Open implements host.Transactions. A cluster names only the ids that this user may see.
+// Open implements host.Transactions. A cluster lists only the ids that this user may describe.
 func (p *Port) Open(_ caller.Who, deadline time.Time, done func([]string, error)) {
 	p.start(deadline, func(ctx context.Context) {
 		var ids []string

@@ -56,7 +56,7 @@ func TestLeadersMove(t *testing.T) {
 	same(t, "all", r.read(part, true), "0 1 2 3 4")
 }
 
-// Goal: TLS and both kinds of login work, and what is wrong with either is told. Method: a cluster that wants both.
+// Goal: TLS and both kinds of authentication work, and what is wrong with either is reported. Method: a cluster that wants both.
 func TestTLSAndSASL(t *testing.T) {
 	web := httptest.NewTLSServer(nil) // for its certificate
 	web.Close()
@@ -85,8 +85,8 @@ func TestTLSAndSASL(t *testing.T) {
 	}
 }
 
-// Goal: a topic is made without the settings that a cluster refuses, but never without those that keep its records. Method: a cluster
-// that refuses one key.
+// Goal: a topic is made without the settings that a cluster rejects, but never without those that keep its records. Method: a
+// cluster that rejects one key.
 func TestRefusedSettings(t *testing.T) {
 	c := fake(t, kfake.NumBrokers(1))
 	var refused, asked atomic.Value
@@ -117,7 +117,7 @@ func TestRefusedSettings(t *testing.T) {
 	r.refused(r.make(host.NewTopic{Name: "t", Partitions: 1, Configs: configs}), "not here", fault.PolicyViolation)
 }
 
-// Goal: a job that may not look at transactions still ends them, and waits for their markers. Method: a cluster that refuses to
+// Goal: a job that may not look at transactions still ends them, and waits for their markers. Method: a cluster that rejects to
 // describe, and calls the transaction busy once after the decision.
 func TestTransactionsThatAreNotDescribed(t *testing.T) {
 	c := fake(t, kfake.NumBrokers(1))
@@ -146,8 +146,8 @@ func TestTransactionsThatAreNotDescribed(t *testing.T) {
 	same(t, "read", r.read(part, true), "a")
 }
 
-// Goal: a batch whose answer is lost is written once, also where its life has ended meanwhile, and that life's producer is not kept
-// for ever. Method: it is sent again after Forget.
+// Goal: a batch whose answer is lost is written once, also where its task attempt has ended meanwhile, and that task attempt's
+// producer is not kept for ever. Method: it is sent again after Forget.
 func TestProducersOfEndedLives(t *testing.T) {
 	r := newRig(t, Config{Seeds: fake(t, kfake.NumBrokers(1)).ListenAddrs()}, false)
 	part := r.topic("", 1)[0]
@@ -161,7 +161,7 @@ func TestProducersOfEndedLives(t *testing.T) {
 	same(t, "producers that are kept", len(r.producers), 1)
 }
 
-// Goal: an answer that leaves a partition out is taken neither for a commit nor for "no position", from which a task would read
+// Goal: a response that leaves a partition out is taken neither for a commit nor for "no position", from which a task would read
 // everything again. Method: a cluster that answers the first request of each kind with nothing.
 func TestPositionsThatAreLeftOut(t *testing.T) {
 	c := fake(t, kfake.NumBrokers(1))

@@ -2,7 +2,7 @@ package transient
 
 import "github.com/millstream-io/millstream/topology/sql/row"
 
-// Header is what a query tells before its first row.
+// Header is the metadata that a query sends before its first row.
 type Header struct {
 	QueryID string
 	Columns []row.Column
@@ -10,18 +10,18 @@ type Header struct {
 	Notes   []string
 }
 
-// Rows takes the answer to a query, from one goroutine at a time. An error of a method ends the query.
+// Rows receives the result of a query, from one goroutine at a time. An error from a method ends the query.
 type Rows interface {
-	// Begin is called once, when the query has found its place in its topics: what is written later is seen by a push query.
+	// Begin is called once, when the query has resolved its start offsets. A push query sees all records written afterwards.
 	Begin(h Header) error
-	// Row takes a row, which it must not keep. A row of a table that is gone is deleted, and has its key columns only.
+	// Row receives a row, which it must not retain. For a tombstone of a table, deleted is true and only the key columns are set.
 	Row(r row.Row, deleted bool) error
-	// Flush says that no further row is at hand.
+	// Flush signals that no further row is ready.
 	Flush() error
 }
 
-// Ending is how a query has ended that was not cut off.
+// Ending describes how a query has ended, unless it was interrupted.
 type Ending struct {
-	Message string   // such as that the limit was reached, or that EMIT CHANGES would go on
+	Message string   // for example, that the limit was reached, or that EMIT CHANGES would continue
 	Notes   []string // records that could not be read, expressions that failed
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 )
 
-// Goal: any member answers, wherever the partitions are. Method: three members and a topic with one replica of each partition; every
-// member is asked for all that was written, and for what comes.
+// Goal: any node answers, wherever the partitions are. Method: three nodes and a topic with one replica of each partition; every
+// node is asked for all that was written, and for what comes.
 func TestEveryMemberAnswers(t *testing.T) {
 	var configs [3]cluster.Config
 	var addresses []string

@@ -1,15 +1,16 @@
-// Package transient runs queries that live as long as their client: SELECT and PRINT. Each is a session, on the goroutine that asks.
+// Package transient runs push and pull queries, which live only as long as their client: SELECT and PRINT. Each is a session on
+// its caller's goroutine.
 //
-//	SELECT … EMIT, PRINT      → topology → solo.Run, without an end → Rows
-//	SELECT of a kept table    → the stores of the query that keeps it → Rows
-//	any other SELECT          → topology → solo.Run, to the end of now → (the last row of each key) → Rows
+//	SELECT … EMIT, PRINT      → topology → solo.Run, unbounded → Rows
+//	SELECT of a query's table → the state stores of that query → Rows
+//	any other SELECT          → topology → solo.Run, to the current end → (the last row of each key) → Rows
 //
 // Invariants:
-//   - Records are read through the guarded port as who asks, and stores only after the right to read their table's topic was checked.
-//   - What is written after Rows.Begin is seen by a push query.
-//   - A session whose client takes rows ends within a second of its cause: the context, End, Close, a limit, a topic that is deleted,
-//     a right or a login that is lost. One that waits in a method of Rows ends when that returns.
-//   - What goes wrong in a session, a panic too, costs that session alone.
+//   - Records are read with the principal's ACLs, and state stores only after checking its Read permission on the table's topic.
+//   - A push query sees all records written after Rows.Begin.
+//   - While its client accepts rows, a session ends within a second of its cause: the context, End, Close, a limit, a deleted
+//     topic, or a revoked permission or credential. A session blocked in a method of Rows ends when that method returns.
+//   - A failure in a session, even a panic, affects only that session.
 //
-// It must not write to the cluster, start goroutines, or know a door.
+// It must not write to the cluster, start goroutines, or depend on a gateway.
 package transient

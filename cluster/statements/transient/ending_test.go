@@ -24,7 +24,7 @@ func limited(l transient.Limits) *statements.Config {
 	return &statements.Config{Limits: statements.Limits{Limits: l}}
 }
 
-// Goal: a session ends with its client, when it is closed, with its topic and with its member, and is gone then; a panic costs one
+// Goal: a session ends with its client, when it is closed, with its topic and with its node, and is gone then; a panic costs one
 // session. Method: each in turn, beside a session that has to go on.
 func TestEndings(t *testing.T) {
 	w := start(t, cluster.Config{})
@@ -59,8 +59,8 @@ func TestEndings(t *testing.T) {
 	other.fails(fault.Closing, "closing")
 }
 
-// Goal: each limit ends or refuses a session with its name, and costs no other. Method: small limits; stores and collected rows of 200 KB
-// where 100 are allowed, and a filter over the same records, which keeps nothing.
+// Goal: each limit ends or rejects a session with its name, and costs no other. Method: small limits; stores and collected rows
+// of 200 KB where 100 are allowed, and a filter over the same records, which keeps nothing.
 func TestLimits(t *testing.T) {
 	w := start(t, cluster.Config{SQL: limited(transient.Limits{Sessions: 1, SessionBytes: 100 << 10})})
 	first := w.ask(follow)
@@ -80,8 +80,8 @@ func TestLimits(t *testing.T) {
 	w.ask(follow).fails(fault.PolicyViolation, "sql-session-time")
 }
 
-// Goal: nobody reads by a query what they may not read, and a session ends when its right or its login does. Method: a user who may read
-// orders only, of whom the rule is taken; a token that expires.
+// Goal: nobody reads by a query what they may not read, and a session ends when its permission or its credentials do. Method: a
+// user who may read orders only, whose ACL is deleted; a token that expires.
 func TestRights(t *testing.T) {
 	w := start(t, cluster.Config{Security: cluster.Security{AdminPassword: "a long password"}})
 	w.execute("CREATE TABLE totals AS SELECT customer, count(*) FROM orders GROUP BY customer")

@@ -7,15 +7,15 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Limits bound the sessions of one member. 0 stands for the default.
+// Limits are the resource limits of push and pull queries on one node. 0 means the default.
 type Limits struct {
-	Sessions     int           // at the same time: sql-max-sessions
-	SessionBytes int64         // that one keeps in stores, loops and collected rows: sql-session-bytes
-	SessionTime  time.Duration // that one lasts: sql-session-time
-	ScanRows     int           // that a pull query with neither key nor LIMIT gives: sql-scan-rows
+	Sessions     int           // concurrent queries: sql-max-sessions
+	SessionBytes int64         // memory of one query's stores, repartitioning and collected rows: sql-session-bytes
+	SessionTime  time.Duration // duration of one query: sql-session-time
+	ScanRows     int           // rows of a pull query with neither a key nor LIMIT: sql-scan-rows
 }
 
-// The defaults of Limits. A dashboard stays for a day, and then asks again.
+// The defaults of Limits. A dashboard's query runs for a day, and must then be repeated.
 const (
 	DefaultSessions     = 256
 	DefaultSessionBytes = 256 << 20

@@ -39,13 +39,13 @@ func (s *session) print(st *syntax.Print) error {
 	return s.follow(t)
 }
 
-// A registry is given lookupWait to answer, and asked again after lookupPause where its newest schema did not fit.
+// lookupWait is the timeout of a schema lookup, and lookupPause the delay before the next if the newest schema did not match.
 const (
 	lookupWait  = 2 * time.Second
 	lookupPause = 10 * time.Second
 )
 
-// shower makes text of the keys or the values of a topic.
+// shower formats the keys or the values of a topic as text.
 type shower struct {
 	formats format.Formats
 	topic   string
@@ -60,7 +60,7 @@ func (w *shower) show(ctx context.Context, b []byte, null bool) row.Value {
 	if null {
 		return row.Value{}
 	}
-	if len(b) >= 5 && b[0] == 0 { // as a registry's formats begin: a zero and the id of a schema
+	if len(b) >= 5 && b[0] == 0 { // the schema registry's wire format: a zero byte and a schema id
 		text, ok := w.asJSON(b)
 		if !ok && time.Since(w.looked) > lookupPause {
 			w.lookup(ctx)
@@ -73,7 +73,7 @@ func (w *shower) show(ctx context.Context, b []byte, null bool) row.Value {
 	return row.FromText(format.Show(b))
 }
 
-// lookup looks for the topic's newest schema. Without one, for whatever reason, the bytes are shown.
+// lookup fetches the topic's newest schema. If that fails, the raw bytes are shown.
 func (w *shower) lookup(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lookupWait)
 	defer cancel()

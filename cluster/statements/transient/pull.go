@@ -13,17 +13,18 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// How long a pull query waits for a task that starts or moves, and how often it asks meanwhile.
+// How long a pull query waits for a task that is starting or moving, and its retry interval.
 const (
 	taskWait  = 10 * time.Second
 	taskPause = 25 * time.Millisecond
 )
 
-// pull answers from the stores of the query that keeps the table; not ok where none does, or they do not have the answer.
+// pull serves a query from the state stores of the query that produces the table. ok is false if there is none, or its stores
+// cannot serve the query.
 func (s *session) pull(st *syntax.Select) (ok bool, err error) {
 	table, err := s.Env.Source(st.From.Name)
 	if err != nil || !table.Table || s.Keeper == nil {
-		return false, nil // the planner tells of an error, together with all others
+		return false, nil // the planner reports this error together with all others
 	}
 	keeper := s.Keeper(table)
 	if keeper == nil {
@@ -46,7 +47,7 @@ func (s *session) pull(st *syntax.Select) (ok bool, err error) {
 		if given++; !p.ByKey && st.Limit < 0 && given > s.of.limits.ScanRows {
 			return s.end(s.of.limits.tooManyRows())
 		}
-		// The header waits for the first row: until then a door can refuse the whole query.
+		// The header waits for the first row, because until then a gateway can still reject the whole query.
 		if err := s.begin(); err != nil {
 			return err
 		}
@@ -58,7 +59,8 @@ func (s *session) pull(st *syntax.Select) (ok bool, err error) {
 	return true, err
 }
 
-// complete reports whether the stores of a query have all windows that a pull asks for. The clock mostly tells without a request.
+// complete reports whether a query's stores still have all windows that a pull query selects. The clock usually decides that
+// without a request.
 func (s *session) complete(p *sql.Pull, keeper *sql.Plan) bool {
 	g := keeper.Topology.Graph()
 	if p.Complete(time.UnixMilli(math.MaxInt64/2)) || g.MaxAhead > 0 && p.Complete(time.Now().Add(g.MaxAhead)) {
@@ -71,7 +73,7 @@ func (s *session) complete(p *sql.Pull, keeper *sql.Plan) bool {
 	return known && p.Complete(at)
 }
 
-// stores is the session's Querier with patience, for as long as the session may go on.
+// stores wraps the session's Querier with retries, for as long as the session may continue.
 type stores struct{ s *session }
 
 func (q stores) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
@@ -95,7 +97,7 @@ func patiently[A any](s *session, ask func() (A, error)) (a A, err error) {
 			return a, err
 		}
 		if !time.Now().Before(by) {
-			return a, fault.New(fault.TaskNotRunning, "the query that keeps the table has not answered within %s: %w", taskWait, err).
+			return a, fault.New(fault.TaskNotRunning, "the query that keeps the table has not responded within %s: %w", taskWait, err).
 				WithHint("ask again in a moment; SHOW QUERIES tells how it is")
 		}
 		_ = backoff.Sleep(s.ctx, taskPause) // the loop checks the context

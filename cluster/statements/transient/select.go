@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// The messages of queries that have read all there is.
+// The messages of queries that have read all their input.
 const (
 	endOfTable  = "Query completed"
 	endOfStream = "End of the stream as it was when the query began; with EMIT CHANGES it would go on"
@@ -57,7 +57,7 @@ func (s *session) selectRows(st *syntax.Select) (message string, err error) {
 
 func (s *session) fromEarliest() bool { return s.Earliest != nil && *s.Earliest }
 
-// collect keeps a row of a table until the input is over.
+// collect buffers a row of a table until the input ends.
 func (s *session) collect(key string, r row.Row, deleted bool) error {
 	if s.last.put(key, r, deleted); s.last.bytes > s.of.limits.SessionBytes {
 		return s.end(s.of.limits.tooLarge())
@@ -71,13 +71,13 @@ type lastRows struct {
 	bytes int64
 }
 
-// What a row and a value take beside their texts, about.
+// The approximate overhead of a row and of a value, without their strings.
 const (
 	rowBytes   = 64
 	valueBytes = 32
 )
 
-// put copies all texts: each may be a part of a whole record, which it would keep alive.
+// put copies all strings, because each may be a substring that would keep a whole record in memory.
 func (l *lastRows) put(key string, r row.Row, deleted bool) {
 	kept, ok := l.rows[key]
 	if ok {

@@ -12,10 +12,10 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// flushInterval is how long a row waits for others while the session has work to do.
+// flushInterval is how long rows are buffered while the session is busy.
 const flushInterval = 50 * time.Millisecond
 
-// errLimit is the cause of a session that has given the rows of its LIMIT.
+// errLimit ends a session that has reached its LIMIT.
 var errLimit = errors.New("the limit was reached")
 
 // session is one call of Run. One goroutine only.
@@ -32,7 +32,7 @@ type session struct {
 	begun     bool
 	left      int64 // rows until LIMIT; below 0: there is none
 	unflushed bool
-	flushed   time.Time // last
+	flushed   time.Time // the time of the last flush
 	last      lastRows
 }
 
@@ -46,7 +46,7 @@ func newSession(ctx context.Context, of *Sessions, e *entry, q Query, out Rows) 
 func (s *session) run() (Ending, error) {
 	message, err := s.answer()
 	if err != nil && s.ctx.Err() != nil {
-		err = context.Cause(s.ctx) // without what tasks and ports have wrapped around it
+		err = context.Cause(s.ctx) // without the wrapping added by tasks and ports
 	}
 	switch {
 	case errors.Is(err, errLimit):
@@ -63,7 +63,7 @@ func (s *session) run() (Ending, error) {
 	return Ending{Message: message, Notes: s.tally.notes()}, err
 }
 
-// answer gives out the rows, and says how they have ended.
+// answer emits the rows, and returns how the query has ended.
 func (s *session) answer() (message string, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -125,7 +125,7 @@ func (s *session) Idle() error {
 	return s.end(s.out.Flush())
 }
 
-// look ends the session if there is a cause, and flushes rows that have waited. The first row does not wait.
+// look ends the session if it must end, and flushes buffered rows. The first row is flushed at once.
 func (s *session) look() error {
 	if s.ctx.Err() != nil {
 		return context.Cause(s.ctx)
@@ -148,7 +148,7 @@ func (s *session) begin() error {
 	return s.end(s.out.Begin(s.header))
 }
 
-// give hands the client a row. Its error ends the session.
+// give sends a row to the client. An error ends the session.
 func (s *session) give(r row.Row, deleted bool) error {
 	if s.ctx.Err() != nil {
 		return context.Cause(s.ctx)
@@ -163,7 +163,7 @@ func (s *session) give(r row.Row, deleted bool) error {
 	return s.look() // a slow client may take long over one batch
 }
 
-// end makes an error, if there is one, the cause of the session's end, and returns it.
+// end makes a non-nil error the cause of the session's end, and returns it.
 func (s *session) end(err error) error {
 	if err != nil {
 		s.entry.stop(err)

@@ -21,36 +21,37 @@ import (
 
 // Query is a statement with all that it needs to run.
 type Query struct {
-	Statement syntax.Statement // *syntax.Select, or *syntax.Print with its topic spelt as it is called
+	Statement syntax.Statement // *syntax.Select, or *syntax.Print with the exact topic name
 	Who       caller.Who
-	Port      broker.Port // guarded: everything is read through it, as Who
+	Port      broker.Port // enforces ACLs: all records are read through it, as Who
 	Env       sql.Env     // Failed is set by the session
 	Earliest  *bool       // auto.offset.reset; nil: not set
 
 	Options sql.Options // of which the session sets App, Latest, Emit and Unread
 
-	// StreamTime is the highest stream time of the tasks of a query; false: not known. It blocks, and may be nil.
+	// StreamTime returns the highest stream time among a query's tasks, or false if unknown. It blocks, and may be nil.
 	StreamTime func(app string) (time.Time, bool)
-	// Keeper returns the plan of the running query that keeps a table. It may be nil, and so may its answer.
+	// Keeper returns the plan of the running query that produces a table, or nil. It may be nil itself.
 	Keeper func(table sql.Source) *sql.Plan
-	// Querier reads the stores of such a query. It is not guarded: the session checks Read on the table's topic first.
+	// Querier reads the state stores of such a query. It checks no ACLs, so the session first checks Read on the table's topic.
 	Querier topology.Querier
-	// Upstream tells of the persistent queries that write its topics. It may be the zero value.
+	// Upstream describes the persistent queries that write the input topics. It may be the zero value.
 	Upstream solo.Upstream
-	// Allowed says whether Who is still let in. It is asked again, and the rights are, when changed is closed. It may be nil.
+	// Allowed returns an error if Who's credentials are no longer valid. When changed is closed, it and the ACLs are checked
+	// again. It may be nil.
 	Allowed func() (changed <-chan struct{}, err error)
 
 	Notes []string // for the Header
 }
 
-// Listing is a session that runs.
+// Listing describes a running session.
 type Listing struct {
 	ID, Statement string
-	Owner         string   // the name of the principal; "": nobody has logged in
+	Owner         string   // the name of the principal; "": unauthenticated
 	Sources       []string // streams and tables; of PRINT the topic
 }
 
-// Sessions are those of one member. It is safe for concurrent use.
+// Sessions holds the sessions of one node. It is safe for concurrent use.
 type Sessions struct {
 	limits Limits
 
@@ -68,14 +69,14 @@ type entry struct {
 	over   chan struct{}
 }
 
-// New makes a member's sessions, none yet.
+// New returns an empty set of sessions.
 func New(l Limits) *Sessions {
 	return &Sessions{limits: l.withDefaults(), running: map[string]*entry{}}
 }
 
-// Run answers a query, and returns when it has ended. The Ending has its Notes beside an error too. Errors: *syntax.Error, which may be
-// joined, where the statement does not bind; those of out and of ctx as they are; fault.ThrottlingQuotaExceeded and
-// fault.PolicyViolation for limits; fault.Closing; and what the port refuses.
+// Run runs a query until it ends. The Ending has its Notes even with an error. Errors: *syntax.Error, possibly joined, if the
+// statement is invalid; those of out and ctx, unchanged; fault.ThrottlingQuotaExceeded and fault.PolicyViolation for limits;
+// fault.Closing; and those of the port.
 func (s *Sessions) Run(ctx context.Context, q Query, out Rows) (Ending, error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -90,7 +91,7 @@ func (s *Sessions) Run(ctx context.Context, q Query, out Rows) (Ending, error) {
 }
 
 func (s *Sessions) admit(q Query, stop context.CancelCauseFunc) (*entry, error) {
-	// An id is not a number, so that one of another member, or of before a restart, ends nobody's query.
+	// The id is not a counter, so that an id from another node or from before a restart cannot end the wrong query.
 	e := &entry{stop: stop, over: make(chan struct{}), Listing: Listing{
 		ID: "transient_" + strings.ToLower(rand.Text()[:12]), Statement: q.Statement.Span().Text,
 	}}
@@ -117,14 +118,14 @@ func (s *Sessions) dismiss(e *entry) {
 	close(e.over)
 }
 
-// reads notes what a session has turned out to read.
+// reads records the sources of a session, once they are known.
 func (s *Sessions) reads(e *entry, sources []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e.Sources = sources
 }
 
-// List tells of the sessions that run, the oldest first. Their Sources are read-only.
+// List returns the running sessions, oldest first. Their Sources are read-only.
 func (s *Sessions) List() []Listing {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,10 +137,10 @@ func (s *Sessions) List() []Listing {
 	return all
 }
 
-// errEnded is the cause of a session that End has named.
+// errEnded is the cause of a session that End has stopped.
 var errEnded = errors.New("the query was closed")
 
-// End has a session end without an error, and reports whether there is one of that id. It does not wait.
+// End stops a session without an error, and reports whether the id exists. It does not wait.
 func (s *Sessions) End(id string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,10 +151,10 @@ func (s *Sessions) End(id string) bool {
 	return ok
 }
 
-// closeWait is how long Close waits. A session that takes longer waits for its client, whom only a door can cut off.
+// closeWait is how long Close waits. A session that takes longer is blocked on its client, which only a gateway can disconnect.
 const closeWait = time.Second
 
-// Close ends all sessions with fault.Closing, waits a second at most for them, and refuses further ones. It is idempotent.
+// Close ends all sessions with fault.Closing, waits a second at most for them, and rejects further ones. It is idempotent.
 func (s *Sessions) Close() {
 	s.mu.Lock()
 	s.closed = true
@@ -175,5 +176,5 @@ func (s *Sessions) Close() {
 }
 
 func closing() error {
-	return fault.New(fault.Closing, "the member is closing, and its queries end").WithHint("ask another member, or this one when it is back")
+	return fault.New(fault.Closing, "the member is closing, and its queries end").WithHint("use another member, or this one when it is back")
 }

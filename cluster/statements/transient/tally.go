@@ -10,14 +10,14 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// tally counts what a session has gone on without, and keeps the first cause of each kind.
+// tally counts the records and values that a session has skipped, and keeps the first cause of each kind.
 type tally struct {
 	task.Nobody
 	counts map[kind]*count
 	order  []*count
 }
 
-// kind is what is told in one note. There are as many as a statement has expressions, and a few more.
+// kind is the subject of one note. There is one per expression of the statement, and a few more.
 type kind struct {
 	what string
 	at   syntax.Pos

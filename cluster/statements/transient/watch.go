@@ -8,10 +8,12 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// watchInterval is how often a session asks whether it may go on. A login ends with the clock, so no signal would do.
+// watchInterval is how often a session checks that it may continue. It polls because credentials expire by time, without a
+// signal.
 const watchInterval = 200 * time.Millisecond
 
-// watch knows whether a session may go on: who asks is let in and may read its topics, and these are what they were.
+// watch checks that a session may continue: its principal is still authenticated and may read its topics, and those are
+// unchanged.
 type watch struct {
 	port    broker.Port
 	who     broker.Who
@@ -23,7 +25,7 @@ type watch struct {
 	due     time.Time
 }
 
-// login says why who is not let in.
+// login returns an error if the principal's credentials are no longer valid.
 func (w *watch) login() (err error) {
 	if w.allowed != nil {
 		w.changed, err = w.allowed()
@@ -31,7 +33,7 @@ func (w *watch) login() (err error) {
 	return err
 }
 
-// begin finds the topics. The right comes first: who has none must not learn whether they exist.
+// begin looks up the topics. It checks the ACLs first, so that an unauthorized principal cannot learn whether they exist.
 func (w *watch) begin(names []string, push bool) (err error) {
 	w.topics, w.push, w.due = map[string]broker.Topic{}, push, time.Now().Add(watchInterval)
 	for _, name := range names {
@@ -49,7 +51,7 @@ func (w *watch) mayRead(topic string) error {
 	return w.port.Authorize(w.who, access.Read, access.Resource{Kind: access.Topic, Name: topic})
 }
 
-// look says why the session cannot go on. It is cheap.
+// look returns why the session must end, or nil. It is cheap.
 func (w *watch) look(now time.Time) error {
 	select {
 	case <-w.changed:

@@ -19,7 +19,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// world is a real member, and who asks it.
+// world is a real node, and the caller.
 type world struct {
 	*cluster.Member
 	t   *testing.T
@@ -35,7 +35,7 @@ const (
 // minute is the start of one, an hour ago.
 var minute = time.Now().Add(-time.Hour).Truncate(time.Minute).UnixMilli()
 
-// start runs a member with the stream orders and the table customers.
+// start runs a node with the stream orders and the table customers.
 func start(t *testing.T, c cluster.Config) *world {
 	t.Helper()
 	w, err := join(t, c)

@@ -1,13 +1,15 @@
-// Package solo runs all tasks of a topology on the goroutine of its caller, and leaves nothing behind: there is no application, no
-// topic of its own, no group and no commit. The tasks are those of topology/task.
+// Package solo is the in-process runner of push queries. It runs all tasks of a topology on its caller's goroutine and leaves
+// nothing behind: no application, internal topic, consumer group or commit. The tasks are those of topology/task.
 //
 //	port.Fetch → feed → task → lane (a repartition topic in memory) → task → the topology's own functions
 //
-// The tasks keep event time as they do in an application: the run answers their surveys from the positions that it holds.
+// The tasks track watermarks as they do in an application: the runner serves their surveys from the offsets that it holds in
+// memory.
 //
 // Invariants:
-//   - A function of the topology that blocks holds back everything: at most one answer a partition waits meanwhile.
-//   - Whatever was fetched is released, also what comes after the end.
+//   - A blocked function of the topology applies backpressure to everything: at most one fetch response per partition waits
+//     meanwhile.
+//   - All fetched bytes are released, including those that arrive after the end.
 //
 // It must not start goroutines, write to the cluster, or know SQL.
 package solo

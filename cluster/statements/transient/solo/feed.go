@@ -17,28 +17,28 @@ import (
 
 const (
 	fetchBytes = 256 << 10
-	mostAhead  = 8 // fetches at a time of records that are known to be there
+	mostAhead  = 8 // concurrent fetches for partitions with lag
 
-	fetchWait  = 10 * time.Second // of a fetch at the end of a partition
+	fetchWait  = 10 * time.Second // the long poll at the end of a partition
 	retryPause = 100 * time.Millisecond
-	patience   = 30 * time.Second // with a partition that has no leader
+	patience   = 30 * time.Second // how long a partition may have no leader
 )
 
-// feed is a partition of a topic. Its End is where committed records are known to end.
+// feed reads one partition of a topic. Its End is the known end of the committed records.
 type feed struct {
 	input
 	of      *worker
-	turn    int       // of its last fetch among those of the run
-	cancel  func()    // of the fetch that is on its way; nil: none
-	ahead   bool      // that is one of mostAhead
-	failing time.Time // since when; zero: it is not
+	turn    int       // the sequence number of its last fetch within the run
+	cancel  func()    // cancels the fetch in flight; nil: none
+	ahead   bool      // the fetch in flight counts against mostAhead
+	failing time.Time // since when fetches fail; zero: they do not
 	retryAt time.Time
 }
 
-// behind reports whether the task waits for records that are there.
+// behind reports whether the task waits for records that already exist.
 func (f *feed) behind() bool { return f.asked && f.from < f.End }
 
-// locate finds where all partitions begin and end. A topic that was just made may have no leaders yet.
+// locate finds the start and end offsets of all partitions. A new topic may have no leaders yet.
 func (r *run) locate() error {
 	var ask []broker.OffsetQuery
 	for _, f := range r.feeds {
@@ -67,7 +67,7 @@ func (r *run) locate() error {
 	}
 }
 
-// fetch asks for what the tasks wait for. Of records that are there it asks for a few partitions at a time, in turns.
+// fetch requests the records that the tasks wait for. Partitions with lag are fetched a few at a time, round-robin.
 func (r *run) fetch(now time.Time) {
 	var behind []*feed
 	ahead := 0
@@ -104,7 +104,7 @@ func (r *run) ask(f *feed, now time.Time) {
 	f.cancel = r.Port.Fetch(q, func(a broker.Fetched) { r.inbox.put(answer{f, a}) })
 }
 
-// takeAnswers hands the tasks what has come.
+// takeAnswers passes the completed fetches to the tasks.
 func (r *run) takeAnswers() error {
 	for range r.inbox.count() {
 		if err := r.inbox.take().deliver(); err != nil {
@@ -114,7 +114,7 @@ func (r *run) takeAnswers() error {
 	return nil
 }
 
-// answer is what a fetch has brought.
+// answer is the response to a fetch.
 type answer struct {
 	to *feed
 	broker.Fetched
@@ -126,7 +126,7 @@ func (a answer) release() {
 	}
 }
 
-// deliver gives the answer to the task, which releases it, or has it asked for again.
+// deliver passes the response to the task, which releases it, or schedules a retry.
 func (a answer) deliver() error {
 	f, got := a.to, a.Partitions[0]
 	f.cancel = nil
@@ -147,7 +147,7 @@ func (a answer) deliver() error {
 	})
 }
 
-// failed returns an error that will not pass, or has not for too long.
+// failed returns the error if it is not retryable, or has lasted too long.
 func (f *feed) failed(err error) error {
 	now := time.Now()
 	if f.failing.IsZero() {
@@ -162,7 +162,7 @@ func (f *feed) failed(err error) error {
 	return nil
 }
 
-// inbox brings answers from the port's goroutines to that of the run.
+// inbox passes responses from the port's goroutines to the run's.
 type inbox struct {
 	bell    chan struct{}
 	mu      sync.Mutex

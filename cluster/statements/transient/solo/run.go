@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// Config is what a run is made from. All fields but Upstream are required.
+// Config configures a run. All fields except Upstream are required.
 type Config struct {
 	// Graph has neither sinks, global tables nor calls. All its stores are kept in memory, and changelogs are not written.
 	Graph    *plan.Graph
@@ -27,19 +27,19 @@ type Config struct {
 	Upstream Upstream
 }
 
-// Port is what a run takes of broker.Port.
+// Port is the part of broker.Port that a run uses.
 type Port interface {
 	Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func())
 	ListOffsets(who broker.Who, q []broker.OffsetQuery, deadline time.Time, done func([]broker.OffsetAnswer))
 }
 
-// Owner is for whom a run is. It is called on the goroutine of Run, which its errors end.
+// Owner receives the events of a run. It is called on the goroutine of Run, and its errors end the run.
 type Owner interface {
-	// Located tells that the positions are known, before the first record.
+	// Located is called when the start offsets are known, before the first record.
 	Located() error
 	// Look is called between records, at least every LookInterval, with the bytes that stores and lanes hold. It has to be quick.
 	Look(heldBytes int64) error
-	// Idle tells that the run is about to wait.
+	// Idle is called before the run waits.
 	Idle() error
 }
 
@@ -54,20 +54,20 @@ type run struct {
 	feeds   []*feed
 	lanes   map[string][]lane
 	inputs  map[string][]*input // of feeds and lanes, by topic and partition
-	bounded *task.Run           // nil: it has no end
+	bounded *task.Run           // nil: the run is unbounded
 	tracker *watermark.Tracker
 	inbox   inbox
 
 	storeBytes int64
 	laneBytes  int64
 	fetches    int
-	records    int  // how often a task has asked whether to go on
-	cut        bool // the last Step was told not to
+	records    int  // how often a task has called interrupted
+	cut        bool // the last Step was interrupted
 	progressed bool // a task has taken records since the last survey
 }
 
-// Run runs a topology until ctx ends, whose cause it returns then, or until something fails. One that is bounded ends with nil. A
-// panic of the topology's functions passes through, after all has been released.
+// Run runs a topology until it fails or ctx ends, and returns the error or the context's cause. A bounded topology ends with nil.
+// A panic in the topology's functions propagates after everything has been released.
 func Run(ctx context.Context, c Config) error {
 	r := &run{Config: c, ctx: ctx, lanes: map[string][]lane{}, inputs: map[string][]*input{}, inbox: inbox{bell: make(chan struct{}, 1)}}
 	r.tracker = watermark.NewTracker(c.Graph, watermark.IdleOf(c.Graph))
@@ -96,7 +96,7 @@ func Run(ctx context.Context, c Config) error {
 	}
 }
 
-// lay makes the tasks, and connects them to feeds and lanes.
+// lay creates the tasks, and connects them to feeds and lanes.
 func (r *run) lay() error {
 	g := r.Graph
 	if len(g.SinkTopics())+len(g.Globals) > 0 {
@@ -160,7 +160,7 @@ func (r *run) open() (err error) {
 	return nil
 }
 
-// turn does all that can be done without waiting.
+// turn does all work that is possible without waiting.
 func (r *run) turn() (done bool, err error) {
 	if err := r.look(); err != nil {
 		return false, err
@@ -195,7 +195,7 @@ func (r *run) look() error {
 	return r.Owner.Look(r.storeBytes + r.laneBytes)
 }
 
-// flow lets records go through the lanes, and answers surveys, until no task can go on.
+// flow moves records through the lanes, and serves surveys, until no task can make progress.
 func (r *run) flow() error {
 	for {
 		moved := false
@@ -218,7 +218,7 @@ func (r *run) flow() error {
 	}
 }
 
-// finish has the tasks give out what waits in them, sub-topology after sub-topology, where all input is processed.
+// finish flushes the pending results of the tasks, one sub-topology after the other, once all input is processed.
 func (r *run) finish() (done bool, err error) {
 	for range len(r.Graph.Subs) + 1 {
 		for w := range r.workers {
@@ -290,7 +290,7 @@ func (r *run) close() {
 	}
 	for w := range r.workers {
 		if w.core != nil {
-			_ = w.core.Close() // rows in memory, which nobody will read
+			_ = w.core.Close() // the stores are in memory, and are discarded
 		}
 	}
 }

@@ -139,8 +139,8 @@ func TestLoopsAreTrimmedAndStoresCounted(t *testing.T) {
 	}
 }
 
-// Goal: a fetch that may pass is tried again, records that are deleted meanwhile are passed over, and a refusal ends the run. Method: a
-// port that does each once.
+// Goal: a fetch that may pass is tried again, records that are deleted meanwhile are passed over, and a rejection ends the run.
+// Method: a port that does each once.
 func TestFetchesThatFail(t *testing.T) {
 	w := newWorld(t, 1, map[string]int{"left": 1})
 	w.write("left", 0, 1, at(1, "k", "gone"), at(2, "k", "seen"), at(3, "k", "denied"))
@@ -186,7 +186,7 @@ func TestNothingIsLeftBehind(t *testing.T) {
 	}
 }
 
-// Goal: a topology that writes to the cluster is refused. Method: a sink.
+// Goal: a topology that writes to the cluster is rejected. Method: a sink.
 func TestSinkIsRefused(t *testing.T) {
 	b := topology.NewBuilder("app")
 	topology.From(b, left).To(right)

@@ -12,14 +12,15 @@ import (
 	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// Upstream is how a run follows the applications that write its topics. It reads offsets only, with the rights of Who.
+// Upstream lets a run follow the watermarks of the applications that write its topics. It only reads offsets, with the
+// permissions of Who.
 type Upstream struct {
 	Writers func(topic string) []*plan.Graph
 	Port    UpstreamPort
 	Who     broker.Who
 }
 
-// UpstreamPort is what that takes of broker.Port.
+// UpstreamPort is the part of broker.Port that Upstream uses.
 type UpstreamPort interface {
 	Topic(who broker.Who, ref broker.TopicRef) (broker.Topic, error)
 	Committed(q broker.CommittedQuery, done func(broker.Committed))
@@ -31,8 +32,8 @@ const (
 	urgentWait = 100 * time.Millisecond // a task that wants a survey sooner has records that wait for it
 )
 
-// survey answers the tasks that have asked for one, if it is due, and reports whether it has. Progress makes it due at once where records
-// wait, or where it takes no request to the cluster.
+// survey serves the tasks that have requested a survey, if one is due, and reports whether it did. Progress makes a survey due at
+// once if records are waiting, or if it needs no request to the cluster.
 func (r *run) survey(now time.Time) (answered bool, err error) {
 	var asking []*worker
 	due := false
@@ -105,7 +106,7 @@ func (r *run) readProgress(g *watermark.Group) error {
 	return cmp.Or(err, c.Err)
 }
 
-// readEnds asks the cluster for the ends of its topics. A bounded run has known them since its start.
+// readEnds requests the end offsets of the topics. A bounded run uses those from its start.
 func (r *run) readEnds(ends []watermark.End) error {
 	var ask []broker.OffsetQuery
 	var asked []*watermark.End

@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	stepRecords = 1024    // about how many a task takes before the owner gets a look
-	dirtyBytes  = 2 << 20 // changed rows of a task at which they go into its tree
-	aheadBytes  = 1 << 20 // that a partition is read ahead of the slowest: what waits for that is in memory
+	stepRecords = 1024    // roughly how many a task processes between calls of Owner.Look
+	dirtyBytes  = 2 << 20 // the size at which a task's changed rows are flushed to its store
+	aheadBytes  = 1 << 20 // how far a partition may be read ahead of the slowest, which costs memory
 )
 
-// worker is a task with its shell. It is the task's Observer, too.
+// worker drives one task, and is also its Observer.
 type worker struct {
 	task.Observer
 	run   *run
@@ -26,15 +26,15 @@ type worker struct {
 
 	pending    []task.Input
 	wake       time.Time
-	survey     *task.Survey // that it has asked for; nil: none
+	survey     *task.Survey // the pending request; nil: none
 	surveyBy   time.Time
 	storeBytes int64
 }
 
-// input is a partition that a task reads, as the task is told of it.
+// input is the state of one input partition of a task.
 type input struct {
 	task.Position
-	asked bool // the task waits for records, from from on
+	asked bool // the task waits for records from the offset from
 	from  record.Offset
 }
 
@@ -55,7 +55,7 @@ func (w *worker) inputs(yield func(*input) bool) {
 	}
 }
 
-// drive gives the task an input, and goes on until it needs records or time. All that it has written is in the lanes then.
+// drive steps the task with an input, and continues until the task needs records or time. All its output is in the lanes then.
 func (w *worker) drive(in task.Input) error {
 	r := w.run
 	w.pending = append(w.pending[:0], in)
@@ -79,14 +79,14 @@ func (w *worker) drive(in task.Input) error {
 	return nil
 }
 
-// interrupted ends a Step now and then, so that the owner can end the run in the middle of a batch.
+// interrupted ends a Step periodically, so that the owner can stop the run in the middle of a batch.
 func (r *run) interrupted() bool {
 	r.records++
 	r.cut = r.cut || r.records%stepRecords == 0 || r.ctx.Err() != nil
 	return r.cut
 }
 
-// carry answers at once all that the task wants but records. Nothing here outlives the task, so a transaction has nothing to hide.
+// carry completes all effects except fetches at once. Nothing here outlives the task, so transactions need no isolation.
 func (w *worker) carry(e task.Effects) {
 	answer := func(in task.Input) { w.pending = append(w.pending, in) }
 	if e.TakeOver != nil {
@@ -99,7 +99,7 @@ func (w *worker) carry(e task.Effects) {
 		answer(task.Described{Topic: d.Topic, Partitions: len(w.run.lanes[d.Topic])})
 	}
 	for _, s := range e.Send {
-		if lanes := w.run.lanes[s.Topic]; lanes != nil { // else a changelog, from which nobody will be restored
+		if lanes := w.run.lanes[s.Topic]; lanes != nil { // otherwise it is a changelog, which is never read
 			w.run.write(&lanes[s.Partition], s.Batch())
 		}
 		answer(task.Sent{Seq: s.Seq, Base: task.NoBase})
@@ -129,7 +129,7 @@ func (w *worker) carry(e task.Effects) {
 	}
 }
 
-// commit keeps what surveys read.
+// commit stores the offsets that surveys read.
 func (in *input) commit(c *task.Commit) {
 	for _, o := range c.Offsets {
 		if o.Topic == in.Topic {
