@@ -57,7 +57,7 @@ func TestReadLetter(t *testing.T) {
 		if want == inside {
 			b = append(b, 0x10, 0x07) // the id again
 		}
-		got, err := readLetter(b)
+		got, err := readEnvelope(b)
 		if err != nil || !proto.Equal(got, want) {
 			t.Errorf("got %v, %v, want %v", got, err, want)
 		}
@@ -68,7 +68,7 @@ func TestReadLetter(t *testing.T) {
 			}
 		}
 	}
-	if _, err := readLetter([]byte{0x32, 0x7f, 1}); err == nil {
+	if _, err := readEnvelope([]byte{0x32, 0x7f, 1}); err == nil {
 		t.Error("a letter that ends too early was read")
 	}
 }

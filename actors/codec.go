@@ -82,7 +82,7 @@ func (c *codecs) encode(l *letterv1.Letter, m any) (letter []byte, bulk bool, er
 	}
 	l.Type = k.Number
 	if k.Bulk {
-		letter, err = around(b, l)
+		letter, err = prependEnvelope(b, l)
 		return letter, true, err
 	}
 	l.Body = b
@@ -90,16 +90,16 @@ func (c *codecs) encode(l *letterv1.Letter, m any) (letter []byte, bulk bool, er
 	return letter, false, err
 }
 
-// letterBody is the protobuf field number of Letter.Body.
-const letterBody protowire.Number = 6
+// envelopeBodyField is the protobuf field number of Letter.Body.
+const envelopeBodyField protowire.Number = 6
 
-// around writes the envelope into the headroom before the body.
-func around(b []byte, l *letterv1.Letter) ([]byte, error) {
+// prependEnvelope writes the envelope into the headroom before the body.
+func prependEnvelope(b []byte, l *letterv1.Letter) ([]byte, error) {
 	head, err := proto.Marshal(l)
 	if err != nil {
 		return nil, err
 	}
-	head = protowire.AppendTag(head, letterBody, protowire.BytesType)
+	head = protowire.AppendTag(head, envelopeBodyField, protowire.BytesType)
 	head = protowire.AppendVarint(head, uint64(len(b)-LetterRoom))
 	if len(head) > LetterRoom { // an actor with a long name
 		return append(head, b[LetterRoom:]...), nil
@@ -109,8 +109,8 @@ func around(b []byte, l *letterv1.Letter) ([]byte, error) {
 	return b[at:], nil
 }
 
-// readLetter decodes the envelope of a remote message. The body, which comes last, is not copied.
-func readLetter(b []byte) (*letterv1.Letter, error) {
+// readEnvelope decodes the envelope of a remote message. The body, which comes last, is not copied.
+func readEnvelope(b []byte) (*letterv1.Letter, error) {
 	l := new(letterv1.Letter)
 	for rest := b; len(rest) > 0; {
 		num, typ, n := protowire.ConsumeTag(rest)
@@ -121,7 +121,7 @@ func readLetter(b []byte) (*letterv1.Letter, error) {
 		if size < 0 {
 			break
 		}
-		if num == letterBody && typ == protowire.BytesType && n+size == len(rest) {
+		if num == envelopeBodyField && typ == protowire.BytesType && n+size == len(rest) {
 			body, _ := protowire.ConsumeBytes(rest[n:])
 			err := proto.Unmarshal(b[:len(b)-len(rest)], l)
 			l.Body = body

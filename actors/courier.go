@@ -39,7 +39,7 @@ func (s *System) On(at record.MemberID, kind, name string, epoch uint64) Ref {
 	id := Identity{Kind: kind, Name: name, Epoch: epoch}
 	process, found := s.lib.ProcessRegistry.Get(actor.NewPID(addressOf(at), id.String()))
 	must(found, "%s on member %d does not resolve", id, at)
-	return refFar(far{process.(*member), id})
+	return remoteRefOf(remoteRef{process.(*member), id})
 }
 
 // memberAddress is the prefix of a node's address in protoactor.
@@ -58,7 +58,7 @@ func (s *System) resolve(pid *actor.PID) (actor.Process, bool) {
 	return s.member(record.MemberID(id)), true
 }
 
-// node returns the process of another node, and creates it if needed.
+// member returns the process of another node, and creates it if needed.
 func (s *System) member(id record.MemberID) *member {
 	if m, ok := s.members.Load(id); ok {
 		return m.(*member)

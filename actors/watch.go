@@ -13,11 +13,11 @@ func (r Ref) Watch(ended func(error)) (stop func()) {
 }
 
 func (a *activation) watch(ended func(error)) (stop func()) {
-	return a.onEnd(func() { a.sys.tellEnd(ended, nil) })
+	return a.onEnd(func() { a.sys.callWatcher(ended, nil) })
 }
 
-// tellEnd calls a watcher, and recovers from its panic.
-func (s *System) tellEnd(ended func(error), why error) {
+// callWatcher calls a watcher, and recovers from its panic.
+func (s *System) callWatcher(ended func(error), why error) {
 	defer s.survive("watch function panicked")
 	ended(why)
 }

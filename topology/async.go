@@ -208,13 +208,13 @@ func (a *asyncOperator[K, V, W]) forward(row *callRow, result any) (err error) {
 	return a.next(&a.out)
 }
 
-// mindsTime reports whether an operator downstream of n in its task may depend on stream time.
-func mindsTime(n *plan.Node, seen map[*plan.Node]bool) bool {
+// usesStreamTime reports whether an operator downstream of n in its task may depend on stream time.
+func usesStreamTime(n *plan.Node, seen map[*plan.Node]bool) bool {
 	return slices.ContainsFunc(n.Next, func(next *plan.Node) bool {
 		if seen[next] {
 			return false
 		}
 		seen[next] = true
-		return next.Kind != kindAsync && len(next.Stores) > 0 || next.Kind == "process" || mindsTime(next, seen)
+		return next.Kind != kindAsync && len(next.Stores) > 0 || next.Kind == "process" || usesStreamTime(next, seen)
 	})
 }

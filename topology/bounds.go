@@ -121,7 +121,7 @@ func (in *instance) Finish(lastTurns bool) (did bool, err error) {
 		in.within = false
 	}
 	if !in.finishing && lastTurns {
-		in.planLastTurns()
+		in.planFinalPunctuations()
 	}
 	in.finishing = true
 	for _, s := range in.schedules { // including those that a final punctuation has added
@@ -143,8 +143,8 @@ func (in *instance) Finish(lastTurns bool) (did bool, err error) {
 	return true, in.Advance(at)
 }
 
-// planLastTurns schedules one final call of every schedule: at once, or when stream time reaches it.
-func (in *instance) planLastTurns() {
+// planFinalPunctuations schedules one final call of every schedule: at once, or when stream time reaches it.
+func (in *instance) planFinalPunctuations() {
 	for _, s := range in.schedules {
 		switch s.last = true; {
 		case s.by == WallClockTime:

@@ -40,17 +40,17 @@ type callQueue struct {
 	fresh      []*pendingCall // added by processing that is not settled yet
 	freshBytes int
 
-	order   list.List               // of *pendingCall, by arrival; those that are in the store come first
-	last    map[string]*pendingCall // by key, the newest that is not done
-	ready   callHeap                // by number
-	resting callHeap                // by the time of the next attempt
-	done    callHeap                // by number
-	failed  []*pendingCall
-	running int
-	bytes   int
-	number  uint64    // of the newest
-	again   time.Time // nothing is finished before this time, because a downstream policy retries a result
-	scratch []byte
+	order      list.List               // of *pendingCall, by arrival; those that are in the store come first
+	last       map[string]*pendingCall // by key, the newest that is not done
+	ready      callHeap                // by number
+	backingOff callHeap                // by the time of the next attempt
+	done       callHeap                // by number
+	failed     []*pendingCall
+	running    int
+	bytes      int
+	number     uint64    // of the newest
+	again      time.Time // nothing is finished before this time, because a downstream policy retries a result
+	scratch    []byte
 }
 
 // pendingCall is one unfinished record.
@@ -140,8 +140,8 @@ func (q *callQueue) passTurn(p *pendingCall) *pendingCall {
 
 // start appends calls for the free slots, oldest records first.
 func (q *callQueue) start(now time.Time, calls []plan.Call) []plan.Call {
-	for len(q.resting) > 0 && q.resting[0].rank <= now.UnixNano() {
-		q.offer(q.resting.pop())
+	for len(q.backingOff) > 0 && q.backingOff[0].rank <= now.UnixNano() {
+		q.offer(q.backingOff.pop())
 	}
 	for q.running < q.slots && len(q.ready) > 0 {
 		p := q.ready.pop()
@@ -174,11 +174,11 @@ func (q *callQueue) ended(now time.Time, p *pendingCall, result any, err error) 
 	}
 }
 
-// longestRest keeps the time of the next attempt representable in Unix nanoseconds.
-const longestRest = 100 * 365 * 24 * time.Hour
+// maxRetryDelay keeps the time of the next attempt representable in Unix nanoseconds.
+const maxRetryDelay = 100 * 365 * 24 * time.Hour
 
 func (q *callQueue) rest(p *pendingCall, now time.Time, wait time.Duration) {
-	q.resting.push(p, &p.turn, now.Add(min(wait, longestRest)).UnixNano())
+	q.backingOff.push(p, &p.turn, now.Add(min(wait, maxRetryDelay)).UnixNano())
 }
 
 // backoff is the delay after the given number of attempts.
@@ -292,7 +292,7 @@ func (q *callQueue) skip(skipped func(string, record.Offset) bool) {
 			continue
 		}
 		p.skipped, q.again = true, time.Time{}
-		if in := p.turn.heap; in == &q.ready || in == &q.resting {
+		if in := p.turn.heap; in == &q.ready || in == &q.backingOff {
 			p.turn.leave()
 			q.offer(p)
 		}

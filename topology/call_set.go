@@ -56,7 +56,7 @@ func (in *instance) newCallQueue(store *plan.Store, how callOptions, typed typed
 	}
 	q := &callQueue{
 		callOptions: how, all: s, rt: rt, node: n, store: store, rows: in.rows(store), partition: in.rt.Partition(), typed: typed,
-		holds: mindsTime(n, map[*plan.Node]bool{}), last: map[string]*pendingCall{},
+		holds: usesStreamTime(n, map[*plan.Node]bool{}), last: map[string]*pendingCall{},
 	}
 	s.queues = append(s.queues, q)
 	slices.SortFunc(s.queues, func(a, b *callQueue) int { return cmp.Compare(b.node.ID, a.node.ID) })
@@ -152,8 +152,8 @@ func (s *callSet) Wake(finishing bool) (first time.Time) {
 		}
 	}
 	for _, q := range s.queues {
-		if len(q.resting) > 0 {
-			note(time.Unix(0, q.resting[0].rank))
+		if len(q.backingOff) > 0 {
+			note(time.Unix(0, q.backingOff[0].rank))
 		}
 		if finishing && !q.again.IsZero() && q.finishable() != nil {
 			note(q.again)

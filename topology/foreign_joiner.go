@@ -14,10 +14,10 @@ import (
 const whyStale = plan.WhyStale
 
 // The responses that a right row causes in one step are held in memory, and cannot be split across transactions. So after
-// tellBytes, counting tellOverhead per response, the remaining subscribers wait for a later step.
+// notifyBytes, counting notifyOverhead per response, the remaining subscribers wait for a later step.
 const (
-	tellBytes    = 4 << 20
-	tellOverhead = 32
+	notifyBytes    = 4 << 20
+	notifyOverhead = 32
 )
 
 // foreignLeft is the left side of a foreign-key join in one task. As a plan.Chain, it processes the responses.
@@ -218,7 +218,7 @@ func (j *foreignRight[F, R]) Process(raw *record.Record) error {
 	}
 	*j.heard++
 	if s.GoOn {
-		err = j.goOn(k, s.Left, raw)
+		err = j.resumeNotify(k, s.Left, raw)
 	} else {
 		err = j.note(k, s, raw)
 	}
@@ -277,11 +277,11 @@ func (j *foreignRight[F, R]) take(c *change[F, R]) error {
 	if err := j.prepare(key, c.New, c.HasNew, c.Time.UnixMilli(), c.Headers); err != nil {
 		return err
 	}
-	return j.tellFrom(key, nil)
+	return j.notifyFrom(key, nil)
 }
 
-// goOn sends the current row to the remaining subscribers, so that the last response of each is correct.
-func (j *foreignRight[F, R]) goOn(k F, from []byte, raw *record.Record) error {
+// resumeNotify sends the current row to the remaining subscribers, so that the last response of each is correct.
+func (j *foreignRight[F, R]) resumeNotify(k F, from []byte, raw *record.Record) error {
 	v, ms, ok, err := j.look(k)
 	if err != nil {
 		return j.in.stopped(j.node, err)
@@ -292,14 +292,14 @@ func (j *foreignRight[F, R]) goOn(k F, from []byte, raw *record.Record) error {
 	if err := j.prepare(raw.Key, v, ok, ms, raw.Headers); err != nil {
 		return err
 	}
-	return j.tellFrom(raw.Key, from)
+	return j.notifyFrom(raw.Key, from)
 }
 
-// tellFrom sends the prepared response to the subscribers of a foreign key, starting at a left key, up to the limit of one step.
-func (j *foreignRight[F, R]) tellFrom(foreign, from []byte) error {
+// notifyFrom sends the prepared response to the subscribers of a foreign key, starting at a left key, up to the limit of one step.
+func (j *foreignRight[F, R]) notifyFrom(foreign, from []byte) error {
 	j.row = join.AppendSized(j.row[:0], foreign)
 	j.at, j.hi = append(append(j.at[:0], j.row...), from...), join.AppendBehind(j.hi[:0], j.row)
-	j.room, j.rest, j.failed = tellBytes, j.rest[:0], nil
+	j.room, j.rest, j.failed = notifyBytes, j.rest[:0], nil
 	if err := j.rows.Range(j.at, j.hi, false, j.visit); err != nil {
 		return storeError(j.store, "walk", err)
 	}
@@ -321,7 +321,7 @@ func (j *foreignRight[F, R]) tell(row, _ []byte) bool {
 		return false
 	}
 	j.sent.Key = row[len(j.row):]
-	j.room -= tellOverhead + len(j.sent.Key) + len(j.sent.Value)
+	j.room -= notifyOverhead + len(j.sent.Key) + len(j.sent.Value)
 	for _, h := range j.sent.Headers {
 		j.room -= len(h.Key) + len(h.Value)
 	}

@@ -51,7 +51,7 @@ func joinAsOf[K, L, R, O any](
 	n.deferBy(o.joinGrace + time.Millisecond)
 	d := b.own(n, store, 0) // no retention: a record waits for as long as stream time stands still
 	s.attach(n, func(in *instance) flow[K, L] {
-		w := &waitingRoom[K, L]{
+		w := &graceBuffer[K, L]{
 			in: in, node: n.Node, rows: openRows(in, d.Store, store.decl), timeline: newTimeline(in, d.Store),
 			grace: o.joinGrace.Milliseconds(), lastMs: -1,
 		}
@@ -96,9 +96,9 @@ func (j *asOfJoiner[K, L, R, O]) takeWaited(l *Record[K, L]) error {
 	return j.result(l, r.Value, r.Ok)
 }
 
-// waitingRoom buffers records until stream time has passed their time plus the grace period. Its store is a timeline: a row's
+// graceBuffer buffers records until stream time has passed their time plus the grace period. Its store is a timeline: a row's
 // name is its 4-byte sequence number among records with the same time, and its note is a join.Packed.
-type waitingRoom[K, V any] struct {
+type graceBuffer[K, V any] struct {
 	in       *instance
 	node     *plan.Node
 	rows     *rowsOf[K, V]
@@ -114,7 +114,7 @@ type waitingRoom[K, V any] struct {
 	rec          Record[K, V]
 }
 
-func (w *waitingRoom[K, V]) take(r *Record[K, V]) error {
+func (w *graceBuffer[K, V]) take(r *Record[K, V]) error {
 	ms := r.Time.UnixMilli()
 	if r.NullKey || r.NullValue || ms < max(w.in.streamMs()-w.grace, 0) {
 		return w.now(r)
@@ -139,7 +139,7 @@ func (w *waitingRoom[K, V]) take(r *Record[K, V]) error {
 }
 
 // place finds the sequence number of a new record.
-func (w *waitingRoom[K, V]) place(ms int64) error {
+func (w *graceBuffer[K, V]) place(ms int64) error {
 	if ms == w.lastMs {
 		w.number++
 		return nil
@@ -155,21 +155,21 @@ func (w *waitingRoom[K, V]) place(ms int64) error {
 	}))
 }
 
-func (w *waitingRoom[K, V]) reset() error {
+func (w *graceBuffer[K, V]) reset() error {
 	w.lastMs = -1
 	return nil
 }
 
-func (w *waitingRoom[K, V]) due() (ms int64, ok bool, err error) {
+func (w *graceBuffer[K, V]) due() (ms int64, ok bool, err error) {
 	first, err := w.timeline.first()
 	return first + w.grace + 1, first != noTime, err
 }
 
-func (w *waitingRoom[K, V]) advance(streamTime int64) error {
+func (w *graceBuffer[K, V]) advance(streamTime int64) error {
 	return w.timeline.run(streamTime-w.grace, w.leave)
 }
 
-func (w *waitingRoom[K, V]) release(ms int64, _, note []byte) error {
+func (w *graceBuffer[K, V]) release(ms int64, _, note []byte) error {
 	p, err := join.Unpack(note)
 	w.rec = Record[K, V]{Meta: Meta{Time: time.UnixMilli(ms), Headers: p.Headers, Offset: -1}}
 	for i, h := range p.Headers {

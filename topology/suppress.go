@@ -95,7 +95,7 @@ func (t Table[K, V]) Suppress(name string, until Suppression, opts ...Option) Ta
 	if t.over != nil {
 		out.over = func(k K) int64 { return t.over(k) + until.limit.Milliseconds() }
 	}
-	out.look = func(in *instance) lookup[K, V] { return lookBehindHeld(openRows(in, d.Store, held), t.look(in)) }
+	out.look = func(in *instance) lookup[K, V] { return lookupEmitted(openRows(in, d.Store, held), t.look(in)) }
 	t.attach(n, func(in *instance) tableFlow[K, V] {
 		s := &suppressor[K, V]{
 			in: in, node: n.Node, rows: openRows(in, d.Store, held), until: until, over: t.over, old: out.old,

@@ -85,8 +85,8 @@ func heldValue[K, V any](rows *rowsOf[K, V], b []byte) (v V, ok bool, err error)
 	return v, err == nil, rows.wrap("decode a row of", err)
 }
 
-// lookBehindHeld looks up what was last emitted: the row before the buffered changes, whose time is not known.
-func lookBehindHeld[K, V any](rows *rowsOf[K, V], look lookup[K, V]) lookup[K, V] {
+// lookupEmitted looks up what was last emitted: the row before the buffered changes, whose time is not known.
+func lookupEmitted[K, V any](rows *rowsOf[K, V], look lookup[K, V]) lookup[K, V] {
 	var rowKey []byte
 	return func(k K) (v V, ms int64, ok bool, err error) {
 		key, err := rows.keyOf(k)

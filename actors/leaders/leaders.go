@@ -16,8 +16,8 @@ const (
 	Name     = "member"
 )
 
-// gather is how long changes are batched: after a failover, many partitions change their leader at once.
-const gather = 20 * time.Millisecond
+// batchDelay is how long changes are batched: after a failover, many partitions change their leader at once.
+const batchDelay = 20 * time.Millisecond
 
 // Lead is one partition that a node leads.
 type Lead struct {
@@ -118,7 +118,7 @@ func (s *shell) change(c actors.Context, l Lead) {
 		s.mine[l.Partition] = l
 	}
 	if len(s.fresh) == 0 {
-		c.After(gather, tell{})
+		c.After(batchDelay, tell{})
 	}
 	s.fresh[l.Partition] = true
 }

@@ -36,13 +36,13 @@ type Conn interface {
 type Inbound struct{ h *hub }
 
 // Greet validates the greeting of a new lane and returns the response greeting. An error is sent to the dialer and ends the lane.
-func (in Inbound) Greet(g *Greeting, from string) (*Visit, *Greeting, error) {
+func (in Inbound) Greet(g *Greeting, from string) (*InboundLane, *Greeting, error) {
 	return in.h.admit(g, from)
 }
 
 // Refused logs a connection that was rejected before its greeting.
 func (in Inbound) Refused(from string, why error) {
-	in.h.said.warn(in.h.o.Logger, "link refused", from, why)
+	in.h.logLimiter.warn(in.h.o.Logger, "link refused", from, why)
 }
 
 // ErrNobodyListens is wrapped by the error of a Dial whose connection was rejected: the machine is up, but the process is not.

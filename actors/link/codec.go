@@ -13,12 +13,12 @@ type codec struct{ encoding.CodecV2 }
 
 func newCodec() codec { return codec{encoding.GetCodecV2("proto")} }
 
-// parcel is an encoded batch. The receiver must free its data.
-type parcel struct{ data mem.BufferSlice }
+// rawBatch is an encoded batch. The receiver must free its data.
+type rawBatch struct{ data mem.BufferSlice }
 
 // Marshal implements encoding.CodecV2.
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
-	if p, ok := v.(*parcel); ok {
+	if p, ok := v.(*rawBatch); ok {
 		return p.data, nil
 	}
 	return c.CodecV2.Marshal(v)
@@ -26,7 +26,7 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 
 // Unmarshal implements encoding.CodecV2.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
-	if p, ok := v.(*parcel); ok {
+	if p, ok := v.(*rawBatch); ok {
 		data.Ref()
 		p.data = data
 		return nil

@@ -43,8 +43,8 @@ func listen(t testing.TB) net.Listener {
 	return l
 }
 
-func groundOf(open opener) linktest.Ground {
-	return linktest.Ground{Open: open, Listen: func(t testing.TB, _ record.MemberID) (net.Listener, string) {
+func groundOf(open opener) linktest.Transport {
+	return linktest.Transport{Open: open, Listen: func(t testing.TB, _ record.MemberID) (net.Listener, string) {
 		l := listen(t)
 		return l, l.Addr().String()
 	}}
@@ -53,19 +53,19 @@ func groundOf(open opener) linktest.Ground {
 // Goal: the link keeps the contract with framed lanes and with gRPC. Method: the suite, over TCP on the loopback interface.
 func TestContract(t *testing.T) {
 	overBoth(t, func(t *testing.T, open opener) {
-		linktest.Run(t, func(testing.TB) linktest.Ground { return groundOf(open) })
+		linktest.Run(t, func(testing.TB) linktest.Transport { return groundOf(open) })
 	})
 }
 
 // Goal: the contract holds between a node that offers framing and one that does not. Method: the suite.
 func TestContractMixed(t *testing.T) {
-	linktest.Run(t, func(testing.TB) linktest.Ground { return groundOf(mixed(2)) })
+	linktest.Run(t, func(testing.TB) linktest.Transport { return groundOf(mixed(2)) })
 }
 
 // Goal: framed lanes keep the contract under TLS, where they write and read in another way. Method: the suite, with a secret for
 // the tests that do not choose their own.
 func TestContractWithTLS(t *testing.T) {
-	linktest.Run(t, func(t testing.TB) linktest.Ground {
+	linktest.Run(t, func(t testing.TB) linktest.Transport {
 		return groundOf(func(o link.Options) (link.Link, error) {
 			if !strings.HasSuffix(t.Name(), "/secrets") {
 				o.Secret = []byte(formerSecret)

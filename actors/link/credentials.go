@@ -20,12 +20,12 @@ const (
 	kafkaSize = 0
 )
 
-// rejection is the TLS alert "access denied". Both TLS and plaintext clients recognize it.
-var refusal = []byte{tlsAlert, 3, 3, 0, 2, 2, 49}
+// deniedAlert is the TLS alert "access denied". Both TLS and plaintext clients recognize it.
+var deniedAlert = []byte{tlsAlert, 3, 3, 0, 2, 2, 49}
 
-// lastWords is how long a rejected peer has to read the reason. Closing while the peer still sends would reset the connection and
+// rejectLinger is how long a rejected peer has to read the reason. Closing while the peer still sends would reset the connection and
 // lose it.
-const lastWords = 200 * time.Millisecond
+const rejectLinger = 200 * time.Millisecond
 
 var (
 	errTheyHave = errors.New("the other side has a cluster secret and this member has none")
@@ -35,7 +35,7 @@ var (
 
 // makeCredentials sets up the handshake: TLS if there is a cluster secret.
 func (t *transport) makeCredentials() (err error) {
-	d := &doorway{insecure.NewCredentials(), !t.o.secured(), func(from string, why error) { t.refusals(from, why) }, nil}
+	d := &handshaker{insecure.NewCredentials(), !t.o.secured(), func(from string, why error) { t.refusals(from, why) }, nil}
 	if t.framing > 0 {
 		d.lane = t.serveLane
 	}
@@ -51,36 +51,36 @@ func (t *transport) makeCredentials() (err error) {
 	if t.framing > 0 {
 		server.NextProtos = []string{laneProtocol} // gRPC adds its own
 	}
-	d.TransportCredentials = &proving{credentials.NewTLS(t.secrets.config()), credentials.NewTLS(server), t.secrets}
+	d.TransportCredentials = &secretTLS{credentials.NewTLS(t.secrets.config()), credentials.NewTLS(server), t.secrets}
 	return nil
 }
 
-// proving is TLS whose connections are closed when the secret that authenticated them is removed.
-type proving struct {
+// secretTLS is TLS whose connections are closed when the secret that authenticated them is removed.
+type secretTLS struct {
 	credentials.TransportCredentials // for the dialer
 	server                           credentials.TransportCredentials
 	s                                *Secrets
 }
 
 // Clone implements credentials.TransportCredentials.
-func (p *proving) Clone() credentials.TransportCredentials {
-	return &proving{p.TransportCredentials.Clone(), p.server.Clone(), p.s}
+func (p *secretTLS) Clone() credentials.TransportCredentials {
+	return &secretTLS{p.TransportCredentials.Clone(), p.server.Clone(), p.s}
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (p *proving) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	c := &proved{Conn: conn, s: p.s}
+func (p *secretTLS) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	c := &secretConn{Conn: conn, s: p.s}
 	return c.begun(p.server.ServerHandshake(c))
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (p *proving) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	c := &proved{Conn: conn, s: p.s}
+func (p *secretTLS) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	c := &secretConn{Conn: conn, s: p.s}
 	return c.begun(p.TransportCredentials.ClientHandshake(ctx, authority, c))
 }
 
 // begun handles the result of the handshake.
-func (c *proved) begun(through net.Conn, info credentials.AuthInfo, err error) (net.Conn, credentials.AuthInfo, error) {
+func (c *secretConn) begun(through net.Conn, info credentials.AuthInfo, err error) (net.Conn, credentials.AuthInfo, error) {
 	if err != nil {
 		return nil, nil, err
 	}
@@ -92,9 +92,9 @@ func (c *proved) begun(through net.Conn, info credentials.AuthInfo, err error) (
 	return through, info, nil
 }
 
-// doorway wraps the handshake to explain failures on both sides, which gRPC would hide. It also separates framed lanes from
+// handshaker wraps the handshake to explain failures on both sides, which gRPC would hide. It also separates framed lanes from
 // inbound gRPC connections.
-type doorway struct {
+type handshaker struct {
 	credentials.TransportCredentials
 	plain   bool
 	refused func(from string, why error)
@@ -102,17 +102,17 @@ type doorway struct {
 }
 
 // Clone implements credentials.TransportCredentials.
-func (d *doorway) Clone() credentials.TransportCredentials {
-	return &doorway{d.TransportCredentials.Clone(), d.plain, d.refused, d.lane}
+func (d *handshaker) Clone() credentials.TransportCredentials {
+	return &handshaker{d.TransportCredentials.Clone(), d.plain, d.refused, d.lane}
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (d *doorway) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (d *handshaker) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(conn, first); err != nil {
 		return nil, nil, err // a port probe
 	}
-	seen := newSocket(&opened{Conn: conn, first: first})
+	seen := newSocket(&peekedConn{Conn: conn, first: first})
 	var err error
 	switch speaksTLS := first[0] == tlsHello; {
 	case first[0] == kafkaSize:
@@ -126,7 +126,7 @@ func (d *doorway) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo
 		return d.dispatch(seen, nil)
 	}
 	if err != nil {
-		turnAway(conn)
+		reject(conn)
 	} else {
 		var info credentials.AuthInfo
 		var through net.Conn
@@ -145,27 +145,27 @@ func (d *doorway) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo
 
 // dispatch serves a framed lane inside gRPC's handshake, so that the handshake deadline covers the greeting and Stop waits for
 // the lane.
-func (d *doorway) dispatch(s *socket, tls net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (d *handshaker) dispatch(s *socket, tls net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	d.lane(newLaneConn(s, tls))
 	return nil, nil, credentials.ErrConnDispatched
 }
 
-// turnAway sends the rejection alert, and gives the peer time to read it.
-func turnAway(conn net.Conn) {
-	if _, err := conn.Write(refusal); err != nil {
+// reject sends the rejection alert, and gives the peer time to read it.
+func reject(conn net.Conn) {
+	if _, err := conn.Write(deniedAlert); err != nil {
 		return
 	}
-	if err := conn.SetReadDeadline(time.Now().Add(lastWords)); err == nil {
+	if err := conn.SetReadDeadline(time.Now().Add(rejectLinger)); err == nil {
 		_, _ = io.Copy(io.Discard, io.LimitReader(conn, 64<<10)) // until the other side has closed
 	}
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (d *doorway) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (
+func (d *handshaker) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (
 	net.Conn, credentials.AuthInfo, error,
 ) {
 	if d.plain {
-		conn = &answered{Conn: conn}
+		conn = &plaintextConn{Conn: conn}
 	}
 	through, info, err := d.TransportCredentials.ClientHandshake(ctx, authority, conn)
 	if err != nil {
@@ -188,14 +188,14 @@ func explain(err error) error {
 	return fmt.Errorf(noTLS+": %w", err)
 }
 
-// opened is a connection whose first byte has been peeked.
-type opened struct {
+// peekedConn is a connection whose first byte has been peeked.
+type peekedConn struct {
 	net.Conn
 	first []byte
 }
 
 // Read implements net.Conn.
-func (o *opened) Read(b []byte) (int, error) {
+func (o *peekedConn) Read(b []byte) (int, error) {
 	if len(o.first) > 0 && len(b) > 0 {
 		b[0] = o.first[0]
 		o.first = nil
@@ -204,14 +204,14 @@ func (o *opened) Read(b []byte) (int, error) {
 	return o.Conn.Read(b)
 }
 
-// answered is a plaintext connection that detects when the peer requires TLS.
-type answered struct {
+// plaintextConn is a plaintext connection that detects when the peer requires TLS.
+type plaintextConn struct {
 	net.Conn
 	looked bool
 }
 
 // Read implements net.Conn.
-func (a *answered) Read(b []byte) (int, error) {
+func (a *plaintextConn) Read(b []byte) (int, error) {
 	n, err := a.Conn.Read(b)
 	if !a.looked && n > 0 {
 		a.looked = true

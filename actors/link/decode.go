@@ -126,7 +126,7 @@ func (d *decoder) message(b *batch, size int) error {
 	if _, err := io.ReadFull(d.r, head); err != nil {
 		return errTruncated
 	}
-	entries, err := flat(head)
+	entries, err := checkFlat(head)
 	if err != nil {
 		return err
 	}
@@ -139,7 +139,7 @@ func (d *decoder) message(b *batch, size int) error {
 	if err := m.Unmarshal(head); err != nil {
 		return fmt.Errorf("a message of raft: %w", err)
 	}
-	if !travels(m.Type) {
+	if !isRemoteType(m.Type) {
 		return fmt.Errorf("a raft message has type %d, which no member sends", m.Type)
 	}
 	d.next = 0
@@ -196,9 +196,9 @@ func (d *decoder) varint() (uint64, error) {
 	return 0, errors.New("a varint is too long")
 }
 
-// flat rejects nested messages, which only local raft messages have. Deep nesting would overflow the stack of the generated
+// checkFlat rejects nested messages, which only local raft messages have. Deep nesting would overflow the stack of the generated
 // decoder and end the process. It also counts the entries.
-func flat(head []byte) (entries int, err error) {
+func checkFlat(head []byte) (entries int, err error) {
 	for len(head) > 0 {
 		if tag := head[0]; tag&0x87 == byte(protowire.VarintType) && protowire.Number(tag>>3) != messageResponses {
 			// Most fields are varints with a one-byte tag. Unmarshal validates them.
@@ -228,8 +228,8 @@ func flat(head []byte) (entries int, err error) {
 	return entries, nil
 }
 
-// travels reports whether a message type is sent between nodes. The other types are internal to raft.
-func travels(t raftpb.MessageType) bool {
+// isRemoteType reports whether a message type is sent between nodes. The other types are internal to raft.
+func isRemoteType(t raftpb.MessageType) bool {
 	switch t {
 	case raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp,
 		raftpb.MsgSnap, raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp, raftpb.MsgTimeoutNow, raftpb.MsgTransferLeader,

@@ -24,8 +24,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// dialled is an outbound connection whose lanes are gRPC streams.
-type dialled struct {
+// grpcConn is an outbound connection whose lanes are gRPC streams.
+type grpcConn struct {
 	client  *rpc.ClientConn
 	cancel  context.CancelCauseFunc
 	ctx     context.Context // of the lanes
@@ -55,7 +55,7 @@ func (t *transport) Dial(ctx context.Context, to record.MemberID, mine *Greeting
 	if err != nil {
 		return nil, nil, fmt.Errorf("dial member %d: %w", to, err)
 	}
-	c := &dialled{client: client}
+	c := &grpcConn{client: client}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	late := context.AfterFunc(ctx, func() { c.cancel(ctx.Err()) })
 	mine.Framing = t.framing
@@ -101,7 +101,7 @@ func (t *transport) client(name string, reach func(context.Context) (net.Conn, e
 }
 
 // greet opens the lanes in turn, and returns the node's greeting on the first. It stops there if the node accepts framing.
-func (c *dialled) greet(mine *Greeting) (theirs *Greeting, err error) {
+func (c *grpcConn) greet(mine *Greeting) (theirs *Greeting, err error) {
 	for l := range Lanes {
 		stream, err := peerv1.NewLinkClient(c.client).Carry(c.ctx)
 		if err != nil {
@@ -155,21 +155,21 @@ func plain(err error) error {
 }
 
 // Send implements Conn.
-func (c *dialled) Send(l Lane, batch mem.BufferSlice) error {
-	if err := c.lanes[l].SendMsg(&parcel{batch}); err != nil {
+func (c *grpcConn) Send(l Lane, batch mem.BufferSlice) error {
+	if err := c.lanes[l].SendMsg(&rawBatch{batch}); err != nil {
 		return plain(err)
 	}
 	return nil
 }
 
 // Done implements Conn.
-func (c *dialled) Done() <-chan struct{} { return c.ctx.Done() }
+func (c *grpcConn) Done() <-chan struct{} { return c.ctx.Done() }
 
 // Err implements Conn.
-func (c *dialled) Err() error { return context.Cause(c.ctx) }
+func (c *grpcConn) Err() error { return context.Cause(c.ctx) }
 
 // Close implements Conn.
-func (c *dialled) Close() {
+func (c *grpcConn) Close() {
 	c.cancel(errClosed)
 	_ = c.client.Close()
 	c.readers.Wait()

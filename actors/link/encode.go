@@ -25,8 +25,8 @@ const (
 	entryData  protowire.Number = 4
 )
 
-// apart is the size from which a frame is sent without copying. Below it, a copy is cheaper than a separate buffer.
-const apart = 1 << 10
+// zeroCopyBytes is the size from which a frame is sent without copying. Below it, a copy is cheaper than a separate buffer.
+const zeroCopyBytes = 1 << 10
 
 // itemBytes is the approximate overhead of a message in a queue and at the receiver, so that many small messages count for their
 // real memory.
@@ -95,8 +95,8 @@ func (it *item) frames(yield func([]byte) bool) {
 	}
 }
 
-// letterOf encodes a remote message.
-func letterOf(letter []byte) item {
+// remoteItemOf encodes a remote message.
+func remoteItemOf(letter []byte) item {
 	b := make([]byte, 0, 1+protowire.SizeVarint(uint64(len(letter))))
 	b = protowire.AppendTag(b, batchLetters, protowire.BytesType)
 	b = protowire.AppendVarint(b, uint64(len(letter)))
@@ -143,7 +143,7 @@ func (j *joiner) join(items []item) mem.BufferSlice {
 		room += len(it.head)
 		for f := range it.frames {
 			room += 1 + protowire.SizeVarint(uint64(len(f)))
-			if len(f) < apart {
+			if len(f) < zeroCopyBytes {
 				room += len(f)
 			} else {
 				pieces += 2
@@ -160,7 +160,7 @@ func (j *joiner) join(items []item) mem.BufferSlice {
 				b = protowire.AppendTag(b, batchFrames, protowire.BytesType)
 				b = protowire.AppendVarint(b, uint64(len(f)))
 			}
-			if len(f) < apart {
+			if len(f) < zeroCopyBytes {
 				b = append(b, f...)
 				continue
 			}

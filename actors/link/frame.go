@@ -77,8 +77,8 @@ func (r *frameReader) next(maxBatch int) (frameKind, error) {
 	return kind, nil
 }
 
-// rest reads the remainder of a frame that is not a batch.
-func (r *frameReader) rest() ([]byte, error) {
+// waitToRedial reads the remainder of a frame that is not a batch.
+func (r *frameReader) waitToRedial() ([]byte, error) {
 	b := make([]byte, r.left)
 	if _, err := io.ReadFull(r, b); err != nil {
 		return nil, err

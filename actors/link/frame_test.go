@@ -55,7 +55,7 @@ func randomBatch(rnd *rand.Rand) (want batch, b []byte) {
 	for range 1 + rnd.IntN(6) {
 		if rnd.IntN(4) == 0 {
 			letter := data()
-			want.letters, items = append(want.letters, letter), append(items, letterOf(letter))
+			want.letters, items = append(want.letters, letter), append(items, remoteItemOf(letter))
 			continue
 		}
 		m := raftpb.Message{Type: raftpb.MsgApp, From: rnd.Uint64(), To: rnd.Uint64(), Commit: rnd.Uint64()}
@@ -115,7 +115,7 @@ func FuzzFrames(f *testing.F) {
 	const maxBatch = 2 * maxPlainBytes
 	all := slices.Concat(framedAs(frameAlive, nil), framedAs(frameTaken, []byte{0, 0, 1, 0}), framedAs(frameEnd, []byte("why")))
 	for _, m := range samples() {
-		all = append(all, framedAs(frameBatch, join([]item{itemOf(&m), letterOf([]byte("letter"))}).Materialize())...)
+		all = append(all, framedAs(frameBatch, join([]item{itemOf(&m), remoteItemOf([]byte("letter"))}).Materialize())...)
 		f.Add(all, uint64(len(all)))
 	}
 	f.Add(appendFrameHeader(nil, frameBatch, maxBatch+1), uint64(0))
@@ -134,7 +134,7 @@ func FuzzFrames(f *testing.F) {
 			payload := b[:min(size, len(b))]
 			b = b[len(payload):]
 			if kind != frameBatch {
-				got, err := r.rest()
+				got, err := r.waitToRedial()
 				if (err == nil) != (len(payload) == size) || err == nil && !bytes.Equal(got, payload) {
 					t.Fatalf("%x became %x: %v", payload, got, err)
 				}
@@ -187,7 +187,7 @@ func TestOneWriteOfFullRecords(t *testing.T) {
 	below.keeps = true
 	var items []item
 	for _, n := range []int{100, recordBytes, 5000, 3 * recordBytes, 1, 970_000} {
-		items = append(items, letterOf(make([]byte, n)))
+		items = append(items, remoteItemOf(make([]byte, n)))
 	}
 	all := join(items)
 	if err := c.writeBatch(all, all.Len()); err != nil || len(below.writes) != 1 {

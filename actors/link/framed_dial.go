@@ -93,7 +93,7 @@ func (s *Secrets) beginLane(conn net.Conn, name string) (net.Conn, error) {
 	config := s.config()
 	config.NextProtos, config.DynamicRecordSizingDisabled = []string{laneProtocol}, true
 	config.ServerName, _, _ = net.SplitHostPort(name) // as gRPC sends it, for proxies that route by SNI; may be empty
-	below := &proved{Conn: conn, s: s}
+	below := &secretConn{Conn: conn, s: s}
 	through := tls.Client(below, config)
 	err := through.Handshake()
 	if err == nil {
@@ -124,7 +124,7 @@ func (c *laneConn) ending(kind frameKind) error {
 	if kind != frameEnd && kind != frameDenied {
 		return unexpected(kind)
 	}
-	text, err := c.in.rest()
+	text, err := c.in.waitToRedial()
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (l *outLane) listen() error {
 		if left := l.inFlight.Add(-int64(binary.BigEndian.Uint32(count[:]))); left < 0 {
 			return fmt.Errorf("it has taken %d bytes more than were sent", -left)
 		}
-		ring(l.room)
+		signal(l.room)
 	}
 }
 
@@ -180,7 +180,7 @@ func (c *framed) fail(err error) {
 	}
 	select {
 	case <-c.ctx.Done():
-	case <-time.After(lastWords):
+	case <-time.After(rejectLinger):
 		c.cancel(err)
 	}
 }

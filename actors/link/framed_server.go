@@ -31,7 +31,7 @@ func (t *transport) serveLane(c *laneConn) {
 }
 
 // admitLane exchanges the greetings. It returns nil if the lane has ended.
-func (t *transport) admitLane(c *laneConn) *Visit {
+func (t *transport) admitLane(c *laneConn) *InboundLane {
 	from := c.socket.RemoteAddr().String()
 	var theirs *Greeting
 	kind, err := c.in.next(0)
@@ -69,13 +69,13 @@ func (c *laneConn) writeEnd(why error) {
 	if errors.As(why, new(notAdmitted)) {
 		kind = frameDenied
 	}
-	if c.socket.SetWriteDeadline(time.Now().Add(lastWords)) == nil {
+	if c.socket.SetWriteDeadline(time.Now().Add(rejectLinger)) == nil {
 		_ = c.write(kind, []byte(text[:min(len(text), maxPlainBytes)]))
 	}
 }
 
 // takeAll delivers the batches of a lane, and returns why the lane has ended.
-func (c *laneConn) takeAll(v *Visit, maxBatch int) error {
+func (c *laneConn) takeAll(v *InboundLane, maxBatch int) error {
 	for taken := 0; ; {
 		switch kind, err := c.in.next(maxBatch); {
 		case err != nil:

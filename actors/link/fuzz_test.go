@@ -29,7 +29,7 @@ func samples() []raftpb.Message {
 // Goal: whatever a node sends, reading it ends, and ends the same after another trip. Method: batches as they are made here,
 // changed by the fuzzer and cut in two buffers.
 func FuzzDecode(f *testing.F) {
-	all := []item{letterOf([]byte("letter")), letterOf([]byte{})}
+	all := []item{remoteItemOf([]byte("letter")), remoteItemOf([]byte{})}
 	for _, m := range samples() {
 		all = append(all, itemOf(&m))
 		f.Add(join(all[len(all)-1:]).Materialize(), 10)
@@ -46,7 +46,7 @@ func FuzzDecode(f *testing.F) {
 			items = append(items, itemOf(&first.raft[i]))
 		}
 		for _, l := range first.letters {
-			items = append(items, letterOf(l))
+			items = append(items, remoteItemOf(l))
 		}
 		second, err := new(decoder).decode(join(items))
 		if err != nil {

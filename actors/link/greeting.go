@@ -25,8 +25,8 @@ func (h *hub) greeting(to record.MemberID, session uint64) *Greeting {
 	}
 }
 
-// judge returns why a node with this greeting must be rejected, or nil. Both sides check, so that both can log the reason.
-func (h *hub) judge(g *Greeting) error {
+// checkGreeting returns why a node with this greeting must be rejected, or nil. Both sides check, so that both can log the reason.
+func (h *hub) checkGreeting(g *Greeting) error {
 	o := &h.o
 	refuse := func(format string, args ...any) *fault.Error {
 		return fault.New(fault.InvalidRequest, "member %d of cluster %q, build %q: "+format,
@@ -76,20 +76,20 @@ func (h *hub) admits(p Peer) error {
 	return nil
 }
 
-// stranger is the error for a node that is not a peer.
-func stranger(g *Greeting, here record.MemberID) error {
+// errNotPeer is the error for a node that is not a peer.
+func errNotPeer(g *Greeting, here record.MemberID) error {
 	return fault.New(fault.UnknownMember, "member %d is no peer of member %d", g.Member, here).
 		WithHint("it is admitted once the cluster's metadata lists it")
 }
 
-// doubled is the error for a node whose id is already connected from another process.
-func doubled(g *Greeting, here uint64) error {
+// errDuplicateID is the error for a node whose id is already connected from another process.
+func errDuplicateID(g *Greeting, here uint64) error {
 	return fault.New(fault.InvalidRequest, "member %d, start %d: its start %d is still connected", g.Member, g.Start, here).
 		WithHint("if this goes on, a data directory was copied while its member runs: end the copy")
 }
 
-// overtaken is the error for a connection that a newer one has replaced.
-func overtaken(g *Greeting) error {
+// errSuperseded is the error for a connection that a newer one has replaced.
+func errSuperseded(g *Greeting) error {
 	return fault.New(fault.InvalidRequest, "member %d, start %d: a later start or connection of it is here", g.Member, g.Start).
 		WithHint("a data directory was copied if this goes on")
 }
@@ -97,8 +97,8 @@ func overtaken(g *Greeting) error {
 // maxNameBytes limits the names in a greeting, which are logged.
 const maxNameBytes = 256
 
-// sane rejects a greeting with oversized names.
-func sane(g *Greeting) error {
+// checkNames rejects a greeting with oversized names.
+func checkNames(g *Greeting) error {
 	if len(g.Cluster) > maxNameBytes || len(g.Build) > maxNameBytes {
 		return fmt.Errorf("a greeting has a name of more than %d bytes", maxNameBytes)
 	}

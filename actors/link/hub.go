@@ -15,13 +15,13 @@ import (
 
 // hub implements Link on any carrier.
 type hub struct {
-	o       Options
-	carrier Carrier
-	said    said
-	ctx     context.Context // ends when Close begins
-	cancel  context.CancelFunc
-	session atomic.Uint64
-	closed  chan struct{} // closed when Close has finished
+	o          Options
+	carrier    Carrier
+	logLimiter logLimiter
+	ctx        context.Context // ends when Close begins
+	cancel     context.CancelFunc
+	session    atomic.Uint64
+	closed     chan struct{} // closed when Close has finished
 
 	peers atomic.Pointer[map[record.MemberID]*peer] // copied on write, under mu
 
@@ -103,7 +103,7 @@ func (h *hub) Send(to record.MemberID, m *raftpb.Message, bulk bool) {
 		it := itemOf(m)
 		if it.size > h.o.MaxMessageBytes {
 			why = DropTooLarge
-			h.said.warn(h.o.Logger, "message not sent", fmt.Sprint(to), fmt.Errorf("a message of type %s has more than %d bytes",
+			h.logLimiter.warn(h.o.Logger, "message not sent", fmt.Sprint(to), fmt.Errorf("a message of type %s has more than %d bytes",
 				m.Type, h.o.MaxMessageBytes))
 		} else if ok, full := p.lanes[l].put(it); ok {
 			return
@@ -135,7 +135,7 @@ func (h *hub) post(to record.MemberID, letter []byte, owed bool, l Lane) error {
 		return fault.New(fault.Unreachable, "member %d is not connected", to).
 			WithHint("refresh the routing and retry")
 	}
-	it := letterOf(letter)
+	it := remoteItemOf(letter)
 	it.owed = owed
 	if it.size > h.o.MaxMessageBytes {
 		return fault.New(fault.RecordTooLarge, "a message to member %d has %d bytes, at most %d are sent", to, len(letter),

@@ -92,7 +92,7 @@ func (c *laneConn) writeGreeting(g *Greeting) error {
 
 // readGreeting reads the rest of a frame as a greeting.
 func (c *laneConn) readGreeting() (*Greeting, error) {
-	b, err := c.in.rest()
+	b, err := c.in.waitToRedial()
 	if err != nil {
 		return nil, err
 	}

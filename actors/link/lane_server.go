@@ -72,9 +72,9 @@ func callerOf(ctx context.Context) string {
 }
 
 // takeAll delivers the batches of a lane until it ends.
-func takeAll(stream rpc.ServerStream, v *Visit) error {
+func takeAll(stream rpc.ServerStream, v *InboundLane) error {
 	for {
-		var p parcel
+		var p rawBatch
 		switch err := stream.RecvMsg(&p); {
 		case errors.Is(err, io.EOF), stream.Context().Err() != nil:
 			return nil

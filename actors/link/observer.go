@@ -41,7 +41,7 @@ func (o *Observer) stalled(from record.MemberID, l Lane) {
 	}
 }
 
-func (o *Observer) dialled(to record.MemberID, err error) {
+func (o *Observer) grpcConn(to record.MemberID, err error) {
 	if o.Dialled != nil {
 		o.Dialled(to, err)
 	}

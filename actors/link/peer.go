@@ -36,9 +36,9 @@ type peer struct {
 	out *Peer    // the greeting on the outbound connection; nil while there is none
 	in  *session // the inbound connection
 
-	telling sync.Mutex // keeps Came and Gone alternating
-	toldOut *Peer
-	toldIn  *session
+	notifyMu sync.Mutex // keeps Came and Gone alternating
+	toldOut  *Peer
+	toldIn   *session
 }
 
 func newPeer(h *hub, id record.MemberID) *peer {
@@ -62,19 +62,19 @@ func (p *peer) run() {
 	for tries := 0; p.ctx.Err() == nil; tries++ {
 		begun := time.Now()
 		conn, theirs, err := p.dial()
-		p.h.o.Observer.dialled(p.id, err)
+		p.h.o.Observer.grpcConn(p.id, err)
 		if err == nil {
-			p.h.said.passed(notReached, fmt.Sprint(p.id))
+			p.h.logLimiter.clearTransient(notReached, fmt.Sprint(p.id))
 			p.carry(conn, theirs)
 			if time.Since(begun) > p.h.o.MaxPause {
 				tries = 0
 			}
 		} else if p.ctx.Err() == nil {
-			p.h.said.unless(p.h.o.Logger, notReached, fmt.Sprint(p.id), err)
+			p.h.logLimiter.warnIfLasting(p.h.o.Logger, notReached, fmt.Sprint(p.id), err)
 		}
-		p.rest(tries)
+		p.waitToRedial(tries)
 	}
-	p.expel()
+	p.closeInbound()
 }
 
 const notReached = "member not reached"
@@ -96,8 +96,8 @@ func (p *peer) dial() (Conn, *Peer, error) {
 		}
 		return nil, nil, err
 	}
-	if err = sane(g); err == nil {
-		err = p.h.judge(g)
+	if err = checkNames(g); err == nil {
+		err = p.h.checkGreeting(g)
 	}
 	if err == nil && g.Member != uint64(p.id) {
 		err = fmt.Errorf("member %d answers where member %d should", g.Member, p.id)
@@ -154,7 +154,7 @@ func (p *peer) pump(conn Conn, l Lane) {
 		items, n = q.take(p.h.o.BatchBytes, items[:0])
 		if len(items) == 0 {
 			select {
-			case <-q.bell:
+			case <-q.ready:
 				continue
 			case <-conn.Done():
 				return
@@ -194,9 +194,9 @@ func (p *peer) lose(l Lane, items []item) {
 	}
 }
 
-// rest waits before the next dial, with exponential backoff and jitter. An inbound connection from the node ends the wait,
+// waitToRedial waits before the next dial, with exponential backoff and jitter. An inbound connection from the node ends the wait,
 // because the node is reachable then.
-func (p *peer) rest(tries int) {
+func (p *peer) waitToRedial(tries int) {
 	pause := backoff.Policy{Min: p.h.o.MinPause, Max: p.h.o.MaxPause}.Delay(tries)
 	timer := time.NewTimer(pause/2 + rand.N(pause))
 	defer timer.Stop()
@@ -219,8 +219,8 @@ func (p *peer) setOut(out *Peer, why error) {
 // settle calls Came or Gone for what has changed. Every change is followed by a call, so the last call sees the final state. A
 // replaced connection is reported as Gone, because its messages in flight may be lost.
 func (p *peer) settle(why error) {
-	p.telling.Lock()
-	defer p.telling.Unlock()
+	p.notifyMu.Lock()
+	defer p.notifyMu.Unlock()
 	p.mu.Lock()
 	out, in := p.out, p.in
 	p.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 // queue is the send queue of one lane to one node, limited in bytes.
 type queue struct {
 	limit int
-	bell  chan struct{} // signalled when the queue may be non-empty
+	ready chan struct{} // signalled when the queue may be non-empty
 
 	mu     sync.Mutex
 	open   bool // while there is a connection
@@ -24,7 +24,7 @@ type queue struct {
 type pair struct{ from, to record.ReplicaID }
 
 func newQueue(limit int) *queue {
-	return &queue{limit: limit, bell: make(chan struct{}, 1), idle: map[pair]int{}}
+	return &queue{limit: limit, ready: make(chan struct{}, 1), idle: map[pair]int{}}
 }
 
 // begin opens the queue.
@@ -41,7 +41,7 @@ func (q *queue) put(it item) (ok bool, why Drop) {
 	if !q.open {
 		return false, DropAbsent
 	}
-	q.overtake(&it)
+	q.supersede(&it)
 	if q.bytes > 0 && q.bytes+it.size > q.limit && !it.owed {
 		return false, DropFull
 	}
@@ -51,14 +51,14 @@ func (q *queue) put(it item) (ok bool, why Drop) {
 	q.items = append(q.items, it)
 	q.bytes += it.size
 	select {
-	case q.bell <- struct{}{}:
+	case q.ready <- struct{}{}:
 	default:
 	}
 	return true, 0
 }
 
-// overtake drops a queued append without entries when a newer append of the same pair supersedes it.
-func (q *queue) overtake(it *item) {
+// supersede drops a queued append without entries when a newer append of the same pair supersedes it.
+func (q *queue) supersede(it *item) {
 	if len(q.idle) == 0 || it.letter {
 		return
 	}

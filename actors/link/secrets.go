@@ -18,13 +18,13 @@ const MaxSecrets = 8
 type Secrets struct {
 	keys atomic.Pointer[[]key] // copied on write, under mu
 
-	mu     sync.Mutex
-	proved map[*proved]struct{}
+	mu         sync.Mutex
+	secretConn map[*secretConn]struct{}
 }
 
 // NewSecrets takes 1 to MaxSecrets secrets of at least MinSecretBytes each. Its errors do not reveal them.
 func NewSecrets(secrets ...[]byte) (*Secrets, error) {
-	s := &Secrets{proved: map[*proved]struct{}{}}
+	s := &Secrets{secretConn: map[*secretConn]struct{}{}}
 	if _, err := s.Replace(secrets...); err != nil {
 		return nil, err
 	}
@@ -46,10 +46,10 @@ func (s *Secrets) Replace(secrets ...[]byte) (ended int, err error) {
 			return 0, err
 		}
 	}
-	var gone []*proved
+	var gone []*secretConn
 	s.mu.Lock()
 	s.keys.Store(&keys)
-	for c := range s.proved {
+	for c := range s.secretConn {
 		if !s.knows(c.theirs) {
 			gone = append(gone, c)
 		}
@@ -66,28 +66,28 @@ func (s *Secrets) knows(theirs ed25519.PublicKey) bool {
 	return slices.ContainsFunc(*s.keys.Load(), func(k key) bool { return k.public.Equal(theirs) })
 }
 
-// proved is a connection below TLS, with the key that its peer has authenticated with.
-type proved struct {
+// secretConn is a connection below TLS, with the key that its peer has authenticated with.
+type secretConn struct {
 	net.Conn
 	s      *Secrets
 	theirs ed25519.PublicKey
 }
 
 // keep ties a connection to its secret, which may have been removed since the handshake checked it.
-func (c *proved) keep(state tls.ConnectionState) error {
+func (c *secretConn) keep(state tls.ConnectionState) error {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
 	if c.theirs = shownKey(state); !c.s.knows(c.theirs) {
 		return errOtherSecret
 	}
-	c.s.proved[c] = struct{}{}
+	c.s.secretConn[c] = struct{}{}
 	return nil
 }
 
 // Close implements net.Conn.
-func (c *proved) Close() error {
+func (c *secretConn) Close() error {
 	c.s.mu.Lock()
-	delete(c.s.proved, c)
+	delete(c.s.secretConn, c)
 	c.s.mu.Unlock()
 	return c.Conn.Close()
 }

@@ -29,16 +29,16 @@ func porchOf(t *testing.T, secrets ...string) (*porch, *link.Secrets) {
 	for _, s := range secrets {
 		raw = append(raw, []byte(s))
 	}
-	ring, err := link.NewSecrets(raw...)
+	signal, err := link.NewSecrets(raw...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	p := &porch{l: l}
-	if p.Porch, err = link.OpenPorch(link.PorchOptions{Listener: l, Secrets: ring, Contact: host{}}); err != nil {
+	if p.Porch, err = link.OpenPorch(link.PorchOptions{Listener: l, Secrets: signal, Contact: host{}}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = p.Close() })
-	return p, ring
+	return p, signal
 }
 
 // Goal: two nodes speak when each knows the first secret of the other, and only then. Method: each pair of the four stages of a
@@ -61,7 +61,7 @@ func TestStagesOfAChange(t *testing.T) {
 // Goal: builds that know one secret link with one that knows several, and a connection ends with its secret, not before. Method: a
 // client that derives its key as they do, and takes only that one.
 func TestConnectionEndsWithItsSecret(t *testing.T) {
-	p, ring := porchOf(t, formerSecret, laterSecret)
+	p, signal := porchOf(t, formerSecret, laterSecret)
 	seed, err := hkdf.Key(sha256.New, []byte(formerSecret), nil, "millstream link v1", ed25519.SeedSize)
 	if err != nil {
 		t.Fatal(err)
@@ -88,13 +88,13 @@ func TestConnectionEndsWithItsSecret(t *testing.T) {
 	if err := errors.Join(err, conn.SetDeadline(time.Now().Add(time.Minute))); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ring.Replace([]byte(laterSecret), []byte("short")); err == nil {
+	if _, err := signal.Replace([]byte(laterSecret), []byte("short")); err == nil {
 		t.Error("a short secret is taken")
 	}
-	if ended, err := ring.Replace([]byte(laterSecret), []byte(formerSecret)); ended != 0 || err != nil {
+	if ended, err := signal.Replace([]byte(laterSecret), []byte(formerSecret)); ended != 0 || err != nil {
 		t.Errorf("swapping ends %d connections: %v", ended, err)
 	}
-	if ended, err := ring.Replace([]byte(laterSecret)); ended != 1 || err != nil {
+	if ended, err := signal.Replace([]byte(laterSecret)); ended != 1 || err != nil {
 		t.Errorf("removing ends %d connections: %v", ended, err)
 	}
 	if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {

@@ -118,7 +118,7 @@ func (t *transport) Serve(in Inbound) {
 		peerv1.RegisterContactServer(t.server, t.o.Contact)
 	}
 	t.serving.Go(func() {
-		err := t.server.Serve(newEntrance(t.o.Listener, in.Refused))
+		err := t.server.Serve(newLimitListener(t.o.Listener, in.Refused))
 		if err != nil && !errors.Is(err, rpc.ErrServerStopped) {
 			t.o.Logger.Error("link no longer accepts connections", "err", err)
 		}

@@ -5,14 +5,14 @@ import "sync"
 // window is a receive window: it limits the bytes that are received and not yet done. The zero value has no limit.
 type window struct {
 	limit int
-	bell  chan struct{}
+	ready chan struct{}
 
 	mu    sync.Mutex
 	used  int
 	spare []*held
 }
 
-func newWindow(limit int) *window { return &window{limit: limit, bell: make(chan struct{}, 1)} }
+func newWindow(limit int) *window { return &window{limit: limit, ready: make(chan struct{}, 1)} }
 
 // held is one message's reservation in a window. It is reused after its release, and guarded by the window's mu.
 type held struct {
@@ -61,13 +61,13 @@ func (c claim) release() {
 		}
 	}
 	w.mu.Unlock()
-	ring(w.bell)
+	signal(w.ready)
 }
 
-// ring signals a channel of capacity 1 without blocking.
-func ring(bell chan struct{}) {
+// signal signals a channel of capacity 1 without blocking.
+func signal(ready chan struct{}) {
 	select {
-	case bell <- struct{}{}:
+	case ready <- struct{}{}:
 	default:
 	}
 }

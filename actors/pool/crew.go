@@ -41,7 +41,7 @@ func (c *Crew) Busy() int {
 }
 
 // Wait blocks until all jobs have returned or the timeout has passed, and returns how many are still running.
-func (c *Crew) Wait(patience time.Duration) (left int) {
+func (c *Crew) Wait(timeout time.Duration) (left int) {
 	c.mu.Lock()
 	if c.busy == 0 {
 		c.mu.Unlock()
@@ -52,7 +52,7 @@ func (c *Crew) Wait(patience time.Duration) (left int) {
 	}
 	quiet := c.quiet
 	c.mu.Unlock()
-	over := time.NewTimer(patience)
+	over := time.NewTimer(timeout)
 	defer over.Stop()
 	select {
 	case <-quiet:

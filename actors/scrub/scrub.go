@@ -18,9 +18,9 @@ const KindName = "scrubber"
 // The pace of a pass.
 const (
 	// Rate is in bytes per second: about 10 TB a week.
-	Rate      = 16 << 20
-	chunk     = 1 << 20
-	leastRest = 2 * time.Millisecond
+	Rate     = 16 << 20
+	chunk    = 1 << 20
+	minDelay = 2 * time.Millisecond
 	// firstPass is the longest delay between a node's start and its first pass. The time of the last pass is not persisted.
 	firstPass = time.Hour
 )
@@ -75,7 +75,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 		if m.next >= m.end {
 			s.left, m.place = s.left[1:], place{}
 		}
-		c.After(max(time.Duration(m.bytes)*time.Second/Rate, leastRest), m.place)
+		c.After(max(time.Duration(m.bytes)*time.Second/Rate, minDelay), m.place)
 	case actors.Stopping:
 	default:
 		c.Unknown(m)

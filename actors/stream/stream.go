@@ -33,13 +33,13 @@ type shell struct {
 	askers  map[stream.ReqID]asker
 	tickets map[uint64]stream.ReqID
 
-	unfetch func() // cancels the newest fetch
+	cancelFetch func() // cancels the newest fetch
 
-	alarm  actors.Alarm
-	idle   bool      // as last reported by the core
-	asked  time.Time // the time of the newest request, or of the start
-	naps   bool      // the passivation timer is running
-	queues int       // the sum of the deltas passed to Count
+	alarm        actors.Alarm
+	idle         bool      // as last reported by the core
+	asked        time.Time // the time of the newest request, or of the start
+	idleTimerSet bool      // the passivation timer is running
+	queues       int       // the sum of the deltas passed to Count
 }
 
 type asker struct {
@@ -47,8 +47,8 @@ type asker struct {
 	ticket uint64
 }
 
-// slept signals that the stream may have been idle long enough to passivate.
-type slept struct{}
+// idleTimeout signals that the stream may have been idle long enough to passivate.
+type idleTimeout struct{}
 
 func newShell(p Ports, submit func(job func()) error) *shell {
 	s := &shell{p: p}
@@ -83,9 +83,9 @@ func (s *shell) receive(c actors.Context, m any) {
 		s.stepper.Push(m)
 	case stream.Input:
 		s.stepper.Push(m)
-	case slept:
-		s.naps = false
-		s.rest(c)
+	case idleTimeout:
+		s.idleTimerSet = false
+		s.passivateIfIdle(c)
 	case Over:
 		c.Stop(nil)
 	default:
@@ -98,7 +98,7 @@ func (s *shell) start(c actors.Context) {
 		c.Stop(nil)
 		return
 	}
-	s.post, s.asked, s.settings, s.unfetch = c.Post(), c.Now(), s.p.Settings(), func() {}
+	s.post, s.asked, s.settings, s.cancelFetch = c.Post(), c.Now(), s.p.Settings(), func() {}
 	s.askers, s.tickets = map[stream.ReqID]asker{}, map[uint64]stream.ReqID{}
 	s.core = stream.New(stream.Config{Name: s.p.Name, Topic: s.p.Topic, Settings: s.settings, Cache: s.p.Cache})
 	s.stepper.Push(stream.Tick{})
@@ -159,7 +159,7 @@ func (s *shell) apply(c actors.Context, e stream.Effects, err error) {
 	}
 	s.alarm.Set(c, e.Wake, stream.Tick{})
 	s.idle = e.Idle
-	s.rest(c)
+	s.passivateIfIdle(c)
 }
 
 // act starts the effects whose results come back as inputs.
@@ -178,10 +178,10 @@ func (s *shell) act(e stream.Effects, now time.Time) {
 		s.p.Save(*e.Save, deadline, func(err error) { post(stream.Saved{Err: err}) })
 	}
 	if e.Recall {
-		s.unfetch()
+		s.cancelFetch()
 	}
 	if e.Fetch != nil {
-		s.unfetch = s.p.Fetch(*e.Fetch, now.Add(fetchTime), func(batches [][]byte, err error) {
+		s.cancelFetch = s.p.Fetch(*e.Fetch, now.Add(fetchTime), func(batches [][]byte, err error) {
 			post(stream.Fetched{Batches: batches, View: view(), Err: err})
 		})
 	}
@@ -200,15 +200,15 @@ func (s *shell) count(n stream.Counts) {
 	}
 }
 
-// rest passivates the stream if it has been idle long enough. A concurrent request fails, and its retry activates the stream
+// passivateIfIdle passivates the stream if it has been idle long enough. A concurrent request fails, and its retry activates the stream
 // again.
-func (s *shell) rest(c actors.Context) {
-	if !s.idle || !s.stepper.Idle() || s.naps {
+func (s *shell) passivateIfIdle(c actors.Context) {
+	if !s.idle || !s.stepper.Idle() || s.idleTimerSet {
 		return
 	}
 	if left := s.asked.Add(IdleFor).Sub(c.Now()); left > 0 {
-		s.naps = true
-		c.After(left, slept{})
+		s.idleTimerSet = true
+		c.After(left, idleTimeout{})
 		return
 	}
 	c.Stop(nil)
@@ -218,7 +218,7 @@ func (s *shell) rest(c actors.Context) {
 func (s *shell) end() {
 	if s.core != nil {
 		s.count(stream.Counts{Queues: -s.queues})
-		s.unfetch()
+		s.cancelFetch()
 	}
 }
 

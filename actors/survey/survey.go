@@ -52,14 +52,14 @@ func Kind() actors.Kind {
 
 type shell struct {
 	Begin
-	waiting []waiting
-	next    time.Time // the earliest deadline among waiting
-	rested  time.Time // the earliest start of the next round
-	alarm   actors.Alarm
+	waiting   []waiting
+	next      time.Time // the earliest deadline among waiting
+	notBefore time.Time // the earliest start of the next round
+	alarm     actors.Alarm
 
-	round   *watermark.Request // nil: no round is in progress
-	step    int                // how many of the round's reads have started
-	answers []waiting          // the requests that the round serves
+	round  *watermark.Request // nil: no round is in progress
+	step   int                // how many of the round's reads have started
+	served []waiting          // the requests that the round serves
 }
 
 // Receive implements actors.Actor.
@@ -74,7 +74,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case due:
 		s.alarm.Rang()
 	case read:
-		s.goOn(c, m.err)
+		s.advance(c, m.err)
 	case Halt:
 		c.Stop(nil)
 		return
@@ -96,7 +96,7 @@ func (s *shell) plan(c actors.Context) {
 		return
 	}
 	now := c.Now()
-	if at := slices.MaxFunc([]time.Time{s.next, s.rested}, time.Time.Compare); now.Before(at) {
+	if at := slices.MaxFunc([]time.Time{s.next, s.notBefore}, time.Time.Compare); now.Before(at) {
 		s.alarm.Set(c, at, due{})
 		return
 	}
@@ -106,15 +106,15 @@ func (s *shell) plan(c actors.Context) {
 		if now.Before(w.from) {
 			s.wait(w)
 		} else {
-			s.answers = append(s.answers, w)
+			s.served = append(s.served, w)
 		}
 	}
 	s.round, s.step = s.Tracker.Plan(s.Catalog), 0
-	s.goOn(c, nil)
+	s.advance(c, nil)
 }
 
-// goOn starts the round's next read, or completes the round.
-func (s *shell) goOn(c actors.Context, err error) {
+// advance starts the round's next read, or completes the round.
+func (s *shell) advance(c actors.Context, err error) {
 	post := c.Post()
 	done := func(err error) { post(read{err}) }
 	switch s.step++; {
@@ -130,12 +130,12 @@ func (s *shell) goOn(c actors.Context, err error) {
 		result = s.Tracker.Observe(c.Now(), s.round)
 	}
 	now := c.Now()
-	for _, w := range s.answers {
+	for _, w := range s.served {
 		if err == nil && result.Changed <= w.Unchanged && now.Sub(w.came) < task.QuietSurvey {
 			s.wait(waiting{w.Request, now.Add(w.Wait / 2), now.Add(w.Wait), w.came})
 		} else {
 			w.Done(task.Surveyed{Seq: w.Seq, Survey: result, Err: err})
 		}
 	}
-	s.round, s.answers, s.rested = nil, nil, now.Add(roundPause)
+	s.round, s.served, s.notBefore = nil, nil, now.Add(roundPause)
 }

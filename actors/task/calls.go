@@ -15,8 +15,8 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// patience is how long an ending task attempt waits for its cancelled calls.
-const patience = time.Second
+// callStopTimeout is how long an ending task attempt waits for its cancelled calls.
+const callStopTimeout = time.Second
 
 // calls tracks the asynchronous calls of one task attempt. Results accumulate on a lock-free stack until a job takes them all;
 // only the first sends a message.
@@ -102,13 +102,13 @@ func (s *shell) end(c actors.Context, err error) {
 func (s *shell) awaitCalls(done func()) {
 	s.calls.waited = true
 	crew, abandoned := &s.calls.crew, s.p.Abandoned
-	wait := func(patience time.Duration) {
-		if left := crew.Wait(patience); left > 0 && abandoned != nil {
+	wait := func(callStopTimeout time.Duration) {
+		if left := crew.Wait(callStopTimeout); left > 0 && abandoned != nil {
 			abandoned(left)
 		}
 		done()
 	}
-	if err := s.submit(func() { wait(patience) }); err != nil {
+	if err := s.submit(func() { wait(callStopTimeout) }); err != nil {
 		wait(0) // no worker is left to do it
 	}
 }

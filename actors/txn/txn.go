@@ -73,15 +73,15 @@ func Kind(ports func(actors.Identity) Ports, restart supervise.Policy) actors.Ki
 
 // shell is one incarnation of a coordinator.
 type shell struct {
-	p       Ports
-	core    *txn.Coordinator
-	full    error // of Stored
-	early   []request
-	lastReq txn.ReqID
-	askers  map[txn.ReqID]actors.Asker
-	alarm   actors.Alarm
-	nap     func() // cancels the passivation timer; nil while the actor holds more than the log has
-	openMs  int64  // the last value passed to Open
+	p               Ports
+	core            *txn.Coordinator
+	full            error // of Stored
+	early           []request
+	lastReq         txn.ReqID
+	askers          map[txn.ReqID]actors.Asker
+	alarm           actors.Alarm
+	cancelIdleTimer func() // cancels the passivation timer; nil while the actor holds more than the log has
+	openMs          int64  // the last value passed to Open
 }
 
 type request struct {
@@ -94,8 +94,8 @@ type loaded struct {
 	err    error
 }
 
-// slept signals that the id has been idle long enough to passivate.
-type slept struct{}
+// idleTimeout signals that the id has been idle long enough to passivate.
+type idleTimeout struct{}
 
 // Receive implements actors.Actor.
 func (s *shell) Receive(c actors.Context, m any) {
@@ -111,8 +111,8 @@ func (s *shell) Receive(c actors.Context, m any) {
 		s.step(c, m)
 	case txn.Input:
 		s.step(c, m)
-	case slept:
-		s.sleep(c)
+	case idleTimeout:
+		s.passivate(c)
 	case Over:
 		c.Stop(nil)
 	case actors.Stopping:
@@ -178,7 +178,7 @@ func (s *shell) step(c actors.Context, in txn.Input) {
 	now := c.Now()
 	s.core.SetClock(s.p.Ahead(now))
 	e := s.core.Step(now, in)
-	s.tell(e) // before the replies, so that a client sees its request in the metrics
+	s.report(e) // before the replies, so that a client sees its request in the metrics
 	for _, r := range e.Replies {
 		if asker, ok := s.askers[r.Req]; ok {
 			delete(s.askers, r.Req)
@@ -192,7 +192,7 @@ func (s *shell) step(c actors.Context, in txn.Input) {
 	}
 	s.act(c, e, now.Add(effectTime))
 	s.alarm.Set(c, e.Wake, txn.Tick{})
-	s.rest(c, e.Idle)
+	s.updateIdleTimer(c, e.Idle)
 }
 
 // act starts the effects whose results come back as inputs.
@@ -210,8 +210,8 @@ func (s *shell) act(c actors.Context, e txn.Effects, deadline time.Time) {
 	}
 }
 
-// tell reports completed and open transactions. The core checks the timeout before anything else.
-func (s *shell) tell(e txn.Effects) {
+// report reports completed and open transactions. The core checks the timeout before anything else.
+func (s *shell) report(e txn.Effects) {
 	timedOut := e.TimedOut
 	for _, commit := range e.Decided {
 		s.p.Decided(commit, timedOut)
@@ -223,24 +223,24 @@ func (s *shell) tell(e txn.Effects) {
 	}
 }
 
-// rest starts the passivation timer when the core is idle, and cancels it otherwise.
-func (s *shell) rest(c actors.Context, idle bool) {
+// updateIdleTimer starts the passivation timer when the core is idle, and cancels it otherwise.
+func (s *shell) updateIdleTimer(c actors.Context, idle bool) {
 	switch {
-	case idle && s.nap == nil:
+	case idle && s.cancelIdleTimer == nil:
 		d := idleFor
 		if s.core.State() == txn.Dead {
 			d = deadFor
 		}
-		s.nap = c.After(d, slept{})
-	case !idle && s.nap != nil:
-		s.nap()
-		s.nap = nil
+		s.cancelIdleTimer = c.After(d, idleTimeout{})
+	case !idle && s.cancelIdleTimer != nil:
+		s.cancelIdleTimer()
+		s.cancelIdleTimer = nil
 	}
 }
 
-// sleep stops the activation. A concurrent request fails, and its retry activates the id again.
-func (s *shell) sleep(c actors.Context) {
-	if s.nap != nil { // otherwise the timer fired just before it was cancelled
+// passivate stops the activation. A concurrent request fails, and its retry activates the id again.
+func (s *shell) passivate(c actors.Context) {
+	if s.cancelIdleTimer != nil { // otherwise the timer fired just before it was cancelled
 		c.Stop(nil)
 	}
 }

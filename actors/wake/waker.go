@@ -70,10 +70,10 @@ func (w *waker) Receive(c actors.Context, m any) {
 	case wake:
 		w.wake(c)
 	case Again:
-		w.again(c, m.Name)
+		w.requeue(c, m.Name)
 	case AwaitAwake:
 		w.waiting = append(w.waiting, c.Asker())
-		w.tell(c)
+		w.replyToWaiters(c)
 	case actors.Stopping:
 	default:
 		c.Unknown(m)
@@ -91,7 +91,7 @@ func (w *waker) find(c actors.Context) {
 
 func (w *waker) found(c actors.Context, m found) {
 	if m.err != nil {
-		w.refuse(m.err)
+		w.retryLater(m.err)
 		c.After(wakePause, find{})
 		return
 	}
@@ -110,17 +110,17 @@ func (w *waker) wake(c actors.Context) {
 		w.left = w.left[1:]
 		if err := w.p.Wake(name); err != nil {
 			w.left = append(w.left, name)
-			w.refuse(err)
+			w.retryLater(err)
 			c.After(wakePause, wake{})
 			break
 		}
 	}
 	w.tried = true
-	w.tell(c)
+	w.replyToWaiters(c)
 }
 
-// again appends a name to the queue. If the queue was not empty, a wake message is already pending.
-func (w *waker) again(c actors.Context, name string) {
+// requeue appends a name to the queue. If the queue was not empty, a wake message is already pending.
+func (w *waker) requeue(c actors.Context, name string) {
 	if len(w.left) == 0 {
 		c.After(wakePause, wake{})
 	}
@@ -129,15 +129,15 @@ func (w *waker) again(c actors.Context, name string) {
 	}
 }
 
-func (w *waker) refuse(err error) {
+func (w *waker) retryLater(err error) {
 	if !w.refused {
 		w.refused = true
 		w.p.Refused(len(w.left), err)
 	}
 }
 
-// tell responds to the pending AwaitAwake requests.
-func (w *waker) tell(c actors.Context) {
+// replyToWaiters responds to the pending AwaitAwake requests.
+func (w *waker) replyToWaiters(c actors.Context) {
 	if !w.tried {
 		return
 	}

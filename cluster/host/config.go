@@ -97,7 +97,7 @@ func (c Config) Validate() error {
 	check(c.Listen == "" || isAddress(c.Listen), "Listen", "%q is not host:port", c.Listen)
 	check(c.Advertise == "" || isAddress(c.Advertise), "Advertise", "%q is not host:port", c.Advertise)
 	check(c.Advertise == "" || c.Listen != "", "Advertise", "nothing listens there without Listen")
-	check(c.SASL.objection() == "", "SASL", "%s", c.SASL.objection())
+	check(c.SASL.problem() == "", "SASL", "%s", c.SASL.problem())
 	check(c.TLSFiles.Cert != "" || c.TLSFiles.Key == "", "TLSFiles", "it has a Key and no Cert")
 	check(c.Workers > 0 && c.Workers <= maxWorkers, "Workers", "%d is not in 1..%d", c.Workers, maxWorkers)
 	check(c.Replicas >= 0 && c.Replicas < 1<<15, "Replicas", "%d is not in 0..32767", c.Replicas)

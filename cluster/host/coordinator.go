@@ -40,7 +40,7 @@ type coordinator struct {
 	session    time.Duration // also the rebalance timeout: hosts rejoin at once, whatever their tasks are doing
 	partitions func(topic string) int
 	cutOff     func() bool // may be nil
-	teller     *teller     // nil: heartbeats carry no reports
+	reporter   *reporter   // nil: heartbeats carry no reports
 
 	at atomic.Pointer[kgo.Broker] // nil: it must be looked up
 }
@@ -120,7 +120,7 @@ func (c *coordinator) sync(ctx context.Context, s assignor.Sync) assignor.Synced
 func (c *coordinator) beat(ctx context.Context, who assignor.Who) error {
 	q := kmsg.NewPtrHeartbeatRequest()
 	q.Group, q.MemberID, q.InstanceID, q.Generation = c.group, who.ID, &c.instance, who.Generation
-	heard := c.teller.load(q)
+	heard := c.reporter.load(q)
 	a, err := ask[*kmsg.HeartbeatResponse](ctx, c, beatTime, q)
 	if heard(a); err != nil {
 		return err
@@ -128,16 +128,16 @@ func (c *coordinator) beat(ctx context.Context, who assignor.Who) error {
 	return c.refused(a.ErrorCode)
 }
 
-// farewell sends the last log lines of a run that has left the group.
-func (c *coordinator) farewell() {
-	if c.teller == nil {
+// sendFinalReports sends the last log lines of a run that has left the group.
+func (c *coordinator) sendFinalReports() {
+	if c.reporter == nil {
 		return
 	}
-	c.teller.farewell(func(ctx context.Context) {
+	c.reporter.sendFinalReports(func(ctx context.Context) {
 		q := kmsg.NewPtrHeartbeatRequest()
 		q.Group, q.Generation = c.group, -1
-		heard := c.teller.load(q)
-		a, _ := ask[*kmsg.HeartbeatResponse](ctx, c, farewellTime, q) // an error could not be reported any more
+		heard := c.reporter.load(q)
+		a, _ := ask[*kmsg.HeartbeatResponse](ctx, c, finalReportTimeout, q) // an error could not be reported any more
 		heard(a)
 	})
 }
@@ -194,7 +194,7 @@ func (c *coordinator) find(ctx context.Context) (*kgo.Broker, error) {
 
 // failed converts the error of a request without a response. An authentication failure is not retryable.
 func (c *coordinator) failed(err error) error {
-	if kept := c.keptOut(err); kept != nil {
+	if kept := c.authError(err); kept != nil {
 		return kept
 	}
 	var said *kerr.Error
@@ -204,8 +204,8 @@ func (c *coordinator) failed(err error) error {
 	return fault.New(fault.Unreachable, "the coordinator of group %q does not respond: %w", c.group, err)
 }
 
-// keptOut returns the fault if err is an authentication or authorization failure, and otherwise nil.
-func (c *coordinator) keptOut(err error) error {
+// authError returns the fault if err is an authentication or authorization failure, and otherwise nil.
+func (c *coordinator) authError(err error) error {
 	return kafka.NotAdmitted(err, fmt.Sprintf("take part in group %q", c.group))
 }
 
@@ -231,7 +231,7 @@ func (c *coordinator) refused(code int16) error {
 		c.at.Store(nil)
 		return fault.New(fault.CoordinatorNotAvailable, "the coordinator of group %q: %w", c.group, said)
 	}
-	if kept := c.keptOut(said); kept != nil {
+	if kept := c.authError(said); kept != nil {
 		return kept
 	}
 	return fault.New(fault.InvalidRequest, "the coordinator of group %q rejects the request: %w", c.group, said)

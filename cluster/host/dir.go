@@ -28,20 +28,20 @@ const maxSlots = 256
 // maxID keeps ids readable, and exactly representable in any JSON parser.
 const maxID = 1e14
 
-// home is a host's data directory, which it has locked.
-type home struct {
+// dataDir is a host's data directory, which it has locked.
+type dataDir struct {
 	dir  string
 	lock *dirlock.Lock
 	id   record.MemberID
 }
 
-// takeHome locks dir or, if that is "", the first free default directory for name.
-func takeHome(dir, name string) (*home, error) {
+// lockDataDir locks dir or, if that is "", the first free default directory for name.
+func lockDataDir(dir, name string) (*dataDir, error) {
 	if dir != "" {
-		return takeDir(dir)
+		return lockDir(dir)
 	}
 	if cache, err := os.UserCacheDir(); err == nil {
-		if h, err := takeSlot(filepath.Join(cache, "millstream", name)); err == nil {
+		if h, err := lockFreeDir(filepath.Join(cache, "millstream", name)); err == nil {
 			return h, nil
 		}
 	}
@@ -49,7 +49,7 @@ func takeHome(dir, name string) (*home, error) {
 	if err := makePrivate(own); err != nil {
 		return nil, fault.New(fault.StorageError, "take the directory %s: %w", own, err).WithHint("set Config.Dir")
 	}
-	return takeSlot(filepath.Join(own, name))
+	return lockFreeDir(filepath.Join(own, name))
 }
 
 // makePrivate creates a directory in a shared location, where another user may have created it first.
@@ -64,17 +64,17 @@ func makePrivate(dir string) error {
 	return err
 }
 
-func takeSlot(below string) (h *home, err error) {
+func lockFreeDir(below string) (h *dataDir, err error) {
 	for slot := range maxSlots {
-		if h, err = takeDir(filepath.Join(below, strconv.Itoa(slot))); !errors.Is(err, dirlock.ErrTaken) {
+		if h, err = lockDir(filepath.Join(below, strconv.Itoa(slot))); !errors.Is(err, dirlock.ErrTaken) {
 			break
 		}
 	}
 	return h, err
 }
 
-func takeDir(dir string) (*home, error) {
-	h := &home{dir: dir}
+func lockDir(dir string) (*dataDir, error) {
+	h := &dataDir{dir: dir}
 	err := os.MkdirAll(dir, 0o700)
 	if err == nil {
 		h.lock, err = dirlock.Take(filepath.Join(dir, lockFile))

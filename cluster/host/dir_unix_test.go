@@ -31,7 +31,7 @@ func TestTemporaryDir(t *testing.T) {
 			t.Logf("%s cannot be made here: %v", what, err)
 			continue
 		}
-		h, err := takeHome("", "shop")
+		h, err := lockDataDir("", "shop")
 		if err == nil {
 			err = h.lock.Release()
 		}

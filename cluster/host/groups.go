@@ -23,13 +23,13 @@ type groups struct {
 	address string
 	kafka   *kafka.Port
 	changed func()
-	book    *logbuffer.Buffer // nil: no reports are sent
+	logs    *logbuffer.Buffer // nil: no reports are sent
 	report  func(name string) (app.Report, error)
 
 	mu      sync.Mutex
 	running map[string]*membership
 	held    map[string]*hold
-	told    map[string]logbuffer.Cursor // how far finished runs have read the log buffer
+	sent    map[string]logbuffer.Cursor // how far finished runs have read the log buffer
 	floor   uint64                      // the highest revision of finished runs
 	closed  bool
 	all     sync.WaitGroup // of running
@@ -38,7 +38,7 @@ type groups struct {
 func newGroups(c Config, self record.MemberID, address string) *groups {
 	return &groups{
 		c: c, self: self, address: address,
-		running: map[string]*membership{}, held: map[string]*hold{}, told: map[string]logbuffer.Cursor{},
+		running: map[string]*membership{}, held: map[string]*hold{}, sent: map[string]logbuffer.Cursor{},
 	}
 }
 
@@ -56,7 +56,7 @@ func (g *groups) add(app string) (*membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	to.teller = g.tellerOf(app)
+	to.reporter = g.reporterOf(app)
 	core := assignor.NewMember(assignor.Config{
 		App: app, Self: g.self, Address: g.address, Session: g.c.SessionTimeout, Patience: g.c.patience, Floor: g.floor,
 	})
@@ -65,12 +65,12 @@ func (g *groups) add(app string) (*membership, error) {
 	return g.running[app], nil
 }
 
-func (g *groups) tellerOf(name string) *teller {
-	if g.book == nil {
+func (g *groups) reporterOf(name string) *reporter {
+	if g.logs == nil {
 		return nil
 	}
-	return &teller{
-		app: name, self: g.self, book: g.book, log: g.c.Logger, startedMs: time.Now().UnixMilli(), read: g.told[name],
+	return &reporter{
+		app: name, self: g.self, logs: g.logs, log: g.c.Logger, startedMs: time.Now().UnixMilli(), read: g.sent[name],
 		report: func() (app.Report, error) { return g.report(name) },
 	}
 }
@@ -96,8 +96,8 @@ func (g *groups) remove(m *membership) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.running, m.to.group)
-	if t := m.to.teller; t != nil {
-		g.told[t.app] = t.read
+	if t := m.to.reporter; t != nil {
+		g.sent[t.app] = t.read
 	}
 	g.floor = max(g.floor, m.core.Floor())
 }
@@ -116,14 +116,14 @@ func (g *groups) find(app string) *membership {
 	return g.running[app]
 }
 
-// nowhere is the membership state of an application that does not run here.
-var nowhere = &assignor.Standing{Table: &placement.App{}}
+// notRunning is the membership state of an application that does not run here.
+var notRunning = &assignor.Standing{Table: &placement.App{}}
 
 func (g *groups) standing(app string) *assignor.Standing {
 	if m := g.find(app); m != nil {
 		return m.standing.Load()
 	}
-	return nowhere
+	return notRunning
 }
 
 // App implements apphost.Placement.
@@ -150,7 +150,7 @@ func (g *groups) credentials(c apphost.Commit) (id string, generation int32, err
 		return who.ID, who.Generation, nil
 	}
 	s := g.standing(c.Group)
-	if s == nowhere {
+	if s == notRunning {
 		return "", 0, fault.New(fault.IllegalGeneration, "application %q does not run here any more", c.Group)
 	}
 	for _, p := range c.Positions {

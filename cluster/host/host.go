@@ -63,8 +63,8 @@ func notBegun(ctx context.Context, t *topology.Topology, err error) error {
 // Host runs topologies in this process. It is safe for concurrent use.
 type Host struct {
 	c       Config
-	book    *logbuffer.Buffer // buffers the log lines of c.Logger; nil with NoReports
-	home    *home
+	logs    *logbuffer.Buffer // buffers the log lines of c.Logger; nil with NoReports
+	dataDir *dataDir
 	states  *statedb.States
 	kafka   *kafka.Port
 	groups  *groups
@@ -87,15 +87,15 @@ func open(ctx context.Context, c Config, name string) (*Host, error) {
 	}
 	h := &Host{c: c.withDefaults()}
 	if !c.NoReports {
-		h.book = logbuffer.New()
-		h.c.Logger = slog.New(h.book.Handler(h.c.Logger.Handler()))
+		h.logs = logbuffer.New()
+		h.c.Logger = slog.New(h.logs.Handler(h.c.Logger.Handler()))
 	}
 	h.closing, h.shut = context.WithCancel(context.Background())
 	h.close = sync.OnceValue(h.shutdown)
 	if err := h.start(ctx, name); err != nil {
 		return nil, errors.Join(err, h.Close())
 	}
-	h.c.Logger.Info("host open", "member", uint64(h.home.id), "dir", h.home.dir, "address", h.peers.address)
+	h.c.Logger.Info("host open", "member", uint64(h.dataDir.id), "dir", h.dataDir.dir, "address", h.peers.address)
 	return h, nil
 }
 
@@ -104,34 +104,34 @@ func (h *Host) start(ctx context.Context, name string) (err error) {
 	if c.TLS, err = c.tlsConfig(); err != nil {
 		return err
 	}
-	if h.home, err = takeHome(c.Dir, name); err != nil {
+	if h.dataDir, err = lockDataDir(c.Dir, name); err != nil {
 		return err
 	}
 	h.states, err = statedb.OpenStates(statedb.Options{
-		Dir: filepath.Join(h.home.dir, stateDir), Logger: c.Logger, MemoryBytes: c.StateBytes,
+		Dir: filepath.Join(h.dataDir.dir, stateDir), Logger: c.Logger, MemoryBytes: c.StateBytes,
 	})
 	if err != nil {
-		return fmt.Errorf("open the state of tasks in %s: %w", h.home.dir, err)
+		return fmt.Errorf("open the state of tasks in %s: %w", h.dataDir.dir, err)
 	}
 	if h.peers, err = listen(c, maxConnections); err != nil {
 		return err
 	}
-	h.groups = newGroups(c, h.home.id, h.peers.address)
+	h.groups = newGroups(c, h.dataDir.id, h.peers.address)
 	port := &port{groups: h.groups}
 	if err := h.startApps(port); err != nil {
 		return err
 	}
 	h.kafka, err = kafka.Dial(ctx, kafka.Config{
 		Seeds: c.seeds(), TLS: c.TLS, SASL: c.SASL.mechanism(), Replicas: c.Replicas, Logger: c.Logger,
-		Dir: h.home.dir, Changed: h.apps.Changed, Credentials: h.groups.credentials,
+		Dir: h.dataDir.dir, Changed: h.apps.Changed, Credentials: h.groups.credentials,
 	})
 	if err != nil {
 		return err
 	}
 	h.groups.kafka, h.groups.changed = h.kafka, h.apps.Changed
-	h.groups.book, h.groups.report = h.book, h.Report
+	h.groups.logs, h.groups.report = h.logs, h.Report
 	port.Port = h.kafka
-	h.peers.serve(h.closing, h.home.id, h.apps)
+	h.peers.serve(h.closing, h.dataDir.id, h.apps)
 	return nil
 }
 
@@ -151,7 +151,7 @@ func (h *Host) startApps(p *port) error {
 		},
 	})
 	h.apps = apphost.New(apphost.Config{
-		Port: p, System: h.system, States: h.states, Self: h.home.id, Shared: true, Job: true, Workers: c.Workers,
+		Port: p, System: h.system, States: h.states, Self: h.dataDir.id, Shared: true, Job: true, Workers: c.Workers,
 		Now: time.Now, Logger: c.Logger, CommitInterval: c.CommitInterval, RequestTime: requestTime,
 		CleanupDelay: c.StateCleanupDelay, OnlyKnownTopics: c.OnlyKnownTopics, StateMemory: h.stateMemory,
 	})
@@ -245,7 +245,7 @@ func topicsOf(g *plan.Graph) []string {
 }
 
 // ID identifies this copy in reports, logs and errors. It is stored in Config.Dir, so it survives restarts.
-func (h *Host) ID() record.MemberID { return h.home.id }
+func (h *Host) ID() record.MemberID { return h.dataDir.id }
 
 // Logger returns the host's logger. Its lines go to Config.Logger, and to a Millstream cluster unless Config.NoReports is set. A
 // line with the attribute "app" belongs to that application; one without belongs to all applications on this host.
@@ -279,8 +279,8 @@ func (h *Host) shutdown() error {
 	if h.states != nil {
 		faults = append(faults, h.states.Close())
 	}
-	if h.home != nil {
-		faults = append(faults, h.home.lock.Release())
+	if h.dataDir != nil {
+		faults = append(faults, h.dataDir.lock.Release())
 	}
 	return errors.Join(faults...)
 }

@@ -284,15 +284,15 @@ func TestDefaultDir(t *testing.T) {
 	for _, name := range []string{"XDG_CACHE_HOME", "HOME", "LocalAppData"} {
 		t.Setenv(name, root)
 	}
-	take := func() *home {
-		h, err := takeHome("", "shop")
+	take := func() *dataDir {
+		h, err := lockDataDir("", "shop")
 		if err != nil || !strings.HasPrefix(h.dir, root) {
 			t.Fatal(h, err)
 		}
 		return h
 	}
 	first, second := take(), take()
-	if _, err := takeHome(second.dir, ""); !errors.Is(err, fault.StorageError) || first.id == second.id {
+	if _, err := lockDataDir(second.dir, ""); !errors.Is(err, fault.StorageError) || first.id == second.id {
 		t.Errorf("ids %d and %d; a directory in use: %v", first.id, second.id, err)
 	}
 	err := errors.Join(first.lock.Release(), second.lock.Release(), os.WriteFile(filepath.Join(second.dir, idFile), []byte("\x00"), 0o600))
@@ -370,10 +370,10 @@ func TestListener(t *testing.T) {
 	s := newScene(t)
 	h := s.open(Config{})
 	for want, q := range map[fault.Code]any{
-		fault.InvalidRequest: strings.Repeat("x", maxQuestionBytes), fault.Unreachable: question[struct{}]{To: h.ID() + 1},
-		fault.UnknownApp: question[struct{}]{To: h.ID()},
+		fault.InvalidRequest: strings.Repeat("x", maxRequestBytes), fault.Unreachable: peerRequest[struct{}]{To: h.ID() + 1},
+		fault.UnknownApp: peerRequest[struct{}]{To: h.ID()},
 	} {
-		var a answer[struct{}]
+		var a peerResponse[struct{}]
 		if s.must(h.peers.post(s.ctx, "http://"+h.peers.address+rowPath, q, &a)); a.Refusal == nil || !errors.Is(a.Refusal.Err(), want) {
 			t.Errorf("want %s: %+v", want, a.Refusal)
 		}
@@ -403,13 +403,13 @@ func FuzzQuestion(f *testing.F) {
 	f.Add([]byte(`{"To":2}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var asked query.Scan
-		echo := answering(make(chan struct{}, 1), 1, func(_ context.Context, _ caller.Who, s query.Scan) (query.Scan, error) {
+		echo := handlerFor(make(chan struct{}, 1), 1, func(_ context.Context, _ caller.Who, s query.Scan) (query.Scan, error) {
 			asked = s
 			return s, nil
 		})
 		w := httptest.NewRecorder()
 		echo(w, httptest.NewRequest(http.MethodPost, pagePath, bytes.NewReader(body)))
-		var a answer[query.Scan]
+		var a peerResponse[query.Scan]
 		err := json.Unmarshal(w.Body.Bytes(), &a)
 		if err != nil || !reflect.DeepEqual(a.Answer, asked) || (a.Refusal == nil) != (w.Code == http.StatusOK) {
 			t.Fatalf("%d, %+v, %v; asked %+v", w.Code, a, err, asked)

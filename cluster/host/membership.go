@@ -38,8 +38,8 @@ func startMembership(core *assignor.Member, to *coordinator, log *slog.Logger, c
 	ctx, end := context.WithCancel(context.Background())
 	m.end = end
 	m.work.Go(func() { m.run(ctx) })
-	if to.teller != nil {
-		m.work.Go(func() { to.teller.run(ctx) })
+	if to.reporter != nil {
+		m.work.Go(func() { to.reporter.run(ctx) })
 	}
 	return m
 }
@@ -58,7 +58,7 @@ func (m *membership) offer(o placement.Offer, done func(uint64, error)) bool {
 func (m *membership) stop() {
 	m.end()
 	m.work.Wait()
-	m.to.farewell()
+	m.to.sendFinalReports()
 	m.to.client.Close()
 }
 
@@ -75,7 +75,7 @@ func (m *membership) run(ctx context.Context) {
 			in, waits = o.Offer, o.done
 		case in = <-m.answers:
 		case <-alarm.C:
-			in = assignor.Rang{}
+			in = assignor.Timeout{}
 		case <-ctx.Done():
 			if waits != nil {
 				waits(0, fault.New(fault.Closing, "application %q has ended", m.to.group))
@@ -108,7 +108,7 @@ func (m *membership) carry(ctx context.Context, e assignor.Effects) {
 		m.ask(ctx, func() any { return m.to.sync(ctx, *e.Sync) })
 	}
 	if e.Beat != nil {
-		m.ask(ctx, func() any { return assignor.Beaten{Err: m.to.beat(ctx, *e.Beat)} })
+		m.ask(ctx, func() any { return assignor.HeartbeatResponse{Err: m.to.beat(ctx, *e.Beat)} })
 	}
 	if e.Trouble != nil {
 		m.log.Warn("not heard by the group", "app", m.to.group, "err", e.Trouble)

@@ -31,22 +31,22 @@ const (
 
 // The limits of those queries.
 const (
-	maxQuestionBytes = 1 << 20
-	maxAnswerBytes   = 128 << 20 // a page has one row at least, whatever its size
-	maxQuestions     = 64        // concurrent requests; more wait
+	maxRequestBytes  = 1 << 20
+	maxResponseBytes = 128 << 20 // a page has one row at least, whatever its size
+	maxRequests      = 64        // concurrent requests; more wait
 	maxConnections   = 4096      // open connections; more wait, so that the program does not run out of file descriptors
 	peerTime         = 10 * time.Second
 	peerIdle         = time.Minute
 )
 
-// question is a request that names its target copy, because another program may have that address by now.
-type question[Q any] struct {
+// peerRequest is a request that names its target copy, because another program may have that address by now.
+type peerRequest[Q any] struct {
 	To    record.MemberID
 	Query Q
 }
 
-// answer is a response, with either Answered or a Refusal. A response from another program has neither.
-type answer[A any] struct {
+// peerResponse is a response, with either Answered or a Refusal. A response from another program has neither.
+type peerResponse[A any] struct {
 	Answered bool
 	Answer   A
 	Refusal  *fault.Words
@@ -67,8 +67,8 @@ type peers struct {
 // listen opens the listener, if one is configured.
 func listen(c Config, connections int) (*peers, error) {
 	p := &peers{
-		client: &http.Transport{MaxIdleConnsPerHost: maxQuestions, IdleConnTimeout: peerIdle / 2, DisableCompression: true},
-		log:    c.Logger, turns: make(chan struct{}, maxQuestions),
+		client: &http.Transport{MaxIdleConnsPerHost: maxRequests, IdleConnTimeout: peerIdle / 2, DisableCompression: true},
+		log:    c.Logger, turns: make(chan struct{}, maxRequests),
 	}
 	if c.Listen == "" {
 		return p, nil
@@ -92,8 +92,8 @@ func (p *peers) serve(closing context.Context, self record.MemberID, apps *appho
 		return
 	}
 	mux := http.NewServeMux()
-	mux.Handle("POST "+rowPath, answering(p.turns, self, apps.QueryRow))
-	mux.Handle("POST "+pagePath, answering(p.turns, self, apps.QueryPage))
+	mux.Handle("POST "+rowPath, handlerFor(p.turns, self, apps.QueryRow))
+	mux.Handle("POST "+pagePath, handlerFor(p.turns, self, apps.QueryPage))
 	p.server = &http.Server{
 		Handler: mux, ReadTimeout: peerTime, WriteTimeout: 2 * peerTime, IdleTimeout: peerIdle, MaxHeaderBytes: 8 << 10,
 		BaseContext: func(net.Listener) context.Context { return closing },
@@ -106,7 +106,7 @@ func (p *peers) serve(closing context.Context, self record.MemberID, apps *appho
 	})
 }
 
-func answering[Q, A any](
+func handlerFor[Q, A any](
 	turns chan struct{}, self record.MemberID, read func(context.Context, caller.Who, Q) (A, error),
 ) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -117,9 +117,9 @@ func answering[Q, A any](
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
-		var q question[Q]
-		var a answer[A]
-		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxQuestionBytes)).Decode(&q)
+		var q peerRequest[Q]
+		var a peerResponse[A]
+		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequestBytes)).Decode(&q)
 		switch {
 		case err != nil:
 			err = fault.New(fault.InvalidRequest, "the request cannot be read: %w", err)
@@ -142,12 +142,12 @@ func answering[Q, A any](
 
 // askPeer sends a query to the copy that has its task.
 func askPeer[A, Q any](ctx context.Context, p *peers, at place, path string, q Q) (A, error) {
-	var a answer[A]
+	var a peerResponse[A]
 	if at.address == "" {
 		return a.Answer, fault.New(fault.InvalidConfig, "task %s lives at copy %d, which answers no queries", at.task, at.member).
 			WithHint("set Config.Listen in every copy, and Config.Advertise where the others reach it by another address")
 	}
-	err := p.post(ctx, "http://"+at.address+path, question[Q]{at.member, q}, &a)
+	err := p.post(ctx, "http://"+at.address+path, peerRequest[Q]{at.member, q}, &a)
 	switch {
 	case err != nil:
 	case a.Refusal != nil:
@@ -165,10 +165,10 @@ func askPeer[A, Q any](ctx context.Context, p *peers, at place, path string, q Q
 	return a.Answer, err
 }
 
-func (p *peers) post(ctx context.Context, url string, question, answer any) error {
+func (p *peers) post(ctx context.Context, url string, peerRequest, peerResponse any) error {
 	ctx, cancel := context.WithTimeout(ctx, peerTime)
 	defer cancel()
-	body, err := json.Marshal(question)
+	body, err := json.Marshal(peerRequest)
 	if err != nil {
 		return fmt.Errorf("encode a query: %w", err)
 	}
@@ -182,8 +182,8 @@ func (p *peers) post(ctx context.Context, url string, question, answer any) erro
 		return fault.New(fault.Unreachable, "%w", err)
 	}
 	defer func() { _ = a.Body.Close() }()
-	if body, err = io.ReadAll(io.LimitReader(a.Body, maxAnswerBytes)); err == nil {
-		err = json.Unmarshal(body, answer)
+	if body, err = io.ReadAll(io.LimitReader(a.Body, maxResponseBytes)); err == nil {
+		err = json.Unmarshal(body, peerResponse)
 	}
 	if err != nil {
 		return fault.New(fault.Unreachable, "its response (%s) cannot be read: %w", a.Status, err)
@@ -197,7 +197,7 @@ func (p *peers) close() {
 	case p.server != nil:
 		_ = p.server.Close()
 		p.serving.Wait()
-		for range maxQuestions {
+		for range maxRequests {
 			p.turns <- struct{}{}
 		}
 	case p.listener != nil:

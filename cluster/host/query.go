@@ -23,7 +23,7 @@ const waitPause = 20 * time.Millisecond
 // If the row's task runs on another copy, the query is forwarded there. Errors are those of topology.Querier, and
 // fault.InvalidConfig if that copy has no Config.Listen.
 func (h *Host) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
-	return patiently(ctx, h, g.Wait, func() (query.Got, error) {
+	return retryWhileStarting(ctx, h, g.Wait, func() (query.Got, error) {
 		if at := h.placeOf(g.Target, g.Partition, g.Owner); at.member != 0 {
 			return askPeer[query.Got](ctx, h.peers, at, rowPath, g)
 		}
@@ -38,7 +38,7 @@ func (h *Host) QueryPage(ctx context.Context, s query.Scan) (query.Page, error) 
 	if first == query.AnyPartition && s.Of == nil {
 		first = max(s.From.Partition, 0)
 	}
-	return patiently(ctx, h, s.Wait, func() (query.Page, error) {
+	return retryWhileStarting(ctx, h, s.Wait, func() (query.Page, error) {
 		if at := h.placeOf(s.Target, first, s.Of); at.member != 0 {
 			return askPeer[query.Page](ctx, h.peers, at, pagePath, s)
 		}
@@ -46,8 +46,8 @@ func (h *Host) QueryPage(ctx context.Context, s query.Scan) (query.Page, error) 
 	})
 }
 
-// patiently retries, if wait is set, while the application or the task is not running.
-func patiently[A any](ctx context.Context, h *Host, wait bool, ask func() (A, error)) (a A, err error) {
+// retryWhileStarting retries, if wait is set, while the application or the task is not running.
+func retryWhileStarting[A any](ctx context.Context, h *Host, wait bool, ask func() (A, error)) (a A, err error) {
 	for {
 		last := err
 		if a, err = ask(); err != nil && last != nil && ctx.Err() != nil {

@@ -104,9 +104,9 @@ func (s *scene) must(err error) {
 }
 
 // await asks until there is nothing left to object.
-func (s *scene) await(objection func() error) {
+func (s *scene) await(problem func() error) {
 	s.Helper()
-	for err := objection(); err != nil; err = objection() {
+	for err := problem(); err != nil; err = problem() {
 		if backoff.Sleep(s.ctx, 20*time.Millisecond) != nil {
 			s.Fatal(err)
 		}

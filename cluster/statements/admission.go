@@ -26,7 +26,7 @@ func (e *Engine) admit(ctx context.Context, h *hosted) (end func(), err error) {
 		e.ports.CrashLoop.Forget(name)
 		return func() {}, nil
 	}
-	attempt, err := e.ports.CrashLoop.Admit(ctx, name, h.Statement+offsets, func(why string) { h.suspected.Store(&why) })
+	attempt, err := e.ports.CrashLoop.Admit(ctx, name, h.Statement+offsets, func(why string) { h.crashLoopReason.Store(&why) })
 	if !attempt.IsTrial() {
 		return attempt.End, err // the next start sees any progress in the offsets
 	}

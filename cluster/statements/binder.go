@@ -17,7 +17,7 @@ import (
 // binder turns statements into steps, and applies them to a draft of the catalog. It changes nothing else. It blocks only on its
 // sampler, to find the columns of a topic.
 type binder struct {
-	asker
+	requester
 	engine  *Engine // for its sessions, and for reports
 	config  *Config
 	formats format.Formats
@@ -68,9 +68,9 @@ type notYet struct{ error }
 
 func (n notYet) Unwrap() []error { return []error{n.error, errNotYet} }
 
-func (e *Engine) binder(a asker, s *sampler, draft *catalog, properties map[string]string) *binder {
+func (e *Engine) binder(a requester, s *sampler, draft *catalog, properties map[string]string) *binder {
 	b := &binder{
-		asker: a, engine: e, config: &e.config, formats: e.formats, sampler: s, draft: draft,
+		requester: a, engine: e, config: &e.config, formats: e.formats, sampler: s, draft: draft,
 		topics: map[string]int{}, properties: map[string]string{}, refused: map[string]bool{}, step: &step{},
 	}
 	maps.Copy(b.properties, properties)
@@ -163,7 +163,7 @@ func (b *binder) partitions(topic string) int {
 	if n, ok := b.topics[topic]; ok {
 		return n
 	}
-	t, _ := b.ports.Port.Topic(inside, broker.TopicRef{Name: topic})
+	t, _ := b.ports.Port.Topic(engineCaller, broker.TopicRef{Name: topic})
 	return len(t.Partitions)
 }
 
@@ -236,7 +236,7 @@ func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) 
 		return s, fault.New(fault.UnknownTopicOrPartition, "the topic %s of %s was deleted", s.Topic, called(s)).
 			WithHint("make the topic again, or DROP the %s", kindOf(s.Table))
 	}
-	for _, q := range r.draft.makers(s.Name) {
+	for _, q := range r.draft.producersOf(s.Name) {
 		s.Hashed = s.Hashed || q.Revision > 0 && q.Sink.Topic == s.Topic
 		if q.Beside && r.use == lasting {
 			return s, fault.New(fault.PolicyViolation, "%s is being replaced, and gets another topic then", called(s)).

@@ -231,14 +231,14 @@ func (c *catalog) live(test func(*query) bool) []*query {
 
 func anyQuery(*query) bool { return true }
 
-// makers lists the query that produces a source, and the one that is about to replace it.
-func (c *catalog) makers(name string) []*query {
+// producersOf lists the query that produces a source, and the one that is about to replace it.
+func (c *catalog) producersOf(name string) []*query {
 	return c.live(func(q *query) bool { return q.makes(name) })
 }
 
-// keeper returns the query that produces a source, or nil.
-func (c *catalog) keeper(name string) *query {
-	for _, q := range c.makers(name) {
+// producerOf returns the query that produces a source, or nil.
+func (c *catalog) producerOf(name string) *query {
+	for _, q := range c.producersOf(name) {
 		if !q.Beside {
 			return q
 		}
@@ -285,7 +285,7 @@ func (c *catalog) pause(q *query, why string) {
 
 // promote moves a source's name to a query that has caught up, and terminates the previous query.
 func (c *catalog) promote(q *query) {
-	if old := c.keeper(q.Sink.Name); old != nil {
+	if old := c.producerOf(q.Sink.Name); old != nil {
 		c.end(old)
 	}
 	promoted := *q

@@ -60,7 +60,7 @@ func TestFold(t *testing.T) {
 
 // Goal: a query has caught up under a load that never lets its lag be 0, and not while it is behind. Method: looks at two sub-topologies.
 func TestChase(t *testing.T) {
-	var c chase
+	var c catchUpTracker
 	var got []bool
 	for _, look := range []struct{ at, end int64 }{{0, 100}, {90, 110}, {105, 120}, {119, 130}, {125, 140}} {
 		in := app.Input{Topic: "t", End: record.Offset(look.end), LagRecords: look.end - look.at}

@@ -30,7 +30,7 @@ func (b *binder) drop(d *syntax.Drop) error {
 		return fault.New(fault.PolicyViolation, "%s is read or written by queries (%s)", called(s.Source), b.naming(users)).
 			WithHint("TERMINATE them first")
 	}
-	for _, q := range b.draft.makers(s.Name) {
+	for _, q := range b.draft.producersOf(s.Name) {
 		if err := b.terminate(q); err != nil {
 			return err
 		}
@@ -83,8 +83,9 @@ func (b *binder) queriesNamed(n syntax.Name) ([]*query, error) {
 	if i := slices.IndexFunc(visible, func(q *query) bool { return n.Matches(q.ID) }); i >= 0 {
 		return visible[i : i+1], nil
 	}
-	if makers := b.draft.live(func(q *query) bool { return q.makes(n.Text) && n.Matches(q.Sink.Name) && b.seesQuery(q) }); len(makers) > 0 {
-		return makers, nil
+	producers := b.draft.live(func(q *query) bool { return q.makes(n.Text) && n.Matches(q.Sink.Name) && b.seesQuery(q) })
+	if len(producers) > 0 {
+		return producers, nil
 	}
 	if b.refused[fold(n.Text)] {
 		return nil, b.refuse(n.Pos, errFollows)
@@ -133,7 +134,7 @@ func (b *binder) steer(verb string, q *query) error {
 		b.draft.pause(q, "")
 		b.step.started = append(b.step.started, q.App)
 	}
-	return b.needToSteer(q)
+	return b.needToControl(q)
 }
 
 // sessionNamed finds the push query of a TERMINATE, among those that the principal may end.

@@ -99,8 +99,8 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 		s.KeyFormat, s.WrappedKey = declared, false // its queries can read such keys anyway, and could not switch to another format
 	}
 	if old != nil {
-		if makers := b.draft.makers(s.Name); len(makers) > 0 {
-			return fault.New(fault.PolicyViolation, "%s is kept by a query (%s)", called(s), b.naming(makers)).WithHint("TERMINATE it first")
+		if producersOf := b.draft.producersOf(s.Name); len(producersOf) > 0 {
+			return fault.New(fault.PolicyViolation, "%s is kept by a query (%s)", called(s), b.naming(producersOf)).WithHint("TERMINATE it first")
 		}
 		if err := b.usersFollow(old.Source, s); err != nil {
 			return err

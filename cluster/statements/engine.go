@@ -18,8 +18,8 @@ import (
 // requestTime is the timeout of requests to other nodes.
 const requestTime = 30 * time.Second
 
-// inside is the caller when the engine acts on its own behalf.
-var inside = caller.Local("sql")
+// engineCaller is the caller when the engine acts on its own behalf.
+var engineCaller = caller.Local("sql")
 
 var errClosed = fault.New(fault.Closing, "the member is closing").WithHint("ask another one")
 
@@ -67,7 +67,7 @@ func (e *Engine) Start(ctx context.Context) error {
 		return err
 	}
 	e.runs.Go(func() { e.forwardChanges(reconciler) })
-	e.runs.Go(e.keepHouse)
+	e.runs.Go(e.maintain)
 	return nil
 }
 
@@ -132,18 +132,18 @@ func (e *Engine) catchUp(ctx context.Context) error {
 	return e.ports.CatchUp(ctx)
 }
 
-// glanceTime is how long a read-only statement waits for the newest metadata.
-const glanceTime = 2 * time.Second
+// tryCatchUpTimeout is how long a read-only statement waits for the newest metadata.
+const tryCatchUpTimeout = 2 * time.Second
 
-// glance is catchUp for read-only statements: while the metadata has no leader, they use this node's copy.
-func (e *Engine) glance(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, glanceTime)
+// tryCatchUp is catchUp for read-only statements: while the metadata has no leader, they use this node's copy.
+func (e *Engine) tryCatchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, tryCatchUpTimeout)
 	defer cancel()
 	_ = e.ports.CatchUp(ctx)
 }
 
-// rejection converts the error of a request to a *fault.Error.
-func (e *Engine) refusal(err error) error {
+// asFault converts the error of a request to a *fault.Error.
+func (e *Engine) asFault(err error) error {
 	var f *fault.Error
 	switch {
 	case err == nil:

@@ -23,17 +23,17 @@ func (e *Engine) Execute(ctx context.Context, r Request) ([]Result, error) {
 	ctx, cancel := e.request(ctx)
 	defer cancel()
 	results, err := e.execute(ctx, r)
-	return results, e.refusal(err)
+	return results, e.asFault(err)
 }
 
 func (e *Engine) execute(ctx context.Context, r Request) ([]Result, error) {
-	a, s := e.asker(r.Who), e.sampler(ctx)
+	a, s := e.requester(r.Who), e.sampler(ctx)
 	all, properties, err := e.parse(a, r)
 	if err != nil {
 		return nil, err
 	}
 	if !slices.ContainsFunc(all, defines) {
-		e.glance(ctx)
+		e.tryCatchUp(ctx)
 	} else if err := e.catchUp(ctx); err != nil {
 		return nil, err
 	}
@@ -45,7 +45,7 @@ func (e *Engine) execute(ctx context.Context, r Request) ([]Result, error) {
 	}
 	var results []Result
 	for _, st := range all {
-		result, err := e.carryOut(ctx, a, s, st, properties)
+		result, err := e.executeOne(ctx, a, s, st, properties)
 		if err != nil {
 			if len(results) > 0 {
 				err = errors.Join(err, syntax.Errorf(st.Span().Pos, "the statements before this one are done"))
@@ -60,11 +60,11 @@ func (e *Engine) execute(ctx context.Context, r Request) ([]Result, error) {
 	return results, nil
 }
 
-func (e *Engine) parse(a asker, r Request) ([]syntax.Statement, map[string]string, error) {
+func (e *Engine) parse(a requester, r Request) ([]syntax.Statement, map[string]string, error) {
 	if e.life.Err() != nil {
 		return nil, nil, errClosed
 	}
-	if err := a.letIn(); err != nil {
+	if err := a.checkCredentials(); err != nil {
 		return nil, nil, err
 	}
 	all, err := syntax.Parse(r.Text)
@@ -105,8 +105,8 @@ func marked(text string, err error) error {
 	return fault.New(codeOf(err, fault.InvalidRequest), "%w", marking{text, err})
 }
 
-// mostRefusals limits how many invalid statements of one request are reported.
-const mostRefusals = 50
+// maxErrors limits how many invalid statements of one request are reported.
+const maxErrors = 50
 
 // try is a dry run: it binds all statements, and validates their topics and schemas.
 func (e *Engine) try(ctx context.Context, b *binder, text string, all []syntax.Statement) error {
@@ -117,10 +117,10 @@ func (e *Engine) try(ctx context.Context, b *binder, text string, all []syntax.S
 		}
 		s, err := b.bind(st)
 		if err == nil {
-			err = b.refuse(st.Span().Pos, e.prepare(ctx, b.asker, s, true))
+			err = b.refuse(st.Span().Pos, e.prepare(ctx, b.requester, s, true))
 		}
 		if err != nil && !errors.Is(b.cause, errFollows) {
-			if refusals = append(refusals, b.causing(err)); len(refusals) == mostRefusals {
+			if refusals = append(refusals, b.causing(err)); len(refusals) == maxErrors {
 				break
 			}
 		}
@@ -133,7 +133,7 @@ func (e *Engine) try(ctx context.Context, b *binder, text string, all []syntax.S
 
 // prepare creates the schemas and topics of a step, or only validates them. A topic that was just created concurrently is not an
 // error. They are not removed if the step fails later, because another node may be executing the same statement.
-func (e *Engine) prepare(ctx context.Context, a asker, s *step, onlyAsk bool) error {
+func (e *Engine) prepare(ctx context.Context, a requester, s *step, onlyAsk bool) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
 	for _, schema := range s.schemas {
@@ -154,8 +154,10 @@ func (e *Engine) prepare(ctx context.Context, a asker, s *step, onlyAsk bool) er
 	return err
 }
 
-// carryOut binds a statement to the current catalog, and executes it. Its error has a position.
-func (e *Engine) carryOut(ctx context.Context, a asker, sm *sampler, st syntax.Statement, properties map[string]string) (Result, error) {
+// executeOne binds a statement to the current catalog, and executes it. Its error has a position.
+func (e *Engine) executeOne(
+	ctx context.Context, a requester, sm *sampler, st syntax.Statement, properties map[string]string,
+) (Result, error) {
 	var b *binder
 	var s *step
 	err := e.change(ctx, func(draft *catalog) (err error) {
@@ -178,11 +180,11 @@ func (e *Engine) carryOut(ctx context.Context, a asker, sm *sampler, st syntax.S
 }
 
 // finish applies the effects that follow the catalog change.
-func (e *Engine) finish(ctx context.Context, a asker, s *step) error {
+func (e *Engine) finish(ctx context.Context, a requester, s *step) error {
 	if err := e.write(ctx, s); err != nil {
 		return err
 	}
-	patient, cancel := context.WithTimeout(ctx, patience)
+	patient, cancel := context.WithTimeout(ctx, transitionTimeout)
 	defer cancel()
 	for _, app := range s.stopped {
 		s.result.Notes = slices.Concat(s.result.Notes, e.awaitStop(patient, app))
@@ -227,7 +229,7 @@ func (e *Engine) write(ctx context.Context, s *step) error {
 	return nil
 }
 
-func (e *Engine) deleteTopic(ctx context.Context, a asker, topic string) error {
+func (e *Engine) deleteTopic(ctx context.Context, a requester, topic string) error {
 	deleted, err := broker.Await(ctx, func(done func([]broker.DeletedTopic)) {
 		a.port.DeleteTopics(a.who, []broker.TopicRef{{Name: topic}}, e.ports.Now().Add(requestTime), done)
 	})

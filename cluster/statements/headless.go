@@ -17,17 +17,17 @@ var headlessBackoff = backoff.Policy{Min: 20 * time.Millisecond, Max: 2 * time.S
 
 // startHeadless makes the catalog match the file. Statements whose topics are still missing or empty are applied later.
 func (e *Engine) startHeadless(ctx context.Context) error {
-	all, _, err := e.parse(e.asker(inside), Request{Text: e.config.Headless})
+	all, _, err := e.parse(e.requester(engineCaller), Request{Text: e.config.Headless})
 	if err != nil {
 		return err
 	}
 	c, _ := e.catalog()
-	waits, err := e.impose(ctx, all, c.file)
+	waits, err := e.applyFile(ctx, all, c.file)
 	if err != nil && !errors.Is(err, errOtherFile) && (ctx.Err() != nil || !codeOf(err, 0).Retryable()) {
 		return err
 	}
 	if waits = errors.Join(waits, err); waits != nil {
-		e.runs.Go(func() { e.keepImposing(all, c.file, waits) })
+		e.runs.Go(func() { e.retryFile(all, c.file, waits) })
 	}
 	return nil
 }
@@ -35,7 +35,7 @@ func (e *Engine) startHeadless(ctx context.Context) error {
 // errOtherFile stops a node's retries: two nodes retrying with different files would undo each other's queries for ever.
 var errOtherFile = errors.New("a member has started with another file since")
 
-func (e *Engine) keepImposing(all []syntax.Statement, found string, waits error) {
+func (e *Engine) retryFile(all []syntax.Statement, found string, waits error) {
 	for told, attempt := "", 0; waits != nil; attempt++ {
 		if why := waits.Error(); why != told {
 			told = why
@@ -44,7 +44,7 @@ func (e *Engine) keepImposing(all []syntax.Statement, found string, waits error)
 		if headlessBackoff.Wait(e.life, attempt) != nil {
 			return
 		}
-		still, err := e.impose(e.life, all, found)
+		still, err := e.applyFile(e.life, all, found)
 		if errors.Is(err, errOtherFile) {
 			e.ports.Logger.Warn("statements of the sql file are given up", "err", err)
 			return
@@ -54,12 +54,12 @@ func (e *Engine) keepImposing(all []syntax.Statement, found string, waits error)
 	e.ports.Logger.Info("all statements of the sql file are made")
 }
 
-// impose stores the file's catalog, replacing that of the file found at the start. waits describes the deferred statements.
-func (e *Engine) impose(ctx context.Context, all []syntax.Statement, found string) (waits, err error) {
+// applyFile stores the file's catalog, replacing that of the file found at the start. waits describes the deferred statements.
+func (e *Engine) applyFile(ctx context.Context, all []syntax.Statement, found string) (waits, err error) {
 	if err := e.catchUp(ctx); err != nil {
 		return nil, err
 	}
-	a, sampler := e.asker(inside), e.sampler(ctx)
+	a, sampler := e.requester(engineCaller), e.sampler(ctx)
 	var begun, ended []string
 	err = e.change(ctx, func(draft *catalog) error {
 		before, own := draft.draft(), fmt.Sprintf("%.16x", sha256.Sum256([]byte(e.config.Headless)))

@@ -23,10 +23,10 @@ type hosted struct {
 	plan     *sql.Plan // nil: it does not compile here
 	failures *failures
 
-	held      atomic.Pointer[string] // the permission that its owner lacks
-	suspected atomic.Pointer[string] // why it is delayed after a crash loop; nil or empty: it is not
-	trouble   atomic.Pointer[string] // why it does not compile, or why its last run ended
-	running   atomic.Bool            // Run has been called, and has not returned
+	held            atomic.Pointer[string] // the permission that its owner lacks
+	crashLoopReason atomic.Pointer[string] // why it is delayed after a crash loop; nil or empty: it is not
+	lastError       atomic.Pointer[string] // why it does not compile, or why its last run ended
+	running         atomic.Bool            // Run has been called, and has not returned
 }
 
 func (h *hosted) runs() bool { return h.running.Load() && h.held.Load() == nil }
@@ -44,7 +44,7 @@ func (e *Engine) Writers(topic string) []*plan.Graph { return e.compiled.Load().
 
 // keepRunning runs a query until ctx ends, and restarts it after an error.
 func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
-	defer h.trouble.Store(nil)
+	defer h.lastError.Store(nil)
 	for retry := queryBackoff.Min; ; retry = queryBackoff.Next(retry) {
 		began := e.ports.Now()
 		err := e.runOnce(ctx, q, h)
@@ -55,7 +55,7 @@ func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
 			retry = queryBackoff.Min
 		}
 		why := fmt.Sprintf("%v; it is tried again", err)
-		h.trouble.Store(&why)
+		h.lastError.Store(&why)
 		e.ports.Logger.Warn("query has ended, and is tried again", "query", q.ID, "app", q.App, "in", retry, "err", err)
 		if backoff.Sleep(ctx, retry) != nil {
 			break
@@ -63,18 +63,18 @@ func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
 	}
 	// Another node may have deleted the query's state while this node was still creating its topics.
 	if c, _ := e.catalog(); e.life.Err() == nil && c.queries[q.App] == nil && c.unreadable() == nil {
-		_ = e.clearAway(q.App) // if the query still runs elsewhere, that node does the same
+		_ = e.deleteState(q.App) // if the query still runs elsewhere, that node does the same
 	}
 }
 
 func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
 	// Run would create missing topics, without any ACL check.
 	for _, topic := range append(q.topics(), q.Sink.Topic) {
-		if _, err := e.ports.Port.Topic(inside, broker.TopicRef{Name: topic}); err != nil {
+		if _, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: topic}); err != nil {
 			return fmt.Errorf("topic %s is not there", topic)
 		}
 	}
-	h.trouble.Store(nil)
+	h.lastError.Store(nil)
 	end, err := e.admit(ctx, h)
 	if err != nil {
 		return err

@@ -135,7 +135,7 @@ func (b *binder) derive(c *syntax.Create, was *source) error {
 	}
 	var old *query
 	if b.before != nil {
-		b.inherit(n, b.before.keeper(c.Name.Text))
+		b.inherit(n, b.before.producerOf(c.Name.Text))
 	} else if was != nil {
 		if old, err = b.replace(n, was); err != nil {
 			return err
@@ -170,7 +170,7 @@ func (b *binder) derive(c *syntax.Create, was *source) error {
 
 // replace decides how a candidate replaces a source, and returns the query that produces the source, if any.
 func (b *binder) replace(n *candidate, was *source) (*query, error) {
-	for _, q := range b.draft.makers(was.Name) {
+	for _, q := range b.draft.producersOf(was.Name) {
 		if err := b.needToEnd(q); err != nil {
 			return nil, err
 		}
@@ -179,7 +179,7 @@ func (b *binder) replace(n *candidate, was *source) (*query, error) {
 			b.remark("query %s had not caught up, and is terminated; its topic %s stays", q.ID, q.Sink.Topic)
 		}
 	}
-	old := b.draft.keeper(was.Name)
+	old := b.draft.producerOf(was.Name)
 	if old == nil {
 		return nil, b.usersFollow(was.Source, n.Sink)
 	}
@@ -230,7 +230,7 @@ func (b *binder) enter(n *candidate) error {
 		return fmt.Errorf("the query cannot be compiled from what would be stored: %v", err)
 	}
 	g := p.Topology.Graph()
-	for _, r := range rightsToRun(&n.query, g) {
+	for _, r := range permissionsToRun(&n.query, g) {
 		if err := b.need(r.op, topicNamed(r.topic)); err != nil {
 			return err
 		}

@@ -23,20 +23,20 @@ func (e *Engine) Query(ctx context.Context, r Request, out Rows) (Ending, error)
 	defer cancel()
 	q, err := e.bindQuery(ctx, r)
 	if err != nil {
-		return Ending{}, e.refusal(err)
+		return Ending{}, e.asFault(err)
 	}
 	ending, err := e.sessions.Run(ctx, q, out)
 	if len(syntax.Errors(err)) > 0 {
 		err = marked(r.Text, err)
 	}
-	return ending, e.refusal(err)
+	return ending, e.asFault(err)
 }
 
 // CloseQuery ends a query that Query is running on this node. It needs Alter on the cluster, unless the caller started the query.
 // Error: fault.ResourceNotFound, also if the caller may not end the query.
 func (e *Engine) CloseQuery(who caller.Who, id string) error {
-	a := e.asker(who)
-	if err := a.letIn(); err != nil {
+	a := e.requester(who)
+	if err := a.checkCredentials(); err != nil {
 		return err
 	}
 	for _, l := range e.sessions.List() {
@@ -49,12 +49,12 @@ func (e *Engine) CloseQuery(who caller.Who, id string) error {
 }
 
 // hasSession reports whether the principal owns a session, or has permission for the operation on the cluster.
-func (a asker) hasSession(l transient.Listing, op access.Operation) bool {
+func (a requester) hasSession(l transient.Listing, op access.Operation) bool {
 	return l.Owner == a.owner.Name || a.may(op, theCluster)
 }
 
 func (e *Engine) bindQuery(ctx context.Context, r Request) (transient.Query, error) {
-	a, s := e.asker(r.Who), e.sampler(ctx)
+	a, s := e.requester(r.Who), e.sampler(ctx)
 	all, properties, err := e.parse(a, r)
 	if err != nil {
 		return transient.Query{}, err
@@ -75,7 +75,7 @@ func (e *Engine) bindQuery(ctx context.Context, r Request) (transient.Query, err
 		err = bind(c.draft())
 		return q, err
 	}
-	e.glance(ctx)
+	e.tryCatchUp(ctx)
 	err = e.change(ctx, bind)
 	return q, err
 }
@@ -107,16 +107,16 @@ func (b *binder) session(all []syntax.Statement) (transient.Query, error) {
 		}
 	}
 	e := b.engine
-	q := transient.Query{Statement: last, Who: b.who, Port: b.port, Querier: e.ports.Querier, Keeper: e.keeper}
+	q := transient.Query{Statement: last, Who: b.who, Port: b.port, Querier: e.ports.Querier, Keeper: e.producerOf}
 	q.Options, q.StreamTime = b.trialOptions(), e.streamTime
-	q.Upstream = solo.Upstream{Writers: e.Writers, Port: e.ports.Port, Who: inside}
+	q.Upstream = solo.Upstream{Writers: e.Writers, Port: e.ports.Port, Who: engineCaller}
 	if reset, ok := b.properties[offsetReset]; ok {
 		earliest := reset == "earliest"
 		q.Earliest = &earliest
 	}
 	q.Allowed = func() (<-chan struct{}, error) {
 		_, changed := e.ports.Definitions("") // the kind is irrelevant: only the channel is used
-		return changed, b.letIn()
+		return changed, b.checkCredentials()
 	}
 	var err error
 	switch st := last.(type) {
@@ -166,10 +166,10 @@ func (b *binder) printed(p *syntax.Print) (*syntax.Print, error) {
 	return &exact, b.refuse(p.Topic.Pos, err)
 }
 
-// keeper returns the plan of the query whose state stores have all rows of a table, or nil.
-func (e *Engine) keeper(table sql.Source) *sql.Plan {
+// producerOf returns the plan of the query whose state stores have all rows of a table, or nil.
+func (e *Engine) producerOf(table sql.Source) *sql.Plan {
 	c, _ := e.catalog()
-	q := c.keeper(table.Name)
+	q := c.producerOf(table.Name)
 	if q == nil || q.Sink.Topic != table.Topic || q.Paused != "" {
 		return nil
 	}
@@ -182,7 +182,7 @@ func (e *Engine) keeper(table sql.Source) *sql.Plan {
 
 // streamTime returns the highest stream time among a query's tasks, or false if a task has not reported its own.
 func (e *Engine) streamTime(name string) (highest time.Time, ok bool) {
-	r, err := e.ports.Port.App(inside, name)
+	r, err := e.ports.Port.App(engineCaller, name)
 	for _, t := range r.Tasks {
 		if t.State != app.TaskRunning {
 			return highest, false

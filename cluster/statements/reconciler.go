@@ -171,7 +171,7 @@ func (e *Engine) compileAll(c *catalog) *compiled {
 		if h.plan, err = q.compile(sql.Env{Formats: e.formats, Functions: e.config.Functions, Failed: h.failures.count}); err != nil {
 			why := fmt.Sprintf("this member cannot compile it: %v", err)
 			h.plan = nil
-			h.trouble.Store(&why)
+			h.lastError.Store(&why)
 			e.ports.Logger.Error("query does not compile", "query", q.ID, "app", q.App, "err", err)
 		}
 		all[q.App] = h
@@ -185,7 +185,7 @@ func (e *Engine) compileAll(c *catalog) *compiled {
 
 // permitted reports whether a query's owner has all required permissions, and records the one that is missing.
 func (e *Engine) permitted(q *query, h *hosted) bool {
-	for _, r := range rightsToRun(q, h.plan.Topology.Graph()) {
+	for _, r := range permissionsToRun(q, h.plan.Topology.Graph()) {
 		if err := e.ports.Allows(q.owner, r.op, topicNamed(r.topic)); err != nil {
 			why := "until its owner has the permission again: " + err.Error()
 			if h.held.Swap(&why) == nil {

@@ -101,7 +101,7 @@ func (b *binder) sourceReport(ctx context.Context, s *source, extended bool) Sou
 	}
 	r.Columns, r.Partitions = slices.Clone(r.Columns), b.partitions(s.Topic)
 	// The text of a query reveals its inputs, and may contain literal values.
-	if q := b.draft.keeper(s.Name); s.Derived && !b.owns(s.owner) && !b.may(access.Describe, theCluster) && (q == nil || !b.seesQuery(q)) {
+	if q := b.draft.producerOf(s.Name); s.Derived && !b.owns(s.owner) && !b.may(access.Describe, theCluster) && (q == nil || !b.seesQuery(q)) {
 		r.Statement = ""
 	}
 	if extended {
@@ -112,7 +112,7 @@ func (b *binder) sourceReport(ctx context.Context, s *source, extended bool) Sou
 
 // traffic counts the offsets of a topic, in total and in the last minute, over the partitions that respond.
 func (e *Engine) traffic(ctx context.Context, topic string, partitions int) (records int64, perSecond float64) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, transitionTimeout)
 	defer cancel()
 	at := func(ms int64) []client.OffsetAnswer {
 		queries := make([]client.OffsetQuery, partitions)
@@ -137,7 +137,7 @@ func (e *Engine) traffic(ctx context.Context, topic string, partitions int) (rec
 // queryReports describes the queries that the principal may see.
 func (b *binder) queryReports(ctx context.Context, queries []*query, extended bool) []QueryReport {
 	apps := map[string]app.Report{}
-	for _, r := range b.ports.Port.Apps(inside) {
+	for _, r := range b.ports.Port.Apps(engineCaller) {
 		apps[r.Name] = r
 	}
 	var all []QueryReport
@@ -169,9 +169,9 @@ func (r *QueryReport) draw(p *sql.Plan) {
 }
 
 func (e *Engine) measure(ctx context.Context, r *QueryReport, h *hosted) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, transitionTimeout)
 	defer cancel()
-	d, _ := e.ports.Port.DescribeApp(ctx, inside, h.App, false) // a query that is not running has no metrics
+	d, _ := e.ports.Port.DescribeApp(ctx, engineCaller, h.App, false) // a query that is not running has no metrics
 	r.LagRecords, r.Failures = d.LagRecords, h.failures.list()
 	for _, t := range d.Tasks {
 		r.Late, r.Skipped = r.Late+t.Late, r.Skipped+t.Skipped

@@ -61,9 +61,9 @@ func (s *sampler) find(topic, name string, guess bool) (sample, error) {
 			continue
 		}
 		spec, ok, err := s.lookUp(f, topic, false)
-		var refusal *schema.Error
+		var asFault *schema.Error
 		switch {
-		case guess && errors.As(err, &refusal) && refusal.Code == schema.NotPermitted: // the node has no registry
+		case guess && errors.As(err, &asFault) && asFault.Code == schema.NotPermitted: // the node has no registry
 		case err != nil || ok:
 			return sample{spec, candidate, "the schema of subject " + topic + "-value"}, err
 		case !guess:

@@ -22,8 +22,8 @@ const (
 	Failing    = "ERROR"
 )
 
-// patience is how long a statement waits for queries to start or stop.
-const patience = 15 * time.Second
+// transitionTimeout is how long a statement waits for queries to start or stop.
+const transitionTimeout = 15 * time.Second
 
 // stateOf returns the state of a query, with the reason. h may be nil; r is the nodes' report on its application.
 func stateOf(q *query, h *hosted, r app.Report) (state, why string) {
@@ -36,13 +36,13 @@ func stateOf(q *query, h *hosted, r app.Report) (state, why string) {
 	if why := h.held.Load(); why != nil {
 		return Paused, *why
 	}
-	if why := h.suspected.Load(); why != nil && *why != "" {
+	if why := h.crashLoopReason.Load(); why != nil && *why != "" {
 		if slices.ContainsFunc(r.Tasks, func(t app.Task) bool { return t.State == app.TaskRunning }) {
 			return Running, "on other nodes only: " + *why
 		}
 		return Paused, *why
 	}
-	if why := h.trouble.Load(); why != nil {
+	if why := h.lastError.Load(); why != nil {
 		return Failing, *why
 	}
 	for _, t := range r.Tasks {
@@ -110,7 +110,7 @@ func (e *Engine) awaitStart(ctx context.Context, name string) (notes []string) {
 		h := e.hosting(q)
 		var d app.Description
 		if h != nil && h.runs() {
-			d, _ = e.ports.Port.DescribeApp(ctx, inside, name, false) // after an error, d has no tasks
+			d, _ = e.ports.Port.DescribeApp(ctx, engineCaller, name, false) // after an error, d has no tasks
 		}
 		switch state, why := stateOf(q, h, reportOf(d)); state {
 		case Failing, Paused:
@@ -130,7 +130,7 @@ func (e *Engine) awaitStart(ctx context.Context, name string) (notes []string) {
 // awaitStop waits until no node runs an application, and otherwise returns a note.
 func (e *Engine) awaitStop(ctx context.Context, name string) []string {
 	if poll(ctx, func() bool {
-		_, err := e.ports.Port.App(inside, name)
+		_, err := e.ports.Port.App(engineCaller, name)
 		return errors.Is(err, fault.UnknownApp)
 	}) {
 		return nil

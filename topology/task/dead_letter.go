@@ -12,8 +12,8 @@ import (
 
 // The sizes to which a dead letter is truncated: the first, and the last that is tried.
 const (
-	firstLetterBytes = 512 << 10
-	leastLetterBytes = 64
+	firstDeadLetterBytes = 512 << 10
+	minDeadLetterBytes   = 64
 )
 
 // deadLetter returns the raw record, with headers that describe its failure.
@@ -71,9 +71,9 @@ func truncate(r *record.Record) bool {
 		parts = append(parts, &r.Headers[i].Value)
 	}
 	longest := len(*slices.MaxFunc(parts, func(a, b *[]byte) int { return len(*a) - len(*b) }))
-	most := min(longest/2, firstLetterBytes)
+	most := min(longest/2, firstDeadLetterBytes)
 	for _, part := range parts {
 		*part = (*part)[:min(len(*part), most)]
 	}
-	return most >= leastLetterBytes
+	return most >= minDeadLetterBytes
 }

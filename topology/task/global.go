@@ -58,10 +58,10 @@ type globalPart struct {
 	tombstones record.Offset // below it, tombstones had been compacted away then
 	from, next record.Offset // where reading began, and the first record that is not in the rows
 
-	known bool // start, end and tombstones are valid
-	doubt bool // its offsets must be checked again
-	asked bool
-	pause pause
+	known   bool // start, end and tombstones are valid
+	recheck bool // its offsets must be checked again
+	asked   bool
+	pause   pause
 }
 
 // GlobalEffects is the effects of one Step of a Global.
@@ -72,8 +72,8 @@ type GlobalEffects struct {
 	round int
 }
 
-// globalAnswer is a Fenced or a Fetched, with the request that it belongs to.
-type globalAnswer struct {
+// globalResponse is a Fenced or a Fetched, with the request that it belongs to.
+type globalResponse struct {
 	Input
 	partition record.Partition
 	round     int
@@ -101,16 +101,16 @@ func NewGlobal(cfg GlobalConfig) *Global { return &Global{cfg: cfg, topic: cfg.S
 func (e GlobalEffects) Carry(p Ports, app string, deliver func(Input)) {
 	id := ID{App: app, Sub: plan.NoSub}
 	for _, f := range e.Fence {
-		p.Fence(id, f, func(a Fenced) { deliver(globalAnswer{a, f.Partition, e.round}) })
+		p.Fence(id, f, func(a Fenced) { deliver(globalResponse{a, f.Partition, e.round}) })
 	}
 	for _, f := range e.Fetch {
-		p.Fetch(id, f, func(a Fetched) { deliver(globalAnswer{a, f.Partition, e.round}) })
+		p.Fetch(id, f, func(a Fetched) { deliver(globalResponse{a, f.Partition, e.round}) })
 	}
 }
 
 // Discard releases the fetched bytes of an input that no Step will take.
 func Discard(in Input) {
-	if a, ok := in.(globalAnswer); ok {
+	if a, ok := in.(globalResponse); ok {
 		in = a.Input
 	}
 	release(in)
@@ -123,7 +123,7 @@ func (g *Global) Step(now time.Time, in Input) (GlobalEffects, error) {
 	g.now, g.effects = now, GlobalEffects{}
 	err := g.take(in)
 	if f := g.cfg.Copy.failed.Swap(nil); err == nil && f != nil && f.of == g.view {
-		err = g.mend(f.err)
+		err = g.repair(f.err)
 	}
 	if err == nil && g.db == nil && g.looked() && g.opening.over(now) {
 		err = g.open()
@@ -150,7 +150,7 @@ func (g *Global) take(in Input) error {
 	switch in := in.(type) {
 	case Described:
 		return g.resize(in.Partitions)
-	case globalAnswer:
+	case globalResponse:
 		if g.asking--; in.round != g.round {
 			return nil
 		}
@@ -167,7 +167,7 @@ func (g *Global) take(in Input) error {
 // resize handles a new partition count. While the topic does not exist, the rows are kept.
 func (g *Global) resize(partitions int) (err error) {
 	if partitions > 0 && partitions < len(g.parts) {
-		err = g.beginAgain()
+		err = g.startOver()
 		g.parts = g.parts[:partitions]
 	}
 	for len(g.parts) < partitions {
@@ -180,9 +180,9 @@ func (g *Global) looked() bool {
 	return len(g.parts) > 0 && !slices.ContainsFunc(g.parts, func(p *globalPart) bool { return !p.known })
 }
 
-// beginAgain closes the store and forgets the topic's state. Whether the rows are still valid is decided when the store is
+// startOver closes the store and forgets the topic's state. Whether the rows are still valid is decided when the store is
 // opened.
-func (g *Global) beginAgain() error {
+func (g *Global) startOver() error {
 	g.round, g.records = g.round+1, 0
 	for i := range g.parts {
 		g.parts[i] = &globalPart{}
@@ -193,20 +193,20 @@ func (g *Global) beginAgain() error {
 
 // giveUp wipes the store, which can be rebuilt from the topic.
 func (g *Global) giveUp(why error) error {
-	if err := g.beginAgain(); err != nil {
+	if err := g.startOver(); err != nil {
 		why = errors.Join(why, err)
 	}
 	return g.wipe(why)
 }
 
-// mend handles an error of the database.
-func (g *Global) mend(err error) error {
+// repair handles an error of the database.
+func (g *Global) repair(err error) error {
 	g.opening.begin(g.now)
 	switch fault.CodeOf(err) {
 	case fault.CorruptRecord:
 		return g.giveUp(err)
 	case fault.StorageError, fault.DiskFull:
-		g.cfg.Retried(errors.Join(err, g.beginAgain()))
+		g.cfg.Retried(errors.Join(err, g.startOver()))
 		return nil
 	}
 	return err
@@ -221,7 +221,7 @@ func (g *Global) later(n record.Partition, p *globalPart, err error) error {
 		return err
 	}
 	g.cfg.Retried(err)
-	p.doubt = true
+	p.recheck = true
 	p.pause.begin(g.now)
 	return nil
 }
@@ -230,11 +230,11 @@ func (g *Global) takeLook(n record.Partition, p *globalPart, a Fenced) error {
 	if a.Err != nil {
 		return g.later(n, p, a.Err)
 	}
-	p.doubt = false
+	p.recheck = false
 	another := a.ID != g.id && slices.ContainsFunc(g.parts, func(p *globalPart) bool { return p.known })
 	switch g.id = a.ID; {
 	case another && g.db == nil:
-		return g.beginAgain()
+		return g.startOver()
 	case another:
 		return g.giveUp(fmt.Errorf("topic %s was made anew", g.topic))
 	case !p.known:
@@ -273,7 +273,7 @@ func (g *Global) takeFetched(n record.Partition, p *globalPart, a Fetched) error
 		p.next = before
 		p.pause.begin(g.now)
 	default:
-		return g.mend(err)
+		return g.repair(err)
 	}
 	return nil
 }
@@ -302,7 +302,7 @@ func (g *Global) ask() {
 		e.Wake = g.opening.until
 	}
 	if g.db != nil && !g.now.Before(g.lookAt) {
-		g.parts[0].doubt, g.lookAt = true, g.now.Add(globalLookInterval)
+		g.parts[0].recheck, g.lookAt = true, g.now.Add(globalLookInterval)
 	}
 	for i, first := 0, g.turn; i < len(g.parts) && g.asking < MaxGlobalRequests; i++ {
 		n := (first + i) % len(g.parts)
@@ -312,7 +312,7 @@ func (g *Global) ask() {
 		case !p.pause.over(g.now):
 			soonest(&e.Wake, p.pause.until)
 			continue
-		case !p.known || p.doubt:
+		case !p.known || p.recheck:
 			e.Fence = append(e.Fence, Fence{Topic: g.topic, Partition: record.Partition(n), OnlyLook: true})
 		case g.db == nil || g.view == nil && p.next >= p.end:
 			continue

@@ -69,8 +69,8 @@ const (
 // notedFates are the fates that are reported to the task, by rank. The others are derived from the counters.
 var notedFates = []Fate{FateFailed, FateRetried, FateDeadLetter, FateSkipped, FateLate}
 
-// following is a trace that is still being recorded.
-type following struct {
+// activeTrace is a trace that is still being recorded.
+type activeTrace struct {
 	Trace
 	input         *inputPartition
 	own, released lead
@@ -79,7 +79,7 @@ type following struct {
 
 // lead links an output to its trace.
 type lead struct {
-	of       *following
+	of       *activeTrace
 	released bool
 }
 
@@ -159,7 +159,7 @@ func (l *lead) written(o Output) {
 }
 
 // told returns a snapshot of the trace.
-func (f *following) told(inst plan.Counting) *Trace {
+func (f *activeTrace) told(inst plan.Counting) *Trace {
 	t := f.Trace
 	t.Visits, t.Stores = slices.Clone(f.Visits), slices.Clone(f.Stores)
 	if !t.Done {

@@ -21,8 +21,8 @@ type tracer struct {
 	on      bool  // new traces are started
 	present *lead // of what is being processed; nil: it has no trace
 
-	followed  []*following // that are not done, oldest first
-	byRecord  map[tracedRecord]*following
+	followed  []*activeTrace // that are not done, oldest first
+	byRecord  map[tracedRecord]*activeTrace
 	allowance [2]allowance // of all records, and of those that are alone
 	second    time.Time    // when the allowances began
 	committed bool         // in this Step
@@ -51,7 +51,7 @@ func (c *Core) askTracing() {
 // follow begins the trace of the next record of an input, if that is to have one.
 func (c *Core) follow(in *inputPartition) {
 	t := &c.tracer
-	var f *following
+	var f *activeTrace
 	if n := len(t.followed); n > 0 && !in.again.IsZero() {
 		f = t.byRecord[tracedRecord{in, in.head.Offset}] // it is being retried
 	}
@@ -67,17 +67,17 @@ func (c *Core) follow(in *inputPartition) {
 }
 
 // admit returns a new trace, or nil where there are enough.
-func (t *tracer) admit(in *inputPartition) *following {
+func (t *tracer) admit(in *inputPartition) *activeTrace {
 	alone := in.batch.BaseOffset() == in.batch.LastOffset()
 	a := t.allowanceOf(alone)
 	if !t.on || a.begun >= TracesPerSecond || a.open >= maxFollowed {
 		return nil
 	}
 	a.begun, a.open = a.begun+1, a.open+1
-	f := &following{Trace: Trace{Topic: in.source.Topic, Offset: in.head.Offset, Alone: alone}, input: in}
+	f := &activeTrace{Trace: Trace{Topic: in.source.Topic, Offset: in.head.Offset, Alone: alone}, input: in}
 	f.own, f.released = lead{of: f}, lead{of: f, released: true}
 	if t.byRecord == nil {
-		t.byRecord = map[tracedRecord]*following{}
+		t.byRecord = map[tracedRecord]*activeTrace{}
 	}
 	t.followed, t.byRecord[tracedRecord{in, f.Offset}] = append(t.followed, f), f
 	return f
@@ -98,7 +98,7 @@ func (c *Core) followResult() {
 }
 
 // enter attributes everything that the operators do from now on to f.
-func (c *Core) enter(f *following) {
+func (c *Core) enter(f *activeTrace) {
 	t := &c.tracer
 	if t.counts == nil {
 		t.counts = make([]plan.Count, len(c.tally.Nodes))
@@ -154,14 +154,14 @@ func (t *tracer) acknowledged(p *outPartition, o *origins, base record.Offset) {
 	}
 }
 
-// tellTraces reports the changed traces to the watcher, and forgets those that are done.
-func (c *Core) tellTraces() {
+// reportTraces reports the changed traces to the watcher, and forgets those that are done.
+func (c *Core) reportTraces() {
 	t := &c.tracer
 	committed := t.committed
 	if t.committed = false; !t.busy {
 		return
 	}
-	t.followed = slices.DeleteFunc(t.followed, func(f *following) bool {
+	t.followed = slices.DeleteFunc(t.followed, func(f *activeTrace) bool {
 		if f.Done = committed && f.Offset < f.input.finished; f.Done || f.changed {
 			f.changed = false
 			c.cfg.watcher.Traced(f.told(c.tally.inst))

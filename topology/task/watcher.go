@@ -79,5 +79,5 @@ func (c *Core) tell() {
 	c.cfg.watcher.Counted(&t.Counts)
 	clear(t.Nodes)
 	t.Topic, t.Records = "", 0
-	c.tellTraces()
+	c.reportTraces()
 }

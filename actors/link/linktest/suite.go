@@ -20,7 +20,7 @@ import (
 )
 
 // Run checks the links of a transport. Each test closes its nodes and checks for leaked goroutines.
-func Run(t *testing.T, ground func(t testing.TB) Ground) {
+func Run(t *testing.T, ground func(t testing.TB) Transport) {
 	for _, test := range []struct {
 		name string
 		run  func(*cluster)

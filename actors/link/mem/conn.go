@@ -18,7 +18,7 @@ const windowBytes = 1 << 20
 // conn is a connection from one node to another.
 type conn struct {
 	n     *Network
-	w     way
+	w     direction
 	lanes [link.Lanes]*lane
 	wg    sync.WaitGroup // of the lanes
 
@@ -83,20 +83,20 @@ func (c *conn) Close() {
 // lane delivers messages from one node to the other at their scheduled times.
 type lane struct {
 	c     *conn
-	visit *link.Visit
+	visit *link.InboundLane
 	id    link.Lane
-	bell  chan struct{} // signalled after a put
+	ready chan struct{} // signalled after a put
 	room  chan struct{} // signalled after a take
 
 	mu    sync.Mutex
-	sent  travellers
+	sent  schedule
 	bytes int
 	last  time.Time // the arrival time of the latest in-order message
 	count int
 }
 
-func newLane(c *conn, id link.Lane, v *link.Visit) *lane {
-	return &lane{c: c, id: id, visit: v, bell: make(chan struct{}, 1), room: make(chan struct{}, 1)}
+func newLane(c *conn, id link.Lane, v *link.InboundLane) *lane {
+	return &lane{c: c, id: id, visit: v, ready: make(chan struct{}, 1), room: make(chan struct{}, 1)}
 }
 
 // put schedules a message. It blocks while the window is full.
@@ -108,7 +108,7 @@ func (l *lane) put(b []byte, f fate) error {
 			return l.c.why
 		}
 	}
-	ring(l.bell)
+	signal(l.ready)
 	return nil
 }
 
@@ -125,7 +125,7 @@ func (l *lane) add(b []byte, f fate) bool {
 	}
 	l.last = at
 	l.count++
-	heap.Push(&l.sent, traveller{b, at.Add(f.behind), l.count})
+	heap.Push(&l.sent, scheduled{b, at.Add(f.behind), l.count})
 	return true
 }
 
@@ -139,7 +139,7 @@ func (l *lane) next() (b []byte, wait time.Duration) {
 	if wait := time.Until(l.sent[0].at); wait > 0 {
 		return nil, wait
 	}
-	return heap.Pop(&l.sent).(traveller).b, 0
+	return heap.Pop(&l.sent).(scheduled).b, 0
 }
 
 // run delivers until either side ends the connection.
@@ -157,7 +157,7 @@ func (l *lane) run() {
 		l.mu.Lock()
 		l.bytes -= len(b)
 		l.mu.Unlock()
-		ring(l.room)
+		signal(l.room)
 		if err != nil {
 			l.c.end(err)
 			return
@@ -170,7 +170,7 @@ func (l *lane) idle(wait time.Duration) bool {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
-	case <-l.bell:
+	case <-l.ready:
 	case <-timer.C:
 	case <-l.visit.Done():
 		l.c.end(l.visit.Err())
@@ -181,26 +181,26 @@ func (l *lane) idle(wait time.Duration) bool {
 	return true
 }
 
-func ring(bell chan struct{}) {
+func signal(ready chan struct{}) {
 	select {
-	case bell <- struct{}{}:
+	case ready <- struct{}{}:
 	default:
 	}
 }
 
-// traveller is a message in flight.
-type traveller struct {
+// scheduled is a message in flight.
+type scheduled struct {
 	b     []byte
 	at    time.Time
 	count int // orders messages with the same arrival time
 }
 
-// travellers is a heap.Interface.
-type travellers []traveller
+// schedule is a heap.Interface.
+type schedule []scheduled
 
-func (t travellers) Len() int      { return len(t) }
-func (t travellers) Swap(i, j int) { t[i], t[j] = t[j], t[i] }
-func (t travellers) Less(i, j int) bool {
+func (t schedule) Len() int      { return len(t) }
+func (t schedule) Swap(i, j int) { t[i], t[j] = t[j], t[i] }
+func (t schedule) Less(i, j int) bool {
 	if t[i].at.Equal(t[j].at) {
 		return t[i].count < t[j].count
 	}
@@ -208,13 +208,13 @@ func (t travellers) Less(i, j int) bool {
 }
 
 // Push implements heap.Interface.
-func (t *travellers) Push(x any) { *t = append(*t, x.(traveller)) }
+func (t *schedule) Push(x any) { *t = append(*t, x.(scheduled)) }
 
 // Pop implements heap.Interface.
-func (t *travellers) Pop() any {
+func (t *schedule) Pop() any {
 	old := *t
 	last := old[len(old)-1]
-	old[len(old)-1] = traveller{}
+	old[len(old)-1] = scheduled{}
 	*t = old[:len(old)-1]
 	return last
 }

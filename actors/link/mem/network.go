@@ -30,20 +30,20 @@ type Faults struct {
 	Cut bool
 }
 
-// heldBack is the longest extra delay of a reordered message.
-const heldBack = 20 * time.Millisecond
+// maxReorderDelay is the longest extra delay of a reordered message.
+const maxReorderDelay = 20 * time.Millisecond
 
 // Network connects the nodes that are opened on it. Safe for concurrent use.
 type Network struct {
 	seed uint64
 
-	mu      sync.Mutex
-	members map[record.MemberID]*member
-	ways    map[way]*path
+	mu         sync.Mutex
+	members    map[record.MemberID]*node
+	directions map[direction]*path
 }
 
-// way is a direction between two nodes.
-type way struct{ from, to record.MemberID }
+// direction is a direction between two nodes.
+type direction struct{ from, to record.MemberID }
 
 // path is the state of a way.
 type path struct {
@@ -54,7 +54,7 @@ type path struct {
 
 // New returns a network without faults. The seed decides which messages are hit once faults are set.
 func New(seed uint64) *Network {
-	return &Network{seed: seed, members: map[record.MemberID]*member{}, ways: map[way]*path{}}
+	return &Network{seed: seed, members: map[record.MemberID]*node{}, directions: map[direction]*path{}}
 }
 
 // Address is where a node listens: Options.Addresses may return it. Without Addresses each node is found by its id.
@@ -66,7 +66,7 @@ func (n *Network) Open(o link.Options) (link.Link, error) {
 		o.Addresses = func(_ context.Context, id record.MemberID) ([]string, error) { return []string{Address(id)}, nil }
 	}
 	o.BatchBytes = 1 // one message in each batch
-	m := &member{n: n, id: o.Member, secret: string(o.Secret), addresses: o.Addresses, conns: map[*conn]struct{}{}}
+	m := &node{n: n, id: o.Member, secret: string(o.Secret), addresses: o.Addresses, conns: map[*conn]struct{}{}}
 	n.mu.Lock()
 	if n.members[o.Member] != nil {
 		n.mu.Unlock()
@@ -80,7 +80,7 @@ func (n *Network) Open(o link.Options) (link.Link, error) {
 // Set changes the faults on messages from one node to another.
 func (n *Network) Set(from, to record.MemberID, f Faults) {
 	n.mu.Lock()
-	p := n.path(way{from, to})
+	p := n.path(direction{from, to})
 	p.faults = f
 	broken := p.conn
 	n.mu.Unlock()
@@ -92,14 +92,14 @@ func (n *Network) Set(from, to record.MemberID, f Faults) {
 var errCut = errors.New("the way is cut")
 
 // path returns the state of a direction, and creates it if needed. The caller holds n.mu.
-func (n *Network) path(w way) *path {
-	p := n.ways[w]
+func (n *Network) path(w direction) *path {
+	p := n.directions[w]
 	if p == nil {
 		p = &path{}
 		for l := range p.fates {
 			p.fates[l] = rand.New(rand.NewPCG(n.seed, uint64(w.from)<<32^uint64(w.to)<<8^uint64(l)))
 		}
-		n.ways[w] = p
+		n.directions[w] = p
 	}
 	return p
 }
@@ -113,7 +113,7 @@ type fate struct {
 
 // draw decides the faults of a lane's next message. It always consumes the same amount of randomness, so that the result does not
 // depend on earlier fault settings.
-func (n *Network) draw(w way, l link.Lane, letter bool) fate {
+func (n *Network) draw(w direction, l link.Lane, letter bool) fate {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p := n.path(w)
@@ -126,7 +126,7 @@ func (n *Network) draw(w way, l link.Lane, letter bool) fate {
 		f.copies = 2
 	}
 	if behind < p.faults.Reorder {
-		f.behind = time.Duration(share * float64(heldBack))
+		f.behind = time.Duration(share * float64(maxReorderDelay))
 	}
 	if letter && p.faults.OrderlyLetters {
 		f.copies, f.behind = min(f.copies, 1), 0
@@ -135,7 +135,7 @@ func (n *Network) draw(w way, l link.Lane, letter bool) fate {
 }
 
 // find looks a node up by its address.
-func (n *Network) find(address string) *member {
+func (n *Network) find(address string) *node {
 	id, err := strconv.ParseUint(strings.TrimPrefix(address, "member:"), 10, 64)
 	if err != nil {
 		return nil

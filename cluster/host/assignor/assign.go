@@ -39,7 +39,7 @@ func Assign(app string, generation int32, entries []Entry) []Assigned {
 			was = b.Table
 		}
 	}
-	welcomeBack(was, bids)
+	readmit(was, bids)
 	was, lost := present(was, bids)
 	offers, refused := admit(app, was, bids)
 	is := plan(app, was, placement.Heard{Offers: offers, Lost: lost}, revision)
@@ -89,9 +89,9 @@ func sameDir(app string) error {
 		WithHint("give each copy a Dir of its own; in one that was copied, delete the file \"id\"")
 }
 
-// welcomeBack immediately counts a restarted instance as a host that has the state of its former tasks. Otherwise those tasks
+// readmit immediately counts a restarted instance as a host that has the state of its former tasks. Otherwise those tasks
 // would be restored elsewhere while it is still checking its topics and its disk.
-func welcomeBack(a *placement.App, bids map[record.MemberID]Bid) {
+func readmit(a *placement.App, bids map[record.MemberID]Bid) {
 	for m := range a.Hosts {
 		b := bids[m]
 		if !b.Offer.Preparing {
@@ -158,9 +158,9 @@ func admit(app string, was *placement.App, bids map[record.MemberID]Bid) (
 }
 
 // plan repeats planning until a step needs a host to act, because each separate step would cost a rebalance.
-func plan(app string, was *placement.App, heard placement.Heard, revision uint64) (is *placement.App) {
+func plan(app string, was *placement.App, confirmedAt placement.Heard, revision uint64) (is *placement.App) {
 	for range maxPlans {
-		is = placement.PlanTasks(tableOf(app, was, heard.Offers), app, heard)
+		is = placement.PlanTasks(tableOf(app, was, confirmedAt.Offers), app, confirmedAt)
 		is.Revision = revision
 		for name, t := range is.Tasks {
 			t.Epoch = cmp.Or(t.Epoch, revision)

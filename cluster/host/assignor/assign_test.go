@@ -91,7 +91,7 @@ func TestShutOutWithATable(t *testing.T) {
 	bid := m.Step(now, bidOf(1, nil).Offer).Join.Bid
 	share := m.Step(now, Joined{Who: Who{"a", 1}, Entries: []Entry{{"a", bid.Encode()}}}).Sync.Assigned[0].Share
 	m.Step(now, Synced{Assigned: true, Share: share.Encode()})
-	if e := m.Step(now, Beaten{fault.RebalanceInProgress}); e.Join == nil || len(m.Standing().Table.Tasks) == 0 {
+	if e := m.Step(now, HeartbeatResponse{fault.RebalanceInProgress}); e.Join == nil || len(m.Standing().Table.Tasks) == 0 {
 		t.Fatalf("%+v, %+v", e, m.Standing())
 	}
 	if m.Step(now, Joined{Err: fault.InconsistentGroupProtocol}); len(m.Standing().Table.Tasks) > 0 {
@@ -127,7 +127,7 @@ func TestGroupOfOthers(t *testing.T) {
 		m, began := NewMember(Config{App: "shop", Self: 1, Session: session, Patience: session}), time.Unix(1000, 0)
 		now, err := began, error(fault.RequestTimedOut)
 		for ; errors.Is(err, fault.RequestTimedOut) && now.Sub(began) < time.Minute; now = now.Add(holdOffer) {
-			for _, in := range append(append([]any{bidOf(1, nil).Offer}, answers...), Rang{}) {
+			for _, in := range append(append([]any{bidOf(1, nil).Offer}, answers...), Timeout{}) {
 				if e := m.Step(now, in); e.Answer != nil {
 					err = e.Answer.Err
 				}
@@ -192,8 +192,8 @@ func TestWords(t *testing.T) {
 	if err := errors.Join(bidErr, shareErr); err != nil {
 		t.Fatal(err)
 	}
-	for was, again := range map[string][]byte{bidText: bid.Encode(), shareText: share.Encode()} {
-		is, _ := io.ReadAll(flate.NewReader(bytes.NewReader(again[4:])))
+	for was, retryJoin := range map[string][]byte{bidText: bid.Encode(), shareText: share.Encode()} {
+		is, _ := io.ReadAll(flate.NewReader(bytes.NewReader(retryJoin[4:])))
 		for word := range strings.FieldsFuncSeq(was, func(r rune) bool { return strings.ContainsRune("{},", r) }) {
 			if !bytes.Contains(is, []byte(word)) {
 				t.Errorf("%s is not in %s", word, is)
@@ -219,7 +219,7 @@ func FuzzMessages(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, b := range [][]byte{b, deflated(string(b))} {
 			if s, err := DecodeShare(b); err == nil && s.Table != nil {
-				news(withProducers(s.Table, 1), bidOf(1, nil).Offer)
+				needsRebalance(withProducers(s.Table, 1), bidOf(1, nil).Offer)
 			}
 			entries := []Entry{{"a", b}, {"b", bidOf(2, nil).Encode()}}
 			for _, a := range append(Assign("shop", 5, entries), Assign("shop", 5, entries[:1])...) {

@@ -57,12 +57,12 @@ type (
 		Share    []byte // the assignment's user data
 		Err      error
 	}
-	// Beaten is the response to Effects.Beat.
-	Beaten struct{ Err error }
+	// HeartbeatResponse is the response to Effects.Beat.
+	HeartbeatResponse struct{ Err error }
 	// Left is the response to Effects.Leave, whether or not that succeeded.
 	Left struct{}
-	// Rang signals that the time of Effects.Wake has come.
-	Rang struct{}
+	// Timeout signals that the time of Effects.Wake has come.
+	Timeout struct{}
 )
 
 // Effects are the actions that a Step requests.
@@ -118,31 +118,31 @@ type Member struct {
 	floor uint64
 	had   []string // the tasks that ran here when the member was evicted
 
-	offer   placement.Offer // the newest
-	bid     placement.Offer // the offer in the last join
-	turn    uint64
-	answer  time.Time // the deadline of the offer's response; zero: it was sent
-	refusal error     // the leader's error, until the next generation
-	failure error     // permanent
+	offer     placement.Offer // the newest
+	bid       placement.Offer // the offer in the last join
+	turn      uint64
+	answer    time.Time // the deadline of the offer's response; zero: it was sent
+	leaderErr error     // the leader's error, until the next generation
+	failure   error     // permanent
 
-	must     bool      // a join is required
-	joinAt   time.Time // the earliest next join
-	newsAt   time.Time // when to rejoin in order to report changes; zero: there are none
-	pause    time.Duration
-	shutOut  time.Time // since when other clients occupy the group
-	troubled bool
+	mustJoin      bool      // a join is required
+	joinAt        time.Time // the earliest next join
+	rejoinAt      time.Time // when to rejoin in order to report changes; zero: there are none
+	pause         time.Duration
+	occupiedSince time.Time // since when other clients occupy the group
+	troubled      bool
 
-	heard   time.Time // the coordinator confirmed the membership at this time or later
-	asked   time.Time // when the join or sync was sent
-	synced  Who       // the identity under which the table was received
-	beat    Who       // the identity in the last heartbeat
-	beatAt  time.Time // when that was sent
-	beating bool
+	confirmedAt time.Time // the coordinator confirmed the membership at this time or later
+	asked       time.Time // when the join or sync was sent
+	synced      Who       // the identity under which the table was received
+	beat        Who       // the identity in the last heartbeat
+	beatAt      time.Time // when that was sent
+	beating     bool
 }
 
 // NewMember returns a member, which joins when it receives the first offer.
 func NewMember(c Config) *Member {
-	return &Member{c: c, floor: c.Floor, must: true, shown: Standing{Self: c.Self, Table: &placement.App{Name: c.App}}}
+	return &Member{c: c, floor: c.Floor, mustJoin: true, shown: Standing{Self: c.Self, Table: &placement.App{Name: c.App}}}
 }
 
 // Standing returns the current membership state.
@@ -165,8 +165,8 @@ func (m *Member) Step(now time.Time, in any) Effects {
 		m.takeJoined(in)
 	case Synced:
 		m.takeSynced(in)
-	case Beaten:
-		m.takeBeaten(in)
+	case HeartbeatResponse:
+		m.takeHeartbeat(in)
 	case Left:
 		m.phase = left
 	}
@@ -194,10 +194,10 @@ func (m *Member) due(at time.Time) bool {
 
 // join rejoins when the group is rebalancing, or when planning needs changes from this host.
 func (m *Member) join() {
-	if m.phase != settled || !m.must && !m.hasNews() || !m.due(m.joinAt) {
+	if m.phase != settled || !m.mustJoin && !m.hasChanges() || !m.due(m.joinAt) {
 		return
 	}
-	m.phase, m.must, m.newsAt, m.asked, m.bid = joining, false, time.Time{}, m.now, m.offer
+	m.phase, m.mustJoin, m.rejoinAt, m.asked, m.bid = joining, false, time.Time{}, m.now, m.offer
 	m.turn++
 	o := m.offer
 	if len(m.had) > 0 { // the host may not have reported this state as left by its tasks yet
@@ -213,19 +213,19 @@ func (m *Member) join() {
 // token identifies the last join among all runs of this host.
 func (m *Member) token() uint64 { return m.offer.Host.Run + m.turn }
 
-func (m *Member) hasNews() bool {
-	if m.table == nil || m.refusal != nil {
+func (m *Member) hasChanges() bool {
+	if m.table == nil || m.leaderErr != nil {
 		return false
 	}
-	wait, there := news(m.table, m.offer)
+	wait, there := needsRebalance(m.table, m.offer)
 	if !there || reflect.DeepEqual(m.offer, m.bid) {
-		m.newsAt = time.Time{}
+		m.rejoinAt = time.Time{}
 		return false
 	}
-	if m.newsAt.IsZero() {
-		m.newsAt = m.now.Add(wait)
+	if m.rejoinAt.IsZero() {
+		m.rejoinAt = m.now.Add(wait)
 	}
-	return m.due(m.newsAt)
+	return m.due(m.rejoinAt)
 }
 
 func (m *Member) takeJoined(j Joined) {
@@ -236,11 +236,11 @@ func (m *Member) takeJoined(j Joined) {
 		if fault.CodeOf(j.Err) == fault.MemberIDRequired {
 			m.who.ID = j.ID
 		}
-		m.again(j.Err)
+		m.retryJoin(j.Err)
 		return
 	}
 	m.hear(m.asked)
-	m.phase, m.who, m.asked, m.shutOut = syncing, j.Who, m.now, time.Time{}
+	m.phase, m.who, m.asked, m.occupiedSince = syncing, j.Who, m.now, time.Time{}
 	m.out.Sync = &Sync{Who: j.Who}
 	if j.Entries != nil {
 		m.out.Sync.Assigned = Assign(m.c.App, j.Generation, j.Entries)
@@ -252,7 +252,7 @@ func (m *Member) takeSynced(a Synced) {
 		return
 	}
 	if a.Err != nil {
-		m.again(a.Err)
+		m.retryJoin(a.Err)
 		return
 	}
 	s, err := DecodeShare(a.Share)
@@ -262,23 +262,23 @@ func (m *Member) takeSynced(a Synced) {
 			WithHint("stop the other members of that group, or give the topology another id"))
 	case err != nil, s.Turn != m.token() && s.Turn != 0, s.Table != nil && s.Table.Revision <= m.floor:
 		// A restarted static member (KIP-345) receives its predecessor's assignment without a rebalance.
-		m.again(fault.RebalanceInProgress)
+		m.retryJoin(fault.RebalanceInProgress)
 	case s.Refusal != nil && fault.CodeOf(s.Refusal.Err()) != fault.RebalanceInProgress:
 		m.fail(s.Refusal.Err())
 	case s.Refusal != nil:
 		m.drop()
-		m.phase, m.refusal = settled, s.Refusal.Err()
+		m.phase, m.leaderErr = settled, s.Refusal.Err()
 	default:
 		m.hear(m.asked)
 		m.synced = m.who
-		m.phase, m.table, m.floor, m.had, m.refusal, m.pause = settled, s.Table, s.Table.Revision, nil, nil, 0
+		m.phase, m.table, m.floor, m.had, m.leaderErr, m.pause = settled, s.Table, s.Table.Revision, nil, nil, 0
 		m.shown.Table, m.shown.Addresses = withProducers(s.Table, m.c.Self), s.Addresses
 	}
 }
 
-// again decides how to react to an error from the coordinator.
-func (m *Member) again(err error) {
-	m.phase, m.must, m.joinAt = settled, true, m.now.Add(m.pause)
+// retryJoin decides how to react to an error from the coordinator.
+func (m *Member) retryJoin(err error) {
+	m.phase, m.mustJoin, m.joinAt = settled, true, m.now.Add(m.pause)
 	m.pause = backoff.Policy{Min: firstPause, Max: maxPause}.Next(m.pause)
 	switch code := fault.CodeOf(err); {
 	case code == fault.RebalanceInProgress, code == fault.IllegalGeneration, code == fault.MemberIDRequired:
@@ -293,7 +293,7 @@ func (m *Member) again(err error) {
 		m.fail(sameDir(m.c.App))
 	case code == fault.InconsistentGroupProtocol:
 		m.drop() // a node of the cluster may already run its tasks
-		m.shutOutBy(err)
+		m.groupOccupied(err)
 	case code.Retryable():
 		m.trouble(err)
 	default:
@@ -301,11 +301,11 @@ func (m *Member) again(err error) {
 	}
 }
 
-func (m *Member) shutOutBy(err error) {
-	if m.shutOut.IsZero() {
-		m.shutOut = m.now
+func (m *Member) groupOccupied(err error) {
+	if m.occupiedSince.IsZero() {
+		m.occupiedSince = m.now
 	}
-	if m.pause = min(m.pause, Beat); m.now.Sub(m.shutOut) >= m.c.Patience {
+	if m.pause = min(m.pause, Beat); m.now.Sub(m.occupiedSince) >= m.c.Patience {
 		m.fail(fault.New(fault.PolicyViolation, "a node of the cluster runs application %q, or it is being reset, or "+
 			"ordinary consumers have a group of that name: %w", m.c.App, err).WithHint("stop those first, or give the topology another id"))
 	}
@@ -313,7 +313,7 @@ func (m *Member) shutOutBy(err error) {
 
 // trouble reports an outage once, and only after it has lasted, because a new coordinator is briefly unavailable too.
 func (m *Member) trouble(err error) {
-	if !m.troubled && (m.pause == maxPause || !m.heard.IsZero() && !m.leased()) {
+	if !m.troubled && (m.pause == maxPause || !m.confirmedAt.IsZero() && !m.leased()) {
 		m.troubled, m.out.Trouble = true, err
 	}
 }
@@ -349,7 +349,7 @@ func (m *Member) heartbeat() {
 	}
 }
 
-func (m *Member) takeBeaten(b Beaten) {
+func (m *Member) takeHeartbeat(b HeartbeatResponse) {
 	code := fault.CodeOf(b.Err)
 	if m.beating = false; m.beat != m.who || m.failure != nil {
 		return
@@ -366,19 +366,19 @@ func (m *Member) takeBeaten(b Beaten) {
 	case code == fault.None, m.phase != settled: // the join's response will decide
 	case m.beatAt.Before(m.asked): // it may refer to the rebalance that has just ended; the next heartbeat decides
 	default:
-		m.again(b.Err)
+		m.retryJoin(b.Err)
 	}
 }
 
 func (m *Member) hear(at time.Time) {
-	if m.troubled = false; at.After(m.heard) {
-		m.heard = at
+	if m.troubled = false; at.After(m.confirmedAt) {
+		m.confirmedAt = at
 	}
 }
 
 // leased reports whether a lease that starts now would end with a sixth of the session timeout left.
 func (m *Member) leased() bool {
-	return m.now.Add(placement.HostTrust).Before(m.heard.Add(m.c.Session - m.c.Session/6))
+	return m.now.Add(placement.HostTrust).Before(m.confirmedAt.Add(m.c.Session - m.c.Session/6))
 }
 
 // leave leaves the group once the application has stopped here, so that the others need not wait for the session timeout.
@@ -404,8 +404,8 @@ func (m *Member) answerOffer() {
 	case m.table != nil && m.leased():
 	case !m.due(m.answer):
 		return
-	case m.refusal != nil:
-		a.Err = m.refusal
+	case m.leaderErr != nil:
+		a.Err = m.leaderErr
 	default:
 		a.Err = fault.New(fault.RequestTimedOut, "the coordinator of group %q has not responded yet", m.c.App)
 	}

@@ -62,8 +62,8 @@ func DecodeBid(from []byte) (b Bid, err error) {
 	for _, l := range b.Offer.Lives {
 		sound = sound && within(l.Crashes, maxCrashes)
 	}
-	if !sound || b.Offer.Member == 0 || !soundHost(b.Offer.Host) || b.Floor >= maxRevision ||
-		b.Table != nil && (!soundTable(b.Table) || b.Table.Revision > b.Floor) {
+	if !sound || b.Offer.Member == 0 || !validHost(b.Offer.Host) || b.Floor >= maxRevision ||
+		b.Table != nil && (!validTable(b.Table) || b.Table.Revision > b.Floor) {
 		return Bid{}, fault.New(fault.InvalidRequest, "an offer whose numbers or tasks are out of range")
 	}
 	return b, nil
@@ -74,7 +74,7 @@ func DecodeShare(from []byte) (s Share, err error) {
 	if err := decode(from, &s); err != nil {
 		return Share{}, err
 	}
-	if (s.Table == nil) == (s.Refusal == nil) || s.Table != nil && !soundTable(s.Table) {
+	if (s.Table == nil) == (s.Refusal == nil) || s.Table != nil && !validTable(s.Table) {
 		return Share{}, fault.New(fault.InvalidRequest, "an assignment whose numbers or tasks are out of range")
 	}
 	return s, nil
@@ -131,12 +131,12 @@ func tasksOf(subs []placement.Sub) (map[string]bool, bool) {
 	return names, true
 }
 
-func soundHost(h placement.Host) bool { return h.Run != 0 && within(h.Workers, maxWorkers) }
+func validHost(h placement.Host) bool { return h.Run != 0 && within(h.Workers, maxWorkers) }
 
-func soundTable(a *placement.App) bool {
+func validTable(a *placement.App) bool {
 	names, sound := tasksOf(a.Subs)
 	for m, h := range a.Hosts {
-		sound = sound && m != 0 && soundHost(h)
+		sound = sound && m != 0 && validHost(h)
 	}
 	for name, t := range a.Tasks {
 		sound = sound && names[name] && within(t.Crashes, maxCrashes) && t.Epoch > 0 && t.Epoch <= a.Revision

@@ -55,7 +55,7 @@ func (p *process) tick() {
 		p.step(in)
 	}
 	if !p.wake.IsZero() && !p.w.now.Before(p.wake) {
-		p.step(Rang{})
+		p.step(Timeout{})
 	}
 	p.follow()
 	if is := p.say(); !p.open && !p.over && (p.w.now.Sub(p.sent) >= placement.HostBeat || !reflect.DeepEqual(is, p.offer)) {
@@ -86,7 +86,9 @@ func (p *process) step(in any) {
 		request(p, 2*session, Synced{Err: lost}, func(answer func(Synced)) { c.sync(*s, instance, answer) })
 	}
 	if who := e.Beat; who != nil {
-		request(p, time.Second, Beaten{lost}, func(answer func(Beaten)) { answer(Beaten{c.beat(*who, instance)}) })
+		request(p, time.Second, HeartbeatResponse{lost}, func(answer func(HeartbeatResponse)) {
+			answer(HeartbeatResponse{c.beat(*who, instance)})
+		})
 	}
 	if who := e.Leave; who != nil {
 		request(p, time.Second, Left{}, func(answer func(Left)) {

@@ -24,7 +24,7 @@ type abortedTransaction = kmsg.FetchResponseTopicPartitionAbortedTransaction
 // not copied. It stops before a truncated or unreadable batch. An unreadable first batch is an error: fault.CorruptRecord or
 // fault.UnsupportedFormat.
 func readable(sent []byte, aborted []abortedTransaction) ([][]byte, error) {
-	s := newSieve(aborted)
+	s := newAbortFilter(aborted)
 	var out [][]byte
 	var headers []byte // of the aborted batches since the last retained one
 	from, at := 0, 0
@@ -78,22 +78,22 @@ func whole(sent []byte) (record.Batch, error) {
 	return b, nil
 }
 
-// sieve identifies aborted batches, which it must see in log order: all batches of a producer from the first offset of an aborted
+// abortFilter identifies aborted batches, which it must see in log order: all batches of a producer from the first offset of an aborted
 // transaction up to its marker (KIP-98).
-type sieve struct {
+type abortFilter struct {
 	ahead []abortedTransaction // ascending
 	open  map[record.ProducerID]bool
 }
 
-func newSieve(aborted []abortedTransaction) sieve {
+func newAbortFilter(aborted []abortedTransaction) abortFilter {
 	if len(aborted) == 0 {
-		return sieve{}
+		return abortFilter{}
 	}
 	byOffset := func(a, b abortedTransaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) }
-	return sieve{ahead: slices.SortedFunc(slices.Values(aborted), byOffset), open: map[record.ProducerID]bool{}}
+	return abortFilter{ahead: slices.SortedFunc(slices.Values(aborted), byOffset), open: map[record.ProducerID]bool{}}
 }
 
-func (s *sieve) drops(b record.Batch) bool {
+func (s *abortFilter) drops(b record.Batch) bool {
 	for ; len(s.ahead) > 0 && record.Offset(s.ahead[0].FirstOffset) <= b.LastOffset(); s.ahead = s.ahead[1:] {
 		s.open[record.ProducerID(s.ahead[0].ProducerID)] = true
 	}

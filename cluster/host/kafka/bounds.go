@@ -75,7 +75,7 @@ func (p *Port) offsets(ctx context.Context, parts []host.Partition, timeMs int64
 				for _, a := range t.Partitions {
 					for _, i := range asked[host.Partition{Topic: t.Topic, Number: record.Partition(a.Partition)}] {
 						found[i] = record.Offset(a.Offset)
-						errs[i] = p.rerouted(ctx, refusal(a.ErrorCode, nil, "look up the offsets of %s/%d", t.Topic, a.Partition))
+						errs[i] = p.rerouted(ctx, brokerError(a.ErrorCode, nil, "look up the offsets of %s/%d", t.Topic, a.Partition))
 					}
 				}
 			}
@@ -117,10 +117,10 @@ func (p *Port) Fence(who caller.Who, f host.Fence, deadline time.Time, done func
 			t, _ = p.topics.watch(f.Topic)
 		}
 		if b.Err != nil || t == nil {
-			done(host.Fenced{Err: cmp.Or(b.Err, unanswered("topic "+f.Topic))})
+			done(host.Fenced{Err: cmp.Or(b.Err, missingInResponse("topic "+f.Topic))})
 			return
 		}
-		tombstones := min(p.noteEnd(who, f.Partition, moment{asked, b.Stable}), b.Stable)
+		tombstones := min(p.noteEnd(who, f.Partition, endSample{asked, b.Stable}), b.Stable)
 		done(host.Fenced{Start: b.Start, End: b.End, Tombstones: tombstones, Topic: t.id})
 	})
 }
@@ -139,9 +139,9 @@ func (p *Port) Trim(_ caller.Who, part host.Partition, before record.Offset, dea
 					return err
 				}
 				if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-					return unanswered("partition " + nameOf(part))
+					return missingInResponse("partition " + nameOf(part))
 				}
-				return refusal(resp.Topics[0].Partitions[0].ErrorCode, nil, "delete the records of %s before offset %d", nameOf(part), before)
+				return brokerError(resp.Topics[0].Partitions[0].ErrorCode, nil, "delete the records of %s before offset %d", nameOf(part), before)
 			})
 		}))
 	})

@@ -24,7 +24,7 @@ const (
 	// askingLanes is how many of the lanes also carry all other requests.
 	askingLanes = 4
 
-	greetTime = 5 * time.Second
+	probeTimeout = 5 * time.Second
 	// clientID has ten characters, so its length is a line feed on the wire: an HTTP server rejects the request at once instead
 	// of waiting for more.
 	clientID = "millstream"
@@ -39,7 +39,7 @@ type clients struct {
 
 func options(c Config) []kgo.Opt {
 	opts := []kgo.Opt{
-		kgo.SeedBrokers(c.Seeds...), kgo.ClientID(clientID), kgo.DisableClientMetrics(), kgo.DialTimeout(greetTime),
+		kgo.SeedBrokers(c.Seeds...), kgo.ClientID(clientID), kgo.DisableClientMetrics(), kgo.DialTimeout(probeTimeout),
 		kgo.RequestRetries(2), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
 	}
 	if c.TLS != nil {
@@ -131,30 +131,30 @@ func askOn[R kmsg.Response](ctx context.Context, client *kgo.Client, broker int3
 	}
 	if err != nil {
 		client.ForceMetadataRefresh() // the broker may have another address now
-		return none, broken(err, "request "+kmsg.NameForKey(req.Key()))
+		return none, requestError(err, "request "+kmsg.NameForKey(req.Key()))
 	}
 	return resp.(R), nil
 }
 
-// greet checks that a cluster is reachable, and whether it supports transaction protocol 2 (KIP-890).
-func greet(ctx context.Context, c Config) (bumps bool, err error) {
+// probe checks that a cluster is reachable, and whether it supports transaction protocol 2 (KIP-890).
+func probe(ctx context.Context, c Config) (bumps bool, err error) {
 	client, err := newClient(c)
 	if err != nil {
 		return false, err
 	}
 	defer client.Close()
 	at := strings.Join(c.Seeds, ",")
-	if _, err := firstAnswer(ctx, client.SeedBrokers()); err != nil {
-		return false, ungreeted(ctx, c, at, err)
+	if _, err := firstResponse(ctx, client.SeedBrokers()); err != nil {
+		return false, probeError(ctx, c, at, err)
 	}
 	brokers := kmsg.NewPtrMetadataRequest()
 	brokers.Topics = []kmsg.MetadataRequestTopic{}
 	within, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
 	if _, err := brokers.RequestWith(within, client); err != nil { // ApiVersions needs no authentication
-		return false, ungreeted(ctx, c, at, err)
+		return false, probeError(ctx, c, at, err)
 	}
-	a, err := firstAnswer(ctx, client.DiscoveredBrokers())
+	a, err := firstResponse(ctx, client.DiscoveredBrokers())
 	if err != nil {
 		return false, fault.New(fault.Unreachable, "%s responds, but not at the addresses that it gives for its brokers: %w", at, err).
 			WithHint("have the brokers advertise addresses that this machine reaches (Kafka: advertised.listeners)")
@@ -164,15 +164,15 @@ func greet(ctx context.Context, c Config) (bumps bool, err error) {
 	}), nil
 }
 
-// firstAnswer sends ApiVersions to all brokers concurrently, and returns the first response.
-func firstAnswer(ctx context.Context, brokers []*kgo.Broker) (*kmsg.ApiVersionsResponse, error) {
+// firstResponse sends ApiVersions to all brokers concurrently, and returns the first response.
+func firstResponse(ctx context.Context, brokers []*kgo.Broker) (*kmsg.ApiVersionsResponse, error) {
 	type answer struct {
 		resp kmsg.Response
 		err  error
 	}
 	var asking sync.WaitGroup
 	defer asking.Wait()
-	ctx, cancel := context.WithTimeout(ctx, greetTime)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	answers := make(chan answer, len(brokers))
 	for _, b := range brokers {
@@ -193,9 +193,9 @@ func firstAnswer(ctx context.Context, brokers []*kgo.Broker) (*kmsg.ApiVersionsR
 	return nil, err
 }
 
-// ungreeted explains why the first request got no response, with a hint.
-func ungreeted(ctx context.Context, c Config, at string, err error) error {
-	switch refused := broken(err, "log in at "+at); {
+// probeError explains why the first request got no response, with a hint.
+func probeError(ctx context.Context, c Config, at string, err error) error {
+	switch refused := requestError(err, "log in at "+at); {
 	case ctx.Err() != nil:
 		return fault.New(fault.Unreachable, "reach %s: %w", at, ctx.Err())
 	case c.TLS == nil && errors.Is(refused, fault.AuthenticationFailed) && strings.Contains(err.Error(), "TLS"):

@@ -23,16 +23,16 @@ import (
 const (
 	// endsFile is a JSON object: "<application> <topic>/<partition> <topic id>" → [{"at": RFC 3339, "end": offset}, …], oldest first.
 	endsFile = "changelog-ends.json"
-	// moments is roughly how many samples are kept per partition. The same fraction of delete.retention.ms is reserved for clock
+	// maxSamples is roughly how many samples are kept per partition. The same fraction of delete.retention.ms is reserved for clock
 	// skew.
-	moments = 16
-	// maxTrust limits how long a sample is valid, and so how long samples of a deleted topic are kept.
-	maxTrust = 30 * 24 * time.Hour
+	maxSamples = 16
+	// maxSampleAge limits how long a sample is valid, and so how long samples of a deleted topic are kept.
+	maxSampleAge = 30 * 24 * time.Hour
 )
 
-// moment is a sample of a changelog's end. A state store at End or later has missed no tombstone that compaction had seen by At:
+// endSample is a sample of a changelog's end. A state store at End or later has missed no tombstone that compaction had seen by At:
 // End was the readable end of the log then or, if 0, the store was empty.
-type moment struct {
+type endSample struct {
 	At  time.Time     `json:"at"`
 	End record.Offset `json:"end"`
 }
@@ -47,7 +47,7 @@ type ends struct {
 	log  *slog.Logger
 
 	mu       sync.Mutex
-	of       map[string][]moment
+	of       map[string][]endSample
 	followed map[followed]bool // by this process
 	dirty    bool
 
@@ -60,13 +60,13 @@ type followed struct {
 }
 
 func loadEnds(dir string, log *slog.Logger) *ends {
-	e := &ends{log: log, of: map[string][]moment{}, followed: map[followed]bool{}}
+	e := &ends{log: log, of: map[string][]endSample{}, followed: map[followed]bool{}}
 	if dir == "" {
 		return e
 	}
 	e.path = filepath.Join(dir, endsFile)
 	text, err := os.ReadFile(e.path)
-	var of map[string][]moment
+	var of map[string][]endSample
 	if err == nil {
 		err = json.Unmarshal(text, &of)
 	}
@@ -75,20 +75,22 @@ func loadEnds(dir string, log *slog.Logger) *ends {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		log.Warn("ends of changelogs are not read: rows that are behind will be restored anew", "err", err)
 	}
-	maps.DeleteFunc(e.of, func(_ string, ms []moment) bool { return len(ms) == 0 || time.Since(ms[len(ms)-1].At) > maxTrust })
+	maps.DeleteFunc(e.of, func(_ string, ms []endSample) bool {
+		return len(ms) == 0 || time.Since(ms[len(ms)-1].At) > maxSampleAge
+	})
 	return e
 }
 
 // note records a sample of a log that keeps tombstones for the given time, and returns the offset from which all of them still
 // exist.
-func (e *ends) note(key string, m moment, kept time.Duration, now time.Time) record.Offset {
-	kept = min(kept, maxTrust)
+func (e *ends) note(key string, m endSample, kept time.Duration, now time.Time) record.Offset {
+	kept = min(kept, maxSampleAge)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	ms := slices.DeleteFunc(e.of[key], func(m moment) bool { return m.At.After(now) || now.Sub(m.At) >= kept-kept/moments })
-	if n := len(ms); n == 0 || m.End < ms[n-1].End || m.At.Sub(ms[n-1].At) > kept/moments {
+	ms := slices.DeleteFunc(e.of[key], func(m endSample) bool { return m.At.After(now) || now.Sub(m.At) >= kept-kept/maxSamples })
+	if n := len(ms); n == 0 || m.End < ms[n-1].End || m.At.Sub(ms[n-1].At) > kept/maxSamples {
 		// An older sample whose end is not lower adds no information.
-		ms, e.dirty = append(slices.DeleteFunc(ms, func(old moment) bool { return old.End >= m.End }), m), true
+		ms, e.dirty = append(slices.DeleteFunc(ms, func(old endSample) bool { return old.End >= m.End }), m), true
 	}
 	e.of[key] = ms
 	return ms[0].End
@@ -115,12 +117,12 @@ func (e *ends) save() {
 }
 
 // noteEnd records a sample of a changelog, and returns the offset below which compaction may have removed tombstones.
-func (p *Port) noteEnd(who caller.Who, part host.Partition, m moment) record.Offset {
+func (p *Port) noteEnd(who caller.Who, part host.Partition, m endSample) record.Offset {
 	defer p.ends.save()
 	return p.noted(followed{who, part}, m)
 }
 
-func (p *Port) noted(f followed, m moment) record.Offset {
+func (p *Port) noted(f followed, m endSample) record.Offset {
 	t, _ := p.topics.watch(f.Topic)
 	if t == nil {
 		return math.MaxInt64
@@ -151,7 +153,7 @@ func (p *Port) noteEnds(ctx context.Context) {
 	stable, errs := p.offsets(ctx, parts, latest, readCommitted)
 	for i, f := range all {
 		if errs[i] == nil {
-			p.noted(f, moment{asked, stable[i]})
+			p.noted(f, endSample{asked, stable[i]})
 		}
 	}
 	p.ends.save()

@@ -22,26 +22,26 @@ func TestEnds(t *testing.T) {
 	e, began := loadEnds("", silent), time.Now()
 	look := func(minute int) int {
 		now := began.Add(time.Duration(minute) * time.Minute)
-		return int(e.note("log", moment{now, record.Offset(minute)}, day*time.Minute, now))
+		return int(e.note("log", endSample{now, record.Offset(minute)}, day*time.Minute, now))
 	}
 	for minute := 0; minute < 3*day; minute += 5 {
-		if got := look(minute); got <= minute-day || got > max(0, minute-day*3/4) || len(e.of["log"]) > moments {
+		if got := look(minute); got <= minute-day || got > max(0, minute-day*3/4) || len(e.of["log"]) > maxSamples {
 			t.Fatalf("at minute %d deletions may be gone below %d, by %d moments", minute, got, len(e.of["log"]))
 		}
 	}
 	same(t, "after a pause", look(5*day), 5*day)
-	same(t, "with moments from the future", int(e.note("log", moment{began, 9 * day}, day*time.Minute, began)), 9*day)
+	same(t, "with moments from the future", int(e.note("log", endSample{began, 9 * day}, day*time.Minute, began)), 9*day)
 }
 
 // Goal: the file keeps its layout. Method: its bytes.
 func TestEndsFile(t *testing.T) {
 	dir, at := t.TempDir(), time.Date(2100, 1, 2, 3, 4, 5, 0, time.UTC)
 	e := loadEnds(dir, silent)
-	e.note("app log/0 id", moment{at, 7}, time.Hour, at)
+	e.note("app log/0 id", endSample{at, 7}, time.Hour, at)
 	e.save()
 	text, _ := os.ReadFile(filepath.Join(dir, endsFile))
 	same(t, "file", string(text), `{"app log/0 id":[{"at":"2100-01-02T03:04:05Z","end":7}]}`)
-	same(t, "read again", loadEnds(dir, silent).note("app log/0 id", moment{at, 9}, time.Hour, at), 7)
+	same(t, "read again", loadEnds(dir, silent).note("app log/0 id", endSample{at, 9}, time.Hour, at), 7)
 }
 
 // Goal: no file keeps a port from working. Method: any bytes.
@@ -54,7 +54,7 @@ func FuzzEndsFile(f *testing.F) {
 		if err := os.WriteFile(filepath.Join(dir, endsFile), text, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		loadEnds(dir, silent).note("log", moment{now, 9}, time.Hour, now)
+		loadEnds(dir, silent).note("log", endSample{now, 9}, time.Hour, now)
 	})
 }
 

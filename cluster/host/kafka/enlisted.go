@@ -57,7 +57,7 @@ func (t *transaction) usable() error {
 }
 
 // deliverEnlisted adds a batch's partition to its transaction, and sends the batch with the partition's next sequence.
-func (p *Port) deliverEnlisted(ctx context.Context, s *parcel) error {
+func (p *Port) deliverEnlisted(ctx context.Context, s *pendingBatch) error {
 	t, err := p.transactionOf(host.Transactor{ID: s.transaction, Producer: s.batch.ProducerID(), Epoch: s.batch.ProducerEpoch()})
 	if err == nil {
 		err = t.usable()
@@ -113,16 +113,16 @@ func (p *Port) enlist(ctx context.Context, t *transaction, own host.Partition) e
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	err = unanswered("partition " + nameOf(own))
+	err = missingInResponse("partition " + nameOf(own))
 	for _, topic := range resp.Topics {
 		for _, a := range topic.Partitions {
 			at := host.Partition{Topic: topic.Topic, Number: record.Partition(a.Partition)}
-			refused := refusal(a.ErrorCode, nil, "add %s to the transaction of %q", nameOf(at), t.by.ID)
+			refused := brokerError(a.ErrorCode, nil, "add %s to the transaction of %q", nameOf(at), t.by.ID)
 			if fault.CodeOf(refused) == fault.OperationNotAttempted { // another partition was rejected, and is left out of the retry
-				refused = unanswered("partition " + nameOf(at))
+				refused = missingInResponse("partition " + nameOf(at))
 			}
 			if part := t.parts[at]; part != nil {
-				part.added, part.wanted = refused == nil, passing(refused)
+				part.added, part.wanted = refused == nil, retryable(refused)
 			}
 			if at == own {
 				err = refused
@@ -173,7 +173,7 @@ func (p *Port) enlistGroup(ctx context.Context, by host.Transactor, group string
 	if err != nil {
 		return err
 	}
-	return refusal(a.ErrorCode, nil, "add group %q to the transaction of %q", group, by.ID)
+	return brokerError(a.ErrorCode, nil, "add group %q to the transaction of %q", group, by.ID)
 }
 
 // endEnlisted ends the open transaction, if any. The next transaction's sequences continue after it.

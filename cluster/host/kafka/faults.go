@@ -45,8 +45,8 @@ var hints = map[int16]string{
 		"transaction.state.log.replication.factor and transaction.state.log.min.isr",
 }
 
-// rejection converts a broker's error code to a fault, and 0 to nil. said is the broker's error message, if any.
-func refusal(number int16, said *string, format string, args ...any) error {
+// brokerError converts a broker's error code to a fault, and 0 to nil. said is the broker's error message, if any.
+func brokerError(number int16, said *string, format string, args ...any) error {
 	if number == 0 {
 		return nil
 	}
@@ -74,21 +74,21 @@ func refusal(number int16, said *string, format string, args ...any) error {
 
 // NotAdmitted returns the fault for a client error that is an authentication or authorization failure, and nil for all others.
 func NotAdmitted(err error, what string) error {
-	f := broken(err, what)
+	f := requestError(err, what)
 	if code := fault.CodeOf(f); code.Denied() || code == fault.AuthenticationFailed {
 		return f
 	}
 	return nil
 }
 
-// broken returns the fault for a request without a response.
-func broken(err error, what string) error {
+// requestError returns the fault for a request without a response.
+func requestError(err error, what string) error {
 	var refused *kerr.Error
 	var alert *net.OpError
 	switch {
 	case errors.As(err, &refused):
 		_, said, _ := strings.Cut(err.Error(), refused.Error()+": ") // the broker's message about the authentication failure
-		return refusal(refused.Code, &said, "%s", what)
+		return brokerError(refused.Code, &said, "%s", what)
 	case errors.Is(err, fault.LoginUnavailable):
 		return fault.New(fault.LoginUnavailable, "%s: %w", what, err)
 	case errors.As(err, &alert) && alert.Op == "remote error" && strings.Contains(alert.Error(), "certificate"): // tls exports no alerts
@@ -104,8 +104,8 @@ func broken(err error, what string) error {
 	return fault.New(fault.Unreachable, "%s: %w", what, err)
 }
 
-// unanswered returns the fault for an item that a response omits, as responses of a throttling broker do.
-func unanswered(what string) error {
+// missingInResponse returns the fault for an item that a response omits, as responses of a throttling broker do.
+func missingInResponse(what string) error {
 	return fault.New(fault.RequestTimedOut, "the broker's response omits %s", what)
 }
 

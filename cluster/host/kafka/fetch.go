@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	maxAnswerBytes = 8 << 20 // of one fetch request, over all its partitions
-	readCommitted  = 1
+	maxResponseBytes = 8 << 20 // of one fetch request, over all its partitions
+	readCommitted    = 1
 )
 
 // Fetch implements host.Records. If there are no records, it may respond up to half a second before the deadline.
@@ -35,7 +35,7 @@ func (p *Port) Fetch(who caller.Who, f host.Fetch, deadline time.Time, done func
 		if err != nil {
 			w.got = host.Fetched{Err: err}
 		} else if f.Changelog && f.From <= w.start {
-			p.noteEnd(who, f.Partition, moment{began, 0})
+			p.noteEnd(who, f.Partition, endSample{began, 0})
 		}
 		w.got.Release = func() {} // the garbage collector frees the bytes
 		done(w.got)
@@ -57,7 +57,7 @@ type waiter struct {
 // have the same offset.
 func pollRequest(waiters []*waiter, wait time.Duration) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32((wait+time.Millisecond-1)/time.Millisecond), 1, maxAnswerBytes
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32((wait+time.Millisecond-1)/time.Millisecond), 1, maxResponseBytes
 	if waiters[0].Committed {
 		req.IsolationLevel = readCommitted
 	}
@@ -73,17 +73,18 @@ func pollRequest(waiters []*waiter, wait time.Duration) *kmsg.FetchRequest {
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: w.Topic})
 		}
 		part := kmsg.NewFetchRequestTopicPartition()
-		part.Partition, part.FetchOffset, part.PartitionMaxBytes = int32(w.Number), int64(w.From), int32(min(max(w.MaxBytes, 1), maxAnswerBytes))
+		part.Partition, part.FetchOffset = int32(w.Number), int64(w.From)
+		part.PartitionMaxBytes = int32(min(max(w.MaxBytes, 1), maxResponseBytes))
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, part)
 	}
 	return req
 }
 
-// hear gives each waiter its partition of a response, and reports whether any got records.
+// distribute gives each waiter its partition of a response, and reports whether any got records.
 //
 // Only the first partition with records is guaranteed a complete batch (KIP-74). A waiter that got none although its log has more
 // is marked crowded, and goes first in the next request.
-func hear(waiters []*waiter, resp *kmsg.FetchResponse) (records bool) {
+func distribute(waiters []*waiter, resp *kmsg.FetchResponse) (records bool) {
 	said := make(map[host.Partition]*kmsg.FetchResponseTopicPartition, len(waiters))
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
@@ -95,9 +96,9 @@ func hear(waiters []*waiter, resp *kmsg.FetchResponse) (records bool) {
 		a := said[w.Partition]
 		switch w.crowded = false; {
 		case a == nil:
-			w.got = host.Fetched{Err: unanswered("partition " + nameOf(w.Partition))}
+			w.got = host.Fetched{Err: missingInResponse("partition " + nameOf(w.Partition))}
 		case a.ErrorCode != 0:
-			w.got = host.Fetched{Err: refusal(a.ErrorCode, nil, "fetch %s at offset %d", nameOf(w.Partition), w.From)}
+			w.got = host.Fetched{Err: brokerError(a.ErrorCode, nil, "fetch %s at offset %d", nameOf(w.Partition), w.From)}
 		default:
 			w.take(a)
 			w.crowded = w.empty() && w.behind() && records && i > 0

@@ -105,9 +105,9 @@ func TestCrowdedFetchGoesFirst(t *testing.T) {
 		{Partition: 0, LastStableOffset: 9, RecordBatches: batches[1]}, {Partition: 1, LastStableOffset: 9}, {Partition: 2, LastStableOffset: 9},
 	}}}}
 	o, all := &poller{queue: []*waiter{other}}, []*waiter{served, behind, atEnd}
-	o.settle(all, hear(all, resp), now)
+	o.settle(all, distribute(all, resp), now)
 	same(t, "answered", [3]int{len(served.answered), len(behind.answered), len(atEnd.answered)}, [3]int{1, 0, 1})
 	same(t, "queue", [2]*waiter(o.queue), [2]*waiter{behind, other})
-	hear([]*waiter{other}, resp)
+	distribute([]*waiter{other}, resp)
 	same(t, "left out of the answer", fault.CodeOf(other.got.Err), fault.RequestTimedOut)
 }

@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	refreshEvery = 3 * time.Second       // the topics that are watched
-	surveyEvery  = 5 * time.Minute       // all topics, and the settings of those that are watched
-	refreshGap   = 10 * time.Millisecond // the minimum time between two requests
-	spreadTime   = 5 * time.Second       // how long a new topic may take to reach all brokers
-	maxWatched   = 10_000                // above this, watching a topic evicts another
-	maxNameBytes = 249                   // a longer name is invalid, and could fail the whole request
+	refreshEvery    = 3 * time.Second       // the topics that are watched
+	surveyEvery     = 5 * time.Minute       // all topics, and the settings of those that are watched
+	refreshGap      = 10 * time.Millisecond // the minimum time between two requests
+	propagationTime = 5 * time.Second       // how long a new topic may take to reach all brokers
+	maxWatched      = 10_000                // above this, watching a topic evicts another
+	maxNameBytes    = 249                   // a longer name is invalid, and could fail the whole request
 )
 
 // topic is the metadata of one topic. It is immutable.
@@ -234,9 +234,9 @@ func (m *metadata) learn(resp *kmsg.MetadataResponse, all bool, now time.Time) (
 
 // learned merges one broker's metadata of a topic, which may be older than what is already known.
 func learned(was *topic, said kmsg.MetadataResponseTopic, now time.Time) (*topic, error) {
-	err := refusal(said.ErrorCode, nil, "look up topic %q", *said.Topic)
+	err := brokerError(said.ErrorCode, nil, "look up topic %q", *said.Topic)
 	switch code := fault.CodeOf(err); {
-	case code == fault.UnknownTopicOrPartition && (was == nil || now.Sub(was.since) > spreadTime):
+	case code == fault.UnknownTopicOrPartition && (was == nil || now.Sub(was.since) > propagationTime):
 		return nil, nil
 	case err != nil && !code.Retryable():
 		return nil, err
@@ -279,7 +279,7 @@ func (p *Port) askSettings(ctx context.Context, names []string) {
 		return
 	}
 	for _, r := range resp.Resources {
-		if !fault.CodeOf(refusal(r.ErrorCode, nil, "")).Retryable() {
+		if !fault.CodeOf(brokerError(r.ErrorCode, nil, "")).Retryable() {
 			p.topics.settle(r.ResourceName, func(s *settings) { *s = settingsOf(r.Configs) })
 		}
 	}

@@ -83,11 +83,11 @@ func (o *poller) poll(lane int) {
 	resp, err := askOn[*kmsg.FetchResponse](ctx, o.p.clients.all[lane], o.broker, pollRequest(waiters, wait))
 	cancel()
 	if err == nil {
-		err = refusal(resp.ErrorCode, nil, "fetch from broker %d", o.broker)
+		err = brokerError(resp.ErrorCode, nil, "fetch from broker %d", o.broker)
 	}
 	records := false
 	if err == nil {
-		records = hear(waiters, resp)
+		records = distribute(waiters, resp)
 	} else {
 		for _, w := range waiters {
 			w.got, w.crowded = host.Fetched{Err: err}, false

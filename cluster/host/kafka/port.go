@@ -85,7 +85,7 @@ func Dial(ctx context.Context, c Config) (*Port, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	bumps, err := greet(ctx, c)
+	bumps, err := probe(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +156,7 @@ func retry(ctx context.Context, try func() error) error {
 	var last error
 	for attempt := 0; ctx.Err() == nil; attempt++ {
 		err := try()
-		if !passing(err) {
+		if !retryable(err) {
 			return err
 		}
 		if last == nil || ctx.Err() == nil {
@@ -169,13 +169,13 @@ func retry(ctx context.Context, try func() error) error {
 		_ = policy.Wait(ctx, attempt) // the loop checks ctx
 	}
 	if last == nil || ctx.Err() == context.Canceled {
-		return broken(ctx.Err(), "ask the cluster")
+		return requestError(ctx.Err(), "ask the cluster")
 	}
 	return last
 }
 
-// passing reports whether the port retries after err. Missing topics and corruption are left to the caller.
-func passing(err error) bool {
+// retryable reports whether the port retries after err. Missing topics and corruption are left to the caller.
+func retryable(err error) bool {
 	code := fault.CodeOf(err)
 	return code.Retryable() && code != fault.UnknownTopicOrPartition && code != fault.CorruptRecord && code != fault.Closing
 }
@@ -190,7 +190,7 @@ func (t turn) take(ctx context.Context) error {
 	case t <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return broken(ctx.Err(), "wait for an earlier request")
+		return requestError(ctx.Err(), "wait for an earlier request")
 	}
 }
 

@@ -26,7 +26,7 @@ func (p *Port) Produce(_ caller.Who, b host.Produce, deadline time.Time, done fu
 			done(host.Produced{Err: fault.New(fault.InvalidRecord, "the frame for %s holds no batch", nameOf(b.Partition))})
 			return
 		}
-		s := &parcel{to: b.Partition, batch: b.Frame[state.FrameRoom:], transaction: b.TransactionalID, answered: make(chan struct{}, 1)}
+		s := &pendingBatch{to: b.Partition, batch: b.Frame[state.FrameRoom:], transaction: b.TransactionalID, answered: make(chan struct{}, 1)}
 		var err error
 		switch {
 		case s.transaction == "":
@@ -40,8 +40,8 @@ func (p *Port) Produce(_ caller.Who, b host.Produce, deadline time.Time, done fu
 	})
 }
 
-// parcel is a batch being produced.
-type parcel struct {
+// pendingBatch is a batch being produced.
+type pendingBatch struct {
 	to          host.Partition
 	batch       record.Batch
 	transaction string
@@ -52,7 +52,7 @@ type parcel struct {
 	err  error
 }
 
-func (p *Port) deliver(ctx context.Context, s *parcel) error {
+func (p *Port) deliver(ctx context.Context, s *pendingBatch) error {
 	s.ctx = ctx
 	return retry(ctx, func() error {
 		return p.withLeader(ctx, s.to, func(broker int32) error {
@@ -69,7 +69,7 @@ type sender struct {
 	broker int32
 
 	mu       sync.Mutex
-	queue    []*parcel // a task has at most one batch in flight per partition
+	queue    []*pendingBatch // a task has at most one batch in flight per partition
 	busy     [lanes]bool
 	starting bool // a lane is about to take the queue
 }
@@ -84,7 +84,7 @@ func (p *Port) sender(broker int32) *sender {
 }
 
 // add is called on a goroutine that Close waits for.
-func (o *sender) add(s *parcel) {
+func (o *sender) add(s *pendingBatch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.queue = append(o.queue, s)
@@ -108,13 +108,13 @@ func (o *sender) dispatch() {
 
 // take returns the batches for one request: one per partition, and all from the same transaction or from none. Batches past their
 // deadline are not sent.
-func (o *sender) take() (parcels []*parcel) {
+func (o *sender) take() (parcels []*pendingBatch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	size, taken := 0, map[host.Partition]bool{}
-	o.queue = slices.DeleteFunc(o.queue, func(s *parcel) bool {
+	o.queue = slices.DeleteFunc(o.queue, func(s *pendingBatch) bool {
 		if err := s.ctx.Err(); err != nil {
-			s.err = broken(err, "write to "+nameOf(s.to))
+			s.err = requestError(err, "write to "+nameOf(s.to))
 			s.answered <- struct{}{}
 			return true
 		}
@@ -129,12 +129,12 @@ func (o *sender) take() (parcels []*parcel) {
 	return parcels
 }
 
-func (s *parcel) goesWith(o *parcel) bool {
+func (s *pendingBatch) goesWith(o *pendingBatch) bool {
 	return s.transaction == o.transaction &&
 		(s.transaction == "" || s.batch.ProducerID() == o.batch.ProducerID() && s.batch.ProducerEpoch() == o.batch.ProducerEpoch())
 }
 
-func (o *sender) send(lane int, parcels []*parcel) {
+func (o *sender) send(lane int, parcels []*pendingBatch) {
 	ctx, req := parcels[0].ctx, kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, millisLeft(ctx)
 	if id := parcels[0].transaction; id != "" {
@@ -151,13 +151,13 @@ func (o *sender) send(lane int, parcels []*parcel) {
 	resp, err := askOn[*kmsg.ProduceResponse](ctx, o.p.clients.all[lane], o.broker, req)
 	for _, s := range parcels {
 		if s.err = err; err == nil {
-			s.hear(resp)
+			s.distribute(resp)
 		}
 		s.answered <- struct{}{}
 	}
 }
 
-func (s *parcel) hear(resp *kmsg.ProduceResponse) {
+func (s *pendingBatch) distribute(resp *kmsg.ProduceResponse) {
 	for _, t := range resp.Topics {
 		if t.Topic != s.to.Topic {
 			continue
@@ -167,10 +167,10 @@ func (s *parcel) hear(resp *kmsg.ProduceResponse) {
 				continue
 			}
 			if s.base = record.Offset(a.BaseOffset); a.ErrorCode != 0 {
-				s.err = refusal(a.ErrorCode, a.ErrorMessage, "write %d bytes to %s", len(s.batch), nameOf(s.to))
+				s.err = brokerError(a.ErrorCode, a.ErrorMessage, "write %d bytes to %s", len(s.batch), nameOf(s.to))
 			}
 			return
 		}
 	}
-	s.err = unanswered("partition " + nameOf(s.to))
+	s.err = missingInResponse("partition " + nameOf(s.to))
 }

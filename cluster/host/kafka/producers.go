@@ -32,7 +32,7 @@ func (p *Port) producerOf(name host.Producer) *producer {
 
 // deliverIdempotent sends a batch with the real producer id in place of the attempt's placeholder. The sequences are unchanged,
 // because both start at 0.
-func (p *Port) deliverIdempotent(ctx context.Context, s *parcel) error {
+func (p *Port) deliverIdempotent(ctx context.Context, s *pendingBatch) error {
 	name := host.Producer{ID: s.batch.ProducerID(), Epoch: s.batch.ProducerEpoch()}
 	if name.ID == record.NoProducer {
 		return p.deliver(ctx, s)
@@ -91,9 +91,9 @@ func (p *Port) initProducer(ctx context.Context, id string, timeout time.Duratio
 		}
 		is = host.Transactor{ID: id, Producer: record.ProducerID(a.ProducerID), Epoch: record.ProducerEpoch(a.ProducerEpoch)}
 		if id == "" {
-			return refusal(a.ErrorCode, nil, "get a producer id")
+			return brokerError(a.ErrorCode, nil, "get a producer id")
 		}
-		return refusal(a.ErrorCode, nil, "take transactional id %q over with a timeout of %s", id, timeout)
+		return brokerError(a.ErrorCode, nil, "take transactional id %q over with a timeout of %s", id, timeout)
 	})
 	return is, err
 }

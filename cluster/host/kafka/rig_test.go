@@ -91,7 +91,7 @@ func (r *rig) until(what string, so func() bool) {
 		if so() {
 			return nil
 		}
-		return unanswered(what)
+		return missingInResponse(what)
 	}))
 }
 
@@ -246,6 +246,6 @@ func (r *rig) join(member string) (string, int32) {
 	share.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: member, MemberAssignment: []byte("all")}}
 	shared, err := share.RequestWith(r.Context(), client)
 	r.ok(err)
-	r.ok(refusal(shared.ErrorCode, nil, "sync"))
+	r.ok(brokerError(shared.ErrorCode, nil, "sync"))
 	return member, a.Generation
 }

@@ -25,9 +25,9 @@ const (
 	keyTimestampType  = "message.timestamp.type"
 )
 
-// dispensable lists the configuration keys that are dropped, one per attempt, if the cluster rejects a topic. Kafka's defaults
+// optionalConfigs lists the configuration keys that are dropped, one per attempt, if the cluster rejects a topic. Kafka's defaults
 // are safe for these; the defaults for the cleanup policy and the retention time would lose records.
-var dispensable = []string{keyTimestampAfter, keyTimestampType, keyRetentionBytes}
+var optionalConfigs = []string{keyTimestampAfter, keyTimestampType, keyRetentionBytes}
 
 // CreateTopics implements host.Topics. When done is called, Topic knows all of them that exist, whichever client created them.
 func (p *Port) CreateTopics(_ caller.Who, topics []host.NewTopic, deadline time.Time, done func([]error)) {
@@ -90,7 +90,7 @@ func (p *Port) create(ctx context.Context, topics []host.NewTopic) []error {
 		for _, i := range open {
 			for _, a := range resp.Topics {
 				if a.Topic == topics[i].Name {
-					errs[i] = p.withLess(a.Topic, configs[i], refusal(a.ErrorCode, a.ErrorMessage, "topic %q", a.Topic))
+					errs[i] = p.dropConfig(a.Topic, configs[i], brokerError(a.ErrorCode, a.ErrorMessage, "topic %q", a.Topic))
 				}
 			}
 		}
@@ -98,12 +98,12 @@ func (p *Port) create(ctx context.Context, topics []host.NewTopic) []error {
 	})
 }
 
-// withLess drops a configuration key after an error that it may have caused, and then returns a retryable fault.
-func (p *Port) withLess(name string, configs map[string]string, err error) error {
+// dropConfig drops a configuration key after an error that it may have caused, and then returns a retryable fault.
+func (p *Port) dropConfig(name string, configs map[string]string, err error) error {
 	if code := fault.CodeOf(err); code != fault.InvalidConfig && code != fault.PolicyViolation && code != fault.InvalidRequest {
 		return err
 	}
-	for _, key := range dispensable {
+	for _, key := range optionalConfigs {
 		if _, ok := configs[key]; ok {
 			delete(configs, key)
 			p.c.Logger.Info("topic is asked for again without a setting", "topic", name, "setting", key, "err", err)
@@ -123,7 +123,7 @@ func eachOf(ctx context.Context, n int, try func(open []int, errs []error) error
 	if n == 0 {
 		return errs
 	}
-	left := unanswered("what was asked")
+	left := missingInResponse("what was asked")
 	err := retry(ctx, func() error {
 		for _, i := range open {
 			errs[i] = left
@@ -131,7 +131,7 @@ func eachOf(ctx context.Context, n int, try func(open []int, errs []error) error
 		if err := try(open, errs); err != nil {
 			return err
 		}
-		if open = slices.DeleteFunc(open, func(i int) bool { return !passing(errs[i]) }); len(open) > 0 {
+		if open = slices.DeleteFunc(open, func(i int) bool { return !retryable(errs[i]) }); len(open) > 0 {
 			return errs[open[0]]
 		}
 		return nil
@@ -164,7 +164,7 @@ func (p *Port) Retain(_ caller.Who, topics []host.Retention, deadline time.Time,
 					if a.ResourceName != topics[i].Topic {
 						continue
 					}
-					if errs[i] = refusal(a.ErrorCode, a.ErrorMessage, "topic %q", a.ResourceName); errs[i] == nil {
+					if errs[i] = brokerError(a.ErrorCode, a.ErrorMessage, "topic %q", a.ResourceName); errs[i] == nil {
 						p.topics.settle(a.ResourceName, func(s *settings) { s.retentionMs = topics[i].RetentionMs })
 					}
 				}
@@ -190,7 +190,7 @@ func (p *Port) DeleteTopics(_ caller.Who, names []string, deadline time.Time, do
 			for _, i := range open {
 				for _, a := range resp.Topics {
 					if a.Topic != nil && *a.Topic == names[i] {
-						errs[i] = refusal(a.ErrorCode, a.ErrorMessage, "topic %q", names[i])
+						errs[i] = brokerError(a.ErrorCode, a.ErrorMessage, "topic %q", names[i])
 					}
 				}
 			}
@@ -218,7 +218,7 @@ func (p *Port) awaitGone(ctx context.Context, name string) {
 	_ = retry(ctx, func() error {
 		err := p.refresh(ctx, false)
 		if is, _ := p.topics.watch(name); err == nil && is != nil && is.id == was.id {
-			return unanswered("the end of topic " + name)
+			return missingInResponse("the end of topic " + name)
 		}
 		return err
 	})

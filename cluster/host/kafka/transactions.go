@@ -59,7 +59,7 @@ func (p *Port) end(ctx context.Context, by host.Transactor, commit bool) (next h
 	err = retry(ctx, func() error {
 		if !p.undescribed.Load() {
 			err := p.marked(ctx, by.ID)
-			if err == nil || passing(err) || ctx.Err() != nil {
+			if err == nil || retryable(err) || ctx.Err() != nil {
 				return err
 			}
 			p.undescribed.Store(true)
@@ -81,7 +81,7 @@ func (p *Port) decide(ctx context.Context, by host.Transactor, commit bool) (hos
 		return by, err
 	}
 	next := host.Transactor{ID: by.ID, Producer: record.ProducerID(a.ProducerID), Epoch: record.ProducerEpoch(a.ProducerEpoch)}
-	return next, refusal(a.ErrorCode, nil, "end the transaction of %q", by.ID)
+	return next, brokerError(a.ErrorCode, nil, "end the transaction of %q", by.ID)
 }
 
 // marked is fault.ConcurrentTransactions while the markers of an id's last transaction are being written.
@@ -93,11 +93,11 @@ func (p *Port) marked(ctx context.Context, id string) error {
 	case err != nil:
 		return err
 	case len(a.TransactionStates) == 0:
-		return unanswered("transactional id " + id)
+		return missingInResponse("transactional id " + id)
 	case strings.HasPrefix(a.TransactionStates[0].State, "Prepare"):
 		return fault.New(fault.ConcurrentTransactions, "the transaction of %q is decided, and not all its markers are written", id)
 	}
-	return refusal(a.TransactionStates[0].ErrorCode, nil, "look at the transaction of %q", id)
+	return brokerError(a.TransactionStates[0].ErrorCode, nil, "look at the transaction of %q", id)
 }
 
 // Open implements host.Transactions. A cluster lists only the ids that this user may describe.
@@ -115,7 +115,7 @@ func (p *Port) Open(_ caller.Who, deadline time.Time, done func([]string, error)
 			for _, t := range a.TransactionStates {
 				ids = append(ids, t.TransactionalID)
 			}
-			return refusal(a.ErrorCode, nil, "list the open transactions")
+			return brokerError(a.ErrorCode, nil, "list the open transactions")
 		})
 		done(ids, err)
 	})

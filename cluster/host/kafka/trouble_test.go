@@ -184,18 +184,18 @@ func TestPositionsThatAreLeftOut(t *testing.T) {
 // Goal: every number that a broker can answer with is a fault of the right kind. Method: all of franz-go's table.
 func TestRefusals(t *testing.T) {
 	for number := int16(-1); number < 200; number++ {
-		err := refusal(number, nil, "do")
+		err := brokerError(number, nil, "do")
 		same(t, fmt.Sprint("a fault for ", number), err != nil, number != 0)
 		if known := kerr.TypedErrorForCode(number); known != nil && known.Retriable {
 			same(t, known.Message+" may pass", fault.CodeOf(err).Retryable(), true)
 		}
 	}
-	same(t, "not leader", fault.CodeOf(refusal(kerr.NotLeaderForPartition.Code, nil, "do")), fault.NotLeader)
+	same(t, "not leader", fault.CodeOf(brokerError(kerr.NotLeaderForPartition.Code, nil, "do")), fault.NotLeader)
 	for _, code := range []fault.Code{
 		fault.TopicDenied, fault.GroupDenied, fault.ClusterDenied, fault.TransactionalIDDenied, fault.AuthenticationFailed,
 	} {
-		same(t, fmt.Sprint("the fault for ", code.Kafka()), fault.CodeOf(refusal(code.Kafka(), nil, "do")), code)
+		same(t, fmt.Sprint("the fault for ", code.Kafka()), fault.CodeOf(brokerError(code.Kafka(), nil, "do")), code)
 	}
-	denied := refusal(kerr.TopicAuthorizationFailed.Code, nil, "do")
-	same(t, denied.Error(), !passing(denied) && strings.Contains(denied.Error(), "allow this user"), true)
+	denied := brokerError(kerr.TopicAuthorizationFailed.Code, nil, "do")
+	same(t, denied.Error(), !retryable(denied) && strings.Contains(denied.Error(), "allow this user"), true)
 }

@@ -23,7 +23,7 @@ func (s *session) print(st *syntax.Print) error {
 	if st.FromBeginning || s.fromEarliest() {
 		start = topology.FromEarliest()
 	}
-	keys, values := shower{formats: s.Env.Formats, topic: topic, isKey: true}, shower{formats: s.Env.Formats, topic: topic}
+	keys, values := formatter{formats: s.Env.Formats, topic: topic, isKey: true}, formatter{formats: s.Env.Formats, topic: topic}
 	b := topology.NewBuilder("sql-" + s.entry.ID)
 	records := topology.From(b, topology.Topic[[]byte, []byte]{Name: topic}, start)
 	topology.TryForEach(records, func(ctx context.Context, r topology.Record[[]byte, []byte]) error {
@@ -45,8 +45,8 @@ const (
 	lookupPause = 10 * time.Second
 )
 
-// shower formats the keys or the values of a topic as text.
-type shower struct {
+// formatter formats the keys or the values of a topic as text.
+type formatter struct {
 	formats format.Formats
 	topic   string
 	isKey   bool
@@ -56,7 +56,7 @@ type shower struct {
 	read   format.Reader // nil: no schema is known
 }
 
-func (w *shower) show(ctx context.Context, b []byte, null bool) row.Value {
+func (w *formatter) show(ctx context.Context, b []byte, null bool) row.Value {
 	if null {
 		return row.Value{}
 	}
@@ -74,7 +74,7 @@ func (w *shower) show(ctx context.Context, b []byte, null bool) row.Value {
 }
 
 // lookup fetches the topic's newest schema. If that fails, the raw bytes are shown.
-func (w *shower) lookup(ctx context.Context) {
+func (w *formatter) lookup(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lookupWait)
 	defer cancel()
 	w.looked = time.Now()
@@ -98,7 +98,7 @@ func (w *shower) lookup(ctx context.Context) {
 	}
 }
 
-func (w *shower) asJSON(b []byte) (text string, ok bool) {
+func (w *formatter) asJSON(b []byte) (text string, ok bool) {
 	r := make(row.Row, len(w.spec.Columns))
 	if w.read == nil || w.read(b, r) != nil {
 		return "", false

@@ -78,15 +78,15 @@ type stores struct{ s *session }
 
 func (q stores) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
 	g.Wait = false
-	return patiently(q.s, func() (query.Got, error) { return q.s.Querier.QueryRow(ctx, g) })
+	return retryWhileMoving(q.s, func() (query.Got, error) { return q.s.Querier.QueryRow(ctx, g) })
 }
 
 func (q stores) QueryPage(ctx context.Context, scan query.Scan) (query.Page, error) {
 	scan.Wait = false
-	return patiently(q.s, func() (query.Page, error) { return q.s.Querier.QueryPage(ctx, scan) })
+	return retryWhileMoving(q.s, func() (query.Page, error) { return q.s.Querier.QueryPage(ctx, scan) })
 }
 
-func patiently[A any](s *session, ask func() (A, error)) (a A, err error) {
+func retryWhileMoving[A any](s *session, ask func() (A, error)) (a A, err error) {
 	for by := time.Now().Add(taskWait); ; {
 		if err := s.look(); err != nil {
 			return a, err

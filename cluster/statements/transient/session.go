@@ -71,7 +71,7 @@ func (s *session) answer() (message string, err error) {
 				WithHint("if it calls functions of your own, look at these; else please report the statement")
 		}
 	}()
-	if err := s.watch.login(); err != nil {
+	if err := s.watch.checkCredentials(); err != nil {
 		return "", err
 	}
 	switch st := s.Statement.(type) {

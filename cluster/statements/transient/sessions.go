@@ -84,7 +84,7 @@ func (s *Sessions) Run(ctx context.Context, q Query, out Rows) (Ending, error) {
 	if err != nil {
 		return Ending{}, err
 	}
-	defer s.dismiss(e)
+	defer s.remove(e)
 	timer := time.AfterFunc(s.limits.SessionTime, func() { stop(s.limits.tooLong()) })
 	defer timer.Stop()
 	return newSession(ctx, s, e, q, out).run()
@@ -111,7 +111,7 @@ func (s *Sessions) admit(q Query, stop context.CancelCauseFunc) (*entry, error) 
 	return e, nil
 }
 
-func (s *Sessions) dismiss(e *entry) {
+func (s *Sessions) remove(e *entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.running, e.ID)

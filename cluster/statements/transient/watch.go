@@ -25,8 +25,8 @@ type watch struct {
 	due     time.Time
 }
 
-// login returns an error if the principal's credentials are no longer valid.
-func (w *watch) login() (err error) {
+// checkCredentials returns an error if the principal's credentials are no longer valid.
+func (w *watch) checkCredentials() (err error) {
 	if w.allowed != nil {
 		w.changed, err = w.allowed()
 	}
@@ -61,7 +61,7 @@ func (w *watch) look(now time.Time) error {
 		}
 	}
 	w.due = now.Add(watchInterval)
-	if err := w.login(); err != nil {
+	if err := w.checkCredentials(); err != nil {
 		return err
 	}
 	for name, was := range w.topics {

@@ -19,9 +19,9 @@ const (
 	fetchBytes = 256 << 10
 	mostAhead  = 8 // concurrent fetches for partitions with lag
 
-	fetchWait  = 10 * time.Second // the long poll at the end of a partition
-	retryPause = 100 * time.Millisecond
-	patience   = 30 * time.Second // how long a partition may have no leader
+	fetchWait     = 10 * time.Second // the long poll at the end of a partition
+	retryPause    = 100 * time.Millisecond
+	leaderTimeout = 30 * time.Second // how long a partition may have no leader
 )
 
 // feed reads one partition of a topic. Its End is the known end of the committed records.
@@ -48,7 +48,7 @@ func (r *run) locate() error {
 			})
 		}
 	}
-	for by := time.Now().Add(patience); ; {
+	for by := time.Now().Add(leaderTimeout); ; {
 		ends, err := broker.Await(r.ctx, func(done func([]broker.OffsetAnswer)) { r.Port.ListOffsets(r.Who, ask, by, done) })
 		if err != nil {
 			return context.Cause(r.ctx)
@@ -101,11 +101,11 @@ func (r *run) ask(f *feed, now time.Time) {
 	q := broker.Fetch{Who: r.Who, Partitions: part, MinBytes: 1, MaxBytes: fetchBytes, Deadline: now.Add(fetchWait), ReadCommitted: true}
 	r.fetches++
 	f.ahead, f.turn = f.behind(), r.fetches
-	f.cancel = r.Port.Fetch(q, func(a broker.Fetched) { r.inbox.put(answer{f, a}) })
+	f.cancel = r.Port.Fetch(q, func(a broker.Fetched) { r.inbox.put(fetchResponse{f, a}) })
 }
 
-// takeAnswers passes the completed fetches to the tasks.
-func (r *run) takeAnswers() error {
+// takeResponses passes the completed fetches to the tasks.
+func (r *run) takeResponses() error {
 	for range r.inbox.count() {
 		if err := r.inbox.take().deliver(); err != nil {
 			return err
@@ -114,20 +114,20 @@ func (r *run) takeAnswers() error {
 	return nil
 }
 
-// answer is the response to a fetch.
-type answer struct {
+// fetchResponse is the response to a fetch.
+type fetchResponse struct {
 	to *feed
 	broker.Fetched
 }
 
-func (a answer) release() {
+func (a fetchResponse) release() {
 	if a.Release != nil {
 		a.Release()
 	}
 }
 
 // deliver passes the response to the task, which releases it, or schedules a retry.
-func (a answer) deliver() error {
+func (a fetchResponse) deliver() error {
 	f, got := a.to, a.Partitions[0]
 	f.cancel = nil
 	switch {
@@ -155,7 +155,7 @@ func (f *feed) failed(err error) error {
 	}
 	if code := fault.CodeOf(err); code.Denied() || code == fault.AuthenticationFailed {
 		return err
-	} else if !code.Retryable() || code == fault.CorruptRecord || now.Sub(f.failing) > patience {
+	} else if !code.Retryable() || code == fault.CorruptRecord || now.Sub(f.failing) > leaderTimeout {
 		return fmt.Errorf("read %s/%d at offset %d: %w", f.Topic, f.of.id.Partition, f.from, err)
 	}
 	f.retryAt = now.Add(retryPause)
@@ -164,22 +164,22 @@ func (f *feed) failed(err error) error {
 
 // inbox passes responses from the port's goroutines to the run's.
 type inbox struct {
-	bell    chan struct{}
-	mu      sync.Mutex
-	answers []answer // at most one of each feed
-	closed  bool
+	ready     chan struct{}
+	mu        sync.Mutex
+	responses []fetchResponse // at most one of each feed
+	closed    bool
 }
 
-func (b *inbox) put(a answer) {
+func (b *inbox) put(a fetchResponse) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
 		a.release()
 		return
 	}
-	b.answers = append(b.answers, a)
+	b.responses = append(b.responses, a)
 	select {
-	case b.bell <- struct{}{}:
+	case b.ready <- struct{}{}:
 	default:
 	}
 }
@@ -187,22 +187,22 @@ func (b *inbox) put(a answer) {
 func (b *inbox) count() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.answers)
+	return len(b.responses)
 }
 
-func (b *inbox) take() answer {
+func (b *inbox) take() fetchResponse {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	a := b.answers[0]
-	b.answers[0], b.answers = answer{}, b.answers[1:]
+	a := b.responses[0]
+	b.responses[0], b.responses = fetchResponse{}, b.responses[1:]
 	return a
 }
 
 func (b *inbox) close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, a := range b.answers {
+	for _, a := range b.responses {
 		a.release()
 	}
-	b.answers, b.closed = nil, true
+	b.responses, b.closed = nil, true
 }

@@ -69,10 +69,10 @@ type run struct {
 // Run runs a topology until it fails or ctx ends, and returns the error or the context's cause. A bounded topology ends with nil.
 // A panic in the topology's functions propagates after everything has been released.
 func Run(ctx context.Context, c Config) error {
-	r := &run{Config: c, ctx: ctx, lanes: map[string][]lane{}, inputs: map[string][]*input{}, inbox: inbox{bell: make(chan struct{}, 1)}}
+	r := &run{Config: c, ctx: ctx, lanes: map[string][]lane{}, inputs: map[string][]*input{}, inbox: inbox{ready: make(chan struct{}, 1)}}
 	r.tracker = watermark.NewTracker(c.Graph, watermark.IdleOf(c.Graph))
 	defer r.close()
-	if err := r.lay(); err != nil {
+	if err := r.createTasks(); err != nil {
 		return err
 	}
 	if err := r.locate(); err != nil {
@@ -96,8 +96,8 @@ func Run(ctx context.Context, c Config) error {
 	}
 }
 
-// lay creates the tasks, and connects them to feeds and lanes.
-func (r *run) lay() error {
+// createTasks creates the tasks, and connects them to feeds and lanes.
+func (r *run) createTasks() error {
 	g := r.Graph
 	if len(g.SinkTopics())+len(g.Globals) > 0 {
 		return fault.New(fault.InvalidRequest, "topology %s has a sink or a global table: it needs an application", g.App)
@@ -165,7 +165,7 @@ func (r *run) turn() (done bool, err error) {
 	if err := r.look(); err != nil {
 		return false, err
 	}
-	if err := r.takeAnswers(); err != nil {
+	if err := r.takeResponses(); err != nil {
 		return false, err
 	}
 	now := time.Now()
@@ -256,7 +256,7 @@ func (r *run) standings() (all []task.Standing) {
 // wait returns when there may be something to do.
 func (r *run) wait(timer *time.Timer) error {
 	select {
-	case <-r.inbox.bell:
+	case <-r.inbox.ready:
 		return nil
 	default:
 	}
@@ -274,7 +274,7 @@ func (r *run) wait(timer *time.Timer) error {
 	}
 	timer.Reset(pause)
 	select {
-	case <-r.inbox.bell:
+	case <-r.inbox.ready:
 	case <-timer.C:
 	case <-r.ctx.Done():
 	}

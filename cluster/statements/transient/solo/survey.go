@@ -128,8 +128,8 @@ func (r *run) readEnds(ends []watermark.End) error {
 	if r.Upstream.Port != nil {
 		list, who = r.Upstream.Port.ListOffsets, r.Upstream.Who
 	}
-	answers, err := broker.Await(r.ctx, func(done func([]broker.OffsetAnswer)) { list(who, ask, time.Now().Add(surveyTime), done) })
-	for i, pair := range slices.Collect(slices.Chunk(answers, 2)) {
+	responses, err := broker.Await(r.ctx, func(done func([]broker.OffsetAnswer)) { list(who, ask, time.Now().Add(surveyTime), done) })
+	for i, pair := range slices.Collect(slices.Chunk(responses, 2)) {
 		asked[i].Start, asked[i].End, asked[i].Known = pair[0].Offset, pair[1].Offset, pair[0].Err == nil && pair[1].Err == nil
 	}
 	return err

@@ -88,21 +88,21 @@ func (r *run) interrupted() bool {
 
 // carry completes all effects except fetches at once. Nothing here outlives the task, so transactions need no isolation.
 func (w *worker) carry(e task.Effects) {
-	answer := func(in task.Input) { w.pending = append(w.pending, in) }
+	fetchResponse := func(in task.Input) { w.pending = append(w.pending, in) }
 	if e.TakeOver != nil {
-		answer(task.TakenOver{})
+		fetchResponse(task.TakenOver{})
 	}
 	for _, f := range e.Fence {
-		answer(task.Fenced{Topic: f.Topic})
+		fetchResponse(task.Fenced{Topic: f.Topic})
 	}
 	for _, d := range e.Describe {
-		answer(task.Described{Topic: d.Topic, Partitions: len(w.run.lanes[d.Topic])})
+		fetchResponse(task.Described{Topic: d.Topic, Partitions: len(w.run.lanes[d.Topic])})
 	}
 	for _, s := range e.Send {
 		if lanes := w.run.lanes[s.Topic]; lanes != nil { // otherwise it is a changelog, which is never read
 			w.run.write(&lanes[s.Partition], s.Batch())
 		}
-		answer(task.Sent{Seq: s.Seq, Base: task.NoBase})
+		fetchResponse(task.Sent{Seq: s.Seq, Base: task.NoBase})
 	}
 	if e.Survey != nil {
 		w.survey, w.surveyBy = e.Survey, time.Now().Add(e.Survey.Wait)
@@ -122,10 +122,10 @@ func (w *worker) carry(e task.Effects) {
 		}
 	}
 	if e.Locate != nil {
-		answer(located)
+		fetchResponse(located)
 	}
 	if e.Commit != nil {
-		answer(task.Committed{})
+		fetchResponse(task.Committed{})
 	}
 }
 

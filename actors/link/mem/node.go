@@ -13,7 +13,7 @@ import (
 )
 
 // node is the Carrier of one node.
-type member struct {
+type node struct {
 	n         *Network
 	id        record.MemberID
 	secret    string
@@ -27,14 +27,14 @@ type member struct {
 }
 
 // Serve implements link.Carrier.
-func (m *member) Serve(in link.Inbound) {
+func (m *node) Serve(in link.Inbound) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.in, m.serves = in, true
 }
 
 // Close implements link.Carrier.
-func (m *member) Close() {
+func (m *node) Close() {
 	m.n.mu.Lock()
 	if m.n.members[m.id] == m {
 		delete(m.n.members, m.id)
@@ -54,7 +54,7 @@ func (m *member) Close() {
 }
 
 // Dial implements link.Carrier.
-func (m *member) Dial(ctx context.Context, to record.MemberID, mine *link.Greeting) (link.Conn, *link.Greeting, error) {
+func (m *node) Dial(ctx context.Context, to record.MemberID, mine *link.Greeting) (link.Conn, *link.Greeting, error) {
 	addresses, err := m.addresses(ctx, to)
 	if err != nil {
 		return nil, nil, fmt.Errorf("find member %d: %w", to, err)
@@ -74,8 +74,8 @@ func (m *member) Dial(ctx context.Context, to record.MemberID, mine *link.Greeti
 }
 
 // connect greets on each lane and starts delivery.
-func (m *member) connect(other *member, mine *link.Greeting) (*conn, *link.Greeting, error) {
-	w := way{m.id, other.id}
+func (m *node) connect(other *node, mine *link.Greeting) (*conn, *link.Greeting, error) {
+	w := direction{m.id, other.id}
 	m.n.mu.Lock()
 	cut := m.n.path(w).faults.Cut
 	m.n.mu.Unlock()

@@ -156,8 +156,8 @@ func TestFailedLoginsAreTold(t *testing.T) {
 		if fault.CodeOf(err) != test.code || !strings.Contains(err.Error(), says) {
 			t.Errorf("%v, want %s with %q", err, test.code, says)
 		}
-		if told := fmt.Sprintf("%v %+v %#v", err, test.Config, test.Config); strings.Contains(told, password) {
-			t.Errorf("the password is in %s", told)
+		if sent := fmt.Sprintf("%v %+v %#v", err, test.Config, test.Config); strings.Contains(sent, password) {
+			t.Errorf("the password is in %s", sent)
 		}
 	}
 	t.Run("deleted", func(t *testing.T) {

@@ -8,14 +8,14 @@ import (
 
 // How long changes are batched before they cause a rebalance.
 const (
-	gatherMoves = 25 * time.Millisecond
-	// gatherLeaving lets a stopping host finish all its tasks and leave in one rebalance, unless a task is slow.
-	gatherLeaving = time.Second
+	moveDelay = 25 * time.Millisecond
+	// leaveDelay lets a stopping host finish all its tasks and leave in one rebalance, unless a task is slow.
+	leaveDelay = time.Second
 )
 
-// news reports whether this offer would change the plan, and how long the rebalance may be delayed. Other changes, such as a
+// needsRebalance reports whether this offer would change the plan, and how long the rebalance may be delayed. Other changes, such as a
 // standby catching up, are sent with the next join: every plan is based on a new join of each host.
-func news(a *placement.App, o placement.Offer) (wait time.Duration, there bool) {
+func needsRebalance(a *placement.App, o placement.Offer) (wait time.Duration, there bool) {
 	if o.Preparing {
 		return 0, false
 	}
@@ -33,9 +33,9 @@ func news(a *placement.App, o placement.Offer) (wait time.Duration, there bool) 
 		}
 	}
 	if o.Host.Leaving {
-		return gatherLeaving, there
+		return leaveDelay, there
 	}
-	return gatherMoves, there
+	return moveDelay, there
 }
 
 // grown reports whether a host has found more tasks than the table has.

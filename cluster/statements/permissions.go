@@ -20,24 +20,24 @@ func topicNamed(name string) access.Resource { return access.Resource{Kind: acce
 // application returns the ACL resource of a query, as for every application.
 func application(q *query) access.Resource { return topicNamed(q.App + "-") }
 
-// asker is the principal that sent a statement.
-type asker struct {
+// requester is the principal that sent a statement.
+type requester struct {
 	ports *Ports
 	who   caller.Who
 	owner definition.Owner
 	port  broker.Port // enforces the principal's ACLs
 }
 
-func (e *Engine) asker(who caller.Who) asker {
-	a := asker{ports: &e.ports, who: who, owner: e.ports.OwnerOf(who), port: e.ports.Guarded}
+func (e *Engine) requester(who caller.Who) requester {
+	a := requester{ports: &e.ports, who: who, owner: e.ports.OwnerOf(who), port: e.ports.Guarded}
 	if who.Principal == nil {
 		a.port = e.ports.Port
 	}
 	return a
 }
 
-// letIn returns an error if the principal's credentials are no longer valid.
-func (a asker) letIn() error {
+// checkCredentials returns an error if the principal's credentials are no longer valid.
+func (a requester) checkCredentials() error {
 	if a.who.Principal == nil {
 		return nil
 	}
@@ -45,18 +45,18 @@ func (a asker) letIn() error {
 }
 
 // need checks the ACLs, whether or not the resource exists, and records a denial in the audit log.
-func (a asker) need(op access.Operation, r access.Resource) error {
+func (a requester) need(op access.Operation, r access.Resource) error {
 	if a.who.Principal == nil { // even the embedding program may not do what is reserved for nodes
 		return a.ports.Allows(a.owner, op, r)
 	}
 	return a.port.Authorize(a.who, op, r)
 }
 
-func (a asker) may(op access.Operation, r access.Resource) bool {
+func (a requester) may(op access.Operation, r access.Resource) bool {
 	return a.who.Principal == nil || a.port.Operations(a.who, r).Has(op)
 }
 
-func (a asker) needCreate(topic string) error {
+func (a requester) needCreate(topic string) error {
 	if a.may(access.Create, theCluster) {
 		return nil
 	}
@@ -64,23 +64,25 @@ func (a asker) needCreate(topic string) error {
 }
 
 // owns is false for a new user who has the name of one that was deleted.
-func (a asker) owns(o definition.Owner) bool { return o.Name == a.owner.Name && o.Life == a.owner.Life }
+func (a requester) owns(o definition.Owner) bool {
+	return o.Name == a.owner.Name && o.Life == a.owner.Life
+}
 
-func (a asker) seesSource(s *source) bool { return a.may(access.Describe, topicNamed(s.Topic)) }
-func (a asker) seesQuery(q *query) bool {
+func (a requester) seesSource(s *source) bool { return a.may(access.Describe, topicNamed(s.Topic)) }
+func (a requester) seesQuery(q *query) bool {
 	return a.owns(q.owner) || a.may(access.Describe, application(q))
 }
 
 // needSource checks the permission to drop or replace a source.
-func (a asker) needSource(s *source) error {
+func (a requester) needSource(s *source) error {
 	if a.owns(s.owner) {
 		return nil
 	}
 	return a.need(access.Alter, topicNamed(s.Topic))
 }
 
-// needToSteer checks the permission to pause or resume a query: the same as for any application, unless the principal owns it.
-func (a asker) needToSteer(q *query) error {
+// needToControl checks the permission to pause or resume a query: the same as for any application, unless the principal owns it.
+func (a requester) needToControl(q *query) error {
 	if a.owns(q.owner) {
 		return nil
 	}
@@ -88,19 +90,19 @@ func (a asker) needToSteer(q *query) error {
 }
 
 // needToEnd checks the permission to terminate or replace a query, which deletes its internal topics.
-func (a asker) needToEnd(q *query) error {
-	if err := a.needToSteer(q); err != nil || a.owns(q.owner) {
+func (a requester) needToEnd(q *query) error {
+	if err := a.needToControl(q); err != nil || a.owns(q.owner) {
 		return err
 	}
 	return a.need(access.Delete, application(q))
 }
 
-func (a asker) mayEnd(q *query) bool {
+func (a requester) mayEnd(q *query) bool {
 	return a.owns(q.owner) || a.may(access.Alter, application(q)) && a.may(access.Delete, application(q))
 }
 
 // ids lists the ids of the queries that the principal may see.
-func (a asker) ids(queries []*query) []string {
+func (a requester) ids(queries []*query) []string {
 	var ids []string
 	for _, q := range queries {
 		if a.seesQuery(q) {
@@ -111,7 +113,7 @@ func (a asker) ids(queries []*query) []string {
 }
 
 // naming formats ids for a message. Hidden queries are only counted.
-func (a asker) naming(queries []*query) string {
+func (a requester) naming(queries []*query) string {
 	ids := a.ids(queries)
 	if hidden := len(queries) - len(ids); hidden > 0 {
 		ids = append(ids, fmt.Sprintf("%d of other users", hidden))
@@ -120,7 +122,7 @@ func (a asker) naming(queries []*query) string {
 }
 
 // note records a change in the audit log. It omits the statement, which may contain literal values.
-func (a asker) note(c change, err error) {
+func (a requester) note(c change, err error) {
 	p := a.who.Principal
 	if p == nil || c.operation == "" {
 		return
@@ -141,21 +143,21 @@ type change struct{ operation, resource, name, detail string }
 // clip returns a short copy, so that a large request does not stay in memory for a substring.
 func clip(text string) string { return fmt.Sprintf("%.300s", text) }
 
-// right is a permission that a query's owner needs.
-type right struct {
+// permission is a permission that a query's owner needs.
+type permission struct {
 	op    access.Operation
 	topic string
 }
 
-// rightsToRun lists the topic permissions that a query needs.
-func rightsToRun(q *query, g *plan.Graph) []right {
-	var all []right
+// permissionsToRun lists the topic permissions that a query needs.
+func permissionsToRun(q *query, g *plan.Graph) []permission {
+	var all []permission
 	for _, topic := range q.topics() {
-		all = append(all, right{access.Read, topic})
+		all = append(all, permission{access.Read, topic})
 	}
-	all = append(all, right{access.Write, q.Sink.Topic})
+	all = append(all, permission{access.Write, q.Sink.Topic})
 	for _, topic := range ownTopics(g) {
-		all = append(all, right{access.Write, topic})
+		all = append(all, permission{access.Write, topic})
 	}
 	return all
 }

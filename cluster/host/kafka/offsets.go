@@ -54,7 +54,7 @@ func (p *Port) positions(ctx context.Context, group string, parts []host.Partiti
 	}
 	resp, err := ask[*kmsg.OffsetFetchResponse](ctx, p, anyBroker, req)
 	if err == nil {
-		err = refusal(resp.ErrorCode, nil, "read the offsets of group %q", group)
+		err = brokerError(resp.ErrorCode, nil, "read the offsets of group %q", group)
 	}
 	var all []host.Position
 	if fault.CodeOf(err) == fault.GroupIDNotFound {
@@ -69,7 +69,7 @@ func (p *Port) positions(ctx context.Context, group string, parts []host.Partiti
 	for _, t := range resp.Topics {
 		for _, a := range t.Partitions {
 			at := noPosition(host.Partition{Topic: t.Topic, Number: record.Partition(a.Partition)})
-			switch err := refusal(a.ErrorCode, nil, "read the offset of group %q in %s", group, nameOf(at.Partition)); fault.CodeOf(err) {
+			switch err := brokerError(a.ErrorCode, nil, "read the offset of group %q in %s", group, nameOf(at.Partition)); fault.CodeOf(err) {
 			case fault.None:
 				at.Offset, at.LeaderEpoch, at.Note = record.Offset(a.Offset), record.Epoch(a.LeaderEpoch), *cmp.Or(a.Metadata, new(""))
 			case fault.UnstableOffsetCommit:
@@ -104,7 +104,7 @@ func inOrder(all []host.Position, parts []host.Partition) ([]host.Position, erro
 	for i, part := range parts {
 		at, ok := found[part]
 		if !ok {
-			return nil, unanswered("the offset in " + nameOf(part))
+			return nil, missingInResponse("the offset in " + nameOf(part))
 		}
 		out[i] = at
 	}
@@ -186,7 +186,7 @@ func (p *Port) commit(ctx context.Context, c host.Commit, member string, generat
 	for _, t := range resp.Topics {
 		answers += len(t.Partitions)
 		for _, a := range t.Partitions {
-			err = cmp.Or(err, refusal(a.ErrorCode, nil, "commit the offset of group %q in %s/%d", c.Group, t.Topic, a.Partition))
+			err = cmp.Or(err, brokerError(a.ErrorCode, nil, "commit the offset of group %q in %s/%d", c.Group, t.Topic, a.Partition))
 		}
 	}
 	return cmp.Or(err, leftOut(c, answers))
@@ -213,7 +213,7 @@ func (p *Port) commitWithin(ctx context.Context, c host.Commit, member string, g
 	for _, t := range resp.Topics {
 		answers += len(t.Partitions)
 		for _, a := range t.Partitions {
-			err = cmp.Or(err, refusal(a.ErrorCode, nil, "add the offset of group %q in %s/%d to the transaction of %q",
+			err = cmp.Or(err, brokerError(a.ErrorCode, nil, "add the offset of group %q in %s/%d to the transaction of %q",
 				c.Group, t.Topic, a.Partition, c.Within.ID))
 		}
 	}
@@ -222,7 +222,7 @@ func (p *Port) commitWithin(ctx context.Context, c host.Commit, member string, g
 
 func leftOut(c host.Commit, answers int) error {
 	if answers < len(c.Positions) {
-		return unanswered("some offsets of group " + c.Group)
+		return missingInResponse("some offsets of group " + c.Group)
 	}
 	return nil
 }
@@ -240,7 +240,7 @@ func (p *Port) Groups(_ caller.Who, deadline time.Time, done func(host.Groups)) 
 			for _, g := range a.Groups {
 				names = append(names, g.Group)
 			}
-			return refusal(a.ErrorCode, nil, "list the groups")
+			return brokerError(a.ErrorCode, nil, "list the groups")
 		})
 		slices.Sort(names)
 		done(host.Groups{Names: names, Err: err})

@@ -10,14 +10,14 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// maxPatience caps the timeout of a request from another node.
-const maxPatience = time.Hour
+// maxRemoteTimeout caps the timeout of a request from another node.
+const maxRemoteTimeout = time.Hour
 
 // Letter handles a remote message. The transport calls it in the order of sending, and it never blocks. An error means that the
 // message cannot be decoded. A message of an unknown type is rejected, or dropped if no response is expected: the sender may be a
 // newer build.
 func (s *System) Letter(from record.MemberID, letter []byte) error {
-	l, err := readLetter(letter)
+	l, err := readEnvelope(letter)
 	if err != nil {
 		return fmt.Errorf("read a message of member %d: %w", from, err)
 	}
@@ -28,7 +28,7 @@ func (s *System) Letter(from record.MemberID, letter []byte) error {
 	case letterv1.Letter_KIND_ASK:
 		err = m.asked(l)
 	case letterv1.Letter_KIND_ANSWER, letterv1.Letter_KIND_REFUSE:
-		err = m.answered(l)
+		err = m.handleResponse(l)
 	case letterv1.Letter_KIND_WATCH:
 		err = m.watchedBy(l)
 	case letterv1.Letter_KIND_UNWATCH:
@@ -93,8 +93,8 @@ func (m *member) asked(l *letterv1.Letter) error {
 		m.refuse(n, fault.New(fault.UnsupportedVersion, "ask %s: messages of type %d are not known here", id, l.Type).
 			WithHint("retry when all members run the same build"))
 	default:
-		left := maxPatience
-		if l.LeftUs < uint64(maxPatience.Microseconds()) {
+		left := maxRemoteTimeout
+		if l.LeftUs < uint64(maxRemoteTimeout.Microseconds()) {
 			left = time.Duration(l.LeftUs) * time.Microsecond
 		}
 		r.Ask(m.sys.o.Now().Add(left), msg, func(answer any, err error) { m.reply(n, answer, err) })
@@ -122,14 +122,14 @@ func (m *member) refuse(n uint64, why error) {
 	_ = m.send(&letterv1.Letter{Kind: letterv1.Letter_KIND_REFUSE, Id: n, Error: refusalOf(why)}, true)
 }
 
-// answered handles the response to a request from this node.
-func (m *member) answered(l *letterv1.Letter) error {
+// handleResponse handles the response to a request from this node.
+func (m *member) handleResponse(l *letterv1.Letter) error {
 	w := m.settle(l.Id)
 	if w == nil {
 		m.sys.o.Observer.dropped("member", DropLate, 1)
 		return nil
 	}
-	f := w.msg.(*distant).far
+	f := w.msg.(*distant).remoteRef
 	answer, known, bad := m.sys.codecs.Load().decode(l.Type, l.Body)
 	err := errorOf(l.Error)
 	switch {
@@ -160,12 +160,12 @@ func (m *member) watchedBy(l *letterv1.Letter) error {
 	}
 	m.mu.Unlock()
 	if full {
-		m.tellEnded(n)
+		m.sendEnded(n)
 		return nil
 	}
 	stop := r.Watch(func(error) {
 		m.unwatchedBy(n)
-		m.tellEnded(n)
+		m.sendEnded(n)
 	})
 	m.mu.Lock()
 	_, still := m.watched[n]
@@ -179,7 +179,7 @@ func (m *member) watchedBy(l *letterv1.Letter) error {
 	return nil
 }
 
-func (m *member) tellEnded(n uint64) {
+func (m *member) sendEnded(n uint64) {
 	_ = m.send(&letterv1.Letter{Kind: letterv1.Letter_KIND_ENDED, Id: n}, true)
 }
 

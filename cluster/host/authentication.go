@@ -35,8 +35,8 @@ func (s SASL) Format(f fmt.State, _ rune) { _, _ = fmt.Fprintf(f, "{%s %s}", s.M
 // LogValue implements slog.LogValuer, for the same reason.
 func (s SASL) LogValue() slog.Value { return slog.StringValue(fmt.Sprint(s)) }
 
-// objection returns what is wrong with the settings, or "".
-func (s SASL) objection() string {
+// problem returns what is wrong with the settings, or "".
+func (s SASL) problem() string {
 	byToken := strings.EqualFold(s.Mechanism, "OAUTHBEARER")
 	switch {
 	case s.Mechanism == "" && s.User == "" && s.Password == "" && s.Token == nil:
@@ -89,7 +89,7 @@ func (b bearer) Authenticate(ctx context.Context, host string) (sasl.Session, []
 type bearerSession struct{ refused bool }
 
 // Challenge implements sasl.Session.
-func (s *bearerSession) Challenge(said []byte) (done bool, answer []byte, err error) {
+func (s *bearerSession) Challenge(said []byte) (done bool, peerResponse []byte, err error) {
 	switch {
 	case s.refused: // the broker has still sent no error
 		return false, nil, kerr.SaslAuthenticationFailed

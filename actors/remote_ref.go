@@ -8,32 +8,32 @@ import (
 	letterv1 "github.com/millstream-io/millstream/proto/letter/v1"
 )
 
-// far is an activation on another node. Equal values share a handle, so that a Ref stays small and comparable.
-type far struct {
+// remoteRef is an activation on another node. Equal values share a handle, so that a Ref stays small and comparable.
+type remoteRef struct {
 	m  *member
 	id Identity
 }
 
-// farHandle is the addressee of a far.
-type farHandle struct{ shared unique.Handle[far] }
+// remoteHandle is the addressee of a far.
+type remoteHandle struct{ shared unique.Handle[remoteRef] }
 
-func refFar(f far) Ref { return Ref{farHandle{unique.Make(f)}} }
+func remoteRefOf(f remoteRef) Ref { return Ref{remoteHandle{unique.Make(f)}} }
 
-func (h farHandle) identity() Identity                    { return h.shared.Value().id }
-func (h farHandle) tell(m any)                            { h.shared.Value().tell(m) }
-func (h farHandle) watch(ended func(error)) (stop func()) { return h.shared.Value().watch(ended) }
+func (h remoteHandle) identity() Identity                    { return h.shared.Value().id }
+func (h remoteHandle) tell(m any)                            { h.shared.Value().tell(m) }
+func (h remoteHandle) watch(ended func(error)) (stop func()) { return h.shared.Value().watch(ended) }
 
-func (h farHandle) ask(deadline time.Time, m any, reply func(any, error)) {
+func (h remoteHandle) ask(deadline time.Time, m any, reply func(any, error)) {
 	h.shared.Value().ask(deadline, m, reply)
 }
 
 // String names the activation and its node.
-func (h farHandle) String() string { return h.shared.Value().String() }
+func (h remoteHandle) String() string { return h.shared.Value().String() }
 
-func (f far) String() string { return f.id.String() + " on " + f.m.name }
+func (f remoteRef) String() string { return f.id.String() + " on " + f.m.name }
 
 // here looks up the activation if its node is the local one.
-func (f far) here() (r Ref, here bool) {
+func (f remoteRef) here() (r Ref, here bool) {
 	s := f.m.sys
 	if f.m.id != s.o.Member {
 		return Ref{}, false
@@ -42,7 +42,7 @@ func (f far) here() (r Ref, here bool) {
 }
 
 // letter encodes a remote message for the activation.
-func (f far) letter(l *letterv1.Letter, m any) (b []byte, bulk bool, err error) {
+func (f remoteRef) letter(l *letterv1.Letter, m any) (b []byte, bulk bool, err error) {
 	l.Actor = f.id.String()
 	if b, bulk, err = f.m.sys.codecs.Load().encode(l, m); err != nil {
 		return nil, false, fault.New(fault.InvalidRequest, "tell %s: %w", f, err)
@@ -51,7 +51,7 @@ func (f far) letter(l *letterv1.Letter, m any) (b []byte, bulk bool, err error) 
 }
 
 // tell drops and counts a message that cannot be sent.
-func (f far) tell(m any) {
+func (f remoteRef) tell(m any) {
 	s := f.m.sys
 	if r, here := f.here(); here {
 		if r.IsZero() {
@@ -71,12 +71,12 @@ func (f far) tell(m any) {
 
 // distant is a pending request whose response comes from another node.
 type distant struct {
-	far
+	remoteRef
 	n uint64 // the correlation id
 }
 
 // ask sends a request and registers a wait for its response with the remote node.
-func (f far) ask(deadline time.Time, m any, reply func(any, error)) {
+func (f remoteRef) ask(deadline time.Time, m any, reply func(any, error)) {
 	s := f.m.sys
 	if r, here := f.here(); here {
 		r.Ask(deadline, m, reply)
@@ -105,7 +105,7 @@ func (f far) ask(deadline time.Time, m any, reply func(any, error)) {
 }
 
 // watch asks the remote node to report when the activation ends.
-func (f far) watch(ended func(error)) (stop func()) {
+func (f remoteRef) watch(ended func(error)) (stop func()) {
 	if r, here := f.here(); here {
 		return r.Watch(ended)
 	}

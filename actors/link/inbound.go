@@ -33,8 +33,8 @@ func (s *session) end(why error) {
 	})
 }
 
-// Visit is one lane of an inbound connection.
-type Visit struct {
+// InboundLane is one lane of an inbound connection.
+type InboundLane struct {
 	p *peer
 	s *session
 	l Lane
@@ -42,24 +42,24 @@ type Visit struct {
 }
 
 // admit validates the greeting of a new inbound lane.
-func (h *hub) admit(g *Greeting, from string) (*Visit, *Greeting, error) {
+func (h *hub) admit(g *Greeting, from string) (*InboundLane, *Greeting, error) {
 	v, err := h.visit(g)
 	if err != nil {
 		if fault.CodeOf(err) == fault.UnknownMember { // the node may be new, with the metadata still in transit
-			h.said.unless(h.o.Logger, "link refused", from, err)
+			h.logLimiter.warnIfLasting(h.o.Logger, "link refused", from, err)
 		} else {
-			h.said.warn(h.o.Logger, "link refused", from, err)
+			h.logLimiter.warn(h.o.Logger, "link refused", from, err)
 		}
 		return nil, nil, err
 	}
 	return v, h.greeting(v.p.id, g.Session), nil
 }
 
-func (h *hub) visit(g *Greeting) (*Visit, error) {
-	if err := sane(g); err != nil {
+func (h *hub) visit(g *Greeting) (*InboundLane, error) {
+	if err := checkNames(g); err != nil {
 		return nil, err
 	}
-	if err := h.judge(g); err != nil {
+	if err := h.checkGreeting(g); err != nil {
 		return nil, err
 	}
 	if g.Lane >= Lanes {
@@ -70,13 +70,13 @@ func (h *hub) visit(g *Greeting) (*Visit, error) {
 	}
 	p := h.peer(record.MemberID(g.Member))
 	if p == nil {
-		return nil, stranger(g, h.o.Member)
+		return nil, errNotPeer(g, h.o.Member)
 	}
 	s, err := p.enter(g)
 	if err != nil {
 		return nil, err
 	}
-	return &Visit{p: p, s: s, l: Lane(g.Lane)}, nil
+	return &InboundLane{p: p, s: s, l: Lane(g.Lane)}, nil
 }
 
 // enter finds the session of a lane, or starts one, which replaces an earlier session of the same process. A session of another
@@ -91,10 +91,10 @@ func (p *peer) enter(g *Greeting) (*session, error) {
 		return old, nil
 	case old.start > g.Start || old.start == g.Start && old.number > g.Session:
 		p.mu.Unlock()
-		return nil, overtaken(g)
+		return nil, errSuperseded(g)
 	case old.start < g.Start:
 		p.mu.Unlock()
-		return nil, doubled(g, old.start)
+		return nil, errDuplicateID(g, old.start)
 	}
 	s := &session{start: g.Start, number: g.Session, done: make(chan struct{})}
 	p.in = s
@@ -105,7 +105,7 @@ func (p *peer) enter(g *Greeting) (*session, error) {
 	}
 	p.settle(errAgain)
 	if p.ctx.Err() != nil { // the peer was forgotten, and run may have already cleaned up
-		p.expel()
+		p.closeInbound()
 		return nil, errForgotten
 	}
 	select {
@@ -115,8 +115,8 @@ func (p *peer) enter(g *Greeting) (*session, error) {
 	return s, nil
 }
 
-// expel closes the inbound connection.
-func (p *peer) expel() {
+// closeInbound closes the inbound connection.
+func (p *peer) closeInbound() {
 	p.mu.Lock()
 	s := p.in
 	p.mu.Unlock()
@@ -127,14 +127,14 @@ func (p *peer) expel() {
 }
 
 // Done is closed when the lane must end. Err then returns the reason.
-func (v *Visit) Done() <-chan struct{} { return v.s.done }
+func (v *InboundLane) Done() <-chan struct{} { return v.s.done }
 
 // Err says why the lane ended. It may be called when Done is closed.
-func (v *Visit) Err() error { return v.s.why }
+func (v *InboundLane) Err() error { return v.s.why }
 
 // Take delivers a batch, in order, and frees data as soon as it is decoded. It blocks while the receive window is full. An error,
 // or a receiver's panic, ends the connection.
-func (v *Visit) Take(data mem.BufferSlice) error {
+func (v *InboundLane) Take(data mem.BufferSlice) error {
 	return v.take(func() (*batch, error) {
 		defer data.Free() // free it now, because the receivers may be slow
 		b, err := v.d.decode(data)
@@ -146,7 +146,7 @@ func (v *Visit) Take(data mem.BufferSlice) error {
 }
 
 // takeFrame is Take for a batch that is decoded as it comes from the socket.
-func (v *Visit) takeFrame(r *frameReader) error {
+func (v *InboundLane) takeFrame(r *frameReader) error {
 	return v.take(func() (*batch, error) {
 		b, err := v.d.read(r)
 		if err != nil {
@@ -157,14 +157,14 @@ func (v *Visit) takeFrame(r *frameReader) error {
 }
 
 // blame logs an error as the fault of the sender, unless the connection has broken.
-func (v *Visit) blame(r *frameReader, err error) error {
+func (v *InboundLane) blame(r *frameReader, err error) error {
 	if r.broken != nil {
 		return r.broken
 	}
 	return v.refuse(err)
 }
 
-func (v *Visit) take(read func() (*batch, error)) (err error) {
+func (v *InboundLane) take(read func() (*batch, error)) (err error) {
 	defer func() {
 		v.d.reset()
 		if r := recover(); r != nil {
@@ -199,12 +199,12 @@ func (v *Visit) take(read func() (*batch, error)) (err error) {
 	return nil
 }
 
-func (v *Visit) refuse(err error) error {
-	v.p.h.said.warn(v.p.h.o.Logger, "link ended by a bad message", fmt.Sprint(v.p.id), err)
+func (v *InboundLane) refuse(err error) error {
+	v.p.h.logLimiter.warn(v.p.h.o.Logger, "link ended by a bad message", fmt.Sprint(v.p.id), err)
 	return err
 }
 
-func (v *Visit) over() bool {
+func (v *InboundLane) over() bool {
 	select {
 	case <-v.s.done:
 		return true
@@ -214,7 +214,7 @@ func (v *Visit) over() bool {
 }
 
 // hold waits for room in the window of the lane.
-func (v *Visit) hold(n int) (claim, error) {
+func (v *InboundLane) hold(n int) (claim, error) {
 	w := v.p.windows[v.l]
 	for stalled := false; ; stalled = true {
 		if v.over() {
@@ -230,14 +230,14 @@ func (v *Visit) hold(n int) (claim, error) {
 			v.p.h.o.Observer.stalled(v.p.id, v.l)
 		}
 		select {
-		case <-w.bell:
+		case <-w.ready:
 		case <-v.s.done:
 		}
 	}
 }
 
 // End reports that the lane has ended, for whatever reason. The connection's other lanes end too.
-func (v *Visit) End(why error) {
+func (v *InboundLane) End(why error) {
 	if why == nil {
 		why = errClosed
 	}

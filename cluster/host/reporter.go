@@ -20,16 +20,16 @@ import (
 )
 
 const (
-	tellEvery    = time.Second
-	farewellTime = time.Second // the timeout for the last log lines of a run
+	reportInterval     = time.Second
+	finalReportTimeout = time.Second // the timeout for the last log lines of a run
 )
 
-// teller piggybacks the metrics and log lines of one run on its heartbeats, if the cluster accepts them: see package jobreport.
+// reporter piggybacks the metrics and log lines of one run on its heartbeats, if the cluster accepts them: see package jobreport.
 // Reports are collected on a separate goroutine, so that no heartbeat waits for that.
-type teller struct {
+type reporter struct {
 	app    string
 	self   record.MemberID
-	book   *logbuffer.Buffer
+	logs   *logbuffer.Buffer
 	report func() (app.Report, error)
 	log    *slog.Logger
 
@@ -40,27 +40,27 @@ type teller struct {
 
 	coordinator atomic.Int32           // whether it accepts reports, by its last response
 	ready       atomic.Pointer[[]byte] // the report that is waiting to be sent
-	complaint   sync.Once
+	lastWarning sync.Once
 }
 
 // Whether a coordinator accepts reports.
 const (
-	unasked = iota
-	listens
-	deaf
+	unprobed = iota
+	acceptsReports
+	noReports
 )
 
-func (t *teller) run(ctx context.Context) {
-	for backoff.Sleep(ctx, tellEvery) == nil {
-		if t.coordinator.Load() == listens && t.ready.Load() == nil {
+func (t *reporter) run(ctx context.Context) {
+	for backoff.Sleep(ctx, reportInterval) == nil {
+		if t.coordinator.Load() == acceptsReports && t.ready.Load() == nil {
 			t.prepare(false)
 		}
 	}
 }
 
 // prepare builds the next report, and returns whether more log lines remain.
-func (t *teller) prepare(ended bool) (more bool) {
-	page := t.book.Read(logbuffer.Query{
+func (t *reporter) prepare(ended bool) (more bool) {
+	page := t.logs.Read(logbuffer.Query{
 		Own: true, Apps: true, Only: t.app, Level: slog.LevelDebug, After: &t.read, Lines: jobreport.MaxLines, Bytes: jobreport.MaxLineBytes,
 	}, time.Now())
 	t.read, t.number = page.Next, t.number+1
@@ -80,12 +80,12 @@ func (t *teller) prepare(ended bool) (more bool) {
 
 // load adds the waiting report to a heartbeat, or a probe for whether reports are accepted. heard must get the response, or nil
 // if there is none: the next heartbeat then carries no report, in case the report caused the failure.
-func (t *teller) load(q *kmsg.HeartbeatRequest) (heard func(*kmsg.HeartbeatResponse)) {
+func (t *reporter) load(q *kmsg.HeartbeatRequest) (heard func(*kmsg.HeartbeatResponse)) {
 	if t == nil {
 		return func(*kmsg.HeartbeatResponse) {}
 	}
 	var sent *[]byte
-	if t.coordinator.Load() == listens {
+	if t.coordinator.Load() == acceptsReports {
 		sent = t.ready.Load()
 	}
 	if q.UnknownTags.Set(jobreport.Tag, nil); sent != nil {
@@ -93,16 +93,16 @@ func (t *teller) load(q *kmsg.HeartbeatRequest) (heard func(*kmsg.HeartbeatRespo
 	}
 	return func(a *kmsg.HeartbeatResponse) {
 		if a == nil {
-			t.coordinator.CompareAndSwap(listens, unasked)
+			t.coordinator.CompareAndSwap(acceptsReports, unprobed)
 			return
 		}
-		shown := int32(deaf)
-		a.UnknownTags.Each(func(tag uint32, objection []byte) {
+		shown := int32(noReports)
+		a.UnknownTags.Each(func(tag uint32, problem []byte) {
 			if tag != jobreport.Tag {
 				return
 			}
-			if shown = listens; len(objection) > 0 {
-				t.complaint.Do(func() { t.log.Warn("the cluster does not take all reports", "app", t.app, "err", string(objection)) })
+			if shown = acceptsReports; len(problem) > 0 {
+				t.lastWarning.Do(func() { t.log.Warn("the cluster does not take all reports", "app", t.app, "err", string(problem)) })
 			}
 			t.ready.CompareAndSwap(sent, nil)
 		})
@@ -110,15 +110,15 @@ func (t *teller) load(q *kmsg.HeartbeatRequest) (heard func(*kmsg.HeartbeatRespo
 	}
 }
 
-// farewell sends the last log lines, which say why the run has ended, in heartbeats without a member id. It stops at the first
+// sendFinalReports sends the last log lines, which say why the run has ended, in heartbeats without a member id. It stops at the first
 // that gets no response. run must have returned.
-func (t *teller) farewell(beat func(context.Context)) {
-	ctx, cancel := context.WithTimeout(context.Background(), farewellTime)
+func (t *reporter) sendFinalReports(beat func(context.Context)) {
+	ctx, cancel := context.WithTimeout(context.Background(), finalReportTimeout)
 	defer cancel()
-	if t.coordinator.Load() == unasked {
+	if t.coordinator.Load() == unprobed {
 		beat(ctx)
 	}
-	for more := true; more && t.coordinator.Load() == listens; beat(ctx) {
+	for more := true; more && t.coordinator.Load() == acceptsReports; beat(ctx) {
 		if t.ready.Load() == nil {
 			more = t.prepare(true)
 		}

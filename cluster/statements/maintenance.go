@@ -26,13 +26,13 @@ const (
 	longestRound = 30 * time.Second
 )
 
-// keepHouse is the maintenance loop. Until Stop, it finishes the pending work of statements and enforces the state limit. Every
+// maintain is the maintenance loop. Until Stop, it finishes the pending work of statements and enforces the state limit. Every
 // node runs it, and the catalog's compare-and-set decides whose change applies.
-func (e *Engine) keepHouse() {
-	e.wipeLeftRows()
-	chases := map[string]*chase{}
+func (e *Engine) maintain() {
+	e.wipeOrphanedState()
+	trackers := map[string]*catchUpTracker{}
 	var seen *catalog
-	round, timer, weighed := firstRound, time.NewTimer(firstRound), e.ports.Now()
+	round, timer, checkedAt := firstRound, time.NewTimer(firstRound), e.ports.Now()
 	defer timer.Stop()
 	for {
 		c, changed := e.catalog()
@@ -51,24 +51,24 @@ func (e *Engine) keepHouse() {
 		case <-timer.C:
 		}
 		longest := longestRound
-		if e.tidy(c, chases) {
+		if e.advancePending(c, trackers) {
 			longest = busyRound
 		}
-		if now := e.ports.Now(); now.Sub(weighed).Abs() >= time.Duration(len(c.queries))*weighingPause {
-			e.weigh(c)
-			weighed = now
+		if now := e.ports.Now(); now.Sub(checkedAt).Abs() >= time.Duration(len(c.queries))*stateCheckInterval {
+			e.enforceStateLimit(c)
+			checkedAt = now
 		}
 		round = backoff.Policy{Min: firstRound, Max: longest}.Next(round)
 		timer.Reset(round)
 	}
 }
 
-// weighingPause, times the number of queries, is the minimum interval between two checks of their state size.
-const weighingPause = 100 * time.Millisecond
+// stateCheckInterval, times the number of queries, is the minimum interval between two checks of their state size.
+const stateCheckInterval = 100 * time.Millisecond
 
-// tidy advances each query that is terminating or catching up, and reports whether there is one.
-func (e *Engine) tidy(c *catalog, chases map[string]*chase) (busy bool) {
-	maps.DeleteFunc(chases, func(name string, _ *chase) bool { return c.queries[name] == nil || !c.queries[name].Beside })
+// advancePending advances each query that is terminating or catching up, and reports whether there is one.
+func (e *Engine) advancePending(c *catalog, trackers map[string]*catchUpTracker) (busy bool) {
+	maps.DeleteFunc(trackers, func(name string, _ *catchUpTracker) bool { return c.queries[name] == nil || !c.queries[name].Beside })
 	for _, name := range slices.Sorted(maps.Keys(c.queries)) {
 		q := c.queries[name]
 		var err error
@@ -78,10 +78,10 @@ func (e *Engine) tidy(c *catalog, chases map[string]*chase) (busy bool) {
 		case q.Ended:
 			err = e.forget(q)
 		default:
-			if chases[name] == nil {
-				chases[name] = &chase{}
+			if trackers[name] == nil {
+				trackers[name] = &catchUpTracker{}
 			}
-			err = e.follow(q, chases[name])
+			err = e.follow(q, trackers[name])
 		}
 		if busy = true; err != nil && e.life.Err() == nil {
 			e.ports.Logger.Debug("query is looked at again", "query", q.ID, "app", q.App, "err", err)
@@ -92,7 +92,7 @@ func (e *Engine) tidy(c *catalog, chases map[string]*chase) (busy bool) {
 
 // forget deletes a query's state, and then its catalog entry. That fails while any node still runs the query.
 func (e *Engine) forget(q *query) error {
-	if err := e.clearAway(q.App); err != nil {
+	if err := e.deleteState(q.App); err != nil {
 		return err
 	}
 	return e.change(e.life, func(draft *catalog) error {
@@ -101,10 +101,10 @@ func (e *Engine) forget(q *query) error {
 	})
 }
 
-func (e *Engine) clearAway(name string) error {
+func (e *Engine) deleteState(name string) error {
 	ctx, cancel := context.WithTimeout(e.life, requestTime)
 	defer cancel()
-	if _, err := e.ports.Port.ResetApp(ctx, inside, name, true); err != nil && !errors.Is(err, fault.UnknownApp) {
+	if _, err := e.ports.Port.ResetApp(ctx, engineCaller, name, true); err != nil && !errors.Is(err, fault.UnknownApp) {
 		return err
 	}
 	return errors.Join(e.deleteGroup(ctx, name), e.deleteIfEmpty(ctx, name+"-dead-letter"))
@@ -116,7 +116,7 @@ func (e *Engine) deleteGroup(ctx context.Context, name string) error {
 		return nil
 	}
 	by, _ := ctx.Deadline()
-	refused, err := broker.Await(ctx, func(done func([]error)) { e.ports.Port.DeleteGroups(inside, []string{name}, by, done) })
+	refused, err := broker.Await(ctx, func(done func([]error)) { e.ports.Port.DeleteGroups(engineCaller, []string{name}, by, done) })
 	if err == nil && !errors.Is(refused[0], fault.GroupIDNotFound) {
 		err = refused[0]
 	}
@@ -128,7 +128,7 @@ func (e *Engine) deleteGroup(ctx context.Context, name string) error {
 
 // deleteIfEmpty deletes a topic that has no records.
 func (e *Engine) deleteIfEmpty(ctx context.Context, topic string) error {
-	t, _ := e.ports.Port.Topic(inside, broker.TopicRef{Name: topic})
+	t, _ := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: topic})
 	var ask []client.OffsetQuery
 	for p := range record.Partition(len(t.Partitions)) {
 		for _, at := range []int64{client.TimestampEarliest, client.TimestampLatest} {
@@ -147,24 +147,24 @@ func (e *Engine) deleteIfEmpty(ctx context.Context, topic string) error {
 	if err != nil {
 		return err
 	}
-	return e.deleteTopic(ctx, asker{who: inside, port: e.ports.Port}, topic)
+	return e.deleteTopic(ctx, requester{who: engineCaller, port: e.ports.Port}, topic)
 }
 
-// wipeLeftRows deletes the local state of queries that were removed while this node was down.
-func (e *Engine) wipeLeftRows() {
+// wipeOrphanedState deletes the local state of queries that were removed while this node was down.
+func (e *Engine) wipeOrphanedState() {
 	c, _ := e.catalog()
 	if c.given == 0 || c.unreadable() != nil {
 		return
 	}
 	apps, err := e.ports.AppsWithRows()
-	topics := e.ports.Port.Topics(inside)
+	topics := e.ports.Port.Topics(engineCaller)
 	for _, name := range apps {
 		// A user's topology may be named like a query. Such a topology still has its changelogs.
 		logged := slices.ContainsFunc(topics, func(t broker.Topic) bool {
 			return strings.HasPrefix(t.Name, name+"-") && strings.HasSuffix(t.Name, "-changelog")
 		})
 		if c.gave(name) && c.queries[name] == nil && !logged {
-			_, failed := e.ports.Port.WipeRows(inside, name, true)
+			_, failed := e.ports.Port.WipeRows(engineCaller, name, true)
 			err = errors.Join(err, failed)
 		}
 	}
@@ -181,12 +181,12 @@ func (e *Engine) describe(q *query) (d app.Description, ok bool) {
 	}
 	ctx, cancel := context.WithTimeout(e.life, requestTime)
 	defer cancel()
-	d, err := e.ports.Port.DescribeApp(ctx, inside, q.App, false)
+	d, err := e.ports.Port.DescribeApp(ctx, engineCaller, q.App, false)
 	return d, err == nil && settled(d, h.plan.Topology.Graph())
 }
 
 // follow moves a source's name to a replacing query once that has caught up.
-func (e *Engine) follow(q *query, c *chase) error {
+func (e *Engine) follow(q *query, c *catchUpTracker) error {
 	if d, ok := e.describe(q); !ok || !c.caughtUp(d) {
 		return nil
 	}
@@ -199,9 +199,9 @@ func (e *Engine) follow(q *query, c *chase) error {
 	})
 }
 
-// chase detects when a query has caught up. Under load its lag is never 0, so it must reach the end offsets of a moment ago, once
+// catchUpTracker detects when a query has caught up. Under load its lag is never 0, so it must reach the end offsets of a moment ago, once
 // per sub-topology, because one sub-topology's output is the next one's input.
-type chase struct {
+type catchUpTracker struct {
 	goals   map[input]record.Offset
 	reached int
 }
@@ -211,7 +211,7 @@ type input struct {
 	partition record.Partition
 }
 
-func (c *chase) caughtUp(d app.Description) bool {
+func (c *catchUpTracker) caughtUp(d app.Description) bool {
 	ends, behind := map[input]record.Offset{}, false
 	for _, t := range d.Tasks {
 		for _, in := range t.Inputs {
@@ -230,8 +230,8 @@ func (c *chase) caughtUp(d app.Description) bool {
 	return c.reached >= len(d.Subs)
 }
 
-// weigh pauses the queries whose state is above the limit.
-func (e *Engine) weigh(c *catalog) {
+// enforceStateLimit pauses the queries whose state is above the limit.
+func (e *Engine) enforceStateLimit(c *catalog) {
 	for _, q := range c.live(anyQuery) {
 		if h := e.hosting(q); h == nil || h.plan == nil || len(h.plan.Topology.Graph().Stores) == 0 {
 			continue

@@ -39,12 +39,12 @@ func newMember(s *System, id record.MemberID) *member {
 		sys: s, id: id, name: "member " + strconv.FormatUint(uint64(id), 10), next: rand.Uint64() >> 1,
 		asks: map[uint64]*wait{}, watches: map[uint64]func(error){}, watched: map[uint64]func(){},
 	}
-	m.life = m.born()
+	m.life = m.newRequestOwner()
 	return m
 }
 
-// born creates the owner of the pending requests: an incarnation without a kind.
-func (m *member) born() *life {
+// newRequestOwner creates the owner of the pending requests: an incarnation without a kind.
+func (m *member) newRequestOwner() *life {
 	return &life{
 		act: &activation{sys: m.sys, pidName: m.name}, id: Identity{Kind: "member", Name: m.name},
 		shard: &m.sys.shards[uint64(m.id)%shards],
@@ -79,7 +79,7 @@ func (m *member) send(l *letterv1.Letter, owed bool) error {
 }
 
 // await registers a pending request.
-func (m *member) await(f far, at time.Duration, reply func(any, error)) (*wait, error) {
+func (m *member) await(f remoteRef, at time.Duration, reply func(any, error)) (*wait, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed || m.sys.closing.Load() {
@@ -132,7 +132,7 @@ func (m *member) unwatch(n uint64) func(error) {
 // ended notifies a watcher, once.
 func (m *member) ended(n uint64, why error) {
 	if ended := m.unwatch(n); ended != nil {
-		m.sys.tellEnd(ended, why)
+		m.sys.callWatcher(ended, why)
 	}
 }
 
@@ -149,7 +149,7 @@ func (m *member) end(why error, closed bool) {
 	m.mu.Lock()
 	watches, watched, life := m.watches, m.watched, m.life
 	m.asks, m.watches, m.watched = map[uint64]*wait{}, map[uint64]func(error){}, map[uint64]func(){}
-	m.life = m.born()
+	m.life = m.newRequestOwner()
 	m.closed = m.closed || closed
 	m.mu.Unlock()
 	for w := life.shard.shut(life); w != nil; {
@@ -159,7 +159,7 @@ func (m *member) end(why error, closed bool) {
 		w = next
 	}
 	for _, ended := range watches {
-		m.sys.tellEnd(ended, why)
+		m.sys.callWatcher(ended, why)
 	}
 	for _, stop := range watched {
 		stop()
@@ -169,7 +169,7 @@ func (m *member) end(why error, closed bool) {
 // SendUserMessage implements protoactor's Process: it sends a message to a PID on the remote node.
 func (m *member) SendUserMessage(pid *actor.PID, message any) {
 	if id, err := identity.Parse(pid.Id); err == nil {
-		far{m, id}.tell(actor.UnwrapEnvelopeMessage(message))
+		remoteRef{m, id}.tell(actor.UnwrapEnvelopeMessage(message))
 	}
 }
 

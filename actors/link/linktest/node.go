@@ -17,11 +17,11 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// patience is how long a test waits for a condition.
-const patience = 20 * time.Second
+// timeout is how long a test waits for a condition.
+const timeout = 20 * time.Second
 
-// Ground is the transport under test.
-type Ground struct {
+// Transport is the transport under test.
+type Transport struct {
 	// Listen returns a node's address, and a listener if Open needs one.
 	Listen func(t testing.TB, id record.MemberID) (net.Listener, string)
 	Open   func(link.Options) (link.Link, error)
@@ -30,13 +30,13 @@ type Ground struct {
 // cluster is the nodes of one test, with their addresses.
 type cluster struct {
 	t testing.TB
-	g Ground
+	g Transport
 
 	mu   sync.Mutex
 	book map[record.MemberID]string
 }
 
-func newCluster(t testing.TB, g Ground) *cluster {
+func newCluster(t testing.TB, g Transport) *cluster {
 	return &cluster{t: t, g: g, book: map[record.MemberID]string{}}
 }
 
@@ -56,7 +56,7 @@ func (c *cluster) find(_ context.Context, id record.MemberID) ([]string, error) 
 }
 
 // node is one end of a link, with all events that it has received.
-type member struct {
+type node struct {
 	link.Link
 	t  testing.TB
 	id record.MemberID
@@ -74,9 +74,9 @@ type member struct {
 }
 
 // open starts a node. with changes its options.
-func (c *cluster) open(id record.MemberID, with func(*link.Options)) *member {
+func (c *cluster) open(id record.MemberID, with func(*link.Options)) *node {
 	c.t.Helper()
-	m := &member{t: c.t, id: id, changed: make(chan struct{})}
+	m := &node{t: c.t, id: id, changed: make(chan struct{})}
 	listener, address := c.g.Listen(c.t, id)
 	c.write(id, address)
 	o := link.Options{
@@ -99,7 +99,7 @@ func (c *cluster) open(id record.MemberID, with func(*link.Options)) *member {
 }
 
 // pair opens nodes 1 and 2 and waits until they are connected.
-func (c *cluster) pair(with func(*link.Options)) (one, two *member) {
+func (c *cluster) pair(with func(*link.Options)) (one, two *node) {
 	c.t.Helper()
 	one, two = c.open(1, with), c.open(2, with)
 	one.Connect(2)
@@ -110,7 +110,7 @@ func (c *cluster) pair(with func(*link.Options)) (one, two *member) {
 }
 
 // note updates a node's events, under its lock.
-func (m *member) note(f func()) {
+func (m *node) note(f func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f()
@@ -118,7 +118,7 @@ func (m *member) note(f func()) {
 	m.changed = make(chan struct{})
 }
 
-func (m *member) receive(a link.Arrival) {
+func (m *node) receive(a link.Arrival) {
 	m.note(func() {
 		m.arrivals = append(m.arrivals, a)
 		m.bytes += size(&a.Message)
@@ -128,7 +128,7 @@ func (m *member) receive(a link.Arrival) {
 	})
 }
 
-func (m *member) letter(_ record.MemberID, letter []byte) error {
+func (m *node) letter(_ record.MemberID, letter []byte) error {
 	m.note(func() { m.letters = append(m.letters, string(letter)) })
 	if string(letter) == "unreadable" {
 		return errors.New("a letter that is unreadable")
@@ -136,14 +136,14 @@ func (m *member) letter(_ record.MemberID, letter []byte) error {
 	return nil
 }
 
-func (m *member) miss(l link.Lost) { m.note(func() { m.lost = append(m.lost, l) }) }
-func (m *member) came(p link.Peer) { m.note(func() { m.peers = append(m.peers, "came") }); _ = p }
-func (m *member) gone(record.MemberID, error) {
+func (m *node) miss(l link.Lost) { m.note(func() { m.lost = append(m.lost, l) }) }
+func (m *node) came(p link.Peer) { m.note(func() { m.peers = append(m.peers, "came") }); _ = p }
+func (m *node) gone(record.MemberID, error) {
 	m.note(func() { m.peers = append(m.peers, "gone") })
 }
 
 // logged is the log of a node.
-type logged struct{ m *member }
+type logged struct{ m *node }
 
 // Write implements io.Writer.
 func (l logged) Write(b []byte) (n int, err error) {
@@ -152,9 +152,9 @@ func (l logged) Write(b []byte) (n int, err error) {
 }
 
 // until waits for a condition, which is evaluated under the node's lock.
-func (m *member) until(fact string, is func() bool) {
+func (m *node) until(fact string, is func() bool) {
 	m.t.Helper()
-	late := time.NewTimer(patience)
+	late := time.NewTimer(timeout)
 	defer late.Stop()
 	for {
 		m.mu.Lock()
@@ -168,14 +168,14 @@ func (m *member) until(fact string, is func() bool) {
 		case <-late.C:
 			m.mu.Lock()
 			defer m.mu.Unlock()
-			m.t.Fatalf("member %d: not so after %s: %s; %d arrivals, %d letters, %d lost, peers %v, log:\n%s", m.id, patience,
+			m.t.Fatalf("member %d: not so after %s: %s; %d arrivals, %d letters, %d lost, peers %v, log:\n%s", m.id, timeout,
 				fact, len(m.arrivals), len(m.letters), len(m.lost), m.peers, m.log.String())
 		}
 	}
 }
 
 // says waits until the log has a line with all of the words.
-func (m *member) says(words ...string) {
+func (m *node) says(words ...string) {
 	m.t.Helper()
 	m.until("the log says "+strings.Join(words, " … "), func() bool {
 	lines:

@@ -23,8 +23,8 @@ import (
 // maxPlainBytes is the largest message that is not a batch: greetings, and the messages of Contact.
 const maxPlainBytes = 64 << 10
 
-// maxQuestions limits the concurrent requests of one connection.
-const maxQuestions = 4
+// maxContactRequests limits the concurrent requests of one connection.
+const maxContactRequests = 4
 
 // ErrSilent is wrapped by errors of Ask when no response came.
 var ErrSilent = errors.New("does not answer")
@@ -45,9 +45,9 @@ type PorchOptions struct {
 // Porch is the bootstrap endpoint on a link's port, used until the node has joined a cluster. It only serves Contact, and calls
 // Contact on other nodes.
 type Porch struct {
-	t    *transport
-	said said
-	lent *lent
+	t                *transport
+	logLimiter       logLimiter
+	borrowedListener *borrowedListener
 }
 
 // OpenPorch opens a bootstrap endpoint. The caller keeps ownership of the listener. A secret is required except on the loopback
@@ -58,22 +58,22 @@ func OpenPorch(o PorchOptions) (*Porch, error) {
 		Receive: func(Arrival) {}, Addresses: func(context.Context, record.MemberID) ([]string, error) { return nil, nil },
 	}.withDefaults(), codec: newCodec()}
 	p := &Porch{t: t}
-	t.refusals = func(from string, why error) { p.said.warn(t.o.Logger, "link refused", from, why) }
+	t.refusals = func(from string, why error) { p.logLimiter.warn(t.o.Logger, "link refused", from, why) }
 	err := errors.Join(t.o.Validate(), t.o.validateTransport())
 	if err == nil {
 		err = t.makeCredentials()
 	}
 	if err == nil {
-		p.lent, err = lend(o.Listener)
+		p.borrowedListener, err = borrow(o.Listener)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open the port of the link: %w", err)
 	}
-	t.server = t.newServer(maxPlainBytes, maxQuestions,
+	t.server = t.newServer(maxPlainBytes, maxContactRequests,
 		rpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: pingWait, Time: pingAfter, Timeout: pingWait}))
 	peerv1.RegisterContactServer(t.server, o.Contact)
 	t.serving.Go(func() {
-		if err := t.server.Serve(newEntrance(p.lent, t.refusals)); err != nil && !errors.Is(err, rpc.ErrServerStopped) {
+		if err := t.server.Serve(newLimitListener(p.borrowedListener, t.refusals)); err != nil && !errors.Is(err, rpc.ErrServerStopped) {
 			t.o.Logger.Error("link no longer accepts connections", "err", err)
 		}
 	})
@@ -85,7 +85,7 @@ func OpenPorch(o PorchOptions) (*Porch, error) {
 func (p *Porch) Close() error {
 	p.t.server.Stop()
 	p.t.serving.Wait()
-	return p.lent.giveBack()
+	return p.borrowedListener.giveBack()
 }
 
 // Ask sends a request to an address, and blocks at most until ctx ends. Its error completes a sentence that begins with the
@@ -145,23 +145,23 @@ func (t *transport) answer(ctx context.Context, question any, _ *rpc.UnaryServer
 	return nil, status.Error(codes.FailedPrecondition, err.Error())
 }
 
-// lent is a borrowed listener, which its owner continues to use.
-type lent struct {
+// borrowedListener is a borrowed listener, which its owner continues to use.
+type borrowedListener struct {
 	net.Listener
 	clock interface{ SetDeadline(time.Time) error }
 	over  atomic.Bool
 }
 
-func lend(l net.Listener) (*lent, error) {
+func borrow(l net.Listener) (*borrowedListener, error) {
 	clock, ok := l.(interface{ SetDeadline(time.Time) error })
 	if !ok {
 		return nil, fmt.Errorf("a listener of type %T knows no deadline", l)
 	}
-	return &lent{Listener: l, clock: clock}, nil
+	return &borrowedListener{Listener: l, clock: clock}, nil
 }
 
 // Accept implements net.Listener.
-func (l *lent) Accept() (net.Conn, error) {
+func (l *borrowedListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err == nil || !l.over.Load() {
 		return conn, err
@@ -170,11 +170,11 @@ func (l *lent) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener. It only interrupts Accept.
-func (l *lent) Close() error {
+func (l *borrowedListener) Close() error {
 	if l.over.Swap(true) {
 		return nil
 	}
 	return l.clock.SetDeadline(time.Unix(1, 0))
 }
 
-func (l *lent) giveBack() error { return l.clock.SetDeadline(time.Time{}) }
+func (l *borrowedListener) giveBack() error { return l.clock.SetDeadline(time.Time{}) }

@@ -16,25 +16,25 @@ import (
 // Goal: only a coordinator that has said so is sent reports, one that got lost comes again, and the final heartbeats carry all
 // that is left. Method: the test answers the heartbeats, as Kafka, as Millstream, and not at all.
 func TestTeller(t *testing.T) {
-	book := logbuffer.New()
-	log := slog.New(book.Handler(slog.DiscardHandler))
-	teller := &teller{app: "shop", book: book, log: log, report: func() (app.Report, error) { return app.Report{}, nil }}
+	logs := logbuffer.New()
+	log := slog.New(logs.Handler(slog.DiscardHandler))
+	reporter := &reporter{app: "shop", logs: logs, log: log, report: func() (app.Report, error) { return app.Report{}, nil }}
 	kafka, member := kmsg.NewPtrHeartbeatResponse(), kmsg.NewPtrHeartbeatResponse()
 	member.UnknownTags.Set(jobreport.Tag, nil)
-	beat := func(answer *kmsg.HeartbeatResponse) (sent string) {
+	beat := func(peerResponse *kmsg.HeartbeatResponse) (sent string) {
 		q := kmsg.NewPtrHeartbeatRequest()
-		teller.load(q)(answer)
+		reporter.load(q)(peerResponse)
 		q.UnknownTags.Each(func(_ uint32, b []byte) { sent = string(b) })
 		return sent
 	}
 	log.Info("first")
 	log.Info("foreign", "app", "bank")
-	teller.prepare(false)
+	reporter.prepare(false)
 	for i, step := range []struct {
-		answer  *kmsg.HeartbeatResponse
-		carries bool
+		peerResponse *kmsg.HeartbeatResponse
+		carries      bool
 	}{{kafka, false}, {kafka, false}, {member, false}, {nil, true}, {member, false}, {member, true}, {member, false}} {
-		if sent := beat(step.answer); (sent != "") != step.carries || strings.Contains(sent, "foreign") {
+		if sent := beat(step.peerResponse); (sent != "") != step.carries || strings.Contains(sent, "foreign") {
 			t.Errorf("heartbeat %d carries %q", i, sent)
 		}
 	}
@@ -42,10 +42,10 @@ func TestTeller(t *testing.T) {
 		log.Info("last")
 	}
 	var all string
-	teller.farewell(func(context.Context) { all += beat(member) })
+	reporter.sendFinalReports(func(context.Context) { all += beat(member) })
 	if n := strings.Count(all, `"last"`); n != 2*jobreport.MaxLines || strings.Contains(all, `"first"`) {
 		t.Errorf("the farewell has %d lines", n)
 	}
 	beat(kafka)
-	teller.farewell(func(context.Context) { t.Error("a farewell to Kafka") })
+	reporter.sendFinalReports(func(context.Context) { t.Error("a farewell to Kafka") })
 }

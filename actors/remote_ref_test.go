@@ -391,7 +391,7 @@ func FuzzLetter(f *testing.F) {
 	s, _ := start(f, Options{}, kindOf("k", supervise.Policy{}, func(c Context, m any) { c.Reply(m) }))
 	s.RegisterCodec(textCodec)
 	s.Attach(nobody{})
-	r := far{s.member(2), Identity{Kind: "k", Name: "one", Epoch: 1}}
+	r := remoteRef{s.member(2), Identity{Kind: "k", Name: "one", Epoch: 1}}
 	for kind := range int32(8) {
 		l, _, err := r.letter(&letterv1.Letter{Kind: letterv1.Letter_Kind(kind), Id: 1, LeftUs: 1e6}, text("hello"))
 		if err != nil {
