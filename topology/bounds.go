@@ -52,13 +52,15 @@ func UntilEnd() BoundsOption { return Between(AtStart(), AtEnd()) }
 type boundsOption plan.Bounds
 
 func (o boundsOption) applyBuilder(b *Builder) {
-	if b.bounds = (*plan.Bounds)(&o); o.fault() != "" {
+	b.bounds = (*plan.Bounds)(&o)
+	if o.fault() != "" {
 		b.fault(b.at, "%s", o.fault())
 	}
 }
 
 func (o boundsOption) applySource(n *nodeOptions) {
-	if n.bounds = (*plan.Bounds)(&o); o.fault() != "" {
+	n.bounds = (*plan.Bounds)(&o)
+	if o.fault() != "" {
 		n.faults = append(n.faults, o.fault())
 	}
 }

@@ -79,7 +79,8 @@ func (q *callQueue) take(m *Meta, key, value []byte) error {
 	if q.freshBytes >= maxBacklogBytes { // one input has become many records, each with a copy of it
 		from.Record = nil
 	}
-	if q.scratch = appendCallRow(q.scratch[:0], m, holdMs, key, value, from.Record); len(q.scratch) > maxRowWithInput {
+	q.scratch = appendCallRow(q.scratch[:0], m, holdMs, key, value, from.Record)
+	if len(q.scratch) > maxRowWithInput {
 		q.scratch = appendCallRow(q.scratch[:0], m, holdMs, key, value, nil)
 	}
 	q.freshBytes += len(q.scratch)
@@ -272,7 +273,8 @@ func (q *callQueue) load() error {
 	var damaged error
 	err := q.rows.Range(callKey(1), nil, false, func(key, value []byte) bool {
 		p := &pendingCall{queue: q, stored: true}
-		if p.row, damaged = decodeCallRow(value); len(key) != 8 {
+		p.row, damaged = decodeCallRow(value)
+		if len(key) != 8 {
 			damaged = fault.New(fault.CorruptRecord, "key of %d bytes is no number of a record", len(key))
 		}
 		if damaged == nil {

@@ -80,7 +80,8 @@ func (s *callSet) load() error {
 		return storeError(s.keeper.store, "read", err)
 	}
 	ms, _, err := splitTime(row)
-	if s.kept = time.UnixMilli(ms); !s.in.tooFar(s.kept) {
+	s.kept = time.UnixMilli(ms)
+	if !s.in.tooFar(s.kept) {
 		s.ahead.time = s.kept
 	}
 	return storeError(s.keeper.store, "decode a row of", err)
@@ -194,7 +195,8 @@ func (s *callSet) Keep() error {
 	if ahead.Equal(s.kept) {
 		return nil
 	}
-	if s.kept = ahead; ahead.IsZero() {
+	s.kept = ahead
+	if ahead.IsZero() {
 		return storeError(s.keeper.store, "delete from", s.keeper.rows.Delete(callKey(0)))
 	}
 	return storeError(s.keeper.store, "write", s.keeper.rows.Put(callKey(0), appendTime(nil, ahead.UnixMilli())))

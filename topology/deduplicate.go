@@ -79,7 +79,8 @@ func keyedByID[K, V, I any](s Stream[K, V], o nodeOptions, seen Store[I, int64],
 		var out Record[I, Record[K, V]]
 		return func(r *Record[K, V]) error {
 			ok := false
-			if out.Value, out.Meta = *r, r.Meta; !r.NullValue {
+			out.Value, out.Meta = *r, r.Meta
+			if !r.NullValue {
 				out.Key, ok = f(r.Key, r.Value)
 			}
 			out.NullKey = !ok
@@ -157,7 +158,8 @@ func deduplicating[K, V, I any](
 			ids:      openRows(in, ids.Store, seen.decl),
 			timeline: newTimeline(in, expiry.Store), next: out.flow(in),
 		}
-		if d.late = d.next; o.lateLeft != nil {
+		d.late = d.next
+		if o.lateLeft != nil {
 			d.late = late.flow(in)
 		}
 		forget := d.forget

@@ -23,7 +23,8 @@ func ExactlyOnce() BuilderOption {
 // ExactlyOnce, and otherwise 15 minutes. It is capped at the cluster's maximum.
 func TransactionTimeout(d time.Duration) BuilderOption {
 	return builderOption(func(b *Builder) {
-		if b.transactionTimeout = d; d < leastTransactionTimeout {
+		b.transactionTimeout = d
+		if d < leastTransactionTimeout {
 			b.fault(b.at, "TransactionTimeout is %s, it takes %s or more", d, leastTransactionTimeout)
 		}
 	})

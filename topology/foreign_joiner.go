@@ -99,7 +99,8 @@ func (j *foreignLeft[K, L, F, R, O]) Process(raw *record.Record) error {
 	if err == nil {
 		k, err = j.l.key.Decode(raw.Key, j.keyInfo)
 	}
-	if r.Ok = response.Value != nil; err == nil && r.Ok {
+	r.Ok = response.Value != nil
+	if err == nil && r.Ok {
 		r.Value, err = j.right.Decode(response.Value, j.rowInfo)
 	}
 	if err != nil {

@@ -21,7 +21,8 @@ const shortestIdle = time.Second
 // they still have older records to send. A bounded run ignores this option.
 func IdleAfter(after time.Duration) BuilderOption {
 	return builderOption(func(b *Builder) {
-		if b.idleAfter = after; after < shortestIdle {
+		b.idleAfter = after
+		if after < shortestIdle {
 			b.fault(b.at, "IdleAfter is %s, %s is the least", after, shortestIdle)
 		}
 	})

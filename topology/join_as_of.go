@@ -18,7 +18,8 @@ import (
 // table's history. Stream time advances only with records: if the inputs may be silent for long, give the builder IdleAfter.
 func JoinGrace(grace time.Duration) Option {
 	return specialOption(optJoinGrace, func(o *nodeOptions) {
-		if o.joinGrace = grace; grace < 0 || grace%time.Millisecond != 0 {
+		o.joinGrace = grace
+		if grace < 0 || grace%time.Millisecond != 0 {
 			o.faults = append(o.faults, fmt.Sprintf("JoinGrace is %s: it counts in whole milliseconds, from 0 on", grace))
 		}
 	})

@@ -161,7 +161,8 @@ func joinGathering[K, L, R, O any](
 				in: in, node: n, how: how, left: l.look(in), right: r.look(in), next: out.flow(in), byTime: byTime,
 				key: newEncoder(l.key), keyInfo: serde.Info{Topic: changelogOf(in.app, l.name), IsKey: true},
 			}
-			if in.gates = append(in.gates, g); byTime {
+			in.gates = append(in.gates, g)
+			if byTime {
 				in.releases = append(in.releases, lastTimer{n.ID, g.timer})
 			}
 			return g
@@ -261,7 +262,8 @@ func (g *gatherer[K, L, R, O]) settle() error {
 const keptKeys = 8
 
 func (g *gatherer[K, L, R, O]) reset() {
-	if g.holds, g.timed = 0, false; len(g.keys) > keptKeys {
+	g.holds, g.timed = 0, false
+	if len(g.keys) > keptKeys {
 		g.keys, g.index = nil, nil
 	}
 	clear(g.keys)

@@ -107,7 +107,8 @@ func joinForeign[K, L, F, R, O any](
 		b.fault(j.joins.at, "%s joins tables of different builders", j.joins.Name)
 		return Table[K, O]{j.out}
 	}
-	if j.right = orDefault(b, r.value); j.right == nil {
+	j.right = orDefault(b, r.value)
+	if j.right == nil {
 		b.faults = append(b.faults, refused(j.joins.at, "%s has no serde for the values of its right table", j.joins.Name).
 			WithHint("name one with WithValue at the table, or give the builder topology.StructsAsJSON()"))
 	}

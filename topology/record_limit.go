@@ -5,7 +5,8 @@ package topology
 // makes due, such as closed windows, do not count.
 func MaxRecordBytes(n int) BuilderOption {
 	return builderOption(func(b *Builder) {
-		if b.recordBytes = n; n < 1<<20 {
+		b.recordBytes = n
+		if n < 1<<20 {
 			b.fault(b.at, "MaxRecordBytes is %d, 1 MiB is the least", n)
 		}
 	})

@@ -105,7 +105,8 @@ func (a *sessionAggregator[K, V, A]) take(r *Record[K, V]) error {
 		return a.in.stopped(a.node, err)
 	}
 	joined := change[Session[K], A]{Key: sessionKey(r.Key, start, end), Meta: r.Meta}
-	if joined.Time = joined.Key.End; value != nil {
+	joined.Time = joined.Key.End
+	if value != nil {
 		joined.New, joined.HasNew = sum, true
 	}
 	return a.replace(key, value, &joined, r)
@@ -134,14 +135,16 @@ func (a *sessionAggregator[K, V, A]) meet(key, row []byte) bool {
 	if _, s.start, err = window.SplitSessionKey(key); err == nil {
 		s.end, _, err = splitTime(row)
 	}
-	if a.failed = a.rows.wrap("walk", err); err != nil || s.end < a.ms-a.windows.Gap().Milliseconds() {
+	a.failed = a.rows.wrap("walk", err)
+	if err != nil || s.end < a.ms-a.windows.Gap().Milliseconds() {
 		return false
 	}
 	if a.over(s.end) {
 		a.covered = s.end >= a.ms
 		return false
 	}
-	if s.sum, _, a.failed = a.rows.decode(row); a.old && a.failed == nil {
+	s.sum, _, a.failed = a.rows.decode(row)
+	if a.old && a.failed == nil {
 		s.old, _, a.failed = a.rows.decode(row) // the user's functions may modify their argument
 	}
 	a.near = append(a.near, s)

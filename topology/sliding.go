@@ -167,7 +167,8 @@ func (s *slider[K, V, A]) add(start int64, i int, own bool, key []byte, r *Recor
 			return false, err
 		}
 	}
-	if c.hasOld = has && own && s.old; c.hasOld {
+	c.hasOld = has && own && s.old
+	if c.hasOld {
 		if c.old, _, err = s.rows.decode(row); err != nil { // the user's function may modify its argument
 			return false, err
 		}
@@ -223,7 +224,8 @@ func (s *slider[K, V, A]) storeWindow(c *slid[A], key, row []byte, r *Record[K, 
 	s.row = window.AppendKey(s.row[:0], c.start, key)
 	s.out = change[Windowed[K], A]{Key: windowedKey(r.Key, c.start, s.windows), Old: c.old, HasOld: c.hasOld, Meta: r.Meta}
 	s.out.Time = time.UnixMilli(c.ms)
-	if s.out.HasNew = len(row) > 0; s.out.HasNew {
+	s.out.HasNew = len(row) > 0
+	if s.out.HasNew {
 		s.out.New, err = c.sum, s.rows.wrap("write", s.rows.Put(s.row, row))
 	} else {
 		err = s.rows.remove(s.row)

@@ -10,7 +10,8 @@ const maxStandbys = 99
 // changelog. The default is one in a cluster of three or more nodes, and otherwise none.
 func Standbys(n int) BuilderOption {
 	return builderOption(func(b *Builder) {
-		if b.standbys = cmp.Or(n, -1); n < 0 || n > maxStandbys {
+		b.standbys = cmp.Or(n, -1)
+		if n < 0 || n > maxStandbys {
 			b.fault(b.at, "Standbys is %d, it takes 0 to %d", n, maxStandbys)
 		}
 	})

@@ -16,7 +16,8 @@ import (
 // restarts. d must be at least a millisecond; a few minutes allow for clock skew.
 func MaxAhead(d time.Duration) BuilderOption {
 	return builderOption(func(b *Builder) {
-		if b.maxAhead = d; d < time.Millisecond {
+		b.maxAhead = d
+		if d < time.Millisecond {
 			b.fault(b.at, "MaxAhead is %s, a millisecond is the least", d)
 		}
 	})
@@ -41,7 +42,8 @@ func (in *instance) move(t time.Time, source *plan.Node, offset record.Offset) e
 		return nil
 	}
 	ms := t.UnixMilli()
-	if in.newest[source.ID] = max(in.newest[source.ID], ms); ms > in.limitMs {
+	in.newest[source.ID] = max(in.newest[source.ID], ms)
+	if ms > in.limitMs {
 		in.stops.note(ms)
 		in.beyondMs, ms = max(in.beyondMs, ms), in.limitMs
 		t, source = time.UnixMilli(ms), nil

@@ -167,7 +167,8 @@ func (s *suppressor[K, V]) hold(key []byte, c *change[K, V]) error {
 
 // first starts buffering the changes of a key.
 func (s *suppressor[K, V]) first(c *change[K, V]) (h heldChange, err error) {
-	if h.due = max(c.Time.UnixMilli(), 0) + s.until.limit.Milliseconds(); s.until.windows {
+	h.due = max(c.Time.UnixMilli(), 0) + s.until.limit.Milliseconds()
+	if s.until.windows {
 		h.due = s.over(c.Key)
 	}
 	old, err := s.rows.value.encode(s.rows.valueInfo, c.Old, !c.HasOld)

@@ -31,7 +31,8 @@ func TableFirst() Option { return specialOption(optTableFirst, func(*nodeOptions
 // older records to send. d must be at least a millisecond.
 func IdleInputsAfter(d time.Duration) BuilderOption {
 	return builderOption(func(b *Builder) {
-		if b.idleInputs = d; d < time.Millisecond {
+		b.idleInputs = d
+		if d < time.Millisecond {
 			b.fault(b.at, "IdleInputsAfter is %s, a millisecond is the least", d)
 		}
 	})

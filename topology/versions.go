@@ -207,7 +207,8 @@ func (v *versions) insert(key, value []byte, ms, next int64) error {
 // keep writes a version to the history.
 func (v *versions) keep(key, value []byte, ms int64) error {
 	v.key = appendVersionKey(v.key[:0], key, uint64(ms))
-	if v.row = append(appendTime(v.row[:0], ms), 0); value != nil {
+	v.row = append(appendTime(v.row[:0], ms), 0)
+	if value != nil {
 		v.row[timeSize] = 1
 		v.row = append(v.row, value...)
 	}

@@ -37,7 +37,8 @@ func newWatermarks(b *Builder) watermarks {
 
 // awaits records that n waits for stream time. due returns when its first record is emitted, which is then at most delay old.
 func (in *instance) awaits(n *node, due wait, delay time.Duration) {
-	if in.waits = append(in.waits, due); !n.toSink {
+	in.waits = append(in.waits, due)
+	if !n.toSink {
 		return
 	}
 	in.pending = append(in.pending, func() (int64, bool, error) {
@@ -65,7 +66,8 @@ func (in *instance) Newest(source *plan.Node) int64 { return in.newest[source.ID
 
 // Resume implements watermark.Instance.
 func (in *instance) Resume(source *plan.Node, newestMs, shiftMs int64) {
-	if in.shiftMs = shiftMs; newestMs == watermark.None {
+	in.shiftMs = shiftMs
+	if newestMs == watermark.None {
 		return
 	}
 	if in.tooFar(time.UnixMilli(newestMs)) {
@@ -187,11 +189,13 @@ type stops struct {
 }
 
 func (s *stops) note(ms int64) {
-	if s.records++; s.records < stopRecords<<s.halved {
+	s.records++
+	if s.records < stopRecords<<s.halved {
 		return
 	}
 	at, _ := slices.BinarySearch(s.times, ms)
-	if s.times, s.records = slices.Insert(s.times, at, ms), 0; len(s.times) < maxStops {
+	s.times, s.records = slices.Insert(s.times, at, ms), 0
+	if len(s.times) < maxStops {
 		return
 	}
 	for i := range maxStops / 2 {
@@ -203,7 +207,8 @@ func (s *stops) note(ms int64) {
 // after returns the first stop after a time, or Never.
 func (s *stops) after(ms int64) int64 {
 	at, _ := slices.BinarySearch(s.times, ms+1)
-	if s.times = s.times[at:]; len(s.times) == 0 {
+	s.times = s.times[at:]
+	if len(s.times) == 0 {
 		s.halved = 0
 		return watermark.Never
 	}

@@ -39,10 +39,12 @@ func (t *transport) makeCredentials() (err error) {
 	if t.framing > 0 {
 		d.lane = t.serveLane
 	}
-	if t.creds = d; d.plain {
+	t.creds = d
+	if d.plain {
 		return nil
 	}
-	if t.secrets = t.o.Secrets; t.secrets == nil {
+	t.secrets = t.o.Secrets
+	if t.secrets == nil {
 		if t.secrets, err = NewSecrets(t.o.Secret); err != nil {
 			return err
 		}

@@ -77,7 +77,8 @@ type secretConn struct {
 func (c *secretConn) keep(state tls.ConnectionState) error {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
-	if c.theirs = shownKey(state); !c.s.knows(c.theirs) {
+	c.theirs = shownKey(state)
+	if !c.s.knows(c.theirs) {
 		return errOtherSecret
 	}
 	c.s.secretConn[c] = struct{}{}

@@ -27,7 +27,8 @@ func (c *Crew) Start(job func()) {
 func (c *Crew) leave() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.busy--; c.busy == 0 && c.quiet != nil {
+	c.busy--
+	if c.busy == 0 && c.quiet != nil {
 		close(c.quiet)
 		c.quiet = nil
 	}

@@ -75,7 +75,8 @@ func (r *Runners) next(generation uint64) func() {
 	fn := r.queue[r.head]
 	r.queue[r.head] = nil
 	r.turns++
-	if r.head++; r.head == len(r.queue) || r.head >= 64 && r.head*2 >= len(r.queue) {
+	r.head++
+	if r.head == len(r.queue) || r.head >= 64 && r.head*2 >= len(r.queue) {
 		n := copy(r.queue, r.queue[r.head:])
 		clear(r.queue[r.head:])
 		r.queue, r.head = r.queue[:n], 0
@@ -99,7 +100,8 @@ func (r *Runners) arm() {
 func (r *Runners) check() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.armed = false; r.head == len(r.queue) {
+	r.armed = false
+	if r.head == len(r.queue) {
 		return
 	}
 	if r.turns == r.armedAt {

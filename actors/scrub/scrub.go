@@ -112,7 +112,8 @@ func verify(store state.LogStore, id record.ReplicaID, at place) read {
 		r.next++
 	default: // the log was trimmed, truncated or deleted meanwhile
 		tail, _, err := store.Load(id)
-		if r.next = tail.First; err != nil || tail.First <= at.next {
+		r.next = tail.First
+		if err != nil || tail.First <= at.next {
 			return read{}
 		}
 	}

@@ -195,7 +195,8 @@ func (s *shell) act(e stream.Effects, now time.Time) {
 }
 
 func (s *shell) count(n stream.Counts) {
-	if s.queues += n.Queues; s.p.Count != nil && n != (stream.Counts{}) {
+	s.queues += n.Queues
+	if s.p.Count != nil && n != (stream.Counts{}) {
 		s.p.Count(n)
 	}
 }

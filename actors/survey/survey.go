@@ -85,7 +85,8 @@ func (s *shell) Receive(c actors.Context, m any) {
 }
 
 func (s *shell) wait(w waiting) {
-	if s.waiting = append(s.waiting, w); len(s.waiting) == 1 || w.by.Before(s.next) {
+	s.waiting = append(s.waiting, w)
+	if len(s.waiting) == 1 || w.by.Before(s.next) {
 		s.next = w.by
 	}
 }

@@ -66,7 +66,8 @@ func (s *shell) call(call plan.Call) {
 func (c *calls) add(end *callEnd) bool {
 	for {
 		before := c.ended.Load()
-		if end.before = before; c.ended.CompareAndSwap(before, end) {
+		end.before = before
+		if c.ended.CompareAndSwap(before, end) {
 			return before == nil
 		}
 	}

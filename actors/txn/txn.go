@@ -246,7 +246,8 @@ func (s *shell) passivate(c actors.Context) {
 }
 
 func (s *shell) end() {
-	if s.core = nil; s.p.Open != nil {
+	s.core = nil
+	if s.p.Open != nil {
 		s.p.Open(-1)
 	}
 }

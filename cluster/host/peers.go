@@ -132,7 +132,8 @@ func handlerFor[Q, A any](
 			err = fault.New(fault.Closing, "it is being closed")
 		}
 		w.Header().Set("Content-Type", "application/json")
-		if a.Answered = err == nil; !a.Answered {
+		a.Answered = err == nil
+		if !a.Answered {
 			a.Refusal = new(fault.WordsOf(err))
 			w.WriteHeader(fault.CodeOf(err).HTTP())
 		}

@@ -232,7 +232,8 @@ func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) 
 	if err := r.need(op, topicNamed(s.Topic)); err != nil {
 		return s, err
 	}
-	if s.Partitions = r.partitions(s.Topic); s.Partitions == 0 {
+	s.Partitions = r.partitions(s.Topic)
+	if s.Partitions == 0 {
 		return s, fault.New(fault.UnknownTopicOrPartition, "the topic %s of %s was deleted", s.Topic, called(s)).
 			WithHint("make the topic again, or DROP the %s", kindOf(s.Table))
 	}

@@ -127,7 +127,8 @@ func (c *catalog) changes(from *catalog) ([]definition.Change, error) {
 		was := from.stored[name]
 		change := definition.Change{Definition: definition.Definition{Kind: definitionKind, Name: name}, Drop: b == nil, Expect: was.Version}
 		if b != nil {
-			if b.Version = bodyVersion; b.Query != nil && (b.Query.Revision > 0 || b.Query.Settings != settings{}) {
+			b.Version = bodyVersion
+			if b.Query != nil && (b.Query.Revision > 0 || b.Query.Settings != settings{}) {
 				b.Version = revisedVersion
 			}
 			change.Body, change.Owner = encode(b), owner

@@ -192,7 +192,8 @@ func (b *binder) replace(n *candidate, was *source) (*query, error) {
 	if len(b.draft.users(was.Name)) > 0 {
 		return nil, b.cannotFollow(was.Source, why+", so it has to begin anew in a topic of its own")
 	}
-	if n.Beside = true; n.Named == old.Named || n.Named == old.Sink.Topic {
+	n.Beside = true
+	if n.Named == old.Named || n.Named == old.Sink.Topic {
 		n.writeTo(topicBeside(n.Named, b.draft.given+1))
 	}
 	if b.may(access.Describe, topicNamed(n.Sink.Topic)) && b.partitions(n.Sink.Topic) > 0 {

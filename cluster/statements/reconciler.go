@@ -163,7 +163,8 @@ func (e *Engine) compileAll(c *catalog) *compiled {
 	}
 	all := map[string]*hosted{}
 	for _, q := range c.live(anyQuery) {
-		if all[q.App] = e.hosting(q); all[q.App] != nil {
+		all[q.App] = e.hosting(q)
+		if all[q.App] != nil {
 			continue
 		}
 		h := &hosted{recipe: q.recipe, failures: &failures{}}

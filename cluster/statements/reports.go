@@ -151,7 +151,8 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 		}
 		h := b.engine.hosting(q)
 		r.State, r.Why = stateOf(q, h, apps[q.App])
-		if r.Degraded = apps[q.App].Degraded; !b.owns(q.owner) {
+		r.Degraded = apps[q.App].Degraded
+		if !b.owns(q.owner) {
 			r.Degraded = r.Degraded.Public()
 		}
 		if extended && h != nil && h.plan != nil {

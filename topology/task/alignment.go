@@ -42,7 +42,8 @@ func (c *Core) processed(in *inputPartition) {
 // align drops the fetches that the slowest partition has caught up with. That partition's task never pauses, so the group always
 // makes progress.
 func (a *ahead) align(c *Core, slowest watermark.Slowest) {
-	if a.slowest = slowest; slowest.Sub == c.sub.ID && slowest.Hold.Partition == c.cfg.ID.Partition {
+	a.slowest = slowest
+	if slowest.Sub == c.sub.ID && slowest.Hold.Partition == c.cfg.ID.Partition {
 		slowest.TimeMs = watermark.Never
 	}
 	a.fetches = slices.DeleteFunc(a.fetches, func(f fetchSize) bool {

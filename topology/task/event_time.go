@@ -144,7 +144,8 @@ func (c *Core) watermark() int64 {
 			active = min(active, t.timeOf(t.surveyedMs))
 		}
 	}
-	if c.time.floorMs = max(c.time.floorMs, min(active, highest)); all == watermark.Never {
+	c.time.floorMs = max(c.time.floorMs, min(active, highest))
+	if all == watermark.Never {
 		return c.time.floorMs
 	}
 	return max(c.time.floorMs, all)

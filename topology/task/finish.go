@@ -39,7 +39,8 @@ func (c *Core) bound(in *inputPartition, p Position) {
 	if same && was.ended {
 		c.finishing.told, c.finishing.turned = true, true
 	}
-	if in.bounded = in.source.Bounds != nil; !in.bounded {
+	in.bounded = in.source.Bounds != nil
+	if !in.bounded {
 		return
 	}
 	if in.position > p.End { // the topic was recreated
@@ -49,7 +50,8 @@ func (c *Core) bound(in *inputPartition, p Position) {
 		in.to = was.to
 	} else {
 		span := run.spans[place{p.Topic, c.cfg.ID.Partition}] // empty for a partition that is newer than the run
-		if in.to = span.To; span.From > p.Start {             // otherwise an offset before the log start is reported when its fetch fails
+		in.to = span.To
+		if span.From > p.Start { // otherwise an offset before the log start is reported when its fetch fails
 			in.position = max(in.position, span.From)
 		}
 	}

@@ -140,7 +140,8 @@ func (g *Global) Step(now time.Time, in Input) (GlobalEffects, error) {
 func (g *Global) Close() error {
 	db := g.db
 	g.cfg.Copy.view.Store(nil)
-	if g.db, g.view = nil, nil; db == nil {
+	g.db, g.view = nil, nil
+	if db == nil {
 		return nil
 	}
 	return db.Close()
@@ -151,7 +152,8 @@ func (g *Global) take(in Input) error {
 	case Described:
 		return g.resize(in.Partitions)
 	case globalResponse:
-		if g.asking--; in.round != g.round {
+		g.asking--
+		if in.round != g.round {
 			return nil
 		}
 		p := g.parts[in.partition]
@@ -262,7 +264,8 @@ func (g *Global) takeFetched(n record.Partition, p *globalPart, a Fetched) error
 		return nil
 	}
 	before := p.next
-	if p.next = next; next > before {
+	p.next = next
+	if next > before {
 		err = g.db.Apply(rows, g.mark())
 	}
 	switch {
@@ -298,7 +301,8 @@ func (g *Global) publish() {
 // tasks come first.
 func (g *Global) ask() {
 	e := &g.effects
-	if e.round = g.round; g.db == nil && g.looked() {
+	e.round = g.round
+	if g.db == nil && g.looked() {
 		e.Wake = g.opening.until
 	}
 	if g.db != nil && !g.now.Before(g.lookAt) {

@@ -113,7 +113,8 @@ func (r *globalRows) Get(key []byte) (value []byte, ok bool, err error) {
 	if view == nil {
 		return nil, false, r.lose(nil, errReadAnew)
 	}
-	if r.key = state.RowKey(r.key[:0], r.plan.Number, key); len(r.key) > state.MaxRowKeyBytes {
+	r.key = state.RowKey(r.key[:0], r.plan.Number, key)
+	if len(r.key) > state.MaxRowKeyBytes {
 		return nil, false, nil
 	}
 	db, err := view.db(r.plan)

@@ -63,7 +63,8 @@ func (c *Core) goOn() error {
 		if err != nil {
 			return c.undone(err)
 		}
-		if i.looked = true; waits {
+		i.looked = true
+		if waits {
 			i.due = i.since.Add(after + max(at.Sub(c.inst.StreamTime()), 0))
 		}
 		if waits && i.due.Before(i.early) {
@@ -71,7 +72,8 @@ func (c *Core) goOn() error {
 		}
 	}
 	if !i.due.IsZero() && !c.now.Before(i.due) && i.asked.IsZero() {
-		if i.asked, i.wantsSurvey = c.now, c.followsWriters(); !i.wantsSurvey {
+		i.asked, i.wantsSurvey = c.now, c.followsWriters()
+		if !i.wantsSurvey {
 			c.locate()
 		}
 	}

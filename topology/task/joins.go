@@ -39,7 +39,8 @@ func (c *Core) checkKey(in *inputPartition) {
 	if in.head.Key == nil || record.PartitionFor(in.head.Key, in.partitions) == c.cfg.ID.Partition {
 		return
 	}
-	if in.misplaced = true; !in.time.Joined {
+	in.misplaced = true
+	if !in.time.Joined {
 		in.partitions = 0 // for a stream, one finding is enough
 		return
 	}

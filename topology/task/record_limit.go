@@ -16,7 +16,8 @@ type recordLimit struct {
 
 // spend counts written bytes. The output of timers is not charged to the record.
 func (l *recordLimit) spend(bytes int) error {
-	if l.left -= bytes; l.left >= 0 || !l.counting || l.inst.InTimers() {
+	l.left -= bytes
+	if l.left >= 0 || !l.counting || l.inst.InTimers() {
 		return nil
 	}
 	l.err = fault.New(fault.RecordTooLarge, "the record would write more than %d MiB to topics and stores", l.most>>20).
@@ -30,7 +31,8 @@ func (c *Core) processRecord(in *inputPartition) error {
 	l := &c.stores.limit
 	l.left, l.counting, l.err = l.most, l.most > 0, nil
 	err := in.chain.Process(&in.head)
-	if l.counting = false; l.err == nil {
+	l.counting = false
+	if l.err == nil {
 		return c.undone(err)
 	}
 	if err := c.undone(l.err); err != l.err { //nolint:errorlint // any other is an error of undoing

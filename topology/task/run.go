@@ -88,7 +88,8 @@ func BeginRun(g *plan.Graph, all []Standing, offsetAt func(topic string, p recor
 			r.spans[place{at.Topic, at.Partition}] = Span{min(at.resolve(b.From, at.Start, offsetAt), to), to}
 		}
 	}
-	if r.number = last.number; last.number == 0 || last.bounds != r.bounds || r.over(last.number, all) {
+	r.number = last.number
+	if last.number == 0 || last.bounds != r.bounds || r.over(last.number, all) {
 		r.number++
 	}
 	return r

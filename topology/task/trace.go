@@ -148,7 +148,8 @@ func (l *lead) stored(s *plan.Store) {
 // written notes an output that is in its topic.
 func (l *lead) written(o Output) {
 	f := l.of
-	if o.Released = l.released; !o.Dead {
+	o.Released = l.released
+	if !o.Dead {
 		l.visit(o.Node).Out++
 	}
 	if len(f.Outputs) == MaxTracedOutputs {

@@ -43,7 +43,8 @@ func (c *Core) askTracing() {
 	}
 	t := &c.tracer
 	t.on = c.cfg.watcher.Tracing(c.now)
-	if t.busy = t.on || len(t.followed) > 0; t.on && c.now.Sub(t.second) >= time.Second {
+	t.busy = t.on || len(t.followed) > 0
+	if t.on && c.now.Sub(t.second) >= time.Second {
 		t.second, t.allowance[0].begun, t.allowance[1].begun = c.now, 0, 0
 	}
 }
@@ -158,11 +159,13 @@ func (t *tracer) acknowledged(p *outPartition, o *origins, base record.Offset) {
 func (c *Core) reportTraces() {
 	t := &c.tracer
 	committed := t.committed
-	if t.committed = false; !t.busy {
+	t.committed = false
+	if !t.busy {
 		return
 	}
 	t.followed = slices.DeleteFunc(t.followed, func(f *activeTrace) bool {
-		if f.Done = committed && f.Offset < f.input.finished; f.Done || f.changed {
+		f.Done = committed && f.Offset < f.input.finished
+		if f.Done || f.changed {
 			f.changed = false
 			c.cfg.watcher.Traced(f.told(c.tally.inst))
 		}

@@ -74,7 +74,8 @@ func (q *Queue) Pass(position record.Offset) {
 		return
 	}
 	q.Passed = q.waiting[n-1]
-	if q.waiting = append(q.waiting[:0], q.waiting[n:]...); len(q.waiting) == 0 {
+	q.waiting = append(q.waiting[:0], q.waiting[n:]...)
+	if len(q.waiting) == 0 {
 		q.stride = 0
 	}
 }

@@ -112,7 +112,8 @@ func (t *Tracker) Plan(c Catalog) *Request {
 
 func (p *planner) flow(g *plan.Graph) *flow {
 	if p.flows[g] == nil {
-		if p.flows[g] = p.tracker.flows[g]; p.flows[g] == nil {
+		p.flows[g] = p.tracker.flows[g]
+		if p.flows[g] == nil {
 			p.flows[g] = newFlow(g)
 		}
 	}

@@ -167,7 +167,8 @@ func (m *minimum) add(in *reading, w writer) {
 	if w.retimes && ms != None {
 		ms -= in.ShiftMs
 	}
-	if m.highestMs = max(m.highestMs, ms); !in.idle && ms < m.activeMs {
+	m.highestMs = max(m.highestMs, ms)
+	if !in.idle && ms < m.activeMs {
 		m.activeMs, m.active = ms, in.heldBy
 	}
 	if w.defers && in.PendingMs < m.pendingMs {
@@ -190,7 +191,8 @@ func (m *minimum) result() (ms int64, heldBy plan.Hold, idle bool) {
 func (s *source) read(now time.Time, q *Queue, m Mark, end End) reading {
 	at := s.group.Partitions[s.first+int(end.Number)]
 	if s.bounded && end.Known {
-		if m.End, m.Idle = at.Bound, true; at.Bound < 0 {
+		m.End, m.Idle = at.Bound, true
+		if at.Bound < 0 {
 			m.End = math.MaxInt64
 		}
 	}
@@ -205,7 +207,8 @@ func (s *source) read(now time.Time, q *Queue, m Mark, end End) reading {
 	case s.foreign && !r.idle:
 		r.timeMs = None
 	case len(s.writers) > 0:
-		if r.timeMs = q.Passed.TimeMs; now.Sub(q.Passed.At) <= backlogAge && q.Passed.HeldBy.Topic != "" {
+		r.timeMs = q.Passed.TimeMs
+		if now.Sub(q.Passed.At) <= backlogAge && q.Passed.HeldBy.Topic != "" {
 			r.heldBy = q.Passed.HeldBy
 		}
 	}

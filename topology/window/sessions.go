@@ -34,7 +34,8 @@ func (s Sessions) Retention(d time.Duration) Sessions {
 // Delayed returns the sessions for records that an upstream operator has delayed by up to d: they stay open, and are retained,
 // that much longer.
 func (s Sessions) Delayed(d time.Duration) Sessions {
-	if s.grace += d; s.retention > 0 {
+	s.grace += d
+	if s.retention > 0 {
 		s.retention += d
 	}
 	return s

@@ -305,7 +305,8 @@ func (m *Member) groupOccupied(err error) {
 	if m.occupiedSince.IsZero() {
 		m.occupiedSince = m.now
 	}
-	if m.pause = min(m.pause, Beat); m.now.Sub(m.occupiedSince) >= m.c.Patience {
+	m.pause = min(m.pause, Beat)
+	if m.now.Sub(m.occupiedSince) >= m.c.Patience {
 		m.fail(fault.New(fault.PolicyViolation, "a node of the cluster runs application %q, or it is being reset, or "+
 			"ordinary consumers have a group of that name: %w", m.c.App, err).WithHint("stop those first, or give the topology another id"))
 	}
@@ -351,7 +352,8 @@ func (m *Member) heartbeat() {
 
 func (m *Member) takeHeartbeat(b HeartbeatResponse) {
 	code := fault.CodeOf(b.Err)
-	if m.beating = false; m.beat != m.who || m.failure != nil {
+	m.beating = false
+	if m.beat != m.who || m.failure != nil {
 		return
 	}
 	if code == fault.None && m.synced == m.who || code == fault.RebalanceInProgress { // heartbeats do not keep a member that fails to sync
@@ -371,7 +373,8 @@ func (m *Member) takeHeartbeat(b HeartbeatResponse) {
 }
 
 func (m *Member) hear(at time.Time) {
-	if m.troubled = false; at.After(m.confirmedAt) {
+	m.troubled = false
+	if at.After(m.confirmedAt) {
 		m.confirmedAt = at
 	}
 }
@@ -387,7 +390,8 @@ func (m *Member) leave() {
 		return
 	}
 	m.drop()
-	if m.phase = left; m.turn > 0 {
+	m.phase = left
+	if m.turn > 0 {
 		who := m.who
 		m.phase, m.out.Leave = leaving, &who
 	}

@@ -214,7 +214,8 @@ func (m *metadata) learn(resp *kmsg.MetadataResponse, all bool, now time.Time) (
 		if is != nil && is != was && (all && was == nil || len(resp.Brokers) == 1) {
 			is.since = time.Time{}
 		}
-		if m.known[name] = is; is == nil {
+		m.known[name] = is
+		if is == nil {
 			delete(m.known, name)
 		}
 		if _, watched := m.watched[name]; !watched {

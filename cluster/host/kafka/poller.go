@@ -95,7 +95,8 @@ func (o *poller) poll(lane int) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.busy[lane] = false; short {
+	o.busy[lane] = false
+	if short {
 		o.short--
 	}
 	o.settle(waiters, records, time.Now())

@@ -150,7 +150,8 @@ func (o *sender) send(lane int, parcels []*pendingBatch) {
 	}
 	resp, err := askOn[*kmsg.ProduceResponse](ctx, o.p.clients.all[lane], o.broker, req)
 	for _, s := range parcels {
-		if s.err = err; err == nil {
+		s.err = err
+		if err == nil {
 			s.distribute(resp)
 		}
 		s.answered <- struct{}{}
@@ -166,7 +167,8 @@ func (s *pendingBatch) distribute(resp *kmsg.ProduceResponse) {
 			if a.Partition != int32(s.to.Number) {
 				continue
 			}
-			if s.base = record.Offset(a.BaseOffset); a.ErrorCode != 0 {
+			s.base = record.Offset(a.BaseOffset)
+			if a.ErrorCode != 0 {
 				s.err = brokerError(a.ErrorCode, a.ErrorMessage, "write %d bytes to %s", len(s.batch), nameOf(s.to))
 			}
 			return

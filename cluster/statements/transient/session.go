@@ -157,7 +157,8 @@ func (s *session) give(r row.Row, deleted bool) error {
 		return s.end(err)
 	}
 	s.unflushed = true
-	if s.left--; s.left == 0 {
+	s.left--
+	if s.left == 0 {
 		return s.end(errLimit)
 	}
 	return s.look() // a slow client may take long over one batch
