@@ -74,7 +74,7 @@ func (c *codecs) encode(l *letterv1.Letter, m any) (letter []byte, bulk bool, er
 	}
 	k := c.types[reflect.TypeOf(m)]
 	if k == nil {
-		return nil, false, fault.New(fault.InvalidRequest, "messages of type %T stay on their member", m)
+		return nil, false, fault.New(fault.InvalidRequest, "messages of type %T stay on their node", m)
 	}
 	b, err := k.Encode(m)
 	if err != nil {

@@ -38,7 +38,7 @@ func (s *System) Attach(c Courier) {
 func (s *System) On(at record.MemberID, kind, name string, epoch uint64) Ref {
 	id := Identity{Kind: kind, Name: name, Epoch: epoch}
 	process, found := s.lib.ProcessRegistry.Get(actor.NewPID(addressOf(at), id.String()))
-	must(found, "%s on member %d does not resolve", id, at)
+	must(found, "%s on node %d does not resolve", id, at)
 	return remoteRefOf(remoteRef{process.(*member), id})
 }
 

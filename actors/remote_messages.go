@@ -19,7 +19,7 @@ const maxRemoteTimeout = time.Hour
 func (s *System) Letter(from record.MemberID, letter []byte) error {
 	l, err := readEnvelope(letter)
 	if err != nil {
-		return fmt.Errorf("read a message of member %d: %w", from, err)
+		return fmt.Errorf("read a message of node %d: %w", from, err)
 	}
 	m := s.member(from)
 	switch l.Kind {
@@ -39,7 +39,7 @@ func (s *System) Letter(from record.MemberID, letter []byte) error {
 		err = fmt.Errorf("kind %d is not known", l.Kind)
 	}
 	if err != nil {
-		return fmt.Errorf("read a message of member %d: %w", from, err)
+		return fmt.Errorf("read a message of node %d: %w", from, err)
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (m *member) asked(l *letterv1.Letter) error {
 		return err
 	case !known:
 		m.refuse(n, fault.New(fault.UnsupportedVersion, "ask %s: messages of type %d are not known here", id, l.Type).
-			WithHint("retry when all members run the same build"))
+			WithHint("retry when all nodes run the same build"))
 	default:
 		left := maxRemoteTimeout
 		if l.LeftUs < uint64(maxRemoteTimeout.Microseconds()) {

@@ -36,7 +36,7 @@ type member struct {
 
 func newMember(s *System, id record.MemberID) *member {
 	m := &member{
-		sys: s, id: id, name: "member " + strconv.FormatUint(uint64(id), 10), next: rand.Uint64() >> 1,
+		sys: s, id: id, name: "node " + strconv.FormatUint(uint64(id), 10), next: rand.Uint64() >> 1,
 		asks: map[uint64]*wait{}, watches: map[uint64]func(error){}, watched: map[uint64]func(){},
 	}
 	m.life = m.newRequestOwner()
@@ -64,7 +64,7 @@ func (m *member) post(letter []byte, bulk bool) error {
 }
 
 func (m *member) alone() error {
-	return fault.New(fault.Unreachable, "%s cannot be reached: this member is not connected to others", m.name)
+	return fault.New(fault.Unreachable, "%s cannot be reached: this node is not connected to others", m.name)
 }
 
 func (m *member) send(l *letterv1.Letter, owed bool) error {

@@ -106,7 +106,7 @@ func TestFarAsk(t *testing.T) {
 			Encode: func(any) ([]byte, error) { return nil, nil }})
 		one := a.On(2, "k", "one", 3)
 		if got := ask(t, one, text("early")); fault.CodeOf(got.err) != fault.Unreachable {
-			t.Errorf("before members meet: %v", got.err)
+			t.Errorf("before nodes meet: %v", got.err)
 		}
 		meet(a, b)
 		for _, test := range []struct {

@@ -143,7 +143,7 @@ func TestClusterSecretChanges(t *testing.T) {
 	}
 
 	k.tell(2, oldSecret)
-	k.until("the refusal", func() bool { return k.logs[2].count("cluster secret: give all members the same") > 0 })
+	k.until("the refusal", func() bool { return k.logs[2].count("cluster secret: give all nodes the same") > 0 })
 	for _, log := range k.logs {
 		if log.count("-marker-") > 0 {
 			t.Error("a secret is in the log")

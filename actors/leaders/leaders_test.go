@@ -40,19 +40,19 @@ func TestMembersKnowLeaders(t *testing.T) {
 		wait()
 		for _, i := range []int{2, 3} {
 			if on, l, ok := known[i].Leader(tp); !ok || on != 1 || l.Epoch != 4 || len(l.InSync) != 2 {
-				t.Errorf("member %d knows %v, %+v", i, on, l)
+				t.Errorf("node %d knows %v, %+v", i, on, l)
 			}
 		}
 		refs[2].Tell(Local{Lead{Partition: tp, Epoch: 5}}) // node 1 does not know yet that it is over
 		wait()
 		if on, _, _ := known[3].Leader(tp); on != 2 {
-			t.Errorf("member 3 takes member %d for the leader", on)
+			t.Errorf("node 3 takes node %d for the leader", on)
 		}
 		refs[1].Tell(Local{Lead{Partition: tp, Epoch: record.NoEpoch}})
 		refs[3].Tell(Gone{2})
 		wait()
 		if _, _, ok := known[3].Leader(tp); ok {
-			t.Error("member 3 knows a leader that has gone")
+			t.Error("node 3 knows a leader that has gone")
 		}
 	})
 }

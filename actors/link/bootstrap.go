@@ -29,7 +29,7 @@ const maxContactRequests = 4
 // ErrSilent is wrapped by errors of Ask when no response came.
 var ErrSilent = errors.New("does not answer")
 
-var errNoMember = errors.New("does not speak as members do: name the address of its link, not one for clients")
+var errNoMember = errors.New("does not speak as nodes do: name the address of its link, not one for clients")
 
 // PorchOptions configure a Porch. Listener and Contact have to be set.
 type PorchOptions struct {

@@ -144,14 +144,14 @@ func TestPorchRefuses(t *testing.T) {
 		logs     string // at the server
 	}{
 		{other, locked, "", "", "cannot be spoken to: the other side", "secret"},
-		{open, locked, "", "", "secret", "this member has a cluster secret"},
+		{open, locked, "", "", "secret", "this node has a cluster secret"},
 		{locked, open, "", "", "secret", "the other side has a cluster secret"},
 		{open, open, "", "stranger", "refuses: nobody knows you", "nobody knows you"},
-		{open, open, "", "crash", "refuses: the question could not be handled", "a bug"},
+		{open, open, "", "crash", "refuses: the request could not be handled", "a bug"},
 		{open, open, "", strings.Repeat("x", 100_000), "refuses", ""},
 		{open, nil, gone.Addr().String(), "", "does not answer", ""},
-		{open, nil, clients, "", "does not speak as members do", ""},
-		{locked, nil, clients, "", "does not speak as members do", ""},
+		{open, nil, clients, "", "does not speak as nodes do", ""},
+		{locked, nil, clients, "", "does not speak as nodes do", ""},
 	} {
 		address := test.address
 		if test.to != nil {

@@ -28,9 +28,9 @@ var deniedAlert = []byte{tlsAlert, 3, 3, 0, 2, 2, 49}
 const rejectLinger = 200 * time.Millisecond
 
 var (
-	errTheyHave = errors.New("the other side has a cluster secret and this member has none")
-	errKafka    = errors.New("it speaks the protocol of Kafka, and this port is for members: give clients another one")
-	errWeHave   = errors.New("this member has a cluster secret and the other side does not speak TLS")
+	errTheyHave = errors.New("the other side has a cluster secret and this node has none")
+	errKafka    = errors.New("it speaks the protocol of Kafka, and this port is for nodes: give clients another one")
+	errWeHave   = errors.New("this node has a cluster secret and the other side does not speak TLS")
 )
 
 // makeCredentials sets up the handshake: TLS if there is a cluster secret.
@@ -183,9 +183,9 @@ func explain(err error) error {
 	var alert *net.OpError
 	switch {
 	case errors.Is(err, errOtherSecret), errors.Is(err, errTheyHave), errors.Is(err, errWeHave):
-		return fmt.Errorf("%w: give all members the same secret", err)
+		return fmt.Errorf("%w: give all nodes the same secret", err)
 	case errors.As(err, &alert) && alert.Op == "remote error":
-		return fmt.Errorf("the other side does not accept this member's cluster secret: give all members the same secret: %w", err)
+		return fmt.Errorf("the other side does not accept this node's cluster secret: give all nodes the same secret: %w", err)
 	}
 	return fmt.Errorf(noTLS+": %w", err)
 }

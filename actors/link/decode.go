@@ -140,7 +140,7 @@ func (d *decoder) message(b *batch, size int) error {
 		return fmt.Errorf("a message of raft: %w", err)
 	}
 	if !isRemoteType(m.Type) {
-		return fmt.Errorf("a raft message has type %d, which no member sends", m.Type)
+		return fmt.Errorf("a raft message has type %d, which no node sends", m.Type)
 	}
 	d.next = 0
 	for i := range m.Entries {

@@ -40,7 +40,7 @@ func (t *transport) Dial(ctx context.Context, to record.MemberID, mine *Greeting
 		err = errors.New("no address is known")
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("find member %d: %w", to, err)
+		return nil, nil, fmt.Errorf("find node %d: %w", to, err)
 	}
 	var refused atomic.Bool  // gRPC passes on only the text of an error
 	var reached atomic.Value // the address reached: a name may resolve to several
@@ -53,7 +53,7 @@ func (t *transport) Dial(ctx context.Context, to record.MemberID, mine *Greeting
 		return conn, err
 	})
 	if err != nil {
-		return nil, nil, fmt.Errorf("dial member %d: %w", to, err)
+		return nil, nil, fmt.Errorf("dial node %d: %w", to, err)
 	}
 	c := &grpcConn{client: client}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
@@ -82,7 +82,7 @@ func (t *transport) Dial(ctx context.Context, to record.MemberID, mine *Greeting
 	if refused.Load() || errors.Is(err, syscall.ECONNREFUSED) {
 		err = fmt.Errorf("%w: %w", ErrNobodyListens, err)
 	}
-	return nil, nil, fmt.Errorf("dial member %d at %v: %w", to, addresses, err)
+	return nil, nil, fmt.Errorf("dial node %d at %v: %w", to, addresses, err)
 }
 
 // client prepares a connection, which is established with the first lane. gRPC never reconnects it: the link redials.

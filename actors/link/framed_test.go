@@ -104,10 +104,10 @@ func TestNegotiation(t *testing.T) {
 			}
 			for _, e := range []*end{one, two} {
 				if n := e.listener.accepted.Load(); n != connections {
-					t.Errorf("secret %q, old member %d: %d connections, want %d", secret, old, n, connections)
+					t.Errorf("secret %q, old node %d: %d connections, want %d", secret, old, n, connections)
 				}
 				if text := e.text(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "peer came") {
-					t.Errorf("secret %q, old member %d: log:\n%s", secret, old, text)
+					t.Errorf("secret %q, old node %d: log:\n%s", secret, old, text)
 				}
 			}
 		}
@@ -126,9 +126,9 @@ func TestStalledIsNotSilent(t *testing.T) {
 	first := await(t, two.arrivals)
 	select {
 	case why := <-one.gone:
-		t.Fatalf("member 2 is gone: %v", why)
+		t.Fatalf("node 2 is gone: %v", why)
 	case why := <-two.gone:
-		t.Fatalf("member 1 is gone: %v", why)
+		t.Fatalf("node 1 is gone: %v", why)
 	case <-two.arrivals:
 		t.Fatal("the lane does not stand still")
 	case <-time.After(3 * link.HastySilence):
@@ -177,7 +177,7 @@ func TestNobodyListens(t *testing.T) {
 			}
 		})
 		two.Close()
-		if err := await(t, down); !strings.Contains(err.Error(), "dial member 2") {
+		if err := await(t, down); !strings.Contains(err.Error(), "dial node 2") {
 			t.Error(err)
 		}
 	})

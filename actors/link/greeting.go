@@ -29,24 +29,24 @@ func (h *hub) greeting(to record.MemberID, session uint64) *Greeting {
 func (h *hub) checkGreeting(g *Greeting) error {
 	o := &h.o
 	refuse := func(format string, args ...any) *fault.Error {
-		return fault.New(fault.InvalidRequest, "member %d of cluster %q, build %q: "+format,
+		return fault.New(fault.InvalidRequest, "node %d of cluster %q, build %q: "+format,
 			append([]any{g.Member, g.Cluster, g.Build}, args...)...)
 	}
 	switch {
 	case g.Protocol != protocol:
-		return refuse("speaks version %d of the link, member %d speaks %d", g.Protocol, o.Member, protocol).
+		return refuse("speaks version %d of the link, node %d speaks %d", g.Protocol, o.Member, protocol).
 			WithHint("run builds that are one release apart at most")
 	case g.Cluster != o.Cluster:
-		return refuse("member %d belongs to cluster %q", o.Member, o.Cluster).
+		return refuse("node %d belongs to cluster %q", o.Member, o.Cluster).
 			WithHint("check the addresses: they lead to another cluster")
 	case g.Member == uint64(o.Member):
-		return refuse("has the id of the member that it speaks to").
-			WithHint("a data directory was copied, or the address is the member's own")
+		return refuse("has the id of the node that it speaks to").
+			WithHint("a data directory was copied, or the address is the node's own")
 	case g.To != uint64(o.Member):
-		return refuse("looks for member %d, but member %d answers", g.To, o.Member).
-			WithHint("check the address of member %d", g.To)
+		return refuse("looks for node %d, but node %d answers", g.To, o.Member).
+			WithHint("check the address of node %d", g.To)
 	case g.Newest < o.Versions.Oldest || g.Oldest > o.Versions.Newest:
-		return refuse("works with versions %d to %d, member %d, build %q, with %d to %d", g.Oldest, g.Newest,
+		return refuse("works with versions %d to %d, node %d, build %q, with %d to %d", g.Oldest, g.Newest,
 			o.Member, o.Versions.Build, o.Versions.Oldest, o.Versions.Newest).
 			WithHint("upgrade one release at a time")
 	}
@@ -71,26 +71,26 @@ func (n notAdmitted) Error() string { return n.why.Error() }
 // admits calls Options.Admit.
 func (h *hub) admits(p Peer) error {
 	if err := h.o.Admit(p); err != nil {
-		return fmt.Errorf("member %d, start %d, is not admitted by member %d: %w", p.Member, p.Start, h.o.Member, err)
+		return fmt.Errorf("node %d, start %d, is not admitted by node %d: %w", p.Member, p.Start, h.o.Member, err)
 	}
 	return nil
 }
 
 // errNotPeer is the error for a node that is not a peer.
 func errNotPeer(g *Greeting, here record.MemberID) error {
-	return fault.New(fault.UnknownMember, "member %d is no peer of member %d", g.Member, here).
+	return fault.New(fault.UnknownMember, "node %d is no peer of node %d", g.Member, here).
 		WithHint("it is admitted once the cluster's metadata lists it")
 }
 
 // errDuplicateID is the error for a node whose id is already connected from another process.
 func errDuplicateID(g *Greeting, here uint64) error {
-	return fault.New(fault.InvalidRequest, "member %d, start %d: its start %d is still connected", g.Member, g.Start, here).
-		WithHint("if this goes on, a data directory was copied while its member runs: end the copy")
+	return fault.New(fault.InvalidRequest, "node %d, start %d: its start %d is still connected", g.Member, g.Start, here).
+		WithHint("if this goes on, a data directory was copied while its node runs: end the copy")
 }
 
 // errSuperseded is the error for a connection that a newer one has replaced.
 func errSuperseded(g *Greeting) error {
-	return fault.New(fault.InvalidRequest, "member %d, start %d: a later start or connection of it is here", g.Member, g.Start).
+	return fault.New(fault.InvalidRequest, "node %d, start %d: a later start or connection of it is here", g.Member, g.Start).
 		WithHint("a data directory was copied if this goes on")
 }
 

@@ -132,13 +132,13 @@ func (h *hub) PostBulk(to record.MemberID, letter []byte) error {
 func (h *hub) post(to record.MemberID, letter []byte, owed bool, l Lane) error {
 	p := h.peer(to)
 	if p == nil || !p.up.Load() {
-		return fault.New(fault.Unreachable, "member %d is not connected", to).
+		return fault.New(fault.Unreachable, "node %d is not connected", to).
 			WithHint("refresh the routing and retry")
 	}
 	it := remoteItemOf(letter)
 	it.owed = owed
 	if it.size > h.o.MaxMessageBytes {
-		return fault.New(fault.RecordTooLarge, "a message to member %d has %d bytes, at most %d are sent", to, len(letter),
+		return fault.New(fault.RecordTooLarge, "a message to node %d has %d bytes, at most %d are sent", to, len(letter),
 			h.o.MaxMessageBytes)
 	}
 	switch ok, why := p.lanes[l].put(it); {
@@ -146,10 +146,10 @@ func (h *hub) post(to record.MemberID, letter []byte, owed bool, l Lane) error {
 		return nil
 	case why == DropFull:
 		h.o.Observer.dropped(to, l, why)
-		return fault.New(fault.ThrottlingQuotaExceeded, "more than %d bytes wait for member %d", h.o.limit(l), to).
+		return fault.New(fault.ThrottlingQuotaExceeded, "more than %d bytes wait for node %d", h.o.limit(l), to).
 			WithHint("retry later")
 	}
-	return fault.New(fault.Unreachable, "the connection to member %d has just ended", to).
+	return fault.New(fault.Unreachable, "the connection to node %d has just ended", to).
 		WithHint("refresh the routing and retry")
 }
 

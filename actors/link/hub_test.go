@@ -35,14 +35,14 @@ func (silent) Close()                           {}
 // greeting that is right otherwise.
 func TestWrongAnswers(t *testing.T) {
 	for why, spoil := range map[string]func(*Greeting){
-		"":                     func(*Greeting) {},
-		"belongs to cluster":   func(g *Greeting) { g.Cluster = "other" },
-		"answers where member": func(g *Greeting) { g.Member = 3 },
-		"has the id":           func(g *Greeting) { g.Member = 1 },
-		"of the link":          func(g *Greeting) { g.Protocol = 2 },
-		"works with versions":  func(g *Greeting) { g.Oldest, g.Newest = 1, 1 },
-		"more than 256 bytes":  func(g *Greeting) { g.Build = strings.Repeat("x", 300) },
-		"looks for member 7":   func(g *Greeting) { g.To = 7 },
+		"":                    func(*Greeting) {},
+		"belongs to cluster":  func(g *Greeting) { g.Cluster = "other" },
+		"answers where node":  func(g *Greeting) { g.Member = 3 },
+		"has the id":          func(g *Greeting) { g.Member = 1 },
+		"of the link":         func(g *Greeting) { g.Protocol = 2 },
+		"works with versions": func(g *Greeting) { g.Oldest, g.Newest = 1, 1 },
+		"more than 256 bytes": func(g *Greeting) { g.Build = strings.Repeat("x", 300) },
+		"looks for node 7":    func(g *Greeting) { g.To = 7 },
 	} {
 		g := &Greeting{Protocol: protocol, Cluster: "test", Member: 2, To: 1}
 		spoil(g)

@@ -63,7 +63,7 @@ func (h *hub) visit(g *Greeting) (*InboundLane, error) {
 		return nil, err
 	}
 	if g.Lane >= Lanes {
-		return nil, fmt.Errorf("member %d begins lane %d, there are %d", g.Member, g.Lane, Lanes)
+		return nil, fmt.Errorf("node %d begins lane %d, there are %d", g.Member, g.Lane, Lanes)
 	}
 	if err := h.admits(h.peerOf(g, 0)); err != nil { // first, because a removed node is no longer a peer but must learn why
 		return nil, notAdmitted{err}

@@ -77,9 +77,9 @@ func (p *peer) run() {
 	p.closeInbound()
 }
 
-const notReached = "member not reached"
+const notReached = "node not reached"
 
-var errForgotten = errors.New("the member is no peer any more, or the link closes")
+var errForgotten = errors.New("the node is no peer any more, or the link closes")
 
 // dial connects and greets.
 func (p *peer) dial() (Conn, *Peer, error) {
@@ -100,7 +100,7 @@ func (p *peer) dial() (Conn, *Peer, error) {
 		err = p.h.checkGreeting(g)
 	}
 	if err == nil && g.Member != uint64(p.id) {
-		err = fmt.Errorf("member %d answers where member %d should", g.Member, p.id)
+		err = fmt.Errorf("node %d answers where node %d should", g.Member, p.id)
 	}
 	theirs := p.h.peerOf(g, time.Since(begun))
 	if err == nil {

@@ -34,7 +34,7 @@ func keyOf(secret []byte) (key, error) {
 	private := ed25519.NewKeyFromSeed(seed)
 	public := private.Public().(ed25519.PublicKey)
 	form := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "millstream member"},
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "millstream node"},
 		NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
 	}
 	cert, err := x509.CreateCertificate(rand.Reader, form, form, public, private)

@@ -128,7 +128,7 @@ func TestMoveOutOfAMember(t *testing.T) {
 	s.send(50)
 	s.counted(s.member)
 	err := s.open(Config{patience: time.Millisecond}).Run(s.ctx, s.wordCount())
-	if !errors.Is(err, fault.PolicyViolation) || !strings.Contains(err.Error(), "a member of the cluster") {
+	if !errors.Is(err, fault.PolicyViolation) || !strings.Contains(err.Error(), "a node of the cluster") {
 		t.Fatalf("beside the member: %v", err)
 	}
 	if _, err := h.Reset(s.ctx, s.app, true); !errors.Is(err, fault.NonEmptyGroup) {

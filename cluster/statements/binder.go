@@ -103,8 +103,8 @@ func (b *binder) bind(st syntax.Statement) (*step, error) {
 
 func (b *binder) dispatch(st syntax.Statement) error {
 	if b.config.Headless != "" && b.before == nil && defines(st) {
-		return fault.New(fault.PolicyViolation, "this member is headless: its streams, tables and queries are what its file says").
-			WithHint("change the file, and start the member again")
+		return fault.New(fault.PolicyViolation, "this node is headless: its streams, tables and queries are what its file says").
+			WithHint("change the file, and start the node again")
 	}
 	switch st := st.(type) {
 	case *syntax.Create:

@@ -110,8 +110,8 @@ func (c *catalog) unreadable() error {
 	if len(c.foreign) == 0 {
 		return nil
 	}
-	return fault.New(fault.UnsupportedVersion, "%d definitions of SQL were written by a later build, and this member reads up to version %d",
-		len(c.foreign), revisedVersion).WithHint("use another member, or upgrade this one")
+	return fault.New(fault.UnsupportedVersion, "%d definitions of SQL were written by a later build, and this node reads up to version %d",
+		len(c.foreign), revisedVersion).WithHint("use another node, or upgrade this one")
 }
 
 func (c *catalog) draft() *catalog {

@@ -21,7 +21,7 @@ const requestTime = 30 * time.Second
 // engineCaller is the caller when the engine acts on its own behalf.
 var engineCaller = caller.Local("sql")
 
-var errClosed = fault.New(fault.Closing, "the member is closing").WithHint("ask another one")
+var errClosed = fault.New(fault.Closing, "the node is closing").WithHint("ask another one")
 
 // Engine executes SQL on one node. It is safe for concurrent use.
 type Engine struct {

@@ -33,7 +33,7 @@ func (e *Engine) startHeadless(ctx context.Context) error {
 }
 
 // errOtherFile stops a node's retries: two nodes retrying with different files would undo each other's queries for ever.
-var errOtherFile = errors.New("a member has started with another file since")
+var errOtherFile = errors.New("a node has started with another file since")
 
 func (e *Engine) retryFile(all []syntax.Statement, found string, waits error) {
 	for told, attempt := "", 0; waits != nil; attempt++ {

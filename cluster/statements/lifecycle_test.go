@@ -32,7 +32,7 @@ func TestRestart(t *testing.T) {
 		w.config.SQL = &statements.Config{}
 		w.ok(w.start())
 		w.has(w.do("RESUME more").Notes, "ERROR", "twice")
-		w.has(w.states("CSAS_MORE_2 ERROR", "CTAS_TOTALS_1 RUNNING")[0].Why, "this member cannot compile it", "twice")
+		w.has(w.states("CSAS_MORE_2 ERROR", "CTAS_TOTALS_1 RUNNING")[0].Why, "this node cannot compile it", "twice")
 		w.config.SQL = twice
 		w.ok(w.start())
 		w.holds("more", `{"n":2}`, `{"n":4}`)

@@ -44,8 +44,8 @@ func (e *Engine) CloseQuery(who caller.Who, id string) error {
 			return nil
 		}
 	}
-	return fault.New(fault.ResourceNotFound, "this member runs no query %.100q", id).
-		WithHint("it may have ended; SHOW QUERIES lists those of the member that receives it")
+	return fault.New(fault.ResourceNotFound, "this node runs no query %.100q", id).
+		WithHint("it may have ended; SHOW QUERIES lists those of the node that receives it")
 }
 
 // hasSession reports whether the principal owns a session, or has permission for the operation on the cluster.

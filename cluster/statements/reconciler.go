@@ -170,7 +170,7 @@ func (e *Engine) compileAll(c *catalog) *compiled {
 		h := &hosted{recipe: q.recipe, failures: &failures{}}
 		var err error
 		if h.plan, err = q.compile(sql.Env{Formats: e.formats, Functions: e.config.Functions, Failed: h.failures.count}); err != nil {
-			why := fmt.Sprintf("this member cannot compile it: %v", err)
+			why := fmt.Sprintf("this node cannot compile it: %v", err)
 			h.plan = nil
 			h.lastError.Store(&why)
 			e.ports.Logger.Error("query does not compile", "query", q.ID, "app", q.App, "err", err)

@@ -135,5 +135,5 @@ func (e *Engine) awaitStop(ctx context.Context, name string) []string {
 	}) {
 		return nil
 	}
-	return []string{fmt.Sprintf("application %s has not stopped on all members yet", name)}
+	return []string{fmt.Sprintf("application %s has not stopped on all nodes yet", name)}
 }

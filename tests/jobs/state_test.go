@@ -163,7 +163,7 @@ func TestMoveOutOfAMember(t *testing.T) {
 
 			stop := background(t, func(ctx context.Context) error { return m.Run(ctx, r.topo) })
 			life()
-			if j := r.start(t.TempDir()); j.End() != 1 || j.worked() > 0 || !strings.Contains(j.Log(), "a member of the cluster runs") {
+			if j := r.start(t.TempDir()); j.End() != 1 || j.worked() > 0 || !strings.Contains(j.Log(), "a node of the cluster runs") {
 				t.Fatalf("a program beside the member has ended with status %d", j.End())
 			}
 			life()

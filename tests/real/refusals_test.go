@@ -36,8 +36,8 @@ func TestStrangersAreRefused(t *testing.T) {
 		says string
 	}{
 		"another secret":  {join("--link-secret", "of somebody else altogether"), "the other side has another cluster secret"},
-		"no secret":       {join(), "the other side has a cluster secret and this member has none"},
-		"another cluster": {foreign, "look at the addresses: they lead to another cluster"},
+		"no secret":       {join(), "the other side has a cluster secret and this node has none"},
+		"another cluster": {foreign, "check the addresses: they lead to another cluster"},
 		"another member's address": {join(append(secret, "--link-advertise", w.Link[1])...),
 			w.Link[1] + " is the address of member "},
 		"a copy of a member": {func(t *testing.T) *harness.Server { return startCopy(t, w, secret) }, "or used twice"},
@@ -50,7 +50,7 @@ func TestStrangersAreRefused(t *testing.T) {
 				t.Error("the port for members answers a client")
 			}
 			return w.Servers[0]
-		}, "it speaks the protocol of Kafka, and this port is for members"},
+		}, "it speaks the protocol of Kafka, and this port is for nodes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := test.come(t)

@@ -104,8 +104,8 @@ func (c *cluster) pair(with func(*link.Options)) (one, two *node) {
 	one, two = c.open(1, with), c.open(2, with)
 	one.Connect(2)
 	two.Connect(1)
-	one.until("member 2 comes", func() bool { return len(one.peers) == 1 })
-	two.until("member 1 comes", func() bool { return len(two.peers) == 1 })
+	one.until("node 2 comes", func() bool { return len(one.peers) == 1 })
+	two.until("node 1 comes", func() bool { return len(two.peers) == 1 })
 	return one, two
 }
 
@@ -168,7 +168,7 @@ func (m *node) until(fact string, is func() bool) {
 		case <-late.C:
 			m.mu.Lock()
 			defer m.mu.Unlock()
-			m.t.Fatalf("member %d: not so after %s: %s; %d arrivals, %d letters, %d lost, peers %v, log:\n%s", m.id, timeout,
+			m.t.Fatalf("node %d: not so after %s: %s; %d arrivals, %d letters, %d lost, peers %v, log:\n%s", m.id, timeout,
 				fact, len(m.arrivals), len(m.letters), len(m.lost), m.peers, m.log.String())
 		}
 	}

@@ -192,8 +192,8 @@ func largeOne(c *cluster) {
 func reconnect(c *cluster) {
 	one, two := c.pair(nil)
 	two.Close()
-	one.until("member 2 goes", func() bool { return len(one.peers) == 2 && one.peers[1] == "gone" })
-	one.says("member not reached") // and so its own connection has ended too
+	one.until("node 2 goes", func() bool { return len(one.peers) == 2 && one.peers[1] == "gone" })
+	one.says("node not reached") // and so its own connection has ended too
 	one.Send(2, heartbeat(1), false)
 	one.until("it is told", func() bool { return len(one.lost) > 0 })
 	if l := one.lost[0]; l.Member != 2 || l.From != 11 || l.To != 22 || l.Type != raftpb.MsgHeartbeat {
@@ -201,7 +201,7 @@ func reconnect(c *cluster) {
 	}
 	again := c.open(2, func(o *link.Options) { o.Start = 2 })
 	again.Connect(1)
-	one.until("member 2 comes", func() bool { return len(one.peers) == 3 && one.peers[2] == "came" })
+	one.until("node 2 comes", func() bool { return len(one.peers) == 3 && one.peers[2] == "came" })
 	one.Send(2, heartbeat(2), false)
 	again.until("it arrives", func() bool { return len(again.arrivals) == 1 })
 }
@@ -213,7 +213,7 @@ func laterStart(c *cluster) {
 	later := c.open(2, func(o *link.Options) { o.Start = 5 })
 	one.Connect(2)
 	later.Connect(1)
-	one.until("member 2 comes", func() bool { return len(one.peers) == 1 })
+	one.until("node 2 comes", func() bool { return len(one.peers) == 1 })
 	address := c.book[2]
 	copied := newCluster(c.t, c.g)
 	copied.write(1, c.book[1])
@@ -232,16 +232,16 @@ func laterStart(c *cluster) {
 func forget(c *cluster) {
 	one, two := c.pair(nil)
 	one.Forget(2)
-	one.until("member 2 goes", func() bool { return len(one.peers) == 2 && one.peers[1] == "gone" })
-	two.until("member 1 goes", func() bool { return len(two.peers) == 2 && two.peers[1] == "gone" })
-	one.says("link refused", "member 2 is no peer")
-	two.says("member not reached", "member 2 is no peer")
+	one.until("node 2 goes", func() bool { return len(one.peers) == 2 && one.peers[1] == "gone" })
+	two.until("node 1 goes", func() bool { return len(two.peers) == 2 && two.peers[1] == "gone" })
+	one.says("link refused", "node 2 is no peer")
+	two.says("node not reached", "node 2 is no peer")
 	one.Send(2, heartbeat(1), false)
 	one.until("it is told", func() bool { return len(one.lost) > 0 && one.lost[len(one.lost)-1].Why == link.DropAbsent })
 	one.Connect(2)
 	one.Connect(2)
-	one.until("member 2 comes", func() bool { return len(one.peers) == 3 })
-	two.until("member 1 comes", func() bool { return len(two.peers) == 3 })
+	one.until("node 2 comes", func() bool { return len(one.peers) == 3 })
+	two.until("node 1 comes", func() bool { return len(two.peers) == 3 })
 	one.Send(2, heartbeat(2), false)
 	two.until("it arrives", func() bool { return len(two.arrivals) == 1 })
 }
@@ -271,7 +271,7 @@ func letters(c *cluster) {
 	if err := one.Post(2, []byte("unreadable"), false); err != nil {
 		c.t.Fatal(err)
 	}
-	one.until("member 2 goes and comes", func() bool { return len(one.peers) == 3 })
+	one.until("node 2 goes and comes", func() bool { return len(one.peers) == 3 })
 	two.says("link ended by a bad message", "unreadable")
 	if err := one.Post(2, []byte("next"), false); err != nil {
 		c.t.Fatal(err)
@@ -288,7 +288,7 @@ func brokenConnections(c *cluster) {
 		one.Send(2, heartbeat(i), false)
 		if i%50 == 0 && one.Post(2, []byte("unreadable"), false) == nil {
 			broken++
-			one.until("member 2 goes and comes", func() bool { return len(one.peers) >= 1+2*broken && len(one.peers)%2 == 1 })
+			one.until("node 2 goes and comes", func() bool { return len(one.peers) >= 1+2*broken && len(one.peers)%2 == 1 })
 		}
 	}
 	one.Send(2, appendOf(1<<40, []byte("last")), false)
@@ -322,7 +322,7 @@ func refusals(c *cluster) {
 		one.Connect(2)
 		two.Connect(1)
 		one.says("link refused", test.why)
-		two.says("member not reached", test.why)
+		two.says("node not reached", test.why)
 		if len(one.peers)+len(two.peers) > 0 {
 			c.t.Errorf("%s: came", test.name)
 		}
@@ -333,8 +333,8 @@ func refusals(c *cluster) {
 	c.write(3, c.book[2])
 	one.Connect(3)
 	two.Connect(1)
-	one.says("member not reached", "looks for member 3, but member 2 answers")
-	two.says("link refused", "looks for member 3, but member 2 answers")
+	one.says("node not reached", "looks for node 3, but node 2 answers")
+	two.says("link refused", "looks for node 3, but node 2 answers")
 }
 
 // Goal: nothing is delivered from a node that is not admitted, both sides log the reason, and the node is notified. Method: a
@@ -356,9 +356,9 @@ func admission(c *cluster) {
 	one, two := c.open(1, remembers), c.open(2, copied)
 	two.Connect(1)
 	one.Connect(2)
-	one.says("link refused", "member 2, start 4, is not admitted by member 1", "an older copy")
-	one.says("member not reached", "an older copy")
-	two.says("member not reached", "an older copy")
+	one.says("link refused", "node 2, start 4, is not admitted by node 1", "an older copy")
+	one.says("node not reached", "an older copy")
+	two.says("node not reached", "an older copy")
 	if why := (<-refused).Error(); !strings.HasPrefix(why, "by 1: ") || !strings.Contains(why, "an older copy") {
 		c.t.Errorf("refused %s", why)
 	}
@@ -386,10 +386,10 @@ func secrets(c *cluster) {
 	for _, secret := range []string{wrong, ""} {
 		one, two := c.open(1, with(right)), c.open(2, with(secret))
 		one.Connect(2)
-		one.says("member not reached", "secret")
+		one.says("node not reached", "secret")
 		two.says("link refused", "secret")
 		two.Connect(1)
-		two.says("member not reached", "secret")
+		two.says("node not reached", "secret")
 		one.says("link refused", "secret")
 		if len(one.peers)+len(two.peers) > 0 {
 			c.t.Errorf("secret %q: came", secret)

@@ -70,7 +70,7 @@ func (n *Network) Open(o link.Options) (link.Link, error) {
 	n.mu.Lock()
 	if n.members[o.Member] != nil {
 		n.mu.Unlock()
-		return nil, fmt.Errorf("open link: member %d is open already", o.Member)
+		return nil, fmt.Errorf("open link: node %d is open already", o.Member)
 	}
 	n.members[o.Member] = m
 	n.mu.Unlock()

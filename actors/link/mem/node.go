@@ -48,7 +48,7 @@ func (m *node) Close() {
 	}
 	m.mu.Unlock()
 	for _, c := range conns {
-		c.end(errors.New("the member has closed"))
+		c.end(errors.New("the node has closed"))
 	}
 	m.wg.Wait()
 }
@@ -57,7 +57,7 @@ func (m *node) Close() {
 func (m *node) Dial(ctx context.Context, to record.MemberID, mine *link.Greeting) (link.Conn, *link.Greeting, error) {
 	addresses, err := m.addresses(ctx, to)
 	if err != nil {
-		return nil, nil, fmt.Errorf("find member %d: %w", to, err)
+		return nil, nil, fmt.Errorf("find node %d: %w", to, err)
 	}
 	for _, a := range addresses {
 		other := m.n.find(a)
@@ -66,11 +66,11 @@ func (m *node) Dial(ctx context.Context, to record.MemberID, mine *link.Greeting
 		}
 		c, theirs, err := m.connect(other, mine)
 		if err != nil {
-			return nil, nil, fmt.Errorf("dial member %d at %s: %w", to, a, err)
+			return nil, nil, fmt.Errorf("dial node %d at %s: %w", to, a, err)
 		}
 		return c, theirs, nil
 	}
-	return nil, nil, fmt.Errorf("dial member %d at %v: %w", to, addresses, link.ErrNobodyListens)
+	return nil, nil, fmt.Errorf("dial node %d at %v: %w", to, addresses, link.ErrNobodyListens)
 }
 
 // connect greets on each lane and starts delivery.

@@ -120,9 +120,9 @@ func TestMayCommit(t *testing.T) {
 // is none of ours. Method: answer every join so.
 func TestGroupOfOthers(t *testing.T) {
 	for want, answers := range map[string][]any{
-		"a member of the cluster runs": {Joined{Err: fault.InconsistentGroupProtocol}},
-		"led by somebody else":         {Joined{Who: Who{"a", 1}}, Synced{Assigned: true}},
-		"has the id of this one":       {Joined{Err: fault.FencedInstanceID}},
+		"a node of the cluster runs":        {Joined{Err: fault.InconsistentGroupProtocol}},
+		"is not a copy of this application": {Joined{Who: Who{"a", 1}}, Synced{Assigned: true}},
+		"has the id of this one":            {Joined{Err: fault.FencedInstanceID}},
 	} {
 		m, began := NewMember(Config{App: "shop", Self: 1, Session: session, Patience: session}), time.Unix(1000, 0)
 		now, err := began, error(fault.RequestTimedOut)

@@ -31,7 +31,7 @@ func (l Limits) withDefaults() Limits {
 }
 
 func (l Limits) tooMany() error {
-	return fault.New(fault.ThrottlingQuotaExceeded, "this member answers %d queries already, which is sql-max-sessions", l.Sessions).
+	return fault.New(fault.ThrottlingQuotaExceeded, "this node answers %d queries already, which is sql-max-sessions", l.Sessions).
 		WithHint("try again when one has ended, or raise sql-max-sessions")
 }
 

@@ -176,5 +176,5 @@ func (s *Sessions) Close() {
 }
 
 func closing() error {
-	return fault.New(fault.Closing, "the member is closing, and its queries end").WithHint("use another member, or this one when it is back")
+	return fault.New(fault.Closing, "the node is closing, and its queries end").WithHint("use another node, or this one when it is back")
 }

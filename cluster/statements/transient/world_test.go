@@ -66,7 +66,7 @@ func (w *world) declare() {
 }
 
 func (w *world) awaitDeclared() {
-	await(w.t, patience, func() bool { return len(w.execute("SHOW STREAMS")[0].Sources) > 0 }, "the stream at member %d", w.ID())
+	await(w.t, patience, func() bool { return len(w.execute("SHOW STREAMS")[0].Sources) > 0 }, "the stream at node %d", w.ID())
 }
 
 // await waits for a fact; the words name it.
