@@ -110,20 +110,20 @@ func frame(kind byte, payload string) string {
 }
 
 // say sends bytes to the listener, and returns all that comes back until the listener closes the connection.
-func (d *door) say(t *testing.T, logLimiter string) string {
+func (d *door) say(t *testing.T, said string) string {
 	t.Helper()
 	conn, err := net.Dial("tcp", d.address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
-	_, err = io.WriteString(conn, logLimiter)
+	_, err = io.WriteString(conn, said)
 	if err := errors.Join(err, conn.SetReadDeadline(time.Now().Add(20*time.Second))); err != nil {
 		t.Fatal(err)
 	}
 	answer, err := io.ReadAll(conn)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("the connection goes on after %q", logLimiter)
+		t.Errorf("the connection goes on after %q", said)
 	}
 	return string(answer)
 }
@@ -145,7 +145,7 @@ func TestBadFrames(t *testing.T) {
 		return frame(0xf1, string(b))
 	}
 	hello, vote := greeting("test"), "\x12\x02\x08\x05"
-	for _, test := range []struct{ logLimiter, why string }{
+	for _, test := range []struct{ said, why string }{
 		{"\xf1\xff\xff\xff\xff", "has 4294967295 bytes, 0 to 65536 are read"},
 		{frame(0xf1, "\xff"), "read a greeting"},
 		{greeting("other") + frame(0xf2, vote), "belongs to cluster"},
@@ -158,8 +158,8 @@ func TestBadFrames(t *testing.T) {
 		{hello + frame(0xf2, vote+vote)[:10], "has sent nothing"},
 		{hello[:7], ""},
 	} {
-		if answer := d.say(t, test.logLimiter); !strings.Contains(answer, test.why) {
-			t.Errorf("%q gets %q, not %q", test.logLimiter, answer, test.why)
+		if answer := d.say(t, test.said); !strings.Contains(answer, test.why) {
+			t.Errorf("%q gets %q, not %q", test.said, answer, test.why)
 		}
 	}
 	if text := d.text(); strings.Count(text, "link ended by a bad message") != 6 || strings.Count(text, "link refused") != 3 {
@@ -206,13 +206,13 @@ func TestCloseWithSilentVisitors(t *testing.T) { overBoth(t, closeWithSilentVisi
 func closeWithSilentVisitors(t *testing.T, open opener) {
 	for _, secret := range []string{"", "0123456789abcdef"} {
 		d := openDoorWith(t, open, secret)
-		for _, logLimiter := range []string{"", "P", "\x16", "\xf1"} {
+		for _, said := range []string{"", "P", "\x16", "\xf1"} {
 			conn, err := net.Dial("tcp", d.address)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer conn.Close()
-			if _, err := conn.Write([]byte(logLimiter)); err != nil {
+			if _, err := conn.Write([]byte(said)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -89,7 +89,7 @@ func (b bearer) Authenticate(ctx context.Context, host string) (sasl.Session, []
 type bearerSession struct{ refused bool }
 
 // Challenge implements sasl.Session.
-func (s *bearerSession) Challenge(said []byte) (done bool, peerResponse []byte, err error) {
+func (s *bearerSession) Challenge(said []byte) (done bool, response []byte, err error) {
 	switch {
 	case s.refused: // the broker has still sent no error
 		return false, nil, kerr.SaslAuthenticationFailed

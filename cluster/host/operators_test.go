@@ -27,13 +27,13 @@ func TestGlobalTableAndCallsInABoundedRun(t *testing.T) {
 	s.must(s.client.ProduceSync(s.ctx, rows...).FirstErr())
 	s.send(50)
 
-	called, peerResponse := make(chan struct{}), make(chan struct{})
+	called, response := make(chan struct{}), make(chan struct{})
 	call := sync.OnceFunc(func() { close(called) })
 	b := topology.NewBuilder(s.app, topology.UntilEnd(), topology.ExactlyOnce())
 	keys := topology.Async(s.split(b), "keys", 4, func(ctx context.Context, r topology.Record[string, string]) (string, error) {
 		call()
 		select {
-		case <-peerResponse:
+		case <-response:
 			return "key of " + r.Value, nil
 		case <-ctx.Done():
 			return "", ctx.Err()
@@ -59,7 +59,7 @@ func TestGlobalTableAndCallsInABoundedRun(t *testing.T) {
 			t.Errorf("the global table has %q: %v", word, err)
 		}
 	}
-	close(peerResponse)
+	close(response)
 	s.must(<-ended)
 	s.must(<-ended)
 	s.saidOnce()

@@ -166,10 +166,10 @@ func askPeer[A, Q any](ctx context.Context, p *peers, at place, path string, q Q
 	return a.Answer, err
 }
 
-func (p *peers) post(ctx context.Context, url string, peerRequest, peerResponse any) error {
+func (p *peers) post(ctx context.Context, url string, payload, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, peerTime)
 	defer cancel()
-	body, err := json.Marshal(peerRequest)
+	body, err := json.Marshal(payload)
 	if err != nil {
 		return fmt.Errorf("encode a query: %w", err)
 	}
@@ -184,7 +184,7 @@ func (p *peers) post(ctx context.Context, url string, peerRequest, peerResponse 
 	}
 	defer func() { _ = a.Body.Close() }()
 	if body, err = io.ReadAll(io.LimitReader(a.Body, maxResponseBytes)); err == nil {
-		err = json.Unmarshal(body, peerResponse)
+		err = json.Unmarshal(body, into)
 	}
 	if err != nil {
 		return fault.New(fault.Unreachable, "its response (%s) cannot be read: %w", a.Status, err)

@@ -21,9 +21,9 @@ func TestTeller(t *testing.T) {
 	reporter := &reporter{app: "shop", logs: logs, log: log, report: func() (app.Report, error) { return app.Report{}, nil }}
 	kafka, member := kmsg.NewPtrHeartbeatResponse(), kmsg.NewPtrHeartbeatResponse()
 	member.UnknownTags.Set(jobreport.Tag, nil)
-	beat := func(peerResponse *kmsg.HeartbeatResponse) (sent string) {
+	beat := func(response *kmsg.HeartbeatResponse) (sent string) {
 		q := kmsg.NewPtrHeartbeatRequest()
-		reporter.load(q)(peerResponse)
+		reporter.load(q)(response)
 		q.UnknownTags.Each(func(_ uint32, b []byte) { sent = string(b) })
 		return sent
 	}
@@ -31,10 +31,10 @@ func TestTeller(t *testing.T) {
 	log.Info("foreign", "app", "bank")
 	reporter.prepare(false)
 	for i, step := range []struct {
-		peerResponse *kmsg.HeartbeatResponse
-		carries      bool
+		response *kmsg.HeartbeatResponse
+		carries  bool
 	}{{kafka, false}, {kafka, false}, {member, false}, {nil, true}, {member, false}, {member, true}, {member, false}} {
-		if sent := beat(step.peerResponse); (sent != "") != step.carries || strings.Contains(sent, "foreign") {
+		if sent := beat(step.response); (sent != "") != step.carries || strings.Contains(sent, "foreign") {
 			t.Errorf("heartbeat %d carries %q", i, sent)
 		}
 	}

@@ -192,8 +192,8 @@ func TestWords(t *testing.T) {
 	if err := errors.Join(bidErr, shareErr); err != nil {
 		t.Fatal(err)
 	}
-	for was, retryJoin := range map[string][]byte{bidText: bid.Encode(), shareText: share.Encode()} {
-		is, _ := io.ReadAll(flate.NewReader(bytes.NewReader(retryJoin[4:])))
+	for was, again := range map[string][]byte{bidText: bid.Encode(), shareText: share.Encode()} {
+		is, _ := io.ReadAll(flate.NewReader(bytes.NewReader(again[4:])))
 		for word := range strings.FieldsFuncSeq(was, func(r rune) bool { return strings.ContainsRune("{},", r) }) {
 			if !bytes.Contains(is, []byte(word)) {
 				t.Errorf("%s is not in %s", word, is)

@@ -88,21 +88,21 @@ func (r *run) interrupted() bool {
 
 // carry completes all effects except fetches at once. Nothing here outlives the task, so transactions need no isolation.
 func (w *worker) carry(e task.Effects) {
-	fetchResponse := func(in task.Input) { w.pending = append(w.pending, in) }
+	respond := func(in task.Input) { w.pending = append(w.pending, in) }
 	if e.TakeOver != nil {
-		fetchResponse(task.TakenOver{})
+		respond(task.TakenOver{})
 	}
 	for _, f := range e.Fence {
-		fetchResponse(task.Fenced{Topic: f.Topic})
+		respond(task.Fenced{Topic: f.Topic})
 	}
 	for _, d := range e.Describe {
-		fetchResponse(task.Described{Topic: d.Topic, Partitions: len(w.run.lanes[d.Topic])})
+		respond(task.Described{Topic: d.Topic, Partitions: len(w.run.lanes[d.Topic])})
 	}
 	for _, s := range e.Send {
 		if lanes := w.run.lanes[s.Topic]; lanes != nil { // otherwise it is a changelog, which is never read
 			w.run.write(&lanes[s.Partition], s.Batch())
 		}
-		fetchResponse(task.Sent{Seq: s.Seq, Base: task.NoBase})
+		respond(task.Sent{Seq: s.Seq, Base: task.NoBase})
 	}
 	if e.Survey != nil {
 		w.survey, w.surveyBy = e.Survey, time.Now().Add(e.Survey.Wait)
@@ -122,10 +122,10 @@ func (w *worker) carry(e task.Effects) {
 		}
 	}
 	if e.Locate != nil {
-		fetchResponse(located)
+		respond(located)
 	}
 	if e.Commit != nil {
-		fetchResponse(task.Committed{})
+		respond(task.Committed{})
 	}
 }
 

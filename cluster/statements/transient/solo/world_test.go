@@ -113,10 +113,10 @@ func (w *world) ListOffsets(_ broker.Who, q []broker.OffsetQuery, _ time.Time, d
 func (w *world) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func()) {
 	q := &question{f, done}
 	w.open, w.fetches = append(w.open, q), w.fetches+1
-	return func() { w.fetchResponse(q) }
+	return func() { w.respond(q) }
 }
 
-func (w *world) fetchResponse(q *question) {
+func (w *world) respond(q *question) {
 	for i, other := range w.open {
 		if other != q {
 			continue
@@ -163,7 +163,7 @@ func (w *world) Idle() error {
 	}
 	switch {
 	case len(ready) > 0:
-		w.fetchResponse(ready[w.random.IntN(len(ready))])
+		w.respond(ready[w.random.IntN(len(ready))])
 	case w.caughtUp != nil:
 		return w.caughtUp()
 	}
