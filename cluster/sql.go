@@ -24,7 +24,7 @@ func (m *Member) openSQL(ctx context.Context) error {
 	m.reached("starting the queries of SQL")
 	m.sql = statements.New(*m.config.SQL, statements.Ports{
 		Port: m.port(), Guarded: m.protection.guard(m.port()), Client: m.ownClient(), Querier: m, Registry: m.Schemas(),
-		Definitions: m.definitions, Define: m.define,
+		System: m.system, Definitions: m.definitions, Define: m.define,
 		OwnerOf: definitionOwner, Allows: m.protection.allows, LetIn: m.protection.checkPrincipal, Note: m.protection.note,
 		CatchUp:       func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		KnowRevisions: func() error { return meta.KnowRevisions(m.table.Load()) },

@@ -8,17 +8,17 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// codec hands batches through as they are and encodes greetings as protobuf. What is on the wire is a peerv1.Batch.
+// codec passes batches through unchanged and encodes greetings as protobuf. The wire format is peerv1.Batch.
 type codec struct{ encoding.CodecV2 }
 
 func newCodec() codec { return codec{encoding.GetCodecV2("proto")} }
 
-// parcel is a batch as it travels. Whoever receives one has to free its data.
-type parcel struct{ data mem.BufferSlice }
+// rawBatch is an encoded batch. The receiver must free its data.
+type rawBatch struct{ data mem.BufferSlice }
 
 // Marshal implements encoding.CodecV2.
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
-	if p, ok := v.(*parcel); ok {
+	if p, ok := v.(*rawBatch); ok {
 		return p.data, nil
 	}
 	return c.CodecV2.Marshal(v)
@@ -26,7 +26,7 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 
 // Unmarshal implements encoding.CodecV2.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
-	if p, ok := v.(*parcel); ok {
+	if p, ok := v.(*rawBatch); ok {
 		data.Ref()
 		p.data = data
 		return nil

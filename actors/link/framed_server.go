@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// serveLane takes one framed lane, and returns when it has ended. The deadline of the handshake holds until it has greeted.
+// serveLane serves one framed lane until it ends. The handshake deadline applies until the greeting has arrived.
 func (t *transport) serveLane(c *laneConn) {
 	defer c.close()
 	v := t.admitLane(c)
@@ -30,8 +30,8 @@ func (t *transport) serveLane(c *laneConn) {
 	wg.Wait()
 }
 
-// admitLane exchanges the greetings. Nil: the lane has ended.
-func (t *transport) admitLane(c *laneConn) *Visit {
+// admitLane exchanges the greetings. It returns nil if the lane has ended.
+func (t *transport) admitLane(c *laneConn) *InboundLane {
 	from := c.socket.RemoteAddr().String()
 	var theirs *Greeting
 	kind, err := c.in.next(0)
@@ -42,7 +42,7 @@ func (t *transport) admitLane(c *laneConn) *Visit {
 		theirs, err = c.readGreeting()
 	}
 	if err != nil {
-		if c.in.broken == nil { // else a side has closed, for reasons of its own
+		if c.in.broken == nil { // otherwise one side simply closed
 			t.in.Refused(from, err)
 			c.writeEnd(err)
 		}
@@ -63,19 +63,19 @@ func (t *transport) admitLane(c *laneConn) *Visit {
 	return v
 }
 
-// writeEnd tells the side that dialled why the lane ends, if it still listens.
+// writeEnd sends the dialer the reason why the lane ends, as a best effort.
 func (c *laneConn) writeEnd(why error) {
 	kind, text := frameEnd, why.Error()
 	if errors.As(why, new(notAdmitted)) {
 		kind = frameDenied
 	}
-	if c.socket.SetWriteDeadline(time.Now().Add(lastWords)) == nil {
+	if c.socket.SetWriteDeadline(time.Now().Add(rejectLinger)) == nil {
 		_ = c.write(kind, []byte(text[:min(len(text), maxPlainBytes)]))
 	}
 }
 
-// takeAll hands on the batches of a lane, and returns why it has ended.
-func (c *laneConn) takeAll(v *Visit, maxBatch int) error {
+// takeAll delivers the batches of a lane, and returns why the lane has ended.
+func (c *laneConn) takeAll(v *InboundLane, maxBatch int) error {
 	for taken := 0; ; {
 		switch kind, err := c.in.next(maxBatch); {
 		case err != nil:

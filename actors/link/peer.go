@@ -10,20 +10,21 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// peer is another member: the connection to it, and what it sends.
+// peer is another node, with the connections to and from it.
 //
-//	run: dial → greet → carry until it breaks → pause → dial …
+//	run: dial → greet → carry until it breaks → backoff → dial …
 type peer struct {
 	h      *hub
 	id     record.MemberID
 	ctx    context.Context // ends when the peer is forgotten or the link closes
 	cancel context.CancelFunc
-	before <-chan struct{} // closed when the last life of this peer is quiet; nil: there was none
+	before <-chan struct{} // closed when the previous peer of this id has stopped; nil: there was none
 	quiet  chan struct{}
-	heard  chan struct{} // rings when the member has made a connection: it can be reached now
+	heard  chan struct{} // signalled when the node has dialled this one, so it is reachable now
 
 	lanes   [Lanes]*queue
 	windows [Lanes]*window // nil for control
@@ -32,12 +33,12 @@ type peer struct {
 	up atomic.Bool // connected both ways
 
 	mu  sync.Mutex
-	out *Peer    // who answered on our connection; nil while there is none
-	in  *session // the member's own connection
+	out *Peer    // the greeting on the outbound connection; nil while there is none
+	in  *session // the inbound connection
 
-	telling sync.Mutex // keeps Came and Gone in turn
-	toldOut *Peer
-	toldIn  *session
+	notifyMu sync.Mutex // keeps Came and Gone alternating
+	toldOut  *Peer
+	toldIn   *session
 }
 
 func newPeer(h *hub, id record.MemberID) *peer {
@@ -50,7 +51,7 @@ func newPeer(h *hub, id record.MemberID) *peer {
 	return p
 }
 
-// run keeps a connection to the member until the peer is forgotten.
+// run keeps a connection to the node until the peer is forgotten.
 func (p *peer) run() {
 	defer p.h.left(p)
 	defer close(p.quiet)
@@ -61,24 +62,24 @@ func (p *peer) run() {
 	for tries := 0; p.ctx.Err() == nil; tries++ {
 		begun := time.Now()
 		conn, theirs, err := p.dial()
-		p.h.o.Observer.dialled(p.id, err)
+		p.h.o.Observer.grpcConn(p.id, err)
 		if err == nil {
-			p.h.said.passed(notReached, fmt.Sprint(p.id))
+			p.h.logLimiter.clearTransient(notReached, fmt.Sprint(p.id))
 			p.carry(conn, theirs)
 			if time.Since(begun) > p.h.o.MaxPause {
 				tries = 0
 			}
 		} else if p.ctx.Err() == nil {
-			p.h.said.unless(p.h.o.Logger, notReached, fmt.Sprint(p.id), err)
+			p.h.logLimiter.warnIfLasting(p.h.o.Logger, notReached, fmt.Sprint(p.id), err)
 		}
-		p.rest(tries)
+		p.waitToRedial(tries)
 	}
-	p.expel()
+	p.closeInbound()
 }
 
-const notReached = "member not reached"
+const notReached = "node not reached"
 
-var errForgotten = errors.New("the member is no peer any more, or the link closes")
+var errForgotten = errors.New("the node is no peer any more, or the link closes")
 
 // dial connects and greets.
 func (p *peer) dial() (Conn, *Peer, error) {
@@ -95,11 +96,11 @@ func (p *peer) dial() (Conn, *Peer, error) {
 		}
 		return nil, nil, err
 	}
-	if err = sane(g); err == nil {
-		err = p.h.judge(g)
+	if err = checkNames(g); err == nil {
+		err = p.h.checkGreeting(g)
 	}
 	if err == nil && g.Member != uint64(p.id) {
-		err = fmt.Errorf("member %d answers where member %d should", g.Member, p.id)
+		err = fmt.Errorf("node %d answers where node %d should", g.Member, p.id)
 	}
 	theirs := p.h.peerOf(g, time.Since(begun))
 	if err == nil {
@@ -112,7 +113,7 @@ func (p *peer) dial() (Conn, *Peer, error) {
 	return conn, &theirs, nil
 }
 
-// carry sends what waits until the connection ends. What is left then is lost.
+// carry sends queued messages until the connection ends. The remaining ones are lost.
 func (p *peer) carry(conn Conn, theirs *Peer) {
 	var pumps sync.WaitGroup
 	for l := range Lanes {
@@ -136,11 +137,12 @@ func (p *peer) carry(conn Conn, theirs *Peer) {
 	pumps.Wait()
 }
 
-// gatherBelow is the size below which a batch lets the goroutines that are ready run first, and takes what they send along. The
-// scheduler runs a pump right after whoever woke it, so each message would have a system call of its own. Nothing waits for a timer.
+// gatherBelow is the batch size below which the sender yields once, to include what runnable goroutines are about to send. Go's
+// scheduler runs the pump right after the goroutine that woke it, so each message would otherwise cost a system call. No timer is
+// involved.
 const gatherBelow = 64 << 10
 
-// pump sends what waits for a lane, all of it at a time.
+// pump sends the queued messages of a lane in batches.
 func (p *peer) pump(conn Conn, l Lane) {
 	q := p.lanes[l]
 	var items []item
@@ -152,7 +154,7 @@ func (p *peer) pump(conn Conn, l Lane) {
 		items, n = q.take(p.h.o.BatchBytes, items[:0])
 		if len(items) == 0 {
 			select {
-			case <-q.bell:
+			case <-q.ready:
 				continue
 			case <-conn.Done():
 				return
@@ -183,7 +185,7 @@ func (p *peer) pump(conn Conn, l Lane) {
 	}
 }
 
-// lose tells of messages whose connection broke. Letters are told by Gone.
+// lose reports raft messages whose connection broke. Gone covers the remote actor messages.
 func (p *peer) lose(l Lane, items []item) {
 	for i := range items {
 		if it := &items[i]; !it.letter {
@@ -192,13 +194,10 @@ func (p *peer) lose(l Lane, items []item) {
 	}
 }
 
-// rest waits before the next dial: twice as long each time, and never as long as the others. A member that connects by
-// itself can be reached at once.
-func (p *peer) rest(tries int) {
-	pause := p.h.o.MinPause << min(tries, 20)
-	if pause > p.h.o.MaxPause || pause <= 0 {
-		pause = p.h.o.MaxPause
-	}
+// waitToRedial waits before the next dial, with exponential backoff and jitter. An inbound connection from the node ends the wait,
+// because the node is reachable then.
+func (p *peer) waitToRedial(tries int) {
+	pause := backoff.Policy{Min: p.h.o.MinPause, Max: p.h.o.MaxPause}.Delay(tries)
 	timer := time.NewTimer(pause/2 + rand.N(pause))
 	defer timer.Stop()
 	select {
@@ -208,7 +207,7 @@ func (p *peer) rest(tries int) {
 	}
 }
 
-// setOut notes that the member has answered on our connection, or that there is none.
+// setOut records the greeting on the outbound connection, or that there is no such connection.
 func (p *peer) setOut(out *Peer, why error) {
 	p.mu.Lock()
 	p.out = out
@@ -217,11 +216,11 @@ func (p *peer) setOut(out *Peer, why error) {
 	p.settle(why)
 }
 
-// settle tells what has changed. Whoever changes something calls it afterwards, so the last call sees all. A connection
-// that was replaced is told as lost: what was on its way there may be.
+// settle calls Came or Gone for what has changed. Every change is followed by a call, so the last call sees the final state. A
+// replaced connection is reported as Gone, because its messages in flight may be lost.
 func (p *peer) settle(why error) {
-	p.telling.Lock()
-	defer p.telling.Unlock()
+	p.notifyMu.Lock()
+	defer p.notifyMu.Unlock()
 	p.mu.Lock()
 	out, in := p.out, p.in
 	p.mu.Unlock()

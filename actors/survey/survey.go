@@ -9,13 +9,13 @@ import (
 	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// KindName is the name of the kind. Whoever activates it chooses the names of its identities.
+// KindName is the name of the kind. The caller of Activate chooses the names of its identities.
 const KindName = "survey"
 
-// roundPause is the least time between two rounds.
+// roundPause is the minimum time between two rounds.
 const roundPause = 2 * time.Millisecond
 
-// What the actor is told.
+// The messages of the actor.
 type (
 	// Begin is its first message. Its functions must not block, and call done once, on any goroutine.
 	Begin struct {
@@ -29,7 +29,7 @@ type (
 		task.Survey
 		Done func(task.Surveyed)
 	}
-	// Halt ends the actor. Requests that wait get no answer.
+	// Halt stops the actor. Pending requests get no response.
 	Halt struct{}
 )
 
@@ -38,28 +38,28 @@ type (
 	read struct{ err error }
 )
 
-// waiting is a request with the times between which its round is to begin.
+// waiting is a pending request, with the interval in which its round must begin.
 type waiting struct {
 	Request
 	from, by time.Time
 	came     time.Time
 }
 
-// Kind makes the kind.
+// Kind returns the actor kind.
 func Kind() actors.Kind {
 	return actors.Kind{Name: KindName, New: func(actors.Identity) actors.Actor { return &shell{} }}
 }
 
 type shell struct {
 	Begin
-	waiting []waiting
-	next    time.Time // the earliest by of these
-	rested  time.Time // no round begins before
-	alarm   actors.Alarm
+	waiting   []waiting
+	next      time.Time // the earliest deadline among waiting
+	notBefore time.Time // the earliest start of the next round
+	alarm     actors.Alarm
 
-	round   *watermark.Request // nil: none is under way
-	step    int                // how many of its reads were begun
-	answers []waiting          // that it is for
+	round  *watermark.Request // nil: no round is in progress
+	step   int                // how many of the round's reads have started
+	served []waiting          // the requests that the round serves
 }
 
 // Receive implements actors.Actor.
@@ -74,7 +74,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case due:
 		s.alarm.Rang()
 	case read:
-		s.goOn(c, m.err)
+		s.advance(c, m.err)
 	case Halt:
 		c.Stop(nil)
 		return
@@ -85,18 +85,19 @@ func (s *shell) Receive(c actors.Context, m any) {
 }
 
 func (s *shell) wait(w waiting) {
-	if s.waiting = append(s.waiting, w); len(s.waiting) == 1 || w.by.Before(s.next) {
+	s.waiting = append(s.waiting, w)
+	if len(s.waiting) == 1 || w.by.Before(s.next) {
 		s.next = w.by
 	}
 }
 
-// plan begins a round if one is due, and else sets the alarm.
+// plan starts a round if one is due, and otherwise sets the alarm.
 func (s *shell) plan(c actors.Context) {
 	if s.round != nil || len(s.waiting) == 0 {
 		return
 	}
 	now := c.Now()
-	if at := slices.MaxFunc([]time.Time{s.next, s.rested}, time.Time.Compare); now.Before(at) {
+	if at := slices.MaxFunc([]time.Time{s.next, s.notBefore}, time.Time.Compare); now.Before(at) {
 		s.alarm.Set(c, at, due{})
 		return
 	}
@@ -106,15 +107,15 @@ func (s *shell) plan(c actors.Context) {
 		if now.Before(w.from) {
 			s.wait(w)
 		} else {
-			s.answers = append(s.answers, w)
+			s.served = append(s.served, w)
 		}
 	}
 	s.round, s.step = s.Tracker.Plan(s.Catalog), 0
-	s.goOn(c, nil)
+	s.advance(c, nil)
 }
 
-// goOn makes the next read of the round, or ends it.
-func (s *shell) goOn(c actors.Context, err error) {
+// advance starts the round's next read, or completes the round.
+func (s *shell) advance(c actors.Context, err error) {
 	post := c.Post()
 	done := func(err error) { post(read{err}) }
 	switch s.step++; {
@@ -130,12 +131,12 @@ func (s *shell) goOn(c actors.Context, err error) {
 		result = s.Tracker.Observe(c.Now(), s.round)
 	}
 	now := c.Now()
-	for _, w := range s.answers {
+	for _, w := range s.served {
 		if err == nil && result.Changed <= w.Unchanged && now.Sub(w.came) < task.QuietSurvey {
 			s.wait(waiting{w.Request, now.Add(w.Wait / 2), now.Add(w.Wait), w.came})
 		} else {
 			w.Done(task.Surveyed{Seq: w.Seq, Survey: result, Err: err})
 		}
 	}
-	s.round, s.answers, s.rested = nil, nil, now.Add(roundPause)
+	s.round, s.served, s.notBefore = nil, nil, now.Add(roundPause)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// membership carries out what an assignor.Member decides. One goroutine steps the core, and each request has another.
+// membership carries out the effects of an assignor.Member. One goroutine steps the core, and each request runs on another.
 type membership struct {
 	core     *assignor.Member
 	to       *coordinator
@@ -21,7 +21,7 @@ type membership struct {
 	changed  func()
 	standing atomic.Pointer[assignor.Standing]
 
-	offers  chan offer // an application has one on its way at a time
+	offers  chan offer // an application has one offer in flight at a time
 	answers chan any
 	end     context.CancelFunc
 	work    sync.WaitGroup
@@ -38,13 +38,13 @@ func startMembership(core *assignor.Member, to *coordinator, log *slog.Logger, c
 	ctx, end := context.WithCancel(context.Background())
 	m.end = end
 	m.work.Go(func() { m.run(ctx) })
-	if to.teller != nil {
-		m.work.Go(func() { to.teller.run(ctx) })
+	if to.reporter != nil {
+		m.work.Go(func() { to.reporter.run(ctx) })
 	}
 	return m
 }
 
-// offer hands an offer over, and does not wait; false: it was not taken.
+// offer submits an offer without blocking, and reports whether it was accepted.
 func (m *membership) offer(o placement.Offer, done func(uint64, error)) bool {
 	select {
 	case m.offers <- offer{o, done}:
@@ -54,11 +54,11 @@ func (m *membership) offer(o placement.Offer, done func(uint64, error)) bool {
 	}
 }
 
-// stop gives up what is on its way, and returns when all is quiet.
+// stop cancels the requests in flight, and waits for them.
 func (m *membership) stop() {
 	m.end()
 	m.work.Wait()
-	m.to.farewell()
+	m.to.sendFinalReports()
 	m.to.client.Close()
 }
 
@@ -75,7 +75,7 @@ func (m *membership) run(ctx context.Context) {
 			in, waits = o.Offer, o.done
 		case in = <-m.answers:
 		case <-alarm.C:
-			in = assignor.Rang{}
+			in = assignor.Timeout{}
 		case <-ctx.Done():
 			if waits != nil {
 				waits(0, fault.New(fault.Closing, "application %q has ended", m.to.group))
@@ -108,14 +108,14 @@ func (m *membership) carry(ctx context.Context, e assignor.Effects) {
 		m.ask(ctx, func() any { return m.to.sync(ctx, *e.Sync) })
 	}
 	if e.Beat != nil {
-		m.ask(ctx, func() any { return assignor.Beaten{Err: m.to.beat(ctx, *e.Beat)} })
+		m.ask(ctx, func() any { return assignor.HeartbeatResponse{Err: m.to.beat(ctx, *e.Beat)} })
 	}
 	if e.Trouble != nil {
 		m.log.Warn("not heard by the group", "app", m.to.group, "err", e.Trouble)
 	}
 }
 
-// ask makes a request, and tells the core what came of it.
+// ask runs a request, and passes its result to the core.
 func (m *membership) ask(ctx context.Context, request func() any) {
 	m.work.Go(func() {
 		select {
@@ -132,7 +132,7 @@ func (m *membership) leave(ctx context.Context, who assignor.Who) assignor.Left 
 	return assignor.Left{}
 }
 
-// publish lets the application see a standing, and says in the log which tasks come and go.
+// publish exposes the membership state to the application, and logs which tasks were assigned and revoked.
 func (m *membership) publish(s *assignor.Standing) {
 	was := m.standing.Swap(s)
 	if s.Table == was.Table {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
@@ -103,10 +104,10 @@ func (s *scene) must(err error) {
 }
 
 // await asks until there is nothing left to object.
-func (s *scene) await(objection func() error) {
+func (s *scene) await(problem func() error) {
 	s.Helper()
-	for err := objection(); err != nil; err = objection() {
-		if !pause(s.ctx, 20*time.Millisecond) {
+	for err := problem(); err != nil; err = problem() {
+		if backoff.Sleep(s.ctx, 20*time.Millisecond) != nil {
 			s.Fatal(err)
 		}
 	}

@@ -30,7 +30,7 @@ func (b *binder) drop(d *syntax.Drop) error {
 		return fault.New(fault.PolicyViolation, "%s is read or written by queries (%s)", called(s.Source), b.naming(users)).
 			WithHint("TERMINATE them first")
 	}
-	for _, q := range b.draft.makers(s.Name) {
+	for _, q := range b.draft.producersOf(s.Name) {
 		if err := b.terminate(q); err != nil {
 			return err
 		}
@@ -77,14 +77,15 @@ func (b *binder) terminate(q *query) error {
 	return nil
 }
 
-// queriesNamed finds a query by its id, or those that make the source of that name.
+// queriesNamed finds a query by its id, or the queries that produce the source of that name.
 func (b *binder) queriesNamed(n syntax.Name) ([]*query, error) {
 	visible := b.draft.live(b.seesQuery)
 	if i := slices.IndexFunc(visible, func(q *query) bool { return n.Matches(q.ID) }); i >= 0 {
 		return visible[i : i+1], nil
 	}
-	if makers := b.draft.live(func(q *query) bool { return q.makes(n.Text) && n.Matches(q.Sink.Name) && b.seesQuery(q) }); len(makers) > 0 {
-		return makers, nil
+	producers := b.draft.live(func(q *query) bool { return q.makes(n.Text) && n.Matches(q.Sink.Name) && b.seesQuery(q) })
+	if len(producers) > 0 {
+		return producers, nil
 	}
 	if b.refused[fold(n.Text)] {
 		return nil, b.refuse(n.Pos, errFollows)
@@ -133,10 +134,10 @@ func (b *binder) steer(verb string, q *query) error {
 		b.draft.pause(q, "")
 		b.step.started = append(b.step.started, q.App)
 	}
-	return b.needToSteer(q)
+	return b.needToControl(q)
 }
 
-// sessionNamed finds the push query that a TERMINATE means, among those that who asks may end.
+// sessionNamed finds the push query of a TERMINATE, among those that the principal may end.
 func (b *binder) sessionNamed(c *syntax.Control) (id string, ok bool) {
 	for _, l := range b.engine.sessions.List() {
 		if c.Verb == "TERMINATE" && !c.All && c.Query.Matches(l.ID) && b.hasSession(l, access.Alter) {
@@ -146,7 +147,7 @@ func (b *binder) sessionNamed(c *syntax.Control) (id string, ok bool) {
 	return "", false
 }
 
-// later has a result filled in when the statement is carried out, and not in a trial.
+// later defers filling a result until the statement is executed, so that a dry run skips it.
 func (b *binder) later(kind Kind, fill func(context.Context, *Result) error) {
 	b.step.result.Kind, b.step.fill = kind, fill
 }

@@ -8,22 +8,22 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql/format"
 )
 
-// requestTime bounds what is asked of other members.
+// requestTime is the timeout of requests to other nodes.
 const requestTime = 30 * time.Second
 
-// inside is the engine itself, where it acts for nobody.
-var inside = caller.Local("sql")
+// engineCaller is the caller when the engine acts on its own behalf.
+var engineCaller = caller.Local("sql")
 
-var errClosed = fault.New(fault.Closing, "the member is closing").WithHint("ask another one")
+var errClosed = fault.New(fault.Closing, "the node is closing").WithHint("ask another one")
 
-// Engine is SQL on one member. It is safe for concurrent use.
+// Engine executes SQL on one node. It is safe for concurrent use.
 type Engine struct {
 	config   Config
 	ports    Ports
@@ -31,54 +31,59 @@ type Engine struct {
 	outputs  atomic.Pointer[outputs]
 	sessions *transient.Sessions
 
-	read    atomic.Pointer[catalog]                  // the newest one that was read
-	hosted  atomic.Pointer[map[string]*hosted]       // by application; what the reconciler has published
-	writers atomic.Pointer[map[string][]*plan.Graph] // of these, by the topic that they write
-	stirred chan struct{}                            // has the reconciler look again
+	read     atomic.Pointer[catalog]  // the newest one that was read
+	compiled atomic.Pointer[compiled] // what the reconciler has published
+	active   map[string]*run          // by application; only the reconciler's mailbox uses it
 
 	life context.Context
 	end  context.CancelFunc
 	runs sync.WaitGroup
 }
 
-// New makes an engine that runs nothing yet. It needs a Stop.
+// New returns an engine that runs nothing until Start. The caller must call Stop.
 func New(c Config, p Ports) *Engine {
 	c.Limits = c.Limits.withDefaults()
-	e := &Engine{config: c, ports: p, formats: format.BuiltIn(), sessions: transient.New(c.Limits.Limits), stirred: make(chan struct{}, 1)}
+	e := &Engine{config: c, ports: p, formats: format.BuiltIn(), sessions: transient.New(c.Limits.Limits), active: map[string]*run{}}
 	if c.Formats != nil {
 		e.formats = maps.Clone(e.formats)
 		maps.Copy(e.formats, c.Formats(p.Registry))
 	}
-	e.hosted.Store(&map[string]*hosted{})
-	e.writers.Store(&map[string][]*plan.Graph{})
+	e.compiled.Store(&compiled{})
 	e.life, e.end = context.WithCancel(context.Background())
+	p.System.Register(actors.Kind{Name: reconcilerKind, New: e.newReconciler, Restart: reconcilerRestarts})
 	return e
 }
 
-// Start makes the catalog what Config.Headless says, and begins to run its queries. ctx bounds the start only. Error: what is wrong
-// with that text.
+// Start applies Config.Headless to the catalog, and starts running the persistent queries. ctx limits only the start. The error
+// says what is wrong with that text.
 func (e *Engine) Start(ctx context.Context) error {
 	if e.config.Headless != "" {
 		if err := e.startHeadless(ctx); err != nil {
 			return err
 		}
 	}
-	e.runs.Go(e.reconcile)
-	e.runs.Go(e.keepHouse)
+	reconciler, err := e.ports.System.Activate(reconcilerKind, reconcilerName, 1)
+	if err != nil {
+		return err
+	}
+	e.runs.Go(func() { e.forwardChanges(reconciler) })
+	e.runs.Go(e.maintain)
 	return nil
 }
 
-// Stop tells all queries and requests to end, and does not block. The function that it returns waits until they have. The member that
-// has the engine calls it.
+// Stop cancels all queries and requests, and does not block. The returned function waits until they have ended. The node that
+// owns the engine calls it.
 func (e *Engine) Stop() (wait func()) {
 	e.end()
+	stopped := e.ports.System.Stop(reconcilerKind, reconcilerName)
 	return func() {
 		e.sessions.Close()
+		<-stopped // no run starts after this
 		e.runs.Wait()
 	}
 }
 
-// catalog is that of the newest table on this member. The channel closes at the next table.
+// catalog returns the catalog in this node's newest metadata. The channel is closed at the next change of the metadata.
 func (e *Engine) catalog() (*catalog, <-chan struct{}) {
 	all, changed := e.ports.Definitions(definitionKind)
 	c := e.read.Load()
@@ -93,7 +98,7 @@ func (e *Engine) catalog() (*catalog, <-chan struct{}) {
 	return c, changed
 }
 
-// change stores what decide makes of the catalog, and has it decide again where somebody else was faster.
+// change stores the draft that decide produces. After a concurrent change, it calls decide again.
 func (e *Engine) change(ctx context.Context, decide func(draft *catalog) error) error {
 	for {
 		c, _ := e.catalog()
@@ -114,7 +119,7 @@ func (e *Engine) change(ctx context.Context, decide func(draft *catalog) error) 
 	}
 }
 
-// request is ctx, ended by Stop too.
+// request derives a context that Stop also cancels.
 func (e *Engine) request(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	forget := context.AfterFunc(e.life, cancel)
@@ -127,18 +132,18 @@ func (e *Engine) catchUp(ctx context.Context) error {
 	return e.ports.CatchUp(ctx)
 }
 
-// glanceTime is how long a question waits for the newest table.
-const glanceTime = 2 * time.Second
+// tryCatchUpTimeout is how long a read-only statement waits for the newest metadata.
+const tryCatchUpTimeout = 2 * time.Second
 
-// glance is catchUp for questions: while nobody leads the metadata they are answered from what this member knows.
-func (e *Engine) glance(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, glanceTime)
+// tryCatchUp is catchUp for read-only statements: while the metadata has no leader, they use this node's copy.
+func (e *Engine) tryCatchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, tryCatchUpTimeout)
 	defer cancel()
 	_ = e.ports.CatchUp(ctx)
 }
 
-// refusal makes a *fault.Error of what has ended a request.
-func (e *Engine) refusal(err error) error {
+// asFault converts the error of a request to a *fault.Error.
+func (e *Engine) asFault(err error) error {
 	var f *fault.Error
 	switch {
 	case err == nil:
@@ -151,7 +156,7 @@ func (e *Engine) refusal(err error) error {
 	return fault.New(codeOf(err, fault.Unknown), "%w", err)
 }
 
-// codeOf is the code of a fault in err, or else.
+// codeOf returns the fault code in err, or the given default.
 func codeOf(err error, otherwise fault.Code) fault.Code {
 	var f *fault.Error
 	switch {
@@ -161,16 +166,4 @@ func codeOf(err error, otherwise fault.Code) fault.Code {
 		return fault.RequestTimedOut
 	}
 	return otherwise
-}
-
-// pause waits, and reports whether ctx goes on.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -16,27 +16,27 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// Query answers one SELECT or PRINT, before which SETs may stand, and blocks until it ends: by itself, with ctx, by CloseQuery, or by
-// an error of out. Errors are as those of Execute.
+// Query runs one SELECT or PRINT, optionally preceded by SET statements, and writes its rows to out. It blocks until the query
+// finishes, ctx ends, CloseQuery is called, or out returns an error. Errors are as for Execute.
 func (e *Engine) Query(ctx context.Context, r Request, out Rows) (Ending, error) {
 	ctx, cancel := e.request(ctx)
 	defer cancel()
 	q, err := e.bindQuery(ctx, r)
 	if err != nil {
-		return Ending{}, e.refusal(err)
+		return Ending{}, e.asFault(err)
 	}
 	ending, err := e.sessions.Run(ctx, q, out)
 	if len(syntax.Errors(err)) > 0 {
 		err = marked(r.Text, err)
 	}
-	return ending, e.refusal(err)
+	return ending, e.asFault(err)
 }
 
-// CloseQuery ends a query that Query runs on this member. It takes Alter on the cluster, unless who has begun it. Error:
-// fault.ResourceNotFound, also for one that who may not end.
+// CloseQuery ends a query that Query is running on this node. It needs Alter on the cluster, unless the caller started the query.
+// Error: fault.ResourceNotFound, also if the caller may not end the query.
 func (e *Engine) CloseQuery(who caller.Who, id string) error {
-	a := e.asker(who)
-	if err := a.letIn(); err != nil {
+	a := e.requester(who)
+	if err := a.checkCredentials(); err != nil {
 		return err
 	}
 	for _, l := range e.sessions.List() {
@@ -44,17 +44,17 @@ func (e *Engine) CloseQuery(who caller.Who, id string) error {
 			return nil
 		}
 	}
-	return fault.New(fault.ResourceNotFound, "this member runs no query %.100q", id).
-		WithHint("it may have ended; SHOW QUERIES lists those of the member that is asked")
+	return fault.New(fault.ResourceNotFound, "this node runs no query %.100q", id).
+		WithHint("it may have ended; SHOW QUERIES lists those of the node that receives it")
 }
 
-// hasSession reports whether a session is their own, or they may do to the cluster what they want to do to it.
-func (a asker) hasSession(l transient.Listing, op access.Operation) bool {
+// hasSession reports whether the principal owns a session, or has permission for the operation on the cluster.
+func (a requester) hasSession(l transient.Listing, op access.Operation) bool {
 	return l.Owner == a.owner.Name || a.may(op, theCluster)
 }
 
 func (e *Engine) bindQuery(ctx context.Context, r Request) (transient.Query, error) {
-	a, s := e.asker(r.Who), e.sampler(ctx)
+	a, s := e.requester(r.Who), e.sampler(ctx)
 	all, properties, err := e.parse(a, r)
 	if err != nil {
 		return transient.Query{}, err
@@ -70,12 +70,12 @@ func (e *Engine) bindQuery(ctx context.Context, r Request) (transient.Query, err
 		}
 		return nil
 	}
-	// What this member knows mostly does: a query of what is declared asks no controller, and is answered without one.
+	// The local catalog usually suffices: a query of declared sources needs no controller, and works without one.
 	if c, _ := e.catalog(); declared(c, all[len(all)-1]) {
 		err = bind(c.draft())
 		return q, err
 	}
-	e.glance(ctx)
+	e.tryCatchUp(ctx)
 	err = e.change(ctx, bind)
 	return q, err
 }
@@ -107,16 +107,16 @@ func (b *binder) session(all []syntax.Statement) (transient.Query, error) {
 		}
 	}
 	e := b.engine
-	q := transient.Query{Statement: last, Who: b.who, Port: b.port, Querier: e.ports.Querier, Keeper: e.keeper}
+	q := transient.Query{Statement: last, Who: b.who, Port: b.port, Querier: e.ports.Querier, Keeper: e.producerOf}
 	q.Options, q.StreamTime = b.trialOptions(), e.streamTime
-	q.Upstream = solo.Upstream{Writers: e.Writers, Port: e.ports.Port, Who: inside}
+	q.Upstream = solo.Upstream{Writers: e.Writers, Port: e.ports.Port, Who: engineCaller}
 	if reset, ok := b.properties[offsetReset]; ok {
 		earliest := reset == "earliest"
 		q.Earliest = &earliest
 	}
 	q.Allowed = func() (<-chan struct{}, error) {
-		_, changed := e.ports.Definitions("") // of no kind: the news is what counts
-		return changed, b.letIn()
+		_, changed := e.ports.Definitions("") // the kind is irrelevant: only the channel is used
+		return changed, b.checkCredentials()
 	}
 	var err error
 	switch st := last.(type) {
@@ -132,7 +132,7 @@ func (b *binder) session(all []syntax.Statement) (transient.Query, error) {
 	return q, err
 }
 
-// sessionEnv finds the sources of a query before its session begins, which then waits for nobody to compile it.
+// sessionEnv resolves the sources of a query before its session starts, so that compiling does not block there.
 func (b *binder) sessionEnv(s *syntax.Select) (sql.Env, error) {
 	r := &resolver{binder: b, use: asking}
 	env := r.env()
@@ -141,21 +141,21 @@ func (b *binder) sessionEnv(s *syntax.Select) (sql.Env, error) {
 		_, refused := r.resolve(j.Right.Name)
 		err = errors.Join(err, refused)
 	}
-	if err == nil && len(b.step.result.Notes) > 0 { // a query that is refused declares nothing
+	if err == nil && len(b.step.result.Notes) > 0 { // a rejected query declares nothing
 		_, err = sql.Compile(s, env, b.trialOptions())
 	}
 	env.Source = recipe{Inputs: r.inputs}.source
 	return env, err
 }
 
-// trialOptions are those of a SELECT that does not run.
+// trialOptions are the options of a SELECT that is only compiled.
 func (b *binder) trialOptions() sql.Options {
 	return b.settings().options(sql.Options{App: "sql-explained", Revision: sql.NewestRevision, Emit: func(string, row.Row, bool) error {
 		return nil
 	}})
 }
 
-// printed spells the topic of a PRINT as it is called. The name of a stream or a table stands for its topic, where there is no other.
+// printed resolves the exact topic name of a PRINT. The name of a stream or table means its topic, unless a topic has that name.
 func (b *binder) printed(p *syntax.Print) (*syntax.Print, error) {
 	topic, err := b.topicOf(p.Topic)
 	if s := b.visible(p.Topic); s != nil && errors.Is(err, errNotYet) {
@@ -166,10 +166,10 @@ func (b *binder) printed(p *syntax.Print) (*syntax.Print, error) {
 	return &exact, b.refuse(p.Topic.Pos, err)
 }
 
-// keeper is the plan of the query whose stores have all rows of a table, or nil.
-func (e *Engine) keeper(table sql.Source) *sql.Plan {
+// producerOf returns the plan of the query whose state stores have all rows of a table, or nil.
+func (e *Engine) producerOf(table sql.Source) *sql.Plan {
 	c, _ := e.catalog()
-	q := c.keeper(table.Name)
+	q := c.producerOf(table.Name)
 	if q == nil || q.Sink.Topic != table.Topic || q.Paused != "" {
 		return nil
 	}
@@ -180,9 +180,9 @@ func (e *Engine) keeper(table sql.Source) *sql.Plan {
 	return h.plan
 }
 
-// streamTime is the highest stream time of the tasks of a query; false where one has not told its own.
+// streamTime returns the highest stream time among a query's tasks, or false if a task has not reported its own.
 func (e *Engine) streamTime(name string) (highest time.Time, ok bool) {
-	r, err := e.ports.Port.App(inside, name)
+	r, err := e.ports.Port.App(engineCaller, name)
 	for _, t := range r.Tasks {
 		if t.State != app.TaskRunning {
 			return highest, false

@@ -100,8 +100,8 @@ func (b *binder) sourceReport(ctx context.Context, s *source, extended bool) Sou
 		Writers: b.ids(b.draft.live(func(q *query) bool { return q.writes(s.Name) })),
 	}
 	r.Columns, r.Partitions = slices.Clone(r.Columns), b.partitions(s.Topic)
-	// The text of a query names what it reads, and may have values.
-	if q := b.draft.keeper(s.Name); s.Derived && !b.owns(s.owner) && !b.may(access.Describe, theCluster) && (q == nil || !b.seesQuery(q)) {
+	// The text of a query reveals its inputs, and may contain literal values.
+	if q := b.draft.producerOf(s.Name); s.Derived && !b.owns(s.owner) && !b.may(access.Describe, theCluster) && (q == nil || !b.seesQuery(q)) {
 		r.Statement = ""
 	}
 	if extended {
@@ -110,9 +110,9 @@ func (b *binder) sourceReport(ctx context.Context, s *source, extended bool) Sou
 	return r
 }
 
-// traffic counts the offsets of a topic, and those of the last minute, as far as its partitions answer.
+// traffic counts the offsets of a topic, in total and in the last minute, over the partitions that respond.
 func (e *Engine) traffic(ctx context.Context, topic string, partitions int) (records int64, perSecond float64) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, transitionTimeout)
 	defer cancel()
 	at := func(ms int64) []client.OffsetAnswer {
 		queries := make([]client.OffsetQuery, partitions)
@@ -134,10 +134,10 @@ func (e *Engine) traffic(ctx context.Context, topic string, partitions int) (rec
 	return since(at(client.TimestampEarliest)), float64(since(at(e.ports.Now().Add(-time.Minute).UnixMilli()))) / time.Minute.Seconds()
 }
 
-// queryReports tells of those of the queries that who asks may know of.
+// queryReports describes the queries that the principal may see.
 func (b *binder) queryReports(ctx context.Context, queries []*query, extended bool) []QueryReport {
 	apps := map[string]app.Report{}
-	for _, r := range b.ports.Port.Apps(inside) {
+	for _, r := range b.ports.Port.Apps(engineCaller) {
 		apps[r.Name] = r
 	}
 	var all []QueryReport
@@ -151,7 +151,8 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 		}
 		h := b.engine.hosting(q)
 		r.State, r.Why = stateOf(q, h, apps[q.App])
-		if r.Degraded = apps[q.App].Degraded; !b.owns(q.owner) {
+		r.Degraded = apps[q.App].Degraded
+		if !b.owns(q.owner) {
 			r.Degraded = r.Degraded.Public()
 		}
 		if extended && h != nil && h.plan != nil {
@@ -169,9 +170,9 @@ func (r *QueryReport) draw(p *sql.Plan) {
 }
 
 func (e *Engine) measure(ctx context.Context, r *QueryReport, h *hosted) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, transitionTimeout)
 	defer cancel()
-	d, _ := e.ports.Port.DescribeApp(ctx, inside, h.App, false) // one that does not run has no figures
+	d, _ := e.ports.Port.DescribeApp(ctx, engineCaller, h.App, false) // a query that is not running has no metrics
 	r.LagRecords, r.Failures = d.LagRecords, h.failures.list()
 	for _, t := range d.Tasks {
 		r.Late, r.Skipped = r.Late+t.Late, r.Skipped+t.Skipped

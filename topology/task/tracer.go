@@ -8,21 +8,21 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// TracesPerSecond is how many records of a task get a trace while tracing is on: the first ones of each second, and as many again of
-// those that are alone in their batches, so that a flood does not crowd out what is written by hand.
+// TracesPerSecond is how many records of a task are traced while tracing is on: the first ones of each second, and as many again
+// of those that are alone in their batches, so that heavy traffic does not crowd out manually produced records.
 const TracesPerSecond = 1000
 
 // maxFollowed bounds the traces of a task that are not done, of each of the two sorts.
 const maxFollowed = 4 * TracesPerSecond
 
-// tracer follows single records. The operators know nothing of it: a trace is what their counters say of one record.
+// tracer traces single records. The operators are unaware of it: a trace is derived from their counters during one record.
 type tracer struct {
 	busy    bool  // records may have traces in this Step
-	on      bool  // new ones are begun
+	on      bool  // new traces are started
 	present *lead // of what is being processed; nil: it has no trace
 
-	followed  []*following // that are not done, oldest first
-	byRecord  map[tracedRecord]*following
+	followed  []*activeTrace // that are not done, oldest first
+	byRecord  map[tracedRecord]*activeTrace
 	allowance [2]allowance // of all records, and of those that are alone
 	second    time.Time    // when the allowances began
 	committed bool         // in this Step
@@ -36,14 +36,15 @@ type tracedRecord struct {
 
 type allowance struct{ begun, open int }
 
-// askTracing begins a Step for the tracer.
+// askTracing prepares the tracer for a Step.
 func (c *Core) askTracing() {
 	if c.tally.inst == nil {
 		return
 	}
 	t := &c.tracer
 	t.on = c.cfg.watcher.Tracing(c.now)
-	if t.busy = t.on || len(t.followed) > 0; t.on && c.now.Sub(t.second) >= time.Second {
+	t.busy = t.on || len(t.followed) > 0
+	if t.on && c.now.Sub(t.second) >= time.Second {
 		t.second, t.allowance[0].begun, t.allowance[1].begun = c.now, 0, 0
 	}
 }
@@ -51,9 +52,9 @@ func (c *Core) askTracing() {
 // follow begins the trace of the next record of an input, if that is to have one.
 func (c *Core) follow(in *inputPartition) {
 	t := &c.tracer
-	var f *following
+	var f *activeTrace
 	if n := len(t.followed); n > 0 && !in.again.IsZero() {
-		f = t.byRecord[tracedRecord{in, in.head.Offset}] // it is tried again
+		f = t.byRecord[tracedRecord{in, in.head.Offset}] // it is being retried
 	}
 	if f == nil {
 		if f = t.admit(in); f == nil {
@@ -67,17 +68,17 @@ func (c *Core) follow(in *inputPartition) {
 }
 
 // admit returns a new trace, or nil where there are enough.
-func (t *tracer) admit(in *inputPartition) *following {
+func (t *tracer) admit(in *inputPartition) *activeTrace {
 	alone := in.batch.BaseOffset() == in.batch.LastOffset()
 	a := t.allowanceOf(alone)
 	if !t.on || a.begun >= TracesPerSecond || a.open >= maxFollowed {
 		return nil
 	}
 	a.begun, a.open = a.begun+1, a.open+1
-	f := &following{Trace: Trace{Topic: in.source.Topic, Offset: in.head.Offset, Alone: alone}, input: in}
+	f := &activeTrace{Trace: Trace{Topic: in.source.Topic, Offset: in.head.Offset, Alone: alone}, input: in}
 	f.own, f.released = lead{of: f}, lead{of: f, released: true}
 	if t.byRecord == nil {
-		t.byRecord = map[tracedRecord]*following{}
+		t.byRecord = map[tracedRecord]*activeTrace{}
 	}
 	t.followed, t.byRecord[tracedRecord{in, f.Offset}] = append(t.followed, f), f
 	return f
@@ -90,15 +91,15 @@ func (t *tracer) allowanceOf(alone bool) *allowance {
 	return &t.allowance[0]
 }
 
-// followResult goes on with the trace of a record whose call has ended, if it has one.
+// followResult continues the trace of a record whose call has ended, if it has one.
 func (c *Core) followResult() {
 	if f := c.tracer.byRecord[tracedRecord{c.current, c.raw.Offset}]; f != nil {
 		c.enter(f)
 	}
 }
 
-// enter has all that the operators do from now on belong to f.
-func (c *Core) enter(f *following) {
+// enter attributes everything that the operators do from now on to f.
+func (c *Core) enter(f *activeTrace) {
 	t := &c.tracer
 	if t.counts == nil {
 		t.counts = make([]plan.Count, len(c.tally.Nodes))
@@ -114,14 +115,14 @@ func (c *Core) enter(f *following) {
 	})
 }
 
-// leave ends what enter began. err is what the operators ended with: then their changes of rows were taken back.
+// leave ends what enter began. After an error err, the operators' changes to rows were rolled back.
 func (c *Core) leave(err error) {
 	c.gather(err == nil)
 	c.tracer.present = nil
 	c.tally.inst.BeforeTimers(nil)
 }
 
-// gather puts what was counted into the present trace.
+// gather adds the counters to the current trace.
 func (c *Core) gather(kept bool) {
 	l, counts := c.tracer.present, c.tracer.counts
 	c.tally.inst.TakeCounts(counts)
@@ -133,13 +134,13 @@ func (c *Core) gather(kept bool) {
 	}
 	clear(counts)
 	for _, s := range c.stores.all {
-		if s.written && kept && !l.released && s.plan.Node.Kind != kindAsync { // which only forgets that the record has waited
+		if s.written && kept && !l.released && s.plan.Node.Kind != kindAsync { // an Async only deletes the record from its backlog
 			l.stored(s.plan)
 		}
 	}
 }
 
-// acknowledged tells the traces of the records of a batch where these are.
+// acknowledged records the offsets of a batch's records in their traces.
 func (t *tracer) acknowledged(p *outPartition, o *origins, base record.Offset) {
 	from := 0
 	for _, r := range o.runs {
@@ -154,15 +155,17 @@ func (t *tracer) acknowledged(p *outPartition, o *origins, base record.Offset) {
 	}
 }
 
-// tellTraces tells the watcher of the traces that have changed, and forgets those that are done.
-func (c *Core) tellTraces() {
+// reportTraces reports the changed traces to the watcher, and forgets those that are done.
+func (c *Core) reportTraces() {
 	t := &c.tracer
 	committed := t.committed
-	if t.committed = false; !t.busy {
+	t.committed = false
+	if !t.busy {
 		return
 	}
-	t.followed = slices.DeleteFunc(t.followed, func(f *following) bool {
-		if f.Done = committed && f.Offset < f.input.finished; f.Done || f.changed {
+	t.followed = slices.DeleteFunc(t.followed, func(f *activeTrace) bool {
+		f.Done = committed && f.Offset < f.input.finished
+		if f.Done || f.changed {
 			f.changed = false
 			c.cfg.watcher.Traced(f.told(c.tally.inst))
 		}

@@ -12,13 +12,13 @@ import (
 	"github.com/millstream-io/millstream/actors/link"
 )
 
-// windowBytes is what may be on its way on a lane, about as over TCP.
+// windowBytes limits the bytes in flight on a lane, roughly as over TCP.
 const windowBytes = 1 << 20
 
-// conn is a connection from one member to another.
+// conn is a connection from one node to another.
 type conn struct {
 	n     *Network
-	w     way
+	w     direction
 	lanes [link.Lanes]*lane
 	wg    sync.WaitGroup // of the lanes
 
@@ -34,7 +34,7 @@ func (c *conn) end(why error) {
 	})
 }
 
-// leave tells the other member that the lanes have ended.
+// leave notifies the other node that the lanes have ended.
 func (c *conn) leave() {
 	for _, l := range c.lanes {
 		if l != nil {
@@ -55,7 +55,7 @@ func (c *conn) Send(l link.Lane, batch mem.BufferSlice) error {
 	return nil
 }
 
-// isLetter reports whether a batch, which has one message here, is of an actor: letters are field 4 of peerv1.Batch.
+// isLetter reports whether a batch, which has one message here, is a remote actor message: those are field 4 of peerv1.Batch.
 func isLetter(batch []byte) bool {
 	field, _, _ := protowire.ConsumeTag(batch)
 	return field == 4
@@ -80,26 +80,26 @@ func (c *conn) Close() {
 	c.wg.Wait()
 }
 
-// lane brings messages from one member to the other when their time has come.
+// lane delivers messages from one node to the other at their scheduled times.
 type lane struct {
 	c     *conn
-	visit *link.Visit
+	visit *link.InboundLane
 	id    link.Lane
-	bell  chan struct{} // something was put
-	room  chan struct{} // something was taken
+	ready chan struct{} // signalled after a put
+	room  chan struct{} // signalled after a take
 
 	mu    sync.Mutex
-	sent  travellers
+	sent  schedule
 	bytes int
-	last  time.Time // when the latest one that keeps the order arrives
+	last  time.Time // the arrival time of the latest in-order message
 	count int
 }
 
-func newLane(c *conn, id link.Lane, v *link.Visit) *lane {
-	return &lane{c: c, id: id, visit: v, bell: make(chan struct{}, 1), room: make(chan struct{}, 1)}
+func newLane(c *conn, id link.Lane, v *link.InboundLane) *lane {
+	return &lane{c: c, id: id, visit: v, ready: make(chan struct{}, 1), room: make(chan struct{}, 1)}
 }
 
-// put sends a message off. It blocks while too much is on its way.
+// put schedules a message. It blocks while the window is full.
 func (l *lane) put(b []byte, f fate) error {
 	for !l.add(b, f) {
 		select {
@@ -108,7 +108,7 @@ func (l *lane) put(b []byte, f fate) error {
 			return l.c.why
 		}
 	}
-	ring(l.bell)
+	signal(l.ready)
 	return nil
 }
 
@@ -125,11 +125,11 @@ func (l *lane) add(b []byte, f fate) bool {
 	}
 	l.last = at
 	l.count++
-	heap.Push(&l.sent, traveller{b, at.Add(f.behind), l.count})
+	heap.Push(&l.sent, scheduled{b, at.Add(f.behind), l.count})
 	return true
 }
 
-// next takes the message that arrives next, or says how long that takes.
+// next takes the next message that is due, or returns how long to wait for it.
 func (l *lane) next() (b []byte, wait time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -139,7 +139,7 @@ func (l *lane) next() (b []byte, wait time.Duration) {
 	if wait := time.Until(l.sent[0].at); wait > 0 {
 		return nil, wait
 	}
-	return heap.Pop(&l.sent).(traveller).b, 0
+	return heap.Pop(&l.sent).(scheduled).b, 0
 }
 
 // run delivers until either side ends the connection.
@@ -157,7 +157,7 @@ func (l *lane) run() {
 		l.mu.Lock()
 		l.bytes -= len(b)
 		l.mu.Unlock()
-		ring(l.room)
+		signal(l.room)
 		if err != nil {
 			l.c.end(err)
 			return
@@ -165,12 +165,12 @@ func (l *lane) run() {
 	}
 }
 
-// idle waits for something to do; false: the connection has ended.
+// idle waits for work. It returns false if the connection has ended.
 func (l *lane) idle(wait time.Duration) bool {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
-	case <-l.bell:
+	case <-l.ready:
 	case <-timer.C:
 	case <-l.visit.Done():
 		l.c.end(l.visit.Err())
@@ -181,26 +181,26 @@ func (l *lane) idle(wait time.Duration) bool {
 	return true
 }
 
-func ring(bell chan struct{}) {
+func signal(ready chan struct{}) {
 	select {
-	case bell <- struct{}{}:
+	case ready <- struct{}{}:
 	default:
 	}
 }
 
-// traveller is a message on its way.
-type traveller struct {
+// scheduled is a message in flight.
+type scheduled struct {
 	b     []byte
 	at    time.Time
-	count int // keeps the order of those that arrive at one time
+	count int // orders messages with the same arrival time
 }
 
-// travellers is a heap.Interface.
-type travellers []traveller
+// schedule is a heap.Interface.
+type schedule []scheduled
 
-func (t travellers) Len() int      { return len(t) }
-func (t travellers) Swap(i, j int) { t[i], t[j] = t[j], t[i] }
-func (t travellers) Less(i, j int) bool {
+func (t schedule) Len() int      { return len(t) }
+func (t schedule) Swap(i, j int) { t[i], t[j] = t[j], t[i] }
+func (t schedule) Less(i, j int) bool {
 	if t[i].at.Equal(t[j].at) {
 		return t[i].count < t[j].count
 	}
@@ -208,13 +208,13 @@ func (t travellers) Less(i, j int) bool {
 }
 
 // Push implements heap.Interface.
-func (t *travellers) Push(x any) { *t = append(*t, x.(traveller)) }
+func (t *schedule) Push(x any) { *t = append(*t, x.(scheduled)) }
 
 // Pop implements heap.Interface.
-func (t *travellers) Pop() any {
+func (t *schedule) Pop() any {
 	old := *t
 	last := old[len(old)-1]
-	old[len(old)-1] = traveller{}
+	old[len(old)-1] = scheduled{}
 	*t = old[:len(old)-1]
 	return last
 }

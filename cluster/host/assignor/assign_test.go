@@ -32,7 +32,7 @@ func assign(generation int32, bids ...Bid) []Assigned {
 	return Assign("shop", generation, entries)
 }
 
-// Goal: another topology is refused beside one that runs and waits beside one that ends; what cannot be read, and a second copy
+// Goal: another topology is rejected beside one that runs and waits beside one that ends; what cannot be read, and a second copy
 // of an id, disturb nobody else. Method: each beside a host with all tasks.
 func TestWhoIsRefused(t *testing.T) {
 	table := assign(1, bidOf(5, nil))[0].Share.Table
@@ -60,7 +60,8 @@ func TestWhoIsRefused(t *testing.T) {
 	}
 }
 
-// Goal: epochs go on where generations begin again, and a host without a table gets new lives. Method: one that was thrown out.
+// Goal: epochs go on where generations begin again, and a host without a table gets new task attempts. Method: one that was
+// thrown out.
 func TestEpochsOutliveGenerations(t *testing.T) {
 	table := assign(50, bidOf(1, nil), bidOf(2, nil))[0].Share.Table
 	back := bidOf(2, nil)
@@ -72,7 +73,8 @@ func TestEpochsOutliveGenerations(t *testing.T) {
 	}
 }
 
-// Goal: a host whose join is late keeps its lives: Kafka keeps a static member in the group, and shows the leader its bid of before.
+// Goal: a host whose join is late keeps its task attempts: Kafka keeps a static member in the group, and shows the leader its bid
+// of before.
 // Method: that is a first bid, which has no table.
 func TestBidOfBefore(t *testing.T) {
 	first := bidOf(2, nil)
@@ -89,7 +91,7 @@ func TestShutOutWithATable(t *testing.T) {
 	bid := m.Step(now, bidOf(1, nil).Offer).Join.Bid
 	share := m.Step(now, Joined{Who: Who{"a", 1}, Entries: []Entry{{"a", bid.Encode()}}}).Sync.Assigned[0].Share
 	m.Step(now, Synced{Assigned: true, Share: share.Encode()})
-	if e := m.Step(now, Beaten{fault.RebalanceInProgress}); e.Join == nil || len(m.Standing().Table.Tasks) == 0 {
+	if e := m.Step(now, HeartbeatResponse{fault.RebalanceInProgress}); e.Join == nil || len(m.Standing().Table.Tasks) == 0 {
 		t.Fatalf("%+v, %+v", e, m.Standing())
 	}
 	if m.Step(now, Joined{Err: fault.InconsistentGroupProtocol}); len(m.Standing().Table.Tasks) > 0 {
@@ -97,7 +99,7 @@ func TestShutOutWithATable(t *testing.T) {
 	}
 }
 
-// Goal: only the life that the table has may commit. Method: ask for it, for others, and during a sync.
+// Goal: only the task attempt that the table has may commit. Method: ask for it, for others, and during a sync.
 func TestMayCommit(t *testing.T) {
 	s := Standing{Self: 1, Table: assign(4, bidOf(1, nil), bidOf(2, nil))[0].Share.Table}
 	own, other := Partitions(s.Table, 1)["by-item"][0], Partitions(s.Table, 2)["by-item"][0]
@@ -118,14 +120,14 @@ func TestMayCommit(t *testing.T) {
 // is none of ours. Method: answer every join so.
 func TestGroupOfOthers(t *testing.T) {
 	for want, answers := range map[string][]any{
-		"a member of the cluster runs": {Joined{Err: fault.InconsistentGroupProtocol}},
-		"led by somebody else":         {Joined{Who: Who{"a", 1}}, Synced{Assigned: true}},
-		"has the id of this one":       {Joined{Err: fault.FencedInstanceID}},
+		"a node of the cluster runs":        {Joined{Err: fault.InconsistentGroupProtocol}},
+		"is not a copy of this application": {Joined{Who: Who{"a", 1}}, Synced{Assigned: true}},
+		"has the id of this one":            {Joined{Err: fault.FencedInstanceID}},
 	} {
 		m, began := NewMember(Config{App: "shop", Self: 1, Session: session, Patience: session}), time.Unix(1000, 0)
 		now, err := began, error(fault.RequestTimedOut)
 		for ; errors.Is(err, fault.RequestTimedOut) && now.Sub(began) < time.Minute; now = now.Add(holdOffer) {
-			for _, in := range append(append([]any{bidOf(1, nil).Offer}, answers...), Rang{}) {
+			for _, in := range append(append([]any{bidOf(1, nil).Offer}, answers...), Timeout{}) {
 				if e := m.Step(now, in); e.Answer != nil {
 					err = e.Answer.Err
 				}
@@ -217,7 +219,7 @@ func FuzzMessages(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, b := range [][]byte{b, deflated(string(b))} {
 			if s, err := DecodeShare(b); err == nil && s.Table != nil {
-				news(withProducers(s.Table, 1), bidOf(1, nil).Offer)
+				needsRebalance(withProducers(s.Table, 1), bidOf(1, nil).Offer)
 			}
 			entries := []Entry{{"a", b}, {"b", bidOf(2, nil).Encode()}}
 			for _, a := range append(Assign("shop", 5, entries), Assign("shop", 5, entries[:1])...) {

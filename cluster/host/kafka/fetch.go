@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	maxAnswerBytes = 8 << 20 // of one fetch request, over all its partitions
-	readCommitted  = 1
+	maxResponseBytes = 8 << 20 // of one fetch request, over all its partitions
+	readCommitted    = 1
 )
 
-// Fetch implements host.Records. Where there are no records it may answer up to half a second before the deadline.
+// Fetch implements host.Records. If there are no records, it may respond up to half a second before the deadline.
 func (p *Port) Fetch(who caller.Who, f host.Fetch, deadline time.Time, done func(host.Fetched)) {
 	began := time.Now()
 	if deadline.Before(began) {
@@ -35,14 +35,14 @@ func (p *Port) Fetch(who caller.Who, f host.Fetch, deadline time.Time, done func
 		if err != nil {
 			w.got = host.Fetched{Err: err}
 		} else if f.Changelog && f.From <= w.start {
-			p.noteEnd(who, f.Partition, moment{began, 0})
+			p.noteEnd(who, f.Partition, endSample{began, 0})
 		}
-		w.got.Release = func() {} // the bytes are the collector's
+		w.got.Release = func() {} // the garbage collector frees the bytes
 		done(w.got)
 	})
 }
 
-// waiter is a fetch that has no answer yet.
+// waiter is a pending fetch.
 type waiter struct {
 	host.Fetch
 	deadline time.Time
@@ -50,13 +50,14 @@ type waiter struct {
 
 	got     host.Fetched
 	start   record.Offset // of the log
-	crowded bool          // it has records, but others have filled the answer
+	crowded bool          // the partition has records, but others filled the response
 }
 
-// pollRequest asks for what waiters want, in their order as far as topics allow. Those of one partition want the same.
+// pollRequest builds one fetch for the waiters, in their order as far as grouping by topic allows. Waiters of the same partition
+// have the same offset.
 func pollRequest(waiters []*waiter, wait time.Duration) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32((wait+time.Millisecond-1)/time.Millisecond), 1, maxAnswerBytes
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32((wait+time.Millisecond-1)/time.Millisecond), 1, maxResponseBytes
 	if waiters[0].Committed {
 		req.IsolationLevel = readCommitted
 	}
@@ -72,17 +73,18 @@ func pollRequest(waiters []*waiter, wait time.Duration) *kmsg.FetchRequest {
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: w.Topic})
 		}
 		part := kmsg.NewFetchRequestTopicPartition()
-		part.Partition, part.FetchOffset, part.PartitionMaxBytes = int32(w.Number), int64(w.From), int32(min(max(w.MaxBytes, 1), maxAnswerBytes))
+		part.Partition, part.FetchOffset = int32(w.Number), int64(w.From)
+		part.PartitionMaxBytes = int32(min(max(w.MaxBytes, 1), maxResponseBytes))
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, part)
 	}
 	return req
 }
 
-// hear gives each waiter what an answer says of its partition, and reports whether any has got records.
+// distribute gives each waiter its partition of a response, and reports whether any got records.
 //
-// Only the first partition with records is sure to get a whole batch. A waiter that has got none although its log goes on is
-// crowded, and goes first the next time.
-func hear(waiters []*waiter, resp *kmsg.FetchResponse) (records bool) {
+// Only the first partition with records is guaranteed a complete batch (KIP-74). A waiter that got none although its log has more
+// is marked crowded, and goes first in the next request.
+func distribute(waiters []*waiter, resp *kmsg.FetchResponse) (records bool) {
 	said := make(map[host.Partition]*kmsg.FetchResponseTopicPartition, len(waiters))
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
@@ -94,9 +96,9 @@ func hear(waiters []*waiter, resp *kmsg.FetchResponse) (records bool) {
 		a := said[w.Partition]
 		switch w.crowded = false; {
 		case a == nil:
-			w.got = host.Fetched{Err: unanswered("partition " + nameOf(w.Partition))}
+			w.got = host.Fetched{Err: missingInResponse("partition " + nameOf(w.Partition))}
 		case a.ErrorCode != 0:
-			w.got = host.Fetched{Err: refusal(a.ErrorCode, nil, "fetch %s at offset %d", nameOf(w.Partition), w.From)}
+			w.got = host.Fetched{Err: brokerError(a.ErrorCode, nil, "fetch %s at offset %d", nameOf(w.Partition), w.From)}
 		default:
 			w.take(a)
 			w.crowded = w.empty() && w.behind() && records && i > 0
@@ -119,7 +121,7 @@ func (w *waiter) take(a *kmsg.FetchResponseTopicPartition) {
 
 func (w *waiter) empty() bool { return w.got.Err == nil && len(w.got.Batches) == 0 }
 
-// behind reports whether the log goes on where the waiter wants to read.
+// behind reports whether the log has records at the waiter's offset.
 func (w *waiter) behind() bool {
 	if w.Committed {
 		return w.From < w.got.LastStable
@@ -127,7 +129,7 @@ func (w *waiter) behind() bool {
 	return w.From < w.got.HighWatermark
 }
 
-// Damage implements host.Records. The protocol does not tell of any.
+// Damage implements host.Records. The Kafka protocol does not report corrupt ranges.
 func (p *Port) Damage(caller.Who, host.Partition, record.Offset) (to record.Offset, found bool) {
 	return 0, false
 }

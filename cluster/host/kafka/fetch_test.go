@@ -95,8 +95,8 @@ func TestLastLaneWaitsBriefly(t *testing.T) {
 	same(t, "waits", [3]time.Duration(waits[lanes-3:]), [3]time.Duration{roundTime, middlePoll, shortPoll})
 }
 
-// Goal: who has records that did not fit into an answer is not told that there are none, however late it is. Method: an answer with
-// records for the first partition, of which the second is behind and the third at its end.
+// Goal: a fetch whose records did not fit into a response is not told that there are none, however late it is. Method: a response
+// with records for the first partition, of which the second is behind and the third at its end.
 func TestCrowdedFetchGoesFirst(t *testing.T) {
 	batches, _ := twoTransactors(t)
 	now := time.Now()
@@ -105,9 +105,9 @@ func TestCrowdedFetchGoesFirst(t *testing.T) {
 		{Partition: 0, LastStableOffset: 9, RecordBatches: batches[1]}, {Partition: 1, LastStableOffset: 9}, {Partition: 2, LastStableOffset: 9},
 	}}}}
 	o, all := &poller{queue: []*waiter{other}}, []*waiter{served, behind, atEnd}
-	o.settle(all, hear(all, resp), now)
+	o.settle(all, distribute(all, resp), now)
 	same(t, "answered", [3]int{len(served.answered), len(behind.answered), len(atEnd.answered)}, [3]int{1, 0, 1})
 	same(t, "queue", [2]*waiter(o.queue), [2]*waiter{behind, other})
-	hear([]*waiter{other}, resp)
+	distribute([]*waiter{other}, resp)
 	same(t, "left out of the answer", fault.CodeOf(other.got.Err), fault.RequestTimedOut)
 }

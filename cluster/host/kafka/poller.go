@@ -9,20 +9,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 const (
 	roundTime  = 500 * time.Millisecond // all long polls to a broker end together, this often
-	gatherTime = 2 * time.Millisecond   // for the fetches that follow those which a round has ended
-	shortPoll  = 5 * time.Millisecond   // the wait on the last lane that is free
-	middlePoll = 50 * time.Millisecond  // and on the last but one
+	gatherTime = 2 * time.Millisecond   // how long to wait for the fetches that follow the end of a round
+	shortPoll  = 5 * time.Millisecond   // the maximum wait on the last free lane
+	middlePoll = 50 * time.Millisecond  // the maximum wait on the second to last
 )
 
-// poller has the fetches for one broker share its lanes.
+// poller multiplexes the fetches for one broker onto its lanes.
 //
-// A poll that is under way cannot take another partition, so a fetch that comes takes a free lane, with all that wait. When a
-// poll brings records for some, the others go on together. So busy partitions come to have lanes of their own, and idle ones
-// share one. The last lane never waits long: no fetch stands behind another's wait for more than shortPoll.
+// A poll in flight cannot take another partition, so a new fetch takes a free lane, together with all queued ones. When a poll
+// returns records for some partitions, the others continue together. Busy partitions thus get their own lanes, and idle ones
+// share one. The last lane never waits long, so no fetch is delayed by another's long poll for more than shortPoll.
 type poller struct {
 	p      *Port
 	broker int32
@@ -31,10 +32,10 @@ type poller struct {
 	queue    []*waiter // a task has one fetch for each of its partitions at most
 	busy     [lanes]bool
 	starting bool                    // a lane is about to take the queue
-	short    int                     // polls under way that wait for shortPoll
-	round    time.Time               // when it ends
-	idle     map[host.Partition]bool // had nothing in a whole poll: they are not worth a lane each
-	gather   time.Time               // until when those wait for each other
+	short    int                     // polls in flight that wait for shortPoll
+	round    time.Time               // when the current round ends
+	idle     map[host.Partition]bool // partitions that were empty for a whole poll, and do not deserve a lane each
+	gather   time.Time               // until when idle partitions are batched
 }
 
 func (p *Port) poller(broker int32) *poller {
@@ -62,7 +63,7 @@ func (o *poller) dispatch() {
 	}
 	var pause time.Duration
 	if !slices.ContainsFunc(o.queue, func(w *waiter) bool { return !o.idle[w.Partition] }) {
-		if o.short > 0 { // they go on with those
+		if o.short > 0 { // idle partitions join those polls
 			return
 		}
 		pause = time.Until(o.gather)
@@ -70,7 +71,7 @@ func (o *poller) dispatch() {
 	o.busy[lane], o.starting = true, true
 	o.p.work.Go(func() {
 		if pause > 0 {
-			sleep(o.p.ctx, pause)
+			_ = backoff.Sleep(o.p.ctx, pause)
 		}
 		o.poll(lane)
 	})
@@ -82,11 +83,11 @@ func (o *poller) poll(lane int) {
 	resp, err := askOn[*kmsg.FetchResponse](ctx, o.p.clients.all[lane], o.broker, pollRequest(waiters, wait))
 	cancel()
 	if err == nil {
-		err = refusal(resp.ErrorCode, nil, "fetch from broker %d", o.broker)
+		err = brokerError(resp.ErrorCode, nil, "fetch from broker %d", o.broker)
 	}
 	records := false
 	if err == nil {
-		records = hear(waiters, resp)
+		records = distribute(waiters, resp)
 	} else {
 		for _, w := range waiters {
 			w.got, w.crowded = host.Fetched{Err: err}, false
@@ -94,7 +95,8 @@ func (o *poller) poll(lane int) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.busy[lane] = false; short {
+	o.busy[lane] = false
+	if short {
 		o.short--
 	}
 	o.settle(waiters, records, time.Now())
@@ -135,7 +137,7 @@ func (o *poller) take(now time.Time) (waiters []*waiter, wait time.Duration, sho
 	return waiters, max(wait, 0), short
 }
 
-// settle answers the waiters that have something or have waited enough; the others go back into the queue.
+// settle completes the waiters that have a result or have timed out, and requeues the others.
 func (o *poller) settle(waiters []*waiter, records bool, now time.Time) {
 	enough := now
 	if !records {

@@ -15,18 +15,18 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// maxRequestBytes is how much of batches one produce request takes, where it has more than one.
+// maxRequestBytes limits a produce request that has more than one batch.
 const maxRequestBytes = 1 << 20
 
-// Produce implements host.Records. The producer in a batch outside transactions is only a name: the cluster sees one that it
-// has given out itself.
+// Produce implements host.Records. Outside transactions, a batch's producer id is only a placeholder: it is replaced with one
+// that the cluster has issued.
 func (p *Port) Produce(_ caller.Who, b host.Produce, deadline time.Time, done func(host.Produced)) {
 	p.start(deadline, func(ctx context.Context) {
 		if len(b.Frame) < state.FrameRoom+record.HeaderSize {
 			done(host.Produced{Err: fault.New(fault.InvalidRecord, "the frame for %s holds no batch", nameOf(b.Partition))})
 			return
 		}
-		s := &parcel{to: b.Partition, batch: b.Frame[state.FrameRoom:], transaction: b.TransactionalID, answered: make(chan struct{}, 1)}
+		s := &pendingBatch{to: b.Partition, batch: b.Frame[state.FrameRoom:], transaction: b.TransactionalID, answered: make(chan struct{}, 1)}
 		var err error
 		switch {
 		case s.transaction == "":
@@ -40,19 +40,19 @@ func (p *Port) Produce(_ caller.Who, b host.Produce, deadline time.Time, done fu
 	})
 }
 
-// parcel is a batch on its way.
-type parcel struct {
+// pendingBatch is a batch being produced.
+type pendingBatch struct {
 	to          host.Partition
 	batch       record.Batch
 	transaction string
-	answered    chan struct{} // for each try
+	answered    chan struct{} // signalled after each attempt
 
 	ctx  context.Context // of its call
 	base record.Offset
 	err  error
 }
 
-func (p *Port) deliver(ctx context.Context, s *parcel) error {
+func (p *Port) deliver(ctx context.Context, s *pendingBatch) error {
 	s.ctx = ctx
 	return retry(ctx, func() error {
 		return p.withLeader(ctx, s.to, func(broker int32) error {
@@ -63,13 +63,13 @@ func (p *Port) deliver(ctx context.Context, s *parcel) error {
 	})
 }
 
-// sender has the batches for one broker share its lanes: a lane that is free takes all that wait and fit into one request.
+// sender multiplexes the batches for one broker onto its lanes: a free lane takes all queued batches that fit into one request.
 type sender struct {
 	p      *Port
 	broker int32
 
 	mu       sync.Mutex
-	queue    []*parcel // a task has one batch for each partition under way at most
+	queue    []*pendingBatch // a task has at most one batch in flight per partition
 	busy     [lanes]bool
 	starting bool // a lane is about to take the queue
 }
@@ -84,7 +84,7 @@ func (p *Port) sender(broker int32) *sender {
 }
 
 // add is called on a goroutine that Close waits for.
-func (o *sender) add(s *parcel) {
+func (o *sender) add(s *pendingBatch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.queue = append(o.queue, s)
@@ -106,15 +106,15 @@ func (o *sender) dispatch() {
 	}
 }
 
-// take returns what fits into one request: one batch for a partition, and all of one transaction or of none. What has waited
-// beyond its deadline does not leave any more.
-func (o *sender) take() (parcels []*parcel) {
+// take returns the batches for one request: one per partition, and all from the same transaction or from none. Batches past their
+// deadline are not sent.
+func (o *sender) take() (parcels []*pendingBatch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	size, taken := 0, map[host.Partition]bool{}
-	o.queue = slices.DeleteFunc(o.queue, func(s *parcel) bool {
+	o.queue = slices.DeleteFunc(o.queue, func(s *pendingBatch) bool {
 		if err := s.ctx.Err(); err != nil {
-			s.err = broken(err, "write to "+nameOf(s.to))
+			s.err = requestError(err, "write to "+nameOf(s.to))
 			s.answered <- struct{}{}
 			return true
 		}
@@ -129,12 +129,12 @@ func (o *sender) take() (parcels []*parcel) {
 	return parcels
 }
 
-func (s *parcel) goesWith(o *parcel) bool {
+func (s *pendingBatch) goesWith(o *pendingBatch) bool {
 	return s.transaction == o.transaction &&
 		(s.transaction == "" || s.batch.ProducerID() == o.batch.ProducerID() && s.batch.ProducerEpoch() == o.batch.ProducerEpoch())
 }
 
-func (o *sender) send(lane int, parcels []*parcel) {
+func (o *sender) send(lane int, parcels []*pendingBatch) {
 	ctx, req := parcels[0].ctx, kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, millisLeft(ctx)
 	if id := parcels[0].transaction; id != "" {
@@ -150,14 +150,15 @@ func (o *sender) send(lane int, parcels []*parcel) {
 	}
 	resp, err := askOn[*kmsg.ProduceResponse](ctx, o.p.clients.all[lane], o.broker, req)
 	for _, s := range parcels {
-		if s.err = err; err == nil {
-			s.hear(resp)
+		s.err = err
+		if err == nil {
+			s.distribute(resp)
 		}
 		s.answered <- struct{}{}
 	}
 }
 
-func (s *parcel) hear(resp *kmsg.ProduceResponse) {
+func (s *pendingBatch) distribute(resp *kmsg.ProduceResponse) {
 	for _, t := range resp.Topics {
 		if t.Topic != s.to.Topic {
 			continue
@@ -166,11 +167,12 @@ func (s *parcel) hear(resp *kmsg.ProduceResponse) {
 			if a.Partition != int32(s.to.Number) {
 				continue
 			}
-			if s.base = record.Offset(a.BaseOffset); a.ErrorCode != 0 {
-				s.err = refusal(a.ErrorCode, a.ErrorMessage, "write %d bytes to %s", len(s.batch), nameOf(s.to))
+			s.base = record.Offset(a.BaseOffset)
+			if a.ErrorCode != 0 {
+				s.err = brokerError(a.ErrorCode, a.ErrorMessage, "write %d bytes to %s", len(s.batch), nameOf(s.to))
 			}
 			return
 		}
 	}
-	s.err = unanswered("partition " + nameOf(s.to))
+	s.err = missingInResponse("partition " + nameOf(s.to))
 }

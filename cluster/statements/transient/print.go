@@ -23,7 +23,7 @@ func (s *session) print(st *syntax.Print) error {
 	if st.FromBeginning || s.fromEarliest() {
 		start = topology.FromEarliest()
 	}
-	keys, values := shower{formats: s.Env.Formats, topic: topic, isKey: true}, shower{formats: s.Env.Formats, topic: topic}
+	keys, values := formatter{formats: s.Env.Formats, topic: topic, isKey: true}, formatter{formats: s.Env.Formats, topic: topic}
 	b := topology.NewBuilder("sql-" + s.entry.ID)
 	records := topology.From(b, topology.Topic[[]byte, []byte]{Name: topic}, start)
 	topology.TryForEach(records, func(ctx context.Context, r topology.Record[[]byte, []byte]) error {
@@ -39,14 +39,14 @@ func (s *session) print(st *syntax.Print) error {
 	return s.follow(t)
 }
 
-// A registry is given lookupWait to answer, and asked again after lookupPause where its newest schema did not fit.
+// lookupWait is the timeout of a schema lookup, and lookupPause the delay before the next if the newest schema did not match.
 const (
 	lookupWait  = 2 * time.Second
 	lookupPause = 10 * time.Second
 )
 
-// shower makes text of the keys or the values of a topic.
-type shower struct {
+// formatter formats the keys or the values of a topic as text.
+type formatter struct {
 	formats format.Formats
 	topic   string
 	isKey   bool
@@ -56,11 +56,11 @@ type shower struct {
 	read   format.Reader // nil: no schema is known
 }
 
-func (w *shower) show(ctx context.Context, b []byte, null bool) row.Value {
+func (w *formatter) show(ctx context.Context, b []byte, null bool) row.Value {
 	if null {
 		return row.Value{}
 	}
-	if len(b) >= 5 && b[0] == 0 { // as a registry's formats begin: a zero and the id of a schema
+	if len(b) >= 5 && b[0] == 0 { // the schema registry's wire format: a zero byte and a schema id
 		text, ok := w.asJSON(b)
 		if !ok && time.Since(w.looked) > lookupPause {
 			w.lookup(ctx)
@@ -73,8 +73,8 @@ func (w *shower) show(ctx context.Context, b []byte, null bool) row.Value {
 	return row.FromText(format.Show(b))
 }
 
-// lookup looks for the topic's newest schema. Without one, for whatever reason, the bytes are shown.
-func (w *shower) lookup(ctx context.Context) {
+// lookup fetches the topic's newest schema. If that fails, the raw bytes are shown.
+func (w *formatter) lookup(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lookupWait)
 	defer cancel()
 	w.looked = time.Now()
@@ -98,7 +98,7 @@ func (w *shower) lookup(ctx context.Context) {
 	}
 }
 
-func (w *shower) asJSON(b []byte) (text string, ok bool) {
+func (w *formatter) asJSON(b []byte) (text string, ok bool) {
 	r := make(row.Row, len(w.spec.Columns))
 	if w.read == nil || w.read(b, r) != nil {
 		return "", false

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/task"
@@ -16,28 +17,28 @@ import (
 
 const (
 	fetchBytes = 256 << 10
-	mostAhead  = 8 // fetches at a time of records that are known to be there
+	mostAhead  = 8 // concurrent fetches for partitions with lag
 
-	fetchWait  = 10 * time.Second // of a fetch at the end of a partition
-	retryPause = 100 * time.Millisecond
-	patience   = 30 * time.Second // with a partition that has no leader
+	fetchWait     = 10 * time.Second // the long poll at the end of a partition
+	retryPause    = 100 * time.Millisecond
+	leaderTimeout = 30 * time.Second // how long a partition may have no leader
 )
 
-// feed is a partition of a topic. Its End is where committed records are known to end.
+// feed reads one partition of a topic. Its End is the known end of the committed records.
 type feed struct {
 	input
 	of      *worker
-	turn    int       // of its last fetch among those of the run
-	cancel  func()    // of the fetch that is on its way; nil: none
-	ahead   bool      // that is one of mostAhead
-	failing time.Time // since when; zero: it is not
+	turn    int       // the sequence number of its last fetch within the run
+	cancel  func()    // cancels the fetch in flight; nil: none
+	ahead   bool      // the fetch in flight counts against mostAhead
+	failing time.Time // since when fetches fail; zero: they do not
 	retryAt time.Time
 }
 
-// behind reports whether the task waits for records that are there.
+// behind reports whether the task waits for records that already exist.
 func (f *feed) behind() bool { return f.asked && f.from < f.End }
 
-// locate finds where all partitions begin and end. A topic that was just made may have no leaders yet.
+// locate finds the start and end offsets of all partitions. A new topic may have no leaders yet.
 func (r *run) locate() error {
 	var ask []broker.OffsetQuery
 	for _, f := range r.feeds {
@@ -47,7 +48,7 @@ func (r *run) locate() error {
 			})
 		}
 	}
-	for by := time.Now().Add(patience); ; {
+	for by := time.Now().Add(leaderTimeout); ; {
 		ends, err := broker.Await(r.ctx, func(done func([]broker.OffsetAnswer)) { r.Port.ListOffsets(r.Who, ask, by, done) })
 		if err != nil {
 			return context.Cause(r.ctx)
@@ -59,17 +60,14 @@ func (r *run) locate() error {
 		if !fault.CodeOf(err).Retryable() || !time.Now().Before(by) {
 			return err
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-r.ctx.Done():
-		}
+		_ = backoff.Sleep(r.ctx, retryPause) // the next line checks the context
 		if err := r.look(); err != nil {
 			return err
 		}
 	}
 }
 
-// fetch asks for what the tasks wait for. Of records that are there it asks for a few partitions at a time, in turns.
+// fetch requests the records that the tasks wait for. Partitions with lag are fetched a few at a time, round-robin.
 func (r *run) fetch(now time.Time) {
 	var behind []*feed
 	ahead := 0
@@ -103,11 +101,11 @@ func (r *run) ask(f *feed, now time.Time) {
 	q := broker.Fetch{Who: r.Who, Partitions: part, MinBytes: 1, MaxBytes: fetchBytes, Deadline: now.Add(fetchWait), ReadCommitted: true}
 	r.fetches++
 	f.ahead, f.turn = f.behind(), r.fetches
-	f.cancel = r.Port.Fetch(q, func(a broker.Fetched) { r.inbox.put(answer{f, a}) })
+	f.cancel = r.Port.Fetch(q, func(a broker.Fetched) { r.inbox.put(fetchResponse{f, a}) })
 }
 
-// takeAnswers hands the tasks what has come.
-func (r *run) takeAnswers() error {
+// takeResponses passes the completed fetches to the tasks.
+func (r *run) takeResponses() error {
 	for range r.inbox.count() {
 		if err := r.inbox.take().deliver(); err != nil {
 			return err
@@ -116,20 +114,20 @@ func (r *run) takeAnswers() error {
 	return nil
 }
 
-// answer is what a fetch has brought.
-type answer struct {
+// fetchResponse is the response to a fetch.
+type fetchResponse struct {
 	to *feed
 	broker.Fetched
 }
 
-func (a answer) release() {
+func (a fetchResponse) release() {
 	if a.Release != nil {
 		a.Release()
 	}
 }
 
-// deliver gives the answer to the task, which releases it, or has it asked for again.
-func (a answer) deliver() error {
+// deliver passes the response to the task, which releases it, or schedules a retry.
+func (a fetchResponse) deliver() error {
 	f, got := a.to, a.Partitions[0]
 	f.cancel = nil
 	switch {
@@ -149,7 +147,7 @@ func (a answer) deliver() error {
 	})
 }
 
-// failed returns an error that will not pass, or has not for too long.
+// failed returns the error if it is not retryable, or has lasted too long.
 func (f *feed) failed(err error) error {
 	now := time.Now()
 	if f.failing.IsZero() {
@@ -157,31 +155,31 @@ func (f *feed) failed(err error) error {
 	}
 	if code := fault.CodeOf(err); code.Denied() || code == fault.AuthenticationFailed {
 		return err
-	} else if !code.Retryable() || code == fault.CorruptRecord || now.Sub(f.failing) > patience {
+	} else if !code.Retryable() || code == fault.CorruptRecord || now.Sub(f.failing) > leaderTimeout {
 		return fmt.Errorf("read %s/%d at offset %d: %w", f.Topic, f.of.id.Partition, f.from, err)
 	}
 	f.retryAt = now.Add(retryPause)
 	return nil
 }
 
-// inbox brings answers from the port's goroutines to that of the run.
+// inbox passes responses from the port's goroutines to the run's.
 type inbox struct {
-	bell    chan struct{}
-	mu      sync.Mutex
-	answers []answer // at most one of each feed
-	closed  bool
+	ready     chan struct{}
+	mu        sync.Mutex
+	responses []fetchResponse // at most one of each feed
+	closed    bool
 }
 
-func (b *inbox) put(a answer) {
+func (b *inbox) put(a fetchResponse) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
 		a.release()
 		return
 	}
-	b.answers = append(b.answers, a)
+	b.responses = append(b.responses, a)
 	select {
-	case b.bell <- struct{}{}:
+	case b.ready <- struct{}{}:
 	default:
 	}
 }
@@ -189,22 +187,22 @@ func (b *inbox) put(a answer) {
 func (b *inbox) count() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.answers)
+	return len(b.responses)
 }
 
-func (b *inbox) take() answer {
+func (b *inbox) take() fetchResponse {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	a := b.answers[0]
-	b.answers[0], b.answers = answer{}, b.answers[1:]
+	a := b.responses[0]
+	b.responses[0], b.responses = fetchResponse{}, b.responses[1:]
 	return a
 }
 
 func (b *inbox) close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, a := range b.answers {
+	for _, a := range b.responses {
 		a.release()
 	}
-	b.answers, b.closed = nil, true
+	b.responses, b.closed = nil, true
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// member is the Carrier of one member.
-type member struct {
+// node is the Carrier of one node.
+type node struct {
 	n         *Network
 	id        record.MemberID
 	secret    string
@@ -22,19 +22,19 @@ type member struct {
 	mu     sync.Mutex
 	in     link.Inbound
 	serves bool
-	conns  map[*conn]struct{} // that others made
-	wg     sync.WaitGroup     // of goroutines that deliver here
+	conns  map[*conn]struct{} // inbound
+	wg     sync.WaitGroup     // the goroutines that deliver to this node
 }
 
 // Serve implements link.Carrier.
-func (m *member) Serve(in link.Inbound) {
+func (m *node) Serve(in link.Inbound) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.in, m.serves = in, true
 }
 
 // Close implements link.Carrier.
-func (m *member) Close() {
+func (m *node) Close() {
 	m.n.mu.Lock()
 	if m.n.members[m.id] == m {
 		delete(m.n.members, m.id)
@@ -48,16 +48,16 @@ func (m *member) Close() {
 	}
 	m.mu.Unlock()
 	for _, c := range conns {
-		c.end(errors.New("the member has closed"))
+		c.end(errors.New("the node has closed"))
 	}
 	m.wg.Wait()
 }
 
 // Dial implements link.Carrier.
-func (m *member) Dial(ctx context.Context, to record.MemberID, mine *link.Greeting) (link.Conn, *link.Greeting, error) {
+func (m *node) Dial(ctx context.Context, to record.MemberID, mine *link.Greeting) (link.Conn, *link.Greeting, error) {
 	addresses, err := m.addresses(ctx, to)
 	if err != nil {
-		return nil, nil, fmt.Errorf("find member %d: %w", to, err)
+		return nil, nil, fmt.Errorf("find node %d: %w", to, err)
 	}
 	for _, a := range addresses {
 		other := m.n.find(a)
@@ -66,16 +66,16 @@ func (m *member) Dial(ctx context.Context, to record.MemberID, mine *link.Greeti
 		}
 		c, theirs, err := m.connect(other, mine)
 		if err != nil {
-			return nil, nil, fmt.Errorf("dial member %d at %s: %w", to, a, err)
+			return nil, nil, fmt.Errorf("dial node %d at %s: %w", to, a, err)
 		}
 		return c, theirs, nil
 	}
-	return nil, nil, fmt.Errorf("dial member %d at %v: %w", to, addresses, link.ErrNobodyListens)
+	return nil, nil, fmt.Errorf("dial node %d at %v: %w", to, addresses, link.ErrNobodyListens)
 }
 
-// connect greets on each lane and has the connection carry.
-func (m *member) connect(other *member, mine *link.Greeting) (*conn, *link.Greeting, error) {
-	w := way{m.id, other.id}
+// connect greets on each lane and starts delivery.
+func (m *node) connect(other *node, mine *link.Greeting) (*conn, *link.Greeting, error) {
+	w := direction{m.id, other.id}
 	m.n.mu.Lock()
 	cut := m.n.path(w).faults.Cut
 	m.n.mu.Unlock()

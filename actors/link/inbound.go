@@ -17,7 +17,7 @@ var (
 	errClosed = errors.New("its connection has ended")
 )
 
-// session is one connection that a member made: its lanes end together.
+// session is one inbound connection. Its lanes end together.
 type session struct {
 	start, number uint64
 
@@ -33,54 +33,54 @@ func (s *session) end(why error) {
 	})
 }
 
-// Visit is one lane of a connection that another member made.
-type Visit struct {
+// InboundLane is one lane of an inbound connection.
+type InboundLane struct {
 	p *peer
 	s *session
 	l Lane
 	d decoder
 }
 
-// admit judges who begins a lane.
-func (h *hub) admit(g *Greeting, from string) (*Visit, *Greeting, error) {
+// admit validates the greeting of a new inbound lane.
+func (h *hub) admit(g *Greeting, from string) (*InboundLane, *Greeting, error) {
 	v, err := h.visit(g)
 	if err != nil {
-		if fault.CodeOf(err) == fault.UnknownMember { // it may be new, and the table on its way
-			h.said.unless(h.o.Logger, "link refused", from, err)
+		if fault.CodeOf(err) == fault.UnknownMember { // the node may be new, with the metadata still in transit
+			h.logLimiter.warnIfLasting(h.o.Logger, "link refused", from, err)
 		} else {
-			h.said.warn(h.o.Logger, "link refused", from, err)
+			h.logLimiter.warn(h.o.Logger, "link refused", from, err)
 		}
 		return nil, nil, err
 	}
 	return v, h.greeting(v.p.id, g.Session), nil
 }
 
-func (h *hub) visit(g *Greeting) (*Visit, error) {
-	if err := sane(g); err != nil {
+func (h *hub) visit(g *Greeting) (*InboundLane, error) {
+	if err := checkNames(g); err != nil {
 		return nil, err
 	}
-	if err := h.judge(g); err != nil {
+	if err := h.checkGreeting(g); err != nil {
 		return nil, err
 	}
 	if g.Lane >= Lanes {
-		return nil, fmt.Errorf("member %d begins lane %d, there are %d", g.Member, g.Lane, Lanes)
+		return nil, fmt.Errorf("node %d begins lane %d, there are %d", g.Member, g.Lane, Lanes)
 	}
-	if err := h.admits(h.peerOf(g, 0)); err != nil { // first: a member that was removed is no peer, and has to hear why
+	if err := h.admits(h.peerOf(g, 0)); err != nil { // first, because a removed node is no longer a peer but must learn why
 		return nil, notAdmitted{err}
 	}
 	p := h.peer(record.MemberID(g.Member))
 	if p == nil {
-		return nil, stranger(g, h.o.Member)
+		return nil, errNotPeer(g, h.o.Member)
 	}
 	s, err := p.enter(g)
 	if err != nil {
 		return nil, err
 	}
-	return &Visit{p: p, s: s, l: Lane(g.Lane)}, nil
+	return &InboundLane{p: p, s: s, l: Lane(g.Lane)}, nil
 }
 
-// enter finds the session of a lane, or begins it, which ends the one before of the same process. One of another process
-// has to end by itself: it does so in moments, unless that process still runs.
+// enter finds the session of a lane, or starts one, which replaces an earlier session of the same process. A session of another
+// process must end by itself, which happens quickly unless that process is still running.
 func (p *peer) enter(g *Greeting) (*session, error) {
 	p.mu.Lock()
 	old := p.in
@@ -91,10 +91,10 @@ func (p *peer) enter(g *Greeting) (*session, error) {
 		return old, nil
 	case old.start > g.Start || old.start == g.Start && old.number > g.Session:
 		p.mu.Unlock()
-		return nil, overtaken(g)
+		return nil, errSuperseded(g)
 	case old.start < g.Start:
 		p.mu.Unlock()
-		return nil, doubled(g, old.start)
+		return nil, errDuplicateID(g, old.start)
 	}
 	s := &session{start: g.Start, number: g.Session, done: make(chan struct{})}
 	p.in = s
@@ -104,8 +104,8 @@ func (p *peer) enter(g *Greeting) (*session, error) {
 		old.end(errAgain)
 	}
 	p.settle(errAgain)
-	if p.ctx.Err() != nil { // forgotten: run may have looked before
-		p.expel()
+	if p.ctx.Err() != nil { // the peer was forgotten, and run may have already cleaned up
+		p.closeInbound()
 		return nil, errForgotten
 	}
 	select {
@@ -115,8 +115,8 @@ func (p *peer) enter(g *Greeting) (*session, error) {
 	return s, nil
 }
 
-// expel ends the connection that the member made.
-func (p *peer) expel() {
+// closeInbound closes the inbound connection.
+func (p *peer) closeInbound() {
 	p.mu.Lock()
 	s := p.in
 	p.mu.Unlock()
@@ -126,17 +126,17 @@ func (p *peer) expel() {
 	}
 }
 
-// Done is closed when the lane has to end; Err says why then.
-func (v *Visit) Done() <-chan struct{} { return v.s.done }
+// Done is closed when the lane must end. Err then returns the reason.
+func (v *InboundLane) Done() <-chan struct{} { return v.s.done }
 
 // Err says why the lane ended. It may be called when Done is closed.
-func (v *Visit) Err() error { return v.s.why }
+func (v *InboundLane) Err() error { return v.s.why }
 
-// Take hands on what the member sent, in order, and frees data as soon as it is read. It blocks while the receivers hold
-// too much. An error ends the connection, and so does a panic of a receiver.
-func (v *Visit) Take(data mem.BufferSlice) error {
+// Take delivers a batch, in order, and frees data as soon as it is decoded. It blocks while the receive window is full. An error,
+// or a receiver's panic, ends the connection.
+func (v *InboundLane) Take(data mem.BufferSlice) error {
 	return v.take(func() (*batch, error) {
-		defer data.Free() // not later: the receivers may take their time
+		defer data.Free() // free it now, because the receivers may be slow
 		b, err := v.d.decode(data)
 		if err != nil {
 			return nil, v.refuse(err)
@@ -146,7 +146,7 @@ func (v *Visit) Take(data mem.BufferSlice) error {
 }
 
 // takeFrame is Take for a batch that is decoded as it comes from the socket.
-func (v *Visit) takeFrame(r *frameReader) error {
+func (v *InboundLane) takeFrame(r *frameReader) error {
 	return v.take(func() (*batch, error) {
 		b, err := v.d.read(r)
 		if err != nil {
@@ -157,14 +157,14 @@ func (v *Visit) takeFrame(r *frameReader) error {
 }
 
 // blame logs an error as the fault of the sender, unless the connection has broken.
-func (v *Visit) blame(r *frameReader, err error) error {
+func (v *InboundLane) blame(r *frameReader, err error) error {
 	if r.broken != nil {
 		return r.broken
 	}
 	return v.refuse(err)
 }
 
-func (v *Visit) take(read func() (*batch, error)) (err error) {
+func (v *InboundLane) take(read func() (*batch, error)) (err error) {
 	defer func() {
 		v.d.reset()
 		if r := recover(); r != nil {
@@ -177,7 +177,7 @@ func (v *Visit) take(read func() (*batch, error)) (err error) {
 		return err
 	}
 	h, p := v.p.h, v.p
-	// What an older connection still had must not come in between.
+	// Messages left over from an older connection must not interleave with these.
 	p.taking[v.l].Lock()
 	defer p.taking[v.l].Unlock()
 	h.o.Observer.received(p.id, v.l, len(b.raft)+len(b.letters), b.bytes)
@@ -193,18 +193,18 @@ func (v *Visit) take(read func() (*batch, error)) (err error) {
 			return v.s.why
 		}
 		if err := h.o.Letter(p.id, letter); err != nil {
-			return v.refuse(fmt.Errorf("read a letter: %w", err))
+			return v.refuse(fmt.Errorf("read an actor message: %w", err))
 		}
 	}
 	return nil
 }
 
-func (v *Visit) refuse(err error) error {
-	v.p.h.said.warn(v.p.h.o.Logger, "link ended by a bad message", fmt.Sprint(v.p.id), err)
+func (v *InboundLane) refuse(err error) error {
+	v.p.h.logLimiter.warn(v.p.h.o.Logger, "link ended by a bad message", fmt.Sprint(v.p.id), err)
 	return err
 }
 
-func (v *Visit) over() bool {
+func (v *InboundLane) over() bool {
 	select {
 	case <-v.s.done:
 		return true
@@ -214,7 +214,7 @@ func (v *Visit) over() bool {
 }
 
 // hold waits for room in the window of the lane.
-func (v *Visit) hold(n int) (claim, error) {
+func (v *InboundLane) hold(n int) (claim, error) {
 	w := v.p.windows[v.l]
 	for stalled := false; ; stalled = true {
 		if v.over() {
@@ -230,14 +230,14 @@ func (v *Visit) hold(n int) (claim, error) {
 			v.p.h.o.Observer.stalled(v.p.id, v.l)
 		}
 		select {
-		case <-w.bell:
+		case <-w.ready:
 		case <-v.s.done:
 		}
 	}
 }
 
-// End says that the lane has ended, whoever ended it. The other lanes of the connection end too.
-func (v *Visit) End(why error) {
+// End reports that the lane has ended, for whatever reason. The connection's other lanes end too.
+func (v *InboundLane) End(why error) {
 	if why == nil {
 		why = errClosed
 	}

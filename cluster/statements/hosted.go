@@ -1,0 +1,89 @@
+package statements
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/sql"
+)
+
+// queryBackoff is the delay before a failed query runs again. It resets after a run that has lasted longer than Max.
+var queryBackoff = backoff.Policy{Min: 250 * time.Millisecond, Max: 30 * time.Second}
+
+// hosted is a query as compiled on this node. Only its atomic fields change.
+type hosted struct {
+	recipe
+	plan     *sql.Plan // nil: it does not compile here
+	failures *failures
+
+	held            atomic.Pointer[string] // the permission that its owner lacks
+	crashLoopReason atomic.Pointer[string] // why it is delayed after a crash loop; nil or empty: it is not
+	lastError       atomic.Pointer[string] // why it does not compile, or why its last run ended
+	running         atomic.Bool            // Run has been called, and has not returned
+}
+
+func (h *hosted) runs() bool { return h.running.Load() && h.held.Load() == nil }
+
+// hosting returns the query as compiled on this node, or nil if the reconciler has not processed it yet.
+func (e *Engine) hosting(q *query) *hosted {
+	if h := e.compiled.Load().hosted[q.App]; h != nil && reflect.DeepEqual(h.recipe, q.recipe) {
+		return h
+	}
+	return nil
+}
+
+// Writers lists the plans of the persistent queries that write a topic, including paused ones. It does not block.
+func (e *Engine) Writers(topic string) []*plan.Graph { return e.compiled.Load().writers[topic] }
+
+// keepRunning runs a query until ctx ends, and restarts it after an error.
+func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
+	defer h.lastError.Store(nil)
+	for retry := queryBackoff.Min; ; retry = queryBackoff.Next(retry) {
+		began := e.ports.Now()
+		err := e.runOnce(ctx, q, h)
+		if ctx.Err() != nil {
+			break
+		}
+		if e.ports.Now().Sub(began) > queryBackoff.Max {
+			retry = queryBackoff.Min
+		}
+		why := fmt.Sprintf("%v; it is tried again", err)
+		h.lastError.Store(&why)
+		e.ports.Logger.Warn("query has ended, and is tried again", "query", q.ID, "app", q.App, "in", retry, "err", err)
+		if backoff.Sleep(ctx, retry) != nil {
+			break
+		}
+	}
+	// Another node may have deleted the query's state while this node was still creating its topics.
+	if c, _ := e.catalog(); e.life.Err() == nil && c.queries[q.App] == nil && c.unreadable() == nil {
+		_ = e.deleteState(q.App) // if the query still runs elsewhere, that node does the same
+	}
+}
+
+func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
+	// Run would create missing topics, without any ACL check.
+	for _, topic := range append(q.topics(), q.Sink.Topic) {
+		if _, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: topic}); err != nil {
+			return fmt.Errorf("topic %s is not there", topic)
+		}
+	}
+	h.lastError.Store(nil)
+	end, err := e.admit(ctx, h)
+	if err != nil {
+		return err
+	}
+	defer end()
+	h.running.Store(true)
+	defer h.running.Store(false)
+	if err := e.ports.Run(ctx, h.plan.Topology); err != nil {
+		return err
+	}
+	return errors.New("its tasks have stopped")
+}
