@@ -2,12 +2,12 @@ package cluster
 
 import (
 	"github.com/millstream-io/millstream/cluster/app/host"
-	"github.com/millstream-io/millstream/cluster/broker"
+	hostlocal "github.com/millstream-io/millstream/cluster/app/host/local"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
 // newApps makes the host of this member's applications. It works over port, whose broker comes later.
-func (m *Member) newApps(port *broker.HostPort) *host.Host {
+func (m *Member) newApps(port *hostlocal.Port) *host.Host {
 	return host.New(host.Config{
 		Port: port, System: m.system, States: m.states, Now: m.config.Now, Logger: m.config.Logger,
 		CommitInterval: m.config.CommitInterval, RequestTime: localTimeout, OnlyKnownTopics: m.config.OnlyKnownTopics,

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/broker"
+	hostlocal "github.com/millstream-io/millstream/cluster/app/host/local"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
@@ -22,7 +22,7 @@ func (m *Member) openConnect() (err error) {
 	if m.config.Connect == nil {
 		return nil
 	}
-	hosting := &broker.HostPort{Broker: m.broker, Cluster: m.cluster, Shared: m.config.linked()}
+	hosting := &hostlocal.Port{Broker: m.broker, Cluster: m.cluster, Shared: m.config.linked()}
 	m.connect, err = worker.Start(*m.config.Connect, worker.Ports{
 		Self: m.id.member, Shared: hosting.Shared, DataDir: m.dir, System: m.system, Port: m.cluster, Guarded: m.guarded(m.port()),
 		Registry: m.registryOf, Offer: hosting.Offer, NextTable: m.news.next, Define: m.define,

@@ -19,6 +19,7 @@ import (
 	"github.com/millstream-io/millstream/actors/supervise"
 	taskactor "github.com/millstream-io/millstream/actors/task"
 	txnactor "github.com/millstream-io/millstream/actors/txn"
+	hostlocal "github.com/millstream-io/millstream/cluster/app/host/local"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/subscription"
@@ -111,7 +112,7 @@ func (m *Member) openActors(ctx context.Context) error {
 		},
 		OnStopped: m.stopped, Observer: m.metrics.Actors(), Member: m.id.member,
 	})
-	port := &broker.HostPort{Shared: m.config.linked()}
+	port := &hostlocal.Port{Shared: m.config.linked()}
 	m.apps = m.newApps(port)
 	m.inquiry.Offer(traceReport, m.reportTraces)
 	groups, err := newGroupHost(m)
