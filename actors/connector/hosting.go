@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/placement/lease"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -25,24 +26,18 @@ const (
 	fencedGrace = 10 * time.Second
 )
 
-// The inputs of a hosting, beside a Wish and a Restart. With any other it only looks at the table and the time.
-type (
-	ended struct {
-		task  int
-		epoch uint64
-		Outcome
-	}
-	offered struct {
-		revision uint64
-		err      error
-	}
-)
+// ended is an input of a hosting, beside Wish, Close, Restart and lease.Response. With any other it only looks at the table and the time.
+type ended struct {
+	task  int
+	epoch uint64
+	Outcome
+}
 
 // effects is what a Step wants done.
 type effects struct {
-	offer     *placement.Offer // answered by offered
-	begin     []Life           // each answered by ended
-	stop      []int            // tasks
+	heartbeat *lease.Request // answered by a lease.Response
+	begin     []Life         // each answered by ended
+	stop      []int          // tasks
 	abandoned []int
 	unheard   error     // why no offer was taken for a while
 	wake      time.Time // zero: never
@@ -62,7 +57,8 @@ type hosting struct {
 	leaving bool // they are given up, whatever is wished by now
 	tasks   map[int]*task
 	known   map[int]placement.TaskProducer // of all tasks that were seen
-	offers  offers
+	host    placement.Host
+	lease   *lease.Lease
 
 	now   time.Time
 	table *placement.App
@@ -85,6 +81,7 @@ func newHosting(t *placement.Table, name string, self record.MemberID, shared bo
 		app: placement.ConnectorApp(name), self: self, shared: shared, rng: rng,
 		tasks: map[int]*task{}, known: map[int]placement.TaskProducer{},
 	}
+	h.newLease(time.Time{})
 	// A member alone has no lease that would end what its last process has left in the table.
 	h.leaving = !shared && len(t.App(h.app).Tasks) > 0
 	return h
@@ -103,21 +100,22 @@ func (h *hosting) Step(now time.Time, t *placement.Table, in any) effects {
 		h.restart(in.Tasks)
 	case ended:
 		h.takeEnd(in)
-	case offered:
-		h.takeAnswer(in)
+	case lease.Response:
+		if h.lease.Handle(now, in).Warn {
+			h.out.unheard = in.Err
+		}
 	}
 	h.leaving = h.leaving || h.runs.Generation != 0 && (h.closing || h.runs.Generation != h.wish.Generation)
-	h.renewLease()
 	h.steer()
-	if h.leaving && h.withdrawn() {
-		h.runs, h.leaving, h.offers, h.out.news = Wish{}, false, offers{}, true
+	if h.emptied() && h.lease.Leave(now, h.closing) {
+		h.runs, h.leaving, h.out.news = Wish{}, false, true
 		clear(h.tasks)
 	}
 	if h.idle() && h.wish.Generation != 0 && !h.closing {
 		h.runs = h.wish
-		h.beginOffers(t)
+		h.beginRun(t)
 	}
-	h.offer()
+	h.heartbeat()
 	return h.out
 }
 
@@ -128,6 +126,7 @@ func (h *hosting) look(a *placement.App) {
 		return
 	}
 	h.table = a
+	h.lease.Observe(a)
 	for n := range len(a.Tasks) {
 		if at, ok := a.Tasks[taskName(n)]; ok {
 			h.known[n] = at.Producer
@@ -146,7 +145,7 @@ func Placed(t *placement.Table, connector string, n int) (placement.Task, bool) 
 // placed finds a task that the table gives to what runs here now.
 func (h *hosting) placed(n int) (placement.Task, bool) {
 	at := h.table.Tasks[taskName(n)]
-	return at, at.Member == h.self && (!h.shared || h.table.Hosts[h.self].Run == h.offers.host.Run)
+	return at, at.Member == h.self && h.lease.Registered()
 }
 
 // due reports whether a time has come, and has the core woken then if it has not.
@@ -191,7 +190,7 @@ func (h *hosting) steer() {
 
 // ready reports whether a task may have its next life now.
 func (h *hosting) ready(t *task) bool {
-	return !t.alive && !t.Failed && !t.Finished && !h.leaving && h.leased() && h.due(t.again)
+	return !t.alive && !t.Failed && !t.Finished && !h.leaving && h.lease.Valid(h.now) && h.due(t.again)
 }
 
 func (h *hosting) begin(n int, t *task, at placement.Task) {

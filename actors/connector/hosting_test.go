@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/placement/lease"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -80,19 +81,20 @@ func (s *simulation) carry(m *simulated, e effects) {
 		}
 		s.used[name], m.lives[l.Task] = true, l
 	}
-	if e.offer != nil {
-		m.inbox = append(m.inbox, s.hear(m, *e.offer))
+	if e.heartbeat != nil {
+		m.inbox = append(m.inbox, s.hear(m, e.heartbeat))
 	}
 }
 
-func (s *simulation) hear(m *simulated, o placement.Offer) offered {
+func (s *simulation) hear(m *simulated, r *lease.Request) lease.Response {
+	o := r.Offer
 	was := s.table.App(o.App)
 	switch o.Gone = o.Gone || s.hasty && o.Host.Leaving; {
 	case m.deaf:
-		return offered{err: fault.RequestTimedOut}
+		return lease.Response{ID: r.ID, Err: fault.RequestTimedOut}
 	case m.shared:
 		_, err := s.heard.Hear(s.now, s.table, o)
-		return offered{was.Revision, err}
+		return lease.Response{ID: r.ID, Revision: was.Revision, Err: err}
 	}
 	is := &placement.App{Name: o.App, Tasks: map[string]placement.Task{}}
 	if !o.Gone {
@@ -104,7 +106,7 @@ func (s *simulation) hear(m *simulated, o placement.Offer) offered {
 		}
 	}
 	s.publish(is)
-	return offered{}
+	return lease.Response{ID: r.ID}
 }
 
 // publish gives epochs as the metadata does.

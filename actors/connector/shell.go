@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/placement/lease"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -16,9 +17,6 @@ const (
 	KindName = "connector"
 	Name     = "host"
 )
-
-// aloneOfferTime bounds an offer that is answered when it is on the disk.
-const aloneOfferTime = 10 * time.Second
 
 // Ports is what one life of the actor works with. Its functions must not block.
 type Ports struct {
@@ -114,13 +112,14 @@ func (s *shell) host(name string) {
 }
 
 func (s *shell) look(c actors.Context) {
-	if s.closing {
-		return
+	var wishes map[string]Wish
+	if !s.closing { // while closing, the table still shows when the controller has removed this node
+		wishes = s.p.Wishes()
 	}
-	wishes, t := s.p.Wishes(), s.p.Table()
 	for name := range wishes {
 		s.host(name)
 	}
+	t := s.p.Table()
 	for name, h := range s.hosted {
 		if wish := wishes[name]; wish != h.wish || t.App(h.app) != h.table {
 			s.step(c, h, wish)
@@ -168,12 +167,10 @@ func (s *shell) step(c actors.Context, h *hosted, in any) {
 	for _, l := range e.begin {
 		h.stops[l.Task] = s.p.Begin(l, func(o Outcome) { post(toCore{h, ended{l.Task, l.Epoch, o}}) })
 	}
-	if e.offer != nil {
-		patience := aloneOfferTime
-		if s.p.Shared {
-			patience = placement.HostTrust / 2
-		}
-		s.p.Offer(*e.offer, c.Now().Add(patience), func(revision uint64, err error) { post(toCore{h, offered{revision, err}}) })
+	if r := e.heartbeat; r != nil {
+		s.p.Offer(r.Offer, r.Deadline, func(revision uint64, err error) {
+			post(toCore{h, lease.Response{ID: r.ID, Revision: revision, Err: err}})
+		})
 	}
 	h.alarm.Set(c, e.wake, toCore{h, rang{}})
 	if h.idle() {

@@ -90,8 +90,9 @@ type Worker struct {
 	levels levels
 	trials chan struct{}
 
-	life context.Context
-	end  context.CancelFunc
+	life   context.Context
+	end    context.CancelFunc
+	closed chan struct{} // closed when the host actor has given up all tasks
 
 	mu       sync.Mutex // keeps a life from beginning while Close waits
 	endLives context.CancelFunc
@@ -111,6 +112,7 @@ func Start(c Config, p Ports) (*Worker, error) {
 	w.formats = w.formatsOver(p.Registry(definition.Owner{}))
 	p.System.Register(connector.Kind(w.hostPorts))
 	next := p.NextTable()
+	w.closed = make(chan struct{})
 	w.life, w.end = context.WithCancel(context.Background())
 	var err error
 	if w.host, err = p.System.Activate(connector.KindName, connector.Name, 1); err != nil {
@@ -125,10 +127,9 @@ func Start(c Config, p Ports) (*Worker, error) {
 // members can take them. The member that has the worker calls it.
 func (w *Worker) Close() (wait func()) {
 	w.end()
-	closed := make(chan struct{})
-	w.host.Ask(w.ports.Now().Add(2*connector.AbandonTime), connector.Close{}, func(any, error) { close(closed) })
+	w.host.Ask(w.ports.Now().Add(2*connector.AbandonTime), connector.Close{}, func(any, error) { close(w.closed) })
 	return func() {
-		<-closed
+		<-w.closed
 		w.mu.Lock()
 		if w.stopped = true; w.endLives != nil {
 			w.endLives()
@@ -150,7 +151,7 @@ func (w *Worker) follow(next <-chan struct{}) {
 		case <-tick.C:
 			w.board.sample(w.ports.Now(), w.catalog)
 			w.levels.keep(w.catalog)
-		case <-w.life.Done():
+		case <-w.closed:
 			return
 		}
 	}

@@ -8,11 +8,15 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/placement/lease"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
 // stopTimeout bounds a graceful stop: outputs acknowledged, offsets committed.
 const stopTimeout = 15 * time.Second
+
+// retryDelay is the wait before topics are prepared again after an error, and before a fenced task is restarted.
+const retryDelay = time.Second
 
 // What an application is told. Whatever has to do with a life names its epoch.
 type (
@@ -43,15 +47,15 @@ type (
 
 // effects are what a Step wants to be done.
 type effects struct {
-	start     []Placed         // lives to begin
-	moved     []string         // those of them that come from another host
-	tell      []order          // messages to tasks
-	stop      []string         // tasks that are ended as they are
-	standBy   []string         // standbys to begin
-	standDown []string         // … and to end
-	offer     *placement.Offer // answered by offered
-	answer    []answer         // to who waits for a pause
-	job       job              // for the goroutine of Run; nil: none
+	start     []Placed       // lives to begin
+	moved     []string       // those of them that come from another host
+	tell      []order        // messages to tasks
+	stop      []string       // tasks that are ended as they are
+	standBy   []string       // standbys to begin
+	standDown []string       // … and to end
+	heartbeat *lease.Request // answered by a lease.Response
+	answer    []answer       // to who waits for a pause
+	job       job            // for the goroutine of Run; nil: none
 	wake      time.Time
 	over      bool // the application is gone
 }
@@ -95,7 +99,7 @@ type application struct {
 	inputs map[string]int  // by task, how many partitions it reads by the last look
 	table  *placement.App
 	usedUp uint64 // the epochs that were in the table when Run began are of lives before
-	offers offers
+	lease  *lease.Lease
 
 	tasks    map[string]*hostedTask // that are placed here, or still end
 	standbys map[string]standing
@@ -115,6 +119,7 @@ func newApplication(v *view, table *placement.App, workers int, log *slog.Logger
 		host:  placement.Host{Run: rng.Uint64() | 1, Fingerprint: fingerprintOf(v.graph), Workers: workers, Standbys: v.graph.Standbys},
 		tasks: map[string]*hostedTask{}, standbys: map[string]standing{}, rows: map[string]bool{},
 	}
+	a.lease = lease.New(lease.Config{Node: v.self, Run: a.host.Run, Shared: v.shared}, table)
 	for _, t := range table.Tasks {
 		a.usedUp = max(a.usedUp, t.Epoch)
 	}
@@ -138,11 +143,11 @@ func (a *application) Step(now time.Time, in any) effects {
 	if !a.retry.IsZero() && a.due(a.retry) {
 		a.look()
 	}
-	a.renewLease()
+	a.publishLease()
 	a.rest()
 	a.followTable()
 	a.followStandbys()
-	a.offer()
+	a.heartbeat()
 	a.settlePause()
 	a.settleEnd()
 	return a.out
@@ -155,8 +160,8 @@ func (a *application) take(in any) {
 	case rang:
 	case prepared:
 		a.takePrepared(in)
-	case offered:
-		a.takeOffered(in)
+	case lease.Response:
+		a.takeResponse(in)
 	case tabled:
 		a.takeTable(in.app)
 	case ended:
@@ -191,14 +196,15 @@ func (a *application) wakeAt(at time.Time) {
 func (a *application) takeTable(t *placement.App) {
 	a.table = t
 	a.view.table.Store(t)
-	if a.view.shared && a.registered() {
+	a.lease.Observe(t)
+	if a.view.shared && a.lease.Registered() {
 		a.wish(t.Paused)
 	}
 }
 
 // look has Run's goroutine look at the topics, and make what is missing.
 func (a *application) look() {
-	if a.phase != following || a.view.shared && a.offers.granted.IsZero() { // a topology that is refused makes no topic
+	if a.phase != following || a.view.shared && !a.lease.Admitted() { // a topology that is refused makes no topic
 		return
 	}
 	if a.busy {
@@ -218,7 +224,7 @@ func (a *application) takePrepared(p prepared) {
 	case p.over:
 		a.leave(nil)
 		return
-	case !a.ready && a.view.shared && passing(p.err):
+	case !a.ready && a.view.shared && lease.Unavailable(p.err):
 		a.refused(p.err)
 		return
 	case p.err != nil && !a.ready:
@@ -247,12 +253,6 @@ func (a *application) takePrepared(p prepared) {
 	}
 }
 
-// passing reports whether an error only says that a cluster has nobody to ask at the moment.
-func passing(err error) bool {
-	code := fault.CodeOf(err)
-	return code == fault.NotController || code == fault.Unreachable || code == fault.RequestTimedOut || code == fault.LeaderNotAvailable
-}
-
 func (a *application) takeInputs(inputs map[string]int) {
 	a.inputs, a.subs = inputs, shapeOf(a.view.graph)
 	for name := range inputs {
@@ -270,7 +270,7 @@ func (a *application) refused(err error) {
 		return
 	}
 	a.log.Warn("tasks not placed yet", "app", a.view.graph.App, "err", err)
-	a.retry = a.now.Add(offerPause)
+	a.retry = a.now.Add(retryDelay)
 }
 
 // leave has the tasks finish what they have read. One that crashes on the way gets no other life for that: it would only

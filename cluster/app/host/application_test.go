@@ -14,6 +14,7 @@ import (
 	taskactor "github.com/millstream-io/millstream/actors/task"
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/placement/lease"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
@@ -32,7 +33,7 @@ type driver struct {
 	over  bool
 	stops []string
 
-	offer  *placement.Offer // that waits for its answer
+	offer  *lease.Request // the heartbeat in flight
 	starts []Placed
 }
 
@@ -56,16 +57,23 @@ func (d *driver) step(in any) {
 		w.done(w.err)
 	}
 	d.told, d.stops, d.wake, d.over = append(d.told, e.tell...), append(d.stops, e.stop...), e.wake, d.over || e.over
-	d.offer, d.starts = cmp.Or(e.offer, d.offer), append(d.starts, e.start...)
+	d.offer, d.starts = cmp.Or(e.heartbeat, d.offer), append(d.starts, e.start...)
 	if e.job != nil {
 		d.jobs = append(d.jobs, e.job)
 	}
 }
 
+// accept responds to the heartbeat in flight, if there is one.
+func (d *driver) accept(revision uint64) {
+	if r := d.offer; r != nil {
+		d.offer = nil
+		d.step(lease.Response{ID: r.ID, Revision: revision})
+	}
+}
+
 // place answers the offer that waits as the controller of a single member does, and names the tasks that get a life.
 func (d *driver) place() []string {
-	begin := slices.Sorted(maps.Keys(placement.PlanAlone(d.a.table, *d.offer)))
-	d.offer = nil
+	begin := slices.Sorted(maps.Keys(placement.PlanAlone(d.a.table, d.offer.Offer)))
 	if len(begin) > 0 {
 		d.epoch++
 		is := &placement.App{Tasks: map[string]placement.Task{}}
@@ -75,7 +83,7 @@ func (d *driver) place() []string {
 		}
 		d.step(tabled{is})
 	}
-	d.step(offered{})
+	d.accept(0)
 	return begin
 }
 

@@ -29,15 +29,10 @@ type hostedTask struct {
 	cut   bool      // its life is being ended as it is
 }
 
-// registered reports whether what the table places on this member is meant for this Run.
-func (a *application) registered() bool {
-	return !a.view.shared || a.table.Hosts[a.view.self].Run == a.host.Run
-}
-
 // placed tells how a task is placed, and whether that is here.
 func (a *application) placed(name string) (placement.Task, bool) {
 	at, ok := a.table.Tasks[name]
-	return at, ok && at.Member == a.view.self && a.registered()
+	return at, ok && at.Member == a.view.self && a.lease.Registered()
 }
 
 // followTable ends and begins lives until they are as the table says.
@@ -152,9 +147,9 @@ func (a *application) judge(name string, t *hostedTask, err error) {
 			t.state = app.TaskMoving
 		}
 		return
-	case a.view.shared && (fenced(err) || errors.Is(err, fault.Closing) || a.unheard() && fault.CodeOf(err).Retryable()):
+	case a.view.shared && (fenced(err) || errors.Is(err, fault.Closing) || !a.lease.Valid(a.now) && fault.CodeOf(err).Retryable()):
 		// It has moved, or members were out of reach. If the table leaves it here, it gets another life.
-		t.state, t.last, t.again = app.TaskRestarting, err, a.now.Add(offerPause)
+		t.state, t.last, t.again = app.TaskRestarting, err, a.now.Add(retryDelay)
 		a.log.Warn("task cannot go on in this life", "task", full, "epoch", t.epoch, "err", err)
 		return
 	case !errors.As(err, &crash):

@@ -67,12 +67,13 @@ func (a *application) wish(paused bool) {
 // rest tells all tasks to take no records, or to go on, when that changes; also those that only begin. A host that is not heard
 // rests and does not end its tasks: mostly only the controller has changed, and they stay its own.
 func (a *application) rest() {
-	paused, unheard := a.paused || a.blocked != nil, a.unheard()
+	paused, expired := a.paused || a.blocked != nil, !a.lease.Valid(a.now)
 	a.view.paused.Store(paused)
-	if a.resting == (paused || unheard) {
+	if a.resting == (paused || expired) {
 		return
 	}
-	if a.resting = !a.resting; unheard && len(a.tasks) > 0 {
+	a.resting = !a.resting
+	if expired && len(a.tasks) > 0 {
 		a.log.Warn("tasks take no records until whoever places them hears this host", "app", a.view.graph.App)
 	}
 	for _, name := range a.alive() {

@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/actors/standby"
 	"github.com/millstream-io/millstream/actors/supervise"
 	taskactor "github.com/millstream-io/millstream/actors/task"
-	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/placement/lease"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -140,8 +140,8 @@ func (s *shell) feed(c actors.Context, v *view, in any) {
 	}
 	s.carryTasks(v, e)
 	s.carryStandbys(v, e)
-	if e.offer != nil {
-		s.offer(c, v, *e.offer)
+	if e.heartbeat != nil {
+		s.sendHeartbeat(v, e.heartbeat)
 	}
 	a.alarm.Set(c, e.wake, toApp{v, rang{}})
 	if e.over {
@@ -189,17 +189,13 @@ func (s *shell) carryStandbys(v *view, e effects) {
 	}
 }
 
-// offer sends an offer. One that gets lost has to leave time for another within the lease.
-func (s *shell) offer(c actors.Context, v *view, o placement.Offer) {
-	if err := s.h.unfit(v); err != nil && !o.Gone {
-		s.h.tell(v, offered{err: err})
+func (s *shell) sendHeartbeat(v *view, r *lease.Request) {
+	respond := func(revision uint64, err error) { s.h.tell(v, lease.Response{ID: r.ID, Revision: revision, Err: err}) }
+	if err := s.h.unfit(v); err != nil && !r.Offer.Gone {
+		respond(0, err)
 		return
 	}
-	within := stopTimeout
-	if v.shared {
-		within = placement.HostTrust / 2
-	}
-	s.h.c.Port.Offer(v.who, o, c.Now().Add(within), func(revision uint64, err error) { s.h.tell(v, offered{revision, err}) })
+	s.h.c.Port.Offer(v.who, r.Offer, r.Deadline, respond)
 }
 
 // remove forgets an application whose tasks have ended.

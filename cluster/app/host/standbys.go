@@ -36,7 +36,7 @@ type (
 func (a *application) logged(name string) bool { return a.subs[a.view.id(name).Sub].Logged() }
 
 func (a *application) standsBy(name string) bool {
-	return a.phase == following && a.registered() && a.inputs[name] > 0 && a.table.Follows(a.view.self, name) && a.logged(name)
+	return a.phase == following && a.lease.Registered() && a.inputs[name] > 0 && a.table.Follows(a.view.self, name) && a.logged(name)
 }
 
 // followStandbys ends and begins standbys until they are as the table says.

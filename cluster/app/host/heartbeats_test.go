@@ -24,9 +24,9 @@ func (d *driver) table(revision uint64, at placement.Task) {
 // hosting is a shared host whose task runs.
 func hosting(t *testing.T) *driver {
 	d := drive(t, map[string]int{"0_0": 1}, true)
-	d.step(offered{})
+	d.accept(0)
 	d.settle()
-	d.step(offered{})
+	d.accept(0)
 	d.table(1, placement.Task{Member: 1, Epoch: 1})
 	d.step(told{"0_0", 1, nowRunning{}})
 	return d
@@ -44,7 +44,7 @@ func TestHostWithoutLease(t *testing.T) {
 	if d.now.Sub(began) != placement.HostTrust || d.told[0].what != any(task.Pause{Paused: true}) {
 		t.Fatalf("after %s it has told %+v", d.now.Sub(began), d.told)
 	}
-	if d.step(offered{revision: 5}); len(d.told) != 1 {
+	if d.accept(5); len(d.told) != 1 {
 		t.Errorf("it goes on by an old table: %+v", d.told)
 	}
 	if d.table(5, placement.Task{Member: 1, Epoch: 1}); len(d.told) != 2 || len(d.starts) != 1 {
@@ -80,7 +80,7 @@ func TestRelease(t *testing.T) {
 func TestHandOver(t *testing.T) {
 	d, warm := drive(t, map[string]int{"0_0": 1}, true), &task.Warm{}
 	d.a.view.graph.Subs[0].Stores = []*plan.Store{{Changelog: "c"}}
-	d.step(offered{})
+	d.accept(0)
 	d.settle()
 	d.table(1, placement.Task{Member: 2, Epoch: 1, Next: 1})
 	d.table(2, placement.Task{Member: 1, Epoch: 2})
@@ -96,10 +96,10 @@ func TestHandOver(t *testing.T) {
 // Goal: a cluster that is slow to give new topics their leaders does not end a run. Method: the first look at the topics says so.
 func TestTopicsWithoutLeadersAreWaitedFor(t *testing.T) {
 	d := drive(t, map[string]int{"0_0": 1}, true)
-	d.step(offered{})
+	d.accept(0)
 	d.jobs = nil
 	d.step(prepared{err: fault.New(fault.LeaderNotAvailable, "no leaders yet")})
-	d.now = d.now.Add(offerPause)
+	d.now = d.now.Add(retryDelay)
 	if d.step(rang{}); d.a.phase != following || len(d.jobs) != 1 || d.jobs[0] != job(prepare{first: true}) {
 		t.Errorf("it goes on with %+v, and ends with %v", d.jobs, d.a.end)
 	}

@@ -1,0 +1,95 @@
+package connector
+
+import (
+	"hash/fnv"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/placement/lease"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// headStart is how long members that are not to get a task hold their first offer back, so that none begins only to move.
+const headStart = 250 * time.Millisecond
+
+// weight is nearly the same for all members, and which has the most differs from connector to connector. The controller shares out the
+// tasks of each connector by itself, and would else give every single task to the same member.
+func weight(app string, m record.MemberID) int {
+	sum := fnv.New64a()
+	_, _ = sum.Write([]byte(app)) // it never fails
+	return 100_000 + rand.New(rand.NewPCG(sum.Sum64(), uint64(m))).IntN(1000)
+}
+
+// newLease starts the heartbeats of h.host. No error is fatal: a connector has no caller to return one to, and the controller
+// rejects new settings for as long as another node runs the former ones, which may take AbandonTime.
+func (h *hosting) newLease(notBefore time.Time) {
+	h.lease = lease.New(lease.Config{
+		Node: h.self, Run: h.host.Run, Shared: h.shared, NotBefore: notBefore, RetryAll: true, WarnAfter: AbandonTime,
+	}, h.table)
+}
+
+// beginRun registers this node for the settings in h.runs.
+func (h *hosting) beginRun(t *placement.Table) {
+	h.host = placement.Host{Run: h.rng.Uint64() | 1, Workers: weight(h.app, h.self), Standbys: -1}
+	ahead := 0
+	for id, m := range t.Members {
+		if !m.Away && weight(h.app, id) > h.host.Workers {
+			ahead++
+		}
+	}
+	var notBefore time.Time
+	if h.shared && ahead >= h.runs.Tasks {
+		notBefore = h.now.Add(headStart)
+	}
+	h.newLease(notBefore)
+}
+
+// heartbeat sends the controller this node's state when a heartbeat is due.
+func (h *hosting) heartbeat() {
+	if h.idle() {
+		return
+	}
+	h.out.heartbeat = h.lease.Heartbeat(h.now, func() placement.Offer {
+		// The controller admits no node whose inputs differ from those of another, so two generations never run side by side.
+		offer := placement.Offer{
+			App: h.app, Member: h.self, Host: h.host, Lives: h.lives(), Gone: h.emptied(),
+			Subs: []placement.Sub{{Tasks: h.runs.Tasks, Inputs: []string{strconv.FormatUint(h.runs.Generation, 16)}}},
+		}
+		offer.Host.Leaving = h.leaving
+		return offer
+	})
+	h.due(h.lease.Wake(h.now))
+}
+
+// lives tells what has become of the placements here, where the table does not.
+func (h *hosting) lives() map[string]placement.Life {
+	lives := map[string]placement.Life{}
+	for n, t := range h.tasks {
+		at, here := h.placed(n)
+		l := placement.Life{Epoch: at.Epoch, Released: !t.alive && (at.Release || h.leaving), Again: at.Epoch == t.epoch && h.ready(t)}
+		if here && (l.Released || l.Again) {
+			lives[taskName(n)] = l
+		}
+	}
+	return lives
+}
+
+// emptied reports whether all is given up and no life is left.
+func (h *hosting) emptied() bool {
+	for _, t := range h.tasks {
+		if t.alive {
+			return false
+		}
+	}
+	return h.leaving
+}
+
+// outlasted reports whether others may have got the tasks of this member.
+func (h *hosting) outlasted() bool {
+	if h.runs.Fenced {
+		return h.shared && h.due(h.lease.Expiry().Add(fencedGrace))
+	}
+	return !h.lease.Valid(h.now)
+}
