@@ -53,7 +53,7 @@ func (s *shell) offer(c actors.Context, m OfferTasks) {
 		c.Reply(err)
 		return
 	}
-	c.Reply(OfferHeard{Revision: t.App(o.App).Revision})
+	c.Reply(OfferHeard{Revision: s.apps[o.App].Revision(c.Now(), t, o)})
 	if news {
 		s.plan(c, o.App)
 	}
@@ -93,13 +93,16 @@ func (s *shell) plan(c actors.Context, name string) {
 	if a.busy {
 		return
 	}
-	command := s.p.Policy.ChangeApp(t, placement.PlanTasks(t, name, heard))
+	plan, deadline := placement.PlanTasks(t, name, heard), c.Now().Add(tendWithin)
+	command := s.p.Policy.ChangeApp(t, plan)
 	if command.IsZero() {
 		return
 	}
 	a.busy = true
-	s.propose(c, []step{{command: command}}, c.Now().Add(tendWithin), func(c actors.Context, steps []step) {
-		if a.busy = false; steps[0].err == nil { // what was refused waits for planAgain
+	a.Proposed(t, plan, deadline)
+	s.propose(c, []step{{command: command}}, deadline, func(c actors.Context, steps []step) {
+		a.busy = false
+		if steps[0].err == nil { // what was refused waits for planAgain
 			s.plan(c, name)
 		}
 	})

@@ -33,6 +33,15 @@ type Hosting struct {
 	heard    map[record.MemberID]time.Time
 	arrivals map[string]arrival // by task
 	held     time.Time          // until then nobody may begin to run it
+
+	removals map[record.MemberID]removal
+}
+
+// removal is a proposed plan that takes a host's run out of the table.
+type removal struct {
+	run      uint64
+	revision uint64    // that the plan builds on; it cannot be applied to any other
+	until    time.Time // when the plan counts as lost
 }
 
 type arrival struct {
@@ -45,6 +54,7 @@ func NewHosting(now time.Time, app string) *Hosting {
 	return &Hosting{
 		name: app, since: now, looked: now,
 		offers: map[record.MemberID]Offer{}, heard: map[record.MemberID]time.Time{}, arrivals: map[string]arrival{},
+		removals: map[record.MemberID]removal{},
 	}
 }
 
@@ -59,6 +69,27 @@ func (h *Hosting) Hear(now time.Time, t *Table, o Offer) (news bool, err error) 
 	}
 	h.offers[o.Member], h.heard[o.Member] = o, now
 	return !reflect.DeepEqual(last, o), nil
+}
+
+// Proposed records a plan that is on its way to the metadata log, and may be committed until deadline. It stays on record for
+// a lease longer, because a successor may commit the plan while this controller still responds to heartbeats.
+func (h *Hosting) Proposed(t *Table, plan *App, deadline time.Time) {
+	was := t.App(h.name)
+	for m, host := range was.Hosts {
+		if plan.Hosts[m].Run != host.Run {
+			h.removals[m] = removal{host.Run, was.Revision, deadline.Add(HostLease)}
+		}
+	}
+}
+
+// Revision returns the revision that a host's table must have before an accepted heartbeat renews the host's lease. While a
+// plan that removes the host is being committed, that is the next revision: the present one lists tasks that the host is losing.
+func (h *Hosting) Revision(now time.Time, t *Table, o Offer) uint64 {
+	revision := t.App(h.name).Revision
+	if r := h.removals[o.Member]; r.run == o.Host.Run && r.revision == revision && now.Before(r.until) {
+		return revision + 1
+	}
+	return revision
 }
 
 func (h *Hosting) admit(now time.Time, a *App, o Offer) (err error) {
