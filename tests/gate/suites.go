@@ -97,6 +97,9 @@ func simulationSuites(z *sizes) []step {
 			goTest{packages: "./partition/placement", run: "^TestBalancerComesToRest$",
 				args: []string{"-balance-seeds=" + z.count("BALANCE_SEEDS", 300, 5000)}},
 			inFakeTime(goTest{run: "^TestQuietHour$"})),
+		suite("sim/lease", 20, "partition/placement/... actors/controller", nil, goTest{
+			packages: "./partition/placement/lease", run: "^TestSeeds$", args: []string{first, "-seeds=" + z.count("LEASE_SEEDS", 500, 10_000)},
+		}),
 		suite("moves", 30, tasks, nil, inFakeTime(goTest{
 			run: "^Test(RandomMoves|HostsComeAndGo)$",
 			args: []string{

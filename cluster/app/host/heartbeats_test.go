@@ -28,6 +28,7 @@ func hosting(t *testing.T) *driver {
 	d.settle()
 	d.accept(0)
 	d.table(1, placement.Task{Member: 1, Epoch: 1})
+	d.accept(1)
 	d.step(told{"0_0", 1, nowRunning{}})
 	return d
 }

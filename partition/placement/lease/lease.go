@@ -59,6 +59,9 @@ type Lease struct {
 	retryAt  time.Time // earliest next heartbeat
 	failures failures
 
+	sentRevision uint64    // of table, when the last heartbeat was sent
+	firstSentAt  time.Time // of the run's first heartbeat
+
 	admitted bool      // the controller has accepted a heartbeat of this run
 	expiry   time.Time // of the lease
 	renewal  time.Time // the next expiry, which counts once table has reached revision
@@ -96,15 +99,21 @@ func (l *Lease) Heartbeat(now time.Time, state func() placement.Offer) *Request 
 	if l.acked && !l.needsRenewal(now) && reflect.DeepEqual(offer, l.last) {
 		return nil
 	}
+	if l.sequence == 0 {
+		l.firstSentAt = now
+	}
 	l.sequence++
+	l.sentRevision = l.table.Revision
 	l.last, l.sentAt, l.inFlight, l.acked = offer, now, true, false
 	return &Request{ID: l.id(), Offer: offer, Deadline: now.Add(timeout)}
 }
 
 func (l *Lease) id() ID { return ID{l.config.Run, l.sequence} }
 
+// needsRenewal does not wait for the interval when a response without a revision was followed by a new table: the next response
+// will have a revision, and can grant the full lease.
 func (l *Lease) needsRenewal(now time.Time) bool {
-	return l.config.Shared && !now.Before(l.sentAt.Add(placement.HostBeat))
+	return l.config.Shared && (!now.Before(l.sentAt.Add(placement.HostBeat)) || l.revision == 0 && l.table.Revision != l.sentRevision)
 }
 
 // Handle takes a response. It ignores a duplicate, and a response to an earlier heartbeat or to another run.
@@ -121,6 +130,11 @@ func (l *Lease) Handle(now time.Time, r Response) Result {
 	first := !l.admitted
 	l.acked, l.admitted, l.failures = true, true, failures{}
 	l.renewal, l.revision = l.sentAt.Add(placement.HostTrust), r.Revision
+	if r.Revision == 0 {
+		// The application is not in the controller's table: it is new, or all its hosts have lost their leases. Any table of this
+		// node passes for new enough then, so only the lease of the first heartbeat is safe, which no removal can precede.
+		l.renewal = l.firstSentAt.Add(placement.HostTrust)
+	}
 	l.Observe(l.table)
 	return Result{Admitted: first}
 }
