@@ -2,24 +2,28 @@ package connector
 
 import (
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/placement/lease"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The pauses before a task that has ended with an error begins again. One that has got somewhere, or has lasted for steadyTime,
-// begins with the first.
-const (
-	firstRetry   = 100 * time.Millisecond
-	longestRetry = 30 * time.Second
-	steadyTime   = 2 * time.Minute
-)
+// restartPolicy is the backoff after a task's error or panic. It is that of stream tasks without their budget: the other system
+// may be down for days, and the task must resume by itself afterwards.
+func restartPolicy() supervise.Policy {
+	p := supervise.Task()
+	p.Restarts, p.Within = math.MaxInt, time.Hour
+	return p
+}
 
 const (
+	// steadyTime is how long an attempt without progress must last to reset the backoff.
+	steadyTime = 2 * time.Minute
 	// AbandonTime is how long a life that was told to stop is waited for.
 	AbandonTime = 15 * time.Second
 	// fencedGrace outlasts the election of a controller, which then costs a source nothing.
@@ -72,7 +76,7 @@ type task struct {
 	alive   bool
 	began   time.Time
 	stopped time.Time // when that life was told to stop; zero: it was not
-	pause   time.Duration
+	crashes supervise.History
 	again   time.Time // not before
 }
 
@@ -218,7 +222,7 @@ func (h *hosting) restart(tasks []int) {
 		if t := h.tasks[n]; t != nil {
 			h.stop(n, t)
 			t.Restarting, t.Failed, t.Finished, t.FailingSince, h.out.news = true, false, false, time.Time{}, true
-			t.pause, t.again = 0, time.Time{}
+			t.crashes, t.again = supervise.History{}, time.Time{}
 		}
 	}
 }
@@ -230,7 +234,7 @@ func (h *hosting) takeEnd(e ended) {
 	}
 	t.alive, h.out.news = false, true
 	if e.Advanced || e.Finished || h.now.Sub(t.began) >= steadyTime {
-		t.pause, t.FailingSince = 0, time.Time{}
+		t.crashes, t.FailingSince = supervise.History{}, time.Time{}
 	}
 	switch {
 	case !t.stopped.IsZero(): // what goes wrong on the way out says nothing of the next life
@@ -242,10 +246,9 @@ func (h *hosting) takeEnd(e ended) {
 		if t.FailingSince.IsZero() {
 			t.FailingSince = h.now
 		}
-		t.LastError, t.LastErrorAt, t.pause = e.Err, h.now, min(max(2*t.pause, firstRetry), longestRetry)
+		delay, _ := t.crashes.Crash(restartPolicy(), h.now, h.rng)
+		t.LastError, t.LastErrorAt, t.again = e.Err, h.now, h.now.Add(delay)
 		t.Retries++
-		// Tasks that have lost the same target do not all come back in the same moment.
-		t.again = h.now.Add(t.pause - time.Duration(h.rng.Int64N(int64(t.pause/5))))
 	}
 }
 

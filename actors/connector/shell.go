@@ -18,29 +18,28 @@ const (
 	Name     = "host"
 )
 
-// Ports is what one life of the actor works with. Its functions must not block.
+// Ports is what the actor works with. Its functions must not block.
 type Ports struct {
 	Self   record.MemberID
 	Shared bool // others can join the cluster
 	Logger *slog.Logger
+	System *actors.System // has the kind of Tasks
 
 	Table func() *placement.Table
 	// Wishes has the connectors that are to run, by name. The map is not changed.
 	Wishes func() map[string]Wish
 	// Offer tells the controller. done runs once, and gets the revision that a lease begins with.
 	Offer func(o placement.Offer, deadline time.Time, done func(revision uint64, err error))
-	// Begin starts a life. done runs once, when it is over.
-	Begin func(l Life, done func(Outcome)) (stop func())
 	// Publish gets the tasks of a connector that are here, whenever these have changed.
 	Publish      func(connector string, generation uint64, tasks map[int]Standing)
 	Report       func(Report) []byte
 	ForgetTopics func(connector string)
 }
 
-// Kind makes the kind. open is asked once a life, and stops the lives of tasks that the one before has begun.
-func Kind(open func() Ports) actors.Kind {
+// Kind returns the kind of the host actor, which supervises the task actors.
+func Kind(p Ports) actors.Kind {
 	return actors.Kind{Name: KindName, Restart: supervise.Task(), New: func(actors.Identity) actors.Actor {
-		return &shell{p: open(), hosted: map[string]*hosted{}, rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))}
+		return &shell{p: p, hosted: map[string]*hosted{}, rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))}
 	}}
 }
 
@@ -56,9 +55,9 @@ type shell struct {
 // hosted is a core with what carries out its effects.
 type hosted struct {
 	*hosting
-	name  string
-	alarm actors.Alarm
-	stops map[int]func()
+	name   string
+	alarm  actors.Alarm
+	actors map[int]actors.Ref // of the last attempt of each task
 }
 
 // toCore is an input on its way to a core.
@@ -95,8 +94,11 @@ func (s *shell) Receive(c actors.Context, m any) {
 	s.answerClosers(c)
 }
 
-// start also sees to connectors that are only left in the table.
+// start stops the tasks of a host actor that has crashed, and also cleans up connectors that are only left in the table.
 func (s *shell) start(c actors.Context) {
+	for _, ref := range s.p.System.Living(TaskKindName) {
+		ref.Tell(stopTask{})
+	}
 	for app := range s.p.Table().Apps {
 		if name, ok := placement.ConnectorOf(app); ok {
 			s.host(name)
@@ -107,7 +109,8 @@ func (s *shell) start(c actors.Context) {
 
 func (s *shell) host(name string) {
 	if s.hosted[name] == nil {
-		s.hosted[name] = &hosted{hosting: newHosting(s.p.Table(), name, s.p.Self, s.p.Shared, s.rng), name: name, stops: map[int]func(){}}
+		core := newHosting(s.p.Table(), name, s.p.Self, s.p.Shared, s.rng)
+		s.hosted[name] = &hosted{hosting: core, name: name, actors: map[int]actors.Ref{}}
 	}
 }
 
@@ -153,7 +156,7 @@ func (s *shell) step(c actors.Context, h *hosted, in any) {
 	}
 	e, post := h.Step(c.Now(), s.p.Table(), in), c.Post()
 	for _, n := range e.stop {
-		h.stops[n]()
+		h.actors[n].Tell(stopTask{})
 	}
 	for _, n := range e.abandoned {
 		s.p.Logger.Error("task of a connector does not end, and is left behind", "connector", h.name, "task", n)
@@ -165,7 +168,7 @@ func (s *shell) step(c actors.Context, h *hosted, in any) {
 		s.p.Publish(h.name, h.runs.Generation, h.standings())
 	}
 	for _, l := range e.begin {
-		h.stops[l.Task] = s.p.Begin(l, func(o Outcome) { post(toCore{h, ended{l.Task, l.Epoch, o}}) })
+		h.actors[l.Task] = spawn(s.p.System, c.Now(), h.name, l, func(o Outcome) { post(toCore{h, ended{l.Task, l.Epoch, o}}) })
 	}
 	if r := e.heartbeat; r != nil {
 		s.p.Offer(r.Offer, r.Deadline, func(revision uint64, err error) {

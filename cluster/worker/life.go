@@ -25,6 +25,7 @@ func (w *Worker) live(ctx context.Context, l connector.Life) connector.Outcome {
 	if err != nil {
 		return connector.Outcome{}
 	}
+	defer attempt.End() // also after a panic, which the task actor catches
 	running, end := context.WithCancel(ctx)
 	defer end()
 	p := w.newPermit(d.owner, end)

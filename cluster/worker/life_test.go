@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -149,6 +150,54 @@ func TestOtherSideAway(t *testing.T) {
 		w.far.panics.Store(false)
 		w.taken("1 by hand 2")
 		w.equal(w.status("in").Tasks[0].FailingSince.IsZero() && w.status("out").Tasks[0].FailingSince.IsZero(), "true")
+	})
+}
+
+// fragile is a source of numbers that panics once in Read, after it has advanced past records that it never returns.
+type fragile struct {
+	*numbers
+	armed *atomic.Bool
+}
+
+func (f fragile) Read(ctx context.Context) ([]connect.Record, error) {
+	records, err := f.numbers.Read(ctx)
+	if len(records) > 0 && f.armed.Swap(false) {
+		panic("lost its place")
+	}
+	return records, err
+}
+
+// Goal: a panic restarts only its own task, and no record is lost or repeated. Method: one of two sources panics with records in hand;
+// later a converter panics while the task's settings are read, which is outside the runner.
+func TestPanicLosesNothing(t *testing.T) {
+	var inRead, inSetup atomic.Bool
+	own := &far{}
+	plugin := connect.Plugin{Name: "fragile", Guarantee: connect.ExactlyOnce, Keys: []connect.Key{{Name: "topic"}}}
+	plugin.Source = func(t connect.Task) connect.Source { return fragile{&numbers{far: own, task: t}, &inRead} }
+	formats := func(registered.Registry) []connect.Format {
+		if inSetup.Swap(false) {
+			panic("no formats")
+		}
+		return nil
+	}
+	withMember(t, cluster.Config{Connect: &worker.Config{Plugins: []connect.Plugin{plugin}, Formats: formats}}, func(w world) {
+		own.last.Store(2)
+		w.far.last.Store(1)
+		w.create("steady", "class=numbers topic=s")
+		w.create("fragile", "class=fragile topic=f")
+		w.holds("s", "1")
+		w.holds("f", "1 2")
+		inSetup.Store(true)
+		inRead.Store(true)
+		own.last.Store(5)
+		w.holds("f", "1 2 3 4 5")
+		task := w.status("fragile").Tasks[0]
+		w.equal(fmt.Sprint(task.State, " ", task.Retries, " ", own.opened.Load()), "RUNNING 2 2")
+		w.has(task.LastError, "panic in the task")
+		w.has(&w.log, "lost its place", "connector task panicked")
+		w.far.last.Store(2)
+		w.holds("s", "1 2")
+		w.equal(fmt.Sprint(w.status("steady").Tasks[0].Retries, w.far.opened.Load()), "0 1")
 	})
 }
 

@@ -84,6 +84,7 @@ type Worker struct {
 	transforms []connect.Transform
 	formats    []connect.Format // to look at settings with: a life makes its own
 	host       actors.Ref
+	tasks      connector.Tasks
 
 	read   atomic.Pointer[catalog] // the newest one that was read
 	board  board
@@ -94,10 +95,7 @@ type Worker struct {
 	end    context.CancelFunc
 	closed chan struct{} // closed when the host actor has given up all tasks
 
-	mu       sync.Mutex // keeps a life from beginning while Close waits
-	endLives context.CancelFunc
-	stopped  bool
-	runs     sync.WaitGroup
+	follower sync.WaitGroup
 }
 
 var _ API = (*Worker)(nil)
@@ -110,7 +108,9 @@ func Start(c Config, p Ports) (*Worker, error) {
 		return nil, err
 	}
 	w.formats = w.formatsOver(p.Registry(definition.Owner{}))
-	p.System.Register(connector.Kind(w.hostPorts))
+	w.tasks.Run, w.tasks.Logger = w.live, p.Logger
+	p.System.Register(w.tasks.Kind())
+	p.System.Register(connector.Kind(w.hostPorts()))
 	next := p.NextTable()
 	w.closed = make(chan struct{})
 	w.life, w.end = context.WithCancel(context.Background())
@@ -119,7 +119,7 @@ func Start(c Config, p Ports) (*Worker, error) {
 		w.end()
 		return nil, fmt.Errorf("start the host of connectors: %w", err)
 	}
-	w.runs.Go(func() { w.follow(next) })
+	w.follower.Go(func() { w.follow(next) })
 	return w, nil
 }
 
@@ -129,13 +129,8 @@ func (w *Worker) Close() (wait func()) {
 	w.end()
 	w.host.Ask(w.ports.Now().Add(2*connector.AbandonTime), connector.Close{}, func(any, error) { close(w.closed) })
 	return func() {
-		<-w.closed
-		w.mu.Lock()
-		if w.stopped = true; w.endLives != nil {
-			w.endLives()
-		}
-		w.mu.Unlock()
-		w.runs.Wait()
+		w.follower.Wait() // it returns when w.closed is closed
+		w.tasks.Close(w.ports.System)
 	}
 }
 
@@ -157,38 +152,20 @@ func (w *Worker) follow(next <-chan struct{}) {
 	}
 }
 
-// hostPorts gives a life of the actor what it works with.
 func (w *Worker) hostPorts() connector.Ports {
-	lives, end := context.WithCancel(context.Background())
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.endLives != nil {
-		w.endLives()
-	}
-	w.endLives = end
 	return connector.Ports{
-		Self: w.ports.Self, Shared: w.ports.Shared, Logger: w.ports.Logger, Table: w.ports.Port.Table,
-		Wishes: func() map[string]connector.Wish { return w.catalog().wishes },
+		Self: w.ports.Self, Shared: w.ports.Shared, Logger: w.ports.Logger, System: w.ports.System, Table: w.ports.Port.Table,
+		Wishes: func() map[string]connector.Wish {
+			if w.life.Err() != nil { // a host actor that restarts during Close must not start tasks
+				return nil
+			}
+			return w.catalog().wishes
+		},
 		Offer: func(o placement.Offer, deadline time.Time, done func(uint64, error)) {
 			w.ports.Offer(inside, o, deadline, done)
 		},
-		Begin:   func(l connector.Life, done func(connector.Outcome)) func() { return w.begin(lives, l, done) },
 		Publish: w.board.publish, Report: w.report, ForgetTopics: w.board.forgetTopics,
 	}
-}
-
-// begin runs a life on a goroutine of its own: it waits for other systems most of its time, which no pool may.
-func (w *Worker) begin(lives context.Context, l connector.Life, done func(connector.Outcome)) (stop func()) {
-	ctx, stop := context.WithCancel(lives)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.stopped {
-		w.runs.Go(func() {
-			defer stop()
-			done(w.live(ctx, l))
-		})
-	}
-	return stop
 }
 
 // request is ctx, ended by Close too, and after a time at the latest.
