@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -20,12 +21,12 @@ const (
 	// askWithin is how long one request for other replicas waits. Copying a log may take longer: then it is asked for
 	// again, and the leader has gone on meanwhile.
 	askWithin = time.Minute
-	// A request that failed rests, twice as long each time: most often the log has no leader for a moment.
-	leastPause = 100 * time.Millisecond
-	mostPause  = 5 * time.Second
 	// StalledAfter is how long a move may make no progress before it is reported.
 	StalledAfter = time.Minute
 )
+
+// moveBackoff follows a failed request. Most often the log has no leader for a moment.
+var moveBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Second}
 
 // asks are the requests for other replicas, by partition.
 type asks map[record.TopicPartition]*replicaAsk
@@ -164,7 +165,7 @@ func (s *shell) answered(c actors.Context, m asked) {
 
 func (s *shell) settleAsk(c actors.Context, a *replicaAsk, err error) {
 	if a.open, a.done, a.err = false, err == nil, err; err != nil {
-		a.pause = min(max(2*a.pause, leastPause), mostPause)
+		a.pause = moveBackoff.Next(a.pause)
 		a.rests = c.Now().Add(a.pause)
 		c.After(a.pause, retry{})
 	}

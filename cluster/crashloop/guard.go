@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 const (
@@ -91,16 +93,14 @@ func (g *Guard) Forget(name string) {
 }
 
 func (g *Guard) awaitTrial(ctx context.Context, e entry, paused func(string)) error {
-	backoff := min(firstBackoff<<min(e.Deaths-MaxDeaths, 10), longestBackoff)
+	delay := backoff.Policy{Min: firstBackoff, Max: longestBackoff}.Delay(e.Deaths - MaxDeaths)
 	g.logger.Error("paused: the node died repeatedly while it had input and committed nothing", "name", e.Name, "deaths", e.Deaths,
-		"retry_in", backoff)
+		"retry_in", delay)
 	paused(fmt.Sprintf("its node died %d times in a row while it had input and committed nothing new, perhaps for lack of memory; "+
-		"it is tried again from %s on", e.Deaths, time.Now().Add(backoff).UTC().Format(time.RFC3339)))
+		"it is tried again from %s on", e.Deaths, time.Now().Add(delay).UTC().Format(time.RFC3339)))
 	defer paused("")
-	select {
-	case <-time.After(backoff):
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := backoff.Sleep(ctx, delay); err != nil {
+		return err
 	}
 	select {
 	case g.trial <- struct{}{}:

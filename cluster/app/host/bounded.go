@@ -9,6 +9,7 @@ import (
 
 	taskactor "github.com/millstream-io/millstream/actors/task"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -38,7 +39,8 @@ const (
 func (h *Host) beginRun(ctx context.Context, v *view) error {
 	for by := h.c.Now().Add(h.c.RequestTime); v.graph.Bounded && v.run.Load() == nil; {
 		run, err := h.findBounds(ctx, v)
-		if err != nil && (!fault.CodeOf(err).Retryable() || h.closing() || !h.c.Now().Before(by) || !pause(ctx, coordinatorPause)) {
+		retry := fault.CodeOf(err).Retryable() && !h.closing() && h.c.Now().Before(by)
+		if err != nil && (!retry || backoff.Sleep(ctx, coordinatorPause) != nil) {
 			return fmt.Errorf("find the bounds of the run: %w", err)
 		}
 		v.run.Store(run)
@@ -185,14 +187,4 @@ func (v *view) unfinished(ctx context.Context) error {
 	}
 	return fmt.Errorf("bounded run of %s was stopped before its end, the next one goes on with it: %w",
 		v.graph.App, cmp.Or(ctx.Err(), context.DeadlineExceeded))
-}
-
-// pause waits; false: ctx has ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

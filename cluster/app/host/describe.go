@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
@@ -224,9 +225,7 @@ func (h *Host) committed(ctx context.Context, who caller.Who, name string, parts
 		if err = first(err, c.Err); !fault.CodeOf(err).Retryable() || !h.c.Now().Before(by) {
 			return c.Positions, err
 		}
-		select {
-		case <-time.After(coordinatorPause):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, coordinatorPause) != nil {
 			return nil, err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/task"
@@ -43,24 +44,27 @@ func (p *taskPorts) Send(id task.ID, s task.Send, done func(task.Sent)) {
 	}
 	t := &sending{
 		p: p, id: id, to: to, next: sequences[to], s: s, within: within,
-		until: p.h.c.Now().Add(taskSendTime), pause: firstSendPause, done: done,
+		until: p.h.c.Now().Add(taskSendTime), done: done,
 	}
 	t.stamp()
 	t.try()
 }
 
+// sendBackoff follows a failed produce request. All tasks that write to a partition lose its leader together.
+var sendBackoff = backoff.Policy{Min: firstSendPause, Max: maxSendPause, Jitter: 0.2}
+
 // sending is one batch on its way.
 type sending struct {
-	p      *taskPorts
-	id     task.ID
-	to     Partition
-	next   *record.Sequence
-	s      task.Send
-	within *Transactor
-	anew   bool // the partition had forgotten the producer, the sequences begin again
-	until  time.Time
-	pause  time.Duration
-	done   func(task.Sent)
+	p       *taskPorts
+	id      task.ID
+	to      Partition
+	next    *record.Sequence
+	s       task.Send
+	within  *Transactor
+	anew    bool // the partition had forgotten the producer, the sequences begin again
+	until   time.Time
+	retries int
+	done    func(task.Sent)
 }
 
 // stamp writes producer and sequence into the batch.
@@ -113,9 +117,9 @@ func (t *sending) again(err error) {
 		t.done(task.Sent{Seq: t.s.Seq, Err: err})
 		return
 	}
-	pause := t.pause
-	t.pause = min(2*t.pause, maxSendPause)
-	time.AfterFunc(pause, t.try)
+	delay := sendBackoff.Delay(t.retries)
+	t.retries++
+	time.AfterFunc(delay, t.try)
 }
 
 // worthwhile reports whether to try again after err. A full disk is waited out however long it takes: a task

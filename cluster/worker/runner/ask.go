@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -19,13 +20,14 @@ import (
 const (
 	askTime = 10 * time.Second
 	// patience is how long a refusal that may pass is waited out. Then the life ends with it, so that the status can tell of it.
-	patience   = 30 * time.Second
-	firstPause = 5 * time.Millisecond
-	mostPause  = 500 * time.Millisecond
+	patience = 30 * time.Second
 	// atOnce bounds the questions that are under way for one step.
 	atOnce     = 128
 	fetchBytes = 1 << 20
 )
+
+// requestBackoff follows a retriable error. The tasks of many connectors lose a leader together.
+var requestBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: 500 * time.Millisecond, Jitter: 0.2}
 
 // ask puts a question to the cluster, again and again while its refusal may pass.
 func ask[A any](ctx context.Context, s *site, put func(deadline time.Time, done func(A, error))) (A, error) {
@@ -34,7 +36,7 @@ func ask[A any](ctx context.Context, s *site, put func(deadline time.Time, done 
 		err error
 	}
 	began := time.Now()
-	for wait := firstPause; ; wait = min(2*wait, mostPause) {
+	for attempt := 0; ; attempt++ {
 		var got answer
 		err := ctx.Err()
 		if err == nil {
@@ -48,7 +50,7 @@ func ask[A any](ctx context.Context, s *site, put func(deadline time.Time, done 
 		if !mayPass(got.err) || time.Since(began) > patience {
 			return got.a, got.err
 		}
-		if err := pause(ctx, wait); err != nil {
+		if err := requestBackoff.Wait(ctx, attempt); err != nil {
 			return got.a, fmt.Errorf("%w: %w", err, got.err)
 		}
 	}
@@ -63,17 +65,6 @@ func order(ctx context.Context, s *site, put func(deadline time.Time, done func(
 }
 
 func mayPass(err error) bool { return err != nil && fault.CodeOf(err).Retryable() }
-
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
 
 // each calls f for all below n, several at a time, and begins no more after an error.
 func each(n int, f func(i int) error) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -205,7 +206,7 @@ func (f *fetcher) take(ctx context.Context) (hauls []haul, err error) {
 		}
 	}
 	if refused && !some {
-		_ = pause(ctx, beat/4) // a refusal is answered at once; the caller sees the end of ctx by itself
+		_ = backoff.Sleep(ctx, beat/4) // a refusal is answered at once; the caller sees the end of ctx by itself
 	}
 	if f.waits = f.plan != nil; !f.waits {
 		f.ask()

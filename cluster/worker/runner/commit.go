@@ -11,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/machine/group"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -96,7 +97,7 @@ func (k *sink) resume(ctx context.Context) error {
 		p := k.parts[i]
 		bounds, err := k.look(ctx, p.topic, p.number)
 		if err == nil && stored[i].Offset > bounds.End { // perhaps a leader that has not heard yet that it is none any more
-			if err = pause(ctx, doubtTime); err == nil {
+			if err = backoff.Sleep(ctx, doubtTime); err == nil {
 				bounds, err = k.look(ctx, p.topic, p.number)
 			}
 		}

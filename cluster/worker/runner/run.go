@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -65,7 +66,7 @@ type times struct {
 func outlast(ctx context.Context, by time.Duration) (context.Context, func()) {
 	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	unhook := context.AfterFunc(ctx, func() {
-		if pause(later, by) == nil {
+		if backoff.Sleep(later, by) == nil {
 			cancel()
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
@@ -55,7 +56,7 @@ func runSink(s *site, t times) error {
 		if len(k.parts) == 0 {
 			s.measure(nil, 0)
 			for s.Port.Table() == k.table {
-				if pause(t.life, beat/2) != nil {
+				if backoff.Sleep(t.life, beat/2) != nil {
 					return nil
 				}
 			}

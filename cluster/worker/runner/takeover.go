@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -220,7 +221,7 @@ func (s *site) tableFrom(ctx context.Context, version uint64) (*placement.Table,
 		if table := s.Port.Table(); table.Version >= version || time.Since(began) > patience {
 			return table, nil
 		}
-		if err := pause(ctx, firstPause); err != nil {
+		if err := backoff.Sleep(ctx, requestBackoff.Min); err != nil {
 			return nil, err
 		}
 	}
