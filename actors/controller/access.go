@@ -26,7 +26,8 @@ func (s *shell) changeAccess(c actors.Context, m ChangeAccess) {
 	}
 	s.access += bytes
 	s.propose(c, []step{{command: command}}, m.Deadline, func(c actors.Context, steps []step) {
-		if s.access -= bytes; steps[0].err != nil {
+		s.access -= bytes
+		if steps[0].err != nil {
 			c.ReplyTo(asker, steps[0].err)
 			return
 		}

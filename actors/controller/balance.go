@@ -80,7 +80,8 @@ func (s *shell) observe(now time.Time, t *placement.Table) placement.Observed {
 				n.Damaged = append(slices.Clip(n.Damaged), lost)
 			}
 		}
-		if o.Nodes[id] = n; n.Sound() && !last.soundSince.IsZero() {
+		o.Nodes[id] = n
+		if n.Sound() && !last.soundSince.IsZero() {
 			o.Steady[id] = now.Sub(last.soundSince)
 		}
 	}
@@ -109,7 +110,8 @@ func (s *shell) balance(now time.Time, t *placement.Table) []step {
 	moves := make([]placement.Move, len(d.plan.Moves))
 	for i, m := range d.plan.Moves {
 		s.begin(now, t, m)
-		if moves[i] = m.Move; o.Upgrading { // only renewals are planned then, and not every member can keep two copies
+		moves[i] = m.Move
+		if o.Upgrading { // only renewals are planned then, and not every member can keep two copies
 			moves[i].Lost, moves[i].Renewed, moves[i].Expected = m.Renewed, nil, nil
 		}
 	}
@@ -165,7 +167,8 @@ func (s *shell) transfer(now time.Time) {
 			s.p.TransferLeader(m.Partition, m.To.ID)
 			known, left = false, left-1
 		}
-		if due[m.Partition] = at; !known {
+		due[m.Partition] = at
+		if !known {
 			due[m.Partition] = now.Add(placement.Steady)
 		}
 	}

@@ -217,7 +217,8 @@ func (s *shell) tend(c actors.Context) {
 	if len(steps) > 0 {
 		d.busy = true
 		s.propose(c, steps, c.Now().Add(tendWithin), func(c actors.Context, steps []step) {
-			if d.busy = false; s.table() != t && errors.Join(errsOf(steps)...) == nil { // else it is decided again with the next beat
+			d.busy = false
+			if s.table() != t && errors.Join(errsOf(steps)...) == nil { // else it is decided again with the next beat
 				s.tend(c)
 			}
 		})

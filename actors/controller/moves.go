@@ -164,7 +164,8 @@ func (s *shell) answered(c actors.Context, m asked) {
 }
 
 func (s *shell) settleAsk(c actors.Context, a *replicaAsk, err error) {
-	if a.open, a.done, a.err = false, err == nil, err; err != nil {
+	a.open, a.done, a.err = false, err == nil, err
+	if err != nil {
 		a.pause = moveBackoff.Next(a.pause)
 		a.rests = c.Now().Add(a.pause)
 		c.After(a.pause, retry{})
@@ -237,7 +238,8 @@ func (s *shell) alterReplicas(c actors.Context, m AlterReplicas) {
 	twice := repeated(m.Topics, func(r meta.ReplicaChange) any { return r.Topic })
 	steps := make([]step, len(m.Topics))
 	for i, r := range m.Topics {
-		if steps[i].err = twice[r.Topic]; steps[i].err != nil {
+		steps[i].err = twice[r.Topic]
+		if steps[i].err != nil {
 			continue
 		}
 		command, err := s.p.Policy.AlterReplicas(table, r)
@@ -270,7 +272,8 @@ func (s *shell) reassign(c actors.Context, m Reassign) {
 	wait, check := cancelling{asker: c.Asker(), answer: ReplicasAltered{errs}}, placement.NewReassigner(t)
 	for i, r := range m.Partitions {
 		topic, err := meta.Find(t, meta.TopicRef{Name: r.Topic})
-		if errs[i] = err; err == nil && r.Members != nil {
+		errs[i] = err
+		if err == nil && r.Members != nil {
 			errs[i] = check(topic, r.Partition, r.Members)
 		}
 		if errs[i] != nil {

@@ -64,7 +64,8 @@ func (g *Guard) Admit(ctx context.Context, name, position string, paused func(wh
 	}
 	e := entry{Name: name, Position: hash(position)}
 	if last := g.read(name); last.Position == e.Position {
-		if e.Deaths = last.Deaths; last.Running {
+		e.Deaths = last.Deaths
+		if last.Running {
 			e.Deaths++
 		}
 	}
@@ -152,7 +153,8 @@ func (a *Attempt) End() {
 		return
 	}
 	a.once.Do(func() {
-		if a.guard.Forget(a.name); a.IsTrial() {
+		a.guard.Forget(a.name)
+		if a.IsTrial() {
 			a.timer.Stop()
 			a.endTrial()
 		}

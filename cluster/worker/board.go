@@ -73,7 +73,8 @@ func (b *board) publish(name string, generation uint64, tasks map[int]connector.
 	if b.standings == nil {
 		b.standings = map[string]standings{}
 	}
-	if b.standings[name] = (standings{generation, tasks}); len(tasks) == 0 {
+	b.standings[name] = (standings{generation, tasks})
+	if len(tasks) == 0 {
 		delete(b.standings, name)
 	}
 }
@@ -148,7 +149,8 @@ func (t seen) with(s connector.Standing, calm bool) seen {
 	case !s.Begun:
 		t.State, t.Reason = report.Unassigned, "it is about to begin"
 	default:
-		if t.State = report.Running; !calm {
+		t.State = report.Running
+		if !calm {
 			t.FailingSince = s.FailingSince
 		}
 	}

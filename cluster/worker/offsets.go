@@ -31,7 +31,8 @@ const (
 func (w *Worker) bare(d *defined) runner.Life {
 	p, linked := w.plugin(d.Plugin)
 	if !linked {
-		if p.Name = d.Plugin; d.Way == waySink {
+		p.Name = d.Plugin
+		if d.Way == waySink {
 			p.Sink = func(connect.Task) connect.Sink { return nil }
 		}
 	}
@@ -164,28 +165,34 @@ func readOffsets(given []report.Offset, way string) (to runner.Positions, err er
 
 func readPlace(o report.Offset) (p connect.Place, err error) {
 	number, ok := whole(o.Partition[fieldPartition])
-	if p.Topic, _ = o.Partition[fieldTopic].(string); p.Topic == "" || !ok || number > math.MaxInt32 {
+	p.Topic, _ = o.Partition[fieldTopic].(string)
+	if p.Topic == "" || !ok || number > math.MaxInt32 {
 		return p, fmt.Errorf("its partition needs %s and %s", fieldTopic, fieldPartition)
 	}
-	if p.Number, p.Offset = record.Partition(number), -1; o.Offset == nil {
+	p.Number, p.Offset = record.Partition(number), -1
+	if o.Offset == nil {
 		return p, nil
 	}
 	offset, ok := whole(o.Offset[fieldOffset])
-	if p.Offset = record.Offset(offset); !ok {
+	p.Offset = record.Offset(offset)
+	if !ok {
 		return p, fmt.Errorf("its offset needs %s, a whole number from 0 on", fieldOffset)
 	}
 	return p, nil
 }
 
 func readPosition(o report.Offset) (p connect.Position, err error) {
-	if p.Where, _ = o.Partition[fieldWhere].(string); p.Where == "" {
+	p.Where, _ = o.Partition[fieldWhere].(string)
+	if p.Where == "" {
 		return p, fmt.Errorf("its partition needs %s", fieldWhere)
 	}
-	if p.Gone = o.Offset == nil; p.Gone {
+	p.Gone = o.Offset == nil
+	if p.Gone {
 		return p, nil
 	}
 	var isText bool
-	if p.Note, isText = o.Offset[fieldNote].(string); !isText && o.Offset[fieldNote] != nil {
+	p.Note, isText = o.Offset[fieldNote].(string)
+	if !isText && o.Offset[fieldNote] != nil {
 		return p, fmt.Errorf("its %s is no text", fieldNote)
 	}
 	at, _ := o.Offset[fieldAt].(string)

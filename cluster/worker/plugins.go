@@ -92,7 +92,8 @@ func describe(k connect.Key, order int) report.Key {
 	if k.Required {
 		d.Importance = "HIGH"
 	}
-	if d.DisplayName = d.Name; k.Default != "" {
+	d.DisplayName = d.Name
+	if k.Default != "" {
 		d.DefaultValue = &k.Default
 	}
 	return d

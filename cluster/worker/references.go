@@ -43,7 +43,8 @@ func (w *Worker) resolveAll(s *setup, given connect.Config) (resolved connect.Co
 				if failed == nil {
 					v, failed = w.resolve(ref)
 				}
-				if room -= len(v); room < 0 {
+				room -= len(v)
+				if room < 0 {
 					v, failed = "", fmt.Errorf("the references stand for more than %d bytes", maxSecretBytes)
 				}
 				s.scrub.add(v)
@@ -162,7 +163,8 @@ func property(text, key string) (value string, found bool) {
 			continue
 		}
 		if name, rest := unescape(string(line), "=:"+blank); name == key {
-			if rest = strings.TrimLeft(rest, blank); rest != "" && (rest[0] == '=' || rest[0] == ':') {
+			rest = strings.TrimLeft(rest, blank)
+			if rest != "" && (rest[0] == '=' || rest[0] == ':') {
 				rest = strings.TrimLeft(rest[1:], blank)
 			}
 			value, _ = unescape(rest, "")

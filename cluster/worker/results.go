@@ -53,7 +53,8 @@ func rowReader(r *statements.Output) runner.RowReader {
 	columns, keySchema, valueSchema := r.Reader.Columns, &data.Schema{Type: data.TypeStruct}, &data.Schema{Type: data.TypeStruct}
 	for _, c := range columns {
 		f := data.Field{Name: c.Name, Schema: schemaOf(c.Type)}
-		if valueSchema.Fields = append(valueSchema.Fields, f); c.Key {
+		valueSchema.Fields = append(valueSchema.Fields, f)
+		if c.Key {
 			keySchema.Fields = append(keySchema.Fields, f)
 		}
 	}
@@ -65,7 +66,8 @@ func rowReader(r *statements.Output) runner.RowReader {
 		var keys, all data.Object
 		for i, c := range columns {
 			m := data.Member{Name: c.Name, Value: treeOf(c.Type, values[i])}
-			if all = append(all, m); c.Key {
+			all = append(all, m)
+			if c.Key {
 				keys = append(keys, m)
 			}
 		}
@@ -96,7 +98,8 @@ func schemaOf(t row.Type) *data.Schema {
 		return s
 	}
 	s := scalarSchemas[t.Kind]
-	if s.Optional = true; t.Element != nil {
+	s.Optional = true
+	if t.Element != nil {
 		s.Element = schemaOf(*t.Element)
 	}
 	for _, f := range t.Fields {

@@ -35,7 +35,8 @@ func (s *scrubber) addVisible(p *connect.Plugin, keys []connect.Key, given conne
 	}
 	s.manual = append(s.manual, p.Aliases...)
 	for _, k := range keys {
-		if s.manual = append(append(s.manual, k.Name, k.Doc), k.Choices...); given[k.Name] == "" && k.Type != connect.Secret {
+		s.manual = append(append(s.manual, k.Name, k.Doc), k.Choices...)
+		if given[k.Name] == "" && k.Type != connect.Secret {
 			s.visible = append(s.visible, k.Default)
 		}
 	}
@@ -59,7 +60,8 @@ func (s *scrubber) addSetting(v string, secret bool) {
 
 // add takes a secret in the forms in which libraries quote it.
 func (s *scrubber) add(v string) {
-	if v = strings.TrimSpace(v); len(v) < leastSecretBytes {
+	v = strings.TrimSpace(v)
+	if len(v) < leastSecretBytes {
 		return
 	}
 	inGo := strconv.Quote(v)

@@ -137,7 +137,8 @@ func (s *setup) problemf(key, format string, args ...any) {
 func (w *Worker) build(s *setup, resolved connect.Config, formats []connect.Format) {
 	p := &s.plugin
 	s.translate(resolved)
-	if s.written = maps.Clone(resolved); p.Adapt != nil {
+	s.written = maps.Clone(resolved)
+	if p.Adapt != nil {
 		p.Adapt(resolved)
 	}
 	c, common := connect.Settle(commonKeys(p), resolved)
@@ -154,14 +155,16 @@ func (w *Worker) build(s *setup, resolved connect.Config, formats []connect.Form
 		return
 	}
 	limit := max(1, c.Int(keyTasks))
-	switch s.tasks = 1; {
+	s.tasks = 1
+	switch {
 	case p.Receive != nil:
 	case p.Tasks != nil:
 		s.tasks = max(1, min(p.Tasks(c, limit), limit))
 	case p.IsSink():
 		s.tasks = limit
 	}
-	if s.guarantee = p.Guarantee; p.GuaranteeOf != nil {
+	s.guarantee = p.Guarantee
+	if p.GuaranteeOf != nil {
 		s.guarantee = p.GuaranteeOf(c)
 	}
 	if p.Writes != nil {

@@ -198,7 +198,8 @@ func (w *Worker) List(ctx context.Context, who caller.Who, withInfo, withStatus 
 	}
 	all := make([]report.Listed, len(theirs))
 	for i, d := range theirs {
-		if all[i].Name = d.name; withInfo {
+		all[i].Name = d.name
+		if withInfo {
 			info := d.info()
 			all[i].Info = &info
 		}
@@ -264,7 +265,8 @@ func (w *Worker) Here() []report.Status {
 		s, tasks := report.Status{Name: d.name, Type: d.kind(), Plugin: d.Plugin}, w.board.tasks(now, d, false)
 		for _, n := range slices.Sorted(maps.Keys(tasks)) {
 			t := tasks[n]
-			if t.ID = n; d.Way == wayWebhook {
+			t.ID = n
+			if d.Way == wayWebhook {
 				t.State, t.Placed = d.Wish, true
 			}
 			if t.Placed {

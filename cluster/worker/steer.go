@@ -131,7 +131,8 @@ func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPo
 		if err != nil {
 			return nil, err
 		}
-		if d = *was; was.Deleting || was.readable() != nil {
+		d = *was
+		if was.Deleting || was.readable() != nil {
 			return nil, was.readable()
 		}
 		d.Wish, d.Deleting = report.Stopped, true

@@ -105,7 +105,8 @@ func (w *Worker) Validate(ctx context.Context, who caller.Who, plugin string, co
 		task := w.task(s, 0, s.tasks)
 		task.Preview = true
 		tried, refused := w.try(ctx, trialTime, func(ctx context.Context) error {
-			if problems = append(problems, s.plugin.Check(ctx, task)...); len(problems) == 0 && s.plugin.Advise != nil {
+			problems = append(problems, s.plugin.Check(ctx, task)...)
+			if len(problems) == 0 && s.plugin.Advise != nil {
 				advice = s.plugin.Advise(ctx, task)
 			}
 			return nil

@@ -99,7 +99,8 @@ func (w *Worker) webhookState(d *defined, heard map[record.MemberID]told) report
 		t := heard[m][d.name][0]
 		sum.Records, sum.DeadLetters, sum.Rate = sum.Records+t.Records, sum.DeadLetters+t.DeadLetters, sum.Rate+t.Rate
 		sum.Degraded = sum.Degraded.Plus(t.Degraded)
-		if sum.LastError = cmp.Or(sum.LastError, t.LastError); t.LastRecord.After(sum.LastRecord) {
+		sum.LastError = cmp.Or(sum.LastError, t.LastError)
+		if t.LastRecord.After(sum.LastRecord) {
 			sum.LastRecord = t.LastRecord
 		}
 		if t.LastErrorAt.After(sum.LastErrorAt) {

@@ -58,7 +58,8 @@ func wordlikeOf(secret, visible, manual string) (wordlike, bool) {
 func hasWord(text, word string) bool {
 	for at := 0; ; at += len(word) {
 		i := strings.Index(text[at:], word)
-		if at += i; i < 0 {
+		at += i
+		if i < 0 {
 			return false
 		}
 		if !glued(text[:at], text[at+len(word):], inWord) {
@@ -82,7 +83,8 @@ func (w wordlike) hide(label, text string) string {
 	done := 0
 	for at := 0; ; at += len(w.secret) {
 		i := strings.Index(text[at:], w.secret)
-		if at += i; i < 0 {
+		at += i
+		if i < 0 {
 			break
 		}
 		before := text[max(0, at-contextBytes):at]

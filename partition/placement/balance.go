@@ -24,7 +24,8 @@ func PlanBalance(t *Table, o Observed) Plan {
 		b.cancelStuck()
 		b.evacuate(mode)
 	}
-	if b.plan.Waiting = b.unsteady(); mode == Paused {
+	b.plan.Waiting = b.unsteady()
+	if mode == Paused {
 		b.plan.Waiting = "it is paused"
 	}
 	if mode == Balancing && !o.Upgrading && b.whole() {
@@ -174,7 +175,8 @@ func (c *forecast) free(p *part, to record.MemberID) bool {
 
 // substitute plans to move a replica to another member, or notes that it has to wait for a slot.
 func (b *balance) substitute(p *part, from, to record.MemberID, reason string) {
-	if b.busy = true; !b.free(p, to) {
+	b.busy = true
+	if !b.free(p, to) {
 		return
 	}
 	p.members[slices.Index(p.members, from)] = to

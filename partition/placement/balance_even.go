@@ -79,7 +79,8 @@ func (b *balance) evenBytes() {
 		for _, y := range small {
 			after := gap - 2*(x.size-y.size)
 			neutral := x.tp.Topic == y.tp.Topic || x.inTopic[heavy] > x.inTopic[light] && y.inTopic[light] > y.inTopic[heavy]
-			if after = max(after, -after); after < left && neutral {
+			after = max(after, -after)
+			if after < left && neutral {
 				out, back, left = x, y, after
 			}
 		}

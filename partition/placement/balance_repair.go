@@ -21,7 +21,8 @@ func (b *balance) renew() {
 			}
 			// One that is damaged before it votes would hold up its own move for ever.
 			turn := p.move.Reason == "" && !p.Cancelled && (len(p.Next) == 0 || slices.Contains(p.Incoming(), r))
-			if b.busy = true; turn && (len(p.Next) > 0 || b.free(p, r.Member)) {
+			b.busy = true
+			if turn && (len(p.Next) > 0 || b.free(p, r.Member)) {
 				p.move.Renewed = []record.ReplicaID{r.ID}
 				b.copies(p, r.Member, ForDamage)
 			}

@@ -59,7 +59,8 @@ func Schedule(
 		for _, m := range c.to {
 			rates = append(rates, t.share(m, in[m], func(m *Member) int64 { return m.FollowerRate }))
 		}
-		if rates = slices.DeleteFunc(rates, func(r int64) bool { return r == Unlimited }); len(rates) > 0 {
+		rates = slices.DeleteFunc(rates, func(r int64) bool { return r == Unlimited })
+		if len(rates) > 0 {
 			all[c.at].Rate = slices.Min(rates)
 		}
 	}

@@ -61,7 +61,8 @@ func (p *taskPlan) takeHosts() {
 		return p.Offers[m].Gone || p.Offers[m].Preparing || p.Lost[m] != ""
 	})
 	hosts := slices.Sorted(maps.Keys(p.is.Hosts))
-	if p.goesOn = slices.ContainsFunc(hosts, p.stays); p.goesOn {
+	p.goesOn = slices.ContainsFunc(hosts, p.stays)
+	if p.goesOn {
 		p.is.Subs, p.is.Paused = slices.Clone(p.was.Subs), p.was.Paused
 	}
 	for _, m := range hosts {
@@ -105,7 +106,8 @@ func (p *taskPlan) last(s slot) (Task, Life) {
 	if !said || l.Epoch != t.Epoch {
 		l = Life{Crashes: t.Crashes}
 	}
-	if t.Crashes = l.Crashes; !p.goesOn {
+	t.Crashes = l.Crashes
+	if !p.goesOn {
 		t.Crashes = 0
 	}
 	return t, l

@@ -159,7 +159,8 @@ func (h *Host) survey(ctx context.Context, v *view, s *surveyor) {
 	if err != nil && !s.warned && asking.Err() == nil {
 		h.c.Logger.Warn("progress of a bounded run not known", "app", v.graph.App, "err", err)
 	}
-	if s.warned = err != nil; s.warned { // what will not pass ends the tasks too
+	s.warned = err != nil
+	if s.warned { // what will not pass ends the tasks too
 		return
 	}
 	p, err := run.Survey(all)

@@ -38,7 +38,8 @@ func (h *Host) sweep(before sweep) swept {
 		if len(a.Hosts) == 0 || a.Tasks[name].Member == h.c.Self || a.Follows(h.c.Self, name) {
 			continue
 		}
-		if left[s.Task] = cmp.Or(before[s.Task], now); now.Sub(left[s.Task]) < h.c.CleanupDelay {
+		left[s.Task] = cmp.Or(before[s.Task], now)
+		if now.Sub(left[s.Task]) < h.c.CleanupDelay {
 			continue
 		}
 		if err := h.c.States.Wipe(s.Task); err != nil {

@@ -72,7 +72,8 @@ func (a *application) windDown(name string, t *hostedTask) {
 	case a.due(t.limit):
 		late := fmt.Errorf("task %s did not stop within %s: what it had not committed is repeated", a.full(name), stopTimeout)
 		a.log.Warn("task is ended as it is", "task", a.full(name), "err", late)
-		if a.cutOff(name, t); a.phase == leaving {
+		a.cutOff(name, t)
+		if a.phase == leaving {
 			a.end = errors.Join(a.end, late)
 		}
 	}
@@ -143,7 +144,8 @@ func (a *application) judge(name string, t *hostedTask, err error) {
 	err = a.view.advised(err)
 	switch {
 	case err == nil || t.cut:
-		if t.state = app.TaskStopped; a.view.shared {
+		t.state = app.TaskStopped
+		if a.view.shared {
 			t.state = app.TaskMoving
 		}
 		return
@@ -192,7 +194,8 @@ func (a *application) hear(m told) {
 		if t.restored == nil {
 			t.restored = map[string]task.Restored{}
 		}
-		if t.restored[what.Store] = what; what.Next < what.End {
+		t.restored[what.Store] = what
+		if what.Next < what.End {
 			t.state = app.TaskRestoring
 		}
 	}

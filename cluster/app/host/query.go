@@ -60,7 +60,8 @@ func (h *Host) QueryRows(ctx context.Context, _ caller.Who, gets []query.Get) it
 				if err == nil {
 					a.Got, a.Err = h.readRow(t, gets[next])
 				}
-				if bytes += len(a.Got.Value); a.Err != nil {
+				bytes += len(a.Got.Value)
+				if a.Err != nil {
 					bytes += len(a.Err.Error())
 				}
 				part = append(part, a)

@@ -35,7 +35,8 @@ func (h *Host) findSizes() *sizes {
 	if len(here.running) == 0 {
 		return &s
 	}
-	if s.at = time.Now(); h.c.StateMemory != nil {
+	s.at = time.Now()
+	if h.c.StateMemory != nil {
 		s.memory = h.c.StateMemory()
 	}
 	if apps, tasks := len(here.running), here.tasksWithRows(); apps != s.apps || tasks != s.tasks || s.at.Sub(s.diskAt) >= diskEvery {

@@ -44,7 +44,8 @@ func (h *Host) SkipRecord(
 	if err != nil {
 		return app.Skip{}, fmt.Errorf("skip %s/%d@%d of application %s: %w", topic, p, at, name, err)
 	}
-	if s.Done = execute; execute {
+	s.Done = execute
+	if execute {
 		h.c.Logger.Info("application told to skip", "app", name, "topic", topic, "partition", p, "offset", s.From, "to", s.To)
 	}
 	return s, nil
@@ -75,7 +76,8 @@ func (k *skipper) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.Committed = max(stands.Offset, -1); task.Finished(stands.Note, s.Committed) > s.From {
+	s.Committed = max(stands.Offset, -1)
+	if task.Finished(stands.Note, s.Committed) > s.From {
 		return fault.New(fault.InvalidRequest, "it is behind that record already, it stands at offset %d", s.Committed).
 			WithHint("the error of its task names the record that it cannot get over")
 	}
@@ -170,7 +172,8 @@ func recordAt(chunk []byte, at record.Offset) (next record.Offset, found bool, e
 		if err != nil {
 			return at + 1, false, err
 		}
-		if chunk = rest; b.LastOffset() < at {
+		chunk = rest
+		if b.LastOffset() < at {
 			continue
 		}
 		if err := b.Check(); err != nil {
@@ -240,7 +243,8 @@ func (k *skipper) settle(ctx context.Context) error {
 	late := k.h.c.Now().Sub(k.held) >= skipSettle
 	if !k.cleared {
 		err := k.abortLeft(ctx)
-		if k.cleared = err == nil; !k.cleared && (late || ctx.Err() != nil || !fault.CodeOf(err).Retryable()) {
+		k.cleared = err == nil
+		if !k.cleared && (late || ctx.Err() != nil || !fault.CodeOf(err).Retryable()) {
 			return fmt.Errorf("abort the transaction that its task has left open: %w", err)
 		}
 		return nil

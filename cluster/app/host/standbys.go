@@ -76,7 +76,8 @@ func (a *application) hearStandby(m stoodBy) {
 	case *task.Warm:
 		s.warm = what
 	case stoodDown:
-		if s = (standing{warm: s.warm}); what.err != nil {
+		s = (standing{warm: s.warm})
+		if what.err != nil {
 			s.again = a.now.Add(standbyPause)
 			a.log.Warn("standby begins again", "task", a.full(m.task), "err", what.err)
 		}

@@ -58,7 +58,8 @@ func (h *Host) readEnds(v *view, ends []watermark.End, done func(error)) {
 	h.c.Port.Bounds(v.who, parts, h.c.Now().Add(endsTime), func(bounds []Bounds) {
 		var denied error
 		for i, b := range bounds {
-			if ends[i].Start, ends[i].End, ends[i].Known = b.Start, b.End, b.Err == nil; fault.CodeOf(b.Err).Denied() {
+			ends[i].Start, ends[i].End, ends[i].Known = b.Start, b.End, b.Err == nil
+			if fault.CodeOf(b.Err).Denied() {
 				denied = b.Err
 			}
 		}

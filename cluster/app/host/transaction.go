@@ -50,7 +50,8 @@ func (p *taskPorts) commitWithin(by Transactor, c Commit, done func(error)) {
 		p.out.open.Store(true)
 		c.Within = &by
 		p.port.Commit(p.who, c, p.deadline(), func(err error) {
-			if p.out.ending = err == nil; err != nil {
+			p.out.ending = err == nil
+			if err != nil {
 				done(err)
 				return
 			}

@@ -38,7 +38,8 @@ func Store(graph, name string) (found plan.StoreJSON, names []string, err error)
 	var g plan.GraphJSON
 	err = json.Unmarshal([]byte(graph), &g)
 	see := func(s plan.StoreJSON) {
-		if names = append(names, s.Name); s.Name == name {
+		names = append(names, s.Name)
+		if s.Name == name {
 			found = s
 		}
 	}

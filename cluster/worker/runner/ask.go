@@ -178,7 +178,8 @@ func keep(a broker.Fetched) []broker.FetchedPartition {
 		rest := bytes.Join(p.Batches, nil)
 		for p.Batches = nil; len(rest) > 0 && p.Err == nil; {
 			var b record.Batch
-			if b, rest, p.Err = record.Next(rest); p.Err == nil {
+			b, rest, p.Err = record.Next(rest)
+			if p.Err == nil {
 				p.Batches = append(p.Batches, b)
 			}
 		}

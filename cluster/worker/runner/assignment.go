@@ -197,18 +197,21 @@ func (f *fetcher) take(ctx context.Context) (hauls []haul, err error) {
 		p.failing, p.end = time.Time{}, max(p.end, a.LastStable)
 		if len(a.Batches) > 0 {
 			p.next = max(p.next, record.Batch(a.Batches[len(a.Batches)-1]).LastOffset()+1)
-			if some = true; f.Rows != nil {
+			some = true
+			if f.Rows != nil {
 				p.rows = f.Rows(p.topic.Name)
 			}
 		}
-		if h.to = p.next; len(a.Batches) > 0 || f.plan != nil {
+		h.to = p.next
+		if len(a.Batches) > 0 || f.plan != nil {
 			hauls = append(hauls, h)
 		}
 	}
 	if refused && !some {
 		_ = backoff.Sleep(ctx, beat/4) // a refusal is answered at once; the caller sees the end of ctx by itself
 	}
-	if f.waits = f.plan != nil; !f.waits {
+	f.waits = f.plan != nil
+	if !f.waits {
 		f.ask()
 	}
 	return hauls, nil

@@ -181,7 +181,8 @@ func without(headers, ours []record.Header) (kept []record.Header) {
 // cutDown leaves a record these headers, and of key and value what there is room for.
 func cutDown(r *record.Record, headers []record.Header, room int) bool {
 	const lengths = 16 // what the lengths of key and value may take
-	if room -= record.RecordSize(&record.Record{Headers: headers}) + lengths; room < 0 {
+	room -= record.RecordSize(&record.Record{Headers: headers}) + lengths
+	if room < 0 {
 		return false
 	}
 	r.Headers, r.Key = headers, r.Key[:min(len(r.Key), room/4)]

@@ -106,7 +106,8 @@ func (e *encoder) put(ctx context.Context, in *connect.Record) error {
 	}
 	r := in
 	if e.step != nil {
-		if e.record, r = *in, &e.record; r.Time.IsZero() { // TimestampRouter needs the time that it will have
+		e.record, r = *in, &e.record
+		if r.Time.IsZero() { // TimestampRouter needs the time that it will have
 			r.Time = time.UnixMilli(e.nowMs)
 		}
 		switch keep, err := e.step(r); {

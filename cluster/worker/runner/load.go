@@ -74,7 +74,8 @@ func (l *load) full() bool { return l.bytes+moveBytes*l.moves.Len() >= loadBytes
 func (l *load) add(t *placement.Topic, p record.Partition, r *record.Record, size int) (*batch, error) {
 	n := l.last
 	if n == nil || n.topic != t || n.partition != p {
-		if n = l.index[laneKey{t.ID, p}]; n == nil {
+		n = l.index[laneKey{t.ID, p}]
+		if n == nil {
 			if l.index == nil {
 				l.index = map[laneKey]*lane{}
 			}
@@ -108,7 +109,8 @@ func (l *load) reset() {
 	}
 	for _, n := range l.lanes {
 		for _, b := range n.batches {
-			if b.most = max(b.most, b.Size()); kept+b.most <= 2*loadBytes {
+			b.most = max(b.most, b.Size())
+			if kept+b.most <= 2*loadBytes {
 				b.Reset()
 				kept, b.followed, l.spare = kept+b.most, nil, append(l.spare, b)
 			}

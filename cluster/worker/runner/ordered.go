@@ -107,7 +107,8 @@ func (m *merger) pass(hauls []haul) error {
 	}
 	for m.life.Err() == nil {
 		m.release(time.Now())
-		if held = m.choose(time.Now()) || held; len(m.batch) == 0 {
+		held = m.choose(time.Now()) || held
+		if len(m.batch) == 0 {
 			break
 		}
 		if err := m.writeBatch(); err != nil {
@@ -137,7 +138,8 @@ func (m *merger) enqueue(h haul) error {
 		q.records, q.bytes = append(q.records, one), q.bytes+f.size()
 		return nil
 	})
-	if q.end = h.to; q.pending.none() {
+	q.end = h.to
+	if q.pending.none() {
 		q.pending, q.goal = h.horizon, h.stable
 	}
 	if h.to >= h.stable {
@@ -224,7 +226,8 @@ func merge(batch []*queued, lists [][]queued) []*queued {
 	for size := 0; len(lists) > 0 && len(batch) < writeRecords && size < writeBytes; {
 		first := lists[0]
 		batch, size = append(batch, &first[0]), size+first[0].size()
-		if first = first[1:]; len(first) == 0 {
+		first = first[1:]
+		if len(first) == 0 {
 			lists = lists[1:]
 			continue
 		}
@@ -244,7 +247,8 @@ func (m *merger) writeBatch() error {
 	m.records, m.raw = slices.Grow(m.records[:0], len(batch)), m.raw[:0]
 	for i, q := range batch {
 		r := &m.records[:len(m.records)+1][len(m.records)]
-		if q.flaw, q.keep = m.prepare(&q.fetched, r); q.flaw.err != nil {
+		q.flaw, q.keep = m.prepare(&q.fetched, r)
+		if q.flaw.err != nil {
 			if stop = m.verdictOf(&q.fetched, q.flaw); stop != nil {
 				batch = batch[:i]
 				break
@@ -305,7 +309,8 @@ func (m *merger) dequeue(batch []*queued) error {
 	for p, n := range counts {
 		q := m.queues[p]
 		clear(q.records[:n])
-		if q.records, p.done = q.records[n:], q.end; len(q.records) > 0 {
+		q.records, p.done = q.records[n:], q.end
+		if len(q.records) > 0 {
 			p.done = q.records[0].Offset
 		}
 		if q.refused != nil && q.refused.offset < p.done {

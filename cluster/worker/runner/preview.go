@@ -65,7 +65,8 @@ func (p *preview) source(ctx context.Context) error {
 			v := p.transform(records[i], records[i].Bad)
 			if v.Err == nil && !v.Filtered {
 				var out record.Record
-				if v.Err = p.badName(v.After.Topic); v.Err == nil {
+				v.Err = p.badName(v.After.Topic)
+				if v.Err == nil {
 					v.Err = e.convert(&v.After, &out).err
 				}
 				v.Key, v.Value = bytes.Clone(out.Key), bytes.Clone(out.Value)
@@ -127,7 +128,8 @@ func (p *preview) add(v Previewed) error {
 	if err := (flaw{err: v.Err}).notTheRecords(); err != nil {
 		return err
 	}
-	if p.records = append(p.records, v); len(p.records) >= p.most {
+	p.records = append(p.records, v)
+	if len(p.records) >= p.most {
 		return errEnough
 	}
 	return nil

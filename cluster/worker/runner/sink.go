@@ -230,10 +230,12 @@ func (k *sink) take(f *fetched) error {
 
 // prepare takes a record through converters and transforms.
 func (k *sink) prepare(f *fetched, r *connect.Record) (bad flaw, keep bool) {
-	if bad = k.decode(f, r); bad.err != nil {
+	bad = k.decode(f, r)
+	if bad.err != nil {
 		return bad, true
 	}
-	if _, f.envelope = change.Of(r.Value); k.Transform == nil {
+	_, f.envelope = change.Of(r.Value)
+	if k.Transform == nil {
 		return bad, true
 	}
 	bad.stage = stageTransform

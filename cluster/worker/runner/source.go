@@ -76,7 +76,8 @@ func beginWriter(ctx context.Context, s *site) (*writer, connect.Resume, *origin
 	self := origin.Life{Producer: s.Producer.ID, Epoch: s.Producer.Epoch}
 	written, ledger, rows := recovery.Finish(self)
 	w := &writer{sender: sender{site: s, as: self, next: map[laneKey]record.Sequence{}}, positions: positions, ledger: ledger}
-	if w.exact = s.Plugin.Guarantee == connect.ExactlyOnce; s.Plugin.GuaranteeOf != nil {
+	w.exact = s.Plugin.Guarantee == connect.ExactlyOnce
+	if s.Plugin.GuaranteeOf != nil {
 		w.exact = s.Plugin.GuaranteeOf(s.Task.Config) == connect.ExactlyOnce
 	}
 	return w, connect.Resume{Positions: t.book.Positions, Written: written.Positions()}, written, w.sendRows(ctx, positions, rows)
