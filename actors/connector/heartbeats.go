@@ -40,7 +40,7 @@ func (h *hosting) beginRun(t *placement.Table) {
 		}
 	}
 	var notBefore time.Time
-	if h.shared && ahead >= h.runs.Tasks {
+	if h.shared && ahead >= h.current.Tasks {
 		notBefore = h.now.Add(headStart)
 	}
 	h.newLease(notBefore)
@@ -54,8 +54,8 @@ func (h *hosting) heartbeat() {
 	h.out.heartbeat = h.lease.Heartbeat(h.now, func() placement.Offer {
 		// The controller admits no node whose inputs differ from those of another, so two generations never run side by side.
 		offer := placement.Offer{
-			App: h.app, Member: h.self, Host: h.host, Lives: h.lives(), Gone: h.emptied(),
-			Subs: []placement.Sub{{Tasks: h.runs.Tasks, Inputs: []string{strconv.FormatUint(h.runs.Generation, 16)}}},
+			App: h.app, Member: h.self, Host: h.host, Lives: h.attemptReports(), Gone: h.drained(),
+			Subs: []placement.Sub{{Tasks: h.current.Tasks, Inputs: []string{strconv.FormatUint(h.current.Generation, 16)}}},
 		}
 		offer.Host.Leaving = h.leaving
 		return offer
@@ -63,21 +63,21 @@ func (h *hosting) heartbeat() {
 	h.due(h.lease.Wake(h.now))
 }
 
-// lives tells what has become of the placements here, where the table does not.
-func (h *hosting) lives() map[string]placement.Life {
-	lives := map[string]placement.Life{}
+// attemptReports tells what has become of the placements here, where the table does not.
+func (h *hosting) attemptReports() map[string]placement.Life {
+	reports := map[string]placement.Life{}
 	for n, t := range h.tasks {
 		at, here := h.placed(n)
 		l := placement.Life{Epoch: at.Epoch, Released: !t.alive && (at.Release || h.leaving), Again: at.Epoch == t.epoch && h.ready(t)}
 		if here && (l.Released || l.Again) {
-			lives[taskName(n)] = l
+			reports[taskName(n)] = l
 		}
 	}
-	return lives
+	return reports
 }
 
-// emptied reports whether all is given up and no life is left.
-func (h *hosting) emptied() bool {
+// drained reports whether all is given up and no life is left.
+func (h *hosting) drained() bool {
 	for _, t := range h.tasks {
 		if t.alive {
 			return false
@@ -86,9 +86,9 @@ func (h *hosting) emptied() bool {
 	return h.leaving
 }
 
-// outlasted reports whether others may have got the tasks of this member.
-func (h *hosting) outlasted() bool {
-	if h.runs.Fenced {
+// leaseLost reports whether others may have got the tasks of this member.
+func (h *hosting) leaseLost() bool {
+	if h.current.Fenced {
 		return h.shared && h.due(h.lease.Expiry().Add(fencedGrace))
 	}
 	return !h.lease.Valid(h.now)

@@ -39,13 +39,13 @@ type ended struct {
 
 // effects is what a Step wants done.
 type effects struct {
-	heartbeat *lease.Request // answered by a lease.Response
-	begin     []Life         // each answered by ended
-	stop      []int          // tasks
-	abandoned []int
-	unheard   error     // why no offer was taken for a while
-	wake      time.Time // zero: never
-	news      bool      // standings has changed
+	heartbeat     *lease.Request // answered by a lease.Response
+	begin         []Attempt      // each answered by ended
+	stop          []int          // tasks
+	abandoned     []int
+	heartbeatErr  error     // why no offer was taken for a while
+	wake          time.Time // zero: never
+	statusChanged bool      // standings has changed
 }
 
 // hosting is one connector on one member.
@@ -55,10 +55,10 @@ type hosting struct {
 	shared bool // others can join the cluster
 	rng    *rand.Rand
 
-	wish    Wish
+	desired DesiredState
 	closing bool
-	runs    Wish // what the tasks here are of; zero: there are none
-	leaving bool // they are given up, whatever is wished by now
+	current DesiredState // what the tasks here are of; zero: there are none
+	leaving bool         // they are given up, whatever is wished by now
 	tasks   map[int]*task
 	known   map[int]placement.TaskProducer // of all tasks that were seen
 	host    placement.Host
@@ -71,13 +71,13 @@ type hosting struct {
 
 // task is one that is placed here, or whose life is not over yet.
 type task struct {
-	Standing
+	TaskStatus
 	epoch   uint64 // of its last life
 	alive   bool
 	began   time.Time
 	stopped time.Time // when that life was told to stop; zero: it was not
 	crashes supervise.History
-	again   time.Time // not before
+	retryAt time.Time // not before
 }
 
 func newHosting(t *placement.Table, name string, self record.MemberID, shared bool, rng *rand.Rand) *hosting {
@@ -94,10 +94,10 @@ func newHosting(t *placement.Table, name string, self record.MemberID, shared bo
 // Step takes one input and says what must happen. It does no I/O and reads no clock.
 func (h *hosting) Step(now time.Time, t *placement.Table, in any) effects {
 	h.now, h.out = now, effects{}
-	h.look(t.App(h.app))
+	h.refresh(t.App(h.app))
 	switch in := in.(type) {
-	case Wish:
-		h.wish = in
+	case DesiredState:
+		h.desired = in
 	case Close:
 		h.closing = true
 	case Restart:
@@ -106,26 +106,26 @@ func (h *hosting) Step(now time.Time, t *placement.Table, in any) effects {
 		h.takeEnd(in)
 	case lease.Response:
 		if h.lease.Handle(now, in).Warn {
-			h.out.unheard = in.Err
+			h.out.heartbeatErr = in.Err
 		}
 	}
-	h.leaving = h.leaving || h.runs.Generation != 0 && (h.closing || h.runs.Generation != h.wish.Generation)
-	h.steer()
-	if h.emptied() && h.lease.Leave(now, h.closing) {
-		h.runs, h.leaving, h.out.news = Wish{}, false, true
+	h.leaving = h.leaving || h.current.Generation != 0 && (h.closing || h.current.Generation != h.desired.Generation)
+	h.reconcile()
+	if h.drained() && h.lease.Leave(now, h.closing) {
+		h.current, h.leaving, h.out.statusChanged = DesiredState{}, false, true
 		clear(h.tasks)
 	}
-	if h.idle() && h.wish.Generation != 0 && !h.closing {
-		h.runs = h.wish
+	if h.idle() && h.desired.Generation != 0 && !h.closing {
+		h.current = h.desired
 		h.beginRun(t)
 	}
 	h.heartbeat()
 	return h.out
 }
 
-func (h *hosting) idle() bool { return h.runs.Generation == 0 && !h.leaving }
+func (h *hosting) idle() bool { return h.current.Generation == 0 && !h.leaving }
 
-func (h *hosting) look(a *placement.App) {
+func (h *hosting) refresh(a *placement.App) {
 	if a == h.table {
 		return
 	}
@@ -163,9 +163,9 @@ func (h *hosting) due(at time.Time) bool {
 	return false
 }
 
-// steer stops the lives that are not wanted, and begins those that are.
-func (h *hosting) steer() {
-	for n := range h.runs.Tasks {
+// reconcile stops the lives that are not wanted, and begins those that are.
+func (h *hosting) reconcile() {
+	for n := range h.current.Tasks {
 		at, here := h.placed(n)
 		t := h.tasks[n]
 		if t == nil && !here {
@@ -173,10 +173,10 @@ func (h *hosting) steer() {
 		}
 		if t == nil {
 			t = &task{}
-			h.tasks[n], h.out.news = t, true
+			h.tasks[n], h.out.statusChanged = t, true
 		}
 		wanted := here && !at.Release && !h.leaving
-		if t.alive && (!wanted || at.Epoch != t.epoch || h.outlasted()) {
+		if t.alive && (!wanted || at.Epoch != t.epoch || h.leaseLost()) {
 			h.stop(n, t)
 		}
 		if t.alive && !t.stopped.IsZero() && h.due(t.stopped.Add(AbandonTime)) {
@@ -185,7 +185,7 @@ func (h *hosting) steer() {
 		switch {
 		case !t.alive && !here:
 			delete(h.tasks, n)
-			h.out.news = true
+			h.out.statusChanged = true
 		case wanted && at.Epoch > t.epoch && h.ready(t):
 			h.begin(n, t, at)
 		}
@@ -194,15 +194,15 @@ func (h *hosting) steer() {
 
 // ready reports whether a task may have its next life now.
 func (h *hosting) ready(t *task) bool {
-	return !t.alive && !t.Failed && !t.Finished && !h.leaving && h.lease.Valid(h.now) && h.due(t.again)
+	return !t.alive && !t.Failed && !t.Finished && !h.leaving && h.lease.Valid(h.now) && h.due(t.retryAt)
 }
 
 func (h *hosting) begin(n int, t *task, at placement.Task) {
 	t.epoch, t.alive, t.began, t.stopped = at.Epoch, true, h.now, time.Time{}
-	t.Begun, t.Restarting, h.out.news = true, false, true
-	l := Life{Spec: h.runs.Spec, Task: n, Epoch: at.Epoch, Producer: at.Producer}
+	t.Begun, t.Restarting, h.out.statusChanged = true, false, true
+	l := Attempt{Spec: h.current.Spec, Task: n, Epoch: at.Epoch, Producer: at.Producer}
 	for _, other := range slices.Sorted(maps.Keys(h.known)) {
-		if other >= h.runs.Tasks {
+		if other >= h.current.Tasks {
 			l.Retired = append(l.Retired, h.known[other])
 		} else if other != n {
 			l.Peers = append(l.Peers, h.known[other])
@@ -221,8 +221,8 @@ func (h *hosting) restart(tasks []int) {
 	for _, n := range tasks {
 		if t := h.tasks[n]; t != nil {
 			h.stop(n, t)
-			t.Restarting, t.Failed, t.Finished, t.FailingSince, h.out.news = true, false, false, time.Time{}, true
-			t.crashes, t.again = supervise.History{}, time.Time{}
+			t.Restarting, t.Failed, t.Finished, t.FailingSince, h.out.statusChanged = true, false, false, time.Time{}, true
+			t.crashes, t.retryAt = supervise.History{}, time.Time{}
 		}
 	}
 }
@@ -232,7 +232,7 @@ func (h *hosting) takeEnd(e ended) {
 	if t == nil || !t.alive || t.epoch != e.epoch {
 		return // it was abandoned
 	}
-	t.alive, h.out.news = false, true
+	t.alive, h.out.statusChanged = false, true
 	if e.Advanced || e.Finished || h.now.Sub(t.began) >= steadyTime {
 		t.crashes, t.FailingSince = supervise.History{}, time.Time{}
 	}
@@ -247,15 +247,15 @@ func (h *hosting) takeEnd(e ended) {
 			t.FailingSince = h.now
 		}
 		delay, _ := t.crashes.Crash(restartPolicy(), h.now, h.rng)
-		t.LastError, t.LastErrorAt, t.again = e.Err, h.now, h.now.Add(delay)
+		t.LastError, t.LastErrorAt, t.retryAt = e.Err, h.now, h.now.Add(delay)
 		t.Retries++
 	}
 }
 
-func (h *hosting) standings() map[int]Standing {
-	all := make(map[int]Standing, len(h.tasks))
+func (h *hosting) statuses() map[int]TaskStatus {
+	all := make(map[int]TaskStatus, len(h.tasks))
 	for n, t := range h.tasks {
-		all[n] = t.Standing
+		all[n] = t.TaskStatus
 	}
 	return all
 }

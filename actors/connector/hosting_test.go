@@ -29,9 +29,9 @@ type simulation struct {
 
 type simulated struct {
 	*hosting
-	inbox []any
-	lives map[int]Life
-	deaf  bool // its offers are lost
+	inbox          []any
+	attemptReports map[int]Attempt
+	deaf           bool // its offers are lost
 }
 
 func newSimulation(seed uint64, members int) *simulation {
@@ -39,7 +39,7 @@ func newSimulation(seed uint64, members int) *simulation {
 	s.table = &placement.Table{Members: map[record.MemberID]*placement.Member{}}
 	for id := range record.MemberID(members) {
 		s.table.Members[id+1] = &placement.Member{ID: id + 1}
-		s.members = append(s.members, &simulated{hosting: newHosting(s.table, "c", id+1, members > 1, s.rng), lives: map[int]Life{}})
+		s.members = append(s.members, &simulated{hosting: newHosting(s.table, "c", id+1, members > 1, s.rng), attemptReports: map[int]Attempt{}})
 	}
 	s.heard = placement.NewHosting(s.now, placement.ConnectorApp("c"))
 	return s
@@ -53,8 +53,8 @@ func (s *simulation) tick() {
 		if len(m.inbox) > 0 && s.rng.IntN(4) > 0 {
 			in, m.inbox = m.inbox[0], m.inbox[1:]
 		}
-		if e, ok := in.(ended); ok && m.lives[e.task].Epoch == e.epoch {
-			delete(m.lives, e.task)
+		if e, ok := in.(ended); ok && m.attemptReports[e.task].Epoch == e.epoch {
+			delete(m.attemptReports, e.task)
 		}
 		s.carry(m, m.Step(s.now, s.table, in))
 	}
@@ -65,7 +65,7 @@ func (s *simulation) tick() {
 
 func (s *simulation) carry(m *simulated, e effects) {
 	for _, n := range e.stop {
-		m.inbox = append(m.inbox, ended{task: n, epoch: m.lives[n].Epoch})
+		m.inbox = append(m.inbox, ended{task: n, epoch: m.attemptReports[n].Epoch})
 	}
 	for _, l := range e.begin {
 		name := fmt.Sprint(l.Task, "@", l.Epoch)
@@ -73,13 +73,13 @@ func (s *simulation) carry(m *simulated, e effects) {
 			s.fault = fmt.Errorf("%s has served a life before", name)
 		}
 		for _, other := range s.members {
-			for _, o := range other.lives {
+			for _, o := range other.attemptReports {
 				if o.Task == l.Task || o.Spec != l.Spec {
 					s.fault = fmt.Errorf("%+v begins beside %+v", l, o)
 				}
 			}
 		}
-		s.used[name], m.lives[l.Task] = true, l
+		s.used[name], m.attemptReports[l.Task] = true, l
 	}
 	if e.heartbeat != nil {
 		m.inbox = append(m.inbox, s.hear(m, e.heartbeat))
@@ -122,8 +122,8 @@ func (s *simulation) publish(is *placement.App) {
 
 // run disturbs the connector, and then leaves it alone. Error: what has gone wrong.
 func (s *simulation) run() error {
-	var wish Wish
-	tell := func(w Wish) {
+	var desired DesiredState
+	tell := func(w DesiredState) {
 		for _, m := range s.members {
 			m.inbox = append(m.inbox, w)
 		}
@@ -132,30 +132,30 @@ func (s *simulation) run() error {
 		m := s.members[s.rng.IntN(len(s.members))]
 		switch task := s.rng.IntN(4); s.rng.IntN(150) {
 		case 0, 1:
-			wish = Wish{Generation: wish.Generation + 1, Tasks: 1 + task, Spec: wish.Generation}
-			tell(wish)
+			desired = DesiredState{Generation: desired.Generation + 1, Tasks: 1 + task, Spec: desired.Generation}
+			tell(desired)
 		case 2:
-			tell(Wish{})
+			tell(DesiredState{})
 		case 3:
 			m.deaf = !m.deaf
 		case 4, 5:
 			m.inbox = append(m.inbox, Restart{Tasks: []int{task}})
 		case 6, 7, 8:
-			m.inbox = append(m.inbox, ended{task, m.lives[task].Epoch, Outcome{Err: "away", Fatal: task == 3}})
+			m.inbox = append(m.inbox, ended{task, m.attemptReports[task].Epoch, Outcome{Err: "away", Fatal: task == 3}})
 		}
 		s.tick()
 	}
-	tell(Wish{Generation: wish.Generation + 1, Tasks: 3, Spec: wish.Generation})
-	var lives []int
+	tell(DesiredState{Generation: desired.Generation + 1, Tasks: 3, Spec: desired.Generation})
+	var attemptReports []int
 	for range 300 { // longer than placement.MovePause
-		lives = nil
+		attemptReports = nil
 		for _, m := range s.members {
-			m.deaf, lives = false, append(lives, len(m.lives))
+			m.deaf, attemptReports = false, append(attemptReports, len(m.attemptReports))
 		}
 		s.tick()
 	}
-	if !slices.Equal(lives, []int{3}) && !slices.Equal(lives, []int{1, 1, 1}) {
-		return fmt.Errorf("in the end the members have %v lives", lives)
+	if !slices.Equal(attemptReports, []int{3}) && !slices.Equal(attemptReports, []int{1, 1, 1}) {
+		return fmt.Errorf("in the end the members have %v lives", attemptReports)
 	}
 	return s.fault
 }
@@ -186,22 +186,22 @@ func TestHostingFromSeeds(t *testing.T) {
 func TestLifeThatDoesNotEnd(t *testing.T) {
 	s := newSimulation(1, 1)
 	m := s.members[0]
-	m.inbox = []any{Wish{Generation: 1, Tasks: 1}}
-	for len(m.lives) == 0 {
+	m.inbox = []any{DesiredState{Generation: 1, Tasks: 1}}
+	for len(m.attemptReports) == 0 {
 		s.tick()
 	}
-	first := m.lives[0].Epoch
+	first := m.attemptReports[0].Epoch
 	if e := m.Step(s.now, s.table, Restart{Tasks: []int{0}}); len(e.stop) != 1 || !e.wake.Equal(s.now.Add(AbandonTime)) {
 		t.Fatalf("%+v", e)
 	}
-	clear(m.lives)
-	for told := s.now; len(m.lives) == 0; s.tick() {
+	clear(m.attemptReports)
+	for told := s.now; len(m.attemptReports) == 0; s.tick() {
 		if s.now.Sub(told) > 2*AbandonTime {
 			t.Fatal("no other life begins")
 		}
 	}
 	m.Step(s.now, s.table, ended{0, first, Outcome{Err: "late", Fatal: true}})
-	if is := m.standings()[0]; is != (Standing{Begun: true}) {
+	if is := m.statuses()[0]; is != (TaskStatus{Begun: true}) {
 		t.Errorf("%+v", is)
 	}
 }

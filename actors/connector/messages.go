@@ -8,16 +8,16 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 )
 
-// Wish is what a connector is to do. The zero Wish is that nothing runs.
-type Wish struct {
+// DesiredState is what a connector is to do. The zero Wish is that nothing runs.
+type DesiredState struct {
 	Generation uint64 // stands for its settings
 	Tasks      int
 	Fenced     bool // a new life shuts the old ones out, so these may outlast their lease for a while
 	Spec       any  // comparable; lives get it
 }
 
-// Life is one life of a task.
-type Life struct {
+// Attempt is one life of a task.
+type Attempt struct {
 	Spec     any
 	Task     int
 	Epoch    uint64
@@ -34,8 +34,8 @@ type Outcome struct {
 	Advanced bool   // it has done some of its work
 }
 
-// Standing is how a task is doing that is placed here.
-type Standing struct {
+// TaskStatus is how a task is doing that is placed here.
+type TaskStatus struct {
 	Begun      bool // it has had a life here
 	Restarting bool
 	Failed     bool // for LastError

@@ -26,12 +26,12 @@ type Ports struct {
 	System *actors.System // has the kind of Tasks
 
 	Table func() *placement.Table
-	// Wishes has the connectors that are to run, by name. The map is not changed.
-	Wishes func() map[string]Wish
+	// Desired has the connectors that are to run, by name. The map is not changed.
+	Desired func() map[string]DesiredState
 	// Offer tells the controller. done runs once, and gets the revision that a lease begins with.
 	Offer func(o placement.Offer, deadline time.Time, done func(revision uint64, err error))
 	// Publish gets the tasks of a connector that are here, whenever these have changed.
-	Publish      func(connector string, generation uint64, tasks map[int]Standing)
+	Publish      func(connector string, generation uint64, tasks map[int]TaskStatus)
 	Report       func(Report) []byte
 	ForgetTopics func(connector string)
 }
@@ -66,7 +66,7 @@ type toCore struct {
 	in any
 }
 
-type rang struct{}
+type timerFired struct{}
 
 // Receive implements actors.Actor.
 func (s *shell) Receive(c actors.Context, m any) {
@@ -74,7 +74,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case actors.Started:
 		s.start(c)
 	case Changed:
-		s.look(c)
+		s.refresh(c)
 	case toCore:
 		s.step(c, m.to, m.in)
 	case Restart:
@@ -91,7 +91,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 	default:
 		c.Unknown(m)
 	}
-	s.answerClosers(c)
+	s.respondToClose(c)
 }
 
 // start stops the tasks of a host actor that has crashed, and also cleans up connectors that are only left in the table.
@@ -104,7 +104,7 @@ func (s *shell) start(c actors.Context) {
 			s.host(name)
 		}
 	}
-	s.look(c)
+	s.refresh(c)
 }
 
 func (s *shell) host(name string) {
@@ -114,18 +114,18 @@ func (s *shell) host(name string) {
 	}
 }
 
-func (s *shell) look(c actors.Context) {
-	var wishes map[string]Wish
+func (s *shell) refresh(c actors.Context) {
+	var desiredStates map[string]DesiredState
 	if !s.closing { // while closing, the table still shows when the controller has removed this node
-		wishes = s.p.Wishes()
+		desiredStates = s.p.Desired()
 	}
-	for name := range wishes {
+	for name := range desiredStates {
 		s.host(name)
 	}
 	t := s.p.Table()
 	for name, h := range s.hosted {
-		if wish := wishes[name]; wish != h.wish || t.App(h.app) != h.table {
-			s.step(c, h, wish)
+		if desired := desiredStates[name]; desired != h.desired || t.App(h.app) != h.table {
+			s.step(c, h, desired)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (s *shell) close(c actors.Context) {
 	}
 }
 
-func (s *shell) answerClosers(c actors.Context) {
+func (s *shell) respondToClose(c actors.Context) {
 	if len(s.hosted) > 0 {
 		return
 	}
@@ -151,7 +151,7 @@ func (s *shell) step(c actors.Context, h *hosted, in any) {
 	if h == nil || s.hosted[h.name] != h {
 		return
 	}
-	if _, ok := in.(rang); ok {
+	if _, ok := in.(timerFired); ok {
 		h.alarm.Rang()
 	}
 	e, post := h.Step(c.Now(), s.p.Table(), in), c.Post()
@@ -161,11 +161,11 @@ func (s *shell) step(c actors.Context, h *hosted, in any) {
 	for _, n := range e.abandoned {
 		s.p.Logger.Error("task of a connector does not end, and is left behind", "connector", h.name, "task", n)
 	}
-	if e.unheard != nil {
-		s.p.Logger.Warn("tasks of a connector are not placed yet", "connector", h.name, "err", e.unheard)
+	if e.heartbeatErr != nil {
+		s.p.Logger.Warn("tasks of a connector are not placed yet", "connector", h.name, "err", e.heartbeatErr)
 	}
-	if e.news {
-		s.p.Publish(h.name, h.runs.Generation, h.standings())
+	if e.statusChanged {
+		s.p.Publish(h.name, h.current.Generation, h.statuses())
 	}
 	for _, l := range e.begin {
 		h.actors[l.Task] = spawn(s.p.System, c.Now(), h.name, l, func(o Outcome) { post(toCore{h, ended{l.Task, l.Epoch, o}}) })
@@ -175,7 +175,7 @@ func (s *shell) step(c actors.Context, h *hosted, in any) {
 			post(toCore{h, lease.Response{ID: r.ID, Revision: revision, Err: err}})
 		})
 	}
-	h.alarm.Set(c, e.wake, toCore{h, rang{}})
+	h.alarm.Set(c, e.wake, toCore{h, timerFired{}})
 	if h.idle() {
 		delete(s.hosted, h.name)
 	}

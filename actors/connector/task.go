@@ -23,7 +23,7 @@ func TaskActorName(connector string, task int) string { return connector + "/" +
 // Messages of a task actor.
 type (
 	// runTask starts the attempt. The response is its Outcome, sent when the connector's code has returned.
-	runTask struct{ life Life }
+	runTask struct{ attempt Attempt }
 	// stopTask cancels the attempt's context. The actor lives on until the connector's code has returned.
 	stopTask struct{}
 	// taskReturned comes from the attempt's goroutine.
@@ -34,7 +34,7 @@ type (
 // of the time, so each attempt gets a goroutine of its own: a hundred idle sources would occupy every worker of a pool.
 type Tasks struct {
 	// Run runs one attempt of a task. It may block, and must return soon after ctx has ended.
-	Run    func(ctx context.Context, l Life) Outcome
+	Run    func(ctx context.Context, l Attempt) Outcome
 	Logger *slog.Logger
 
 	crew pool.Crew
@@ -68,7 +68,7 @@ type taskActor struct {
 func (a *taskActor) Receive(c actors.Context, m any) {
 	switch m := m.(type) {
 	case runTask:
-		a.run(c, m.life)
+		a.run(c, m.attempt)
 	case stopTask:
 		a.stop(c)
 	case taskReturned:
@@ -80,7 +80,7 @@ func (a *taskActor) Receive(c actors.Context, m any) {
 	}
 }
 
-func (a *taskActor) run(c actors.Context, l Life) {
+func (a *taskActor) run(c actors.Context, l Attempt) {
 	if a.cancel != nil {
 		c.Reply(fmt.Errorf("epoch %d has served an attempt already", l.Epoch))
 		return
@@ -129,7 +129,7 @@ const noDeadline = 100 * 365 * 24 * time.Hour
 
 // spawn activates a task actor and starts its attempt. ended runs once, on any goroutine. An abandoned attempt's actor is
 // replaced, because the new epoch is higher.
-func spawn(system *actors.System, now time.Time, connector string, l Life, ended func(Outcome)) actors.Ref {
+func spawn(system *actors.System, now time.Time, connector string, l Attempt, ended func(Outcome)) actors.Ref {
 	ref, err := system.Activate(TaskKindName, TaskActorName(connector, l.Task), l.Epoch)
 	if err != nil {
 		ended(Outcome{Err: err.Error()})

@@ -22,19 +22,19 @@ type testNode struct {
 	host     actors.Ref
 	tasks    *Tasks
 	table    atomic.Pointer[placement.Table]
-	statuses atomic.Pointer[map[int]Standing]
+	statuses atomic.Pointer[map[int]TaskStatus]
 	epoch    uint64
 }
 
-func startNode(t *testing.T, run func(context.Context, Life) Outcome) *testNode {
+func startNode(t *testing.T, run func(context.Context, Attempt) Outcome) *testNode {
 	logger := slog.New(slog.DiscardHandler)
 	n := &testNode{system: actors.New(actors.Options{PoolSize: 1}), tasks: &Tasks{Run: run, Logger: logger}}
 	n.table.Store(&placement.Table{})
 	n.system.Register(n.tasks.Kind())
 	n.system.Register(Kind(Ports{
 		Self: 1, Logger: logger, System: n.system, Table: n.table.Load, Offer: n.place,
-		Wishes:  func() map[string]Wish { return map[string]Wish{"c": {Generation: 1, Tasks: 2}} },
-		Publish: func(_ string, _ uint64, tasks map[int]Standing) { n.statuses.Store(&tasks) },
+		Desired: func() map[string]DesiredState { return map[string]DesiredState{"c": {Generation: 1, Tasks: 2}} },
+		Publish: func(_ string, _ uint64, tasks map[int]TaskStatus) { n.statuses.Store(&tasks) },
 		Report:  func(Report) []byte { panic("a bug in the host actor") },
 	}))
 	var err error
@@ -81,7 +81,7 @@ func (n *testNode) listed() string {
 func TestPanicRestartsOnlyItsTask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := [2]chan time.Time{make(chan time.Time, 8), make(chan time.Time, 8)}
-		n := startNode(t, func(ctx context.Context, l Life) Outcome {
+		n := startNode(t, func(ctx context.Context, l Attempt) Outcome {
 			began[l.Task] <- time.Now()
 			switch {
 			case l.Task == 1 && l.Epoch == 1:
@@ -116,7 +116,7 @@ func TestPanicRestartsOnlyItsTask(t *testing.T) {
 func TestStopWaitsForTheTask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var running [2]atomic.Int32
-		n := startNode(t, func(ctx context.Context, l Life) Outcome {
+		n := startNode(t, func(ctx context.Context, l Attempt) Outcome {
 			if running[l.Task].Add(1) > 1 {
 				t.Errorf("task %d runs twice", l.Task)
 			}
@@ -147,7 +147,7 @@ func TestStopWaitsForTheTask(t *testing.T) {
 func TestAbandonedAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		n := startNode(t, func(ctx context.Context, l Life) Outcome {
+		n := startNode(t, func(ctx context.Context, l Attempt) Outcome {
 			if l.Task == 0 && l.Epoch == 1 {
 				<-time.After(time.Minute)
 			}
@@ -171,7 +171,7 @@ func TestAbandonedAttempt(t *testing.T) {
 func TestCrashOfTheHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var running atomic.Int32
-		n := startNode(t, func(ctx context.Context, _ Life) Outcome {
+		n := startNode(t, func(ctx context.Context, _ Attempt) Outcome {
 			running.Add(1)
 			defer running.Add(-1)
 			<-ctx.Done()

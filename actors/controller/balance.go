@@ -12,8 +12,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// mostTransfers is how many leaders go back to their preferred replica with one beat. Each costs its clients a request for metadata.
-const mostTransfers = 200
+// maxTransfers is how many leaders go back to their preferred replica with one beat. Each costs its clients a request for metadata.
+const maxTransfers = 200
 
 // balancing is what one controller remembers for the balancer. The next one begins without, and only waits longer for that.
 type balancing struct {
@@ -22,27 +22,27 @@ type balancing struct {
 	basis   *placement.Table // of the last plan
 	stalled []MoveState
 
-	reasons map[record.TopicPartition]string
-	rests   map[residence]rest
-	due     map[record.TopicPartition]time.Time  // when a leader that is not the preferred one goes back
-	lost    map[record.ReplicaID]record.MemberID // told by RenewReplica
+	reasons   map[record.TopicPartition]string
+	notBefore map[partitionOnNode]cooldown
+	due       map[record.TopicPartition]time.Time  // when a leader that is not the preferred one goes back
+	lost      map[record.ReplicaID]record.MemberID // told by RenewReplica
 }
 
-// residence is a partition on a member.
-type residence struct {
+// partitionOnNode is a partition on a member.
+type partitionOnNode struct {
 	tp     record.TopicPartition
 	member record.MemberID
 }
 
-// rest keeps a replica that was moved for balance from moving again, or back.
-type rest struct {
+// cooldown keeps a replica that was moved for balance from moving again, or back.
+type cooldown struct {
 	until time.Time
 	freed int64 // bytes that the member gets back
 }
 
 func newBalancing() balancing {
 	return balancing{
-		reasons: map[record.TopicPartition]string{}, rests: map[residence]rest{}, due: map[record.TopicPartition]time.Time{},
+		reasons: map[record.TopicPartition]string{}, notBefore: map[partitionOnNode]cooldown{}, due: map[record.TopicPartition]time.Time{},
 		lost: map[record.ReplicaID]record.MemberID{},
 	}
 }
@@ -64,8 +64,8 @@ func (s *shell) observe(now time.Time, t *placement.Table) placement.Observed {
 		Freed: map[record.MemberID]int64{}, Leader: s.p.Leader, Upgrading: meta.Upgrading(t),
 		Size: func(tp record.TopicPartition) int64 { return d.size(t, tp) },
 		Resting: func(tp record.TopicPartition, m record.MemberID) bool {
-			_, rests := d.rests[residence{tp, m}]
-			return rests
+			_, notBefore := d.notBefore[partitionOnNode{tp, m}]
+			return notBefore
 		},
 	}
 	for id, m := range t.Members {
@@ -85,7 +85,7 @@ func (s *shell) observe(now time.Time, t *placement.Table) placement.Observed {
 			o.Steady[id] = now.Sub(last.soundSince)
 		}
 	}
-	for at, r := range d.rests {
+	for at, r := range d.notBefore {
 		if _, p, _ := t.Partition(at.tp); len(p.Next) == 0 { // while it moves the planner counts it
 			o.Freed[at.member] += r.freed
 		}
@@ -99,7 +99,7 @@ func (s *shell) balance(now time.Time, t *placement.Table) []step {
 	if t == d.basis && now.Sub(d.planned) < d.planEvery(t) {
 		return nil
 	}
-	maps.DeleteFunc(d.rests, func(_ residence, r rest) bool { return !now.Before(r.until) })
+	maps.DeleteFunc(d.notBefore, func(_ partitionOnNode, r cooldown) bool { return !now.Before(r.until) })
 	maps.DeleteFunc(d.reasons, func(tp record.TopicPartition, _ string) bool {
 		_, p, _ := t.Partition(tp)
 		return len(p.Next) == 0
@@ -147,12 +147,12 @@ func (s *shell) begin(now time.Time, t *placement.Table, m placement.Planned) {
 		return
 	}
 	for _, id := range slices.Concat(is.From, is.To) {
-		switch r := (rest{until: now.Add(placement.Rest)}); {
+		switch r := (cooldown{until: now.Add(placement.Rest)}); {
 		case !slices.Contains(is.To, id):
 			r.freed = d.size(t, is.Partition)
-			d.rests[residence{is.Partition, id}] = r
+			d.notBefore[partitionOnNode{is.Partition, id}] = r
 		case !slices.Contains(is.From, id):
-			d.rests[residence{is.Partition, id}] = r
+			d.notBefore[partitionOnNode{is.Partition, id}] = r
 		}
 	}
 }
@@ -160,7 +160,7 @@ func (s *shell) begin(now time.Time, t *placement.Table, m placement.Planned) {
 // transfer hands leaders to their preferred replicas, once these could have had them for placement.Steady.
 func (s *shell) transfer(now time.Time) {
 	d := s.tending
-	due, left := make(map[record.TopicPartition]time.Time, len(d.plan.Transfers)), mostTransfers
+	due, left := make(map[record.TopicPartition]time.Time, len(d.plan.Transfers)), maxTransfers
 	for _, m := range d.plan.Transfers {
 		at, known := d.due[m.Partition]
 		if known && !now.Before(at) && d.plan.Waiting == "" && left > 0 {

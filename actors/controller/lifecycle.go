@@ -129,6 +129,6 @@ func (s *shell) retire(_ time.Time, t *placement.Table) (steps []step) {
 
 // votesNoMore reports whether the metadata log needs a member no more, even if all crash now.
 func (s *shell) votesNoMore(m *placement.Member) bool {
-	a := s.tending.asks[record.TopicPartition{}]
+	a := s.tending.replicaRequests[record.TopicPartition{}]
 	return a != nil && a.done && !slices.Contains(a.Voters, m.Metadata)
 }

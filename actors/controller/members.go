@@ -21,13 +21,13 @@ type look struct{}
 
 // tending is what the controller does by itself in a cluster that others can join. It is nil where nobody can.
 type tending struct {
-	leases *placement.Leases
-	states map[record.MemberID]lastBeat // what each said last
-	busy   bool                         // changes of its own are on their way
-	seen   *placement.Table             // the table that moving was read from
-	moving []record.TopicPartition
-	asks   asks
-	raised *placement.Table // nothing in it lacks replicas
+	leases          *placement.Leases
+	states          map[record.MemberID]lastBeat // what each said last
+	busy            bool                         // changes of its own are on their way
+	seen            *placement.Table             // the table that moving was read from
+	moving          []record.TopicPartition
+	replicaRequests replicaRequests
+	raised          *placement.Table // nothing in it lacks replicas
 
 	balancing
 	cancelling []cancelling
@@ -102,7 +102,7 @@ func (d *tending) hear(now time.Time, m Here) {
 	}
 	d.states[m.Member] = is
 	for _, is := range m.Copies {
-		if a := d.asks[is.Partition]; a != nil {
+		if a := d.replicaRequests[is.Partition]; a != nil {
 			a.advance(now, is)
 		}
 	}
@@ -149,8 +149,8 @@ func (s *shell) quorum() (voters, inSync []record.MemberID) {
 	return voters, inSync
 }
 
-// mostListed is how many stalled and blocked moves the answer to each beat names.
-const mostListed = 20
+// maxListed is how many stalled and blocked moves the answer to each beat names.
+const maxListed = 20
 
 // listMembers tells what this controller has heard of the members.
 func (s *shell) listMembers(c actors.Context) {
@@ -164,8 +164,8 @@ func (s *shell) listMembers(c actors.Context) {
 			})
 		}
 		listed.Voters, listed.InSync = s.quorum()
-		listed.Stalled, listed.StalledTotal = d.stalled[:min(len(d.stalled), mostListed)], len(d.stalled)
-		listed.Blocked, listed.BlockedTotal = d.plan.Blocked[:min(len(d.plan.Blocked), mostListed)], len(d.plan.Blocked)
+		listed.Stalled, listed.StalledTotal = d.stalled[:min(len(d.stalled), maxListed)], len(d.stalled)
+		listed.Blocked, listed.BlockedTotal = d.plan.Blocked[:min(len(d.plan.Blocked), maxListed)], len(d.plan.Blocked)
 	}
 	c.Reply(listed)
 }
@@ -174,7 +174,7 @@ func (s *shell) listMembers(c actors.Context) {
 func (s *shell) watch(c actors.Context) {
 	if s.tending == nil && s.table().Joinable() {
 		s.tending = &tending{
-			leases: placement.NewLeases(c.Now()), states: map[record.MemberID]lastBeat{}, asks: asks{}, balancing: newBalancing(),
+			leases: placement.NewLeases(c.Now()), states: map[record.MemberID]lastBeat{}, replicaRequests: replicaRequests{}, balancing: newBalancing(),
 		}
 		c.After(placement.Beat, look{})
 	}

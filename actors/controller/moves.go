@@ -18,9 +18,9 @@ import (
 const (
 	// maxRaised is how many topics get more replicas with one beat. All of them would fill the log with one burst.
 	maxRaised = 100
-	// askWithin is how long one request for other replicas waits. Copying a log may take longer: then it is asked for
+	// replicaRequestTimeout is how long one request for other replicas waits. Copying a log may take longer: then it is asked for
 	// again, and the leader has gone on meanwhile.
-	askWithin = time.Minute
+	replicaRequestTimeout = time.Minute
 	// StalledAfter is how long a move may make no progress before it is reported.
 	StalledAfter = time.Minute
 )
@@ -28,16 +28,16 @@ const (
 // moveBackoff follows a failed request. Most often the log has no leader for a moment.
 var moveBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Second}
 
-// asks are the requests for other replicas, by partition.
-type asks map[record.TopicPartition]*replicaAsk
+// replicaRequests are the requests for other replicas, by partition.
+type replicaRequests map[record.TopicPartition]*replicaRequest
 
-// replicaAsk is one of them. While it is open the leader works on it, or it is being noted in the table that it has.
-type replicaAsk struct {
+// replicaRequest is one of them. While it is open the leader works on it, or it is being noted in the table that it has.
+type replicaRequest struct {
 	partition.ChangeMembers
 	number     uint64 // tells the answer from those to requests before
 	open, done bool
-	pause      time.Duration
-	rests      time.Time // until then
+	delay      time.Duration
+	notBefore  time.Time // until then
 	err        error     // of the last answer
 
 	copied   Copy
@@ -56,16 +56,16 @@ type asked struct {
 type retry struct{}
 
 // is reports whether this was asked for, at whatever rate.
-func (a *replicaAsk) is(m partition.ChangeMembers) bool {
+func (a *replicaRequest) is(m partition.ChangeMembers) bool {
 	return a != nil && slices.Equal(a.Voters, m.Voters) && slices.Equal(a.Learners, m.Learners) && a.Cancel == m.Cancel
 }
 
 // waits reports whether the same has been asked for, and there is nothing to do at the moment.
-func (a *replicaAsk) waits(now time.Time, m partition.ChangeMembers) bool {
-	return a.is(m) && (a.open && a.Rate == m.Rate || now.Before(a.rests))
+func (a *replicaRequest) waits(now time.Time, m partition.ChangeMembers) bool {
+	return a.is(m) && (a.open && a.Rate == m.Rate || now.Before(a.notBefore))
 }
 
-func (a *replicaAsk) advance(now time.Time, is Copy) {
+func (a *replicaRequest) advance(now time.Time, is Copy) {
 	if is.Done != a.copied.Done {
 		a.advanced = now
 	}
@@ -85,7 +85,7 @@ func (s *shell) moveMetadata(c actors.Context, t *placement.Table) {
 	voters, learners := placement.MetadataReplicas(t, now, func(m record.MemberID) bool {
 		return s.tending.leases.Absent(c.Now(), t.Members[m]) >= placement.LongAway
 	})
-	a, same := s.tending.asks[record.TopicPartition{}], slices.Equal(now, voters)
+	a, same := s.tending.replicaRequests[record.TopicPartition{}], slices.Equal(now, voters)
 	m := partition.ChangeMembers{Voters: voters, Learners: learners}
 	switch {
 	case a == nil && same && len(learners) == 0:
@@ -104,20 +104,20 @@ func (s *shell) moveReplicas(c actors.Context, t *placement.Table) {
 	}
 	if t != d.seen {
 		d.seen, d.moving = t, placement.Moving(t)
-		for tp := range d.asks {
+		for tp := range d.replicaRequests {
 			if _, p, _ := t.Partition(tp); len(p.Next) == 0 && tp != (record.TopicPartition{}) {
-				delete(d.asks, tp)
+				delete(d.replicaRequests, tp)
 			}
 		}
 	}
-	begun := func(tp record.TopicPartition) bool { return d.asks[tp] != nil }
+	begun := func(tp record.TopicPartition) bool { return d.replicaRequests[tp] != nil }
 	for _, m := range placement.Schedule(t, d.moving, begun, s.leaderOf) {
 		_, p, _ := t.Partition(m.Partition)
 		want := partition.ChangeMembers{Voters: idsOf(p.Next), Rate: m.Rate}
 		if p.Cancelled {
 			want = partition.ChangeMembers{Cancel: true}
 		}
-		if !d.asks[m.Partition].waits(c.Now(), want) {
+		if !d.replicaRequests[m.Partition].waits(c.Now(), want) {
 			s.ask(c, m.Partition, want)
 		}
 	}
@@ -130,12 +130,12 @@ func (s *shell) leaderOf(tp record.TopicPartition) record.MemberID {
 
 func (s *shell) ask(c actors.Context, tp record.TopicPartition, m partition.ChangeMembers) {
 	s.lastAsk++
-	a, post := s.tending.asks[tp], c.Post()
+	a, post := s.tending.replicaRequests[tp], c.Post()
 	if !a.is(m) {
-		a = &replicaAsk{advanced: c.Now()}
-		s.tending.asks[tp] = a
+		a = &replicaRequest{advanced: c.Now()}
+		s.tending.replicaRequests[tp] = a
 	}
-	m.Deadline = c.Now().Add(askWithin)
+	m.Deadline = c.Now().Add(replicaRequestTimeout)
 	a.ChangeMembers, a.number, a.open, a.done = m, s.lastAsk, true, false
 	number := a.number
 	m.Voters, m.Learners = slices.Clone(m.Voters), slices.Clone(m.Learners)
@@ -146,12 +146,12 @@ func (s *shell) answered(c actors.Context, m asked) {
 	if s.tending == nil {
 		return
 	}
-	a := s.tending.asks[m.tp]
+	a := s.tending.replicaRequests[m.tp]
 	if a == nil || a.number != m.number {
 		return // something else was asked for meanwhile
 	}
 	if m.err != nil || m.tp == (record.TopicPartition{}) {
-		s.settleAsk(c, a, m.err)
+		s.settleRequest(c, a, m.err)
 		return
 	}
 	moved := s.p.Policy.ReplicasMoved(m.tp, a.Voters)
@@ -159,16 +159,16 @@ func (s *shell) answered(c actors.Context, m asked) {
 		moved = s.p.Policy.MoveCancelled(m.tp, m.voters)
 	}
 	s.propose(c, []step{{command: moved}}, c.Now().Add(tendWithin), func(c actors.Context, steps []step) {
-		s.settleAsk(c, a, steps[0].err)
+		s.settleRequest(c, a, steps[0].err)
 	})
 }
 
-func (s *shell) settleAsk(c actors.Context, a *replicaAsk, err error) {
+func (s *shell) settleRequest(c actors.Context, a *replicaRequest, err error) {
 	a.open, a.done, a.err = false, err == nil, err
 	if err != nil {
-		a.pause = moveBackoff.Next(a.pause)
-		a.rests = c.Now().Add(a.pause)
-		c.After(a.pause, retry{})
+		a.delay = moveBackoff.Next(a.delay)
+		a.notBefore = c.Now().Add(a.delay)
+		c.After(a.delay, retry{})
 	}
 	s.tend(c)
 }
@@ -184,7 +184,7 @@ func (s *shell) underWay(now time.Time, t *placement.Table) (all []MoveState) {
 		m := MoveState{
 			Partition: tp, From: placement.MembersOf(p.Replicas), To: placement.MembersOf(p.Next), Reason: d.reasons[tp], Bytes: d.size(t, tp),
 		}
-		a := d.asks[tp]
+		a := d.replicaRequests[tp]
 		if a != nil {
 			m.Done, m.Total, m.Stalled = a.copied.Done, a.copied.Total, now.Sub(a.advanced) >= StalledAfter
 		}

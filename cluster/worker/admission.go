@@ -42,5 +42,5 @@ func (s *slot) input(now time.Time) (read, idle bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.progress.Status()
-	return p.In-p.LeftOut > s.before.In-s.before.LeftOut, p.Opened && (p.LagRecords == 0 || p.LagRecords < 0 && now.Sub(s.began) >= calmTime)
+	return p.In-p.LeftOut > s.before.In-s.before.LeftOut, p.Opened && (p.LagRecords == 0 || p.LagRecords < 0 && now.Sub(s.began) >= stableTime)
 }

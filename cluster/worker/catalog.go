@@ -18,7 +18,7 @@ import (
 // The kinds of definitions: connectors, and what deleted ones have left.
 const (
 	definitionKind = "connector"
-	leftKind       = "connector-left"
+	leftoversKind  = "connector-left"
 )
 
 // bodyVersion goes up when a build may not run what it finds without understanding all of it.
@@ -64,9 +64,9 @@ type defined struct {
 
 // catalog is the connectors of one table. It never changes.
 type catalog struct {
-	from   []definition.Definition
-	byName map[string]*defined
-	wishes map[string]connector.Wish // of those that this member can run
+	from    []definition.Definition
+	byName  map[string]*defined
+	desired map[string]connector.DesiredState // of those that this member can run
 }
 
 // catalog is that of the newest table on this member. It does not block.
@@ -75,7 +75,7 @@ func (w *Worker) catalog() *catalog {
 	if was != nil && len(was.from) == len(all) && (len(all) == 0 || &was.from[0] == &all[0]) {
 		return was
 	}
-	c := &catalog{from: all, byName: map[string]*defined{}, wishes: map[string]connector.Wish{}}
+	c := &catalog{from: all, byName: map[string]*defined{}, desired: map[string]connector.DesiredState{}}
 	for _, raw := range all {
 		var d *defined
 		if was != nil {
@@ -86,7 +86,7 @@ func (w *Worker) catalog() *catalog {
 		}
 		c.byName[d.name] = d
 		if _, linked := w.plugin(d.Plugin); linked && d.Form == bodyVersion && d.Wish == report.Running && d.Way != wayWebhook {
-			c.wishes[d.name] = connector.Wish{Generation: d.Generation, Tasks: d.Tasks, Fenced: d.Way == waySource, Spec: d}
+			c.desired[d.name] = connector.DesiredState{Generation: d.Generation, Tasks: d.Tasks, Fenced: d.Way == waySource, Spec: d}
 		}
 	}
 	w.read.Store(c)

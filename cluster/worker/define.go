@@ -17,11 +17,11 @@ import (
 // Create implements API.
 func (w *Worker) Create(ctx context.Context, who caller.Who, c report.Create) (report.Info, error) {
 	name := cmp.Or(strings.TrimSpace(c.Name), strings.TrimSpace(c.Config[keyName]))
-	wish := cmp.Or(report.State(strings.ToUpper(string(c.InitialState))), report.Running)
-	if wish != report.Running && wish != report.Paused && wish != report.Stopped {
+	setTargetState := cmp.Or(report.State(strings.ToUpper(string(c.InitialState))), report.Running)
+	if setTargetState != report.Running && setTargetState != report.Paused && setTargetState != report.Stopped {
 		return report.Info{}, fault.New(fault.InvalidRequest, "the initial state is %.40q, not RUNNING, PAUSED or STOPPED", c.InitialState)
 	}
-	info, _, err := w.define(ctx, who, name, wish, func(_ asker, was *defined) (connect.Config, error) {
+	info, _, err := w.define(ctx, who, name, setTargetState, func(_ requester, was *defined) (connect.Config, error) {
 		if was != nil {
 			return nil, nameTaken(name)
 		}
@@ -36,7 +36,7 @@ func nameTaken(name string) error {
 
 // Put implements API.
 func (w *Worker) Put(ctx context.Context, who caller.Who, name string, config map[string]string) (report.Info, bool, error) {
-	return w.define(ctx, who, name, report.Running, func(a asker, was *defined) (connect.Config, error) {
+	return w.define(ctx, who, name, report.Running, func(a requester, was *defined) (connect.Config, error) {
 		if was != nil && !a.sees(was) {
 			return nil, nameTaken(name)
 		}
@@ -46,7 +46,7 @@ func (w *Worker) Put(ctx context.Context, who caller.Who, name string, config ma
 
 // Patch implements API.
 func (w *Worker) Patch(ctx context.Context, who caller.Who, name string, patch map[string]*string) (report.Info, error) {
-	info, _, err := w.define(ctx, who, name, report.Running, func(a asker, was *defined) (connect.Config, error) {
+	info, _, err := w.define(ctx, who, name, report.Running, func(a requester, was *defined) (connect.Config, error) {
 		if was == nil || !a.sees(was) {
 			return nil, noConnector(name)
 		}
@@ -63,15 +63,15 @@ func (w *Worker) Patch(ctx context.Context, who caller.Who, name string, patch m
 
 // define stores the settings that give makes of a connector, which is nil where there is none yet.
 func (w *Worker) define(
-	ctx context.Context, who caller.Who, name string, wish report.State, give func(asker, *defined) (connect.Config, error),
+	ctx context.Context, who caller.Who, name string, setTargetState report.State, give func(requester, *defined) (connect.Config, error),
 ) (info report.Info, created bool, err error) {
-	a, err := w.asker(who)
+	a, err := w.requester(who)
 	if err != nil {
 		return info, false, err
 	}
 	operation, detail := "", ""
 	var warnings, notes []string
-	err = w.refusal(w.store(ctx, func(c *catalog) (*defined, error) {
+	err = w.clientError(w.store(ctx, func(c *catalog) (*defined, error) {
 		was := c.byName[name]
 		if err := a.needToConnect(); err != nil {
 			return nil, err
@@ -88,7 +88,7 @@ func (w *Worker) define(
 		info, created, operation, detail = d.info(), was == nil, "alter connector", d.Plugin
 		switch {
 		case created:
-			d.Wish, operation = wish, "create connector"
+			d.Wish, operation = setTargetState, "create connector"
 			info = d.info()
 			return d, a.admit(ctx, c, d)
 		case maps.Equal(d.Config, was.Config) && d.Tasks == was.Tasks && a.owns(was.owner):
@@ -113,7 +113,7 @@ func (w *Worker) warnings(d *defined) []string {
 }
 
 // admit refuses a new connector for what lies outside its settings.
-func (a asker) admit(ctx context.Context, c *catalog, d *defined) error {
+func (a requester) admit(ctx context.Context, c *catalog, d *defined) error {
 	for _, other := range c.from {
 		if config.Collide(other.Name, d.name) {
 			return invalid(connect.Problemf(keyName, "would give topics names that collide with those of connector %s: choose another", other.Name))
@@ -129,7 +129,7 @@ func (a asker) admit(ctx context.Context, c *catalog, d *defined) error {
 }
 
 // draft is the connector that settings make, in place of one that may be nil.
-func (a asker) draft(name string, given connect.Config, was *defined) (*defined, error) {
+func (a requester) draft(name string, given connect.Config, was *defined) (*defined, error) {
 	d := &defined{name: name, owner: a.owner, stored: stored{ID: rand.Uint64(), Wish: report.Running}}
 	if was != nil {
 		if err := was.changeable(); err != nil {
@@ -140,8 +140,8 @@ func (a asker) draft(name string, given connect.Config, was *defined) (*defined,
 	if why := nameProblem(name); why != "" {
 		return nil, invalid(connect.Problemf(keyName, "%s", why))
 	}
-	if inside := strings.TrimSpace(given[keyName]); inside != "" && inside != name {
-		return nil, invalid(connect.Problemf(keyName, "is %.250q, but the connector is called %s: make them the same", inside, name))
+	if internalCaller := strings.TrimSpace(given[keyName]); internalCaller != "" && internalCaller != name {
+		return nil, invalid(connect.Problemf(keyName, "is %.250q, but the connector is called %s: make them the same", internalCaller, name))
 	}
 	p, ok := a.w.plugin(given[keyClass])
 	switch {
@@ -165,11 +165,11 @@ func (a asker) draft(name string, given connect.Config, was *defined) (*defined,
 	d.Form, d.Generation, d.Plugin, d.Way, d.Guarantee = bodyVersion, rand.Uint64()|1, p.Name, wayOf(&p), s.guarantee.String()
 	d.Tasks, d.Config, d.Secret = s.tasks, config, s.secretKeys(config)
 	d.Rules, d.notes = currentRules, s.notes(config)
-	return d, a.need(s.rights()...)
+	return d, a.need(s.permissions()...)
 }
 
 // unhide takes secrets over from a connector of their own only.
-func (a asker) unhide(given connect.Config, was *defined) (connect.Config, []connect.Problem) {
+func (a requester) unhide(given connect.Config, was *defined) (connect.Config, []connect.Problem) {
 	if was != nil && !a.owns(was.owner) {
 		was = nil
 	}

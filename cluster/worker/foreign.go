@@ -39,7 +39,7 @@ func (s *setup) translate(c connect.Config) {
 
 // unused reports whether a setting that no key describes is one of another product that is accepted.
 func unused(p *connect.Plugin, key string) bool {
-	return passedOver(key) || connect.FindForeign(p.Foreign, key) != nil
+	return isIgnoredKey(key) || connect.FindForeign(p.Foreign, key) != nil
 }
 
 // notes names the settings that are accepted and change nothing.

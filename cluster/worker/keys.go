@@ -77,8 +77,8 @@ func findKey(keys []connect.Key, name string) *connect.Key {
 	return found
 }
 
-// passedOver reports whether a setting is one of Kafka Connect that files have, and that changes nothing here.
-func passedOver(key string) bool {
+// isIgnoredKey reports whether a setting is one of Kafka Connect that files have, and that changes nothing here.
+func isIgnoredKey(key string) bool {
 	for _, converter := range []string{keyKeyConverter, keyValueConverter} {
 		if rest, ok := strings.CutPrefix(key, converter+"."); ok {
 			return rest == "schemas.enable" || rest == "enhanced.avro.schema.support" || rest == "connect.meta.data" ||

@@ -86,7 +86,7 @@ func (w *Worker) level(ctx context.Context, name string) report.Level {
 
 // Loggers implements API.
 func (w *Worker) Loggers(ctx context.Context, who caller.Who) (map[string]report.Level, error) {
-	a, err := w.asker(who)
+	a, err := w.requester(who)
 	if err != nil {
 		return nil, err
 	}
@@ -100,9 +100,9 @@ func (w *Worker) Loggers(ctx context.Context, who caller.Who) (map[string]report
 }
 
 // logged refuses the name of a logger that is not there for who asks.
-func (w *Worker) logged(ctx context.Context, who caller.Who, name string) (asker, error) {
+func (w *Worker) logged(ctx context.Context, who caller.Who, name string) (requester, error) {
 	if name == rootLogger {
-		return w.asker(who)
+		return w.requester(who)
 	}
 	a, _, err := w.look(ctx, who, name)
 	if fault.CodeOf(err) == fault.ResourceNotFound {
@@ -123,7 +123,7 @@ func (w *Worker) Logger(ctx context.Context, who caller.Who, name string) (repor
 func (w *Worker) SetLevel(ctx context.Context, who caller.Who, name, level string) ([]string, error) {
 	a, err := w.logged(ctx, who, name)
 	if err == nil && name == rootLogger {
-		err = a.need(right{access.Alter, theCluster})
+		err = a.need(permission{access.Alter, theCluster})
 	}
 	if err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ const (
 )
 
 // bare is what the calls for positions need. It takes neither the plugin nor its secrets.
-func (w *Worker) bare(d *defined) runner.Life {
+func (w *Worker) bare(d *defined) runner.Attempt {
 	p, linked := w.plugin(d.Plugin)
 	if !linked {
 		p.Name = d.Plugin
@@ -37,7 +37,7 @@ func (w *Worker) bare(d *defined) runner.Life {
 		}
 	}
 	t := connect.Task{Connector: d.name, Count: d.Tasks, Logger: w.logger(&setup{name: d.name}), Now: w.ports.Now}
-	return runner.Life{Port: w.ports.Port, Plugin: p, Task: t}
+	return runner.Attempt{Port: w.ports.Port, Plugin: p, Task: t}
 }
 
 // Offsets implements API.
@@ -62,7 +62,7 @@ func (w *Worker) Offsets(ctx context.Context, who caller.Who, name string) (repo
 		}
 		all.Offsets = append(all.Offsets, report.Offset{Partition: map[string]any{fieldWhere: p.Where}, Offset: offset})
 	}
-	return all, w.refusal(err)
+	return all, w.clientError(err)
 }
 
 // AlterOffsets implements API.
@@ -101,12 +101,12 @@ func (w *Worker) whileStopped(
 	ctx, cancel := w.request(ctx, 3*requestTime)
 	defer cancel()
 	if err = d.changeable(); err == nil {
-		err = w.awaitQuiet(ctx, name)
+		err = w.awaitTasksStopped(ctx, name)
 	}
 	if err == nil {
 		message, err = do(ctx, d)
 	}
-	err = w.refusal(err)
+	err = w.clientError(err)
 	if a.note(operation, name, "", err); err != nil {
 		return "", err
 	}

@@ -20,7 +20,7 @@ const (
 
 // Plugins implements API.
 func (w *Worker) Plugins(_ context.Context, who caller.Who, connectorsOnly bool) ([]report.Plugin, error) {
-	if _, err := w.asker(who); err != nil {
+	if _, err := w.requester(who); err != nil {
 		return nil, err
 	}
 	all := []report.Plugin{}
@@ -51,7 +51,7 @@ func (w *Worker) Plugins(_ context.Context, who caller.Who, connectorsOnly bool)
 
 // Keys implements API.
 func (w *Worker) Keys(_ context.Context, who caller.Who, plugin string) ([]report.Key, error) {
-	if _, err := w.asker(who); err != nil {
+	if _, err := w.requester(who); err != nil {
 		return nil, err
 	}
 	if p, ok := w.plugin(plugin); ok {

@@ -21,7 +21,7 @@ func (w *Worker) result(topic string) *statements.Output {
 	return w.ports.Result(topic)
 }
 
-// rowsFor is runner.Life.Rows. Converters that the user has chosen stay in charge.
+// rowsFor is runner.Attempt.Rows. Converters that the user has chosen stay in charge.
 func (w *Worker) rowsFor(s *setup) func(topic string) runner.RowReader {
 	if !s.plugin.Tables || s.config[keyKeyConverter] != "auto" || s.config[keyValueConverter] != "auto" {
 		return nil

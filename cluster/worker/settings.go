@@ -49,7 +49,7 @@ func (w *Worker) plugin(name string) (connect.Plugin, bool) {
 	name = strings.TrimSpace(name)
 	for _, matches := range []func(connect.Plugin) bool{
 		func(p connect.Plugin) bool { return p.Name == name },
-		func(p connect.Plugin) bool { return calledSo(p.Aliases, name, "Connector") },
+		func(p connect.Plugin) bool { return matchesAlias(p.Aliases, name, "Connector") },
 	} {
 		if i := slices.IndexFunc(w.config.Plugins, matches); i >= 0 {
 			return w.config.Plugins[i], true
@@ -58,7 +58,7 @@ func (w *Worker) plugin(name string) (connect.Plugin, bool) {
 	return connect.Plugin{}, false
 }
 
-func calledSo(aliases []string, name, ending string) bool {
+func matchesAlias(aliases []string, name, ending string) bool {
 	return name != "" && slices.ContainsFunc(aliases, func(alias string) bool {
 		short := alias[strings.LastIndex(alias, ".")+1:]
 		return name == alias || name == short || name+ending == short
@@ -90,7 +90,7 @@ func (w *Worker) formatsOver(r registered.Registry) []connect.Format {
 func findFormat(formats []connect.Format, name string) (connect.Format, bool) {
 	name = strings.TrimSpace(name)
 	for _, f := range slices.Backward(formats) {
-		if strings.EqualFold(f.Name, name) || calledSo(f.Aliases, name, "Converter") {
+		if strings.EqualFold(f.Name, name) || matchesAlias(f.Aliases, name, "Converter") {
 			return f, true
 		}
 	}
@@ -298,8 +298,8 @@ func invalid(problems []connect.Problem) error {
 }
 
 // life is what the runner needs of the settings.
-func (s *setup) life(port runner.Port, t connect.Task) runner.Life {
-	return runner.Life{
+func (s *setup) life(port runner.Port, t connect.Task) runner.Attempt {
+	return runner.Attempt{
 		Port: port, Plugin: s.plugin, Task: t, Transform: s.step(), Key: s.key, Value: s.value, Topics: s.topics, Pattern: s.pattern,
 		Errors:   runner.Errors{Fatal: s.config[keyTolerance] == "none", Topic: s.config[keyDeadLetters], Written: s.has(keyTolerance)},
 		Creation: s.creation, Scrub: s.scrub.text,

@@ -23,7 +23,7 @@ type Snapshotter interface {
 
 // Snapshot implements Snapshotter.
 func (w *Worker) Snapshot(ctx context.Context, who caller.Who, name string, r report.Snapshot) error {
-	a, err := w.asker(who)
+	a, err := w.requester(who)
 	switch {
 	case err != nil:
 		return err
@@ -32,7 +32,7 @@ func (w *Worker) Snapshot(ctx context.Context, who caller.Who, name string, r re
 	case r.Dismiss && r.Truncate:
 		return fault.New(fault.InvalidRequest, "dismiss reads nothing, so it takes no truncation").WithHint("ask for one of them")
 	}
-	err = w.refusal(w.store(ctx, func(c *catalog) (*defined, error) {
+	err = w.clientError(w.store(ctx, func(c *catalog) (*defined, error) {
 		was, err := a.find(c, name)
 		if err != nil {
 			return nil, err

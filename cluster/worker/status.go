@@ -21,7 +21,7 @@ import (
 )
 
 // told is what a member knows, by connector and task.
-type told map[string]map[int]seen
+type told map[string]map[int]nodeTaskState
 
 func workerID(m record.MemberID) string { return fmt.Sprintf("member-%d", m) }
 
@@ -29,7 +29,7 @@ func (w *Worker) tell(q connector.Report) told {
 	c, now, all := w.catalog(), w.ports.Now(), told{}
 	for _, name := range q.Connectors {
 		if d := c.byName[name]; d != nil {
-			all[name] = w.board.tasks(now, d, q.Topics)
+			all[name] = w.statusBoard.tasks(now, d, q.Topics)
 		}
 	}
 	return all
@@ -52,23 +52,23 @@ func (w *Worker) present() []record.MemberID {
 	return all
 }
 
-type answer struct {
+type nodeResponse struct {
 	from record.MemberID
 	m    any
 	err  error
 }
 
-// ask puts a message to the actors of members at the same time, and waits for all.
-func (w *Worker) ask(to []record.MemberID, within time.Duration, m any) []answer {
-	answers := make(chan answer, len(to))
+// askNodes puts a message to the actors of members at the same time, and waits for all.
+func (w *Worker) askNodes(to []record.MemberID, within time.Duration, m any) []nodeResponse {
+	answers := make(chan nodeResponse, len(to))
 	for _, id := range to {
 		ref := w.host
 		if id != w.ports.Self {
 			ref = w.ports.System.On(id, connector.KindName, connector.Name, actors.AnyEpoch)
 		}
-		ref.Ask(w.ports.Now().Add(within), m, func(m any, err error) { answers <- answer{id, m, err} })
+		ref.Ask(w.ports.Now().Add(within), m, func(m any, err error) { answers <- nodeResponse{id, m, err} })
 	}
-	all := make([]answer, len(to))
+	all := make([]nodeResponse, len(to))
 	for i := range all {
 		all[i] = <-answers
 	}
@@ -82,7 +82,7 @@ func (w *Worker) gather(of []*defined, withTopics bool) map[record.MemberID]told
 		q.Connectors = append(q.Connectors, d.name)
 	}
 	all := map[record.MemberID]told{}
-	for _, a := range w.ask(w.present()[1:], glanceTime, q) {
+	for _, a := range w.askNodes(w.present()[1:], briefTimeout, q) {
 		var t told
 		if r, ok := a.m.(connector.Reported); ok && json.Unmarshal(r.JSON, &t) == nil {
 			all[a.from] = t
@@ -186,11 +186,11 @@ func noTask(name string, task, count int) error {
 
 // List implements API.
 func (w *Worker) List(ctx context.Context, who caller.Who, withInfo, withStatus bool) ([]report.Listed, error) {
-	a, err := w.asker(who)
+	a, err := w.requester(who)
 	if err != nil {
 		return nil, err
 	}
-	w.glance(ctx)
+	w.catchUpBriefly(ctx)
 	theirs := slices.DeleteFunc(w.catalog().sorted(), func(d *defined) bool { return !a.sees(d) })
 	var heard map[record.MemberID]told
 	if withStatus && len(theirs) > 0 {
@@ -252,7 +252,7 @@ func (w *Worker) ResetTopics(ctx context.Context, who caller.Who, name string) e
 	if err != nil {
 		return err
 	}
-	w.ask(w.present(), glanceTime, connector.ForgetTopics{Connector: name}) // who does not answer tells of none either
+	w.askNodes(w.present(), briefTimeout, connector.ForgetTopics{Connector: name}) // who does not answer tells of none either
 	a.note("reset connector topics", name, "", nil)
 	return nil
 }
@@ -262,7 +262,7 @@ func (w *Worker) Here() []report.Status {
 	var all []report.Status
 	now := w.ports.Now()
 	for _, d := range w.catalog().sorted() {
-		s, tasks := report.Status{Name: d.name, Type: d.kind(), Plugin: d.Plugin}, w.board.tasks(now, d, false)
+		s, tasks := report.Status{Name: d.name, Type: d.kind(), Plugin: d.Plugin}, w.statusBoard.tasks(now, d, false)
 		for _, n := range slices.Sorted(maps.Keys(tasks)) {
 			t := tasks[n]
 			t.ID = n

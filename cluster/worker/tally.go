@@ -25,11 +25,11 @@ func Tallies(w *Worker) []Tally {
 	var all []Tally
 	now := w.ports.Now()
 	for _, d := range w.catalog().sorted() {
-		t := Tally{Name: d.name, Type: d.kind(), Plugin: d.Plugin, Wish: d.Wish, Tasks: d.Tasks, Records: w.board.records(d)}
+		t := Tally{Name: d.name, Type: d.kind(), Plugin: d.Plugin, Wish: d.Wish, Tasks: d.Tasks, Records: w.statusBoard.records(d)}
 		if d.Way == waySink {
 			t.Group = runner.Group(d.name)
 		}
-		tasks := w.board.tasks(now, d, false)
+		tasks := w.statusBoard.tasks(now, d, false)
 		for _, n := range slices.Sorted(maps.Keys(tasks)) {
 			if is := tasks[n]; is.Placed || d.Way == wayWebhook && is.Degraded.Records > 0 {
 				is.ID = n
@@ -42,7 +42,7 @@ func Tallies(w *Worker) []Tally {
 }
 
 // records sums up what the tasks of a connector have moved here, by topic.
-func (b *board) records(d *defined) map[string]int64 {
+func (b *statusBoard) records(d *defined) map[string]int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	sum := map[string]int64{}

@@ -28,18 +28,18 @@ const (
 
 // trial is settings that are tried without a connector.
 type trial struct {
-	asker
-	*permit
+	requester
+	*aclCheck
 	given connect.Config
 }
 
 // newTrial reads settings. Those of a connector of their own may have its secrets as report.Hidden.
 func (w *Worker) newTrial(ctx context.Context, who caller.Who, plugin string, config connect.Config) (*trial, error) {
-	a, err := w.asker(who)
+	a, err := w.requester(who)
 	if err != nil {
 		return nil, err
 	}
-	w.glance(ctx)
+	w.catchUpBriefly(ctx)
 	if err := a.needToConnect(); err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (w *Worker) newTrial(ctx context.Context, who caller.Who, plugin string, co
 	if why := nameProblem(name); name != "" && why != "" {
 		problems = append(problems, connect.Problem{Key: keyName, Message: why})
 	}
-	t := &trial{asker: a, permit: w.newPermit(a.owner, nil), given: given}
+	t := &trial{requester: a, aclCheck: w.newACLCheck(a.owner, nil), given: given}
 	named := maps.Clone(given)
 	named[keyName] = cmp.Or(name, "trial")
 	t.setup = w.prepare(p, named, w.formatsOver(t.registry()))
@@ -143,7 +143,7 @@ func (w *Worker) Preview(
 	case records < 0 || records > maxPreview:
 		return shown, fault.New(fault.InvalidRequest, "a preview has 1 to %d records, not %d", maxPreview, records)
 	}
-	if err := t.asker.need(s.rights()...); err != nil {
+	if err := t.requester.need(s.permissions()...); err != nil {
 		return shown, err
 	}
 	life := s.life(w.ports.Port, w.task(s, 0, 1))

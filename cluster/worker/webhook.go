@@ -21,7 +21,7 @@ const freshTime = 5 * time.Second
 
 // receiver is settings that are ready for one request after the other.
 type receiver struct {
-	*permit
+	*aclCheck
 	generation uint64
 	made       time.Time
 }
@@ -35,10 +35,10 @@ func (w *Worker) Receive(ctx context.Context, name string, r connect.Request) (i
 	if _, linked := w.plugin(d.Plugin); !linked || d.Wish != report.Running {
 		return 0, notReceiving(name)
 	}
-	slot, now := w.board.slot(d, 0), w.ports.Now()
+	slot, now := w.statusBoard.slot(d, 0), w.ports.Now()
 	to, _ := slot.receivers.Get().(*receiver)
 	if to == nil || to.generation != d.Generation || now.Sub(to.made) > freshTime {
-		to = &receiver{permit: w.newPermit(d.owner, nil), generation: d.Generation, made: now}
+		to = &receiver{aclCheck: w.newACLCheck(d.owner, nil), generation: d.Generation, made: now}
 		to.prepare(d)
 		slot.begin(now)
 	}
@@ -46,7 +46,7 @@ func (w *Worker) Receive(ctx context.Context, name string, r connect.Request) (i
 	defer cancel()
 	var n int
 	err := guarded(func() (err error) {
-		n, err = w.deliver(ctx, to.permit, slot, r)
+		n, err = w.deliver(ctx, to.aclCheck, slot, r)
 		slot.receivers.Put(to)
 		return err
 	})
@@ -55,7 +55,7 @@ func (w *Worker) Receive(ctx context.Context, name string, r connect.Request) (i
 		return n, err
 	}
 	slot.fail(now, to.setup.scrub.told(err))
-	return 0, w.refusal(notReceiving(name))
+	return 0, w.clientError(notReceiving(name))
 }
 
 func notReceiving(name string) error {
@@ -63,7 +63,7 @@ func notReceiving(name string) error {
 }
 
 // deliver returns a *fault.Error for the sender, and any other for the status.
-func (w *Worker) deliver(ctx context.Context, p *permit, slot *slot, r connect.Request) (int, error) {
+func (w *Worker) deliver(ctx context.Context, p *aclCheck, slot *slot, r connect.Request) (int, error) {
 	s := p.setup
 	if len(s.problems) > 0 {
 		return 0, errors.New(invalid(s.problems).Error())
@@ -108,7 +108,7 @@ func (w *Worker) webhookState(d *defined, heard map[record.MemberID]told) report
 		}
 	}
 	if _, linked := w.plugin(d.Plugin); linked && d.Wish == report.Running {
-		p := w.newPermit(d.owner, nil)
+		p := w.newACLCheck(d.owner, nil)
 		if len(p.prepare(d).problems) == 0 {
 			if err := p.needKnown(); err != nil {
 				sum.State, sum.Reason = report.Paused, heldFor(err)

@@ -32,14 +32,14 @@ import (
 const (
 	// requestTime bounds what is asked of other members.
 	requestTime = 30 * time.Second
-	// glanceTime is how long a question waits for the newest table, and for what another member knows from memory.
-	glanceTime = 2 * time.Second
+	// briefTimeout is how long a question waits for the newest table, and for what another member knows from memory.
+	briefTimeout = 2 * time.Second
 	// maxTrials bounds the validations and previews that reach for other systems at the same time.
 	maxTrials = 32
 )
 
-// inside is the worker itself, where it acts for nobody.
-var inside = caller.Local("connect")
+// internalCaller is the worker itself, where it acts for nobody.
+var internalCaller = caller.Local("connect")
 
 var errClosed = fault.New(fault.Closing, "the member is closing").WithHint("ask another one")
 
@@ -86,10 +86,10 @@ type Worker struct {
 	host       actors.Ref
 	tasks      connector.Tasks
 
-	read   atomic.Pointer[catalog] // the newest one that was read
-	board  board
-	levels levels
-	trials chan struct{}
+	read        atomic.Pointer[catalog] // the newest one that was read
+	statusBoard statusBoard
+	levels      levels
+	trials      chan struct{}
 
 	life   context.Context
 	end    context.CancelFunc
@@ -108,7 +108,7 @@ func Start(c Config, p Ports) (*Worker, error) {
 		return nil, err
 	}
 	w.formats = w.formatsOver(p.Registry(definition.Owner{}))
-	w.tasks.Run, w.tasks.Logger = w.live, p.Logger
+	w.tasks.Run, w.tasks.Logger = w.runAttempt, p.Logger
 	p.System.Register(w.tasks.Kind())
 	p.System.Register(connector.Kind(w.hostPorts()))
 	next := p.NextTable()
@@ -144,7 +144,7 @@ func (w *Worker) follow(next <-chan struct{}) {
 			next = w.ports.NextTable()
 			w.host.Tell(connector.Changed{})
 		case <-tick.C:
-			w.board.sample(w.ports.Now(), w.catalog)
+			w.statusBoard.sample(w.ports.Now(), w.catalog)
 			w.levels.keep(w.catalog)
 		case <-w.closed:
 			return
@@ -155,16 +155,16 @@ func (w *Worker) follow(next <-chan struct{}) {
 func (w *Worker) hostPorts() connector.Ports {
 	return connector.Ports{
 		Self: w.ports.Self, Shared: w.ports.Shared, Logger: w.ports.Logger, System: w.ports.System, Table: w.ports.Port.Table,
-		Wishes: func() map[string]connector.Wish {
+		Desired: func() map[string]connector.DesiredState {
 			if w.life.Err() != nil { // a host actor that restarts during Close must not start tasks
 				return nil
 			}
-			return w.catalog().wishes
+			return w.catalog().desired
 		},
 		Offer: func(o placement.Offer, deadline time.Time, done func(uint64, error)) {
-			w.ports.Offer(inside, o, deadline, done)
+			w.ports.Offer(internalCaller, o, deadline, done)
 		},
-		Publish: w.board.publish, Report: w.report, ForgetTopics: w.board.forgetTopics,
+		Publish: w.statusBoard.publish, Report: w.report, ForgetTopics: w.statusBoard.forgetTopics,
 	}
 }
 
@@ -175,15 +175,15 @@ func (w *Worker) request(ctx context.Context, limit time.Duration) (context.Cont
 	return ctx, func() { forget(); cancel() }
 }
 
-// glance waits for the newest table, but not for long: while nobody leads the metadata, questions are answered from what is known here.
-func (w *Worker) glance(ctx context.Context) {
-	ctx, cancel := w.request(ctx, glanceTime)
+// catchUpBriefly waits for the newest table, but not for long: while nobody leads the metadata, questions are answered from what is known here.
+func (w *Worker) catchUpBriefly(ctx context.Context) {
+	ctx, cancel := w.request(ctx, briefTimeout)
 	defer cancel()
 	_ = w.ports.CatchUp(ctx)
 }
 
-// refusal makes a *fault.Error of what has ended a request.
-func (w *Worker) refusal(err error) error {
+// clientError makes a *fault.Error of what has ended a request.
+func (w *Worker) clientError(err error) error {
 	var f *fault.Error
 	switch {
 	case err == nil:

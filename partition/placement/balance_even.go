@@ -51,8 +51,8 @@ func (b *balance) moveEach(gain func(p *part, from, to record.MemberID) []int) {
 
 // Limits of evening out bytes.
 const (
-	leastByteGap = 1 << 30 // between two nodes: less is not worth a copy
-	mostTried    = 64      // replicas of the fuller node
+	minByteGap = 1 << 30 // between two nodes: less is not worth a copy
+	maxTried   = 64      // replicas of the fuller node
 )
 
 // evenBytes swaps a large replica of the node with the most bytes for a smaller one of the node with the fewest, where one of them
@@ -68,14 +68,14 @@ func (b *balance) evenBytes() {
 		sum += b.bytes[m]
 	}
 	mean, gap := sum/int64(len(b.targets)), b.bytes[heavy]-b.bytes[light]
-	if gap < leastByteGap || b.bytes[heavy] <= mean+mean/10 && b.bytes[light] >= mean-mean/10 {
+	if gap < minByteGap || b.bytes[heavy] <= mean+mean/10 && b.bytes[light] >= mean-mean/10 {
 		return
 	}
 	large := slices.DeleteFunc(b.largestOn(heavy), func(p *part) bool { return !b.takes(p, heavy, light) })
 	small := slices.DeleteFunc(b.largestOn(light), func(p *part) bool { return !b.takes(p, light, heavy) })
 	var out, back *part
 	left := gap - gap/10 // the gap after the best swap so far
-	for _, x := range large[:min(len(large), mostTried)] {
+	for _, x := range large[:min(len(large), maxTried)] {
 		for _, y := range small {
 			after := gap - 2*(x.size-y.size)
 			neutral := x.tp.Topic == y.tp.Topic || x.inTopic[heavy] > x.inTopic[light] && y.inTopic[light] > y.inTopic[heavy]
@@ -120,15 +120,15 @@ func (b *balance) evenLeaders() {
 			l.prefer(p, best)
 		}
 	}
-	for range mostChains {
+	for range maxChains {
 		if !slices.ContainsFunc(b.targets, l.passOn) {
 			return
 		}
 	}
 }
 
-// mostChains bounds the work of one plan: each chain takes a look at all partitions.
-const mostChains = 64
+// maxChains bounds the work of one plan: each chain takes a look at all partitions.
+const maxChains = 64
 
 // may reports whether a member may become the preferred leader of a partition.
 func (l leaders) may(p *part, m record.MemberID) bool {

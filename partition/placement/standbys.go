@@ -25,12 +25,12 @@ func (p *taskPlan) placeStandbys(settled bool) {
 		}
 	}
 	for owner, tasks := range of {
-		p.standBehind(owner, tasks, settled)
+		p.spreadStandbys(owner, tasks, settled)
 	}
 }
 
-// standBehind spreads the standbys of one host's tasks over the others, which then share its work when it dies.
-func (p *taskPlan) standBehind(owner record.MemberID, tasks []slot, settled bool) {
+// spreadStandbys spreads the standbys of one host's tasks over the others, which then share its work when it dies.
+func (p *taskPlan) spreadStandbys(owner record.MemberID, tasks []slot, settled bool) {
 	others := slices.DeleteFunc(p.active(), func(m record.MemberID) bool { return m == owner })
 	want := min(p.standbys(), len(others))
 	if want == 0 {

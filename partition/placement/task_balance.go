@@ -29,7 +29,7 @@ func (l *hostLoad) add(s slot, n int) {
 // worker then. Of equals it goes to one that has it already, so that nothing moves for a remainder.
 func (p *taskPlan) shareOut() {
 	p.loads = map[record.MemberID]*hostLoad{}
-	for _, m := range p.takers {
+	for _, m := range p.eligible {
 		p.loads[m] = &hostLoad{workers: max(1, p.is.Hosts[m].Workers), bySub: make([]int, len(p.is.Subs))}
 	}
 	for _, s := range p.slots {
@@ -57,7 +57,7 @@ func (p *taskPlan) roomFor(m record.MemberID, s slot) int {
 
 // balance begins moves from hosts that have more than their share, and reports whether all is where it will stay.
 func (p *taskPlan) balance() (settled bool) {
-	if len(p.takers) < len(p.is.Hosts) {
+	if len(p.eligible) < len(p.is.Hosts) {
 		return false // what is about to be released may even things out
 	}
 	moving := 0
@@ -67,7 +67,7 @@ func (p *taskPlan) balance() (settled bool) {
 		}
 	}
 	for ; moving < MaxTaskMoves; moving++ {
-		to := slices.MaxFunc(p.takers, func(a, b record.MemberID) int { return cmp.Compare(p.loads[a].room(), p.loads[b].room()) })
+		to := slices.MaxFunc(p.eligible, func(a, b record.MemberID) int { return cmp.Compare(p.loads[a].room(), p.loads[b].room()) })
 		s, found := p.bestFor(to)
 		if !found {
 			return moving == 0

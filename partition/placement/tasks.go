@@ -26,15 +26,15 @@ func PlanTasks(t *Table, app string, heard Heard) *App {
 	}}
 	p.takeHosts()
 	p.slots = slotsOf(p.is.Subs)
-	var homeless []slot
+	var unassigned []slot
 	for _, s := range p.slots {
 		if !p.carryOn(s) {
-			homeless = append(homeless, s)
+			unassigned = append(unassigned, s)
 		}
 	}
-	if len(p.takers) > 0 {
+	if len(p.eligible) > 0 {
 		p.shareOut()
-		p.house(homeless)
+		p.placeUnassigned(unassigned)
 		p.placeStandbys(p.balance())
 	}
 	return p.is
@@ -43,12 +43,12 @@ func PlanTasks(t *Table, app string, heard Heard) *App {
 // taskPlan is a plan that is being made.
 type taskPlan struct {
 	Heard
-	table   *Table
-	was, is *App
-	goesOn  bool // a host of before is still there
-	slots   []slot
-	takers  []record.MemberID             // hosts that are not leaving, ascending
-	loads   map[record.MemberID]*hostLoad // of these
+	table    *Table
+	was, is  *App
+	goesOn   bool // a host of before is still there
+	slots    []slot
+	eligible []record.MemberID             // hosts that are not leaving, ascending
+	loads    map[record.MemberID]*hostLoad // of these
 }
 
 // takeHosts decides who hosts the application, and which tasks it has. They never become fewer while it runs.
@@ -74,7 +74,7 @@ func (p *taskPlan) takeHosts() {
 			p.is.Subs[n].Tasks = max(p.is.Subs[n].Tasks, o.Subs[n].Tasks)
 		}
 		if !p.is.Hosts[m].Leaving {
-			p.takers = append(p.takers, m)
+			p.eligible = append(p.eligible, m)
 		}
 	}
 }
@@ -85,16 +85,16 @@ func (p *taskPlan) stays(m record.MemberID) bool {
 	return ok && is.Run == p.was.Hosts[m].Run
 }
 
-func (p *taskPlan) takes(m record.MemberID) bool { return slices.Contains(p.takers, m) }
+func (p *taskPlan) takes(m record.MemberID) bool { return slices.Contains(p.eligible, m) }
 
 // active lists the takers that are to have tasks. A drained member keeps those that no active one can run.
 func (p *taskPlan) active() []record.MemberID {
-	active := slices.DeleteFunc(slices.Clone(p.takers), func(m record.MemberID) bool {
+	active := slices.DeleteFunc(slices.Clone(p.eligible), func(m record.MemberID) bool {
 		is := p.table.Members[m]
 		return is != nil && is.State != StateActive
 	})
 	if len(active) == 0 {
-		return slices.Clone(p.takers)
+		return slices.Clone(p.eligible)
 	}
 	return active
 }
@@ -120,7 +120,7 @@ func (p *taskPlan) carryOn(s slot) bool {
 		t.Next = 0
 	}
 	switch {
-	case !p.stays(t.Member), life.Released && !p.takes(t.Member) && len(p.takers) > 0:
+	case !p.stays(t.Member), life.Released && !p.takes(t.Member) && len(p.eligible) > 0:
 		return false
 	case !p.takes(t.Member):
 	case t.Release && life.Released:
@@ -159,9 +159,9 @@ func (p *taskPlan) leads(m record.MemberID, s slot) bool {
 	})
 }
 
-// house places the tasks that have no home, those first that have a good reason for one. A standby takes over even beyond
+// placeUnassigned places the tasks that have no home, those first that have a good reason for one. A standby takes over even beyond
 // its share: that is evened out later, while the task works.
-func (p *taskPlan) house(homeless []slot) {
+func (p *taskPlan) placeUnassigned(unassigned []slot) {
 	for _, suits := range []func(record.MemberID, slot) bool{
 		func(m record.MemberID, s slot) bool { return p.rows(m, s) == CurrentRows },
 		func(m record.MemberID, s slot) bool { return p.loads[m].room() > 0 && p.rows(m, s) == OldRows },
@@ -171,7 +171,7 @@ func (p *taskPlan) house(homeless []slot) {
 		func(m record.MemberID, _ slot) bool { return p.loads[m].room() > 0 },
 	} {
 		var left []slot
-		for _, s := range homeless {
+		for _, s := range unassigned {
 			suited := slices.DeleteFunc(p.active(), func(m record.MemberID) bool { return !suits(m, s) })
 			if len(suited) == 0 {
 				left = append(left, s)
@@ -182,6 +182,6 @@ func (p *taskPlan) house(homeless []slot) {
 			p.is.Tasks[s.name] = t.beginOn(to, cmp.Or(p.Lost[t.Member], HostLeft))
 			p.loads[to].add(s, 1)
 		}
-		homeless = left
+		unassigned = left
 	}
 }

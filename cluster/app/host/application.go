@@ -20,23 +20,23 @@ const retryDelay = time.Second
 
 // What an application is told. Whatever has to do with a life names its epoch.
 type (
-	begun     struct{}                     // Run waits
-	lookAgain struct{}                     // topics or placements have changed
-	rang      struct{}                     // the time of effects.wake has come
-	tabled    struct{ app *placement.App } // the table says something else of the application
-	leave     struct{ err error }          // Run is to end, for a reason or for none
-	setPaused struct {                     // take no more records, or go on
+	begun        struct{}                     // Run waits
+	refresh      struct{}                     // topics or placements have changed
+	timerFired   struct{}                     // the time of effects.wake has come
+	tableChanged struct{ app *placement.App } // the table says something else of the application
+	leave        struct{ err error }          // Run is to end, for a reason or for none
+	setPaused    struct {                     // take no more records, or go on
 		paused bool
 		done   func(error) // when all tasks that run do so
 	}
-	revive struct{ task string } // a task that waits, or is stopped, may begin at once
+	restartNow struct{ task string } // a task that waits, or is stopped, may begin at once
 
 	ended struct { // a life is over
 		task  string
 		epoch uint64
 		err   error
 	}
-	told struct { // what a life says of itself: task.Restored, nowRunning or nowPaused
+	taskEvent struct { // what a life says of itself: task.Restored, nowRunning or nowPaused
 		task  string
 		epoch uint64
 		what  any
@@ -49,23 +49,23 @@ type (
 type effects struct {
 	start     []Placed       // lives to begin
 	moved     []string       // those of them that come from another host
-	tell      []order        // messages to tasks
+	tell      []taskMessage  // messages to tasks
 	stop      []string       // tasks that are ended as they are
 	standBy   []string       // standbys to begin
 	standDown []string       // … and to end
 	heartbeat *lease.Request // answered by a lease.Response
-	answer    []answer       // to who waits for a pause
+	response  []response     // to who waits for a pause
 	job       job            // for the goroutine of Run; nil: none
 	wake      time.Time
 	over      bool // the application is gone
 }
 
-type order struct {
+type taskMessage struct {
 	task string
 	what any
 }
 
-type answer struct {
+type response struct {
 	done func(error)
 	err  error
 }
@@ -102,22 +102,22 @@ type application struct {
 	lease  *lease.Lease
 
 	tasks    map[string]*hostedTask // that are placed here, or still end
-	standbys map[string]standing
+	standbys map[string]standbyState
 	rows     map[string]bool // tasks that have some on the disk here
 
-	failed  error // why the application ends
-	end     error // … as whoever stopped it said
-	paused  bool  // somebody wants that
-	blocked error // why it is paused whatever anybody says; see block
-	resting bool  // its tasks are told to take no records
-	waiters []setPaused
+	failed      error // why the application ends
+	end         error // … as whoever stopped it said
+	paused      bool  // somebody wants that
+	blocked     error // why it is paused whatever anybody says; see block
+	tasksPaused bool  // its tasks are told to take no records
+	waiters     []setPaused
 }
 
 func newApplication(v *view, table *placement.App, workers int, log *slog.Logger, rng *rand.Rand) *application {
 	a := &application{
 		log: log, rng: rng, view: v, table: table,
 		host:  placement.Host{Run: rng.Uint64() | 1, Fingerprint: fingerprintOf(v.graph), Workers: workers, Standbys: v.graph.Standbys},
-		tasks: map[string]*hostedTask{}, standbys: map[string]standing{}, rows: map[string]bool{},
+		tasks: map[string]*hostedTask{}, standbys: map[string]standbyState{}, rows: map[string]bool{},
 	}
 	a.lease = lease.New(lease.Config{Node: v.self, Run: a.host.Run, Shared: v.shared}, table)
 	for _, t := range table.Tasks {
@@ -133,8 +133,8 @@ func newApplication(v *view, table *placement.App, workers int, log *slog.Logger
 // Step takes what has happened and says what is to be done. It does no I/O and reads no clock.
 func (a *application) Step(now time.Time, in any) effects {
 	a.now, a.out = now, effects{wake: a.out.wake}
-	if m, ok := in.(told); ok { // comes often, and changes nothing of where tasks live
-		a.hear(m)
+	if m, ok := in.(taskEvent); ok { // comes often, and changes nothing of where tasks live
+		a.takeEvent(m)
 		a.settlePause()
 		return a.out
 	}
@@ -144,7 +144,7 @@ func (a *application) Step(now time.Time, in any) effects {
 		a.look()
 	}
 	a.publishLease()
-	a.rest()
+	a.applyPause()
 	a.followTable()
 	a.followStandbys()
 	a.heartbeat()
@@ -155,25 +155,25 @@ func (a *application) Step(now time.Time, in any) effects {
 
 func (a *application) take(in any) {
 	switch in := in.(type) {
-	case begun, lookAgain:
+	case begun, refresh:
 		a.look()
-	case rang:
+	case timerFired:
 	case prepared:
 		a.takePrepared(in)
 	case lease.Response:
 		a.takeResponse(in)
-	case tabled:
+	case tableChanged:
 		a.takeTable(in.app)
 	case ended:
-		a.endLife(in)
-	case stoodBy:
-		a.hearStandby(in)
+		a.endAttempt(in)
+	case standbyEvent:
+		a.takeStandbyEvent(in)
 	case wiped:
 		delete(a.rows, in.task)
 	case setPaused:
 		a.pause(in)
-	case revive:
-		a.revive(in.task)
+	case restartNow:
+		a.restartNow(in.task)
 	case leave:
 		a.leave(in.err)
 	default:
@@ -198,7 +198,7 @@ func (a *application) takeTable(t *placement.App) {
 	a.view.table.Store(t)
 	a.lease.Observe(t)
 	if a.view.shared && a.lease.Registered() {
-		a.wish(t.Paused)
+		a.setDesiredPause(t.Paused)
 	}
 }
 
@@ -281,14 +281,14 @@ func (a *application) leave(why error) {
 	}
 }
 
-// emptied reports whether the application ends, and nothing of it works here any more.
-func (a *application) emptied() bool {
+// drained reports whether the application ends, and nothing of it works here any more.
+func (a *application) drained() bool {
 	return a.phase == leaving && len(a.standbys) == 0 && len(a.alive()) == 0
 }
 
 // settleEnd ends the application once its tasks have, and the table knows.
 func (a *application) settleEnd() {
-	if !a.emptied() || a.busy || !a.withdrawn() {
+	if !a.drained() || a.busy || !a.withdrawn() {
 		return
 	}
 	err := a.end

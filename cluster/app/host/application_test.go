@@ -22,16 +22,16 @@ import (
 
 // driver plays everybody around the core of an application: the table, Run's goroutine and the tasks.
 type driver struct {
-	t     *testing.T
-	a     *application
-	now   time.Time
-	epoch uint64
-	read  map[string]int
-	jobs  []job
-	told  []order
-	wake  time.Time
-	over  bool
-	stops []string
+	t         *testing.T
+	a         *application
+	now       time.Time
+	epoch     uint64
+	read      map[string]int
+	jobs      []job
+	taskEvent []taskMessage
+	wake      time.Time
+	over      bool
+	stops     []string
 
 	offer  *lease.Request // the heartbeat in flight
 	starts []Placed
@@ -53,10 +53,10 @@ func drive(t *testing.T, read map[string]int, shared bool) *driver {
 
 func (d *driver) step(in any) {
 	e := d.a.Step(d.now, in)
-	for _, w := range e.answer {
+	for _, w := range e.response {
 		w.done(w.err)
 	}
-	d.told, d.stops, d.wake, d.over = append(d.told, e.tell...), append(d.stops, e.stop...), e.wake, d.over || e.over
+	d.taskEvent, d.stops, d.wake, d.over = append(d.taskEvent, e.tell...), append(d.stops, e.stop...), e.wake, d.over || e.over
 	d.offer, d.starts = cmp.Or(e.heartbeat, d.offer), append(d.starts, e.start...)
 	if e.job != nil {
 		d.jobs = append(d.jobs, e.job)
@@ -81,7 +81,7 @@ func (d *driver) place() []string {
 		for _, name := range begin {
 			is.Tasks[name] = placement.Task{Member: 1, Epoch: d.epoch}
 		}
-		d.step(tabled{is})
+		d.step(tableChanged{is})
 	}
 	d.accept(0)
 	return begin
@@ -128,7 +128,7 @@ func TestLivesOfTasks(t *testing.T) {
 	if o := d.settle(); !slices.Equal(o, []string{"0_0", "0_1"}) {
 		t.Fatalf("offered %+v", o)
 	}
-	d.step(told{"0_0", 1, nowRunning{}})
+	d.step(taskEvent{"0_0", 1, nowRunning{}})
 	if d.state("0_0") != app.TaskRunning || d.state("0_1") != app.TaskStarting {
 		t.Errorf("states %s and %s", d.state("0_0"), d.state("0_1"))
 	}
@@ -138,23 +138,23 @@ func TestLivesOfTasks(t *testing.T) {
 		t.Fatalf("after a crash: %s, wakes %s, epoch %d", d.state("0_1"), d.wake, d.epoch)
 	}
 	d.now = d.wake
-	d.step(rang{})
+	d.step(timerFired{})
 	if o := d.settle(); !slices.Equal(o, []string{"0_1"}) {
 		t.Errorf("after the pause %+v is offered", o)
 	}
-	d.step(told{"0_1", 1, nowRunning{}}) // of the life before
+	d.step(taskEvent{"0_1", 1, nowRunning{}}) // of the life before
 	if d.state("0_1") != app.TaskStarting {
 		t.Error("an older life is heard")
 	}
 	d.read["0_0"] = 2
-	d.step(lookAgain{})
+	d.step(refresh{})
 	d.settle()
 	if d.epoch != 3 || d.a.tasks["0_0"].epoch != 3 {
 		t.Errorf("a task that has more to read has epoch %d", d.a.tasks["0_0"].epoch)
 	}
 	d.step(leave{})
-	if len(d.told) != 2 || d.over {
-		t.Fatalf("told %+v", d.told)
+	if len(d.taskEvent) != 2 || d.over {
+		t.Fatalf("told %+v", d.taskEvent)
 	}
 	d.step(ended{"0_0", 3, nil})
 	d.step(ended{"0_1", 2, nil})
@@ -173,7 +173,7 @@ func TestEndsOfApplications(t *testing.T) {
 			continue
 		}
 		d.now = d.wake
-		d.step(rang{})
+		d.step(timerFired{})
 	}
 	if err := d.end(); err == nil || !strings.Contains(err.Error(), "crashed more often than") || d.state("0_0") != app.TaskFailed {
 		t.Errorf("after too many crashes: %v, %s", err, d.state("0_0"))
@@ -195,7 +195,7 @@ func TestEndsOfApplications(t *testing.T) {
 		t.Errorf("it waits until %s", d.wake)
 	}
 	d.now = d.wake
-	d.step(rang{})
+	d.step(timerFired{})
 	if !slices.Equal(d.stops, []string{"0_0"}) || d.over {
 		t.Errorf("stopped are %v", d.stops)
 	}
@@ -210,7 +210,7 @@ func TestEndsOfApplications(t *testing.T) {
 func TestPauses(t *testing.T) {
 	d := newDriver(t, map[string]int{"0_0": 1, "0_1": 1})
 	d.settle()
-	d.step(told{"0_0", 1, nowRunning{}})
+	d.step(taskEvent{"0_0", 1, nowRunning{}})
 	answers := make(chan error, 4)
 	pause := func(paused bool) { d.step(setPaused{paused, func(err error) { answers <- err }}) }
 	taken := func() {
@@ -220,10 +220,10 @@ func TestPauses(t *testing.T) {
 		}
 	}
 	pause(true)
-	if len(answers) != 0 || len(d.told) != 2 {
-		t.Fatalf("%d answers before a task has paused, %d are told", len(answers), len(d.told))
+	if len(answers) != 0 || len(d.taskEvent) != 2 {
+		t.Fatalf("%d answers before a task has paused, %d are told", len(answers), len(d.taskEvent))
 	}
-	d.step(told{"0_0", 1, nowPaused(true)})
+	d.step(taskEvent{"0_0", 1, nowPaused(true)})
 	if len(answers) != 1 || d.state("0_0") != app.TaskPaused || !d.a.view.report().Paused {
 		t.Fatalf("%d answers, the task is %s", len(answers), d.state("0_0"))
 	}
@@ -236,26 +236,26 @@ func TestPauses(t *testing.T) {
 	taken()
 	taken()
 	pause(false)
-	d.step(told{"0_0", 1, nowPaused(false)})
+	d.step(taskEvent{"0_0", 1, nowPaused(false)})
 	if taken(); d.state("0_0") != app.TaskRunning {
 		t.Errorf("resumed, the task is %s", d.state("0_0"))
 	}
 
-	d.told = nil
+	d.taskEvent = nil
 	changed := fault.New(fault.InvalidRequest, "more partitions than rows")
-	d.step(lookAgain{})
+	d.step(refresh{})
 	d.jobs = nil
 	d.step(prepared{inputs: d.read, err: changed})
-	if len(d.told) != 2 || d.told[0].what != any(task.Pause{Paused: true}) {
-		t.Errorf("a changed input has told %+v", d.told)
+	if len(d.taskEvent) != 2 || d.taskEvent[0].what != any(task.Pause{Paused: true}) {
+		t.Errorf("a changed input has told %+v", d.taskEvent)
 	}
 	pause(false)
 	if err := <-answers; !errors.Is(err, changed) {
 		t.Errorf("a blocked application resumes: %v", err)
 	}
-	d.step(lookAgain{})
+	d.step(refresh{})
 	d.settle()
-	if last := d.told[len(d.told)-1]; last.what != any(task.Pause{Paused: false}) || d.a.tasks["0_0"].last != nil {
+	if last := d.taskEvent[len(d.taskEvent)-1]; last.what != any(task.Pause{Paused: false}) || d.a.tasks["0_0"].last != nil {
 		t.Errorf("when the inputs fit again %+v is told", last)
 	}
 }
@@ -265,7 +265,7 @@ func TestBoundedRunIsNotBlocked(t *testing.T) {
 	d := newDriver(t, map[string]int{})
 	d.a.view.graph.Bounded = true
 	d.settle()
-	d.step(lookAgain{})
+	d.step(refresh{})
 	d.jobs = nil
 	d.step(prepared{err: fault.New(fault.InvalidRequest, "a changelog has 2 partitions and needs 4")})
 	if err := d.end(); !errors.Is(err, fault.InvalidRequest) {

@@ -30,9 +30,9 @@ type OffsetAt struct {
 
 // The time between two surveys of a bounded run is a share of how long it has lasted, within limits.
 const (
-	surveyShare        = 100
-	leastSurveyPause   = 20 * time.Millisecond
-	highestSurveyPause = time.Second
+	surveyShare       = 100
+	minSurveyInterval = 20 * time.Millisecond
+	maxSurveyInterval = time.Second
 )
 
 // beginRun finds the bounds of a bounded run, before any task of it begins. Topics that were just made may have no leaders yet.
@@ -40,7 +40,7 @@ func (h *Host) beginRun(ctx context.Context, v *view) error {
 	for by := h.c.Now().Add(h.c.RequestTime); v.graph.Bounded && v.run.Load() == nil; {
 		run, err := h.findBounds(ctx, v)
 		retry := fault.CodeOf(err).Retryable() && !h.closing() && h.c.Now().Before(by)
-		if err != nil && (!retry || backoff.Sleep(ctx, coordinatorPause) != nil) {
+		if err != nil && (!retry || backoff.Sleep(ctx, coordinatorBackoff) != nil) {
 			return fmt.Errorf("find the bounds of the run: %w", err)
 		}
 		v.run.Store(run)
@@ -55,7 +55,7 @@ type timedPlace struct {
 }
 
 func (h *Host) findBounds(ctx context.Context, v *view) (*task.Run, error) {
-	all, err := h.standings(ctx, v, func(*plan.Node) bool { return true })
+	all, err := h.inputProgress(ctx, v, func(*plan.Node) bool { return true })
 	if err != nil {
 		return nil, err
 	}
@@ -99,8 +99,8 @@ func (h *Host) partitionsOf(topic string) (all []Partition) {
 	return all
 }
 
-// standings reads the positions in all that an application reads, and after them the ends of some sources.
-func (h *Host) standings(ctx context.Context, v *view, withEnds func(*plan.Node) bool) ([]task.Standing, error) {
+// inputProgress reads the positions in all that an application reads, and after them the ends of some sources.
+func (h *Host) inputProgress(ctx context.Context, v *view, withEnds func(*plan.Node) bool) ([]task.Standing, error) {
 	var parts, others []Partition
 	for _, sub := range v.graph.Subs {
 		for _, n := range sub.Sources {
@@ -142,12 +142,12 @@ func (h *Host) newSurveyor(v *view) *surveyor {
 	if !v.graph.Bounded {
 		return &surveyor{}
 	}
-	return &surveyor{due: time.After(leastSurveyPause), began: h.c.Now()}
+	return &surveyor{due: time.After(minSurveyInterval), began: h.c.Now()}
 }
 
 // survey tells the tasks of a bounded run when their input is over, and ends the application here when the run is.
 func (h *Host) survey(ctx context.Context, v *view, s *surveyor) {
-	s.due = time.After(min(max(h.c.Now().Sub(s.began)/surveyShare, leastSurveyPause), highestSurveyPause))
+	s.due = time.After(min(max(h.c.Now().Sub(s.began)/surveyShare, minSurveyInterval), maxSurveyInterval))
 	run := v.run.Load()
 	if run == nil {
 		return
@@ -155,7 +155,7 @@ func (h *Host) survey(ctx context.Context, v *view, s *surveyor) {
 	asking, cancel := context.WithCancel(v.ctx) // ends with ctx, but has not its deadline: that may be hours away
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	all, err := h.standings(asking, v, func(n *plan.Node) bool { return n.Bounds == nil })
+	all, err := h.inputProgress(asking, v, func(n *plan.Node) bool { return n.Bounds == nil })
 	if err != nil && !s.warned && asking.Err() == nil {
 		h.c.Logger.Warn("progress of a bounded run not known", "app", v.graph.App, "err", err)
 	}

@@ -22,8 +22,8 @@ type passedBy struct {
 	why  string
 }
 
-// clocked is what a life of a task has said of times and of records that it let pass. It is immutable.
-type clocked struct {
+// clockReport is what a life of a task has said of times and of records that it let pass. It is immutable.
+type clockReport struct {
 	passed    map[passedBy]int64
 	joins     joinCounts
 	clock     plan.Clock
@@ -59,16 +59,16 @@ func (w *warning) given(now time.Time) { *w = warning{due: now.Add(clockWarnings
 
 // Clocked implements task.ClockObserver.
 func (o taskObserver) Clocked(id task.ID, c plan.Clock) {
-	var before clocked
-	if said := o.life.said.Load(); said != nil {
-		before = *said
+	var before clockReport
+	if reported := o.life.reported.Load(); reported != nil {
+		before = *reported
 	}
-	after := clocked{passed: before.passed, joins: before.joins.plus(o.passed.joins), clock: c, partition: id.Partition}
+	after := clockReport{passed: before.passed, joins: before.joins.plus(o.passed.joins), clock: c, partition: id.Partition}
 	if len(o.passed.records) > 0 {
 		after.passed = sum(before.passed, maps.Clone(o.passed.records))
 	}
 	o.reportDropped()
-	o.life.said.Store(&after)
+	o.life.reported.Store(&after)
 	o.passed.joins = joinCounts{}
 	for by, n := range o.passed.records {
 		if by.why == app.Late {
@@ -103,8 +103,8 @@ func movedBy(id task.ID, r plan.TimedRecord) slog.Attr {
 func (t *shown) times(r *app.Task, of string) {
 	passed, joins, clock, partition := t.passed, t.joins, t.clock, t.partition
 	if t.life != nil {
-		if said := t.life.said.Load(); said != nil {
-			passed, joins, clock, partition = sum(passed, said.passed), joins.plus(said.joins), said.clock, said.partition
+		if reported := t.life.reported.Load(); reported != nil {
+			passed, joins, clock, partition = sum(passed, reported.passed), joins.plus(reported.joins), reported.clock, reported.partition
 		}
 	}
 	for by, n := range passed {

@@ -215,8 +215,8 @@ func (h *Host) positions(ctx context.Context, who caller.Who, name string, parts
 	return at, b, err
 }
 
-// coordinatorPause is how long a coordinator that is starting or moving is given before it is asked again.
-const coordinatorPause = 20 * time.Millisecond
+// coordinatorBackoff is how long a coordinator that is starting or moving is given before it is asked again.
+const coordinatorBackoff = 20 * time.Millisecond
 
 // committed reads positions of an application; nil parts means all that there are. A coordinator may be about to start.
 func (h *Host) committed(ctx context.Context, who caller.Who, name string, parts []Partition) ([]Position, error) {
@@ -225,7 +225,7 @@ func (h *Host) committed(ctx context.Context, who caller.Who, name string, parts
 		if err = first(err, c.Err); !fault.CodeOf(err).Retryable() || !h.c.Now().Before(by) {
 			return c.Positions, err
 		}
-		if backoff.Sleep(ctx, coordinatorPause) != nil {
+		if backoff.Sleep(ctx, coordinatorBackoff) != nil {
 			return nil, err
 		}
 	}

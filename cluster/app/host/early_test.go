@@ -26,7 +26,7 @@ func TestQueryWhileTopicsAreMade(t *testing.T) {
 		Subs: []*plan.Sub{{Sources: []*plan.Node{{Topic: "to-be-made"}}}},
 	})
 	defer v.revoke()
-	h.roster.Store(&roster{running: map[string]*view{"shop": v}})
+	h.appSet.Store(&appSet{running: map[string]*view{"shop": v}})
 	target := query.Target{App: "shop", Store: "s"}
 	row := query.Get{Target: target, Partition: query.AnyPartition}
 	if _, err := h.QueryRow(t.Context(), inside, row); !errors.Is(err, fault.TaskNotRunning) {
@@ -48,7 +48,7 @@ func TestWorthwhile(t *testing.T) {
 		fault.RecordTooLarge: {false, false}, fault.OutOfOrderSequence: {false, false}, fault.Closing: {false, false},
 	} {
 		for i, until := range []time.Time{time.Now().Add(time.Hour), time.Now().Add(-time.Hour)} {
-			if s.until = until; s.worthwhile(fault.New(code, "test")) != want[i] {
+			if s.until = until; s.shouldRetry(fault.New(code, "test")) != want[i] {
 				t.Errorf("%v: time is over: %t, worthwhile: %t", code, i == 1, !want[i])
 			}
 		}

@@ -12,20 +12,20 @@ import (
 // altogether.
 func (p *taskPorts) Fence(_ task.ID, f task.Fence, done func(task.Fenced)) {
 	producer, at := p.out.producer, Partition{f.Topic, f.Partition}
-	answer := func(a Fenced) {
+	response := func(a Fenced) {
 		done(task.Fenced{Topic: f.Topic, Start: a.Start, End: a.End, Tombstones: a.Tombstones, ID: a.Topic, Err: a.Err})
 	}
 	own := Fence{at, producer.ID, producer.Epoch, f.OnlyLook}
 	if producer.Former == 0 {
-		p.port.Fence(p.who, own, p.deadline(), answer)
+		p.port.Fence(p.who, own, p.deadline(), response)
 		return
 	}
 	p.port.Fence(p.who, Fence{at, producer.Former, record.RetiredEpoch, f.OnlyLook}, p.deadline(), func(a Fenced) {
 		if a.Err != nil {
-			answer(a)
+			response(a)
 			return
 		}
-		p.port.Fence(p.who, own, p.deadline(), answer)
+		p.port.Fence(p.who, own, p.deadline(), response)
 	})
 }
 

@@ -14,20 +14,20 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// keepGlobals begins the keepers of an application's global tables; one that fails ends the application. It returns what ends them,
+// startGlobals begins the keepers of an application's global tables; one that fails ends the application. It returns what ends them,
 // and waits until their rows are closed.
-func (h *Host) keepGlobals(v *view) (stop func()) {
-	var keepers []actors.Ref
+func (h *Host) startGlobals(v *view) (stop func()) {
+	var globalActors []actors.Ref
 	ended := make(chan struct{}, len(v.graph.Globals))
 	for _, s := range v.graph.Globals {
 		log := h.c.Logger.With("app", v.graph.App, "store", s.Name, "topic", s.Node.Topic)
 		// The number keeps it apart from the keeper of an earlier Run, which may still be closing its rows.
-		ref, err := h.c.System.Activate(global.KindName, fmt.Sprint(task.GlobalName(v.graph.App, s.Name), "/", h.keepers.Add(1)), 1)
+		ref, err := h.c.System.Activate(global.KindName, fmt.Sprint(task.GlobalName(v.graph.App, s.Name), "/", h.globalActors.Add(1)), 1)
 		if err != nil {
 			h.tell(v, leave{err})
 			break
 		}
-		keepers = append(keepers, ref)
+		globalActors = append(globalActors, ref)
 		ref.Ask(h.c.Now().Add(forEver), h.keep(v, s, log), func(_ any, err error) {
 			defer func() { ended <- struct{}{} }()
 			switch {
@@ -39,12 +39,12 @@ func (h *Host) keepGlobals(v *view) (stop func()) {
 			}
 		})
 	}
-	v.keepers.Store(&keepers)
-	v.tellKeepers(global.Changed{}) // what the host's actor could not tell them so far
+	v.globalActors.Store(&globalActors)
+	v.tellGlobals(global.Changed{}) // what the host's actor could not tell them so far
 	return func() {
 		v.revoke()
-		v.tellKeepers(global.Halt{})
-		for range keepers {
+		v.tellGlobals(global.Halt{})
+		for range globalActors {
 			<-ended
 		}
 	}
@@ -62,9 +62,9 @@ func (h *Host) keep(v *view, s *plan.Store, log *slog.Logger) global.Keep {
 	}
 }
 
-func (v *view) tellKeepers(m any) {
-	if keepers := v.keepers.Load(); keepers != nil {
-		for _, ref := range *keepers {
+func (v *view) tellGlobals(m any) {
+	if globalActors := v.globalActors.Load(); globalActors != nil {
+		for _, ref := range *globalActors {
 			ref.Tell(m)
 		}
 	}

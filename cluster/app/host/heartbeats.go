@@ -11,34 +11,34 @@ import (
 
 // heartbeat sends the controller this host's state when a heartbeat is due.
 func (a *application) heartbeat() {
-	if a.subs == nil || a.emptied() && a.withdrawn() {
+	if a.subs == nil || a.drained() && a.withdrawn() {
 		return
 	}
 	a.out.heartbeat = a.lease.Heartbeat(a.now, func() placement.Offer {
 		return placement.Offer{
-			App: a.view.graph.App, Member: a.view.self, Host: a.host, Subs: a.subs, Lives: a.lives(), Rows: a.rowsHere(),
-			Paused: a.paused, Preparing: a.inputs == nil, Gone: a.emptied(),
+			App: a.view.graph.App, Member: a.view.self, Host: a.host, Subs: a.subs, Lives: a.attemptReports(), Rows: a.rowsHere(),
+			Paused: a.paused, Preparing: a.inputs == nil, Gone: a.drained(),
 		}
 	})
 	a.wakeAt(a.lease.Wake(a.now))
 }
 
-// lives tells what has become of the placements here, where the table does not.
-func (a *application) lives() map[string]placement.Life {
-	lives := map[string]placement.Life{}
+// attemptReports tells what has become of the placements here, where the table does not.
+func (a *application) attemptReports() map[string]placement.Life {
+	reports := map[string]placement.Life{}
 	for name := range a.table.Tasks {
 		if at, here := a.placed(name); here {
-			if l := a.lifeOf(name, at); l.Released || l.Again || l.Crashes != at.Crashes {
-				lives[name] = l
+			if l := a.attemptOf(name, at); l.Released || l.Again || l.Crashes != at.Crashes {
+				reports[name] = l
 			}
 		}
 	}
-	return lives
+	return reports
 }
 
-// lifeOf says of a placement whether it is over, and whether its task needs another life: it has none and may have one, or has
+// attemptOf says of a placement whether it is over, and whether its task needs another life: it has none and may have one, or has
 // got more to read.
-func (a *application) lifeOf(name string, at placement.Task) placement.Life {
+func (a *application) attemptOf(name string, at placement.Task) placement.Life {
 	l, t := placement.Life{Epoch: at.Epoch, Crashes: at.Crashes}, a.tasks[name]
 	switch {
 	case t == nil || t.epoch != at.Epoch:

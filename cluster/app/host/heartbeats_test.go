@@ -15,7 +15,7 @@ import (
 
 // table shows a shared host a table with one task.
 func (d *driver) table(revision uint64, at placement.Task) {
-	d.step(tabled{&placement.App{
+	d.step(tableChanged{&placement.App{
 		Revision: revision, Hosts: map[record.MemberID]placement.Host{1: d.a.host, 2: {Run: 2}},
 		Tasks: map[string]placement.Task{"0_0": at},
 	}})
@@ -29,7 +29,7 @@ func hosting(t *testing.T) *driver {
 	d.accept(0)
 	d.table(1, placement.Task{Member: 1, Epoch: 1})
 	d.accept(1)
-	d.step(told{"0_0", 1, nowRunning{}})
+	d.step(taskEvent{"0_0", 1, nowRunning{}})
 	return d
 }
 
@@ -38,18 +38,18 @@ func hosting(t *testing.T) *driver {
 func TestHostWithoutLease(t *testing.T) {
 	d := hosting(t)
 	began := d.now
-	for len(d.told) == 0 && !d.wake.IsZero() {
+	for len(d.taskEvent) == 0 && !d.wake.IsZero() {
 		d.now = d.wake
-		d.step(rang{})
+		d.step(timerFired{})
 	}
-	if d.now.Sub(began) != placement.HostTrust || d.told[0].what != any(task.Pause{Paused: true}) {
-		t.Fatalf("after %s it has told %+v", d.now.Sub(began), d.told)
+	if d.now.Sub(began) != placement.HostTrust || d.taskEvent[0].what != any(task.Pause{Paused: true}) {
+		t.Fatalf("after %s it has told %+v", d.now.Sub(began), d.taskEvent)
 	}
-	if d.accept(5); len(d.told) != 1 {
-		t.Errorf("it goes on by an old table: %+v", d.told)
+	if d.accept(5); len(d.taskEvent) != 1 {
+		t.Errorf("it goes on by an old table: %+v", d.taskEvent)
 	}
-	if d.table(5, placement.Task{Member: 1, Epoch: 1}); len(d.told) != 2 || len(d.starts) != 1 {
-		t.Errorf("heard again, it has told %+v and begun %+v", d.told, d.starts)
+	if d.table(5, placement.Task{Member: 1, Epoch: 1}); len(d.taskEvent) != 2 || len(d.starts) != 1 {
+		t.Errorf("heard again, it has told %+v and begun %+v", d.taskEvent, d.starts)
 	}
 }
 
@@ -58,15 +58,15 @@ func TestHostWithoutLease(t *testing.T) {
 func TestRelease(t *testing.T) {
 	d := hosting(t)
 	d.table(2, placement.Task{Member: 1, Epoch: 1, Next: 2, Release: true})
-	if len(d.told) != 1 || d.told[0].what != any(taskactor.Halt{}) || d.a.lives()["0_0"].Released {
-		t.Fatalf("told %+v, says %+v", d.told, d.a.lives())
+	if len(d.taskEvent) != 1 || d.taskEvent[0].what != any(taskactor.Halt{}) || d.a.attemptReports()["0_0"].Released {
+		t.Fatalf("told %+v, says %+v", d.taskEvent, d.a.attemptReports())
 	}
 	d.now = d.now.Add(stopTimeout)
-	if d.step(rang{}); len(d.stops) != 1 {
+	if d.step(timerFired{}); len(d.stops) != 1 {
 		t.Error("a task that hangs is waited for")
 	}
-	if d.step(ended{"0_0", 1, context.Canceled}); !d.a.lives()["0_0"].Released || d.a.failed != nil {
-		t.Errorf("says %+v, fails by %v", d.a.lives(), d.a.failed)
+	if d.step(ended{"0_0", 1, context.Canceled}); !d.a.attemptReports()["0_0"].Released || d.a.failed != nil {
+		t.Errorf("says %+v, fails by %v", d.a.attemptReports(), d.a.failed)
 	}
 
 	d = hosting(t)
@@ -88,8 +88,8 @@ func TestHandOver(t *testing.T) {
 	if !slices.Equal(d.a.out.standDown, []string{"0_0"}) || len(d.starts) > 0 {
 		t.Fatalf("%+v", d.a.out)
 	}
-	d.step(stoodBy{"0_0", warm})
-	if d.step(stoodBy{"0_0", stoodDown{}}); d.a.tasks["0_0"].life.warm != warm {
+	d.step(standbyEvent{"0_0", warm})
+	if d.step(standbyEvent{"0_0", standbyEnded{}}); d.a.tasks["0_0"].life.warm != warm {
 		t.Error("the task begins without them")
 	}
 }
@@ -101,7 +101,7 @@ func TestTopicsWithoutLeadersAreWaitedFor(t *testing.T) {
 	d.jobs = nil
 	d.step(prepared{err: fault.New(fault.LeaderNotAvailable, "no leaders yet")})
 	d.now = d.now.Add(retryDelay)
-	if d.step(rang{}); d.a.phase != following || len(d.jobs) != 1 || d.jobs[0] != job(prepare{first: true}) {
+	if d.step(timerFired{}); d.a.phase != following || len(d.jobs) != 1 || d.jobs[0] != job(prepare{first: true}) {
 		t.Errorf("it goes on with %+v, and ends with %v", d.jobs, d.a.end)
 	}
 }

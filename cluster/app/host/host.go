@@ -102,16 +102,16 @@ type Host struct {
 	c      Config
 	shelf  *shelf.Shelf // is c.States
 	ref    actors.Ref
-	roster atomic.Pointer[roster]
+	appSet atomic.Pointer[appSet]
 	closed chan struct{} // closed when every Run is to end
 
-	keepers atomic.Uint64 // of global tables and of surveys, that have begun
-	sizes   atomic.Pointer[sizes]
-	sizing  *pool.Pool // finds them for those who do not wait
+	globalActors atomic.Uint64 // of global tables and of surveys, that have begun
+	sizes        atomic.Pointer[sizes]
+	sizing       *pool.Pool // finds them for those who do not wait
 }
 
-// roster is who runs here, and who did. It is immutable.
-type roster struct {
+// appSet is who runs here, and who did. It is immutable.
+type appSet struct {
 	running map[string]*view
 	past    map[string]*plan.Graph // at most maxPast
 }
@@ -124,7 +124,7 @@ func New(c Config) *Host {
 	h := &Host{c: c, shelf: shelf.New(c.States, c.Workers, c.Logger), closed: make(chan struct{})}
 	h.c.States, h.sizing = h.shelf, pool.New(pool.Options{Size: 1, Limit: 1})
 	h.sizes.Store(&sizes{})
-	h.roster.Store(&roster{running: map[string]*view{}, past: map[string]*plan.Graph{}})
+	h.appSet.Store(&appSet{running: map[string]*view{}, past: map[string]*plan.Graph{}})
 	s := &shell{h: h, hosted: map[*view]*hosted{}, resets: map[string]bool{}, rng: rand.New(rand.NewPCG(rand.Uint64(), 0))}
 	c.System.Register(kind(s))
 	c.System.Register(global.Kind())
@@ -162,7 +162,7 @@ func (h *Host) closing() bool {
 }
 
 // find returns an application that runs here; nil: it does not.
-func (h *Host) find(name string) *view { return h.roster.Load().running[name] }
+func (h *Host) find(name string) *view { return h.appSet.Load().running[name] }
 
 // running finds an application that runs here. Error: fault.UnknownApp.
 func (h *Host) running(name string) (*view, error) {
@@ -179,7 +179,7 @@ func (h *Host) running(name string) (*view, error) {
 
 // all returns the applications that run here, by name.
 func (h *Host) all() []*view {
-	running := h.roster.Load().running
+	running := h.appSet.Load().running
 	views := make([]*view, 0, len(running))
 	for _, name := range slices.Sorted(maps.Keys(running)) {
 		views = append(views, running[name])
@@ -193,9 +193,9 @@ func (h *Host) tell(v *view, in any) { h.ref.Tell(toApp{v, in}) }
 // ask asks the host's actor for what it may refuse, and waits: it answers at once, and who gave up before would not know
 // whether he has to take it back. After Close the answer is ErrClosed.
 func (h *Host) ask(m any) error {
-	answer := make(chan error, 1)
-	h.ref.Ask(h.c.Now().Add(forEver), m, func(_ any, err error) { answer <- err })
-	err := <-answer
+	response := make(chan error, 1)
+	h.ref.Ask(h.c.Now().Add(forEver), m, func(_ any, err error) { response <- err })
+	err := <-response
 	if err != nil && h.closing() {
 		return ErrClosed
 	}

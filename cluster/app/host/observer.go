@@ -21,7 +21,7 @@ type taskObserver struct {
 	passed *passedNow
 }
 
-func (o taskObserver) tell(what any) { o.h.tell(o.view, told{o.task, o.epoch, what}) }
+func (o taskObserver) tell(what any) { o.h.tell(o.view, taskEvent{o.task, o.epoch, what}) }
 
 // Stepped implements task.Observer; single steps are not logged.
 func (taskObserver) Stepped(task.ID, int, int) {}

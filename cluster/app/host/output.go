@@ -51,20 +51,20 @@ func (p *taskPorts) Send(id task.ID, s task.Send, done func(task.Sent)) {
 }
 
 // sendBackoff follows a failed produce request. All tasks that write to a partition lose its leader together.
-var sendBackoff = backoff.Policy{Min: firstSendPause, Max: maxSendPause, Jitter: 0.2}
+var sendBackoff = backoff.Policy{Min: minSendBackoff, Max: maxSendBackoff, Jitter: 0.2}
 
 // sending is one batch on its way.
 type sending struct {
-	p       *taskPorts
-	id      task.ID
-	to      Partition
-	next    *record.Sequence
-	s       task.Send
-	within  *Transactor
-	anew    bool // the partition had forgotten the producer, the sequences begin again
-	until   time.Time
-	retries int
-	done    func(task.Sent)
+	p             *taskPorts
+	id            task.ID
+	to            Partition
+	next          *record.Sequence
+	s             task.Send
+	within        *Transactor
+	sequenceReset bool // the partition had forgotten the producer, the sequences begin again
+	until         time.Time
+	retries       int
+	done          func(task.Sent)
 }
 
 // stamp writes producer and sequence into the batch.
@@ -94,10 +94,10 @@ func (t *sending) try() {
 			t.sent(a.Base)
 		case fault.CodeOf(a.Err) == fault.DuplicateSequence:
 			t.sent(task.NoBase)
-		case outOfSequence(fault.CodeOf(a.Err)) && !t.anew:
+		case outOfSequence(fault.CodeOf(a.Err)) && !t.sequenceReset:
 			// All batches before it are acknowledged, so the partition has forgotten the producer: it wrote
 			// nothing for days, or the topic has been made anew.
-			t.anew, *t.next = true, 0
+			t.sequenceReset, *t.next = true, 0
 			t.stamp()
 			t.try()
 		default:
@@ -112,7 +112,7 @@ func outOfSequence(c fault.Code) bool {
 
 // again repeats what may help later, and gives up otherwise, when time is over, or when the life of the task is.
 func (t *sending) again(err error) {
-	if !t.worthwhile(err) {
+	if !t.shouldRetry(err) {
 		t.p.countFenced(t.id, "write", err)
 		t.done(task.Sent{Seq: t.s.Seq, Err: err})
 		return
@@ -122,9 +122,9 @@ func (t *sending) again(err error) {
 	time.AfterFunc(delay, t.try)
 }
 
-// worthwhile reports whether to try again after err. A full disk is waited out however long it takes: a task
+// shouldRetry reports whether to try again after err. A full disk is waited out however long it takes: a task
 // that gave up would not come back by itself when there is room. So is a coordinator, whose disk may be the full one.
-func (t *sending) worthwhile(err error) bool {
+func (t *sending) shouldRetry(err error) bool {
 	code := fault.CodeOf(err)
 	if !code.Retryable() || code == fault.Closing || t.p.life.Err() != nil {
 		return false

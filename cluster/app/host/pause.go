@@ -48,36 +48,36 @@ func (t *shown) unsettled(paused bool) bool {
 // pause takes the wish of somebody.
 func (a *application) pause(p setPaused) {
 	if a.blocked != nil && !p.paused {
-		a.out.answer = append(a.out.answer, answer{p.done, a.blocked})
+		a.out.response = append(a.out.response, response{p.done, a.blocked})
 		return
 	}
 	if !a.view.shared { // else the table has said it
-		a.wish(p.paused)
+		a.setDesiredPause(p.paused)
 	}
 	a.waiters = append(a.waiters, p)
 }
 
-func (a *application) wish(paused bool) {
+func (a *application) setDesiredPause(paused bool) {
 	if a.paused != paused {
 		a.log.Info("application told to pause or resume", "app", a.view.graph.App, "paused", paused)
 	}
 	a.paused = paused
 }
 
-// rest tells all tasks to take no records, or to go on, when that changes; also those that only begin. A host that is not heard
+// applyPause tells all tasks to take no records, or to go on, when that changes; also those that only begin. A host that is not heard
 // rests and does not end its tasks: mostly only the controller has changed, and they stay its own.
-func (a *application) rest() {
+func (a *application) applyPause() {
 	paused, expired := a.paused || a.blocked != nil, !a.lease.Valid(a.now)
 	a.view.paused.Store(paused)
-	if a.resting == (paused || expired) {
+	if a.tasksPaused == (paused || expired) {
 		return
 	}
-	a.resting = !a.resting
+	a.tasksPaused = !a.tasksPaused
 	if expired && len(a.tasks) > 0 {
 		a.log.Warn("tasks take no records until whoever places them hears this host", "app", a.view.graph.App)
 	}
 	for _, name := range a.alive() {
-		a.out.tell = append(a.out.tell, order{name, task.Pause{Paused: a.resting}})
+		a.out.tell = append(a.out.tell, taskMessage{name, task.Pause{Paused: a.tasksPaused}})
 	}
 }
 
@@ -88,12 +88,12 @@ func (a *application) settlePause() {
 	}
 	settled := true
 	for _, t := range a.tasks {
-		settled = settled && !t.unsettled(a.resting)
+		settled = settled && !t.unsettled(a.tasksPaused)
 	}
 	var left []setPaused
 	for _, w := range a.waiters {
 		if settled || w.paused != a.paused {
-			a.out.answer = append(a.out.answer, answer{w.done, nil})
+			a.out.response = append(a.out.response, response{w.done, nil})
 		} else {
 			left = append(left, w)
 		}

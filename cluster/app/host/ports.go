@@ -17,8 +17,8 @@ const (
 	taskFetchWait   = 500 * time.Millisecond // how long a fetch waits for data
 	taskRequestTime = 10 * time.Second       // for everything else, each try
 	taskSendTime    = 2 * time.Minute        // in all, over all tries of one batch
-	firstSendPause  = 20 * time.Millisecond
-	maxSendPause    = time.Second
+	minSendBackoff  = 20 * time.Millisecond
+	maxSendBackoff  = time.Second
 )
 
 // taskPorts carries out what one life of a task wants, over the host's port.
@@ -160,11 +160,11 @@ func (p *taskPorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
 func gapless(from record.Offset, a Fetched) bool {
 	for _, chunk := range a.Batches {
 		for len(chunk) > 0 {
-			b, rest, err := record.Next(chunk)
+			b, applyPause, err := record.Next(chunk)
 			if err != nil || b.BaseOffset() > from || record.Offset(b.Count()) != b.LastOffset()+1-b.BaseOffset() {
 				return false
 			}
-			chunk, from = rest, b.LastOffset()+1
+			chunk, from = applyPause, b.LastOffset()+1
 		}
 	}
 	return true
@@ -178,13 +178,13 @@ func (p *taskPorts) Commit(id task.ID, c task.Commit, done func(task.Committed))
 			Partition: Partition{o.Topic, o.Partition}, Offset: o.Next, LeaderEpoch: record.NoEpoch, Note: o.Note,
 		})
 	}
-	answer := func(err error) {
+	response := func(err error) {
 		p.countFenced(id, "commit", err)
 		done(task.Committed{Err: err})
 	}
 	if by := p.out.transactor.Load(); by != nil {
-		p.commitWithin(*by, commit, answer)
+		p.commitWithin(*by, commit, response)
 		return
 	}
-	p.port.Commit(p.who, commit, p.deadline(), answer)
+	p.port.Commit(p.who, commit, p.deadline(), response)
 }

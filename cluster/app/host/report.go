@@ -128,8 +128,8 @@ func failedAt(err error) (topic string, p record.Partition, at record.Offset) {
 	return "", 0, 0
 }
 
-// advised says, behind what ended a life at a record, how the application gets over that.
-func (v *view) advised(err error) error {
+// withSkipHint says, behind what ended a life at a record, how the application gets over that.
+func (v *view) withSkipHint(err error) error {
 	topic, p, at := failedAt(err)
 	if topic == "" {
 		return err

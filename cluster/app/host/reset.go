@@ -32,7 +32,7 @@ func (h *Host) ResetApp(ctx context.Context, who caller.Who, name string, execut
 		return app.Reset{}, err
 	}
 	defer h.ref.Tell(endReset{name})
-	if err := h.noOutsiders(ctx, who, name); err != nil {
+	if err := h.checkNoGroupMembers(ctx, who, name); err != nil {
 		return app.Reset{}, err
 	}
 	if err := h.hold(ctx, who, name, h.by(ctx)); err != nil {
@@ -104,16 +104,16 @@ func (h *Host) resetPlan(ctx context.Context, who caller.Who, name string) (app.
 
 // internalTopicOf reports whether a topic is called as those that an application owns.
 func internalTopicOf(topic, name string) bool {
-	rest, ok := strings.CutPrefix(topic, name+"-")
+	applyPause, ok := strings.CutPrefix(topic, name+"-")
 	return ok && slices.ContainsFunc(internalSuffixes, func(s string) bool {
-		return len(rest) > len(s) && strings.HasSuffix(rest, s)
+		return len(applyPause) > len(s) && strings.HasSuffix(applyPause, s)
 	})
 }
 
 // otherApps names the applications that are known and whose names begin with name: those that run here, and those that
 // have left rows or positions.
 func (h *Host) otherApps(ctx context.Context, who caller.Who, name string) ([]string, error) {
-	known := slices.Sorted(maps.Keys(h.roster.Load().running))
+	known := slices.Sorted(maps.Keys(h.appSet.Load().running))
 	states, err := h.c.States.List()
 	if err != nil {
 		return nil, err

@@ -30,7 +30,7 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	if runs := h.c.Observer.Runs; runs != nil {
 		defer runs(t.App())()
 	}
-	if err := h.noOutsiders(ctx, v.who, t.App()); err != nil && !over(ctx) {
+	if err := h.checkNoGroupMembers(ctx, v.who, t.App()); err != nil && !over(ctx) {
 		return err
 	}
 	stopSurveys, err := h.beginSurveys(v)
@@ -43,7 +43,7 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	if err := h.ask(add{v}); err != nil {
 		return err
 	}
-	defer h.keepGlobals(v)()
+	defer h.startGlobals(v)()
 	done, closed, s := ctx.Done(), h.closed, h.newSurveyor(v)
 	for {
 		select {

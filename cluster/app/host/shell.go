@@ -65,8 +65,8 @@ func (s *shell) Receive(c actors.Context, m any) {
 		s.step(c, m.view, m.in)
 	case changed:
 		for _, v := range s.h.all() {
-			s.step(c, v, lookAgain{})
-			v.tellKeepers(global.Changed{})
+			s.step(c, v, refresh{})
+			v.tellGlobals(global.Changed{})
 		}
 	case sweep:
 		c.Go(func() any { return s.h.sweep(m) })
@@ -104,23 +104,23 @@ func (s *shell) add(c actors.Context, v *view) {
 		return
 	}
 	s.hosted[v] = &hosted{core: newApplication(v, s.h.c.Port.App(name), s.h.c.Workers, s.h.c.Logger, s.rng)}
-	s.publish(func(r *roster) { r.running[name] = v })
+	s.publish(func(r *appSet) { r.running[name] = v })
 	c.Reply(nil)
 	s.step(c, v, begun{})
 }
 
 // publish lets others see who runs here.
-func (s *shell) publish(change func(*roster)) {
-	old := s.h.roster.Load()
-	now := &roster{running: maps.Clone(old.running), past: maps.Clone(old.past)}
+func (s *shell) publish(change func(*appSet)) {
+	old := s.h.appSet.Load()
+	now := &appSet{running: maps.Clone(old.running), past: maps.Clone(old.past)}
 	change(now)
-	s.h.roster.Store(now)
+	s.h.appSet.Store(now)
 }
 
 // step tells the core of an application, and first what is new in the table: an answer may overtake Changed.
 func (s *shell) step(c actors.Context, v *view, in any) {
 	if t := s.h.c.Port.App(v.graph.App); t != v.table.Load() {
-		s.feed(c, v, tabled{t})
+		s.feed(c, v, tableChanged{t})
 	}
 	s.feed(c, v, in)
 }
@@ -131,11 +131,11 @@ func (s *shell) feed(c actors.Context, v *view, in any) {
 	if a == nil {
 		return // it is gone
 	}
-	if _, ok := in.(rang); ok {
+	if _, ok := in.(timerFired); ok {
 		a.alarm.Rang()
 	}
 	e := a.core.Step(c.Now(), in)
-	for _, w := range e.answer {
+	for _, w := range e.response {
 		w.done(w.err)
 	}
 	s.carryTasks(v, e)
@@ -143,7 +143,7 @@ func (s *shell) feed(c actors.Context, v *view, in any) {
 	if e.heartbeat != nil {
 		s.sendHeartbeat(v, e.heartbeat)
 	}
-	a.alarm.Set(c, e.wake, toApp{v, rang{}})
+	a.alarm.Set(c, e.wake, toApp{v, timerFired{}})
 	if e.over {
 		v.revoke()
 		s.remove(c, v)
@@ -184,14 +184,14 @@ func (s *shell) carryStandbys(v *view, e effects) {
 	for _, t := range e.standBy {
 		s.standbys++
 		if _, err := s.h.c.System.Activate(standby.KindName, v.graph.App+"/"+t, s.standbys); err != nil {
-			s.h.tell(v, stoodBy{t, stoodDown{err}})
+			s.h.tell(v, standbyEvent{t, standbyEnded{err}})
 		}
 	}
 }
 
 func (s *shell) sendHeartbeat(v *view, r *lease.Request) {
 	respond := func(revision uint64, err error) { s.h.tell(v, lease.Response{ID: r.ID, Revision: revision, Err: err}) }
-	if err := s.h.unfit(v); err != nil && !r.Offer.Gone {
+	if err := s.h.checkUpgraded(v); err != nil && !r.Offer.Gone {
 		respond(0, err)
 		return
 	}
@@ -202,7 +202,7 @@ func (s *shell) sendHeartbeat(v *view, r *lease.Request) {
 func (s *shell) remove(c actors.Context, v *view) {
 	delete(s.hosted, v)
 	name := v.graph.App
-	s.publish(func(r *roster) {
+	s.publish(func(r *appSet) {
 		delete(r.running, name)
 		if len(r.past) < maxPast || r.past[name] != nil {
 			r.past[name] = v.graph

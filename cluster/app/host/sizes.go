@@ -23,7 +23,7 @@ type sizes struct {
 // lastSizes returns those that were found last, and has them found anew for who asks next. It does not block.
 func (h *Host) lastSizes() *sizes {
 	s := h.sizes.Load()
-	if len(h.roster.Load().running) > 0 && time.Since(s.at) >= sizesEvery {
+	if len(h.appSet.Load().running) > 0 && time.Since(s.at) >= sizesEvery {
 		_ = h.sizing.Submit(func() { h.findSizes() }) // another is about to, or the host is closed
 	}
 	return s
@@ -31,7 +31,7 @@ func (h *Host) lastSizes() *sizes {
 
 // findSizes may wait for the disk, and for a database that is being opened or closed.
 func (h *Host) findSizes() *sizes {
-	s, here := *h.sizes.Load(), h.roster.Load()
+	s, here := *h.sizes.Load(), h.appSet.Load()
 	if len(here.running) == 0 {
 		return &s
 	}
@@ -59,7 +59,7 @@ func (h *Host) onDisk() map[string]int64 {
 	return bytes
 }
 
-func (r *roster) tasksWithRows() (n int) {
+func (r *appSet) tasksWithRows() (n int) {
 	for _, v := range r.running {
 		for _, t := range *v.tasks.Load() {
 			if t.Load().rows() != nil {

@@ -23,7 +23,7 @@ func TestReportsDoNotWaitForSizes(t *testing.T) {
 		defer close(found)
 		v := newView(inside, &plan.Graph{App: "shop"})
 		defer v.revoke()
-		h.roster.Store(&roster{running: map[string]*view{"shop": v}})
+		h.appSet.Store(&appSet{running: map[string]*view{"shop": v}})
 		h.sizes.Store(&sizes{})
 		if all := h.Reports(); len(all) != 1 || all[0].Usage.MemoryBytes != 0 {
 			t.Errorf("before the sizes: %+v", all)

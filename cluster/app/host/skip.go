@@ -15,8 +15,8 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// skipAgain is when a task that has not noted a skip yet is told once more.
-const skipAgain = 50 * time.Millisecond
+// skipRetry is when a task that has not noted a skip yet is told once more.
+const skipRetry = 50 * time.Millisecond
 
 // skipSettle is how long a skip waits for a transaction that is about to move the position, and that it may not or cannot abort.
 const skipSettle = 2 * time.Second
@@ -34,7 +34,7 @@ func (h *Host) SkipRecord(
 ) (app.Skip, error) {
 	s := app.Skip{App: name, Topic: topic, Partition: p, From: at, To: at + 1}
 	k := &skipper{h: h, who: who, skip: &s}
-	err := h.noOutsiders(ctx, who, name)
+	err := h.checkNoGroupMembers(ctx, who, name)
 	if err == nil {
 		err = k.plan(ctx)
 	}
@@ -92,7 +92,7 @@ func (k *skipper) findTask(ctx context.Context) error {
 	if v := k.h.find(s.App); v != nil {
 		g, s.Running = v.graph, true
 	} else {
-		g = k.h.roster.Load().past[s.App]
+		g = k.h.appSet.Load().past[s.App]
 	}
 	if g == nil {
 		all, err := k.h.committed(ctx, k.who, s.App, nil)
@@ -168,11 +168,11 @@ func (k *skipper) look(ctx context.Context) error {
 // it cannot be read, next is the offset behind all that shares its fate.
 func recordAt(chunk []byte, at record.Offset) (next record.Offset, found bool, err error) {
 	for len(chunk) > 0 {
-		b, rest, err := record.Next(chunk)
+		b, applyPause, err := record.Next(chunk)
 		if err != nil {
 			return at + 1, false, err
 		}
-		chunk = rest
+		chunk = applyPause
 		if b.LastOffset() < at {
 			continue
 		}
@@ -225,7 +225,7 @@ func (k *skipper) note(ctx context.Context) error {
 			continue // and look whether a task has begun meanwhile
 		case k.newest(k.task) == life:
 			if v := k.h.find(s.App); v != nil {
-				k.h.tell(v, revive{k.task})
+				k.h.tell(v, restartNow{k.task})
 			}
 			return nil
 		}
@@ -289,7 +289,7 @@ func (k *skipper) abortLeft(ctx context.Context) error {
 
 // pause gives a task time to answer.
 func (k *skipper) pause(ctx context.Context) error {
-	again := time.NewTimer(skipAgain)
+	again := time.NewTimer(skipRetry)
 	defer again.Stop()
 	select {
 	case <-again.C:
@@ -313,17 +313,17 @@ func (k *skipper) commit(ctx context.Context, stands Position, span task.Span) e
 	return wait(ctx, func(done func(error)) { k.h.c.Port.Commit(k.who, c, k.h.by(ctx), done) })
 }
 
-// lifeOf says which life of a task is the newest; zero: it had none.
-type lifeOf struct {
+// attemptOf says which life of a task is the newest; zero: it had none.
+type attemptOf struct {
 	epoch uint64
 	alive bool
 }
 
-func (k *skipper) newest(name string) lifeOf {
+func (k *skipper) newest(name string) attemptOf {
 	if v := k.h.find(k.skip.App); v != nil {
 		if t := v.task(name); t != nil {
-			return lifeOf{t.epoch, t.alive}
+			return attemptOf{t.epoch, t.alive}
 		}
 	}
-	return lifeOf{}
+	return attemptOf{}
 }

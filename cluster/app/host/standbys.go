@@ -10,11 +10,11 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// standbyPause is the wait before a standby begins again that has met an error.
-const standbyPause = 2 * time.Second
+// standbyBackoff is the wait before a standby begins again that has met an error.
+const standbyBackoff = 2 * time.Second
 
-// standing is a standby here. A task has one life of it at a time, and none beside a life of its own: they share a database.
-type standing struct {
+// standbyState is a standby here. A task has one life of it at a time, and none beside a life of its own: they share a database.
+type standbyState struct {
 	alive    bool
 	halted   bool
 	caughtUp bool
@@ -22,15 +22,15 @@ type standing struct {
 	warm     *task.Warm // what it has left for the task
 }
 
-// stoodBy is what has become of a standby: caughtUp, *task.Warm or stoodDown.
-type stoodBy struct {
+// standbyEvent is what has become of a standby: caughtUp, *task.Warm or standbyEnded.
+type standbyEvent struct {
 	task string
 	what any
 }
 
 type (
-	caughtUp  struct{}
-	stoodDown struct{ err error }
+	caughtUp     struct{}
+	standbyEnded struct{ err error }
 )
 
 func (a *application) logged(name string) bool { return a.subs[a.view.id(name).Sub].Logged() }
@@ -54,31 +54,31 @@ func (a *application) followStandbys() {
 		case !s.alive:
 			delete(a.standbys, name)
 		case !s.halted:
-			a.standbys[name] = standing{alive: true, halted: true}
+			a.standbys[name] = standbyState{alive: true, halted: true}
 			a.out.standDown = append(a.out.standDown, name)
 		}
 	}
 	a.view.caughtUp.Store(&ready)
 	for _, name := range slices.Sorted(maps.Keys(a.table.Tasks)) {
 		if s := a.standbys[name]; !s.alive && a.tasks[name] == nil && a.standsBy(name) && a.due(s.again) {
-			a.standbys[name] = standing{alive: true}
+			a.standbys[name] = standbyState{alive: true}
 			a.hasRows(name)
 			a.out.standBy = append(a.out.standBy, name)
 		}
 	}
 }
 
-func (a *application) hearStandby(m stoodBy) {
+func (a *application) takeStandbyEvent(m standbyEvent) {
 	s := a.standbys[m.task]
 	switch what := m.what.(type) {
 	case caughtUp:
 		s.caughtUp = !s.halted
 	case *task.Warm:
 		s.warm = what
-	case stoodDown:
-		s = (standing{warm: s.warm})
+	case standbyEnded:
+		s = (standbyState{warm: s.warm})
 		if what.err != nil {
-			s.again = a.now.Add(standbyPause)
+			s.again = a.now.Add(standbyBackoff)
 			a.log.Warn("standby begins again", "task", a.full(m.task), "err", what.err)
 		}
 	}

@@ -16,7 +16,7 @@ const endsTime = 2 * time.Second
 // beginSurveys starts the actor that makes the surveys of an application, and returns what ends it.
 func (h *Host) beginSurveys(v *view) (stop func(), err error) {
 	// The number keeps it apart from that of an earlier Run.
-	if v.surveys, err = h.c.System.Activate(survey.KindName, fmt.Sprint(v.graph.App, "/", h.keepers.Add(1)), 1); err != nil {
+	if v.surveys, err = h.c.System.Activate(survey.KindName, fmt.Sprint(v.graph.App, "/", h.globalActors.Add(1)), 1); err != nil {
 		return nil, err
 	}
 	v.surveys.Tell(survey.Begin{

@@ -10,8 +10,8 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// unfit says why this host must not ask for tasks yet: they would stand still here, while a host of an earlier build works on them.
-func (h *Host) unfit(v *view) error {
+// checkUpgraded says why this host must not ask for tasks yet: they would stand still here, while a host of an earlier build works on them.
+func (h *Host) checkUpgraded(v *view) error {
 	for sub := range v.graph.Subs {
 		if v.shared && task.Transacts(v.graph, task.ID{Sub: sub}) {
 			return h.c.Port.Upgrading()
@@ -75,7 +75,7 @@ func (h *Host) abortOrphans(v *view) {
 	if v.ctx.Err() != nil {
 		return
 	}
-	again := sync.OnceFunc(func() { time.AfterFunc(maxSendPause, func() { h.abortOrphans(v) }) })
+	again := sync.OnceFunc(func() { time.AfterFunc(maxSendBackoff, func() { h.abortOrphans(v) }) })
 	h.c.Port.Open(v.who, h.c.Now().Add(taskRequestTime), func(open []string, err error) {
 		for _, name := range open {
 			id, notOurs := task.ParseID(name)

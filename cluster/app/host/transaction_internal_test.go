@@ -55,7 +55,7 @@ func TestOrphansAreAbortedAtLast(t *testing.T) {
 		port := &reluctant{open: map[string][]fault.Code{"app/1_0": away, "app/1_1": away, "app/1_2": nil, "other/1_0": nil}}
 		h := &Host{c: Config{Port: port, Now: time.Now, Logger: slog.New(slog.DiscardHandler)}}
 		h.abortOrphans(&view{graph: &plan.Graph{App: "app"}, ctx: t.Context()})
-		<-time.After(10 * maxSendPause)
+		<-time.After(10 * maxSendBackoff)
 		if left := port.left(); !slices.Equal(left, []string{"other/1_0"}) || port.listings != 3 {
 			t.Errorf("%q are open after %d rounds", left, port.listings)
 		}

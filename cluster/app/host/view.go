@@ -29,8 +29,8 @@ type view struct {
 	meter  *meter // the Steps of its tasks count there
 	traces *trace.Book
 
-	globals task.GlobalCopies            // immutable
-	keepers atomic.Pointer[[]actors.Ref] // of those; nil until they have begun
+	globals      task.GlobalCopies            // immutable
+	globalActors atomic.Pointer[[]actors.Ref] // of those; nil until they have begun
 
 	run      atomic.Pointer[task.Run] // of a bounded topology, before its first task begins
 	complete bool                     // that run has come to its end; for the goroutine of Run
@@ -126,15 +126,15 @@ func (a *application) showTasks() {
 	a.view.tasks.Store(&tasks)
 }
 
-// bury ends the life that a task has, if any: what that still sends is given up. What it has told stays.
-func (a *application) bury(t *hostedTask) {
+// releaseAttempt ends the life that a task has, if any: what that still sends is given up. What it has told stays.
+func (a *application) releaseAttempt(t *hostedTask) {
 	if t.life == nil {
 		return
 	}
 	t.life.end()
-	if said := t.life.said.Load(); said != nil {
-		t.passed, t.joins = sum(t.passed, said.passed), t.joins.plus(said.joins)
-		t.clock, t.partition = said.clock, said.partition
+	if reported := t.life.reported.Load(); reported != nil {
+		t.passed, t.joins = sum(t.passed, reported.passed), t.joins.plus(reported.joins)
+		t.clock, t.partition = reported.clock, reported.partition
 	}
 	t.life = nil
 }

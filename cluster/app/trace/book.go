@@ -26,7 +26,7 @@ type Book struct {
 	mu      sync.Mutex
 	shares  int // books among which MaxBytes is shared
 	entries map[key]*entry
-	shelves [2]shelf // records that were alone in their batches have the second, where a flood does not push them out
+	queues  [2]entryQueue // records that were alone in their batches have the second, where a flood does not push them out
 }
 
 type key struct {
@@ -36,14 +36,14 @@ type key struct {
 }
 
 type entry struct {
-	trace *task.Trace
-	ended <-chan struct{} // closed when the life that has told it is over
-	at    time.Time       // when it was first told
-	shelf *shelf
+	trace      *task.Trace
+	ended      <-chan struct{} // closed when the life that has told it is over
+	at         time.Time       // when it was first told
+	entryQueue *entryQueue
 }
 
-// shelf is entries, the oldest first.
-type shelf struct {
+// entryQueue is entries, the oldest first.
+type entryQueue struct {
 	entries []*entry
 	bytes   int
 }
@@ -81,7 +81,7 @@ func (b *Book) On(now time.Time) bool {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if b.until.CompareAndSwap(until, 0) {
-			b.entries, b.shelves = nil, [2]shelf{}
+			b.entries, b.queues = nil, [2]entryQueue{}
 		}
 	}
 	return now.UnixMilli() < until
@@ -97,29 +97,29 @@ func (b *Book) Put(now time.Time, t *task.Trace, ended <-chan struct{}) {
 	e := b.entries[keyOf(t)]
 	switch {
 	case e == nil:
-		e = &entry{at: now, shelf: &b.shelves[0]}
+		e = &entry{at: now, entryQueue: &b.queues[0]}
 		if t.Alone {
-			e.shelf = &b.shelves[1]
+			e.entryQueue = &b.queues[1]
 		}
 		if b.entries == nil {
 			b.entries = map[key]*entry{}
 		}
-		b.entries[keyOf(t)], e.shelf.entries = e, append(e.shelf.entries, e)
+		b.entries[keyOf(t)], e.entryQueue.entries = e, append(e.entryQueue.entries, e)
 	case !t.Done && over(ended):
 		return // the next life may have told of it already
 	default:
-		e.shelf.bytes -= sizeOf(e.trace)
+		e.entryQueue.bytes -= sizeOf(e.trace)
 	}
 	e.trace, e.ended = t, ended
-	e.shelf.bytes += sizeOf(t)
+	e.entryQueue.bytes += sizeOf(t)
 	b.trim()
 }
 
 // trim forgets the oldest traces of each shelf that has too many.
 func (b *Book) trim() {
-	most := MaxBytes / max(2, b.shares) / len(b.shelves)
-	for i := range b.shelves {
-		for s := &b.shelves[i]; s.bytes > most; s.entries = s.entries[1:] {
+	most := MaxBytes / max(2, b.shares) / len(b.queues)
+	for i := range b.queues {
+		for s := &b.queues[i]; s.bytes > most; s.entries = s.entries[1:] {
 			oldest := s.entries[0].trace
 			s.bytes, s.entries[0] = s.bytes-sizeOf(oldest), nil
 			delete(b.entries, keyOf(oldest))

@@ -30,8 +30,8 @@ func TestBooksAreBounded(t *testing.T) {
 		b.Put(now, &task.Trace{Topic: "t", Offset: at, Alone: at == 0}, nil)
 		b.Put(now, &task.Trace{Topic: "t", Offset: at, Alone: at == 0, Done: true}, nil)
 	}
-	if held := len(b.entries) * sizeOf(&task.Trace{}); held > MaxBytes/len(books) || held != b.shelves[0].bytes+b.shelves[1].bytes {
-		t.Errorf("%d bytes are held, and %d counted", held, b.shelves[0].bytes)
+	if held := len(b.entries) * sizeOf(&task.Trace{}); held > MaxBytes/len(books) || held != b.queues[0].bytes+b.queues[1].bytes {
+		t.Errorf("%d bytes are held, and %d counted", held, b.queues[0].bytes)
 	}
 	now = now.Add(While)
 	if b.On(now) || stateOf(b, now, 0) != Done || stateOf(b, now, 1) != "none" || stateOf(b, now, last) != Done {

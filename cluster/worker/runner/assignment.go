@@ -39,7 +39,7 @@ func (p *part) name() connect.Partition {
 func (p *part) same(o *part) bool { return p.topic.ID == o.topic.ID && p.number == o.number }
 
 // assign names the partitions of this task. Every task comes to the same sharing by itself, and a new topic or partition moves no other.
-func (s *site) assign(table *placement.Table) (parts []*part, err error) {
+func (s *taskEnv) assign(table *placement.Table) (parts []*part, err error) {
 	share := func(t *placement.Topic, first int) {
 		for p := range t.Partitions {
 			if (first+p)%s.Task.Count == s.Task.Number {
@@ -86,7 +86,7 @@ func (f *fetched) isChange() bool {
 func (f *fetched) size() int { return len(f.Key) + len(f.Value) + 64 }
 
 // decode makes r of it.
-func (s *site) decode(f *fetched, r *connect.Record) flaw {
+func (s *taskEnv) decode(f *fetched, r *connect.Record) recordError {
 	topic := f.part.topic.Name
 	*r = connect.Record{Topic: topic, Headers: f.Headers, Place: connect.Place{Partition: f.part.name(), Offset: f.Offset}}
 	if f.TimestampMs != record.NoTimestamp {
@@ -95,30 +95,30 @@ func (s *site) decode(f *fetched, r *connect.Record) flaw {
 	var err error
 	if f.part.rows != nil {
 		r.Key, r.Value, err = f.part.rows(f.Key, f.Value)
-		return flaw{stageValue, err}
+		return recordError{stageValue, err}
 	}
 	if f.Key != nil {
 		if r.Key, err = s.Key.Decode(topic, f.Key); err != nil {
-			return flaw{stageKey, err}
+			return recordError{stageKey, err}
 		}
 	}
 	if f.Value != nil {
 		r.Value, err = s.Value.Decode(topic, f.Value)
 	}
-	return flaw{stageValue, err}
+	return recordError{stageValue, err}
 }
 
 // fetcher reads committed records of some partitions, one answer ahead of its caller.
 type fetcher struct {
-	*site
-	parts   []*part
-	asked   []*part // in the order of the question that is under way
-	turn    int
-	plan    func() fetchPlan // may be nil
-	horizon horizon          // of the plan of that question
-	answer  chan []broker.FetchedPartition
-	cancel  func()
-	waits   bool // the next question is put by take, since its plan depends on what becomes of the last answer
+	*taskEnv
+	parts     []*part
+	requested []*part // in the order of the question that is under way
+	turn      int
+	plan      func() fetchPlan // may be nil
+	horizon   horizon          // of the plan of that question
+	response  chan []broker.FetchedPartition
+	cancel    func()
+	waits     bool // the next question is put by take, since its plan depends on what becomes of the last answer
 }
 
 // fetchPlan shapes one fetch of a merger, which hears of every partition that was asked for, also without batches.
@@ -128,8 +128,8 @@ type fetchPlan struct {
 	horizon horizon
 }
 
-// haul is the batches of one partition. Records before from are not wanted.
-type haul struct {
+// fetchResult is the batches of one partition. Records before from are not wanted.
+type fetchResult struct {
 	part     *part
 	from, to record.Offset
 	batches  [][]byte
@@ -138,62 +138,62 @@ type haul struct {
 	horizon horizon
 }
 
-func newFetcher(s *site, parts []*part, plan func() fetchPlan) *fetcher {
-	f := &fetcher{site: s, parts: parts, plan: plan, answer: make(chan []broker.FetchedPartition, 1)}
-	f.ask()
+func newFetcher(s *taskEnv, parts []*part, plan func() fetchPlan) *fetcher {
+	f := &fetcher{taskEnv: s, parts: parts, plan: plan, response: make(chan []broker.FetchedPartition, 1)}
+	f.request()
 	return f
 }
 
-// ask begins with another partition each time, so that a full one starves none.
-func (f *fetcher) ask() {
+// request begins with another partition each time, so that a full one starves none.
+func (f *fetcher) request() {
 	f.turn = (f.turn + 1) % len(f.parts)
-	f.asked = append(append(f.asked[:0], f.parts[f.turn:]...), f.parts[:f.turn]...)
-	wait := beat
+	f.requested = append(append(f.requested[:0], f.parts[f.turn:]...), f.parts[:f.turn]...)
+	wait := tickInterval
 	if f.plan != nil {
 		plan := f.plan()
-		wait, f.horizon, f.asked = plan.wait, plan.horizon, slices.DeleteFunc(f.asked, plan.skip)
+		wait, f.horizon, f.requested = plan.wait, plan.horizon, slices.DeleteFunc(f.requested, plan.skip)
 	}
-	if len(f.asked) == 0 {
-		timer := time.AfterFunc(wait/10, func() { f.answer <- nil })
+	if len(f.requested) == 0 {
+		timer := time.AfterFunc(wait/10, func() { f.response <- nil })
 		f.cancel = func() { timer.Stop() }
 		return
 	}
 	q := broker.Fetch{Who: f.who, MinBytes: 1, MaxBytes: fetchBytes, Deadline: f.Task.Now().Add(wait), ReadCommitted: true, Borrow: true}
-	for _, p := range f.asked {
+	for _, p := range f.requested {
 		q.Partitions = append(q.Partitions, fetchOf(p.topic, p.number, p.next))
 	}
-	f.cancel = f.Port.Fetch(q, func(a broker.Fetched) { f.answer <- keep(a) })
+	f.cancel = f.Port.Fetch(q, func(a broker.Fetched) { f.response <- keep(a) })
 }
 
 func (f *fetcher) close() { f.cancel() }
 
 // take waits for a beat at most.
-func (f *fetcher) take(ctx context.Context) (hauls []haul, err error) {
+func (f *fetcher) take(ctx context.Context) (results []fetchResult, err error) {
 	if f.waits {
 		f.waits = false
-		f.ask()
+		f.request()
 	}
-	timer := time.NewTimer(beat)
+	timer := time.NewTimer(tickInterval)
 	defer timer.Stop()
 	var got []broker.FetchedPartition
 	select {
-	case got = <-f.answer:
+	case got = <-f.response:
 	case <-timer.C:
 		return nil, nil
 	case <-ctx.Done():
 		return nil, nil
 	}
-	refused, some := false, false
+	rejected, some := false, false
 	for i, a := range got {
-		p := f.asked[i]
+		p := f.requested[i]
 		if a.Err != nil {
-			if err := f.refused(p, a); err != nil {
+			if err := f.rejected(p, a); err != nil {
 				return nil, err
 			}
-			refused = true
+			rejected = true
 			continue
 		}
-		h := haul{part: p, from: p.next, batches: a.Batches, stable: a.LastStable, horizon: f.horizon}
+		h := fetchResult{part: p, from: p.next, batches: a.Batches, stable: a.LastStable, horizon: f.horizon}
 		p.failing, p.end = time.Time{}, max(p.end, a.LastStable)
 		if len(a.Batches) > 0 {
 			p.next = max(p.next, record.Batch(a.Batches[len(a.Batches)-1]).LastOffset()+1)
@@ -204,21 +204,21 @@ func (f *fetcher) take(ctx context.Context) (hauls []haul, err error) {
 		}
 		h.to = p.next
 		if len(a.Batches) > 0 || f.plan != nil {
-			hauls = append(hauls, h)
+			results = append(results, h)
 		}
 	}
-	if refused && !some {
-		_ = backoff.Sleep(ctx, beat/4) // a refusal is answered at once; the caller sees the end of ctx by itself
+	if rejected && !some {
+		_ = backoff.Sleep(ctx, tickInterval/4) // a refusal is answered at once; the caller sees the end of ctx by itself
 	}
 	f.waits = f.plan != nil
 	if !f.waits {
-		f.ask()
+		f.request()
 	}
-	return hauls, nil
+	return results, nil
 }
 
-// refused returns the error of a partition unless it may pass.
-func (f *fetcher) refused(p *part, a broker.FetchedPartition) error {
+// rejected returns the error of a partition unless it may pass.
+func (f *fetcher) rejected(p *part, a broker.FetchedPartition) error {
 	if fault.CodeOf(a.Err) == fault.OffsetOutOfRange && a.LogStart > p.next {
 		f.log.Warn("records were deleted before the sink read them",
 			"topic", p.topic.Name, "partition", p.number, "offset", p.next, "records", a.LogStart-p.next)
@@ -235,14 +235,14 @@ func (f *fetcher) refused(p *part, a broker.FetchedPartition) error {
 	if p.failing.IsZero() {
 		p.failing = time.Now()
 	}
-	if mayPass(a.Err) && time.Since(p.failing) < patience {
+	if retriable(a.Err) && time.Since(p.failing) < retryTimeout {
 		return nil
 	}
 	return fmt.Errorf("read %s/%d: %w", p.topic.Name, p.number, a.Err)
 }
 
 // walk shows the records of a haul until see returns an error.
-func (h haul) walk(see func(*fetched) error) error {
+func (h fetchResult) walk(see func(*fetched) error) error {
 	var reader record.Reader
 	f := fetched{part: h.part}
 	for _, b := range h.batches {

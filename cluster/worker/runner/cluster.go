@@ -18,16 +18,16 @@ import (
 
 // Deliver writes records of a webhook, and returns when they or their dead letters are durable. It reads no producer and no epoch. Calls
 // at the same time may share a Progress, but neither Transform nor converters.
-func Deliver(ctx context.Context, l Life, records []connect.Record) error {
-	s := newSite(l)
+func Deliver(ctx context.Context, l Attempt, records []connect.Record) error {
+	s := newTaskEnv(l)
 	e := newEncoder(s, s.Transform)
-	defer s.tell(&e.tally)
+	defer s.publish(&e.counts)
 	return s.guarded(func() error { return e.deliver(ctx, records) })
 }
 
 // cluster implements connect.Cluster.
 type cluster struct {
-	*site
+	*taskEnv
 	mu      sync.Mutex
 	emitter *encoder
 }
@@ -37,7 +37,7 @@ func (c *cluster) Emit(ctx context.Context, records []connect.Record) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.emitter == nil {
-		c.emitter = newEncoder(c.site, nil)
+		c.emitter = newEncoder(c.taskEnv, nil)
 		c.emitter.uncounted = true
 	}
 	return c.emitter.deliver(ctx, records)
@@ -75,7 +75,7 @@ func (c *cluster) Shape(ctx context.Context, topic string, partitions int, setti
 		return err
 	}
 	if len(ops) > 0 {
-		if err := order(ctx, c.site, func(deadline time.Time, done func(error)) {
+		if err := requestNoResult(ctx, c.taskEnv, func(deadline time.Time, done func(error)) {
 			alter := []broker.AlterConfig{{Type: broker.ResourceTopic, Name: topic, Ops: ops}}
 			c.Port.AlterConfigs(c.who, alter, false, deadline, func(a []broker.AlteredConfig) { done(a[0].Err) })
 		}); err != nil {
@@ -89,7 +89,7 @@ func (c *cluster) Shape(ctx context.Context, topic string, partitions int, setti
 }
 
 func (c *cluster) grow(ctx context.Context, topic string, partitions int) error {
-	err := order(ctx, c.site, func(deadline time.Time, done func(error)) {
+	err := requestNoResult(ctx, c.taskEnv, func(deadline time.Time, done func(error)) {
 		more := []broker.MorePartitions{{Topic: topic, Count: int32(min(partitions, math.MaxInt32))}}
 		c.Port.CreatePartitions(c.who, more, false, deadline, func(a []broker.TopicResult) { done(a[0].Err) })
 	})

@@ -20,8 +20,8 @@ import (
 const (
 	// keepTime outlasts the time after which a group without members loses its positions.
 	keepTime = 100 * 365 * 24 * time.Hour
-	// doubtTime passes before a sink believes that its position lies behind the end, and reads all again.
-	doubtTime = 3 * time.Second
+	// truncationCheckDelay passes before a sink believes that its position lies behind the end, and reads all again.
+	truncationCheckDelay = 3 * time.Second
 	// commitParts keeps a commit far below group.MaxCommitBytes.
 	commitParts = 2000
 )
@@ -45,8 +45,8 @@ func noteOf(o broker.CommitOffset) (n note, ours bool) {
 }
 
 // committed reads positions of a group, in the order asked; nil asks for all.
-func (s *site) committed(ctx context.Context, name string, parts []broker.CommitOffset) ([]broker.CommitOffset, error) {
-	offsets, err := ask(ctx, s, func(deadline time.Time, done func([]broker.CommitOffset, error)) {
+func (s *taskEnv) committed(ctx context.Context, name string, parts []broker.CommitOffset) ([]broker.CommitOffset, error) {
+	offsets, err := request(ctx, s, func(deadline time.Time, done func([]broker.CommitOffset, error)) {
 		q := broker.CommittedQuery{Who: s.who, Group: name, Partitions: parts, Deadline: deadline}
 		s.Port.Committed(q, func(c broker.Committed) { done(c.Offsets, c.Err) })
 	})
@@ -57,9 +57,9 @@ func (s *site) committed(ctx context.Context, name string, parts []broker.Commit
 }
 
 // store commits as a tool does. Positions in partitions that are not there are left out. expiresMs is that of broker.CommitGroup.
-func (s *site) store(ctx context.Context, name string, offsets []broker.CommitOffset, expiresMs int64) error {
+func (s *taskEnv) store(ctx context.Context, name string, offsets []broker.CommitOffset, expiresMs int64) error {
 	for some := range slices.Chunk(offsets, commitParts) {
-		if err := order(ctx, s, func(deadline time.Time, done func(error)) {
+		if err := requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {
 			c := broker.CommitGroup{Who: s.who, Group: name, Generation: group.NoGeneration, Offsets: some, ExpiresMs: expiresMs, Deadline: deadline}
 			s.Port.CommitGroup(c, func(errs []error) {
 				done(cmp.Or(slices.DeleteFunc(errs, func(err error) bool { return fault.CodeOf(err) == fault.UnknownTopicOrPartition })...))
@@ -71,7 +71,7 @@ func (s *site) store(ctx context.Context, name string, offsets []broker.CommitOf
 	return nil
 }
 
-func (s *site) storeOwn(ctx context.Context, offsets []broker.CommitOffset) error {
+func (s *taskEnv) storeOwn(ctx context.Context, offsets []broker.CommitOffset) error {
 	return s.store(ctx, Group(s.name), offsets, s.Task.Now().Add(keepTime).UnixMilli())
 }
 
@@ -97,7 +97,7 @@ func (k *sink) resume(ctx context.Context) error {
 		p := k.parts[i]
 		bounds, err := k.look(ctx, p.topic, p.number)
 		if err == nil && stored[i].Offset > bounds.End { // perhaps a leader that has not heard yet that it is none any more
-			if err = backoff.Sleep(ctx, doubtTime); err == nil {
+			if err = backoff.Sleep(ctx, truncationCheckDelay); err == nil {
 				bounds, err = k.look(ctx, p.topic, p.number)
 			}
 		}
@@ -115,8 +115,8 @@ func (k *sink) resume(ctx context.Context) error {
 	})
 }
 
-// tellReadings gives a Bookkeeper their names. Those are durable first, or the next life would make up others.
-func (k *sink) tellReadings(ctx context.Context) error {
+// publishReadings gives a Bookkeeper their names. Those are durable first, or the next life would make up others.
+func (k *sink) publishReadings(ctx context.Context) error {
 	b, ok := k.plugin.(connect.Bookkeeper)
 	if !ok {
 		return nil
@@ -157,7 +157,7 @@ func (k *sink) commit(ctx context.Context, last bool) error {
 			case now.Offset < 0 && last: // deleted since the connector was stopped
 				continue
 			case now.Offset >= 0 && !ours:
-				moved = errAnew
+				moved = errReopen
 				continue
 			}
 		}

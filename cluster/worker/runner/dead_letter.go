@@ -40,14 +40,14 @@ const (
 	stagePut       = "TASK_PUT"
 )
 
-// flaw is what is wrong with one record; nothing where err is nil.
-type flaw struct {
+// recordError is what is wrong with one record; nothing where err is nil.
+type recordError struct {
 	stage string
 	err   error
 }
 
-// notTheRecords is the error of a life where a flaw is not the fault of its record.
-func (f flaw) notTheRecords() error {
+// taskError is the error of a life where a flaw is not the fault of its record.
+func (f recordError) taskError() error {
 	switch {
 	case errors.Is(f.err, serde.ErrUnavailable):
 		return f.err
@@ -59,9 +59,9 @@ func (f flaw) notTheRecords() error {
 
 // verdict is the error that a flaw ends the life with; nil where its record becomes a dead letter.
 // A change of a row, and a record that is only too large for its topic, become one only if the user has written errors.tolerance.
-func (s *site) verdict(f flaw, isChange bool, what func() string) error {
+func (s *taskEnv) verdict(f recordError, isChange bool, what func() string) error {
 	needed := !s.Errors.Written && (isChange || errors.Is(f.err, ErrTooLarge))
-	if err := f.notTheRecords(); err != nil || !s.Errors.Fatal && !needed {
+	if err := f.taskError(); err != nil || !s.Errors.Fatal && !needed {
 		return err
 	}
 	if needed && f.stage == stagePut { // somebody may repair the other side
@@ -70,7 +70,7 @@ func (s *site) verdict(f flaw, isChange bool, what func() string) error {
 	return connect.Fatal(fmt.Errorf("%s fails at %s: %w (errors.tolerance=all would make it a dead letter)", what(), f.stage, f.err))
 }
 
-func (s *site) verdictOf(r *fetched, f flaw) error {
+func (s *taskEnv) verdictOf(r *fetched, f recordError) error {
 	return s.verdict(f, r.isChange(), func() string {
 		return fmt.Sprintf("the record at offset %d of %s/%d", r.Offset, r.part.topic.Name, r.part.number)
 	})
@@ -87,8 +87,8 @@ func tooLarge(t *placement.Topic, size int) error {
 		ErrTooLarge, size, t.Name, t.Config.MaxMessageBytes, remedy)
 }
 
-// buryRead adds the dead letter of a record that was to go to a topic.
-func (e *encoder) buryRead(ctx context.Context, r *connect.Record, at *connect.Position, f flaw) error {
+// deadLetterRead adds the dead letter of a record that was to go to a topic.
+func (e *encoder) deadLetterRead(ctx context.Context, r *connect.Record, at *connect.Position, f recordError) error {
 	stamp := e.stamper.Stamp(at)
 	if err := e.verdict(f, e.Plugin.Changes, func() string {
 		return fmt.Sprintf("the record from %s for topic %s", clip(string(stamp), maxReasonBytes), clip(r.Topic, maxReasonBytes))
@@ -96,13 +96,13 @@ func (e *encoder) buryRead(ctx context.Context, r *connect.Record, at *connect.P
 		return err
 	}
 	letter := record.Record{Key: asText(r.Key), Value: asText(r.Value), Headers: r.Headers}
-	return e.bury(ctx, letter, f, at.Where, true, []record.Header{
+	return e.addDeadLetter(ctx, letter, f, at.Where, true, []record.Header{
 		{Key: origin.Header, Value: stamp}, textHeader(errorHeaders+"topic", clip(r.Topic, maxReasonBytes)),
 	})
 }
 
-// buryFetched adds the dead letter of a record that a sink has read, with the bytes that it has in its topic.
-func (e *encoder) buryFetched(ctx context.Context, r *fetched, f flaw) error {
+// deadLetterFetched adds the dead letter of a record that a sink has read, with the bytes that it has in its topic.
+func (e *encoder) deadLetterFetched(ctx context.Context, r *fetched, f recordError) error {
 	name, p := r.part.topic.Name, r.part.number
 	if err := e.verdictOf(r, f); err != nil {
 		return err
@@ -115,7 +115,7 @@ func (e *encoder) buryFetched(ctx context.Context, r *fetched, f flaw) error {
 		}
 		letter.Headers = append(slices.Clip(letter.Headers), textHeader(HeaderRefusedBy, last))
 	}
-	return e.bury(ctx, letter, f, name+"/"+strconv.Itoa(p), false, []record.Header{
+	return e.addDeadLetter(ctx, letter, f, name+"/"+strconv.Itoa(p), false, []record.Header{
 		textHeader(errorHeaders+"topic", name), textHeader(errorHeaders+"partition", strconv.Itoa(p)),
 		textHeader(errorHeaders+"offset", strconv.FormatInt(int64(r.Offset), 10)),
 	})
@@ -131,15 +131,15 @@ func lastRefuser(headers []record.Header) string {
 	return ""
 }
 
-// bury adds a dead letter. ours are the headers that say where it is from; they replace those of the record. One that is the
+// addDeadLetter adds a dead letter. ours are the headers that say where it is from; they replace those of the record. One that is the
 // only copy is never cut.
-func (e *encoder) bury(ctx context.Context, r record.Record, f flaw, where string, onlyCopy bool, ours []record.Header) error {
+func (e *encoder) addDeadLetter(ctx context.Context, r record.Record, f recordError, where string, onlyCopy bool, ours []record.Header) error {
 	to, err := e.target(ctx, e.Errors.Topic, Creation{Partitions: 1, Replicas: e.Creation.Replicas})
 	if err != nil {
 		return fmt.Errorf("write a dead letter: %w", err)
 	}
-	if to.refusal != nil {
-		return connect.Fatal(fmt.Errorf("write a dead letter: %w", to.refusal))
+	if to.rejection != nil {
+		return connect.Fatal(fmt.Errorf("write a dead letter: %w", to.rejection))
 	}
 	t := to.topic
 	reason := f.err.Error()
@@ -156,14 +156,14 @@ func (e *encoder) bury(ctx context.Context, r record.Record, f flaw, where strin
 	room := t.Config.MaxMessageBytes - record.HeaderSize
 	if whole := record.RecordSize(&r); whole > room && onlyCopy {
 		return connect.Fatal(fmt.Errorf("a dead letter cannot be written (%s): %w", reason, tooLarge(t, record.HeaderSize+whole)))
-	} else if whole > room && !cutDown(&r, append(ours, textHeader(HeaderCut, strconv.Itoa(whole))), room) {
+	} else if whole > room && !truncate(&r, append(ours, textHeader(HeaderCut, strconv.Itoa(whole))), room) {
 		return fmt.Errorf("topic %s is too small for a dead letter: raise its max.message.bytes", t.Name)
 	}
-	if _, err := e.load.add(t, e.partition(r.Key, where, len(t.Partitions)), &r, record.RecordSize(&r)); err != nil {
+	if _, err := e.batchSet.add(t, e.partition(r.Key, where, len(t.Partitions)), &r, record.RecordSize(&r)); err != nil {
 		return err
 	}
-	e.load.tally.dead++
-	e.load.tally.lastDead = reason
+	e.batchSet.counts.dead++
+	e.batchSet.counts.lastDead = reason
 	return nil
 }
 
@@ -178,8 +178,8 @@ func without(headers, ours []record.Header) (kept []record.Header) {
 	return kept
 }
 
-// cutDown leaves a record these headers, and of key and value what there is room for.
-func cutDown(r *record.Record, headers []record.Header, room int) bool {
+// truncate leaves a record these headers, and of key and value what there is room for.
+func truncate(r *record.Record, headers []record.Header, room int) bool {
 	const lengths = 16 // what the lengths of key and value may take
 	room -= record.RecordSize(&record.Record{Headers: headers}) + lengths
 	if room < 0 {

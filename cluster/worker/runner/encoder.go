@@ -20,14 +20,14 @@ const maxTargets = 4096
 
 // encoder takes records through transforms and converters into a load.
 type encoder struct {
-	*site
-	load    *load
-	step    connect.Step
-	written *origin.Written // nil: nothing is left out
-	follow  bool
+	*taskEnv
+	batchSet *batchSet
+	step     connect.Step
+	written  *origin.Written // nil: nothing is left out
+	follow   bool
 	// uncounted records are those that a sink emits: its own are what goes out.
 	uncounted bool
-	tally     tally
+	counts    counts
 
 	nowMs int64
 	any   int // chooses the partition of records that have neither key nor position
@@ -36,31 +36,31 @@ type encoder struct {
 	targets map[string]target
 	last    target
 
-	stamper    origin.Stamper
-	record     connect.Record
-	key, value []byte
-	headers    []record.Header
-	where      []byte
-	home       home
+	stamper         origin.Stamper
+	record          connect.Record
+	key, value      []byte
+	headers         []record.Header
+	where           []byte
+	stickyPartition stickyPartition
 }
 
 // target is a topic that the owner may write to, or why there can be none of that name.
 type target struct {
-	name    string
-	topic   *placement.Topic
-	refusal error
+	name      string
+	topic     *placement.Topic
+	rejection error
 }
 
-// home is the partition of the keyless records of a Where, among so many.
-type home struct {
+// stickyPartition is the partition of the keyless records of a Where, among so many.
+type stickyPartition struct {
 	where      string
 	partitions int
 	partition  record.Partition
 }
 
-func newEncoder(s *site, step connect.Step) *encoder {
+func newEncoder(s *taskEnv, step connect.Step) *encoder {
 	return &encoder{
-		site: s, load: &load{}, step: step, targets: map[string]target{}, stamper: origin.Stamper{Connector: s.name},
+		taskEnv: s, batchSet: &batchSet{}, step: step, targets: map[string]target{}, stamper: origin.Stamper{Connector: s.name},
 		key: []byte{}, value: []byte{},
 	}
 }
@@ -69,7 +69,7 @@ func newEncoder(s *site, step connect.Step) *encoder {
 func (e *encoder) stale() bool {
 	if table := e.Port.Table(); table != e.table {
 		for name, was := range e.targets {
-			if now, _ := table.Topic(name); now != was.topic || was.refusal != nil {
+			if now, _ := table.Topic(name); now != was.topic || was.rejection != nil {
 				return true
 			}
 		}
@@ -86,23 +86,23 @@ func (e *encoder) forget() {
 // begin comes before the records of one call.
 func (e *encoder) begin() {
 	e.nowMs = e.Task.Now().UnixMilli()
-	if e.load.empty() {
+	if e.batchSet.empty() {
 		e.any = int(rand.Int32())
 	}
-	if cap(e.key)+cap(e.value) > 2*loadBytes {
+	if cap(e.key)+cap(e.value) > 2*batchSetBytes {
 		e.key, e.value = []byte{}, []byte{}
 	}
 }
 
 // put adds a record or its dead letter, or leaves it out. An error ends the life.
 func (e *encoder) put(ctx context.Context, in *connect.Record) error {
-	e.tally.in++
+	e.counts.in++
 	if !e.written.Empty() && e.written.Has(&in.Position) {
-		e.tally.leftOut++
+		e.counts.leftOut++
 		return nil
 	}
 	if in.Bad != nil {
-		return e.buryRead(ctx, in, &in.Position, flaw{stagePoll, in.Bad})
+		return e.deadLetterRead(ctx, in, &in.Position, recordError{stagePoll, in.Bad})
 	}
 	r := in
 	if e.step != nil {
@@ -112,25 +112,25 @@ func (e *encoder) put(ctx context.Context, in *connect.Record) error {
 		}
 		switch keep, err := e.step(r); {
 		case err != nil:
-			return e.buryRead(ctx, in, &in.Position, flaw{stageTransform, err})
+			return e.deadLetterRead(ctx, in, &in.Position, recordError{stageTransform, err})
 		case !keep:
-			e.load.tally.filtered++
+			e.batchSet.counts.filtered++
 			return nil
 		}
 	}
 	f, err := e.place(ctx, r, &in.Position)
 	if err == nil && f.err != nil {
-		return e.buryRead(ctx, r, &in.Position, f) // as it is now: what a transform has masked stays so
+		return e.deadLetterRead(ctx, r, &in.Position, f) // as it is now: what a transform has masked stays so
 	}
 	return err
 }
 
 // place adds a record that has passed the transforms.
-func (e *encoder) place(ctx context.Context, r *connect.Record, at *connect.Position) (flaw, error) {
+func (e *encoder) place(ctx context.Context, r *connect.Record, at *connect.Position) (recordError, error) {
 	if e.last.topic == nil || r.Topic != e.last.name {
 		var err error
-		if e.last, err = e.target(ctx, r.Topic, e.Creation); err != nil || e.last.refusal != nil {
-			return flaw{stageProduce, e.last.refusal}, err
+		if e.last, err = e.target(ctx, r.Topic, e.Creation); err != nil || e.last.rejection != nil {
+			return recordError{stageProduce, e.last.rejection}, err
 		}
 	}
 	t := e.last.topic
@@ -157,31 +157,31 @@ func (e *encoder) place(ctx context.Context, r *connect.Record, at *connect.Posi
 		return e.partition(out.Key, at.Where, n)
 	}
 	p, size := among(len(t.Partitions)), record.RecordSize(&out)
-	if err := e.refusal(t, p, &out, size); err != nil {
-		return flaw{stageProduce, err}, nil
+	if err := e.rejection(t, p, &out, size); err != nil {
+		return recordError{stageProduce, err}, nil
 	}
 	if !e.written.Empty() && e.written.Covers(at, t.Name, among) {
-		e.tally.leftOut++
-		return flaw{}, nil
+		e.counts.leftOut++
+		return recordError{}, nil
 	}
-	b, err := e.load.add(t, p, &out, size)
+	b, err := e.batchSet.add(t, p, &out, size)
 	if e.follow && at.Where != "" {
 		b.followed = append(b.followed, followed{*at, b.Count() - 1})
 	}
 	if !e.uncounted {
-		e.load.tally.out++
+		e.batchSet.counts.out++
 	}
-	return flaw{}, err
+	return recordError{}, err
 }
 
 // convert sets key and value of out, which are valid until the next call.
-func (e *encoder) convert(r *connect.Record, out *record.Record) flaw {
+func (e *encoder) convert(r *connect.Record, out *record.Record) recordError {
 	var err error
 	if out.Key, err = encode(e.Key, &e.key, r.Topic, r.Key); err != nil {
-		return flaw{stageKey, err}
+		return recordError{stageKey, err}
 	}
 	out.Value, err = encode(e.Value, &e.value, r.Topic, r.Value)
-	return flaw{stageValue, err}
+	return recordError{stageValue, err}
 }
 
 func encode(c connect.Converter, buffer *[]byte, topic string, v data.Value) ([]byte, error) {
@@ -205,15 +205,15 @@ func (e *encoder) partition(key []byte, where string, n int) record.Partition {
 		return record.PartitionFor(key, n)
 	case where == "":
 		return record.Partition(e.any % n)
-	case where != e.home.where || n != e.home.partitions:
+	case where != e.stickyPartition.where || n != e.stickyPartition.partitions:
 		e.where = append(e.where[:0], where...)
-		e.home = home{where, n, record.PartitionFor(e.where, n)}
+		e.stickyPartition = stickyPartition{where, n, record.PartitionFor(e.where, n)}
 	}
-	return e.home.partition
+	return e.stickyPartition.partition
 }
 
-// refusal finds beforehand what a topic would refuse a whole batch for.
-func (e *encoder) refusal(t *placement.Topic, p record.Partition, r *record.Record, size int) error {
+// rejection finds beforehand what a topic would refuse a whole batch for.
+func (e *encoder) rejection(t *placement.Topic, p record.Partition, r *record.Record, size int) error {
 	switch c, ahead := &t.Config, r.TimestampMs-e.nowMs; {
 	case p < 0 || int(p) >= len(t.Partitions):
 		return fmt.Errorf("topic %s has no partition %d, it has %d", t.Name, p, len(t.Partitions))
@@ -237,14 +237,14 @@ func (e *encoder) target(ctx context.Context, name string, c Creation) (target, 
 	if known, ok := e.targets[name]; ok {
 		return known, nil
 	}
-	found := target{name: name, refusal: e.badName(name)}
-	if found.refusal != nil {
+	found := target{name: name, rejection: e.badName(name)}
+	if found.rejection != nil {
 		return found, nil
 	}
 	t, err := e.writable(ctx, name, c)
 	switch {
 	case fault.CodeOf(err) == fault.InvalidTopic: // it collides with another
-		found.refusal = err
+		found.rejection = err
 	case err != nil:
 		return target{}, err
 	}
@@ -253,7 +253,7 @@ func (e *encoder) target(ctx context.Context, name string, c Creation) (target, 
 	return found, nil
 }
 
-func (s *site) badName(topic string) error {
+func (s *taskEnv) badName(topic string) error {
 	if config.Reserved(topic) || topic == PositionsTopic(s.name) {
 		return fmt.Errorf("topic %s is not for a connector's records", topic)
 	}
@@ -270,7 +270,7 @@ func (e *encoder) deliver(ctx context.Context, records []connect.Record) error {
 		if err := e.put(ctx, &records[i]); err != nil {
 			return err
 		}
-		if e.load.full() {
+		if e.batchSet.full() {
 			if err := e.flush(ctx); err != nil {
 				return err
 			}
@@ -281,7 +281,7 @@ func (e *encoder) deliver(ctx context.Context, records []connect.Record) error {
 
 // restart is begin for who sends the loads itself.
 func (e *encoder) restart() {
-	if e.load.reset(); e.stale() {
+	if e.batchSet.reset(); e.stale() {
 		e.forget()
 	}
 	e.begin()
@@ -289,8 +289,8 @@ func (e *encoder) restart() {
 
 // flush writes the load without a producer. A batch whose answer is lost is there twice.
 func (e *encoder) flush(ctx context.Context) error {
-	defer e.load.reset()
-	return (&sender{site: e.site}).send(ctx, e.load)
+	defer e.batchSet.reset()
+	return (&sender{taskEnv: e.taskEnv}).send(ctx, e.batchSet)
 }
 
 func onlyMoves(r *connect.Record) bool {

@@ -28,7 +28,7 @@ func (h horizon) of(source string) connect.Mark {
 
 // positionReader follows the positions of the sources whose changes a sink reads.
 type positionReader struct {
-	*site
+	*taskEnv
 	sources map[string]*takeover // nil until it is read
 	known   horizon
 }
@@ -52,7 +52,7 @@ func (r *positionReader) read(ctx context.Context) error {
 			continue
 		}
 		if t == nil || t.positions.ID != topic.ID {
-			t = newTakeover(r.site, topic, nil)
+			t = newTakeover(r.taskEnv, topic, nil)
 			r.sources[source] = t
 		}
 		bounds, err := r.look(ctx, topic, 0)

@@ -33,8 +33,8 @@ type queued struct {
 	source string       // of a captured change whose place is known; else ""
 	at     connect.Mark // of any other record, that of the change before it
 
-	flaw flaw
-	keep bool
+	recordError recordError
+	keep        bool
 }
 
 // queue is what was fetched of a partition, and is not written yet.
@@ -51,12 +51,12 @@ type queue struct {
 	heldSince        time.Time     // its first record waits for other partitions
 	overdueEnd       record.Offset // until this is written, no position is waited for
 
-	refused    *refusal
+	rejected   *rejection
 	suppressed bool // until the next retry
 }
 
-// refusal is the first record of a queue that a constraint has refused.
-type refusal struct {
+// rejection is the first record of a queue that a constraint has refused.
+type rejection struct {
 	offset record.Offset
 	err    error
 	since  time.Time
@@ -76,7 +76,7 @@ type merger struct {
 }
 
 func newMerger(k *sink) *merger {
-	m := &merger{sink: k, queues: map[*part]*queue{}, positions: positionReader{site: k.site, sources: map[string]*takeover{}}}
+	m := &merger{sink: k, queues: map[*part]*queue{}, positions: positionReader{taskEnv: k.taskEnv, sources: map[string]*takeover{}}}
 	for _, p := range k.parts {
 		m.queues[p] = &queue{end: p.next}
 	}
@@ -85,10 +85,10 @@ func newMerger(k *sink) *merger {
 
 // plan is called before each fetch.
 func (m *merger) plan() fetchPlan {
-	plan := fetchPlan{wait: beat, horizon: m.positions.known, skip: func(p *part) bool { return m.queues[p].bytes >= queueBytes }}
+	plan := fetchPlan{wait: tickInterval, horizon: m.positions.known, skip: func(p *part) bool { return m.queues[p].bytes >= queueBytes }}
 	for p, q := range m.queues {
 		if len(q.records) > 0 && !q.suppressed {
-			plan.wait = beat / 10
+			plan.wait = tickInterval / 10
 		}
 		if p.done < q.overdueEnd {
 			plan.horizon = horizon{everything: true}
@@ -98,14 +98,14 @@ func (m *merger) plan() fetchPlan {
 }
 
 // pass takes the response to a fetch, and writes what has its turn.
-func (m *merger) pass(hauls []haul) error {
+func (m *merger) pass(results []fetchResult) error {
 	held := false
-	for _, h := range hauls {
+	for _, h := range results {
 		if err := m.enqueue(h); err != nil {
 			return err
 		}
 	}
-	for m.life.Err() == nil {
+	for m.attemptCtx.Err() == nil {
 		m.release(time.Now())
 		held = m.choose(time.Now()) || held
 		if len(m.batch) == 0 {
@@ -122,7 +122,7 @@ func (m *merger) pass(hauls []haul) error {
 	return cmp.Or(m.positions.read(m.calls), m.reassigned())
 }
 
-func (m *merger) enqueue(h haul) error {
+func (m *merger) enqueue(h fetchResult) error {
 	q := m.queues[h.part]
 	m.Progress.used(h.part.topic.Name, moved{read: int64(h.to - h.from)})
 	err := h.walk(func(f *fetched) error {
@@ -186,7 +186,7 @@ func (m *merger) choose(now time.Time) (held bool) {
 	for _, p := range m.parts {
 		q := m.queues[p]
 		n := 0
-		for ; n < len(q.records) && n < writeRecords && (!q.suppressed || q.records[n].Offset < q.refused.offset); n++ {
+		for ; n < len(q.records) && n < writeRecords && (!q.suppressed || q.records[n].Offset < q.rejected.offset); n++ {
 			r := &q.records[n]
 			frontier, known := frontiers[r.source]
 			if !known {
@@ -221,8 +221,8 @@ func (m *merger) noteHeld(q *queue, first bool, now time.Time) {
 
 // merge takes the least first record of the lists, again and again, until it has a batch.
 func merge(batch []*queued, lists [][]queued) []*queued {
-	order := func(a, b []queued) int { return a[0].at.Compare(b[0].at) }
-	slices.SortStableFunc(lists, order)
+	requestNoResult := func(a, b []queued) int { return a[0].at.Compare(b[0].at) }
+	slices.SortStableFunc(lists, requestNoResult)
 	for size := 0; len(lists) > 0 && len(batch) < writeRecords && size < writeBytes; {
 		first := lists[0]
 		batch, size = append(batch, &first[0]), size+first[0].size()
@@ -231,7 +231,7 @@ func merge(batch []*queued, lists [][]queued) []*queued {
 			lists = lists[1:]
 			continue
 		}
-		place, _ := slices.BinarySearchFunc(lists[1:], first, order)
+		place, _ := slices.BinarySearchFunc(lists[1:], first, requestNoResult)
 		copy(lists, lists[1:place+1])
 		lists[place] = first
 	}
@@ -247,9 +247,9 @@ func (m *merger) writeBatch() error {
 	m.records, m.raw = slices.Grow(m.records[:0], len(batch)), m.raw[:0]
 	for i, q := range batch {
 		r := &m.records[:len(m.records)+1][len(m.records)]
-		q.flaw, q.keep = m.prepare(&q.fetched, r)
-		if q.flaw.err != nil {
-			if stop = m.verdictOf(&q.fetched, q.flaw); stop != nil {
+		q.recordError, q.keep = m.prepare(&q.fetched, r)
+		if q.recordError.err != nil {
+			if stop = m.verdictOf(&q.fetched, q.recordError); stop != nil {
 				batch = batch[:i]
 				break
 			}
@@ -282,8 +282,8 @@ func (m *merger) overtakes(r *connect.Record) error {
 	}
 	for p, q := range m.queues {
 		if q.suppressed && p.topic.Name == r.Place.Topic {
-			return fmt.Errorf("a truncation waits behind the change at offset %d of %s/%d: %w", q.refused.offset, p.topic.Name, p.number,
-				q.refused.err)
+			return fmt.Errorf("a truncation waits behind the change at offset %d of %s/%d: %w", q.rejected.offset, p.topic.Name, p.number,
+				q.rejected.err)
 		}
 	}
 	return nil
@@ -293,12 +293,12 @@ func (m *merger) overtakes(r *connect.Record) error {
 func (m *merger) dequeue(batch []*queued) error {
 	counts := map[*part]int{}
 	for _, q := range batch {
-		if q.flaw.err != nil {
-			if err := m.letters.buryFetched(m.calls, &q.fetched, q.flaw); err != nil {
+		if q.recordError.err != nil {
+			if err := m.letters.deadLetterFetched(m.calls, &q.fetched, q.recordError); err != nil {
 				return err
 			}
 		} else if !q.keep {
-			m.tally.filtered++
+			m.counts.filtered++
 		}
 		counts[q.part]++
 		m.queues[q.part].bytes -= q.size()
@@ -313,12 +313,12 @@ func (m *merger) dequeue(batch []*queued) error {
 		if len(q.records) > 0 {
 			p.done = q.records[0].Offset
 		}
-		if q.refused != nil && q.refused.offset < p.done {
-			q.refused, q.suppressed, m.backoff = nil, false, 0
+		if q.rejected != nil && q.rejected.offset < p.done {
+			q.rejected, q.suppressed, m.backoff = nil, false, 0
 		}
 	}
-	m.tally.in += int64(len(batch))
-	m.tell(&m.tally)
+	m.counts.in += int64(len(batch))
+	m.publish(&m.counts)
 	return nil
 }
 
@@ -329,13 +329,13 @@ var errPostponed = errors.New("a change waits for other partitions")
 // waited for long, and the user has said what becomes of bad records.
 func (m *merger) postpone(f *fetched, why error) bool {
 	q, now := m.queues[f.part], time.Now()
-	if q.refused == nil {
-		q.refused = &refusal{since: now}
-	} else if m.Errors.Written && now.Sub(q.refused.since) >= toleranceTime {
+	if q.rejected == nil {
+		q.rejected = &rejection{since: now}
+	} else if m.Errors.Written && now.Sub(q.rejected.since) >= toleranceTime {
 		return false
 	}
-	if !q.suppressed || f.Offset < q.refused.offset {
-		q.suppressed, q.refused.offset, q.refused.err = true, f.Offset, why
+	if !q.suppressed || f.Offset < q.rejected.offset {
+		q.suppressed, q.rejected.offset, q.rejected.err = true, f.Offset, why
 	}
 	if m.retryAt.IsZero() {
 		m.backoff = min(max(2*m.backoff, firstRetry), lastRetry)
@@ -347,7 +347,7 @@ func (m *merger) postpone(f *fetched, why error) bool {
 // warnings tell of the changes that have waited for a while.
 func (m *merger) warnings() (all []string) {
 	for _, p := range m.parts {
-		if r := m.queues[p].refused; r != nil && time.Since(r.since) >= warnTime {
+		if r := m.queues[p].rejected; r != nil && time.Since(r.since) >= warnTime {
 			all = append(all, fmt.Sprintf("the change at offset %d of %s/%d waits, and is tried again after those of other partitions: %v; "+
 				"add the row that it needs, or drop the constraint until the copy has caught up", r.offset, p.topic.Name, p.number, r.err))
 		}

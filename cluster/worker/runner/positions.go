@@ -18,8 +18,8 @@ import (
 const maxPositionBytes = 128 << 10
 
 // ReadPositions tells how far a connector has come. It reads Port, Plugin and Task.
-func ReadPositions(ctx context.Context, l Life) (all Positions, err error) {
-	s := newSite(l)
+func ReadPositions(ctx context.Context, l Attempt) (all Positions, err error) {
+	s := newTaskEnv(l)
 	if l.Plugin.IsSink() {
 		offsets, err := s.committed(ctx, Group(s.name), nil)
 		for _, o := range offsets {
@@ -49,8 +49,8 @@ func ReadPositions(ctx context.Context, l Life) (all Positions, err error) {
 
 // AlterPositions sets those that are named, of a connector that is stopped. It reads Port, Plugin, Task and Retired, which should have
 // the producers of all its tasks. Error for a position that cannot be: fault.InvalidRequest.
-func AlterPositions(ctx context.Context, l Life, to Positions) error {
-	s := newSite(l)
+func AlterPositions(ctx context.Context, l Attempt, to Positions) error {
+	s := newTaskEnv(l)
 	switch {
 	case l.Plugin.IsSink() && len(to.Source) > 0, !l.Plugin.IsSink() && len(to.Sink) > 0:
 		return fault.New(fault.InvalidRequest, "connector %s has positions of another kind", s.name).WithHint("read them to see their form")
@@ -71,10 +71,10 @@ func AlterPositions(ctx context.Context, l Life, to Positions) error {
 	if err != nil {
 		return err
 	}
-	return (&sender{site: s}).sendRows(ctx, topic, recovery.Override(to.Source))
+	return (&sender{taskEnv: s}).sendRows(ctx, topic, recovery.Override(to.Source))
 }
 
-func (s *site) alterSink(ctx context.Context, to []connect.Place) error {
+func (s *taskEnv) alterSink(ctx context.Context, to []connect.Place) error {
 	var (
 		set    []broker.CommitOffset
 		forget []group.TopicPartition
@@ -93,16 +93,16 @@ func (s *site) alterSink(ctx context.Context, to []connect.Place) error {
 	if err := s.storeOwn(ctx, set); err != nil || len(forget) == 0 {
 		return err
 	}
-	return unless(fault.GroupIDNotFound, order(ctx, s, func(deadline time.Time, done func(error)) {
+	return unless(fault.GroupIDNotFound, requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {
 		s.Port.DeleteGroupOffsets(s.who, Group(s.name), forget, deadline, func(errs []error, err error) { done(cmp.Or(err, cmp.Or(errs...))) })
 	}))
 }
 
 // DeletePositions forgets all of a connector that is stopped or deleted. The caller calls Plugin.Forget. It reads what AlterPositions does.
-func DeletePositions(ctx context.Context, l Life) error {
-	s := newSite(l)
+func DeletePositions(ctx context.Context, l Attempt) error {
+	s := newTaskEnv(l)
 	if l.Plugin.IsSink() {
-		return unless(fault.GroupIDNotFound, order(ctx, s, func(deadline time.Time, done func(error)) {
+		return unless(fault.GroupIDNotFound, requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {
 			s.Port.DeleteGroups(s.who, []string{Group(s.name)}, deadline, func(errs []error) { done(errs[0]) })
 		}))
 	}
@@ -112,20 +112,20 @@ func DeletePositions(ctx context.Context, l Life) error {
 	}
 	// A life that has not heard of the stop yet must not write beside the next. With its rows gone, nobody would know where to shut it out.
 	t := newTakeover(s, topic, nil)
-	if err := t.shutOut(ctx); err != nil {
+	if err := t.fenceOffsetsTopic(ctx); err != nil {
 		return err
 	}
 	if _, err := t.closeTrails(ctx, t.book.Recover(t.over).Trails); err != nil {
 		return err
 	}
-	if err := order(ctx, s, func(deadline time.Time, done func(error)) {
+	if err := requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {
 		s.Port.DeleteTopics(s.who, []broker.TopicRef{{ID: topic.ID}}, deadline, func(gone []broker.DeletedTopic) {
 			done(unless(fault.UnknownTopicID, gone[0].Err))
 		})
 	}); err != nil {
 		return fmt.Errorf("delete topic %s: %w", topic.Name, err)
 	}
-	return order(ctx, s, func(_ time.Time, done func(error)) {
+	return requestNoResult(ctx, s, func(_ time.Time, done func(error)) {
 		if _, there := s.Port.Table().TopicByID(topic.ID); there {
 			done(fault.New(fault.RequestTimedOut, "this member has not heard that topic %s is deleted", topic.Name))
 		} else {

@@ -14,9 +14,9 @@ import (
 
 // Preview reads the first n records and writes nothing, unless a converter does. When ctx ends it returns those that it has. A sink is not
 // opened. It reads no producer and no epoch.
-func Preview(ctx context.Context, l Life, n int) ([]Previewed, error) {
+func Preview(ctx context.Context, l Attempt, n int) ([]Previewed, error) {
 	l.Task.Preview, l.Task.Cluster, l.Task.Number, l.Task.Count, l.Progress = true, nil, 0, 1, nil
-	p := &preview{site: newSite(l), most: n}
+	p := &preview{taskEnv: newTaskEnv(l), most: n}
 	err := p.guarded(func() error {
 		switch {
 		case l.Plugin.Sink != nil:
@@ -35,7 +35,7 @@ func Preview(ctx context.Context, l Life, n int) ([]Previewed, error) {
 var errEnough = errors.New("the preview has its records")
 
 type preview struct {
-	*site
+	*taskEnv
 	most    int
 	opened  bool // before that the end of the time is an error: the other side does not answer
 	records []Previewed
@@ -50,7 +50,7 @@ func (p *preview) source(ctx context.Context) error {
 		return err
 	}
 	p.opened = true
-	e := newEncoder(p.site, nil)
+	e := newEncoder(p.taskEnv, nil)
 	for ctx.Err() == nil && len(p.records) < p.most {
 		records, err := plugin.Read(ctx)
 		if err == io.EOF {
@@ -92,12 +92,12 @@ func (p *preview) sink(ctx context.Context) error {
 		return err
 	}
 	p.opened = true
-	f := newFetcher(p.site, parts, nil)
+	f := newFetcher(p.taskEnv, parts, nil)
 	defer f.close()
 	for ctx.Err() == nil && len(p.records) < p.most && slices.ContainsFunc(parts, func(t *part) bool { return t.next < t.end }) {
-		hauls, err := f.take(ctx)
-		for i := 0; err == nil && i < len(hauls); i++ {
-			err = hauls[i].walk(func(raw *fetched) error {
+		results, err := f.take(ctx)
+		for i := 0; err == nil && i < len(results); i++ {
+			err = results[i].walk(func(raw *fetched) error {
 				var r connect.Record
 				bad := p.decode(raw, &r)
 				v := p.transform(r, bad.err)
@@ -125,7 +125,7 @@ func (p *preview) transform(r connect.Record, bad error) Previewed {
 }
 
 func (p *preview) add(v Previewed) error {
-	if err := (flaw{err: v.Err}).notTheRecords(); err != nil {
+	if err := (recordError{err: v.Err}).taskError(); err != nil {
 		return err
 	}
 	p.records = append(p.records, v)

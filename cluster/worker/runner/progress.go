@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 )
 
-// maxTopicsTold bounds Status.Topics: a router may make names without end.
-const maxTopicsTold = 10_000
+// maxReportedTopics bounds Status.Topics: a router may make names without end.
+const maxReportedTopics = 10_000
 
 // Progress is what a life tells of itself. The zero value is ready, and it is safe for concurrent use.
 type Progress struct {
@@ -90,7 +90,7 @@ func (p *Progress) used(topic string, more moved) {
 	if p.topics == nil {
 		p.topics = map[string]moved{}
 	}
-	if was, known := p.topics[topic]; known || len(p.topics) < maxTopicsTold {
+	if was, known := p.topics[topic]; known || len(p.topics) < maxReportedTopics {
 		p.topics[topic] = moved{was.written + more.written, was.read + more.read}
 	}
 }

@@ -17,14 +17,14 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// beat is how often a source's rows are written, a Holder is asked, and a plugin's figures are taken.
-const beat = 200 * time.Millisecond
+// tickInterval is how often a source's rows are written, a Holder is asked, and a plugin's figures are taken.
+const tickInterval = 200 * time.Millisecond
 
 // Run blocks for one life. It returns nil after ctx has ended, within StopTime, and when a source has finished (Status.Finished). After
 // an error with connect.ErrFatal in its chain another life is of no use; after any other it is.
-func Run(ctx context.Context, l Life) error {
-	s := newSite(l)
-	s.Task.Cluster = &cluster{site: s}
+func Run(ctx context.Context, l Attempt) error {
+	s := newTaskEnv(l)
+	s.Task.Cluster = &cluster{taskEnv: s}
 	s.Progress.change(func(st *Status) {
 		st.Opened, st.Finished, st.LagRecords, st.LagBytes, st.Figures = false, false, -1, -1, nil
 	})
@@ -33,9 +33,9 @@ func Run(ctx context.Context, l Life) error {
 	// What is under way at a stop may end, or it would be repeated. Then there is as much time for the last row or commit.
 	calls, endCalls := outlast(ctx, StopTime/2)
 	defer endCalls()
-	last, endLast := outlast(ctx, StopTime-beat)
+	last, endLast := outlast(ctx, StopTime-tickInterval)
 	defer endLast()
-	t := times{life: ctx, calls: calls, last: last}
+	t := times{attemptCtx: ctx, calls: calls, last: last}
 
 	err := s.guarded(func() error {
 		switch {
@@ -57,9 +57,9 @@ func Run(ctx context.Context, l Life) error {
 
 // times are three contexts that end one after the other.
 type times struct {
-	life  context.Context // nothing new is begun
-	calls context.Context // calls of the plugin are broken off
-	last  context.Context // all is given up
+	attemptCtx context.Context // nothing new is begun
+	calls      context.Context // calls of the plugin are broken off
+	last       context.Context // all is given up
 }
 
 // outlast makes a context that ends some time after ctx.
@@ -77,21 +77,21 @@ func outlast(ctx context.Context, by time.Duration) (context.Context, func()) {
 }
 
 // open calls a plugin's Open with a context that a stop ends at once while the call lasts, and afterwards only when all is given up.
-func (t times) open(s *site, call func(context.Context) error) (end func(), err error) {
+func (t times) open(s *taskEnv, call func(context.Context) error) (end func(), err error) {
 	ctx, cancel := context.WithCancel(t.last)
-	defer context.AfterFunc(t.life, cancel)()
+	defer context.AfterFunc(t.attemptCtx, cancel)()
 	return cancel, s.guarded(func() error { return call(ctx) })
 }
 
-// site is a Life with its defaults filled in. It does not change, and has the calls to the cluster.
-type site struct {
-	Life
+// taskEnv is a Life with its defaults filled in. It does not change, and has the calls to the cluster.
+type taskEnv struct {
+	Attempt
 	name string
 	who  caller.Who
 	log  *slog.Logger
 }
 
-func newSite(l Life) *site {
+func newTaskEnv(l Attempt) *taskEnv {
 	if l.Progress == nil {
 		l.Progress = &Progress{}
 	}
@@ -107,11 +107,11 @@ func newSite(l Life) *site {
 	name := l.Task.Connector
 	l.Task.Count = max(1, l.Task.Count)
 	l.Errors.Topic = cmp.Or(l.Errors.Topic, DeadLetterTopic(name))
-	return &site{Life: l, name: name, who: caller.Local(Group(name)), log: l.Task.Logger}
+	return &taskEnv{Attempt: l, name: name, who: caller.Local(Group(name)), log: l.Task.Logger}
 }
 
 // guarded makes an error of a panic.
-func (s *site) guarded(f func() error) (err error) {
+func (s *taskEnv) guarded(f func() error) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			s.log.Error("connector panicked", "err", fmt.Sprint(reason), "stack", string(debug.Stack()))
@@ -122,14 +122,14 @@ func (s *site) guarded(f func() error) (err error) {
 }
 
 // closePlugin only logs: all that counts is settled by then.
-func (s *site) closePlugin(closer func() error) {
+func (s *taskEnv) closePlugin(closer func() error) {
 	if err := s.guarded(closer); err != nil {
 		s.log.Info("connector did not close cleanly", "err", err)
 	}
 }
 
 // measure takes the figures of a plugin that has some. lag is what counts where it names none.
-func (s *site) measure(plugin any, lag int64, warnings ...string) {
+func (s *taskEnv) measure(plugin any, lag int64, warnings ...string) {
 	var figures map[string]int64
 	if m, ok := plugin.(connect.Measurer); ok {
 		figures = maps.Clone(m.Figures())
@@ -153,7 +153,7 @@ func (s *site) measure(plugin any, lag int64, warnings ...string) {
 const maxWarnings = 1000
 
 // shown bounds warnings, and takes secrets out of them.
-func (s *site) shown(warnings []string) []string {
+func (s *taskEnv) shown(warnings []string) []string {
 	if more := len(warnings) - maxWarnings; more > 0 {
 		warnings = append(warnings[:maxWarnings], fmt.Sprintf("%d more warnings are not shown", more))
 	}
@@ -166,15 +166,15 @@ func (s *site) shown(warnings []string) []string {
 	return warnings
 }
 
-// tally is what some records add to a Status.
-type tally struct {
+// counts is what some records add to a Status.
+type counts struct {
 	in, out, dead, filtered, leftOut, settled int64
 	lastDead                                  string
 }
 
-// tell adds t to the progress, and empties it.
-func (s *site) tell(t *tally) {
-	if *t == (tally{}) {
+// publish adds t to the progress, and empties it.
+func (s *taskEnv) publish(t *counts) {
+	if *t == (counts{}) {
 		return
 	}
 	now := s.Task.Now()
@@ -192,5 +192,5 @@ func (s *site) tell(t *tally) {
 	if t.settled > 0 && s.Committed != nil {
 		s.Committed()
 	}
-	*t = tally{}
+	*t = counts{}
 }

@@ -10,11 +10,11 @@ import (
 // Goal: a stop ends an Open at once, and all else after its time. Method: calls that wait for their contexts, in fake time.
 func TestStopIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		life, stop := context.WithTimeout(t.Context(), time.Hour)
+		attemptCtx, stop := context.WithTimeout(t.Context(), time.Hour)
 		defer stop()
-		last, endLast := outlast(life, StopTime)
+		last, endLast := outlast(attemptCtx, StopTime)
 		defer endLast()
-		at, s, began := times{life: life, last: last}, newSite(Life{}), time.Now()
+		at, s, began := times{attemptCtx: attemptCtx, last: last}, newTaskEnv(Attempt{}), time.Now()
 		var opened context.Context
 		endOpened, _ := at.open(s, func(ctx context.Context) error {
 			opened = ctx

@@ -22,18 +22,18 @@ const (
 	commitTime   = 500 * time.Millisecond
 )
 
-// errAnew ends a Sink for the sake of another: partitions have come or gone, or somebody has moved a position.
-var errAnew = errors.New("the sink begins anew")
+// errReopen ends a Sink for the sake of another: partitions have come or gone, or somebody has moved a position.
+var errReopen = errors.New("the sink begins anew")
 
 // sink is one Sink with its partitions.
 type sink struct {
-	*site
+	*taskEnv
 	times
 	plugin  connect.Sink
 	table   *placement.Table // that parts are from
 	parts   []*part
 	letters *encoder
-	tally   tally
+	counts  counts
 	merger  *merger // of a plugin that keeps tables
 
 	// The next Write.
@@ -43,12 +43,12 @@ type sink struct {
 	passed  map[*part]record.Offset // what is done after it
 }
 
-func runSink(s *site, t times) error {
+func runSink(s *taskEnv, t times) error {
 	if err := s.Allow(ReadGroup, Group(s.name)); err != nil {
 		return err
 	}
-	for t.life.Err() == nil {
-		k := &sink{site: s, times: t, table: s.Port.Table(), letters: newEncoder(s, nil), passed: map[*part]record.Offset{}}
+	for t.attemptCtx.Err() == nil {
+		k := &sink{taskEnv: s, times: t, table: s.Port.Table(), letters: newEncoder(s, nil), passed: map[*part]record.Offset{}}
 		var err error
 		if k.parts, err = s.assign(k.table); err != nil {
 			return err
@@ -56,11 +56,11 @@ func runSink(s *site, t times) error {
 		if len(k.parts) == 0 {
 			s.measure(nil, 0)
 			for s.Port.Table() == k.table {
-				if backoff.Sleep(t.life, beat/2) != nil {
+				if backoff.Sleep(t.attemptCtx, tickInterval/2) != nil {
 					return nil
 				}
 			}
-		} else if err := k.run(); err != nil && !errors.Is(err, errAnew) {
+		} else if err := k.run(); err != nil && !errors.Is(err, errReopen) {
 			return err
 		}
 	}
@@ -68,7 +68,7 @@ func runSink(s *site, t times) error {
 }
 
 func (k *sink) run() error {
-	if err := k.resume(k.life); err != nil {
+	if err := k.resume(k.attemptCtx); err != nil {
 		return err
 	}
 	names := make([]connect.Partition, len(k.parts))
@@ -76,18 +76,18 @@ func (k *sink) run() error {
 		names[i] = p.name()
 	}
 	k.plugin = k.Plugin.Sink(k.Task)
-	if err := k.tellReadings(k.life); err != nil {
+	if err := k.publishReadings(k.attemptCtx); err != nil {
 		return err
 	}
-	end, err := k.open(k.site, func(ctx context.Context) error { return k.plugin.Open(ctx, names) })
+	end, err := k.open(k.taskEnv, func(ctx context.Context) error { return k.plugin.Open(ctx, names) })
 	defer end()
 	defer k.closePlugin(k.plugin.Close)
 	if err != nil {
 		return err
 	}
 	err = k.guarded(k.pump)
-	k.tell(&k.tally)
-	if _, holds := k.plugin.(connect.Holder); err == nil || errors.Is(err, errAnew) {
+	k.publish(&k.counts)
+	if _, holds := k.plugin.(connect.Holder); err == nil || errors.Is(err, errReopen) {
 		err = cmp.Or(k.settle(), err)
 	} else if !holds { // a Holder that has failed is not asked: what it said last counts
 		for _, p := range k.parts {
@@ -97,9 +97,9 @@ func (k *sink) run() error {
 	if errors.Is(err, ErrFenced) {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(k.last, askTime)
+	ctx, cancel := context.WithTimeout(k.last, requestTimeout)
 	defer cancel()
-	if failed := k.commit(ctx, true); err == nil || errors.Is(err, errAnew) {
+	if failed := k.commit(ctx, true); err == nil || errors.Is(err, errReopen) {
 		return cmp.Or(failed, err)
 	}
 	return err
@@ -111,11 +111,11 @@ func (k *sink) pump() error {
 		k.merger = newMerger(k)
 		pass, plan = k.merger.pass, k.merger.plan
 	}
-	f := newFetcher(k.site, k.parts, plan)
+	f := newFetcher(k.taskEnv, k.parts, plan)
 	defer f.close()
 	var settled, committed time.Time
-	for k.life.Err() == nil {
-		if now := time.Now(); now.Sub(settled) >= beat/2 {
+	for k.attemptCtx.Err() == nil {
+		if now := time.Now(); now.Sub(settled) >= tickInterval/2 {
 			settled = now
 			if err := cmp.Or(k.settle(), k.reassigned()); err != nil {
 				return err
@@ -127,18 +127,18 @@ func (k *sink) pump() error {
 				}
 			}
 		}
-		hauls, err := f.take(k.life)
+		results, err := f.take(k.attemptCtx)
 		if err != nil {
 			return err
 		}
-		if err := pass(hauls); err != nil {
+		if err := pass(results); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// reassigned returns errAnew where the task has other partitions now.
+// reassigned returns errReopen where the task has other partitions now.
 func (k *sink) reassigned() error {
 	table := k.Port.Table()
 	if table == k.table {
@@ -147,7 +147,7 @@ func (k *sink) reassigned() error {
 	k.table = table
 	parts, err := k.assign(table)
 	if err == nil && !slices.EqualFunc(parts, k.parts, (*part).same) {
-		return errAnew
+		return errReopen
 	}
 	return err
 }
@@ -181,18 +181,18 @@ func (k *sink) settle() error {
 // advance says that a partition is durable up to an offset.
 func (k *sink) advance(p *part, to record.Offset) {
 	if to > p.durable {
-		k.tell(&tally{settled: int64(to - p.durable)})
+		k.publish(&counts{settled: int64(to - p.durable)})
 		p.durable = to
 	}
 }
 
 // pass takes fetched records to the sink.
-func (k *sink) pass(hauls []haul) error {
-	if len(hauls) == 0 {
+func (k *sink) pass(results []fetchResult) error {
+	if len(results) == 0 {
 		return nil
 	}
 	k.letters.restart()
-	for _, h := range hauls {
+	for _, h := range results {
 		k.Progress.used(h.part.topic.Name, moved{read: int64(h.to - h.from)})
 		if err := h.walk(k.take); err != nil {
 			return err
@@ -203,25 +203,25 @@ func (k *sink) pass(hauls []haul) error {
 }
 
 func (k *sink) take(f *fetched) error {
-	if len(k.records) >= writeRecords || k.bytes >= writeBytes || k.letters.load.full() {
+	if len(k.records) >= writeRecords || k.bytes >= writeBytes || k.letters.batchSet.full() {
 		if err := k.flushBefore(f); err != nil {
 			return err
 		}
-		if k.life.Err() != nil {
-			return errAnew // as good as a clean end: the caller sees that the life is over
+		if k.attemptCtx.Err() != nil {
+			return errReopen // as good as a clean end: the caller sees that the life is over
 		}
 	}
-	k.tally.in++
+	k.counts.in++
 	k.records = slices.Grow(k.records, 1)
 	r := &k.records[:len(k.records)+1][len(k.records)]
 	switch bad, keep := k.prepare(f, r); {
 	case bad.err != nil:
-		if err := k.letters.buryFetched(k.calls, f, bad); err != nil {
+		if err := k.letters.deadLetterFetched(k.calls, f, bad); err != nil {
 			// Those before it go out, so that it is the first that the next life meets.
 			return cmp.Or(k.flushBefore(f), err)
 		}
 	case !keep:
-		k.tally.filtered++
+		k.counts.filtered++
 	default:
 		k.records, k.raw, k.bytes = k.records[:len(k.records)+1], append(k.raw, *f), k.bytes+len(f.Key)+len(f.Value)
 	}
@@ -229,7 +229,7 @@ func (k *sink) take(f *fetched) error {
 }
 
 // prepare takes a record through converters and transforms.
-func (k *sink) prepare(f *fetched, r *connect.Record) (bad flaw, keep bool) {
+func (k *sink) prepare(f *fetched, r *connect.Record) (bad recordError, keep bool) {
 	bad = k.decode(f, r)
 	if bad.err != nil {
 		return bad, true
@@ -263,7 +263,7 @@ func (k *sink) flush() error {
 	clear(k.records)
 	clear(k.raw)
 	k.records, k.raw, k.bytes = k.records[:0], k.raw[:0], 0
-	k.tell(&k.tally)
+	k.publish(&k.counts)
 	return nil
 }
 
@@ -274,9 +274,9 @@ func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fet
 		return 0, nil
 	}
 	err := k.plugin.Write(k.calls, slices.Clip(records))
-	refused, isRefused := errors.AsType[connect.Refused](err)
+	rejected, isRefused := errors.AsType[connect.Refused](err)
 	early, _ := errors.AsType[connect.Early](err)
-	for _, r := range slices.Concat(refused, []connect.Refusal(early)) {
+	for _, r := range slices.Concat(rejected, []connect.Refusal(early)) {
 		if r.Index < 0 || r.Index >= len(raw) || r.Err == nil {
 			return 0, fmt.Errorf("plugin %s refuses record %d of %d for the reason %v, which cannot be", k.Plugin.Name, r.Index, len(raw), r.Err)
 		}
@@ -294,7 +294,7 @@ func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fet
 	case !errors.Is(err, connect.ErrUnfit):
 		return 0, err
 	case len(records) == 1:
-		refused = connect.Refused{{Err: err}}
+		rejected = connect.Refused{{Err: err}}
 	default:
 		half := len(records) / 2
 		if n, err := k.write(records[:half], raw[:half], postpone); err != nil {
@@ -303,23 +303,23 @@ func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fet
 		n, err := k.write(records[half:], raw[half:], postpone)
 		return half + n, err
 	}
-	if err := k.buryRefused(refused, raw); err != nil {
+	if err := k.deadLetterRejected(rejected, raw); err != nil {
 		return 0, err
 	}
 	return len(records), nil
 }
 
-// buryRefused counts a batch that is written but for some records.
-func (k *sink) buryRefused(refused connect.Refused, raw []fetched) error {
-	refused = slices.SortedStableFunc(slices.Values(refused), func(a, b connect.Refusal) int { return cmp.Compare(a.Index, b.Index) })
-	refused = slices.CompactFunc(refused, func(a, b connect.Refusal) bool { return a.Index == b.Index })
-	for _, r := range refused {
-		if err := k.letters.buryFetched(k.calls, &raw[r.Index], flaw{stagePut, r.Err}); err != nil {
+// deadLetterRejected counts a batch that is written but for some records.
+func (k *sink) deadLetterRejected(rejected connect.Refused, raw []fetched) error {
+	rejected = slices.SortedStableFunc(slices.Values(rejected), func(a, b connect.Refusal) int { return cmp.Compare(a.Index, b.Index) })
+	rejected = slices.CompactFunc(rejected, func(a, b connect.Refusal) bool { return a.Index == b.Index })
+	for _, r := range rejected {
+		if err := k.letters.deadLetterFetched(k.calls, &raw[r.Index], recordError{stagePut, r.Err}); err != nil {
 			return err
 		}
 	}
-	k.tally.out += int64(len(raw) - len(refused))
-	if _, books := k.plugin.(connect.Bookkeeper); books && len(refused) > 0 {
+	k.counts.out += int64(len(raw) - len(rejected))
+	if _, books := k.plugin.(connect.Bookkeeper); books && len(rejected) > 0 {
 		return k.letters.flush(k.calls) // once it has written what follows, it would not refuse these again
 	}
 	return nil

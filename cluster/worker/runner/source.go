@@ -16,23 +16,23 @@ import (
 
 // source is the goroutine that calls the plugin.
 type source struct {
-	*site
+	*taskEnv
 	times
-	plugin  connect.Source
-	encoder *encoder
-	hatch   *hatch
-	reached connect.Position // by the last record, and not in the load yet
+	plugin        connect.Source
+	encoder       *encoder
+	handoffBuffer *handoffBuffer
+	reached       connect.Position // by the last record, and not in the load yet
 }
 
-func runSource(s *site, t times) error {
+func runSource(s *taskEnv, t times) error {
 	if s.Producer.ID <= 0 {
 		return connect.Fatal(errors.New("the task of a source has no producer"))
 	}
-	w, from, written, err := beginWriter(t.life, s)
+	w, from, written, err := beginWriter(t.attemptCtx, s)
 	if err != nil {
 		return err
 	}
-	r := &source{site: s, times: t, plugin: s.Plugin.Source(s.Task), encoder: newEncoder(s, s.Transform)}
+	r := &source{taskEnv: s, times: t, plugin: s.Plugin.Source(s.Task), encoder: newEncoder(s, s.Transform)}
 	end, err := t.open(s, func(ctx context.Context) error { return r.plugin.Open(ctx, from) })
 	defer end()
 	defer s.closePlugin(r.plugin.Close)
@@ -40,20 +40,20 @@ func runSource(s *site, t times) error {
 		return err
 	}
 	_, r.encoder.follow = r.plugin.(connect.Follower)
-	r.encoder.written, r.hatch = written, newHatch(r.encoder.load)
-	w.hatch = r.hatch
+	r.encoder.written, r.handoffBuffer = written, newHandoffBuffer(r.encoder.batchSet)
+	w.handoffBuffer = r.handoffBuffer
 
 	var writing sync.WaitGroup
-	writing.Go(func() { r.hatch.fail(s.guarded(func() error { return w.run(t.last) })) })
+	writing.Go(func() { r.handoffBuffer.fail(s.guarded(func() error { return w.run(t.last) })) })
 	err = s.guarded(r.read)
 	// What was read before an error is written too, so that a bad record is the first that the next life meets.
-	r.hatch.close()
+	r.handoffBuffer.close()
 	writing.Wait()
 	finished := errors.Is(err, errFinished)
 	if err != nil && !finished {
 		return err
 	}
-	if err = cmp.Or(r.hatch.err, r.acknowledge(t.last)); err == nil {
+	if err = cmp.Or(r.handoffBuffer.err, r.acknowledge(t.last)); err == nil {
 		s.measure(r.plugin, -1)
 		s.Progress.change(func(st *Status) { st.Finished = finished })
 	}
@@ -63,7 +63,7 @@ func runSource(s *site, t times) error {
 var errFinished = errors.New("the source has no more")
 
 // beginWriter takes over from the former lives.
-func beginWriter(ctx context.Context, s *site) (*writer, connect.Resume, *origin.Written, error) {
+func beginWriter(ctx context.Context, s *taskEnv) (*writer, connect.Resume, *origin.Written, error) {
 	positions, err := s.positionsTopic(ctx)
 	if err != nil {
 		return nil, connect.Resume{}, nil, err
@@ -75,7 +75,7 @@ func beginWriter(ctx context.Context, s *site) (*writer, connect.Resume, *origin
 	}
 	self := origin.Life{Producer: s.Producer.ID, Epoch: s.Producer.Epoch}
 	written, ledger, rows := recovery.Finish(self)
-	w := &writer{sender: sender{site: s, as: self, next: map[laneKey]record.Sequence{}}, positions: positions, ledger: ledger}
+	w := &writer{sender: sender{taskEnv: s, as: self, next: map[partitionKey]record.Sequence{}}, positions: positions, ledger: ledger}
 	w.exact = s.Plugin.Guarantee == connect.ExactlyOnce
 	if s.Plugin.GuaranteeOf != nil {
 		w.exact = s.Plugin.GuaranteeOf(s.Task.Config) == connect.ExactlyOnce
@@ -85,8 +85,8 @@ func beginWriter(ctx context.Context, s *site) (*writer, connect.Resume, *origin
 
 func (r *source) read() error {
 	var measured time.Time
-	for r.life.Err() == nil {
-		if now := time.Now(); now.Sub(measured) >= beat {
+	for r.attemptCtx.Err() == nil {
+		if now := time.Now(); now.Sub(measured) >= tickInterval {
 			measured = now
 			r.measure(r.plugin, -1)
 		}
@@ -110,7 +110,7 @@ func (r *source) read() error {
 
 // acknowledge tells the plugin what the writer has made durable, and returns the writer's error.
 func (r *source) acknowledge(ctx context.Context) error {
-	stored, acked, err := r.hatch.news()
+	stored, acked, err := r.handoffBuffer.takeAcks()
 	if err != nil {
 		return err
 	}
@@ -128,9 +128,9 @@ func (r *source) acknowledge(ctx context.Context) error {
 // fill puts records into the open load.
 func (r *source) fill(records []connect.Record) error {
 	e := r.encoder
-	e.load = r.hatch.enter()
-	defer r.hatch.leave()
-	defer r.tell(&e.tally)
+	e.batchSet = r.handoffBuffer.enter()
+	defer r.handoffBuffer.leave()
+	defer r.publish(&e.counts)
 	defer r.note() // also at an error or a panic: a load has the positions of all its records
 	if e.stale() {
 		if err := r.cut(); err != nil {
@@ -146,7 +146,7 @@ func (r *source) fill(records []connect.Record) error {
 		if other {
 			r.note()
 		}
-		if e.load.full() || other && e.load.moves.Ended(at.Where) {
+		if e.batchSet.full() || other && e.batchSet.moves.Ended(at.Where) {
 			if err := r.cut(); err != nil {
 				return err
 			}
@@ -164,7 +164,7 @@ func (r *source) fill(records []connect.Record) error {
 // note moves the position in the load. To do so for each record would cost more than to encode it.
 func (r *source) note() {
 	if r.reached.Where != "" {
-		r.encoder.load.moves.Add(r.reached)
+		r.encoder.batchSet.moves.Add(r.reached)
 		if !r.encoder.written.Empty() {
 			r.encoder.written.Pass(&r.reached)
 		}
@@ -175,7 +175,7 @@ func (r *source) note() {
 // cut waits until the writer has taken the load.
 func (r *source) cut() (err error) {
 	r.note()
-	r.encoder.load, err = r.hatch.awaitEmpty()
+	r.encoder.batchSet, err = r.handoffBuffer.awaitEmpty()
 	r.encoder.begin()
 	return err
 }

@@ -38,7 +38,7 @@ func TestSourceWritesAndHears(t *testing.T) {
 			r.Pinned, r.Place.Number = true, 3
 		}
 	}
-	l := w.life(s.plugin())
+	l := w.attemptCtx(s.plugin())
 	var answered sync.Map
 	l.Creation, l.Port = runner.Creation{Partitions: 4}, between{member, func(p broker.Produce, done func(broker.Produced)) {
 		member.Produce(p, func(a broker.Produced) {
@@ -71,7 +71,7 @@ func TestCrashesRepeatNothing(t *testing.T) {
 	for _, atLeastOnce := range []bool{false, true} {
 		t.Run(fmt.Sprint("at least once ", atLeastOnce), func(t *testing.T) {
 			w := newWorld(t, 2)
-			place := func(to, tasks int) []runner.Life {
+			place := func(to, tasks int) []runner.Attempt {
 				s := w.script(3, to)
 				s.change, s.atLeastOnce = keyed, atLeastOnce
 				lives := w.place(s.plugin(), tasks)
@@ -142,7 +142,7 @@ func TestLivesThatOverlap(t *testing.T) {
 			case "peer":
 				next.Producer, next.Peers = next.Peers[0], []host.Producer{next.Producer}
 			case "retired task", "retired task that is not told of":
-				if next, want = w.life(next.Plugin), 400; c == "retired task" {
+				if next, want = w.attemptCtx(next.Plugin), 400; c == "retired task" {
 					next.Retired = []host.Producer{old.Producer}
 				}
 			}
@@ -160,10 +160,10 @@ func TestLivesThatOverlap(t *testing.T) {
 // done after a crash, and the repeats are counted.
 func TestPositionsOfASourceFromOutside(t *testing.T) {
 	w := newWorld(t, 1)
-	life := func(to int) runner.Life { return w.life(w.script(2, to).plugin()) }
-	outside := runner.Life{Port: member, Plugin: w.script(0, 0).plugin(), Task: connect.Task{Connector: w.name}}
-	w.ends(life(10), nil)
-	w.ends(crashing(life(20)), errCrash)
+	attemptCtx := func(to int) runner.Attempt { return w.attemptCtx(w.script(2, to).plugin()) }
+	outside := runner.Attempt{Port: member, Plugin: w.script(0, 0).plugin(), Task: connect.Task{Connector: w.name}}
+	w.ends(attemptCtx(10), nil)
+	w.ends(crashing(attemptCtx(20)), errCrash)
 	back := connect.Position{Where: "0", At: connect.Mark{5}, Note: "n"}
 	w.must(runner.AlterPositions(t.Context(), outside, runner.Positions{Source: []connect.Position{back}}))
 	got, err := runner.ReadPositions(t.Context(), outside)
@@ -171,19 +171,19 @@ func TestPositionsOfASourceFromOutside(t *testing.T) {
 		t.Fatal(got, err)
 	}
 	s := w.script(2, 20)
-	w.ends(w.life(s.plugin()), nil)
+	w.ends(w.attemptCtx(s.plugin()), nil)
 	if w.has(w.name, 40, 15); s.written != 10 {
 		t.Errorf("the source is told of %d written records", s.written)
 	}
 
-	w.ends(crashing(life(30)), errCrash)
+	w.ends(crashing(attemptCtx(30)), errCrash)
 	w.remake()
-	w.ends(crashing(life(30)), errCrash)
+	w.ends(crashing(attemptCtx(30)), errCrash)
 	w.has(w.name, 20, 0)
 
 	w.must(runner.DeletePositions(t.Context(), outside))
 	w.must(runner.DeletePositions(t.Context(), outside))
-	w.ends(life(30), nil)
+	w.ends(attemptCtx(30), nil)
 	w.has(w.name, 60, 20)
 	if err := runner.AlterPositions(t.Context(), outside, runner.Positions{Source: []connect.Position{{}}}); err == nil {
 		t.Error("a position without a Where is taken")
@@ -196,7 +196,7 @@ func TestRowsComeUnderLoadOnly(t *testing.T) {
 	w := newWorld(t, 1)
 	quiet := w.script(1, 10)
 	quiet.endless = true
-	l := w.life(quiet.plugin())
+	l := w.attemptCtx(quiet.plugin())
 	idle := w.start(l)
 	w.until("the quiet source has heard", func() bool { return quiet.heard("0") == 10 })
 	rows := len(w.read(runner.PositionsTopic(w.name)))
@@ -207,7 +207,7 @@ func TestRowsComeUnderLoadOnly(t *testing.T) {
 			r.Topic = ""
 		}
 	}
-	other := w.life(busy.plugin())
+	other := w.attemptCtx(busy.plugin())
 	other.Task.Connector, other.Producer.ID = w.name+"-busy", w.id+5
 	loaded := w.start(other)
 	for range 3 {
@@ -226,8 +226,8 @@ func TestRowsComeUnderLoadOnly(t *testing.T) {
 // Goal: tens of thousands of Wheres, whose rows fill several batches, are recovered. Method: a crash, and a life to the end.
 func TestManyWheres(t *testing.T) {
 	w := newWorld(t, 2)
-	w.ends(crashing(w.life(w.script(20_000, 1).plugin())), errCrash)
-	l := w.life(w.script(20_000, 1).plugin())
+	w.ends(crashing(w.attemptCtx(w.script(20_000, 1).plugin())), errCrash)
+	l := w.attemptCtx(w.script(20_000, 1).plugin())
 	w.ends(l, nil)
 	w.has(w.name, 20_000, 0)
 	if got, err := runner.ReadPositions(t.Context(), l); err != nil || len(got.Source) != 20_000 {
@@ -255,15 +255,15 @@ func TestWhereThatComesBack(t *testing.T) {
 	numbered := func(value string, n uint64) connect.Record {
 		return connect.Record{Topic: w.name, Value: data.Text(value), Position: connect.Position{Where: "f", At: connect.Mark{n}}}
 	}
-	life := func(records ...connect.Record) runner.Life {
-		return w.life(connect.Plugin{Guarantee: connect.ExactlyOnce, Source: func(connect.Task) connect.Source {
+	attemptCtx := func(records ...connect.Record) runner.Attempt {
+		return w.attemptCtx(connect.Plugin{Guarantee: connect.ExactlyOnce, Source: func(connect.Task) connect.Source {
 			return &once{counter{script: w.script(0, 0)}, records}
 		}})
 	}
-	l := life(numbered("a", 1), numbered("b", 2), connect.Record{Position: connect.Position{Where: "f", Gone: true}}, numbered("c", 1))
+	l := attemptCtx(numbered("a", 1), numbered("b", 2), connect.Record{Position: connect.Position{Where: "f", Gone: true}}, numbered("c", 1))
 	l.Port = refusing(func(p broker.Produce) bool { return bytes.Contains(p.Frame, []byte(`"at":[1,`)) })
 	w.ends(l, errCrash)
-	w.ends(life(numbered("c", 1), numbered("d", 2)), nil)
+	w.ends(attemptCtx(numbered("c", 1), numbered("d", 2)), nil)
 	w.has(w.name, 4, 0)
 }
 
@@ -288,7 +288,7 @@ func TestBadRecordsOfASource(t *testing.T) {
 			spoil[n/10_000-1](r)
 		}
 	}
-	l := w.life(s.plugin())
+	l := w.attemptCtx(s.plugin())
 	l.Errors.Written = true // or the large record would stop it
 	l.Value, l.Transform = text{"converter", errBad}, func(r *connect.Record) (bool, error) {
 		if r.Value.Tree == "transform" {
@@ -325,34 +325,36 @@ func inflate(value string, size int) connect.Step {
 // cause meets record 5; the last one has no fault.
 func TestWhatEndsASource(t *testing.T) {
 	w := newWorld(t, 1)
-	var asked atomic.Int64
+	var requested atomic.Int64
 	for _, c := range []struct {
-		change func(*runner.Life)
+		change func(*runner.Attempt)
 		text   string
 		fatal  bool
 	}{
-		{func(l *runner.Life) { l.Allow = func(runner.Use, string) error { asked.Add(1); return errCrash } }, "crash", false},
-		{func(l *runner.Life) { l.Value, l.Errors.Fatal = text{"0-5", errBad}, true }, w.name + ":0@5", true},
-		{func(l *runner.Life) { l.Value, l.Plugin.Changes = text{"0-5", errBad}, true }, "errors.tolerance=all", true},
-		{func(l *runner.Life) { l.Transform = inflate("0-5", 2<<20) }, "max.message.bytes=10485760", true},
-		{func(l *runner.Life) { l.Transform, l.Errors.Written = inflate("0-5", 11<<20), true }, "no topic takes more", true},
-		{func(l *runner.Life) { l.Value = text{"0-5", serde.ErrUnavailable} }, "registry", false},
-		{func(l *runner.Life) { l.Value = text{"0-5", serde.ErrUnusable} }, "cannot be used", true},
-		{func(l *runner.Life) { l.Transform = func(*connect.Record) (bool, error) { panic("oh") } }, "panic", false},
-		{func(l *runner.Life) { l.Plugin.Source = func(connect.Task) connect.Source { return nil } }, "panic", false},
-		{func(l *runner.Life) {
+		{func(l *runner.Attempt) {
+			l.Allow = func(runner.Use, string) error { requested.Add(1); return errCrash }
+		}, "crash", false},
+		{func(l *runner.Attempt) { l.Value, l.Errors.Fatal = text{"0-5", errBad}, true }, w.name + ":0@5", true},
+		{func(l *runner.Attempt) { l.Value, l.Plugin.Changes = text{"0-5", errBad}, true }, "errors.tolerance=all", true},
+		{func(l *runner.Attempt) { l.Transform = inflate("0-5", 2<<20) }, "max.message.bytes=10485760", true},
+		{func(l *runner.Attempt) { l.Transform, l.Errors.Written = inflate("0-5", 11<<20), true }, "no topic takes more", true},
+		{func(l *runner.Attempt) { l.Value = text{"0-5", serde.ErrUnavailable} }, "registry", false},
+		{func(l *runner.Attempt) { l.Value = text{"0-5", serde.ErrUnusable} }, "cannot be used", true},
+		{func(l *runner.Attempt) { l.Transform = func(*connect.Record) (bool, error) { panic("oh") } }, "panic", false},
+		{func(l *runner.Attempt) { l.Plugin.Source = func(connect.Task) connect.Source { return nil } }, "panic", false},
+		{func(l *runner.Attempt) {
 			l.Creation.Never, l.Transform = true, func(r *connect.Record) (bool, error) { r.Topic += "-missing"; return true, nil }
 		}, "does not exist", false},
 	} {
-		l := w.life(w.script(1, 9).plugin())
+		l := w.attemptCtx(w.script(1, 9).plugin())
 		c.change(&l)
 		if err := w.run(l); err == nil || !strings.Contains(err.Error(), c.text) || errors.Is(err, connect.ErrFatal) != c.fatal {
 			t.Errorf("%v is not of %q, fatal %v", err, c.text, c.fatal)
 		}
 	}
 	w.has(w.name, 4, 0)
-	w.ends(w.life(w.script(1, 9).plugin()), nil)
-	if w.has(w.name, 9, 0); asked.Load() != 1 || len(w.deadLetters()) != 0 {
+	w.ends(w.attemptCtx(w.script(1, 9).plugin()), nil)
+	if w.has(w.name, 9, 0); requested.Load() != 1 || len(w.deadLetters()) != 0 {
 		t.Error("a refusal is asked for again, or has made a dead letter")
 	}
 }
@@ -376,9 +378,9 @@ func (l *lines) Read(context.Context) ([]connect.Record, error) {
 	return records, nil
 }
 
-func (w *world) lines(count int) runner.Life {
+func (w *world) lines(count int) runner.Attempt {
 	line := connect.Record{Topic: w.name, Value: data.Text(strings.Repeat("x", 100)), Position: connect.Position{Where: "file"}}
-	return w.life(connect.Plugin{Guarantee: connect.ExactlyOnce, Source: func(connect.Task) connect.Source {
+	return w.attemptCtx(connect.Plugin{Guarantee: connect.ExactlyOnce, Source: func(connect.Task) connect.Source {
 		return &lines{Source: &counter{script: w.script(0, 0)}, records: slices.Repeat([]connect.Record{line}, 4096), to: uint64(count)}
 	}})
 }

@@ -18,7 +18,7 @@ import (
 
 // takeover shuts the former lives of all tasks of a source out, and reads what they have left.
 type takeover struct {
-	*site
+	*taskEnv
 	positions *placement.Topic
 	self      *host.Producer // nil for who comes from outside while no task runs
 
@@ -28,9 +28,9 @@ type takeover struct {
 	unread map[string]error // by key: rows that are not in the book
 }
 
-func newTakeover(s *site, positions *placement.Topic, self *host.Producer) *takeover {
+func newTakeover(s *taskEnv, positions *placement.Topic, self *host.Producer) *takeover {
 	return &takeover{
-		site: s, positions: positions, self: self, floors: map[record.ProducerID]record.ProducerEpoch{}, book: origin.NewBook(),
+		taskEnv: s, positions: positions, self: self, floors: map[record.ProducerID]record.ProducerEpoch{}, book: origin.NewBook(),
 		unread: map[string]error{},
 	}
 }
@@ -40,20 +40,20 @@ func (t *takeover) over(l origin.Life) bool { return l.Epoch < t.floors[l.Produc
 // above is the epoch behind e.
 func above(e record.ProducerEpoch) record.ProducerEpoch { return min(e, record.RetiredEpoch-1) + 1 }
 
-// shutOut fences the topic of positions, and reads it. Afterwards no former life writes a row, hears Acked, or begins with a topic.
-func (t *takeover) shutOut(ctx context.Context) error {
-	news := t.known()
+// fenceOffsetsTopic fences the topic of positions, and reads it. Afterwards no former life writes a row, hears Acked, or begins with a topic.
+func (t *takeover) fenceOffsetsTopic(ctx context.Context) error {
+	takeAcks := t.known()
 	for {
-		maps.Copy(t.floors, news)
-		ids := slices.Sorted(maps.Keys(news))
-		if err := each(len(ids), func(i int) error { return t.shut(ctx, t.positions, 0, ids[i]) }); err != nil {
+		maps.Copy(t.floors, takeAcks)
+		ids := slices.Sorted(maps.Keys(takeAcks))
+		if err := each(len(ids), func(i int) error { return t.fenceProducer(ctx, t.positions, 0, ids[i]) }); err != nil {
 			return err
 		}
 		end, err := t.end(ctx, t.positions, 0)
 		if err != nil {
 			return err
 		}
-		if news, err = t.readRows(ctx, end); err != nil || len(news) == 0 {
+		if takeAcks, err = t.readRows(ctx, end); err != nil || len(takeAcks) == 0 {
 			return err
 		}
 	}
@@ -78,8 +78,8 @@ func (t *takeover) known() map[record.ProducerID]record.ProducerEpoch {
 	return floors
 }
 
-// shut fences the former lives of a producer. Those of this life's own are left to end.
-func (t *takeover) shut(ctx context.Context, topic *placement.Topic, p int, id record.ProducerID) error {
+// fenceProducer fences the former lives of a producer. Those of this life's own are left to end.
+func (t *takeover) fenceProducer(ctx context.Context, topic *placement.Topic, p int, id record.ProducerID) error {
 	if t.self != nil && id == t.self.ID {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (t *takeover) end(ctx context.Context, topic *placement.Topic, p int) (reco
 // readRows reads on, and returns floors for producers that have written before end although the placement does not tell of them.
 // It goes beyond end as far as there are rows: compaction may have taken an earlier row for the sake of one of those.
 func (t *takeover) readRows(ctx context.Context, end record.Offset) (map[record.ProducerID]record.ProducerEpoch, error) {
-	news := map[record.ProducerID]record.ProducerEpoch{}
+	takeAcks := map[record.ProducerID]record.ProducerEpoch{}
 	until := func(high record.Offset) record.Offset { return max(end, high) }
 	_, err := t.scan(ctx, t.positions, 0, t.next, until, func(b record.Batch) error {
 		t.next = b.LastOffset() + 1
@@ -115,7 +115,7 @@ func (t *takeover) readRows(ctx context.Context, end record.Offset) (map[record.
 		id, epoch := b.ProducerID(), b.ProducerEpoch()
 		floor, known := t.floors[id]
 		if id > 0 && b.BaseOffset() < end && (!known || t.self == nil && epoch >= floor) {
-			news[id] = max(news[id], above(epoch))
+			takeAcks[id] = max(takeAcks[id], above(epoch))
 		}
 		for r, err := range b.Records(0) {
 			if err != nil {
@@ -125,7 +125,7 @@ func (t *takeover) readRows(ctx context.Context, end record.Offset) (map[record.
 		}
 		return nil
 	})
-	return news, err
+	return takeAcks, err
 }
 
 // apply notes a row that cannot be read. A later one of its key makes that good.
@@ -148,7 +148,7 @@ func (t *takeover) readable() error {
 
 // recover shuts former lives out of all that they may write to, and reads back what lies behind their rows.
 func (t *takeover) recover(ctx context.Context) (*origin.Recovery, error) {
-	if err := t.shutOut(ctx); err != nil {
+	if err := t.fenceOffsetsTopic(ctx); err != nil {
 		return nil, err
 	}
 	if err := t.readable(); err != nil {
@@ -207,7 +207,7 @@ func (t *takeover) closeTrails(ctx context.Context, trails []*origin.Trail) ([]*
 	}
 	return topics, each(len(opens), func(i int) (err error) {
 		trail, topic, p := trails[opens[i].trail], topics[opens[i].trail], opens[i].partition
-		if err = t.shut(ctx, topic, p, trail.Life.Producer); err == nil {
+		if err = t.fenceProducer(ctx, topic, p, trail.Life.Producer); err == nil {
 			trail.To[p], err = t.end(ctx, topic, p)
 		}
 		return err
@@ -216,9 +216,9 @@ func (t *takeover) closeTrails(ctx context.Context, trails []*origin.Trail) ([]*
 
 // tableFrom waits for metadata of a version, lest a topic of which this member has not heard yet is taken for deleted. Metadata that
 // was restored from a copy may never get there, so the wait ends.
-func (s *site) tableFrom(ctx context.Context, version uint64) (*placement.Table, error) {
+func (s *taskEnv) tableFrom(ctx context.Context, version uint64) (*placement.Table, error) {
 	for began := time.Now(); ; {
-		if table := s.Port.Table(); table.Version >= version || time.Since(began) > patience {
+		if table := s.Port.Table(); table.Version >= version || time.Since(began) > retryTimeout {
 			return table, nil
 		}
 		if err := backoff.Sleep(ctx, requestBackoff.Min); err != nil {

@@ -15,10 +15,10 @@ import (
 )
 
 // keyedLife is one of a source with one Where, whose 17 keys come again and again.
-func (w *world) keyedLife(to int) runner.Life {
+func (w *world) keyedLife(to int) runner.Attempt {
 	s := w.script(1, to)
 	s.change = keyed
-	return w.life(s.plugin())
+	return w.attemptCtx(s.plugin())
 }
 
 // trim does what retention does.
@@ -138,16 +138,16 @@ func TestTopicChangesUnderALife(t *testing.T) {
 					}
 				}
 			}
-			l := w.life(s.plugin())
+			l := w.attemptCtx(s.plugin())
 			l.Port = refusing(func(p broker.Produce) bool { return strings.Contains(string(p.Frame), `"at":[900,`) })
-			life := w.start(l)
+			attemptCtx := w.start(l)
 			w.until("the first Read has its row", func() bool {
 				got, err := runner.ReadPositions(t.Context(), l)
 				return err == nil && len(got.Source) > 0
 			})
 			c.change(w)
 			close(changed)
-			if err := life.wait(); !errors.Is(err, errCrash) {
+			if err := attemptCtx.wait(); !errors.Is(err, errCrash) {
 				t.Fatal(err)
 			}
 			w.ends(w.keyedLife(1000), nil)

@@ -17,7 +17,7 @@ import (
 )
 
 // writable finds a topic that the owner may write to, and makes it where it is missing.
-func (s *site) writable(ctx context.Context, name string, c Creation) (*placement.Topic, error) {
+func (s *taskEnv) writable(ctx context.Context, name string, c Creation) (*placement.Topic, error) {
 	if err := s.Allow(WriteTopic, name); err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func (s *site) writable(ctx context.Context, name string, c Creation) (*placemen
 }
 
 // create makes a topic unless somebody else does, and returns when this member knows of it.
-func (s *site) create(ctx context.Context, name string, c Creation) (*placement.Topic, error) {
+func (s *taskEnv) create(ctx context.Context, name string, c Creation) (*placement.Topic, error) {
 	wish := broker.NewTopic{
 		Name: name, Partitions: int32(min(cmp.Or(c.Partitions, -1), math.MaxInt32)), Replicas: int16(min(cmp.Or(c.Replicas, -1), math.MaxInt16)),
 		Configs: map[string]*string{},
@@ -49,7 +49,7 @@ func (s *site) create(ctx context.Context, name string, c Creation) (*placement.
 	for key, value := range c.Settings {
 		wish.Configs[key] = &value
 	}
-	err := order(ctx, s, func(deadline time.Time, done func(error)) {
+	err := requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {
 		s.Port.CreateTopics(s.who, []broker.NewTopic{wish}, false, deadline, func(made []broker.CreatedTopic) { done(made[0].Err) })
 	})
 	if err != nil && fault.CodeOf(err) != fault.TopicAlreadyExists {
@@ -59,8 +59,8 @@ func (s *site) create(ctx context.Context, name string, c Creation) (*placement.
 }
 
 // awaitTopic waits until this member's metadata has a topic with so many partitions.
-func (s *site) awaitTopic(ctx context.Context, name string, partitions int) (*placement.Topic, error) {
-	return ask(ctx, s, func(_ time.Time, done func(*placement.Topic, error)) {
+func (s *taskEnv) awaitTopic(ctx context.Context, name string, partitions int) (*placement.Topic, error) {
+	return request(ctx, s, func(_ time.Time, done func(*placement.Topic, error)) {
 		if t, ok := s.Port.Table().Topic(name); ok && len(t.Partitions) >= partitions {
 			done(t, nil)
 		} else {
@@ -70,7 +70,7 @@ func (s *site) awaitTopic(ctx context.Context, name string, partitions int) (*pl
 }
 
 // positionsTopic finds or makes it. Only its first partition is used.
-func (s *site) positionsTopic(ctx context.Context) (*placement.Topic, error) {
+func (s *taskEnv) positionsTopic(ctx context.Context) (*placement.Topic, error) {
 	name := PositionsTopic(s.name)
 	if t, ok := s.Port.Table().Topic(name); ok {
 		return t, nil

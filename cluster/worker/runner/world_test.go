@@ -84,8 +84,8 @@ func (w *world) must(err error) {
 
 func (w *world) call(put func(deadline time.Time, done func(error))) {
 	w.Helper()
-	answer, err := caller.Await(w.Context(), func(done func(error)) { put(time.Now().Add(longEnough), done) })
-	w.must(errors.Join(answer, err))
+	response, err := caller.Await(w.Context(), func(done func(error)) { put(time.Now().Add(longEnough), done) })
+	w.must(errors.Join(response, err))
 }
 
 func (w *world) until(what string, so func() bool) {
@@ -190,7 +190,7 @@ func (c text) Decode(_ string, b []byte) (data.Value, error) {
 }
 
 // place places all tasks anew.
-func (w *world) place(p connect.Plugin, tasks int) (lives []runner.Life) {
+func (w *world) place(p connect.Plugin, tasks int) (lives []runner.Attempt) {
 	w.epoch++
 	var producers []host.Producer
 	for i := range tasks {
@@ -198,7 +198,7 @@ func (w *world) place(p connect.Plugin, tasks int) (lives []runner.Life) {
 		producers = append(producers, host.Producer{ID: w.id + record.ProducerID(i), Epoch: w.epochs[i]})
 	}
 	for i := range tasks {
-		lives = append(lives, runner.Life{
+		lives = append(lives, runner.Attempt{
 			Port: member, Plugin: p, Task: connect.Task{Connector: w.name, Number: i, Count: tasks}, Key: text{}, Value: text{},
 			Topics: []string{w.name}, Epoch: w.epoch, Producer: producers[i], Peers: append(producers[:i:i], producers[i+1:]...),
 			Progress: &runner.Progress{},
@@ -207,7 +207,7 @@ func (w *world) place(p connect.Plugin, tasks int) (lives []runner.Life) {
 	return lives
 }
 
-func (w *world) life(p connect.Plugin) runner.Life { return w.place(p, 1)[0] }
+func (w *world) attemptCtx(p connect.Plugin) runner.Attempt { return w.place(p, 1)[0] }
 
 // running is a life in the background.
 type running struct {
@@ -215,7 +215,7 @@ type running struct {
 	wait   func() error
 }
 
-func (w *world) start(l runner.Life) running {
+func (w *world) start(l runner.Attempt) running {
 	ctx, cancel := context.WithTimeout(context.Background(), longEnough)
 	ended := make(chan error, 1)
 	go func() { ended <- runner.Run(ctx, l) }()
@@ -229,9 +229,9 @@ func (r running) stop() error {
 	return r.wait()
 }
 
-func (w *world) run(l runner.Life) error { return w.start(l).wait() }
+func (w *world) run(l runner.Attempt) error { return w.start(l).wait() }
 
-func (w *world) ends(l runner.Life, want error) {
+func (w *world) ends(l runner.Attempt, want error) {
 	w.Helper()
 	if err := w.run(l); !errors.Is(err, want) {
 		w.Fatalf("the life ends with %v, not %v", err, want)
@@ -259,7 +259,7 @@ func refusing(refuse func(broker.Produce) bool) runner.Port {
 func hasPosition(p broker.Produce) bool { return bytes.Contains(p.Frame, []byte("position/")) }
 
 // crashing has a life end at its first row that has a position.
-func crashing(l runner.Life) runner.Life {
+func crashing(l runner.Attempt) runner.Attempt {
 	l.Port = refusing(hasPosition)
 	return l
 }

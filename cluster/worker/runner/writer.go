@@ -11,28 +11,28 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
-// restTime is how often spans are brought up to the ends of their topics, or dropped where nothing was written. It bounds how much of
+// spanRefreshInterval is how often spans are brought up to the ends of their topics, or dropped where nothing was written. It bounds how much of
 // what others write there has to be read after a crash.
-const restTime = time.Minute
+const spanRefreshInterval = time.Minute
 
 // writer is the goroutine of a source that writes loads and rows, one at a time.
 type writer struct {
 	sender
-	hatch     *hatch
-	positions *placement.Topic
-	ledger    *origin.Ledger
-	exact     bool // it writes spans
+	handoffBuffer *handoffBuffer
+	positions     *placement.Topic
+	ledger        *origin.Ledger
+	exact         bool // it writes spans
 }
 
 // run returns after the last load and the last row.
 func (w *writer) run(ctx context.Context) (err error) {
-	rows, rest := time.NewTicker(beat), time.NewTicker(restTime)
+	rows, rest := time.NewTicker(tickInterval), time.NewTicker(spanRefreshInterval)
 	defer rows.Stop()
 	defer rest.Stop()
-	for l, last := (&load{}), false; err == nil; {
+	for l, last := (&batchSet{}), false; err == nil; {
 		select {
-		case <-w.hatch.wake:
-			l, last = w.hatch.swap(l)
+		case <-w.handoffBuffer.wake:
+			l, last = w.handoffBuffer.swap(l)
 			if err = w.write(ctx, l); err == nil && last {
 				w.ledger.Close()
 				return w.save(ctx)
@@ -49,9 +49,9 @@ func (w *writer) run(ctx context.Context) (err error) {
 	return err
 }
 
-func (w *writer) write(ctx context.Context, l *load) error {
+func (w *writer) write(ctx context.Context, l *batchSet) error {
 	var fresh []*placement.Topic
-	for _, n := range l.lanes {
+	for _, n := range l.byPartition {
 		if t := n.topic; w.exact && !slices.Contains(fresh, t) && !w.ledger.Knows(t.Name, t.ID.String(), len(t.Partitions)) {
 			fresh = append(fresh, t)
 		}
@@ -61,12 +61,12 @@ func (w *writer) write(ctx context.Context, l *load) error {
 			return err
 		}
 	}
-	l.tally.settled = l.tally.out + l.tally.dead + l.tally.filtered
+	l.counts.settled = l.counts.out + l.counts.dead + l.counts.filtered
 	if err := w.send(ctx, l); err != nil {
 		return err
 	}
 	var places []stored
-	for _, n := range l.lanes {
+	for _, n := range l.byPartition {
 		for _, b := range n.batches {
 			if b.base < 0 {
 				continue
@@ -81,7 +81,7 @@ func (w *writer) write(ctx context.Context, l *load) error {
 		}
 	}
 	w.ledger.Move(&l.moves)
-	w.hatch.report(places, nil)
+	w.handoffBuffer.report(places, nil)
 	return nil
 }
 
@@ -120,6 +120,6 @@ func (w *writer) save(ctx context.Context) error {
 			return err
 		}
 	}
-	w.hatch.report(nil, acked)
+	w.handoffBuffer.report(nil, acked)
 	return nil
 }

@@ -18,36 +18,36 @@ import (
 )
 
 const (
-	askTime = 10 * time.Second
-	// patience is how long a refusal that may pass is waited out. Then the life ends with it, so that the status can tell of it.
-	patience = 30 * time.Second
-	// atOnce bounds the questions that are under way for one step.
-	atOnce     = 128
-	fetchBytes = 1 << 20
+	requestTimeout = 10 * time.Second
+	// retryTimeout is how long a refusal that may pass is waited out. Then the life ends with it, so that the status can tell of it.
+	retryTimeout = 30 * time.Second
+	// maxInFlight bounds the questions that are under way for one step.
+	maxInFlight = 128
+	fetchBytes  = 1 << 20
 )
 
 // requestBackoff follows a retriable error. The tasks of many connectors lose a leader together.
 var requestBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: 500 * time.Millisecond, Jitter: 0.2}
 
-// ask puts a question to the cluster, again and again while its refusal may pass.
-func ask[A any](ctx context.Context, s *site, put func(deadline time.Time, done func(A, error))) (A, error) {
-	type answer struct {
+// request puts a question to the cluster, again and again while its refusal may pass.
+func request[A any](ctx context.Context, s *taskEnv, put func(deadline time.Time, done func(A, error))) (A, error) {
+	type response struct {
 		a   A
 		err error
 	}
 	began := time.Now()
 	for attempt := 0; ; attempt++ {
-		var got answer
+		var got response
 		err := ctx.Err()
 		if err == nil {
-			got, err = caller.Await(ctx, func(done func(answer)) {
-				put(s.Task.Now().Add(askTime), func(a A, err error) { done(answer{a, err}) })
+			got, err = caller.Await(ctx, func(done func(response)) {
+				put(s.Task.Now().Add(requestTimeout), func(a A, err error) { done(response{a, err}) })
 			})
 		}
 		if err != nil {
 			return got.a, err
 		}
-		if !mayPass(got.err) || time.Since(began) > patience {
+		if !retriable(got.err) || time.Since(began) > retryTimeout {
 			return got.a, got.err
 		}
 		if err := requestBackoff.Wait(ctx, attempt); err != nil {
@@ -56,15 +56,15 @@ func ask[A any](ctx context.Context, s *site, put func(deadline time.Time, done 
 	}
 }
 
-// order is ask for what has no answer but its error.
-func order(ctx context.Context, s *site, put func(deadline time.Time, done func(error))) error {
-	_, err := ask(ctx, s, func(deadline time.Time, done func(struct{}, error)) {
+// requestNoResult is ask for what has no answer but its error.
+func requestNoResult(ctx context.Context, s *taskEnv, put func(deadline time.Time, done func(error))) error {
+	_, err := request(ctx, s, func(deadline time.Time, done func(struct{}, error)) {
 		put(deadline, func(err error) { done(struct{}{}, err) })
 	})
 	return err
 }
 
-func mayPass(err error) bool { return err != nil && fault.CodeOf(err).Retryable() }
+func retriable(err error) bool { return err != nil && fault.CodeOf(err).Retryable() }
 
 // each calls f for all below n, several at a time, and begins no more after an error.
 func each(n int, f func(i int) error) error {
@@ -76,7 +76,7 @@ func each(n int, f func(i int) error) error {
 		next  atomic.Int64
 		first atomic.Pointer[error]
 	)
-	for range min(n, atOnce) {
+	for range min(n, maxInFlight) {
 		all.Go(func() {
 			for i := int(next.Add(1)) - 1; i < n && first.Load() == nil; i = int(next.Add(1)) - 1 {
 				if err := f(i); err != nil {
@@ -93,7 +93,7 @@ func each(n int, f func(i int) error) error {
 }
 
 // unlessGone makes a refusal final where its topic has been deleted.
-func (s *site) unlessGone(t *placement.Topic, err error) error {
+func (s *taskEnv) unlessGone(t *placement.Topic, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -104,9 +104,9 @@ func (s *site) unlessGone(t *placement.Topic, err error) error {
 }
 
 // fence shuts the epochs of a producer below one out of a partition. With record.NoProducer it only looks.
-func (s *site) fence(ctx context.Context, t *placement.Topic, p int, id record.ProducerID, below record.ProducerEpoch) (
+func (s *taskEnv) fence(ctx context.Context, t *placement.Topic, p int, id record.ProducerID, below record.ProducerEpoch) (
 	broker.Fenced, error) {
-	a, err := ask(ctx, s, func(deadline time.Time, done func(broker.Fenced, error)) {
+	a, err := request(ctx, s, func(deadline time.Time, done func(broker.Fenced, error)) {
 		f := broker.Fence{
 			Who: s.who, Topic: t.Name, Partition: record.Partition(p), Producer: id, Epoch: below, Deadline: deadline,
 			OnlyLook: id == record.NoProducer,
@@ -123,16 +123,16 @@ func (s *site) fence(ctx context.Context, t *placement.Topic, p int, id record.P
 }
 
 // look tells where a partition begins and ends.
-func (s *site) look(ctx context.Context, t *placement.Topic, p int) (broker.Fenced, error) {
+func (s *taskEnv) look(ctx context.Context, t *placement.Topic, p int) (broker.Fenced, error) {
 	return s.fence(ctx, t, p, record.NoProducer, 0)
 }
 
 // scan shows the batches of a partition from an offset on, until it has come to where end says, which is told the high watermark.
 // What retention has taken is passed over; cut says that there was some.
-func (s *site) scan(ctx context.Context, t *placement.Topic, p int, from record.Offset, end func(high record.Offset) record.Offset,
+func (s *taskEnv) scan(ctx context.Context, t *placement.Topic, p int, from record.Offset, end func(high record.Offset) record.Offset,
 	see func(record.Batch) error) (cut bool, err error) {
 	for high := from; from < end(high); {
-		got, err := ask(ctx, s, func(deadline time.Time, done func(broker.FetchedPartition, error)) {
+		got, err := request(ctx, s, func(deadline time.Time, done func(broker.FetchedPartition, error)) {
 			f := broker.Fetch{
 				Who: s.who, Partitions: []broker.FetchPartition{fetchOf(t, p, from)}, MinBytes: 1, MaxBytes: fetchBytes, Deadline: deadline,
 				Borrow: true,

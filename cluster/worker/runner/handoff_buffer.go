@@ -9,13 +9,13 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// hatch is all that the two goroutines of a source share: the open load goes one way, and what has become durable the other.
-type hatch struct {
+// handoffBuffer is all that the two goroutines of a source share: the open load goes one way, and what has become durable the other.
+type handoffBuffer struct {
 	wake chan struct{} // there is something for the writer
 
 	mu     sync.Mutex
 	taken  sync.Cond
-	open   *load
+	open   *batchSet
 	closed bool  // no more comes
 	err    error // that the writer has ended with
 	stored []stored
@@ -28,24 +28,24 @@ type stored struct {
 	place    connect.Place
 }
 
-func newHatch(open *load) *hatch {
-	h := &hatch{wake: make(chan struct{}, 1), open: open}
+func newHandoffBuffer(open *batchSet) *handoffBuffer {
+	h := &handoffBuffer{wake: make(chan struct{}, 1), open: open}
 	h.taken.L = &h.mu
 	return h
 }
 
 // enter lends the open load until leave.
-func (h *hatch) enter() *load {
+func (h *handoffBuffer) enter() *batchSet {
 	h.mu.Lock()
 	return h.open
 }
 
-func (h *hatch) leave() {
+func (h *handoffBuffer) leave() {
 	h.mu.Unlock()
-	h.ring()
+	h.wakeWriter()
 }
 
-func (h *hatch) ring() {
+func (h *handoffBuffer) wakeWriter() {
 	select {
 	case h.wake <- struct{}{}:
 	default:
@@ -53,22 +53,22 @@ func (h *hatch) ring() {
 }
 
 // awaitEmpty lends another load for the one that is lent, once the writer has taken that.
-func (h *hatch) awaitEmpty() (*load, error) {
+func (h *handoffBuffer) awaitEmpty() (*batchSet, error) {
 	for !h.open.empty() && h.err == nil {
-		h.ring()
+		h.wakeWriter()
 		h.taken.Wait()
 	}
 	return h.open, h.err
 }
 
-func (h *hatch) close() {
+func (h *handoffBuffer) close() {
 	h.enter()
 	defer h.leave()
 	h.closed = true
 }
 
-// news hands over what has become durable since the last call.
-func (h *hatch) news() ([]stored, []connect.Position, error) {
+// takeAcks hands over what has become durable since the last call.
+func (h *handoffBuffer) takeAcks() ([]stored, []connect.Position, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.stored == nil && h.acked == nil {
@@ -82,7 +82,7 @@ func (h *hatch) news() ([]stored, []connect.Position, error) {
 func byWhere(a, b connect.Position) int { return strings.Compare(a.Where, b.Where) }
 
 // swap takes the open load for an empty one.
-func (h *hatch) swap(empty *load) (l *load, last bool) {
+func (h *handoffBuffer) swap(empty *batchSet) (l *batchSet, last bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	l, h.open = h.open, empty
@@ -91,7 +91,7 @@ func (h *hatch) swap(empty *load) (l *load, last bool) {
 }
 
 // report is the writer's side of news.
-func (h *hatch) report(stored []stored, acked []connect.Position) {
+func (h *handoffBuffer) report(stored []stored, acked []connect.Position) {
 	if len(stored)+len(acked) == 0 {
 		return
 	}
@@ -107,7 +107,7 @@ func (h *hatch) report(stored []stored, acked []connect.Position) {
 }
 
 // fail says how the writer has ended. With nil it has taken the last load.
-func (h *hatch) fail(err error) {
+func (h *handoffBuffer) fail(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.err = err

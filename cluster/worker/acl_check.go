@@ -16,33 +16,33 @@ import (
 	"github.com/millstream-io/millstream/state/serde/registered"
 )
 
-// maxRightsKept bounds what a permit remembers: a router may make names without end. Beyond it, any change of the rules ends the life.
-const maxRightsKept = 10_000
+// maxPermissionsKept bounds what a permit remembers: a router may make names without end. Beyond it, any change of the rules ends the life.
+const maxPermissionsKept = 10_000
 
-// toExist is needed by every connector. It asks only that the owner has not been deleted.
-var toExist = right{}
+// ownerExists is needed by every connector. It asks only that the owner has not been deleted.
+var ownerExists = permission{}
 
-// permit is the rights of an owner for one life. It is safe for concurrent use.
-type permit struct {
+// aclCheck is the rights of an owner for one life. It is safe for concurrent use.
+type aclCheck struct {
 	w     *Worker
 	owner definition.Owner
 	end   func() // ends the life; may be nil
 	setup *setup // set before the life begins
 
 	mu      sync.Mutex
-	granted map[right]bool // what was decided; false only for a topic that a pattern leaves out
-	lacks   *right         // what has ended the life
+	granted map[permission]bool // what was decided; false only for a topic that a pattern leaves out
+	lacks   *permission         // what has ended the life
 	why     error
 }
 
-func (w *Worker) newPermit(owner definition.Owner, end func()) *permit {
-	return &permit{w: w, owner: owner, end: end, granted: map[right]bool{}}
+func (w *Worker) newACLCheck(owner definition.Owner, end func()) *aclCheck {
+	return &aclCheck{w: w, owner: owner, end: end, granted: map[permission]bool{}}
 }
 
-func (p *permit) decide(r right) error {
+func (p *aclCheck) decide(r permission) error {
 	allows := p.w.ports.Allows
 	switch {
-	case r == toExist:
+	case r == ownerExists:
 		if err := allows(p.owner, access.Describe, theCluster); !fault.CodeOf(err).Denied() {
 			return err
 		}
@@ -54,25 +54,25 @@ func (p *permit) decide(r right) error {
 }
 
 // optional reports whether a life goes on without a right: it leaves out a topic that only matches its pattern.
-func (p *permit) optional(r right) bool {
+func (p *aclCheck) optional(r permission) bool {
 	return p.setup.pattern != nil && r.op == access.Read && r.on.Kind == access.Topic
 }
 
 // need decides, and ends the life where it cannot go on.
-func (p *permit) need(r right) error {
+func (p *aclCheck) need(r permission) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	err := p.decide(r)
 	switch lasting := r.op != access.Create && r.op != access.Alter && r.op != access.AlterConfigs; {
 	case err != nil && !p.optional(r):
 		p.lose(r, err)
-	case lasting && len(p.granted) < maxRightsKept:
+	case lasting && len(p.granted) < maxPermissionsKept:
 		p.granted[r] = err == nil
 	}
 	return err
 }
 
-func (p *permit) lose(r right, why error) {
+func (p *aclCheck) lose(r permission, why error) {
 	if p.lacks == nil {
 		p.lacks, p.why = &r, why
 	}
@@ -82,8 +82,8 @@ func (p *permit) lose(r right, why error) {
 }
 
 // needKnown asks for all that the settings tell of.
-func (p *permit) needKnown() error {
-	for _, r := range append([]right{toExist}, p.setup.rights()...) {
+func (p *aclCheck) needKnown() error {
+	for _, r := range append([]permission{ownerExists}, p.setup.permissions()...) {
 		if err := p.need(r); err != nil {
 			return err
 		}
@@ -91,31 +91,31 @@ func (p *permit) needKnown() error {
 	return nil
 }
 
-// allow is runner.Life.Allow.
-func (p *permit) allow(use runner.Use, name string) error {
+// allow is runner.Attempt.Allow.
+func (p *aclCheck) allow(use runner.Use, name string) error {
 	switch own := runner.DeadLetterTopic(p.setup.name); {
 	case use == runner.ReadTopic:
-		return p.need(right{access.Read, topicNamed(name)})
+		return p.need(permission{access.Read, topicNamed(name)})
 	case use == runner.ReadGroup && name == runner.Group(p.setup.name) && p.setup.plugin.IsSink():
 		return nil
 	case use == runner.ReadGroup:
-		return p.need(right{access.Read, groupNamed(name)})
+		return p.need(permission{access.Read, groupNamed(name)})
 	case use == runner.AlterTopic:
-		return errors.Join(p.need(right{access.Alter, topicNamed(name)}), p.need(right{access.AlterConfigs, topicNamed(name)}))
+		return errors.Join(p.need(permission{access.Alter, topicNamed(name)}), p.need(permission{access.AlterConfigs, topicNamed(name)}))
 	case name == own:
 		return nil
 	case use == runner.CreateTopic:
-		return p.need(right{access.Create, topicNamed(name)})
+		return p.need(permission{access.Create, topicNamed(name)})
 	}
-	return p.need(right{access.Write, topicNamed(name)})
+	return p.need(permission{access.Write, topicNamed(name)})
 }
 
 // watch ends the life when a decision would be another one now. It returns when ctx ends.
-func (p *permit) watch(ctx context.Context) {
-	for seen, first := p.w.ports.Port.Table().Access, true; ; first = false {
+func (p *aclCheck) watch(ctx context.Context) {
+	for nodeTaskState, first := p.w.ports.Port.Table().Access, true; ; first = false {
 		next := p.w.ports.NextTable()
-		if rules := p.w.ports.Port.Table().Access; rules != seen || first {
-			seen = rules
+		if rules := p.w.ports.Port.Table().Access; rules != nodeTaskState || first {
+			nodeTaskState = rules
 			p.decideAgain(!first)
 		}
 		select {
@@ -126,10 +126,10 @@ func (p *permit) watch(ctx context.Context) {
 	}
 }
 
-func (p *permit) decideAgain(changed bool) {
+func (p *aclCheck) decideAgain(changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if changed && len(p.granted) == maxRightsKept {
+	if changed && len(p.granted) == maxPermissionsKept {
 		p.end()
 	}
 	for r, was := range p.granted {
@@ -143,14 +143,14 @@ func (p *permit) decideAgain(changed bool) {
 }
 
 // lacking is the right whose lack has ended the life; nil: there is none.
-func (p *permit) lacking() (*right, error) {
+func (p *aclCheck) lacking() (*permission, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.lacks, p.why
 }
 
 // await returns when the owner has a right, or ctx has ended.
-func (p *permit) await(ctx context.Context, r right) {
+func (p *aclCheck) await(ctx context.Context, r permission) {
 	for next := p.w.ports.NextTable(); p.decide(r) != nil; next = p.w.ports.NextTable() {
 		select {
 		case <-next:
@@ -163,21 +163,23 @@ func (p *permit) await(ctx context.Context, r right) {
 func heldFor(why error) string { return "until its owner has the right again: " + why.Error() }
 
 // registry is that of the owner.
-func (p *permit) registry() registered.Registry { return permitted{p.w.ports.Registry(p.owner), p} }
+func (p *aclCheck) registry() registered.Registry {
+	return checkedRegistry{p.w.ports.Registry(p.owner), p}
+}
 
-// permitted asks before the registry does, whose refusal would fail the task instead of pausing it.
-type permitted struct {
+// checkedRegistry asks before the registry does, whose refusal would fail the task instead of pausing it.
+type checkedRegistry struct {
 	registered.Registry
-	permit *permit
+	aclCheck *aclCheck
 }
 
 // Register implements registered.Registry.
-func (r permitted) Register(ctx context.Context, subject string, s schema.Schema) (schema.Version, error) {
+func (r checkedRegistry) Register(ctx context.Context, subject string, s schema.Schema) (schema.Version, error) {
 	topic, ok := strings.CutSuffix(subject, "-value")
 	if !ok {
 		topic = strings.TrimSuffix(subject, "-key")
 	}
-	if err := r.permit.need(right{access.Write, topicNamed(topic)}); err != nil {
+	if err := r.aclCheck.need(permission{access.Write, topicNamed(topic)}); err != nil {
 		return schema.Version{}, fmt.Errorf("%w: %w", serde.ErrUnavailable, err)
 	}
 	return r.Registry.Register(ctx, subject, s)

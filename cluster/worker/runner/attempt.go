@@ -12,11 +12,11 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Life is all that one life of a task needs. The calls for a whole connector take one too, and say which fields they read.
+// Attempt is all that one life of a task needs. The calls for a whole connector take one too, and say which fields they read.
 //
 // A sink's tasks share partitions by their numbers, and commit to the group Group(name) without being its members. So the application
 // under which tasks are placed may have any name but that one: commits to a group that is named as an application are refused.
-type Life struct {
+type Attempt struct {
 	Port   Port
 	Plugin connect.Plugin
 	// Task has the connector's name, the logger and the clock too. Its Cluster is set here.

@@ -21,13 +21,13 @@ type life struct {
 	ctx    context.Context
 	end    context.CancelFunc
 
-	rows atomic.Pointer[task.View] // the committed ones; nil until it runs
-	said atomic.Pointer[clocked]   // nil until a record has come
+	rows     atomic.Pointer[task.View]   // the committed ones; nil until it runs
+	reported atomic.Pointer[clockReport] // nil until a record has come
 
 	memoryBytes atomic.Int64
 }
 
-func newLife(v *view, p Placed, paused bool) *life {
+func newAttempt(v *view, p Placed, paused bool) *life {
 	l := &life{Placed: p, paused: paused}
 	l.ctx, l.end = context.WithCancel(v.ctx)
 	return l
@@ -43,7 +43,7 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 		return taskactor.Ports{Config: task.Config{ID: tid}}
 	}
 	part := taskPart(tid)
-	l := overtaken(v)
+	l := supersededAttempt(v)
 	if t := v.task(part); t != nil && t.life != nil && t.epoch == id.Epoch {
 		l = t.life
 	}
@@ -78,13 +78,13 @@ func (h *Host) OpenStandby(id actors.Identity) standby.Ports {
 	return standby.Ports{
 		Ports:    h.c.tasks(h.Ports(v.ctx, Placed{App: tid.App, Task: part})),
 		Config:   task.Config{ID: tid, Graph: v.graph, States: h.c.States, Observer: standbyObserver{log: h.c.Logger}, LeaveRows: h.shelf.Put},
-		CaughtUp: func() { h.tell(v, stoodBy{part, caughtUp{}}) },
-		Leaves:   func(w *task.Warm) { h.tell(v, stoodBy{part, w}) },
+		CaughtUp: func() { h.tell(v, standbyEvent{part, caughtUp{}}) },
+		Leaves:   func(w *task.Warm) { h.tell(v, standbyEvent{part, w}) },
 	}
 }
 
-func overtaken(v *view) *life {
-	l := newLife(v, Placed{App: v.graph.App}, false)
+func supersededAttempt(v *view) *life {
+	l := newAttempt(v, Placed{App: v.graph.App}, false)
 	l.end()
 	return l
 }
@@ -96,7 +96,7 @@ func (h *Host) Stopped(id actors.Identity, err error) {
 	switch v := h.find(tid.App); {
 	case v == nil:
 	case id.Kind == standby.KindName:
-		h.tell(v, stoodBy{taskPart(tid), stoodDown{err}})
+		h.tell(v, standbyEvent{taskPart(tid), standbyEnded{err}})
 	default:
 		h.tell(v, ended{taskPart(tid), id.Epoch, err})
 	}

@@ -12,20 +12,20 @@ import (
 const (
 	// sampleTime is how often counts are noted. A rate is over one to two of these.
 	sampleTime = 5 * time.Second
-	// calmTime is how long a life with nothing to do has to last until the errors before it count as over.
-	calmTime = 2 * time.Second
+	// stableTime is how long a life with nothing to do has to last until the errors before it count as over.
+	stableTime = 2 * time.Second
 )
 
-// board is what the tasks on this member have done. The zero value is ready; it is safe for concurrent use, and no lock is held for long.
-type board struct {
-	mu        sync.Mutex
-	slots     map[string]map[int]*slot // by connector and task; kept over pauses
-	standings map[string]standings
+// statusBoard is what the tasks on this member have done. The zero value is ready; it is safe for concurrent use, and no lock is held for long.
+type statusBoard struct {
+	mu           sync.Mutex
+	slots        map[string]map[int]*slot // by connector and task; kept over pauses
+	taskStatuses map[string]taskStatuses
 }
 
-type standings struct {
+type taskStatuses struct {
 	generation uint64
-	tasks      map[int]connector.Standing
+	tasks      map[int]connector.TaskStatus
 }
 
 // slot is one task on this member, over all its lives.
@@ -41,8 +41,8 @@ type slot struct {
 	samples [2]sample     // the older first
 
 	// What has kept a webhook from taking records.
-	trouble                 string
-	troubleAt, troubleSince time.Time
+	webhookErr                    string
+	webhookErrAt, webhookErrSince time.Time
 }
 
 type sample struct {
@@ -50,7 +50,7 @@ type sample struct {
 	records int64
 }
 
-func (b *board) slot(d *defined, task int) *slot {
+func (b *statusBoard) slot(d *defined, task int) *slot {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.slots == nil {
@@ -67,19 +67,19 @@ func (b *board) slot(d *defined, task int) *slot {
 	return s
 }
 
-func (b *board) publish(name string, generation uint64, tasks map[int]connector.Standing) {
+func (b *statusBoard) publish(name string, generation uint64, tasks map[int]connector.TaskStatus) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.standings == nil {
-		b.standings = map[string]standings{}
+	if b.taskStatuses == nil {
+		b.taskStatuses = map[string]taskStatuses{}
 	}
-	b.standings[name] = (standings{generation, tasks})
+	b.taskStatuses[name] = (taskStatuses{generation, tasks})
 	if len(tasks) == 0 {
-		delete(b.standings, name)
+		delete(b.taskStatuses, name)
 	}
 }
 
-func (b *board) forgetTopics(name string) {
+func (b *statusBoard) forgetTopics(name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, s := range b.slots[name] {
@@ -88,7 +88,7 @@ func (b *board) forgetTopics(name string) {
 }
 
 // sample notes the counts, and forgets the tasks of connectors that are gone.
-func (b *board) sample(now time.Time, current func() *catalog) {
+func (b *statusBoard) sample(now time.Time, current func() *catalog) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c := current() // under the lock it is as new as any that a slot was made of
@@ -108,33 +108,33 @@ func (b *board) sample(now time.Time, current func() *catalog) {
 	}
 }
 
-// seen is a task as one member knows it.
-type seen struct {
+// nodeTaskState is a task as one member knows it.
+type nodeTaskState struct {
 	report.TaskState
 	Placed bool     `json:"placed,omitempty"` // it lives there, with the settings of now
 	Topics []string `json:"topics,omitempty"`
 }
 
 // tasks tells of those of a connector that have been here.
-func (b *board) tasks(now time.Time, d *defined, withTopics bool) map[int]seen {
+func (b *statusBoard) tasks(now time.Time, d *defined, withTopics bool) map[int]nodeTaskState {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	all := map[int]seen{}
-	calm := map[int]bool{}
+	all := map[int]nodeTaskState{}
+	stable := map[int]bool{}
 	for n, s := range b.slots[d.name] {
 		if s.id == d.ID {
-			all[n], calm[n] = s.tell(now, withTopics)
+			all[n], stable[n] = s.tell(now, withTopics)
 		}
 	}
-	if here := b.standings[d.name]; here.generation == d.Generation {
+	if here := b.taskStatuses[d.name]; here.generation == d.Generation {
 		for n, standing := range here.tasks {
-			all[n] = all[n].with(standing, calm[n])
+			all[n] = all[n].with(standing, stable[n])
 		}
 	}
 	return all
 }
 
-func (t seen) with(s connector.Standing, calm bool) seen {
+func (t nodeTaskState) with(s connector.TaskStatus, stable bool) nodeTaskState {
 	t.Placed, t.Finished, t.Retries, t.LastErrorAt = true, s.Finished, s.Retries, s.LastErrorAt
 	if s.LastError != "" {
 		t.LastError = s.LastError
@@ -150,7 +150,7 @@ func (t seen) with(s connector.Standing, calm bool) seen {
 		t.State, t.Reason = report.Unassigned, "it is about to begin"
 	default:
 		t.State = report.Running
-		if !calm {
+		if !stable {
 			t.FailingSince = s.FailingSince
 		}
 	}
@@ -160,7 +160,7 @@ func (t seen) with(s connector.Standing, calm bool) seen {
 func done(s runner.Status) int64 { return s.Out + s.Dead + s.Filtered }
 
 // tell also says whether the life that runs is over the errors of those before it.
-func (s *slot) tell(now time.Time, withTopics bool) (t seen, calm bool) {
+func (s *slot) tell(now time.Time, withTopics bool) (t nodeTaskState, stable bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.progress.Status()
@@ -171,8 +171,8 @@ func (s *slot) tell(now time.Time, withTopics bool) (t seen, calm bool) {
 	if p.LastDead != "" {
 		t.LastError = "dead letter: " + p.LastDead
 	}
-	if s.trouble != "" {
-		t.LastError, t.LastErrorAt, t.FailingSince = s.trouble, s.troubleAt, s.troubleSince
+	if s.webhookErr != "" {
+		t.LastError, t.LastErrorAt, t.FailingSince = s.webhookErr, s.webhookErrAt, s.webhookErrSince
 	}
 	if p.LagRecords >= 0 {
 		t.LagRecords = &p.LagRecords
@@ -186,7 +186,7 @@ func (s *slot) tell(now time.Time, withTopics bool) (t seen, calm bool) {
 	if withTopics {
 		t.Topics = p.Topics
 	}
-	idle := p.Opened && p.In-p.LeftOut == s.before.In-s.before.LeftOut && now.Sub(s.began) >= calmTime
+	idle := p.Opened && p.In-p.LeftOut == s.before.In-s.before.LeftOut && now.Sub(s.began) >= stableTime
 	return t, !s.began.IsZero() && (done(p) > done(s.before) || idle)
 }
 
@@ -217,10 +217,10 @@ func (s *slot) hold(why string) {
 func (s *slot) fail(now time.Time, why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if why == "" || s.troubleSince.IsZero() {
-		s.troubleSince = now
+	if why == "" || s.webhookErrSince.IsZero() {
+		s.webhookErrSince = now
 	}
 	if why != "" {
-		s.trouble, s.troubleAt = why, now
+		s.webhookErr, s.webhookErrAt = why, now
 	}
 }

@@ -23,51 +23,51 @@ var theCluster = access.Resource{Kind: access.Cluster, Name: access.ClusterName}
 func topicNamed(name string) access.Resource { return access.Resource{Kind: access.Topic, Name: name} }
 func groupNamed(name string) access.Resource { return access.Resource{Kind: access.Group, Name: name} }
 
-// right is something that the owner of a connector has to be allowed.
-type right struct {
+// permission is something that the owner of a connector has to be allowed.
+type permission struct {
 	op access.Operation
 	on access.Resource
 }
 
-// rights lists what is known to be needed before the first record. Where transforms may choose other topics, these are not.
-func (s *setup) rights() []right {
-	var all []right
+// permissions lists what is known to be needed before the first record. Where transforms may choose other topics, these are not.
+func (s *setup) permissions() []permission {
+	var all []permission
 	for _, topic := range s.topics {
-		all = append(all, right{access.Read, topicNamed(topic)})
+		all = append(all, permission{access.Read, topicNamed(topic)})
 	}
 	if s.step() == nil {
 		for _, topic := range s.writes {
-			all = append(all, right{access.Write, topicNamed(topic)})
+			all = append(all, permission{access.Write, topicNamed(topic)})
 		}
 	}
 	if dead := s.deadLetters(); dead != runner.DeadLetterTopic(s.name) {
-		all = append(all, right{access.Write, topicNamed(dead)})
+		all = append(all, permission{access.Write, topicNamed(dead)})
 	}
 	return all
 }
 
-// asker is who has sent a request.
-type asker struct {
+// requester is who has sent a request.
+type requester struct {
 	w     *Worker
 	who   caller.Who
 	owner definition.Owner
 }
 
-// asker refuses a login that holds no more.
-func (w *Worker) asker(who caller.Who) (asker, error) {
-	a := asker{w: w, who: who, owner: w.ports.OwnerOf(who)}
+// requester refuses a login that holds no more.
+func (w *Worker) requester(who caller.Who) (requester, error) {
+	a := requester{w: w, who: who, owner: w.ports.OwnerOf(who)}
 	switch {
 	case w.life.Err() != nil:
 		return a, errClosed
 	case who.Principal != nil:
-		return a, w.refusal(w.ports.LetIn(who.Principal))
+		return a, w.clientError(w.ports.LetIn(who.Principal))
 	}
 	return a, nil
 }
 
 // need refuses by the rules alone, whatever exists, and tells the audit.
-func (a asker) need(rights ...right) error {
-	for _, r := range rights {
+func (a requester) need(permissions ...permission) error {
+	for _, r := range permissions {
 		err := a.w.ports.Allows(a.owner, r.op, r.on) // the program too is kept from what only members do
 		if a.who.Principal != nil {
 			err = a.w.ports.Guarded.Authorize(a.who, r.op, r.on)
@@ -80,17 +80,19 @@ func (a asker) need(rights ...right) error {
 }
 
 // needToConnect is what it takes to have the member reach for another system.
-func (a asker) needToConnect() error { return a.need(right{access.Create, theCluster}) }
+func (a requester) needToConnect() error { return a.need(permission{access.Create, theCluster}) }
 
 // owns is false for a new user who has the name of one that was deleted.
-func (a asker) owns(o definition.Owner) bool { return o.Name == a.owner.Name && o.Life == a.owner.Life }
+func (a requester) owns(o definition.Owner) bool {
+	return o.Name == a.owner.Name && o.Life == a.owner.Life
+}
 
-func (a asker) sees(d *defined) bool {
+func (a requester) sees(d *defined) bool {
 	return a.owns(d.owner) || a.who.Principal == nil || a.w.ports.Guarded.Operations(a.who, theCluster).Has(access.Alter)
 }
 
 // find does not tell a connector that is not theirs from one that is not there.
-func (a asker) find(c *catalog, name string) (*defined, error) {
+func (a requester) find(c *catalog, name string) (*defined, error) {
 	if d := c.byName[name]; d != nil && a.sees(d) {
 		return d, nil
 	}
@@ -102,18 +104,18 @@ func noConnector(name string) error {
 }
 
 // look finds a connector for a question.
-func (w *Worker) look(ctx context.Context, who caller.Who, name string) (asker, *defined, error) {
-	a, err := w.asker(who)
+func (w *Worker) look(ctx context.Context, who caller.Who, name string) (requester, *defined, error) {
+	a, err := w.requester(who)
 	if err != nil {
 		return a, nil, err
 	}
-	w.glance(ctx)
+	w.catchUpBriefly(ctx)
 	d, err := a.find(w.catalog(), name)
 	return a, d, err
 }
 
 // note tells the audit of a change. It leaves the settings out.
-func (a asker) note(operation, name, detail string, err error) {
+func (a requester) note(operation, name, detail string, err error) {
 	p := a.who.Principal
 	if p == nil {
 		return
@@ -128,20 +130,20 @@ func (a asker) note(operation, name, detail string, err error) {
 	a.w.ports.Note(e)
 }
 
-// left is what a deleted connector has left of its own: the next one of its name and its owner takes that over without a rule.
-type left struct {
+// leftovers is what a deleted connector has left of its own: the next one of its name and its owner takes that over without a rule.
+type leftovers struct {
 	Topics []record.TopicID `json:"topics,omitempty"`
 	Group  bool             `json:"group,omitempty"`
 }
 
 // needLeftovers keeps a name from being a way to somebody else's topics or group. Once the connector is there, the names are its own.
-func (a asker) needLeftovers(ctx context.Context, name string, sink bool) error {
+func (a requester) needLeftovers(ctx context.Context, name string, sink bool) error {
 	if a.who.Principal == nil {
 		return nil
 	}
 	t := a.w.ports.Port.Table()
-	var theirs left
-	if d, ok := t.Definition(leftKind, name); ok && a.owns(d.Owner) {
+	var theirs leftovers
+	if d, ok := t.Definition(leftoversKind, name); ok && a.owns(d.Owner) {
 		_ = json.Unmarshal(d.Body, &theirs) // what cannot be read gives no right
 	}
 	var taken []access.Resource
@@ -158,9 +160,9 @@ func (a asker) needLeftovers(ctx context.Context, name string, sink bool) error 
 		}
 	}
 	for _, r := range taken {
-		err := a.need(right{access.Read, r}, right{access.Delete, r})
+		err := a.need(permission{access.Read, r}, permission{access.Delete, r})
 		if err == nil && r.Kind == access.Topic {
-			err = a.need(right{access.Write, r})
+			err = a.need(permission{access.Write, r})
 		}
 		if err != nil {
 			return fault.New(fault.CodeOf(err), "a connector of this name would use %s, which is not yours", r.Name).
@@ -174,13 +176,13 @@ func (a asker) needLeftovers(ctx context.Context, name string, sink bool) error 
 func (w *Worker) groupInUse(ctx context.Context, name string) (bool, error) {
 	deadline := w.ports.Now().Add(requestTime)
 	positions, err := caller.Await(ctx, func(done func(broker.Committed)) {
-		w.ports.Port.Committed(broker.CommittedQuery{Who: inside, Group: name, Deadline: deadline}, done)
+		w.ports.Port.Committed(broker.CommittedQuery{Who: internalCaller, Group: name, Deadline: deadline}, done)
 	})
 	if err = cmp.Or(err, positions.Err); err != nil || len(positions.Offsets) > 0 {
 		return true, wrapped(err, "look at group "+name)
 	}
 	groups, err := caller.Await(ctx, func(done func([]broker.DescribedGroup)) {
-		w.ports.Port.DescribeGroups(inside, []string{name}, deadline, done)
+		w.ports.Port.DescribeGroups(internalCaller, []string{name}, deadline, done)
 	})
 	if err != nil || errors.Is(groups[0].Err, fault.GroupIDNotFound) {
 		return false, err
@@ -197,13 +199,13 @@ func wrapped(err error, doing string) error {
 
 // leave is the changes that remember what a connector leaves. Without logins nobody needs that.
 func (w *Worker) leave(d *defined, keepPositions bool) []definition.Change {
-	t, rest := w.ports.Port.Table(), left{Group: keepPositions && d.Way == waySink}
+	t, rest := w.ports.Port.Table(), leftovers{Group: keepPositions && d.Way == waySink}
 	for _, topic := range []string{runner.PositionsTopic(d.name), runner.DeadLetterTopic(d.name)} {
 		if is := t.Topics[topic]; is != nil {
 			rest.Topics = append(rest.Topics, is.ID)
 		}
 	}
-	was, had := t.Definition(leftKind, d.name)
+	was, had := t.Definition(leftoversKind, d.name)
 	if d.owner == (definition.Owner{}) || !rest.Group && len(rest.Topics) == 0 {
 		if had {
 			return []definition.Change{dropOf(was)}
@@ -212,9 +214,9 @@ func (w *Worker) leave(d *defined, keepPositions bool) []definition.Change {
 	}
 	body, _ := json.Marshal(rest) // it has nothing without a form
 	changes := []definition.Change{{
-		Definition: definition.Definition{Kind: leftKind, Name: d.name, Body: body, Owner: d.owner}, Expect: was.Version,
+		Definition: definition.Definition{Kind: leftoversKind, Name: d.name, Body: body, Owner: d.owner}, Expect: was.Version,
 	}}
-	if all := t.Definitions[leftKind]; !had && len(all) >= w.config.Limits.Connectors {
+	if all := t.Definitions[leftoversKind]; !had && len(all) >= w.config.Limits.Connectors {
 		changes = append(changes, dropOf(slices.MinFunc(all, func(a, b definition.Definition) int { return cmp.Compare(a.Version, b.Version) })))
 	}
 	return changes

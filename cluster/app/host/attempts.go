@@ -67,7 +67,7 @@ func (a *application) windDown(name string, t *hostedTask) {
 	case !at.Release && a.phase == following:
 	case t.limit.IsZero():
 		t.limit = a.now.Add(stopTimeout)
-		a.out.tell = append(a.out.tell, order{name, taskactor.Halt{}})
+		a.out.tell = append(a.out.tell, taskMessage{name, taskactor.Halt{}})
 		a.wakeAt(t.limit)
 	case a.due(t.limit):
 		late := fmt.Errorf("task %s did not stop within %s: what it had not committed is repeated", a.full(name), stopTimeout)
@@ -81,7 +81,7 @@ func (a *application) windDown(name string, t *hostedTask) {
 
 func (a *application) cutOff(name string, t *hostedTask) {
 	t.cut, t.state = true, app.TaskMoving
-	a.bury(t)
+	a.releaseAttempt(t)
 	t.show()
 	a.out.stop = append(a.out.stop, name)
 }
@@ -92,11 +92,11 @@ func (a *application) full(name string) string { return a.view.graph.App + "/" +
 func (a *application) begin(name string, at placement.Task) {
 	t := a.tasks[name]
 	if t == nil {
-		t = a.welcome(name, at)
+		t = a.addTask(name, at)
 	}
 	p := Placed{App: a.view.graph.App, Task: name, Epoch: at.Epoch, Producer: Producer(at.Producer)}
-	a.bury(t)
-	t.life = newLife(a.view, p, a.resting)
+	a.releaseAttempt(t)
+	t.life = newAttempt(a.view, p, a.tasksPaused)
 	t.life.warm = a.standbys[name].warm
 	delete(a.standbys, name)
 	t.epoch, t.alive, t.paused, t.state = p.Epoch, true, false, app.TaskStarting
@@ -107,8 +107,8 @@ func (a *application) begin(name string, at placement.Task) {
 	a.out.start = append(a.out.start, p)
 }
 
-// welcome takes in a task that is new here, with the crashes that it had elsewhere.
-func (a *application) welcome(name string, at placement.Task) *hostedTask {
+// addTask takes in a task that is new here, with the crashes that it had elsewhere.
+func (a *application) addTask(name string, at placement.Task) *hostedTask {
 	t := &hostedTask{seen: &atomic.Pointer[shown]{}}
 	for range at.Crashes {
 		t.crashes.Crash(supervise.Task(), a.now, nil)
@@ -122,26 +122,26 @@ func (a *application) welcome(name string, at placement.Task) *hostedTask {
 	return t
 }
 
-// endLife notes that a life of a task is over, unless a newer one has begun. After a crash another one follows, later each
+// endAttempt notes that a life of a task is over, unless a newer one has begun. After a crash another one follows, later each
 // time, until the crashes are too many: then that task is stopped and the others go on. Any other error ends the
 // application: another life would meet the same.
-func (a *application) endLife(e ended) {
+func (a *application) endAttempt(e ended) {
 	t := a.tasks[e.task]
 	if t == nil || t.epoch != e.epoch || !t.alive {
 		return
 	}
 	t.alive = false
-	a.bury(t)
-	a.judge(e.task, t, e.err)
+	a.releaseAttempt(t)
+	a.handleEnd(e.task, t, e.err)
 	t.show()
 	a.look()
 }
 
-// judge decides what follows the end of a life.
-func (a *application) judge(name string, t *hostedTask, err error) {
+// handleEnd decides what follows the end of a life.
+func (a *application) handleEnd(name string, t *hostedTask, err error) {
 	full := a.full(name)
 	var crash *taskactor.Crash
-	err = a.view.advised(err)
+	err = a.view.withSkipHint(err)
 	switch {
 	case err == nil || t.cut:
 		t.state = app.TaskStopped
@@ -178,8 +178,8 @@ func (a *application) judge(name string, t *hostedTask, err error) {
 		"partition", crash.Partition, "offset", crash.Offset, "err", crash.Err, "stack", string(crash.Stack))
 }
 
-// hear takes what a life says of itself, unless a newer one has begun.
-func (a *application) hear(m told) {
+// takeEvent takes what a life says of itself, unless a newer one has begun.
+func (a *application) takeEvent(m taskEvent) {
 	t := a.tasks[m.task]
 	if t == nil || t.epoch != m.epoch || !t.alive || t.cut {
 		return
@@ -202,8 +202,8 @@ func (a *application) hear(m told) {
 	t.show()
 }
 
-// revive lets a task begin at once that waits after a crash, or is stopped because there were too many.
-func (a *application) revive(name string) {
+// restartNow lets a task begin at once that waits after a crash, or is stopped because there were too many.
+func (a *application) restartNow(name string) {
 	t := a.tasks[name]
 	if t == nil || t.alive {
 		return

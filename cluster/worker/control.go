@@ -18,34 +18,34 @@ import (
 
 // Pause implements API.
 func (w *Worker) Pause(ctx context.Context, who caller.Who, name string) error {
-	return w.wish(ctx, who, name, report.Paused, "pause connector")
+	return w.setTargetState(ctx, who, name, report.Paused, "pause connector")
 }
 
 // Resume implements API.
 func (w *Worker) Resume(ctx context.Context, who caller.Who, name string) error {
-	return w.wish(ctx, who, name, report.Running, "resume connector")
+	return w.setTargetState(ctx, who, name, report.Running, "resume connector")
 }
 
 // Stop implements API.
 func (w *Worker) Stop(ctx context.Context, who caller.Who, name string) error {
-	return w.wish(ctx, who, name, report.Stopped, "stop connector")
+	return w.setTargetState(ctx, who, name, report.Stopped, "stop connector")
 }
 
-func (w *Worker) wish(ctx context.Context, who caller.Who, name string, wish report.State, operation string) error {
-	a, err := w.asker(who)
+func (w *Worker) setTargetState(ctx context.Context, who caller.Who, name string, setTargetState report.State, operation string) error {
+	a, err := w.requester(who)
 	if err != nil {
 		return err
 	}
-	err = w.refusal(w.store(ctx, func(c *catalog) (*defined, error) {
+	err = w.clientError(w.store(ctx, func(c *catalog) (*defined, error) {
 		was, err := a.find(c, name)
 		if err != nil {
 			return nil, err
 		}
-		if err := was.changeable(); err != nil || was.Wish == wish {
+		if err := was.changeable(); err != nil || was.Wish == setTargetState {
 			return nil, err
 		}
 		d := *was
-		d.Wish = wish
+		d.Wish = setTargetState
 		return &d, nil
 	}))
 	a.note(operation, name, "", err)
@@ -95,17 +95,17 @@ func (w *Worker) restart(d *defined, tasks []int) error {
 			hosts[at.Member] = true
 		}
 	}
-	for _, a := range w.ask(slices.Collect(maps.Keys(hosts)), 2*glanceTime, connector.Restart{Connector: d.name, Tasks: tasks}) {
+	for _, a := range w.askNodes(slices.Collect(maps.Keys(hosts)), 2*briefTimeout, connector.Restart{Connector: d.name, Tasks: tasks}) {
 		if a.err != nil {
-			return w.refusal(fault.New(fault.Unreachable, "member %d has tasks of %s, and does not answer: %v", a.from, d.name, a.err).
+			return w.clientError(fault.New(fault.Unreachable, "member %d has tasks of %s, and does not answer: %v", a.from, d.name, a.err).
 				WithHint("ask again; if it is gone, they move by themselves"))
 		}
 	}
 	return nil
 }
 
-// awaitQuiet waits until no task of a connector that is to have none is left anywhere.
-func (w *Worker) awaitQuiet(ctx context.Context, name string) error {
+// awaitTasksStopped waits until no task of a connector that is to have none is left anywhere.
+func (w *Worker) awaitTasksStopped(ctx context.Context, name string) error {
 	for next := w.ports.NextTable(); len(w.ports.Port.Table().App(placement.ConnectorApp(name)).Tasks) > 0; next = w.ports.NextTable() {
 		select {
 		case <-next:
@@ -118,7 +118,7 @@ func (w *Worker) awaitQuiet(ctx context.Context, name string) error {
 
 // Delete implements API. The connector is stopped first and dropped last, so one of the same name never finds half of it.
 func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPositions bool) (report.Deleted, error) {
-	a, err := w.asker(who)
+	a, err := w.requester(who)
 	if err != nil {
 		return report.Deleted{}, err
 	}
@@ -140,21 +140,21 @@ func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPo
 	})
 	var deleted report.Deleted
 	if err == nil {
-		deleted.Warnings, err = w.clearAway(ctx, &d, keepPositions)
+		deleted.Warnings, err = w.cleanUp(ctx, &d, keepPositions)
 	}
-	err = w.refusal(err)
+	err = w.clientError(err)
 	a.note("delete connector", name, "keep positions: "+strconv.FormatBool(keepPositions), err)
 	return deleted, err
 }
 
-func (w *Worker) clearAway(ctx context.Context, d *defined, keepPositions bool) (warnings []string, err error) {
+func (w *Worker) cleanUp(ctx context.Context, d *defined, keepPositions bool) (warnings []string, err error) {
 	current := func() *defined {
 		if is := w.catalog().byName[d.name]; is != nil && is.ID == d.ID {
 			return is
 		}
 		return nil // somebody else has deleted it too, and was faster
 	}
-	if err := w.awaitQuiet(ctx, d.name); err != nil || current() == nil {
+	if err := w.awaitTasksStopped(ctx, d.name); err != nil || current() == nil {
 		return nil, err
 	}
 	if !keepPositions {

@@ -16,37 +16,37 @@ import (
 const (
 	// batchBytes is the size of a batch, unless a record is larger or the topic takes less.
 	batchBytes = 1 << 20
-	// loadBytes is the size at which a load takes no more. It keeps buffers of twice that for the next.
-	loadBytes = 2 << 20
+	// batchSetBytes is the size at which a load takes no more. It keeps buffers of twice that for the next.
+	batchSetBytes = 2 << 20
 	// moveBytes is what a position counts for in a load.
 	moveBytes = 128
 )
 
-// load is batches that are written together. One goroutine at a time has it.
-type load struct {
-	lanes []*lane
-	index map[laneKey]*lane
-	last  *lane
-	bytes int
-	moves origin.Moves
-	tally tally // counts when it is durable
-	spare []*batch
+// batchSet is batches that are written together. One goroutine at a time has it.
+type batchSet struct {
+	byPartition []*partitionBatches
+	index       map[partitionKey]*partitionBatches
+	last        *partitionBatches
+	bytes       int
+	moves       origin.Moves
+	counts      counts // counts when it is durable
+	spare       []*batch
 }
 
-type laneKey struct {
+type partitionKey struct {
 	topic     record.TopicID
 	partition record.Partition
 }
 
-// lane is the batches for one partition, in their order.
-type lane struct {
+// partitionBatches is the batches for one partition, in their order.
+type partitionBatches struct {
 	topic     *placement.Topic
 	partition record.Partition
 	batches   []*batch
 	sequence  record.Sequence // of the next batch that is sent
 }
 
-func (n *lane) records() (sum int64) {
+func (n *partitionBatches) records() (sum int64) {
 	for _, b := range n.batches {
 		sum += int64(b.Count())
 	}
@@ -66,21 +66,21 @@ type followed struct {
 	index    int
 }
 
-func (l *load) empty() bool { return len(l.lanes) == 0 && l.moves.Len() == 0 }
+func (l *batchSet) empty() bool { return len(l.byPartition) == 0 && l.moves.Len() == 0 }
 
-func (l *load) full() bool { return l.bytes+moveBytes*l.moves.Len() >= loadBytes }
+func (l *batchSet) full() bool { return l.bytes+moveBytes*l.moves.Len() >= batchSetBytes }
 
 // add copies a record of that record.RecordSize, which the topic can take, and returns its batch.
-func (l *load) add(t *placement.Topic, p record.Partition, r *record.Record, size int) (*batch, error) {
+func (l *batchSet) add(t *placement.Topic, p record.Partition, r *record.Record, size int) (*batch, error) {
 	n := l.last
 	if n == nil || n.topic != t || n.partition != p {
-		n = l.index[laneKey{t.ID, p}]
+		n = l.index[partitionKey{t.ID, p}]
 		if n == nil {
 			if l.index == nil {
-				l.index = map[laneKey]*lane{}
+				l.index = map[partitionKey]*partitionBatches{}
 			}
-			n = &lane{topic: t, partition: p}
-			l.index[laneKey{t.ID, p}], l.lanes = n, append(l.lanes, n)
+			n = &partitionBatches{topic: t, partition: p}
+			l.index[partitionKey{t.ID, p}], l.byPartition = n, append(l.byPartition, n)
 		}
 		l.last = n
 	}
@@ -92,7 +92,7 @@ func (l *load) add(t *placement.Topic, p record.Partition, r *record.Record, siz
 	return b, b.Append(r)
 }
 
-func (l *load) newBatch() *batch {
+func (l *batchSet) newBatch() *batch {
 	if len(l.spare) == 0 {
 		return &batch{}
 	}
@@ -102,39 +102,39 @@ func (l *load) newBatch() *batch {
 }
 
 // reset empties it.
-func (l *load) reset() {
+func (l *batchSet) reset() {
 	kept := 0
 	for _, b := range l.spare {
 		kept += b.most
 	}
-	for _, n := range l.lanes {
+	for _, n := range l.byPartition {
 		for _, b := range n.batches {
 			b.most = max(b.most, b.Size())
-			if kept+b.most <= 2*loadBytes {
+			if kept+b.most <= 2*batchSetBytes {
 				b.Reset()
 				kept, b.followed, l.spare = kept+b.most, nil, append(l.spare, b)
 			}
 		}
 	}
 	clear(l.index)
-	*l = load{index: l.index, spare: l.spare}
+	*l = batchSet{index: l.index, spare: l.spare}
 }
 
 // sender writes loads. With a producer a batch is written once however often it is sent, and not at all after a fence.
 type sender struct {
-	*site
+	*taskEnv
 	as   origin.Life
-	next map[laneKey]record.Sequence // nil without a producer
+	next map[partitionKey]record.Sequence // nil without a producer
 }
 
 // send returns when all of a load is durable. After an error a sender with a producer is of no more use.
-func (s *sender) send(ctx context.Context, l *load) error {
-	for _, n := range l.lanes {
-		n.sequence = s.next[laneKey{n.topic.ID, n.partition}]
+func (s *sender) send(ctx context.Context, l *batchSet) error {
+	for _, n := range l.byPartition {
+		n.sequence = s.next[partitionKey{n.topic.ID, n.partition}]
 	}
-	err := each(len(l.lanes), func(i int) error {
-		for _, b := range l.lanes[i].batches {
-			if err := s.sendBatch(ctx, l.lanes[i], b); err != nil {
+	err := each(len(l.byPartition), func(i int) error {
+		for _, b := range l.byPartition[i].batches {
+			if err := s.sendBatch(ctx, l.byPartition[i], b); err != nil {
 				return err
 			}
 		}
@@ -143,20 +143,20 @@ func (s *sender) send(ctx context.Context, l *load) error {
 	if err != nil {
 		return err
 	}
-	for _, n := range l.lanes {
+	for _, n := range l.byPartition {
 		if s.next != nil {
-			s.next[laneKey{n.topic.ID, n.partition}] = n.sequence
+			s.next[partitionKey{n.topic.ID, n.partition}] = n.sequence
 		}
 		if n.topic.Name != PositionsTopic(s.name) {
 			s.Progress.used(n.topic.Name, moved{written: n.records()})
 		}
 	}
-	s.tell(&l.tally)
+	s.publish(&l.counts)
 	return nil
 }
 
-func (s *sender) sendBatch(ctx context.Context, n *lane, b *batch) (err error) {
-	b.base, err = ask(ctx, s.site, func(deadline time.Time, done func(record.Offset, error)) {
+func (s *sender) sendBatch(ctx context.Context, n *partitionBatches, b *batch) (err error) {
+	b.base, err = request(ctx, s.taskEnv, func(deadline time.Time, done func(record.Offset, error)) {
 		if s.next != nil {
 			b.Stamp(s.as.Producer, s.as.Epoch, n.sequence)
 		}
@@ -186,7 +186,7 @@ func (s *sender) sendBatch(ctx context.Context, n *lane, b *batch) (err error) {
 
 // sendRows writes to the topic of positions, in their order.
 func (s *sender) sendRows(ctx context.Context, t *placement.Topic, rows []origin.Row) error {
-	var l load
+	var l batchSet
 	nowMs := s.Task.Now().UnixMilli()
 	for _, row := range rows {
 		r := record.Record{TimestampMs: nowMs, Key: row.Key, Value: row.Value}

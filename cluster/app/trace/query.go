@@ -104,7 +104,7 @@ func (b *Book) Answer(now time.Time, q Question) (t Told) {
 		}
 		return t
 	}
-	for _, s := range b.shelves {
+	for _, s := range b.queues {
 		most := len(t.Newest) + MaxRecent
 		for i := len(s.entries) - 1; i >= 0 && len(t.Newest) < most; i-- {
 			if e := s.entries[i]; e.trace.Topic == q.Topic {

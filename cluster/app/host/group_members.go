@@ -8,26 +8,26 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Outsiders is a Port whose hosts do not form the group of their application: processes of their own may.
-type Outsiders interface {
+// GroupMembers is a Port whose hosts do not form the group of their application: processes of their own may.
+type GroupMembers interface {
 	// Members tells how many members a group has; 0 also where nobody can say.
 	Members(who caller.Who, group string, deadline time.Time, done func(int))
 }
 
-// outsidersTime is how long a coordinator is waited for. Where it is silent the application runs, and the coordinator sends the
+// groupMembersTime is how long a coordinator is waited for. Where it is silent the application runs, and the coordinator sends the
 // others away when it is back.
-const outsidersTime = 2 * time.Second
+const groupMembersTime = 2 * time.Second
 
 // Runs reports whether an application runs here. It does not block.
 func (h *Host) Runs(app string) bool { return h.find(app) != nil }
 
-// noOutsiders refuses what would take the positions of an application away from the members of its group.
-func (h *Host) noOutsiders(ctx context.Context, who caller.Who, app string) error {
-	port, ok := h.c.Port.(Outsiders)
+// checkNoGroupMembers refuses what would take the positions of an application away from the members of its group.
+func (h *Host) checkNoGroupMembers(ctx context.Context, who caller.Who, app string) error {
+	port, ok := h.c.Port.(GroupMembers)
 	if !ok {
 		return nil
 	}
-	n, err := caller.Await(ctx, func(done func(int)) { port.Members(who, app, h.c.Now().Add(outsidersTime), done) })
+	n, err := caller.Await(ctx, func(done func(int)) { port.Members(who, app, h.c.Now().Add(groupMembersTime), done) })
 	if err != nil || n == 0 {
 		return err
 	}

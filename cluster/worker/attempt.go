@@ -14,13 +14,13 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// live blocks for one life of a task. One that lacks a right lasts until that is back.
-func (w *Worker) live(ctx context.Context, l connector.Life) connector.Outcome {
+// runAttempt blocks for one life of a task. One that lacks a right lasts until that is back.
+func (w *Worker) runAttempt(ctx context.Context, l connector.Attempt) connector.Outcome {
 	d := l.Spec.(*defined)
-	if w.catalog().wishes[d.name].Generation != d.Generation {
+	if w.catalog().desired[d.name].Generation != d.Generation {
 		return connector.Outcome{} // the actor is about to hear of it, and the status may say so already
 	}
-	slot := w.board.slot(d, l.Task)
+	slot := w.statusBoard.slot(d, l.Task)
 	attempt, err := w.admit(ctx, d, l.Task, slot)
 	if err != nil {
 		return connector.Outcome{}
@@ -28,7 +28,7 @@ func (w *Worker) live(ctx context.Context, l connector.Life) connector.Outcome {
 	defer attempt.End() // also after a panic, which the task actor catches
 	running, end := context.WithCancel(ctx)
 	defer end()
-	p := w.newPermit(d.owner, end)
+	p := w.newACLCheck(d.owner, end)
 	s := p.prepare(d)
 	log := w.logger(s).With("task", l.Task)
 	slot.begin(w.ports.Now())
@@ -57,13 +57,13 @@ func (w *Worker) live(ctx context.Context, l connector.Life) connector.Outcome {
 }
 
 // prepare reads the settings of a connector that this member has the plugin of, with the secrets of now.
-func (p *permit) prepare(d *defined) *setup {
+func (p *aclCheck) prepare(d *defined) *setup {
 	plugin, _ := p.w.plugin(d.Plugin)
 	p.setup = p.w.prepare(plugin, d.Config, p.w.formatsOver(p.registry()))
 	return p.setup
 }
 
-func (w *Worker) run(ctx context.Context, l connector.Life, p *permit, slot *slot, attempt *crashloop.Attempt) error {
+func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot *slot, attempt *crashloop.Attempt) error {
 	s := p.setup
 	if err := invalid(s.problems); err != nil {
 		if s.referring { // somebody may mend the file
