@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
@@ -338,7 +339,7 @@ func (m *merger) postpone(f *fetched, why error) bool {
 		q.suppressed, q.rejected.offset, q.rejected.err = true, f.Offset, why
 	}
 	if m.retryAt.IsZero() {
-		m.backoff = min(max(2*m.backoff, firstRetry), lastRetry)
+		m.backoff = backoff.Policy{Min: firstRetry, Max: lastRetry}.Next(m.backoff)
 		m.retryAt = now.Add(m.backoff)
 	}
 	return true
