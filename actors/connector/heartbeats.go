@@ -11,11 +11,11 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// headStart is how long members that are not to get a task hold their first offer back, so that none begins only to move.
+// headStart delays the first heartbeat of nodes that will get no task, so that no task starts only to be moved.
 const headStart = 250 * time.Millisecond
 
-// weight is nearly the same for all members, and which has the most differs from connector to connector. The controller shares out the
-// tasks of each connector by itself, and would else give every single task to the same member.
+// weight is nearly the same for all nodes, but the heaviest node differs from connector to connector. The controller balances
+// each connector separately, and would otherwise place every connector with a single task on the same node.
 func weight(app string, m record.MemberID) int {
 	sum := fnv.New64a()
 	_, _ = sum.Write([]byte(app)) // it never fails
@@ -30,7 +30,7 @@ func (h *hosting) newLease(notBefore time.Time) {
 	}, h.table)
 }
 
-// beginRun registers this node for the settings in h.runs.
+// beginRun registers this node for the settings in h.current.
 func (h *hosting) beginRun(t *placement.Table) {
 	h.host = placement.Host{Run: h.rng.Uint64() | 1, Workers: weight(h.app, h.self), Standbys: -1}
 	ahead := 0
@@ -63,7 +63,7 @@ func (h *hosting) heartbeat() {
 	h.due(h.lease.Wake(h.now))
 }
 
-// attemptReports tells what has become of the placements here, where the table does not.
+// attemptReports lists the tasks on this node that are released or need a new epoch.
 func (h *hosting) attemptReports() map[string]placement.Life {
 	reports := map[string]placement.Life{}
 	for n, t := range h.tasks {
@@ -76,7 +76,7 @@ func (h *hosting) attemptReports() map[string]placement.Life {
 	return reports
 }
 
-// drained reports whether all is given up and no life is left.
+// drained reports whether the run is ending and all its attempts have ended.
 func (h *hosting) drained() bool {
 	for _, t := range h.tasks {
 		if t.alive {
@@ -86,7 +86,7 @@ func (h *hosting) drained() bool {
 	return h.leaving
 }
 
-// leaseLost reports whether others may have got the tasks of this member.
+// leaseLost reports whether the tasks must stop because other nodes may have got them.
 func (h *hosting) leaseLost() bool {
 	if h.current.Fenced {
 		return h.shared && h.due(h.lease.Expiry().Add(fencedGrace))

@@ -24,43 +24,45 @@ func restartPolicy() supervise.Policy {
 const (
 	// steadyTime is how long an attempt without progress must last to reset the backoff.
 	steadyTime = 2 * time.Minute
-	// AbandonTime is how long a life that was told to stop is waited for.
+	// AbandonTime is how long the host waits for an attempt to stop before it goes on without it.
 	AbandonTime = 15 * time.Second
-	// fencedGrace outlasts the election of a controller, which then costs a source nothing.
+	// fencedGrace is how long a source may run after its lease has expired. It outlasts a controller election, so an election
+	// does not restart sources.
 	fencedGrace = 10 * time.Second
 )
 
-// ended is an input of a hosting, beside Wish, Close, Restart and lease.Response. With any other it only looks at the table and the time.
+// ended reports the end of an attempt. The other inputs of Step are DesiredState, Close, Restart and lease.Response; with any
+// other input, Step only checks the table and the time.
 type ended struct {
 	task  int
 	epoch uint64
 	Outcome
 }
 
-// effects is what a Step wants done.
+// effects lists what the actor must do after a Step.
 type effects struct {
-	heartbeat     *lease.Request // answered by a lease.Response
-	begin         []Attempt      // each answered by ended
-	stop          []int          // tasks
+	heartbeat     *lease.Request // its response is a lease.Response
+	begin         []Attempt      // each is followed by an ended
+	stop          []int          // task numbers
 	abandoned     []int
-	heartbeatErr  error     // why no offer was taken for a while
+	heartbeatErr  error     // to log: heartbeats have been failing for a while
 	wake          time.Time // zero: never
-	statusChanged bool      // standings has changed
+	statusChanged bool      // the result of statuses has changed
 }
 
-// hosting is one connector on one member.
+// hosting is the pure core for one connector on one node.
 type hosting struct {
 	app    string
 	self   record.MemberID
-	shared bool // others can join the cluster
+	shared bool // other nodes can join the cluster
 	rng    *rand.Rand
 
 	desired DesiredState
 	closing bool
-	current DesiredState // what the tasks here are of; zero: there are none
-	leaving bool         // they are given up, whatever is wished by now
+	current DesiredState // what the tasks on this node run; zero: there are none
+	leaving bool         // the tasks are being stopped, whatever is desired by now
 	tasks   map[int]*task
-	known   map[int]placement.TaskProducer // of all tasks that were seen
+	known   map[int]placement.TaskProducer // the last producer of every task that the table has listed
 	host    placement.Host
 	lease   *lease.Lease
 
@@ -69,15 +71,15 @@ type hosting struct {
 	out   effects
 }
 
-// task is one that is placed here, or whose life is not over yet.
+// task is a task that is placed on this node, or whose attempt has not ended yet.
 type task struct {
 	TaskStatus
-	epoch   uint64 // of its last life
+	epoch   uint64 // of its last attempt
 	alive   bool
 	began   time.Time
-	stopped time.Time // when that life was told to stop; zero: it was not
+	stopped time.Time // when that attempt was asked to stop; zero: it was not
 	crashes supervise.History
-	retryAt time.Time // not before
+	retryAt time.Time // earliest next attempt
 }
 
 func newHosting(t *placement.Table, name string, self record.MemberID, shared bool, rng *rand.Rand) *hosting {
@@ -86,7 +88,7 @@ func newHosting(t *placement.Table, name string, self record.MemberID, shared bo
 		tasks: map[int]*task{}, known: map[int]placement.TaskProducer{},
 	}
 	h.newLease(time.Time{})
-	// A member alone has no lease that would end what its last process has left in the table.
+	// A standalone node has no lease whose expiry would remove the tasks that its last process left in the table.
 	h.leaving = !shared && len(t.App(h.app).Tasks) > 0
 	return h
 }
@@ -140,19 +142,19 @@ func (h *hosting) refresh(a *placement.App) {
 
 func taskName(n int) string { return placement.TaskName(0, record.Partition(n)) }
 
-// Placed is where a task of a connector lives; false: nowhere.
+// Placed returns the placement of task n of a connector, or false if the task is unassigned.
 func Placed(t *placement.Table, connector string, n int) (placement.Task, bool) {
 	at, ok := t.App(placement.ConnectorApp(connector)).Tasks[taskName(n)]
 	return at, ok
 }
 
-// placed finds a task that the table gives to what runs here now.
+// placed returns the placement of task n, and whether the table assigns it to this node's current run.
 func (h *hosting) placed(n int) (placement.Task, bool) {
 	at := h.table.Tasks[taskName(n)]
 	return at, at.Member == h.self && h.lease.Registered()
 }
 
-// due reports whether a time has come, and has the core woken then if it has not.
+// due reports whether a time has come. If it has not, due schedules a Step for that time.
 func (h *hosting) due(at time.Time) bool {
 	if !h.now.Before(at) {
 		return true
@@ -163,7 +165,7 @@ func (h *hosting) due(at time.Time) bool {
 	return false
 }
 
-// reconcile stops the lives that are not wanted, and begins those that are.
+// reconcile stops and starts attempts until they match the table.
 func (h *hosting) reconcile() {
 	for n := range h.current.Tasks {
 		at, here := h.placed(n)
@@ -192,7 +194,7 @@ func (h *hosting) reconcile() {
 	}
 }
 
-// ready reports whether a task may have its next life now.
+// ready reports whether a task may have its next attempt now.
 func (h *hosting) ready(t *task) bool {
 	return !t.alive && !t.Failed && !t.Finished && !h.leaving && h.lease.Valid(h.now) && h.due(t.retryAt)
 }
@@ -237,7 +239,7 @@ func (h *hosting) takeEnd(e ended) {
 		t.crashes, t.FailingSince = supervise.History{}, time.Time{}
 	}
 	switch {
-	case !t.stopped.IsZero(): // what goes wrong on the way out says nothing of the next life
+	case !t.stopped.IsZero(): // an error during a stop does not count against the next attempt
 	case e.Err == "":
 		t.Finished = e.Finished
 	case e.Fatal:

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// simulation is the cores of one connector on all members, with the controller's planner, in one loop.
+// simulation is the cores of one connector on all nodes, with the controller's planner, in one loop.
 type simulation struct {
 	rng     *rand.Rand
 	now     time.Time
@@ -24,14 +24,14 @@ type simulation struct {
 	members []*simulated
 	used    map[string]bool // task and epoch
 	fault   error
-	hasty   bool // the control: the controller takes a member that gives up for gone
+	hasty   bool // the control: the controller takes a node that gives up for gone
 }
 
 type simulated struct {
 	*hosting
-	inbox          []any
-	attemptReports map[int]Attempt
-	deaf           bool // its offers are lost
+	inbox    []any
+	attempts map[int]Attempt
+	deaf     bool // its heartbeats are lost
 }
 
 func newSimulation(seed uint64, members int) *simulation {
@@ -39,13 +39,13 @@ func newSimulation(seed uint64, members int) *simulation {
 	s.table = &placement.Table{Members: map[record.MemberID]*placement.Member{}}
 	for id := range record.MemberID(members) {
 		s.table.Members[id+1] = &placement.Member{ID: id + 1}
-		s.members = append(s.members, &simulated{hosting: newHosting(s.table, "c", id+1, members > 1, s.rng), attemptReports: map[int]Attempt{}})
+		s.members = append(s.members, &simulated{hosting: newHosting(s.table, "c", id+1, members > 1, s.rng), attempts: map[int]Attempt{}})
 	}
 	s.heard = placement.NewHosting(s.now, placement.ConnectorApp("c"))
 	return s
 }
 
-// tick lets some time pass, in which each member takes some of what waits for it.
+// tick lets some time pass, in which each node takes some of what waits for it.
 func (s *simulation) tick() {
 	s.now = s.now.Add(50 * time.Millisecond)
 	for _, m := range s.members {
@@ -53,8 +53,8 @@ func (s *simulation) tick() {
 		if len(m.inbox) > 0 && s.rng.IntN(4) > 0 {
 			in, m.inbox = m.inbox[0], m.inbox[1:]
 		}
-		if e, ok := in.(ended); ok && m.attemptReports[e.task].Epoch == e.epoch {
-			delete(m.attemptReports, e.task)
+		if e, ok := in.(ended); ok && m.attempts[e.task].Epoch == e.epoch {
+			delete(m.attempts, e.task)
 		}
 		s.carry(m, m.Step(s.now, s.table, in))
 	}
@@ -65,21 +65,21 @@ func (s *simulation) tick() {
 
 func (s *simulation) carry(m *simulated, e effects) {
 	for _, n := range e.stop {
-		m.inbox = append(m.inbox, ended{task: n, epoch: m.attemptReports[n].Epoch})
+		m.inbox = append(m.inbox, ended{task: n, epoch: m.attempts[n].Epoch})
 	}
 	for _, l := range e.begin {
 		name := fmt.Sprint(l.Task, "@", l.Epoch)
 		if s.used[name] {
-			s.fault = fmt.Errorf("%s has served a life before", name)
+			s.fault = fmt.Errorf("%s has served an attempt before", name)
 		}
 		for _, other := range s.members {
-			for _, o := range other.attemptReports {
+			for _, o := range other.attempts {
 				if o.Task == l.Task || o.Spec != l.Spec {
 					s.fault = fmt.Errorf("%+v begins beside %+v", l, o)
 				}
 			}
 		}
-		s.used[name], m.attemptReports[l.Task] = true, l
+		s.used[name], m.attempts[l.Task] = true, l
 	}
 	if e.heartbeat != nil {
 		m.inbox = append(m.inbox, s.hear(m, e.heartbeat))
@@ -141,34 +141,34 @@ func (s *simulation) run() error {
 		case 4, 5:
 			m.inbox = append(m.inbox, Restart{Tasks: []int{task}})
 		case 6, 7, 8:
-			m.inbox = append(m.inbox, ended{task, m.attemptReports[task].Epoch, Outcome{Err: "away", Fatal: task == 3}})
+			m.inbox = append(m.inbox, ended{task, m.attempts[task].Epoch, Outcome{Err: "away", Fatal: task == 3}})
 		}
 		s.tick()
 	}
 	tell(DesiredState{Generation: desired.Generation + 1, Tasks: 3, Spec: desired.Generation})
-	var attemptReports []int
+	var attempts []int
 	for range 300 { // longer than placement.MovePause
-		attemptReports = nil
+		attempts = nil
 		for _, m := range s.members {
-			m.deaf, attemptReports = false, append(attemptReports, len(m.attemptReports))
+			m.deaf, attempts = false, append(attempts, len(m.attempts))
 		}
 		s.tick()
 	}
-	if !slices.Equal(attemptReports, []int{3}) && !slices.Equal(attemptReports, []int{1, 1, 1}) {
-		return fmt.Errorf("in the end the members have %v lives", attemptReports)
+	if !slices.Equal(attempts, []int{3}) && !slices.Equal(attempts, []int{1, 1, 1}) {
+		return fmt.Errorf("in the end the nodes have %v attempts", attempts)
 	}
 	return s.fault
 }
 
-// Goal: an epoch serves one life, neither two lives of a task nor two generations run side by side, and in the end all tasks run,
-// evenly spread. Method: seeded changes, errors and lost offers, on one member and on three; the control is a controller that does
-// not wait for lives to end.
+// Goal: an epoch serves one attempt, neither two attempts of a task nor two generations run side by side, and in the end all
+// tasks run, evenly spread. Method: seeded changes, errors and lost heartbeats, on one node and on three; the control is a
+// controller that does not wait for attempts to end.
 func TestHostingFromSeeds(t *testing.T) {
 	found := false
 	for seed := range uint64(12) {
 		for _, members := range []int{1, 3} {
 			if err := newSimulation(seed, members).run(); err != nil {
-				t.Errorf("seed %d, %d members: %v", seed, members, err)
+				t.Errorf("seed %d, %d nodes: %v", seed, members, err)
 			}
 		}
 		if s := newSimulation(seed, 3); !found {
@@ -181,23 +181,23 @@ func TestHostingFromSeeds(t *testing.T) {
 	}
 }
 
-// Goal: a life that does not end keeps its task from nothing for long, and what it says afterwards counts for nothing. Method: a
-// restart whose stop is not heeded.
+// Goal: an attempt that does not end keeps its task from nothing for long, and what it says afterwards counts for nothing. Method:
+// a restart whose stop is not heeded.
 func TestLifeThatDoesNotEnd(t *testing.T) {
 	s := newSimulation(1, 1)
 	m := s.members[0]
 	m.inbox = []any{DesiredState{Generation: 1, Tasks: 1}}
-	for len(m.attemptReports) == 0 {
+	for len(m.attempts) == 0 {
 		s.tick()
 	}
-	first := m.attemptReports[0].Epoch
+	first := m.attempts[0].Epoch
 	if e := m.Step(s.now, s.table, Restart{Tasks: []int{0}}); len(e.stop) != 1 || !e.wake.Equal(s.now.Add(AbandonTime)) {
 		t.Fatalf("%+v", e)
 	}
-	clear(m.attemptReports)
-	for told := s.now; len(m.attemptReports) == 0; s.tick() {
+	clear(m.attempts)
+	for told := s.now; len(m.attempts) == 0; s.tick() {
 		if s.now.Sub(told) > 2*AbandonTime {
-			t.Fatal("no other life begins")
+			t.Fatal("no other attempt begins")
 		}
 	}
 	m.Step(s.now, s.table, ended{0, first, Outcome{Err: "late", Fatal: true}})

@@ -8,15 +8,15 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 )
 
-// DesiredState is what a connector is to do. The zero Wish is that nothing runs.
+// DesiredState says which tasks a connector should run. The zero value means none.
 type DesiredState struct {
-	Generation uint64 // stands for its settings
+	Generation uint64 // identifies the connector's settings
 	Tasks      int
-	Fenced     bool // a new life shuts the old ones out, so these may outlast their lease for a while
-	Spec       any  // comparable; lives get it
+	Fenced     bool // a new attempt fences older ones, so an attempt may outlast its lease for a while
+	Spec       any  // comparable; passed on in Attempt.Spec
 }
 
-// Attempt is one life of a task.
+// Attempt is one run of a task, from its placement with a new epoch until it returns.
 type Attempt struct {
 	Spec     any
 	Task     int
@@ -26,55 +26,55 @@ type Attempt struct {
 	Retired  []placement.TaskProducer // of tasks that the connector had before
 }
 
-// Outcome is how a life has ended. After the zero Outcome the next one begins at once.
+// Outcome is how an attempt has ended. After the zero Outcome the next attempt starts at once.
 type Outcome struct {
-	Err      string // what has ended it; it is tried again
-	Fatal    bool   // … only after a Restart
+	Err      string // the error that ended it; the task is retried with backoff
+	Fatal    bool   // the task is retried only after a Restart
 	Finished bool   // there is nothing left to do
-	Advanced bool   // it has done some of its work
+	Advanced bool   // it made progress, which resets the backoff
 }
 
-// TaskStatus is how a task is doing that is placed here.
+// TaskStatus is the status of a task that is placed on this node.
 type TaskStatus struct {
-	Begun      bool // it has had a life here
+	Begun      bool // an attempt has started on this node
 	Restarting bool
-	Failed     bool // for LastError
+	Failed     bool // LastError was fatal
 	Finished   bool
 
-	FailingSince time.Time // since then no life has got anywhere
+	FailingSince time.Time // no attempt has made progress since then
 	Retries      int64
 	LastError    string
 	LastErrorAt  time.Time
 }
 
-// Changed says that the table or the wishes may be others. It has no answer.
+// Changed reports that the table or the desired states may have changed. It has no response.
 type Changed struct{}
 
-// Close has all tasks given up; answered by Done when they are.
+// Close stops and releases all tasks. The response is Done, once that is complete.
 type Close struct{}
 
-// Restart has tasks that live here begin anew; answered by Done.
+// Restart restarts those of the tasks that run on this node. The response is Done.
 type Restart struct {
 	Connector string
 	Tasks     []int
 }
 
-// ForgetTopics empties the list of topics that a connector has used here; answered by Done.
+// ForgetTopics empties a connector's list of active topics on this node (KIP-558). The response is Done.
 type ForgetTopics struct{ Connector string }
 
-// Done answers what has nothing to tell.
+// Done is a response without content.
 type Done struct{}
 
-// Report asks how connectors are doing here; answered by Reported.
+// Report requests the status of connectors on this node. The response is Reported.
 type Report struct {
 	Connectors []string
-	Topics     bool // with those that they have used
+	Topics     bool // include their active topics
 }
 
-// Reported is what Ports.Report has said.
+// Reported carries the result of Ports.Report.
 type Reported struct{ JSON []byte }
 
-// Codecs says how messages travel between members. Each number stands for one type for ever.
+// Codecs returns the encodings of the messages between nodes. A codec number never changes its type.
 func Codecs(now func() time.Time) []actors.Codec {
 	return []actors.Codec{
 		plain.Message[Restart](50, now), plain.Message[ForgetTopics](51, now), plain.Message[Done](52, now),

@@ -12,25 +12,25 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The kind, and its one identity on each member.
+// The kind of the host actor, and the name of its one activation on each node.
 const (
 	KindName = "connector"
 	Name     = "host"
 )
 
-// Ports is what the actor works with. Its functions must not block.
+// Ports holds the host actor's dependencies. Its functions must not block.
 type Ports struct {
 	Self   record.MemberID
-	Shared bool // others can join the cluster
+	Shared bool // other nodes can join the cluster
 	Logger *slog.Logger
-	System *actors.System // has the kind of Tasks
+	System *actors.System // the kind of Tasks is registered in it
 
 	Table func() *placement.Table
-	// Desired has the connectors that are to run, by name. The map is not changed.
+	// Desired returns the connectors that should run, by name. Nobody changes the map afterwards.
 	Desired func() map[string]DesiredState
-	// Offer tells the controller. done runs once, and gets the revision that a lease begins with.
+	// Offer sends a heartbeat to the controller. done runs once, with the revision that the lease renewal requires.
 	Offer func(o placement.Offer, deadline time.Time, done func(revision uint64, err error))
-	// Publish gets the tasks of a connector that are here, whenever these have changed.
+	// Publish receives the statuses of a connector's tasks on this node whenever they change.
 	Publish      func(connector string, generation uint64, tasks map[int]TaskStatus)
 	Report       func(Report) []byte
 	ForgetTopics func(connector string)
@@ -43,7 +43,7 @@ func Kind(p Ports) actors.Kind {
 	}}
 }
 
-// shell is one life of the actor.
+// shell is one incarnation of the host actor.
 type shell struct {
 	p       Ports
 	hosted  map[string]*hosted
@@ -52,7 +52,7 @@ type shell struct {
 	closers []actors.Asker
 }
 
-// hosted is a core with what carries out its effects.
+// hosted is a connector's core with its timer and its task actors.
 type hosted struct {
 	*hosting
 	name   string
@@ -60,7 +60,7 @@ type hosted struct {
 	actors map[int]actors.Ref // of the last attempt of each task
 }
 
-// toCore is an input on its way to a core.
+// toCore is a message that carries an input for one core.
 type toCore struct {
 	to *hosted
 	in any

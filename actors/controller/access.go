@@ -5,8 +5,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// MaxOpenAccessBytes limits the users, rules and quotas that are on their way to the log. Requests that are decided at the same time
-// do not see each other, so it also bounds how far they can overshoot what a table takes.
+// MaxOpenAccessBytes limits the users, ACLs and quotas that are proposed and not yet committed. Requests that are decided at the
+// same time do not see each other, so it also bounds how far they can overshoot the table's limit.
 const MaxOpenAccessBytes = 8 << 20
 
 func (s *shell) changeAccess(c actors.Context, m ChangeAccess) {
@@ -20,7 +20,7 @@ func (s *shell) changeAccess(c actors.Context, m ChangeAccess) {
 		c.Reply(AccessChanged{Errs: errs, Version: s.table().Version})
 		return
 	case s.access+bytes > MaxOpenAccessBytes:
-		c.Reply(fault.New(fault.ThrottlingQuotaExceeded, "%d bytes of users, rules and quotas are on their way already", s.access).
+		c.Reply(fault.New(fault.ThrottlingQuotaExceeded, "%d bytes of users, ACLs and quotas are on their way already", s.access).
 			WithHint("ask again in a moment"))
 		return
 	}

@@ -12,10 +12,11 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// maxTransfers is how many leaders go back to their preferred replica with one beat. Each costs its clients a request for metadata.
+// maxTransfers limits the preferred leader elections per heartbeat interval. Each one costs the partition's clients a metadata
+// request.
 const maxTransfers = 200
 
-// balancing is what one controller remembers for the balancer. The next one begins without, and only waits longer for that.
+// balancing is the balancer's state in one controller. The next controller starts without it, and therefore only waits longer.
 type balancing struct {
 	plan    placement.Plan // the last one
 	planned time.Time
@@ -24,20 +25,20 @@ type balancing struct {
 
 	reasons   map[record.TopicPartition]string
 	notBefore map[partitionOnNode]cooldown
-	due       map[record.TopicPartition]time.Time  // when a leader that is not the preferred one goes back
-	lost      map[record.ReplicaID]record.MemberID // told by RenewReplica
+	due       map[record.TopicPartition]time.Time  // when leadership returns to the preferred replica
+	lost      map[record.ReplicaID]record.MemberID // reported by RenewReplica
 }
 
-// partitionOnNode is a partition on a member.
+// partitionOnNode identifies a replica by its partition and node.
 type partitionOnNode struct {
 	tp     record.TopicPartition
 	member record.MemberID
 }
 
-// cooldown keeps a replica that was moved for balance from moving again, or back.
+// cooldown keeps a replica that was moved for balance from moving again, or back, for placement.Rest.
 type cooldown struct {
 	until time.Time
-	freed int64 // bytes that the member gets back
+	freed int64 // bytes that the node gets back
 }
 
 func newBalancing() balancing {
@@ -47,7 +48,7 @@ func newBalancing() balancing {
 	}
 }
 
-// size is the largest that a member has told of its replica of a partition.
+// size returns the largest size that any node has reported for its replica of a partition.
 func (d *tending) size(t *placement.Table, tp record.TopicPartition) (bytes int64) {
 	_, p, _ := t.Partition(tp)
 	for _, r := range p.Replicas {
@@ -56,7 +57,7 @@ func (d *tending) size(t *placement.Table, tp record.TopicPartition) (bytes int6
 	return bytes
 }
 
-// observe gathers what the planner goes by.
+// observe gathers the planner's input.
 func (s *shell) observe(now time.Time, t *placement.Table) placement.Observed {
 	d := s.tending
 	o := placement.Observed{
@@ -86,14 +87,15 @@ func (s *shell) observe(now time.Time, t *placement.Table) placement.Observed {
 		}
 	}
 	for at, r := range d.notBefore {
-		if _, p, _ := t.Partition(at.tp); len(p.Next) == 0 { // while it moves the planner counts it
+		if _, p, _ := t.Partition(at.tp); len(p.Next) == 0 { // during the move, the planner counts these bytes itself
 			o.Freed[at.member] += r.freed
 		}
 	}
 	return o
 }
 
-// balance runs the planner: with each beat, and whenever the table has changed, as it does when a slot becomes free.
+// balance runs the planner. It is called at each heartbeat interval and after each change of the table, such as when a move frees
+// its slot.
 func (s *shell) balance(now time.Time, t *placement.Table) []step {
 	d := s.tending
 	if t == d.basis && now.Sub(d.planned) < d.planEvery(t) {
@@ -111,7 +113,7 @@ func (s *shell) balance(now time.Time, t *placement.Table) []step {
 	for i, m := range d.plan.Moves {
 		s.begin(now, t, m)
 		moves[i] = m.Move
-		if o.Upgrading { // only renewals are planned then, and not every member can keep two copies
+		if o.Upgrading { // only renewals are planned then, and not every node can keep two copies
 			moves[i].Lost, moves[i].Renewed, moves[i].Expected = m.Renewed, nil, nil
 		}
 	}
@@ -119,10 +121,10 @@ func (s *shell) balance(now time.Time, t *placement.Table) []step {
 	return steps[:min(len(steps), maxRaised)]
 }
 
-// partitionsPerBeat is how many partitions the planner looks at for each beat while it finds nothing to do.
+// partitionsPerBeat limits how many partitions an idle planner examines per heartbeat interval, on average.
 const partitionsPerBeat = 2000
 
-// planEvery is the least time between two plans for the same table.
+// planEvery returns the minimum interval between two plans for the same table.
 func (b *balancing) planEvery(t *placement.Table) time.Duration {
 	partitions := 0
 	if len(b.plan.Moves)+len(b.plan.Transfers)+len(b.plan.Blocked) == 0 {
@@ -133,7 +135,7 @@ func (b *balancing) planEvery(t *placement.Table) time.Duration {
 	return placement.Beat/2 + placement.Beat*time.Duration(min(partitions/partitionsPerBeat, 5))
 }
 
-// begin notes a move that is about to be proposed.
+// begin records a move that is about to be proposed.
 func (s *shell) begin(now time.Time, t *placement.Table, m placement.Planned) {
 	d, is := s.tending, stateOf(t, m)
 	if m.Reason == placement.ForLeaders {
@@ -157,7 +159,7 @@ func (s *shell) begin(now time.Time, t *placement.Table, m placement.Planned) {
 	}
 }
 
-// transfer hands leaders to their preferred replicas, once these could have had them for placement.Steady.
+// transfer moves leadership to preferred replicas that have been eligible for placement.Steady.
 func (s *shell) transfer(now time.Time) {
 	d := s.tending
 	due, left := make(map[record.TopicPartition]time.Time, len(d.plan.Transfers)), maxTransfers
@@ -220,7 +222,7 @@ func (s *shell) alterBalancer(c actors.Context, m AlterBalancer) {
 	case !t.Joinable() && m.Change.Member == 0:
 		c.Reply(fault.New(fault.InvalidRequest, "a node that nobody can join has no balancer").WithHint("start it with --link-listen first"))
 		return
-	case m.ValidateOnly || !t.Joinable(): // it has no move to throttle, and its directory stays one that earlier builds open
+	case m.ValidateOnly || !t.Joinable(): // a standalone node has no move to throttle, and earlier builds can still open its directory
 		c.Reply(Done{})
 		return
 	}

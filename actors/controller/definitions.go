@@ -7,8 +7,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// MaxOpenDefinitionBytes limits the definitions that are on their way to the log. Requests that are decided at the same time do not
-// see each other, so it also bounds how far they can overshoot definition.MaxTotalBytes.
+// MaxOpenDefinitionBytes limits the definitions that are proposed and not yet committed. Requests that are decided at the same
+// time do not see each other, so it also bounds how far they can overshoot definition.MaxTotalBytes.
 const MaxOpenDefinitionBytes = definition.MaxRequestBytes
 
 func (s *shell) changeDefinitions(c actors.Context, m ChangeDefinitions) {

@@ -2,8 +2,8 @@ package controller
 
 import "github.com/millstream-io/millstream/proto/fault"
 
-// Refusal turns what the runtime and the metadata log say of somebody who is over, is not there yet or begins again
-// into fault.NotController, which clients know how to follow. All other errors, and nil, stay as they are.
+// Refusal maps the errors of a controller that has stopped, has not started yet or is restarting to fault.NotController, which
+// clients retry. All other errors, and nil, are returned unchanged.
 func Refusal(err error) error {
 	switch fault.CodeOf(err) {
 	case fault.NotLeader, fault.LeaderNotAvailable, fault.FencedLeaderEpoch, fault.UnknownLeaderEpoch:

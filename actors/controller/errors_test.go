@@ -8,8 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Goal: who asks a controller that is over is sent to the next one, and every other refusal stays as it is. Method: a
-// table.
+// Goal: the caller of a stopped controller is sent to the next one, and every other error stays as it is. Method: a table.
 func TestRefusal(t *testing.T) {
 	for _, c := range []struct {
 		err  error

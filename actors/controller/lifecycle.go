@@ -23,7 +23,7 @@ func (s *shell) replaceMember(c actors.Context, m ReplaceMember) {
 func (s *shell) setState(c actors.Context, m ChangeMember, answer func(MemberChanged) any) {
 	asker, t := c.Asker(), s.table()
 	if t.Removed[m.Member] != nil && m.State == placement.StateLeaving {
-		c.Reply(answer(MemberChanged{})) // asked again, because the answer was lost
+		c.Reply(answer(MemberChanged{})) // a retry after a lost response
 		return
 	}
 	changed, err := s.checkState(c.Now(), t, m)
@@ -55,7 +55,7 @@ func (s *shell) setState(c actors.Context, m ChangeMember, answer func(MemberCha
 	})
 }
 
-// checkState refuses a state in which the other members could not take over, and plans what they would take.
+// checkState rejects a state change if the other nodes could not take over, and otherwise plans the moves that follow.
 func (s *shell) checkState(now time.Time, t *placement.Table, m ChangeMember) (changed MemberChanged, err error) {
 	is := t.Members[m.Member]
 	switch {
@@ -84,7 +84,7 @@ func (s *shell) checkState(now time.Time, t *placement.Table, m ChangeMember) (c
 	return s.planLeave(now, t, m)
 }
 
-// planLeave is the dry run of a member's leaving. Unless it is replaced, each of its replicas must be able to move.
+// planLeave is the dry run of a node's removal. Unless the node is replaced, each of its replicas must be able to move.
 func (s *shell) planLeave(now time.Time, t *placement.Table, m ChangeMember) (changed MemberChanged, err error) {
 	o := s.observe(now, t)
 	o.DryRun, o.Upgrading = true, false
@@ -107,7 +107,7 @@ func (s *shell) planLeave(now time.Time, t *placement.Table, m ChangeMember) (ch
 
 func first[T any](all []T) []T { return all[:min(len(all), MostMoves)] }
 
-// retire has a member leave whose address a new data directory has taken, and removes those that have left.
+// retire starts the removal of a node whose address now belongs to a new data directory, and removes the nodes that are empty.
 func (s *shell) retire(_ time.Time, t *placement.Table) (steps []step) {
 	for _, m := range t.MembersByID() {
 		if successor, ok := t.Superseding(m); ok && m.State != placement.StateLeaving {
@@ -127,7 +127,7 @@ func (s *shell) retire(_ time.Time, t *placement.Table) (steps []step) {
 	return steps
 }
 
-// votesNoMore reports whether the metadata log needs a member no more, even if all crash now.
+// votesNoMore reports whether the metadata log can do without a node, even if all nodes crash now.
 func (s *shell) votesNoMore(m *placement.Member) bool {
 	a := s.tending.replicaRequests[record.TopicPartition{}]
 	return a != nil && a.done && !slices.Contains(a.Voters, m.Metadata)

@@ -13,34 +13,35 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// tendWithin is how long a change may take that the controller makes by itself. It makes it again if need be.
+// tendWithin is the timeout of a change that the controller proposes by itself. A failed change is proposed again.
 const tendWithin = 10 * time.Second
 
-// look is the controller's own beat.
+// look is the controller's periodic timer message.
 type look struct{}
 
-// tending is what the controller does by itself in a cluster that others can join. It is nil where nobody can.
+// tending is the state of the controller's background maintenance. It is nil on a standalone node.
 type tending struct {
 	leases          *placement.Leases
-	states          map[record.MemberID]lastBeat // what each said last
-	busy            bool                         // changes of its own are on their way
+	states          map[record.MemberID]lastBeat // each node's last heartbeat
+	busy            bool                         // its own proposals are in flight
 	seen            *placement.Table             // the table that moving was read from
 	moving          []record.TopicPartition
 	replicaRequests replicaRequests
-	raised          *placement.Table // nothing in it lacks replicas
+	raised          *placement.Table // a table in which no topic lacks replicas
 
 	balancing
 	cancelling []cancelling
 }
 
-// lastBeat is what a member said, and when.
+// lastBeat is a node's last heartbeat and its arrival time.
 type lastBeat struct {
 	Here
 	at         time.Time
-	soundSince time.Time // in this run of it; zero while it is not sound
+	soundSince time.Time // healthy since then, in this process; zero: unhealthy
 }
 
-// clock is what the member's clock says by now. It goes by the time that has passed: the clock here may have been set.
+// clock estimates the node's current time. It adds the elapsed monotonic time, because the controller's wall clock may have been
+// set.
 func (b lastBeat) clock(now time.Time) time.Time { return time.UnixMilli(b.ClockMs).Add(now.Sub(b.at)) }
 
 func (s *shell) join(c actors.Context, m JoinCluster) {
@@ -58,7 +59,7 @@ func (s *shell) join(c actors.Context, m JoinCluster) {
 			return
 		}
 		c.ReplyTo(asker, Joined{Cluster: t.ClusterID, Member: member.ID, Metadata: member.Metadata})
-		s.tend(c) // it cannot begin before it gets the metadata log
+		s.tend(c) // the node cannot start before it receives the metadata log
 	})
 }
 
@@ -68,7 +69,7 @@ func (s *shell) register(c actors.Context, m RegisterMember) {
 		Start: m.Start, Life: m.Life, Newest: m.Newest, Listeners: m.Listeners,
 	})
 	if s.tending != nil && err == nil {
-		s.tending.leases.Heard(c.Now(), m.ID) // else it would be away before it can say that it is here
+		s.tending.leases.Heard(c.Now(), m.ID) // otherwise it would be marked as away before its first heartbeat
 	}
 	s.single(c, m.Deadline)(command, err)
 }
@@ -85,7 +86,7 @@ func (s *shell) here(c actors.Context, m Here) {
 	s.listMembers(c)
 }
 
-// hear takes in a beat.
+// hear records a node's heartbeat.
 func (d *tending) hear(now time.Time, m Here) {
 	was := d.states[m.Member]
 	is := lastBeat{Here: m, at: now}
@@ -108,12 +109,12 @@ func (d *tending) hear(now time.Time, m Here) {
 	}
 }
 
-// node is the member as planners see it.
+// node converts the heartbeat for the planners.
 func (b lastBeat) node(silent time.Duration) placement.Node {
 	return NodeOf(MemberState{Silent: silent, FreeBytes: b.FreeBytes, Report: b.Report})
 }
 
-// NodeOf is a member as planners see it.
+// NodeOf converts a node's state for the planners.
 func NodeOf(s MemberState) placement.Node {
 	n := placement.Node{FreeBytes: s.FreeBytes, Silent: s.Silent, Reported: s.Report != nil}
 	if n.Reported {
@@ -122,7 +123,7 @@ func NodeOf(s MemberState) placement.Node {
 	return n
 }
 
-// noteDamage leaves the replica of a member that sends no Report to the next plan.
+// noteDamage records a damaged replica for the next plan. It serves nodes whose build sends no Report.
 func (s *shell) noteDamage(c actors.Context, m RenewReplica) {
 	for _, r := range s.table().ReplicasOfLog(m.Partition) {
 		if d := s.tending; d != nil && r.ID == m.Replica {
@@ -132,7 +133,7 @@ func (s *shell) noteDamage(c actors.Context, m RenewReplica) {
 	c.Reply(Done{})
 }
 
-// quorum tells which members vote about the metadata, and which of them keep up.
+// quorum returns the voters of the metadata log, and those of them that are in sync.
 func (s *shell) quorum() (voters, inSync []record.MemberID) {
 	if s.p.MetadataVoters == nil {
 		return nil, nil
@@ -149,10 +150,10 @@ func (s *shell) quorum() (voters, inSync []record.MemberID) {
 	return voters, inSync
 }
 
-// maxListed is how many stalled and blocked moves the answer to each beat names.
+// maxListed limits the stalled and blocked moves in each heartbeat response.
 const maxListed = 20
 
-// listMembers tells what this controller has heard of the members.
+// listMembers responds with what this controller knows of the nodes.
 func (s *shell) listMembers(c actors.Context) {
 	var listed MembersListed
 	if d := s.tending; d != nil {
@@ -170,11 +171,12 @@ func (s *shell) listMembers(c actors.Context) {
 	c.Reply(listed)
 }
 
-// watch begins to tend the cluster once others can join it.
+// watch starts the background maintenance once other nodes can join the cluster.
 func (s *shell) watch(c actors.Context) {
 	if s.tending == nil && s.table().Joinable() {
 		s.tending = &tending{
-			leases: placement.NewLeases(c.Now()), states: map[record.MemberID]lastBeat{}, replicaRequests: replicaRequests{}, balancing: newBalancing(),
+			leases: placement.NewLeases(c.Now()), states: map[record.MemberID]lastBeat{}, replicaRequests: replicaRequests{},
+			balancing: newBalancing(),
 		}
 		c.After(placement.Beat, look{})
 	}
@@ -190,8 +192,8 @@ func (s *shell) look(c actors.Context) {
 	c.After(placement.Beat, look{})
 }
 
-// tend does what the table and the members ask for: it says who is away, has the replicas of the metadata log follow the
-// members, removes those that have left, plans more replicas when the default goes up, runs the balancer, and carries out moves.
+// tend does the background maintenance. It marks nodes as away, adapts the replicas of the metadata log to the nodes, removes
+// nodes that have left, adds replicas when the default replication factor rises, runs the balancer, and carries out moves.
 func (s *shell) tend(c actors.Context) {
 	d := s.tending
 	if d == nil {
@@ -218,7 +220,7 @@ func (s *shell) tend(c actors.Context) {
 		d.busy = true
 		s.propose(c, steps, c.Now().Add(tendWithin), func(c actors.Context, steps []step) {
 			d.busy = false
-			if s.table() != t && errors.Join(errsOf(steps)...) == nil { // else it is decided again with the next beat
+			if s.table() != t && errors.Join(errsOf(steps)...) == nil { // otherwise the next heartbeat interval decides again
 				s.tend(c)
 			}
 		})

@@ -12,8 +12,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: nothing of this runs for a member that nobody can join: no command, not even a message. Method: a few beats of one member; one
-// that others can reach is the control.
+// Goal: nothing of this runs for a node that nobody can join: no command, not even a message. Method: a few beats of one node;
+// one that others can reach is the control.
 func TestNobodyJoins(t *testing.T) {
 	for link, runs := range map[string]bool{"": false, "a:9000": true} {
 		inWorld(t, link, func(w *world) {
@@ -29,7 +29,7 @@ func TestNobodyJoins(t *testing.T) {
 }
 
 // Goal: two data directories join, get the metadata log at once and vote when both are there; the topics whose number of replicas
-// nobody named follow. Method: a cluster that grows, member after member.
+// nobody named follow. Method: a cluster that grows, node after node.
 func TestClusterOfThree(t *testing.T) {
 	inWorld(t, "a:9000", func(w *world) {
 		offsets := meta.NewTopic{Name: config.OffsetsTopic, Internal: true, Wanted: placement.Wanted{Partitions: 3, Replicas: 1}}
@@ -80,8 +80,8 @@ func TestClusterOfThree(t *testing.T) {
 	})
 }
 
-// Goal: a member is away when its lease has ended, and back when it is heard; only that is written. A new controller gives
-// everybody a full lease. Method: members that go silent, once while controllers change faster than a lease.
+// Goal: a node is away when its lease has ended, and back when it is heard; only that is written. A new controller gives
+// everybody a full lease. Method: nodes that go silent, once while controllers change faster than a lease.
 func TestMembersGoAndCome(t *testing.T) {
 	inWorld(t, "a:9000", func(w *world) {
 		w.join(7)
@@ -118,8 +118,8 @@ func TestMembersGoAndCome(t *testing.T) {
 	})
 }
 
-// Goal: a voter of the metadata log stays one while its member is away, until that takes long and another is there in its place.
-// Method: four members, one of which goes for good, then comes back.
+// Goal: a voter of the metadata log stays one while its node is away, until that takes long and another is there in its place.
+// Method: four nodes, one of which goes for good, then comes back.
 func TestLostVoterIsReplaced(t *testing.T) {
 	inWorld(t, "a:9000", func(w *world) {
 		for directory := range uint64(3) {
@@ -149,8 +149,8 @@ func TestLostVoterIsReplaced(t *testing.T) {
 	})
 }
 
-// Goal: who speaks for a member and is an older copy of it is refused, and so is who has not registered, or cannot read what the
-// cluster writes. Method: each by hand.
+// Goal: an older copy of a node is rejected, and so is a node that has not registered, or cannot read what the cluster writes.
+// Method: each case directly.
 func TestCopiesAreRefused(t *testing.T) {
 	inWorld(t, "a:9000", func(w *world) {
 		joined := w.join(7)

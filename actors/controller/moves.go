@@ -14,12 +14,12 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// How moves are carried out.
+// Limits of partition reassignment.
 const (
-	// maxRaised is how many topics get more replicas with one beat. All of them would fill the log with one burst.
+	// maxRaised limits how many topics get more replicas per heartbeat interval, to avoid a burst in the metadata log.
 	maxRaised = 100
-	// replicaRequestTimeout is how long one request for other replicas waits. Copying a log may take longer: then it is asked for
-	// again, and the leader has gone on meanwhile.
+	// replicaRequestTimeout is the timeout of one request to change a partition's replicas. Copying a log may take longer. The
+	// request is then repeated, and the leader keeps copying in the meantime.
 	replicaRequestTimeout = time.Minute
 	// StalledAfter is how long a move may make no progress before it is reported.
 	StalledAfter = time.Minute
@@ -28,23 +28,24 @@ const (
 // moveBackoff follows a failed request. Most often the log has no leader for a moment.
 var moveBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Second}
 
-// replicaRequests are the requests for other replicas, by partition.
+// replicaRequests holds the requests to change replicas, by partition.
 type replicaRequests map[record.TopicPartition]*replicaRequest
 
-// replicaRequest is one of them. While it is open the leader works on it, or it is being noted in the table that it has.
+// replicaRequest asks a leader to change its replicas. It is open while the leader works on it, and while the result is being
+// written to the table.
 type replicaRequest struct {
 	partition.ChangeMembers
-	number     uint64 // tells the answer from those to requests before
+	number     uint64 // distinguishes its response from those to earlier requests
 	open, done bool
 	delay      time.Duration
-	notBefore  time.Time // until then
-	err        error     // of the last answer
+	notBefore  time.Time // earliest retry
+	err        error     // of the last response
 
 	copied   Copy
-	advanced time.Time // when the move began, or last came further
+	advanced time.Time // when the move began, or last made progress
 }
 
-// asked is the answer.
+// asked is the response to a replicaRequest.
 type asked struct {
 	tp     record.TopicPartition
 	number uint64
@@ -52,15 +53,15 @@ type asked struct {
 	err    error
 }
 
-// retry says that a request has rested.
+// retry is the timer message that ends a request's backoff.
 type retry struct{}
 
-// is reports whether this was asked for, at whatever rate.
+// is reports whether m is the same request, ignoring its rate.
 func (a *replicaRequest) is(m partition.ChangeMembers) bool {
 	return a != nil && slices.Equal(a.Voters, m.Voters) && slices.Equal(a.Learners, m.Learners) && a.Cancel == m.Cancel
 }
 
-// waits reports whether the same has been asked for, and there is nothing to do at the moment.
+// waits reports whether the same request has been sent and needs no retry yet.
 func (a *replicaRequest) waits(now time.Time, m partition.ChangeMembers) bool {
 	return a.is(m) && (a.open && a.Rate == m.Rate || now.Before(a.notBefore))
 }
@@ -72,7 +73,7 @@ func (a *replicaRequest) advance(now time.Time, is Copy) {
 	a.copied = is
 }
 
-// moveMetadata has the replicas of the metadata log follow the members.
+// moveMetadata adapts the replicas of the metadata log to the nodes.
 func (s *shell) moveMetadata(c actors.Context, t *placement.Table) {
 	if s.p.ChangeReplicas == nil || s.p.MetadataVoters == nil {
 		return
@@ -80,7 +81,7 @@ func (s *shell) moveMetadata(c actors.Context, t *placement.Table) {
 	voting, _ := s.p.MetadataVoters()
 	now := slices.Sorted(slices.Values(voting))
 	if len(now) == 0 {
-		return // the log has no leader here any more
+		return // this node no longer leads the log
 	}
 	voters, learners := placement.MetadataReplicas(t, now, func(m record.MemberID) bool {
 		return s.tending.leases.Absent(c.Now(), t.Members[m]) >= placement.LongAway
@@ -96,7 +97,7 @@ func (s *shell) moveMetadata(c actors.Context, t *placement.Table) {
 	}
 }
 
-// moveReplicas carries out what the table wants to live elsewhere, as far as the members have slots for it.
+// moveReplicas carries out the moves in the table, as far as the nodes have free slots.
 func (s *shell) moveReplicas(c actors.Context, t *placement.Table) {
 	d := s.tending
 	if s.p.ChangeReplicas == nil {
@@ -148,7 +149,7 @@ func (s *shell) answered(c actors.Context, m asked) {
 	}
 	a := s.tending.replicaRequests[m.tp]
 	if a == nil || a.number != m.number {
-		return // something else was asked for meanwhile
+		return // a newer request has replaced this one
 	}
 	if m.err != nil || m.tp == (record.TopicPartition{}) {
 		s.settleRequest(c, a, m.err)
@@ -207,8 +208,8 @@ func (s *shell) underWay(now time.Time, t *placement.Table) (all []MoveState) {
 	return all
 }
 
-// raise plans more replicas for topics whose number nobody named. Where there is nothing to do, it looks again when the
-// table has changed.
+// raise plans more replicas for topics that use the default replication factor. If there is nothing to do, it checks again only
+// after the table has changed.
 func (s *shell) raise(_ time.Time, t *placement.Table) (steps []step) {
 	if t == s.tending.raised {
 		return nil
@@ -220,7 +221,7 @@ func (s *shell) raise(_ time.Time, t *placement.Table) (steps []step) {
 	return steps[:min(len(steps), maxRaised)]
 }
 
-// movesByTopic makes one change for each topic of a plan, whose moves stand together.
+// movesByTopic makes one change per topic. The moves of a topic must be adjacent.
 func (s *shell) movesByTopic(t *placement.Table, moves []placement.Move) (steps []step) {
 	for len(moves) > 0 {
 		n := slices.IndexFunc(moves, func(m placement.Move) bool { return m.Topic != moves[0].Topic })
@@ -254,7 +255,8 @@ func (s *shell) alterReplicas(c actors.Context, m AlterReplicas) {
 	})
 }
 
-// cancelling is a request that is answered when the moves that it has cancelled are over: whoever asks moves them again at once.
+// cancelling is a request that gets its response only when the cancelled moves have ended, because callers often reassign the
+// same partitions at once.
 type cancelling struct {
 	asker      actors.Asker
 	answer     ReplicasAltered
@@ -262,10 +264,10 @@ type cancelling struct {
 	until      time.Time
 }
 
-// cancelWithin is how long the answer waits for that. A partition without a leader takes longer.
+// cancelWithin limits that wait. A partition without a leader takes longer.
 const cancelWithin = 3 * time.Second
 
-// reassign has one change for each topic, and leaves out of it the partitions that are refused.
+// reassign proposes one change per topic, without the partitions that are rejected.
 func (s *shell) reassign(c actors.Context, m Reassign) {
 	t, errs := s.table(), make([]error, len(m.Partitions))
 	plans := map[string]map[record.Partition][]record.MemberID{}

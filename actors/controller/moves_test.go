@@ -12,7 +12,7 @@ import (
 
 type assignment = map[record.Partition][]record.MemberID
 
-// inFour runs a test in a world of four members.
+// inFour runs a test in a world of four nodes.
 func inFour(t *testing.T, test func(w *world)) {
 	inWorld(t, "a:9000", func(w *world) {
 		for directory := range uint64(3) {
@@ -23,8 +23,8 @@ func inFour(t *testing.T, test func(w *world)) {
 	})
 }
 
-// Goal: a move that its controller did not see to the end is gone on with by the next one, from the table alone. Method: the
-// controller changes while the leader of the partition is at it; the answer to the first one comes late.
+// Goal: the next controller continues an unfinished move, from the table alone. Method: the controller changes while the
+// partition's leader works on the move; the response to the first controller comes late.
 func TestMoveOutlivesItsController(t *testing.T) {
 	inFour(t, func(w *world) {
 		topic := w.create("t", 1, 3)
@@ -53,7 +53,7 @@ func TestMoveOutlivesItsController(t *testing.T) {
 	})
 }
 
-// Goal: a member sends few copies at a time, what fails is tried again with pauses, and all get there. Method: more partitions than
+// Goal: a node sends few copies at a time, what fails is tried again with pauses, and all get there. Method: more partitions than
 // there are slots, with leaders that are slow, then fail, then work.
 func TestMovesAreFew(t *testing.T) {
 	inFour(t, func(w *world) {
@@ -86,8 +86,8 @@ func TestMovesAreFew(t *testing.T) {
 
 func byNumber(a, b record.TopicPartition) int { return int(a.Partition - b.Partition) }
 
-// Goal: a wish that changes on the way counts at once, a late answer to the old one does not, and a topic that goes takes its moves
-// with it. Method: two wishes for one partition that is held, then the topic is deleted while it moves.
+// Goal: a target that changes during a move applies at once, a late response for the old target does not, and deleting a topic
+// ends its moves. Method: two targets for one partition whose responses are held, then the topic is deleted while it moves.
 func TestWishChanges(t *testing.T) {
 	inFour(t, func(w *world) {
 		topic := w.create("t", 1, 1)
@@ -128,7 +128,7 @@ func TestWishChanges(t *testing.T) {
 	})
 }
 
-// Goal: the replicas of a dead member get a new home, and its partitions are whole again. Method: one of four members dies, its
+// Goal: the replicas of a dead node get a new home, and its partitions are whole again. Method: one of four nodes dies, its
 // topics go to the one that is left.
 func TestReplaceMember(t *testing.T) {
 	inFour(t, func(w *world) {

@@ -8,20 +8,20 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// ChangeMember drains a member, has it leave, or makes it active again; answered by MemberChanged as soon as that is decided. One
-// that leaves is removed once it has neither replicas nor tasks nor a vote. Errors: fault.InvalidReplicaAssignment where the others
-// cannot take over, fault.UnsupportedVersion during an upgrade.
+// ChangeMember drains a node, removes it, or makes it active again. The response is MemberChanged, as soon as the decision is
+// committed. A leaving node is removed once it has no replicas, tasks or vote. Errors: fault.InvalidReplicaAssignment if the
+// other nodes cannot take over, fault.UnsupportedVersion during an upgrade.
 type ChangeMember struct {
 	Member    record.MemberID
 	State     placement.State
-	Successor record.MemberID // of one that leaves; 0: all others
-	// Replace lets a member leave although some of its replicas cannot move, and during an upgrade: then only its replicas move.
+	Successor record.MemberID // of a leaving node; 0: all other nodes
+	// Replace lets a node leave although some of its replicas cannot move, and during an upgrade: then only its replicas move.
 	Replace      bool
 	ValidateOnly bool
 	Deadline     time.Time
 }
 
-// MemberChanged answers ChangeMember with the moves that follow from it.
+// MemberChanged is the response to ChangeMember, with the resulting moves.
 type MemberChanged struct {
 	Moves   []MoveState // the first MostMoves
 	Total   int
@@ -29,42 +29,42 @@ type MemberChanged struct {
 	Blocked []placement.Blocked
 }
 
-// MostMoves is how many moves of each kind an answer names.
+// MostMoves limits the moves of each kind in a response.
 const MostMoves = 1000
 
 // MoveState is a move, planned or under way.
 type MoveState struct {
 	Partition   record.TopicPartition
 	From, To    []record.MemberID // preferred leader first
-	Reason      string            // empty where somebody asked for it, or an earlier controller planned it
+	Reason      string            // empty for a manual move, or one that an earlier controller planned
 	Bytes       int64             // of the log; 0 for a small one
 	Done, Total uint64            // entries that were copied
-	Waits       string            // why it does not go on
-	Stalled     bool              // for StalledAfter
+	Waits       string            // why it makes no progress
+	Stalled     bool              // no progress for StalledAfter
 }
 
-// Reassign puts partitions on the members that it names, and pins them there; answered by ReplicasAltered, with an error or nil for
-// each partition, as soon as that is decided.
+// Reassign moves partitions to the given nodes and pins them there (KIP-455). The response is ReplicasAltered, with an error or
+// nil for each partition, as soon as the decision is committed.
 type Reassign struct {
 	Partitions []Reassignment
 	Deadline   time.Time
 }
 
-// Reassignment names the members of a partition, preferred leader first. Nil cancels its move.
+// Reassignment names the nodes of a partition, preferred leader first. Nil cancels its move.
 type Reassignment struct {
 	Topic     string
 	Partition record.Partition
 	Members   []record.MemberID
 }
 
-// PinLeader keeps the balancer from taking a partition's leadership from a member; answered by Done.
+// PinLeader keeps the balancer from moving a partition's leadership. The response is Done.
 type PinLeader struct {
 	Partition record.TopicPartition
 	Member    record.MemberID
 	Deadline  time.Time
 }
 
-// AlterBalancer changes settings of the balancer, and leaves the partitions of some topics to it; answered by Done. Errors:
+// AlterBalancer changes settings of the balancer, and unpins the partitions of some topics. The response is Done. Errors:
 // fault.InvalidConfig, fault.UnknownTopicOrPartition, fault.UnsupportedVersion during an upgrade.
 type AlterBalancer struct {
 	Change       meta.BalancerChange
@@ -73,10 +73,11 @@ type AlterBalancer struct {
 	Deadline     time.Time
 }
 
-// DescribeBalancer asks what moves and what would; answered by BalancerDescribed.
+// DescribeBalancer requests the running and the planned moves. The response is BalancerDescribed.
 type DescribeBalancer struct{}
 
-// BalancerDescribed answers DescribeBalancer. Planned is what the balancer would do if it were on and nothing had to wait.
+// BalancerDescribed is the response to DescribeBalancer. Planned is what the balancer would do if it were on and nothing had to
+// wait.
 type BalancerDescribed struct {
 	Waiting                                 string
 	Moving, Planned                         []MoveState
@@ -85,7 +86,7 @@ type BalancerDescribed struct {
 	Transfers                               int // leaders that are not on their preferred replica
 }
 
-// RecoverPartition goes on with one replica of a partition that has lost its majority; answered by Done.
+// RecoverPartition continues with one replica of a partition that has lost its majority. The response is Done.
 type RecoverPartition struct {
 	Partition record.TopicPartition
 	Survivor  meta.Survivor

@@ -8,19 +8,19 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// PresenceKind is the name of the kind that tells the controller that a member is there.
+// PresenceKind is the kind of the actor that sends a node's heartbeats to the controller.
 const PresenceKind = "presence"
 
-// PresenceName is the name of its one activation on each member.
+// PresenceName is the name of its one activation on each node.
 const PresenceName = "member"
 
-// Probe asks the presence of a member how that is at this moment; answered by Probed. The last beat may be a second old, and its
-// sender dead.
+// Probe requests a node's current state from its presence actor. The response is Probed. The last heartbeat is not enough: it may
+// be a second old, and the node may have died since.
 type Probe struct {
-	Log *record.TopicPartition // also how far its replica of this partition has come
+	Log *record.TopicPartition // also report the log end of its replica of this partition
 }
 
-// Probed answers Probe.
+// Probed is the response to Probe.
 type Probed struct {
 	FreeBytes int64
 	Report    placement.Report
@@ -30,22 +30,22 @@ type Probed struct {
 // LogState is the end of a replica's log.
 type LogState struct {
 	Replica        record.ReplicaID
-	Term, LastTerm uint64 // the newest that it knows of, and that of its last entry
+	Term, LastTerm uint64 // the newest known raft term, and that of the last entry
 	End            record.Offset
 	Damaged        bool
 }
 
-// PresencePorts is what it works with. Its functions are called in Receive and must not block.
+// PresencePorts holds the presence actor's dependencies. Its functions are called in Receive and must not block.
 type PresencePorts struct {
-	// Here sends a Here to the controller, wherever it lives; done runs exactly once, on any goroutine.
+	// Here sends a heartbeat to the controller, on whichever node that runs. done runs exactly once, on any goroutine.
 	Here func(done func(error))
-	// Refused is told when the controller takes this member for a copy of itself.
+	// Refused is called when the controller rejects this node as a duplicate of another with the same id.
 	Refused func(error)
-	// Probe answers the message of that name.
+	// Probe computes the response to a Probe message.
 	Probe func(Probe) Probed
 }
 
-// Presence makes the kind. A beat that is not answered is not repeated: the next one is due in a second.
+// Presence returns the kind. A heartbeat without a response is not retried, because the next one is due in a second.
 func Presence(ports func(actors.Identity) PresencePorts, restart supervise.Policy) actors.Kind {
 	return actors.Kind{
 		Name: PresenceKind, Restart: restart,

@@ -10,13 +10,13 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// planAgain looks for leases and pauses that are over. It comes only while there are applications.
+// planAgain is the timer message that checks for expired leases and cooldowns. The timer runs only while there are applications.
 type planAgain struct{}
 
-// hosted is an application that several members may host.
+// hosted is an application that several nodes may host.
 type hosted struct {
 	*placement.Hosting
-	busy bool // a plan is on its way to the table, and the next one builds on it
+	busy bool // a plan is being committed, and the next plan must build on it
 }
 
 func (s *shell) runAlone(c actors.Context, m RunAlone) {
@@ -31,7 +31,7 @@ func (s *shell) runAlone(c actors.Context, m RunAlone) {
 	}
 }
 
-// hosted returns what is known of an application, and sees to it that it is looked at again.
+// hosted returns the controller's state of an application, and makes sure that the planAgain timer runs.
 func (s *shell) hosted(c actors.Context, name string) *hosted {
 	if s.apps[name] == nil {
 		s.apps[name] = &hosted{Hosting: placement.NewHosting(c.Now(), name)}
@@ -86,7 +86,7 @@ func (s *shell) planAll(c actors.Context) {
 	}
 }
 
-// plan takes an application one step further.
+// plan proposes the next change of an application's task assignment, if there is one.
 func (s *shell) plan(c actors.Context, name string) {
 	a, t := s.hosted(c, name), s.table()
 	heard := a.Heard(c.Now(), t, func(m record.MemberID) bool { return s.p.Down != nil && s.p.Down(m) })
@@ -102,7 +102,7 @@ func (s *shell) plan(c actors.Context, name string) {
 	a.Proposed(t, plan, deadline)
 	s.propose(c, []step{{command: command}}, deadline, func(c actors.Context, steps []step) {
 		a.busy = false
-		if steps[0].err == nil { // what was refused waits for planAgain
+		if steps[0].err == nil { // a rejected plan waits for planAgain
 			s.plan(c, name)
 		}
 	})

@@ -10,8 +10,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: a new controller takes no task from a host before it has listened for a whole lease, and then only those of who is
-// silent; without applications it plans no more. Method: two hosts, one of which falls silent at an election.
+// Goal: a new controller takes no task from a host before it has listened for a whole lease, and then only those of silent hosts;
+// without applications it plans no more. Method: two hosts, one of which falls silent at an election.
 func TestLeasesOfHosts(t *testing.T) {
 	inWorld(t, "a:1", func(w *world) {
 		w.join(7)

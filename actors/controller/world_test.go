@@ -17,7 +17,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// world is a cluster in fake time: members that say each second that they are there, and logs whose replicas change when they are
+// world is a cluster in fake time: nodes that say each second that they are there, and logs whose replicas change when they are
 // asked to.
 type world struct {
 	t       *testing.T
@@ -25,7 +25,7 @@ type world struct {
 	system  *actors.System
 	ref     actors.Ref
 	term    uint64
-	members map[record.MemberID]Here // who lives
+	members map[record.MemberID]Here // the live nodes
 
 	mu       sync.Mutex
 	received int // by the controller
@@ -39,7 +39,7 @@ type world struct {
 
 var metadataLog = record.TopicPartition{}
 
-// inWorld runs a test in a bubble, with a controller and one member, which others can reach if link is set.
+// inWorld runs a test in a bubble, with a controller and one node, which others can reach if link is set.
 func inWorld(t *testing.T, link string, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
@@ -74,7 +74,7 @@ func (w *world) ports(id actors.Identity) Ports {
 	return p
 }
 
-// leader is the first replica whose member is there.
+// leader is the first replica whose node is there.
 func (w *world) leader(tp record.TopicPartition) (record.MemberID, []record.MemberID) {
 	t := w.table()
 	_, p, _ := t.Partition(tp)
@@ -107,7 +107,7 @@ func (w *world) change(tp record.TopicPartition, m partition.ChangeMembers, done
 	}
 }
 
-// hold keeps the answers of logs back, or lets them go.
+// hold delays the responses of logs, or releases them.
 func (w *world) hold(held bool, fail error) {
 	w.mu.Lock()
 	open := w.open
@@ -157,7 +157,7 @@ func (w *world) elect() {
 	}
 }
 
-// start registers a start of a member, which then says that it is there.
+// start registers a start of a node, which then says that it is there.
 func (w *world) start(m record.MemberID, metadata record.ReplicaID, start uint64) {
 	w.t.Helper()
 	is := RegisterMember{ID: m, Link: fmt.Sprintf("a:%d", m), Metadata: metadata, Start: start, Life: start + 100, Newest: meta.Newest}
@@ -165,7 +165,7 @@ func (w *world) start(m record.MemberID, metadata record.ReplicaID, start uint64
 	w.members[m] = Here{Member: m, Start: is.Start, Life: is.Life, FreeBytes: 1 << 30}
 }
 
-// join brings a member into the cluster.
+// join brings a node into the cluster.
 func (w *world) join(directory uint64) Joined {
 	w.t.Helper()
 	joined := get[Joined](w.t, w.ref, JoinCluster{Directory: directory, Link: fmt.Sprintf("new:%d", directory), Newest: meta.Newest})
@@ -173,7 +173,7 @@ func (w *world) join(directory uint64) Joined {
 	return joined
 }
 
-// pass lets seconds go by, in which living members say that they are there.
+// pass lets seconds go by, in which living nodes say that they are there.
 func (w *world) pass(seconds int) {
 	w.t.Helper()
 	for range seconds {

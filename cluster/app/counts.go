@@ -5,38 +5,40 @@ import (
 	"slices"
 )
 
-// Usage is what an application takes of its members.
+// Usage is the resources that an application uses on its nodes.
 type Usage struct {
-	// CPUSeconds is the time that its tasks have worked, also where a function of the user's or the disk made them wait. Calls of
-	// Async run beside them and do not count.
+	// CPUSeconds is the time that its tasks have been busy, including waits for user functions and for the disk. Calls of Async
+	// run concurrently and do not count.
 	CPUSeconds float64 `json:"cpu_seconds"`
 
-	// MemoryBytes is rows and outputs that its tasks have in memory; not what the user's functions keep.
+	// MemoryBytes is the size of the rows and outputs that its tasks hold in memory. It excludes memory held by user functions.
 	MemoryBytes int64 `json:"memory_bytes"`
 
-	// DiskBytes is the rows of its tasks, standbys and global tables, as of a few seconds ago; not its topics.
+	// DiskBytes is the size of the state of its tasks, standbys and global tables, as of a few seconds ago. It excludes its
+	// topics.
 	DiskBytes int64 `json:"disk_bytes"`
 }
 
-// Operator is how many records a node of a topology was given, and how many it has passed on or written. A record that is tried
-// again counts each time.
+// Operator counts the records that one operator of a topology has received, and has forwarded or written. A retried record counts
+// each time.
 type Operator struct {
 	Node string `json:"node"`
 	In   int64  `json:"in"`
 	Out  int64  `json:"out"`
 }
 
-// Traffic is how many records an application has taken from a topic, or written to it.
+// Traffic counts the records that an application has read from a topic, or written to it.
 type Traffic struct {
-	Topic    string `json:"topic"` // OtherTopics: those beyond the limit, of topics that are chosen per record
+	Topic    string `json:"topic"` // OtherTopics for per-record topics beyond the limit
 	Records  int64  `json:"records"`
 	Internal bool   `json:"internal,omitempty"` // a repartition topic
 }
 
-// OtherTopics stands for the output topics that are not counted one by one. No topic is named so.
+// OtherTopics stands for the output topics that are not counted one by one. It is not a valid topic name.
 const OtherTopics = "(other)"
 
-// AddCounts adds the usage, operators, inputs, outputs and dropped records that one member tells of the application. part stays as it is.
+// AddCounts adds the usage, operators, inputs, outputs and dropped records that one node reports for the application. part is not
+// changed.
 func (r *Report) AddCounts(part Report) {
 	r.Degraded = r.Degraded.Plus(part.Degraded)
 	r.Usage.CPUSeconds += part.Usage.CPUSeconds

@@ -12,14 +12,15 @@ const DegradedFor = time.Hour
 // maxDetailBytes bounds Degraded.Detail, which may quote a record.
 const maxDetailBytes = 500
 
-// Degraded says that records were lately dropped, skipped or written as dead letters. The zero value says that none was.
+// Degraded says that records were recently dropped, skipped or written as dead letters. The zero value says that none was.
 type Degraded struct {
 	Records int64  `json:"records"`          // since the last period of DegradedFor without any
 	Reason  string `json:"reason"`           // of the last one: "late", "dead letter", … It never quotes a record.
 	Detail  string `json:"detail,omitempty"` // where that happened, and the error
 	AtMs    int64  `json:"at_ms"`            // when, in milliseconds since 1970
 
-	// Warnings counts what a connector goes on without now, such as tables whose topics lack changes. Its status has their texts.
+	// Warnings counts a connector's current warnings, such as tables whose topics lack changes. The connector's status has their
+	// texts.
 	Warnings int64 `json:"warnings,omitempty"`
 }
 
@@ -34,7 +35,7 @@ func NewDegraded(now time.Time, records int64, reason, detail string) Degraded {
 	return Degraded{Records: records, Reason: reason, Detail: strings.ToValidUTF8(detail, ""), AtMs: now.UnixMilli()}
 }
 
-// AsOf is d, without its records if its last record was DegradedFor or more before now.
+// AsOf returns d, without its records if the last one is at least DegradedFor older than now.
 func (d Degraded) AsOf(now time.Time) Degraded {
 	if now.UnixMilli()-d.AtMs >= DegradedFor.Milliseconds() {
 		return Degraded{Warnings: d.Warnings}
@@ -52,7 +53,7 @@ func (d Degraded) Plus(other Degraded) Degraded {
 	return d
 }
 
-// Public is d without its detail, for readers who may not see records.
+// Public returns d without its detail, for callers that may not read records.
 func (d Degraded) Public() Degraded {
 	d.Detail = ""
 	return d

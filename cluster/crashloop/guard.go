@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// MaxDeaths is after how many deaths in a row the work starts paused.
+	// MaxDeaths is the number of consecutive node deaths after which the work starts paused.
 	MaxDeaths = 3
 
 	firstBackoff   = 30 * time.Second // it doubles with each further death
 	longestBackoff = 30 * time.Minute
-	// trialTime is how long a trial without progress keeps the next one waiting.
+	// trialTime is how long a retry without progress delays the retry of the next suspect.
 	trialTime = time.Minute
-	// staleAfter is when the file of work that is gone is deleted.
+	// staleAfter is the age at which a file is deleted, because its work no longer exists.
 	staleAfter = 7 * 24 * time.Hour
 )
 
@@ -41,10 +41,10 @@ type entry struct {
 	Name     string `json:"name"`
 	Position string `json:"position"` // a hash
 	Deaths   int    `json:"deaths"`
-	Running  bool   `json:"running"` // false while the work is paused: a death is not its fault then
+	Running  bool   `json:"running"` // false while the work is paused, when it cannot cause a death
 }
 
-// Open uses a folder, which is made when it is first needed.
+// Open returns a guard that keeps its files in dir. The directory is created on first use.
 func Open(dir string, logger *slog.Logger) *Guard {
 	files, _ := os.ReadDir(dir)
 	for _, f := range files {
@@ -55,9 +55,9 @@ func Open(dir string, logger *slog.Logger) *Guard {
 	return &Guard{dir: dir, logger: logger, trial: make(chan struct{}, 1)}
 }
 
-// Admit records that the named work begins at a position, which is any text that changes with its progress and its definition. Work
-// that is suspected waits first: paused is called with the reason, and with "" when the wait is over. The only error is that of ctx.
-// The caller ends an attempt before it makes the next one of that name.
+// Admit records that the named work starts at a position, which is any text that changes with the work's progress and definition.
+// Suspected work waits first: paused is called with the reason, and with "" when the wait is over. The only error is that of ctx.
+// The caller must end an attempt before it makes the next one of that name.
 func (g *Guard) Admit(ctx context.Context, name, position string, paused func(why string)) (*Attempt, error) {
 	if g == nil {
 		return nil, nil
@@ -83,7 +83,7 @@ func (g *Guard) Admit(ctx context.Context, name, position string, paused func(wh
 	return a, nil
 }
 
-// Forget deletes what is recorded of work that has no input.
+// Forget deletes the record of work that has no input.
 func (g *Guard) Forget(name string) {
 	if g == nil {
 		return
@@ -127,7 +127,7 @@ func (g *Guard) read(name string) (e entry) {
 }
 
 func (g *Guard) write(e entry) {
-	b, _ := json.Marshal(e) // texts and numbers
+	b, _ := json.Marshal(e) // strings and numbers cannot fail
 	path := g.path(e.Name)
 	if err := errors.Join(os.MkdirAll(g.dir, 0o700), os.WriteFile(path+".new", b, 0o600), os.Rename(path+".new", path)); err != nil {
 		g.logger.Warn("an attempt cannot be recorded: a death of the node is not counted for it", "name", e.Name, "err", err)
@@ -144,10 +144,10 @@ type Attempt struct {
 	timer    *time.Timer
 }
 
-// IsTrial reports whether the work was paused before. Others may be waiting for End then.
+// IsTrial reports whether this is the retry of paused work. Other suspects may then be waiting for End.
 func (a *Attempt) IsTrial() bool { return a != nil && a.endTrial != nil }
 
-// End says that the work has made progress, has no input, or has ended without ending the node. Further calls do nothing.
+// End records that the work has made progress, has no input, or has stopped without crashing the node. Further calls do nothing.
 func (a *Attempt) End() {
 	if a == nil {
 		return

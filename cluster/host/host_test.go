@@ -258,7 +258,7 @@ func TestRecordThatFails(t *testing.T) {
 	bad := &kgo.Record{Topic: s.app + "-lines", Value: []byte("bad")}
 	s.must(s.client.ProduceSync(s.ctx, bad).FirstErr())
 	h := s.open(Config{})
-	advice := fmt.Sprintf("set the position of group %s in %s/%d to 1", s.app, bad.Topic, bad.Partition)
+	advice := fmt.Sprintf("set the offset of group %s in %s/%d to 1", s.app, bad.Topic, bad.Partition)
 	if err := h.Run(s.ctx, topo); err == nil || !strings.Contains(err.Error(), advice) {
 		t.Fatalf("got %v", err)
 	}

@@ -16,22 +16,23 @@ import (
 	"github.com/millstream-io/millstream/state/serde/registered"
 )
 
-// maxPermissionsKept bounds what a permit remembers: a router may make names without end. Beyond it, any change of the rules ends the life.
+// maxPermissionsKept limits the decisions that an aclCheck remembers, because a routing transform can produce any number of topic
+// names. Beyond the limit, any ACL change ends the attempt.
 const maxPermissionsKept = 10_000
 
-// ownerExists is needed by every connector. It asks only that the owner has not been deleted.
+// ownerExists is needed by every connector. It only requires that the owner has not been deleted.
 var ownerExists = permission{}
 
-// aclCheck is the rights of an owner for one life. It is safe for concurrent use.
+// aclCheck checks the ACLs of a connector's owner during one task attempt. It is safe for concurrent use.
 type aclCheck struct {
 	w     *Worker
 	owner definition.Owner
-	end   func() // ends the life; may be nil
-	setup *setup // set before the life begins
+	end   func() // ends the attempt; may be nil
+	setup *setup // set before the attempt begins
 
 	mu      sync.Mutex
-	granted map[permission]bool // what was decided; false only for a topic that a pattern leaves out
-	lacks   *permission         // what has ended the life
+	granted map[permission]bool // past decisions; false only for a topic that a pattern skips
+	lacks   *permission         // the missing permission that ended the attempt
 	why     error
 }
 
@@ -53,12 +54,12 @@ func (p *aclCheck) decide(r permission) error {
 	return allows(p.owner, r.op, r.on)
 }
 
-// optional reports whether a life goes on without a right: it leaves out a topic that only matches its pattern.
+// optional reports whether an attempt continues without a permission. It skips a topic that only matches its pattern.
 func (p *aclCheck) optional(r permission) bool {
 	return p.setup.pattern != nil && r.op == access.Read && r.on.Kind == access.Topic
 }
 
-// need decides, and ends the life where it cannot go on.
+// need checks a permission, and ends the attempt if it cannot continue without it.
 func (p *aclCheck) need(r permission) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,7 +82,7 @@ func (p *aclCheck) lose(r permission, why error) {
 	}
 }
 
-// needKnown asks for all that the settings tell of.
+// needKnown checks all permissions that follow from the settings.
 func (p *aclCheck) needKnown() error {
 	for _, r := range append([]permission{ownerExists}, p.setup.permissions()...) {
 		if err := p.need(r); err != nil {
@@ -110,7 +111,7 @@ func (p *aclCheck) allow(use runner.Use, name string) error {
 	return p.need(permission{access.Write, topicNamed(name)})
 }
 
-// watch ends the life when a decision would be another one now. It returns when ctx ends.
+// watch ends the attempt when an ACL change alters one of its decisions. It returns when ctx ends.
 func (p *aclCheck) watch(ctx context.Context) {
 	for nodeTaskState, first := p.w.ports.Port.Table().Access, true; ; first = false {
 		next := p.w.ports.NextTable()
@@ -142,14 +143,14 @@ func (p *aclCheck) decideAgain(changed bool) {
 	}
 }
 
-// lacking is the right whose lack has ended the life; nil: there is none.
+// lacking returns the missing permission that ended the attempt, or nil.
 func (p *aclCheck) lacking() (*permission, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.lacks, p.why
 }
 
-// await returns when the owner has a right, or ctx has ended.
+// await returns when the owner has a permission, or ctx has ended.
 func (p *aclCheck) await(ctx context.Context, r permission) {
 	for next := p.w.ports.NextTable(); p.decide(r) != nil; next = p.w.ports.NextTable() {
 		select {
@@ -162,12 +163,12 @@ func (p *aclCheck) await(ctx context.Context, r permission) {
 
 func heldFor(why error) string { return "until its owner has the right again: " + why.Error() }
 
-// registry is that of the owner.
+// registry returns the schema registry with the owner's permissions.
 func (p *aclCheck) registry() registered.Registry {
 	return checkedRegistry{p.w.ports.Registry(p.owner), p}
 }
 
-// checkedRegistry asks before the registry does, whose refusal would fail the task instead of pausing it.
+// checkedRegistry checks the ACL before the registry does, whose error would fail the task instead of pausing it.
 type checkedRegistry struct {
 	registered.Registry
 	aclCheck *aclCheck

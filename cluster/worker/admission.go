@@ -8,16 +8,16 @@ import (
 	"github.com/millstream-io/millstream/cluster/crashloop"
 )
 
-// idlePoll is how often a task that has only begun is checked for having no input.
+// idlePoll is how often a newly started task is checked for having no input.
 const idlePoll = 50 * time.Millisecond
 
-// admit records that a task begins, and waits first if its node has died of it repeatedly. Other settings clear the count.
+// admit records that a task starts, and waits first if the task has repeatedly crashed its node. New settings reset the count.
 func (w *Worker) admit(ctx context.Context, d *defined, task int, slot *slot) (*crashloop.Attempt, error) {
 	name := fmt.Sprintf("task %d of connector %s", task, d.name)
 	return w.ports.CrashLoop.Admit(ctx, name, fmt.Sprint(d.ID, d.Generation), slot.hold)
 }
 
-// endWhenIdle ends an attempt whose task turns out to have no input.
+// endWhenIdle ends the crash loop guard's attempt if the task turns out to have no input.
 func (w *Worker) endWhenIdle(ctx context.Context, attempt *crashloop.Attempt, slot *slot) {
 	tick := time.NewTicker(idlePoll)
 	defer tick.Stop()
@@ -37,7 +37,7 @@ func (w *Worker) endWhenIdle(ctx context.Context, attempt *crashloop.Attempt, sl
 	}
 }
 
-// input reports whether the running life has read a record, and else whether it is known to have none to read.
+// input reports whether the running attempt has read a record, and otherwise whether it is known to have none to read.
 func (s *slot) input(now time.Time) (read, idle bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,11 +14,11 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// runAttempt blocks for one life of a task. One that lacks a right lasts until that is back.
+// runAttempt blocks for one attempt of a task. An attempt that lacks a permission stays paused until the owner has it again.
 func (w *Worker) runAttempt(ctx context.Context, l connector.Attempt) connector.Outcome {
 	d := l.Spec.(*defined)
 	if w.catalog().desired[d.name].Generation != d.Generation {
-		return connector.Outcome{} // the actor is about to hear of it, and the status may say so already
+		return connector.Outcome{} // the host actor is about to stop it, and the status may already say so
 	}
 	slot := w.statusBoard.slot(d, l.Task)
 	attempt, err := w.admit(ctx, d, l.Task, slot)
@@ -38,11 +38,11 @@ func (w *Worker) runAttempt(ctx context.Context, l connector.Attempt) connector.
 	switch lacks, why := p.lacking(); {
 	case ctx.Err() != nil:
 	case lacks != nil:
-		log.Warn("task paused: the owner of its connector lacks a right", "user", d.owner.Name, "err", why)
+		log.Warn("task paused: the owner of its connector lacks a permission", "user", d.owner.Name, "err", why)
 		slot.hold(heldFor(why))
 		p.await(ctx, *lacks)
 		slot.hold("")
-	case running.Err() != nil: // other topics are its to read now
+	case running.Err() != nil: // an ACL change has altered the topics that it may read
 	case err == nil:
 		outcome.Finished = true
 		log.Info("task has finished")
@@ -56,7 +56,7 @@ func (w *Worker) runAttempt(ctx context.Context, l connector.Attempt) connector.
 	return outcome
 }
 
-// prepare reads the settings of a connector that this member has the plugin of, with the secrets of now.
+// prepare parses a connector's settings with the current secrets. This node must have the plugin.
 func (p *aclCheck) prepare(d *defined) *setup {
 	plugin, _ := p.w.plugin(d.Plugin)
 	p.setup = p.w.prepare(plugin, d.Config, p.w.formatsOver(p.registry()))
@@ -66,7 +66,7 @@ func (p *aclCheck) prepare(d *defined) *setup {
 func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot *slot, attempt *crashloop.Attempt) error {
 	s := p.setup
 	if err := invalid(s.problems); err != nil {
-		if s.referring { // somebody may mend the file
+		if s.referring { // the secret's file may be repaired, so retry
 			return err
 		}
 		return connect.Fatal(err)

@@ -21,7 +21,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Goal: records pass a source, a topic and a sink once each, whatever is done to the connectors or to their member.
+// Goal: records pass a source, a topic and a sink once each, whatever is done to the connectors or to their node.
 // Method: one more number after each of pause, stop, restart, other settings and a new start.
 func TestSteering(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
@@ -74,7 +74,7 @@ func TestSteering(t *testing.T) {
 	})
 }
 
-// Goal: positions can be read, and changed while a connector is stopped; a connector that is made again begins anew unless they were
+// Goal: offsets can be read, and changed while a connector is stopped; a connector that is recreated starts over unless they were
 // kept. Method: what arrives in the topic and at the sink after each change.
 func TestPositions(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
@@ -272,7 +272,7 @@ func TestWebhookThatTakesNoRecord(t *testing.T) {
 	})
 }
 
-// Goal: a member without the plugin answers for a connector, keeps its secrets, and can delete it. Method: a start without plugins.
+// Goal: a node without the plugin describes a connector, keeps its secrets, and can delete it. Method: a start without plugins.
 func TestPluginGone(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.far.last.Store(1)
@@ -283,7 +283,7 @@ func TestPluginGone(t *testing.T) {
 		w.is("in", "RUNNING UNASSIGNED")
 		w.becomes(func() any { return w.status("in").Tasks[0].Reason }, "it waits for a member that has the plugin numbers")
 		w.has(w.json(w.api().Get(w.ctx, w.who, "in")), `"password":"[hidden]"`, `"type":"source"`)
-		w.has(w.remove("in", false), "has not the plugin")
+		w.has(w.remove("in", false), "does not have the plugin")
 		w.equal(slices.Contains(w.topics(), "connect-in-positions"), "false")
 	})
 }
@@ -306,8 +306,9 @@ func (h *hoarder) Held(context.Context) (map[connect.Partition]record.Offset, er
 	return nil, nil
 }
 
-// Goal: what the next life has to do again is no progress: the task is tried less and less often, and says since when it fails.
-// Method: for a minute of fake time, each life of one sink filters a record before it fails, and each of another gathers two.
+// Goal: what the next attempt has to do again is no progress: the task is tried less and less often, and says since when it
+// fails.
+// Method: for a minute of fake time, each attempt of one sink filters a record before it fails, and each of another gathers two.
 func TestWorkInVainIsNoProgress(t *testing.T) {
 	hoard := connect.Plugin{Name: "hoard", Sink: func(connect.Task) connect.Sink { return &hoarder{} }}
 	withMember(t, cluster.Config{Connect: &worker.Config{Plugins: []connect.Plugin{hoard}}}, func(w world) {

@@ -21,23 +21,23 @@ const (
 	leftoversKind  = "connector-left"
 )
 
-// bodyVersion goes up when a build may not run what it finds without understanding all of it.
+// bodyVersion rises when earlier builds must not run a definition that they only partly understand.
 const bodyVersion = 1
 
-// currentRules goes up when new connectors are refused for something that stored ones must go on with.
+// currentRules rises when validation becomes stricter for new connectors, while stored ones must keep running.
 const currentRules = 1
 
-// The ways of a plugin.
+// The kinds of plugins.
 const (
 	waySource  = "source"
 	waySink    = "sink"
 	wayWebhook = "webhook"
 )
 
-// stored is the body of a definition. It has all that a member without the plugin needs to answer for the connector.
+// stored is the body of a definition. It has everything that a node without the plugin needs to describe the connector.
 type stored struct {
 	Form       int            `json:"form"`
-	ID         uint64         `json:"id"`         // from its making to its deletion
+	ID         uint64         `json:"id"`         // constant from its creation to its deletion
 	Generation uint64         `json:"generation"` // changes with the settings and the owner
 	Plugin     string         `json:"plugin"`
 	Way        string         `json:"way"`
@@ -48,12 +48,12 @@ type stored struct {
 	Wish       report.State   `json:"wish"`
 	Deleting   bool           `json:"deleting,omitempty"`
 
-	// Release 0.2.0 neither writes nor reads what follows.
+	// Release 0.2.0 neither writes nor reads the following fields.
 	Rules     int                         `json:"rules,omitempty"` // the currentRules that the settings were accepted under
 	Snapshots map[string]connect.Snapshot `json:"snapshots,omitempty"`
 }
 
-// defined is a connector as the metadata has it. It never changes.
+// defined is a connector as it is stored in the metadata. It is immutable.
 type defined struct {
 	stored
 	name    string
@@ -62,14 +62,14 @@ type defined struct {
 	notes   []string // of a draft
 }
 
-// catalog is the connectors of one table. It never changes.
+// catalog holds the connectors of one metadata table. It is immutable.
 type catalog struct {
 	from    []definition.Definition
 	byName  map[string]*defined
-	desired map[string]connector.DesiredState // of those that this member can run
+	desired map[string]connector.DesiredState // of the connectors that this node can run
 }
 
-// catalog is that of the newest table on this member. It does not block.
+// catalog returns the catalog of this node's newest table. It does not block.
 func (w *Worker) catalog() *catalog {
 	all, was := w.ports.Port.Table().Definitions[definitionKind], w.read.Load()
 	if was != nil && len(was.from) == len(all) && (len(all) == 0 || &was.from[0] == &all[0]) {
@@ -93,7 +93,7 @@ func (w *Worker) catalog() *catalog {
 	return c
 }
 
-// readDefinition keeps nothing of a form that it does not know: it could not tell the secrets in it.
+// readDefinition keeps nothing of a definition with an unknown format, because it could not identify the secrets in it.
 func readDefinition(raw definition.Definition) *defined {
 	d := &defined{name: raw.Name, owner: raw.Owner, version: raw.Version}
 	if json.Unmarshal(raw.Body, &d.stored) != nil || d.Form != bodyVersion {
@@ -110,7 +110,7 @@ func (c *catalog) sorted() []*defined {
 	return all
 }
 
-// change is what stores d in place of the version that it was made from.
+// change returns the conditional write that replaces the version from which d was derived.
 func (d *defined) change() (definition.Change, error) {
 	body, err := json.Marshal(d.stored)
 	if err != nil {
@@ -125,7 +125,8 @@ func (d *defined) change() (definition.Change, error) {
 	}, nil
 }
 
-// store defines what decide makes of the catalog, and has it decide again where somebody else was faster. nil changes nothing.
+// store writes the definition that decide derives from the catalog, and calls decide again after a concurrent change. If decide
+// returns nil, nothing is written.
 func (w *Worker) store(ctx context.Context, decide func(*catalog) (*defined, error)) error {
 	ctx, cancel := w.request(ctx, requestTime)
 	defer cancel()
@@ -147,7 +148,7 @@ func (w *Worker) store(ctx context.Context, decide func(*catalog) (*defined, err
 	}
 }
 
-// changeable refuses what is no business of this member, or of anybody any more.
+// changeable rejects changes to a connector that is being deleted, or that this build cannot read.
 func (d *defined) changeable() error {
 	if d.Deleting {
 		return fault.New(fault.RebalanceInProgress, "connector %s is being deleted", d.name).WithHint("if that does not end, delete it again")
@@ -157,7 +158,7 @@ func (d *defined) changeable() error {
 
 func (d *defined) readable() error {
 	if d.Form != bodyVersion {
-		return fault.New(fault.UnsupportedVersion, "connector %s was made by a later build", d.name).WithHint("ask a member that runs that one")
+		return fault.New(fault.UnsupportedVersion, "connector %s was made by a later build", d.name).WithHint("ask a node that runs that one")
 	}
 	return nil
 }
@@ -172,7 +173,7 @@ func (d *defined) kind() string {
 	return report.Unknown
 }
 
-// shown is the settings without their secrets.
+// shown returns the settings without their secrets.
 func (d *defined) shown() map[string]string {
 	all := maps.Clone(d.Config)
 	if all == nil {

@@ -9,27 +9,28 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Config is what connectors on a member can be told. Members may differ: a task runs where its plugin is.
+// Config configures connectors on a node. Nodes may differ: a task runs on a node that has its plugin.
 type Config struct {
 	Plugins []connect.Plugin
 	// Transforms adds to those that are built in.
 	Transforms []connect.Transform
-	// Formats adds to the converters that are built in, such as schemaconvert.All. It gets the registry with the rights of a
-	// connector's owner. A later one replaces an earlier one of its name.
+	// Formats adds to the converters that are built in, such as schemaconvert.All. It gets the registry with the permissions of a
+	// connector's owner. A later converter replaces an earlier one of the same name.
 	Formats func(registered.Registry) []connect.Format
-	// Elsewhere has, by the name of a plugin or a transform that is not linked, the program that has it. It is for the refusal.
+	// Elsewhere maps the name of a plugin or transform that is not linked to the program that has it, for the error message.
 	//
 	// Deprecated: the millstream binary links every connector. The field still works.
 	Elsewhere map[string]string
 
-	// Files is the folder below which connectors have their files; "": there is none. It is made at its first use, and must not
-	// contain the data directory or Secrets.
+	// Files is the root folder for the files of connectors; "" means none. It is created on first use, and must not contain the
+	// data directory or Secrets.
 	Files string
 	// Secrets is the folder that ${file:NAME} and ${file:NAME:key} read from; "": there is none.
 	Secrets string
-	// Env answers ${env:NAME}; nil: there is none. Whoever may make a connector can send what it gives to a server of their own.
+	// Env resolves ${env:NAME}; nil means none. Any user who may create a connector can send these values to a server of their
+	// own.
 	Env func(name string) (string, bool)
-	// Programs are those that connectors may start, by the name that their settings give.
+	// Programs lists the programs that connectors may start, by the name that their settings use.
 	Programs map[string]connect.Program
 
 	Limits Limits

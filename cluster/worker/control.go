@@ -52,7 +52,7 @@ func (w *Worker) setTargetState(ctx context.Context, who caller.Who, name string
 	return err
 }
 
-// Restart implements API. With OnlyFailed alone it does what Kafka Connect's users mean by it: failed tasks begin anew.
+// Restart implements API. With OnlyFailed alone it does what Kafka Connect's users mean by it: failed tasks restart.
 func (w *Worker) Restart(ctx context.Context, who caller.Who, name string, r report.Restart) (report.Status, error) {
 	a, d, err := w.look(ctx, who, name)
 	if err != nil {
@@ -87,7 +87,7 @@ func (w *Worker) RestartTask(ctx context.Context, who caller.Who, name string, t
 	return err
 }
 
-// restart tells the members that have the tasks. One that lives nowhere begins anew anyway.
+// restart sends a restart to the nodes that run the tasks. An unassigned task starts afresh anyway.
 func (w *Worker) restart(d *defined, tasks []int) error {
 	t, hosts := w.ports.Port.Table(), map[record.MemberID]bool{}
 	for _, n := range tasks {
@@ -97,14 +97,14 @@ func (w *Worker) restart(d *defined, tasks []int) error {
 	}
 	for _, a := range w.askNodes(slices.Collect(maps.Keys(hosts)), 2*briefTimeout, connector.Restart{Connector: d.name, Tasks: tasks}) {
 		if a.err != nil {
-			return w.clientError(fault.New(fault.Unreachable, "member %d has tasks of %s, and does not answer: %v", a.from, d.name, a.err).
+			return w.clientError(fault.New(fault.Unreachable, "node %d has tasks of %s, and does not answer: %v", a.from, d.name, a.err).
 				WithHint("ask again; if it is gone, they move by themselves"))
 		}
 	}
 	return nil
 }
 
-// awaitTasksStopped waits until no task of a connector that is to have none is left anywhere.
+// awaitTasksStopped waits until no node has a task of a paused or stopped connector.
 func (w *Worker) awaitTasksStopped(ctx context.Context, name string) error {
 	for next := w.ports.NextTable(); len(w.ports.Port.Table().App(placement.ConnectorApp(name)).Tasks) > 0; next = w.ports.NextTable() {
 		select {
@@ -116,13 +116,14 @@ func (w *Worker) awaitTasksStopped(ctx context.Context, name string) error {
 	return nil
 }
 
-// Delete implements API. The connector is stopped first and dropped last, so one of the same name never finds half of it.
+// Delete implements API. The connector is stopped first and its definition is dropped last, so a new connector of the same name
+// never finds half of its state.
 func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPositions bool) (report.Deleted, error) {
 	a, err := w.requester(who)
 	if err != nil {
 		return report.Deleted{}, err
 	}
-	// It goes on when who has asked goes away.
+	// The deletion continues if the caller disconnects.
 	ctx, cancel := w.request(context.WithoutCancel(ctx), 4*requestTime)
 	defer cancel()
 	var d defined
@@ -152,7 +153,7 @@ func (w *Worker) cleanUp(ctx context.Context, d *defined, keepPositions bool) (w
 		if is := w.catalog().byName[d.name]; is != nil && is.ID == d.ID {
 			return is
 		}
-		return nil // somebody else has deleted it too, and was faster
+		return nil // a concurrent deletion has finished first
 	}
 	if err := w.awaitTasksStopped(ctx, d.name); err != nil || current() == nil {
 		return nil, err
@@ -166,7 +167,7 @@ func (w *Worker) cleanUp(ctx context.Context, d *defined, keepPositions bool) (w
 			return warnings, nil
 		}
 		if err := w.deletePositions(ctx, d); errors.Is(err, fault.NonEmptyGroup) {
-			warnings = append(warnings, "its positions stay, since others read in its group: "+err.Error())
+			warnings = append(warnings, "its offsets stay, since others read in its group: "+err.Error())
 		} else if err != nil {
 			return nil, err
 		}

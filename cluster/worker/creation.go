@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// creationGroups are the prefixes of the settings of Kafka Connect's groups of topics (KIP-158).
+// creationGroups returns the setting prefixes of Kafka Connect's topic creation groups (KIP-158).
 func creationGroups(c connect.Config) (prefixes []string) {
 	for _, name := range c.List(keyCreationGroups) {
 		if name != "default" {
@@ -35,7 +35,7 @@ func creationKeys(given connect.Config) (keys []connect.Key) {
 	return keys
 }
 
-// readCreation finds now what the cluster would refuse at the first record.
+// readCreation detects topic settings now that the cluster would reject at the first record.
 func (s *setup) readCreation() {
 	_, problems := connect.Settle(creationKeys(s.config), s.config)
 	s.problems = append(s.problems, problems...)
@@ -65,7 +65,7 @@ func (s *setup) patterns(key string) (all []*regexp.Regexp) {
 	return all
 }
 
-// creationOf reads the settings below a prefix, over those of the default group.
+// creationOf reads the settings with a prefix. They override those of the default group.
 func (s *setup) creationOf(prefix string) runner.Creation {
 	all := s.config.Below(keyCreation)
 	maps.Copy(all, s.config.Below(prefix))

@@ -50,7 +50,7 @@ func (w *Worker) Patch(ctx context.Context, who caller.Who, name string, patch m
 		if was == nil || !a.sees(was) {
 			return nil, noConnector(name)
 		}
-		config := was.shown() // so that nobody sends the secrets of another to a host of their own
+		config := was.shown() // hidden, so that no user can send another's secrets to their own host
 		for key, v := range patch {
 			if delete(config, key); v != nil {
 				config[key] = *v
@@ -61,7 +61,7 @@ func (w *Worker) Patch(ctx context.Context, who caller.Who, name string, patch m
 	return info, err
 }
 
-// define stores the settings that give makes of a connector, which is nil where there is none yet.
+// define stores the settings that give derives from the current connector, which is nil if there is none yet.
 func (w *Worker) define(
 	ctx context.Context, who caller.Who, name string, setTargetState report.State, give func(requester, *defined) (connect.Config, error),
 ) (info report.Info, created bool, err error) {
@@ -92,7 +92,7 @@ func (w *Worker) define(
 			info = d.info()
 			return d, a.admit(ctx, c, d)
 		case maps.Equal(d.Config, was.Config) && d.Tasks == was.Tasks && a.owns(was.owner):
-			return nil, nil // tools put the same again and again
+			return nil, nil // tools send the same settings repeatedly
 		}
 		return d, nil
 	}))
@@ -106,13 +106,13 @@ func (w *Worker) define(
 	return info, created, nil
 }
 
-// warnings are those of a connector's settings. A node without the plugin knows none.
+// warnings returns the warnings about a connector's settings. A node without the plugin has none.
 func (w *Worker) warnings(d *defined) []string {
 	p, _ := w.plugin(d.Plugin)
 	return warningsOf(&p, d.Config)
 }
 
-// admit refuses a new connector for what lies outside its settings.
+// admit checks the conditions for a new connector that do not depend on its settings.
 func (a requester) admit(ctx context.Context, c *catalog, d *defined) error {
 	for _, other := range c.from {
 		if config.Collide(other.Name, d.name) {
@@ -128,7 +128,7 @@ func (a requester) admit(ctx context.Context, c *catalog, d *defined) error {
 	return a.needLeftovers(ctx, d.name, d.Way == waySink)
 }
 
-// draft is the connector that settings make, in place of one that may be nil.
+// draft builds a connector from settings. was is the connector that it replaces, or nil.
 func (a requester) draft(name string, given connect.Config, was *defined) (*defined, error) {
 	d := &defined{name: name, owner: a.owner, stored: stored{ID: rand.Uint64(), Wish: report.Running}}
 	if was != nil {
@@ -150,7 +150,7 @@ func (a requester) draft(name string, given connect.Config, was *defined) (*defi
 	case !ok:
 		return nil, invalid(connect.Problemf(keyClass, "%s", a.w.noPlugin(given[keyClass])))
 	case was != nil && was.Plugin != p.Name:
-		return nil, invalid(connect.Problemf(keyClass, "cannot change: the positions are those of %s; delete the connector first", was.Plugin))
+		return nil, invalid(connect.Problemf(keyClass, "cannot change: the offsets are those of %s; delete the connector first", was.Plugin))
 	}
 	config, problems := a.unhide(given, was)
 	config[keyName] = name
@@ -168,7 +168,7 @@ func (a requester) draft(name string, given connect.Config, was *defined) (*defi
 	return d, a.need(s.permissions()...)
 }
 
-// unhide takes secrets over from a connector of their own only.
+// unhide copies hidden secrets only from a connector that the requester owns.
 func (a requester) unhide(given connect.Config, was *defined) (connect.Config, []connect.Problem) {
 	if was != nil && !a.owns(was.owner) {
 		was = nil

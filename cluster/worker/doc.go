@@ -1,14 +1,15 @@
-// Package worker runs connectors on a member: it keeps them in the metadata, has their tasks placed, and answers for them.
+// Package worker runs connectors on a node. It stores their definitions in the metadata, has their tasks placed, and serves their
+// status.
 //
-//	Create, Put, Pause … → settings are checked → a definition with its owner
-//	the table changes → catalog → wishes → actors/connector → a life: secrets, rights, converters → package runner
-//	Status → the actor of each member → what its lives have done
+//	Create, Put, Pause … → settings are validated → a definition with its owner
+//	the table changes → catalog → desired states → actors/connector → a task attempt: secrets, ACLs, converters → package runner
+//	Status → the host actor of each node → the counters of its tasks
 //
 // Invariants:
-//   - Every change compares and sets its definition, so it was decided on what it changes.
-//   - What a reference to a secret stands for is never stored. No secret is in an answer, an error or a line of the log.
-//   - A connector uses no topic, group or subject that its owner could not, but for those that are made for it.
-//   - Nothing is written for the status: it lives in the memory of the members that run the tasks.
+//   - Every change is a compare-and-set of the definition, so it never overwrites a version that it has not seen.
+//   - The value of a secret reference is never stored. No secret appears in a response, an error or a log line.
+//   - A connector uses no topic, group or subject that its owner could not use, except those that are created for it.
+//   - The status is not stored: it lives in the memory of the nodes that run the tasks.
 //
-// It must not know doors, nor link a plugin.
+// It must not know gateways, or link a plugin.
 package worker

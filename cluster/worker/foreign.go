@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
-// aliasKeys describe the other names of a plugin's settings that are given, so that those take references and are hidden alike.
+// aliasKeys describes the given aliases of a plugin's settings, so that they accept references and are hidden like the originals.
 func aliasKeys(p *connect.Plugin, given connect.Config) (keys []connect.Key) {
 	for _, f := range p.Foreign {
 		if _, set := given[f.Name]; set && f.As != "" {
@@ -20,7 +20,7 @@ func aliasKeys(p *connect.Plugin, given connect.Config) (keys []connect.Key) {
 	return keys
 }
 
-// translate gives the settings of other products their names here, and refuses those that are not supported.
+// translate renames the settings of other products to ours, and rejects those that are not supported.
 func (s *setup) translate(c connect.Config) {
 	for _, key := range slices.Sorted(maps.Keys(c)) {
 		switch f := connect.FindForeign(s.plugin.Foreign, key); {
@@ -37,7 +37,7 @@ func (s *setup) translate(c connect.Config) {
 	}
 }
 
-// unused reports whether a setting that no key describes is one of another product that is accepted.
+// unused reports whether an undescribed setting belongs to another product, and is accepted without effect.
 func unused(p *connect.Plugin, key string) bool {
 	return isIgnoredKey(key) || connect.FindForeign(p.Foreign, key) != nil
 }
@@ -54,7 +54,7 @@ func (s *setup) notes(given connect.Config) (notes []string) {
 	return append(notes, texts(transform.Notes(given))...)
 }
 
-// warningsOf tells what may surprise about settings. It reads no secret.
+// warningsOf returns the warnings about settings. It reads no secret.
 func warningsOf(p *connect.Plugin, given connect.Config) (warnings []string) {
 	if p.Warn != nil {
 		_ = guarded(func() error { warnings = texts(p.Warn(maps.Clone(given))); return nil }) // a panic shows when the task begins

@@ -12,12 +12,11 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// passwordsIn finds, as its first group that matches, the password of a URL, of an address as MySQL's driver writes it, and of a
-// parameter.
+// passwordsIn matches a password in a URL, in a MySQL DSN or in a parameter. The first group that matches is the password.
 var passwordsIn = regexp.MustCompile(`://[^:/\s]*:([^/\s]+)@|^[^:/\s]*:(\S+)@tcp\(|` +
 	`(?i:(?:^|[?&; ])[a-z_.-]*(?:password|pwd|secret|token|api[_-]?key|signature)=('[^']*'|[^&; ]+))`)
 
-// passwords finds where a value has passwords that are more than a reference.
+// passwords locates the passwords in a value, except those that are only a reference.
 func passwords(v string) (found [][2]int) {
 	// A reference has a colon, and may have slashes.
 	masked := reference.ReplaceAllStringFunc(v, func(ref string) string { return strings.Repeat("x", len(ref)) })
@@ -33,7 +32,7 @@ func passwords(v string) (found [][2]int) {
 
 func onlyReferences(v string) bool { return reference.ReplaceAllString(v, "") == "" }
 
-// show is a value as others may see it.
+// show returns a value with its secrets hidden.
 func show(v string, secret bool) string {
 	if secret && !onlyReferences(v) {
 		return report.Hidden
@@ -44,7 +43,7 @@ func show(v string, secret bool) string {
 	return v
 }
 
-// secretKeys lists the settings that are not shown. Of one that nobody describes, the name has to tell.
+// secretKeys lists the settings that are not shown. An undescribed setting is judged by its name.
 func (s *setup) secretKeys(given connect.Config) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(given)), func(key string) bool {
 		if k := findKey(s.keys, key); k != nil {
@@ -56,7 +55,7 @@ func (s *setup) secretKeys(given connect.Config) []string {
 
 var soundsSecret = regexp.MustCompile(`password|secret|token|jaas|credential|user\.info|\.key$`)
 
-// unhide puts back what given has as report.Hidden. was is nil where there is nothing that the asker may take over.
+// unhide restores the values that given has as report.Hidden. was is nil if the caller may not reuse any.
 func unhide(given connect.Config, was *defined) (connect.Config, []connect.Problem) {
 	whole := connect.Config{}
 	maps.Copy(whole, given)
@@ -92,10 +91,10 @@ func restore(v, was string, secret bool) (string, bool) {
 	return strings.Join(parts, ""), true
 }
 
-// clip returns a short copy: the text may be part of a large request, which must not stay in memory for it.
+// clip returns a short copy. The text may be part of a large request, which it must not keep in memory.
 func clip(text string) string { return fmt.Sprintf("%.300s", text) }
 
-// printable keeps the text of a user from steering a terminal.
+// printable keeps a user's text from sending control characters to a terminal.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {

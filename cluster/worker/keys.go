@@ -18,7 +18,7 @@ const (
 	keyPattern        = "topics.regex"
 	keyKeyConverter   = "key.converter"
 	keyValueConverter = "value.converter"
-	keyRegistry       = "schema.registry.url" // below those two
+	keyRegistry       = "schema.registry.url" // after the prefix of a converter
 	keyTolerance      = "errors.tolerance"
 	keyDeadLetters    = "errors.deadletterqueue.topic.name"
 	keyCreation       = "topic.creation.default."
@@ -28,7 +28,7 @@ const (
 	keyCreate         = "topic.creation.enable"
 )
 
-// commonKeys are the settings that p has beside its own.
+// commonKeys returns the settings that p has in addition to its own.
 func commonKeys(p *connect.Plugin) []connect.Key {
 	converter := func(own string) string {
 		switch {
@@ -63,7 +63,7 @@ func commonKeys(p *connect.Plugin) []connect.Key {
 	return slices.DeleteFunc(keys, func(k connect.Key) bool { return findKey(p.Keys, k.Name) != nil })
 }
 
-// findKey finds the description of a setting; nil: there is none.
+// findKey returns the description of a setting, or nil.
 func findKey(keys []connect.Key, name string) *connect.Key {
 	var found *connect.Key
 	for i, k := range keys {
@@ -77,7 +77,7 @@ func findKey(keys []connect.Key, name string) *connect.Key {
 	return found
 }
 
-// isIgnoredKey reports whether a setting is one of Kafka Connect that files have, and that changes nothing here.
+// isIgnoredKey reports whether a setting is common in Kafka Connect's files, and has no effect here.
 func isIgnoredKey(key string) bool {
 	for _, converter := range []string{keyKeyConverter, keyValueConverter} {
 		if rest, ok := strings.CutPrefix(key, converter+"."); ok {
@@ -95,10 +95,10 @@ func hasAnyPrefix(s string, prefixes ...string) bool {
 	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(s, p) })
 }
 
-// maxNameBytes leaves room for what the names of a connector's topics have around its own.
+// maxNameBytes leaves room for the prefixes and suffixes of the connector's topic names.
 const maxNameBytes = 200
 
-// nameProblem says why a connector cannot be called so; "": it can.
+// nameProblem returns why a connector name is invalid, or "".
 func nameProblem(name string) string {
 	const hint = "use 1 to 200 of a-z, A-Z, 0-9, '.', '_' and '-'"
 	switch {

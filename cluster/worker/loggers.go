@@ -25,13 +25,13 @@ var levelsByName = map[string]slog.Level{
 	"FATAL": slog.LevelError + 4, "OFF": slog.LevelError + 8,
 }
 
-// levels are those that somebody has set on this member. The zero value is ready, and it is safe for concurrent use.
+// levels holds the log levels that users have set on this node. The zero value is ready, and it is safe for concurrent use.
 type levels struct {
 	mu  sync.RWMutex
 	set map[string]report.Level
 }
 
-// of is the level that counts for a connector; false: the member's.
+// of returns the level that applies to a connector, or false if the node's level applies.
 func (l *levels) of(name string) (report.Level, bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -64,7 +64,7 @@ func (l *levels) names() []string {
 	return slices.Sorted(maps.Keys(l.set))
 }
 
-// keep forgets those of connectors that are gone.
+// keep drops the levels of deleted connectors.
 func (l *levels) keep(current func() *catalog) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,7 +99,7 @@ func (w *Worker) Loggers(ctx context.Context, who caller.Who) (map[string]report
 	return all, nil
 }
 
-// logged refuses the name of a logger that is not there for who asks.
+// logged rejects a logger that does not exist, or that the caller may not see.
 func (w *Worker) logged(ctx context.Context, who caller.Who, name string) (requester, error) {
 	if name == rootLogger {
 		return w.requester(who)
@@ -119,7 +119,7 @@ func (w *Worker) Logger(ctx context.Context, who caller.Who, name string) (repor
 	return w.level(ctx, name), nil
 }
 
-// SetLevel implements API. It counts on this member, until that stops.
+// SetLevel implements API. The level applies to this node, until the node stops.
 func (w *Worker) SetLevel(ctx context.Context, who caller.Who, name, level string) ([]string, error) {
 	a, err := w.logged(ctx, who, name)
 	if err == nil && name == rootLogger {
@@ -137,7 +137,7 @@ func (w *Worker) SetLevel(ctx context.Context, who caller.Who, name, level strin
 	return w.levels.put(name, report.Level{Level: level, LastModified: &now}), nil
 }
 
-// logger is that of a connector: it has the connector's level, and shows none of its secrets.
+// logger returns a connector's logger, which has the connector's level and hides its secrets.
 func (w *Worker) logger(s *setup) *slog.Logger {
 	return slog.New(&handler{next: w.ports.Logger.Handler(), levels: &w.levels, name: s.name, scrub: &s.scrub}).With("connector", s.name)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// The fields of positions. Those of a sink are Kafka Connect's.
+// The JSON fields of offsets. Those of a sink are Kafka Connect's.
 const (
 	fieldTopic     = "kafka_topic"
 	fieldPartition = "kafka_partition"
@@ -27,7 +27,7 @@ const (
 	fieldNote      = "note"
 )
 
-// bare is what the calls for positions need. It takes neither the plugin nor its secrets.
+// bare returns what the offset calls need. It uses neither the plugin nor its secrets.
 func (w *Worker) bare(d *defined) runner.Attempt {
 	p, linked := w.plugin(d.Plugin)
 	if !linked {
@@ -76,7 +76,8 @@ func (w *Worker) AlterOffsets(ctx context.Context, who caller.Who, name string, 
 	})
 }
 
-// ResetOffsets implements API. What the other side keeps goes first: it would have the connector go on instead of begin anew.
+// ResetOffsets implements API. The state in the external system is deleted first, because it would make the connector resume
+// instead of start over.
 func (w *Worker) ResetOffsets(ctx context.Context, who caller.Who, name string) (string, error) {
 	return w.whileStopped(ctx, who, name, "reset connector offsets", func(ctx context.Context, d *defined) (string, error) {
 		message := "The offsets for this connector have been reset successfully"
@@ -120,12 +121,12 @@ func (w *Worker) deletePositions(ctx context.Context, d *defined) error {
 	return runner.DeletePositions(ctx, w.bare(d))
 }
 
-// forget has the plugin remove what it has left on the other side. The error is for people.
+// forget has the plugin delete its state in the external system. The error is worded for users.
 func (w *Worker) forget(ctx context.Context, d *defined) error {
 	p, linked := w.plugin(d.Plugin)
 	switch {
 	case !linked && d.Way == waySource:
-		return fmt.Errorf("what it may have left on the other side stays there: this member has not the plugin %s", d.Plugin)
+		return fmt.Errorf("what it may have left on the other side stays there: this node does not have the plugin %s", d.Plugin)
 	case p.Forget == nil:
 		return nil
 	}
@@ -207,7 +208,7 @@ func readPosition(o report.Offset) (p connect.Position, err error) {
 	return p, nil
 }
 
-// whole reads a number from 0 on, however JSON was decoded.
+// whole reads a non-negative integer, however the JSON was decoded.
 func whole(v any) (int64, bool) {
 	if f, ok := v.(float64); ok {
 		return int64(f), f >= 0 && f <= 1<<53 && f == math.Trunc(f)

@@ -23,13 +23,13 @@ var theCluster = access.Resource{Kind: access.Cluster, Name: access.ClusterName}
 func topicNamed(name string) access.Resource { return access.Resource{Kind: access.Topic, Name: name} }
 func groupNamed(name string) access.Resource { return access.Resource{Kind: access.Group, Name: name} }
 
-// permission is something that the owner of a connector has to be allowed.
+// permission is an operation on a resource that the ACLs must allow a connector's owner.
 type permission struct {
 	op access.Operation
 	on access.Resource
 }
 
-// permissions lists what is known to be needed before the first record. Where transforms may choose other topics, these are not.
+// permissions lists the permissions that are known before the first record. It omits output topics if transforms may change them.
 func (s *setup) permissions() []permission {
 	var all []permission
 	for _, topic := range s.topics {
@@ -46,14 +46,14 @@ func (s *setup) permissions() []permission {
 	return all
 }
 
-// requester is who has sent a request.
+// requester is the caller of a request.
 type requester struct {
 	w     *Worker
 	who   caller.Who
 	owner definition.Owner
 }
 
-// requester refuses a login that holds no more.
+// requester rejects a caller whose authentication is no longer valid.
 func (w *Worker) requester(who caller.Who) (requester, error) {
 	a := requester{w: w, who: who, owner: w.ports.OwnerOf(who)}
 	switch {
@@ -65,10 +65,10 @@ func (w *Worker) requester(who caller.Who) (requester, error) {
 	return a, nil
 }
 
-// need refuses by the rules alone, whatever exists, and tells the audit.
+// need checks permissions by the ACLs alone, whether or not the resources exist, and writes the audit log.
 func (a requester) need(permissions ...permission) error {
 	for _, r := range permissions {
-		err := a.w.ports.Allows(a.owner, r.op, r.on) // the program too is kept from what only members do
+		err := a.w.ports.Allows(a.owner, r.op, r.on) // even the embedding program is denied what only nodes may do
 		if a.who.Principal != nil {
 			err = a.w.ports.Guarded.Authorize(a.who, r.op, r.on)
 		}
@@ -79,7 +79,7 @@ func (a requester) need(permissions ...permission) error {
 	return nil
 }
 
-// needToConnect is what it takes to have the member reach for another system.
+// needToConnect checks the permission to make the node connect to an external system.
 func (a requester) needToConnect() error { return a.need(permission{access.Create, theCluster}) }
 
 // owns is false for a new user who has the name of one that was deleted.
@@ -91,7 +91,7 @@ func (a requester) sees(d *defined) bool {
 	return a.owns(d.owner) || a.who.Principal == nil || a.w.ports.Guarded.Operations(a.who, theCluster).Has(access.Alter)
 }
 
-// find does not tell a connector that is not theirs from one that is not there.
+// find returns the same error for a connector that the caller may not see as for one that does not exist.
 func (a requester) find(c *catalog, name string) (*defined, error) {
 	if d := c.byName[name]; d != nil && a.sees(d) {
 		return d, nil
@@ -103,7 +103,7 @@ func noConnector(name string) error {
 	return fault.New(fault.ResourceNotFound, "connector %.250q is not found", name).WithHint("check the name with a listing of connectors")
 }
 
-// look finds a connector for a question.
+// look finds a connector for a read request.
 func (w *Worker) look(ctx context.Context, who caller.Who, name string) (requester, *defined, error) {
 	a, err := w.requester(who)
 	if err != nil {
@@ -114,7 +114,7 @@ func (w *Worker) look(ctx context.Context, who caller.Who, name string) (request
 	return a, d, err
 }
 
-// note tells the audit of a change. It leaves the settings out.
+// note writes a change to the audit log, without the settings.
 func (a requester) note(operation, name, detail string, err error) {
 	p := a.who.Principal
 	if p == nil {
@@ -130,13 +130,15 @@ func (a requester) note(operation, name, detail string, err error) {
 	a.w.ports.Note(e)
 }
 
-// leftovers is what a deleted connector has left of its own: the next one of its name and its owner takes that over without a rule.
+// leftovers lists the resources that a deleted connector has left. The next connector with the same name and owner takes them
+// over without an ACL.
 type leftovers struct {
 	Topics []record.TopicID `json:"topics,omitempty"`
 	Group  bool             `json:"group,omitempty"`
 }
 
-// needLeftovers keeps a name from being a way to somebody else's topics or group. Once the connector is there, the names are its own.
+// needLeftovers keeps a connector's name from giving access to another user's topics or group. Once the connector exists, these
+// names are its own.
 func (a requester) needLeftovers(ctx context.Context, name string, sink bool) error {
 	if a.who.Principal == nil {
 		return nil
@@ -144,7 +146,7 @@ func (a requester) needLeftovers(ctx context.Context, name string, sink bool) er
 	t := a.w.ports.Port.Table()
 	var theirs leftovers
 	if d, ok := t.Definition(leftoversKind, name); ok && a.owns(d.Owner) {
-		_ = json.Unmarshal(d.Body, &theirs) // what cannot be read gives no right
+		_ = json.Unmarshal(d.Body, &theirs) // an unreadable definition grants nothing
 	}
 	var taken []access.Resource
 	for _, topic := range []string{runner.PositionsTopic(name), runner.DeadLetterTopic(name)} {
@@ -166,13 +168,13 @@ func (a requester) needLeftovers(ctx context.Context, name string, sink bool) er
 		}
 		if err != nil {
 			return fault.New(fault.CodeOf(err), "a connector of this name would use %s, which is not yours", r.Name).
-				WithHint("choose another name, or have the rights to read, write and delete it")
+				WithHint("choose another name, or have the permissions to read, write and delete it")
 		}
 	}
 	return nil
 }
 
-// groupInUse reports whether a group has members or positions.
+// groupInUse reports whether a group has members or committed offsets.
 func (w *Worker) groupInUse(ctx context.Context, name string) (bool, error) {
 	deadline := w.ports.Now().Add(requestTime)
 	positions, err := caller.Await(ctx, func(done func(broker.Committed)) {
@@ -197,7 +199,7 @@ func wrapped(err error, doing string) error {
 	return fmt.Errorf("%s: %w", doing, err)
 }
 
-// leave is the changes that remember what a connector leaves. Without logins nobody needs that.
+// leave returns the changes that record a connector's leftovers. They are not needed without authentication.
 func (w *Worker) leave(d *defined, keepPositions bool) []definition.Change {
 	t, rest := w.ports.Port.Table(), leftovers{Group: keepPositions && d.Way == waySink}
 	for _, topic := range []string{runner.PositionsTopic(d.name), runner.DeadLetterTopic(d.name)} {
@@ -212,7 +214,7 @@ func (w *Worker) leave(d *defined, keepPositions bool) []definition.Change {
 		}
 		return nil
 	}
-	body, _ := json.Marshal(rest) // it has nothing without a form
+	body, _ := json.Marshal(rest) // all its fields can be encoded
 	changes := []definition.Change{{
 		Definition: definition.Definition{Kind: leftoversKind, Name: d.name, Body: body, Owner: d.owner}, Expect: was.Version,
 	}}

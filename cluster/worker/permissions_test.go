@@ -24,7 +24,7 @@ func (w world) as(user string) world {
 	return w
 }
 
-// allow gives the user a right on a topic, or with "" on the cluster.
+// allow gives the user a permission on a topic, or with "" on the cluster.
 func (w world) allow(op access.Operation, topic string) {
 	w.t.Helper()
 	r := access.Rule{
@@ -42,7 +42,8 @@ func (w world) forbid(op access.Operation) {
 	w.ok(failed(w.m.Client().DeleteRules(w.ctx, access.Filter{Principal: access.UserPrefix + w.who.Principal.Name, Operation: op})))
 }
 
-// Goal: a connector takes the rights that it uses, pauses when its owner loses one, also over a start, and goes on when it is back.
+// Goal: a connector needs the permissions that it uses, pauses when its owner loses one, also across a restart, and resumes when
+// the permission is back.
 // Method: rules are given one by one, taken, and given again.
 func TestRightsOfAConnector(t *testing.T) {
 	withMember(t, withLogins, func(w world) {
@@ -94,7 +95,8 @@ func TestRightsOfAConnector(t *testing.T) {
 	})
 }
 
-// Goal: a connector is its owner's and the administrators'; who changes it gets neither the secrets nor the rights of another.
+// Goal: a connector is its owner's and the administrators'; a user who changes it gets neither the secrets nor the permissions of
+// another user.
 // Method: three users.
 func TestWhoseAConnectorIs(t *testing.T) {
 	withMember(t, withLogins, func(w world) {
@@ -159,7 +161,8 @@ func TestNameGivesNoRights(t *testing.T) {
 	})
 }
 
-// Goal: schemas are registered and read with the rights of the owner. Method: Avro through a topic that the owner may write and read.
+// Goal: schemas are registered and read with the permissions of the owner. Method: Avro through a topic that the owner may write
+// and read.
 func TestSchemasOfAnOwner(t *testing.T) {
 	c := withLogins
 	c.Schemas, c.Connect = languages.All(), &worker.Config{Formats: schemaconvert.All}

@@ -38,7 +38,7 @@ func (w *Worker) Plugins(_ context.Context, who caller.Who, connectorsOnly bool)
 	if connectorsOnly {
 		return all, nil
 	}
-	var more []report.Plugin // of two with one name the later counts
+	var more []report.Plugin // of two with the same name, the later wins
 	for _, f := range slices.Backward(w.formats) {
 		more = append(more, report.Plugin{Class: f.Name, Type: report.Converter, Doc: f.Doc, Aliases: f.Aliases})
 	}
@@ -99,7 +99,7 @@ func describe(k connect.Key, order int) report.Key {
 	return d
 }
 
-// validation lists each setting that there is or that was given, with its problems.
+// validation lists each known or given setting, with its problems.
 func validation(s *setup, given connect.Config, problems []connect.Problem) report.Validation {
 	keys := slices.DeleteFunc(slices.Clone(s.keys), func(k connect.Key) bool { return k.Prefix })
 	own, errors := slices.Clone(s.plugin.Keys), map[string][]string{}

@@ -20,7 +20,7 @@ import (
 // dialTime bounds a connection to a host that does not answer.
 const dialTime = 30 * time.Second
 
-// task is what a plugin gets: all that it can reach.
+// task returns what a plugin gets, which is everything that it can access.
 func (w *Worker) task(s *setup, number, count int) connect.Task {
 	return connect.Task{
 		Connector: s.name, Number: number, Count: count, Config: s.config, Logger: w.logger(s).With("task", number), Now: w.ports.Now,
@@ -37,7 +37,7 @@ func (w *Worker) topicInfo(name string) (connect.TopicInfo, bool) {
 	return connect.TopicInfo{ID: t.ID.String(), Partitions: len(t.Partitions), Compacted: t.Config.Compact, Stream: r != nil && !r.Table}, true
 }
 
-// dial looks at each address when it is about to be connected to, so no answer of a name server gets round it.
+// dial checks each address right before it connects, so that no DNS response can bypass the check.
 func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if network != "tcp" && network != "tcp4" && network != "tcp6" {
 		return nil, fmt.Errorf("connectors connect over TCP only, not over %.40q", network)
@@ -59,7 +59,7 @@ func admit(_, address string, _ syscall.RawConn) error {
 var (
 	forbiddenNets = prefixes("169.254.0.0/16", "fe80::/10", "fd00:ec2::254/128", "fd00:ec2::23/128", "fd20:ce::254/128",
 		"100.100.100.200/32", "192.0.0.192/32", "168.63.129.16/32")
-	// carriers have an address of IPv4 in their last four bytes: mapped, compatible, translated, and NAT64.
+	// carriers embed an IPv4 address in their last four bytes: mapped, compatible, translated, and NAT64.
 	carriers  = prefixes("::ffff:0:0/96", "::/96", "::ffff:0:0:0/96", "64:ff9b::/96", "64:ff9b:1::/48")
 	sixToFour = prefixes("2002::/16")
 )
@@ -85,7 +85,7 @@ func forbidden(a netip.Addr) bool {
 
 func (w *Worker) files() (*os.Root, error) {
 	if w.config.Files == "" {
-		return nil, errors.New("this member has no folder for the files of connectors; set connect.files")
+		return nil, errors.New("this node has no folder for the files of connectors; set connect.files")
 	}
 	if err := os.MkdirAll(w.config.Files, 0o750); err != nil {
 		return nil, fmt.Errorf("make the folder for the files of connectors: %w", err)
@@ -93,7 +93,7 @@ func (w *Worker) files() (*os.Root, error) {
 	return os.OpenRoot(w.config.Files)
 }
 
-// checkFolders refuses folders through which a connector would get at the log, or at all secrets.
+// checkFolders rejects folders through which a connector would reach the data directory or all secrets.
 func (w *Worker) checkFolders() error {
 	c := w.config
 	for _, pair := range []struct{ outer, outerName, inner, innerName string }{
@@ -112,7 +112,7 @@ func (w *Worker) checkFolders() error {
 	return nil
 }
 
-// realPath follows the links in as much of a path as there is.
+// realPath resolves the symbolic links in the part of a path that exists.
 func realPath(path string) string {
 	if whole, err := filepath.Abs(path); err == nil {
 		path = whole
@@ -132,8 +132,8 @@ func (w *Worker) program(name string) (connect.Program, error) {
 	case ok:
 		return connect.Program{Command: slices.Clone(p.Command), Env: slices.Clone(p.Env), Dir: p.Dir}, nil
 	case len(w.config.Programs) == 0:
-		return p, errors.New("this member allows connectors no program; name one under connect.programs in its file")
+		return p, errors.New("this node allows connectors no program; name one under connect.programs in its file")
 	}
 	allowed := slices.Sorted(maps.Keys(w.config.Programs))
-	return p, fmt.Errorf("this member allows no program %.100q, only %s", name, strings.Join(allowed, ", "))
+	return p, fmt.Errorf("this node allows no program %.100q, only %s", name, strings.Join(allowed, ", "))
 }

@@ -21,10 +21,11 @@ import (
 // reference is ${env:NAME}, ${file:NAME} or ${file:NAME:key}.
 var reference = regexp.MustCompile(`\$\{(env|file):([^{}]*)\}`)
 
-// maxSecretBytes bounds a file of secrets, and what all references of a connector stand for.
+// maxSecretBytes limits a secrets file, and the total size of a connector's resolved references.
 const maxSecretBytes = 1 << 20
 
-// resolveAll puts in what references stand for, and teaches s.scrub all secrets. whole is false where one stands for nothing.
+// resolveAll replaces references by their values, and gives s.scrub all secrets. whole is false if a reference cannot be
+// resolved.
 func (w *Worker) resolveAll(s *setup, given connect.Config) (resolved connect.Config, whole bool) {
 	resolved, whole = maps.Clone(given), true
 	room := maxSecretBytes
@@ -83,7 +84,7 @@ func (w *Worker) resolve(ref string) (string, error) {
 				return v, nil
 			}
 		}
-		return "", fmt.Errorf("%s is not among the variables that this member gives to connectors", shown)
+		return "", fmt.Errorf("%s is not among the variables that this node gives to connectors", shown)
 	}
 	name, key, keyed := strings.Cut(parts[2], ":")
 	text, err := readSecret(w.config.Secrets, name)
@@ -99,10 +100,10 @@ func (w *Worker) resolve(ref string) (string, error) {
 	return "", fmt.Errorf("%s cannot be read: the file has no line that sets this key", shown)
 }
 
-// readSecret reads a file below a folder. Its errors do not tell where that is.
+// readSecret reads a file below a folder. Its errors do not reveal the folder's path.
 func readSecret(folder, name string) (string, error) {
 	if folder == "" {
-		return "", errors.New("this member has no folder of secrets; set connect.secrets")
+		return "", errors.New("this node has no folder of secrets; set connect.secrets")
 	}
 	if whole, err := filepath.Abs(folder); err == nil && filepath.IsAbs(name) {
 		if below, err := filepath.Rel(whole, name); err == nil {
@@ -110,7 +111,7 @@ func readSecret(folder, name string) (string, error) {
 		}
 	}
 	if !filepath.IsLocal(name) {
-		return "", errors.New("it is not below the member's folder of secrets")
+		return "", errors.New("it is not below the node's folder of secrets")
 	}
 	b, err := readBelow(folder, name)
 	var inPath *fs.PathError
@@ -133,7 +134,7 @@ func readBelow(folder, name string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = root.Close() }()
-	// To open a pipe would wait for its writer.
+	// Opening a pipe would block until it has a writer.
 	if is, err := root.Stat(name); err != nil {
 		return nil, err
 	} else if !is.Mode().IsRegular() {
@@ -147,7 +148,7 @@ func readBelow(folder, name string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, maxSecretBytes+1))
 }
 
-// property reads a key of a file of Java's properties, as Kafka's FileConfigProvider does. The last line that sets it counts.
+// property reads a key from a Java properties file, as Kafka's FileConfigProvider does. The last line that sets it counts.
 func property(text, key string) (value string, found bool) {
 	const blank = " \t\f"
 	var line []byte
@@ -177,7 +178,7 @@ func property(text, key string) (value string, found bool) {
 
 const unitBytes = len(`\uXXXX`)
 
-// unitsAt reads all \uXXXX that s begins with: Java writes some characters as two.
+// unitsAt reads all \uXXXX that s begins with: Java writes some characters as a surrogate pair.
 func unitsAt(s string) (units []uint16) {
 	for ; len(s) >= unitBytes && strings.HasPrefix(s, `\u`); s = s[unitBytes:] {
 		n, err := strconv.ParseUint(s[2:unitBytes], 16, 16)

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// result is nil on a node without SQL too.
+// result describes a topic that SQL writes. It returns nil for other topics, and on a node without SQL.
 func (w *Worker) result(topic string) *statements.Output {
 	if w.ports.Result == nil {
 		return nil
@@ -21,7 +21,7 @@ func (w *Worker) result(topic string) *statements.Output {
 	return w.ports.Result(topic)
 }
 
-// rowsFor is runner.Attempt.Rows. Converters that the user has chosen stay in charge.
+// rowsFor is runner.Attempt.Rows. Converters that the user has set take precedence.
 func (w *Worker) rowsFor(s *setup) func(topic string) runner.RowReader {
 	if !s.plugin.Tables || s.config[keyKeyConverter] != "auto" || s.config[keyValueConverter] != "auto" {
 		return nil

@@ -19,13 +19,13 @@ const leastSecretBytes = 4
 // scrubber takes secrets out of text. The zero value knows none. Once it is sealed it is safe for concurrent use.
 type scrubber struct {
 	secrets  []string
-	visible  []string          // what anybody who sees the connector knows
-	manual   []string          // what the plugin says of itself
-	replacer *strings.Replacer // of the secrets that are like no other text
+	visible  []string          // text that anyone who sees the connector knows
+	manual   []string          // the plugin's documentation
+	replacer *strings.Replacer // for the secrets that resemble no other text
 	wordlike []wordlike        // the others
 }
 
-// addVisible tells s the settings as they are shown, and the words of their descriptions.
+// addVisible gives s the visible settings and their descriptions.
 func (s *scrubber) addVisible(p *connect.Plugin, keys []connect.Key, given connect.Config, secret []string) {
 	s.visible = append(s.visible, p.Name)
 	for key, v := range given {
@@ -65,7 +65,7 @@ func (s *scrubber) add(v string) {
 		return
 	}
 	inGo := strconv.Quote(v)
-	inJSON, _ := json.Marshal(v) // a string always has a form
+	inJSON, _ := json.Marshal(v) // a string can always be encoded
 	s.secrets = append(s.secrets, v, inGo[1:len(inGo)-1], string(inJSON[1:len(inJSON)-1]), url.QueryEscape(v), url.PathEscape(v),
 		url.UserPassword("", v).String()[1:])
 }
@@ -92,7 +92,7 @@ func (s *scrubber) empty() bool { return s.replacer == nil && s.wordlike == nil 
 
 func (s *scrubber) text(v string) string { return s.labelled("", v) }
 
-// labelled is text for the value of an attribute or a header, whose name may tell a password from a topic.
+// labelled is like text, for the value of an attribute or a header, whose name may distinguish a password from a topic.
 func (s *scrubber) labelled(name, v string) string {
 	if s.replacer != nil {
 		v = s.replacer.Replace(v)
@@ -106,10 +106,10 @@ func (s *scrubber) labelled(name, v string) string {
 	return v
 }
 
-// maxErrorRunes bounds what is kept of an error: the other side may have answered with a page.
+// maxErrorRunes limits the stored text of an error, because the external system may respond with a whole web page.
 const maxErrorRunes = 4000
 
-// told is an error as it may be shown and kept.
+// told returns an error's text without secrets, cut to maxErrorRunes.
 func (s *scrubber) told(err error) string {
 	return fmt.Sprintf("%.*s", maxErrorRunes, s.text(err.Error()))
 }

@@ -22,17 +22,17 @@ import (
 // maxSettings bounds the settings of a connector, and so the problems that are looked for.
 const maxSettings = 4096
 
-// setup is what settings come to. Its transforms and converters are for one goroutine at a time.
+// setup is the parsed form of a connector's settings. Only one goroutine at a time may use its transforms and converters.
 type setup struct {
 	name    string
 	plugin  connect.Plugin
-	keys    []connect.Key  // all that these settings may have
+	keys    []connect.Key  // all keys that these settings may have
 	config  connect.Config // with defaults and with secrets
 	written connect.Config // without defaults, under the plugin's own names
 	scrub   scrubber
 
-	problems  []connect.Problem // what follows is not whole if there are any
-	referring bool              // they have references
+	problems  []connect.Problem // if there are any, the following fields are incomplete
+	referring bool              // the settings contain references
 
 	chain      *transform.Chain
 	key, value connect.Converter
@@ -44,7 +44,8 @@ type setup struct {
 	guarantee  connect.Guarantee
 }
 
-// plugin finds one by its name, an alias, or the last part of an alias that is a class of Java, with or without "Connector".
+// plugin finds a plugin by its name, an alias, or the last part of an alias that is a Java class name, with or without
+// "Connector".
 func (w *Worker) plugin(name string) (connect.Plugin, bool) {
 	name = strings.TrimSpace(name)
 	for _, matches := range []func(connect.Plugin) bool{
@@ -65,7 +66,7 @@ func matchesAlias(aliases []string, name, ending string) bool {
 	})
 }
 
-// noPlugin says why a name is that of no plugin.
+// noPlugin returns the message for an unknown plugin name.
 func (w *Worker) noPlugin(name string) string {
 	if program := w.config.Elsewhere[strings.TrimSpace(name)]; program != "" {
 		return fmt.Sprintf("%s is not linked into this program: %s has it", name, program)
@@ -76,7 +77,7 @@ func (w *Worker) noPlugin(name string) string {
 		linked = append(linked, p.Name)
 	}
 	slices.Sort(linked)
-	return fmt.Sprintf("%.200q is no plugin of this member, which has %s%s", name, cmp.Or(strings.Join(linked, ", "), "none"),
+	return fmt.Sprintf("%.200q is no plugin of this node, which has %s%s", name, cmp.Or(strings.Join(linked, ", "), "none"),
 		syntax.DidYouMean(clip(name), append(linked, names...)))
 }
 
@@ -97,7 +98,7 @@ func findFormat(formats []connect.Format, name string) (connect.Format, bool) {
 	return connect.Format{}, false
 }
 
-// keysOf describes all that settings may have, given their converters and transforms.
+// keysOf describes all keys that the settings may have, given their converters and transforms.
 func (w *Worker) keysOf(p *connect.Plugin, given connect.Config) []connect.Key {
 	keys := slices.Concat(commonKeys(p), p.Keys, aliasKeys(p, given))
 	for _, converter := range []string{keyKeyConverter, keyValueConverter} {
@@ -110,7 +111,7 @@ func (w *Worker) keysOf(p *connect.Plugin, given connect.Config) []connect.Key {
 	return slices.Concat(keys, creationKeys(given), transform.Keys(given, w.transforms))
 }
 
-// prepare reads settings. It blocks on the files of secrets, and on nothing else. The problems show no secret.
+// prepare parses settings. It blocks only on secret files. The problems contain no secret.
 func (w *Worker) prepare(p connect.Plugin, given connect.Config, formats []connect.Format) *setup {
 	s := &setup{name: given[keyName], plugin: p}
 	if len(given) > maxSettings {
@@ -172,10 +173,10 @@ func (w *Worker) build(s *setup, resolved connect.Config, formats []connect.Form
 	}
 }
 
-// limit refuses too many tasks. Those of a connector that is there already run on every member, whatever its limit.
+// limit rejects too many tasks. The tasks of an existing connector run on every node, whatever that node's limit is.
 func (w *Worker) limit(s *setup) {
 	if most := w.config.Limits.Tasks; s.tasks > most {
-		s.problemf(keyTasks, "takes at most %d, which is connect.max_tasks of this member", most)
+		s.problemf(keyTasks, "takes at most %d, which is connect.max_tasks of this node", most)
 	}
 }
 
@@ -201,12 +202,12 @@ func (s *setup) converter(key string, formats []connect.Format) connect.Converte
 		if strings.Contains(s.config[key], ".") {
 			known += ". Java classes are not loaded: write one of those; avro, protobuf and json-schema use the built-in registry"
 		}
-		s.problemf(key, "names no converter of this member, which has %s", known)
+		s.problemf(key, "names no converter of this node, which has %s", known)
 		return nil
 	}
 	var converter connect.Converter
 	c, problems := connect.Settle(f.Keys, s.config.Below(key+"."))
-	if !s.plugin.IsSink() { // it is warned of. A sink would read the ids of another registry as ours.
+	if !s.plugin.IsSink() { // only a warning. A sink would read another registry's ids as ours.
 		delete(c, keyRegistry)
 	}
 	if len(problems) == 0 {
@@ -223,7 +224,7 @@ func (s *setup) readTopics() {
 		if err := config.CheckName(dead); err != nil {
 			s.problemf(keyDeadLetters, "%v", err)
 		} else if dead == runner.PositionsTopic(s.name) {
-			s.problemf(keyDeadLetters, "is the topic of the connector's positions: choose another")
+			s.problemf(keyDeadLetters, "is the topic of the connector's offsets: choose another")
 		}
 	}
 	if !s.plugin.IsSink() {
@@ -285,7 +286,7 @@ func (s *setup) belowProblem(key string) bool {
 	})
 }
 
-// invalid is the refusal of settings; nil without problems.
+// invalid returns the error for settings with problems, or nil.
 func invalid(problems []connect.Problem) error {
 	if len(problems) == 0 {
 		return nil
@@ -297,7 +298,7 @@ func invalid(problems []connect.Problem) error {
 	return fault.New(fault.InvalidConfig, "the settings are not in order: %s", strings.Join(all, "; "))
 }
 
-// life is what the runner needs of the settings.
+// life returns the part of the settings that the runner needs for an attempt.
 func (s *setup) life(port runner.Port, t connect.Task) runner.Attempt {
 	return runner.Attempt{
 		Port: port, Plugin: s.plugin, Task: t, Transform: s.step(), Key: s.key, Value: s.value, Topics: s.topics, Pattern: s.pattern,

@@ -14,7 +14,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Goal: what is wrong with a connector is refused with its key and a way out, and files of Kafka Connect are taken. Method: a table.
+// Goal: what is wrong with a connector is rejected with its key and a way out, and files of Kafka Connect are taken. Method: a
+// table.
 func TestRefusals(t *testing.T) {
 	huge := strings.Repeat("a{999}", 300)
 	c := &worker.Config{Elsewhere: map[string]string{"s3-sink": "the-full-one"}, Limits: worker.Limits{Connectors: 2, Tasks: 4}}
@@ -108,8 +109,8 @@ func TestTrials(t *testing.T) {
 	})
 }
 
-// Goal: tasks get their secrets, and no answer, log line or topic shows one. Method: plugins that tell all their settings, in every
-// place where they can; a setting that is no secret is the control, and has to be found in the same places.
+// Goal: tasks get their secrets, and no response, log line or topic shows one. Method: plugins that reveal all their settings, in
+// every place where they can; a setting that is no secret is the control, and has to be found in the same places.
 func TestSecretsStayHidden(t *testing.T) {
 	folder := t.TempDir()
 	if err := os.WriteFile(filepath.Join(folder, "db"), []byte("\ufeff# users\r\nann = s3cret\"file\r\n"), 0o600); err != nil {
@@ -175,7 +176,8 @@ func TestSecretEqualsVisibleWord(t *testing.T) {
 	})
 }
 
-// Goal: a member does not start with a folder through which connectors would read its log or its secrets. Method: a link to above them.
+// Goal: a node does not start with a folder through which connectors would read its log or its secrets. Method: a link to above
+// them.
 func TestFoldersStayApart(t *testing.T) {
 	above, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
 	if err := os.Symlink(above, link); err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// told is what a member knows, by connector and task.
+// told is one node's status report, by connector and task.
 type told map[string]map[int]nodeTaskState
 
 func workerID(m record.MemberID) string { return fmt.Sprintf("member-%d", m) }
@@ -35,13 +35,13 @@ func (w *Worker) tell(q connector.Report) told {
 	return all
 }
 
-// report is tell for another member.
+// report encodes the result of tell for another node.
 func (w *Worker) report(q connector.Report) []byte {
-	b, _ := json.Marshal(w.tell(q)) // without it the other shows the tasks as not heard of
+	b, _ := json.Marshal(w.tell(q)) // on failure, the other node shows that this one does not respond
 	return b
 }
 
-// present lists the members that were heard of lately, and this one.
+// present lists the live nodes, and this one.
 func (w *Worker) present() []record.MemberID {
 	all := []record.MemberID{w.ports.Self}
 	for _, m := range w.ports.Port.Table().MembersByID() {
@@ -58,7 +58,7 @@ type nodeResponse struct {
 	err  error
 }
 
-// askNodes puts a message to the actors of members at the same time, and waits for all.
+// askNodes sends a request to the host actors of several nodes concurrently, and waits for all responses.
 func (w *Worker) askNodes(to []record.MemberID, within time.Duration, m any) []nodeResponse {
 	answers := make(chan nodeResponse, len(to))
 	for _, id := range to {
@@ -75,7 +75,7 @@ func (w *Worker) askNodes(to []record.MemberID, within time.Duration, m any) []n
 	return all
 }
 
-// gather has what the members know that answer. One without Connect does not.
+// gather collects the reports of the nodes that respond. A node without Connect does not respond.
 func (w *Worker) gather(of []*defined, withTopics bool) map[record.MemberID]told {
 	q := connector.Report{Topics: withTopics}
 	for _, d := range of {
@@ -98,7 +98,7 @@ func (w *Worker) status(d *defined, heard map[record.MemberID]told) report.Statu
 		Connector: report.ConnectorState{State: d.Wish, WorkerID: workerID(w.ports.Self)}, Warnings: w.warnings(d),
 	}
 	t := w.ports.Port.Table()
-	// Who sees PAUSED or STOPPED relies on it that nothing is read or written any more.
+	// A user who sees PAUSED or STOPPED relies on nothing being read or written any more.
 	switch ending := d.Wish != report.Running && len(t.App(placement.ConnectorApp(d.name)).Tasks) > 0; {
 	case d.readable() != nil:
 		s.Connector.Reason = d.readable().Error()
@@ -129,7 +129,7 @@ func (w *Worker) taskState(t *placement.Table, d *defined, n int, heard map[reco
 	}
 	at, placed := connector.Placed(t, d.name, n)
 	on := at.Member
-	if !placed { // its counts are those of where it has worked last
+	if !placed { // show the counters of its last node
 		for _, m := range slices.Sorted(maps.Keys(heard)) {
 			if is, ok := heard[m][d.name][n]; ok && (on == 0 || is.LastRecord.After(heard[on][d.name][n].LastRecord)) {
 				on = m
@@ -139,7 +139,7 @@ func (w *Worker) taskState(t *placement.Table, d *defined, n int, heard map[reco
 	is := heard[on][d.name][n]
 	s := is.TaskState
 	s.Degraded = app.Degraded{}
-	for _, t := range heard { // also from where it lived before
+	for _, t := range heard { // including its earlier nodes
 		s.Degraded = s.Degraded.Plus(t[d.name][n].Degraded)
 	}
 	s.Degraded.Warnings = int64(len(s.Warnings))
@@ -230,7 +230,7 @@ func (w *Worker) Tasks(ctx context.Context, who caller.Who, name string) ([]repo
 	return all, err
 }
 
-// Topics implements API. A member that starts again has forgotten those that were used there.
+// Topics implements API. A node forgets its active topics when it restarts.
 func (w *Worker) Topics(ctx context.Context, who caller.Who, name string) (report.Topics, error) {
 	_, d, err := w.look(ctx, who, name)
 	if err != nil {
@@ -252,12 +252,12 @@ func (w *Worker) ResetTopics(ctx context.Context, who caller.Who, name string) e
 	if err != nil {
 		return err
 	}
-	w.askNodes(w.present(), briefTimeout, connector.ForgetTopics{Connector: name}) // who does not answer tells of none either
+	w.askNodes(w.present(), briefTimeout, connector.ForgetTopics{Connector: name}) // a node that does not respond lists no topics either
 	a.note("reset connector topics", name, "", nil)
 	return nil
 }
 
-// Here tells of the tasks on this member, for its metrics and its health. It does not block, and asks for no right.
+// Here returns the status of the tasks on this node, for its metrics and health. It does not block, and checks no permission.
 func (w *Worker) Here() []report.Status {
 	var all []report.Status
 	now := w.ports.Now()

@@ -10,16 +10,17 @@ import (
 )
 
 const (
-	// sampleTime is how often counts are noted. A rate is over one to two of these.
+	// sampleTime is how often counters are sampled. A rate covers one to two such intervals.
 	sampleTime = 5 * time.Second
-	// stableTime is how long a life with nothing to do has to last until the errors before it count as over.
+	// stableTime is how long an idle attempt must last before the errors of earlier attempts count as resolved.
 	stableTime = 2 * time.Second
 )
 
-// statusBoard is what the tasks on this member have done. The zero value is ready; it is safe for concurrent use, and no lock is held for long.
+// statusBoard holds the counters and statuses of the tasks on this node. The zero value is ready. It is safe for concurrent use,
+// and no lock is held for long.
 type statusBoard struct {
 	mu           sync.Mutex
-	slots        map[string]map[int]*slot // by connector and task; kept over pauses
+	slots        map[string]map[int]*slot // by connector and task; kept during pauses
 	taskStatuses map[string]taskStatuses
 }
 
@@ -28,19 +29,19 @@ type taskStatuses struct {
 	tasks      map[int]connector.TaskStatus
 }
 
-// slot is one task on this member, over all its lives.
+// slot holds the counters of one task on this node, across all its attempts.
 type slot struct {
 	id        uint64 // of its connector
 	progress  runner.Progress
 	receivers sync.Pool // of a webhook
 
 	mu      sync.Mutex
-	began   time.Time     // of the life that runs; zero: none does
-	before  runner.Status // when that began
-	held    string        // why it is paused although nobody has asked for that
+	began   time.Time     // when the running attempt began; zero: none runs
+	before  runner.Status // the counters at that time
+	held    string        // why it is paused although no user has requested that
 	samples [2]sample     // the older first
 
-	// What has kept a webhook from taking records.
+	// The last error that kept a webhook from accepting records.
 	webhookErr                    string
 	webhookErrAt, webhookErrSince time.Time
 }
@@ -87,11 +88,11 @@ func (b *statusBoard) forgetTopics(name string) {
 	}
 }
 
-// sample notes the counts, and forgets the tasks of connectors that are gone.
+// sample records the counters, and drops the tasks of deleted connectors.
 func (b *statusBoard) sample(now time.Time, current func() *catalog) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	c := current() // under the lock it is as new as any that a slot was made of
+	c := current() // under the lock, it is at least as new as any that a slot was made from
 	for name, slots := range b.slots {
 		for n, s := range slots {
 			if d := c.byName[name]; d == nil || d.ID != s.id {
@@ -108,14 +109,14 @@ func (b *statusBoard) sample(now time.Time, current func() *catalog) {
 	}
 }
 
-// nodeTaskState is a task as one member knows it.
+// nodeTaskState is a task's status as one node knows it.
 type nodeTaskState struct {
 	report.TaskState
-	Placed bool     `json:"placed,omitempty"` // it lives there, with the settings of now
+	Placed bool     `json:"placed,omitempty"` // it is placed on that node, with the current settings
 	Topics []string `json:"topics,omitempty"`
 }
 
-// tasks tells of those of a connector that have been here.
+// tasks returns the status of a connector's tasks that run or have run on this node.
 func (b *statusBoard) tasks(now time.Time, d *defined, withTopics bool) map[int]nodeTaskState {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -159,7 +160,7 @@ func (t nodeTaskState) with(s connector.TaskStatus, stable bool) nodeTaskState {
 
 func done(s runner.Status) int64 { return s.Out + s.Dead + s.Filtered }
 
-// tell also says whether the life that runs is over the errors of those before it.
+// tell returns the task's status, and whether the running attempt has overcome the errors of earlier attempts.
 func (s *slot) tell(now time.Time, withTopics bool) (t nodeTaskState, stable bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -199,7 +200,7 @@ func (s *slot) begin(now time.Time) {
 	}
 }
 
-// end reports whether the life has got anywhere.
+// end reports whether the attempt has made progress.
 func (s *slot) end() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -213,7 +214,7 @@ func (s *slot) hold(why string) {
 	s.held = why
 }
 
-// fail notes why a webhook has refused a request; "": it has taken one.
+// fail records why a webhook has rejected a request; "" means that it has accepted one.
 func (s *slot) fail(now time.Time, why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,19 +8,19 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 )
 
-// Tally is a connector, with what its tasks on this member have done.
+// Tally holds a connector's counters on this node.
 type Tally struct {
 	Name, Type, Plugin string
 	Group              string // of a sink
 	Wish               report.State
-	Tasks              int                // on all members
-	Here               []report.TaskState // those that live here, by number
+	Tasks              int                // on all nodes
+	Here               []report.TaskState // the tasks on this node, by number
 	// Records are those that a source has written, or a sink has read, by topic. They stay when a task leaves.
 	Records map[string]int64
 }
 
-// Tallies tells of all connectors, by name. It does not block, and asks for no right. It is no method, since those are promised to
-// programs.
+// Tallies returns the counters of all connectors, ordered by name. It does not block, and checks no permission. It is not a
+// method, because the methods of Worker are public API.
 func Tallies(w *Worker) []Tally {
 	var all []Tally
 	now := w.ports.Now()
@@ -41,7 +41,7 @@ func Tallies(w *Worker) []Tally {
 	return all
 }
 
-// records sums up what the tasks of a connector have moved here, by topic.
+// records sums the records that a connector's tasks have read or written on this node, by topic.
 func (b *statusBoard) records(d *defined) map[string]int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()

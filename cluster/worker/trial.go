@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// trialTime bounds what a request has a plugin do on the other side.
+	// trialTime limits how long a request lets a plugin work with the external system.
 	trialTime = 20 * time.Second
 	// previewTime is how long a preview waits for its records.
 	previewTime = 10 * time.Second
@@ -26,14 +26,14 @@ const (
 	maxPreview     = 100
 )
 
-// trial is settings that are tried without a connector.
+// trial holds settings that are validated or previewed without a connector.
 type trial struct {
 	requester
 	*aclCheck
 	given connect.Config
 }
 
-// newTrial reads settings. Those of a connector of their own may have its secrets as report.Hidden.
+// newTrial parses settings. For a connector that the caller owns, they may give its secrets as report.Hidden.
 func (w *Worker) newTrial(ctx context.Context, who caller.Who, plugin string, config connect.Config) (*trial, error) {
 	a, err := w.requester(who)
 	if err != nil {
@@ -69,7 +69,7 @@ func (w *Worker) newTrial(ctx context.Context, who caller.Who, plugin string, co
 	return t, nil
 }
 
-// try has a plugin reach for the other side. Its errors and panics are the caller's to show.
+// try lets a plugin contact the external system. The caller must report the plugin's errors and panics.
 func (w *Worker) try(ctx context.Context, limit time.Duration, do func(context.Context) error) (tried, refused error) {
 	select {
 	case w.trials <- struct{}{}:
@@ -183,11 +183,11 @@ func (s *scrubber) previewed(p runner.Previewed) report.Record {
 	return shown
 }
 
-// json is a value without secrets. Where one of them was a number, or reached over several values, all of it becomes text.
+// json encodes a value without secrets. If a secret was a number, or spanned several values, the whole result becomes a string.
 func (s *scrubber) json(v data.Value) json.RawMessage {
 	b := []byte(s.text(string(data.AppendJSON(nil, v))))
 	if !json.Valid(b) {
-		b, _ = json.Marshal(string(b)) // a string always has a form
+		b, _ = json.Marshal(string(b)) // a string can always be encoded
 	}
 	return b
 }

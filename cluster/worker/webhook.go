@@ -16,17 +16,17 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// freshTime is how long requests share what was made of a webhook's settings, and so how long a secret that was changed still counts.
+// freshTime is how long a webhook's parsed settings are cached, and so how long a changed secret is still accepted.
 const freshTime = 5 * time.Second
 
-// receiver is settings that are ready for one request after the other.
+// receiver holds parsed settings for one request at a time.
 type receiver struct {
 	*aclCheck
 	generation uint64
 	made       time.Time
 }
 
-// Receive implements API. Whoever is not let in hears nothing but that, and the state of the connector.
+// Receive implements API. An unauthenticated caller learns only that it is rejected, and the connector's state.
 func (w *Worker) Receive(ctx context.Context, name string, r connect.Request) (int, error) {
 	d := w.catalog().byName[name]
 	if d == nil || d.Way != wayWebhook {
@@ -62,7 +62,7 @@ func notReceiving(name string) error {
 	return fault.New(fault.TaskNotRunning, "connector %s takes no records now", name).WithHint("send them again later; its status says why")
 }
 
-// deliver returns a *fault.Error for the sender, and any other for the status.
+// deliver returns a *fault.Error for an error that the sender should see, and any other error for the status.
 func (w *Worker) deliver(ctx context.Context, p *aclCheck, slot *slot, r connect.Request) (int, error) {
 	s := p.setup
 	if len(s.problems) > 0 {
@@ -83,7 +83,7 @@ func (w *Worker) deliver(ctx context.Context, p *aclCheck, slot *slot, r connect
 	switch {
 	case errors.Is(err, runner.ErrTooLarge):
 		return 0, fault.New(fault.RecordTooLarge, "%s", s.scrub.told(err))
-	case errors.Is(err, connect.ErrFatal) && life.Errors.Fatal && !errors.Is(err, serde.ErrUnusable): // else no record is at fault
+	case errors.Is(err, connect.ErrFatal) && life.Errors.Fatal && !errors.Is(err, serde.ErrUnusable): // otherwise no record is at fault
 		return 0, fault.New(fault.InvalidRecord, "%s", s.scrub.told(err))
 	case err != nil:
 		return 0, errors.New(err.Error())
@@ -92,7 +92,7 @@ func (w *Worker) deliver(ctx context.Context, p *aclCheck, slot *slot, r connect
 	return len(records), nil
 }
 
-// webhookState adds up what all members have received: a webhook has no place, and shows as one task.
+// webhookState sums the counters of all nodes. A webhook is not placed, and is shown as one task.
 func (w *Worker) webhookState(d *defined, heard map[record.MemberID]told) report.TaskState {
 	sum := report.TaskState{State: d.Wish, WorkerID: workerID(w.ports.Self)}
 	for _, m := range slices.Sorted(maps.Keys(heard)) {

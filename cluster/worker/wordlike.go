@@ -10,13 +10,13 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker/report"
 )
 
-// ownWords are those of the messages of connectors, one in a line. TestOwnWords writes the file.
+// ownWords lists the words in the messages of connectors, one per line. TestOwnWords writes the file.
 //
 //go:embed own_words.txt
 var ownWords string
 
-// wordlike is a secret that other text may hold by chance. Hiding it there would give it away, as "[hidden]-cdc" does, so each
-// occurrence is judged by what stands around it.
+// wordlike is a secret that other text may contain by chance. Hiding it there would reveal it, as "[hidden]-cdc" does, so each
+// occurrence is judged by its context.
 type wordlike struct {
 	secret  string
 	visible bool // it is a word of a setting that is shown
@@ -102,7 +102,7 @@ func (w wordlike) hide(label, text string) string {
 	return b.String() + text[done:]
 }
 
-// isEchoed tells an occurrence that repeats the secret from one that is another word. The better known the word is, the more it takes.
+// isEchoed distinguishes an occurrence that repeats the secret from an unrelated word. A more common word needs more evidence.
 func (w wordlike) isEchoed(before, after string) bool {
 	sameClass := unicode.IsLetter
 	if unicode.IsDigit(rune(w.secret[0])) {

@@ -30,42 +30,42 @@ import (
 )
 
 const (
-	// requestTime bounds what is asked of other members.
+	// requestTime is the timeout of requests to other nodes.
 	requestTime = 30 * time.Second
-	// briefTimeout is how long a question waits for the newest table, and for what another member knows from memory.
+	// briefTimeout is how long a read request waits for the newest table, and for another node's in-memory status.
 	briefTimeout = 2 * time.Second
-	// maxTrials bounds the validations and previews that reach for other systems at the same time.
+	// maxTrials limits the validations and previews that contact external systems at the same time.
 	maxTrials = 32
 )
 
-// internalCaller is the worker itself, where it acts for nobody.
+// internalCaller is the caller of the worker's own requests.
 var internalCaller = caller.Local("connect")
 
-var errClosed = fault.New(fault.Closing, "the member is closing").WithHint("ask another one")
+var errClosed = fault.New(fault.Closing, "the node is closing").WithHint("ask another one")
 
-// Ports is the member as a Worker knows it. All are needed.
+// Ports holds a Worker's dependencies on its node. All are required.
 type Ports struct {
 	Self    record.MemberID
-	Shared  bool // others can join the cluster
+	Shared  bool // other nodes can join the cluster
 	DataDir string
 	System  *actors.System
-	Port    runner.Port // not guarded
+	Port    runner.Port // without ACL checks
 	Guarded broker.Port
-	// Registry is the schema registry with somebody's rights.
+	// Registry returns the schema registry with an owner's permissions.
 	Registry func(definition.Owner) registered.Registry
-	// Offer tells the controller what this member hosts.
+	// Offer sends a heartbeat to the controller.
 	Offer func(who caller.Who, o placement.Offer, deadline time.Time, done func(revision uint64, err error))
 
-	// NextTable is closed at the next table of the metadata.
+	// NextTable returns a channel that is closed when the metadata table next changes.
 	NextTable func() <-chan struct{}
 	// Define makes all changes or none. Error for a wrong Expect: fault.ConditionFailed.
 	Define func(context.Context, []definition.Change) error
-	// CatchUp waits until the table has all that was decided before.
+	// CatchUp waits until the table has all changes that were committed before the call.
 	CatchUp func(context.Context) error
 	OwnerOf func(caller.Who) definition.Owner
-	// Allows decides by the rules of now, and tells no audit.
+	// Allows checks the current ACLs, and writes no audit log.
 	Allows func(definition.Owner, access.Operation, access.Resource) error
-	// LetIn says whether a login still holds.
+	// LetIn checks that a principal's authentication is still valid.
 	LetIn func(*caller.Principal) error
 	Note  func(audit.Event)
 
@@ -77,12 +77,12 @@ type Ports struct {
 	Now    func() time.Time
 }
 
-// Worker is Connect on one member. It is safe for concurrent use. API says what its calls do.
+// Worker is Connect on one node. It is safe for concurrent use. API says what its calls do.
 type Worker struct {
 	config     Config
 	ports      Ports
 	transforms []connect.Transform
-	formats    []connect.Format // to look at settings with: a life makes its own
+	formats    []connect.Format // for validation; each attempt creates its own
 	host       actors.Ref
 	tasks      connector.Tasks
 
@@ -100,7 +100,7 @@ type Worker struct {
 
 var _ API = (*Worker)(nil)
 
-// Start begins to run the connectors of the cluster. A Worker needs a Close. Error: a folder of c lies where it must not.
+// Start starts to run the cluster's connectors. The Worker must be closed. Error: a folder of c is in a forbidden place.
 func Start(c Config, p Ports) (*Worker, error) {
 	c.Limits = c.Limits.withDefaults()
 	w := &Worker{config: c, ports: p, transforms: slices.Concat(transform.BuiltIn(), c.Transforms), trials: make(chan struct{}, maxTrials)}
@@ -123,8 +123,8 @@ func Start(c Config, p Ports) (*Worker, error) {
 	return w, nil
 }
 
-// Close tells all tasks and requests to end, and does not block. The function that it returns waits until the tasks have, and other
-// members can take them. The member that has the worker calls it.
+// Close cancels all tasks and requests, and does not block. The returned function waits until the tasks have ended and other
+// nodes can take them. The node that owns the worker calls Close.
 func (w *Worker) Close() (wait func()) {
 	w.end()
 	w.host.Ask(w.ports.Now().Add(2*connector.AbandonTime), connector.Close{}, func(any, error) { close(w.closed) })
@@ -134,7 +134,7 @@ func (w *Worker) Close() (wait func()) {
 	}
 }
 
-// follow tells the actor of each table, and takes the samples that rates are made of.
+// follow notifies the host actor of each new table, and samples the counters for rates.
 func (w *Worker) follow(next <-chan struct{}) {
 	tick := time.NewTicker(sampleTime)
 	defer tick.Stop()
@@ -168,21 +168,22 @@ func (w *Worker) hostPorts() connector.Ports {
 	}
 }
 
-// request is ctx, ended by Close too, and after a time at the latest.
+// request derives a context from ctx that also ends at Close, and after limit.
 func (w *Worker) request(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	forget := context.AfterFunc(w.life, cancel)
 	return ctx, func() { forget(); cancel() }
 }
 
-// catchUpBriefly waits for the newest table, but not for long: while nobody leads the metadata, questions are answered from what is known here.
+// catchUpBriefly waits for the newest table, but not for long. While the metadata log has no leader, reads are served from this
+// node's table.
 func (w *Worker) catchUpBriefly(ctx context.Context) {
 	ctx, cancel := w.request(ctx, briefTimeout)
 	defer cancel()
 	_ = w.ports.CatchUp(ctx)
 }
 
-// clientError makes a *fault.Error of what has ended a request.
+// clientError converts the error of a request to a *fault.Error.
 func (w *Worker) clientError(err error) error {
 	var f *fault.Error
 	switch {
@@ -200,7 +201,7 @@ func (w *Worker) clientError(err error) error {
 	return fault.New(fault.Unknown, "%w", err)
 }
 
-// guarded makes an error of a panic of a plugin.
+// guarded converts a plugin's panic to an error.
 func guarded(f func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// world is a member in fake time, as somebody sees it.
+// world is a node in fake time, as somebody sees it.
 type world struct {
 	t   *testing.T
 	ctx context.Context
@@ -70,7 +70,7 @@ func withMember(t *testing.T, c cluster.Config, f func(w world)) {
 	})
 }
 
-// start closes the member, and starts it again with what its configuration is now.
+// start closes the node, and starts it again with what its configuration is now.
 func (w world) start() {
 	w.t.Helper()
 	if w.m != nil {

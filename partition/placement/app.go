@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// App is a topology that runs in the cluster. All below Tasks is zero for the only member of a cluster that nobody can join.
+// App is a topology that runs in the cluster. On a standalone node, the fields after Tasks are zero.
 type App struct {
 	Name  string
 	Tasks map[string]Task // by TaskName
@@ -16,11 +16,11 @@ type App struct {
 	Revision uint64 // goes up with every change, also from one run of the application to the next
 	Hosts    map[record.MemberID]Host
 	Subs     []Sub                        // by number
-	Standbys map[string][]record.MemberID // by task: who follows its changelogs, ascending
+	Standbys map[string][]record.MemberID // by task: the nodes that follow its changelogs, ascending
 	Paused   bool
 }
 
-// App returns the application of that name. One that is not there has neither hosts nor tasks.
+// App returns the application of that name. An unknown application has neither hosts nor tasks.
 func (t *Table) App(name string) *App {
 	if t == nil || t.Apps[name] == nil {
 		return noApp
@@ -30,27 +30,27 @@ func (t *Table) App(name string) *App {
 
 var noApp = &App{}
 
-// connectorPrefix begins the names under which the tasks of connectors are placed.
+// connectorPrefix starts the application names under which connector tasks are placed.
 const connectorPrefix = "__connector."
 
 // ConnectorApp names the App that stands for a connector. Lists of applications leave it out.
 func ConnectorApp(connector string) string { return connectorPrefix + connector }
 
-// ConnectorOf is the connector that an App stands for; false for a topology.
+// ConnectorOf returns the connector that an App stands for, or false for a topology.
 func ConnectorOf(app string) (string, bool) { return strings.CutPrefix(app, connectorPrefix) }
 
-// Follows reports whether a member is to keep the rows of a task up to date without running it.
+// Follows reports whether a node must keep a task's state stores up to date without running the task.
 func (a *App) Follows(m record.MemberID, task string) bool {
 	return a.Tasks[task].Next == m || slices.Contains(a.Standbys[task], m)
 }
 
-// Host is a member that runs an application.
+// Host is a node that runs an application.
 type Host struct {
-	Run         uint64 // random number of this call of Run: what was placed on another one is not for this one
+	Run         uint64 // random id of this run; tasks placed on an earlier run do not belong to it
 	Fingerprint string // of its topology
-	Workers     int    // its share of the tasks goes by these
-	Standbys    int    // that it wants for each task with changelogs; 0: the default, below 0: none
-	Leaving     bool   // its tasks finish, and it takes no more
+	Workers     int    // the weight of its share of the tasks
+	Standbys    int    // wanted for each task with changelogs; 0: the default, below 0: none
+	Leaving     bool   // its tasks are stopping, and it accepts no new ones
 }
 
 // Task is one placement of a stream task. The epoch goes up with every placement and fences the former owner.
@@ -59,11 +59,11 @@ type Task struct {
 	Epoch    uint64
 	Producer TaskProducer
 
-	From    record.MemberID // where it lived before; 0: nowhere else
-	Why     Reason          // it came from there
-	Next    record.MemberID // where it is to move, once its rows are there; 0: it stays
-	Release bool            // this life is to finish, and to say so
-	Crashes int             // that count against its budget
+	From    record.MemberID // its previous node; 0: none
+	Why     Reason          // why it moved from there
+	Next    record.MemberID // its next node, once that has its state; 0: it stays
+	Release bool            // the host must stop this attempt and report that
+	Crashes int             // that count against its restart budget
 }
 
 // TaskName is the name of a task within its application, as in "0_2".
@@ -83,18 +83,17 @@ const (
 	HostOut   Reason = "its host has left the group, or was not heard of"
 )
 
-// RetiredEpoch is above every epoch that a task is given: a fence at it shuts a former producer of the task out.
+// RetiredEpoch is above every epoch that a task is given. A fence at this epoch rejects all writes of a task's former producer.
 const RetiredEpoch = record.RetiredEpoch
 
-// TaskProducer is the producer that the batches of a task carry. It is the task's own for ever, also while it is
-// placed nowhere, and its epoch goes up with every placement. An epoch serves one life: a life that follows a
-// crash does not know the sequences of the one before, so the task has to be placed anew. The zero value is
-// the task of a build that knew no fences.
+// TaskProducer is the idempotent producer of a task's batches. The task keeps it for ever, also while it is unassigned, and the
+// producer epoch rises with every placement. An epoch serves one task attempt: after a crash the sequence numbers are lost, so
+// the task must be placed again. The zero value belongs to a task of a build without fencing.
 //
-// When the epochs of a producer are used up, the task gets another one, and Former is the one before: the
-// owner fences that at RetiredEpoch.
+// When a producer's epochs are exhausted, the task gets a new producer. Former is then the previous one, which the task's owner
+// fences at RetiredEpoch.
 type TaskProducer struct {
-	ID     record.ProducerID // never 0, but in the zero value
+	ID     record.ProducerID // 0 only in the zero value
 	Epoch  record.ProducerEpoch
 	Former record.ProducerID // 0: there was none
 }

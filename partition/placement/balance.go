@@ -8,11 +8,11 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// PlanBalance plans the next moves and leader transfers, by priority: damaged replicas, those of members that are lost or leave, racks,
-// full disks, replica counts, bytes, leaders. A lower priority copies nothing while a higher one has work.
+// PlanBalance plans the next moves and leader transfers, by priority: damaged replicas, those of nodes that are lost or leave,
+// racks, full disks, replica counts, bytes, leaders. A lower priority copies nothing while a higher one has work.
 //
-// Moves under way count as done, and each planned move lowers a measure of imbalance without raising one of higher priority. So
-// plans come to an end.
+// Moves under way count as done, and each planned move lowers a measure of imbalance without raising one of higher priority.
+// Balancing therefore terminates.
 func PlanBalance(t *Table, o Observed) Plan {
 	b := newBalance(t, o)
 	mode := t.Balancer.Mode
@@ -46,7 +46,7 @@ func PlanBalance(t *Table, o Observed) Plan {
 	return b.plan
 }
 
-// balance is a plan that is being made.
+// balance is a plan under construction.
 type balance struct {
 	*forecast
 	parts []*part // ascending by topic and partition
@@ -54,19 +54,19 @@ type balance struct {
 	busy  bool // a priority has work, planned or waiting for a slot
 }
 
-// forecast is the members as they will be once all moves are over.
+// forecast is the state of the nodes after all moves have completed.
 type forecast struct {
 	t       *Table
 	o       Observed
-	targets []record.MemberID // may get replicas, ascending
+	targets []record.MemberID // nodes that may get replicas, ascending
 	count   map[record.MemberID]int
 	bytes   map[record.MemberID]int64
-	coming  map[record.MemberID]int64 // bytes on their way to it
-	going   map[record.MemberID]int64 // and those that it is to give up
+	coming  map[record.MemberID]int64 // bytes being copied to each node
+	going   map[record.MemberID]int64 // bytes that each node will give up
 	in, out map[record.MemberID]int   // copies under way
 }
 
-// part is a partition as it will be.
+// part is a partition after all moves have completed.
 type part struct {
 	Partition
 	tp      record.TopicPartition
@@ -102,7 +102,7 @@ func newBalance(t *Table, o Observed) *balance {
 	return b
 }
 
-// add counts a partition in.
+// add counts a partition into the forecast.
 func (c *forecast) add(p *part) {
 	for _, m := range p.members {
 		c.count[m]++
@@ -111,7 +111,7 @@ func (c *forecast) add(p *part) {
 	}
 	for _, r := range p.Incoming() {
 		c.coming[r.Member] += p.size
-		if !c.t.Members[r.Member].Away && p.leader != 0 { // one that stands still takes no slot
+		if !c.t.Members[r.Member].Away && p.leader != 0 { // a stalled copy takes no slot
 			c.in[r.Member]++
 			c.out[p.leader]++
 		}
@@ -123,7 +123,7 @@ func (c *forecast) add(p *part) {
 	}
 }
 
-// Incoming lists the replicas that are getting the log.
+// Incoming lists the new replicas, which are still copying the log.
 func (p Partition) Incoming() (all []Replica) {
 	for _, r := range p.Next {
 		if !slices.Contains(p.Replicas, r) {
@@ -133,10 +133,10 @@ func (p Partition) Incoming() (all []Replica) {
 	return all
 }
 
-// lost reports whether a member has been away for so long that nobody waits for it.
+// lost reports whether a node has been away for so long that its replicas are replaced.
 func (c *forecast) lost(m record.MemberID) bool { return c.o.Absent[m] >= c.t.Balancer.Patience() }
 
-// whole reports whether no member is leaving, and none that keeps something is expected back.
+// whole reports whether no node is leaving, and no node with replicas is expected back.
 func (c *forecast) whole() bool {
 	for m, is := range c.t.Members {
 		if is.State == StateLeaving && !is.Away || is.Away && c.count[m] > 0 && !c.lost(m) {
@@ -146,7 +146,7 @@ func (c *forecast) whole() bool {
 	return true
 }
 
-// unsteady says why this is no time to even anything out; empty where it is.
+// unsteady returns why the cluster must not be rebalanced now, or "".
 func (c *forecast) unsteady() string {
 	if c.o.Upgrading {
 		return "the nodes run different builds"
@@ -168,12 +168,12 @@ func (c *forecast) unsteady() string {
 	return ""
 }
 
-// free reports whether a copy of a partition to a member can begin now.
+// free reports whether a copy of a partition to a node can begin now.
 func (c *forecast) free(p *part, to record.MemberID) bool {
 	return c.o.DryRun || c.in[to] < Slots && c.out[p.leader] < Slots
 }
 
-// substitute plans to move a replica to another member, or notes that it has to wait for a slot.
+// substitute plans to move a replica to another node, or records that it has to wait for a slot.
 func (b *balance) substitute(p *part, from, to record.MemberID, reason string) {
 	b.busy = true
 	if !b.free(p, to) {
@@ -205,7 +205,7 @@ func (b *balance) block(p *part, m record.MemberID, reason, format string, args 
 	b.plan.Blocked = append(b.plan.Blocked, Blocked{Partition: p.tp, Member: m, Reason: reason, Why: fmt.Sprintf(format, args...)})
 }
 
-// finish turns the partitions into moves, and lists those that their preferred leader could take.
+// finish turns the changed partitions into moves, and lists the partitions that their preferred leader could take over.
 func (b *balance) finish() {
 	for _, p := range b.parts {
 		m := p.move

@@ -7,10 +7,10 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// apart reports whether two counts differ enough for a move from the first to the second: by two, and by a twentieth.
+// apart reports whether two counts differ enough to justify a move: by at least two, and by more than 5 %.
 func apart(more, fewer int) bool { return more-fewer >= 2 && 20*(more-fewer) > more }
 
-// evenCounts evens out the replicas of each topic, and then all replicas by moves that cost no topic its balance.
+// evenCounts balances the replica counts of each topic, and then the total counts, with moves that unbalance no topic.
 func (b *balance) evenCounts() {
 	b.moveEach(func(p *part, from, to record.MemberID) []int {
 		if !apart(p.inTopic[from], p.inTopic[to]) {
@@ -29,7 +29,7 @@ func (b *balance) evenCounts() {
 	})
 }
 
-// moveEach makes the move of each partition that gains most. gain is nil for a move that is not worth it.
+// moveEach plans the best move of each partition. gain returns nil for a move that is not worthwhile.
 func (b *balance) moveEach(gain func(p *part, from, to record.MemberID) []int) {
 	for range 1 + 4*oneIf(b.o.DryRun) { // a dry run also shows the second move of a partition
 		for _, p := range b.parts {
@@ -49,14 +49,14 @@ func (b *balance) moveEach(gain func(p *part, from, to record.MemberID) []int) {
 	}
 }
 
-// Limits of evening out bytes.
+// Limits of balancing by size.
 const (
 	minByteGap = 1 << 30 // between two nodes: less is not worth a copy
 	maxTried   = 64      // replicas of the fuller node
 )
 
-// evenBytes swaps a large replica of the node with the most bytes for a smaller one of the node with the fewest, where one of them
-// is more than a tenth off the mean. A swap keeps the counts even. Sizes are measured late, so there is one at a time.
+// evenBytes swaps a large replica of the node with the most bytes for a smaller one of the node with the fewest, if one of them
+// is more than 10 % off the mean. A swap keeps the counts even. Sizes are measured late, so only one swap runs at a time.
 func (b *balance) evenBytes() {
 	if len(b.targets) < 2 || slices.ContainsFunc(b.parts, func(p *part) bool { return len(p.Next) > 0 }) {
 		return
@@ -91,14 +91,14 @@ func (b *balance) evenBytes() {
 	}
 }
 
-// leaders counts the preferred leaders while they are evened out. That changes only the order of replicas, and copies nothing.
+// leaders counts the preferred leaders while they are balanced. That changes only the order of replicas, and copies nothing.
 type leaders struct {
 	*balance
 	all     map[record.MemberID]int
 	byTopic map[record.TopicID]map[record.MemberID]int
 }
 
-// evenLeaders evens out the preferred leaders of each topic, and then all of them.
+// evenLeaders balances the preferred leaders of each topic, and then those of all topics together.
 func (b *balance) evenLeaders() {
 	l := leaders{b, map[record.MemberID]int{}, map[record.TopicID]map[record.MemberID]int{}}
 	for _, p := range b.parts {
@@ -127,10 +127,10 @@ func (b *balance) evenLeaders() {
 	}
 }
 
-// maxChains bounds the work of one plan: each chain takes a look at all partitions.
+// maxChains bounds the work of one plan: each chain scans all partitions.
 const maxChains = 64
 
-// may reports whether a member may become the preferred leader of a partition.
+// may reports whether a node may become the preferred leader of a partition.
 func (l leaders) may(p *part, m record.MemberID) bool {
 	return p.Pin == NotPinned && len(p.Next) == 0 && len(p.move.Renewed) == 0 && slices.Contains(l.targets, m)
 }
@@ -142,8 +142,8 @@ func (l leaders) prefer(p *part, m record.MemberID) {
 	p.because(ForLeaders)
 }
 
-// passOn takes one leader from a member for one that has fewer. The two may share no partition, so it looks for the shortest chain
-// of members, each of which hands one to the next without harm to the balance of its topic.
+// passOn moves one preferred leadership from a node to a node that has fewer. The two may share no partition, so passOn searches
+// for the shortest chain of nodes in which each hands one leadership to the next without unbalancing a topic.
 func (l leaders) passOn(from record.MemberID) bool {
 	if !slices.ContainsFunc(l.targets, func(m record.MemberID) bool { return apart(l.all[from], l.all[m]) }) {
 		return false

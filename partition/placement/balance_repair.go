@@ -7,8 +7,9 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// renew plans a new replica beside a damaged one, on the same member: one of a partition at a time, and only from a leader that
-// is whole. The leader verifies each entry that it sends, so the old copy goes only for one that is known to be right.
+// renew plans a new replica beside a damaged one, on the same node. It renews one replica of a partition at a time, and only from
+// an undamaged leader. The leader verifies each entry that it sends, so the old copy is deleted only for a copy that is known to
+// be correct.
 func (b *balance) renew() {
 	for _, p := range b.parts {
 		for _, r := range p.Wished() {
@@ -19,7 +20,7 @@ func (b *balance) renew() {
 				b.block(p, r.Member, ForDamage, "%s", why)
 				continue
 			}
-			// One that is damaged before it votes would hold up its own move for ever.
+			// A new replica that is damaged before it votes would block its own move for ever.
 			turn := p.move.Reason == "" && !p.Cancelled && (len(p.Next) == 0 || slices.Contains(p.Incoming(), r))
 			b.busy = true
 			if turn && (len(p.Next) > 0 || b.free(p, r.Member)) {
@@ -30,7 +31,7 @@ func (b *balance) renew() {
 	}
 }
 
-// unrenewable says what keeps a damaged replica from being renewed; empty for nothing.
+// unrenewable returns why a damaged replica cannot be renewed, or "".
 func (b *balance) unrenewable(p *part, r Replica) string {
 	leader, led := p.On(p.leader)
 	switch {
@@ -52,8 +53,8 @@ func (b *balance) unrenewable(p *part, r Replica) string {
 	return ""
 }
 
-// cancelStuck ends the balancer's kind of move where a new replica is on a member that will not take it soon. A move that somebody
-// asked for, or that changes the number of replicas, waits for its member.
+// cancelStuck cancels a move of the balancer whose new replica is on a node that cannot take it soon. A manual move, or one that
+// changes the replication factor, waits for its node.
 func (b *balance) cancelStuck() {
 	for _, p := range b.parts {
 		if p.Cancelled || p.Pin == Pinned || len(p.Next) != len(p.Replicas) || p.leader == 0 || p.move.Reason != "" {
@@ -68,7 +69,7 @@ func (b *balance) cancelStuck() {
 	}
 }
 
-// evacuate moves the replicas of members that are lost, and then of those that leave.
+// evacuate moves the replicas of lost nodes, and then those of leaving nodes.
 func (b *balance) evacuate(mode Mode) {
 	outage := b.outage()
 	for _, reason := range []string{ForRepair, ForLeaving} {
@@ -91,8 +92,8 @@ func (b *balance) evacuate(mode Mode) {
 	}
 }
 
-// outage says why members that are away are not replaced unasked: where many are, they more likely come back together than the rest
-// can hold their replicas.
+// outage returns why absent nodes are not replaced automatically, or "". If many nodes are away, they are more likely to come
+// back together than the rest are to hold their replicas.
 func (c *forecast) outage() string {
 	away, members, racks := 0, 0, map[string]bool{}
 	for _, m := range staying(c.t) {
@@ -115,7 +116,7 @@ func (c *forecast) outage() string {
 	return ""
 }
 
-// moveOff finds a replica another member, whether it is pinned or not.
+// moveOff moves a replica to another node, even if it is pinned.
 func (b *balance) moveOff(p *part, from record.MemberID, reason string) {
 	to, why := b.bestTarget(p, from)
 	switch {
@@ -132,7 +133,7 @@ func (b *balance) moveOff(p *part, from record.MemberID, reason string) {
 	}
 }
 
-// bestTarget chooses the member that takes a replica from another, or says why there is none.
+// bestTarget chooses the target node for a replica, or returns why there is none.
 func (c *forecast) bestTarget(p *part, from record.MemberID) (best record.MemberID, why string) {
 	why = "no active node is without a replica of it"
 	var most []int
@@ -154,13 +155,13 @@ func (c *forecast) bestTarget(p *part, from record.MemberID) (best record.Member
 	return best, why
 }
 
-// has reports whether a member has a replica of the partition, or is to get one.
+// has reports whether a node has a replica of the partition, or is to get one.
 func (p *part) has(m record.MemberID) bool {
 	_, has := p.On(m)
 	return has || slices.Contains(p.members, m)
 }
 
-// sharing counts the replicas that would be in the rack of to, if that took the place of from.
+// sharing counts the replicas that would share the rack of node to, if that node replaced node from.
 func (c *forecast) sharing(p *part, from, to record.MemberID) int {
 	n := c.t.sharing(to, p.members)
 	if from != to {
@@ -169,18 +170,18 @@ func (c *forecast) sharing(p *part, from, to record.MemberID) int {
 	return n
 }
 
-// fits reports whether a member has room for a copy of the partition.
+// fits reports whether a node has room for a copy of the partition.
 func (c *forecast) fits(p *part, m record.MemberID) bool {
 	return c.count[m] < MaxReplicasPerMember && c.o.Nodes[m].FreeBytes-c.coming[m]-p.size >= RoomToLead+p.size/10
 }
 
-// Parts of a volume that are in use.
+// Thresholds of disk usage, as fractions of a volume.
 const (
-	fullDisk  = 0.80 // above it replicas move off
-	roomyDisk = 0.75 // up to it they move in
+	fullDisk  = 0.80 // above it, replicas are moved away
+	roomyDisk = 0.75 // up to it, replicas may be moved in
 )
 
-// used is the part of a member's volume that is in use with so many bytes more; 0 where that is not known.
+// used returns the fraction of a node's volume that is in use after more bytes are added, or 0 if that is unknown.
 func (c *forecast) used(m record.MemberID, more int64) float64 {
 	n := c.o.Nodes[m]
 	if n.TotalBytes <= 0 {
@@ -194,7 +195,7 @@ func (c *forecast) roomy(p *part, from, to record.MemberID) bool {
 	return c.used(to, p.size) <= max(roomyDisk, c.used(from, 0)+0.01)
 }
 
-// movable reports whether a replica may move for any reason but need: its partition is whole and at rest, and nobody has pinned it.
+// movable reports whether a replica may move for balance: its partition is healthy and not moving, and it is not pinned.
 func (c *forecast) movable(p *part, m record.MemberID) bool {
 	switch {
 	case len(p.Next) > 0, p.leader == 0, p.Pin == Pinned, p.Pin == LeaderPinned && m == p.members[0], len(p.move.Renewed) > 0:
@@ -202,17 +203,17 @@ func (c *forecast) movable(p *part, m record.MemberID) bool {
 	case len(p.Replicas) > 1 && len(p.inSync) < len(p.Replicas), slices.ContainsFunc(p.Replicas, c.o.Nodes.Damaged):
 		return false
 	}
-	_, placed := p.On(m) // and not only planned
+	_, placed := p.On(m) // the replica exists, and is not only planned
 	return placed && !c.o.Resting(p.tp, m)
 }
 
-// takes reports whether a member may get a replica for balance.
+// takes reports whether a node may get a replica for balance.
 func (c *forecast) takes(p *part, from, to record.MemberID) bool {
 	return !p.has(to) && !c.o.Resting(p.tp, to) && c.fits(p, to) && c.roomy(p, from, to) &&
 		c.sharing(p, from, to) <= c.sharing(p, from, from)
 }
 
-// spreadRacks moves replicas that share a rack to one that has fewer of the partition.
+// spreadRacks moves replicas that share a rack to a rack with fewer replicas of the partition.
 func (b *balance) spreadRacks() {
 	for _, p := range b.parts {
 		var crowded []record.MemberID
@@ -248,7 +249,7 @@ func (b *balance) relieveDisks() {
 	}
 }
 
-// largestOn lists the partitions whose replica on a member is movable, the largest first.
+// largestOn lists the partitions whose replica on a node is movable, the largest first.
 func (b *balance) largestOn(m record.MemberID) []*part {
 	on := slices.DeleteFunc(slices.Clone(b.parts), func(p *part) bool { return !slices.Contains(p.members, m) || !b.movable(p, m) })
 	slices.SortStableFunc(on, func(x, y *part) int { return cmp.Compare(y.size, x.size) })

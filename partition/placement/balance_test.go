@@ -69,7 +69,7 @@ func (w *balanced) damage(r Replica) {
 	w.seen.Nodes[r.Member] = n
 }
 
-// leader is the first whole replica whose member is there, given a majority.
+// leader is the first whole replica whose node is there, given a majority.
 func (w *balanced) leader(tp record.TopicPartition) (record.MemberID, []record.MemberID) {
 	_, p, _ := w.Partition(tp)
 	there := slices.DeleteFunc(slices.Clone(p.Replicas), func(r Replica) bool { return w.Members[r.Member].Away })
@@ -143,7 +143,7 @@ func (w *balanced) each(visit func(Partition)) {
 	}
 }
 
-// counts are the replicas and the preferred leaders of the members that are active and there.
+// counts are the replicas and the preferred leaders of the nodes that are active and there.
 func (w *balanced) counts() (replicas, leaders []int) {
 	for _, m := range w.MembersByID() {
 		kept, led := 0, 0
@@ -164,8 +164,8 @@ func uneven(counts []int) bool {
 	return most-least > 1 && 10*least < 9*most
 }
 
-// Goal: whatever the cluster, the balancer comes to rest, empties who leaves, keeps its limits, and is even where nothing stands against
-// that. Method: seeded clusters that grow and shrink, whose moves end in any order; the control is the cluster before it.
+// Goal: whatever the cluster, the balancer terminates, empties leaving nodes, keeps its limits, and balances wherever that is
+// possible. Method: seeded clusters that grow and shrink, whose moves end in any order; the control is the cluster before it.
 func TestBalancerComesToRest(t *testing.T) {
 	controls := 0
 	for seed := range uint64(*balanceSeeds) {
@@ -225,8 +225,8 @@ func (w *balanced) checkRacks(t *testing.T) {
 	})
 }
 
-// Goal: what was placed by hand stays, except for a member that leaves; an earlier release's cluster gets only its leaders evened out, and
-// a paused balancer nothing. Method: three members with everything, and a fourth.
+// Goal: what was placed by hand stays, except for a node that leaves; an earlier release's cluster gets only its leaders evened
+// out, and a paused balancer nothing. Method: three nodes with everything, and a fourth.
 func TestBalancerLeavesAlone(t *testing.T) {
 	for name, c := range map[string]struct {
 		mode           Mode
@@ -254,8 +254,8 @@ func TestBalancerLeavesAlone(t *testing.T) {
 	}
 }
 
-// Goal: a member that is away is replaced only after its time, and not during a wide outage; what blocks that is named. Method: a table of
-// clusters.
+// Goal: a node that is away is replaced only after its time, and not during a wide outage; what blocks that is named. Method: a
+// table of clusters.
 func TestBalancerRepairs(t *testing.T) {
 	for name, c := range map[string]struct {
 		w       *balanced
@@ -311,7 +311,8 @@ func TestBalancerRenews(t *testing.T) {
 	}
 }
 
-// Goal: a disk above 80 % gives up its largest replica, and no more than it has to. Method: a member at 85 %, whose space comes back late.
+// Goal: a disk above 80 % gives up its largest replica, and no more than it has to. Method: a node at 85 %, whose space comes
+// back late.
 func TestBalancerRelievesDisks(t *testing.T) {
 	w := newBalanced(4)
 	topic := w.topic(4, ids{1, 2, 3}, ids{2, 3, 4}, ids{3, 4, 1}, ids{4, 1, 2})
@@ -335,8 +336,8 @@ func TestBalancerRelievesDisks(t *testing.T) {
 	}
 }
 
-// Goal: moves that stand still hold up no other, a member's rate is shared among its copies, and a repair goes first. Method: five moves to
-// a member that is away, and three to one that is there, the last of them a repair.
+// Goal: moves that stand still hold up no other, a node's rate is shared among its copies, and a repair goes first. Method: five
+// moves to a node that is away, and three to one that is there, the last of them a repair.
 func TestSchedule(t *testing.T) {
 	w := newBalanced(6)
 	topic := w.topic(8, ids{1, 2, 3})

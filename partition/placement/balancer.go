@@ -7,14 +7,14 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Mode says what the balancer does by itself. Whatever it is, members that leave are emptied and damaged replicas renewed. The
+// Mode says what the balancer does automatically. In every mode, leaving nodes are emptied and damaged replicas are renewed. The
 // numbers are stored.
 type Mode uint8
 
 // The modes.
 const (
-	// LeadersOnly is that of a cluster that release 0.2.0 or an earlier one founded: its table does not tell which replicas were
-	// placed by hand.
+	// LeadersOnly is the mode of a cluster founded by release 0.2.0 or earlier, whose table does not record which replicas were
+	// placed manually.
 	LeadersOnly Mode = iota
 	Balancing
 	Paused
@@ -38,13 +38,13 @@ const (
 	Unlimited = -1
 	// Slots is how many replicas are copied from a node at a time, and how many to it.
 	Slots = 2
-	// Steady is how long all nodes must have been sound before replicas and leaders are evened out.
+	// Steady is how long all nodes must have been healthy before replicas and leaders are balanced.
 	Steady = 30 * time.Second
-	// Rest is how long a replica that was moved for balance stays, and does not return to the node that it left.
+	// Rest is the cooldown of a replica that was moved for balance: it does not move again, nor return to the node that it left.
 	Rest = 10 * time.Minute
 )
 
-// Balancer is the settings of the balancer. A zero rate or duration stands for the default.
+// Balancer holds the settings of the balancer. A zero rate or duration means the default.
 type Balancer struct {
 	Mode         Mode
 	MoveRate     int64
@@ -57,7 +57,8 @@ func (b Balancer) Rate() int64 { return cmp.Or(b.MoveRate, DefaultMoveRate) }
 // Patience is ReplaceAfter or its default.
 func (b Balancer) Patience() time.Duration { return cmp.Or(b.ReplaceAfter, DefaultReplaceAfter) }
 
-// Pin says what somebody has placed by hand. That stays, except to repair, drain or remove. The numbers are stored.
+// Pin says what an operator has placed manually. A pinned placement changes only to repair, drain or remove a node. The numbers
+// are stored.
 type Pin uint8
 
 // What may be pinned.
@@ -81,14 +82,14 @@ const (
 	ForStuck   = "its new node cannot take it"
 )
 
-// Observed is what a plan goes by beside the table.
+// Observed is the planner's input beside the table.
 type Observed struct {
 	Nodes  Nodes
-	Absent map[record.MemberID]time.Duration // for how long members have been away
-	Steady map[record.MemberID]time.Duration // for how long they have been sound, in one run
-	Freed  map[record.MemberID]int64         // bytes that moves have lately taken away: disks get them back late
+	Absent map[record.MemberID]time.Duration // for how long nodes have been away
+	Steady map[record.MemberID]time.Duration // for how long they have been healthy without a restart
+	Freed  map[record.MemberID]int64         // bytes recently moved away; disks free the space late
 
-	// Leader is who leads a partition, 0 for nobody, and the members whose voters keep up.
+	// Leader returns a partition's leader, or 0, and the nodes whose voters are in sync.
 	Leader  func(record.TopicPartition) (record.MemberID, []record.MemberID)
 	Size    func(record.TopicPartition) int64
 	Resting func(record.TopicPartition, record.MemberID) bool
@@ -97,12 +98,12 @@ type Observed struct {
 	DryRun    bool // plan everything at once, as if the balancer were on and the nodes steady
 }
 
-// Plan is what the balancer wants next.
+// Plan is the balancer's next steps.
 type Plan struct {
 	Moves     []Planned
 	Transfers []Transfer // they wait while Waiting is set
 	Blocked   []Blocked
-	Waiting   string // why replicas and leaders are not evened out now
+	Waiting   string // why replicas and leaders are not balanced now
 }
 
 // Planned is a move with its reason.
@@ -112,7 +113,7 @@ type Planned struct {
 	Bytes  int64 // to be copied
 }
 
-// Transfer hands a partition to its preferred leader.
+// Transfer moves a partition's leadership to its preferred leader.
 type Transfer struct {
 	Partition record.TopicPartition
 	To        Replica
@@ -123,5 +124,5 @@ type Blocked struct {
 	Partition record.TopicPartition
 	Member    record.MemberID
 	Reason    string // of the move
-	Why       string // it cannot
+	Why       string // why it cannot move
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/millstream-io/millstream/proto/definition"
 )
 
-// Definition returns the definition of that kind and name. Its Body is the table's.
+// Definition returns the definition of that kind and name. Its Body belongs to the table and must not be changed.
 func (t *Table) Definition(kind, name string) (definition.Definition, bool) {
 	if t == nil {
 		return definition.Definition{}, false

@@ -11,28 +11,29 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The times of applications that several members may host.
+// The timing of the task lease. Package lease has the node's side.
 const (
-	// HostBeat is how often a host repeats its offer.
+	// HostBeat is the interval of a host's heartbeats.
 	HostBeat = 500 * time.Millisecond
-	// HostLease is how long its tasks stay its own after it was last heard of.
+	// HostLease is how long the controller leaves a host its tasks after the last heartbeat has arrived.
 	HostLease = 3 * time.Second
-	// HostTrust is how long it works on by an offer that was heard: it stops before anybody else begins.
+	// HostTrust is how long a host runs its tasks after it sent an accepted heartbeat. It is shorter than HostLease, so the host
+	// stops before another host starts.
 	HostTrust = HostLease * 2 / 3
-	// MovePause is how long a task that has moved is not moved again for balance.
+	// MovePause is the cooldown of a task that has moved, during which it is not moved for balance.
 	MovePause = 10 * time.Second
 )
 
-// Hosting is what one controller has heard of the hosts of one application. Like Leases it begins with a full lease for
-// everybody.
+// Hosting is the controller's side of the task lease: the heartbeats that one controller has received from the hosts of one
+// application. Like Leases, it starts with a full lease for every node.
 type Hosting struct {
 	name     string
-	since    time.Time // nobody can have been heard of before
+	since    time.Time // leases count from this time at the earliest
 	looked   time.Time
 	offers   map[record.MemberID]Offer
 	heard    map[record.MemberID]time.Time
 	arrivals map[string]arrival // by task
-	held     time.Time          // until then nobody may begin to run it
+	held     time.Time          // until then no host may start the application
 
 	removals map[record.MemberID]removal
 }
@@ -49,7 +50,7 @@ type arrival struct {
 	at time.Time
 }
 
-// NewHosting begins to listen.
+// NewHosting starts to track an application's hosts.
 func NewHosting(now time.Time, app string) *Hosting {
 	return &Hosting{
 		name: app, since: now, looked: now,
@@ -58,8 +59,9 @@ func NewHosting(now time.Time, app string) *Hosting {
 	}
 }
 
-// Hear takes an offer, and reports whether it says something new. Errors: fault.PolicyViolation for a topology that does
-// not fit the one that runs; fault.RebalanceInProgress where that one may be about to end, and during a reset.
+// Hear records a heartbeat, and reports whether it differs from the host's last one. Errors: fault.PolicyViolation for a topology
+// that is incompatible with the running one; fault.RebalanceInProgress if the running one may be about to end, and during a
+// reset.
 func (h *Hosting) Hear(now time.Time, t *Table, o Offer) (news bool, err error) {
 	last, known := h.offers[o.Member]
 	if !o.Gone && (!known || last.Gone || last.Host.Run != o.Host.Run) {
@@ -104,27 +106,27 @@ func (h *Hosting) admit(now time.Time, a *App, o Offer) (err error) {
 		switch differ := Differences(other.Subs, o.Subs); {
 		case m == o.Member || len(differ) == 0:
 		case heard && !other.Host.Leaving:
-			return fault.New(fault.PolicyViolation, "application %q runs on member %d with another topology: %s", h.name, m,
-				strings.Join(differ, "; ")).WithHint("stop it on all members first, or give the new topology another id")
+			return fault.New(fault.PolicyViolation, "application %q runs on node %d with another topology: %s", h.name, m,
+				strings.Join(differ, "; ")).WithHint("stop it on all nodes first, or give the new topology another id")
 		default:
-			err = fault.New(fault.RebalanceInProgress, "member %d may still run another topology of application %q", m, h.name).
+			err = fault.New(fault.RebalanceInProgress, "node %d may still run another topology of application %q", m, h.name).
 				WithHint("this one runs when that has ended")
 		}
 	}
 	return err
 }
 
-// members are those that host the application, or are about to, ascending.
+// members lists the nodes that host the application, or are about to, ascending.
 func (h *Hosting) members(a *App) []record.MemberID {
 	all := slices.AppendSeq(slices.Collect(maps.Keys(a.Hosts)), maps.Keys(h.offers))
 	slices.Sort(all)
 	return slices.DeleteFunc(slices.Compact(all), func(m record.MemberID) bool { return h.offers[m].Gone })
 }
 
-// Hold keeps the application from being run until a time. Error: fault.NonEmptyGroup where it runs.
+// Hold keeps the application from starting until a time. Error: fault.NonEmptyGroup if it is running.
 func (h *Hosting) Hold(t *Table, until time.Time) error {
 	if on := h.members(t.App(h.name)); len(on) > 0 {
-		return fault.New(fault.NonEmptyGroup, "application %q runs, on members %v", h.name, on).WithHint("stop it everywhere first")
+		return fault.New(fault.NonEmptyGroup, "application %q runs, on nodes %v", h.name, on).WithHint("stop it everywhere first")
 	}
 	h.held = until
 	return nil
@@ -135,8 +137,9 @@ func (h *Hosting) Idle(now time.Time, t *Table) bool {
 	return len(h.offers) == 0 && t.Apps[h.name] == nil && !now.Before(h.held)
 }
 
-// Heard tells the planner what it needs. down reports whether the process of a member is known to be gone. It is asked more
-// often than hosts beat: if it was not for half a lease, the controller itself stood still, and all get a new one.
+// Heard returns the planner's input. down reports whether a node's process is known to be gone. The controller calls Heard more
+// often than hosts send heartbeats. A gap of half a lease means that the controller itself was paused, and all hosts then get a
+// new lease.
 func (h *Hosting) Heard(now time.Time, t *Table, down func(record.MemberID) bool) Heard {
 	if now.Sub(h.looked) > HostLease/2 {
 		h.since = now

@@ -6,40 +6,40 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// How members show that they are there.
+// The timing of node liveness.
 const (
-	// Beat is how often a member says so.
+	// Beat is the interval of a node's heartbeats.
 	Beat = time.Second
-	// Lease is how long it counts as there after it was last heard of. It outlasts a few lost messages, an election of the
-	// controller and a disk or a collector that stands still for a moment, and ends long before clients give up.
+	// Lease is how long a node counts as alive after its last heartbeat. It outlasts a few lost messages, a controller election
+	// and a short disk stall or garbage collection pause, and ends long before clients give up.
 	Lease = 6 * time.Second
-	// LongAway is when a member that is away is no more expected soon: a machine can start anew in less.
+	// LongAway is the absence after which a node is no longer expected back soon. A machine reboots in less time.
 	LongAway = 5 * time.Minute
 )
 
-// Leases is what one controller has heard of the members. It begins with a full lease for everybody: who decided before has
-// heard what this one has not.
+// Leases tracks the node heartbeats that one controller has received. It starts with a full lease for every node, because the
+// previous controller may have received heartbeats that this one has not.
 type Leases struct {
-	since  time.Time // nobody can have been heard of before
+	since  time.Time // leases count from this time at the earliest
 	looked time.Time
 	heard  map[record.MemberID]time.Time
 }
 
-// Mark says that a member went away, or is back.
+// Mark says that a node went away, or is back.
 type Mark struct {
 	Member record.MemberID
 	Away   bool
 }
 
-// NewLeases begins to listen.
+// NewLeases starts to track the nodes.
 func NewLeases(now time.Time) *Leases {
 	return &Leases{since: now, looked: now, heard: map[record.MemberID]time.Time{}}
 }
 
-// Heard notes that a member is there.
+// Heard records a node's heartbeat.
 func (l *Leases) Heard(now time.Time, m record.MemberID) { l.heard[m] = now }
 
-// Silent is for how long nobody has heard of a member, as far as is known.
+// Silent returns the time since a node's last heartbeat, as far as this controller knows.
 func (l *Leases) Silent(now time.Time, m record.MemberID) time.Duration {
 	if at := l.heard[m]; at.After(l.since) {
 		return now.Sub(at)
@@ -47,21 +47,22 @@ func (l *Leases) Silent(now time.Time, m record.MemberID) time.Duration {
 	return now.Sub(l.since)
 }
 
-// Absent is for how long a member has been away, also before this controller began; 0 for one that is not.
+// Absent returns how long a node has been away, including the time before this controller started, or 0 for a node that is
+// present.
 func (l *Leases) Absent(now time.Time, m *Member) time.Duration {
 	if !m.Away {
 		return 0
 	}
 	silent := l.Silent(now, m.ID)
-	if m.AwaySinceMs == 0 || silent < Lease { // after an outage of all, everybody gets the time to come back
+	if m.AwaySinceMs == 0 || silent < Lease { // after a full outage, every node gets the time to come back
 		return silent
 	}
 	return max(silent, now.Sub(time.UnixMilli(m.AwaySinceMs)))
 }
 
-// Marks lists what the table does not say yet of who is there, ascending by member. It is asked about every Beat. If it was
-// not for half a lease, the controller itself stood still: what members sent meanwhile may wait behind this question, so
-// they all get a new lease.
+// Marks lists the changes of liveness that the table does not have yet, ascending by node. The controller calls Marks about every
+// Beat. A gap of half a lease means that the controller itself was paused. Heartbeats may then still wait in its mailbox, so all
+// nodes get a new lease.
 func (l *Leases) Marks(now time.Time, t *Table) []Mark {
 	if now.Sub(l.looked) > Lease/2 {
 		l.since = now
@@ -71,7 +72,7 @@ func (l *Leases) Marks(now time.Time, t *Table) []Mark {
 	for _, m := range t.MembersByID() {
 		heard, here := l.heard[m.ID]
 		switch silent := l.Silent(now, m.ID) >= Lease; {
-		case m.Start == 0: // it has not registered, or nobody else can reach it: it says nothing
+		case m.Start == 0: // it has not registered, or is standalone, and sends no heartbeats
 		case silent && !m.Away:
 			marks = append(marks, Mark{m.ID, true})
 		case m.Away && here && now.Sub(heard) < Lease:

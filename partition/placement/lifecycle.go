@@ -8,13 +8,13 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// State is where a member is in its life cycle. The numbers are stored.
+// State is where a node is in its life cycle. The numbers are stored.
 type State uint8
 
-// The states. Only active members get leaders, tasks and, while there are enough of them, replicas.
+// The states. Only active nodes get leaders, tasks and, while there are enough of them, replicas.
 const (
 	StateActive   State = iota
-	StateDraining       // it hands on its leaders and tasks, and keeps its replicas
+	StateDraining       // it hands over its leaders and tasks, and keeps its replicas
 	StateLeaving        // it also gives up its replicas and its vote, and is removed then
 	StateRemoved
 )
@@ -27,7 +27,8 @@ func (s State) String() string {
 	return [...]string{"active", "draining", "leaving", "removed"}[s]
 }
 
-// Listener returns the advertised address of a named Kafka listener, or of the default one for no name; empty without one.
+// Listener returns the advertised address of a named Kafka listener, or of the default one for no name; it is empty if the node
+// has no such listener.
 func (m *Member) Listener(name string) string {
 	if name == "" {
 		return m.Address
@@ -40,7 +41,7 @@ func (m *Member) Listener(name string) string {
 	return ""
 }
 
-// Keeps reports whether a member has a replica of any topic.
+// Keeps reports whether a node has a replica of any topic.
 func (t *Table) Keeps(m record.MemberID) bool {
 	for _, topic := range t.Topics {
 		for _, p := range topic.Partitions {
@@ -52,14 +53,14 @@ func (t *Table) Keeps(m record.MemberID) bool {
 	return false
 }
 
-// Abandoned reports whether the cluster has gone on without a member: it is away and keeps nothing, while three others are there
-// and keep the topics. That is how release 0.2.0 left the members that it replaced.
+// Abandoned reports whether the cluster has gone on without a node: the node is away and has no replicas, while three other nodes
+// are present and hold the topics. Release 0.2.0 left replaced nodes in that state.
 func (t *Table) Abandoned(m record.MemberID) bool {
 	is := t.Members[m]
 	return is != nil && is.Away && len(t.Topics) > 0 && len(present(t)) >= 3 && !t.Keeps(m)
 }
 
-// Superseding finds the member that has started on an empty directory at the link address of one that is away.
+// Superseding finds the node that has started with an empty data directory at the link address of an absent node.
 func (t *Table) Superseding(old *Member) (*Member, bool) {
 	for _, m := range t.MembersByID() {
 		if old.Away && m.ID > old.ID && m.Link == old.Link && !m.Away && m.State == StateActive {
@@ -69,12 +70,12 @@ func (t *Table) Superseding(old *Member) (*Member, bool) {
 	return nil, false
 }
 
-// HoldsTasks reports whether a member runs a task that an active host of its application could take.
+// HoldsTasks reports whether a node runs a task that an active host of its application could take.
 func (t *Table) HoldsTasks(m record.MemberID) bool {
 	for _, a := range t.Apps {
 		var runs, elsewhere bool
 		for _, task := range a.Tasks {
-			runs = runs || task.Member == m && task.Crashes == 0 // one that crashes is never moved
+			runs = runs || task.Member == m && task.Crashes == 0 // a crashing task is never moved
 		}
 		for id, h := range a.Hosts {
 			is := t.Members[id]
@@ -87,7 +88,7 @@ func (t *Table) HoldsTasks(m record.MemberID) bool {
 	return false
 }
 
-// CheckDrain refuses to drain the last active member that is there. Error: fault.InvalidReplicaAssignment.
+// CheckDrain rejects draining the last active node that is present. Error: fault.InvalidReplicaAssignment.
 func CheckDrain(t *Table, m record.MemberID) error {
 	if slices.ContainsFunc(present(t), func(o record.MemberID) bool { return o != m && t.Members[o].State == StateActive }) {
 		return nil
@@ -96,8 +97,8 @@ func CheckDrain(t *Table, m record.MemberID) error {
 		WithHint("start or undrain another node first")
 }
 
-// CheckLeave refuses to let a member leave where the others cannot hold what it has. voters is how many vote about the metadata.
-// Error: fault.InvalidReplicaAssignment.
+// CheckLeave rejects removing a node if the other nodes cannot hold its replicas. voters is the number of voters of the metadata
+// log. Error: fault.InvalidReplicaAssignment.
 func CheckLeave(t *Table, m record.MemberID, voters int) error {
 	if err := CheckDrain(t, m); err != nil {
 		return err
@@ -120,7 +121,7 @@ func CheckLeave(t *Table, m record.MemberID, voters int) error {
 	return nil
 }
 
-// WithState returns the table as it would be with a member in another state.
+// WithState returns the table as it would be with a node in another state.
 func (t *Table) WithState(m record.MemberID, s State, successor record.MemberID) *Table {
 	next, is := *t, *t.Members[m]
 	is.State, is.Successor = s, successor
@@ -132,7 +133,7 @@ func (t *Table) WithState(m record.MemberID, s State, successor record.MemberID)
 	return &next
 }
 
-// InOneRack reports whether one rack has the majority of three or more members, in a cluster with several racks.
+// InOneRack reports whether one rack has the majority of three or more nodes, in a cluster with several racks.
 func (t *Table) InOneRack(members []record.MemberID) bool {
 	if len(members) < 3 {
 		return false

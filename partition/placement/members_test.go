@@ -12,7 +12,7 @@ import (
 
 type replicaIDs = []record.ReplicaID
 
-// metadata is a cluster whose members have the replicas 11, 12, … of the metadata log.
+// metadata is a cluster whose nodes have the replicas 11, 12, … of the metadata log.
 func metadata(members int) *Table {
 	t := cluster(members)
 	for id, m := range t.Members {
@@ -21,7 +21,7 @@ func metadata(members int) *Table {
 	return t
 }
 
-// Goal: as many members vote about the metadata as keep it alive best, never two, and a voter is replaced only when its member is
+// Goal: as many nodes vote about the metadata as keep it alive best, never two, and a voter is replaced only when its node is
 // lost and another one is there. Method: a table of clusters.
 func TestMetadataReplicas(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -51,8 +51,8 @@ func TestMetadataReplicas(t *testing.T) {
 	}
 }
 
-// Goal: whatever members do, there are 1, 3 or 5 voters, never fewer than before, and at rest nothing changes. Method: members
-// that go, come and are lost by chance.
+// Goal: whatever nodes do, there are 1, 3 or 5 voters, never fewer than before, and at rest nothing changes. Method: nodes that
+// go, come and are lost by chance.
 func TestMetadataReplicasOfAnyCluster(t *testing.T) {
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 0))
@@ -77,8 +77,8 @@ func TestMetadataReplicasOfAnyCluster(t *testing.T) {
 	}
 }
 
-// Goal: who is silent for a lease is away, and is back when it is heard; a new controller, and one that stood still, wait a full
-// lease before they say so. Method: one clock, and what is heard at which second.
+// Goal: a node without heartbeats for a lease is away, and is back at its next heartbeat; a new controller, and one that was
+// paused, wait a full lease before they mark it. Method: one clock, with heartbeats at chosen seconds.
 func TestLeases(t *testing.T) {
 	table := cluster(3)
 	table.Members[1].Start, table.Members[2].Start = 1, 1 // the third has not registered

@@ -7,12 +7,12 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// MetadataReplicas says who is to vote about the metadata log, given who does, and who only gets it: every member has a
-// replica, and 1, 3 or 5 of them vote, as many as there are members. There are never two.
+// MetadataReplicas chooses the voters and the learners of the metadata log, given the current voters. Every node has a replica.
+// Depending on the number of nodes, 1, 3 or 5 of them vote, but never two.
 //
-// A voter stays one while its member is away, unless that is lost and another one is there in its place. One that leaves, or is
-// abandoned, passes its vote on at once, and only for such a one do five voters become three: members that fail one after the
-// other must not leave the decision to the last. Both lists ascend.
+// A voter keeps its vote while its node is away, unless the node is lost and another node can take its place. A leaving or
+// abandoned node passes its vote on at once. Only then do five voters become three: nodes that fail one after the other must not
+// leave the decision to the last one. Both lists are ascending.
 func MetadataReplicas(
 	t *Table, voting []record.ReplicaID, lost func(record.MemberID) bool,
 ) (voters, learners []record.ReplicaID) {
@@ -47,14 +47,14 @@ func MetadataReplicas(
 	return e.voters, learners
 }
 
-// election is the voters of the metadata log while they are being chosen.
+// election holds the voters of the metadata log while they are being chosen.
 type election struct {
 	t       *Table
 	voters  []record.ReplicaID
-	waiting []*Member // they are there, and do not vote
+	waiting []*Member // present nodes without a vote
 }
 
-// elect gives the vote to one that waits, of the rack with the fewest voters.
+// elect gives a vote to a waiting node in the rack with the fewest voters.
 func (e *election) elect() {
 	m := slices.MinFunc(e.waiting, func(a, b *Member) int {
 		return cmp.Or(cmp.Compare(e.t.votersIn(a.Rack, e.voters), e.t.votersIn(b.Rack, e.voters)), cmp.Compare(a.ID, b.ID))
@@ -63,7 +63,7 @@ func (e *election) elect() {
 	e.voters = append(e.voters, m.Metadata)
 }
 
-// exchange passes votes on as long as somebody waits, and returns those that are left.
+// exchange passes the votes in out to waiting nodes, and returns the votes that no node could take.
 func (e *election) exchange(out []record.ReplicaID) (left []record.ReplicaID) {
 	for ; len(out) > 0 && len(e.waiting) > 0; out = out[1:] {
 		e.voters = slices.DeleteFunc(e.voters, func(id record.ReplicaID) bool { return id == out[0] })
@@ -72,7 +72,7 @@ func (e *election) exchange(out []record.ReplicaID) (left []record.ReplicaID) {
 	return out
 }
 
-// spread passes a vote from a rack that has two more than that of a member that waits.
+// spread passes a vote to a waiting node from a rack that has two more voters than that node's rack.
 func (e *election) spread() {
 	for _, m := range e.t.MembersByID() {
 		fewer := func(w *Member) bool { return e.t.votersIn(w.Rack, e.voters)+2 <= e.t.votersIn(m.Rack, e.voters) }
@@ -83,7 +83,7 @@ func (e *election) spread() {
 	}
 }
 
-// shrink goes from five voters to three, if three of them are there to stay.
+// shrink reduces five voters to three, if three of them are present and not leaving.
 func (e *election) shrink() {
 	three := &election{t: e.t}
 	for _, m := range present(e.t) {
@@ -99,8 +99,8 @@ func (e *election) shrink() {
 	}
 }
 
-// metadataVoters is how many vote where so many members are there. More than five would make each change slower, and three
-// failures at a time are rare.
+// metadataVoters returns the number of voters for a number of nodes. More than five would slow each change, and three
+// simultaneous failures are rare.
 func metadataVoters(members int) int {
 	switch {
 	case members >= 5:
@@ -111,7 +111,7 @@ func metadataVoters(members int) int {
 	return 1
 }
 
-// votersIn counts the voters in a rack; a member without one shares none.
+// votersIn counts the voters in a rack. A node without a rack shares none.
 func (t *Table) votersIn(rack string, voters []record.ReplicaID) (n int) {
 	for _, m := range t.Members {
 		if rack != "" && m.Rack == rack && slices.Contains(voters, m.Metadata) {

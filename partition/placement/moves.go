@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Move says on which members a partition is to have its replicas, preferred leader first. Lost names replicas that have no
-// log any more: where their member is to have one, it is made anew.
+// Move assigns a partition's replicas to nodes, preferred leader first. Lost names replicas that have lost their log: if their
+// node is to keep a replica, it gets a new one.
 type Move struct {
 	Topic     record.TopicID
 	Partition record.Partition
@@ -18,14 +18,14 @@ type Move struct {
 	Lost      []record.ReplicaID
 
 	Renewed  []record.ReplicaID // damaged replicas, which stay beside their successors until the move is over
-	Pin      Pin                // NotPinned leaves it as it is
+	Pin      Pin                // NotPinned keeps the current pin
 	Cancel   bool               // ends the move that is under way
-	Expected []record.ReplicaID // unless empty, the move holds only while these are the replicas that are wished for
+	Expected []record.ReplicaID // unless empty, the move applies only while these are the target replicas
 }
 
-// Resize plans n replicas for each partition of a topic, and leaves out the partitions that have them. Replicas stay where
-// they are: what is too much goes where members are away, then from the end. Errors: fault.InvalidReplicationFactor,
-// fault.PolicyViolation where a member would hold too many replicas.
+// Resize plans n replicas for each partition of a topic, and omits the partitions that already have n. Replicas stay where they
+// are. Surplus replicas are removed first from absent nodes, then from the end of the list. Errors:
+// fault.InvalidReplicationFactor, fault.PolicyViolation if a node would hold too many replicas.
 func Resize(t *Table, topic *Topic, n int) ([]Move, error) {
 	n = atLeastThree(t, n)
 	if err := checkReplicas(t, n); err != nil {
@@ -45,8 +45,8 @@ func Resize(t *Table, topic *Topic, n int) ([]Move, error) {
 			m, ok := c.next(partition, members)
 			if !ok {
 				return nil, fault.New(fault.InvalidReplicationFactor,
-					"partition %s/%d cannot have %d replicas yet: members are giving up theirs", topic.Name, p, n).
-					WithHint("wait until the replicas have moved, or add members")
+					"partition %s/%d cannot have %d replicas yet: nodes are giving up theirs", topic.Name, p, n).
+					WithHint("wait until the replicas have moved, or add nodes")
 			}
 			members = append(members, m)
 		}
@@ -58,9 +58,9 @@ func Resize(t *Table, topic *Topic, n int) ([]Move, error) {
 	return moves, nil
 }
 
-// Reassign checks a plan of somebody else for some partitions of a topic, and leaves out those that live so already. Members
-// that are away may keep replicas, but get no new ones. Errors: fault.InvalidReplicaAssignment,
-// fault.InvalidReplicationFactor, fault.UnknownTopicOrPartition, fault.PolicyViolation.
+// Reassign validates a manual assignment of some partitions of a topic, and omits the partitions that already match it. Nodes
+// that are away may keep replicas, but get no new ones. Errors: fault.InvalidReplicaAssignment, fault.InvalidReplicationFactor,
+// fault.UnknownTopicOrPartition, fault.PolicyViolation.
 func Reassign(t *Table, topic *Topic, plan map[record.Partition][]record.MemberID) ([]Move, error) {
 	var moves []Move
 	check := NewReassigner(t)
@@ -75,7 +75,7 @@ func Reassign(t *Table, topic *Topic, plan map[record.Partition][]record.MemberI
 	return moves, nil
 }
 
-// NewReassigner returns what checks one partition after the other as Reassign does.
+// NewReassigner returns a function that validates one partition after the other, as Reassign does.
 func NewReassigner(t *Table) func(*Topic, record.Partition, []record.MemberID) error {
 	load := loads(t)
 	return func(topic *Topic, p record.Partition, members []record.MemberID) error {
@@ -91,7 +91,7 @@ func NewReassigner(t *Table) func(*Topic, record.Partition, []record.MemberID) e
 		var added []record.MemberID
 		for i, m := range members {
 			if slices.Contains(members[:i], m) {
-				return fault.New(fault.InvalidReplicaAssignment, "partition %s/%d names member %d twice", topic.Name, p, m)
+				return fault.New(fault.InvalidReplicaAssignment, "partition %s/%d names node %d twice", topic.Name, p, m)
 			}
 			if slices.Contains(MembersOf(topic.Partitions[p].Wished()), m) {
 				continue
@@ -108,16 +108,16 @@ func NewReassigner(t *Table) func(*Topic, record.Partition, []record.MemberID) e
 	}
 }
 
-// Raise plans more replicas for the topics whose number nobody named, once the default is higher: those of the cluster
-// itself, and those with DefaultReplicas. It also restores the replicas that a recovery has dropped. It never plans fewer: a
-// member that is away for a while must not cost a copy.
+// Raise plans more replicas when the default replication factor has risen, for the internal topics and for those with
+// DefaultReplicas. It also restores the replicas that a recovery has dropped. It never plans fewer replicas, because a
+// temporarily absent node must not cost a copy.
 func Raise(t *Table, d Defaults) []Move {
 	var moves []Move
 	byDefault, there := d.ReplicasIn(t), len(present(t))
 	for _, topic := range t.TopicsByName() {
 		n := topic.RestoreReplicas
 		if n > there {
-			n = 3 * oneIf(there >= 3) // some copies at least, until there are enough members
+			n = 3 * oneIf(there >= 3) // some copies at least, until there are enough nodes
 		}
 		if topic.Internal || topic.DefaultReplicas {
 			n = max(n, byDefault)
@@ -125,7 +125,7 @@ func Raise(t *Table, d Defaults) []Move {
 		if !slices.ContainsFunc(topic.Partitions, func(p Partition) bool { return len(p.Wished()) < n }) {
 			continue
 		}
-		more, _ := Resize(t, topic, n) // without a plan there are too few members, and a later table may have them
+		more, _ := Resize(t, topic, n) // an error means too few nodes; a later table may have enough
 		for _, m := range more {
 			if p := topic.Partitions[m.Partition]; len(p.Wished()) < n && !p.Cancelled {
 				moves = append(moves, m)
@@ -135,9 +135,8 @@ func Raise(t *Table, d Defaults) []Move {
 	return moves
 }
 
-// Replace plans the replicas of one member, which is dead or is to go, onto another; 0 spreads them over all that are there.
-// A partition stays where it is if the new member has it already, or if its only replica is on a member that is away: nobody
-// else has its log.
+// Replace moves the replicas of a dead or leaving node to another node; 0 spreads them over all present nodes. A partition stays
+// if the new node already has a replica of it, or if its only replica is on an absent node, so that no node can supply its log.
 func Replace(t *Table, old, new record.MemberID) []Move {
 	c := newChooser(t)
 	var moves []Move
@@ -161,36 +160,38 @@ func Replace(t *Table, old, new record.MemberID) []Move {
 	return moves
 }
 
-// CheckReplace refuses to replace a member that is unknown, or by one that is, that is away, or that is the same. Error:
-// fault.InvalidReplicaAssignment.
+// CheckReplace rejects a replacement if either node is unknown, if the new node is away or not active, or if both are the same.
+// Error: fault.InvalidReplicaAssignment.
 func CheckReplace(t *Table, old, new record.MemberID) error {
 	is, known := t.Members[new]
 	switch _, ok := t.Members[old]; {
 	case !ok || new != 0 && !known:
-		return fault.New(fault.InvalidReplicaAssignment, "member %d cannot be replaced by %d: one of them is unknown", old, new).
-			WithHint("name members that have joined the cluster")
+		return fault.New(fault.InvalidReplicaAssignment, "node %d cannot be replaced by %d: one of them is unknown", old, new).
+			WithHint("name nodes that have joined the cluster")
 	case known && is.State != StateActive:
-		return fault.New(fault.InvalidReplicaAssignment, "member %d cannot take the replicas of member %d: it is %s", new, old, is.State).
-			WithHint("name an active member, or let the cluster choose")
+		return fault.New(fault.InvalidReplicaAssignment, "node %d cannot take the replicas of node %d: it is %s", new, old, is.State).
+			WithHint("name an active node, or let the cluster choose")
 	case old == new || known && is.Away:
-		return fault.New(fault.InvalidReplicaAssignment, "member %d cannot take the replicas of member %d: it is away or the same", new, old).
+		return fault.New(fault.InvalidReplicaAssignment, "node %d cannot take the replicas of node %d: it is away or the same", new, old).
 			WithHint("start it, or let the cluster choose")
 	}
 	return nil
 }
 
-// Leaving refuses to call a replica back that was to leave. It may have left already, and its id must never come back.
+// Leaving returns the error for an assignment that would keep a replica that is being removed. The replica may be gone already,
+// and its id must never return.
 func Leaving(m record.MemberID) error {
-	return fault.New(fault.InvalidReplicaAssignment, "member %d is giving up its replica at the moment", m).
-		WithHint("wait until the replicas have moved, cancel that move, or choose another member")
+	return fault.New(fault.InvalidReplicaAssignment, "node %d is giving up its replica at the moment", m).
+		WithHint("wait until the replicas have moved, cancel that move, or choose another node")
 }
 
-// Cancelling refuses to move a partition whose last move is being cancelled: nobody knows yet which replicas stay.
+// Cancelling returns the error for moving a partition whose last move is being cancelled. It is not known yet which replicas
+// stay.
 func Cancelling() error {
 	return fault.New(fault.InvalidReplicaAssignment, "the last move of the partition is being cancelled").WithHint("try again in a moment")
 }
 
-// Moving lists the partitions that are to live elsewhere, ascending by topic and partition.
+// Moving lists the partitions that are being reassigned, ascending by topic and partition.
 func Moving(t *Table) []record.TopicPartition {
 	var all []record.TopicPartition
 	for _, topic := range t.TopicsByName() {
@@ -203,7 +204,7 @@ func Moving(t *Table) []record.TopicPartition {
 	return all
 }
 
-// chooser finds members for replicas, one after the other, and counts what they get.
+// chooser picks nodes for replicas, one after the other, and counts the replicas that each node gets.
 type chooser struct {
 	t    *Table
 	load map[record.MemberID]int
@@ -212,14 +213,15 @@ type chooser struct {
 
 func newChooser(t *Table) *chooser { return &chooser{t: t, load: loads(t)} }
 
-// can reports whether a member may get a replica of the partition: it is there, and has none, not even one that leaves.
+// can reports whether a node may get a replica of the partition: the node is present and has no replica of it, not even one that
+// is being removed.
 func (c *chooser) can(p Partition, m record.MemberID) bool {
 	member, ok := c.t.Members[m]
 	_, has := p.On(m)
 	return ok && !member.Away && member.State != StateLeaving && !has
 }
 
-// next gives the partition to the member with the fewest replicas, of a rack that beside has not, if there is one.
+// next picks the node with the fewest replicas, if possible in a rack that none of the nodes in beside is in.
 func (c *chooser) next(p Partition, beside []record.MemberID) (record.MemberID, bool) {
 	var can []record.MemberID
 	for _, m := range present(c.t) {
@@ -240,7 +242,7 @@ func (c *chooser) next(p Partition, beside []record.MemberID) (record.MemberID, 
 	return m, true
 }
 
-// sharing counts the other members that are in the rack of m.
+// sharing counts the other nodes that are in the rack of m.
 func (t *Table) sharing(m record.MemberID, beside []record.MemberID) (n int) {
 	for _, other := range beside {
 		if rack := t.Members[m].Rack; rack != "" && other != m && t.Members[other].Rack == rack {
@@ -250,7 +252,7 @@ func (t *Table) sharing(m record.MemberID, beside []record.MemberID) (n int) {
 	return n
 }
 
-// withoutSpare takes out the member that can best be done without.
+// withoutSpare removes the node that the partition needs least.
 func (c *chooser) withoutSpare(members []record.MemberID) []record.MemberID {
 	for i, m := range slices.Backward(members) {
 		if is := c.t.Members[m]; is.Away || is.State == StateLeaving {
@@ -260,7 +262,7 @@ func (c *chooser) withoutSpare(members []record.MemberID) []record.MemberID {
 	return members[:len(members)-1]
 }
 
-// MembersOf lists where replicas live, in their order.
+// MembersOf lists the nodes of replicas, in the same order.
 func MembersOf(replicas []Replica) []record.MemberID {
 	members := make([]record.MemberID, len(replicas))
 	for i, r := range replicas {

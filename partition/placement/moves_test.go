@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// in puts members into racks, in their order, and away takes members away.
+// in puts nodes into racks, in their order, and away takes nodes away.
 func in(t *Table, racks ...string) *Table {
 	for i, rack := range racks {
 		t.Members[record.MemberID(i+1)].Rack = rack
@@ -25,8 +25,8 @@ func away(t *Table, members ...record.MemberID) *Table {
 	return t
 }
 
-// Goal: without a word a topic has three replicas where they can be, first on members that are there, and in as many racks as
-// there are. Method: a table of clusters.
+// Goal: without a word a topic has three replicas where they can be, first on nodes that are there, and in as many racks as there
+// are. Method: a table of clusters.
 func TestAssignOfSeveral(t *testing.T) {
 	for name, c := range map[string]struct {
 		table    *Table
@@ -108,8 +108,8 @@ func TestResize(t *testing.T) {
 	}
 }
 
-// Goal: what somebody else planned is taken if it can be, and only what changes. Method: good and bad plans for a topic, one of
-// whose members is away.
+// Goal: a valid manual assignment is accepted, and only its changes are planned. Method: good and bad plans for a topic, one of
+// whose nodes is away.
 func TestReassign(t *testing.T) {
 	table := away(cluster(5, ids{1, 2}), 2, 5)
 	table.Topics["t0"].Partitions[1].Next = []Replica{{ID: 9, Member: 3, Joins: true}}
@@ -136,7 +136,7 @@ func TestReassign(t *testing.T) {
 	}
 }
 
-// Goal: with the third member the cluster's own topics and those whose number nobody named get three replicas, and no others.
+// Goal: with the third node the cluster's own topics and those whose number nobody named get three replicas, and no others.
 // Method: three topics in clusters of each size, and once more when they move.
 func TestRaise(t *testing.T) {
 	for members, want := range []int{1: 0, 2: 0, 3: 2, 4: 2} {
@@ -167,8 +167,8 @@ func TestRaise(t *testing.T) {
 	}
 }
 
-// Goal: the replicas of a dead member go elsewhere, in their places, but for those whose log nobody else has. Method: a member
-// with each, replaced by one member and by all.
+// Goal: the replicas of a dead node go elsewhere, in their places, but for those whose log nobody else has. Method: a node with
+// each, replaced by one node and by all.
 func TestReplace(t *testing.T) {
 	three := Partition{Replicas: []Replica{{ID: 11, Member: 2}, {ID: 12, Member: 1}, {ID: 13, Member: 3}}}
 	table := away(cluster(5, ids{1}), 1)

@@ -2,39 +2,39 @@ package placement
 
 import "github.com/millstream-io/millstream/proto/record"
 
-// Offer is all that a host has to say of an application. Each one replaces the one before, so that none has to arrive, and a
-// new controller knows everything after one beat.
+// Offer is a heartbeat with lease renewal: a host's whole state for one application. Each heartbeat replaces the previous one, so
+// any of them may be lost, and a new controller knows everything after one interval. Field names are wire format.
 type Offer struct {
 	App       string
 	Member    record.MemberID
 	Host      Host
 	Subs      []Sub
-	Lives     map[string]Life // by task: those placed on it of which there is more to say than the table does
-	Rows      map[string]Rows // by task: what it has of those that live elsewhere
-	Paused    bool            // as it knew the application last
-	Preparing bool            // it only asks whether it may run, and makes its topics then
-	Gone      bool            // nothing of it runs there any more
+	Lives     map[string]Life // by task: the host's tasks whose state differs from the table
+	Rows      map[string]Rows // by task: the state that it holds for tasks on other nodes
+	Paused    bool            // the application's pause, as the host last knew it
+	Preparing bool            // it only requests admission, and creates its topics afterwards
+	Gone      bool            // all its tasks have ended
 }
 
-// Life is what has become of a placement.
+// Life is the state of a task attempt, as its host reports it.
 type Life struct {
 	Epoch    uint64
-	Released bool // it is over, or will never begin
-	Again    bool // the task needs a new one
-	Crashes  int  // that count against the task's budget
+	Released bool // the attempt has ended, or will never start
+	Again    bool // the task needs a new attempt
+	Crashes  int  // that count against the task's restart budget
 }
 
-// Rows says what a host has of the state of a task. More is better.
+// Rows says how much of a task's state a host has locally. Higher is better.
 type Rows int
 
-// What it may have.
+// The levels of local state.
 const (
 	NoRows      Rows = iota
-	OldRows          // from some time
+	OldRows          // left from an earlier time
 	CurrentRows      // a standby has caught up with the changelogs
 )
 
-// PlanAlone says which tasks begin a life on the only member of a cluster that nobody can join.
+// PlanAlone returns the tasks that need a new attempt on a standalone node.
 func PlanAlone(a *App, o Offer) map[string]record.MemberID {
 	begin := map[string]record.MemberID{}
 	for _, s := range slotsOf(o.Subs) {

@@ -7,39 +7,39 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Limits beyond which a node leaves leading to others.
+// Limits beyond which a node hands its leaderships to other nodes.
 const (
-	// Stall is how long a disk may owe a write.
+	// Stall is how long a disk write may be outstanding.
 	Stall = 2 * time.Second
-	// RoomToLead is the free space, in bytes, below which writes are soon refused.
+	// RoomToLead is the free space, in bytes, below which writes are soon rejected.
 	RoomToLead = 4 << 20
-	// Quiet is how long the controller may have heard nothing of a node.
+	// Quiet is how long a node's heartbeats may be missing.
 	Quiet = 3 * Beat
 )
 
-// Report is what a node says of itself with each beat. Field names are wire format.
+// Report is a node's health, sent with each heartbeat. Field names are wire format.
 type Report struct {
 	TotalBytes int64         // of the volume of its logs; 0 where that is not known
-	Stalled    time.Duration // for how long its disk has owed a write
+	Stalled    time.Duration // how long a disk write has been outstanding
 	Stopping   bool
-	Broken     string             `json:",omitempty"` // why its store takes no writes, or only some
+	Broken     string             `json:",omitempty"` // why its storage rejects all or some writes
 	Damaged    []record.ReplicaID `json:",omitempty"` // replicas that cannot be read in full
 	Failed     []record.ReplicaID `json:",omitempty"` // those of them that do not vote either
-	Peers      []record.MemberID  `json:",omitempty"` // that it is connected with, ascending
+	Peers      []record.MemberID  `json:",omitempty"` // the nodes that it is connected to, ascending
 }
 
-// Node is what is known of a node at the moment.
+// Node is the current health of a node.
 type Node struct {
 	Report
 	Reported  bool          // its build sends a Report
-	FreeBytes int64         // that its volume still takes
-	Silent    time.Duration // since it was heard of
+	FreeBytes int64         // on its volume
+	Silent    time.Duration // since its last heartbeat
 }
 
-// Nodes are those that were heard of.
+// Nodes holds the nodes that have sent a heartbeat.
 type Nodes map[record.MemberID]Node
 
-// Sound reports whether the node can store and serve records.
+// Sound reports whether the node is healthy: it can store and serve records.
 func (n Node) Sound() bool {
 	return n.Silent < Quiet && n.Stalled < Stall && !n.Stopping && n.Broken == "" && n.FreeBytes >= RoomToLead
 }
@@ -47,19 +47,19 @@ func (n Node) Sound() bool {
 // Damaged reports whether a replica is known to be damaged.
 func (all Nodes) Damaged(r Replica) bool { return slices.Contains(all[r.Member].Damaged, r.ID) }
 
-// CanLead reports whether a replica is a good place for the leadership. Of a node that nobody has heard of, the best is assumed.
+// CanLead reports whether a replica is fit to lead. A node that has sent no heartbeat yet is assumed to be healthy.
 func (all Nodes) CanLead(t *Table, r Replica) bool {
 	is := t.Members[r.Member]
 	n, heard := all[r.Member]
 	return is != nil && !is.Away && is.State == StateActive && (!heard || n.Sound()) && !all.Damaged(r)
 }
 
-// Reaches reports whether one node is connected with another, as far as it says.
+// Reaches reports whether one node is connected to another, according to its own report.
 func (all Nodes) Reaches(from, to record.MemberID) bool {
 	return from == to || !all[from].Reported || slices.Contains(all[from].Peers, to)
 }
 
-// Cut finds two nodes that are heard of and do not reach each other.
+// Cut finds two live nodes that cannot reach each other.
 func (all Nodes) Cut(t *Table) (a, b record.MemberID, found bool) {
 	heard := slices.DeleteFunc(present(t), func(m record.MemberID) bool { n, ok := all[m]; return !ok || n.Silent >= Quiet })
 	for i, a := range heard {
@@ -72,15 +72,15 @@ func (all Nodes) Cut(t *Table) (a, b record.MemberID, found bool) {
 	return 0, 0, false
 }
 
-// BetterConnected reports whether self should take over what another node leads, because a cut link hides that leader from
-// somebody whom self reaches. Clients of that somebody would not find it.
+// BetterConnected reports whether self should take over another node's leaderships, because a broken link hides that leader from
+// a third node that self reaches. Clients of the third node would not find the leader.
 func (all Nodes) BetterConnected(self, leader record.MemberID) bool {
 	mine, theirs := all[self], all[leader]
 	switch {
 	case !slices.Contains(mine.Peers, leader):
 		return false
 	case theirs.Silent >= Quiet:
-		return true // the controller hears self, and not the leader
+		return true // the controller receives heartbeats from self, but not from the leader
 	case !theirs.Reported || slices.ContainsFunc(theirs.Peers, func(m record.MemberID) bool { return !all.Reaches(self, m) }):
 		return false
 	}
@@ -100,8 +100,8 @@ func (t *Table) ReplicasOfLog(tp record.TopicPartition) []Replica {
 	return all
 }
 
-// Successor chooses who takes the leadership of a log from self: a replica that is in sync and can lead. Partitions take turns, so
-// that no single node gets them all.
+// Successor chooses the replica that takes the leadership of a log from self. It is in sync and can lead. Partitions take turns,
+// so that no single node gets them all.
 func (all Nodes) Successor(t *Table, tp record.TopicPartition, self record.MemberID, inSync []record.ReplicaID) (record.ReplicaID, bool) {
 	fit := slices.DeleteFunc(slices.Clone(t.ReplicasOfLog(tp)), func(r Replica) bool {
 		return r.Member == self || !slices.Contains(inSync, r.ID) || !all.Reaches(self, r.Member) || !all.CanLead(t, r)

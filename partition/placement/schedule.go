@@ -13,14 +13,14 @@ type Scheduled struct {
 	Rate      int64 // bytes per second for each of its new replicas; 0: no limit
 }
 
-// Schedule picks of the moves of a table those that are carried out now, so that each member sends Slots copies at a time and gets as
-// many, and shares the rate of each member among them. Those that have begun go on, and repairs go before the rest. A move that copies
-// nothing, or stands still for lack of a leader or a member, takes no slot: it must not hold up others.
+// Schedule picks the moves to carry out now, so that each node sends at most Slots copies at a time and receives at most as many,
+// and divides each node's rate among them. Moves that have begun continue, and repairs precede other moves. A move that copies
+// nothing, or is stalled for lack of a leader or a node, takes no slot, so that it cannot block other moves.
 func Schedule(
 	t *Table, moving []record.TopicPartition, begun func(record.TopicPartition) bool, leader func(record.TopicPartition) record.MemberID,
 ) (all []Scheduled) {
 	type copying struct {
-		at   int // in all
+		at   int // index into all
 		from record.MemberID
 		to   []record.MemberID
 	}
@@ -67,7 +67,7 @@ func Schedule(
 	return all
 }
 
-// share is what one of so many copies gets of the rate of a member.
+// share returns the part of a node's rate that each of its copies gets.
 func (t *Table) share(m record.MemberID, copies int, own func(*Member) int64) int64 {
 	rate := t.Balancer.Rate()
 	if is := t.Members[m]; is != nil {

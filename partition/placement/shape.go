@@ -9,19 +9,19 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Sub is a sub-topology, as far as it takes to place its tasks and to find them.
+// Sub describes a sub-topology, as far as is needed to place its tasks and to route queries to them.
 type Sub struct {
 	Tasks  int
 	Inputs []string // topics, ascending
 	Stores []Store  // ascending by name
 }
 
-// Store is a store of a sub-topology.
+// Store is a state store of a sub-topology.
 type Store struct {
 	Name   string
-	Form   string   // all that decides what its rows mean, in words
+	Form   string   // a description of everything that determines its rows' meaning
 	Logged bool     // it has a changelog
-	Feeds  []string // the inputs whose records reach it: its keys are spread as theirs
+	Feeds  []string // the inputs whose records reach it; it is partitioned like them
 }
 
 // Logged reports whether its tasks have a changelog to follow.
@@ -29,8 +29,8 @@ func (s Sub) Logged() bool {
 	return slices.ContainsFunc(s.Stores, func(s Store) bool { return s.Logged })
 }
 
-// Differences says what keeps a new topology from sharing tasks with one that runs. A task must mean the same inputs and the
-// same rows to both; what operators do between them may differ.
+// Differences lists why a new topology cannot share tasks with a running one. A task must have the same inputs and the same state
+// stores in both. The operators between them may differ.
 func Differences(runs, comes []Sub) (found []string) {
 	was, is := facts(runs), facts(comes)
 	both := maps.Clone(was)
@@ -59,7 +59,7 @@ func facts(subs []Sub) map[string]string {
 	return all
 }
 
-// slot is a task that a topology has.
+// slot identifies one task of a topology.
 type slot struct {
 	name      string
 	sub       int

@@ -7,8 +7,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// standbys is how many each task with changelogs is to have: the most that a host wants. The default is one where the cluster
-// outlives a member.
+// standbys returns the number of standbys for each task with changelogs: the highest that any host wants. The default is one in a
+// cluster that survives the loss of a node.
 func (p *taskPlan) standbys() (n int) {
 	for _, h := range p.is.Hosts {
 		n = max(n, cmp.Or(h.Standbys, oneIf(len(p.table.Members) >= 3)))
@@ -16,7 +16,7 @@ func (p *taskPlan) standbys() (n int) {
 	return n
 }
 
-// placeStandbys gives tasks their standbys. Until tasks have settled, none is given up only to spread them better.
+// placeStandbys assigns standbys to tasks. Until the tasks have settled, no standby is moved only for a better spread.
 func (p *taskPlan) placeStandbys(settled bool) {
 	of := map[record.MemberID][]slot{}
 	for _, s := range p.slots {

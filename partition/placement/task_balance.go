@@ -10,10 +10,10 @@ import (
 // MaxTaskMoves is how many tasks of an application move for balance at a time. Each may read a whole changelog.
 const MaxTaskMoves = 4
 
-// hostLoad is the tasks that a host has once all moves are over.
+// hostLoad counts the tasks that a host has after all moves have completed.
 type hostLoad struct {
 	workers int
-	share   int // how many it is to have
+	share   int // its target number of tasks
 	tasks   int
 	bySub   []int
 }
@@ -25,8 +25,8 @@ func (l *hostLoad) add(s slot, n int) {
 	l.bySub[s.sub] += n
 }
 
-// shareOut counts what each host has, and decides how many it is to have: task by task to whoever has the fewest for each
-// worker then. Of equals it goes to one that has it already, so that nothing moves for a remainder.
+// shareOut counts each host's tasks and computes its target. Each task in turn goes to the host that then has the fewest tasks
+// per worker. A tie goes to a host that already has the task, so that a remainder causes no move.
 func (p *taskPlan) shareOut() {
 	p.loads = map[record.MemberID]*hostLoad{}
 	for _, m := range p.eligible {
@@ -49,16 +49,16 @@ func (p *taskPlan) shareOut() {
 	}
 }
 
-// roomFor is above 0 where a host has less than its part of the sub-topology of a task, and below where it has more. Tasks of
-// different sub-topologies may differ much in their work, so each host is to have some of each.
+// roomFor is positive if a host has less than its share of the task's sub-topology, and negative if it has more. Tasks of
+// different sub-topologies may differ much in their load, so each host should get some of each.
 func (p *taskPlan) roomFor(m record.MemberID, s slot) int {
 	return p.loads[m].share*p.is.Subs[s.sub].Tasks - p.loads[m].bySub[s.sub]*len(p.slots)
 }
 
-// balance begins moves from hosts that have more than their share, and reports whether all is where it will stay.
+// balance starts moves from hosts that have more than their share, and reports whether the assignment is final.
 func (p *taskPlan) balance() (settled bool) {
 	if len(p.eligible) < len(p.is.Hosts) {
-		return false // what is about to be released may even things out
+		return false // the tasks of the leaving hosts may restore the balance
 	}
 	moving := 0
 	for _, t := range p.is.Tasks {
@@ -73,7 +73,7 @@ func (p *taskPlan) balance() (settled bool) {
 			return moving == 0
 		}
 		if p.rests(s) {
-			return false // a worse one in its place would leave rows unused
+			return false // moving a worse candidate instead would waste local state
 		}
 		t := p.is.Tasks[s.name]
 		t.Next, t.Release = to, !p.is.Subs[s.sub].Logged()
@@ -86,7 +86,7 @@ func (p *taskPlan) balance() (settled bool) {
 
 func (p *taskPlan) rests(s slot) bool { return p.Resting[s.name] || p.is.Tasks[s.name].Epoch == 0 }
 
-// bestFor picks the task that a host with room is to get. One that crashes stays: it would do so anywhere.
+// bestFor picks the task to move to a host with room. A crashing task stays, because it would crash anywhere.
 func (p *taskPlan) bestFor(to record.MemberID) (best slot, found bool) {
 	var most []int
 	for _, s := range p.slots {

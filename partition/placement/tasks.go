@@ -8,18 +8,19 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Heard is what a plan goes by beside the table.
+// Heard is the planner's input beside the table.
 type Heard struct {
-	Offers  map[record.MemberID]Offer  // the newest of each host; one that has said nothing yet stays as it is
-	Lost    map[record.MemberID]Reason // who counts as a host no more
-	Resting map[string]bool            // tasks that have moved a moment ago
+	Offers  map[record.MemberID]Offer  // each host's newest heartbeat; a host without one keeps its state
+	Lost    map[record.MemberID]Reason // nodes that no longer count as hosts
+	Resting map[string]bool            // tasks in their cooldown after a move
 }
 
-// PlanTasks says what an application is to look like next. Tasks that are to begin a life have no epoch in it: the metadata
-// log gives those. Equal questions get equal answers.
+// PlanTasks computes an application's next task assignment. Tasks that need a new attempt have no epoch in it; the metadata log
+// assigns those. The result depends only on the arguments.
 //
-// A move for balance takes three plans, and the task works until the last: Next has the new host follow its changelogs;
-// Release asks the old one to finish when that has caught up; the new life begins when the old one is over.
+// A move for balance takes three plans, and the task keeps working until the last. First, Next makes the new host follow the
+// task's changelogs. When it has caught up, Release asks the old host to stop the task. When the old attempt has ended, the new
+// one starts. Kafka Streams warms up tasks in the same way (KIP-441).
 func PlanTasks(t *Table, app string, heard Heard) *App {
 	p := &taskPlan{Heard: heard, table: t, was: t.App(app), is: &App{
 		Name: app, Tasks: map[string]Task{}, Hosts: map[record.MemberID]Host{}, Standbys: map[string][]record.MemberID{},
@@ -40,18 +41,18 @@ func PlanTasks(t *Table, app string, heard Heard) *App {
 	return p.is
 }
 
-// taskPlan is a plan that is being made.
+// taskPlan is a plan under construction.
 type taskPlan struct {
 	Heard
 	table    *Table
 	was, is  *App
-	goesOn   bool // a host of before is still there
+	goesOn   bool // a host of the previous assignment remains
 	slots    []slot
 	eligible []record.MemberID             // hosts that are not leaving, ascending
-	loads    map[record.MemberID]*hostLoad // of these
+	loads    map[record.MemberID]*hostLoad // of the eligible hosts
 }
 
-// takeHosts decides who hosts the application, and which tasks it has. They never become fewer while it runs.
+// takeHosts determines the application's hosts and tasks. The number of tasks never falls while the application runs.
 func (p *taskPlan) takeHosts() {
 	maps.Copy(p.is.Hosts, p.was.Hosts)
 	for m, o := range p.Offers {
@@ -79,7 +80,7 @@ func (p *taskPlan) takeHosts() {
 	}
 }
 
-// stays reports whether a member is the host that it was.
+// stays reports whether a node still hosts the application in the same run.
 func (p *taskPlan) stays(m record.MemberID) bool {
 	is, ok := p.is.Hosts[m]
 	return ok && is.Run == p.was.Hosts[m].Run
@@ -87,7 +88,7 @@ func (p *taskPlan) stays(m record.MemberID) bool {
 
 func (p *taskPlan) takes(m record.MemberID) bool { return slices.Contains(p.eligible, m) }
 
-// active lists the takers that are to have tasks. A drained member keeps those that no active one can run.
+// active lists the eligible hosts that should have tasks. Drained nodes keep the tasks if no active node can run them.
 func (p *taskPlan) active() []record.MemberID {
 	active := slices.DeleteFunc(slices.Clone(p.eligible), func(m record.MemberID) bool {
 		is := p.table.Members[m]
@@ -99,7 +100,7 @@ func (p *taskPlan) active() []record.MemberID {
 	return active
 }
 
-// last is a task as it was, and what its host says of that very life.
+// last returns a task's previous placement, and its host's report on that same attempt.
 func (p *taskPlan) last(s slot) (Task, Life) {
 	t := p.was.Tasks[s.name]
 	l, said := p.Offers[t.Member].Lives[s.name]
@@ -113,7 +114,7 @@ func (p *taskPlan) last(s slot) (Task, Life) {
 	return t, l
 }
 
-// carryOn takes a task over into the plan, one step further if it moves; false: it needs a home.
+// carryOn copies a task into the plan, and advances its move by one step. It returns false if the task needs a new host.
 func (p *taskPlan) carryOn(s slot) bool {
 	t, life := p.last(s)
 	if !p.takes(t.Next) || t.Crashes > 0 && !t.Release {
@@ -134,7 +135,7 @@ func (p *taskPlan) carryOn(s slot) bool {
 	return true
 }
 
-// beginOn is the next life of a task.
+// beginOn returns the placement of a task's next attempt.
 func (t Task) beginOn(m record.MemberID, why Reason) Task {
 	if t.Member != m && t.Member != 0 {
 		t.From, t.Why = t.Member, why
@@ -142,7 +143,7 @@ func (t Task) beginOn(m record.MemberID, why Reason) Task {
 	return Task{Member: m, From: t.From, Why: t.Why, Crashes: t.Crashes}
 }
 
-// rows is what a host has of a task. A new controller does not wait to be told that standbys do their work.
+// rows returns how much of a task's state a host has. A new controller assumes that standbys are caught up until they report.
 func (p *taskPlan) rows(m record.MemberID, s slot) Rows {
 	o, heard := p.Offers[m]
 	if !heard && slices.Contains(p.was.Standbys[s.name], m) {
@@ -151,7 +152,7 @@ func (p *taskPlan) rows(m record.MemberID, s slot) Rows {
 	return o.Rows[s.name]
 }
 
-// leads reports whether a member is the preferred leader of an input of a task.
+// leads reports whether a node is the preferred leader of an input of a task.
 func (p *taskPlan) leads(m record.MemberID, s slot) bool {
 	return slices.ContainsFunc(p.is.Subs[s.sub].Inputs, func(name string) bool {
 		t, ok := p.table.Topic(name)
@@ -159,8 +160,8 @@ func (p *taskPlan) leads(m record.MemberID, s slot) bool {
 	})
 }
 
-// placeUnassigned places the tasks that have no home, those first that have a good reason for one. A standby takes over even beyond
-// its share: that is evened out later, while the task works.
+// placeUnassigned places the tasks without a host, starting with those that have a preferred one. A standby takes over even
+// beyond its share; later moves restore the balance while the task works.
 func (p *taskPlan) placeUnassigned(unassigned []slot) {
 	for _, suits := range []func(record.MemberID, slot) bool{
 		func(m record.MemberID, s slot) bool { return p.rows(m, s) == CurrentRows },

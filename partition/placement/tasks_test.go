@@ -85,7 +85,7 @@ func (w *troupe) obey() {
 	}
 }
 
-// settle plans until nothing changes, and counts the tasks of each member.
+// settle plans until nothing changes, and counts the tasks of each node.
 func (w *troupe) settle() map[record.MemberID]int {
 	w.t.Helper()
 	w.moves = 0
@@ -138,7 +138,7 @@ func TestPlansSettle(t *testing.T) {
 }
 
 // Goal: a task goes where its rows are, else to the leader of its input; its standby is in another rack, and takes over.
-// Method: three tasks on three members.
+// Method: three tasks on three nodes.
 func TestWhereTasksGo(t *testing.T) {
 	sub := logged(3)
 	sub.Inputs = []string{"t0"}
@@ -183,8 +183,8 @@ func TestWhatHoldsMovesBack(t *testing.T) {
 	}
 }
 
-// Goal: another topology is refused for good only by a host that is heard, and a reset holds all back. Method: offers to a new
-// controller.
+// Goal: another topology is rejected permanently only because of a live host, and a reset blocks all hosts. Method: heartbeats to
+// a new controller.
 func TestAdmission(t *testing.T) {
 	w, now := newTroupe(t, 2, logged(2)), time.Unix(1000, 0)
 	other := Offer{Member: 2, Subs: []Sub{{Inputs: []string{"x"}}}}
@@ -202,7 +202,7 @@ func TestAdmission(t *testing.T) {
 	now = now.Add(time.Second)
 	w.come(1, Host{})
 	w.settle()
-	refused(other, fault.RebalanceInProgress, "member 1 may still")
+	refused(other, fault.RebalanceInProgress, "node 1 may still")
 	if news, err := h.Hear(now, w.table, w.heard.Offers[1]); !news || err != nil {
 		t.Fatal(news, err)
 	}

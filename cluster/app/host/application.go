@@ -18,25 +18,25 @@ const stopTimeout = 15 * time.Second
 // retryDelay is the wait before topics are prepared again after an error, and before a fenced task is restarted.
 const retryDelay = time.Second
 
-// What an application is told. Whatever has to do with a life names its epoch.
+// The inputs of an application's core. An input about a task attempt names its epoch.
 type (
-	begun        struct{}                     // Run waits
+	begun        struct{}                     // Run has been called
 	refresh      struct{}                     // topics or placements have changed
 	timerFired   struct{}                     // the time of effects.wake has come
-	tableChanged struct{ app *placement.App } // the table says something else of the application
-	leave        struct{ err error }          // Run is to end, for a reason or for none
-	setPaused    struct {                     // take no more records, or go on
+	tableChanged struct{ app *placement.App } // the application's entry in the table has changed
+	leave        struct{ err error }          // Run must end; err may be nil
+	setPaused    struct {                     // pause or resume the tasks
 		paused bool
-		done   func(error) // when all tasks that run do so
+		done   func(error) // called when all running tasks have done so
 	}
-	restartNow struct{ task string } // a task that waits, or is stopped, may begin at once
+	restartNow struct{ task string } // restart a task that is in backoff or stopped
 
-	ended struct { // a life is over
+	ended struct { // an attempt is over
 		task  string
 		epoch uint64
 		err   error
 	}
-	taskEvent struct { // what a life says of itself: task.Restored, nowRunning or nowPaused
+	taskEvent struct { // a report of an attempt: task.Restored, nowRunning or nowPaused
 		task  string
 		epoch uint64
 		what  any
@@ -45,19 +45,19 @@ type (
 	nowPaused  bool
 )
 
-// effects are what a Step wants to be done.
+// effects lists what the actor must do after a Step.
 type effects struct {
-	start     []Placed       // lives to begin
+	start     []Placed       // attempts to start
 	moved     []string       // those of them that come from another host
 	tell      []taskMessage  // messages to tasks
-	stop      []string       // tasks that are ended as they are
-	standBy   []string       // standbys to begin
-	standDown []string       // … and to end
-	heartbeat *lease.Request // answered by a lease.Response
-	response  []response     // to who waits for a pause
+	stop      []string       // tasks to abort, without a final commit
+	standBy   []string       // standbys to start
+	standDown []string       // standbys to stop
+	heartbeat *lease.Request // its response is a lease.Response
+	response  []response     // to callers that wait for a pause or resume
 	job       job            // for the goroutine of Run; nil: none
 	wake      time.Time
-	over      bool // the application is gone
+	over      bool // the application has ended
 }
 
 type taskMessage struct {
@@ -70,17 +70,17 @@ type response struct {
 	err  error
 }
 
-// phase is how far an application is.
+// phase is the stage of an application's run.
 type phase int
 
 const (
-	following phase = iota // it has what tasks it can get
+	following phase = iota // it runs the tasks that the table assigns to it
 	leaving                // its tasks finish what they have read
 	gone
 )
 
-// application decides what becomes of one application on this host. One goroutine calls Step; others read what it has
-// published in view.
+// application is the pure core for one application on this host. One goroutine calls Step; other goroutines read what it
+// publishes in view.
 type application struct {
 	log  *slog.Logger
 	rng  *rand.Rand
@@ -90,26 +90,26 @@ type application struct {
 
 	phase phase
 	busy  bool      // Run's goroutine has a job
-	stale bool      // something has changed since that began
-	ready bool      // the topics have been there once
-	retry time.Time // look again
+	stale bool      // something has changed since that job began
+	ready bool      // the topics have been prepared once
+	retry time.Time // when to prepare them again
 
 	host   placement.Host
-	subs   []placement.Sub // with the tasks of the last look
-	inputs map[string]int  // by task, how many partitions it reads by the last look
+	subs   []placement.Sub // with the task counts of the last prepare job
+	inputs map[string]int  // by task: its number of input partitions, as of the last prepare job
 	table  *placement.App
-	usedUp uint64 // the epochs that were in the table when Run began are of lives before
+	usedUp uint64 // epochs up to this one were in the table before Run began
 	lease  *lease.Lease
 
-	tasks    map[string]*hostedTask // that are placed here, or still end
+	tasks    map[string]*hostedTask // that are placed here, or are still stopping
 	standbys map[string]standbyState
-	rows     map[string]bool // tasks that have some on the disk here
+	rows     map[string]bool // tasks that have state on the local disk
 
-	failed      error // why the application ends
-	end         error // … as whoever stopped it said
-	paused      bool  // somebody wants that
-	blocked     error // why it is paused whatever anybody says; see block
-	tasksPaused bool  // its tasks are told to take no records
+	failed      error // the task error that ends the application
+	end         error // the error that was passed to leave
+	paused      bool  // a user has paused it
+	blocked     error // why it is paused regardless of users; see block
+	tasksPaused bool  // its tasks have been told to pause
 	waiters     []setPaused
 }
 
@@ -130,10 +130,10 @@ func newApplication(v *view, table *placement.App, workers int, log *slog.Logger
 	return a
 }
 
-// Step takes what has happened and says what is to be done. It does no I/O and reads no clock.
+// Step takes one input and returns the effects. It does no I/O and reads no clock.
 func (a *application) Step(now time.Time, in any) effects {
 	a.now, a.out = now, effects{wake: a.out.wake}
-	if m, ok := in.(taskEvent); ok { // comes often, and changes nothing of where tasks live
+	if m, ok := in.(taskEvent); ok { // frequent, and does not affect placement
 		a.takeEvent(m)
 		a.settlePause()
 		return a.out
@@ -181,7 +181,7 @@ func (a *application) take(in any) {
 	}
 }
 
-// due reports whether a time has come. If not, there will be a Step then.
+// due reports whether a time has come. If it has not, due schedules a Step for that time.
 func (a *application) due(at time.Time) bool {
 	a.wakeAt(at)
 	return !a.now.Before(at)
@@ -202,9 +202,9 @@ func (a *application) takeTable(t *placement.App) {
 	}
 }
 
-// look has Run's goroutine look at the topics, and make what is missing.
+// look starts a prepare job, which checks the topics and creates the missing ones.
 func (a *application) look() {
-	if a.phase != following || a.view.shared && !a.lease.Admitted() { // a topology that is refused makes no topic
+	if a.phase != following || a.view.shared && !a.lease.Admitted() { // a rejected topology must create no topic
 		return
 	}
 	if a.busy {
@@ -215,7 +215,7 @@ func (a *application) look() {
 	a.out.job = prepare{first: !a.ready}
 }
 
-// takePrepared decides which tasks there are now that the topics are as they are.
+// takePrepared derives the application's tasks from the result of a prepare job.
 func (a *application) takePrepared(p prepared) {
 	a.busy = false
 	switch {
@@ -259,11 +259,11 @@ func (a *application) takeInputs(inputs map[string]int) {
 		a.subs[a.view.id(name).Sub].Tasks++
 	}
 	for name, t := range a.tasks {
-		t.reads = min(t.reads, inputs[name]) // what has gone and comes back is looked for again
+		t.reads = min(t.reads, inputs[name]) // a partition that is deleted and recreated counts as new
 	}
 }
 
-// refused tries later what may help, and ends the application otherwise.
+// refused schedules a retry after a retriable error, and otherwise ends the application.
 func (a *application) refused(err error) {
 	if !fault.CodeOf(err).Retryable() {
 		a.leave(err)
@@ -273,27 +273,27 @@ func (a *application) refused(err error) {
 	a.retry = a.now.Add(retryDelay)
 }
 
-// leave has the tasks finish what they have read. One that crashes on the way gets no other life for that: it would only
-// read again what it had not committed.
+// leave makes the tasks finish the records that they have read. A task that crashes meanwhile is not restarted, because it would
+// only reread what it had not committed.
 func (a *application) leave(why error) {
 	if a.phase == following {
 		a.phase, a.end, a.host.Leaving = leaving, why, true
 	}
 }
 
-// drained reports whether the application ends, and nothing of it works here any more.
+// drained reports whether the application is ending, and none of its tasks or standbys runs here any more.
 func (a *application) drained() bool {
 	return a.phase == leaving && len(a.standbys) == 0 && len(a.alive()) == 0
 }
 
-// settleEnd ends the application once its tasks have, and the table knows.
+// settleEnd ends the application once its tasks have ended and the table has dropped this host.
 func (a *application) settleEnd() {
 	if !a.drained() || a.busy || !a.withdrawn() {
 		return
 	}
 	err := a.end
 	if err == nil {
-		err = errors.Join(a.failed, a.stoppedTasks()) // on the way down, or tasks that crashed too often while others went on
+		err = errors.Join(a.failed, a.stoppedTasks()) // errors during the stop, and tasks that crashed too often
 	}
 	a.phase, a.out.over, a.out.job = gone, true, finish{err}
 }

@@ -71,7 +71,7 @@ func (d *driver) accept(revision uint64) {
 	}
 }
 
-// place answers the offer that waits as the controller of a single member does, and names the tasks that get a life.
+// place responds to the heartbeat in flight as a standalone node's controller does, and returns the tasks that get an attempt.
 func (d *driver) place() []string {
 	begin := slices.Sorted(maps.Keys(placement.PlanAlone(d.a.table, d.offer.Offer)))
 	if len(begin) > 0 {
@@ -87,7 +87,7 @@ func (d *driver) place() []string {
 	return begin
 }
 
-// settle works until there is nothing to do, and names the tasks that have got a life.
+// settle works until there is nothing to do, and names the tasks that have got an attempt.
 func (d *driver) settle() (begun []string) {
 	for !d.over {
 		switch {
@@ -121,8 +121,8 @@ func (d *driver) crash(name string) {
 	d.step(ended{name, d.a.tasks[name].epoch, &taskactor.Crash{Err: errors.New("boom")}})
 }
 
-// Goal: an application offers its tasks, gives those that crash another life, later each time, offers what gets more to
-// read, and ends in order. Method: play all of that, and look at what is offered when.
+// Goal: an application requests its tasks, restarts crashed ones with backoff, restarts a task that gets more partitions, and
+// ends in order. Method: play all of that, and check the heartbeats.
 func TestLivesOfTasks(t *testing.T) {
 	d := newDriver(t, map[string]int{"0_0": 1, "0_1": 1})
 	if o := d.settle(); !slices.Equal(o, []string{"0_0", "0_1"}) {
@@ -142,9 +142,9 @@ func TestLivesOfTasks(t *testing.T) {
 	if o := d.settle(); !slices.Equal(o, []string{"0_1"}) {
 		t.Errorf("after the pause %+v is offered", o)
 	}
-	d.step(taskEvent{"0_1", 1, nowRunning{}}) // of the life before
+	d.step(taskEvent{"0_1", 1, nowRunning{}}) // of the attempt before
 	if d.state("0_1") != app.TaskStarting {
-		t.Error("an older life is heard")
+		t.Error("a report of an older attempt counts")
 	}
 	d.read["0_0"] = 2
 	d.step(refresh{})
@@ -163,8 +163,8 @@ func TestLivesOfTasks(t *testing.T) {
 	}
 }
 
-// Goal: an application ends with the reason when all its tasks have crashed too often, or one has met what would meet the
-// next life too; one that hangs holds up the end for a limited time. Method: each of these.
+// Goal: an application ends with the reason when all its tasks have crashed too often, or one has met what would meet the next
+// attempt too; one that hangs holds up the end for a limited time. Method: each of these.
 func TestEndsOfApplications(t *testing.T) {
 	d := newDriver(t, map[string]int{"0_0": 1})
 	for d.settle(); !d.over && len(d.jobs) == 0; d.settle() {
@@ -205,8 +205,9 @@ func TestEndsOfApplications(t *testing.T) {
 	}
 }
 
-// Goal: who pauses an application hears when its tasks have paused, also those that only began then; a changed input
-// pauses it whatever anybody says, until it fits again. Method: each of these, with the answers of the tasks played.
+// Goal: the caller of a pause gets its response when the tasks have paused, including those that were only starting; a changed
+// input pauses the application regardless of users, until it matches again. Method: each of these, with simulated reports of the
+// tasks.
 func TestPauses(t *testing.T) {
 	d := newDriver(t, map[string]int{"0_0": 1, "0_1": 1})
 	d.settle()

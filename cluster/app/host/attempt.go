@@ -13,15 +13,15 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// life is one life of a task. Its Steps alone change what is behind the pointers.
+// life is a task attempt: one run of a task under one epoch. Only its Steps change the values behind the pointers.
 type life struct {
 	Placed
-	paused bool       // when it began
-	warm   *task.Warm // of the standby before it
+	paused bool       // at its start
+	warm   *task.Warm // handed over by the preceding standby
 	ctx    context.Context
 	end    context.CancelFunc
 
-	rows     atomic.Pointer[task.View]   // the committed ones; nil until it runs
+	rows     atomic.Pointer[task.View]   // the committed state; nil until it runs
 	reported atomic.Pointer[clockReport] // nil until a record has come
 
 	memoryBytes atomic.Int64
@@ -33,8 +33,8 @@ func newAttempt(v *view, p Placed, paused bool) *life {
 	return l
 }
 
-// Open gives a life of a task what it works with; it is for the kind of tasks. One that has been overtaken, or whose
-// application is gone, is over from the start.
+// Open returns the dependencies of a task attempt, for the kind of task actors. An attempt that has been superseded, or whose
+// application has ended, gets a context that is already cancelled.
 func (h *Host) Open(id actors.Identity) taskactor.Ports {
 	tid, err := task.ParseID(id.Name)
 	must(err == nil, "task actor named %q", id.Name)
@@ -69,7 +69,7 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 	return p
 }
 
-// OpenStandby gives a life of a standby what it works with; it is for their kind.
+// OpenStandby returns the dependencies of a standby, for the kind of standby actors.
 func (h *Host) OpenStandby(id actors.Identity) standby.Ports {
 	tid, err := task.ParseID(id.Name)
 	must(err == nil, "standby actor named %q", id.Name)
@@ -89,7 +89,7 @@ func supersededAttempt(v *view) *life {
 	return l
 }
 
-// Stopped hears of a life of a task or a standby that is over; it is for the system's OnStopped.
+// Stopped takes the end of a task or standby actor. The actor system's OnStopped must call it.
 func (h *Host) Stopped(id actors.Identity, err error) {
 	tid, parseErr := task.ParseID(id.Name)
 	must(parseErr == nil, "task actor named %q", id.Name)

@@ -16,26 +16,26 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// hostedTask is a task through all its lives here.
+// hostedTask is the state of a task across all its attempts on this host.
 type hostedTask struct {
 	shown
-	seen    *atomic.Pointer[shown] // by others
+	seen    *atomic.Pointer[shown] // the snapshot for other goroutines
 	crashes supervise.History
-	again   time.Time // not offered again before
-	stopped error     // it has crashed too often, and is not offered any more
+	again   time.Time // earliest next attempt
+	stopped error     // it has crashed too often, and gets no further attempt
 
-	reads int       // how many partitions, when its life began
-	limit time.Time // by when a life has to end that was told to finish
-	cut   bool      // its life is being ended as it is
+	reads int       // its input partitions when the attempt began
+	limit time.Time // the deadline of a graceful stop
+	cut   bool      // its attempt is being aborted
 }
 
-// placed tells how a task is placed, and whether that is here.
+// placed returns a task's placement, and whether that is on this host's current run.
 func (a *application) placed(name string) (placement.Task, bool) {
 	at, ok := a.table.Tasks[name]
 	return at, ok && at.Member == a.view.self && a.lease.Registered()
 }
 
-// followTable ends and begins lives until they are as the table says.
+// followTable stops and starts attempts until they match the table.
 func (a *application) followTable() {
 	for _, name := range slices.Sorted(maps.Keys(a.tasks)) {
 		a.windDown(name, a.tasks[name])
@@ -53,7 +53,7 @@ func (a *application) followTable() {
 	}
 }
 
-// windDown takes a task that is to go one step further.
+// windDown advances the stop of a task that must leave this host.
 func (a *application) windDown(name string, t *hostedTask) {
 	at, here := a.placed(name)
 	switch {
@@ -62,7 +62,7 @@ func (a *application) windDown(name string, t *hostedTask) {
 		a.showTasks()
 	case !t.alive || t.cut:
 	case !here:
-		a.log.Warn("task was taken from this member", "task", a.full(name), "to", uint64(at.Member), "why", at.Why)
+		a.log.Warn("task was taken from this node", "task", a.full(name), "to", uint64(at.Member), "why", at.Why)
 		a.cutOff(name, t)
 	case !at.Release && a.phase == following:
 	case t.limit.IsZero():
@@ -71,7 +71,7 @@ func (a *application) windDown(name string, t *hostedTask) {
 		a.wakeAt(t.limit)
 	case a.due(t.limit):
 		late := fmt.Errorf("task %s did not stop within %s: what it had not committed is repeated", a.full(name), stopTimeout)
-		a.log.Warn("task is ended as it is", "task", a.full(name), "err", late)
+		a.log.Warn("task is aborted", "task", a.full(name), "err", late)
 		a.cutOff(name, t)
 		if a.phase == leaving {
 			a.end = errors.Join(a.end, late)
@@ -88,7 +88,7 @@ func (a *application) cutOff(name string, t *hostedTask) {
 
 func (a *application) full(name string) string { return a.view.graph.App + "/" + name }
 
-// begin gives a task the life that the table has placed here.
+// begin starts the attempt that the table has placed on this host.
 func (a *application) begin(name string, at placement.Task) {
 	t := a.tasks[name]
 	if t == nil {
@@ -107,7 +107,7 @@ func (a *application) begin(name string, at placement.Task) {
 	a.out.start = append(a.out.start, p)
 }
 
-// addTask takes in a task that is new here, with the crashes that it had elsewhere.
+// addTask adds a task that is new on this host, with its crash count from other hosts.
 func (a *application) addTask(name string, at placement.Task) *hostedTask {
 	t := &hostedTask{seen: &atomic.Pointer[shown]{}}
 	for range at.Crashes {
@@ -122,9 +122,9 @@ func (a *application) addTask(name string, at placement.Task) *hostedTask {
 	return t
 }
 
-// endAttempt notes that a life of a task is over, unless a newer one has begun. After a crash another one follows, later each
-// time, until the crashes are too many: then that task is stopped and the others go on. Any other error ends the
-// application: another life would meet the same.
+// endAttempt records the end of a task's attempt, unless a newer one has started. After a crash the task is restarted with
+// backoff until its restart budget is spent; then that task stops and the others continue. Any other error ends the application,
+// because another attempt would get the same error.
 func (a *application) endAttempt(e ended) {
 	t := a.tasks[e.task]
 	if t == nil || t.epoch != e.epoch || !t.alive {
@@ -137,7 +137,7 @@ func (a *application) endAttempt(e ended) {
 	a.look()
 }
 
-// handleEnd decides what follows the end of a life.
+// handleEnd decides what follows the end of an attempt.
 func (a *application) handleEnd(name string, t *hostedTask, err error) {
 	full := a.full(name)
 	var crash *taskactor.Crash
@@ -150,9 +150,9 @@ func (a *application) handleEnd(name string, t *hostedTask, err error) {
 		}
 		return
 	case a.view.shared && (fenced(err) || errors.Is(err, fault.Closing) || !a.lease.Valid(a.now) && fault.CodeOf(err).Retryable()):
-		// It has moved, or members were out of reach. If the table leaves it here, it gets another life.
+		// The task has moved, or nodes were unreachable. If the table leaves it here, it gets another attempt.
 		t.state, t.last, t.again = app.TaskRestarting, err, a.now.Add(retryDelay)
-		a.log.Warn("task cannot go on in this life", "task", full, "epoch", t.epoch, "err", err)
+		a.log.Warn("task attempt cannot continue", "task", full, "epoch", t.epoch, "err", err)
 		return
 	case !errors.As(err, &crash):
 		t.state, t.last = app.TaskFailed, err
@@ -178,7 +178,7 @@ func (a *application) handleEnd(name string, t *hostedTask, err error) {
 		"partition", crash.Partition, "offset", crash.Offset, "err", crash.Err, "stack", string(crash.Stack))
 }
 
-// takeEvent takes what a life says of itself, unless a newer one has begun.
+// takeEvent takes a report of an attempt, unless a newer attempt has started.
 func (a *application) takeEvent(m taskEvent) {
 	t := a.tasks[m.task]
 	if t == nil || t.epoch != m.epoch || !t.alive || t.cut {
@@ -190,7 +190,7 @@ func (a *application) takeEvent(m taskEvent) {
 	case nowPaused:
 		t.paused = bool(what)
 	case task.Restored:
-		t.restored = maps.Clone(t.restored) // others read the one that was published
+		t.restored = maps.Clone(t.restored) // other goroutines read the published map
 		if t.restored == nil {
 			t.restored = map[string]task.Restored{}
 		}
@@ -202,7 +202,7 @@ func (a *application) takeEvent(m taskEvent) {
 	t.show()
 }
 
-// restartNow lets a task begin at once that waits after a crash, or is stopped because there were too many.
+// restartNow restarts a task that is in backoff, or has stopped after too many crashes.
 func (a *application) restartNow(name string) {
 	t := a.tasks[name]
 	if t == nil || t.alive {
@@ -216,10 +216,10 @@ func (a *application) restartNow(name string) {
 	a.look()
 }
 
-// overWith returns why the application has to end: what was not a crash, or that all of its tasks are stopped. Beside other
-// hosts it stays with those: its end would send them round.
+// overWith returns why the application must end: an error other than a crash, or that all its tasks have stopped. While there are
+// other hosts, stopped tasks do not end it, because that would only pass them from host to host.
 func (a *application) overWith(inputs map[string]int) error {
-	if a.failed == nil && a.view.graph.Bounded { // it could never come to its end
+	if a.failed == nil && a.view.graph.Bounded { // a bounded run cannot complete without them
 		return a.stoppedTasks()
 	}
 	if a.failed != nil || len(inputs) == 0 || len(a.table.Hosts) > 1 {

@@ -30,7 +30,7 @@ func (h *Host) Backlog(ctx context.Context, who caller.Who, g *plan.Graph) (wait
 	var text strings.Builder
 	for i, at := range committed {
 		b := bounds[i]
-		if at.Offset > 0 { // a first commit of offset 0 is no progress
+		if at.Offset > 0 { // a first commit of offset 0 is not progress
 			fmt.Fprintf(&text, "%s/%d@%d ", parts[i].Topic, parts[i].Number, at.Offset)
 		}
 		if b.Err == nil && (at.Offset >= 0 || !latest[i]) && b.End > max(task.Finished(at.Note, at.Offset), b.Start) {

@@ -18,24 +18,25 @@ import (
 
 // Times is a Port that finds records by their timestamps. Runs with topology.AtTime need one.
 type Times interface {
-	// OffsetsAt tells for partitions, in the order asked, the first offset whose record has a time or a later one.
+	// OffsetsAt returns, for each partition in order, the first offset whose record has timestamp t or later.
 	OffsetsAt(who caller.Who, p []Partition, t time.Time, deadline time.Time, done func([]OffsetAt))
 }
 
-// OffsetAt answers Times.OffsetsAt. Offset is -1 where there is no such record.
+// OffsetAt is a result of Times.OffsetsAt. Offset is -1 if there is no such record.
 type OffsetAt struct {
 	Offset record.Offset
 	Err    error
 }
 
-// The time between two surveys of a bounded run is a share of how long it has lasted, within limits.
+// The interval between two progress checks of a bounded run is a fraction of the run's duration so far, within limits.
 const (
 	surveyShare       = 100
 	minSurveyInterval = 20 * time.Millisecond
 	maxSurveyInterval = time.Second
 )
 
-// beginRun finds the bounds of a bounded run, before any task of it begins. Topics that were just made may have no leaders yet.
+// beginRun finds the bounds of a bounded run before any of its tasks starts. It retries, because new topics may have no leaders
+// yet.
 func (h *Host) beginRun(ctx context.Context, v *view) error {
 	for by := h.c.Now().Add(h.c.RequestTime); v.graph.Bounded && v.run.Load() == nil; {
 		run, err := h.findBounds(ctx, v)
@@ -78,7 +79,7 @@ func (h *Host) findBounds(ctx context.Context, v *view) (*task.Run, error) {
 	}), nil
 }
 
-// offsetsAt looks a time up in all partitions of a source.
+// offsetsAt looks up a timestamp in all partitions of a source.
 func (h *Host) offsetsAt(ctx context.Context, v *view, n *plan.Node, t time.Time, into map[timedPlace]record.Offset) error {
 	port, ok := h.c.Port.(Times)
 	if !ok {
@@ -99,7 +100,7 @@ func (h *Host) partitionsOf(topic string) (all []Partition) {
 	return all
 }
 
-// inputProgress reads the positions in all that an application reads, and after them the ends of some sources.
+// inputProgress reads the committed offsets of all inputs of an application, and then the end offsets of the chosen sources.
 func (h *Host) inputProgress(ctx context.Context, v *view, withEnds func(*plan.Node) bool) ([]task.Standing, error) {
 	var parts, others []Partition
 	for _, sub := range v.graph.Subs {
@@ -130,8 +131,8 @@ func (h *Host) inputProgress(ctx context.Context, v *view, withEnds func(*plan.N
 	return all, a.Err
 }
 
-// surveyor watches a bounded run, on the goroutine of Run. It has to ask again and again: nobody tells of the positions that other
-// hosts commit.
+// surveyor watches the progress of a bounded run, on Run's goroutine. It must poll, because nothing reports the offsets that
+// other hosts commit.
 type surveyor struct {
 	due    <-chan time.Time // nil: there is nothing to watch
 	began  time.Time
@@ -145,14 +146,15 @@ func (h *Host) newSurveyor(v *view) *surveyor {
 	return &surveyor{due: time.After(minSurveyInterval), began: h.c.Now()}
 }
 
-// survey tells the tasks of a bounded run when their input is over, and ends the application here when the run is.
+// survey notifies the tasks of a bounded run when their input is exhausted, and ends the application on this host when the run is
+// complete.
 func (h *Host) survey(ctx context.Context, v *view, s *surveyor) {
 	s.due = time.After(min(max(h.c.Now().Sub(s.began)/surveyShare, minSurveyInterval), maxSurveyInterval))
 	run := v.run.Load()
 	if run == nil {
 		return
 	}
-	asking, cancel := context.WithCancel(v.ctx) // ends with ctx, but has not its deadline: that may be hours away
+	asking, cancel := context.WithCancel(v.ctx) // ends with ctx, but without its deadline, which may be hours away
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 	all, err := h.inputProgress(asking, v, func(n *plan.Node) bool { return n.Bounds == nil })
@@ -160,7 +162,7 @@ func (h *Host) survey(ctx context.Context, v *view, s *surveyor) {
 		h.c.Logger.Warn("progress of a bounded run not known", "app", v.graph.App, "err", err)
 	}
 	s.warned = err != nil
-	if s.warned { // what will not pass ends the tasks too
+	if s.warned { // a permanent error ends the tasks too
 		return
 	}
 	p, err := run.Survey(all)
@@ -181,7 +183,7 @@ func (h *Host) survey(ctx context.Context, v *view, s *surveyor) {
 	}
 }
 
-// unfinished is why a Run that has met no error did not do its work; nil unless it was bounded and told to stop before its end.
+// unfinished returns the error of a bounded run that was stopped before its end, and otherwise nil.
 func (v *view) unfinished(ctx context.Context) error {
 	if !v.graph.Bounded || v.complete {
 		return nil

@@ -13,16 +13,16 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// clockWarnings is the shortest time between two warnings of a task about the times of its records.
+// clockWarnings is the minimum interval between two warnings of a task about its records' timestamps.
 const clockWarnings = 10 * time.Minute
 
-// passedBy is who lets records pass, and why.
+// passedBy identifies an operator that has dropped records, and the reason.
 type passedBy struct {
 	node *plan.Node
 	why  string
 }
 
-// clockReport is what a life of a task has said of times and of records that it let pass. It is immutable.
+// clockReport is a task attempt's report of its stream time and its dropped records. It is immutable.
 type clockReport struct {
 	passed    map[passedBy]int64
 	joins     joinCounts
@@ -30,7 +30,7 @@ type clockReport struct {
 	partition record.Partition
 }
 
-// passedNow gathers what one life of a task has let pass and not told yet. Its Steps alone touch it.
+// passedNow counts the records that a task attempt has dropped and not yet reported. Only the attempt's Steps use it.
 type passedNow struct {
 	records map[passedBy]int64
 	joins   joinCounts
@@ -43,18 +43,18 @@ type passedNow struct {
 	cause   *plan.RecordError
 }
 
-// warning speaks of the same thing only now and then.
+// warning limits the rate of one kind of log warning.
 type warning struct {
-	records int64 // since the last one
+	records int64 // since the last warning
 	due     time.Time
 }
 
 func newPassedNow() *passedNow { return &passedNow{records: map[passedBy]int64{}} }
 
-// ready reports whether there is something to warn of, and that it is time to.
+// ready reports whether there is something to warn of, and the interval has passed.
 func (w *warning) ready(now time.Time) bool { return w.records > 0 && !now.Before(w.due) }
 
-// given begins the pause to the next warning.
+// given starts the interval until the next warning.
 func (w *warning) given(now time.Time) { *w = warning{due: now.Add(clockWarnings)} }
 
 // Clocked implements task.ClockObserver.
@@ -91,7 +91,7 @@ func (o taskObserver) Clocked(id task.ID, c plan.Clock) {
 	}
 }
 
-// movedBy is the record that moved stream time, as attributes; none where it is not known.
+// movedBy describes the record that advanced stream time as log attributes, which are empty if it is unknown.
 func movedBy(id task.ID, r plan.TimedRecord) slog.Attr {
 	if r.Topic == "" {
 		return slog.Attr{}
@@ -99,7 +99,7 @@ func movedBy(id task.ID, r plan.TimedRecord) slog.Attr {
 	return slog.Group("moved_by", "topic", r.Topic, "partition", id.Partition, "offset", r.Offset)
 }
 
-// times adds to a report what the task has let pass, and where its stream time is.
+// times adds the task's dropped records and its stream time to a report.
 func (t *shown) times(r *app.Task, of string) {
 	passed, joins, clock, partition := t.passed, t.joins, t.clock, t.partition
 	if t.life != nil {
@@ -135,7 +135,7 @@ func orZeroMs(t time.Time) int64 {
 	return t.UnixMilli()
 }
 
-// heldBy leaves out the topics of other applications, which the reader may have no right to know.
+// heldBy omits the topics of other applications, which the caller may have no permission to see.
 func heldBy(h plan.Hold, of string) *app.Hold {
 	switch {
 	case h == plan.Hold{}:

@@ -8,13 +8,14 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// The reasons for being degraded that no operator gives.
+// The reasons for the degraded state that do not come from an operator.
 const (
 	whyMisplaced = "table key in the wrong partition"
 	whyDeleted   = "input deleted before it was read"
 )
 
-// degrade adds to what the application has lately dropped on this node. It belongs to the view, so that it outlasts a task's move.
+// degrade adds to the records that the application has recently dropped on this node. The count belongs to the view, so that it
+// survives a task's move.
 func (o taskObserver) degrade(records int64, reason, detail string) {
 	now := o.h.c.Now()
 	more := app.NewDegraded(now, records, reason, detail)

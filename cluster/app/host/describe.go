@@ -48,10 +48,9 @@ func (h *Host) DrawApp(_ caller.Who, name, form string) (string, error) {
 		WithHint("text, ascii, mermaid, dot or json")
 }
 
-// DescribeApp tells all about an application that runs here: its sub-topologies, stores, tasks, and how far
-// they are behind. With countRows it walks over every row of its stores, which reads as much. It blocks on the disk
-// and on the coordinator of the application's positions. Error: fault.UnknownApp, what refused the positions, and the
-// end of ctx.
+// DescribeApp describes an application that runs here: its sub-topologies, state stores, tasks and their lag. With countRows it
+// scans every row of the state stores. It blocks on the disk and on the application's group coordinator. Errors:
+// fault.UnknownApp, an error of the offset fetch, and that of ctx.
 func (h *Host) DescribeApp(ctx context.Context, who caller.Who, name string, countRows bool) (app.Description, error) {
 	v, err := h.running(name)
 	if err != nil {
@@ -127,7 +126,7 @@ func (v *view) countRows(ctx context.Context, s *plan.Store) (rows, size int64, 
 	return rows, size, nil
 }
 
-// countIn counts in pages, so that no walk stays open for long.
+// countIn counts in pages, so that no iterator stays open for long.
 func countIn(ctx context.Context, committed *task.View, s *plan.Store) (rows, size int64, err error) {
 	var lo []byte
 	for more := true; more; {
@@ -152,10 +151,10 @@ func countIn(ctx context.Context, committed *task.View, s *plan.Store) (rows, si
 	return rows, size, nil
 }
 
-// countPage is how many rows are counted in one walk.
+// countPage is how many rows one iterator counts.
 const countPage = 10_000
 
-// taskDetails adds positions and the room on the disk to what is known of tasks.
+// taskDetails adds committed offsets and disk usage to the reports of tasks.
 func (h *Host) taskDetails(ctx context.Context, who caller.Who, v *view, tasks []app.Task) ([]app.TaskDetail, error) {
 	g := v.graph
 	infos, err := h.c.States.List()
@@ -188,7 +187,7 @@ func (h *Host) taskDetails(ctx context.Context, who caller.Who, v *view, tasks [
 		for j := range out[i].Inputs {
 			in, b := &out[i].Inputs[j], bounds[n]
 			in.Committed = max(committed[n].Offset, -1)
-			if rows := v.task(tasks[i].Task).rows(); rows != nil { // without a lag, queries have every record
+			if rows := v.task(tasks[i].Task).rows(); rows != nil { // without lag, queries see every record
 				in.Committed = rows.Applied(in.Topic, in.Committed)
 			}
 			if b.Err == nil {
@@ -202,7 +201,7 @@ func (h *Host) taskDetails(ctx context.Context, who caller.Who, v *view, tasks [
 	return out, nil
 }
 
-// positions looks up where an application stands in partitions, and where these begin and end, in the order of parts.
+// positions returns an application's committed offsets, and the start and end offsets of the partitions, in the order of parts.
 func (h *Host) positions(ctx context.Context, who caller.Who, name string, parts []Partition) ([]Position, []Bounds, error) {
 	if len(parts) == 0 {
 		return nil, nil, nil
@@ -215,10 +214,10 @@ func (h *Host) positions(ctx context.Context, who caller.Who, name string, parts
 	return at, b, err
 }
 
-// coordinatorBackoff is how long a coordinator that is starting or moving is given before it is asked again.
+// coordinatorBackoff is the wait before a request to a starting or moving coordinator is retried.
 const coordinatorBackoff = 20 * time.Millisecond
 
-// committed reads positions of an application; nil parts means all that there are. A coordinator may be about to start.
+// committed reads an application's committed offsets; nil parts means all. It retries, because the coordinator may be starting.
 func (h *Host) committed(ctx context.Context, who caller.Who, name string, parts []Partition) ([]Position, error) {
 	for by := h.by(ctx); ; {
 		c, err := caller.Await(ctx, func(done func(Committed)) { h.c.Port.Committed(who, name, parts, by, done) })

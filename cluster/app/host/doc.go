@@ -1,18 +1,18 @@
-// Package host runs applications, that is topologies, over a small port of a cluster.
+// Package host runs applications (topologies) against a small interface to a cluster, the Port.
 //
-//	Run → host actor: is it free? → application.Step → a job for Run's goroutine: make topics → offer
-//	the table changes → application.Step → lives of tasks and standbys begin or end → they run over the port
-//	a life ends → application.Step → the next offer releases it or asks for another, or the application ends
+//	Run → host actor: is the name free? → application.Step → a job on Run's goroutine: create topics → heartbeat
+//	the table changes → application.Step → task attempts and standbys start or stop → they use the Port
+//	an attempt ends → application.Step → the next heartbeat releases it or requests another, or the application ends
 //
-// application is a pure core and decides; the host's actor carries out what does not wait, and the goroutine that called
-// Run what does. Who asks for a report or for rows reads what the core has published, and waits for nobody; only
-// the sizes of stores may take a while, and Reports goes without the newest.
+// application is a pure core that makes the decisions; package placement/lease keeps its lease. The host actor carries out the
+// effects that do not block, and the goroutine that called Run those that do. Reports and queries read what the core has
+// published, and wait for no actor. Only the sizes of state stores may take a while, so Reports uses the last known ones.
 //
-// Beside that, Run has an actor for each global table, which it waits for, and watches a bounded run between its jobs.
+// Run also starts an actor for each global table and waits for it, and watches the progress of a bounded run between its jobs.
 //
-// Invariants: where a task lives is decided by whoever is behind Port, never here; every life of a task has an epoch of its
-// own, and what an older one still says changes nothing; Run returns when no task of the application is left here; a
-// placement that was told as released never works again; a host without a lease takes no records and answers no query.
+// Invariants: the implementation of Port decides where a task runs, never this package; every task attempt has its own epoch, and
+// reports of older attempts are ignored; Run returns when no task of the application is left on this host; a placement that was
+// reported as released never works again; a host without a lease processes no records and serves no query.
 //
-// It must not know how a log works, or speak with other hosts: a program without a log can be a host.
+// It must not know how a log works, or communicate with other hosts: a program without a log can be a host.
 package host

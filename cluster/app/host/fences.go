@@ -8,8 +8,7 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// Fence implements task.Ports: it shuts out the former lives' epochs of the task's producer, and a former producer
-// altogether.
+// Fence implements task.Ports. It fences the earlier epochs of the task's producer, and all epochs of a former producer.
 func (p *taskPorts) Fence(_ task.ID, f task.Fence, done func(task.Fenced)) {
 	producer, at := p.out.producer, Partition{f.Topic, f.Partition}
 	response := func(a Fenced) {
@@ -29,9 +28,9 @@ func (p *taskPorts) Fence(_ task.ID, f task.Fence, done func(task.Fenced)) {
 	})
 }
 
-// claim commits positions of former lives again under this one's generation, "none" too, before it reads from there. One of those
-// may still work on another member: from now on it can neither commit nor trim. A life with transactions must not: they
-// shut the others out, and a position outside of them could undo one that has committed.
+// claim commits the offsets of earlier attempts again under this attempt's generation, including "no offset", before it reads
+// from them. An earlier attempt may still run on another node, and can then neither commit nor trim. An attempt with transactions
+// must not claim: its transactions fence the others, and a commit outside them could undo an offset that one has committed.
 func (p *taskPorts) claim(id task.ID, positions []Position, done func(error)) {
 	former := slices.DeleteFunc(slices.Clone(positions), func(at Position) bool { return at.Guarded || at.Generation >= p.generation })
 	if !p.h.c.Shared || len(former) == 0 || p.out.transactor.Load() != nil {
@@ -41,14 +40,14 @@ func (p *taskPorts) claim(id task.ID, positions []Position, done func(error)) {
 	p.port.Commit(p.who, Commit{Group: id.App, Generation: p.generation, Positions: former}, p.deadline(), done)
 }
 
-// mayTrim asks whether the position that a trim follows still stands, and is this life's.
+// mayTrim checks that the committed offset that a trim relies on is still in place, and belongs to this attempt.
 func (p *taskPorts) mayTrim(id task.ID, t task.Trim, done func(error)) {
 	if !p.h.c.Shared {
 		done(nil)
 		return
 	}
 	p.port.Committed(p.who, id.App, []Partition{{t.Topic, t.Partition}}, p.deadline(), func(c Committed) {
-		newest := int32(p.port.App(id.App).Tasks[taskPart(id)].Epoch) // it need not have committed yet
+		newest := int32(p.port.App(id.App).Tasks[taskPart(id)].Epoch) // the newest attempt may not have committed yet
 		if c.Err == nil && (max(newest, c.Positions[0].Generation) > p.generation || c.Positions[0].Offset < t.Before) {
 			c.Err = fault.New(fault.IllegalGeneration, "task %s has moved, or its application was reset", id)
 		}
@@ -57,7 +56,7 @@ func (p *taskPorts) mayTrim(id task.ID, t task.Trim, done func(error)) {
 	})
 }
 
-// fenced reports whether something was refused because a newer life of its task has begun.
+// fenced reports whether something was rejected because a newer attempt of its task has begun.
 func fenced(err error) bool {
 	code := fault.CodeOf(err)
 	return code == fault.ProducerFenced || code == fault.InvalidProducerEpoch || code == fault.IllegalGeneration

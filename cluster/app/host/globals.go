@@ -14,15 +14,15 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// startGlobals begins the keepers of an application's global tables; one that fails ends the application. It returns what ends them,
-// and waits until their rows are closed.
+// startGlobals starts the actors of an application's global tables. If one fails, the application ends. The returned function
+// stops them and waits until their state stores are closed.
 func (h *Host) startGlobals(v *view) (stop func()) {
 	var globalActors []actors.Ref
 	ended := make(chan struct{}, len(v.graph.Globals))
 	for _, s := range v.graph.Globals {
 		log := h.c.Logger.With("app", v.graph.App, "store", s.Name, "topic", s.Node.Topic)
-		// The number keeps it apart from the keeper of an earlier Run, which may still be closing its rows.
-		ref, err := h.c.System.Activate(global.KindName, fmt.Sprint(task.GlobalName(v.graph.App, s.Name), "/", h.globalActors.Add(1)), 1)
+		// The number distinguishes it from the actor of an earlier Run, which may still be closing its state store.
+		ref, err := h.c.System.Activate(global.KindName, fmt.Sprint(task.GlobalName(v.graph.App, s.Name), "/", h.activations.Add(1)), 1)
 		if err != nil {
 			h.tell(v, leave{err})
 			break
@@ -34,13 +34,13 @@ func (h *Host) startGlobals(v *view) (stop func()) {
 			case err == nil:
 			case v.ctx.Err() == nil:
 				h.tell(v, leave{err})
-			case !h.closing(): // whoever opens them next finds what is wrong
+			case !h.closing(): // the next open will detect any damage
 				log.Warn("rows not closed in good order", "err", err)
 			}
 		})
 	}
 	v.globalActors.Store(&globalActors)
-	v.tellGlobals(global.Changed{}) // what the host's actor could not tell them so far
+	v.tellGlobals(global.Changed{}) // the host actor could not notify them until now
 	return func() {
 		v.revoke()
 		v.tellGlobals(global.Halt{})
@@ -70,7 +70,7 @@ func (v *view) tellGlobals(m any) {
 	}
 }
 
-// wipeFormerGlobals deletes those of an application's databases that a topology no longer keeps on the disk.
+// wipeFormerGlobals deletes the databases of global tables that the topology no longer keeps on disk.
 func (h *Host) wipeFormerGlobals(g *plan.Graph, there []string) {
 	for _, name := range there {
 		if slices.ContainsFunc(g.Globals, func(s *plan.Store) bool { return !s.InMemory && task.GlobalName(g.App, s.Name) == name }) {
@@ -82,7 +82,8 @@ func (h *Host) wipeFormerGlobals(g *plan.Graph, there []string) {
 	}
 }
 
-// globalConfigs are those of a topic that is made for a global table: it keeps the newest value of every key.
+// globalConfigs returns the settings of a topic that is created for a global table. The topic keeps the newest value of every
+// key.
 func globalConfigs(g *plan.Graph, topic string) map[string]string {
 	if !slices.Contains(g.GlobalTopics(), topic) {
 		return nil
@@ -90,7 +91,7 @@ func globalConfigs(g *plan.Graph, topic string) map[string]string {
 	return map[string]string{keyCleanup: "compact"}
 }
 
-// globalView is the rows of a global table, which are all in partition 0. Error: fault.TaskNotRunning.
+// globalView returns the rows of a global table, which are all in partition 0. Error: fault.TaskNotRunning.
 func (t *queried) globalView() (*task.View, error) {
 	if rows := t.app.globals[t.store.Name].View(); rows != nil {
 		return rows, nil
@@ -104,7 +105,7 @@ func (t *queried) globalNotRead() error {
 		t.store.Name, t.app.graph.App, t.store.Node.Topic, r.End-r.Next).WithHint("ask again in a moment")
 }
 
-// describeGlobals tells of the global tables; with countRows of the copies here, as far as they have been read.
+// describeGlobals describes the global tables. With countRows it counts the rows that the local copies have so far.
 func (v *view) describeGlobals(ctx context.Context, countRows bool) (all []app.Store, err error) {
 	for _, s := range v.graph.Globals {
 		d := describeStore(s)

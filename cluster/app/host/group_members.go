@@ -8,20 +8,20 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// GroupMembers is a Port whose hosts do not form the group of their application: processes of their own may.
+// GroupMembers is a Port whose hosts are not members of their application's consumer group. Jobs may be.
 type GroupMembers interface {
-	// Members tells how many members a group has; 0 also where nobody can say.
+	// Members returns the number of a group's members, or 0 if that is unknown.
 	Members(who caller.Who, group string, deadline time.Time, done func(int))
 }
 
-// groupMembersTime is how long a coordinator is waited for. Where it is silent the application runs, and the coordinator sends the
-// others away when it is back.
+// groupMembersTime is how long to wait for the coordinator. Without a response the application runs, and the coordinator evicts
+// the group's members when it is back.
 const groupMembersTime = 2 * time.Second
 
 // Runs reports whether an application runs here. It does not block.
 func (h *Host) Runs(app string) bool { return h.find(app) != nil }
 
-// checkNoGroupMembers refuses what would take the positions of an application away from the members of its group.
+// checkNoGroupMembers rejects an operation that would take an application's committed offsets away from the members of its group.
 func (h *Host) checkNoGroupMembers(ctx context.Context, who caller.Who, app string) error {
 	port, ok := h.c.Port.(GroupMembers)
 	if !ok {

@@ -23,7 +23,7 @@ func (a *application) heartbeat() {
 	a.wakeAt(a.lease.Wake(a.now))
 }
 
-// attemptReports tells what has become of the placements here, where the table does not.
+// attemptReports lists the tasks on this host whose state differs from the table.
 func (a *application) attemptReports() map[string]placement.Life {
 	reports := map[string]placement.Life{}
 	for name := range a.table.Tasks {
@@ -36,8 +36,8 @@ func (a *application) attemptReports() map[string]placement.Life {
 	return reports
 }
 
-// attemptOf says of a placement whether it is over, and whether its task needs another life: it has none and may have one, or has
-// got more to read.
+// attemptOf reports whether a placement has ended, and whether its task needs a new attempt: because it has none and may restart,
+// or because it has more input partitions now.
 func (a *application) attemptOf(name string, at placement.Task) placement.Life {
 	l, t := placement.Life{Epoch: at.Epoch, Crashes: at.Crashes}, a.tasks[name]
 	switch {

@@ -33,8 +33,9 @@ func hosting(t *testing.T) *driver {
 	return d
 }
 
-// Goal: a host that is not heard stops working before its lease is over, and goes on only by a table as new as the answer.
-// Method: no answer for two seconds, then one that is ahead of the table.
+// Goal: a host without heartbeat responses pauses before the controller's lease expires, and resumes only with a table as new as
+// the response.
+// Method: no response for two seconds, then one that is ahead of the table.
 func TestHostWithoutLease(t *testing.T) {
 	d := hosting(t)
 	began := d.now
@@ -53,7 +54,7 @@ func TestHostWithoutLease(t *testing.T) {
 	}
 }
 
-// Goal: a task is released when its life is over and not before, also one that hangs; being fenced does not end Run.
+// Goal: a task is released when its attempt is over and not before, also one that hangs; being fenced does not end Run.
 // Method: each of these.
 func TestRelease(t *testing.T) {
 	d := hosting(t)

@@ -22,26 +22,26 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// Config is what a Host works with.
+// Config holds a Host's dependencies and settings.
 type Config struct {
 	Port   Port
-	System *actors.System // has the kinds of tasks and standbys, with Host.Open and OpenStandby, and tells Host.Stopped
-	States state.States   // the rows of tasks
+	System *actors.System // has the task and standby kinds (Host.Open, Host.OpenStandby), and calls Host.Stopped
+	States state.States   // the state stores of tasks
 
-	// StateMemory tells, by application, what States has in memory of rows that are on the disk. It may block. May be nil.
+	// StateMemory returns, by application, the memory that States uses for on-disk state stores. It may block. May be nil.
 	StateMemory func() map[string]int64
 
 	Self         record.MemberID
-	Shared       bool          // others may host the same applications
-	Job          bool          // it is a process of its own, which no command of a member reaches
+	Shared       bool          // other hosts may run the same applications
+	Job          bool          // a process of its own, which the commands of a node cannot reach
 	Workers      int           // that run tasks
-	CleanupDelay time.Duration // how long rows are kept of tasks that live elsewhere
+	CleanupDelay time.Duration // how long the state of tasks that have moved away is kept
 
 	Now             func() time.Time
 	Logger          *slog.Logger
 	CommitInterval  time.Duration // between two commits of a task
-	RequestTime     time.Duration // for what is asked without a deadline
-	OnlyKnownTopics bool          // make no topic because a topology names it
+	RequestTime     time.Duration // timeout of requests without a deadline
+	OnlyKnownTopics bool          // do not create the topics that a topology names
 	Observer        Observer
 
 	MaxTransactionTimeout time.Duration // that the cluster allows; 0: any
@@ -49,7 +49,7 @@ type Config struct {
 	// Writers lists the applications that write a topic, as far as the cluster knows them. It must not block, and may be nil.
 	Writers func(topic string) []*plan.Graph
 
-	// TaskPorts may stand between a task and what the host gives it; tests only.
+	// TaskPorts may wrap the ports that the host gives a task. It is for tests only.
 	TaskPorts func(task.Ports) task.Ports
 }
 
@@ -60,17 +60,18 @@ func (c Config) tasks(p task.Ports) task.Ports {
 	return p
 }
 
-// Observer is told what a host does. A function that is nil is not called; none may block.
+// Observer receives a host's events. A nil function is not called. No function may block.
 type Observer struct {
-	// Runs is called before all else that is told of an application, and what it returns when that has stopped.
+	// Runs is called before any other event of an application. The function that it returns is called when the application has
+	// stopped.
 	Runs func(app string) (stopped func())
-	// Task returns the observer of one life of a task, which tells next the same.
+	// Task returns the observer of one task attempt, which must forward all events to next.
 	Task func(id task.ID, next task.Observer) task.Observer
 	// QueriedRow and QueriedPage are called after each query.
 	QueriedRow  func(app string, found bool, err error)
 	QueriedPage func(app string, rows int, err error)
-	// Moved is called when a task has come from another host, and Fenced when a "write", "commit" or "trim" was refused because a
-	// newer life of its task has begun.
+	// Moved is called when a task has come from another host, and Fenced when a "write", "commit" or "trim" was rejected because
+	// a newer attempt of its task has begun.
 	Moved  func(id task.ID)
 	Fenced func(id task.ID, what string)
 }
@@ -94,7 +95,7 @@ func (o Observer) queriedPage(app string, rows int, err error) {
 	}
 }
 
-// inside is who asks where nobody else does.
+// inside is the caller of the host's own requests.
 var inside = caller.Local("applications")
 
 // Host runs applications. It is safe for concurrent use.
@@ -103,23 +104,23 @@ type Host struct {
 	shelf  *shelf.Shelf // is c.States
 	ref    actors.Ref
 	appSet atomic.Pointer[appSet]
-	closed chan struct{} // closed when every Run is to end
+	closed chan struct{} // closed when every Run must end
 
-	globalActors atomic.Uint64 // of global tables and of surveys, that have begun
-	sizes        atomic.Pointer[sizes]
-	sizing       *pool.Pool // finds them for those who do not wait
+	activations atomic.Uint64 // numbers the actors of global tables and surveys
+	sizes       atomic.Pointer[sizes]
+	sizing      *pool.Pool // refreshes sizes in the background
 }
 
-// appSet is who runs here, and who did. It is immutable.
+// appSet holds the applications that run on this host, and those that did. It is immutable.
 type appSet struct {
 	running map[string]*view
 	past    map[string]*plan.Graph // at most maxPast
 }
 
-// maxPast bounds how many applications are remembered that do not run any more.
+// maxPast limits how many stopped applications are remembered.
 const maxPast = 64
 
-// New makes a host and registers its own kinds of actors in the system. Start begins its work.
+// New creates a host and registers its actor kinds in the system. Call Start next.
 func New(c Config) *Host {
 	h := &Host{c: c, shelf: shelf.New(c.States, c.Workers, c.Logger), closed: make(chan struct{})}
 	h.c.States, h.sizing = h.shelf, pool.New(pool.Options{Size: 1, Limit: 1})
@@ -138,8 +139,8 @@ func (h *Host) Start() (err error) {
 	return err
 }
 
-// Close ends every Run and returns when they have: their tasks finish what they have read, which stopTimeout bounds, and
-// user code that does not come back is waited for. No application is taken in afterwards.
+// Close ends every Run and waits for them. Their tasks finish the records that they have read, within stopTimeout. Close also
+// waits for user code that does not return. No application is accepted afterwards.
 func (h *Host) Close() {
 	defer h.sizing.Close()
 	close(h.closed)
@@ -161,7 +162,7 @@ func (h *Host) closing() bool {
 	}
 }
 
-// find returns an application that runs here; nil: it does not.
+// find returns an application that runs here, or nil.
 func (h *Host) find(name string) *view { return h.appSet.Load().running[name] }
 
 // running finds an application that runs here. Error: fault.UnknownApp.
@@ -169,9 +170,9 @@ func (h *Host) running(name string) (*view, error) {
 	if v := h.find(name); v != nil {
 		return v, nil
 	}
-	where := "this member"
+	where := "this node"
 	if h.c.Shared && len(h.c.Port.App(name).Hosts) == 0 {
-		where = "any member"
+		where = "any node"
 	}
 	return nil, fault.New(fault.UnknownApp, "application %q does not run on %s", name, where).
 		WithHint("check the name with a listing of applications")
@@ -187,11 +188,11 @@ func (h *Host) all() []*view {
 	return views
 }
 
-// tell tells the core of an application.
+// tell sends an input to an application's core.
 func (h *Host) tell(v *view, in any) { h.ref.Tell(toApp{v, in}) }
 
-// ask asks the host's actor for what it may refuse, and waits: it answers at once, and who gave up before would not know
-// whether he has to take it back. After Close the answer is ErrClosed.
+// ask sends the host actor a request that it may reject, and waits without a timeout. The actor responds at once, and a caller
+// that gave up would not know whether to undo the request. After Close the error is ErrClosed.
 func (h *Host) ask(m any) error {
 	response := make(chan error, 1)
 	h.ref.Ask(h.c.Now().Add(forEver), m, func(_ any, err error) { response <- err })
@@ -202,7 +203,7 @@ func (h *Host) ask(m any) error {
 	return err
 }
 
-// by is when a request of ctx has to be answered.
+// by returns the deadline of a request made with ctx.
 func (h *Host) by(ctx context.Context) time.Time {
 	if t, ok := ctx.Deadline(); ok {
 		return t

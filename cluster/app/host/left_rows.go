@@ -8,24 +8,24 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// sweepsPerDelay is how often rows are looked at within Config.CleanupDelay.
+// sweepsPerDelay is how often the local state is checked within Config.CleanupDelay.
 const sweepsPerDelay = 10
 
 type (
-	// sweep asks for a look at the rows on the disk. It has, by task, since when each is known to be of no use here.
+	// sweep requests a check of the state on disk. It holds, by task, the time since which the state is known to be unused.
 	sweep map[string]time.Time
-	// swept is the end of one, with what the next needs.
+	// swept is the result of a sweep, and the input of the next.
 	swept sweep
-	// wiped tells an application that the rows of a task are gone.
+	// wiped notifies an application that a task's local state has been deleted.
 	wiped struct{ task string }
 )
 
-// sweep deletes the rows of tasks that have lived elsewhere for long enough. Those of an application that runs nowhere stay:
-// it may come back here. It blocks on the disk.
+// sweep deletes the state of tasks that have run elsewhere for long enough. The state of an application that runs nowhere stays,
+// because the application may come back. It blocks on the disk.
 func (h *Host) sweep(before sweep) swept {
 	states, err := h.c.States.List()
 	if err != nil {
-		h.c.Logger.Warn("rows of tasks not looked at", "err", err)
+		h.c.Logger.Warn("local state of tasks not checked", "err", err)
 		return swept(before)
 	}
 	now, left := h.c.Now(), swept{}
@@ -54,7 +54,7 @@ func (h *Host) sweep(before sweep) swept {
 	return left
 }
 
-// rowsOf names the tasks of an application that have rows here, and the databases of its global tables. It blocks on the disk.
+// rowsOf lists the tasks of an application that have local state, and the databases of its global tables. It blocks on the disk.
 func (h *Host) rowsOf(name string) (tasks, globals []string, err error) {
 	states, err := h.c.States.List()
 	for _, s := range states {
@@ -67,8 +67,8 @@ func (h *Host) rowsOf(name string) (tasks, globals []string, err error) {
 	return tasks, globals, err
 }
 
-// WipeRows deletes the rows that an application has on this member, and names their tasks and global tables.
-// Without execute it only names them. It blocks on the disk. Error: fault.StorageError, also for rows that are in use.
+// WipeRows deletes an application's local state on this node, and returns the names of the affected tasks and global tables.
+// Without execute it only returns the names. It blocks on the disk. Error: fault.StorageError, also for state that is in use.
 func (h *Host) WipeRows(_ caller.Who, name string, execute bool) ([]string, error) {
 	tasks, globals, err := h.rowsOf(name)
 	all := make([]string, 0, len(tasks)+len(globals))

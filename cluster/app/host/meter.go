@@ -12,15 +12,15 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// meter is what the tasks of an application have counted here. Each adds to it at the end of a Step.
+// meter holds the counters of an application's tasks on this host. Each task adds to it at the end of a Step.
 type meter struct {
 	worked  atomic.Int64 // nanoseconds
 	nodes   []struct{ in, out atomic.Int64 }
 	written atomic.Pointer[map[string]*atomic.Int64] // by topic; replaced when it grows
-	most    int                                      // of these
+	most    int                                      // the limit of written
 }
 
-// maxChosenTopics is how many output topics are counted one by one beside those that a plan names.
+// maxChosenTopics limits the output topics that are counted separately, in addition to those that the plan names.
 const maxChosenTopics = 256
 
 func newMeter(g *plan.Graph) *meter {
@@ -52,7 +52,7 @@ func (m *meter) topic(name string) *atomic.Int64 {
 	}
 }
 
-// watcher counts for one life of a task, and passes its traces on. The Steps of that life call it.
+// watcher collects the counts and traces of one task attempt. The attempt's Steps call it.
 type watcher struct {
 	view  *view
 	life  *life
@@ -60,7 +60,7 @@ type watcher struct {
 	now   time.Time // of the Step
 }
 
-// Start implements the Stopwatch of a task. The host's clock may be set; this one only goes on.
+// Start implements a task's Stopwatch. It uses the monotonic clock, because the host's clock may be set.
 func (w *watcher) Start() { w.began = time.Now() }
 
 // Stop implements the Stopwatch of a task.
@@ -92,7 +92,7 @@ func (w *watcher) Tracing(now time.Time) bool {
 // Traced implements task.Watcher.
 func (w *watcher) Traced(t *task.Trace) { w.view.traces.Put(w.now, t, w.life.ctx.Done()) }
 
-// counted is the report of an application with what was counted here.
+// counted returns an application's report with this host's counts.
 func (v *view) counted(s *sizes) app.Report {
 	r, g, m := v.report(), v.graph, v.meter
 	r.Usage = app.Usage{CPUSeconds: time.Duration(m.worked.Load()).Seconds(), MemoryBytes: s.memory[g.App], DiskBytes: s.disk[g.App]}

@@ -2,7 +2,7 @@ package host
 
 import "fmt"
 
-// must ends the program where an invariant of this package is broken: going on would make it worse.
+// must panics if an invariant of this package is broken.
 func must(ok bool, format string, args ...any) {
 	if !ok {
 		panic(fmt.Sprintf(format, args...))

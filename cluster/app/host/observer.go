@@ -10,8 +10,7 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// taskObserver puts what a life of a task meets into the log, and into what is told of the application. The Steps of that
-// life call it.
+// taskObserver writes the events of a task attempt to the log and to the application's report. The attempt's Steps call it.
 type taskObserver struct {
 	h      *Host
 	view   *view
@@ -43,7 +42,7 @@ func (o taskObserver) Refused(e *plan.RecordError, d plan.Decision) {
 
 // Reset implements task.Observer.
 func (o taskObserver) Reset(id task.ID, topic string, from, to record.Offset) {
-	o.h.c.Logger.Warn("input position out of range", "task", id.String(), "topic", topic, "offset", from, "resumes", to)
+	o.h.c.Logger.Warn("input offset out of range", "task", id.String(), "topic", topic, "offset", from, "resumes", to)
 	if to > from {
 		o.degrade(int64(to-from), whyDeleted, fmt.Sprintf("offsets %d to %d of %s/%d", from, to-1, topic, id.Partition))
 	}
@@ -77,7 +76,7 @@ func (o taskObserver) Wiped(id task.ID, why error) {
 	o.h.c.Logger.Warn("state given up: it is restored from the changelogs", "task", id.String(), "err", why)
 }
 
-// standbyObserver puts what a standby meets into the log.
+// standbyObserver logs the events of a standby.
 type standbyObserver struct {
 	task.Nobody
 	log *slog.Logger

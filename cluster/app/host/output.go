@@ -10,28 +10,27 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// output is the idempotent producer of a task's life: the task's own, at the epoch of this life. The core has
-// one batch a partition in flight, so a sequence is used up when its batch is acknowledged: a batch that is
-// refused for good leaves no gap, and one that is sent again carries the same.
+// output is the idempotent producer of a task attempt (KIP-98): the task's producer id with this attempt's epoch. The core has
+// one batch per partition in flight, so sequence numbers advance only when a batch is acknowledged. A batch that fails
+// permanently leaves no gap, and a retried batch keeps its sequence number.
 //
-// Send alone looks into next; a sequence in it belongs to the batch that is in flight. The end of a transaction begins
-// nextWithin anew, and the core sends nothing within one meanwhile.
+// Only Send reads next; a sequence number in it belongs to the batch in flight. The end of a transaction resets nextWithin, and
+// the core sends no transactional batch meanwhile.
 type output struct {
 	producer Producer
 	next     map[Partition]*record.Sequence
 
-	transactor atomic.Pointer[Transactor] // writes what is within a transaction; nil without those
+	transactor atomic.Pointer[Transactor] // the transactional producer; nil without transactions
 	nextWithin map[Partition]*record.Sequence
-	open       atomic.Bool // something may be in its transaction
-	ending     bool        // the positions are
+	open       atomic.Bool // its transaction may be open
+	ending     bool        // the offsets have been added to it
 }
 
 func newOutput(p Producer) *output {
 	return &output{producer: p, next: map[Partition]*record.Sequence{}, nextWithin: map[Partition]*record.Sequence{}}
 }
 
-// Send implements task.Ports. The batch is stamped with the task's producer, so that trying again cannot write it
-// twice.
+// Send implements task.Ports. The batch is stamped with the task's producer, so that a retry cannot write it twice.
 func (p *taskPorts) Send(id task.ID, s task.Send, done func(task.Sent)) {
 	to := Partition{s.Topic, s.Partition}
 	sequences, within := p.out.next, (*Transactor)(nil)
@@ -53,7 +52,7 @@ func (p *taskPorts) Send(id task.ID, s task.Send, done func(task.Sent)) {
 // sendBackoff follows a failed produce request. All tasks that write to a partition lose its leader together.
 var sendBackoff = backoff.Policy{Min: minSendBackoff, Max: maxSendBackoff, Jitter: 0.2}
 
-// sending is one batch on its way.
+// sending is one batch in flight.
 type sending struct {
 	p             *taskPorts
 	id            task.ID
@@ -61,7 +60,7 @@ type sending struct {
 	next          *record.Sequence
 	s             task.Send
 	within        *Transactor
-	sequenceReset bool // the partition had forgotten the producer, the sequences begin again
+	sequenceReset bool // the partition had expired the producer, so sequence numbers restart
 	until         time.Time
 	retries       int
 	done          func(task.Sent)
@@ -76,7 +75,7 @@ func (t *sending) stamp() {
 	t.s.Batch().StampProducer(t.p.out.producer.ID, t.p.out.producer.Epoch, *t.next)
 }
 
-// sent uses the sequences of the batch up.
+// sent advances the sequence number past the batch.
 func (t *sending) sent(base record.Offset) {
 	*t.next = t.next.Plus(int32(t.s.Records))
 	t.done(task.Sent{Seq: t.s.Seq, Base: base})
@@ -95,8 +94,8 @@ func (t *sending) try() {
 		case fault.CodeOf(a.Err) == fault.DuplicateSequence:
 			t.sent(task.NoBase)
 		case outOfSequence(fault.CodeOf(a.Err)) && !t.sequenceReset:
-			// All batches before it are acknowledged, so the partition has forgotten the producer: it wrote
-			// nothing for days, or the topic has been made anew.
+			// All earlier batches are acknowledged, so the partition has expired the producer: it wrote nothing for days, or the
+			// topic was recreated.
 			t.sequenceReset, *t.next = true, 0
 			t.stamp()
 			t.try()
@@ -110,7 +109,7 @@ func outOfSequence(c fault.Code) bool {
 	return c == fault.OutOfOrderSequence || c == fault.UnknownProducer
 }
 
-// again repeats what may help later, and gives up otherwise, when time is over, or when the life of the task is.
+// again retries the batch with backoff, unless the error is permanent, the time is up or the task attempt has ended.
 func (t *sending) again(err error) {
 	if !t.shouldRetry(err) {
 		t.p.countFenced(t.id, "write", err)
@@ -122,8 +121,8 @@ func (t *sending) again(err error) {
 	time.AfterFunc(delay, t.try)
 }
 
-// shouldRetry reports whether to try again after err. A full disk is waited out however long it takes: a task
-// that gave up would not come back by itself when there is room. So is a coordinator, whose disk may be the full one.
+// shouldRetry reports whether to retry after err. A full disk is retried without a time limit, because a task that gave up would
+// not restart by itself when there is room. So is an unavailable coordinator, whose disk may be the full one.
 func (t *sending) shouldRetry(err error) bool {
 	code := fault.CodeOf(err)
 	if !code.Retryable() || code == fault.Closing || t.p.life.Err() != nil {

@@ -9,10 +9,10 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// PauseApp has the tasks of an application take no more records and run no punctuations, or go on with that. It returns
-// when every task here does so, or with the end of ctx: they do nevertheless, as soon as the record that they are at is done.
-// What was processed before is committed, and the stores can be read. A pause lasts as long as anybody runs the
-// application, also over crashes and moves of tasks. Error: fault.UnknownApp.
+// PauseApp pauses or resumes the tasks of an application. Paused tasks process no records and run no punctuations. PauseApp
+// returns when every task on this host has complied, or when ctx ends; the tasks then still comply after their current record.
+// Everything processed before the pause is committed, and the state stores stay readable. A pause lasts as long as any host runs
+// the application, also across crashes and moves of tasks. Error: fault.UnknownApp.
 func (h *Host) PauseApp(ctx context.Context, who caller.Who, name string, paused bool) error {
 	v, err := h.running(name)
 	if err != nil {
@@ -31,7 +31,7 @@ func (h *Host) PauseApp(ctx context.Context, who caller.Who, name string, paused
 		v.unsettled(paused), name, err)
 }
 
-// unsettled names the tasks that run and have not paused, or resumed, as they should.
+// unsettled lists the running tasks that have not paused or resumed yet.
 func (v *view) unsettled(paused bool) (names []string) {
 	for name, t := range v.each {
 		if t.unsettled(paused) {
@@ -45,13 +45,13 @@ func (t *shown) unsettled(paused bool) bool {
 	return t.alive && t.state == app.TaskRunning && t.paused != paused
 }
 
-// pause takes the wish of somebody.
+// pause takes a user's request to pause or resume.
 func (a *application) pause(p setPaused) {
 	if a.blocked != nil && !p.paused {
 		a.out.response = append(a.out.response, response{p.done, a.blocked})
 		return
 	}
-	if !a.view.shared { // else the table has said it
+	if !a.view.shared { // otherwise the table carries the pause
 		a.setDesiredPause(p.paused)
 	}
 	a.waiters = append(a.waiters, p)
@@ -64,8 +64,8 @@ func (a *application) setDesiredPause(paused bool) {
 	a.paused = paused
 }
 
-// applyPause tells all tasks to take no records, or to go on, when that changes; also those that only begin. A host that is not heard
-// rests and does not end its tasks: mostly only the controller has changed, and they stay its own.
+// applyPause tells all tasks, including starting ones, to pause or resume when that changes. A host without a lease pauses its
+// tasks and does not stop them: usually only the controller has changed, and the host keeps them.
 func (a *application) applyPause() {
 	paused, expired := a.paused || a.blocked != nil, !a.lease.Valid(a.now)
 	a.view.paused.Store(paused)
@@ -74,14 +74,14 @@ func (a *application) applyPause() {
 	}
 	a.tasksPaused = !a.tasksPaused
 	if expired && len(a.tasks) > 0 {
-		a.log.Warn("tasks take no records until whoever places them hears this host", "app", a.view.graph.App)
+		a.log.Warn("tasks are paused until the lease of this host is renewed", "app", a.view.graph.App)
 	}
 	for _, name := range a.alive() {
 		a.out.tell = append(a.out.tell, taskMessage{name, task.Pause{Paused: a.tasksPaused}})
 	}
 }
 
-// settlePause answers who waits, once all tasks are as they should be. A later wish for the opposite ends the wait too.
+// settlePause responds to the waiting callers once all tasks have complied. A later request for the opposite also ends the wait.
 func (a *application) settlePause() {
 	if len(a.waiters) == 0 {
 		return
@@ -101,13 +101,12 @@ func (a *application) settlePause() {
 	a.waiters = left
 }
 
-// changedInputs reports whether the partitions of what an application reads have been changed so that what it keeps does
-// not fit them any more.
+// changedInputs reports whether err says that the input partitions have changed and no longer match the application's state.
 func changedInputs(err error) bool { return fault.CodeOf(err) == fault.InvalidRequest }
 
-// block pauses an application whose inputs have changed: keys are in other partitions now than the rows that belong to
-// them, so going on would count wrong. Neither its Run nor the program around it ends for that, its stores can be read,
-// and it goes on by itself if the inputs fit again.
+// block pauses an application whose input partitions have changed. Keys are now in other partitions than their state, so the
+// results would be wrong. Neither Run nor the program ends, the state stores stay readable, and the application resumes by itself
+// if the inputs match again.
 func (a *application) block(why error) {
 	first := a.blocked == nil
 	if first {
@@ -123,7 +122,7 @@ func (a *application) block(why error) {
 	}
 }
 
-// unblock lets an application go on that was blocked.
+// unblock resumes a blocked application.
 func (a *application) unblock() {
 	was := a.blocked
 	if was == nil {

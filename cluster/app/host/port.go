@@ -8,8 +8,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Port is what a host takes of the cluster that its applications belong to. Calls return at once; done runs exactly
-// once, on any goroutine, and must not block. Calls without done answer from memory.
+// Port is a host's interface to the cluster of its applications. Calls return at once. done runs exactly once, on any goroutine,
+// and must not block. Calls without done respond from memory.
 type Port interface {
 	Topics
 	Records
@@ -20,11 +20,11 @@ type Port interface {
 
 // Topics are the topics that applications read, write and own.
 type Topics interface {
-	// Topic tells of a topic; false where there is none.
+	// Topic describes a topic, or returns false if it does not exist.
 	Topic(who caller.Who, name string) (Topic, bool)
 	// TopicNames lists all topics, ascending.
 	TopicNames(who caller.Who) []string
-	// CreateTopics makes topics; one error for each, in their order.
+	// CreateTopics creates topics; one error for each, in their order.
 	CreateTopics(who caller.Who, t []NewTopic, deadline time.Time, done func([]error))
 	// Retain sets how long topics keep their records; one error for each, in their order.
 	Retain(who caller.Who, t []Retention, deadline time.Time, done func([]error))
@@ -38,10 +38,10 @@ type Topic struct {
 	RetentionMs int64 // KeepAll: for ever
 }
 
-// KeepAll is the retention of records that never go.
+// KeepAll is the unlimited retention.
 const KeepAll = -1
 
-// NewTopic asks for a topic; Partitions -1 leaves their number to the cluster. Configs are Kafka's keys.
+// NewTopic requests a topic. Partitions -1 means the cluster's default. Configs has Kafka's keys.
 type NewTopic struct {
 	Name       string
 	Partitions int
@@ -60,38 +60,38 @@ type Partition struct {
 	Number record.Partition
 }
 
-// Records are what is in partitions.
+// Records reads and writes partitions.
 type Records interface {
 	// Fetch reads from a partition, and waits for records until the deadline.
 	Fetch(who caller.Who, f Fetch, deadline time.Time, done func(Fetched))
 	// Produce adds a batch to a partition, durably. The port owns the frame from the call on.
 	Produce(who caller.Who, p Produce, deadline time.Time, done func(Produced))
-	// Fence refuses batches of a producer with a lower epoch from then on, and tells where the log ended then.
+	// Fence makes a partition reject a producer's batches with a lower epoch, and returns the log end offset at that moment.
 	Fence(who caller.Who, f Fence, deadline time.Time, done func(Fenced))
-	// Bounds tells where partitions begin and end, in the order asked.
+	// Bounds returns the start and end offsets of partitions, in the order of the request.
 	Bounds(who caller.Who, p []Partition, deadline time.Time, done func([]Bounds))
 	// Trim deletes the records of a partition before an offset.
 	Trim(who caller.Who, p Partition, before record.Offset, deadline time.Time, done func(error))
-	// Damage tells how far the damage reaches that is known at an offset: the first offset behind it.
+	// Damage returns the first offset after a known damaged range that contains an offset.
 	Damage(who caller.Who, p Partition, at record.Offset) (to record.Offset, found bool)
 }
 
-// Forgetter is a Port that keeps something for each Producer.
+// Forgetter is a Port that keeps state for each Producer.
 type Forgetter interface {
-	// Forget tells that the life of a producer is over. Its last batches may still come. It does not block.
+	// Forget reports that a producer's task attempt has ended. Its last batches may still arrive. It does not block.
 	Forget(Producer)
 }
 
-// Fetch asks for whole batches from an offset on: MaxBytes at most, but one at least.
+// Fetch requests whole batches from an offset on: at most MaxBytes, but at least one batch.
 type Fetch struct {
 	Partition
 	From      record.Offset
 	MaxBytes  int
-	Committed bool // leave out what transactions have not committed
-	Changelog bool // rows are restored from it
+	Committed bool // isolation level read_committed
+	Changelog bool // a state store is restored from it
 }
 
-// Fetched answers Fetch. Batches are read-only, and valid until Release, which is called once, also with an error.
+// Fetched is the response to Fetch. Batches are read-only, and valid until Release, which is called once, also with an error.
 type Fetched struct {
 	Batches       [][]byte
 	HighWatermark record.Offset
@@ -107,24 +107,24 @@ type Produce struct {
 	TransactionalID string // of a batch that belongs to a transaction
 }
 
-// Produced answers Produce: the offset of the batch's first record.
+// Produced is the response to Produce, with the offset of the batch's first record.
 type Produced struct {
 	Base record.Offset
 	Err  error
 }
 
-// Fence shuts older epochs of a producer out of a partition.
+// Fence makes a partition reject older epochs of a producer.
 type Fence struct {
 	Partition
 	Producer record.ProducerID
 	Epoch    record.ProducerEpoch
-	OnlyLook bool // shut nobody out, and answer as if
+	OnlyLook bool // only return the offsets, and fence nothing
 }
 
-// Fenced answers Fence: End is behind all that an older epoch has written.
+// Fenced is the response to Fence. End is after everything that an older epoch has written.
 type Fenced struct {
 	Start, End record.Offset
-	Tombstones record.Offset // below it compaction may have taken deletions
+	Tombstones record.Offset // below it, compaction may have removed tombstones
 	Topic      record.TopicID
 	Err        error
 }
@@ -132,59 +132,59 @@ type Fenced struct {
 // Bounds are the offsets at which a partition begins and ends.
 type Bounds struct {
 	Start, End record.Offset
-	Stable     record.Offset // where it ends for a reader of committed records
+	Stable     record.Offset // the last stable offset
 	Err        error
 }
 
-// Positions are how far applications have come. They are those of consumer groups, named as the application.
+// Positions stores the committed offsets of applications, in consumer groups named after them.
 type Positions interface {
-	// Committed reads positions of a group, in the order asked; nil parts means all that there are.
+	// Committed reads a group's committed offsets, in the order of parts; nil parts means all.
 	Committed(who caller.Who, group string, parts []Partition, deadline time.Time, done func(Committed))
-	// Commit stores positions. A generation below one that was seen is refused with fault.IllegalGeneration.
+	// Commit stores offsets. A generation below an earlier one is rejected with fault.IllegalGeneration.
 	Commit(who caller.Who, c Commit, deadline time.Time, done func(error))
-	// Groups names the groups that there are.
+	// Groups lists all groups.
 	Groups(who caller.Who, deadline time.Time, done func(Groups))
 }
 
-// Position is one committed position; Offset is -1 where there is none.
+// Position is a committed offset. Offset is -1 if there is none.
 type Position struct {
 	Partition
 	Offset      record.Offset
 	LeaderEpoch record.Epoch
 	Note        string
 	Generation  int32 // under which it was committed
-	Unstable    bool  // an open transaction is about to move it
-	Guarded     bool  // the group itself refuses the commits of former lives, and keeps no Generation
+	Unstable    bool  // an open transaction is about to change it (KIP-447)
+	Guarded     bool  // the group itself rejects the commits of former attempts, and keeps no Generation
 }
 
-// Committed answers Positions.Committed.
+// Committed is the response to Positions.Committed.
 type Committed struct {
 	Positions []Position
 	Err       error
 }
 
-// Commit stores positions of a group under one generation.
+// Commit stores offsets of a group under one generation.
 type Commit struct {
 	Group      string
 	Generation int32
 	Positions  []Position
-	Within     *Transactor // nil: they count at once
+	Within     *Transactor // nil: outside a transaction
 }
 
-// Groups answers Positions.Groups.
+// Groups is the response to Positions.Groups.
 type Groups struct {
 	Names []string
 	Err   error
 }
 
-// Transactions make batches and positions count together. One begins with the first of them.
+// Transactions commits batches and offsets atomically. A transaction begins with its first batch or offset.
 type Transactions interface {
-	// Upgrading says why there can be none yet: a member has a build without them. It does not block.
+	// Upgrading returns an error while a node runs a build without transactions. It does not block.
 	Upgrading() error
-	// TakeOver fences who had a transactional id before, and answers when what they have left open has ended.
+	// TakeOver fences the previous producers of a transactional id, and responds when their open transaction has ended.
 	TakeOver(who caller.Who, id string, timeout time.Duration, deadline time.Time, done func(Transactor, error))
-	// End commits or aborts, and is answered when readers see that. It tells who writes the next transaction, whose sequences
-	// begin at 0. It may be asked again.
+	// End commits or aborts, and responds when the result is visible to consumers. It returns the producer of the next
+	// transaction, whose sequence numbers start at 0. It may be retried.
 	End(who caller.Who, t Transactor, commit bool, deadline time.Time, done func(next Transactor, err error))
 	// Open names the transactional ids that have a transaction open.
 	Open(who caller.Who, deadline time.Time, done func(ids []string, err error))
@@ -192,29 +192,29 @@ type Transactions interface {
 	Abort(who caller.Who, id string, deadline time.Time, done func(error))
 }
 
-// Transactor is who writes one transaction.
+// Transactor is the producer of one transaction.
 type Transactor struct {
 	ID       string
 	Producer record.ProducerID
 	Epoch    record.ProducerEpoch
 }
 
-// Placement is where tasks live. Whoever is behind it decides, over all hosts of an application; the host hears of it by
-// Host.Changed.
+// Placement assigns tasks to hosts. Its implementation decides for all hosts of an application, and calls Host.Changed after a
+// change.
 type Placement interface {
-	// App is what the table says of an application; the same pointer until that changes.
+	// App returns the table's entry for an application. The pointer stays the same until the entry changes.
 	App(name string) *placement.App
-	// Offer says all that this host has to say of an application. done gets the revision that a lease begins with.
+	// Offer sends this host's heartbeat for an application. done gets the revision that the lease renewal requires.
 	Offer(who caller.Who, o placement.Offer, deadline time.Time, done func(revision uint64, err error))
-	// Pause has all hosts of an application take no records, or go on. App tells it when done is called.
+	// Pause pauses or resumes an application on all hosts. App shows the change when done is called.
 	Pause(who caller.Who, app string, paused bool, deadline time.Time, done func(error))
-	// Hold keeps all hosts from running an application until a time. Error where one does: fault.NonEmptyGroup.
+	// Hold keeps all hosts from running an application until a time. Error if a host runs it: fault.NonEmptyGroup.
 	Hold(who caller.Who, app string, until, deadline time.Time, done func(error))
-	// Clear takes all tasks of an application off the table.
+	// Clear removes all tasks of an application from the table.
 	Clear(who caller.Who, app string, deadline time.Time, done func(error))
 }
 
-// Placed is a life of a task that the table has placed on this host.
+// Placed is an attempt of a task that the table has placed on this host.
 type Placed struct {
 	App      string
 	Task     string // "<sub>_<partition>"
@@ -222,8 +222,8 @@ type Placed struct {
 	Producer Producer
 }
 
-// Producer is what the batches of a task's life carry. An epoch serves one life. Former, where it is not 0, is a producer
-// that the task had before and whose batches may still arrive.
+// Producer identifies the producer of a task attempt's batches. An epoch serves one attempt. Former, if not 0, is the task's
+// previous producer, whose batches may still arrive.
 type Producer struct {
 	ID     record.ProducerID
 	Epoch  record.ProducerEpoch

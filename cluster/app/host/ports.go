@@ -12,16 +12,16 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// Times of a task's requests.
+// Timeouts and backoff of a task's requests.
 const (
 	taskFetchWait   = 500 * time.Millisecond // how long a fetch waits for data
 	taskRequestTime = 10 * time.Second       // for everything else, each try
-	taskSendTime    = 2 * time.Minute        // in all, over all tries of one batch
+	taskSendTime    = 2 * time.Minute        // for all tries of one batch together
 	minSendBackoff  = 20 * time.Millisecond
 	maxSendBackoff  = time.Second
 )
 
-// taskPorts carries out what one life of a task wants, over the host's port.
+// taskPorts carries out the requests of one task attempt through the host's Port.
 type taskPorts struct {
 	h    *Host
 	port Port
@@ -30,12 +30,12 @@ type taskPorts struct {
 	out  *output
 
 	generation int32       // of its commits
-	begun      atomic.Bool // it has been told stable positions: from then on its own transactions move them
+	begun      atomic.Bool // it has read stable offsets; from then on only its own transactions change them
 }
 
 var _ task.Ports = (*taskPorts)(nil)
 
-// Ports is what one life of a task works with. When life ends, what it still sends is given up.
+// Ports returns the ports of one task attempt. When the context life ends, batches that are still being sent are given up.
 func (h *Host) Ports(life context.Context, p Placed) task.Ports {
 	if f, ok := h.c.Port.(Forgetter); ok && p.Producer.ID != 0 {
 		context.AfterFunc(life, func() { f.Forget(p.Producer) })
@@ -45,7 +45,7 @@ func (h *Host) Ports(life context.Context, p Placed) task.Ports {
 
 func (p *taskPorts) deadline() time.Time { return p.h.c.Now().Add(taskRequestTime) }
 
-// Trim implements task.Ports. What a trim does not take off, the next one does.
+// Trim implements task.Ports. If a trim fails, the next one deletes its records too.
 func (p *taskPorts) Trim(id task.ID, t task.Trim) {
 	done := func(err error) {
 		if err != nil && p.life.Err() == nil {
@@ -76,7 +76,7 @@ func (p *taskPorts) Locate(id task.ID, l task.Locate, done func(task.Located)) {
 	}
 	p.port.Committed(p.who, id.App, parts, p.deadline(), func(c Committed) {
 		if !p.begun.Load() && slices.ContainsFunc(c.Positions, func(at Position) bool { return at.Unstable }) {
-			c.Err = fault.New(fault.UnstableOffsetCommit, "a transaction of an earlier topology is about to move a position of task %s", id).
+			c.Err = fault.New(fault.UnstableOffsetCommit, "a transaction of an earlier topology is about to move an offset of task %s", id).
 				WithHint("wait for its end, or abort it: millstream txn ls")
 		}
 		if c.Err != nil {
@@ -126,7 +126,7 @@ func (p *taskPorts) Describe(_ task.ID, d task.Describe, done func(task.Describe
 		return
 	}
 	p.port.CreateTopics(p.who, []NewTopic{{Name: d.Topic, Partitions: -1}}, p.deadline(), func(errs []error) {
-		if t, ok := p.port.Topic(p.who, d.Topic); ok { // made by this request, or by another at the same time
+		if t, ok := p.port.Topic(p.who, d.Topic); ok { // created by this request, or by a concurrent one
 			done(task.Described{Topic: d.Topic, Partitions: t.Partitions})
 			return
 		}
@@ -156,7 +156,8 @@ func (p *taskPorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
 	})
 }
 
-// gapless reports whether every offset from one on has its record in what was fetched: compaction has not been there.
+// gapless reports whether the fetched batches have a record for every offset starting at from, so that compaction has removed
+// none.
 func gapless(from record.Offset, a Fetched) bool {
 	for _, chunk := range a.Batches {
 		for len(chunk) > 0 {

@@ -46,10 +46,10 @@ func (h *Host) readRow(t *queried, g query.Get) (query.Got, error) {
 	return got, nil
 }
 
-// partBytes is how many bytes of rows end a part of QueryRows.
+// partBytes is the size at which QueryRows ends a part.
 const partBytes = 64 << 10
 
-// QueryRows is QueryRow for many of one Target, in their order. A part is read when the one before has been taken.
+// QueryRows is QueryRow for many keys of one Target, in order. A part is read when the previous one has been consumed.
 func (h *Host) QueryRows(ctx context.Context, _ caller.Who, gets []query.Get) iter.Seq[[]query.Answer] {
 	return func(yield func([]query.Answer) bool) {
 		for next := 0; next < len(gets); {
@@ -73,15 +73,15 @@ func (h *Host) QueryRows(ctx context.Context, _ caller.Who, gets []query.Get) it
 	}
 }
 
-// queried is a store that is asked, of one application.
+// queried is the state store that a query reads.
 type queried struct {
 	app    *view
 	store  *plan.Store
 	tasks  int // of its sub-topology
-	spread int // over how many of them its keys are
+	spread int // how many of those tasks hold its keys
 }
 
-// queried finds a store and checks that it is what the asker takes it for.
+// queried finds a state store and checks that it has the kind and formats that the caller expects.
 func (h *Host) queried(ctx context.Context, want query.Target) (*queried, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (h *Host) queried(ctx context.Context, want query.Target) (*queried, error)
 		return nil, err
 	}
 	named := func(s *plan.Store) bool { return s.Name == want.Store }
-	if at := slices.IndexFunc(v.graph.Globals, named); at >= 0 { // the copy is this host's also without a lease
+	if at := slices.IndexFunc(v.graph.Globals, named); at >= 0 { // a global table's copy needs no lease
 		s := v.graph.Globals[at]
 		return &queried{app: v, store: s, tasks: 1, spread: 1}, fits(s, want)
 	}
@@ -104,8 +104,8 @@ func (h *Host) queried(ctx context.Context, want query.Target) (*queried, error)
 		return nil, err
 	}
 	if v.shared && !h.c.Now().Before(*v.lease.Load()) {
-		return nil, fault.New(fault.TaskNotRunning, "member %d has no lease for the tasks of %q: others may have newer rows", v.self, want.App).
-			WithHint("ask again in a moment, or ask another member")
+		return nil, fault.New(fault.TaskNotRunning, "node %d has no lease for the tasks of %q: others may have newer rows", v.self, want.App).
+			WithHint("ask again in a moment, or ask another node")
 	}
 	sub := v.graph.Subs[t.store.Sub]
 	for _, n := range sub.Sources {
@@ -118,7 +118,7 @@ func (h *Host) queried(ctx context.Context, want query.Target) (*queried, error)
 	if t.spread == 0 {
 		t.spread = t.tasks
 	}
-	if t.tasks == 0 { // the application has just begun, and makes the topics that it reads
+	if t.tasks == 0 { // the application has just started, and is creating its input topics
 		return nil, t.notRunning(0)
 	}
 	return t, nil
@@ -136,7 +136,7 @@ func unknownStore(g *plan.Graph, name string) error {
 	return fault.New(fault.UnknownStore, "application %q has no store %q", g.App, name).WithHint("%s", hint)
 }
 
-// fits says why a store is not what somebody takes it for, or nil.
+// fits returns why a state store is not what the caller expects, or nil.
 func fits(s *plan.Store, want query.Target) error {
 	const hint = "use the handle that the application declares the store with"
 	if s.Kind == plan.StoreSuppress {
@@ -162,7 +162,7 @@ func fits(s *plan.Store, want query.Target) error {
 	return nil
 }
 
-// reaches reports whether records go from one node to another within their sub-topology.
+// reaches reports whether records flow from one operator to another within their sub-topology.
 func reaches(from, to *plan.Node, seen map[*plan.Node]bool) bool {
 	if from == to {
 		return true
@@ -182,7 +182,7 @@ func (t *queried) windowSize(row []byte) time.Duration {
 	return t.store.Window
 }
 
-// owner is the partition of a key, as producers and repartition topics share keys out.
+// owner returns the partition of a key, by the partitioner of producers and repartition topics.
 func (t *queried) owner(key []byte) record.Partition {
 	if t.spread == 0 {
 		return 0
@@ -226,14 +226,14 @@ func (v *view) notRunning(name string, t *shown) error {
 	case !v.shared:
 	case v.elsewhere(name) != 0:
 		state = app.TaskMoving
-		fmt.Fprintf(&far, " to member %d", at.Member)
+		fmt.Fprintf(&far, " to node %d", at.Member)
 	case at.Release && at.Next != 0:
 		state = app.TaskMoving
-		fmt.Fprintf(&far, " to member %d", at.Next)
+		fmt.Fprintf(&far, " to node %d", at.Next)
 	case state == app.TaskMoving:
-		fmt.Fprintf(&far, " away from member %d", v.self)
+		fmt.Fprintf(&far, " away from node %d", v.self)
 	default:
-		fmt.Fprintf(&far, " on member %d", v.self)
+		fmt.Fprintf(&far, " on node %d", v.self)
 	}
 	switch state {
 	case app.TaskRestoring:
@@ -246,7 +246,7 @@ func (v *view) notRunning(name string, t *shown) error {
 	return fault.New(fault.TaskNotRunning, "task %s is %s%s", full, state, far.String()).WithHint("%s", hint)
 }
 
-// failed is the error of a read as the asker gets it: a life that has ended meanwhile is followed by another.
+// failed converts a read error for the caller. If the attempt has ended meanwhile, another will follow.
 func (t *queried) failed(p record.Partition, err error) error {
 	if fault.CodeOf(err) != fault.Closing {
 		return fmt.Errorf("read store %s of %s: %w", t.store.Name, t.app.graph.App, err)
@@ -261,7 +261,7 @@ func (t *queried) notRunning(p record.Partition) error {
 	}
 	name := placement.TaskName(t.store.Sub, p)
 	s := t.app.task(name)
-	if s.rows() != nil { // the next life is there already
+	if s.rows() != nil { // the next attempt is running already
 		s = nil
 	}
 	return t.app.notRunning(name, s)

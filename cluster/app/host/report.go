@@ -14,15 +14,15 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// Apps tells of the applications that run here now, by name. It may wait for the disk, to find the sizes of their stores.
+// Apps reports the applications that run here, ordered by name. It may block on the disk to find the sizes of their state stores.
 func (h *Host) Apps(caller.Who) []app.Report { return h.reports(h.findSizes()) }
 
-// App tells of one application that runs here, as Apps does. Error: fault.UnknownApp.
+// App reports one application that runs here, as Apps does. Error: fault.UnknownApp.
 func (h *Host) App(_ caller.Who, name string) (app.Report, error) {
 	return h.reportOf(name, h.findSizes)
 }
 
-// Reports is Apps with the sizes that were found last, which it has found anew for the next call. It does not block.
+// Reports is Apps with the last known sizes, and refreshes them in the background. It does not block.
 func (h *Host) Reports() []app.Report { return h.reports(h.lastSizes()) }
 
 // Report is Reports for one application. Error: fault.UnknownApp.
@@ -53,7 +53,7 @@ func (h *Host) whole(v *view, s *sizes) app.Report {
 // ListApps lists the applications that run here, by name, as Apps does.
 func (h *Host) ListApps(who caller.Who) []app.Listing { return Listings(h.Apps(who)) }
 
-// Listings sums reports up.
+// Listings summarizes reports.
 func Listings(reports []app.Report) []app.Listing {
 	out := []app.Listing{}
 	for _, r := range reports {
@@ -86,7 +86,7 @@ func (v *view) report() app.Report {
 	return r
 }
 
-// Located adds where the table has a task, if several members may host it.
+// Located adds a task's placement from the table, if several nodes may host it.
 func Located(t app.Task, a *placement.App) app.Task {
 	if at := a.Tasks[t.Task]; len(a.Hosts) > 0 {
 		t.Member, t.MovesTo, t.Standbys = at.Member, at.Next, slices.Clone(a.Standbys[t.Task])
@@ -115,7 +115,7 @@ func (t *shown) report(of, name string) app.Task {
 	return r
 }
 
-// failedAt names the record at which a life ended; topic is empty where there was none.
+// failedAt returns the record at which an attempt failed. topic is empty if there was none.
 func failedAt(err error) (topic string, p record.Partition, at record.Offset) {
 	var crash *taskactor.Crash
 	var refused *plan.RecordError
@@ -128,16 +128,16 @@ func failedAt(err error) (topic string, p record.Partition, at record.Offset) {
 	return "", 0, 0
 }
 
-// withSkipHint says, behind what ended a life at a record, how the application gets over that.
+// withSkipHint appends to a record's error how the application can get past that record.
 func (v *view) withSkipHint(err error) error {
 	topic, p, at := failedAt(err)
 	if topic == "" {
 		return err
 	}
 	if v.job {
-		return fmt.Errorf("%w; to go on behind the record: stop all copies and set the position of group %s in %s/%d to %d, "+
+		return fmt.Errorf("%w; to go on after the record: stop all copies and set the offset of group %s in %s/%d to %d, "+
 			"or topology.OnError for all like it", err, v.graph.App, topic, p, at+1)
 	}
-	return fmt.Errorf("%w; to go on behind the record: `millstream app skip %s %s/%d@%d`, or topology.OnError for all like it",
+	return fmt.Errorf("%w; to go on after the record: `millstream app skip %s %s/%d@%d`, or topology.OnError for all like it",
 		err, v.graph.App, topic, p, at)
 }

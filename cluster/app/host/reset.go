@@ -20,13 +20,12 @@ import (
 // internalSuffixes end the names of the topics that an application owns: "<app>-<name><suffix>".
 var internalSuffixes = []string{"-changelog", "-repartition"}
 
-// ResetApp gives up all that an application has kept: its repartition topics and changelogs, the rows of its tasks on
-// this member, and its committed positions. Its next Run begins like the first one. Output topics stay as they are. The
-// application must not run; it cannot be run until ResetApp returns. Without execute it only says what would be given
-// up. Topics are found by their names, "<app>-…-changelog" and "<app>-…-repartition", but for those of other
-// applications whose names begin with this one's, as far as the member knows these. An error may leave a part undone:
-// calling it again does the rest. Errors: fault.NonEmptyGroup where it runs, fault.UnknownApp where nothing of it is
-// left, and what refused a part.
+// ResetApp deletes all state of an application: its repartition topics and changelogs, the local state of its tasks on this node,
+// and its committed offsets. The next Run starts like the first one. Output topics are not changed. The application must not be
+// running, and cannot start until ResetApp returns. Without execute, ResetApp only reports what it would delete. It finds topics
+// by their names, "<app>-…-changelog" and "<app>-…-repartition", except those of other known applications whose names begin with
+// this one's. An error may leave a part undone; another call does the rest. Errors: fault.NonEmptyGroup if the application runs,
+// fault.UnknownApp if nothing of it is left, and the error of any step.
 func (h *Host) ResetApp(ctx context.Context, who caller.Who, name string, execute bool) (app.Reset, error) {
 	if err := h.ask(beginReset{name}); err != nil {
 		return app.Reset{}, err
@@ -38,13 +37,13 @@ func (h *Host) ResetApp(ctx context.Context, who caller.Who, name string, execut
 	if err := h.hold(ctx, who, name, h.by(ctx)); err != nil {
 		return app.Reset{}, err
 	}
-	defer func() { _ = h.hold(ctx, who, name, time.Time{}) }() // else it ends by itself
+	defer func() { _ = h.hold(ctx, who, name, time.Time{}) }() // if this fails, the hold expires by itself
 	r, positions, err := h.resetPlan(ctx, who, name)
 	if err != nil {
 		return app.Reset{}, fmt.Errorf("reset application %s: %w", name, err)
 	}
 	if len(r.Topics)+len(r.States)+len(r.Offsets) == 0 {
-		return app.Reset{}, fault.New(fault.UnknownApp, "application %q has left nothing on this member", name).
+		return app.Reset{}, fault.New(fault.UnknownApp, "application %q has left nothing on this node", name).
 			WithHint("check the name")
 	}
 	if !execute {
@@ -66,7 +65,7 @@ func (h *Host) hold(ctx context.Context, who caller.Who, name string, until time
 	return wait(ctx, func(done func(error)) { h.c.Port.Hold(who, name, until, h.by(ctx), done) })
 }
 
-// resetPlan finds what an application has kept.
+// resetPlan finds the state that an application has left.
 func (h *Host) resetPlan(ctx context.Context, who caller.Who, name string) (app.Reset, []Position, error) {
 	r := app.Reset{App: name, Topics: []string{}, States: []string{}, Offsets: []app.Offset{}}
 	if name == "" {
@@ -91,7 +90,7 @@ func (h *Host) resetPlan(ctx context.Context, who caller.Who, name string) (app.
 		return r, nil, err
 	}
 	positions = slices.DeleteFunc(positions, func(p Position) bool {
-		return p.Offset < 0 && p.Note == "" // a record to be skipped may be noted without a position
+		return p.Offset < 0 && p.Note == "" // a skip may be recorded without an offset
 	})
 	slices.SortFunc(positions, func(a, b Position) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
@@ -102,7 +101,7 @@ func (h *Host) resetPlan(ctx context.Context, who caller.Who, name string) (app.
 	return r, positions, nil
 }
 
-// internalTopicOf reports whether a topic is called as those that an application owns.
+// internalTopicOf reports whether a topic is named like an internal topic of an application.
 func internalTopicOf(topic, name string) bool {
 	applyPause, ok := strings.CutPrefix(topic, name+"-")
 	return ok && slices.ContainsFunc(internalSuffixes, func(s string) bool {
@@ -110,8 +109,8 @@ func internalTopicOf(topic, name string) bool {
 	})
 }
 
-// otherApps names the applications that are known and whose names begin with name: those that run here, and those that
-// have left rows or positions.
+// otherApps lists the known applications whose names begin with name: those that run here, and those that have left state or
+// offsets.
 func (h *Host) otherApps(ctx context.Context, who caller.Who, name string) ([]string, error) {
 	known := slices.Sorted(maps.Keys(h.appSet.Load().running))
 	states, err := h.c.States.List()
@@ -131,7 +130,7 @@ func (h *Host) otherApps(ctx context.Context, who caller.Who, name string) ([]st
 	return slices.DeleteFunc(known, func(k string) bool { return !strings.HasPrefix(k, name+"-") }), nil
 }
 
-// reset carries a plan out: positions last, so that what is left of an attempt that failed is found again.
+// reset carries out a plan. It resets the offsets last, so that the next call finds what a failed call has left.
 func (h *Host) reset(ctx context.Context, who caller.Who, r app.Reset, positions []Position) error {
 	if err := wait(ctx, func(done func(error)) { h.c.Port.Clear(who, r.App, h.by(ctx), done) }); err != nil {
 		return fmt.Errorf("take its tasks off the table: %w", err)
@@ -153,8 +152,8 @@ func (h *Host) reset(ctx context.Context, who caller.Who, r app.Reset, positions
 	return h.takeBack(ctx, who, r.App, positions)
 }
 
-// takeBack takes the positions of an application back. They are not deleted, but become "none" under the generation that
-// they have: so what an owner of before may still commit is refused, as ever.
+// takeBack resets an application's committed offsets. They are not deleted, but set to "none" under their current generation, so
+// that late commits of former owners are still rejected.
 func (h *Host) takeBack(ctx context.Context, who caller.Who, name string, positions []Position) error {
 	by := map[int32][]Position{}
 	for _, p := range positions {
@@ -163,7 +162,7 @@ func (h *Host) takeBack(ctx context.Context, who caller.Who, name string, positi
 	for _, generation := range slices.Sorted(maps.Keys(by)) {
 		c := Commit{Group: name, Generation: generation, Positions: by[generation]}
 		if err := wait(ctx, func(done func(error)) { h.c.Port.Commit(who, c, h.by(ctx), done) }); err != nil {
-			return fmt.Errorf("take back its positions: %w", err)
+			return fmt.Errorf("reset its offsets: %w", err)
 		}
 	}
 	return nil

@@ -11,18 +11,18 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// ErrClosed is what Run returns when the host was closed under it.
-var ErrClosed = errors.New("the member was closed")
+// ErrClosed is returned by Run when the host has been closed.
+var ErrClosed = errors.New("the node was closed")
 
-// Run hosts the tasks of a topology and blocks. It makes the topics that are missing, those that the topology names
-// unless Config.OnlyKnownTopics is set. When ctx ends, the tasks finish what they have read, commit and stop; Run then
-// returns nil. It returns the reason when a task stops by an error, after stopping the others, and ErrClosed when the host
-// is closed. A panic in user code costs a life of its task only; a task that crashes too often is stopped, while the others
-// go on, and Run returns the reasons when all of them are, or at the end. A second Run of the same application is refused
-// while the first one lasts, and one inside a member while its group has members (fault.NonEmptyGroup).
+// Run hosts the tasks of a topology and blocks. It creates missing internal topics, and the topics that the topology names unless
+// Config.OnlyKnownTopics is set. When ctx ends, the tasks finish the records that they have read, commit and stop, and Run
+// returns nil. If a task fails with an error, Run stops the other tasks and returns the error. It returns ErrClosed when the host
+// is closed. A panic in user code only restarts its task. A task that crashes too often is stopped while the others continue, and
+// Run returns the reasons when all tasks have stopped, or at its end. Run is rejected while another Run of the same application
+// lasts, and inside a node also while the application's consumer group has members (fault.NonEmptyGroup).
 //
-// A bounded run (topology.Between) returns nil by itself at its end, an error that wraps that of ctx where that ends first, and the
-// reason as soon as one task has crashed too often.
+// A bounded run (topology.Between) returns nil when it is complete. It returns an error that wraps that of ctx if ctx ends first,
+// and the reason as soon as one task has crashed too often.
 func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	v := newView(caller.Local(t.App()), t.Graph())
 	v.self, v.shared, v.job = h.c.Self, h.c.Shared, h.c.Job
@@ -67,20 +67,20 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	}
 }
 
-// job is work that waits for others. The goroutine of Run does it, and tells the application what came of it.
+// job is blocking work. Run's goroutine does it, and sends the result to the application's core.
 type job interface {
 	do(ctx context.Context, h *Host, v *view) any
 }
 
-// prepare makes the topics that are missing, and looks how many partitions there are to read. The first one makes those
-// that the topology names, too.
+// prepare creates missing internal topics and counts the input partitions. The first prepare also creates the topics that the
+// topology names.
 type prepare struct{ first bool }
 
 type prepared struct {
 	inputs map[string]int // by task, how many partitions it reads
-	rows   []string       // tasks that have rows here; only the first one looks
+	rows   []string       // tasks with local state; only from the first prepare
 	err    error
-	over   bool // Run is to end, and err says nothing else
+	over   bool // Run must end, and err only reflects that
 }
 
 func (p prepare) do(ctx context.Context, h *Host, v *view) any {
@@ -98,13 +98,13 @@ func (p prepare) do(ctx context.Context, h *Host, v *view) any {
 	return prepared{inputs: h.inputs(v), rows: rows, err: err, over: err != nil && over(ctx)}
 }
 
-// begin clears away what earlier topologies have left, and finds the bounds of a run. It names the tasks with rows here that others
-// have to know of.
+// begin cleans up after earlier topologies, and finds the bounds of a bounded run. It returns the tasks with local state that the
+// controller should know of.
 func (h *Host) begin(ctx context.Context, v *view) ([]string, error) {
 	h.abortOrphans(v)
 	tasks, globals, err := h.rowsOf(v.graph.App)
 	switch {
-	case !v.shared: // who opens rows hears what is wrong with the folder
+	case !v.shared: // opening a state store will report the error
 		tasks = nil
 	case err != nil:
 		return nil, err
@@ -113,8 +113,8 @@ func (h *Host) begin(ctx context.Context, v *view) ([]string, error) {
 	return tasks, h.beginRun(ctx, v)
 }
 
-// inputs names the tasks that an application has with the partitions that its topics have now, and how many partitions
-// each of them reads.
+// inputs returns an application's tasks for the current partitions of its topics, with the number of partitions that each task
+// reads.
 func (h *Host) inputs(v *view) map[string]int {
 	n := map[string]int{}
 	for _, id := range task.IDs(v.graph, h.partitions) {
@@ -127,25 +127,25 @@ func (h *Host) inputs(v *view) map[string]int {
 	return n
 }
 
-// finish has Run return.
+// finish makes Run return.
 type finish struct{ err error }
 
 func (finish) do(context.Context, *Host, *view) any { return nil }
 
-// over reports whether ctx has ended, or ends in this moment: requests that carry its deadline may see that
-// first.
+// over reports whether ctx has ended or its deadline has just passed. Requests that carry the deadline may notice it before ctx
+// does.
 func over(ctx context.Context) bool {
 	end, ok := ctx.Deadline()
 	return ctx.Err() != nil || ok && !time.Now().Before(end)
 }
 
-// wait asks for something that is answered by an error alone.
+// wait makes a request whose response is only an error, and blocks for it.
 func wait(ctx context.Context, ask func(done func(error))) error {
 	refused, err := caller.Await(ctx, ask)
 	return first(err, refused)
 }
 
-// first is the first of errs that is one.
+// first returns the first non-nil error.
 func first(errs ...error) error {
 	for _, err := range errs {
 		if err != nil {
@@ -155,7 +155,7 @@ func first(errs ...error) error {
 	return nil
 }
 
-// each joins the errors of many, behind what was asked for.
+// each joins the errors of a batch request, each prefixed with its operation and name.
 func each(names []string, errs []error, verb string) error {
 	var all []error
 	for i, err := range errs {

@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// shapeOf is what all hosts of a topology have to agree on. It has no tasks yet.
+// shapeOf returns what all hosts of a topology must agree on. Its task counts are still zero.
 func shapeOf(g *plan.Graph) []placement.Sub {
 	subs := make([]placement.Sub, len(g.Subs))
 	for n, sub := range g.Subs {
@@ -21,7 +21,7 @@ func shapeOf(g *plan.Graph) []placement.Sub {
 	return subs
 }
 
-// formOf says what the rows of a store mean. Hosts of different builds compare these words, so they stay as they are.
+// formOf describes the meaning of a state store's rows. Hosts of different builds compare this text, so it must not change.
 func formOf(s *plan.Store) string {
 	form := s.Form()
 	if s.Changelog == "" {
@@ -30,7 +30,7 @@ func formOf(s *plan.Store) string {
 	return form
 }
 
-// fingerprintOf tells versions of a topology apart by their operators. It cannot see into the user's functions.
+// fingerprintOf distinguishes versions of a topology by their operators. It cannot see changes inside user functions.
 func fingerprintOf(g *plan.Graph) string {
 	all := fmt.Append(nil, shapeOf(g))
 	if g.ExactlyOnce {

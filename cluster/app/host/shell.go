@@ -14,40 +14,40 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// KindName is the name of the host's kind of actor.
+// KindName is the kind of the host actor.
 const KindName = "host"
 
 // hostName is the one identity of that kind.
 const hostName = "applications"
 
-// What the host's actor is told or asked.
+// Messages of the host actor.
 type (
-	add   struct{ view *view } // an application is to run; answered
+	add   struct{ view *view } // run an application; has a response
 	toApp struct {             // for the core of an application
 		view *view
 		in   any
 	}
-	changed    struct{}             // the table has
-	beginReset struct{ app string } // keep an application from running; answered
+	changed    struct{}             // the table has changed
+	beginReset struct{ app string } // keep an application from running; has a response
 	endReset   struct{ app string }
-	closing    struct{} // take no application in; answered when the last one is gone
+	closing    struct{} // accept no more applications; the response follows the end of the last one
 )
 
-// kind is that of a host's actor. What it knows outlives a crash of the actor, as its applications do.
+// kind returns the kind of the host actor. Its state survives a crash of the actor, as its applications do.
 func kind(s *shell) actors.Kind {
 	return actors.Kind{Name: KindName, Restart: supervise.Replica(), New: func(actors.Identity) actors.Actor { return s }}
 }
 
-// shell is the host's actor: it knows which applications run here, and carries out what their cores decide.
+// shell is the host actor. It tracks the applications on this host, and carries out the effects of their cores.
 type shell struct {
 	h      *Host
 	rng    *rand.Rand
 	hosted map[*view]*hosted
 	resets map[string]bool // applications that are being reset: they may not run
 	closed bool
-	waits  actors.Asker // for the last application to be gone
+	waits  actors.Asker // waits for the end of the last application
 
-	standbys uint64 // how many have begun: the epoch of the last
+	standbys uint64 // the number started so far, which is the epoch of the last
 }
 
 // hosted is an application with its timer.
@@ -89,7 +89,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 	}
 }
 
-// add takes an application in. A second one of the same name is refused; ErrClosed after the host was closed.
+// add accepts an application. It rejects a second one of the same name, and responds with ErrClosed after Close.
 func (s *shell) add(c actors.Context, v *view) {
 	name := v.graph.App
 	switch {
@@ -97,7 +97,7 @@ func (s *shell) add(c actors.Context, v *view) {
 		c.Reply(ErrClosed)
 		return
 	case s.h.find(name) != nil:
-		c.Reply(fmt.Errorf("application %q runs on this member already: give the topology another id", name))
+		c.Reply(fmt.Errorf("application %q runs on this node already: give the topology another id", name))
 		return
 	case s.resets[name]:
 		c.Reply(fmt.Errorf("application %q is being reset: run it when that is done", name))
@@ -109,7 +109,7 @@ func (s *shell) add(c actors.Context, v *view) {
 	s.step(c, v, begun{})
 }
 
-// publish lets others see who runs here.
+// publish shows the set of applications to other goroutines.
 func (s *shell) publish(change func(*appSet)) {
 	old := s.h.appSet.Load()
 	now := &appSet{running: maps.Clone(old.running), past: maps.Clone(old.past)}
@@ -117,7 +117,7 @@ func (s *shell) publish(change func(*appSet)) {
 	s.h.appSet.Store(now)
 }
 
-// step tells the core of an application, and first what is new in the table: an answer may overtake Changed.
+// step gives an application's core an input. It passes on a new table first, because a response may overtake Changed.
 func (s *shell) step(c actors.Context, v *view, in any) {
 	if t := s.h.c.Port.App(v.graph.App); t != v.table.Load() {
 		s.feed(c, v, tableChanged{t})
@@ -125,11 +125,11 @@ func (s *shell) step(c actors.Context, v *view, in any) {
 	s.feed(c, v, in)
 }
 
-// feed gives the core of an application one input, and does what it wants.
+// feed gives an application's core one input, and carries out the effects.
 func (s *shell) feed(c actors.Context, v *view, in any) {
 	a := s.hosted[v]
 	if a == nil {
-		return // it is gone
+		return // the application has ended
 	}
 	if _, ok := in.(timerFired); ok {
 		a.alarm.Rang()
@@ -153,10 +153,10 @@ func (s *shell) feed(c actors.Context, v *view, in any) {
 	}
 }
 
-// carryTasks begins lives last: what is told or stopped in the same Step is meant for those before.
+// carryTasks starts attempts last, because the messages and stops of the same Step are meant for the previous attempts.
 func (s *shell) carryTasks(v *view, e effects) {
 	for _, o := range e.tell {
-		if ref, ok := s.h.c.System.Lookup(taskactor.KindName, v.graph.App+"/"+o.task); ok { // else it is stopping by itself
+		if ref, ok := s.h.c.System.Lookup(taskactor.KindName, v.graph.App+"/"+o.task); ok { // otherwise it is already stopping
 			ref.Tell(o.what)
 		}
 	}
@@ -231,5 +231,5 @@ func (s *shell) beginReset(name string) any {
 	return nil
 }
 
-// Changed tells that topics or placements are not what they were. It returns at once.
+// Changed reports that topics or placements have changed. It returns at once.
 func (h *Host) Changed() { h.ref.Tell(changed{}) }

@@ -7,24 +7,24 @@ import (
 )
 
 const (
-	// diskEvery is how long sizes on the disk count: to find them, every file is looked at.
+	// diskEvery is how long disk sizes are cached. Finding them examines every file.
 	diskEvery = 5 * time.Second
-	// sizesEvery is how often, at most, those who do not wait have the sizes found anew.
+	// sizesEvery is the minimum interval between background refreshes.
 	sizesEvery = 250 * time.Millisecond
 )
 
-// sizes is what the state databases took at one time, by application. It is immutable.
+// sizes holds the sizes of the state databases at one time, by application. It is immutable.
 type sizes struct {
 	at, diskAt   time.Time
-	apps, tasks  int // that ran, and that had rows, at diskAt
+	apps, tasks  int // running applications and tasks with state, at diskAt
 	memory, disk map[string]int64
 }
 
-// lastSizes returns those that were found last, and has them found anew for who asks next. It does not block.
+// lastSizes returns the last known sizes, and refreshes them in the background. It does not block.
 func (h *Host) lastSizes() *sizes {
 	s := h.sizes.Load()
 	if len(h.appSet.Load().running) > 0 && time.Since(s.at) >= sizesEvery {
-		_ = h.sizing.Submit(func() { h.findSizes() }) // another is about to, or the host is closed
+		_ = h.sizing.Submit(func() { h.findSizes() }) // a refresh is already queued, or the host is closed
 	}
 	return s
 }
@@ -48,7 +48,7 @@ func (h *Host) findSizes() *sizes {
 
 func (h *Host) onDisk() map[string]int64 {
 	bytes := map[string]int64{}
-	databases, _ := h.c.States.List() // the tasks tell of a disk that fails
+	databases, _ := h.c.States.List() // the tasks report a failing disk
 	for _, d := range databases {
 		if of, _, global := task.ParseGlobalName(d.Task); global {
 			bytes[of] += d.Bytes

@@ -15,20 +15,21 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// skipRetry is when a task that has not noted a skip yet is told once more.
+// skipRetry is the wait before a skip is sent again to a task that has not recorded it yet.
 const skipRetry = 50 * time.Millisecond
 
-// skipSettle is how long a skip waits for a transaction that is about to move the position, and that it may not or cannot abort.
+// skipSettle is how long a skip waits for an open transaction on the committed offset, if it may not or cannot abort that
+// transaction.
 const skipSettle = 2 * time.Second
 
-// SkipRecord has an application pass one record that it cannot get over: the record goes to the application's dead-letter
-// topic, and what follows it is processed. Without execute it only says what would be passed. The application may run, be
-// about to try again, or not run: then its next run passes the record, and a task that is stopped because it crashed too
-// often begins again. Rows and positions stay as they are. SkipRecord returns when the request is on the disk, beside the
-// committed position. Where the log itself is damaged at the record, the damaged range is passed. A transaction in which a
-// dead task has left the position is aborted. Errors: fault.UnknownApp, fault.UnknownTopicOrPartition, fault.InvalidRequest
-// for a record that the application does not read or has passed, fault.OffsetOutOfRange where there is none,
-// fault.UnstableOffsetCommit where another transaction holds the position, and the end of ctx.
+// SkipRecord makes an application skip one record that it cannot process. The record goes to the application's dead-letter topic,
+// and processing continues after it. Without execute it only reports what would be skipped. The application may be running, in
+// backoff, or stopped; a stopped one skips the record in its next run. A task that was stopped after too many crashes is
+// restarted. State stores and offsets are not changed. SkipRecord returns when the request is on disk, beside the committed
+// offset. If the log is damaged at the record, the whole damaged range is skipped. A transaction that a dead task has left open
+// on the offset is aborted. Errors: fault.UnknownApp, fault.UnknownTopicOrPartition, fault.InvalidRequest for a record that the
+// application does not read or has already passed, fault.OffsetOutOfRange if the record does not exist,
+// fault.UnstableOffsetCommit if another transaction holds the offset, and that of ctx.
 func (h *Host) SkipRecord(
 	ctx context.Context, who caller.Who, name, topic string, p record.Partition, at record.Offset, execute bool,
 ) (app.Skip, error) {
@@ -51,15 +52,15 @@ func (h *Host) SkipRecord(
 	return s, nil
 }
 
-// skipper finds out what a skip is about, and has it noted.
+// skipper validates a skip and records it.
 type skipper struct {
 	h    *Host
 	who  caller.Who
 	skip *app.Skip
 	task string // within the application; "": not known
 
-	held    time.Time // since when a transaction holds the position while no task is alive; zero: none does
-	cleared bool      // what dead tasks had left has been aborted since then
+	held    time.Time // since when a transaction has held the offset with no task running; zero: none does
+	cleared bool      // the transactions of dead tasks have been aborted since then
 }
 
 // plan checks the request against the application and the log.
@@ -78,14 +79,14 @@ func (k *skipper) plan(ctx context.Context) error {
 	}
 	s.Committed = max(stands.Offset, -1)
 	if task.Finished(stands.Note, s.Committed) > s.From {
-		return fault.New(fault.InvalidRequest, "it is behind that record already, it stands at offset %d", s.Committed).
+		return fault.New(fault.InvalidRequest, "it has passed that record already, it stands at offset %d", s.Committed).
 			WithHint("the error of its task names the record that it cannot get over")
 	}
 	return k.look(ctx)
 }
 
-// findTask looks for the task that reads the partition: in the graph, if the application runs or ran here. Else it has to
-// have committed something.
+// findTask looks up the task that reads the partition in the graph, if the application runs or ran here. Otherwise the
+// application must have committed an offset.
 func (k *skipper) findTask(ctx context.Context) error {
 	s := k.skip
 	var g *plan.Graph
@@ -97,7 +98,7 @@ func (k *skipper) findTask(ctx context.Context) error {
 	if g == nil {
 		all, err := k.h.committed(ctx, k.who, s.App, nil)
 		if err == nil && len(all) == 0 {
-			err = fault.New(fault.UnknownApp, "application %q has neither run since this member started nor committed anything",
+			err = fault.New(fault.UnknownApp, "application %q has neither run since this node started nor committed anything",
 				s.App).WithHint("check the name, or run the application once")
 		}
 		return err
@@ -115,7 +116,7 @@ func (k *skipper) findTask(ctx context.Context) error {
 	return fault.New(fault.InvalidRequest, "it does not read topic %q", s.Topic).WithHint("it reads %v", read)
 }
 
-// committed is the position of the application in the partition; offset -1 where there is none.
+// committed returns the application's committed offset in the partition, which is -1 if there is none.
 func (k *skipper) committed(ctx context.Context) (Position, error) {
 	at, err := k.h.committed(ctx, k.who, k.skip.App, []Partition{{k.skip.Topic, k.skip.Partition}})
 	if err != nil {
@@ -124,7 +125,7 @@ func (k *skipper) committed(ctx context.Context) (Position, error) {
 	return at[0], nil
 }
 
-// look reads the record. What cannot be read is passed as a whole: the damaged range, or the rest of a broken batch.
+// look reads the record. Unreadable data is skipped as a whole: the damaged range, or the rest of a corrupt batch.
 func (k *skipper) look(ctx context.Context) error {
 	s := k.skip
 	at := Partition{s.Topic, s.Partition}
@@ -164,8 +165,8 @@ func (k *skipper) look(ctx context.Context) error {
 		WithHint("the error of the task names the record that it cannot get over")
 }
 
-// recordAt looks for the record at an offset. Where there is none, next is that of the first one behind it, or -1. Where
-// it cannot be read, next is the offset behind all that shares its fate.
+// recordAt looks for the record at an offset. If there is none, next is the offset of the first later record, or -1. If the
+// record cannot be read, next is the offset after all the unreadable records.
 func recordAt(chunk []byte, at record.Offset) (next record.Offset, found bool, err error) {
 	for len(chunk) > 0 {
 		b, applyPause, err := record.Next(chunk)
@@ -191,15 +192,15 @@ func recordAt(chunk []byte, at record.Offset) (next record.Offset, found bool, e
 	return -1, false, nil
 }
 
-// note has the skip stored with the committed position. A task that is alive does that itself, since nobody else may
-// commit for it; where none is, the member does. Either may end or begin meanwhile: then it is done again.
+// note stores the skip with the committed offset. A running task does that itself, since nobody else may commit for it; otherwise
+// the node does. If a task stops or starts meanwhile, the step is repeated.
 func (k *skipper) note(ctx context.Context) error {
 	s := k.skip
 	span := task.Span{From: s.From, To: s.To}
 	for {
 		life := k.newest(k.task)
 		if on := k.h.c.Port.App(s.App).Tasks[k.task].Member; on != 0 && on != k.h.c.Self {
-			return fault.New(fault.TaskNotRunning, "task %s has moved to member %d", k.task, on).WithHint("ask again")
+			return fault.New(fault.TaskNotRunning, "task %s has moved to node %d", k.task, on).WithHint("ask again")
 		}
 		stands, err := k.committed(ctx)
 		if err != nil || task.Finished(stands.Note, stands.Offset) >= s.To {
@@ -214,7 +215,7 @@ func (k *skipper) note(ctx context.Context) error {
 			if ref, ok := k.h.c.System.Lookup(taskactor.KindName, s.App+"/"+k.task); ok {
 				ref.Tell(task.Skip{Topic: s.Topic, Span: span})
 			}
-		case stands.Unstable: // the last life has left a transaction, which may still commit
+		case stands.Unstable: // the last attempt has left a transaction, which may still commit
 			if err := k.settle(ctx); err != nil {
 				return err
 			}
@@ -222,7 +223,7 @@ func (k *skipper) note(ctx context.Context) error {
 			if err := k.commit(ctx, stands, span); err != nil && fault.CodeOf(err) != fault.IllegalGeneration {
 				return err
 			}
-			continue // and look whether a task has begun meanwhile
+			continue // and check whether a task has started meanwhile
 		case k.newest(k.task) == life:
 			if v := k.h.find(s.App); v != nil {
 				k.h.tell(v, restartNow{k.task})
@@ -235,7 +236,7 @@ func (k *skipper) note(ctx context.Context) error {
 	}
 }
 
-// settle sees to it that the transaction ends which is about to move the position. One that is decided already ends by itself.
+// settle ends the open transaction on the committed offset. A transaction whose outcome is already decided ends by itself.
 func (k *skipper) settle(ctx context.Context) error {
 	if k.held.IsZero() {
 		k.held, k.cleared = k.h.c.Now(), false
@@ -252,13 +253,13 @@ func (k *skipper) settle(ctx context.Context) error {
 	if !late {
 		return nil
 	}
-	return fault.New(fault.UnstableOffsetCommit, "an open transaction is about to move its position").
+	return fault.New(fault.UnstableOffsetCommit, "an open transaction is about to move its offset").
 		WithHint("wait for its end, or abort it: millstream txn ls")
 }
 
-// abortLeft aborts what dead tasks of the partition's number have left open, as their next lives would. Which of them read the
-// topic is not known where the application has not run here, or had another topology. A life that begins just now may lose its
-// first transaction, and then begins again.
+// abortLeft aborts the open transactions of dead tasks with the partition's number, as their next attempts would. It covers all
+// such tasks, because the one that read the topic is unknown if the application has not run here or had another topology. An
+// attempt that starts at this moment may lose its first transaction, and then restarts.
 func (k *skipper) abortLeft(ctx context.Context) error {
 	type listed struct {
 		ids []string
@@ -287,7 +288,7 @@ func (k *skipper) abortLeft(ctx context.Context) error {
 	return open.err
 }
 
-// pause gives a task time to answer.
+// pause gives a task time to respond.
 func (k *skipper) pause(ctx context.Context) error {
 	again := time.NewTimer(skipRetry)
 	defer again.Stop()
@@ -301,7 +302,7 @@ func (k *skipper) pause(ctx context.Context) error {
 	}
 }
 
-// commit stores the skip with the position as it is, in the generation that it has: whoever owns it now is not shut out.
+// commit stores the skip with the unchanged offset, under its current generation, so that the current owner is not fenced.
 func (k *skipper) commit(ctx context.Context, stands Position, span task.Span) error {
 	note, ok := task.NoteSkip(stands.Note, stands.Offset, span)
 	if !ok {
@@ -313,7 +314,7 @@ func (k *skipper) commit(ctx context.Context, stands Position, span task.Span) e
 	return wait(ctx, func(done func(error)) { k.h.c.Port.Commit(k.who, c, k.h.by(ctx), done) })
 }
 
-// attemptOf says which life of a task is the newest; zero: it had none.
+// attemptOf identifies a task's newest attempt. The zero value means that there was none.
 type attemptOf struct {
 	epoch uint64
 	alive bool

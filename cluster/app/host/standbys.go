@@ -10,19 +10,20 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// standbyBackoff is the wait before a standby begins again that has met an error.
+// standbyBackoff is the wait before a standby restarts after an error.
 const standbyBackoff = 2 * time.Second
 
-// standbyState is a standby here. A task has one life of it at a time, and none beside a life of its own: they share a database.
+// standbyState is the state of a standby on this host. A task has at most one standby here, and none while the task itself runs
+// here, because they share a database.
 type standbyState struct {
 	alive    bool
 	halted   bool
 	caughtUp bool
-	again    time.Time  // not before
-	warm     *task.Warm // what it has left for the task
+	again    time.Time  // earliest restart
+	warm     *task.Warm // the in-memory state that it has left for the task
 }
 
-// standbyEvent is what has become of a standby: caughtUp, *task.Warm or standbyEnded.
+// standbyEvent is a report of a standby: caughtUp, *task.Warm or standbyEnded.
 type standbyEvent struct {
 	task string
 	what any
@@ -39,7 +40,7 @@ func (a *application) standsBy(name string) bool {
 	return a.phase == following && a.lease.Registered() && a.inputs[name] > 0 && a.table.Follows(a.view.self, name) && a.logged(name)
 }
 
-// followStandbys ends and begins standbys until they are as the table says.
+// followStandbys stops and starts standbys until they match the table.
 func (a *application) followStandbys() {
 	if !a.view.shared {
 		return
@@ -85,7 +86,7 @@ func (a *application) takeStandbyEvent(m standbyEvent) {
 	a.standbys[m.task] = s
 }
 
-// hasRows notes that a task has, or gets, what its stores keep on the disk.
+// hasRows records that a task has, or is getting, on-disk state here.
 func (a *application) hasRows(name string) {
 	subs, n := a.view.graph.Subs, a.view.id(name).Sub
 	if n < len(subs) && slices.ContainsFunc(subs[n].Stores, func(s *plan.Store) bool { return !s.InMemory }) {
@@ -93,7 +94,7 @@ func (a *application) hasRows(name string) {
 	}
 }
 
-// rowsHere tells what this host has of tasks that do not live here.
+// rowsHere reports this host's local state for tasks that run elsewhere.
 func (a *application) rowsHere() map[string]placement.Rows {
 	rows := map[string]placement.Rows{}
 	for name := range a.rows {

@@ -10,13 +10,13 @@ import (
 	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// endsTime is after how long a survey goes on without the partitions that have not answered.
+// endsTime is how long a survey waits for end offsets before it continues without the missing partitions.
 const endsTime = 2 * time.Second
 
-// beginSurveys starts the actor that makes the surveys of an application, and returns what ends it.
+// beginSurveys starts the actor that makes an application's surveys, and returns a function that stops it.
 func (h *Host) beginSurveys(v *view) (stop func(), err error) {
-	// The number keeps it apart from that of an earlier Run.
-	if v.surveys, err = h.c.System.Activate(survey.KindName, fmt.Sprint(v.graph.App, "/", h.globalActors.Add(1)), 1); err != nil {
+	// The number distinguishes it from the actor of an earlier Run.
+	if v.surveys, err = h.c.System.Activate(survey.KindName, fmt.Sprint(v.graph.App, "/", h.activations.Add(1)), 1); err != nil {
 		return nil, err
 	}
 	v.surveys.Tell(survey.Begin{

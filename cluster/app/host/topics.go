@@ -14,11 +14,11 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// changelogGrace is how much longer a changelog keeps the rows of windows than the store itself: its ages are
-// counted from the append, the store's in stream time.
+// changelogGrace is how much longer a changelog keeps windows than the state store does. The topic measures age from the append,
+// the store in stream time.
 const changelogGrace = 24 * time.Hour
 
-// The keys of topics that applications own.
+// The setting keys of the internal topics of applications.
 const (
 	keyCleanup        = "cleanup.policy"
 	keyRetentionMs    = "retention.ms"
@@ -26,7 +26,7 @@ const (
 	keyTimestampAfter = "message.timestamp.after.max.ms"
 )
 
-// ensureTopics makes the topics that a topology names, or says which are missing and where they are named.
+// ensureTopics creates the topics that a topology names, or reports which are missing and where the topology names them.
 func (h *Host) ensureTopics(ctx context.Context, v *view) error {
 	var missing []NewTopic
 	names := slices.Concat(v.graph.SourceTopics(), v.graph.SinkTopics(), v.graph.GlobalTopics())
@@ -50,8 +50,8 @@ func (h *Host) ensureTopics(ctx context.Context, v *view) error {
 	return h.createTopics(ctx, v.who, missing)
 }
 
-// partitionsBeside is how many partitions a missing input gets: as many as a topic that is there and whose records it
-// has to meet, else -1, the default.
+// partitionsBeside returns the partition count for a missing input: that of an existing topic with which it must be
+// co-partitioned, or -1 for the default.
 func (h *Host) partitionsBeside(g *plan.Graph, topic string) int {
 	for _, sub := range g.Subs {
 		for _, group := range sub.CoPartitioned {
@@ -68,7 +68,7 @@ func (h *Host) partitionsBeside(g *plan.Graph, topic string) int {
 	return -1
 }
 
-// placeOf names the node that uses a topic, with the line of the user's program.
+// placeOf names the operator that uses a topic, with its line in the user's program.
 func placeOf(g *plan.Graph, topic string) string {
 	for _, n := range g.Nodes {
 		if n.Topic == topic {
@@ -100,9 +100,8 @@ func (h *Host) createTopics(ctx context.Context, who caller.Who, topics []NewTop
 	return each(names, errs, "create topic")
 }
 
-// ensureInternal makes the topics that belong to an application, repartition topics and changelogs, with as many
-// partitions as its tasks need. One that is there with another number is refused: its keys would be looked for
-// in the wrong partitions.
+// ensureInternal creates an application's repartition topics and changelogs, with as many partitions as its tasks need. An
+// existing topic with another count is an error, because its keys would be looked up in the wrong partitions.
 func (h *Host) ensureInternal(ctx context.Context, v *view) error {
 	g := v.graph
 	if len(g.Repartitions)+len(g.Stores) == 0 {
@@ -145,8 +144,8 @@ func (h *Host) ensureInternal(ctx context.Context, v *view) error {
 	return h.keepLonger(ctx, v)
 }
 
-// keepLonger raises the retention of changelogs that were made for stores which kept their windows for less time:
-// rows would else be missing when they are restored. A longer one stays as it is.
+// keepLonger raises the retention of changelogs that were created when their stores had a shorter retention. Otherwise rows would
+// be missing after a restore. A longer retention is not changed.
 func (h *Host) keepLonger(ctx context.Context, v *view) error {
 	var raise []Retention
 	var names []string
@@ -172,7 +171,7 @@ func (h *Host) partitions(topic string) int {
 	return t.Partitions
 }
 
-// repartitionConfigs keep everything: the task that reads the topic deletes what it has committed.
+// repartitionConfigs returns an unlimited retention, because the reading task deletes what it has committed.
 func repartitionConfigs() map[string]string {
 	return map[string]string{
 		keyCleanup: "delete", keyRetentionMs: strconv.Itoa(KeepAll), keyRetentionBytes: strconv.Itoa(KeepAll),
@@ -180,7 +179,7 @@ func repartitionConfigs() map[string]string {
 	}
 }
 
-// changelogConfigs keep the newest change of every row, and those of windows no longer than the windows live.
+// changelogConfigs returns settings that keep the newest change of every row, and keep windows only for their retention.
 func changelogConfigs(s *plan.Store) map[string]string {
 	policy, retention := "compact", int64(KeepAll)
 	if windowed(s) {
@@ -197,5 +196,5 @@ func windowed(s *plan.Store) bool { return s.Kind == plan.StoreWindow && s.Reten
 // changelogRetention is how long the changelog of a windowed store keeps its records, in milliseconds.
 func changelogRetention(s *plan.Store) int64 { return (s.Retention + changelogGrace).Milliseconds() }
 
-// anyTime lets event times be what they are.
+// anyTime allows event times arbitrarily far in the future.
 var anyTime = strconv.FormatInt(math.MaxInt64, 10)

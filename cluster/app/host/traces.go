@@ -2,8 +2,8 @@ package host
 
 import "github.com/millstream-io/millstream/cluster/app/trace"
 
-// Traces answers a question for those of its applications that run here. Where it switches tracing on, that holds for every record
-// that is written after it has returned. It does not block.
+// Traces responds for those of the requested applications that run here. If it switches tracing on, every record written after it
+// returns is traced. It does not block.
 func (h *Host) Traces(q trace.Question) (all []trace.Told) {
 	for _, name := range q.Apps {
 		if v := h.find(name); v != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// checkUpgraded says why this host must not ask for tasks yet: they would stand still here, while a host of an earlier build works on them.
+// checkUpgraded returns an error while this host must not request tasks. They would stall here, whereas a host of an earlier
+// build can run them.
 func (h *Host) checkUpgraded(v *view) error {
 	for sub := range v.graph.Subs {
 		if v.shared && task.Transacts(v.graph, task.ID{Sub: sub}) {
@@ -22,8 +23,8 @@ func (h *Host) checkUpgraded(v *view) error {
 
 // TakeOver implements task.Ports. The transactional id is the name of the task.
 func (p *taskPorts) TakeOver(id task.ID, t task.TakeOver, done func(task.TakenOver)) {
-	if err := p.life.Err(); err != nil { // it would fence the life that follows
-		done(task.TakenOver{Err: fault.New(fault.Closing, "this life of task %s is over", id)})
+	if err := p.life.Err(); err != nil { // it would fence the next attempt
+		done(task.TakenOver{Err: fault.New(fault.Closing, "this attempt of task %s has ended", id)})
 		return
 	}
 	p.port.TakeOver(p.who, id.String(), t.Timeout, p.deadline(), func(by Transactor, err error) {
@@ -35,16 +36,16 @@ func (p *taskPorts) TakeOver(id task.ID, t task.TakeOver, done func(task.TakenOv
 	})
 }
 
-// abandon aborts what a life leaves open, so that readers need not wait for the next life or for the timeout. Those remain where
-// it fails.
+// abandon aborts the transaction that an attempt leaves open, so that consumers need not wait for the next attempt or for the
+// timeout. If the abort fails, those still end it.
 func (p *taskPorts) abandon() {
 	if p.out.open.Load() {
 		p.port.End(p.who, *p.out.transactor.Load(), false, p.deadline(), func(Transactor, error) {})
 	}
 }
 
-// commitWithin adds positions to the open transaction and commits that. When it is asked again it goes on where it was: the
-// transaction may have ended without an answer, and takes nothing more then.
+// commitWithin adds offsets to the open transaction and commits it. A retry resumes at the step that failed: the transaction may
+// have ended without a response, and then accepts nothing more.
 func (p *taskPorts) commitWithin(by Transactor, c Commit, done func(error)) {
 	if len(c.Positions) > 0 && !p.out.ending {
 		p.out.open.Store(true)
@@ -69,8 +70,9 @@ func (p *taskPorts) commitWithin(by Transactor, c Commit, done func(error)) {
 	})
 }
 
-// abortOrphans ends what tasks of an earlier topology have left open in a crash. No life would take their ids over, and whoever has
-// their changelogs and inputs now would wait for the timeout. It asks again while the application runs and coordinators do not answer.
+// abortOrphans aborts the transactions that tasks of an earlier topology left open in a crash. No attempt would take over their
+// ids, so the current readers of their changelogs and inputs would wait for the timeout. It retries while the application runs
+// and coordinators do not respond.
 func (h *Host) abortOrphans(v *view) {
 	if v.ctx.Err() != nil {
 		return
@@ -98,7 +100,7 @@ func (h *Host) abortOrphans(v *view) {
 	})
 }
 
-// isOver reports whether the answer to an abort says that the transaction is not open any more, whoever has ended it.
+// isOver reports whether the response to an abort means that the transaction is no longer open, whoever ended it.
 func isOver(err error) bool {
 	code := fault.CodeOf(err)
 	return err == nil || code == fault.InvalidTransactionState || code == fault.TransactionalIDNotFound

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// reluctant has open transactions, and refuses the abort of each with the codes that stand beside it before it agrees.
+// reluctant has open transactions, and rejects the abort of each with the codes that stand beside it before it agrees.
 type reluctant struct {
 	Port
 	mu       sync.Mutex

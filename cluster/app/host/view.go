@@ -17,52 +17,52 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// view is an application as others see it. Only the application's core changes what is behind its pointers, and never
-// what it has put there.
+// view is an application as other goroutines see it. Only the application's core stores to its pointers, and it never changes a
+// stored value.
 type view struct {
 	graph  *plan.Graph
 	who    caller.Who
 	ctx    context.Context // ends when its user code should give up
 	revoke context.CancelFunc
-	jobs   chan job // for the goroutine of Run, which has one at a time, and then the last one
+	jobs   chan job // for Run's goroutine: room for one job and the final finish
 
 	meter  *meter // the Steps of its tasks count there
 	traces *trace.Book
 
 	globals      task.GlobalCopies            // immutable
-	globalActors atomic.Pointer[[]actors.Ref] // of those; nil until they have begun
+	globalActors atomic.Pointer[[]actors.Ref] // nil until they have started
 
 	run      atomic.Pointer[task.Run] // of a bounded topology, before its first task begins
-	complete bool                     // that run has come to its end; for the goroutine of Run
+	complete bool                     // that run is complete; only for Run's goroutine
 
 	surveys actors.Ref // set before any task begins
 
 	self   record.MemberID
-	shared bool // others may host it too
+	shared bool // other hosts may run it too
 	job    bool // see Config.Job
 
 	table    atomic.Pointer[placement.App]
-	lease    atomic.Pointer[time.Time] // until then its tasks here are nobody else's, where it is shared
-	caughtUp atomic.Pointer[[]string]  // the standbys that have
+	lease    atomic.Pointer[time.Time] // the lease's expiry, if shared
+	caughtUp atomic.Pointer[[]string]  // the standbys that have caught up
 	paused   atomic.Bool
 	degraded atomic.Pointer[app.Degraded] // the Steps of its tasks add to it
 	tasks    atomic.Pointer[map[string]*atomic.Pointer[shown]]
 }
 
-// shown is what is known of a task.
+// shown is a snapshot of a task's status.
 type shown struct {
 	state    app.TaskState
-	epoch    uint64 // of the newest life
+	epoch    uint64 // of the newest attempt
 	alive    bool
 	paused   bool // it takes no records
 	restarts int
 	restored map[string]task.Restored
-	last     error // that ended a life
-	life     *life // nil: it has none
+	last     error // the last error that ended an attempt
+	life     *life // the running attempt, or nil
 
-	passed    map[passedBy]int64 // records, of the lives before
-	joins     joinCounts         // likewise
-	clock     plan.Clock         // of the last of them
+	passed    map[passedBy]int64 // records dropped by earlier attempts
+	joins     joinCounts         // of earlier attempts
+	clock     plan.Clock         // of the last earlier attempt
 	partition record.Partition   // of its inputs, once clock is known
 }
 
@@ -78,14 +78,14 @@ func newView(who caller.Who, g *plan.Graph) *view {
 	return v
 }
 
-// id is the whole name of a task.
+// id returns the full id of a task.
 func (v *view) id(name string) task.ID {
 	id, err := task.ParseID(v.graph.App + "/" + name)
 	must(err == nil, "task %s of %s has no id", name, v.graph.App)
 	return id
 }
 
-// elsewhere is the other member that a task lives on; 0: there is none.
+// elsewhere returns the other node that runs a task, or 0.
 func (v *view) elsewhere(name string) record.MemberID {
 	if on := v.table.Load().Tasks[name].Member; on != v.self {
 		return on
@@ -93,7 +93,7 @@ func (v *view) elsewhere(name string) record.MemberID {
 	return 0
 }
 
-// each goes over the tasks here, by name.
+// each iterates over the tasks on this host, by name.
 func (v *view) each(yield func(string, *shown) bool) {
 	tasks := *v.tasks.Load()
 	for _, name := range slices.Sorted(maps.Keys(tasks)) {
@@ -103,7 +103,7 @@ func (v *view) each(yield func(string, *shown) bool) {
 	}
 }
 
-// task tells of a task; nil: it is not here.
+// task returns a task's snapshot, or nil if the task is not on this host.
 func (v *view) task(name string) *shown {
 	if t := (*v.tasks.Load())[name]; t != nil {
 		return t.Load()
@@ -111,13 +111,13 @@ func (v *view) task(name string) *shown {
 	return nil
 }
 
-// show lets others see a task as it is now.
+// show publishes a snapshot of the task.
 func (t *hostedTask) show() {
 	s := t.shown
 	t.seen.Store(&s)
 }
 
-// showTasks lets others see which tasks are here.
+// showTasks publishes the set of tasks on this host.
 func (a *application) showTasks() {
 	tasks := make(map[string]*atomic.Pointer[shown], len(a.tasks))
 	for name, t := range a.tasks {
@@ -126,7 +126,7 @@ func (a *application) showTasks() {
 	a.view.tasks.Store(&tasks)
 }
 
-// releaseAttempt ends the life that a task has, if any: what that still sends is given up. What it has told stays.
+// releaseAttempt cancels the task's attempt, if any, which gives up its pending sends. The attempt's counts are kept.
 func (a *application) releaseAttempt(t *hostedTask) {
 	if t.life == nil {
 		return

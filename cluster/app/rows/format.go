@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/state/serde"
 )
 
-// ParseKey encodes a key that was typed as a store with that format does. Error: fault.InvalidRequest.
+// ParseKey encodes a key given as text in the format of a state store. Error: fault.InvalidRequest.
 func ParseKey(format, text string) ([]byte, error) {
 	refuse := func(what, example string) error {
 		return fault.New(fault.InvalidRequest, "key %q is no %s", text, what).WithHint("%s", example)
@@ -54,7 +54,7 @@ func ParseKey(format, text string) ([]byte, error) {
 	return b, nil
 }
 
-// JSON is a key or value as JSON shows it: what its format says, else {"hex": "…"}.
+// JSON returns a key or value for JSON output: decoded by its format if possible, and otherwise as {"hex": "…"}.
 func JSON(format string, b []byte) any {
 	switch format {
 	case "string":
@@ -85,7 +85,7 @@ func JSON(format string, b []byte) any {
 	return map[string]string{"hex": hex.EncodeToString(b)}
 }
 
-// Text is a key or value as a line shows it.
+// Text returns a key or value for text output.
 func Text(format string, b []byte) []byte {
 	switch v := JSON(format, b).(type) {
 	case string, json.RawMessage:

@@ -13,12 +13,12 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// Query asks for rows of one store.
+// Query requests rows of one state store.
 type Query struct {
 	Querier topology.Querier
 	App     string
 	Store   plan.StoreJSON
-	Key     []byte // nil: not one key
+	Key     []byte // nil: a range of keys
 	Options []topology.QueryOption
 
 	Lo, Hi       []byte    // Lo ≤ key < Hi, in a store without windows; nil: no bound
@@ -33,7 +33,8 @@ type Row struct {
 	Start, End time.Time
 }
 
-// Store finds a store in the graph of an application, drawn as JSON, and names all. One that is not there has no name.
+// Store finds a state store in an application's graph, which is given as JSON, and lists the names of all stores. If the store
+// does not exist, found has no name.
 func Store(graph, name string) (found plan.StoreJSON, names []string, err error) {
 	var g plan.GraphJSON
 	err = json.Unmarshal([]byte(graph), &g)
@@ -59,7 +60,7 @@ func (q Query) Windowed() bool {
 	return q.Store.Kind == plan.StoreWindow.String() || q.Store.Kind == plan.StoreSession.String()
 }
 
-// Rows reads page after page, as the caller goes on. The first error is the last thing that it yields.
+// Rows reads pages lazily, as the caller iterates. It stops after yielding the first error.
 func (q Query) Rows(ctx context.Context) iter.Seq2[Row, error] {
 	switch q.Store.Kind {
 	case plan.StoreWindow.String():
@@ -97,7 +98,7 @@ func (q Query) sessions(ctx context.Context) iter.Seq2[Row, error] {
 	return plain(found, func(k topology.Session[[]byte]) Row { return Row{Key: k.Key, Start: k.Start, End: k.End} })
 }
 
-// plain makes rows of one type; keyed begins one.
+// plain converts typed rows to Row. keyed creates a Row from a key.
 func plain[K any](found iter.Seq2[topology.Row[K, []byte], error], keyed func(K) Row) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
 		for r, err := range found {
@@ -110,7 +111,7 @@ func plain[K any](found iter.Seq2[topology.Row[K, []byte], error], keyed func(K)
 	}
 }
 
-// between asks for rows between two keys, of which one or both may be nil.
+// between requests the rows between two keys. Either key may be nil.
 type between struct {
 	topology.Querier
 	lo, hi []byte
@@ -122,7 +123,7 @@ func (b between) QueryPage(ctx context.Context, s query.Scan) (query.Page, error
 	return b.Querier.QueryPage(ctx, s)
 }
 
-// rawBytes is a serde of bytes as they are, whatever a store takes them for.
+// rawBytes is a serde that passes bytes through unchanged, whatever the store's format is.
 type rawBytes struct{}
 
 // Append implements serde.Serde.

@@ -16,17 +16,17 @@ const (
 	Kept  = 10 * time.Minute
 )
 
-// MaxBytes bounds the traces in all books of a member. One book takes half of it at most.
+// MaxBytes limits the traces in all Books of a node. One Book takes at most half of it.
 const MaxBytes = 64 << 20
 
-// Book has the traces of one application. The zero value is empty and off. It is safe for concurrent use.
+// Book buffers the record traces of one application. The zero value is empty and off. It is safe for concurrent use.
 type Book struct {
 	until atomic.Int64 // milliseconds since 1970; 0: it is off and empty
 
 	mu      sync.Mutex
 	shares  int // books among which MaxBytes is shared
 	entries map[key]*entry
-	queues  [2]entryQueue // records that were alone in their batches have the second, where a flood does not push them out
+	queues  [2]entryQueue // the second is for records that were alone in their batch, so that a flood does not evict them
 }
 
 type key struct {
@@ -37,12 +37,12 @@ type key struct {
 
 type entry struct {
 	trace      *task.Trace
-	ended      <-chan struct{} // closed when the life that has told it is over
-	at         time.Time       // when it was first told
+	ended      <-chan struct{} // closed when the attempt that reported it has ended
+	at         time.Time       // when it was first reported
 	entryQueue *entryQueue
 }
 
-// entryQueue is entries, the oldest first.
+// entryQueue holds entries, oldest first.
 type entryQueue struct {
 	entries []*entry
 	bytes   int
@@ -50,17 +50,17 @@ type entryQueue struct {
 
 func keyOf(t *task.Trace) key { return key{t.Topic, t.Partition, t.Offset} }
 
-// sizeOf is about the bytes that a trace takes in a book.
+// sizeOf estimates the bytes that a trace takes in a Book.
 func sizeOf(t *task.Trace) int { return 320 + 64*cap(t.Visits) + 48*cap(t.Outputs) + 8*cap(t.Stores) }
 
-// SwitchOn has records traced from now on, for a While.
+// SwitchOn enables tracing for the duration While.
 func (b *Book) SwitchOn(now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.until.Store(now.Add(While).UnixMilli())
 }
 
-// Share divides MaxBytes among those of a member's books that are in use. It is called when one has been switched on.
+// Share divides MaxBytes among those of a node's books that are in use. It is called when one has been switched on.
 func Share(now time.Time, books []*Book) {
 	books = slices.DeleteFunc(slices.Clone(books), func(b *Book) bool { return !b.On(now) && b.until.Load() == 0 })
 	for _, b := range books {
@@ -71,7 +71,7 @@ func Share(now time.Time, books []*Book) {
 	}
 }
 
-// On reports whether records are to be traced. It forgets the traces when they have been Kept.
+// On reports whether records are to be traced. It drops the traces once the duration Kept has passed.
 func (b *Book) On(now time.Time) bool {
 	until := b.until.Load()
 	if until == 0 {
@@ -87,7 +87,7 @@ func (b *Book) On(now time.Time) bool {
 	return now.UnixMilli() < until
 }
 
-// Put keeps a trace in place of an earlier one of its record. ended is closed when the life that tells it is over.
+// Put stores a trace, and replaces an earlier trace of the same record. ended is closed when the reporting attempt has ended.
 func (b *Book) Put(now time.Time, t *task.Trace, ended <-chan struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -106,7 +106,7 @@ func (b *Book) Put(now time.Time, t *task.Trace, ended <-chan struct{}) {
 		}
 		b.entries[keyOf(t)], e.entryQueue.entries = e, append(e.entryQueue.entries, e)
 	case !t.Done && over(ended):
-		return // the next life may have told of it already
+		return // the next attempt may have reported the record already
 	default:
 		e.entryQueue.bytes -= sizeOf(e.trace)
 	}
@@ -115,7 +115,7 @@ func (b *Book) Put(now time.Time, t *task.Trace, ended <-chan struct{}) {
 	b.trim()
 }
 
-// trim forgets the oldest traces of each shelf that has too many.
+// trim drops the oldest traces of each queue that is over its limit.
 func (b *Book) trim() {
 	most := MaxBytes / max(2, b.shares) / len(b.queues)
 	for i := range b.queues {

@@ -15,7 +15,7 @@ func stateOf(b *Book, now time.Time, at record.Offset) string {
 	return "none"
 }
 
-// Goal: the books of a member stay within their bytes, a flood leaves what was written alone, and all is forgotten in the end.
+// Goal: the books of a node stay within their bytes, a flood leaves what was written alone, and all is forgotten in the end.
 // Method: many books share the room, and one gets far more than its part.
 func TestBooksAreBounded(t *testing.T) {
 	now, books := time.UnixMilli(1), make([]*Book, 256)
@@ -42,8 +42,8 @@ func TestBooksAreBounded(t *testing.T) {
 	}
 }
 
-// Goal: what a life has not committed is not told once it has ended, and does not replace what the next one tells. Method: two lives
-// tell of one record.
+// Goal: what an attempt has not committed is not reported once it has ended, and does not replace the next attempt's trace.
+// Method: two attempts report one record.
 func TestTracesOfALifeThatHasEnded(t *testing.T) {
 	now, b, ended := time.UnixMilli(1), new(Book), make(chan struct{})
 	b.SwitchOn(now)

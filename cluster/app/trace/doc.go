@@ -1,9 +1,9 @@
-// Package trace keeps, for a while, what the tasks of one application on one member have told of single records.
+// Package trace buffers, for a limited time, the traces of single records that the tasks of one application report on one node.
 //
-//	Book.SwitchOn → the tasks ask Book.On at each Step → Book.Put → Book.Answer → a Record, which can travel
+//	Book.SwitchOn → tasks check Book.On at each Step → Book.Put → Book.Answer → a Record, sent as JSON
 //
-// Invariants: a book holds a bounded number of bytes, and the oldest traces go first; while tracing is off, a Step costs it one atomic
-// load; what a life of a task had not committed when it ended is never told as done.
+// Invariants: a Book holds a bounded number of bytes, and evicts the oldest traces first; while tracing is off, a Step costs one
+// atomic load; a record that a task attempt had not committed when it ended is never reported as done.
 //
-// It must not work out what a record would have done, check rights, or start a goroutine.
+// It must not simulate what a record would have done, check permissions, or start a goroutine.
 package trace

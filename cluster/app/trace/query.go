@@ -8,27 +8,27 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// Question is what a member is asked about the traces of some applications. It travels as JSON, like Told.
+// Question is a request to a node for the traces of some applications. Like Told, it is sent as JSON.
 type Question struct {
 	Apps     []string `json:"apps"`
 	SwitchOn bool     `json:"switch_on,omitempty"`
 	Topic    string   `json:"topic,omitempty"`
-	Record   *Place   `json:"record,omitempty"` // of Topic; nil: which of its records have a trace
+	Record   *Place   `json:"record,omitempty"` // in Topic; nil: list the records that have a trace
 }
 
-// Place is a record of a topic.
+// Place identifies a record in a topic.
 type Place struct {
 	Partition record.Partition `json:"partition"`
 	Offset    record.Offset    `json:"offset"`
 }
 
-// Told is what a member answers for one application that it runs.
+// Told is a node's response for one application that it runs.
 type Told struct {
 	App    string   `json:"app"`
-	LeftMs int64    `json:"left_ms"`          // for which tracing is still on; 0: it is off
-	Kept   bool     `json:"kept"`             // it has been on, and its traces are not forgotten yet
+	LeftMs int64    `json:"left_ms"`          // how long tracing stays on; 0: it is off
+	Kept   bool     `json:"kept"`             // tracing was on, and its traces are still buffered
 	Record *Record  `json:"record,omitempty"` // nil: it has no trace here
-	Newest []Recent `json:"newest,omitempty"` // at most MaxRecent of each shelf
+	Newest []Recent `json:"newest,omitempty"` // at most MaxRecent of each queue
 }
 
 // Recent is a record that has a trace.
@@ -42,27 +42,27 @@ const MaxRecent = 100
 
 // The states of a Record.
 const (
-	Done    = "done"    // its position is committed: all is told
-	Pending = "pending" // more may come, and what is told may be taken back
+	Done    = "done"    // its offset is committed, so the trace is complete
+	Pending = "pending" // the trace may still grow, or be rolled back
 	Unknown = "unknown"
 )
 
-// Record is what has become of a record in one application. Its lists are never null.
+// Record is the trace of a record in one application. Its lists are never null.
 type Record struct {
 	State       string   `json:"state"`
-	Why         string   `json:"why,omitempty"` // it is not done
+	Why         string   `json:"why,omitempty"` // why it is not done
 	Steps       []Step   `json:"steps"`
-	Stores      []string `json:"stores"` // in which it has changed rows
+	Stores      []string `json:"stores"` // the state stores that it has changed
 	Outputs     []Output `json:"outputs"`
 	MoreOutputs int      `json:"more_outputs,omitempty"`
 }
 
-// Untraced is a Record of which no step is known.
+// Untraced returns a Record without steps.
 func Untraced(state, why string) *Record {
 	return &Record{State: state, Why: why, Steps: []Step{}, Stores: []string{}, Outputs: []Output{}}
 }
 
-// Step is a task.Visit by names.
+// Step is a task.Visit with names in place of pointers.
 type Step struct {
 	Node     string    `json:"node"`
 	Kind     string    `json:"kind"`
@@ -77,7 +77,7 @@ type Step struct {
 // Failed reports whether the task has ended at this step.
 func (s Step) Failed() bool { return s.Fate == task.FateFailed }
 
-// Output is a task.Output by names.
+// Output is a task.Output with names in place of pointers.
 type Output struct {
 	Node  string `json:"node"`
 	Topic string `json:"topic"`
@@ -87,7 +87,7 @@ type Output struct {
 	Released   bool `json:"released,omitempty"`
 }
 
-// Answer answers a question for the book's application, whose name it leaves empty.
+// Answer returns the response for the Book's application. It leaves the application's name empty.
 func (b *Book) Answer(now time.Time, q Question) (t Told) {
 	if q.SwitchOn {
 		b.SwitchOn(now)

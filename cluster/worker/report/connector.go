@@ -6,7 +6,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 )
 
-// State is one of the six that clients of Kafka Connect know.
+// State is one of the six states that clients of Kafka Connect know.
 type State string
 
 // The states of a connector and of a task.
@@ -25,20 +25,20 @@ const (
 	Sink           = "sink"
 	Converter      = "converter"
 	Transformation = "transformation"
-	Unknown        = "unknown" // the member that answers has not the plugin
+	Unknown        = "unknown" // the responding node does not have the plugin
 )
 
-// Hidden stands for a secret in settings that are shown. In settings that are given it means "as it was".
+// Hidden replaces a secret in settings that are shown. In a request it means "keep the stored value".
 const Hidden = "[hidden]"
 
-// Create asks for a connector.
+// Create is the request to create a connector.
 type Create struct {
 	Name         string            `json:"name"`
 	Config       map[string]string `json:"config"`
-	InitialState State             `json:"initial_state,omitempty"` // Running, which "" is too, Paused or Stopped
+	InitialState State             `json:"initial_state,omitempty"` // Running (the default), Paused or Stopped
 }
 
-// Info is how a connector is defined.
+// Info is the definition of a connector.
 type Info struct {
 	Name   string            `json:"name"`
 	Config map[string]string `json:"config"`
@@ -64,14 +64,14 @@ type Task struct {
 	Config map[string]string `json:"config"`
 }
 
-// Listed is a connector with what was asked for.
+// Listed is a connector in a listing, with the requested expansions.
 type Listed struct {
 	Name   string  `json:"-"`
 	Status *Status `json:"status,omitempty"`
 	Info   *Info   `json:"info,omitempty"`
 }
 
-// Status is how a connector is doing.
+// Status is the status of a connector and its tasks.
 type Status struct {
 	Name      string         `json:"name"`
 	Connector ConnectorState `json:"connector"`
@@ -91,10 +91,10 @@ type ConnectorState struct {
 	WorkerID string `json:"worker_id"`
 	Trace    string `json:"trace,omitempty"`
 
-	Reason string `json:"reason,omitempty"` // why it does not run although nobody has paused it
+	Reason string `json:"reason,omitempty"` // why it does not run although no user has paused it
 }
 
-// TaskState is the state of a task. Its counts begin anew when it comes to another member.
+// TaskState is the status of a task. Its counters restart from zero when the task moves to another node.
 type TaskState struct {
 	ID       int    `json:"id"`
 	State    State  `json:"state"`
@@ -102,7 +102,7 @@ type TaskState struct {
 	Trace    string `json:"trace,omitempty"` // why it is Failed
 
 	Reason       string           `json:"reason,omitempty"`  // why it is Unassigned or Paused
-	Opening      bool             `json:"opening,omitempty"` // it is Running, and has not reached the other side yet
+	Opening      bool             `json:"opening,omitempty"` // it is Running, and has not connected to the external system yet
 	Finished     bool             `json:"finished,omitempty"`
 	Records      int64            `json:"records"`
 	DeadLetters  int64            `json:"dead_letters"`
@@ -110,51 +110,52 @@ type TaskState struct {
 	LastRecord   time.Time        `json:"last_record,omitzero"`
 	LagRecords   *int64           `json:"lag_records,omitempty"` // nil: not known
 	LagBytes     *int64           `json:"lag_bytes,omitempty"`
-	FailingSince time.Time        `json:"failing_since,omitzero"` // it is tried again and again, for LastError
+	FailingSince time.Time        `json:"failing_since,omitzero"` // it has been retried since then, because of LastError
 	Retries      int64            `json:"retries,omitempty"`
 	LastError    string           `json:"last_error,omitempty"`
 	LastErrorAt  time.Time        `json:"last_error_at,omitzero"`
-	Figures      map[string]int64 `json:"figures,omitempty"` // the plugin's own
+	Figures      map[string]int64 `json:"figures,omitempty"` // the plugin's own metrics
 	Degraded     app.Degraded     `json:"degraded,omitzero"`
-	Warnings     []string         `json:"warnings,omitempty"` // what the task goes on without, and what to do
+	Warnings     []string         `json:"warnings,omitempty"` // what the task is skipping, and what to do
 }
 
 // Snapshot asks a source to read a table again.
 type Snapshot struct {
 	Table    string `json:"table"`              // SCHEMA.TABLE
-	Truncate bool   `json:"truncate,omitempty"` // a truncation comes first, also where no row is known to be gone
+	Truncate bool   `json:"truncate,omitempty"` // emit a truncation first, even if no row is known to be deleted
 	Dismiss  bool   `json:"dismiss,omitempty"`  // nothing is read: only the table's warning is cleared
 }
 
-// Restart says what is to begin anew. Without IncludeTasks all tasks do that too, since a connector is nothing but its tasks here.
+// Restart says what to restart (KIP-745). The tasks restart even without IncludeTasks, because a connector here consists only of
+// its tasks.
 type Restart struct {
 	IncludeTasks bool
 	OnlyFailed   bool
 }
 
-// Deleted is what is left to say of a connector that is gone.
+// Deleted is the response to the deletion of a connector.
 type Deleted struct {
-	Warnings []string `json:"warnings,omitempty"` // what could not be cleared away
+	Warnings []string `json:"warnings,omitempty"` // what could not be cleaned up
 }
 
-// Topics are those that a connector has read or written.
+// Topics lists the topics that a connector has read or written (KIP-558).
 type Topics struct {
 	Topics []string `json:"topics"`
 }
 
-// Offsets are the positions of a connector.
+// Offsets holds a connector's source offsets or committed offsets (KIP-875).
 type Offsets struct {
 	Offsets []Offset `json:"offsets"`
 }
 
-// Offset is one position. That of a sink is {"kafka_topic", "kafka_partition"} → {"kafka_offset"}, that of a source {"where"} →
-// {"at": "1.2.3", "note"}. Numbers may be float64, json.Number, whole or text. A nil Offset has the position forgotten.
+// Offset is one offset. That of a sink is {"kafka_topic", "kafka_partition"} → {"kafka_offset"}, that of a source {"where"} →
+// {"at": "1.2.3", "note"}. Numbers may be float64, json.Number, integers or strings. A nil Offset deletes the stored offset.
 type Offset struct {
 	Partition map[string]any `json:"partition"`
 	Offset    map[string]any `json:"offset"`
 }
 
-// Level is that of a logger.
+// Level is the level of a logger.
 type Level struct {
 	Level        string `json:"level"`
 	LastModified *int64 `json:"last_modified"` // in milliseconds since 1970

@@ -1,5 +1,5 @@
-// Package report is what is told of connectors, as plain types with the JSON of Kafka Connect's REST API. What Kafka Connect does not
-// have stands in further fields, which its clients pass over.
+// Package report defines the requests and responses about connectors, as plain types with the JSON of Kafka Connect's REST API.
+// Information that Kafka Connect lacks is in additional fields, which its clients ignore.
 //
-// It must not know the engine: clients import it.
+// It must not import the engine, because clients import it.
 package report

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// Plugin is a source, a sink, a converter or a transform that a member has.
+// Plugin is a source, a sink, a converter or a transform that a node has.
 type Plugin struct {
 	Class   string `json:"class"`
 	Type    string `json:"type"`
-	Version string `json:"version,omitempty"` // the door fills it in
+	Version string `json:"version,omitempty"` // set by the gateway
 
 	Doc       string   `json:"documentation,omitempty"`
 	Guarantee string   `json:"guarantee,omitempty"`
@@ -33,24 +33,24 @@ type Key struct {
 	Choices []string `json:"choices,omitempty"`
 }
 
-// Validation is what is wrong with settings, key by key.
+// Validation lists the problems of settings, key by key.
 type Validation struct {
 	Name       string    `json:"name"` // of the plugin
 	ErrorCount int       `json:"error_count"`
 	Groups     []string  `json:"groups"`
 	Configs    []Setting `json:"configs"`
 
-	Warnings []string `json:"warnings,omitempty"` // what is valid and may surprise
+	Warnings []string `json:"warnings,omitempty"` // settings that are valid but may surprise
 	Notes    []string `json:"notes,omitempty"`    // settings of other products that are accepted and change nothing
 }
 
-// Setting is a key with what it was given.
+// Setting is a key with its given value.
 type Setting struct {
 	Definition Key   `json:"definition"`
 	Value      Value `json:"value"`
 }
 
-// Value is what a key was given, and what is wrong with that.
+// Value is the value given for a key, and its problems.
 type Value struct {
 	Name              string   `json:"name"`
 	Value             *string  `json:"value"`

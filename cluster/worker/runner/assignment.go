@@ -23,12 +23,12 @@ type part struct {
 	number int
 
 	next    record.Offset // to fetch
-	done    record.Offset // all before it is with the sink, filtered, or a durable dead letter
+	done    record.Offset // all earlier records are with the sink, filtered, or durable dead letters
 	durable record.Offset
 	end     record.Offset
-	stored  broker.CommitOffset // what the group had when this life last looked or committed
+	stored  broker.CommitOffset // the group's offset when this attempt last read or committed it
 	reading uint64              // for a connect.Bookkeeper
-	failing time.Time           // since when it cannot be read
+	failing time.Time           // since when fetches have failed
 	rows    RowReader           // as of the last fetch that brought records
 }
 
@@ -38,7 +38,8 @@ func (p *part) name() connect.Partition {
 
 func (p *part) same(o *part) bool { return p.topic.ID == o.topic.ID && p.number == o.number }
 
-// assign names the partitions of this task. Every task comes to the same sharing by itself, and a new topic or partition moves no other.
+// assign returns this task's partitions. Every task computes the same assignment by itself, and a new topic or partition moves no
+// other.
 func (s *taskEnv) assign(table *placement.Table) (parts []*part, err error) {
 	share := func(t *placement.Topic, first int) {
 		for p := range t.Partitions {
@@ -70,11 +71,11 @@ func (s *taskEnv) assign(table *placement.Table) (parts []*part, err error) {
 	return parts, nil
 }
 
-// fetched is a record as it lies in its partition.
+// fetched is a record as it is stored in its partition.
 type fetched struct {
 	record.Record
 	part     *part
-	envelope bool // its value, once that is decoded, is the envelope of a change
+	envelope bool // its decoded value is a change event envelope
 }
 
 // isChange reports whether a copy would differ from its source without the record.
@@ -85,7 +86,7 @@ func (f *fetched) isChange() bool {
 
 func (f *fetched) size() int { return len(f.Key) + len(f.Value) + 64 }
 
-// decode makes r of it.
+// decode converts f into r.
 func (s *taskEnv) decode(f *fetched, r *connect.Record) recordError {
 	topic := f.part.topic.Name
 	*r = connect.Record{Topic: topic, Headers: f.Headers, Place: connect.Place{Partition: f.part.name(), Offset: f.Offset}}
@@ -108,33 +109,33 @@ func (s *taskEnv) decode(f *fetched, r *connect.Record) recordError {
 	return recordError{stageValue, err}
 }
 
-// fetcher reads committed records of some partitions, one answer ahead of its caller.
+// fetcher reads committed records of some partitions, one response ahead of its caller.
 type fetcher struct {
 	*taskEnv
 	parts     []*part
-	requested []*part // in the order of the question that is under way
+	requested []*part // in the order of the request in flight
 	turn      int
 	plan      func() fetchPlan // may be nil
-	horizon   horizon          // of the plan of that question
+	horizon   horizon          // of that request's plan
 	response  chan []broker.FetchedPartition
 	cancel    func()
-	waits     bool // the next question is put by take, since its plan depends on what becomes of the last answer
+	waits     bool // take sends the next request, because its plan depends on how the last response is processed
 }
 
-// fetchPlan shapes one fetch of a merger, which hears of every partition that was asked for, also without batches.
+// fetchPlan shapes one fetch of a merger, which gets a result for every requested partition, even without batches.
 type fetchPlan struct {
 	wait    time.Duration
 	skip    func(*part) bool
 	horizon horizon
 }
 
-// fetchResult is the batches of one partition. Records before from are not wanted.
+// fetchResult holds the batches of one partition. Records before from must be skipped.
 type fetchResult struct {
 	part     *part
 	from, to record.Offset
 	batches  [][]byte
 
-	stable  record.Offset // the end of the partition, later than horizon was read
+	stable  record.Offset // the last stable offset, read after horizon was
 	horizon horizon
 }
 
@@ -144,7 +145,7 @@ func newFetcher(s *taskEnv, parts []*part, plan func() fetchPlan) *fetcher {
 	return f
 }
 
-// request begins with another partition each time, so that a full one starves none.
+// request starts with a different partition each time, so that a full partition starves no other.
 func (f *fetcher) request() {
 	f.turn = (f.turn + 1) % len(f.parts)
 	f.requested = append(append(f.requested[:0], f.parts[f.turn:]...), f.parts[:f.turn]...)
@@ -167,7 +168,7 @@ func (f *fetcher) request() {
 
 func (f *fetcher) close() { f.cancel() }
 
-// take waits for a beat at most.
+// take waits for at most tickInterval.
 func (f *fetcher) take(ctx context.Context) (results []fetchResult, err error) {
 	if f.waits {
 		f.waits = false
@@ -208,7 +209,7 @@ func (f *fetcher) take(ctx context.Context) (results []fetchResult, err error) {
 		}
 	}
 	if rejected && !some {
-		_ = backoff.Sleep(ctx, tickInterval/4) // a refusal is answered at once; the caller sees the end of ctx by itself
+		_ = backoff.Sleep(ctx, tickInterval/4) // errors return at once; the caller checks ctx itself
 	}
 	f.waits = f.plan != nil
 	if !f.waits {
@@ -217,7 +218,7 @@ func (f *fetcher) take(ctx context.Context) (results []fetchResult, err error) {
 	return results, nil
 }
 
-// rejected returns the error of a partition unless it may pass.
+// rejected returns a partition's error, unless the fetch should be retried.
 func (f *fetcher) rejected(p *part, a broker.FetchedPartition) error {
 	if fault.CodeOf(a.Err) == fault.OffsetOutOfRange && a.LogStart > p.next {
 		f.log.Warn("records were deleted before the sink read them",
@@ -226,7 +227,7 @@ func (f *fetcher) rejected(p *part, a broker.FetchedPartition) error {
 			now, where := f.Task.Now(), fmt.Sprintf("%s/%d", p.topic.Name, p.number)
 			st.Degraded = st.Degraded.AsOf(now).Plus(app.NewDegraded(now, int64(a.LogStart-p.next), "input deleted before it was read", where))
 		})
-		if p.done == p.next { // else records before these are still to be written
+		if p.done == p.next { // otherwise earlier records are still to be written
 			p.done = a.LogStart
 		}
 		p.next = a.LogStart
@@ -241,7 +242,7 @@ func (f *fetcher) rejected(p *part, a broker.FetchedPartition) error {
 	return fmt.Errorf("read %s/%d: %w", p.topic.Name, p.number, a.Err)
 }
 
-// walk shows the records of a haul until see returns an error.
+// walk calls see for each record until it returns an error.
 func (h fetchResult) walk(see func(*fetched) error) error {
 	var reader record.Reader
 	f := fetched{part: h.part}

@@ -16,20 +16,20 @@ import (
 const (
 	// batchBytes is the size of a batch, unless a record is larger or the topic takes less.
 	batchBytes = 1 << 20
-	// batchSetBytes is the size at which a load takes no more. It keeps buffers of twice that for the next.
+	// batchSetBytes is the size at which a batchSet is full. It keeps buffers of up to twice that size for reuse.
 	batchSetBytes = 2 << 20
-	// moveBytes is what a position counts for in a load.
+	// moveBytes is the size that a source offset counts for in a batchSet.
 	moveBytes = 128
 )
 
-// batchSet is batches that are written together. One goroutine at a time has it.
+// batchSet holds batches that are written together. One goroutine at a time owns it.
 type batchSet struct {
 	byPartition []*partitionBatches
 	index       map[partitionKey]*partitionBatches
 	last        *partitionBatches
 	bytes       int
 	moves       origin.Moves
-	counts      counts // counts when it is durable
+	counts      counts // published once it is durable
 	spare       []*batch
 }
 
@@ -38,7 +38,7 @@ type partitionKey struct {
 	partition record.Partition
 }
 
-// partitionBatches is the batches for one partition, in their order.
+// partitionBatches holds the batches for one partition, in order.
 type partitionBatches struct {
 	topic     *placement.Topic
 	partition record.Partition
@@ -56,11 +56,11 @@ func (n *partitionBatches) records() (sum int64) {
 type batch struct {
 	record.Builder
 	most     int           // the largest size that it has had
-	base     record.Offset // once it is durable; -1 where the partition does not know any more
+	base     record.Offset // set once it is durable; -1 for a duplicate whose offset is no longer known
 	followed []followed
 }
 
-// followed is a record of which a Follower will hear.
+// followed is a record whose offset will be reported to a connect.Follower.
 type followed struct {
 	position connect.Position
 	index    int
@@ -70,7 +70,7 @@ func (l *batchSet) empty() bool { return len(l.byPartition) == 0 && l.moves.Len(
 
 func (l *batchSet) full() bool { return l.bytes+moveBytes*l.moves.Len() >= batchSetBytes }
 
-// add copies a record of that record.RecordSize, which the topic can take, and returns its batch.
+// add copies a record into the set and returns its batch. size is its record.RecordSize, which the topic must accept.
 func (l *batchSet) add(t *placement.Topic, p record.Partition, r *record.Record, size int) (*batch, error) {
 	n := l.last
 	if n == nil || n.topic != t || n.partition != p {
@@ -101,7 +101,7 @@ func (l *batchSet) newBatch() *batch {
 	return b
 }
 
-// reset empties it.
+// reset empties the set.
 func (l *batchSet) reset() {
 	kept := 0
 	for _, b := range l.spare {
@@ -120,14 +120,15 @@ func (l *batchSet) reset() {
 	*l = batchSet{index: l.index, spare: l.spare}
 }
 
-// sender writes loads. With a producer a batch is written once however often it is sent, and not at all after a fence.
+// sender writes batch sets. With an idempotent producer, a batch is written once however often it is sent, and never after the
+// producer is fenced.
 type sender struct {
 	*taskEnv
 	as   origin.Life
 	next map[partitionKey]record.Sequence // nil without a producer
 }
 
-// send returns when all of a load is durable. After an error a sender with a producer is of no more use.
+// send returns when the whole set is durable. After an error, a sender with a producer must not be used again.
 func (s *sender) send(ctx context.Context, l *batchSet) error {
 	for _, n := range l.byPartition {
 		n.sequence = s.next[partitionKey{n.topic.ID, n.partition}]
@@ -170,7 +171,7 @@ func (s *sender) sendBatch(ctx context.Context, n *partitionBatches, b *batch) (
 		s.Port.Produce(p, func(a broker.Produced) { done(a.Base, s.unlessGone(t, a.Err)) })
 	})
 	switch code := fault.CodeOf(err); {
-	case code == fault.UnknownProducer && n.sequence != 0: // it has written nothing there for days
+	case code == fault.UnknownProducer && n.sequence != 0: // the partition has expired the idle producer
 		n.sequence = 0
 		return s.sendBatch(ctx, n, b)
 	case code == fault.InvalidProducerEpoch:
@@ -184,7 +185,7 @@ func (s *sender) sendBatch(ctx context.Context, n *partitionBatches, b *batch) (
 	return nil
 }
 
-// sendRows writes to the topic of positions, in their order.
+// sendRows writes rows to the offsets topic, in order.
 func (s *sender) sendRows(ctx context.Context, t *placement.Topic, rows []origin.Row) error {
 	var l batchSet
 	nowMs := s.Task.Now().UnixMilli()
@@ -192,7 +193,7 @@ func (s *sender) sendRows(ctx context.Context, t *placement.Topic, rows []origin
 		r := record.Record{TimestampMs: nowMs, Key: row.Key, Value: row.Value}
 		size := record.RecordSize(&r)
 		if now, ok := s.Port.Table().TopicByID(t.ID); ok && record.HeaderSize+size > now.Config.MaxMessageBytes {
-			return connect.Fatal(fmt.Errorf("a position of %d bytes is too large for topic %s: raise its max.message.bytes", size, t.Name))
+			return connect.Fatal(fmt.Errorf("a source offset of %d bytes is too large for topic %s: raise its max.message.bytes", size, t.Name))
 		}
 		if _, err := l.add(t, 0, &r, size); err != nil {
 			return err

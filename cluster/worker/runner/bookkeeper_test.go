@@ -6,8 +6,8 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Goal: a dead letter is durable before a Bookkeeper writes what follows it. Method: of two records the first is unfit, and the life
-// ends at the Write of the second.
+// Goal: a dead letter is durable before a Bookkeeper writes what follows it. Method: of two records the first is unfit, and the
+// attempt ends at the Write of the second.
 func TestDeadLetterComesBeforeTheBookMoves(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 2, 1)

@@ -16,8 +16,8 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Deliver writes records of a webhook, and returns when they or their dead letters are durable. It reads no producer and no epoch. Calls
-// at the same time may share a Progress, but neither Transform nor converters.
+// Deliver writes records of a webhook, and returns when they or their dead letters are durable. It reads no producer and no
+// epoch. Concurrent calls may share a Progress, but neither Transform nor converters.
 func Deliver(ctx context.Context, l Attempt, records []connect.Record) error {
 	s := newTaskEnv(l)
 	e := newEncoder(s, s.Transform)
@@ -32,7 +32,7 @@ type cluster struct {
 	emitter *encoder
 }
 
-// Emit uses the converters of the life, so a sink calls it only within a call that it has got.
+// Emit uses the attempt's converters, so a sink may call it only from within one of its own methods.
 func (c *cluster) Emit(ctx context.Context, records []connect.Record) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -43,7 +43,7 @@ func (c *cluster) Emit(ctx context.Context, records []connect.Record) error {
 	return c.emitter.deliver(ctx, records)
 }
 
-// Shape implements connect.Cluster. A value that no topic here takes counts as unknown.
+// Shape implements connect.Cluster. A setting value that this cluster does not accept is treated like an unknown setting.
 func (c *cluster) Shape(ctx context.Context, topic string, partitions int, settings map[string]string) error {
 	if err := c.badName(topic); err != nil {
 		return err
@@ -103,7 +103,7 @@ func (c *cluster) grow(ctx context.Context, topic string, partitions int) error 
 	return err
 }
 
-// Advance implements connect.Cluster. The group of an application counts as one that has members.
+// Advance implements connect.Cluster. An application's group is treated like a group with members.
 func (c *cluster) Advance(ctx context.Context, group string, next map[connect.Partition]record.Offset) error {
 	if err := c.Allow(ReadGroup, group); err != nil || len(next) == 0 {
 		return err

@@ -18,45 +18,47 @@ import (
 )
 
 const (
-	// keepTime outlasts the time after which a group without members loses its positions.
+	// keepTime is the retention of a sink's offsets. It overrides the time after which a group without members loses them.
 	keepTime = 100 * 365 * 24 * time.Hour
-	// truncationCheckDelay passes before a sink believes that its position lies behind the end, and reads all again.
+	// truncationCheckDelay is how long a sink waits before it believes that its offset is beyond the log end, and rereads the
+	// partition.
 	truncationCheckDelay = 3 * time.Second
 	// commitParts keeps a commit far below group.MaxCommitBytes.
 	commitParts = 2000
 )
 
-// note stands beside a position. A sink commits without a generation, since one would keep every tool from resetting its group.
+// note is the metadata of a sink's committed offset. A sink commits without a generation, because a generation would keep tools
+// from resetting its group.
 type note struct {
-	epoch   uint64 // of the life that has committed
-	topic   string // its id
+	epoch   uint64 // of the attempt that has committed
+	topic   string // the topic's id
 	reading uint64
-	offset  record.Offset // a tool may keep the note when it moves the position
+	offset  record.Offset // a tool may keep the metadata when it moves the offset
 }
 
 const noteForm = "connect epoch=%d topic=%s reading=%x offset=%d"
 
 func (n note) String() string { return fmt.Sprintf(noteForm, n.epoch, n.topic, n.reading, n.offset) }
 
-// noteOf reads the note of a position; false where no sink has committed that.
+// noteOf parses the metadata of a committed offset. ours is false if no sink has committed that offset.
 func noteOf(o broker.CommitOffset) (n note, ours bool) {
 	_, err := fmt.Sscanf(o.Metadata, noteForm, &n.epoch, &n.topic, &n.reading, &n.offset)
 	return n, err == nil && n.offset == o.Offset
 }
 
-// committed reads positions of a group, in the order asked; nil asks for all.
+// committed reads a group's committed offsets, in the order of parts; nil means all.
 func (s *taskEnv) committed(ctx context.Context, name string, parts []broker.CommitOffset) ([]broker.CommitOffset, error) {
 	offsets, err := request(ctx, s, func(deadline time.Time, done func([]broker.CommitOffset, error)) {
 		q := broker.CommittedQuery{Who: s.who, Group: name, Partitions: parts, Deadline: deadline}
 		s.Port.Committed(q, func(c broker.Committed) { done(c.Offsets, c.Err) })
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read the positions of group %s: %w", name, err)
+		return nil, fmt.Errorf("read the offsets of group %s: %w", name, err)
 	}
 	return offsets, nil
 }
 
-// store commits as a tool does. Positions in partitions that are not there are left out. expiresMs is that of broker.CommitGroup.
+// store commits as an admin tool does. It omits offsets of partitions that do not exist. expiresMs is as in broker.CommitGroup.
 func (s *taskEnv) store(ctx context.Context, name string, offsets []broker.CommitOffset, expiresMs int64) error {
 	for some := range slices.Chunk(offsets, commitParts) {
 		if err := requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {
@@ -87,7 +89,7 @@ func (k *sink) lookAtGroup(ctx context.Context) ([]broker.CommitOffset, error) {
 	return k.committed(ctx, Group(k.name), parts)
 }
 
-// resume begins each partition at its position, or at its start where it has none that is in it.
+// resume starts each partition at its committed offset, or at its log start if that offset is missing or out of range.
 func (k *sink) resume(ctx context.Context) error {
 	stored, err := k.lookAtGroup(ctx)
 	if err != nil {
@@ -96,7 +98,7 @@ func (k *sink) resume(ctx context.Context) error {
 	return each(len(k.parts), func(i int) error {
 		p := k.parts[i]
 		bounds, err := k.look(ctx, p.topic, p.number)
-		if err == nil && stored[i].Offset > bounds.End { // perhaps a leader that has not heard yet that it is none any more
+		if err == nil && stored[i].Offset > bounds.End { // perhaps a deposed leader has responded
 			if err = backoff.Sleep(ctx, truncationCheckDelay); err == nil {
 				bounds, err = k.look(ctx, p.topic, p.number)
 			}
@@ -115,7 +117,8 @@ func (k *sink) resume(ctx context.Context) error {
 	})
 }
 
-// publishReadings gives a Bookkeeper their names. Those are durable first, or the next life would make up others.
+// publishReadings gives a connect.Bookkeeper the ids of its readings. They are committed first, or the next attempt would
+// generate other ids.
 func (k *sink) publishReadings(ctx context.Context) error {
 	b, ok := k.plugin.(connect.Bookkeeper)
 	if !ok {
@@ -132,8 +135,8 @@ func (k *sink) publishReadings(ctx context.Context) error {
 	return nil
 }
 
-// commit stores what is durable. It looks first at what others have stored since: a former life is overwritten, a newer one ends
-// this one, and a tool is followed.
+// commit stores the durable offsets. It first reads what others have committed since: it overwrites an earlier attempt, ends for
+// a newer attempt, and follows a tool.
 func (k *sink) commit(ctx context.Context, last bool) error {
 	stored, err := k.lookAtGroup(ctx)
 	if err != nil {

@@ -18,11 +18,11 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// HeaderCut is on a sink's dead letter that is only the beginning of its record, which stays in its topic.
-// It has the size of the whole in bytes.
+// HeaderCut marks a sink's dead letter that holds only the beginning of its record, which stays in its topic. The value is the
+// full size in bytes.
 const HeaderCut = "millstream-cut"
 
-// HeaderRefusedBy is on a dead letter of a dead letter, once for each connector that has refused the record before.
+// HeaderRefusedBy is on a dead letter of a dead letter, once for each connector that has rejected the record before.
 const HeaderRefusedBy = "millstream-refused-by"
 
 const (
@@ -40,13 +40,13 @@ const (
 	stagePut       = "TASK_PUT"
 )
 
-// recordError is what is wrong with one record; nothing where err is nil.
+// recordError is the error of one record, with the stage at which it occurred. There is no error if err is nil.
 type recordError struct {
 	stage string
 	err   error
 }
 
-// taskError is the error of a life where a flaw is not the fault of its record.
+// taskError returns the error that ends the attempt if the record is not at fault.
 func (f recordError) taskError() error {
 	switch {
 	case errors.Is(f.err, serde.ErrUnavailable):
@@ -57,14 +57,14 @@ func (f recordError) taskError() error {
 	return nil
 }
 
-// verdict is the error that a flaw ends the life with; nil where its record becomes a dead letter.
-// A change of a row, and a record that is only too large for its topic, become one only if the user has written errors.tolerance.
+// verdict returns the error that ends the attempt, or nil if the record becomes a dead letter. A change event, and a record that
+// is only too large for its topic, become dead letters only if the user has set errors.tolerance.
 func (s *taskEnv) verdict(f recordError, isChange bool, what func() string) error {
 	needed := !s.Errors.Written && (isChange || errors.Is(f.err, ErrTooLarge))
 	if err := f.taskError(); err != nil || !s.Errors.Fatal && !needed {
 		return err
 	}
-	if needed && f.stage == stagePut { // somebody may repair the other side
+	if needed && f.stage == stagePut { // the external system may be repaired, so retry
 		return fmt.Errorf("%s waits: %w (errors.tolerance=all would make it a dead letter)", what(), f.err)
 	}
 	return connect.Fatal(fmt.Errorf("%s fails at %s: %w (errors.tolerance=all would make it a dead letter)", what(), f.stage, f.err))
@@ -76,7 +76,7 @@ func (s *taskEnv) verdictOf(r *fetched, f recordError) error {
 	})
 }
 
-// tooLarge says what to do about a record of so many bytes.
+// tooLarge returns the error for a record of that size, with advice.
 func tooLarge(t *placement.Topic, size int) error {
 	remedy := fmt.Sprintf("millstream topic alter %s --config max.message.bytes=%d", t.Name, config.MaxMaxMessageBytes)
 	if size > config.MaxMaxMessageBytes {
@@ -111,7 +111,7 @@ func (e *encoder) deadLetterFetched(ctx context.Context, r *fetched, f recordErr
 	if last := lastRefuser(letter.Headers); last != "" && last != e.name {
 		mine := func(h record.Header) bool { return h.Key == HeaderRefusedBy && string(h.Value) == e.name }
 		if slices.ContainsFunc(letter.Headers, mine) {
-			return nil // it has come round, and is among this connector's dead letters
+			return nil // the record has looped back from this connector's own dead letters
 		}
 		letter.Headers = append(slices.Clip(letter.Headers), textHeader(HeaderRefusedBy, last))
 	}
@@ -131,9 +131,11 @@ func lastRefuser(headers []record.Header) string {
 	return ""
 }
 
-// addDeadLetter adds a dead letter. ours are the headers that say where it is from; they replace those of the record. One that is the
-// only copy is never cut.
-func (e *encoder) addDeadLetter(ctx context.Context, r record.Record, f recordError, where string, onlyCopy bool, ours []record.Header) error {
+// addDeadLetter adds a dead letter. ours are the headers that say where it is from; they replace those of the record. A dead
+// letter that is the only copy of its record is never truncated.
+func (e *encoder) addDeadLetter(
+	ctx context.Context, r record.Record, f recordError, where string, onlyCopy bool, ours []record.Header,
+) error {
 	to, err := e.target(ctx, e.Errors.Topic, Creation{Partitions: 1, Replicas: e.Creation.Replicas})
 	if err != nil {
 		return fmt.Errorf("write a dead letter: %w", err)
@@ -178,9 +180,9 @@ func without(headers, ours []record.Header) (kept []record.Header) {
 	return kept
 }
 
-// truncate leaves a record these headers, and of key and value what there is room for.
+// truncate gives a record these headers, and cuts its key and value to the remaining room.
 func truncate(r *record.Record, headers []record.Header, room int) bool {
-	const lengths = 16 // what the lengths of key and value may take
+	const lengths = 16 // room for the length fields of key and value
 	room -= record.RecordSize(&record.Record{Headers: headers}) + lengths
 	if room < 0 {
 		return false

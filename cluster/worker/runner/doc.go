@@ -1,16 +1,17 @@
-// Package runner runs one life of one task of a connector.
+// Package runner runs one attempt of one task of a connector.
 //
-//	source: Read → transforms → converters → load ⇒ writer: topics → row of positions ⇒ Acked
-//	sink:   fetch → converters → transforms → Write → dead letters → commit
+//	source: Read → transforms (SMTs) → converters → batch set ⇒ writer: topics → offset row ⇒ Acked
+//	sink:   fetch → converters → transforms (SMTs) → Write → dead letters → commit
 //
-// A source has two goroutines: one calls the plugin and fills the next load while the other writes the one before. Between two loads
-// nothing is under way, and that is when a row is written. docs/design/connect-positions.md has the reasons and the stored forms.
+// A source has two goroutines: one calls the plugin and fills the next batch set while the other writes the previous one. Between
+// two sets no write is in flight, and that is when an offset row, a record of the offsets topic, is written.
+// docs/design/connect-positions.md has the reasons and the stored formats.
 //
 // Invariants:
-//   - A source hears of a position only when a row that has it is durable, and a life that is fenced writes no row.
-//   - No record of a source that is exactly once goes to a topic of which no row says where it ended before.
-//   - A sink's commit passes a record only when that is durable over there, filtered, or a durable dead letter.
-//   - Run returns when the plugin is closed and its own goroutines have ended. A panic of a plugin is its error.
+//   - A source offset is acknowledged to the plugin only when its row is durable, and a fenced attempt writes no row.
+//   - An exactly-once source writes to a topic only after a row has recorded that topic's end offsets.
+//   - A sink commits past a record only when the record is durable in the external system, filtered, or a durable dead letter.
+//   - Run returns when the plugin is closed and Run's own goroutines have ended. A plugin's panic becomes the error of Run.
 //
-// It must not place tasks, read settings, know a plugin, or begin another life: whoever calls it does.
+// It must not place tasks, read settings, know a particular plugin, or start another attempt: its caller does.
 package runner

@@ -15,22 +15,23 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
-// maxTargets bounds the topics that an encoder remembers from one load to the next.
+// maxTargets limits the topics that an encoder caches between batch sets.
 const maxTargets = 4096
 
-// encoder takes records through transforms and converters into a load.
+// encoder passes records through transforms and converters into a batchSet.
 type encoder struct {
 	*taskEnv
 	batchSet *batchSet
 	step     connect.Step
-	written  *origin.Written // nil: nothing is left out
+	written  *origin.Written // records that an earlier attempt wrote, to skip; may be nil
 	follow   bool
-	// uncounted records are those that a sink emits: its own are what goes out.
+	// uncounted is set for records that a sink emits. A sink's output counter covers only the records that it writes to its
+	// target.
 	uncounted bool
 	counts    counts
 
 	nowMs int64
-	any   int // chooses the partition of records that have neither key nor position
+	any   int // chooses the partition of records that have neither key nor source offset
 
 	table   *placement.Table
 	targets map[string]target
@@ -44,14 +45,14 @@ type encoder struct {
 	stickyPartition stickyPartition
 }
 
-// target is a topic that the owner may write to, or why there can be none of that name.
+// target is a topic that the owner may write to, or the reason why no topic can have that name.
 type target struct {
 	name      string
 	topic     *placement.Topic
 	rejection error
 }
 
-// stickyPartition is the partition of the keyless records of a Where, among so many.
+// stickyPartition is the partition for the keyless records of one source partition (Where), for a given partition count.
 type stickyPartition struct {
 	where      string
 	partitions int
@@ -65,7 +66,7 @@ func newEncoder(s *taskEnv, step connect.Step) *encoder {
 	}
 }
 
-// stale reports whether forget is due, for which the load has to be empty: a load knows a topic in one shape only.
+// stale reports whether forget is due. The batchSet must be empty for that, because it can hold only one version of a topic.
 func (e *encoder) stale() bool {
 	if table := e.Port.Table(); table != e.table {
 		for name, was := range e.targets {
@@ -83,7 +84,7 @@ func (e *encoder) forget() {
 	e.last = target{}
 }
 
-// begin comes before the records of one call.
+// begin must precede the records of each call.
 func (e *encoder) begin() {
 	e.nowMs = e.Task.Now().UnixMilli()
 	if e.batchSet.empty() {
@@ -94,7 +95,7 @@ func (e *encoder) begin() {
 	}
 }
 
-// put adds a record or its dead letter, or leaves it out. An error ends the life.
+// put adds a record or its dead letter, or skips it. An error ends the attempt.
 func (e *encoder) put(ctx context.Context, in *connect.Record) error {
 	e.counts.in++
 	if !e.written.Empty() && e.written.Has(&in.Position) {
@@ -120,7 +121,7 @@ func (e *encoder) put(ctx context.Context, in *connect.Record) error {
 	}
 	f, err := e.place(ctx, r, &in.Position)
 	if err == nil && f.err != nil {
-		return e.deadLetterRead(ctx, r, &in.Position, f) // as it is now: what a transform has masked stays so
+		return e.deadLetterRead(ctx, r, &in.Position, f) // in its current form, so that masked fields stay masked
 	}
 	return err
 }
@@ -212,7 +213,7 @@ func (e *encoder) partition(key []byte, where string, n int) record.Partition {
 	return e.stickyPartition.partition
 }
 
-// rejection finds beforehand what a topic would refuse a whole batch for.
+// rejection detects a record that would make the topic reject its whole batch.
 func (e *encoder) rejection(t *placement.Topic, p record.Partition, r *record.Record, size int) error {
 	switch c, ahead := &t.Config, r.TimestampMs-e.nowMs; {
 	case p < 0 || int(p) >= len(t.Partitions):
@@ -232,7 +233,7 @@ func (e *encoder) rejection(t *placement.Topic, p record.Partition, r *record.Re
 	return nil
 }
 
-// target finds a topic, or makes it.
+// target finds a topic, or creates it.
 func (e *encoder) target(ctx context.Context, name string, c Creation) (target, error) {
 	if known, ok := e.targets[name]; ok {
 		return known, nil
@@ -279,7 +280,7 @@ func (e *encoder) deliver(ctx context.Context, records []connect.Record) error {
 	return e.flush(ctx)
 }
 
-// restart is begin for who sends the loads itself.
+// restart is begin for callers that send the batch sets themselves.
 func (e *encoder) restart() {
 	if e.batchSet.reset(); e.stale() {
 		e.forget()
@@ -287,7 +288,7 @@ func (e *encoder) restart() {
 	e.begin()
 }
 
-// flush writes the load without a producer. A batch whose answer is lost is there twice.
+// flush writes the batchSet without a producer. A batch whose response is lost is written twice.
 func (e *encoder) flush(ctx context.Context) error {
 	defer e.batchSet.reset()
 	return (&sender{taskEnv: e.taskEnv}).send(ctx, e.batchSet)

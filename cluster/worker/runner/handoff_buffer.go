@@ -9,20 +9,21 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// handoffBuffer is all that the two goroutines of a source share: the open load goes one way, and what has become durable the other.
+// handoffBuffer is all that the two goroutines of a source share. The open batchSet goes to the writer, and acknowledgements come
+// back.
 type handoffBuffer struct {
-	wake chan struct{} // there is something for the writer
+	wake chan struct{} // wakes the writer
 
 	mu     sync.Mutex
 	taken  sync.Cond
 	open   *batchSet
-	closed bool  // no more comes
-	err    error // that the writer has ended with
+	closed bool  // no more records will come
+	err    error // that ended the writer
 	stored []stored
 	acked  map[string]connect.Position
 }
 
-// stored is for a Follower.
+// stored tells a connect.Follower where a record was written.
 type stored struct {
 	position connect.Position
 	place    connect.Place
@@ -34,7 +35,7 @@ func newHandoffBuffer(open *batchSet) *handoffBuffer {
 	return h
 }
 
-// enter lends the open load until leave.
+// enter locks the buffer and returns the open batchSet, which the caller may use until leave.
 func (h *handoffBuffer) enter() *batchSet {
 	h.mu.Lock()
 	return h.open
@@ -52,7 +53,7 @@ func (h *handoffBuffer) wakeWriter() {
 	}
 }
 
-// awaitEmpty lends another load for the one that is lent, once the writer has taken that.
+// awaitEmpty waits until the writer has taken the open batchSet, and returns the next one. Call it between enter and leave.
 func (h *handoffBuffer) awaitEmpty() (*batchSet, error) {
 	for !h.open.empty() && h.err == nil {
 		h.wakeWriter()
@@ -67,7 +68,7 @@ func (h *handoffBuffer) close() {
 	h.closed = true
 }
 
-// takeAcks hands over what has become durable since the last call.
+// takeAcks returns what has become durable since the last call.
 func (h *handoffBuffer) takeAcks() ([]stored, []connect.Position, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -81,7 +82,7 @@ func (h *handoffBuffer) takeAcks() ([]stored, []connect.Position, error) {
 
 func byWhere(a, b connect.Position) int { return strings.Compare(a.Where, b.Where) }
 
-// swap takes the open load for an empty one.
+// swap exchanges the open batchSet for an empty one.
 func (h *handoffBuffer) swap(empty *batchSet) (l *batchSet, last bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -90,7 +91,7 @@ func (h *handoffBuffer) swap(empty *batchSet) (l *batchSet, last bool) {
 	return l, h.closed
 }
 
-// report is the writer's side of news.
+// report is the writer's side of takeAcks.
 func (h *handoffBuffer) report(stored []stored, acked []connect.Position) {
 	if len(stored)+len(acked) == 0 {
 		return
@@ -106,7 +107,7 @@ func (h *handoffBuffer) report(stored []stored, acked []connect.Position) {
 	}
 }
 
-// fail says how the writer has ended. With nil it has taken the last load.
+// fail records how the writer has ended. nil means that it has written the last batchSet.
 func (h *handoffBuffer) fail(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

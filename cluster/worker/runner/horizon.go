@@ -8,10 +8,11 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
-// lastMark lies behind all others.
+// lastMark sorts after all other marks.
 var lastMark = connect.Mark{math.MaxUint64, math.MaxUint64, math.MaxUint64}
 
-// horizon tells up to where the changes of each capture source were durable in their topics at one moment. It does not change.
+// horizon holds, for each capture source, the source offset up to which its changes were durable in their topics at one moment.
+// It is immutable.
 type horizon struct {
 	durable    map[string]connect.Mark
 	everything bool
@@ -26,7 +27,7 @@ func (h horizon) of(source string) connect.Mark {
 	return h.durable[source]
 }
 
-// positionReader follows the positions of the sources whose changes a sink reads.
+// positionReader follows the offsets of the sources whose changes a sink reads.
 type positionReader struct {
 	*taskEnv
 	sources map[string]*takeover // nil until it is read
@@ -42,7 +43,7 @@ func (r *positionReader) watch(source string) {
 	}
 }
 
-// read brings known up to date. A source without a position writes nothing more.
+// read updates known. A source without a stored offset writes nothing more.
 func (r *positionReader) read(ctx context.Context) error {
 	durable := map[string]connect.Mark{}
 	for source, t := range r.sources {

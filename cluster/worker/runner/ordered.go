@@ -17,13 +17,15 @@ import (
 const (
 	// queueBytes is the size of a queue at which its partition is not fetched.
 	queueBytes = 512 << 10
-	// overdueTime is how long a change waits for its source's position. One from before the offsets were reset may never be reached.
+	// overdueTime is how long a change waits for its source's stored offset to reach it. After a reset of the offsets, that may
+	// never happen.
 	overdueTime = 30 * time.Second
 
-	// Changes that a constraint has refused are tried again after firstRetry, then less and less often.
+	// The backoff of changes that a constraint has rejected.
 	firstRetry = 100 * time.Millisecond
 	lastRetry  = 10 * time.Second
-	// warnTime passes before the status tells of such a change, and toleranceTime before a written errors.tolerance decides on it.
+	// warnTime is the wait before the status reports such a change, and toleranceTime the wait before an explicit
+	// errors.tolerance applies to it.
 	warnTime      = 3 * time.Second
 	toleranceTime = 30 * time.Second
 )
@@ -31,18 +33,18 @@ const (
 // queued is a record that waits for its turn.
 type queued struct {
 	fetched
-	source string       // of a captured change whose place is known; else ""
-	at     connect.Mark // of any other record, that of the change before it
+	source string       // of a captured change with a known source offset; otherwise ""
+	at     connect.Mark // for any other record, that of the preceding change
 
 	recordError recordError
 	keep        bool
 }
 
-// queue is what was fetched of a partition, and is not written yet.
+// queue holds a partition's records that are fetched and not yet written.
 type queue struct {
 	records []queued
 	bytes   int
-	end     record.Offset // behind all that was put into it
+	end     record.Offset // the offset after its last record
 	source  string        // of the last change
 	at      connect.Mark
 
@@ -50,13 +52,13 @@ type queue struct {
 	covered, pending horizon
 	goal             record.Offset
 	heldSince        time.Time     // its first record waits for other partitions
-	overdueEnd       record.Offset // until this is written, no position is waited for
+	overdueEnd       record.Offset // until this offset is written, nothing waits for a source offset
 
 	rejected   *rejection
 	suppressed bool // until the next retry
 }
 
-// rejection is the first record of a queue that a constraint has refused.
+// rejection is the first record of a queue that a constraint has rejected.
 type rejection struct {
 	offset record.Offset
 	err    error
@@ -65,8 +67,8 @@ type rejection struct {
 
 // merger writes the changes of all partitions in the order of their source.
 //
-// A change has its turn when every other partition has either shown a later one, or was read to an end that it had after the source's
-// position passed the change. docs/design/connect.md has the reasons.
+// A change is due when every other partition either has a later change, or has been read to an end offset that was fetched after
+// the source's stored offset passed the change. docs/design/connect.md has the reasons.
 type merger struct {
 	*sink
 	queues    map[*part]*queue
@@ -98,7 +100,7 @@ func (m *merger) plan() fetchPlan {
 	return plan
 }
 
-// pass takes the response to a fetch, and writes what has its turn.
+// pass takes the response to a fetch, and writes the changes that are due.
 func (m *merger) pass(results []fetchResult) error {
 	held := false
 	for _, h := range results {
@@ -119,7 +121,7 @@ func (m *merger) pass(results []fetchResult) error {
 	if !held {
 		return nil
 	}
-	// The positions come first: a topic that has a change before them is known by then.
+	// The source offsets are read first, so every topic with an earlier change is known by then.
 	return cmp.Or(m.positions.read(m.calls), m.reassigned())
 }
 
@@ -154,7 +156,7 @@ func (m *merger) enqueue(h fetchResult) error {
 	return err
 }
 
-// release lets refused changes try again, all at once, since one may need another.
+// release retries all rejected changes at once, since one may depend on another.
 func (m *merger) release(now time.Time) {
 	if m.retryAt.IsZero() || now.Before(m.retryAt) {
 		return
@@ -165,7 +167,7 @@ func (m *merger) release(now time.Time) {
 	}
 }
 
-// frontier is the last place of a source up to which all changes are in the queues.
+// frontier returns the source offset up to which all changes of a source are in the queues.
 func (m *merger) frontier(source string) connect.Mark {
 	least := lastMark
 	for _, q := range m.queues {
@@ -220,7 +222,7 @@ func (m *merger) noteHeld(q *queue, first bool, now time.Time) {
 	}
 }
 
-// merge takes the least first record of the lists, again and again, until it has a batch.
+// merge fills the batch by a k-way merge of the lists.
 func merge(batch []*queued, lists [][]queued) []*queued {
 	requestNoResult := func(a, b []queued) int { return a[0].at.Compare(b[0].at) }
 	slices.SortStableFunc(lists, requestNoResult)
@@ -239,7 +241,7 @@ func merge(batch []*queued, lists [][]queued) []*queued {
 	return batch
 }
 
-// writeBatch writes as much of the batch as the sink takes, and takes that out of the queues.
+// writeBatch writes as much of the batch as the sink accepts, and removes that from the queues.
 func (m *merger) writeBatch() error {
 	m.letters.restart()
 	var places []int // of the records in the batch
@@ -273,7 +275,8 @@ func (m *merger) writeBatch() error {
 	return cmp.Or(m.dequeue(batch), err, stop)
 }
 
-// overtakes refuses a truncation while an earlier change of its topic waits. The next life has both in one batch, or waits again.
+// overtakes rejects a truncation while an earlier change of its topic waits. The next attempt has both in one batch, or waits
+// again.
 func (m *merger) overtakes(r *connect.Record) error {
 	if m.retryAt.IsZero() {
 		return nil
@@ -290,7 +293,7 @@ func (m *merger) overtakes(r *connect.Record) error {
 	return nil
 }
 
-// dequeue finishes records that are written, filtered or flawed.
+// dequeue finishes records that are written, filtered or bad.
 func (m *merger) dequeue(batch []*queued) error {
 	counts := map[*part]int{}
 	for _, q := range batch {
@@ -326,8 +329,8 @@ func (m *merger) dequeue(batch []*queued) error {
 // errPostponed ends a batch in which a change waits for others.
 var errPostponed = errors.New("a change waits for other partitions")
 
-// postpone holds a partition back from a change that a constraint has refused, while the others go on. It is false where the change has
-// waited for long, and the user has said what becomes of bad records.
+// postpone holds a partition back at a change that a constraint has rejected, while the other partitions continue. It returns
+// false if the change has waited too long and the user has set errors.tolerance.
 func (m *merger) postpone(f *fetched, why error) bool {
 	q, now := m.queues[f.part], time.Now()
 	if q.rejected == nil {
@@ -345,7 +348,7 @@ func (m *merger) postpone(f *fetched, why error) bool {
 	return true
 }
 
-// warnings tell of the changes that have waited for a while.
+// warnings describes the changes that have waited for a while.
 func (m *merger) warnings() (all []string) {
 	for _, p := range m.parts {
 		if r := m.queues[p].rejected; r != nil && time.Since(r.since) >= warnTime {

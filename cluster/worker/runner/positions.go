@@ -14,10 +14,11 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// maxPositionBytes bounds Where and Note of a position from outside, so that its row fits a batch even if all of it is escaped.
+// maxPositionBytes limits Where and Note of a source offset that a user sets, so that its row fits a batch even if all of it is
+// escaped.
 const maxPositionBytes = 128 << 10
 
-// ReadPositions tells how far a connector has come. It reads Port, Plugin and Task.
+// ReadPositions returns a connector's offsets. It reads Port, Plugin and Task.
 func ReadPositions(ctx context.Context, l Attempt) (all Positions, err error) {
 	s := newTaskEnv(l)
 	if l.Plugin.IsSink() {
@@ -47,20 +48,20 @@ func ReadPositions(ctx context.Context, l Attempt) (all Positions, err error) {
 	return Positions{Source: slices.SortedFunc(maps.Values(t.book.Positions), byWhere)}, t.readable()
 }
 
-// AlterPositions sets those that are named, of a connector that is stopped. It reads Port, Plugin, Task and Retired, which should have
-// the producers of all its tasks. Error for a position that cannot be: fault.InvalidRequest.
+// AlterPositions sets the given offsets of a stopped connector. It reads Port, Plugin, Task and Retired, which should have the
+// producers of all its tasks. Error for an invalid offset: fault.InvalidRequest.
 func AlterPositions(ctx context.Context, l Attempt, to Positions) error {
 	s := newTaskEnv(l)
 	switch {
 	case l.Plugin.IsSink() && len(to.Source) > 0, !l.Plugin.IsSink() && len(to.Sink) > 0:
-		return fault.New(fault.InvalidRequest, "connector %s has positions of another kind", s.name).WithHint("read them to see their form")
+		return fault.New(fault.InvalidRequest, "connector %s has offsets of another kind", s.name).WithHint("read them to see their form")
 	case l.Plugin.IsSink():
 		return s.alterSink(ctx, to.Sink)
 	}
 	for _, p := range to.Source {
 		if p.Where == "" || len(p.Where)+len(p.Note) > maxPositionBytes {
-			return fault.New(fault.InvalidRequest, "a position has to name what is read, and may have %d bytes", maxPositionBytes).
-				WithHint("read the positions to see their form")
+			return fault.New(fault.InvalidRequest, "an offset has to name what is read, and may have %d bytes", maxPositionBytes).
+				WithHint("read the offsets to see their form")
 		}
 	}
 	topic, err := s.positionsTopic(ctx)
@@ -98,7 +99,8 @@ func (s *taskEnv) alterSink(ctx context.Context, to []connect.Place) error {
 	}))
 }
 
-// DeletePositions forgets all of a connector that is stopped or deleted. The caller calls Plugin.Forget. It reads what AlterPositions does.
+// DeletePositions deletes all offsets of a stopped or deleted connector. The caller calls Plugin.Forget. It reads the same fields
+// as AlterPositions.
 func DeletePositions(ctx context.Context, l Attempt) error {
 	s := newTaskEnv(l)
 	if l.Plugin.IsSink() {
@@ -110,7 +112,8 @@ func DeletePositions(ctx context.Context, l Attempt) error {
 	if !ok {
 		return nil
 	}
-	// A life that has not heard of the stop yet must not write beside the next. With its rows gone, nobody would know where to shut it out.
+	// An attempt that has not been stopped yet must not write beside the next one. Once its rows are deleted, nobody would know
+	// where to fence it.
 	t := newTakeover(s, topic, nil)
 	if err := t.fenceOffsetsTopic(ctx); err != nil {
 		return err
@@ -127,14 +130,14 @@ func DeletePositions(ctx context.Context, l Attempt) error {
 	}
 	return requestNoResult(ctx, s, func(_ time.Time, done func(error)) {
 		if _, there := s.Port.Table().TopicByID(topic.ID); there {
-			done(fault.New(fault.RequestTimedOut, "this member has not heard that topic %s is deleted", topic.Name))
+			done(fault.New(fault.RequestTimedOut, "this node has not heard that topic %s is deleted", topic.Name))
 		} else {
 			done(nil)
 		}
 	})
 }
 
-// unless makes nothing of the refusal that says that what was asked for is so already.
+// unless drops the error with that code, which says that the request's goal is already met.
 func unless(code fault.Code, err error) error {
 	if fault.CodeOf(err) == code {
 		return nil

@@ -37,7 +37,7 @@ var errEnough = errors.New("the preview has its records")
 type preview struct {
 	*taskEnv
 	most    int
-	opened  bool // before that the end of the time is an error: the other side does not answer
+	opened  bool // until then a timeout is an error: the external system does not respond
 	records []Previewed
 }
 

@@ -9,42 +9,42 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 )
 
-// maxReportedTopics bounds Status.Topics: a router may make names without end.
+// maxReportedTopics limits Status.Topics, because a routing transform can produce any number of topic names.
 const maxReportedTopics = 10_000
 
-// Progress is what a life tells of itself. The zero value is ready, and it is safe for concurrent use.
+// Progress holds the counters that an attempt reports. The zero value is ready, and it is safe for concurrent use.
 type Progress struct {
 	mu     sync.Mutex
 	status Status
 	topics map[string]moved
 }
 
-// moved is how many records were written to a topic, and read of it.
+// moved counts the records that were written to a topic, and read from it.
 type moved struct{ written, read int64 }
 
-// Status is a Progress at one moment. Counts go on from life to life.
+// Status is a snapshot of a Progress. Its counters continue across attempts.
 type Status struct {
 	Opened   bool // the plugin is open, or a sink waits for partitions
-	Finished bool // the source has no more, and all of it is durable
+	Finished bool // the source is exhausted, and all its records are durable
 
 	In       int64 // records that were read
 	Out      int64 // that are durable in topics, or that a sink has taken
 	Dead     int64
 	Filtered int64 // by transforms
-	LeftOut  int64 // since a former life has written them
-	Settled  int64 // that are durable, dead or filtered for good: a life that adds none has worked in vain
+	LeftOut  int64 // skipped, because an earlier attempt has written them
+	Settled  int64 // durably written, dead or filtered; an attempt that adds none has made no progress
 
 	LastRecord time.Time // when one was last read; zero: never
-	LastDead   string    // why the last dead letter is one
+	LastDead   string    // the error of the last dead letter
 	Degraded   app.Degraded
-	// LagRecords and LagBytes are -1 where nobody knows. The plugin's own figures count first.
+	// LagRecords and LagBytes are -1 if unknown. The plugin's own metrics take precedence.
 	LagRecords, LagBytes int64
-	Figures              map[string]int64 // the plugin's; read-only
-	Warnings             []string         // of a connect.Warner; read-only. They stay between lives
+	Figures              map[string]int64 // the plugin's metrics; read-only
+	Warnings             []string         // of a connect.Warner; read-only. They stay between attempts
 	Topics               []string         // that were read or written, ascending
 }
 
-// Status does not wait for the life.
+// Status does not wait for the attempt.
 func (p *Progress) Status() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -63,7 +63,7 @@ func (p *Progress) ForgetTopics() {
 	p.topics = nil
 }
 
-// AddRecords adds to sum how many records were read of each topic, or else how many were written to it.
+// AddRecords adds each topic's count of read records to sum, or its count of written records if read is false.
 func (p *Progress) AddRecords(sum map[string]int64, read bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

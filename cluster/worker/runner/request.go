@@ -19,9 +19,9 @@ import (
 
 const (
 	requestTimeout = 10 * time.Second
-	// retryTimeout is how long a refusal that may pass is waited out. Then the life ends with it, so that the status can tell of it.
+	// retryTimeout is how long a retriable error is retried. The attempt then ends with the error, so that the status shows it.
 	retryTimeout = 30 * time.Second
-	// maxInFlight bounds the questions that are under way for one step.
+	// maxInFlight limits the concurrent requests of one step.
 	maxInFlight = 128
 	fetchBytes  = 1 << 20
 )
@@ -29,7 +29,7 @@ const (
 // requestBackoff follows a retriable error. The tasks of many connectors lose a leader together.
 var requestBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: 500 * time.Millisecond, Jitter: 0.2}
 
-// request puts a question to the cluster, again and again while its refusal may pass.
+// request sends a request to the cluster, and retries it with backoff while its error is retriable.
 func request[A any](ctx context.Context, s *taskEnv, put func(deadline time.Time, done func(A, error))) (A, error) {
 	type response struct {
 		a   A
@@ -56,7 +56,7 @@ func request[A any](ctx context.Context, s *taskEnv, put func(deadline time.Time
 	}
 }
 
-// requestNoResult is ask for what has no answer but its error.
+// requestNoResult is request for a response that is only an error.
 func requestNoResult(ctx context.Context, s *taskEnv, put func(deadline time.Time, done func(error))) error {
 	_, err := request(ctx, s, func(deadline time.Time, done func(struct{}, error)) {
 		put(deadline, func(err error) { done(struct{}{}, err) })
@@ -66,7 +66,7 @@ func requestNoResult(ctx context.Context, s *taskEnv, put func(deadline time.Tim
 
 func retriable(err error) bool { return err != nil && fault.CodeOf(err).Retryable() }
 
-// each calls f for all below n, several at a time, and begins no more after an error.
+// each calls f for each index below n, several at a time, and starts no more calls after an error.
 func each(n int, f func(i int) error) error {
 	if n == 1 {
 		return f(0)
@@ -92,7 +92,7 @@ func each(n int, f func(i int) error) error {
 	return nil
 }
 
-// unlessGone makes a refusal final where its topic has been deleted.
+// unlessGone makes an error permanent if its topic has been deleted.
 func (s *taskEnv) unlessGone(t *placement.Topic, err error) error {
 	if err == nil {
 		return nil
@@ -103,7 +103,7 @@ func (s *taskEnv) unlessGone(t *placement.Topic, err error) error {
 	return err
 }
 
-// fence shuts the epochs of a producer below one out of a partition. With record.NoProducer it only looks.
+// fence makes a partition reject a producer's epochs under below. With record.NoProducer it only reads the offsets.
 func (s *taskEnv) fence(ctx context.Context, t *placement.Topic, p int, id record.ProducerID, below record.ProducerEpoch) (
 	broker.Fenced, error) {
 	a, err := request(ctx, s, func(deadline time.Time, done func(broker.Fenced, error)) {
@@ -122,13 +122,13 @@ func (s *taskEnv) fence(ctx context.Context, t *placement.Topic, p int, id recor
 	return a, nil
 }
 
-// look tells where a partition begins and ends.
+// look returns a partition's start and end offsets.
 func (s *taskEnv) look(ctx context.Context, t *placement.Topic, p int) (broker.Fenced, error) {
 	return s.fence(ctx, t, p, record.NoProducer, 0)
 }
 
-// scan shows the batches of a partition from an offset on, until it has come to where end says, which is told the high watermark.
-// What retention has taken is passed over; cut says that there was some.
+// scan visits a partition's batches from an offset on, up to the offset that end computes from the high watermark. It skips
+// records that retention has deleted, and sets cut if there were any.
 func (s *taskEnv) scan(ctx context.Context, t *placement.Topic, p int, from record.Offset, end func(high record.Offset) record.Offset,
 	see func(record.Batch) error) (cut bool, err error) {
 	for high := from; from < end(high); {
@@ -169,8 +169,8 @@ func fetchOf(t *placement.Topic, p int, from record.Offset) broker.FetchPartitio
 	}
 }
 
-// keep copies an answer, one batch to a slice, and gives it back. So it may be borrowed, nothing is held by an answer that nobody waits
-// for any more, and a sink may keep headers.
+// keep copies a fetch response, one batch per slice, and releases it. The fetch may therefore borrow its buffers, an abandoned
+// response holds no resources, and a sink may keep headers.
 func keep(a broker.Fetched) []broker.FetchedPartition {
 	parts := slices.Clone(a.Partitions)
 	for i := range parts {

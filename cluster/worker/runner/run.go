@@ -17,11 +17,11 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// tickInterval is how often a source's rows are written, a Holder is asked, and a plugin's figures are taken.
+// tickInterval is how often a source's offset rows are written, a connect.Holder is polled, and a plugin's metrics are read.
 const tickInterval = 200 * time.Millisecond
 
-// Run blocks for one life. It returns nil after ctx has ended, within StopTime, and when a source has finished (Status.Finished). After
-// an error with connect.ErrFatal in its chain another life is of no use; after any other it is.
+// Run blocks for one attempt. It returns nil after ctx has ended, within StopTime, and when a source has finished
+// (Status.Finished). After an error with connect.ErrFatal in its chain a retry cannot help; after any other error it may.
 func Run(ctx context.Context, l Attempt) error {
 	s := newTaskEnv(l)
 	s.Task.Cluster = &cluster{taskEnv: s}
@@ -30,7 +30,8 @@ func Run(ctx context.Context, l Attempt) error {
 	})
 	defer s.Progress.change(func(st *Status) { st.Opened = false })
 
-	// What is under way at a stop may end, or it would be repeated. Then there is as much time for the last row or commit.
+	// Calls in flight at a stop get time to finish, or their work would be repeated. The last offset row or commit gets as much
+	// time again.
 	calls, endCalls := outlast(ctx, StopTime/2)
 	defer endCalls()
 	last, endLast := outlast(ctx, StopTime-tickInterval)
@@ -57,9 +58,9 @@ func Run(ctx context.Context, l Attempt) error {
 
 // times are three contexts that end one after the other.
 type times struct {
-	attemptCtx context.Context // nothing new is begun
-	calls      context.Context // calls of the plugin are broken off
-	last       context.Context // all is given up
+	attemptCtx context.Context // no new work starts
+	calls      context.Context // calls of the plugin are cancelled
+	last       context.Context // everything is given up
 }
 
 // outlast makes a context that ends some time after ctx.
@@ -76,14 +77,14 @@ func outlast(ctx context.Context, by time.Duration) (context.Context, func()) {
 	}
 }
 
-// open calls a plugin's Open with a context that a stop ends at once while the call lasts, and afterwards only when all is given up.
+// open calls a plugin's Open. During the call, a stop cancels its context at once; afterwards the context ends with last.
 func (t times) open(s *taskEnv, call func(context.Context) error) (end func(), err error) {
 	ctx, cancel := context.WithCancel(t.last)
 	defer context.AfterFunc(t.attemptCtx, cancel)()
 	return cancel, s.guarded(func() error { return call(ctx) })
 }
 
-// taskEnv is a Life with its defaults filled in. It does not change, and has the calls to the cluster.
+// taskEnv is an Attempt with its defaults filled in. It is immutable, and has the calls to the cluster.
 type taskEnv struct {
 	Attempt
 	name string
@@ -110,25 +111,25 @@ func newTaskEnv(l Attempt) *taskEnv {
 	return &taskEnv{Attempt: l, name: name, who: caller.Local(Group(name)), log: l.Task.Logger}
 }
 
-// guarded makes an error of a panic.
+// guarded converts a panic to an error.
 func (s *taskEnv) guarded(f func() error) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			s.log.Error("connector panicked", "err", fmt.Sprint(reason), "stack", string(debug.Stack()))
-			err = fmt.Errorf("panic in the plugin, a transform or a converter (the member's log has the stack): %v", reason)
+			err = fmt.Errorf("panic in the plugin, a transform or a converter (the node's log has the stack): %v", reason)
 		}
 	}()
 	return f()
 }
 
-// closePlugin only logs: all that counts is settled by then.
+// closePlugin only logs an error, because all offsets are committed by then.
 func (s *taskEnv) closePlugin(closer func() error) {
 	if err := s.guarded(closer); err != nil {
 		s.log.Info("connector did not close cleanly", "err", err)
 	}
 }
 
-// measure takes the figures of a plugin that has some. lag is what counts where it names none.
+// measure reads a plugin's metrics and warnings. lag applies if the plugin reports none.
 func (s *taskEnv) measure(plugin any, lag int64, warnings ...string) {
 	var figures map[string]int64
 	if m, ok := plugin.(connect.Measurer); ok {
@@ -149,7 +150,7 @@ func (s *taskEnv) measure(plugin any, lag int64, warnings ...string) {
 	})
 }
 
-// maxWarnings bounds those of one task.
+// maxWarnings limits the warnings of one task.
 const maxWarnings = 1000
 
 // shown bounds warnings, and takes secrets out of them.
@@ -166,7 +167,7 @@ func (s *taskEnv) shown(warnings []string) []string {
 	return warnings
 }
 
-// counts is what some records add to a Status.
+// counts holds what some records add to a Status.
 type counts struct {
 	in, out, dead, filtered, leftOut, settled int64
 	lastDead                                  string

@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// One Write gets so many records at most, or little more than so many of their bytes.
+	// One Write gets at most this many records, and little more than this many bytes.
 	writeRecords = 4096
 	writeBytes   = 2 << 20
 	commitTime   = 500 * time.Millisecond
 )
 
-// errReopen ends a Sink for the sake of another: partitions have come or gone, or somebody has moved a position.
+// errReopen closes a Sink so that a new one is opened: the task's partitions have changed, or a tool has moved an offset.
 var errReopen = errors.New("the sink begins anew")
 
 // sink is one Sink with its partitions.
@@ -40,7 +40,7 @@ type sink struct {
 	records []connect.Record
 	raw     []fetched
 	bytes   int
-	passed  map[*part]record.Offset // what is done after it
+	passed  map[*part]record.Offset // the offsets that are done after it
 }
 
 func runSink(s *taskEnv, t times) error {
@@ -89,7 +89,7 @@ func (k *sink) run() error {
 	k.publish(&k.counts)
 	if _, holds := k.plugin.(connect.Holder); err == nil || errors.Is(err, errReopen) {
 		err = cmp.Or(k.settle(), err)
-	} else if !holds { // a Holder that has failed is not asked: what it said last counts
+	} else if !holds { // a failed Holder is not polled; its last result applies
 		for _, p := range k.parts {
 			k.advance(p, p.done)
 		}
@@ -152,7 +152,7 @@ func (k *sink) reassigned() error {
 	return err
 }
 
-// settle finds how far all is durable.
+// settle determines each partition's durable offset.
 func (k *sink) settle() error {
 	var held map[connect.Partition]record.Offset
 	if h, ok := k.plugin.(connect.Holder); ok {
@@ -186,7 +186,7 @@ func (k *sink) advance(p *part, to record.Offset) {
 	}
 }
 
-// pass takes fetched records to the sink.
+// pass hands fetched records to the sink.
 func (k *sink) pass(results []fetchResult) error {
 	if len(results) == 0 {
 		return nil
@@ -208,7 +208,7 @@ func (k *sink) take(f *fetched) error {
 			return err
 		}
 		if k.attemptCtx.Err() != nil {
-			return errReopen // as good as a clean end: the caller sees that the life is over
+			return errReopen // like a clean end; the caller sees that the attempt has ended
 		}
 	}
 	k.counts.in++
@@ -217,7 +217,7 @@ func (k *sink) take(f *fetched) error {
 	switch bad, keep := k.prepare(f, r); {
 	case bad.err != nil:
 		if err := k.letters.deadLetterFetched(k.calls, f, bad); err != nil {
-			// Those before it go out, so that it is the first that the next life meets.
+			// The earlier records are written, so that the next attempt starts at this one.
 			return cmp.Or(k.flushBefore(f), err)
 		}
 	case !keep:
@@ -267,8 +267,8 @@ func (k *sink) flush() error {
 	return nil
 }
 
-// write halves a batch that is unfit until the records that make it so are alone. It returns how many of the first are done with.
-// postpone, which may be nil, is offered the changes of a connect.Early.
+// write bisects a rejected batch until the bad records are isolated. It returns how many leading records are done. postpone,
+// which may be nil, is offered the changes of a connect.Early.
 func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fetched, error) bool) (int, error) {
 	if len(records) == 0 {
 		return 0, nil
@@ -309,7 +309,7 @@ func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fet
 	return len(records), nil
 }
 
-// deadLetterRejected counts a batch that is written but for some records.
+// deadLetterRejected counts a batch that was written except for some records, which become dead letters.
 func (k *sink) deadLetterRejected(rejected connect.Refused, raw []fetched) error {
 	rejected = slices.SortedStableFunc(slices.Values(rejected), func(a, b connect.Refusal) int { return cmp.Compare(a.Index, b.Index) })
 	rejected = slices.CompactFunc(rejected, func(a, b connect.Refusal) bool { return a.Index == b.Index })
@@ -320,7 +320,7 @@ func (k *sink) deadLetterRejected(rejected connect.Refused, raw []fetched) error
 	}
 	k.counts.out += int64(len(raw) - len(rejected))
 	if _, books := k.plugin.(connect.Bookkeeper); books && len(rejected) > 0 {
-		return k.letters.flush(k.calls) // once it has written what follows, it would not refuse these again
+		return k.letters.flush(k.calls) // after writing later records, the sink would not reject these again
 	}
 	return nil
 }

@@ -106,7 +106,7 @@ func (w *world) fill(topic string, first, count, partitions int) {
 	w.must(runner.Deliver(w.Context(), runner.Attempt{Port: member, Task: connect.Task{Connector: "filler"}, Value: text{}}, records))
 }
 
-// committed sums the positions of a sink.
+// committed sums the committed offsets of a sink.
 func (w *world) committed(l runner.Attempt) (sum int) {
 	w.Helper()
 	got, err := runner.ReadPositions(w.Context(), l)
@@ -130,8 +130,8 @@ func find(records []connect.Record, value string) int {
 	return slices.IndexFunc(records, func(r connect.Record) bool { return r.Value.Tree == value })
 }
 
-// Goal: a bad record of a sink costs itself only, and its dead letter says where it was. Method: among 100,000 one is refused by its
-// index, one makes its batch unfit, one fails in the converter and one in a transform, and one is filtered.
+// Goal: a bad record of a sink costs itself only, and its dead letter says where it was. Method: among 100,000 one is rejected by
+// its index, one makes its batch unfit, one fails in the converter and one in a transform, and one is filtered.
 func TestBadRecordsOfASink(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 100_000, 1)
@@ -169,8 +169,8 @@ func TestBadRecordsOfASink(t *testing.T) {
 	}
 }
 
-// Goal: sinks that read each other's dead letters do not pass a bad record back and forth. Method: two that refuse all take turns,
-// each until it has read what there is.
+// Goal: sinks that read each other's dead letters do not pass a bad record back and forth. Method: two that reject all take
+// turns, each until it has read what there is.
 func TestDeadLettersDoNotGoRound(t *testing.T) {
 	a := newWorld(t, 1)
 	b := &world{TB: t, name: a.name + "-b"}
@@ -190,8 +190,8 @@ func TestDeadLettersDoNotGoRound(t *testing.T) {
 	}
 }
 
-// Goal: no commit passes a record that is neither over there nor a dead letter. Method: lives meet a target that is away, one that
-// panics, a bad record that is not tolerated, and a dead letter that cannot be written.
+// Goal: no commit passes a record that is neither over there nor a dead letter. Method: attempts meet a target that is away, one
+// that panics, a bad record that is not tolerated, and a dead letter that cannot be written.
 func TestWhatEndsASink(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 10, 1)
@@ -212,7 +212,7 @@ func TestWhatEndsASink(t *testing.T) {
 	w.ends(l, connect.ErrFatal)
 }
 
-// Goal: what a Holder holds is not committed. Method: it holds from offset 4 on over a stop, and lets go in the next life.
+// Goal: what a Holder holds is not committed. Method: it holds from offset 4 on over a stop, and lets go in the next attempt.
 func TestHolderHoldsTheCommit(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 10, 1)
@@ -261,8 +261,8 @@ func TestSinksPickUpPartitions(t *testing.T) {
 	}
 }
 
-// Goal: positions of a sink can be moved by any tool, and a former life does not keep them back. Method: commits as a tool and as a former
-// life while it runs, a newer life beside it, and the calls for a stopped one.
+// Goal: the offsets of a sink can be moved by any tool, and a former attempt does not keep them back. Method: commits as a tool
+// and as a former attempt while it runs, a newer attempt beside it, and the calls for a stopped one.
 func TestPositionsOfASinkFromOutside(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 10, 1)
@@ -305,8 +305,8 @@ type bookkeeper struct {
 
 func (b bookkeeper) Readings(names map[connect.Partition]string) { *b.told = names }
 
-// Goal: the name of a reading lasts until its position is set or deleted, or its topic is made again. Method: two lives after each of
-// those; each fails at its first Write, so that it has no record to commit.
+// Goal: the name of a reading lasts until its offset is set or deleted, or its topic is made again. Method: two attempts after
+// each of those; each fails at its first Write, so that it has no record to commit.
 func TestReadingsKeepTheirNames(t *testing.T) {
 	w := newWorld(t, 1)
 	var told map[connect.Partition]string
@@ -418,7 +418,7 @@ func TestClusterOfATask(t *testing.T) {
 	}
 }
 
-// drain is a sink that costs next to nothing, and ends its life after so many records.
+// drain is a sink that costs next to nothing, and ends its attempt after so many records.
 type drain struct {
 	taker
 	left int

@@ -21,7 +21,7 @@ type source struct {
 	plugin        connect.Source
 	encoder       *encoder
 	handoffBuffer *handoffBuffer
-	reached       connect.Position // by the last record, and not in the load yet
+	reached       connect.Position // the last record's source offset, not yet in the batchSet
 }
 
 func runSource(s *taskEnv, t times) error {
@@ -46,7 +46,7 @@ func runSource(s *taskEnv, t times) error {
 	var writing sync.WaitGroup
 	writing.Go(func() { r.handoffBuffer.fail(s.guarded(func() error { return w.run(t.last) })) })
 	err = s.guarded(r.read)
-	// What was read before an error is written too, so that a bad record is the first that the next life meets.
+	// What was read before an error is written too, so that a bad record is the first that the next attempt meets.
 	r.handoffBuffer.close()
 	writing.Wait()
 	finished := errors.Is(err, errFinished)
@@ -62,7 +62,7 @@ func runSource(s *taskEnv, t times) error {
 
 var errFinished = errors.New("the source has no more")
 
-// beginWriter takes over from the former lives.
+// beginWriter fences the earlier attempts and recovers their offsets.
 func beginWriter(ctx context.Context, s *taskEnv) (*writer, connect.Resume, *origin.Written, error) {
 	positions, err := s.positionsTopic(ctx)
 	if err != nil {
@@ -95,7 +95,7 @@ func (r *source) read() error {
 		}
 		records, err := r.plugin.Read(r.calls)
 		switch {
-		case err == io.EOF: // wrapped, it is a connection that has ended
+		case err == io.EOF: // a wrapped EOF is a closed connection instead
 			return errFinished
 		case err != nil:
 			return err
@@ -125,13 +125,13 @@ func (r *source) acknowledge(ctx context.Context) error {
 	return nil
 }
 
-// fill puts records into the open load.
+// fill puts records into the open batchSet.
 func (r *source) fill(records []connect.Record) error {
 	e := r.encoder
 	e.batchSet = r.handoffBuffer.enter()
 	defer r.handoffBuffer.leave()
 	defer r.publish(&e.counts)
-	defer r.note() // also at an error or a panic: a load has the positions of all its records
+	defer r.note() // also after an error or a panic: a batchSet has the source offsets of all its records
 	if e.stale() {
 		if err := r.cut(); err != nil {
 			return err
@@ -161,7 +161,7 @@ func (r *source) fill(records []connect.Record) error {
 	return nil
 }
 
-// note moves the position in the load. To do so for each record would cost more than to encode it.
+// note advances the source offset in the batchSet. Doing so for each record would cost more than encoding it.
 func (r *source) note() {
 	if r.reached.Where != "" {
 		r.encoder.batchSet.moves.Add(r.reached)
@@ -172,7 +172,7 @@ func (r *source) note() {
 	r.reached = connect.Position{}
 }
 
-// cut waits until the writer has taken the load.
+// cut waits until the writer has taken the batchSet.
 func (r *source) cut() (err error) {
 	r.note()
 	r.encoder.batchSet, err = r.handoffBuffer.awaitEmpty()

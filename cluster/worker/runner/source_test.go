@@ -25,8 +25,9 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
-// Goal: records arrive where Kafka's clients would put them, with their origin, and the source hears of it. Method: keyed, keyless and
-// pinned records go to a topic that is missing, through a port that loses the first answer of each partition.
+// Goal: records arrive where Kafka's clients would put them, with their origin, and the source gets the acknowledgement. Method:
+// keyed, keyless and pinned records go to a topic that is missing, through a port that loses the first response of each
+// partition.
 func TestSourceWritesAndHears(t *testing.T) {
 	w := newWorld(t, 0)
 	s := w.script(3, 1200)
@@ -62,11 +63,12 @@ func TestSourceWritesAndHears(t *testing.T) {
 	if !st.Finished || st.In != 3600 || st.Out != 3600 || !slices.Equal(st.Topics, []string{w.name}) || s.heard("2") != 1200 {
 		t.Errorf("status %+v, heard %d", st, s.heard("2"))
 	}
-	w.ends(l, runner.ErrFenced) // an epoch serves one life
+	w.ends(l, runner.ErrFenced) // an epoch serves one attempt
 }
 
-// Goal: nothing is lost or repeated, dead letters included, whatever ends a life. Method: lives crash before their rows and in the middle
-// of a load, end while they catch up, and are split anew; partitions are added. The control is a source that gets no read-back.
+// Goal: nothing is lost or repeated, dead letters included, whatever ends an attempt. Method: attempts crash before their rows
+// and in the middle of a batch set, end while they catch up, and are split anew; partitions are added. The control is a source
+// that gets no read-back.
 func TestCrashesRepeatNothing(t *testing.T) {
 	for _, atLeastOnce := range []bool{false, true} {
 		t.Run(fmt.Sprint("at least once ", atLeastOnce), func(t *testing.T) {
@@ -113,8 +115,9 @@ func TestCrashesRepeatNothing(t *testing.T) {
 	}
 }
 
-// Goal: a life that has not heard of its end writes no record and no row, and its source hears nothing. Method: a batch of it is held back
-// until the next life has finished, which is of the same task, of another producer of it, or of another task that has got its Where.
+// Goal: an attempt that has not heard of its end writes no record and no row, and its source hears nothing. Method: a batch of it
+// is held back until the next attempt has finished, which is of the same task, of another producer of it, or of another task that
+// has got its Where.
 func TestLivesThatOverlap(t *testing.T) {
 	for _, c := range []string{"records", "row", "former producer", "peer", "retired task", "retired task that is not told of"} {
 		t.Run(c, func(t *testing.T) {
@@ -156,8 +159,8 @@ func TestLivesThatOverlap(t *testing.T) {
 	}
 }
 
-// Goal: positions from outside win over the read-back, and a topic that is made again gets all that no row has passed. Method: each is
-// done after a crash, and the repeats are counted.
+// Goal: offsets that a user sets win over the read-back, and a topic that is made again gets all that no row has passed. Method:
+// each is done after a crash, and the repeats are counted.
 func TestPositionsOfASourceFromOutside(t *testing.T) {
 	w := newWorld(t, 1)
 	attemptCtx := func(to int) runner.Attempt { return w.attemptCtx(w.script(2, to).plugin()) }
@@ -223,7 +226,7 @@ func TestRowsComeUnderLoadOnly(t *testing.T) {
 	}
 }
 
-// Goal: tens of thousands of Wheres, whose rows fill several batches, are recovered. Method: a crash, and a life to the end.
+// Goal: tens of thousands of Wheres, whose rows fill several batches, are recovered. Method: a crash, and an attempt to the end.
 func TestManyWheres(t *testing.T) {
 	w := newWorld(t, 2)
 	w.ends(crashing(w.attemptCtx(w.script(20_000, 1).plugin())), errCrash)
@@ -248,8 +251,8 @@ func (o *once) Read(context.Context) (records []connect.Record, err error) {
 	return records, nil
 }
 
-// Goal: a name that comes back after its Where was gone is a new sequence. Method: one Read has both, with the same marks, and the life
-// crashes at the row of the second; the next life reads that again.
+// Goal: a name that comes back after its Where was gone is a new sequence. Method: one Read has both, with the same marks, and
+// the attempt crashes at the row of the second; the next attempt reads that again.
 func TestWhereThatComesBack(t *testing.T) {
 	w := newWorld(t, 1)
 	numbered := func(value string, n uint64) connect.Record {
@@ -321,8 +324,8 @@ func inflate(value string, size int) connect.Step {
 	}
 }
 
-// Goal: what is no fault of a record ends the life, fatally only where another is of no use, and loses nothing. Method: one life for each
-// cause meets record 5; the last one has no fault.
+// Goal: what is no fault of a record ends the attempt, fatally only where another is of no use, and loses nothing. Method: one
+// attempt for each cause meets record 5; the last one has no fault.
 func TestWhatEndsASource(t *testing.T) {
 	w := newWorld(t, 1)
 	var requested atomic.Int64

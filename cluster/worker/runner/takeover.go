@@ -16,16 +16,16 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
-// takeover shuts the former lives of all tasks of a source out, and reads what they have left.
+// takeover fences the earlier attempts of all tasks of a source, and reads what they have written.
 type takeover struct {
 	*taskEnv
 	positions *placement.Topic
-	self      *host.Producer // nil for who comes from outside while no task runs
+	self      *host.Producer // nil for an offsets request while no task runs
 
-	floors map[record.ProducerID]record.ProducerEpoch // lives below these are over
+	floors map[record.ProducerID]record.ProducerEpoch // epochs below these are fenced
 	book   *origin.Book
-	next   record.Offset    // of the rows
-	unread map[string]error // by key: rows that are not in the book
+	next   record.Offset    // in the offsets topic
+	unread map[string]error // by key: rows that cannot be decoded
 }
 
 func newTakeover(s *taskEnv, positions *placement.Topic, self *host.Producer) *takeover {
@@ -37,10 +37,11 @@ func newTakeover(s *taskEnv, positions *placement.Topic, self *host.Producer) *t
 
 func (t *takeover) over(l origin.Life) bool { return l.Epoch < t.floors[l.Producer] }
 
-// above is the epoch behind e.
+// above returns the epoch after e.
 func above(e record.ProducerEpoch) record.ProducerEpoch { return min(e, record.RetiredEpoch-1) + 1 }
 
-// fenceOffsetsTopic fences the topic of positions, and reads it. Afterwards no former life writes a row, hears Acked, or begins with a topic.
+// fenceOffsetsTopic fences the offsets topic and reads it. Afterwards no earlier attempt can write a row, acknowledge records, or
+// start on a new topic.
 func (t *takeover) fenceOffsetsTopic(ctx context.Context) error {
 	takeAcks := t.known()
 	for {
@@ -59,7 +60,7 @@ func (t *takeover) fenceOffsetsTopic(ctx context.Context) error {
 	}
 }
 
-// known are the floors that the placement tells.
+// known returns the minimum epochs that follow from the placement.
 func (t *takeover) known() map[record.ProducerID]record.ProducerEpoch {
 	floors := map[record.ProducerID]record.ProducerEpoch{}
 	note := func(p host.Producer, floor record.ProducerEpoch) {
@@ -78,18 +79,19 @@ func (t *takeover) known() map[record.ProducerID]record.ProducerEpoch {
 	return floors
 }
 
-// fenceProducer fences the former lives of a producer. Those of this life's own are left to end.
+// fenceProducer fences a producer's earlier epochs. For this attempt's own producer, end does that.
 func (t *takeover) fenceProducer(ctx context.Context, topic *placement.Topic, p int, id record.ProducerID) error {
 	if t.self != nil && id == t.self.ID {
 		return nil
 	}
-	if _, err := t.fence(ctx, topic, p, id, t.floors[id]); fault.CodeOf(err) != fault.ProducerFenced { // else a newer life has done it
+	if _, err := t.fence(ctx, topic, p, id, t.floors[id]); fault.CodeOf(err) != fault.ProducerFenced { // a newer attempt may have done it
 		return err
 	}
 	return nil
 }
 
-// end is behind all that those who are shut out have written to a partition: this life's own fence stands in the log behind theirs.
+// end returns an offset after everything that fenced producers have written to a partition: this attempt's own fence follows
+// theirs in the log.
 func (t *takeover) end(ctx context.Context, topic *placement.Topic, p int) (record.Offset, error) {
 	if t.self == nil {
 		a, err := t.look(ctx, topic, p)
@@ -102,8 +104,8 @@ func (t *takeover) end(ctx context.Context, topic *placement.Topic, p int) (reco
 	return a.End, err
 }
 
-// readRows reads on, and returns floors for producers that have written before end although the placement does not tell of them.
-// It goes beyond end as far as there are rows: compaction may have taken an earlier row for the sake of one of those.
+// readRows reads further rows, and returns minimum epochs for producers that wrote before end but are unknown to the placement.
+// It reads past end as far as there are rows, because compaction may have replaced an earlier row by one of those.
 func (t *takeover) readRows(ctx context.Context, end record.Offset) (map[record.ProducerID]record.ProducerEpoch, error) {
 	takeAcks := map[record.ProducerID]record.ProducerEpoch{}
 	until := func(high record.Offset) record.Offset { return max(end, high) }
@@ -128,7 +130,7 @@ func (t *takeover) readRows(ctx context.Context, end record.Offset) (map[record.
 	return takeAcks, err
 }
 
-// apply notes a row that cannot be read. A later one of its key makes that good.
+// apply takes a row, and records it if it cannot be decoded. A later row with the same key repairs that.
 func (t *takeover) apply(r record.Record) {
 	if err := t.book.Apply(origin.Row{Key: r.Key, Value: r.Value}); err != nil {
 		t.unread[string(r.Key)] = fmt.Errorf("the row at offset %d of %s cannot be read: %w", r.Offset, t.positions.Name, err)
@@ -137,16 +139,16 @@ func (t *takeover) apply(r record.Record) {
 	}
 }
 
-// readable refuses to go on from positions of which one is not known.
+// readable returns an error if any stored offset cannot be decoded.
 func (t *takeover) readable() error {
 	if len(t.unread) == 0 {
 		return nil
 	}
 	first := slices.Min(slices.Collect(maps.Keys(t.unread)))
-	return connect.Fatal(fmt.Errorf("%w: write a good one of its key, or delete the connector's positions", t.unread[first]))
+	return connect.Fatal(fmt.Errorf("%w: write a good one of its key, or delete the connector's offsets", t.unread[first]))
 }
 
-// recover shuts former lives out of all that they may write to, and reads back what lies behind their rows.
+// recover fences earlier attempts in all partitions that they may write to, and reads back the records after their last rows.
 func (t *takeover) recover(ctx context.Context) (*origin.Recovery, error) {
 	if err := t.fenceOffsetsTopic(ctx); err != nil {
 		return nil, err
@@ -170,14 +172,15 @@ func (t *takeover) recover(ctx context.Context) (*origin.Recovery, error) {
 			trimmed[trail.Topic] = trimmed[trail.Topic] || cut
 		}
 	}
-	// Retention may have taken all of one life and nothing of the next, whose marks then have to stand for both, as after compaction.
+	// Retention may have taken all of one attempt and nothing of the next, whose marks then have to stand for both, as after
+	// compaction.
 	for _, trail := range r.Trails {
 		trail.Compacted = trail.Compacted || trimmed[trail.Topic]
 	}
 	return r, nil
 }
 
-// closeTrails gives them their ends, and returns their topics: nil for one that has been deleted since.
+// closeTrails sets the end offsets of trails, and returns their topics, with nil for a deleted topic.
 func (t *takeover) closeTrails(ctx context.Context, trails []*origin.Trail) ([]*placement.Topic, error) {
 	type open struct{ trail, partition int }
 	var (
@@ -214,8 +217,8 @@ func (t *takeover) closeTrails(ctx context.Context, trails []*origin.Trail) ([]*
 	})
 }
 
-// tableFrom waits for metadata of a version, lest a topic of which this member has not heard yet is taken for deleted. Metadata that
-// was restored from a copy may never get there, so the wait ends.
+// tableFrom waits for a metadata version, so that a topic that this node does not know yet is not taken for deleted. Metadata
+// restored from a backup may never reach that version, so the wait is bounded.
 func (s *taskEnv) tableFrom(ctx context.Context, version uint64) (*placement.Table, error) {
 	for began := time.Now(); ; {
 		if table := s.Port.Table(); table.Version >= version || time.Since(began) > retryTimeout {

@@ -42,8 +42,9 @@ func (w *world) written() (n int) {
 	return n
 }
 
-// Goal: what retention has taken of a span is not written again, unless nothing is left of it in its partition. Method: two lives crash,
-// the topic is trimmed and gets a partition, and a third life ends; the ends of the partitions tell what was ever written.
+// Goal: what retention has taken of a span is not written again, unless nothing is left of it in its partition. Method: two
+// attempts crash, the topic is trimmed and gets a partition, and a third attempt ends; the ends of the partitions tell what was
+// ever written.
 func TestReadBackAfterRetention(t *testing.T) {
 	for name, c := range map[string]struct {
 		to   record.Offset
@@ -62,7 +63,7 @@ func TestReadBackAfterRetention(t *testing.T) {
 	}
 }
 
-// compacted shows a world's topic as compaction leaves it. The member takes half a minute to get round to that.
+// compacted shows a world's topic as compaction leaves it. The node takes half a minute to get round to that.
 type compacted struct {
 	runner.Port
 	*world
@@ -88,8 +89,8 @@ func (c compacted) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func
 	})
 }
 
-// Goal: what compaction has taken of a span is not written again behind the value that replaced it, and what was never written is.
-// Method: a life that reaches one of two partitions crashes; the topic gets a third, and the next life finds it compacted.
+// Goal: what compaction has taken of a span is not written again after the value that replaced it, and what was never written is.
+// Method: an attempt that reaches one of two partitions crashes; the topic gets a third, and the next attempt finds it compacted.
 func TestReadBackAfterCompaction(t *testing.T) {
 	w := newWorld(t, 2, "cleanup.policy=compact")
 	half := w.keyedLife(400)
@@ -119,8 +120,8 @@ func TestReadBackAfterCompaction(t *testing.T) {
 	}
 }
 
-// Goal: a life follows its topic, and the next one finds what it wrote there. Method: between two of its Reads the topic gets a
-// partition, or is made again; the life crashes at the first row behind that.
+// Goal: an attempt follows its topic, and the next one finds what it wrote there. Method: between two of its Reads the topic gets
+// a partition, or is made again; the attempt crashes at the first row after that.
 func TestTopicChangesUnderALife(t *testing.T) {
 	const first = 501 // records of a Read
 	for name, c := range map[string]struct {

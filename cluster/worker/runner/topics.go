@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// writable finds a topic that the owner may write to, and makes it where it is missing.
+// writable finds a topic that the owner may write to, and creates it if it is missing.
 func (s *taskEnv) writable(ctx context.Context, name string, c Creation) (*placement.Topic, error) {
 	if err := s.Allow(WriteTopic, name); err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func (s *taskEnv) writable(ctx context.Context, name string, c Creation) (*place
 	return s.create(ctx, name, c)
 }
 
-// create makes a topic unless somebody else does, and returns when this member knows of it.
+// create creates a topic unless another client does so first, and returns when this node's table has it.
 func (s *taskEnv) create(ctx context.Context, name string, c Creation) (*placement.Topic, error) {
 	wish := broker.NewTopic{
 		Name: name, Partitions: int32(min(cmp.Or(c.Partitions, -1), math.MaxInt32)), Replicas: int16(min(cmp.Or(c.Replicas, -1), math.MaxInt16)),
@@ -58,18 +58,18 @@ func (s *taskEnv) create(ctx context.Context, name string, c Creation) (*placeme
 	return s.awaitTopic(ctx, name, 1)
 }
 
-// awaitTopic waits until this member's metadata has a topic with so many partitions.
+// awaitTopic waits until this node's metadata has a topic with so many partitions.
 func (s *taskEnv) awaitTopic(ctx context.Context, name string, partitions int) (*placement.Topic, error) {
 	return request(ctx, s, func(_ time.Time, done func(*placement.Topic, error)) {
 		if t, ok := s.Port.Table().Topic(name); ok && len(t.Partitions) >= partitions {
 			done(t, nil)
 		} else {
-			done(nil, fault.New(fault.UnknownTopicOrPartition, "this member has not heard of topic %s as it was made", name))
+			done(nil, fault.New(fault.UnknownTopicOrPartition, "this node has not heard of topic %s as it was made", name))
 		}
 	})
 }
 
-// positionsTopic finds or makes it. Only its first partition is used.
+// positionsTopic finds or creates the offsets topic. Only its first partition is used.
 func (s *taskEnv) positionsTopic(ctx context.Context) (*placement.Topic, error) {
 	name := PositionsTopic(s.name)
 	if t, ok := s.Port.Table().Topic(name); ok {

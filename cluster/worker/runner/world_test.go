@@ -48,7 +48,7 @@ func withMember(tests *testing.M) error {
 	if err != nil {
 		return err
 	}
-	// A member gives its inner port to its own parts only, and these tests have to stand between it and a life.
+	// A node gives its inner port to its own parts only, and these tests have to stand between it and an attempt.
 	member = *(*broker.Inner)(reflect.ValueOf(m).Elem().FieldByName("cluster").Addr().UnsafePointer())
 	tests.Run()
 	return m.Close()
@@ -209,7 +209,7 @@ func (w *world) place(p connect.Plugin, tasks int) (lives []runner.Attempt) {
 
 func (w *world) attemptCtx(p connect.Plugin) runner.Attempt { return w.place(p, 1)[0] }
 
-// running is a life in the background.
+// running is an attempt in the background.
 type running struct {
 	cancel func()
 	wait   func() error
@@ -234,11 +234,11 @@ func (w *world) run(l runner.Attempt) error { return w.start(l).wait() }
 func (w *world) ends(l runner.Attempt, want error) {
 	w.Helper()
 	if err := w.run(l); !errors.Is(err, want) {
-		w.Fatalf("the life ends with %v, not %v", err, want)
+		w.Fatalf("the attempt ends with %v, not %v", err, want)
 	}
 }
 
-// between stands between a life and the member.
+// between stands between an attempt and the node.
 type between struct {
 	runner.Port
 	produce func(broker.Produce, func(broker.Produced))
@@ -258,7 +258,7 @@ func refusing(refuse func(broker.Produce) bool) runner.Port {
 
 func hasPosition(p broker.Produce) bool { return bytes.Contains(p.Frame, []byte("position/")) }
 
-// crashing has a life end at its first row that has a position.
+// crashing has an attempt end at its first row that has a source offset.
 func crashing(l runner.Attempt) runner.Attempt {
 	l.Port = refusing(hasPosition)
 	return l

@@ -11,20 +11,20 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
-// spanRefreshInterval is how often spans are brought up to the ends of their topics, or dropped where nothing was written. It bounds how much of
-// what others write there has to be read after a crash.
+// spanRefreshInterval is how often spans are advanced to the end offsets of their topics, or dropped if nothing was written. It
+// bounds how many records of other producers must be read after a crash.
 const spanRefreshInterval = time.Minute
 
-// writer is the goroutine of a source that writes loads and rows, one at a time.
+// writer is the goroutine of a source that writes batch sets and offset rows, one at a time.
 type writer struct {
 	sender
 	handoffBuffer *handoffBuffer
 	positions     *placement.Topic
 	ledger        *origin.Ledger
-	exact         bool // it writes spans
+	exact         bool // exactly once: it writes spans
 }
 
-// run returns after the last load and the last row.
+// run returns after the last batchSet and the last row.
 func (w *writer) run(ctx context.Context) (err error) {
 	rows, rest := time.NewTicker(tickInterval), time.NewTicker(spanRefreshInterval)
 	defer rows.Stop()
@@ -85,7 +85,7 @@ func (w *writer) write(ctx context.Context, l *batchSet) error {
 	return nil
 }
 
-// begin writes the rows that say where topics end.
+// begin writes the rows that record the end offsets of topics.
 func (w *writer) begin(ctx context.Context, topics []*placement.Topic) error {
 	version := w.Port.Table().Version
 	for _, t := range topics {
