@@ -24,7 +24,7 @@ type balancing struct {
 	stalled []MoveState
 
 	reasons   map[record.TopicPartition]string
-	notBefore map[partitionOnNode]cooldown
+	cooldowns map[partitionOnNode]cooldown
 	due       map[record.TopicPartition]time.Time  // when leadership returns to the preferred replica
 	lost      map[record.ReplicaID]record.MemberID // reported by RenewReplica
 }
@@ -43,7 +43,7 @@ type cooldown struct {
 
 func newBalancing() balancing {
 	return balancing{
-		reasons: map[record.TopicPartition]string{}, notBefore: map[partitionOnNode]cooldown{}, due: map[record.TopicPartition]time.Time{},
+		reasons: map[record.TopicPartition]string{}, cooldowns: map[partitionOnNode]cooldown{}, due: map[record.TopicPartition]time.Time{},
 		lost: map[record.ReplicaID]record.MemberID{},
 	}
 }
@@ -65,8 +65,8 @@ func (s *shell) observe(now time.Time, t *placement.Table) placement.Observed {
 		Freed: map[record.MemberID]int64{}, Leader: s.p.Leader, Upgrading: meta.Upgrading(t),
 		Size: func(tp record.TopicPartition) int64 { return d.size(t, tp) },
 		Resting: func(tp record.TopicPartition, m record.MemberID) bool {
-			_, notBefore := d.notBefore[partitionOnNode{tp, m}]
-			return notBefore
+			_, cooling := d.cooldowns[partitionOnNode{tp, m}]
+			return cooling
 		},
 	}
 	for id, m := range t.Members {
@@ -86,7 +86,7 @@ func (s *shell) observe(now time.Time, t *placement.Table) placement.Observed {
 			o.Steady[id] = now.Sub(last.soundSince)
 		}
 	}
-	for at, r := range d.notBefore {
+	for at, r := range d.cooldowns {
 		if _, p, _ := t.Partition(at.tp); len(p.Next) == 0 { // during the move, the planner counts these bytes itself
 			o.Freed[at.member] += r.freed
 		}
@@ -101,7 +101,7 @@ func (s *shell) balance(now time.Time, t *placement.Table) []step {
 	if t == d.basis && now.Sub(d.planned) < d.planEvery(t) {
 		return nil
 	}
-	maps.DeleteFunc(d.notBefore, func(_ partitionOnNode, r cooldown) bool { return !now.Before(r.until) })
+	maps.DeleteFunc(d.cooldowns, func(_ partitionOnNode, r cooldown) bool { return !now.Before(r.until) })
 	maps.DeleteFunc(d.reasons, func(tp record.TopicPartition, _ string) bool {
 		_, p, _ := t.Partition(tp)
 		return len(p.Next) == 0
@@ -152,9 +152,9 @@ func (s *shell) begin(now time.Time, t *placement.Table, m placement.Planned) {
 		switch r := (cooldown{until: now.Add(placement.Rest)}); {
 		case !slices.Contains(is.To, id):
 			r.freed = d.size(t, is.Partition)
-			d.notBefore[partitionOnNode{is.Partition, id}] = r
+			d.cooldowns[partitionOnNode{is.Partition, id}] = r
 		case !slices.Contains(is.From, id):
-			d.notBefore[partitionOnNode{is.Partition, id}] = r
+			d.cooldowns[partitionOnNode{is.Partition, id}] = r
 		}
 	}
 }

@@ -68,10 +68,10 @@ func TestClusterOfThree(t *testing.T) {
 			}
 		}
 		w.pass(100) // the balancer spreads the leaders
-		entries, replicaRequests := w.entries(), len(w.since(0))
+		entries, requests := w.entries(), len(w.since(0))
 		w.pass(100)
-		if w.entries() != entries || len(w.since(0)) != replicaRequests {
-			t.Errorf("at rest: %d entries, requests %v", w.entries()-entries, w.since(replicaRequests))
+		if w.entries() != entries || len(w.since(0)) != requests {
+			t.Errorf("at rest: %d entries, requests %v", w.entries()-entries, w.since(requests))
 		}
 		if listed := get[MembersListed](t, w.ref, ListMembers{}).Members; len(listed) != 3 || listed[2].FreeBytes != 1<<30 ||
 			listed[2].Member != 3 || listed[2].Silent != 0 || listed[2].Ahead.Round(time.Minute) != time.Hour {

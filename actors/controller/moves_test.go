@@ -59,12 +59,12 @@ func TestMovesAreFew(t *testing.T) {
 	inFour(t, func(w *world) {
 		w.create("t", 12, 1)
 		w.hold(true, nil)
-		replicaRequests := len(w.since(0))
+		requests := len(w.since(0))
 		if err := w.alter(meta.ReplicaChange{Topic: "t", Replicas: 3}); err != nil {
 			t.Fatal(err)
 		}
 		w.pass(30)
-		begun, from := w.since(replicaRequests), map[record.MemberID]bool{}
+		begun, from := w.since(requests), map[record.MemberID]bool{}
 		for _, tp := range begun {
 			leader, _ := w.leader(tp)
 			from[leader] = true
@@ -120,10 +120,10 @@ func TestWishChanges(t *testing.T) {
 		w.pass(2)
 		deleted(t, w.ref, meta.TopicRef{Name: "t"})
 		w.pass(2)
-		entries, replicaRequests := w.entries(), len(w.since(0))
+		entries, requests := w.entries(), len(w.since(0))
 		w.hold(false, nil)
-		if w.pass(20); w.entries() != entries || len(w.since(replicaRequests)) != 0 {
-			t.Errorf("%d entries and %d requests for a topic that has gone", w.entries()-entries, len(w.since(replicaRequests)))
+		if w.pass(20); w.entries() != entries || len(w.since(requests)) != 0 {
+			t.Errorf("%d entries and %d requests for a topic that has gone", w.entries()-entries, len(w.since(requests)))
 		}
 	})
 }

@@ -113,10 +113,10 @@ func (p *aclCheck) allow(use runner.Use, name string) error {
 
 // watch ends the attempt when an ACL change alters one of its decisions. It returns when ctx ends.
 func (p *aclCheck) watch(ctx context.Context) {
-	for nodeTaskState, first := p.w.ports.Port.Table().Access, true; ; first = false {
+	for seen, first := p.w.ports.Port.Table().Access, true; ; first = false {
 		next := p.w.ports.NextTable()
-		if rules := p.w.ports.Port.Table().Access; rules != nodeTaskState || first {
-			nodeTaskState = rules
+		if rules := p.w.ports.Port.Table().Access; rules != seen || first {
+			seen = rules
 			p.decideAgain(!first)
 		}
 		select {

@@ -31,7 +31,7 @@ func (w *Worker) Stop(ctx context.Context, who caller.Who, name string) error {
 	return w.setTargetState(ctx, who, name, report.Stopped, "stop connector")
 }
 
-func (w *Worker) setTargetState(ctx context.Context, who caller.Who, name string, setTargetState report.State, operation string) error {
+func (w *Worker) setTargetState(ctx context.Context, who caller.Who, name string, target report.State, operation string) error {
 	a, err := w.requester(who)
 	if err != nil {
 		return err
@@ -41,11 +41,11 @@ func (w *Worker) setTargetState(ctx context.Context, who caller.Who, name string
 		if err != nil {
 			return nil, err
 		}
-		if err := was.changeable(); err != nil || was.Wish == setTargetState {
+		if err := was.changeable(); err != nil || was.Wish == target {
 			return nil, err
 		}
 		d := *was
-		d.Wish = setTargetState
+		d.Wish = target
 		return &d, nil
 	}))
 	a.note(operation, name, "", err)

@@ -17,11 +17,11 @@ import (
 // Create implements API.
 func (w *Worker) Create(ctx context.Context, who caller.Who, c report.Create) (report.Info, error) {
 	name := cmp.Or(strings.TrimSpace(c.Name), strings.TrimSpace(c.Config[keyName]))
-	setTargetState := cmp.Or(report.State(strings.ToUpper(string(c.InitialState))), report.Running)
-	if setTargetState != report.Running && setTargetState != report.Paused && setTargetState != report.Stopped {
+	target := cmp.Or(report.State(strings.ToUpper(string(c.InitialState))), report.Running)
+	if target != report.Running && target != report.Paused && target != report.Stopped {
 		return report.Info{}, fault.New(fault.InvalidRequest, "the initial state is %.40q, not RUNNING, PAUSED or STOPPED", c.InitialState)
 	}
-	info, _, err := w.define(ctx, who, name, setTargetState, func(_ requester, was *defined) (connect.Config, error) {
+	info, _, err := w.define(ctx, who, name, target, func(_ requester, was *defined) (connect.Config, error) {
 		if was != nil {
 			return nil, nameTaken(name)
 		}
@@ -63,7 +63,7 @@ func (w *Worker) Patch(ctx context.Context, who caller.Who, name string, patch m
 
 // define stores the settings that give derives from the current connector, which is nil if there is none yet.
 func (w *Worker) define(
-	ctx context.Context, who caller.Who, name string, setTargetState report.State, give func(requester, *defined) (connect.Config, error),
+	ctx context.Context, who caller.Who, name string, target report.State, give func(requester, *defined) (connect.Config, error),
 ) (info report.Info, created bool, err error) {
 	a, err := w.requester(who)
 	if err != nil {
@@ -88,7 +88,7 @@ func (w *Worker) define(
 		info, created, operation, detail = d.info(), was == nil, "alter connector", d.Plugin
 		switch {
 		case created:
-			d.Wish, operation = setTargetState, "create connector"
+			d.Wish, operation = target, "create connector"
 			info = d.info()
 			return d, a.admit(ctx, c, d)
 		case maps.Equal(d.Config, was.Config) && d.Tasks == was.Tasks && a.owns(was.owner):
@@ -140,8 +140,8 @@ func (a requester) draft(name string, given connect.Config, was *defined) (*defi
 	if why := nameProblem(name); why != "" {
 		return nil, invalid(connect.Problemf(keyName, "%s", why))
 	}
-	if internalCaller := strings.TrimSpace(given[keyName]); internalCaller != "" && internalCaller != name {
-		return nil, invalid(connect.Problemf(keyName, "is %.250q, but the connector is called %s: make them the same", internalCaller, name))
+	if named := strings.TrimSpace(given[keyName]); named != "" && named != name {
+		return nil, invalid(connect.Problemf(keyName, "is %.250q, but the connector is called %s: make them the same", named, name))
 	}
 	p, ok := a.w.plugin(given[keyClass])
 	switch {

@@ -15,14 +15,14 @@ import (
 
 // far is the other side of the plugins of these tests. They are careless: their errors and log lines show all their settings.
 type far struct {
-	last          atomic.Uint64 // "numbers" counts up to it
-	away          atomic.Bool
-	ends          atomic.Bool // … and no further, ever
-	panics        atomic.Bool
-	opened        atomic.Int64
-	forgotten     atomic.Int64
-	written       sharedText // by "list"
-	nodeTaskState sharedText // the passwords that tasks have got
+	last      atomic.Uint64 // "numbers" counts up to it
+	away      atomic.Bool
+	ends      atomic.Bool // … and no further, ever
+	panics    atomic.Bool
+	opened    atomic.Int64
+	forgotten atomic.Int64
+	written   sharedText // by "list"
+	seen      sharedText // the passwords that tasks have got
 }
 
 func (f *far) plugins() []connect.Plugin {
@@ -65,7 +65,7 @@ type numbers struct {
 
 func (n *numbers) Open(_ context.Context, from connect.Resume) error {
 	n.opened.Add(1)
-	_, _ = n.nodeTaskState.Write([]byte(n.task.Config["password"] + " " + n.task.Config["url"] + "\n"))
+	_, _ = n.seen.Write([]byte(n.task.Config["password"] + " " + n.task.Config["url"] + "\n"))
 	n.at = from.Positions["n"].At[0]
 	return n.reach(n.task)
 }

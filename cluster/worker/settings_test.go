@@ -123,13 +123,13 @@ func TestSecretsStayHidden(t *testing.T) {
 		w.create("out", "class=list topics=t port=31337 password=${file:db:ann} url=db://h?password=s3cret-query&user=${env:X}")
 		w.produce("t", "bad")
 		w.holds("connect-out-dead-letter", "bad")
-		w.has(w.far.nodeTaskState.String(), "s3cret-literal db://ann:s3cret%2Furl@host/x")
+		w.has(w.far.seen.String(), "s3cret-literal db://ann:s3cret%2Furl@host/x")
 		shown, err := w.api().Get(w.ctx, w.who, "in")
 		w.has(w.json(shown, err), `"password":"[hidden]"`, `"url":"db://ann:[hidden]@host/x"`, `"user":"${env:X}"`)
 		shown.Config["url"] = "db://ann:[hidden]@other/x"
 		w.ok(w.put("in", shown.Config))
 		w.becomes(func() any {
-			return strings.Contains(w.far.nodeTaskState.String(), "s3cret-literal db://ann:s3cret%2Furl@other/x")
+			return strings.Contains(w.far.seen.String(), "s3cret-literal db://ann:s3cret%2Furl@other/x")
 		}, "true")
 
 		w.far.away.Store(true)
@@ -169,7 +169,7 @@ func TestSecretEqualsVisibleWord(t *testing.T) {
 		w.has(w.json(w.api().Validate(w.ctx, w.who, "numbers", settings(in+" pasword=x"))), "no setting of numbers")
 		w.has(w.json(w.api().Preview(w.ctx, w.who, "numbers", settings(in), 1)), `"topic":"numbers-copy"`)
 		w.create("numbers", in)
-		w.becomes(func() any { return strings.Contains(w.far.nodeTaskState.String(), "numbers") }, "true")
+		w.becomes(func() any { return strings.Contains(w.far.seen.String(), "numbers") }, "true")
 		if log := w.log.String(); strings.Contains(log, "connector=[hidden]") || strings.Contains(log, "[hidden]-copy") {
 			t.Error(log)
 		}

@@ -128,8 +128,8 @@ func (b *statusBoard) tasks(now time.Time, d *defined, withTopics bool) map[int]
 		}
 	}
 	if here := b.taskStatuses[d.name]; here.generation == d.Generation {
-		for n, standing := range here.tasks {
-			all[n] = all[n].with(standing, stable[n])
+		for n, status := range here.tasks {
+			all[n] = all[n].with(status, stable[n])
 		}
 	}
 	return all

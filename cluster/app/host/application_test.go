@@ -22,16 +22,16 @@ import (
 
 // driver plays everybody around the core of an application: the table, Run's goroutine and the tasks.
 type driver struct {
-	t         *testing.T
-	a         *application
-	now       time.Time
-	epoch     uint64
-	read      map[string]int
-	jobs      []job
-	taskEvent []taskMessage
-	wake      time.Time
-	over      bool
-	stops     []string
+	t     *testing.T
+	a     *application
+	now   time.Time
+	epoch uint64
+	read  map[string]int
+	jobs  []job
+	sent  []taskMessage
+	wake  time.Time
+	over  bool
+	stops []string
 
 	offer  *lease.Request // the heartbeat in flight
 	starts []Placed
@@ -56,7 +56,7 @@ func (d *driver) step(in any) {
 	for _, w := range e.response {
 		w.done(w.err)
 	}
-	d.taskEvent, d.stops, d.wake, d.over = append(d.taskEvent, e.tell...), append(d.stops, e.stop...), e.wake, d.over || e.over
+	d.sent, d.stops, d.wake, d.over = append(d.sent, e.tell...), append(d.stops, e.stop...), e.wake, d.over || e.over
 	d.offer, d.starts = cmp.Or(e.heartbeat, d.offer), append(d.starts, e.start...)
 	if e.job != nil {
 		d.jobs = append(d.jobs, e.job)
@@ -153,8 +153,8 @@ func TestLivesOfTasks(t *testing.T) {
 		t.Errorf("a task that has more to read has epoch %d", d.a.tasks["0_0"].epoch)
 	}
 	d.step(leave{})
-	if len(d.taskEvent) != 2 || d.over {
-		t.Fatalf("told %+v", d.taskEvent)
+	if len(d.sent) != 2 || d.over {
+		t.Fatalf("told %+v", d.sent)
 	}
 	d.step(ended{"0_0", 3, nil})
 	d.step(ended{"0_1", 2, nil})
@@ -221,8 +221,8 @@ func TestPauses(t *testing.T) {
 		}
 	}
 	pause(true)
-	if len(answers) != 0 || len(d.taskEvent) != 2 {
-		t.Fatalf("%d answers before a task has paused, %d are told", len(answers), len(d.taskEvent))
+	if len(answers) != 0 || len(d.sent) != 2 {
+		t.Fatalf("%d answers before a task has paused, %d are told", len(answers), len(d.sent))
 	}
 	d.step(taskEvent{"0_0", 1, nowPaused(true)})
 	if len(answers) != 1 || d.state("0_0") != app.TaskPaused || !d.a.view.report().Paused {
@@ -242,13 +242,13 @@ func TestPauses(t *testing.T) {
 		t.Errorf("resumed, the task is %s", d.state("0_0"))
 	}
 
-	d.taskEvent = nil
+	d.sent = nil
 	changed := fault.New(fault.InvalidRequest, "more partitions than rows")
 	d.step(refresh{})
 	d.jobs = nil
 	d.step(prepared{inputs: d.read, err: changed})
-	if len(d.taskEvent) != 2 || d.taskEvent[0].what != any(task.Pause{Paused: true}) {
-		t.Errorf("a changed input has told %+v", d.taskEvent)
+	if len(d.sent) != 2 || d.sent[0].what != any(task.Pause{Paused: true}) {
+		t.Errorf("a changed input has told %+v", d.sent)
 	}
 	pause(false)
 	if err := <-answers; !errors.Is(err, changed) {
@@ -256,7 +256,7 @@ func TestPauses(t *testing.T) {
 	}
 	d.step(refresh{})
 	d.settle()
-	if last := d.taskEvent[len(d.taskEvent)-1]; last.what != any(task.Pause{Paused: false}) || d.a.tasks["0_0"].last != nil {
+	if last := d.sent[len(d.sent)-1]; last.what != any(task.Pause{Paused: false}) || d.a.tasks["0_0"].last != nil {
 		t.Errorf("when the inputs fit again %+v is told", last)
 	}
 }

@@ -11,20 +11,20 @@ import (
 // Fence implements task.Ports. It fences the earlier epochs of the task's producer, and all epochs of a former producer.
 func (p *taskPorts) Fence(_ task.ID, f task.Fence, done func(task.Fenced)) {
 	producer, at := p.out.producer, Partition{f.Topic, f.Partition}
-	response := func(a Fenced) {
+	respond := func(a Fenced) {
 		done(task.Fenced{Topic: f.Topic, Start: a.Start, End: a.End, Tombstones: a.Tombstones, ID: a.Topic, Err: a.Err})
 	}
 	own := Fence{at, producer.ID, producer.Epoch, f.OnlyLook}
 	if producer.Former == 0 {
-		p.port.Fence(p.who, own, p.deadline(), response)
+		p.port.Fence(p.who, own, p.deadline(), respond)
 		return
 	}
 	p.port.Fence(p.who, Fence{at, producer.Former, record.RetiredEpoch, f.OnlyLook}, p.deadline(), func(a Fenced) {
 		if a.Err != nil {
-			response(a)
+			respond(a)
 			return
 		}
-		p.port.Fence(p.who, own, p.deadline(), response)
+		p.port.Fence(p.who, own, p.deadline(), respond)
 	})
 }
 

@@ -39,18 +39,18 @@ func hosting(t *testing.T) *driver {
 func TestHostWithoutLease(t *testing.T) {
 	d := hosting(t)
 	began := d.now
-	for len(d.taskEvent) == 0 && !d.wake.IsZero() {
+	for len(d.sent) == 0 && !d.wake.IsZero() {
 		d.now = d.wake
 		d.step(timerFired{})
 	}
-	if d.now.Sub(began) != placement.HostTrust || d.taskEvent[0].what != any(task.Pause{Paused: true}) {
-		t.Fatalf("after %s it has told %+v", d.now.Sub(began), d.taskEvent)
+	if d.now.Sub(began) != placement.HostTrust || d.sent[0].what != any(task.Pause{Paused: true}) {
+		t.Fatalf("after %s it has told %+v", d.now.Sub(began), d.sent)
 	}
-	if d.accept(5); len(d.taskEvent) != 1 {
-		t.Errorf("it goes on by an old table: %+v", d.taskEvent)
+	if d.accept(5); len(d.sent) != 1 {
+		t.Errorf("it goes on by an old table: %+v", d.sent)
 	}
-	if d.table(5, placement.Task{Member: 1, Epoch: 1}); len(d.taskEvent) != 2 || len(d.starts) != 1 {
-		t.Errorf("heard again, it has told %+v and begun %+v", d.taskEvent, d.starts)
+	if d.table(5, placement.Task{Member: 1, Epoch: 1}); len(d.sent) != 2 || len(d.starts) != 1 {
+		t.Errorf("heard again, it has told %+v and begun %+v", d.sent, d.starts)
 	}
 }
 
@@ -59,8 +59,8 @@ func TestHostWithoutLease(t *testing.T) {
 func TestRelease(t *testing.T) {
 	d := hosting(t)
 	d.table(2, placement.Task{Member: 1, Epoch: 1, Next: 2, Release: true})
-	if len(d.taskEvent) != 1 || d.taskEvent[0].what != any(taskactor.Halt{}) || d.a.attemptReports()["0_0"].Released {
-		t.Fatalf("told %+v, says %+v", d.taskEvent, d.a.attemptReports())
+	if len(d.sent) != 1 || d.sent[0].what != any(taskactor.Halt{}) || d.a.attemptReports()["0_0"].Released {
+		t.Fatalf("told %+v, says %+v", d.sent, d.a.attemptReports())
 	}
 	d.now = d.now.Add(stopTimeout)
 	if d.step(timerFired{}); len(d.stops) != 1 {

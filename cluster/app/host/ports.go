@@ -161,11 +161,11 @@ func (p *taskPorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
 func gapless(from record.Offset, a Fetched) bool {
 	for _, chunk := range a.Batches {
 		for len(chunk) > 0 {
-			b, applyPause, err := record.Next(chunk)
+			b, rest, err := record.Next(chunk)
 			if err != nil || b.BaseOffset() > from || record.Offset(b.Count()) != b.LastOffset()+1-b.BaseOffset() {
 				return false
 			}
-			chunk, from = applyPause, b.LastOffset()+1
+			chunk, from = rest, b.LastOffset()+1
 		}
 	}
 	return true
@@ -179,13 +179,13 @@ func (p *taskPorts) Commit(id task.ID, c task.Commit, done func(task.Committed))
 			Partition: Partition{o.Topic, o.Partition}, Offset: o.Next, LeaderEpoch: record.NoEpoch, Note: o.Note,
 		})
 	}
-	response := func(err error) {
+	respond := func(err error) {
 		p.countFenced(id, "commit", err)
 		done(task.Committed{Err: err})
 	}
 	if by := p.out.transactor.Load(); by != nil {
-		p.commitWithin(*by, commit, response)
+		p.commitWithin(*by, commit, respond)
 		return
 	}
-	p.port.Commit(p.who, commit, p.deadline(), response)
+	p.port.Commit(p.who, commit, p.deadline(), respond)
 }

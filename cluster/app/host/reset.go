@@ -103,9 +103,9 @@ func (h *Host) resetPlan(ctx context.Context, who caller.Who, name string) (app.
 
 // internalTopicOf reports whether a topic is named like an internal topic of an application.
 func internalTopicOf(topic, name string) bool {
-	applyPause, ok := strings.CutPrefix(topic, name+"-")
+	rest, ok := strings.CutPrefix(topic, name+"-")
 	return ok && slices.ContainsFunc(internalSuffixes, func(s string) bool {
-		return len(applyPause) > len(s) && strings.HasSuffix(applyPause, s)
+		return len(rest) > len(s) && strings.HasSuffix(rest, s)
 	})
 }
 

@@ -169,11 +169,11 @@ func (k *skipper) look(ctx context.Context) error {
 // record cannot be read, next is the offset after all the unreadable records.
 func recordAt(chunk []byte, at record.Offset) (next record.Offset, found bool, err error) {
 	for len(chunk) > 0 {
-		b, applyPause, err := record.Next(chunk)
+		b, rest, err := record.Next(chunk)
 		if err != nil {
 			return at + 1, false, err
 		}
-		chunk = applyPause
+		chunk = rest
 		if b.LastOffset() < at {
 			continue
 		}

@@ -36,10 +36,10 @@ type key struct {
 }
 
 type entry struct {
-	trace      *task.Trace
-	ended      <-chan struct{} // closed when the attempt that reported it has ended
-	at         time.Time       // when it was first reported
-	entryQueue *entryQueue
+	trace *task.Trace
+	ended <-chan struct{} // closed when the attempt that reported it has ended
+	at    time.Time       // when it was first reported
+	queue *entryQueue
 }
 
 // entryQueue holds entries, oldest first.
@@ -97,21 +97,21 @@ func (b *Book) Put(now time.Time, t *task.Trace, ended <-chan struct{}) {
 	e := b.entries[keyOf(t)]
 	switch {
 	case e == nil:
-		e = &entry{at: now, entryQueue: &b.queues[0]}
+		e = &entry{at: now, queue: &b.queues[0]}
 		if t.Alone {
-			e.entryQueue = &b.queues[1]
+			e.queue = &b.queues[1]
 		}
 		if b.entries == nil {
 			b.entries = map[key]*entry{}
 		}
-		b.entries[keyOf(t)], e.entryQueue.entries = e, append(e.entryQueue.entries, e)
+		b.entries[keyOf(t)], e.queue.entries = e, append(e.queue.entries, e)
 	case !t.Done && over(ended):
 		return // the next attempt may have reported the record already
 	default:
-		e.entryQueue.bytes -= sizeOf(e.trace)
+		e.queue.bytes -= sizeOf(e.trace)
 	}
 	e.trace, e.ended = t, ended
-	e.entryQueue.bytes += sizeOf(t)
+	e.queue.bytes += sizeOf(t)
 	b.trim()
 }
 

@@ -18,7 +18,7 @@ func TestDeadLetterComesBeforeTheBookMoves(t *testing.T) {
 		return errCrash
 	}}
 	var told map[connect.Partition]string
-	w.ends(w.attemptCtx(connect.Plugin{Sink: func(connect.Task) connect.Sink { return bookkeeper{taker{there}, &told} }}), errCrash)
+	w.ends(w.attempt(connect.Plugin{Sink: func(connect.Task) connect.Sink { return bookkeeper{taker{there}, &told} }}), errCrash)
 	if got := w.deadLetters(); len(got) != 1 {
 		t.Errorf("%d dead letters", len(got))
 	}

@@ -224,8 +224,8 @@ func (m *merger) noteHeld(q *queue, first bool, now time.Time) {
 
 // merge fills the batch by a k-way merge of the lists.
 func merge(batch []*queued, lists [][]queued) []*queued {
-	requestNoResult := func(a, b []queued) int { return a[0].at.Compare(b[0].at) }
-	slices.SortStableFunc(lists, requestNoResult)
+	compare := func(a, b []queued) int { return a[0].at.Compare(b[0].at) }
+	slices.SortStableFunc(lists, compare)
 	for size := 0; len(lists) > 0 && len(batch) < writeRecords && size < writeBytes; {
 		first := lists[0]
 		batch, size = append(batch, &first[0]), size+first[0].size()
@@ -234,7 +234,7 @@ func merge(batch []*queued, lists [][]queued) []*queued {
 			lists = lists[1:]
 			continue
 		}
-		place, _ := slices.BinarySearchFunc(lists[1:], first, requestNoResult)
+		place, _ := slices.BinarySearchFunc(lists[1:], first, compare)
 		copy(lists, lists[1:place+1])
 		lists[place] = first
 	}

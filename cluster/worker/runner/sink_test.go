@@ -144,14 +144,14 @@ func TestBadRecordsOfASink(t *testing.T) {
 		}
 		return nil
 	}}
-	l := w.attemptCtx(there.plugin())
+	l := w.attempt(there.plugin())
 	l.Value, l.Transform = text{"60000", errBad}, func(r *connect.Record) (bool, error) {
 		if r.Value.Tree == "99999" {
 			return true, errBad
 		}
 		return r.Value.Tree != "7", nil
 	}
-	attemptCtx := w.start(l)
+	attempt := w.start(l)
 	w.until("all is committed", func() bool { return w.committed(l) == 100_000 })
 	var got []string
 	for _, r := range w.deadLetters() {
@@ -161,7 +161,7 @@ func TestBadRecordsOfASink(t *testing.T) {
 			t.Errorf("a dead letter has %q", r.Headers)
 		}
 	}
-	w.must(attemptCtx.stop())
+	w.must(attempt.stop())
 	st := l.Progress.Status()
 	if !slices.Equal(got, []string{"40001 TASK_PUT", "40002 TASK_PUT", "60000 VALUE_CONVERTER", "99999 TRANSFORMATION"}) ||
 		!there.has(99_995, 99_995)() || st.In != 100_000 || st.Out != 99_995 || st.Dead != 4 || st.Filtered != 1 || there.open != 0 {
@@ -176,11 +176,11 @@ func TestDeadLettersDoNotGoRound(t *testing.T) {
 	b := &world{TB: t, name: a.name + "-b"}
 	a.fill(a.name, 0, 1, 1)
 	turn := func(w, other *world, read int) {
-		l := w.attemptCtx((&target{refuse: func([]connect.Record) error { return connect.Unfit(errBad) }}).plugin())
+		l := w.attempt((&target{refuse: func([]connect.Record) error { return connect.Unfit(errBad) }}).plugin())
 		l.Topics = append(l.Topics, runner.DeadLetterTopic(other.name))
-		attemptCtx := w.start(l)
+		attempt := w.start(l)
 		w.until("all is committed", func() bool { return w.committed(l) == read })
-		w.must(attemptCtx.stop())
+		w.must(attempt.stop())
 	}
 	turn(a, b, 1)
 	turn(b, a, 1)
@@ -195,13 +195,13 @@ func TestDeadLettersDoNotGoRound(t *testing.T) {
 func TestWhatEndsASink(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 10, 1)
-	l := w.attemptCtx((&target{refuse: func([]connect.Record) error { return errCrash }}).plugin())
+	l := w.attempt((&target{refuse: func([]connect.Record) error { return errCrash }}).plugin())
 	w.ends(l, errCrash)
 	panics := &target{refuse: func([]connect.Record) error { panic("oh") }}
-	if err := w.run(w.attemptCtx(panics.plugin())); err == nil || panics.open != 0 || w.committed(l) != 0 {
+	if err := w.run(w.attempt(panics.plugin())); err == nil || panics.open != 0 || w.committed(l) != 0 {
 		t.Fatalf("%v, committed %d", err, w.committed(l))
 	}
-	l = w.attemptCtx((&target{}).plugin())
+	l = w.attempt((&target{}).plugin())
 	l.Value, l.Errors.Fatal = text{"5", errBad}, true
 	w.ends(l, connect.ErrFatal)
 	l.Errors.Fatal, l.Port = false, refusing(func(broker.Produce) bool { return true })
@@ -217,13 +217,13 @@ func TestHolderHoldsTheCommit(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 10, 1)
 	there := &target{held: map[connect.Partition]record.Offset{{Topic: w.name}: 4}}
-	l := w.attemptCtx(there.plugin())
-	attemptCtx := w.start(l)
+	l := w.attempt(there.plugin())
+	attempt := w.start(l)
 	w.until("all is written", there.has(10, 10))
-	if w.must(attemptCtx.stop()); w.committed(l) != 4 {
+	if w.must(attempt.stop()); w.committed(l) != 4 {
 		t.Fatalf("committed %d", w.committed(l))
 	}
-	w.start(w.attemptCtx(l.Plugin))
+	w.start(w.attempt(l.Plugin))
 	w.until("the rest is written again", there.has(10, 16))
 	there.locked(func() { clear(there.held) })
 	w.until("all is committed", func() bool { return w.committed(l) == 10 })
@@ -267,8 +267,8 @@ func TestPositionsOfASinkFromOutside(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 10, 1)
 	there := &target{}
-	l := w.attemptCtx(there.plugin())
-	attemptCtx := w.start(l)
+	l := w.attempt(there.plugin())
+	attempt := w.start(l)
 	caughtUp := func() { w.until("all is committed", func() bool { return w.committed(l) == 10 }) }
 	caughtUp()
 	id := member.Table().Topics[w.name].ID.String()
@@ -278,7 +278,7 @@ func TestPositionsOfASinkFromOutside(t *testing.T) {
 	w.until("it follows the tool", there.has(10, 13))
 	caughtUp()
 	w.commit(10, "connect epoch=2 topic="+id+" reading=1 offset=10")
-	if err := attemptCtx.wait(); !errors.Is(err, runner.ErrFenced) {
+	if err := attempt.wait(); !errors.Is(err, runner.ErrFenced) {
 		t.Fatal(err)
 	}
 
@@ -314,12 +314,12 @@ func TestReadingsKeepTheirNames(t *testing.T) {
 		return bookkeeper{taker{&target{refuse: func([]connect.Record) error { return errCrash }}}, &told}
 	}}
 	name := func() string {
-		w.ends(w.attemptCtx(p), errCrash)
+		w.ends(w.attempt(p), errCrash)
 		return told[connect.Partition{Topic: w.name}]
 	}
 	seen := map[string]bool{"": true}
 	for i, change := range []func(){
-		func() {}, func() { w.commit(0, "") }, func() { w.must(runner.DeletePositions(t.Context(), w.attemptCtx(p))) }, w.remake,
+		func() {}, func() { w.commit(0, "") }, func() { w.must(runner.DeletePositions(t.Context(), w.attempt(p))) }, w.remake,
 	} {
 		change()
 		w.fill(w.name, 0, 1, 1)
@@ -355,7 +355,7 @@ func TestSinkLeavesOutWhatIsAborted(t *testing.T) {
 	w.fill(w.name, 2, 2, 1)
 	w.call(func(d time.Time, done func(error)) { member.AbortTransaction(who, w.name, d, done) })
 	there := &target{}
-	l := w.attemptCtx(there.plugin())
+	l := w.attempt(there.plugin())
 	w.start(l)
 	w.until("the marker is passed", func() bool { return w.committed(l) == 6 })
 	if !there.has(4, 4)() {
@@ -368,7 +368,7 @@ func TestSinkLeavesOutWhatIsAborted(t *testing.T) {
 func TestPreview(t *testing.T) {
 	w := newWorld(t, 0)
 	show := func(p connect.Plugin, n int, filtered, bad string) (shown []string) {
-		l := w.attemptCtx(p)
+		l := w.attempt(p)
 		l.Value, l.Transform = text{bad, errBad}, func(r *connect.Record) (bool, error) { return r.Value.Tree != filtered, nil }
 		all, err := runner.Preview(t.Context(), l, n)
 		w.must(err)
@@ -396,7 +396,7 @@ func TestClusterOfATask(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 1, 1)
 	out, ctx := w.name+"-out", t.Context()
-	l := w.attemptCtx(connect.Plugin{Sink: func(task connect.Task) connect.Sink {
+	l := w.attempt(connect.Plugin{Sink: func(task connect.Task) connect.Sink {
 		c := task.Cluster
 		advance := func(to record.Offset) error {
 			return c.Advance(ctx, runner.Group(out), map[connect.Partition]record.Offset{{Topic: out}: to, {Topic: "none"}: 1})
@@ -434,7 +434,7 @@ func (d *drain) Write(_ context.Context, records []connect.Record) error {
 func BenchmarkSink(b *testing.B) {
 	w := newWorld(b, 1)
 	w.ends(w.lines(b.N), nil)
-	l := w.attemptCtx(connect.Plugin{Sink: func(connect.Task) connect.Sink { return &drain{taker{&target{}}, b.N} }})
+	l := w.attempt(connect.Plugin{Sink: func(connect.Task) connect.Sink { return &drain{taker{&target{}}, b.N} }})
 	b.ReportAllocs()
 	b.SetBytes(100)
 	b.ResetTimer()
@@ -464,10 +464,10 @@ func TestSinkBorrows(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 10, 1)
 	there, out := &target{}, new(atomic.Int64)
-	l := w.attemptCtx(there.plugin())
+	l := w.attempt(there.plugin())
 	l.Port = lender{member, out}
-	attemptCtx := w.start(l)
+	attempt := w.start(l)
 	w.until("all is written", there.has(10, 10))
-	w.must(attemptCtx.stop())
+	w.must(attempt.stop())
 	w.until("all is given back", func() bool { return out.Load() == 0 })
 }

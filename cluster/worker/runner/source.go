@@ -18,10 +18,10 @@ import (
 type source struct {
 	*taskEnv
 	times
-	plugin        connect.Source
-	encoder       *encoder
-	handoffBuffer *handoffBuffer
-	reached       connect.Position // the last record's source offset, not yet in the batchSet
+	plugin  connect.Source
+	encoder *encoder
+	handoff *handoffBuffer
+	reached connect.Position // the last record's source offset, not yet in the batchSet
 }
 
 func runSource(s *taskEnv, t times) error {
@@ -40,20 +40,20 @@ func runSource(s *taskEnv, t times) error {
 		return err
 	}
 	_, r.encoder.follow = r.plugin.(connect.Follower)
-	r.encoder.written, r.handoffBuffer = written, newHandoffBuffer(r.encoder.batchSet)
-	w.handoffBuffer = r.handoffBuffer
+	r.encoder.written, r.handoff = written, newHandoffBuffer(r.encoder.batchSet)
+	w.handoff = r.handoff
 
 	var writing sync.WaitGroup
-	writing.Go(func() { r.handoffBuffer.fail(s.guarded(func() error { return w.run(t.last) })) })
+	writing.Go(func() { r.handoff.fail(s.guarded(func() error { return w.run(t.last) })) })
 	err = s.guarded(r.read)
 	// What was read before an error is written too, so that a bad record is the first that the next attempt meets.
-	r.handoffBuffer.close()
+	r.handoff.close()
 	writing.Wait()
 	finished := errors.Is(err, errFinished)
 	if err != nil && !finished {
 		return err
 	}
-	if err = cmp.Or(r.handoffBuffer.err, r.acknowledge(t.last)); err == nil {
+	if err = cmp.Or(r.handoff.err, r.acknowledge(t.last)); err == nil {
 		s.measure(r.plugin, -1)
 		s.Progress.change(func(st *Status) { st.Finished = finished })
 	}
@@ -110,7 +110,7 @@ func (r *source) read() error {
 
 // acknowledge tells the plugin what the writer has made durable, and returns the writer's error.
 func (r *source) acknowledge(ctx context.Context) error {
-	stored, acked, err := r.handoffBuffer.takeAcks()
+	stored, acked, err := r.handoff.takeAcks()
 	if err != nil {
 		return err
 	}
@@ -128,8 +128,8 @@ func (r *source) acknowledge(ctx context.Context) error {
 // fill puts records into the open batchSet.
 func (r *source) fill(records []connect.Record) error {
 	e := r.encoder
-	e.batchSet = r.handoffBuffer.enter()
-	defer r.handoffBuffer.leave()
+	e.batchSet = r.handoff.enter()
+	defer r.handoff.leave()
 	defer r.publish(&e.counts)
 	defer r.note() // also after an error or a panic: a batchSet has the source offsets of all its records
 	if e.stale() {
@@ -175,7 +175,7 @@ func (r *source) note() {
 // cut waits until the writer has taken the batchSet.
 func (r *source) cut() (err error) {
 	r.note()
-	r.encoder.batchSet, err = r.handoffBuffer.awaitEmpty()
+	r.encoder.batchSet, err = r.handoff.awaitEmpty()
 	r.encoder.begin()
 	return err
 }

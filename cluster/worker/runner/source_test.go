@@ -39,7 +39,7 @@ func TestSourceWritesAndHears(t *testing.T) {
 			r.Pinned, r.Place.Number = true, 3
 		}
 	}
-	l := w.attemptCtx(s.plugin())
+	l := w.attempt(s.plugin())
 	var answered sync.Map
 	l.Creation, l.Port = runner.Creation{Partitions: 4}, between{member, func(p broker.Produce, done func(broker.Produced)) {
 		member.Produce(p, func(a broker.Produced) {
@@ -145,7 +145,7 @@ func TestLivesThatOverlap(t *testing.T) {
 			case "peer":
 				next.Producer, next.Peers = next.Peers[0], []host.Producer{next.Producer}
 			case "retired task", "retired task that is not told of":
-				if next, want = w.attemptCtx(next.Plugin), 400; c == "retired task" {
+				if next, want = w.attempt(next.Plugin), 400; c == "retired task" {
 					next.Retired = []host.Producer{old.Producer}
 				}
 			}
@@ -163,10 +163,10 @@ func TestLivesThatOverlap(t *testing.T) {
 // each is done after a crash, and the repeats are counted.
 func TestPositionsOfASourceFromOutside(t *testing.T) {
 	w := newWorld(t, 1)
-	attemptCtx := func(to int) runner.Attempt { return w.attemptCtx(w.script(2, to).plugin()) }
+	attempt := func(to int) runner.Attempt { return w.attempt(w.script(2, to).plugin()) }
 	outside := runner.Attempt{Port: member, Plugin: w.script(0, 0).plugin(), Task: connect.Task{Connector: w.name}}
-	w.ends(attemptCtx(10), nil)
-	w.ends(crashing(attemptCtx(20)), errCrash)
+	w.ends(attempt(10), nil)
+	w.ends(crashing(attempt(20)), errCrash)
 	back := connect.Position{Where: "0", At: connect.Mark{5}, Note: "n"}
 	w.must(runner.AlterPositions(t.Context(), outside, runner.Positions{Source: []connect.Position{back}}))
 	got, err := runner.ReadPositions(t.Context(), outside)
@@ -174,19 +174,19 @@ func TestPositionsOfASourceFromOutside(t *testing.T) {
 		t.Fatal(got, err)
 	}
 	s := w.script(2, 20)
-	w.ends(w.attemptCtx(s.plugin()), nil)
+	w.ends(w.attempt(s.plugin()), nil)
 	if w.has(w.name, 40, 15); s.written != 10 {
 		t.Errorf("the source is told of %d written records", s.written)
 	}
 
-	w.ends(crashing(attemptCtx(30)), errCrash)
+	w.ends(crashing(attempt(30)), errCrash)
 	w.remake()
-	w.ends(crashing(attemptCtx(30)), errCrash)
+	w.ends(crashing(attempt(30)), errCrash)
 	w.has(w.name, 20, 0)
 
 	w.must(runner.DeletePositions(t.Context(), outside))
 	w.must(runner.DeletePositions(t.Context(), outside))
-	w.ends(attemptCtx(30), nil)
+	w.ends(attempt(30), nil)
 	w.has(w.name, 60, 20)
 	if err := runner.AlterPositions(t.Context(), outside, runner.Positions{Source: []connect.Position{{}}}); err == nil {
 		t.Error("a position without a Where is taken")
@@ -199,7 +199,7 @@ func TestRowsComeUnderLoadOnly(t *testing.T) {
 	w := newWorld(t, 1)
 	quiet := w.script(1, 10)
 	quiet.endless = true
-	l := w.attemptCtx(quiet.plugin())
+	l := w.attempt(quiet.plugin())
 	idle := w.start(l)
 	w.until("the quiet source has heard", func() bool { return quiet.heard("0") == 10 })
 	rows := len(w.read(runner.PositionsTopic(w.name)))
@@ -210,7 +210,7 @@ func TestRowsComeUnderLoadOnly(t *testing.T) {
 			r.Topic = ""
 		}
 	}
-	other := w.attemptCtx(busy.plugin())
+	other := w.attempt(busy.plugin())
 	other.Task.Connector, other.Producer.ID = w.name+"-busy", w.id+5
 	loaded := w.start(other)
 	for range 3 {
@@ -229,8 +229,8 @@ func TestRowsComeUnderLoadOnly(t *testing.T) {
 // Goal: tens of thousands of Wheres, whose rows fill several batches, are recovered. Method: a crash, and an attempt to the end.
 func TestManyWheres(t *testing.T) {
 	w := newWorld(t, 2)
-	w.ends(crashing(w.attemptCtx(w.script(20_000, 1).plugin())), errCrash)
-	l := w.attemptCtx(w.script(20_000, 1).plugin())
+	w.ends(crashing(w.attempt(w.script(20_000, 1).plugin())), errCrash)
+	l := w.attempt(w.script(20_000, 1).plugin())
 	w.ends(l, nil)
 	w.has(w.name, 20_000, 0)
 	if got, err := runner.ReadPositions(t.Context(), l); err != nil || len(got.Source) != 20_000 {
@@ -258,15 +258,15 @@ func TestWhereThatComesBack(t *testing.T) {
 	numbered := func(value string, n uint64) connect.Record {
 		return connect.Record{Topic: w.name, Value: data.Text(value), Position: connect.Position{Where: "f", At: connect.Mark{n}}}
 	}
-	attemptCtx := func(records ...connect.Record) runner.Attempt {
-		return w.attemptCtx(connect.Plugin{Guarantee: connect.ExactlyOnce, Source: func(connect.Task) connect.Source {
+	attempt := func(records ...connect.Record) runner.Attempt {
+		return w.attempt(connect.Plugin{Guarantee: connect.ExactlyOnce, Source: func(connect.Task) connect.Source {
 			return &once{counter{script: w.script(0, 0)}, records}
 		}})
 	}
-	l := attemptCtx(numbered("a", 1), numbered("b", 2), connect.Record{Position: connect.Position{Where: "f", Gone: true}}, numbered("c", 1))
+	l := attempt(numbered("a", 1), numbered("b", 2), connect.Record{Position: connect.Position{Where: "f", Gone: true}}, numbered("c", 1))
 	l.Port = refusing(func(p broker.Produce) bool { return bytes.Contains(p.Frame, []byte(`"at":[1,`)) })
 	w.ends(l, errCrash)
-	w.ends(attemptCtx(numbered("c", 1), numbered("d", 2)), nil)
+	w.ends(attempt(numbered("c", 1), numbered("d", 2)), nil)
 	w.has(w.name, 4, 0)
 }
 
@@ -291,7 +291,7 @@ func TestBadRecordsOfASource(t *testing.T) {
 			spoil[n/10_000-1](r)
 		}
 	}
-	l := w.attemptCtx(s.plugin())
+	l := w.attempt(s.plugin())
 	l.Errors.Written = true // or the large record would stop it
 	l.Value, l.Transform = text{"converter", errBad}, func(r *connect.Record) (bool, error) {
 		if r.Value.Tree == "transform" {
@@ -349,14 +349,14 @@ func TestWhatEndsASource(t *testing.T) {
 			l.Creation.Never, l.Transform = true, func(r *connect.Record) (bool, error) { r.Topic += "-missing"; return true, nil }
 		}, "does not exist", false},
 	} {
-		l := w.attemptCtx(w.script(1, 9).plugin())
+		l := w.attempt(w.script(1, 9).plugin())
 		c.change(&l)
 		if err := w.run(l); err == nil || !strings.Contains(err.Error(), c.text) || errors.Is(err, connect.ErrFatal) != c.fatal {
 			t.Errorf("%v is not of %q, fatal %v", err, c.text, c.fatal)
 		}
 	}
 	w.has(w.name, 4, 0)
-	w.ends(w.attemptCtx(w.script(1, 9).plugin()), nil)
+	w.ends(w.attempt(w.script(1, 9).plugin()), nil)
 	if w.has(w.name, 9, 0); requested.Load() != 1 || len(w.deadLetters()) != 0 {
 		t.Error("a refusal is asked for again, or has made a dead letter")
 	}
@@ -383,7 +383,7 @@ func (l *lines) Read(context.Context) ([]connect.Record, error) {
 
 func (w *world) lines(count int) runner.Attempt {
 	line := connect.Record{Topic: w.name, Value: data.Text(strings.Repeat("x", 100)), Position: connect.Position{Where: "file"}}
-	return w.attemptCtx(connect.Plugin{Guarantee: connect.ExactlyOnce, Source: func(connect.Task) connect.Source {
+	return w.attempt(connect.Plugin{Guarantee: connect.ExactlyOnce, Source: func(connect.Task) connect.Source {
 		return &lines{Source: &counter{script: w.script(0, 0)}, records: slices.Repeat([]connect.Record{line}, 4096), to: uint64(count)}
 	}})
 }

@@ -43,10 +43,10 @@ func above(e record.ProducerEpoch) record.ProducerEpoch { return min(e, record.R
 // fenceOffsetsTopic fences the offsets topic and reads it. Afterwards no earlier attempt can write a row, acknowledge records, or
 // start on a new topic.
 func (t *takeover) fenceOffsetsTopic(ctx context.Context) error {
-	takeAcks := t.known()
+	unfenced := t.known()
 	for {
-		maps.Copy(t.floors, takeAcks)
-		ids := slices.Sorted(maps.Keys(takeAcks))
+		maps.Copy(t.floors, unfenced)
+		ids := slices.Sorted(maps.Keys(unfenced))
 		if err := each(len(ids), func(i int) error { return t.fenceProducer(ctx, t.positions, 0, ids[i]) }); err != nil {
 			return err
 		}
@@ -54,7 +54,7 @@ func (t *takeover) fenceOffsetsTopic(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if takeAcks, err = t.readRows(ctx, end); err != nil || len(takeAcks) == 0 {
+		if unfenced, err = t.readRows(ctx, end); err != nil || len(unfenced) == 0 {
 			return err
 		}
 	}
@@ -107,7 +107,7 @@ func (t *takeover) end(ctx context.Context, topic *placement.Topic, p int) (reco
 // readRows reads further rows, and returns minimum epochs for producers that wrote before end but are unknown to the placement.
 // It reads past end as far as there are rows, because compaction may have replaced an earlier row by one of those.
 func (t *takeover) readRows(ctx context.Context, end record.Offset) (map[record.ProducerID]record.ProducerEpoch, error) {
-	takeAcks := map[record.ProducerID]record.ProducerEpoch{}
+	unfenced := map[record.ProducerID]record.ProducerEpoch{}
 	until := func(high record.Offset) record.Offset { return max(end, high) }
 	_, err := t.scan(ctx, t.positions, 0, t.next, until, func(b record.Batch) error {
 		t.next = b.LastOffset() + 1
@@ -117,7 +117,7 @@ func (t *takeover) readRows(ctx context.Context, end record.Offset) (map[record.
 		id, epoch := b.ProducerID(), b.ProducerEpoch()
 		floor, known := t.floors[id]
 		if id > 0 && b.BaseOffset() < end && (!known || t.self == nil && epoch >= floor) {
-			takeAcks[id] = max(takeAcks[id], above(epoch))
+			unfenced[id] = max(unfenced[id], above(epoch))
 		}
 		for r, err := range b.Records(0) {
 			if err != nil {
@@ -127,7 +127,7 @@ func (t *takeover) readRows(ctx context.Context, end record.Offset) (map[record.
 		}
 		return nil
 	})
-	return takeAcks, err
+	return unfenced, err
 }
 
 // apply takes a row, and records it if it cannot be decoded. A later row with the same key repairs that.

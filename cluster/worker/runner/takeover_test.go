@@ -18,7 +18,7 @@ import (
 func (w *world) keyedLife(to int) runner.Attempt {
 	s := w.script(1, to)
 	s.change = keyed
-	return w.attemptCtx(s.plugin())
+	return w.attempt(s.plugin())
 }
 
 // trim does what retention does.
@@ -139,16 +139,16 @@ func TestTopicChangesUnderALife(t *testing.T) {
 					}
 				}
 			}
-			l := w.attemptCtx(s.plugin())
+			l := w.attempt(s.plugin())
 			l.Port = refusing(func(p broker.Produce) bool { return strings.Contains(string(p.Frame), `"at":[900,`) })
-			attemptCtx := w.start(l)
+			attempt := w.start(l)
 			w.until("the first Read has its row", func() bool {
 				got, err := runner.ReadPositions(t.Context(), l)
 				return err == nil && len(got.Source) > 0
 			})
 			c.change(w)
 			close(changed)
-			if err := attemptCtx.wait(); !errors.Is(err, errCrash) {
+			if err := attempt.wait(); !errors.Is(err, errCrash) {
 				t.Fatal(err)
 			}
 			w.ends(w.keyedLife(1000), nil)

@@ -207,7 +207,7 @@ func (w *world) place(p connect.Plugin, tasks int) (lives []runner.Attempt) {
 	return lives
 }
 
-func (w *world) attemptCtx(p connect.Plugin) runner.Attempt { return w.place(p, 1)[0] }
+func (w *world) attempt(p connect.Plugin) runner.Attempt { return w.place(p, 1)[0] }
 
 // running is an attempt in the background.
 type running struct {

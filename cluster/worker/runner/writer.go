@@ -18,10 +18,10 @@ const spanRefreshInterval = time.Minute
 // writer is the goroutine of a source that writes batch sets and offset rows, one at a time.
 type writer struct {
 	sender
-	handoffBuffer *handoffBuffer
-	positions     *placement.Topic
-	ledger        *origin.Ledger
-	exact         bool // exactly once: it writes spans
+	handoff   *handoffBuffer
+	positions *placement.Topic
+	ledger    *origin.Ledger
+	exact     bool // exactly once: it writes spans
 }
 
 // run returns after the last batchSet and the last row.
@@ -31,8 +31,8 @@ func (w *writer) run(ctx context.Context) (err error) {
 	defer rest.Stop()
 	for l, last := (&batchSet{}), false; err == nil; {
 		select {
-		case <-w.handoffBuffer.wake:
-			l, last = w.handoffBuffer.swap(l)
+		case <-w.handoff.wake:
+			l, last = w.handoff.swap(l)
 			if err = w.write(ctx, l); err == nil && last {
 				w.ledger.Close()
 				return w.save(ctx)
@@ -81,7 +81,7 @@ func (w *writer) write(ctx context.Context, l *batchSet) error {
 		}
 	}
 	w.ledger.Move(&l.moves)
-	w.handoffBuffer.report(places, nil)
+	w.handoff.report(places, nil)
 	return nil
 }
 
@@ -120,6 +120,6 @@ func (w *writer) save(ctx context.Context) error {
 			return err
 		}
 	}
-	w.handoffBuffer.report(nil, acked)
+	w.handoff.report(nil, acked)
 	return nil
 }
