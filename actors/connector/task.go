@@ -46,12 +46,8 @@ func (t *Tasks) Kind() actors.Kind {
 	return actors.Kind{Name: TaskKindName, New: func(actors.Identity) actors.Actor { return &taskActor{tasks: t} }}
 }
 
-// Close stops the task actors that are left, and blocks until the code of every attempt has returned. The host actor must
-// not start attempts any more.
-func (t *Tasks) Close(system *actors.System) {
-	for _, ref := range system.Living(TaskKindName) {
-		<-system.Stop(TaskKindName, ref.Identity().Name)
-	}
+// Wait blocks until the code of every attempt has returned, including abandoned attempts. Stop all task actors first.
+func (t *Tasks) Wait() {
 	for t.crew.Wait(AbandonTime) > 0 {
 		t.Logger.Warn("closing still waits for connector tasks", "tasks", t.crew.Busy())
 	}

@@ -42,9 +42,8 @@ func startNode(t *testing.T, run func(context.Context, Attempt) Outcome) *testNo
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		<-n.system.Stop(KindName, Name)
-		n.tasks.Close(n.system)
 		n.system.Close()
+		n.tasks.Wait()
 	})
 	synctest.Wait()
 	return n
@@ -159,10 +158,10 @@ func TestAbandonedAttempt(t *testing.T) {
 		if all := strings.Fields(n.listed()); len(all) != 2 || all[0] == "c/0@1" || (*n.statuses.Load())[0].Retries != 0 {
 			t.Errorf("actors %s, statuses %+v", all, *n.statuses.Load())
 		}
-		<-n.system.Stop(KindName, Name)
-		n.tasks.Close(n.system)
+		n.system.Close()
+		n.tasks.Wait()
 		if time.Since(start) != time.Minute {
-			t.Errorf("Close has returned after %s", time.Since(start))
+			t.Errorf("Wait has returned after %s", time.Since(start))
 		}
 	})
 }

@@ -129,8 +129,11 @@ func (w *Worker) Close() (wait func()) {
 	w.end()
 	w.host.Ask(w.ports.Now().Add(2*connector.AbandonTime), connector.Close{}, func(any, error) { close(w.closed) })
 	return func() {
-		w.follower.Wait() // it returns when w.closed is closed
-		w.tasks.Close(w.ports.System)
+		w.follower.Wait()                                                   // it returns when w.closed is closed
+		for _, ref := range w.ports.System.Living(connector.TaskKindName) { // abandoned ones, and those of a crashed host actor
+			<-w.ports.System.Stop(connector.TaskKindName, ref.Identity().Name)
+		}
+		w.tasks.Wait()
 	}
 }
 
