@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 // Goal: a stop ends an Open at once, and all else after its time. Method: calls that wait for their contexts, in fake time.
@@ -21,7 +23,7 @@ func TestStopIsBounded(t *testing.T) {
 			return nil
 		})
 		defer endOpened()
-		end, err := at.open(s, func(ctx context.Context) error { return pause(ctx, 2*time.Hour) })
+		end, err := at.open(s, func(ctx context.Context) error { return backoff.Sleep(ctx, 2*time.Hour) })
 		defer end()
 		if err == nil || time.Since(began) != time.Hour || opened.Err() != nil {
 			t.Errorf("an Open ends with %v after %v; the context of one that has returned: %v", err, time.Since(began), opened.Err())
