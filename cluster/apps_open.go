@@ -2,13 +2,13 @@ package cluster
 
 import (
 	"github.com/millstream-io/millstream/cluster/app/host"
-	"github.com/millstream-io/millstream/cluster/broker"
+	hostlocal "github.com/millstream-io/millstream/cluster/app/host/local"
 	"github.com/millstream-io/millstream/state/engine/statedb"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
 // newApps creates the host of this node's applications. The broker of port is set later.
-func (m *Member) newApps(port *broker.HostPort) *host.Host {
+func (m *Member) newApps(port *hostlocal.Port) *host.Host {
 	return host.New(host.Config{
 		Port: port, System: m.system, States: m.states, Now: m.config.Now, Logger: m.config.Logger,
 		CommitInterval: m.config.CommitInterval, RequestTime: localTimeout, OnlyKnownTopics: m.config.OnlyKnownTopics,

@@ -2,82 +2,84 @@ package connector
 
 import (
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/placement/lease"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The pauses before a task that has ended with an error begins again. One that has got somewhere, or has lasted for steadyTime,
-// begins with the first.
-const (
-	firstRetry   = 100 * time.Millisecond
-	longestRetry = 30 * time.Second
-	steadyTime   = 2 * time.Minute
-)
+// restartPolicy is the backoff after a task's error or panic. It is that of stream tasks without their budget: the other system
+// may be down for days, and the task must resume by itself afterwards.
+func restartPolicy() supervise.Policy {
+	p := supervise.Task()
+	p.Restarts, p.Within = math.MaxInt, time.Hour
+	return p
+}
 
 const (
-	// AbandonTime is how long a life that was told to stop is waited for.
+	// steadyTime is how long an attempt without progress must last to reset the backoff.
+	steadyTime = 2 * time.Minute
+	// AbandonTime is how long the host waits for an attempt to stop before it goes on without it.
 	AbandonTime = 15 * time.Second
-	// fencedGrace outlasts the election of a controller, which then costs a source nothing.
+	// fencedGrace is how long a source may run after its lease has expired. It outlasts a controller election, so an election
+	// does not restart sources.
 	fencedGrace = 10 * time.Second
 )
 
-// The inputs of a hosting, beside a Wish and a Restart. With any other it only looks at the table and the time.
-type (
-	ended struct {
-		task  int
-		epoch uint64
-		Outcome
-	}
-	offered struct {
-		revision uint64
-		err      error
-	}
-)
-
-// effects is what a Step wants done.
-type effects struct {
-	offer     *placement.Offer // answered by offered
-	begin     []Life           // each answered by ended
-	stop      []int            // tasks
-	abandoned []int
-	unheard   error     // why no offer was taken for a while
-	wake      time.Time // zero: never
-	news      bool      // standings has changed
+// ended reports the end of an attempt. The other inputs of Step are DesiredState, Close, Restart and lease.Response; with any
+// other input, Step only checks the table and the time.
+type ended struct {
+	task  int
+	epoch uint64
+	Outcome
 }
 
-// hosting is one connector on one member.
+// effects lists what the actor must do after a Step.
+type effects struct {
+	heartbeat     *lease.Request // its response is a lease.Response
+	begin         []Attempt      // each is followed by an ended
+	stop          []int          // task numbers
+	abandoned     []int
+	heartbeatErr  error     // to log: heartbeats have been failing for a while
+	wake          time.Time // zero: never
+	statusChanged bool      // the result of statuses has changed
+}
+
+// hosting is the pure core for one connector on one node.
 type hosting struct {
 	app    string
 	self   record.MemberID
-	shared bool // others can join the cluster
+	shared bool // other nodes can join the cluster
 	rng    *rand.Rand
 
-	wish    Wish
+	desired DesiredState
 	closing bool
-	runs    Wish // what the tasks here are of; zero: there are none
-	leaving bool // they are given up, whatever is wished by now
+	current DesiredState // what the tasks on this node run; zero: there are none
+	leaving bool         // the tasks are being stopped, whatever is desired by now
 	tasks   map[int]*task
-	known   map[int]placement.TaskProducer // of all tasks that were seen
-	offers  offers
+	known   map[int]placement.TaskProducer // the last producer of every task that the table has listed
+	host    placement.Host
+	lease   *lease.Lease
 
 	now   time.Time
 	table *placement.App
 	out   effects
 }
 
-// task is one that is placed here, or whose life is not over yet.
+// task is a task that is placed on this node, or whose attempt has not ended yet.
 type task struct {
-	Standing
-	epoch   uint64 // of its last life
+	TaskStatus
+	epoch   uint64 // of its last attempt
 	alive   bool
 	began   time.Time
-	stopped time.Time // when that life was told to stop; zero: it was not
-	pause   time.Duration
-	again   time.Time // not before
+	stopped time.Time // when that attempt was asked to stop; zero: it was not
+	crashes supervise.History
+	retryAt time.Time // earliest next attempt
 }
 
 func newHosting(t *placement.Table, name string, self record.MemberID, shared bool, rng *rand.Rand) *hosting {
@@ -85,7 +87,8 @@ func newHosting(t *placement.Table, name string, self record.MemberID, shared bo
 		app: placement.ConnectorApp(name), self: self, shared: shared, rng: rng,
 		tasks: map[int]*task{}, known: map[int]placement.TaskProducer{},
 	}
-	// A member alone has no lease that would end what its last process has left in the table.
+	h.newLease(time.Time{})
+	// A standalone node has no lease whose expiry would remove the tasks that its last process left in the table.
 	h.leaving = !shared && len(t.App(h.app).Tasks) > 0
 	return h
 }
@@ -93,41 +96,43 @@ func newHosting(t *placement.Table, name string, self record.MemberID, shared bo
 // Step takes one input and says what must happen. It does no I/O and reads no clock.
 func (h *hosting) Step(now time.Time, t *placement.Table, in any) effects {
 	h.now, h.out = now, effects{}
-	h.look(t.App(h.app))
+	h.refresh(t.App(h.app))
 	switch in := in.(type) {
-	case Wish:
-		h.wish = in
+	case DesiredState:
+		h.desired = in
 	case Close:
 		h.closing = true
 	case Restart:
 		h.restart(in.Tasks)
 	case ended:
 		h.takeEnd(in)
-	case offered:
-		h.takeAnswer(in)
+	case lease.Response:
+		if h.lease.Handle(now, in).Warn {
+			h.out.heartbeatErr = in.Err
+		}
 	}
-	h.leaving = h.leaving || h.runs.Generation != 0 && (h.closing || h.runs.Generation != h.wish.Generation)
-	h.renewLease()
-	h.steer()
-	if h.leaving && h.withdrawn() {
-		h.runs, h.leaving, h.offers, h.out.news = Wish{}, false, offers{}, true
+	h.leaving = h.leaving || h.current.Generation != 0 && (h.closing || h.current.Generation != h.desired.Generation)
+	h.reconcile()
+	if h.drained() && h.lease.Leave(now, h.closing) {
+		h.current, h.leaving, h.out.statusChanged = DesiredState{}, false, true
 		clear(h.tasks)
 	}
-	if h.idle() && h.wish.Generation != 0 && !h.closing {
-		h.runs = h.wish
-		h.beginOffers(t)
+	if h.idle() && h.desired.Generation != 0 && !h.closing {
+		h.current = h.desired
+		h.beginRun(t)
 	}
-	h.offer()
+	h.heartbeat()
 	return h.out
 }
 
-func (h *hosting) idle() bool { return h.runs.Generation == 0 && !h.leaving }
+func (h *hosting) idle() bool { return h.current.Generation == 0 && !h.leaving }
 
-func (h *hosting) look(a *placement.App) {
+func (h *hosting) refresh(a *placement.App) {
 	if a == h.table {
 		return
 	}
 	h.table = a
+	h.lease.Observe(a)
 	for n := range len(a.Tasks) {
 		if at, ok := a.Tasks[taskName(n)]; ok {
 			h.known[n] = at.Producer
@@ -137,19 +142,19 @@ func (h *hosting) look(a *placement.App) {
 
 func taskName(n int) string { return placement.TaskName(0, record.Partition(n)) }
 
-// Placed is where a task of a connector lives; false: nowhere.
+// Placed returns the placement of task n of a connector, or false if the task is unassigned.
 func Placed(t *placement.Table, connector string, n int) (placement.Task, bool) {
 	at, ok := t.App(placement.ConnectorApp(connector)).Tasks[taskName(n)]
 	return at, ok
 }
 
-// placed finds a task that the table gives to what runs here now.
+// placed returns the placement of task n, and whether the table assigns it to this node's current run.
 func (h *hosting) placed(n int) (placement.Task, bool) {
 	at := h.table.Tasks[taskName(n)]
-	return at, at.Member == h.self && (!h.shared || h.table.Hosts[h.self].Run == h.offers.host.Run)
+	return at, at.Member == h.self && h.lease.Registered()
 }
 
-// due reports whether a time has come, and has the core woken then if it has not.
+// due reports whether a time has come. If it has not, due schedules a Step for that time.
 func (h *hosting) due(at time.Time) bool {
 	if !h.now.Before(at) {
 		return true
@@ -160,9 +165,9 @@ func (h *hosting) due(at time.Time) bool {
 	return false
 }
 
-// steer stops the lives that are not wanted, and begins those that are.
-func (h *hosting) steer() {
-	for n := range h.runs.Tasks {
+// reconcile stops and starts attempts until they match the table.
+func (h *hosting) reconcile() {
+	for n := range h.current.Tasks {
 		at, here := h.placed(n)
 		t := h.tasks[n]
 		if t == nil && !here {
@@ -170,10 +175,10 @@ func (h *hosting) steer() {
 		}
 		if t == nil {
 			t = &task{}
-			h.tasks[n], h.out.news = t, true
+			h.tasks[n], h.out.statusChanged = t, true
 		}
 		wanted := here && !at.Release && !h.leaving
-		if t.alive && (!wanted || at.Epoch != t.epoch || h.outlasted()) {
+		if t.alive && (!wanted || at.Epoch != t.epoch || h.leaseLost()) {
 			h.stop(n, t)
 		}
 		if t.alive && !t.stopped.IsZero() && h.due(t.stopped.Add(AbandonTime)) {
@@ -182,24 +187,24 @@ func (h *hosting) steer() {
 		switch {
 		case !t.alive && !here:
 			delete(h.tasks, n)
-			h.out.news = true
+			h.out.statusChanged = true
 		case wanted && at.Epoch > t.epoch && h.ready(t):
 			h.begin(n, t, at)
 		}
 	}
 }
 
-// ready reports whether a task may have its next life now.
+// ready reports whether a task may have its next attempt now.
 func (h *hosting) ready(t *task) bool {
-	return !t.alive && !t.Failed && !t.Finished && !h.leaving && h.leased() && h.due(t.again)
+	return !t.alive && !t.Failed && !t.Finished && !h.leaving && h.lease.Valid(h.now) && h.due(t.retryAt)
 }
 
 func (h *hosting) begin(n int, t *task, at placement.Task) {
 	t.epoch, t.alive, t.began, t.stopped = at.Epoch, true, h.now, time.Time{}
-	t.Begun, t.Restarting, h.out.news = true, false, true
-	l := Life{Spec: h.runs.Spec, Task: n, Epoch: at.Epoch, Producer: at.Producer}
+	t.Begun, t.Restarting, h.out.statusChanged = true, false, true
+	l := Attempt{Spec: h.current.Spec, Task: n, Epoch: at.Epoch, Producer: at.Producer}
 	for _, other := range slices.Sorted(maps.Keys(h.known)) {
-		if other >= h.runs.Tasks {
+		if other >= h.current.Tasks {
 			l.Retired = append(l.Retired, h.known[other])
 		} else if other != n {
 			l.Peers = append(l.Peers, h.known[other])
@@ -218,8 +223,8 @@ func (h *hosting) restart(tasks []int) {
 	for _, n := range tasks {
 		if t := h.tasks[n]; t != nil {
 			h.stop(n, t)
-			t.Restarting, t.Failed, t.Finished, t.FailingSince, h.out.news = true, false, false, time.Time{}, true
-			t.pause, t.again = 0, time.Time{}
+			t.Restarting, t.Failed, t.Finished, t.FailingSince, h.out.statusChanged = true, false, false, time.Time{}, true
+			t.crashes, t.retryAt = supervise.History{}, time.Time{}
 		}
 	}
 }
@@ -229,12 +234,12 @@ func (h *hosting) takeEnd(e ended) {
 	if t == nil || !t.alive || t.epoch != e.epoch {
 		return // it was abandoned
 	}
-	t.alive, h.out.news = false, true
+	t.alive, h.out.statusChanged = false, true
 	if e.Advanced || e.Finished || h.now.Sub(t.began) >= steadyTime {
-		t.pause, t.FailingSince = 0, time.Time{}
+		t.crashes, t.FailingSince = supervise.History{}, time.Time{}
 	}
 	switch {
-	case !t.stopped.IsZero(): // what goes wrong on the way out says nothing of the next life
+	case !t.stopped.IsZero(): // an error during a stop does not count against the next attempt
 	case e.Err == "":
 		t.Finished = e.Finished
 	case e.Fatal:
@@ -243,17 +248,16 @@ func (h *hosting) takeEnd(e ended) {
 		if t.FailingSince.IsZero() {
 			t.FailingSince = h.now
 		}
-		t.LastError, t.LastErrorAt, t.pause = e.Err, h.now, min(max(2*t.pause, firstRetry), longestRetry)
+		delay, _ := t.crashes.Crash(restartPolicy(), h.now, h.rng)
+		t.LastError, t.LastErrorAt, t.retryAt = e.Err, h.now, h.now.Add(delay)
 		t.Retries++
-		// Tasks that have lost the same target do not all come back in the same moment.
-		t.again = h.now.Add(t.pause - time.Duration(h.rng.Int64N(int64(t.pause/5))))
 	}
 }
 
-func (h *hosting) standings() map[int]Standing {
-	all := make(map[int]Standing, len(h.tasks))
+func (h *hosting) statuses() map[int]TaskStatus {
+	all := make(map[int]TaskStatus, len(h.tasks))
 	for n, t := range h.tasks {
-		all[n] = t.Standing
+		all[n] = t.TaskStatus
 	}
 	return all
 }

@@ -8,45 +8,42 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/placement/lease"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The kind, and its one identity on each member.
+// The kind of the host actor, and the name of its one activation on each node.
 const (
 	KindName = "connector"
 	Name     = "host"
 )
 
-// aloneOfferTime bounds an offer that is answered when it is on the disk.
-const aloneOfferTime = 10 * time.Second
-
-// Ports is what one life of the actor works with. Its functions must not block.
+// Ports holds the host actor's dependencies. Its functions must not block.
 type Ports struct {
 	Self   record.MemberID
-	Shared bool // others can join the cluster
+	Shared bool // other nodes can join the cluster
 	Logger *slog.Logger
+	System *actors.System // the kind of Tasks is registered in it
 
 	Table func() *placement.Table
-	// Wishes has the connectors that are to run, by name. The map is not changed.
-	Wishes func() map[string]Wish
-	// Offer tells the controller. done runs once, and gets the revision that a lease begins with.
+	// Desired returns the connectors that should run, by name. Nobody changes the map afterwards.
+	Desired func() map[string]DesiredState
+	// Offer sends a heartbeat to the controller. done runs once, with the revision that the lease renewal requires.
 	Offer func(o placement.Offer, deadline time.Time, done func(revision uint64, err error))
-	// Begin starts a life. done runs once, when it is over.
-	Begin func(l Life, done func(Outcome)) (stop func())
-	// Publish gets the tasks of a connector that are here, whenever these have changed.
-	Publish      func(connector string, generation uint64, tasks map[int]Standing)
+	// Publish receives the statuses of a connector's tasks on this node whenever they change.
+	Publish      func(connector string, generation uint64, tasks map[int]TaskStatus)
 	Report       func(Report) []byte
 	ForgetTopics func(connector string)
 }
 
-// Kind makes the kind. open is asked once a life, and stops the lives of tasks that the one before has begun.
-func Kind(open func() Ports) actors.Kind {
+// Kind returns the kind of the host actor, which supervises the task actors.
+func Kind(p Ports) actors.Kind {
 	return actors.Kind{Name: KindName, Restart: supervise.Task(), New: func(actors.Identity) actors.Actor {
-		return &shell{p: open(), hosted: map[string]*hosted{}, rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))}
+		return &shell{p: p, hosted: map[string]*hosted{}, rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))}
 	}}
 }
 
-// shell is one life of the actor.
+// shell is one incarnation of the host actor.
 type shell struct {
 	p       Ports
 	hosted  map[string]*hosted
@@ -55,21 +52,21 @@ type shell struct {
 	closers []actors.Asker
 }
 
-// hosted is a core with what carries out its effects.
+// hosted is a connector's core with its timer and its task actors.
 type hosted struct {
 	*hosting
-	name  string
-	alarm actors.Alarm
-	stops map[int]func()
+	name   string
+	alarm  actors.Alarm
+	actors map[int]actors.Ref // of the last attempt of each task
 }
 
-// toCore is an input on its way to a core.
+// toCore is a message that carries an input for one core.
 type toCore struct {
 	to *hosted
 	in any
 }
 
-type rang struct{}
+type timerFired struct{}
 
 // Receive implements actors.Actor.
 func (s *shell) Receive(c actors.Context, m any) {
@@ -77,7 +74,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case actors.Started:
 		s.start(c)
 	case Changed:
-		s.look(c)
+		s.refresh(c)
 	case toCore:
 		s.step(c, m.to, m.in)
 	case Restart:
@@ -94,36 +91,41 @@ func (s *shell) Receive(c actors.Context, m any) {
 	default:
 		c.Unknown(m)
 	}
-	s.answerClosers(c)
+	s.respondToClose(c)
 }
 
-// start also sees to connectors that are only left in the table.
+// start stops the tasks of a host actor that has crashed, and also cleans up connectors that are only left in the table.
 func (s *shell) start(c actors.Context) {
+	for _, ref := range s.p.System.Living(TaskKindName) {
+		ref.Tell(stopTask{})
+	}
 	for app := range s.p.Table().Apps {
 		if name, ok := placement.ConnectorOf(app); ok {
 			s.host(name)
 		}
 	}
-	s.look(c)
+	s.refresh(c)
 }
 
 func (s *shell) host(name string) {
 	if s.hosted[name] == nil {
-		s.hosted[name] = &hosted{hosting: newHosting(s.p.Table(), name, s.p.Self, s.p.Shared, s.rng), name: name, stops: map[int]func(){}}
+		core := newHosting(s.p.Table(), name, s.p.Self, s.p.Shared, s.rng)
+		s.hosted[name] = &hosted{hosting: core, name: name, actors: map[int]actors.Ref{}}
 	}
 }
 
-func (s *shell) look(c actors.Context) {
-	if s.closing {
-		return
+func (s *shell) refresh(c actors.Context) {
+	var desiredStates map[string]DesiredState
+	if !s.closing { // while closing, the table still shows when the controller has removed this node
+		desiredStates = s.p.Desired()
 	}
-	wishes, t := s.p.Wishes(), s.p.Table()
-	for name := range wishes {
+	for name := range desiredStates {
 		s.host(name)
 	}
+	t := s.p.Table()
 	for name, h := range s.hosted {
-		if wish := wishes[name]; wish != h.wish || t.App(h.app) != h.table {
-			s.step(c, h, wish)
+		if desired := desiredStates[name]; desired != h.desired || t.App(h.app) != h.table {
+			s.step(c, h, desired)
 		}
 	}
 }
@@ -135,7 +137,7 @@ func (s *shell) close(c actors.Context) {
 	}
 }
 
-func (s *shell) answerClosers(c actors.Context) {
+func (s *shell) respondToClose(c actors.Context) {
 	if len(s.hosted) > 0 {
 		return
 	}
@@ -149,33 +151,31 @@ func (s *shell) step(c actors.Context, h *hosted, in any) {
 	if h == nil || s.hosted[h.name] != h {
 		return
 	}
-	if _, ok := in.(rang); ok {
+	if _, ok := in.(timerFired); ok {
 		h.alarm.Rang()
 	}
 	e, post := h.Step(c.Now(), s.p.Table(), in), c.Post()
 	for _, n := range e.stop {
-		h.stops[n]()
+		h.actors[n].Tell(stopTask{})
 	}
 	for _, n := range e.abandoned {
 		s.p.Logger.Error("task of a connector does not end, and is left behind", "connector", h.name, "task", n)
 	}
-	if e.unheard != nil {
-		s.p.Logger.Warn("tasks of a connector are not placed yet", "connector", h.name, "err", e.unheard)
+	if e.heartbeatErr != nil {
+		s.p.Logger.Warn("tasks of a connector are not placed yet", "connector", h.name, "err", e.heartbeatErr)
 	}
-	if e.news {
-		s.p.Publish(h.name, h.runs.Generation, h.standings())
+	if e.statusChanged {
+		s.p.Publish(h.name, h.current.Generation, h.statuses())
 	}
 	for _, l := range e.begin {
-		h.stops[l.Task] = s.p.Begin(l, func(o Outcome) { post(toCore{h, ended{l.Task, l.Epoch, o}}) })
+		h.actors[l.Task] = spawn(s.p.System, c.Now(), h.name, l, func(o Outcome) { post(toCore{h, ended{l.Task, l.Epoch, o}}) })
 	}
-	if e.offer != nil {
-		patience := aloneOfferTime
-		if s.p.Shared {
-			patience = placement.HostTrust / 2
-		}
-		s.p.Offer(*e.offer, c.Now().Add(patience), func(revision uint64, err error) { post(toCore{h, offered{revision, err}}) })
+	if r := e.heartbeat; r != nil {
+		s.p.Offer(r.Offer, r.Deadline, func(revision uint64, err error) {
+			post(toCore{h, lease.Response{ID: r.ID, Revision: revision, Err: err}})
+		})
 	}
-	h.alarm.Set(c, e.wake, toCore{h, rang{}})
+	h.alarm.Set(c, e.wake, toCore{h, timerFired{}})
 	if h.idle() {
 		delete(s.hosted, h.name)
 	}

@@ -12,42 +12,43 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// mostTransfers is how many leaders go back to their preferred replica with one beat. Each costs its clients a request for metadata.
-const mostTransfers = 200
+// maxTransfers limits the preferred leader elections per heartbeat interval. Each one costs the partition's clients a metadata
+// request.
+const maxTransfers = 200
 
-// balancing is what one controller remembers for the balancer. The next one begins without, and only waits longer for that.
+// balancing is the balancer's state in one controller. The next controller starts without it, and therefore only waits longer.
 type balancing struct {
 	plan    placement.Plan // the last one
 	planned time.Time
 	basis   *placement.Table // of the last plan
 	stalled []MoveState
 
-	reasons map[record.TopicPartition]string
-	rests   map[residence]rest
-	due     map[record.TopicPartition]time.Time  // when a leader that is not the preferred one goes back
-	lost    map[record.ReplicaID]record.MemberID // told by RenewReplica
+	reasons   map[record.TopicPartition]string
+	cooldowns map[partitionOnNode]cooldown
+	due       map[record.TopicPartition]time.Time  // when leadership returns to the preferred replica
+	lost      map[record.ReplicaID]record.MemberID // reported by RenewReplica
 }
 
-// residence is a partition on a member.
-type residence struct {
+// partitionOnNode identifies a replica by its partition and node.
+type partitionOnNode struct {
 	tp     record.TopicPartition
 	member record.MemberID
 }
 
-// rest keeps a replica that was moved for balance from moving again, or back.
-type rest struct {
+// cooldown keeps a replica that was moved for balance from moving again, or back, for placement.Rest.
+type cooldown struct {
 	until time.Time
-	freed int64 // bytes that the member gets back
+	freed int64 // bytes that the node gets back
 }
 
 func newBalancing() balancing {
 	return balancing{
-		reasons: map[record.TopicPartition]string{}, rests: map[residence]rest{}, due: map[record.TopicPartition]time.Time{},
+		reasons: map[record.TopicPartition]string{}, cooldowns: map[partitionOnNode]cooldown{}, due: map[record.TopicPartition]time.Time{},
 		lost: map[record.ReplicaID]record.MemberID{},
 	}
 }
 
-// size is the largest that a member has told of its replica of a partition.
+// size returns the largest size that any node has reported for its replica of a partition.
 func (d *tending) size(t *placement.Table, tp record.TopicPartition) (bytes int64) {
 	_, p, _ := t.Partition(tp)
 	for _, r := range p.Replicas {
@@ -56,7 +57,7 @@ func (d *tending) size(t *placement.Table, tp record.TopicPartition) (bytes int6
 	return bytes
 }
 
-// observe gathers what the planner goes by.
+// observe gathers the planner's input.
 func (s *shell) observe(now time.Time, t *placement.Table) placement.Observed {
 	d := s.tending
 	o := placement.Observed{
@@ -64,8 +65,8 @@ func (s *shell) observe(now time.Time, t *placement.Table) placement.Observed {
 		Freed: map[record.MemberID]int64{}, Leader: s.p.Leader, Upgrading: meta.Upgrading(t),
 		Size: func(tp record.TopicPartition) int64 { return d.size(t, tp) },
 		Resting: func(tp record.TopicPartition, m record.MemberID) bool {
-			_, rests := d.rests[residence{tp, m}]
-			return rests
+			_, cooling := d.cooldowns[partitionOnNode{tp, m}]
+			return cooling
 		},
 	}
 	for id, m := range t.Members {
@@ -80,25 +81,27 @@ func (s *shell) observe(now time.Time, t *placement.Table) placement.Observed {
 				n.Damaged = append(slices.Clip(n.Damaged), lost)
 			}
 		}
-		if o.Nodes[id] = n; n.Sound() && !last.soundSince.IsZero() {
+		o.Nodes[id] = n
+		if n.Sound() && !last.soundSince.IsZero() {
 			o.Steady[id] = now.Sub(last.soundSince)
 		}
 	}
-	for at, r := range d.rests {
-		if _, p, _ := t.Partition(at.tp); len(p.Next) == 0 { // while it moves the planner counts it
+	for at, r := range d.cooldowns {
+		if _, p, _ := t.Partition(at.tp); len(p.Next) == 0 { // during the move, the planner counts these bytes itself
 			o.Freed[at.member] += r.freed
 		}
 	}
 	return o
 }
 
-// balance runs the planner: with each beat, and whenever the table has changed, as it does when a slot becomes free.
+// balance runs the planner. It is called at each heartbeat interval and after each change of the table, such as when a move frees
+// its slot.
 func (s *shell) balance(now time.Time, t *placement.Table) []step {
 	d := s.tending
 	if t == d.basis && now.Sub(d.planned) < d.planEvery(t) {
 		return nil
 	}
-	maps.DeleteFunc(d.rests, func(_ residence, r rest) bool { return !now.Before(r.until) })
+	maps.DeleteFunc(d.cooldowns, func(_ partitionOnNode, r cooldown) bool { return !now.Before(r.until) })
 	maps.DeleteFunc(d.reasons, func(tp record.TopicPartition, _ string) bool {
 		_, p, _ := t.Partition(tp)
 		return len(p.Next) == 0
@@ -109,7 +112,8 @@ func (s *shell) balance(now time.Time, t *placement.Table) []step {
 	moves := make([]placement.Move, len(d.plan.Moves))
 	for i, m := range d.plan.Moves {
 		s.begin(now, t, m)
-		if moves[i] = m.Move; o.Upgrading { // only renewals are planned then, and not every member can keep two copies
+		moves[i] = m.Move
+		if o.Upgrading { // only renewals are planned then, and not every node can keep two copies
 			moves[i].Lost, moves[i].Renewed, moves[i].Expected = m.Renewed, nil, nil
 		}
 	}
@@ -117,10 +121,10 @@ func (s *shell) balance(now time.Time, t *placement.Table) []step {
 	return steps[:min(len(steps), maxRaised)]
 }
 
-// partitionsPerBeat is how many partitions the planner looks at for each beat while it finds nothing to do.
+// partitionsPerBeat limits how many partitions an idle planner examines per heartbeat interval, on average.
 const partitionsPerBeat = 2000
 
-// planEvery is the least time between two plans for the same table.
+// planEvery returns the minimum interval between two plans for the same table.
 func (b *balancing) planEvery(t *placement.Table) time.Duration {
 	partitions := 0
 	if len(b.plan.Moves)+len(b.plan.Transfers)+len(b.plan.Blocked) == 0 {
@@ -131,7 +135,7 @@ func (b *balancing) planEvery(t *placement.Table) time.Duration {
 	return placement.Beat/2 + placement.Beat*time.Duration(min(partitions/partitionsPerBeat, 5))
 }
 
-// begin notes a move that is about to be proposed.
+// begin records a move that is about to be proposed.
 func (s *shell) begin(now time.Time, t *placement.Table, m placement.Planned) {
 	d, is := s.tending, stateOf(t, m)
 	if m.Reason == placement.ForLeaders {
@@ -145,27 +149,28 @@ func (s *shell) begin(now time.Time, t *placement.Table, m placement.Planned) {
 		return
 	}
 	for _, id := range slices.Concat(is.From, is.To) {
-		switch r := (rest{until: now.Add(placement.Rest)}); {
+		switch r := (cooldown{until: now.Add(placement.Rest)}); {
 		case !slices.Contains(is.To, id):
 			r.freed = d.size(t, is.Partition)
-			d.rests[residence{is.Partition, id}] = r
+			d.cooldowns[partitionOnNode{is.Partition, id}] = r
 		case !slices.Contains(is.From, id):
-			d.rests[residence{is.Partition, id}] = r
+			d.cooldowns[partitionOnNode{is.Partition, id}] = r
 		}
 	}
 }
 
-// transfer hands leaders to their preferred replicas, once these could have had them for placement.Steady.
+// transfer moves leadership to preferred replicas that have been eligible for placement.Steady.
 func (s *shell) transfer(now time.Time) {
 	d := s.tending
-	due, left := make(map[record.TopicPartition]time.Time, len(d.plan.Transfers)), mostTransfers
+	due, left := make(map[record.TopicPartition]time.Time, len(d.plan.Transfers)), maxTransfers
 	for _, m := range d.plan.Transfers {
 		at, known := d.due[m.Partition]
 		if known && !now.Before(at) && d.plan.Waiting == "" && left > 0 {
 			s.p.TransferLeader(m.Partition, m.To.ID)
 			known, left = false, left-1
 		}
-		if due[m.Partition] = at; !known {
+		due[m.Partition] = at
+		if !known {
 			due[m.Partition] = now.Add(placement.Steady)
 		}
 	}
@@ -217,7 +222,7 @@ func (s *shell) alterBalancer(c actors.Context, m AlterBalancer) {
 	case !t.Joinable() && m.Change.Member == 0:
 		c.Reply(fault.New(fault.InvalidRequest, "a node that nobody can join has no balancer").WithHint("start it with --link-listen first"))
 		return
-	case m.ValidateOnly || !t.Joinable(): // it has no move to throttle, and its directory stays one that earlier builds open
+	case m.ValidateOnly || !t.Joinable(): // a standalone node has no move to throttle, and earlier builds can still open its directory
 		c.Reply(Done{})
 		return
 	}

@@ -10,40 +10,42 @@ import (
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// How moves are carried out.
+// Limits of partition reassignment.
 const (
-	// maxRaised is how many topics get more replicas with one beat. All of them would fill the log with one burst.
+	// maxRaised limits how many topics get more replicas per heartbeat interval, to avoid a burst in the metadata log.
 	maxRaised = 100
-	// askWithin is how long one request for other replicas waits. Copying a log may take longer: then it is asked for
-	// again, and the leader has gone on meanwhile.
-	askWithin = time.Minute
-	// A request that failed rests, twice as long each time: most often the log has no leader for a moment.
-	leastPause = 100 * time.Millisecond
-	mostPause  = 5 * time.Second
+	// replicaRequestTimeout is the timeout of one request to change a partition's replicas. Copying a log may take longer. The
+	// request is then repeated, and the leader keeps copying in the meantime.
+	replicaRequestTimeout = time.Minute
 	// StalledAfter is how long a move may make no progress before it is reported.
 	StalledAfter = time.Minute
 )
 
-// asks are the requests for other replicas, by partition.
-type asks map[record.TopicPartition]*replicaAsk
+// moveBackoff follows a failed request. Most often the log has no leader for a moment.
+var moveBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Second}
 
-// replicaAsk is one of them. While it is open the leader works on it, or it is being noted in the table that it has.
-type replicaAsk struct {
+// replicaRequests holds the requests to change replicas, by partition.
+type replicaRequests map[record.TopicPartition]*replicaRequest
+
+// replicaRequest asks a leader to change its replicas. It is open while the leader works on it, and while the result is being
+// written to the table.
+type replicaRequest struct {
 	partition.ChangeMembers
-	number     uint64 // tells the answer from those to requests before
+	number     uint64 // distinguishes its response from those to earlier requests
 	open, done bool
-	pause      time.Duration
-	rests      time.Time // until then
-	err        error     // of the last answer
+	delay      time.Duration
+	notBefore  time.Time // earliest retry
+	err        error     // of the last response
 
 	copied   Copy
-	advanced time.Time // when the move began, or last came further
+	advanced time.Time // when the move began, or last made progress
 }
 
-// asked is the answer.
+// asked is the response to a replicaRequest.
 type asked struct {
 	tp     record.TopicPartition
 	number uint64
@@ -51,27 +53,27 @@ type asked struct {
 	err    error
 }
 
-// retry says that a request has rested.
+// retry is the timer message that ends a request's backoff.
 type retry struct{}
 
-// is reports whether this was asked for, at whatever rate.
-func (a *replicaAsk) is(m partition.ChangeMembers) bool {
+// is reports whether m is the same request, ignoring its rate.
+func (a *replicaRequest) is(m partition.ChangeMembers) bool {
 	return a != nil && slices.Equal(a.Voters, m.Voters) && slices.Equal(a.Learners, m.Learners) && a.Cancel == m.Cancel
 }
 
-// waits reports whether the same has been asked for, and there is nothing to do at the moment.
-func (a *replicaAsk) waits(now time.Time, m partition.ChangeMembers) bool {
-	return a.is(m) && (a.open && a.Rate == m.Rate || now.Before(a.rests))
+// waits reports whether the same request has been sent and needs no retry yet.
+func (a *replicaRequest) waits(now time.Time, m partition.ChangeMembers) bool {
+	return a.is(m) && (a.open && a.Rate == m.Rate || now.Before(a.notBefore))
 }
 
-func (a *replicaAsk) advance(now time.Time, is Copy) {
+func (a *replicaRequest) advance(now time.Time, is Copy) {
 	if is.Done != a.copied.Done {
 		a.advanced = now
 	}
 	a.copied = is
 }
 
-// moveMetadata has the replicas of the metadata log follow the members.
+// moveMetadata adapts the replicas of the metadata log to the nodes.
 func (s *shell) moveMetadata(c actors.Context, t *placement.Table) {
 	if s.p.ChangeReplicas == nil || s.p.MetadataVoters == nil {
 		return
@@ -79,12 +81,12 @@ func (s *shell) moveMetadata(c actors.Context, t *placement.Table) {
 	voting, _ := s.p.MetadataVoters()
 	now := slices.Sorted(slices.Values(voting))
 	if len(now) == 0 {
-		return // the log has no leader here any more
+		return // this node no longer leads the log
 	}
 	voters, learners := placement.MetadataReplicas(t, now, func(m record.MemberID) bool {
 		return s.tending.leases.Absent(c.Now(), t.Members[m]) >= placement.LongAway
 	})
-	a, same := s.tending.asks[record.TopicPartition{}], slices.Equal(now, voters)
+	a, same := s.tending.replicaRequests[record.TopicPartition{}], slices.Equal(now, voters)
 	m := partition.ChangeMembers{Voters: voters, Learners: learners}
 	switch {
 	case a == nil && same && len(learners) == 0:
@@ -95,7 +97,7 @@ func (s *shell) moveMetadata(c actors.Context, t *placement.Table) {
 	}
 }
 
-// moveReplicas carries out what the table wants to live elsewhere, as far as the members have slots for it.
+// moveReplicas carries out the moves in the table, as far as the nodes have free slots.
 func (s *shell) moveReplicas(c actors.Context, t *placement.Table) {
 	d := s.tending
 	if s.p.ChangeReplicas == nil {
@@ -103,20 +105,20 @@ func (s *shell) moveReplicas(c actors.Context, t *placement.Table) {
 	}
 	if t != d.seen {
 		d.seen, d.moving = t, placement.Moving(t)
-		for tp := range d.asks {
+		for tp := range d.replicaRequests {
 			if _, p, _ := t.Partition(tp); len(p.Next) == 0 && tp != (record.TopicPartition{}) {
-				delete(d.asks, tp)
+				delete(d.replicaRequests, tp)
 			}
 		}
 	}
-	begun := func(tp record.TopicPartition) bool { return d.asks[tp] != nil }
+	begun := func(tp record.TopicPartition) bool { return d.replicaRequests[tp] != nil }
 	for _, m := range placement.Schedule(t, d.moving, begun, s.leaderOf) {
 		_, p, _ := t.Partition(m.Partition)
 		want := partition.ChangeMembers{Voters: idsOf(p.Next), Rate: m.Rate}
 		if p.Cancelled {
 			want = partition.ChangeMembers{Cancel: true}
 		}
-		if !d.asks[m.Partition].waits(c.Now(), want) {
+		if !d.replicaRequests[m.Partition].waits(c.Now(), want) {
 			s.ask(c, m.Partition, want)
 		}
 	}
@@ -129,12 +131,12 @@ func (s *shell) leaderOf(tp record.TopicPartition) record.MemberID {
 
 func (s *shell) ask(c actors.Context, tp record.TopicPartition, m partition.ChangeMembers) {
 	s.lastAsk++
-	a, post := s.tending.asks[tp], c.Post()
+	a, post := s.tending.replicaRequests[tp], c.Post()
 	if !a.is(m) {
-		a = &replicaAsk{advanced: c.Now()}
-		s.tending.asks[tp] = a
+		a = &replicaRequest{advanced: c.Now()}
+		s.tending.replicaRequests[tp] = a
 	}
-	m.Deadline = c.Now().Add(askWithin)
+	m.Deadline = c.Now().Add(replicaRequestTimeout)
 	a.ChangeMembers, a.number, a.open, a.done = m, s.lastAsk, true, false
 	number := a.number
 	m.Voters, m.Learners = slices.Clone(m.Voters), slices.Clone(m.Learners)
@@ -145,12 +147,12 @@ func (s *shell) answered(c actors.Context, m asked) {
 	if s.tending == nil {
 		return
 	}
-	a := s.tending.asks[m.tp]
+	a := s.tending.replicaRequests[m.tp]
 	if a == nil || a.number != m.number {
-		return // something else was asked for meanwhile
+		return // a newer request has replaced this one
 	}
 	if m.err != nil || m.tp == (record.TopicPartition{}) {
-		s.settleAsk(c, a, m.err)
+		s.settleRequest(c, a, m.err)
 		return
 	}
 	moved := s.p.Policy.ReplicasMoved(m.tp, a.Voters)
@@ -158,15 +160,16 @@ func (s *shell) answered(c actors.Context, m asked) {
 		moved = s.p.Policy.MoveCancelled(m.tp, m.voters)
 	}
 	s.propose(c, []step{{command: moved}}, c.Now().Add(tendWithin), func(c actors.Context, steps []step) {
-		s.settleAsk(c, a, steps[0].err)
+		s.settleRequest(c, a, steps[0].err)
 	})
 }
 
-func (s *shell) settleAsk(c actors.Context, a *replicaAsk, err error) {
-	if a.open, a.done, a.err = false, err == nil, err; err != nil {
-		a.pause = min(max(2*a.pause, leastPause), mostPause)
-		a.rests = c.Now().Add(a.pause)
-		c.After(a.pause, retry{})
+func (s *shell) settleRequest(c actors.Context, a *replicaRequest, err error) {
+	a.open, a.done, a.err = false, err == nil, err
+	if err != nil {
+		a.delay = moveBackoff.Next(a.delay)
+		a.notBefore = c.Now().Add(a.delay)
+		c.After(a.delay, retry{})
 	}
 	s.tend(c)
 }
@@ -182,7 +185,7 @@ func (s *shell) underWay(now time.Time, t *placement.Table) (all []MoveState) {
 		m := MoveState{
 			Partition: tp, From: placement.MembersOf(p.Replicas), To: placement.MembersOf(p.Next), Reason: d.reasons[tp], Bytes: d.size(t, tp),
 		}
-		a := d.asks[tp]
+		a := d.replicaRequests[tp]
 		if a != nil {
 			m.Done, m.Total, m.Stalled = a.copied.Done, a.copied.Total, now.Sub(a.advanced) >= StalledAfter
 		}
@@ -205,8 +208,8 @@ func (s *shell) underWay(now time.Time, t *placement.Table) (all []MoveState) {
 	return all
 }
 
-// raise plans more replicas for topics whose number nobody named. Where there is nothing to do, it looks again when the
-// table has changed.
+// raise plans more replicas for topics that use the default replication factor. If there is nothing to do, it checks again only
+// after the table has changed.
 func (s *shell) raise(_ time.Time, t *placement.Table) (steps []step) {
 	if t == s.tending.raised {
 		return nil
@@ -218,7 +221,7 @@ func (s *shell) raise(_ time.Time, t *placement.Table) (steps []step) {
 	return steps[:min(len(steps), maxRaised)]
 }
 
-// movesByTopic makes one change for each topic of a plan, whose moves stand together.
+// movesByTopic makes one change per topic. The moves of a topic must be adjacent.
 func (s *shell) movesByTopic(t *placement.Table, moves []placement.Move) (steps []step) {
 	for len(moves) > 0 {
 		n := slices.IndexFunc(moves, func(m placement.Move) bool { return m.Topic != moves[0].Topic })
@@ -236,7 +239,8 @@ func (s *shell) alterReplicas(c actors.Context, m AlterReplicas) {
 	twice := repeated(m.Topics, func(r meta.ReplicaChange) any { return r.Topic })
 	steps := make([]step, len(m.Topics))
 	for i, r := range m.Topics {
-		if steps[i].err = twice[r.Topic]; steps[i].err != nil {
+		steps[i].err = twice[r.Topic]
+		if steps[i].err != nil {
 			continue
 		}
 		command, err := s.p.Policy.AlterReplicas(table, r)
@@ -251,7 +255,8 @@ func (s *shell) alterReplicas(c actors.Context, m AlterReplicas) {
 	})
 }
 
-// cancelling is a request that is answered when the moves that it has cancelled are over: whoever asks moves them again at once.
+// cancelling is a request that gets its response only when the cancelled moves have ended, because callers often reassign the
+// same partitions at once.
 type cancelling struct {
 	asker      actors.Asker
 	answer     ReplicasAltered
@@ -259,17 +264,18 @@ type cancelling struct {
 	until      time.Time
 }
 
-// cancelWithin is how long the answer waits for that. A partition without a leader takes longer.
+// cancelWithin limits that wait. A partition without a leader takes longer.
 const cancelWithin = 3 * time.Second
 
-// reassign has one change for each topic, and leaves out of it the partitions that are refused.
+// reassign proposes one change per topic, without the partitions that are rejected.
 func (s *shell) reassign(c actors.Context, m Reassign) {
 	t, errs := s.table(), make([]error, len(m.Partitions))
 	plans := map[string]map[record.Partition][]record.MemberID{}
 	wait, check := cancelling{asker: c.Asker(), answer: ReplicasAltered{errs}}, placement.NewReassigner(t)
 	for i, r := range m.Partitions {
 		topic, err := meta.Find(t, meta.TopicRef{Name: r.Topic})
-		if errs[i] = err; err == nil && r.Members != nil {
+		errs[i] = err
+		if err == nil && r.Members != nil {
 			errs[i] = check(topic, r.Partition, r.Members)
 		}
 		if errs[i] != nil {

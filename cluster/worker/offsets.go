@@ -17,7 +17,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// The fields of positions. Those of a sink are Kafka Connect's.
+// The JSON fields of offsets. Those of a sink are Kafka Connect's.
 const (
 	fieldTopic     = "kafka_topic"
 	fieldPartition = "kafka_partition"
@@ -27,16 +27,17 @@ const (
 	fieldNote      = "note"
 )
 
-// bare is what the calls for positions need. It takes neither the plugin nor its secrets.
-func (w *Worker) bare(d *defined) runner.Life {
+// bare returns what the offset calls need. It uses neither the plugin nor its secrets.
+func (w *Worker) bare(d *defined) runner.Attempt {
 	p, linked := w.plugin(d.Plugin)
 	if !linked {
-		if p.Name = d.Plugin; d.Way == waySink {
+		p.Name = d.Plugin
+		if d.Way == waySink {
 			p.Sink = func(connect.Task) connect.Sink { return nil }
 		}
 	}
 	t := connect.Task{Connector: d.name, Count: d.Tasks, Logger: w.logger(&setup{name: d.name}), Now: w.ports.Now}
-	return runner.Life{Port: w.ports.Port, Plugin: p, Task: t}
+	return runner.Attempt{Port: w.ports.Port, Plugin: p, Task: t}
 }
 
 // Offsets implements API.
@@ -61,7 +62,7 @@ func (w *Worker) Offsets(ctx context.Context, who caller.Who, name string) (repo
 		}
 		all.Offsets = append(all.Offsets, report.Offset{Partition: map[string]any{fieldWhere: p.Where}, Offset: offset})
 	}
-	return all, w.refusal(err)
+	return all, w.clientError(err)
 }
 
 // AlterOffsets implements API.
@@ -75,7 +76,8 @@ func (w *Worker) AlterOffsets(ctx context.Context, who caller.Who, name string, 
 	})
 }
 
-// ResetOffsets implements API. What the other side keeps goes first: it would have the connector go on instead of begin anew.
+// ResetOffsets implements API. The state in the external system is deleted first, because it would make the connector resume
+// instead of start over.
 func (w *Worker) ResetOffsets(ctx context.Context, who caller.Who, name string) (string, error) {
 	return w.whileStopped(ctx, who, name, "reset connector offsets", func(ctx context.Context, d *defined) (string, error) {
 		message := "The offsets for this connector have been reset successfully"
@@ -100,12 +102,12 @@ func (w *Worker) whileStopped(
 	ctx, cancel := w.request(ctx, 3*requestTime)
 	defer cancel()
 	if err = d.changeable(); err == nil {
-		err = w.awaitQuiet(ctx, name)
+		err = w.awaitTasksStopped(ctx, name)
 	}
 	if err == nil {
 		message, err = do(ctx, d)
 	}
-	err = w.refusal(err)
+	err = w.clientError(err)
 	if a.note(operation, name, "", err); err != nil {
 		return "", err
 	}
@@ -119,12 +121,12 @@ func (w *Worker) deletePositions(ctx context.Context, d *defined) error {
 	return runner.DeletePositions(ctx, w.bare(d))
 }
 
-// forget has the plugin remove what it has left on the other side. The error is for people.
+// forget has the plugin delete its state in the external system. The error is worded for users.
 func (w *Worker) forget(ctx context.Context, d *defined) error {
 	p, linked := w.plugin(d.Plugin)
 	switch {
 	case !linked && d.Way == waySource:
-		return fmt.Errorf("what it may have left on the other side stays there: this member has not the plugin %s", d.Plugin)
+		return fmt.Errorf("what it may have left on the other side stays there: this node does not have the plugin %s", d.Plugin)
 	case p.Forget == nil:
 		return nil
 	}
@@ -164,28 +166,34 @@ func readOffsets(given []report.Offset, way string) (to runner.Positions, err er
 
 func readPlace(o report.Offset) (p connect.Place, err error) {
 	number, ok := whole(o.Partition[fieldPartition])
-	if p.Topic, _ = o.Partition[fieldTopic].(string); p.Topic == "" || !ok || number > math.MaxInt32 {
+	p.Topic, _ = o.Partition[fieldTopic].(string)
+	if p.Topic == "" || !ok || number > math.MaxInt32 {
 		return p, fmt.Errorf("its partition needs %s and %s", fieldTopic, fieldPartition)
 	}
-	if p.Number, p.Offset = record.Partition(number), -1; o.Offset == nil {
+	p.Number, p.Offset = record.Partition(number), -1
+	if o.Offset == nil {
 		return p, nil
 	}
 	offset, ok := whole(o.Offset[fieldOffset])
-	if p.Offset = record.Offset(offset); !ok {
+	p.Offset = record.Offset(offset)
+	if !ok {
 		return p, fmt.Errorf("its offset needs %s, a whole number from 0 on", fieldOffset)
 	}
 	return p, nil
 }
 
 func readPosition(o report.Offset) (p connect.Position, err error) {
-	if p.Where, _ = o.Partition[fieldWhere].(string); p.Where == "" {
+	p.Where, _ = o.Partition[fieldWhere].(string)
+	if p.Where == "" {
 		return p, fmt.Errorf("its partition needs %s", fieldWhere)
 	}
-	if p.Gone = o.Offset == nil; p.Gone {
+	p.Gone = o.Offset == nil
+	if p.Gone {
 		return p, nil
 	}
 	var isText bool
-	if p.Note, isText = o.Offset[fieldNote].(string); !isText && o.Offset[fieldNote] != nil {
+	p.Note, isText = o.Offset[fieldNote].(string)
+	if !isText && o.Offset[fieldNote] != nil {
 		return p, fmt.Errorf("its %s is no text", fieldNote)
 	}
 	at, _ := o.Offset[fieldAt].(string)
@@ -200,7 +208,7 @@ func readPosition(o report.Offset) (p connect.Position, err error) {
 	return p, nil
 }
 
-// whole reads a number from 0 on, however JSON was decoded.
+// whole reads a non-negative integer, however the JSON was decoded.
 func whole(v any) (int64, bool) {
 	if f, ok := v.(float64); ok {
 		return int64(f), f >= 0 && f <= 1<<53 && f == math.Trunc(f)

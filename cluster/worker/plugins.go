@@ -20,7 +20,7 @@ const (
 
 // Plugins implements API.
 func (w *Worker) Plugins(_ context.Context, who caller.Who, connectorsOnly bool) ([]report.Plugin, error) {
-	if _, err := w.asker(who); err != nil {
+	if _, err := w.requester(who); err != nil {
 		return nil, err
 	}
 	all := []report.Plugin{}
@@ -38,7 +38,7 @@ func (w *Worker) Plugins(_ context.Context, who caller.Who, connectorsOnly bool)
 	if connectorsOnly {
 		return all, nil
 	}
-	var more []report.Plugin // of two with one name the later counts
+	var more []report.Plugin // of two with the same name, the later wins
 	for _, f := range slices.Backward(w.formats) {
 		more = append(more, report.Plugin{Class: f.Name, Type: report.Converter, Doc: f.Doc, Aliases: f.Aliases})
 	}
@@ -51,7 +51,7 @@ func (w *Worker) Plugins(_ context.Context, who caller.Who, connectorsOnly bool)
 
 // Keys implements API.
 func (w *Worker) Keys(_ context.Context, who caller.Who, plugin string) ([]report.Key, error) {
-	if _, err := w.asker(who); err != nil {
+	if _, err := w.requester(who); err != nil {
 		return nil, err
 	}
 	if p, ok := w.plugin(plugin); ok {
@@ -92,13 +92,14 @@ func describe(k connect.Key, order int) report.Key {
 	if k.Required {
 		d.Importance = "HIGH"
 	}
-	if d.DisplayName = d.Name; k.Default != "" {
+	d.DisplayName = d.Name
+	if k.Default != "" {
 		d.DefaultValue = &k.Default
 	}
 	return d
 }
 
-// validation lists each setting that there is or that was given, with its problems.
+// validation lists each known or given setting, with its problems.
 func validation(s *setup, given connect.Config, problems []connect.Problem) report.Validation {
 	keys := slices.DeleteFunc(slices.Clone(s.keys), func(k connect.Key) bool { return k.Prefix })
 	own, errors := slices.Clone(s.plugin.Keys), map[string][]string{}

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// result is nil on a node without SQL too.
+// result describes a topic that SQL writes. It returns nil for other topics, and on a node without SQL.
 func (w *Worker) result(topic string) *statements.Output {
 	if w.ports.Result == nil {
 		return nil
@@ -21,7 +21,7 @@ func (w *Worker) result(topic string) *statements.Output {
 	return w.ports.Result(topic)
 }
 
-// rowsFor is runner.Life.Rows. Converters that the user has chosen stay in charge.
+// rowsFor is runner.Attempt.Rows. Converters that the user has set take precedence.
 func (w *Worker) rowsFor(s *setup) func(topic string) runner.RowReader {
 	if !s.plugin.Tables || s.config[keyKeyConverter] != "auto" || s.config[keyValueConverter] != "auto" {
 		return nil
@@ -53,7 +53,8 @@ func rowReader(r *statements.Output) runner.RowReader {
 	columns, keySchema, valueSchema := r.Reader.Columns, &data.Schema{Type: data.TypeStruct}, &data.Schema{Type: data.TypeStruct}
 	for _, c := range columns {
 		f := data.Field{Name: c.Name, Schema: schemaOf(c.Type)}
-		if valueSchema.Fields = append(valueSchema.Fields, f); c.Key {
+		valueSchema.Fields = append(valueSchema.Fields, f)
+		if c.Key {
 			keySchema.Fields = append(keySchema.Fields, f)
 		}
 	}
@@ -65,7 +66,8 @@ func rowReader(r *statements.Output) runner.RowReader {
 		var keys, all data.Object
 		for i, c := range columns {
 			m := data.Member{Name: c.Name, Value: treeOf(c.Type, values[i])}
-			if all = append(all, m); c.Key {
+			all = append(all, m)
+			if c.Key {
 				keys = append(keys, m)
 			}
 		}
@@ -96,7 +98,8 @@ func schemaOf(t row.Type) *data.Schema {
 		return s
 	}
 	s := scalarSchemas[t.Kind]
-	if s.Optional = true; t.Element != nil {
+	s.Optional = true
+	if t.Element != nil {
 		s.Element = schemaOf(*t.Element)
 	}
 	for _, f := range t.Fields {

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// trialTime bounds what a request has a plugin do on the other side.
+	// trialTime limits how long a request lets a plugin work with the external system.
 	trialTime = 20 * time.Second
 	// previewTime is how long a preview waits for its records.
 	previewTime = 10 * time.Second
@@ -26,20 +26,20 @@ const (
 	maxPreview     = 100
 )
 
-// trial is settings that are tried without a connector.
+// trial holds settings that are validated or previewed without a connector.
 type trial struct {
-	asker
-	*permit
+	requester
+	*aclCheck
 	given connect.Config
 }
 
-// newTrial reads settings. Those of a connector of their own may have its secrets as report.Hidden.
+// newTrial parses settings. For a connector that the caller owns, they may give its secrets as report.Hidden.
 func (w *Worker) newTrial(ctx context.Context, who caller.Who, plugin string, config connect.Config) (*trial, error) {
-	a, err := w.asker(who)
+	a, err := w.requester(who)
 	if err != nil {
 		return nil, err
 	}
-	w.glance(ctx)
+	w.catchUpBriefly(ctx)
 	if err := a.needToConnect(); err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (w *Worker) newTrial(ctx context.Context, who caller.Who, plugin string, co
 	if why := nameProblem(name); name != "" && why != "" {
 		problems = append(problems, connect.Problem{Key: keyName, Message: why})
 	}
-	t := &trial{asker: a, permit: w.newPermit(a.owner, nil), given: given}
+	t := &trial{requester: a, aclCheck: w.newACLCheck(a.owner, nil), given: given}
 	named := maps.Clone(given)
 	named[keyName] = cmp.Or(name, "trial")
 	t.setup = w.prepare(p, named, w.formatsOver(t.registry()))
@@ -69,7 +69,7 @@ func (w *Worker) newTrial(ctx context.Context, who caller.Who, plugin string, co
 	return t, nil
 }
 
-// try has a plugin reach for the other side. Its errors and panics are the caller's to show.
+// try lets a plugin contact the external system. The caller must report the plugin's errors and panics.
 func (w *Worker) try(ctx context.Context, limit time.Duration, do func(context.Context) error) (tried, refused error) {
 	select {
 	case w.trials <- struct{}{}:
@@ -105,7 +105,8 @@ func (w *Worker) Validate(ctx context.Context, who caller.Who, plugin string, co
 		task := w.task(s, 0, s.tasks)
 		task.Preview = true
 		tried, refused := w.try(ctx, trialTime, func(ctx context.Context) error {
-			if problems = append(problems, s.plugin.Check(ctx, task)...); len(problems) == 0 && s.plugin.Advise != nil {
+			problems = append(problems, s.plugin.Check(ctx, task)...)
+			if len(problems) == 0 && s.plugin.Advise != nil {
 				advice = s.plugin.Advise(ctx, task)
 			}
 			return nil
@@ -142,7 +143,7 @@ func (w *Worker) Preview(
 	case records < 0 || records > maxPreview:
 		return shown, fault.New(fault.InvalidRequest, "a preview has 1 to %d records, not %d", maxPreview, records)
 	}
-	if err := t.asker.need(s.rights()...); err != nil {
+	if err := t.requester.need(s.permissions()...); err != nil {
 		return shown, err
 	}
 	life := s.life(w.ports.Port, w.task(s, 0, 1))
@@ -182,11 +183,11 @@ func (s *scrubber) previewed(p runner.Previewed) report.Record {
 	return shown
 }
 
-// json is a value without secrets. Where one of them was a number, or reached over several values, all of it becomes text.
+// json encodes a value without secrets. If a secret was a number, or spanned several values, the whole result becomes a string.
 func (s *scrubber) json(v data.Value) json.RawMessage {
 	b := []byte(s.text(string(data.AppendJSON(nil, v))))
 	if !json.Valid(b) {
-		b, _ = json.Marshal(string(b)) // a string always has a form
+		b, _ = json.Marshal(string(b)) // a string can always be encoded
 	}
 	return b
 }

@@ -8,50 +8,51 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Heard is what a plan goes by beside the table.
+// Heard is the planner's input beside the table.
 type Heard struct {
-	Offers  map[record.MemberID]Offer  // the newest of each host; one that has said nothing yet stays as it is
-	Lost    map[record.MemberID]Reason // who counts as a host no more
-	Resting map[string]bool            // tasks that have moved a moment ago
+	Offers  map[record.MemberID]Offer  // each host's newest heartbeat; a host without one keeps its state
+	Lost    map[record.MemberID]Reason // nodes that no longer count as hosts
+	Resting map[string]bool            // tasks in their cooldown after a move
 }
 
-// PlanTasks says what an application is to look like next. Tasks that are to begin a life have no epoch in it: the metadata
-// log gives those. Equal questions get equal answers.
+// PlanTasks computes an application's next task assignment. Tasks that need a new attempt have no epoch in it; the metadata log
+// assigns those. The result depends only on the arguments.
 //
-// A move for balance takes three plans, and the task works until the last: Next has the new host follow its changelogs;
-// Release asks the old one to finish when that has caught up; the new life begins when the old one is over.
+// A move for balance takes three plans, and the task keeps working until the last. First, Next makes the new host follow the
+// task's changelogs. When it has caught up, Release asks the old host to stop the task. When the old attempt has ended, the new
+// one starts. Kafka Streams warms up tasks in the same way (KIP-441).
 func PlanTasks(t *Table, app string, heard Heard) *App {
 	p := &taskPlan{Heard: heard, table: t, was: t.App(app), is: &App{
 		Name: app, Tasks: map[string]Task{}, Hosts: map[record.MemberID]Host{}, Standbys: map[string][]record.MemberID{},
 	}}
 	p.takeHosts()
 	p.slots = slotsOf(p.is.Subs)
-	var homeless []slot
+	var unassigned []slot
 	for _, s := range p.slots {
 		if !p.carryOn(s) {
-			homeless = append(homeless, s)
+			unassigned = append(unassigned, s)
 		}
 	}
-	if len(p.takers) > 0 {
+	if len(p.eligible) > 0 {
 		p.shareOut()
-		p.house(homeless)
+		p.placeUnassigned(unassigned)
 		p.placeStandbys(p.balance())
 	}
 	return p.is
 }
 
-// taskPlan is a plan that is being made.
+// taskPlan is a plan under construction.
 type taskPlan struct {
 	Heard
-	table   *Table
-	was, is *App
-	goesOn  bool // a host of before is still there
-	slots   []slot
-	takers  []record.MemberID             // hosts that are not leaving, ascending
-	loads   map[record.MemberID]*hostLoad // of these
+	table    *Table
+	was, is  *App
+	goesOn   bool // a host of the previous assignment remains
+	slots    []slot
+	eligible []record.MemberID             // hosts that are not leaving, ascending
+	loads    map[record.MemberID]*hostLoad // of the eligible hosts
 }
 
-// takeHosts decides who hosts the application, and which tasks it has. They never become fewer while it runs.
+// takeHosts determines the application's hosts and tasks. The number of tasks never falls while the application runs.
 func (p *taskPlan) takeHosts() {
 	maps.Copy(p.is.Hosts, p.was.Hosts)
 	for m, o := range p.Offers {
@@ -61,7 +62,8 @@ func (p *taskPlan) takeHosts() {
 		return p.Offers[m].Gone || p.Offers[m].Preparing || p.Lost[m] != ""
 	})
 	hosts := slices.Sorted(maps.Keys(p.is.Hosts))
-	if p.goesOn = slices.ContainsFunc(hosts, p.stays); p.goesOn {
+	p.goesOn = slices.ContainsFunc(hosts, p.stays)
+	if p.goesOn {
 		p.is.Subs, p.is.Paused = slices.Clone(p.was.Subs), p.was.Paused
 	}
 	for _, m := range hosts {
@@ -73,52 +75,53 @@ func (p *taskPlan) takeHosts() {
 			p.is.Subs[n].Tasks = max(p.is.Subs[n].Tasks, o.Subs[n].Tasks)
 		}
 		if !p.is.Hosts[m].Leaving {
-			p.takers = append(p.takers, m)
+			p.eligible = append(p.eligible, m)
 		}
 	}
 }
 
-// stays reports whether a member is the host that it was.
+// stays reports whether a node still hosts the application in the same run.
 func (p *taskPlan) stays(m record.MemberID) bool {
 	is, ok := p.is.Hosts[m]
 	return ok && is.Run == p.was.Hosts[m].Run
 }
 
-func (p *taskPlan) takes(m record.MemberID) bool { return slices.Contains(p.takers, m) }
+func (p *taskPlan) takes(m record.MemberID) bool { return slices.Contains(p.eligible, m) }
 
-// active lists the takers that are to have tasks. A drained member keeps those that no active one can run.
+// active lists the eligible hosts that should have tasks. Drained nodes keep the tasks if no active node can run them.
 func (p *taskPlan) active() []record.MemberID {
-	active := slices.DeleteFunc(slices.Clone(p.takers), func(m record.MemberID) bool {
+	active := slices.DeleteFunc(slices.Clone(p.eligible), func(m record.MemberID) bool {
 		is := p.table.Members[m]
 		return is != nil && is.State != StateActive
 	})
 	if len(active) == 0 {
-		return slices.Clone(p.takers)
+		return slices.Clone(p.eligible)
 	}
 	return active
 }
 
-// last is a task as it was, and what its host says of that very life.
+// last returns a task's previous placement, and its host's report on that same attempt.
 func (p *taskPlan) last(s slot) (Task, Life) {
 	t := p.was.Tasks[s.name]
 	l, said := p.Offers[t.Member].Lives[s.name]
 	if !said || l.Epoch != t.Epoch {
 		l = Life{Crashes: t.Crashes}
 	}
-	if t.Crashes = l.Crashes; !p.goesOn {
+	t.Crashes = l.Crashes
+	if !p.goesOn {
 		t.Crashes = 0
 	}
 	return t, l
 }
 
-// carryOn takes a task over into the plan, one step further if it moves; false: it needs a home.
+// carryOn copies a task into the plan, and advances its move by one step. It returns false if the task needs a new host.
 func (p *taskPlan) carryOn(s slot) bool {
 	t, life := p.last(s)
 	if !p.takes(t.Next) || t.Crashes > 0 && !t.Release {
 		t.Next = 0
 	}
 	switch {
-	case !p.stays(t.Member), life.Released && !p.takes(t.Member) && len(p.takers) > 0:
+	case !p.stays(t.Member), life.Released && !p.takes(t.Member) && len(p.eligible) > 0:
 		return false
 	case !p.takes(t.Member):
 	case t.Release && life.Released:
@@ -132,7 +135,7 @@ func (p *taskPlan) carryOn(s slot) bool {
 	return true
 }
 
-// beginOn is the next life of a task.
+// beginOn returns the placement of a task's next attempt.
 func (t Task) beginOn(m record.MemberID, why Reason) Task {
 	if t.Member != m && t.Member != 0 {
 		t.From, t.Why = t.Member, why
@@ -140,7 +143,7 @@ func (t Task) beginOn(m record.MemberID, why Reason) Task {
 	return Task{Member: m, From: t.From, Why: t.Why, Crashes: t.Crashes}
 }
 
-// rows is what a host has of a task. A new controller does not wait to be told that standbys do their work.
+// rows returns how much of a task's state a host has. A new controller assumes that standbys are caught up until they report.
 func (p *taskPlan) rows(m record.MemberID, s slot) Rows {
 	o, heard := p.Offers[m]
 	if !heard && slices.Contains(p.was.Standbys[s.name], m) {
@@ -149,7 +152,7 @@ func (p *taskPlan) rows(m record.MemberID, s slot) Rows {
 	return o.Rows[s.name]
 }
 
-// leads reports whether a member is the preferred leader of an input of a task.
+// leads reports whether a node is the preferred leader of an input of a task.
 func (p *taskPlan) leads(m record.MemberID, s slot) bool {
 	return slices.ContainsFunc(p.is.Subs[s.sub].Inputs, func(name string) bool {
 		t, ok := p.table.Topic(name)
@@ -157,9 +160,9 @@ func (p *taskPlan) leads(m record.MemberID, s slot) bool {
 	})
 }
 
-// house places the tasks that have no home, those first that have a good reason for one. A standby takes over even beyond
-// its share: that is evened out later, while the task works.
-func (p *taskPlan) house(homeless []slot) {
+// placeUnassigned places the tasks without a host, starting with those that have a preferred one. A standby takes over even
+// beyond its share; later moves restore the balance while the task works.
+func (p *taskPlan) placeUnassigned(unassigned []slot) {
 	for _, suits := range []func(record.MemberID, slot) bool{
 		func(m record.MemberID, s slot) bool { return p.rows(m, s) == CurrentRows },
 		func(m record.MemberID, s slot) bool { return p.loads[m].room() > 0 && p.rows(m, s) == OldRows },
@@ -169,7 +172,7 @@ func (p *taskPlan) house(homeless []slot) {
 		func(m record.MemberID, _ slot) bool { return p.loads[m].room() > 0 },
 	} {
 		var left []slot
-		for _, s := range homeless {
+		for _, s := range unassigned {
 			suited := slices.DeleteFunc(p.active(), func(m record.MemberID) bool { return !suits(m, s) })
 			if len(suited) == 0 {
 				left = append(left, s)
@@ -180,6 +183,6 @@ func (p *taskPlan) house(homeless []slot) {
 			p.is.Tasks[s.name] = t.beginOn(to, cmp.Or(p.Lost[t.Member], HostLeft))
 			p.loads[to].add(s, 1)
 		}
-		homeless = left
+		unassigned = left
 	}
 }

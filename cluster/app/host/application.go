@@ -8,31 +8,35 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/placement/lease"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
 // stopTimeout bounds a graceful stop: outputs acknowledged, offsets committed.
 const stopTimeout = 15 * time.Second
 
-// What an application is told. Whatever has to do with a life names its epoch.
-type (
-	begun     struct{}                     // Run waits
-	lookAgain struct{}                     // topics or placements have changed
-	rang      struct{}                     // the time of effects.wake has come
-	tabled    struct{ app *placement.App } // the table says something else of the application
-	leave     struct{ err error }          // Run is to end, for a reason or for none
-	setPaused struct {                     // take no more records, or go on
-		paused bool
-		done   func(error) // when all tasks that run do so
-	}
-	revive struct{ task string } // a task that waits, or is stopped, may begin at once
+// retryDelay is the wait before topics are prepared again after an error, and before a fenced task is restarted.
+const retryDelay = time.Second
 
-	ended struct { // a life is over
+// The inputs of an application's core. An input about a task attempt names its epoch.
+type (
+	begun        struct{}                     // Run has been called
+	refresh      struct{}                     // topics or placements have changed
+	timerFired   struct{}                     // the time of effects.wake has come
+	tableChanged struct{ app *placement.App } // the application's entry in the table has changed
+	leave        struct{ err error }          // Run must end; err may be nil
+	setPaused    struct {                     // pause or resume the tasks
+		paused bool
+		done   func(error) // called when all running tasks have done so
+	}
+	restartNow struct{ task string } // restart a task that is in backoff or stopped
+
+	ended struct { // an attempt is over
 		task  string
 		epoch uint64
 		err   error
 	}
-	told struct { // what a life says of itself: task.Restored, nowRunning or nowPaused
+	taskEvent struct { // a report of an attempt: task.Restored, nowRunning or nowPaused
 		task  string
 		epoch uint64
 		what  any
@@ -41,42 +45,42 @@ type (
 	nowPaused  bool
 )
 
-// effects are what a Step wants to be done.
+// effects lists what the actor must do after a Step.
 type effects struct {
-	start     []Placed         // lives to begin
-	moved     []string         // those of them that come from another host
-	tell      []order          // messages to tasks
-	stop      []string         // tasks that are ended as they are
-	standBy   []string         // standbys to begin
-	standDown []string         // … and to end
-	offer     *placement.Offer // answered by offered
-	answer    []answer         // to who waits for a pause
-	job       job              // for the goroutine of Run; nil: none
+	start     []Placed       // attempts to start
+	moved     []string       // those of them that come from another host
+	tell      []taskMessage  // messages to tasks
+	stop      []string       // tasks to abort, without a final commit
+	standBy   []string       // standbys to start
+	standDown []string       // standbys to stop
+	heartbeat *lease.Request // its response is a lease.Response
+	response  []response     // to callers that wait for a pause or resume
+	job       job            // for the goroutine of Run; nil: none
 	wake      time.Time
-	over      bool // the application is gone
+	over      bool // the application has ended
 }
 
-type order struct {
+type taskMessage struct {
 	task string
 	what any
 }
 
-type answer struct {
+type response struct {
 	done func(error)
 	err  error
 }
 
-// phase is how far an application is.
+// phase is the stage of an application's run.
 type phase int
 
 const (
-	following phase = iota // it has what tasks it can get
+	following phase = iota // it runs the tasks that the table assigns to it
 	leaving                // its tasks finish what they have read
 	gone
 )
 
-// application decides what becomes of one application on this host. One goroutine calls Step; others read what it has
-// published in view.
+// application is the pure core for one application on this host. One goroutine calls Step; other goroutines read what it
+// publishes in view.
 type application struct {
 	log  *slog.Logger
 	rng  *rand.Rand
@@ -86,35 +90,36 @@ type application struct {
 
 	phase phase
 	busy  bool      // Run's goroutine has a job
-	stale bool      // something has changed since that began
-	ready bool      // the topics have been there once
-	retry time.Time // look again
+	stale bool      // something has changed since that job began
+	ready bool      // the topics have been prepared once
+	retry time.Time // when to prepare them again
 
 	host   placement.Host
-	subs   []placement.Sub // with the tasks of the last look
-	inputs map[string]int  // by task, how many partitions it reads by the last look
+	subs   []placement.Sub // with the task counts of the last prepare job
+	inputs map[string]int  // by task: its number of input partitions, as of the last prepare job
 	table  *placement.App
-	usedUp uint64 // the epochs that were in the table when Run began are of lives before
-	offers offers
+	usedUp uint64 // epochs up to this one were in the table before Run began
+	lease  *lease.Lease
 
-	tasks    map[string]*hostedTask // that are placed here, or still end
-	standbys map[string]standing
-	rows     map[string]bool // tasks that have some on the disk here
+	tasks    map[string]*hostedTask // that are placed here, or are still stopping
+	standbys map[string]standbyState
+	rows     map[string]bool // tasks that have state on the local disk
 
-	failed  error // why the application ends
-	end     error // … as whoever stopped it said
-	paused  bool  // somebody wants that
-	blocked error // why it is paused whatever anybody says; see block
-	resting bool  // its tasks are told to take no records
-	waiters []setPaused
+	failed      error // the task error that ends the application
+	end         error // the error that was passed to leave
+	paused      bool  // a user has paused it
+	blocked     error // why it is paused regardless of users; see block
+	tasksPaused bool  // its tasks have been told to pause
+	waiters     []setPaused
 }
 
 func newApplication(v *view, table *placement.App, workers int, log *slog.Logger, rng *rand.Rand) *application {
 	a := &application{
 		log: log, rng: rng, view: v, table: table,
 		host:  placement.Host{Run: rng.Uint64() | 1, Fingerprint: fingerprintOf(v.graph), Workers: workers, Standbys: v.graph.Standbys},
-		tasks: map[string]*hostedTask{}, standbys: map[string]standing{}, rows: map[string]bool{},
+		tasks: map[string]*hostedTask{}, standbys: map[string]standbyState{}, rows: map[string]bool{},
 	}
+	a.lease = lease.New(lease.Config{Node: v.self, Run: a.host.Run, Shared: v.shared}, table)
 	for _, t := range table.Tasks {
 		a.usedUp = max(a.usedUp, t.Epoch)
 	}
@@ -125,11 +130,11 @@ func newApplication(v *view, table *placement.App, workers int, log *slog.Logger
 	return a
 }
 
-// Step takes what has happened and says what is to be done. It does no I/O and reads no clock.
+// Step takes one input and returns the effects. It does no I/O and reads no clock.
 func (a *application) Step(now time.Time, in any) effects {
 	a.now, a.out = now, effects{wake: a.out.wake}
-	if m, ok := in.(told); ok { // comes often, and changes nothing of where tasks live
-		a.hear(m)
+	if m, ok := in.(taskEvent); ok { // frequent, and does not affect placement
+		a.takeEvent(m)
 		a.settlePause()
 		return a.out
 	}
@@ -138,11 +143,11 @@ func (a *application) Step(now time.Time, in any) effects {
 	if !a.retry.IsZero() && a.due(a.retry) {
 		a.look()
 	}
-	a.renewLease()
-	a.rest()
+	a.publishLease()
+	a.applyPause()
 	a.followTable()
 	a.followStandbys()
-	a.offer()
+	a.heartbeat()
 	a.settlePause()
 	a.settleEnd()
 	return a.out
@@ -150,25 +155,25 @@ func (a *application) Step(now time.Time, in any) effects {
 
 func (a *application) take(in any) {
 	switch in := in.(type) {
-	case begun, lookAgain:
+	case begun, refresh:
 		a.look()
-	case rang:
+	case timerFired:
 	case prepared:
 		a.takePrepared(in)
-	case offered:
-		a.takeOffered(in)
-	case tabled:
+	case lease.Response:
+		a.takeResponse(in)
+	case tableChanged:
 		a.takeTable(in.app)
 	case ended:
-		a.endLife(in)
-	case stoodBy:
-		a.hearStandby(in)
+		a.endAttempt(in)
+	case standbyEvent:
+		a.takeStandbyEvent(in)
 	case wiped:
 		delete(a.rows, in.task)
 	case setPaused:
 		a.pause(in)
-	case revive:
-		a.revive(in.task)
+	case restartNow:
+		a.restartNow(in.task)
 	case leave:
 		a.leave(in.err)
 	default:
@@ -176,7 +181,7 @@ func (a *application) take(in any) {
 	}
 }
 
-// due reports whether a time has come. If not, there will be a Step then.
+// due reports whether a time has come. If it has not, due schedules a Step for that time.
 func (a *application) due(at time.Time) bool {
 	a.wakeAt(at)
 	return !a.now.Before(at)
@@ -191,14 +196,15 @@ func (a *application) wakeAt(at time.Time) {
 func (a *application) takeTable(t *placement.App) {
 	a.table = t
 	a.view.table.Store(t)
-	if a.view.shared && a.registered() {
-		a.wish(t.Paused)
+	a.lease.Observe(t)
+	if a.view.shared && a.lease.Registered() {
+		a.setDesiredPause(t.Paused)
 	}
 }
 
-// look has Run's goroutine look at the topics, and make what is missing.
+// look starts a prepare job, which checks the topics and creates the missing ones.
 func (a *application) look() {
-	if a.phase != following || a.view.shared && a.offers.granted.IsZero() { // a topology that is refused makes no topic
+	if a.phase != following || a.view.shared && !a.lease.Admitted() { // a rejected topology must create no topic
 		return
 	}
 	if a.busy {
@@ -209,7 +215,7 @@ func (a *application) look() {
 	a.out.job = prepare{first: !a.ready}
 }
 
-// takePrepared decides which tasks there are now that the topics are as they are.
+// takePrepared derives the application's tasks from the result of a prepare job.
 func (a *application) takePrepared(p prepared) {
 	a.busy = false
 	switch {
@@ -218,7 +224,7 @@ func (a *application) takePrepared(p prepared) {
 	case p.over:
 		a.leave(nil)
 		return
-	case !a.ready && a.view.shared && passing(p.err):
+	case !a.ready && a.view.shared && lease.Unavailable(p.err):
 		a.refused(p.err)
 		return
 	case p.err != nil && !a.ready:
@@ -247,53 +253,47 @@ func (a *application) takePrepared(p prepared) {
 	}
 }
 
-// passing reports whether an error only says that a cluster has nobody to ask at the moment.
-func passing(err error) bool {
-	code := fault.CodeOf(err)
-	return code == fault.NotController || code == fault.Unreachable || code == fault.RequestTimedOut || code == fault.LeaderNotAvailable
-}
-
 func (a *application) takeInputs(inputs map[string]int) {
 	a.inputs, a.subs = inputs, shapeOf(a.view.graph)
 	for name := range inputs {
 		a.subs[a.view.id(name).Sub].Tasks++
 	}
 	for name, t := range a.tasks {
-		t.reads = min(t.reads, inputs[name]) // what has gone and comes back is looked for again
+		t.reads = min(t.reads, inputs[name]) // a partition that is deleted and recreated counts as new
 	}
 }
 
-// refused tries later what may help, and ends the application otherwise.
+// refused schedules a retry after a retriable error, and otherwise ends the application.
 func (a *application) refused(err error) {
 	if !fault.CodeOf(err).Retryable() {
 		a.leave(err)
 		return
 	}
 	a.log.Warn("tasks not placed yet", "app", a.view.graph.App, "err", err)
-	a.retry = a.now.Add(offerPause)
+	a.retry = a.now.Add(retryDelay)
 }
 
-// leave has the tasks finish what they have read. One that crashes on the way gets no other life for that: it would only
-// read again what it had not committed.
+// leave makes the tasks finish the records that they have read. A task that crashes meanwhile is not restarted, because it would
+// only reread what it had not committed.
 func (a *application) leave(why error) {
 	if a.phase == following {
 		a.phase, a.end, a.host.Leaving = leaving, why, true
 	}
 }
 
-// emptied reports whether the application ends, and nothing of it works here any more.
-func (a *application) emptied() bool {
+// drained reports whether the application is ending, and none of its tasks or standbys runs here any more.
+func (a *application) drained() bool {
 	return a.phase == leaving && len(a.standbys) == 0 && len(a.alive()) == 0
 }
 
-// settleEnd ends the application once its tasks have, and the table knows.
+// settleEnd ends the application once its tasks have ended and the table has dropped this host.
 func (a *application) settleEnd() {
-	if !a.emptied() || a.busy || !a.withdrawn() {
+	if !a.drained() || a.busy || !a.withdrawn() {
 		return
 	}
 	err := a.end
 	if err == nil {
-		err = errors.Join(a.failed, a.stoppedTasks()) // on the way down, or tasks that crashed too often while others went on
+		err = errors.Join(a.failed, a.stoppedTasks()) // errors during the stop, and tasks that crashed too often
 	}
 	a.phase, a.out.over, a.out.job = gone, true, finish{err}
 }

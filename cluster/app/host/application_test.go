@@ -14,6 +14,7 @@ import (
 	taskactor "github.com/millstream-io/millstream/actors/task"
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/placement/lease"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
@@ -27,12 +28,12 @@ type driver struct {
 	epoch uint64
 	read  map[string]int
 	jobs  []job
-	told  []order
+	sent  []taskMessage
 	wake  time.Time
 	over  bool
 	stops []string
 
-	offer  *placement.Offer // that waits for its answer
+	offer  *lease.Request // the heartbeat in flight
 	starts []Placed
 }
 
@@ -52,20 +53,27 @@ func drive(t *testing.T, read map[string]int, shared bool) *driver {
 
 func (d *driver) step(in any) {
 	e := d.a.Step(d.now, in)
-	for _, w := range e.answer {
+	for _, w := range e.response {
 		w.done(w.err)
 	}
-	d.told, d.stops, d.wake, d.over = append(d.told, e.tell...), append(d.stops, e.stop...), e.wake, d.over || e.over
-	d.offer, d.starts = cmp.Or(e.offer, d.offer), append(d.starts, e.start...)
+	d.sent, d.stops, d.wake, d.over = append(d.sent, e.tell...), append(d.stops, e.stop...), e.wake, d.over || e.over
+	d.offer, d.starts = cmp.Or(e.heartbeat, d.offer), append(d.starts, e.start...)
 	if e.job != nil {
 		d.jobs = append(d.jobs, e.job)
 	}
 }
 
-// place answers the offer that waits as the controller of a single member does, and names the tasks that get a life.
+// accept responds to the heartbeat in flight, if there is one.
+func (d *driver) accept(revision uint64) {
+	if r := d.offer; r != nil {
+		d.offer = nil
+		d.step(lease.Response{ID: r.ID, Revision: revision})
+	}
+}
+
+// place responds to the heartbeat in flight as a standalone node's controller does, and returns the tasks that get an attempt.
 func (d *driver) place() []string {
-	begin := slices.Sorted(maps.Keys(placement.PlanAlone(d.a.table, *d.offer)))
-	d.offer = nil
+	begin := slices.Sorted(maps.Keys(placement.PlanAlone(d.a.table, d.offer.Offer)))
 	if len(begin) > 0 {
 		d.epoch++
 		is := &placement.App{Tasks: map[string]placement.Task{}}
@@ -73,13 +81,13 @@ func (d *driver) place() []string {
 		for _, name := range begin {
 			is.Tasks[name] = placement.Task{Member: 1, Epoch: d.epoch}
 		}
-		d.step(tabled{is})
+		d.step(tableChanged{is})
 	}
-	d.step(offered{})
+	d.accept(0)
 	return begin
 }
 
-// settle works until there is nothing to do, and names the tasks that have got a life.
+// settle works until there is nothing to do, and names the tasks that have got an attempt.
 func (d *driver) settle() (begun []string) {
 	for !d.over {
 		switch {
@@ -113,14 +121,14 @@ func (d *driver) crash(name string) {
 	d.step(ended{name, d.a.tasks[name].epoch, &taskactor.Crash{Err: errors.New("boom")}})
 }
 
-// Goal: an application offers its tasks, gives those that crash another life, later each time, offers what gets more to
-// read, and ends in order. Method: play all of that, and look at what is offered when.
+// Goal: an application requests its tasks, restarts crashed ones with backoff, restarts a task that gets more partitions, and
+// ends in order. Method: play all of that, and check the heartbeats.
 func TestLivesOfTasks(t *testing.T) {
 	d := newDriver(t, map[string]int{"0_0": 1, "0_1": 1})
 	if o := d.settle(); !slices.Equal(o, []string{"0_0", "0_1"}) {
 		t.Fatalf("offered %+v", o)
 	}
-	d.step(told{"0_0", 1, nowRunning{}})
+	d.step(taskEvent{"0_0", 1, nowRunning{}})
 	if d.state("0_0") != app.TaskRunning || d.state("0_1") != app.TaskStarting {
 		t.Errorf("states %s and %s", d.state("0_0"), d.state("0_1"))
 	}
@@ -130,23 +138,23 @@ func TestLivesOfTasks(t *testing.T) {
 		t.Fatalf("after a crash: %s, wakes %s, epoch %d", d.state("0_1"), d.wake, d.epoch)
 	}
 	d.now = d.wake
-	d.step(rang{})
+	d.step(timerFired{})
 	if o := d.settle(); !slices.Equal(o, []string{"0_1"}) {
 		t.Errorf("after the pause %+v is offered", o)
 	}
-	d.step(told{"0_1", 1, nowRunning{}}) // of the life before
+	d.step(taskEvent{"0_1", 1, nowRunning{}}) // of the attempt before
 	if d.state("0_1") != app.TaskStarting {
-		t.Error("an older life is heard")
+		t.Error("a report of an older attempt counts")
 	}
 	d.read["0_0"] = 2
-	d.step(lookAgain{})
+	d.step(refresh{})
 	d.settle()
 	if d.epoch != 3 || d.a.tasks["0_0"].epoch != 3 {
 		t.Errorf("a task that has more to read has epoch %d", d.a.tasks["0_0"].epoch)
 	}
 	d.step(leave{})
-	if len(d.told) != 2 || d.over {
-		t.Fatalf("told %+v", d.told)
+	if len(d.sent) != 2 || d.over {
+		t.Fatalf("told %+v", d.sent)
 	}
 	d.step(ended{"0_0", 3, nil})
 	d.step(ended{"0_1", 2, nil})
@@ -155,8 +163,8 @@ func TestLivesOfTasks(t *testing.T) {
 	}
 }
 
-// Goal: an application ends with the reason when all its tasks have crashed too often, or one has met what would meet the
-// next life too; one that hangs holds up the end for a limited time. Method: each of these.
+// Goal: an application ends with the reason when all its tasks have crashed too often, or one has met what would meet the next
+// attempt too; one that hangs holds up the end for a limited time. Method: each of these.
 func TestEndsOfApplications(t *testing.T) {
 	d := newDriver(t, map[string]int{"0_0": 1})
 	for d.settle(); !d.over && len(d.jobs) == 0; d.settle() {
@@ -165,7 +173,7 @@ func TestEndsOfApplications(t *testing.T) {
 			continue
 		}
 		d.now = d.wake
-		d.step(rang{})
+		d.step(timerFired{})
 	}
 	if err := d.end(); err == nil || !strings.Contains(err.Error(), "crashed more often than") || d.state("0_0") != app.TaskFailed {
 		t.Errorf("after too many crashes: %v, %s", err, d.state("0_0"))
@@ -187,7 +195,7 @@ func TestEndsOfApplications(t *testing.T) {
 		t.Errorf("it waits until %s", d.wake)
 	}
 	d.now = d.wake
-	d.step(rang{})
+	d.step(timerFired{})
 	if !slices.Equal(d.stops, []string{"0_0"}) || d.over {
 		t.Errorf("stopped are %v", d.stops)
 	}
@@ -197,12 +205,13 @@ func TestEndsOfApplications(t *testing.T) {
 	}
 }
 
-// Goal: who pauses an application hears when its tasks have paused, also those that only began then; a changed input
-// pauses it whatever anybody says, until it fits again. Method: each of these, with the answers of the tasks played.
+// Goal: the caller of a pause gets its response when the tasks have paused, including those that were only starting; a changed
+// input pauses the application regardless of users, until it matches again. Method: each of these, with simulated reports of the
+// tasks.
 func TestPauses(t *testing.T) {
 	d := newDriver(t, map[string]int{"0_0": 1, "0_1": 1})
 	d.settle()
-	d.step(told{"0_0", 1, nowRunning{}})
+	d.step(taskEvent{"0_0", 1, nowRunning{}})
 	answers := make(chan error, 4)
 	pause := func(paused bool) { d.step(setPaused{paused, func(err error) { answers <- err }}) }
 	taken := func() {
@@ -212,10 +221,10 @@ func TestPauses(t *testing.T) {
 		}
 	}
 	pause(true)
-	if len(answers) != 0 || len(d.told) != 2 {
-		t.Fatalf("%d answers before a task has paused, %d are told", len(answers), len(d.told))
+	if len(answers) != 0 || len(d.sent) != 2 {
+		t.Fatalf("%d answers before a task has paused, %d are told", len(answers), len(d.sent))
 	}
-	d.step(told{"0_0", 1, nowPaused(true)})
+	d.step(taskEvent{"0_0", 1, nowPaused(true)})
 	if len(answers) != 1 || d.state("0_0") != app.TaskPaused || !d.a.view.report().Paused {
 		t.Fatalf("%d answers, the task is %s", len(answers), d.state("0_0"))
 	}
@@ -228,26 +237,26 @@ func TestPauses(t *testing.T) {
 	taken()
 	taken()
 	pause(false)
-	d.step(told{"0_0", 1, nowPaused(false)})
+	d.step(taskEvent{"0_0", 1, nowPaused(false)})
 	if taken(); d.state("0_0") != app.TaskRunning {
 		t.Errorf("resumed, the task is %s", d.state("0_0"))
 	}
 
-	d.told = nil
+	d.sent = nil
 	changed := fault.New(fault.InvalidRequest, "more partitions than rows")
-	d.step(lookAgain{})
+	d.step(refresh{})
 	d.jobs = nil
 	d.step(prepared{inputs: d.read, err: changed})
-	if len(d.told) != 2 || d.told[0].what != any(task.Pause{Paused: true}) {
-		t.Errorf("a changed input has told %+v", d.told)
+	if len(d.sent) != 2 || d.sent[0].what != any(task.Pause{Paused: true}) {
+		t.Errorf("a changed input has told %+v", d.sent)
 	}
 	pause(false)
 	if err := <-answers; !errors.Is(err, changed) {
 		t.Errorf("a blocked application resumes: %v", err)
 	}
-	d.step(lookAgain{})
+	d.step(refresh{})
 	d.settle()
-	if last := d.told[len(d.told)-1]; last.what != any(task.Pause{Paused: false}) || d.a.tasks["0_0"].last != nil {
+	if last := d.sent[len(d.sent)-1]; last.what != any(task.Pause{Paused: false}) || d.a.tasks["0_0"].last != nil {
 		t.Errorf("when the inputs fit again %+v is told", last)
 	}
 }
@@ -257,7 +266,7 @@ func TestBoundedRunIsNotBlocked(t *testing.T) {
 	d := newDriver(t, map[string]int{})
 	d.a.view.graph.Bounded = true
 	d.settle()
-	d.step(lookAgain{})
+	d.step(refresh{})
 	d.jobs = nil
 	d.step(prepared{err: fault.New(fault.InvalidRequest, "a changelog has 2 partitions and needs 4")})
 	if err := d.end(); !errors.Is(err, fault.InvalidRequest) {

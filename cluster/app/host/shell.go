@@ -10,44 +10,44 @@ import (
 	"github.com/millstream-io/millstream/actors/standby"
 	"github.com/millstream-io/millstream/actors/supervise"
 	taskactor "github.com/millstream-io/millstream/actors/task"
-	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/placement/lease"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// KindName is the name of the host's kind of actor.
+// KindName is the kind of the host actor.
 const KindName = "host"
 
 // hostName is the one identity of that kind.
 const hostName = "applications"
 
-// What the host's actor is told or asked.
+// Messages of the host actor.
 type (
-	add   struct{ view *view } // an application is to run; answered
+	add   struct{ view *view } // run an application; has a response
 	toApp struct {             // for the core of an application
 		view *view
 		in   any
 	}
-	changed    struct{}             // the table has
-	beginReset struct{ app string } // keep an application from running; answered
+	changed    struct{}             // the table has changed
+	beginReset struct{ app string } // keep an application from running; has a response
 	endReset   struct{ app string }
-	closing    struct{} // take no application in; answered when the last one is gone
+	closing    struct{} // accept no more applications; the response follows the end of the last one
 )
 
-// kind is that of a host's actor. What it knows outlives a crash of the actor, as its applications do.
+// kind returns the kind of the host actor. Its state survives a crash of the actor, as its applications do.
 func kind(s *shell) actors.Kind {
 	return actors.Kind{Name: KindName, Restart: supervise.Replica(), New: func(actors.Identity) actors.Actor { return s }}
 }
 
-// shell is the host's actor: it knows which applications run here, and carries out what their cores decide.
+// shell is the host actor. It tracks the applications on this host, and carries out the effects of their cores.
 type shell struct {
 	h      *Host
 	rng    *rand.Rand
 	hosted map[*view]*hosted
 	resets map[string]bool // applications that are being reset: they may not run
 	closed bool
-	waits  actors.Asker // for the last application to be gone
+	waits  actors.Asker // waits for the end of the last application
 
-	standbys uint64 // how many have begun: the epoch of the last
+	standbys uint64 // the number started so far, which is the epoch of the last
 }
 
 // hosted is an application with its timer.
@@ -65,8 +65,8 @@ func (s *shell) Receive(c actors.Context, m any) {
 		s.step(c, m.view, m.in)
 	case changed:
 		for _, v := range s.h.all() {
-			s.step(c, v, lookAgain{})
-			v.tellKeepers(global.Changed{})
+			s.step(c, v, refresh{})
+			v.tellGlobals(global.Changed{})
 		}
 	case sweep:
 		c.Go(func() any { return s.h.sweep(m) })
@@ -89,7 +89,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 	}
 }
 
-// add takes an application in. A second one of the same name is refused; ErrClosed after the host was closed.
+// add accepts an application. It rejects a second one of the same name, and responds with ErrClosed after Close.
 func (s *shell) add(c actors.Context, v *view) {
 	name := v.graph.App
 	switch {
@@ -97,53 +97,53 @@ func (s *shell) add(c actors.Context, v *view) {
 		c.Reply(ErrClosed)
 		return
 	case s.h.find(name) != nil:
-		c.Reply(fmt.Errorf("application %q runs on this member already: give the topology another id", name))
+		c.Reply(fmt.Errorf("application %q runs on this node already: give the topology another id", name))
 		return
 	case s.resets[name]:
 		c.Reply(fmt.Errorf("application %q is being reset: run it when that is done", name))
 		return
 	}
 	s.hosted[v] = &hosted{core: newApplication(v, s.h.c.Port.App(name), s.h.c.Workers, s.h.c.Logger, s.rng)}
-	s.publish(func(r *roster) { r.running[name] = v })
+	s.publish(func(r *appSet) { r.running[name] = v })
 	c.Reply(nil)
 	s.step(c, v, begun{})
 }
 
-// publish lets others see who runs here.
-func (s *shell) publish(change func(*roster)) {
-	old := s.h.roster.Load()
-	now := &roster{running: maps.Clone(old.running), past: maps.Clone(old.past)}
+// publish shows the set of applications to other goroutines.
+func (s *shell) publish(change func(*appSet)) {
+	old := s.h.appSet.Load()
+	now := &appSet{running: maps.Clone(old.running), past: maps.Clone(old.past)}
 	change(now)
-	s.h.roster.Store(now)
+	s.h.appSet.Store(now)
 }
 
-// step tells the core of an application, and first what is new in the table: an answer may overtake Changed.
+// step gives an application's core an input. It passes on a new table first, because a response may overtake Changed.
 func (s *shell) step(c actors.Context, v *view, in any) {
 	if t := s.h.c.Port.App(v.graph.App); t != v.table.Load() {
-		s.feed(c, v, tabled{t})
+		s.feed(c, v, tableChanged{t})
 	}
 	s.feed(c, v, in)
 }
 
-// feed gives the core of an application one input, and does what it wants.
+// feed gives an application's core one input, and carries out the effects.
 func (s *shell) feed(c actors.Context, v *view, in any) {
 	a := s.hosted[v]
 	if a == nil {
-		return // it is gone
+		return // the application has ended
 	}
-	if _, ok := in.(rang); ok {
+	if _, ok := in.(timerFired); ok {
 		a.alarm.Rang()
 	}
 	e := a.core.Step(c.Now(), in)
-	for _, w := range e.answer {
+	for _, w := range e.response {
 		w.done(w.err)
 	}
 	s.carryTasks(v, e)
 	s.carryStandbys(v, e)
-	if e.offer != nil {
-		s.offer(c, v, *e.offer)
+	if e.heartbeat != nil {
+		s.sendHeartbeat(v, e.heartbeat)
 	}
-	a.alarm.Set(c, e.wake, toApp{v, rang{}})
+	a.alarm.Set(c, e.wake, toApp{v, timerFired{}})
 	if e.over {
 		v.revoke()
 		s.remove(c, v)
@@ -153,10 +153,10 @@ func (s *shell) feed(c actors.Context, v *view, in any) {
 	}
 }
 
-// carryTasks begins lives last: what is told or stopped in the same Step is meant for those before.
+// carryTasks starts attempts last, because the messages and stops of the same Step are meant for the previous attempts.
 func (s *shell) carryTasks(v *view, e effects) {
 	for _, o := range e.tell {
-		if ref, ok := s.h.c.System.Lookup(taskactor.KindName, v.graph.App+"/"+o.task); ok { // else it is stopping by itself
+		if ref, ok := s.h.c.System.Lookup(taskactor.KindName, v.graph.App+"/"+o.task); ok { // otherwise it is already stopping
 			ref.Tell(o.what)
 		}
 	}
@@ -184,29 +184,25 @@ func (s *shell) carryStandbys(v *view, e effects) {
 	for _, t := range e.standBy {
 		s.standbys++
 		if _, err := s.h.c.System.Activate(standby.KindName, v.graph.App+"/"+t, s.standbys); err != nil {
-			s.h.tell(v, stoodBy{t, stoodDown{err}})
+			s.h.tell(v, standbyEvent{t, standbyEnded{err}})
 		}
 	}
 }
 
-// offer sends an offer. One that gets lost has to leave time for another within the lease.
-func (s *shell) offer(c actors.Context, v *view, o placement.Offer) {
-	if err := s.h.unfit(v); err != nil && !o.Gone {
-		s.h.tell(v, offered{err: err})
+func (s *shell) sendHeartbeat(v *view, r *lease.Request) {
+	respond := func(revision uint64, err error) { s.h.tell(v, lease.Response{ID: r.ID, Revision: revision, Err: err}) }
+	if err := s.h.checkUpgraded(v); err != nil && !r.Offer.Gone {
+		respond(0, err)
 		return
 	}
-	within := stopTimeout
-	if v.shared {
-		within = placement.HostTrust / 2
-	}
-	s.h.c.Port.Offer(v.who, o, c.Now().Add(within), func(revision uint64, err error) { s.h.tell(v, offered{revision, err}) })
+	s.h.c.Port.Offer(v.who, r.Offer, r.Deadline, respond)
 }
 
 // remove forgets an application whose tasks have ended.
 func (s *shell) remove(c actors.Context, v *view) {
 	delete(s.hosted, v)
 	name := v.graph.App
-	s.publish(func(r *roster) {
+	s.publish(func(r *appSet) {
 		delete(r.running, name)
 		if len(r.past) < maxPast || r.past[name] != nil {
 			r.past[name] = v.graph
@@ -235,5 +231,5 @@ func (s *shell) beginReset(name string) any {
 	return nil
 }
 
-// Changed tells that topics or placements are not what they were. It returns at once.
+// Changed reports that topics or placements have changed. It returns at once.
 func (h *Host) Changed() { h.ref.Tell(changed{}) }

@@ -7,35 +7,36 @@ import (
 )
 
 const (
-	// diskEvery is how long sizes on the disk count: to find them, every file is looked at.
+	// diskEvery is how long disk sizes are cached. Finding them examines every file.
 	diskEvery = 5 * time.Second
-	// sizesEvery is how often, at most, those who do not wait have the sizes found anew.
+	// sizesEvery is the minimum interval between background refreshes.
 	sizesEvery = 250 * time.Millisecond
 )
 
-// sizes is what the state databases took at one time, by application. It is immutable.
+// sizes holds the sizes of the state databases at one time, by application. It is immutable.
 type sizes struct {
 	at, diskAt   time.Time
-	apps, tasks  int // that ran, and that had rows, at diskAt
+	apps, tasks  int // running applications and tasks with state, at diskAt
 	memory, disk map[string]int64
 }
 
-// lastSizes returns those that were found last, and has them found anew for who asks next. It does not block.
+// lastSizes returns the last known sizes, and refreshes them in the background. It does not block.
 func (h *Host) lastSizes() *sizes {
 	s := h.sizes.Load()
-	if len(h.roster.Load().running) > 0 && time.Since(s.at) >= sizesEvery {
-		_ = h.sizing.Submit(func() { h.findSizes() }) // another is about to, or the host is closed
+	if len(h.appSet.Load().running) > 0 && time.Since(s.at) >= sizesEvery {
+		_ = h.sizing.Submit(func() { h.findSizes() }) // a refresh is already queued, or the host is closed
 	}
 	return s
 }
 
 // findSizes may wait for the disk, and for a database that is being opened or closed.
 func (h *Host) findSizes() *sizes {
-	s, here := *h.sizes.Load(), h.roster.Load()
+	s, here := *h.sizes.Load(), h.appSet.Load()
 	if len(here.running) == 0 {
 		return &s
 	}
-	if s.at = time.Now(); h.c.StateMemory != nil {
+	s.at = time.Now()
+	if h.c.StateMemory != nil {
 		s.memory = h.c.StateMemory()
 	}
 	if apps, tasks := len(here.running), here.tasksWithRows(); apps != s.apps || tasks != s.tasks || s.at.Sub(s.diskAt) >= diskEvery {
@@ -47,7 +48,7 @@ func (h *Host) findSizes() *sizes {
 
 func (h *Host) onDisk() map[string]int64 {
 	bytes := map[string]int64{}
-	databases, _ := h.c.States.List() // the tasks tell of a disk that fails
+	databases, _ := h.c.States.List() // the tasks report a failing disk
 	for _, d := range databases {
 		if of, _, global := task.ParseGlobalName(d.Task); global {
 			bytes[of] += d.Bytes
@@ -58,7 +59,7 @@ func (h *Host) onDisk() map[string]int64 {
 	return bytes
 }
 
-func (r *roster) tasksWithRows() (n int) {
+func (r *appSet) tasksWithRows() (n int) {
 	for _, v := range r.running {
 		for _, t := range *v.tasks.Load() {
 			if t.Load().rows() != nil {

@@ -15,7 +15,7 @@ func stateOf(b *Book, now time.Time, at record.Offset) string {
 	return "none"
 }
 
-// Goal: the books of a member stay within their bytes, a flood leaves what was written alone, and all is forgotten in the end.
+// Goal: the books of a node stay within their bytes, a flood leaves what was written alone, and all is forgotten in the end.
 // Method: many books share the room, and one gets far more than its part.
 func TestBooksAreBounded(t *testing.T) {
 	now, books := time.UnixMilli(1), make([]*Book, 256)
@@ -30,8 +30,8 @@ func TestBooksAreBounded(t *testing.T) {
 		b.Put(now, &task.Trace{Topic: "t", Offset: at, Alone: at == 0}, nil)
 		b.Put(now, &task.Trace{Topic: "t", Offset: at, Alone: at == 0, Done: true}, nil)
 	}
-	if held := len(b.entries) * sizeOf(&task.Trace{}); held > MaxBytes/len(books) || held != b.shelves[0].bytes+b.shelves[1].bytes {
-		t.Errorf("%d bytes are held, and %d counted", held, b.shelves[0].bytes)
+	if held := len(b.entries) * sizeOf(&task.Trace{}); held > MaxBytes/len(books) || held != b.queues[0].bytes+b.queues[1].bytes {
+		t.Errorf("%d bytes are held, and %d counted", held, b.queues[0].bytes)
 	}
 	now = now.Add(While)
 	if b.On(now) || stateOf(b, now, 0) != Done || stateOf(b, now, 1) != "none" || stateOf(b, now, last) != Done {
@@ -42,8 +42,8 @@ func TestBooksAreBounded(t *testing.T) {
 	}
 }
 
-// Goal: what a life has not committed is not told once it has ended, and does not replace what the next one tells. Method: two lives
-// tell of one record.
+// Goal: what an attempt has not committed is not reported once it has ended, and does not replace the next attempt's trace.
+// Method: two attempts report one record.
 func TestTracesOfALifeThatHasEnded(t *testing.T) {
 	now, b, ended := time.UnixMilli(1), new(Book), make(chan struct{})
 	b.SwitchOn(now)

@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -22,12 +23,12 @@ type part struct {
 	number int
 
 	next    record.Offset // to fetch
-	done    record.Offset // all before it is with the sink, filtered, or a durable dead letter
+	done    record.Offset // all earlier records are with the sink, filtered, or durable dead letters
 	durable record.Offset
 	end     record.Offset
-	stored  broker.CommitOffset // what the group had when this life last looked or committed
+	stored  broker.CommitOffset // the group's offset when this attempt last read or committed it
 	reading uint64              // for a connect.Bookkeeper
-	failing time.Time           // since when it cannot be read
+	failing time.Time           // since when fetches have failed
 	rows    RowReader           // as of the last fetch that brought records
 }
 
@@ -37,8 +38,9 @@ func (p *part) name() connect.Partition {
 
 func (p *part) same(o *part) bool { return p.topic.ID == o.topic.ID && p.number == o.number }
 
-// assign names the partitions of this task. Every task comes to the same sharing by itself, and a new topic or partition moves no other.
-func (s *site) assign(table *placement.Table) (parts []*part, err error) {
+// assign returns this task's partitions. Every task computes the same assignment by itself, and a new topic or partition moves no
+// other.
+func (s *taskEnv) assign(table *placement.Table) (parts []*part, err error) {
 	share := func(t *placement.Topic, first int) {
 		for p := range t.Partitions {
 			if (first+p)%s.Task.Count == s.Task.Number {
@@ -69,11 +71,11 @@ func (s *site) assign(table *placement.Table) (parts []*part, err error) {
 	return parts, nil
 }
 
-// fetched is a record as it lies in its partition.
+// fetched is a record as it is stored in its partition.
 type fetched struct {
 	record.Record
 	part     *part
-	envelope bool // its value, once that is decoded, is the envelope of a change
+	envelope bool // its decoded value is a change event envelope
 }
 
 // isChange reports whether a copy would differ from its source without the record.
@@ -84,8 +86,8 @@ func (f *fetched) isChange() bool {
 
 func (f *fetched) size() int { return len(f.Key) + len(f.Value) + 64 }
 
-// decode makes r of it.
-func (s *site) decode(f *fetched, r *connect.Record) flaw {
+// decode converts f into r.
+func (s *taskEnv) decode(f *fetched, r *connect.Record) recordError {
 	topic := f.part.topic.Name
 	*r = connect.Record{Topic: topic, Headers: f.Headers, Place: connect.Place{Partition: f.part.name(), Offset: f.Offset}}
 	if f.TimestampMs != record.NoTimestamp {
@@ -94,127 +96,130 @@ func (s *site) decode(f *fetched, r *connect.Record) flaw {
 	var err error
 	if f.part.rows != nil {
 		r.Key, r.Value, err = f.part.rows(f.Key, f.Value)
-		return flaw{stageValue, err}
+		return recordError{stageValue, err}
 	}
 	if f.Key != nil {
 		if r.Key, err = s.Key.Decode(topic, f.Key); err != nil {
-			return flaw{stageKey, err}
+			return recordError{stageKey, err}
 		}
 	}
 	if f.Value != nil {
 		r.Value, err = s.Value.Decode(topic, f.Value)
 	}
-	return flaw{stageValue, err}
+	return recordError{stageValue, err}
 }
 
-// fetcher reads committed records of some partitions, one answer ahead of its caller.
+// fetcher reads committed records of some partitions, one response ahead of its caller.
 type fetcher struct {
-	*site
-	parts   []*part
-	asked   []*part // in the order of the question that is under way
-	turn    int
-	plan    func() fetchPlan // may be nil
-	horizon horizon          // of the plan of that question
-	answer  chan []broker.FetchedPartition
-	cancel  func()
-	waits   bool // the next question is put by take, since its plan depends on what becomes of the last answer
+	*taskEnv
+	parts     []*part
+	requested []*part // in the order of the request in flight
+	turn      int
+	plan      func() fetchPlan // may be nil
+	horizon   horizon          // of that request's plan
+	response  chan []broker.FetchedPartition
+	cancel    func()
+	waits     bool // take sends the next request, because its plan depends on how the last response is processed
 }
 
-// fetchPlan shapes one fetch of a merger, which hears of every partition that was asked for, also without batches.
+// fetchPlan shapes one fetch of a merger, which gets a result for every requested partition, even without batches.
 type fetchPlan struct {
 	wait    time.Duration
 	skip    func(*part) bool
 	horizon horizon
 }
 
-// haul is the batches of one partition. Records before from are not wanted.
-type haul struct {
+// fetchResult holds the batches of one partition. Records before from must be skipped.
+type fetchResult struct {
 	part     *part
 	from, to record.Offset
 	batches  [][]byte
 
-	stable  record.Offset // the end of the partition, later than horizon was read
+	stable  record.Offset // the last stable offset, read after horizon was
 	horizon horizon
 }
 
-func newFetcher(s *site, parts []*part, plan func() fetchPlan) *fetcher {
-	f := &fetcher{site: s, parts: parts, plan: plan, answer: make(chan []broker.FetchedPartition, 1)}
-	f.ask()
+func newFetcher(s *taskEnv, parts []*part, plan func() fetchPlan) *fetcher {
+	f := &fetcher{taskEnv: s, parts: parts, plan: plan, response: make(chan []broker.FetchedPartition, 1)}
+	f.request()
 	return f
 }
 
-// ask begins with another partition each time, so that a full one starves none.
-func (f *fetcher) ask() {
+// request starts with a different partition each time, so that a full partition starves no other.
+func (f *fetcher) request() {
 	f.turn = (f.turn + 1) % len(f.parts)
-	f.asked = append(append(f.asked[:0], f.parts[f.turn:]...), f.parts[:f.turn]...)
-	wait := beat
+	f.requested = append(append(f.requested[:0], f.parts[f.turn:]...), f.parts[:f.turn]...)
+	wait := tickInterval
 	if f.plan != nil {
 		plan := f.plan()
-		wait, f.horizon, f.asked = plan.wait, plan.horizon, slices.DeleteFunc(f.asked, plan.skip)
+		wait, f.horizon, f.requested = plan.wait, plan.horizon, slices.DeleteFunc(f.requested, plan.skip)
 	}
-	if len(f.asked) == 0 {
-		timer := time.AfterFunc(wait/10, func() { f.answer <- nil })
+	if len(f.requested) == 0 {
+		timer := time.AfterFunc(wait/10, func() { f.response <- nil })
 		f.cancel = func() { timer.Stop() }
 		return
 	}
 	q := broker.Fetch{Who: f.who, MinBytes: 1, MaxBytes: fetchBytes, Deadline: f.Task.Now().Add(wait), ReadCommitted: true, Borrow: true}
-	for _, p := range f.asked {
+	for _, p := range f.requested {
 		q.Partitions = append(q.Partitions, fetchOf(p.topic, p.number, p.next))
 	}
-	f.cancel = f.Port.Fetch(q, func(a broker.Fetched) { f.answer <- keep(a) })
+	f.cancel = f.Port.Fetch(q, func(a broker.Fetched) { f.response <- keep(a) })
 }
 
 func (f *fetcher) close() { f.cancel() }
 
-// take waits for a beat at most.
-func (f *fetcher) take(ctx context.Context) (hauls []haul, err error) {
+// take waits for at most tickInterval.
+func (f *fetcher) take(ctx context.Context) (results []fetchResult, err error) {
 	if f.waits {
 		f.waits = false
-		f.ask()
+		f.request()
 	}
-	timer := time.NewTimer(beat)
+	timer := time.NewTimer(tickInterval)
 	defer timer.Stop()
 	var got []broker.FetchedPartition
 	select {
-	case got = <-f.answer:
+	case got = <-f.response:
 	case <-timer.C:
 		return nil, nil
 	case <-ctx.Done():
 		return nil, nil
 	}
-	refused, some := false, false
+	rejected, some := false, false
 	for i, a := range got {
-		p := f.asked[i]
+		p := f.requested[i]
 		if a.Err != nil {
-			if err := f.refused(p, a); err != nil {
+			if err := f.rejected(p, a); err != nil {
 				return nil, err
 			}
-			refused = true
+			rejected = true
 			continue
 		}
-		h := haul{part: p, from: p.next, batches: a.Batches, stable: a.LastStable, horizon: f.horizon}
+		h := fetchResult{part: p, from: p.next, batches: a.Batches, stable: a.LastStable, horizon: f.horizon}
 		p.failing, p.end = time.Time{}, max(p.end, a.LastStable)
 		if len(a.Batches) > 0 {
 			p.next = max(p.next, record.Batch(a.Batches[len(a.Batches)-1]).LastOffset()+1)
-			if some = true; f.Rows != nil {
+			some = true
+			if f.Rows != nil {
 				p.rows = f.Rows(p.topic.Name)
 			}
 		}
-		if h.to = p.next; len(a.Batches) > 0 || f.plan != nil {
-			hauls = append(hauls, h)
+		h.to = p.next
+		if len(a.Batches) > 0 || f.plan != nil {
+			results = append(results, h)
 		}
 	}
-	if refused && !some {
-		_ = pause(ctx, beat/4) // a refusal is answered at once; the caller sees the end of ctx by itself
+	if rejected && !some {
+		_ = backoff.Sleep(ctx, tickInterval/4) // errors return at once; the caller checks ctx itself
 	}
-	if f.waits = f.plan != nil; !f.waits {
-		f.ask()
+	f.waits = f.plan != nil
+	if !f.waits {
+		f.request()
 	}
-	return hauls, nil
+	return results, nil
 }
 
-// refused returns the error of a partition unless it may pass.
-func (f *fetcher) refused(p *part, a broker.FetchedPartition) error {
+// rejected returns a partition's error, unless the fetch should be retried.
+func (f *fetcher) rejected(p *part, a broker.FetchedPartition) error {
 	if fault.CodeOf(a.Err) == fault.OffsetOutOfRange && a.LogStart > p.next {
 		f.log.Warn("records were deleted before the sink read them",
 			"topic", p.topic.Name, "partition", p.number, "offset", p.next, "records", a.LogStart-p.next)
@@ -222,7 +227,7 @@ func (f *fetcher) refused(p *part, a broker.FetchedPartition) error {
 			now, where := f.Task.Now(), fmt.Sprintf("%s/%d", p.topic.Name, p.number)
 			st.Degraded = st.Degraded.AsOf(now).Plus(app.NewDegraded(now, int64(a.LogStart-p.next), "input deleted before it was read", where))
 		})
-		if p.done == p.next { // else records before these are still to be written
+		if p.done == p.next { // otherwise earlier records are still to be written
 			p.done = a.LogStart
 		}
 		p.next = a.LogStart
@@ -231,14 +236,14 @@ func (f *fetcher) refused(p *part, a broker.FetchedPartition) error {
 	if p.failing.IsZero() {
 		p.failing = time.Now()
 	}
-	if mayPass(a.Err) && time.Since(p.failing) < patience {
+	if retriable(a.Err) && time.Since(p.failing) < retryTimeout {
 		return nil
 	}
 	return fmt.Errorf("read %s/%d: %w", p.topic.Name, p.number, a.Err)
 }
 
-// walk shows the records of a haul until see returns an error.
-func (h haul) walk(see func(*fetched) error) error {
+// walk calls see for each record until it returns an error.
+func (h fetchResult) walk(see func(*fetched) error) error {
 	var reader record.Reader
 	f := fetched{part: h.part}
 	for _, b := range h.batches {

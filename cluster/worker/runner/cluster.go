@@ -16,34 +16,34 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Deliver writes records of a webhook, and returns when they or their dead letters are durable. It reads no producer and no epoch. Calls
-// at the same time may share a Progress, but neither Transform nor converters.
-func Deliver(ctx context.Context, l Life, records []connect.Record) error {
-	s := newSite(l)
+// Deliver writes records of a webhook, and returns when they or their dead letters are durable. It reads no producer and no
+// epoch. Concurrent calls may share a Progress, but neither Transform nor converters.
+func Deliver(ctx context.Context, l Attempt, records []connect.Record) error {
+	s := newTaskEnv(l)
 	e := newEncoder(s, s.Transform)
-	defer s.tell(&e.tally)
+	defer s.publish(&e.counts)
 	return s.guarded(func() error { return e.deliver(ctx, records) })
 }
 
 // cluster implements connect.Cluster.
 type cluster struct {
-	*site
+	*taskEnv
 	mu      sync.Mutex
 	emitter *encoder
 }
 
-// Emit uses the converters of the life, so a sink calls it only within a call that it has got.
+// Emit uses the attempt's converters, so a sink may call it only from within one of its own methods.
 func (c *cluster) Emit(ctx context.Context, records []connect.Record) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.emitter == nil {
-		c.emitter = newEncoder(c.site, nil)
+		c.emitter = newEncoder(c.taskEnv, nil)
 		c.emitter.uncounted = true
 	}
 	return c.emitter.deliver(ctx, records)
 }
 
-// Shape implements connect.Cluster. A value that no topic here takes counts as unknown.
+// Shape implements connect.Cluster. A setting value that this cluster does not accept is treated like an unknown setting.
 func (c *cluster) Shape(ctx context.Context, topic string, partitions int, settings map[string]string) error {
 	if err := c.badName(topic); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (c *cluster) Shape(ctx context.Context, topic string, partitions int, setti
 		return err
 	}
 	if len(ops) > 0 {
-		if err := order(ctx, c.site, func(deadline time.Time, done func(error)) {
+		if err := requestNoResult(ctx, c.taskEnv, func(deadline time.Time, done func(error)) {
 			alter := []broker.AlterConfig{{Type: broker.ResourceTopic, Name: topic, Ops: ops}}
 			c.Port.AlterConfigs(c.who, alter, false, deadline, func(a []broker.AlteredConfig) { done(a[0].Err) })
 		}); err != nil {
@@ -89,7 +89,7 @@ func (c *cluster) Shape(ctx context.Context, topic string, partitions int, setti
 }
 
 func (c *cluster) grow(ctx context.Context, topic string, partitions int) error {
-	err := order(ctx, c.site, func(deadline time.Time, done func(error)) {
+	err := requestNoResult(ctx, c.taskEnv, func(deadline time.Time, done func(error)) {
 		more := []broker.MorePartitions{{Topic: topic, Count: int32(min(partitions, math.MaxInt32))}}
 		c.Port.CreatePartitions(c.who, more, false, deadline, func(a []broker.TopicResult) { done(a[0].Err) })
 	})
@@ -103,7 +103,7 @@ func (c *cluster) grow(ctx context.Context, topic string, partitions int) error 
 	return err
 }
 
-// Advance implements connect.Cluster. The group of an application counts as one that has members.
+// Advance implements connect.Cluster. An application's group is treated like a group with members.
 func (c *cluster) Advance(ctx context.Context, group string, next map[connect.Partition]record.Offset) error {
 	if err := c.Allow(ReadGroup, group); err != nil || len(next) == 0 {
 		return err

@@ -15,61 +15,62 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
-// maxTargets bounds the topics that an encoder remembers from one load to the next.
+// maxTargets limits the topics that an encoder caches between batch sets.
 const maxTargets = 4096
 
-// encoder takes records through transforms and converters into a load.
+// encoder passes records through transforms and converters into a batchSet.
 type encoder struct {
-	*site
-	load    *load
-	step    connect.Step
-	written *origin.Written // nil: nothing is left out
-	follow  bool
-	// uncounted records are those that a sink emits: its own are what goes out.
+	*taskEnv
+	batchSet *batchSet
+	step     connect.Step
+	written  *origin.Written // records that an earlier attempt wrote, to skip; may be nil
+	follow   bool
+	// uncounted is set for records that a sink emits. A sink's output counter covers only the records that it writes to its
+	// target.
 	uncounted bool
-	tally     tally
+	counts    counts
 
 	nowMs int64
-	any   int // chooses the partition of records that have neither key nor position
+	any   int // chooses the partition of records that have neither key nor source offset
 
 	table   *placement.Table
 	targets map[string]target
 	last    target
 
-	stamper    origin.Stamper
-	record     connect.Record
-	key, value []byte
-	headers    []record.Header
-	where      []byte
-	home       home
+	stamper         origin.Stamper
+	record          connect.Record
+	key, value      []byte
+	headers         []record.Header
+	where           []byte
+	stickyPartition stickyPartition
 }
 
-// target is a topic that the owner may write to, or why there can be none of that name.
+// target is a topic that the owner may write to, or the reason why no topic can have that name.
 type target struct {
-	name    string
-	topic   *placement.Topic
-	refusal error
+	name      string
+	topic     *placement.Topic
+	rejection error
 }
 
-// home is the partition of the keyless records of a Where, among so many.
-type home struct {
+// stickyPartition is the partition for the keyless records of one source partition (Where), for a given partition count.
+type stickyPartition struct {
 	where      string
 	partitions int
 	partition  record.Partition
 }
 
-func newEncoder(s *site, step connect.Step) *encoder {
+func newEncoder(s *taskEnv, step connect.Step) *encoder {
 	return &encoder{
-		site: s, load: &load{}, step: step, targets: map[string]target{}, stamper: origin.Stamper{Connector: s.name},
+		taskEnv: s, batchSet: &batchSet{}, step: step, targets: map[string]target{}, stamper: origin.Stamper{Connector: s.name},
 		key: []byte{}, value: []byte{},
 	}
 }
 
-// stale reports whether forget is due, for which the load has to be empty: a load knows a topic in one shape only.
+// stale reports whether forget is due. The batchSet must be empty for that, because it can hold only one version of a topic.
 func (e *encoder) stale() bool {
 	if table := e.Port.Table(); table != e.table {
 		for name, was := range e.targets {
-			if now, _ := table.Topic(name); now != was.topic || was.refusal != nil {
+			if now, _ := table.Topic(name); now != was.topic || was.rejection != nil {
 				return true
 			}
 		}
@@ -83,53 +84,54 @@ func (e *encoder) forget() {
 	e.last = target{}
 }
 
-// begin comes before the records of one call.
+// begin must precede the records of each call.
 func (e *encoder) begin() {
 	e.nowMs = e.Task.Now().UnixMilli()
-	if e.load.empty() {
+	if e.batchSet.empty() {
 		e.any = int(rand.Int32())
 	}
-	if cap(e.key)+cap(e.value) > 2*loadBytes {
+	if cap(e.key)+cap(e.value) > 2*batchSetBytes {
 		e.key, e.value = []byte{}, []byte{}
 	}
 }
 
-// put adds a record or its dead letter, or leaves it out. An error ends the life.
+// put adds a record or its dead letter, or skips it. An error ends the attempt.
 func (e *encoder) put(ctx context.Context, in *connect.Record) error {
-	e.tally.in++
+	e.counts.in++
 	if !e.written.Empty() && e.written.Has(&in.Position) {
-		e.tally.leftOut++
+		e.counts.leftOut++
 		return nil
 	}
 	if in.Bad != nil {
-		return e.buryRead(ctx, in, &in.Position, flaw{stagePoll, in.Bad})
+		return e.deadLetterRead(ctx, in, &in.Position, recordError{stagePoll, in.Bad})
 	}
 	r := in
 	if e.step != nil {
-		if e.record, r = *in, &e.record; r.Time.IsZero() { // TimestampRouter needs the time that it will have
+		e.record, r = *in, &e.record
+		if r.Time.IsZero() { // TimestampRouter needs the time that it will have
 			r.Time = time.UnixMilli(e.nowMs)
 		}
 		switch keep, err := e.step(r); {
 		case err != nil:
-			return e.buryRead(ctx, in, &in.Position, flaw{stageTransform, err})
+			return e.deadLetterRead(ctx, in, &in.Position, recordError{stageTransform, err})
 		case !keep:
-			e.load.tally.filtered++
+			e.batchSet.counts.filtered++
 			return nil
 		}
 	}
 	f, err := e.place(ctx, r, &in.Position)
 	if err == nil && f.err != nil {
-		return e.buryRead(ctx, r, &in.Position, f) // as it is now: what a transform has masked stays so
+		return e.deadLetterRead(ctx, r, &in.Position, f) // in its current form, so that masked fields stay masked
 	}
 	return err
 }
 
 // place adds a record that has passed the transforms.
-func (e *encoder) place(ctx context.Context, r *connect.Record, at *connect.Position) (flaw, error) {
+func (e *encoder) place(ctx context.Context, r *connect.Record, at *connect.Position) (recordError, error) {
 	if e.last.topic == nil || r.Topic != e.last.name {
 		var err error
-		if e.last, err = e.target(ctx, r.Topic, e.Creation); err != nil || e.last.refusal != nil {
-			return flaw{stageProduce, e.last.refusal}, err
+		if e.last, err = e.target(ctx, r.Topic, e.Creation); err != nil || e.last.rejection != nil {
+			return recordError{stageProduce, e.last.rejection}, err
 		}
 	}
 	t := e.last.topic
@@ -156,31 +158,31 @@ func (e *encoder) place(ctx context.Context, r *connect.Record, at *connect.Posi
 		return e.partition(out.Key, at.Where, n)
 	}
 	p, size := among(len(t.Partitions)), record.RecordSize(&out)
-	if err := e.refusal(t, p, &out, size); err != nil {
-		return flaw{stageProduce, err}, nil
+	if err := e.rejection(t, p, &out, size); err != nil {
+		return recordError{stageProduce, err}, nil
 	}
 	if !e.written.Empty() && e.written.Covers(at, t.Name, among) {
-		e.tally.leftOut++
-		return flaw{}, nil
+		e.counts.leftOut++
+		return recordError{}, nil
 	}
-	b, err := e.load.add(t, p, &out, size)
+	b, err := e.batchSet.add(t, p, &out, size)
 	if e.follow && at.Where != "" {
 		b.followed = append(b.followed, followed{*at, b.Count() - 1})
 	}
 	if !e.uncounted {
-		e.load.tally.out++
+		e.batchSet.counts.out++
 	}
-	return flaw{}, err
+	return recordError{}, err
 }
 
 // convert sets key and value of out, which are valid until the next call.
-func (e *encoder) convert(r *connect.Record, out *record.Record) flaw {
+func (e *encoder) convert(r *connect.Record, out *record.Record) recordError {
 	var err error
 	if out.Key, err = encode(e.Key, &e.key, r.Topic, r.Key); err != nil {
-		return flaw{stageKey, err}
+		return recordError{stageKey, err}
 	}
 	out.Value, err = encode(e.Value, &e.value, r.Topic, r.Value)
-	return flaw{stageValue, err}
+	return recordError{stageValue, err}
 }
 
 func encode(c connect.Converter, buffer *[]byte, topic string, v data.Value) ([]byte, error) {
@@ -204,15 +206,15 @@ func (e *encoder) partition(key []byte, where string, n int) record.Partition {
 		return record.PartitionFor(key, n)
 	case where == "":
 		return record.Partition(e.any % n)
-	case where != e.home.where || n != e.home.partitions:
+	case where != e.stickyPartition.where || n != e.stickyPartition.partitions:
 		e.where = append(e.where[:0], where...)
-		e.home = home{where, n, record.PartitionFor(e.where, n)}
+		e.stickyPartition = stickyPartition{where, n, record.PartitionFor(e.where, n)}
 	}
-	return e.home.partition
+	return e.stickyPartition.partition
 }
 
-// refusal finds beforehand what a topic would refuse a whole batch for.
-func (e *encoder) refusal(t *placement.Topic, p record.Partition, r *record.Record, size int) error {
+// rejection detects a record that would make the topic reject its whole batch.
+func (e *encoder) rejection(t *placement.Topic, p record.Partition, r *record.Record, size int) error {
 	switch c, ahead := &t.Config, r.TimestampMs-e.nowMs; {
 	case p < 0 || int(p) >= len(t.Partitions):
 		return fmt.Errorf("topic %s has no partition %d, it has %d", t.Name, p, len(t.Partitions))
@@ -231,19 +233,19 @@ func (e *encoder) refusal(t *placement.Topic, p record.Partition, r *record.Reco
 	return nil
 }
 
-// target finds a topic, or makes it.
+// target finds a topic, or creates it.
 func (e *encoder) target(ctx context.Context, name string, c Creation) (target, error) {
 	if known, ok := e.targets[name]; ok {
 		return known, nil
 	}
-	found := target{name: name, refusal: e.badName(name)}
-	if found.refusal != nil {
+	found := target{name: name, rejection: e.badName(name)}
+	if found.rejection != nil {
 		return found, nil
 	}
 	t, err := e.writable(ctx, name, c)
 	switch {
 	case fault.CodeOf(err) == fault.InvalidTopic: // it collides with another
-		found.refusal = err
+		found.rejection = err
 	case err != nil:
 		return target{}, err
 	}
@@ -252,7 +254,7 @@ func (e *encoder) target(ctx context.Context, name string, c Creation) (target, 
 	return found, nil
 }
 
-func (s *site) badName(topic string) error {
+func (s *taskEnv) badName(topic string) error {
 	if config.Reserved(topic) || topic == PositionsTopic(s.name) {
 		return fmt.Errorf("topic %s is not for a connector's records", topic)
 	}
@@ -269,7 +271,7 @@ func (e *encoder) deliver(ctx context.Context, records []connect.Record) error {
 		if err := e.put(ctx, &records[i]); err != nil {
 			return err
 		}
-		if e.load.full() {
+		if e.batchSet.full() {
 			if err := e.flush(ctx); err != nil {
 				return err
 			}
@@ -278,18 +280,18 @@ func (e *encoder) deliver(ctx context.Context, records []connect.Record) error {
 	return e.flush(ctx)
 }
 
-// restart is begin for who sends the loads itself.
+// restart is begin for callers that send the batch sets themselves.
 func (e *encoder) restart() {
-	if e.load.reset(); e.stale() {
+	if e.batchSet.reset(); e.stale() {
 		e.forget()
 	}
 	e.begin()
 }
 
-// flush writes the load without a producer. A batch whose answer is lost is there twice.
+// flush writes the batchSet without a producer. A batch whose response is lost is written twice.
 func (e *encoder) flush(ctx context.Context) error {
-	defer e.load.reset()
-	return (&sender{site: e.site}).send(ctx, e.load)
+	defer e.batchSet.reset()
+	return (&sender{taskEnv: e.taskEnv}).send(ctx, e.batchSet)
 }
 
 func onlyMoves(r *connect.Record) bool {

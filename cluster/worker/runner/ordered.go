@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
@@ -16,13 +17,15 @@ import (
 const (
 	// queueBytes is the size of a queue at which its partition is not fetched.
 	queueBytes = 512 << 10
-	// overdueTime is how long a change waits for its source's position. One from before the offsets were reset may never be reached.
+	// overdueTime is how long a change waits for its source's stored offset to reach it. After a reset of the offsets, that may
+	// never happen.
 	overdueTime = 30 * time.Second
 
-	// Changes that a constraint has refused are tried again after firstRetry, then less and less often.
+	// The backoff of changes that a constraint has rejected.
 	firstRetry = 100 * time.Millisecond
 	lastRetry  = 10 * time.Second
-	// warnTime passes before the status tells of such a change, and toleranceTime before a written errors.tolerance decides on it.
+	// warnTime is the wait before the status reports such a change, and toleranceTime the wait before an explicit
+	// errors.tolerance applies to it.
 	warnTime      = 3 * time.Second
 	toleranceTime = 30 * time.Second
 )
@@ -30,18 +33,18 @@ const (
 // queued is a record that waits for its turn.
 type queued struct {
 	fetched
-	source string       // of a captured change whose place is known; else ""
-	at     connect.Mark // of any other record, that of the change before it
+	source string       // of a captured change with a known source offset; otherwise ""
+	at     connect.Mark // for any other record, that of the preceding change
 
-	flaw flaw
-	keep bool
+	recordError recordError
+	keep        bool
 }
 
-// queue is what was fetched of a partition, and is not written yet.
+// queue holds a partition's records that are fetched and not yet written.
 type queue struct {
 	records []queued
 	bytes   int
-	end     record.Offset // behind all that was put into it
+	end     record.Offset // the offset after its last record
 	source  string        // of the last change
 	at      connect.Mark
 
@@ -49,14 +52,14 @@ type queue struct {
 	covered, pending horizon
 	goal             record.Offset
 	heldSince        time.Time     // its first record waits for other partitions
-	overdueEnd       record.Offset // until this is written, no position is waited for
+	overdueEnd       record.Offset // until this offset is written, nothing waits for a source offset
 
-	refused    *refusal
+	rejected   *rejection
 	suppressed bool // until the next retry
 }
 
-// refusal is the first record of a queue that a constraint has refused.
-type refusal struct {
+// rejection is the first record of a queue that a constraint has rejected.
+type rejection struct {
 	offset record.Offset
 	err    error
 	since  time.Time
@@ -64,8 +67,8 @@ type refusal struct {
 
 // merger writes the changes of all partitions in the order of their source.
 //
-// A change has its turn when every other partition has either shown a later one, or was read to an end that it had after the source's
-// position passed the change. docs/design/connect.md has the reasons.
+// A change is due when every other partition either has a later change, or has been read to an end offset that was fetched after
+// the source's stored offset passed the change. docs/design/connect.md has the reasons.
 type merger struct {
 	*sink
 	queues    map[*part]*queue
@@ -76,7 +79,7 @@ type merger struct {
 }
 
 func newMerger(k *sink) *merger {
-	m := &merger{sink: k, queues: map[*part]*queue{}, positions: positionReader{site: k.site, sources: map[string]*takeover{}}}
+	m := &merger{sink: k, queues: map[*part]*queue{}, positions: positionReader{taskEnv: k.taskEnv, sources: map[string]*takeover{}}}
 	for _, p := range k.parts {
 		m.queues[p] = &queue{end: p.next}
 	}
@@ -85,10 +88,10 @@ func newMerger(k *sink) *merger {
 
 // plan is called before each fetch.
 func (m *merger) plan() fetchPlan {
-	plan := fetchPlan{wait: beat, horizon: m.positions.known, skip: func(p *part) bool { return m.queues[p].bytes >= queueBytes }}
+	plan := fetchPlan{wait: tickInterval, horizon: m.positions.known, skip: func(p *part) bool { return m.queues[p].bytes >= queueBytes }}
 	for p, q := range m.queues {
 		if len(q.records) > 0 && !q.suppressed {
-			plan.wait = beat / 10
+			plan.wait = tickInterval / 10
 		}
 		if p.done < q.overdueEnd {
 			plan.horizon = horizon{everything: true}
@@ -97,17 +100,18 @@ func (m *merger) plan() fetchPlan {
 	return plan
 }
 
-// pass takes the response to a fetch, and writes what has its turn.
-func (m *merger) pass(hauls []haul) error {
+// pass takes the response to a fetch, and writes the changes that are due.
+func (m *merger) pass(results []fetchResult) error {
 	held := false
-	for _, h := range hauls {
+	for _, h := range results {
 		if err := m.enqueue(h); err != nil {
 			return err
 		}
 	}
-	for m.life.Err() == nil {
+	for m.attemptCtx.Err() == nil {
 		m.release(time.Now())
-		if held = m.choose(time.Now()) || held; len(m.batch) == 0 {
+		held = m.choose(time.Now()) || held
+		if len(m.batch) == 0 {
 			break
 		}
 		if err := m.writeBatch(); err != nil {
@@ -117,11 +121,11 @@ func (m *merger) pass(hauls []haul) error {
 	if !held {
 		return nil
 	}
-	// The positions come first: a topic that has a change before them is known by then.
+	// The source offsets are read first, so every topic with an earlier change is known by then.
 	return cmp.Or(m.positions.read(m.calls), m.reassigned())
 }
 
-func (m *merger) enqueue(h haul) error {
+func (m *merger) enqueue(h fetchResult) error {
 	q := m.queues[h.part]
 	m.Progress.used(h.part.topic.Name, moved{read: int64(h.to - h.from)})
 	err := h.walk(func(f *fetched) error {
@@ -137,7 +141,8 @@ func (m *merger) enqueue(h haul) error {
 		q.records, q.bytes = append(q.records, one), q.bytes+f.size()
 		return nil
 	})
-	if q.end = h.to; q.pending.none() {
+	q.end = h.to
+	if q.pending.none() {
 		q.pending, q.goal = h.horizon, h.stable
 	}
 	if h.to >= h.stable {
@@ -151,7 +156,7 @@ func (m *merger) enqueue(h haul) error {
 	return err
 }
 
-// release lets refused changes try again, all at once, since one may need another.
+// release retries all rejected changes at once, since one may depend on another.
 func (m *merger) release(now time.Time) {
 	if m.retryAt.IsZero() || now.Before(m.retryAt) {
 		return
@@ -162,7 +167,7 @@ func (m *merger) release(now time.Time) {
 	}
 }
 
-// frontier is the last place of a source up to which all changes are in the queues.
+// frontier returns the source offset up to which all changes of a source are in the queues.
 func (m *merger) frontier(source string) connect.Mark {
 	least := lastMark
 	for _, q := range m.queues {
@@ -184,7 +189,7 @@ func (m *merger) choose(now time.Time) (held bool) {
 	for _, p := range m.parts {
 		q := m.queues[p]
 		n := 0
-		for ; n < len(q.records) && n < writeRecords && (!q.suppressed || q.records[n].Offset < q.refused.offset); n++ {
+		for ; n < len(q.records) && n < writeRecords && (!q.suppressed || q.records[n].Offset < q.rejected.offset); n++ {
 			r := &q.records[n]
 			frontier, known := frontiers[r.source]
 			if !known {
@@ -217,25 +222,26 @@ func (m *merger) noteHeld(q *queue, first bool, now time.Time) {
 	}
 }
 
-// merge takes the least first record of the lists, again and again, until it has a batch.
+// merge fills the batch by a k-way merge of the lists.
 func merge(batch []*queued, lists [][]queued) []*queued {
-	order := func(a, b []queued) int { return a[0].at.Compare(b[0].at) }
-	slices.SortStableFunc(lists, order)
+	compare := func(a, b []queued) int { return a[0].at.Compare(b[0].at) }
+	slices.SortStableFunc(lists, compare)
 	for size := 0; len(lists) > 0 && len(batch) < writeRecords && size < writeBytes; {
 		first := lists[0]
 		batch, size = append(batch, &first[0]), size+first[0].size()
-		if first = first[1:]; len(first) == 0 {
+		first = first[1:]
+		if len(first) == 0 {
 			lists = lists[1:]
 			continue
 		}
-		place, _ := slices.BinarySearchFunc(lists[1:], first, order)
+		place, _ := slices.BinarySearchFunc(lists[1:], first, compare)
 		copy(lists, lists[1:place+1])
 		lists[place] = first
 	}
 	return batch
 }
 
-// writeBatch writes as much of the batch as the sink takes, and takes that out of the queues.
+// writeBatch writes as much of the batch as the sink accepts, and removes that from the queues.
 func (m *merger) writeBatch() error {
 	m.letters.restart()
 	var places []int // of the records in the batch
@@ -244,8 +250,9 @@ func (m *merger) writeBatch() error {
 	m.records, m.raw = slices.Grow(m.records[:0], len(batch)), m.raw[:0]
 	for i, q := range batch {
 		r := &m.records[:len(m.records)+1][len(m.records)]
-		if q.flaw, q.keep = m.prepare(&q.fetched, r); q.flaw.err != nil {
-			if stop = m.verdictOf(&q.fetched, q.flaw); stop != nil {
+		q.recordError, q.keep = m.prepare(&q.fetched, r)
+		if q.recordError.err != nil {
+			if stop = m.verdictOf(&q.fetched, q.recordError); stop != nil {
 				batch = batch[:i]
 				break
 			}
@@ -268,7 +275,8 @@ func (m *merger) writeBatch() error {
 	return cmp.Or(m.dequeue(batch), err, stop)
 }
 
-// overtakes refuses a truncation while an earlier change of its topic waits. The next life has both in one batch, or waits again.
+// overtakes rejects a truncation while an earlier change of its topic waits. The next attempt has both in one batch, or waits
+// again.
 func (m *merger) overtakes(r *connect.Record) error {
 	if m.retryAt.IsZero() {
 		return nil
@@ -278,23 +286,23 @@ func (m *merger) overtakes(r *connect.Record) error {
 	}
 	for p, q := range m.queues {
 		if q.suppressed && p.topic.Name == r.Place.Topic {
-			return fmt.Errorf("a truncation waits behind the change at offset %d of %s/%d: %w", q.refused.offset, p.topic.Name, p.number,
-				q.refused.err)
+			return fmt.Errorf("a truncation waits behind the change at offset %d of %s/%d: %w", q.rejected.offset, p.topic.Name, p.number,
+				q.rejected.err)
 		}
 	}
 	return nil
 }
 
-// dequeue finishes records that are written, filtered or flawed.
+// dequeue finishes records that are written, filtered or bad.
 func (m *merger) dequeue(batch []*queued) error {
 	counts := map[*part]int{}
 	for _, q := range batch {
-		if q.flaw.err != nil {
-			if err := m.letters.buryFetched(m.calls, &q.fetched, q.flaw); err != nil {
+		if q.recordError.err != nil {
+			if err := m.letters.deadLetterFetched(m.calls, &q.fetched, q.recordError); err != nil {
 				return err
 			}
 		} else if !q.keep {
-			m.tally.filtered++
+			m.counts.filtered++
 		}
 		counts[q.part]++
 		m.queues[q.part].bytes -= q.size()
@@ -305,44 +313,45 @@ func (m *merger) dequeue(batch []*queued) error {
 	for p, n := range counts {
 		q := m.queues[p]
 		clear(q.records[:n])
-		if q.records, p.done = q.records[n:], q.end; len(q.records) > 0 {
+		q.records, p.done = q.records[n:], q.end
+		if len(q.records) > 0 {
 			p.done = q.records[0].Offset
 		}
-		if q.refused != nil && q.refused.offset < p.done {
-			q.refused, q.suppressed, m.backoff = nil, false, 0
+		if q.rejected != nil && q.rejected.offset < p.done {
+			q.rejected, q.suppressed, m.backoff = nil, false, 0
 		}
 	}
-	m.tally.in += int64(len(batch))
-	m.tell(&m.tally)
+	m.counts.in += int64(len(batch))
+	m.publish(&m.counts)
 	return nil
 }
 
 // errPostponed ends a batch in which a change waits for others.
 var errPostponed = errors.New("a change waits for other partitions")
 
-// postpone holds a partition back from a change that a constraint has refused, while the others go on. It is false where the change has
-// waited for long, and the user has said what becomes of bad records.
+// postpone holds a partition back at a change that a constraint has rejected, while the other partitions continue. It returns
+// false if the change has waited too long and the user has set errors.tolerance.
 func (m *merger) postpone(f *fetched, why error) bool {
 	q, now := m.queues[f.part], time.Now()
-	if q.refused == nil {
-		q.refused = &refusal{since: now}
-	} else if m.Errors.Written && now.Sub(q.refused.since) >= toleranceTime {
+	if q.rejected == nil {
+		q.rejected = &rejection{since: now}
+	} else if m.Errors.Written && now.Sub(q.rejected.since) >= toleranceTime {
 		return false
 	}
-	if !q.suppressed || f.Offset < q.refused.offset {
-		q.suppressed, q.refused.offset, q.refused.err = true, f.Offset, why
+	if !q.suppressed || f.Offset < q.rejected.offset {
+		q.suppressed, q.rejected.offset, q.rejected.err = true, f.Offset, why
 	}
 	if m.retryAt.IsZero() {
-		m.backoff = min(max(2*m.backoff, firstRetry), lastRetry)
+		m.backoff = backoff.Policy{Min: firstRetry, Max: lastRetry}.Next(m.backoff)
 		m.retryAt = now.Add(m.backoff)
 	}
 	return true
 }
 
-// warnings tell of the changes that have waited for a while.
+// warnings describes the changes that have waited for a while.
 func (m *merger) warnings() (all []string) {
 	for _, p := range m.parts {
-		if r := m.queues[p].refused; r != nil && time.Since(r.since) >= warnTime {
+		if r := m.queues[p].rejected; r != nil && time.Since(r.since) >= warnTime {
 			all = append(all, fmt.Sprintf("the change at offset %d of %s/%d waits, and is tried again after those of other partitions: %v; "+
 				"add the row that it needs, or drop the constraint until the copy has caught up", r.offset, p.topic.Name, p.number, r.err))
 		}

@@ -14,12 +14,13 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// maxPositionBytes bounds Where and Note of a position from outside, so that its row fits a batch even if all of it is escaped.
+// maxPositionBytes limits Where and Note of a source offset that a user sets, so that its row fits a batch even if all of it is
+// escaped.
 const maxPositionBytes = 128 << 10
 
-// ReadPositions tells how far a connector has come. It reads Port, Plugin and Task.
-func ReadPositions(ctx context.Context, l Life) (all Positions, err error) {
-	s := newSite(l)
+// ReadPositions returns a connector's offsets. It reads Port, Plugin and Task.
+func ReadPositions(ctx context.Context, l Attempt) (all Positions, err error) {
+	s := newTaskEnv(l)
 	if l.Plugin.IsSink() {
 		offsets, err := s.committed(ctx, Group(s.name), nil)
 		for _, o := range offsets {
@@ -47,20 +48,20 @@ func ReadPositions(ctx context.Context, l Life) (all Positions, err error) {
 	return Positions{Source: slices.SortedFunc(maps.Values(t.book.Positions), byWhere)}, t.readable()
 }
 
-// AlterPositions sets those that are named, of a connector that is stopped. It reads Port, Plugin, Task and Retired, which should have
-// the producers of all its tasks. Error for a position that cannot be: fault.InvalidRequest.
-func AlterPositions(ctx context.Context, l Life, to Positions) error {
-	s := newSite(l)
+// AlterPositions sets the given offsets of a stopped connector. It reads Port, Plugin, Task and Retired, which should have the
+// producers of all its tasks. Error for an invalid offset: fault.InvalidRequest.
+func AlterPositions(ctx context.Context, l Attempt, to Positions) error {
+	s := newTaskEnv(l)
 	switch {
 	case l.Plugin.IsSink() && len(to.Source) > 0, !l.Plugin.IsSink() && len(to.Sink) > 0:
-		return fault.New(fault.InvalidRequest, "connector %s has positions of another kind", s.name).WithHint("read them to see their form")
+		return fault.New(fault.InvalidRequest, "connector %s has offsets of another kind", s.name).WithHint("read them to see their form")
 	case l.Plugin.IsSink():
 		return s.alterSink(ctx, to.Sink)
 	}
 	for _, p := range to.Source {
 		if p.Where == "" || len(p.Where)+len(p.Note) > maxPositionBytes {
-			return fault.New(fault.InvalidRequest, "a position has to name what is read, and may have %d bytes", maxPositionBytes).
-				WithHint("read the positions to see their form")
+			return fault.New(fault.InvalidRequest, "an offset has to name what is read, and may have %d bytes", maxPositionBytes).
+				WithHint("read the offsets to see their form")
 		}
 	}
 	topic, err := s.positionsTopic(ctx)
@@ -71,10 +72,10 @@ func AlterPositions(ctx context.Context, l Life, to Positions) error {
 	if err != nil {
 		return err
 	}
-	return (&sender{site: s}).sendRows(ctx, topic, recovery.Override(to.Source))
+	return (&sender{taskEnv: s}).sendRows(ctx, topic, recovery.Override(to.Source))
 }
 
-func (s *site) alterSink(ctx context.Context, to []connect.Place) error {
+func (s *taskEnv) alterSink(ctx context.Context, to []connect.Place) error {
 	var (
 		set    []broker.CommitOffset
 		forget []group.TopicPartition
@@ -93,16 +94,17 @@ func (s *site) alterSink(ctx context.Context, to []connect.Place) error {
 	if err := s.storeOwn(ctx, set); err != nil || len(forget) == 0 {
 		return err
 	}
-	return unless(fault.GroupIDNotFound, order(ctx, s, func(deadline time.Time, done func(error)) {
+	return unless(fault.GroupIDNotFound, requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {
 		s.Port.DeleteGroupOffsets(s.who, Group(s.name), forget, deadline, func(errs []error, err error) { done(cmp.Or(err, cmp.Or(errs...))) })
 	}))
 }
 
-// DeletePositions forgets all of a connector that is stopped or deleted. The caller calls Plugin.Forget. It reads what AlterPositions does.
-func DeletePositions(ctx context.Context, l Life) error {
-	s := newSite(l)
+// DeletePositions deletes all offsets of a stopped or deleted connector. The caller calls Plugin.Forget. It reads the same fields
+// as AlterPositions.
+func DeletePositions(ctx context.Context, l Attempt) error {
+	s := newTaskEnv(l)
 	if l.Plugin.IsSink() {
-		return unless(fault.GroupIDNotFound, order(ctx, s, func(deadline time.Time, done func(error)) {
+		return unless(fault.GroupIDNotFound, requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {
 			s.Port.DeleteGroups(s.who, []string{Group(s.name)}, deadline, func(errs []error) { done(errs[0]) })
 		}))
 	}
@@ -110,31 +112,32 @@ func DeletePositions(ctx context.Context, l Life) error {
 	if !ok {
 		return nil
 	}
-	// A life that has not heard of the stop yet must not write beside the next. With its rows gone, nobody would know where to shut it out.
+	// An attempt that has not been stopped yet must not write beside the next one. Once its rows are deleted, nobody would know
+	// where to fence it.
 	t := newTakeover(s, topic, nil)
-	if err := t.shutOut(ctx); err != nil {
+	if err := t.fenceOffsetsTopic(ctx); err != nil {
 		return err
 	}
 	if _, err := t.closeTrails(ctx, t.book.Recover(t.over).Trails); err != nil {
 		return err
 	}
-	if err := order(ctx, s, func(deadline time.Time, done func(error)) {
+	if err := requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {
 		s.Port.DeleteTopics(s.who, []broker.TopicRef{{ID: topic.ID}}, deadline, func(gone []broker.DeletedTopic) {
 			done(unless(fault.UnknownTopicID, gone[0].Err))
 		})
 	}); err != nil {
 		return fmt.Errorf("delete topic %s: %w", topic.Name, err)
 	}
-	return order(ctx, s, func(_ time.Time, done func(error)) {
+	return requestNoResult(ctx, s, func(_ time.Time, done func(error)) {
 		if _, there := s.Port.Table().TopicByID(topic.ID); there {
-			done(fault.New(fault.RequestTimedOut, "this member has not heard that topic %s is deleted", topic.Name))
+			done(fault.New(fault.RequestTimedOut, "this node has not heard that topic %s is deleted", topic.Name))
 		} else {
 			done(nil)
 		}
 	})
 }
 
-// unless makes nothing of the refusal that says that what was asked for is so already.
+// unless drops the error with that code, which says that the request's goal is already met.
 func unless(code fault.Code, err error) error {
 	if fault.CodeOf(err) == code {
 		return nil

@@ -14,9 +14,9 @@ import (
 
 // Preview reads the first n records and writes nothing, unless a converter does. When ctx ends it returns those that it has. A sink is not
 // opened. It reads no producer and no epoch.
-func Preview(ctx context.Context, l Life, n int) ([]Previewed, error) {
+func Preview(ctx context.Context, l Attempt, n int) ([]Previewed, error) {
 	l.Task.Preview, l.Task.Cluster, l.Task.Number, l.Task.Count, l.Progress = true, nil, 0, 1, nil
-	p := &preview{site: newSite(l), most: n}
+	p := &preview{taskEnv: newTaskEnv(l), most: n}
 	err := p.guarded(func() error {
 		switch {
 		case l.Plugin.Sink != nil:
@@ -35,9 +35,9 @@ func Preview(ctx context.Context, l Life, n int) ([]Previewed, error) {
 var errEnough = errors.New("the preview has its records")
 
 type preview struct {
-	*site
+	*taskEnv
 	most    int
-	opened  bool // before that the end of the time is an error: the other side does not answer
+	opened  bool // until then a timeout is an error: the external system does not respond
 	records []Previewed
 }
 
@@ -50,7 +50,7 @@ func (p *preview) source(ctx context.Context) error {
 		return err
 	}
 	p.opened = true
-	e := newEncoder(p.site, nil)
+	e := newEncoder(p.taskEnv, nil)
 	for ctx.Err() == nil && len(p.records) < p.most {
 		records, err := plugin.Read(ctx)
 		if err == io.EOF {
@@ -65,7 +65,8 @@ func (p *preview) source(ctx context.Context) error {
 			v := p.transform(records[i], records[i].Bad)
 			if v.Err == nil && !v.Filtered {
 				var out record.Record
-				if v.Err = p.badName(v.After.Topic); v.Err == nil {
+				v.Err = p.badName(v.After.Topic)
+				if v.Err == nil {
 					v.Err = e.convert(&v.After, &out).err
 				}
 				v.Key, v.Value = bytes.Clone(out.Key), bytes.Clone(out.Value)
@@ -91,12 +92,12 @@ func (p *preview) sink(ctx context.Context) error {
 		return err
 	}
 	p.opened = true
-	f := newFetcher(p.site, parts, nil)
+	f := newFetcher(p.taskEnv, parts, nil)
 	defer f.close()
 	for ctx.Err() == nil && len(p.records) < p.most && slices.ContainsFunc(parts, func(t *part) bool { return t.next < t.end }) {
-		hauls, err := f.take(ctx)
-		for i := 0; err == nil && i < len(hauls); i++ {
-			err = hauls[i].walk(func(raw *fetched) error {
+		results, err := f.take(ctx)
+		for i := 0; err == nil && i < len(results); i++ {
+			err = results[i].walk(func(raw *fetched) error {
 				var r connect.Record
 				bad := p.decode(raw, &r)
 				v := p.transform(r, bad.err)
@@ -124,10 +125,11 @@ func (p *preview) transform(r connect.Record, bad error) Previewed {
 }
 
 func (p *preview) add(v Previewed) error {
-	if err := (flaw{err: v.Err}).notTheRecords(); err != nil {
+	if err := (recordError{err: v.Err}).taskError(); err != nil {
 		return err
 	}
-	if p.records = append(p.records, v); len(p.records) >= p.most {
+	p.records = append(p.records, v)
+	if len(p.records) >= p.most {
 		return errEnough
 	}
 	return nil

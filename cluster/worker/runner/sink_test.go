@@ -75,13 +75,13 @@ func (t taker) Write(_ context.Context, records []connect.Record) (err error) {
 	if t.refuse != nil {
 		err = t.refuse(records)
 	}
-	var refused connect.Refused
-	if err != nil && !errors.As(err, &refused) {
+	var rejected connect.Refused
+	if err != nil && !errors.As(err, &rejected) {
 		return err
 	}
 	t.locked(func() {
 		for i, r := range records {
-			if len(refused) == 0 || refused[0].Index != i {
+			if len(rejected) == 0 || rejected[0].Index != i {
 				t.got[r.Value.Tree.(string)]++
 				t.total++
 			}
@@ -103,11 +103,11 @@ func (w *world) fill(topic string, first, count, partitions int) {
 		records[i] = connect.Record{Topic: topic, Value: data.Text(strconv.Itoa(first + i)), Pinned: true}
 		records[i].Place.Number = record.Partition((first + i) % partitions)
 	}
-	w.must(runner.Deliver(w.Context(), runner.Life{Port: member, Task: connect.Task{Connector: "filler"}, Value: text{}}, records))
+	w.must(runner.Deliver(w.Context(), runner.Attempt{Port: member, Task: connect.Task{Connector: "filler"}, Value: text{}}, records))
 }
 
-// committed sums the positions of a sink.
-func (w *world) committed(l runner.Life) (sum int) {
+// committed sums the committed offsets of a sink.
+func (w *world) committed(l runner.Attempt) (sum int) {
 	w.Helper()
 	got, err := runner.ReadPositions(w.Context(), l)
 	w.must(err)
@@ -130,8 +130,8 @@ func find(records []connect.Record, value string) int {
 	return slices.IndexFunc(records, func(r connect.Record) bool { return r.Value.Tree == value })
 }
 
-// Goal: a bad record of a sink costs itself only, and its dead letter says where it was. Method: among 100,000 one is refused by its
-// index, one makes its batch unfit, one fails in the converter and one in a transform, and one is filtered.
+// Goal: a bad record of a sink costs itself only, and its dead letter says where it was. Method: among 100,000 one is rejected by
+// its index, one makes its batch unfit, one fails in the converter and one in a transform, and one is filtered.
 func TestBadRecordsOfASink(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 100_000, 1)
@@ -144,14 +144,14 @@ func TestBadRecordsOfASink(t *testing.T) {
 		}
 		return nil
 	}}
-	l := w.life(there.plugin())
+	l := w.attempt(there.plugin())
 	l.Value, l.Transform = text{"60000", errBad}, func(r *connect.Record) (bool, error) {
 		if r.Value.Tree == "99999" {
 			return true, errBad
 		}
 		return r.Value.Tree != "7", nil
 	}
-	life := w.start(l)
+	attempt := w.start(l)
 	w.until("all is committed", func() bool { return w.committed(l) == 100_000 })
 	var got []string
 	for _, r := range w.deadLetters() {
@@ -161,7 +161,7 @@ func TestBadRecordsOfASink(t *testing.T) {
 			t.Errorf("a dead letter has %q", r.Headers)
 		}
 	}
-	w.must(life.stop())
+	w.must(attempt.stop())
 	st := l.Progress.Status()
 	if !slices.Equal(got, []string{"40001 TASK_PUT", "40002 TASK_PUT", "60000 VALUE_CONVERTER", "99999 TRANSFORMATION"}) ||
 		!there.has(99_995, 99_995)() || st.In != 100_000 || st.Out != 99_995 || st.Dead != 4 || st.Filtered != 1 || there.open != 0 {
@@ -169,18 +169,18 @@ func TestBadRecordsOfASink(t *testing.T) {
 	}
 }
 
-// Goal: sinks that read each other's dead letters do not pass a bad record back and forth. Method: two that refuse all take turns,
-// each until it has read what there is.
+// Goal: sinks that read each other's dead letters do not pass a bad record back and forth. Method: two that reject all take
+// turns, each until it has read what there is.
 func TestDeadLettersDoNotGoRound(t *testing.T) {
 	a := newWorld(t, 1)
 	b := &world{TB: t, name: a.name + "-b"}
 	a.fill(a.name, 0, 1, 1)
 	turn := func(w, other *world, read int) {
-		l := w.life((&target{refuse: func([]connect.Record) error { return connect.Unfit(errBad) }}).plugin())
+		l := w.attempt((&target{refuse: func([]connect.Record) error { return connect.Unfit(errBad) }}).plugin())
 		l.Topics = append(l.Topics, runner.DeadLetterTopic(other.name))
-		life := w.start(l)
+		attempt := w.start(l)
 		w.until("all is committed", func() bool { return w.committed(l) == read })
-		w.must(life.stop())
+		w.must(attempt.stop())
 	}
 	turn(a, b, 1)
 	turn(b, a, 1)
@@ -190,18 +190,18 @@ func TestDeadLettersDoNotGoRound(t *testing.T) {
 	}
 }
 
-// Goal: no commit passes a record that is neither over there nor a dead letter. Method: lives meet a target that is away, one that
-// panics, a bad record that is not tolerated, and a dead letter that cannot be written.
+// Goal: no commit passes a record that is neither over there nor a dead letter. Method: attempts meet a target that is away, one
+// that panics, a bad record that is not tolerated, and a dead letter that cannot be written.
 func TestWhatEndsASink(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 10, 1)
-	l := w.life((&target{refuse: func([]connect.Record) error { return errCrash }}).plugin())
+	l := w.attempt((&target{refuse: func([]connect.Record) error { return errCrash }}).plugin())
 	w.ends(l, errCrash)
 	panics := &target{refuse: func([]connect.Record) error { panic("oh") }}
-	if err := w.run(w.life(panics.plugin())); err == nil || panics.open != 0 || w.committed(l) != 0 {
+	if err := w.run(w.attempt(panics.plugin())); err == nil || panics.open != 0 || w.committed(l) != 0 {
 		t.Fatalf("%v, committed %d", err, w.committed(l))
 	}
-	l = w.life((&target{}).plugin())
+	l = w.attempt((&target{}).plugin())
 	l.Value, l.Errors.Fatal = text{"5", errBad}, true
 	w.ends(l, connect.ErrFatal)
 	l.Errors.Fatal, l.Port = false, refusing(func(broker.Produce) bool { return true })
@@ -212,18 +212,18 @@ func TestWhatEndsASink(t *testing.T) {
 	w.ends(l, connect.ErrFatal)
 }
 
-// Goal: what a Holder holds is not committed. Method: it holds from offset 4 on over a stop, and lets go in the next life.
+// Goal: what a Holder holds is not committed. Method: it holds from offset 4 on over a stop, and lets go in the next attempt.
 func TestHolderHoldsTheCommit(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 10, 1)
 	there := &target{held: map[connect.Partition]record.Offset{{Topic: w.name}: 4}}
-	l := w.life(there.plugin())
-	life := w.start(l)
+	l := w.attempt(there.plugin())
+	attempt := w.start(l)
 	w.until("all is written", there.has(10, 10))
-	if w.must(life.stop()); w.committed(l) != 4 {
+	if w.must(attempt.stop()); w.committed(l) != 4 {
 		t.Fatalf("committed %d", w.committed(l))
 	}
-	w.start(w.life(l.Plugin))
+	w.start(w.attempt(l.Plugin))
 	w.until("the rest is written again", there.has(10, 16))
 	there.locked(func() { clear(there.held) })
 	w.until("all is committed", func() bool { return w.committed(l) == 10 })
@@ -261,14 +261,14 @@ func TestSinksPickUpPartitions(t *testing.T) {
 	}
 }
 
-// Goal: positions of a sink can be moved by any tool, and a former life does not keep them back. Method: commits as a tool and as a former
-// life while it runs, a newer life beside it, and the calls for a stopped one.
+// Goal: the offsets of a sink can be moved by any tool, and a former attempt does not keep them back. Method: commits as a tool
+// and as a former attempt while it runs, a newer attempt beside it, and the calls for a stopped one.
 func TestPositionsOfASinkFromOutside(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 10, 1)
 	there := &target{}
-	l := w.life(there.plugin())
-	life := w.start(l)
+	l := w.attempt(there.plugin())
+	attempt := w.start(l)
 	caughtUp := func() { w.until("all is committed", func() bool { return w.committed(l) == 10 }) }
 	caughtUp()
 	id := member.Table().Topics[w.name].ID.String()
@@ -278,7 +278,7 @@ func TestPositionsOfASinkFromOutside(t *testing.T) {
 	w.until("it follows the tool", there.has(10, 13))
 	caughtUp()
 	w.commit(10, "connect epoch=2 topic="+id+" reading=1 offset=10")
-	if err := life.wait(); !errors.Is(err, runner.ErrFenced) {
+	if err := attempt.wait(); !errors.Is(err, runner.ErrFenced) {
 		t.Fatal(err)
 	}
 
@@ -305,8 +305,8 @@ type bookkeeper struct {
 
 func (b bookkeeper) Readings(names map[connect.Partition]string) { *b.told = names }
 
-// Goal: the name of a reading lasts until its position is set or deleted, or its topic is made again. Method: two lives after each of
-// those; each fails at its first Write, so that it has no record to commit.
+// Goal: the name of a reading lasts until its offset is set or deleted, or its topic is made again. Method: two attempts after
+// each of those; each fails at its first Write, so that it has no record to commit.
 func TestReadingsKeepTheirNames(t *testing.T) {
 	w := newWorld(t, 1)
 	var told map[connect.Partition]string
@@ -314,12 +314,12 @@ func TestReadingsKeepTheirNames(t *testing.T) {
 		return bookkeeper{taker{&target{refuse: func([]connect.Record) error { return errCrash }}}, &told}
 	}}
 	name := func() string {
-		w.ends(w.life(p), errCrash)
+		w.ends(w.attempt(p), errCrash)
 		return told[connect.Partition{Topic: w.name}]
 	}
 	seen := map[string]bool{"": true}
 	for i, change := range []func(){
-		func() {}, func() { w.commit(0, "") }, func() { w.must(runner.DeletePositions(t.Context(), w.life(p))) }, w.remake,
+		func() {}, func() { w.commit(0, "") }, func() { w.must(runner.DeletePositions(t.Context(), w.attempt(p))) }, w.remake,
 	} {
 		change()
 		w.fill(w.name, 0, 1, 1)
@@ -355,7 +355,7 @@ func TestSinkLeavesOutWhatIsAborted(t *testing.T) {
 	w.fill(w.name, 2, 2, 1)
 	w.call(func(d time.Time, done func(error)) { member.AbortTransaction(who, w.name, d, done) })
 	there := &target{}
-	l := w.life(there.plugin())
+	l := w.attempt(there.plugin())
 	w.start(l)
 	w.until("the marker is passed", func() bool { return w.committed(l) == 6 })
 	if !there.has(4, 4)() {
@@ -368,7 +368,7 @@ func TestSinkLeavesOutWhatIsAborted(t *testing.T) {
 func TestPreview(t *testing.T) {
 	w := newWorld(t, 0)
 	show := func(p connect.Plugin, n int, filtered, bad string) (shown []string) {
-		l := w.life(p)
+		l := w.attempt(p)
 		l.Value, l.Transform = text{bad, errBad}, func(r *connect.Record) (bool, error) { return r.Value.Tree != filtered, nil }
 		all, err := runner.Preview(t.Context(), l, n)
 		w.must(err)
@@ -396,7 +396,7 @@ func TestClusterOfATask(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 1, 1)
 	out, ctx := w.name+"-out", t.Context()
-	l := w.life(connect.Plugin{Sink: func(task connect.Task) connect.Sink {
+	l := w.attempt(connect.Plugin{Sink: func(task connect.Task) connect.Sink {
 		c := task.Cluster
 		advance := func(to record.Offset) error {
 			return c.Advance(ctx, runner.Group(out), map[connect.Partition]record.Offset{{Topic: out}: to, {Topic: "none"}: 1})
@@ -418,7 +418,7 @@ func TestClusterOfATask(t *testing.T) {
 	}
 }
 
-// drain is a sink that costs next to nothing, and ends its life after so many records.
+// drain is a sink that costs next to nothing, and ends its attempt after so many records.
 type drain struct {
 	taker
 	left int
@@ -434,7 +434,7 @@ func (d *drain) Write(_ context.Context, records []connect.Record) error {
 func BenchmarkSink(b *testing.B) {
 	w := newWorld(b, 1)
 	w.ends(w.lines(b.N), nil)
-	l := w.life(connect.Plugin{Sink: func(connect.Task) connect.Sink { return &drain{taker{&target{}}, b.N} }})
+	l := w.attempt(connect.Plugin{Sink: func(connect.Task) connect.Sink { return &drain{taker{&target{}}, b.N} }})
 	b.ReportAllocs()
 	b.SetBytes(100)
 	b.ResetTimer()
@@ -464,10 +464,10 @@ func TestSinkBorrows(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 10, 1)
 	there, out := &target{}, new(atomic.Int64)
-	l := w.life(there.plugin())
+	l := w.attempt(there.plugin())
 	l.Port = lender{member, out}
-	life := w.start(l)
+	attempt := w.start(l)
 	w.until("all is written", there.has(10, 10))
-	w.must(life.stop())
+	w.must(attempt.stop())
 	w.until("all is given back", func() bool { return out.Load() == 0 })
 }

@@ -25,8 +25,9 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
-// Goal: records arrive where Kafka's clients would put them, with their origin, and the source hears of it. Method: keyed, keyless and
-// pinned records go to a topic that is missing, through a port that loses the first answer of each partition.
+// Goal: records arrive where Kafka's clients would put them, with their origin, and the source gets the acknowledgement. Method:
+// keyed, keyless and pinned records go to a topic that is missing, through a port that loses the first response of each
+// partition.
 func TestSourceWritesAndHears(t *testing.T) {
 	w := newWorld(t, 0)
 	s := w.script(3, 1200)
@@ -38,7 +39,7 @@ func TestSourceWritesAndHears(t *testing.T) {
 			r.Pinned, r.Place.Number = true, 3
 		}
 	}
-	l := w.life(s.plugin())
+	l := w.attempt(s.plugin())
 	var answered sync.Map
 	l.Creation, l.Port = runner.Creation{Partitions: 4}, between{member, func(p broker.Produce, done func(broker.Produced)) {
 		member.Produce(p, func(a broker.Produced) {
@@ -62,16 +63,17 @@ func TestSourceWritesAndHears(t *testing.T) {
 	if !st.Finished || st.In != 3600 || st.Out != 3600 || !slices.Equal(st.Topics, []string{w.name}) || s.heard("2") != 1200 {
 		t.Errorf("status %+v, heard %d", st, s.heard("2"))
 	}
-	w.ends(l, runner.ErrFenced) // an epoch serves one life
+	w.ends(l, runner.ErrFenced) // an epoch serves one attempt
 }
 
-// Goal: nothing is lost or repeated, dead letters included, whatever ends a life. Method: lives crash before their rows and in the middle
-// of a load, end while they catch up, and are split anew; partitions are added. The control is a source that gets no read-back.
+// Goal: nothing is lost or repeated, dead letters included, whatever ends an attempt. Method: attempts crash before their rows
+// and in the middle of a batch set, end while they catch up, and are split anew; partitions are added. The control is a source
+// that gets no read-back.
 func TestCrashesRepeatNothing(t *testing.T) {
 	for _, atLeastOnce := range []bool{false, true} {
 		t.Run(fmt.Sprint("at least once ", atLeastOnce), func(t *testing.T) {
 			w := newWorld(t, 2)
-			place := func(to, tasks int) []runner.Life {
+			place := func(to, tasks int) []runner.Attempt {
 				s := w.script(3, to)
 				s.change, s.atLeastOnce = keyed, atLeastOnce
 				lives := w.place(s.plugin(), tasks)
@@ -113,8 +115,9 @@ func TestCrashesRepeatNothing(t *testing.T) {
 	}
 }
 
-// Goal: a life that has not heard of its end writes no record and no row, and its source hears nothing. Method: a batch of it is held back
-// until the next life has finished, which is of the same task, of another producer of it, or of another task that has got its Where.
+// Goal: an attempt that has not heard of its end writes no record and no row, and its source hears nothing. Method: a batch of it
+// is held back until the next attempt has finished, which is of the same task, of another producer of it, or of another task that
+// has got its Where.
 func TestLivesThatOverlap(t *testing.T) {
 	for _, c := range []string{"records", "row", "former producer", "peer", "retired task", "retired task that is not told of"} {
 		t.Run(c, func(t *testing.T) {
@@ -142,7 +145,7 @@ func TestLivesThatOverlap(t *testing.T) {
 			case "peer":
 				next.Producer, next.Peers = next.Peers[0], []host.Producer{next.Producer}
 			case "retired task", "retired task that is not told of":
-				if next, want = w.life(next.Plugin), 400; c == "retired task" {
+				if next, want = w.attempt(next.Plugin), 400; c == "retired task" {
 					next.Retired = []host.Producer{old.Producer}
 				}
 			}
@@ -156,14 +159,14 @@ func TestLivesThatOverlap(t *testing.T) {
 	}
 }
 
-// Goal: positions from outside win over the read-back, and a topic that is made again gets all that no row has passed. Method: each is
-// done after a crash, and the repeats are counted.
+// Goal: offsets that a user sets win over the read-back, and a topic that is made again gets all that no row has passed. Method:
+// each is done after a crash, and the repeats are counted.
 func TestPositionsOfASourceFromOutside(t *testing.T) {
 	w := newWorld(t, 1)
-	life := func(to int) runner.Life { return w.life(w.script(2, to).plugin()) }
-	outside := runner.Life{Port: member, Plugin: w.script(0, 0).plugin(), Task: connect.Task{Connector: w.name}}
-	w.ends(life(10), nil)
-	w.ends(crashing(life(20)), errCrash)
+	attempt := func(to int) runner.Attempt { return w.attempt(w.script(2, to).plugin()) }
+	outside := runner.Attempt{Port: member, Plugin: w.script(0, 0).plugin(), Task: connect.Task{Connector: w.name}}
+	w.ends(attempt(10), nil)
+	w.ends(crashing(attempt(20)), errCrash)
 	back := connect.Position{Where: "0", At: connect.Mark{5}, Note: "n"}
 	w.must(runner.AlterPositions(t.Context(), outside, runner.Positions{Source: []connect.Position{back}}))
 	got, err := runner.ReadPositions(t.Context(), outside)
@@ -171,19 +174,19 @@ func TestPositionsOfASourceFromOutside(t *testing.T) {
 		t.Fatal(got, err)
 	}
 	s := w.script(2, 20)
-	w.ends(w.life(s.plugin()), nil)
+	w.ends(w.attempt(s.plugin()), nil)
 	if w.has(w.name, 40, 15); s.written != 10 {
 		t.Errorf("the source is told of %d written records", s.written)
 	}
 
-	w.ends(crashing(life(30)), errCrash)
+	w.ends(crashing(attempt(30)), errCrash)
 	w.remake()
-	w.ends(crashing(life(30)), errCrash)
+	w.ends(crashing(attempt(30)), errCrash)
 	w.has(w.name, 20, 0)
 
 	w.must(runner.DeletePositions(t.Context(), outside))
 	w.must(runner.DeletePositions(t.Context(), outside))
-	w.ends(life(30), nil)
+	w.ends(attempt(30), nil)
 	w.has(w.name, 60, 20)
 	if err := runner.AlterPositions(t.Context(), outside, runner.Positions{Source: []connect.Position{{}}}); err == nil {
 		t.Error("a position without a Where is taken")
@@ -196,7 +199,7 @@ func TestRowsComeUnderLoadOnly(t *testing.T) {
 	w := newWorld(t, 1)
 	quiet := w.script(1, 10)
 	quiet.endless = true
-	l := w.life(quiet.plugin())
+	l := w.attempt(quiet.plugin())
 	idle := w.start(l)
 	w.until("the quiet source has heard", func() bool { return quiet.heard("0") == 10 })
 	rows := len(w.read(runner.PositionsTopic(w.name)))
@@ -207,7 +210,7 @@ func TestRowsComeUnderLoadOnly(t *testing.T) {
 			r.Topic = ""
 		}
 	}
-	other := w.life(busy.plugin())
+	other := w.attempt(busy.plugin())
 	other.Task.Connector, other.Producer.ID = w.name+"-busy", w.id+5
 	loaded := w.start(other)
 	for range 3 {
@@ -223,11 +226,11 @@ func TestRowsComeUnderLoadOnly(t *testing.T) {
 	}
 }
 
-// Goal: tens of thousands of Wheres, whose rows fill several batches, are recovered. Method: a crash, and a life to the end.
+// Goal: tens of thousands of Wheres, whose rows fill several batches, are recovered. Method: a crash, and an attempt to the end.
 func TestManyWheres(t *testing.T) {
 	w := newWorld(t, 2)
-	w.ends(crashing(w.life(w.script(20_000, 1).plugin())), errCrash)
-	l := w.life(w.script(20_000, 1).plugin())
+	w.ends(crashing(w.attempt(w.script(20_000, 1).plugin())), errCrash)
+	l := w.attempt(w.script(20_000, 1).plugin())
 	w.ends(l, nil)
 	w.has(w.name, 20_000, 0)
 	if got, err := runner.ReadPositions(t.Context(), l); err != nil || len(got.Source) != 20_000 {
@@ -248,22 +251,22 @@ func (o *once) Read(context.Context) (records []connect.Record, err error) {
 	return records, nil
 }
 
-// Goal: a name that comes back after its Where was gone is a new sequence. Method: one Read has both, with the same marks, and the life
-// crashes at the row of the second; the next life reads that again.
+// Goal: a name that comes back after its Where was gone is a new sequence. Method: one Read has both, with the same marks, and
+// the attempt crashes at the row of the second; the next attempt reads that again.
 func TestWhereThatComesBack(t *testing.T) {
 	w := newWorld(t, 1)
 	numbered := func(value string, n uint64) connect.Record {
 		return connect.Record{Topic: w.name, Value: data.Text(value), Position: connect.Position{Where: "f", At: connect.Mark{n}}}
 	}
-	life := func(records ...connect.Record) runner.Life {
-		return w.life(connect.Plugin{Guarantee: connect.ExactlyOnce, Source: func(connect.Task) connect.Source {
+	attempt := func(records ...connect.Record) runner.Attempt {
+		return w.attempt(connect.Plugin{Guarantee: connect.ExactlyOnce, Source: func(connect.Task) connect.Source {
 			return &once{counter{script: w.script(0, 0)}, records}
 		}})
 	}
-	l := life(numbered("a", 1), numbered("b", 2), connect.Record{Position: connect.Position{Where: "f", Gone: true}}, numbered("c", 1))
+	l := attempt(numbered("a", 1), numbered("b", 2), connect.Record{Position: connect.Position{Where: "f", Gone: true}}, numbered("c", 1))
 	l.Port = refusing(func(p broker.Produce) bool { return bytes.Contains(p.Frame, []byte(`"at":[1,`)) })
 	w.ends(l, errCrash)
-	w.ends(life(numbered("c", 1), numbered("d", 2)), nil)
+	w.ends(attempt(numbered("c", 1), numbered("d", 2)), nil)
 	w.has(w.name, 4, 0)
 }
 
@@ -288,7 +291,7 @@ func TestBadRecordsOfASource(t *testing.T) {
 			spoil[n/10_000-1](r)
 		}
 	}
-	l := w.life(s.plugin())
+	l := w.attempt(s.plugin())
 	l.Errors.Written = true // or the large record would stop it
 	l.Value, l.Transform = text{"converter", errBad}, func(r *connect.Record) (bool, error) {
 		if r.Value.Tree == "transform" {
@@ -321,38 +324,40 @@ func inflate(value string, size int) connect.Step {
 	}
 }
 
-// Goal: what is no fault of a record ends the life, fatally only where another is of no use, and loses nothing. Method: one life for each
-// cause meets record 5; the last one has no fault.
+// Goal: what is no fault of a record ends the attempt, fatally only where another is of no use, and loses nothing. Method: one
+// attempt for each cause meets record 5; the last one has no fault.
 func TestWhatEndsASource(t *testing.T) {
 	w := newWorld(t, 1)
-	var asked atomic.Int64
+	var requested atomic.Int64
 	for _, c := range []struct {
-		change func(*runner.Life)
+		change func(*runner.Attempt)
 		text   string
 		fatal  bool
 	}{
-		{func(l *runner.Life) { l.Allow = func(runner.Use, string) error { asked.Add(1); return errCrash } }, "crash", false},
-		{func(l *runner.Life) { l.Value, l.Errors.Fatal = text{"0-5", errBad}, true }, w.name + ":0@5", true},
-		{func(l *runner.Life) { l.Value, l.Plugin.Changes = text{"0-5", errBad}, true }, "errors.tolerance=all", true},
-		{func(l *runner.Life) { l.Transform = inflate("0-5", 2<<20) }, "max.message.bytes=10485760", true},
-		{func(l *runner.Life) { l.Transform, l.Errors.Written = inflate("0-5", 11<<20), true }, "no topic takes more", true},
-		{func(l *runner.Life) { l.Value = text{"0-5", serde.ErrUnavailable} }, "registry", false},
-		{func(l *runner.Life) { l.Value = text{"0-5", serde.ErrUnusable} }, "cannot be used", true},
-		{func(l *runner.Life) { l.Transform = func(*connect.Record) (bool, error) { panic("oh") } }, "panic", false},
-		{func(l *runner.Life) { l.Plugin.Source = func(connect.Task) connect.Source { return nil } }, "panic", false},
-		{func(l *runner.Life) {
+		{func(l *runner.Attempt) {
+			l.Allow = func(runner.Use, string) error { requested.Add(1); return errCrash }
+		}, "crash", false},
+		{func(l *runner.Attempt) { l.Value, l.Errors.Fatal = text{"0-5", errBad}, true }, w.name + ":0@5", true},
+		{func(l *runner.Attempt) { l.Value, l.Plugin.Changes = text{"0-5", errBad}, true }, "errors.tolerance=all", true},
+		{func(l *runner.Attempt) { l.Transform = inflate("0-5", 2<<20) }, "max.message.bytes=10485760", true},
+		{func(l *runner.Attempt) { l.Transform, l.Errors.Written = inflate("0-5", 11<<20), true }, "no topic takes more", true},
+		{func(l *runner.Attempt) { l.Value = text{"0-5", serde.ErrUnavailable} }, "registry", false},
+		{func(l *runner.Attempt) { l.Value = text{"0-5", serde.ErrUnusable} }, "cannot be used", true},
+		{func(l *runner.Attempt) { l.Transform = func(*connect.Record) (bool, error) { panic("oh") } }, "panic", false},
+		{func(l *runner.Attempt) { l.Plugin.Source = func(connect.Task) connect.Source { return nil } }, "panic", false},
+		{func(l *runner.Attempt) {
 			l.Creation.Never, l.Transform = true, func(r *connect.Record) (bool, error) { r.Topic += "-missing"; return true, nil }
 		}, "does not exist", false},
 	} {
-		l := w.life(w.script(1, 9).plugin())
+		l := w.attempt(w.script(1, 9).plugin())
 		c.change(&l)
 		if err := w.run(l); err == nil || !strings.Contains(err.Error(), c.text) || errors.Is(err, connect.ErrFatal) != c.fatal {
 			t.Errorf("%v is not of %q, fatal %v", err, c.text, c.fatal)
 		}
 	}
 	w.has(w.name, 4, 0)
-	w.ends(w.life(w.script(1, 9).plugin()), nil)
-	if w.has(w.name, 9, 0); asked.Load() != 1 || len(w.deadLetters()) != 0 {
+	w.ends(w.attempt(w.script(1, 9).plugin()), nil)
+	if w.has(w.name, 9, 0); requested.Load() != 1 || len(w.deadLetters()) != 0 {
 		t.Error("a refusal is asked for again, or has made a dead letter")
 	}
 }
@@ -376,9 +381,9 @@ func (l *lines) Read(context.Context) ([]connect.Record, error) {
 	return records, nil
 }
 
-func (w *world) lines(count int) runner.Life {
+func (w *world) lines(count int) runner.Attempt {
 	line := connect.Record{Topic: w.name, Value: data.Text(strings.Repeat("x", 100)), Position: connect.Position{Where: "file"}}
-	return w.life(connect.Plugin{Guarantee: connect.ExactlyOnce, Source: func(connect.Task) connect.Source {
+	return w.attempt(connect.Plugin{Guarantee: connect.ExactlyOnce, Source: func(connect.Task) connect.Source {
 		return &lines{Source: &counter{script: w.script(0, 0)}, records: slices.Repeat([]connect.Record{line}, 4096), to: uint64(count)}
 	}})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,7 +21,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Goal: records pass a source, a topic and a sink once each, whatever is done to the connectors or to their member.
+// Goal: records pass a source, a topic and a sink once each, whatever is done to the connectors or to their node.
 // Method: one more number after each of pause, stop, restart, other settings and a new start.
 func TestSteering(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
@@ -73,7 +74,7 @@ func TestSteering(t *testing.T) {
 	})
 }
 
-// Goal: positions can be read, and changed while a connector is stopped; a connector that is made again begins anew unless they were
+// Goal: offsets can be read, and changed while a connector is stopped; a connector that is recreated starts over unless they were
 // kept. Method: what arrives in the topic and at the sink after each change.
 func TestPositions(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
@@ -152,6 +153,54 @@ func TestOtherSideAway(t *testing.T) {
 	})
 }
 
+// fragile is a source of numbers that panics once in Read, after it has advanced past records that it never returns.
+type fragile struct {
+	*numbers
+	armed *atomic.Bool
+}
+
+func (f fragile) Read(ctx context.Context) ([]connect.Record, error) {
+	records, err := f.numbers.Read(ctx)
+	if len(records) > 0 && f.armed.Swap(false) {
+		panic("lost its place")
+	}
+	return records, err
+}
+
+// Goal: a panic restarts only its own task, and no record is lost or repeated. Method: one of two sources panics with records in hand;
+// later a converter panics while the task's settings are read, which is outside the runner.
+func TestPanicLosesNothing(t *testing.T) {
+	var inRead, inSetup atomic.Bool
+	own := &far{}
+	plugin := connect.Plugin{Name: "fragile", Guarantee: connect.ExactlyOnce, Keys: []connect.Key{{Name: "topic"}}}
+	plugin.Source = func(t connect.Task) connect.Source { return fragile{&numbers{far: own, task: t}, &inRead} }
+	formats := func(registered.Registry) []connect.Format {
+		if inSetup.Swap(false) {
+			panic("no formats")
+		}
+		return nil
+	}
+	withMember(t, cluster.Config{Connect: &worker.Config{Plugins: []connect.Plugin{plugin}, Formats: formats}}, func(w world) {
+		own.last.Store(2)
+		w.far.last.Store(1)
+		w.create("steady", "class=numbers topic=s")
+		w.create("fragile", "class=fragile topic=f")
+		w.holds("s", "1")
+		w.holds("f", "1 2")
+		inSetup.Store(true)
+		inRead.Store(true)
+		own.last.Store(5)
+		w.holds("f", "1 2 3 4 5")
+		task := w.status("fragile").Tasks[0]
+		w.equal(fmt.Sprint(task.State, " ", task.Retries, " ", own.opened.Load()), "RUNNING 2 2")
+		w.has(task.LastError, "panic in the task")
+		w.has(&w.log, "lost its place", "connector task panicked")
+		w.far.last.Store(2)
+		w.holds("s", "1 2")
+		w.equal(fmt.Sprint(w.status("steady").Tasks[0].Retries, w.far.opened.Load()), "0 1")
+	})
+}
+
 // Goal: a bad record is a dead letter, or fails its task until a restart or other settings. Method: errors.tolerance=none at first.
 func TestFailedTask(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
@@ -223,7 +272,7 @@ func TestWebhookThatTakesNoRecord(t *testing.T) {
 	})
 }
 
-// Goal: a member without the plugin answers for a connector, keeps its secrets, and can delete it. Method: a start without plugins.
+// Goal: a node without the plugin describes a connector, keeps its secrets, and can delete it. Method: a start without plugins.
 func TestPluginGone(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.far.last.Store(1)
@@ -234,7 +283,7 @@ func TestPluginGone(t *testing.T) {
 		w.is("in", "RUNNING UNASSIGNED")
 		w.becomes(func() any { return w.status("in").Tasks[0].Reason }, "it waits for a member that has the plugin numbers")
 		w.has(w.json(w.api().Get(w.ctx, w.who, "in")), `"password":"[hidden]"`, `"type":"source"`)
-		w.has(w.remove("in", false), "has not the plugin")
+		w.has(w.remove("in", false), "does not have the plugin")
 		w.equal(slices.Contains(w.topics(), "connect-in-positions"), "false")
 	})
 }
@@ -257,8 +306,9 @@ func (h *hoarder) Held(context.Context) (map[connect.Partition]record.Offset, er
 	return nil, nil
 }
 
-// Goal: what the next life has to do again is no progress: the task is tried less and less often, and says since when it fails.
-// Method: for a minute of fake time, each life of one sink filters a record before it fails, and each of another gathers two.
+// Goal: what the next attempt has to do again is no progress: the task is tried less and less often, and says since when it
+// fails.
+// Method: for a minute of fake time, each attempt of one sink filters a record before it fails, and each of another gathers two.
 func TestWorkInVainIsNoProgress(t *testing.T) {
 	hoard := connect.Plugin{Name: "hoard", Sink: func(connect.Task) connect.Sink { return &hoarder{} }}
 	withMember(t, cluster.Config{Connect: &worker.Config{Plugins: []connect.Plugin{hoard}}}, func(w world) {

@@ -15,7 +15,7 @@ import (
 
 // table shows a shared host a table with one task.
 func (d *driver) table(revision uint64, at placement.Task) {
-	d.step(tabled{&placement.App{
+	d.step(tableChanged{&placement.App{
 		Revision: revision, Hosts: map[record.MemberID]placement.Host{1: d.a.host, 2: {Run: 2}},
 		Tasks: map[string]placement.Task{"0_0": at},
 	}})
@@ -24,48 +24,50 @@ func (d *driver) table(revision uint64, at placement.Task) {
 // hosting is a shared host whose task runs.
 func hosting(t *testing.T) *driver {
 	d := drive(t, map[string]int{"0_0": 1}, true)
-	d.step(offered{})
+	d.accept(0)
 	d.settle()
-	d.step(offered{})
+	d.accept(0)
 	d.table(1, placement.Task{Member: 1, Epoch: 1})
-	d.step(told{"0_0", 1, nowRunning{}})
+	d.accept(1)
+	d.step(taskEvent{"0_0", 1, nowRunning{}})
 	return d
 }
 
-// Goal: a host that is not heard stops working before its lease is over, and goes on only by a table as new as the answer.
-// Method: no answer for two seconds, then one that is ahead of the table.
+// Goal: a host without heartbeat responses pauses before the controller's lease expires, and resumes only with a table as new as
+// the response.
+// Method: no response for two seconds, then one that is ahead of the table.
 func TestHostWithoutLease(t *testing.T) {
 	d := hosting(t)
 	began := d.now
-	for len(d.told) == 0 && !d.wake.IsZero() {
+	for len(d.sent) == 0 && !d.wake.IsZero() {
 		d.now = d.wake
-		d.step(rang{})
+		d.step(timerFired{})
 	}
-	if d.now.Sub(began) != placement.HostTrust || d.told[0].what != any(task.Pause{Paused: true}) {
-		t.Fatalf("after %s it has told %+v", d.now.Sub(began), d.told)
+	if d.now.Sub(began) != placement.HostTrust || d.sent[0].what != any(task.Pause{Paused: true}) {
+		t.Fatalf("after %s it has told %+v", d.now.Sub(began), d.sent)
 	}
-	if d.step(offered{revision: 5}); len(d.told) != 1 {
-		t.Errorf("it goes on by an old table: %+v", d.told)
+	if d.accept(5); len(d.sent) != 1 {
+		t.Errorf("it goes on by an old table: %+v", d.sent)
 	}
-	if d.table(5, placement.Task{Member: 1, Epoch: 1}); len(d.told) != 2 || len(d.starts) != 1 {
-		t.Errorf("heard again, it has told %+v and begun %+v", d.told, d.starts)
+	if d.table(5, placement.Task{Member: 1, Epoch: 1}); len(d.sent) != 2 || len(d.starts) != 1 {
+		t.Errorf("heard again, it has told %+v and begun %+v", d.sent, d.starts)
 	}
 }
 
-// Goal: a task is released when its life is over and not before, also one that hangs; being fenced does not end Run.
+// Goal: a task is released when its attempt is over and not before, also one that hangs; being fenced does not end Run.
 // Method: each of these.
 func TestRelease(t *testing.T) {
 	d := hosting(t)
 	d.table(2, placement.Task{Member: 1, Epoch: 1, Next: 2, Release: true})
-	if len(d.told) != 1 || d.told[0].what != any(taskactor.Halt{}) || d.a.lives()["0_0"].Released {
-		t.Fatalf("told %+v, says %+v", d.told, d.a.lives())
+	if len(d.sent) != 1 || d.sent[0].what != any(taskactor.Halt{}) || d.a.attemptReports()["0_0"].Released {
+		t.Fatalf("told %+v, says %+v", d.sent, d.a.attemptReports())
 	}
 	d.now = d.now.Add(stopTimeout)
-	if d.step(rang{}); len(d.stops) != 1 {
+	if d.step(timerFired{}); len(d.stops) != 1 {
 		t.Error("a task that hangs is waited for")
 	}
-	if d.step(ended{"0_0", 1, context.Canceled}); !d.a.lives()["0_0"].Released || d.a.failed != nil {
-		t.Errorf("says %+v, fails by %v", d.a.lives(), d.a.failed)
+	if d.step(ended{"0_0", 1, context.Canceled}); !d.a.attemptReports()["0_0"].Released || d.a.failed != nil {
+		t.Errorf("says %+v, fails by %v", d.a.attemptReports(), d.a.failed)
 	}
 
 	d = hosting(t)
@@ -80,15 +82,15 @@ func TestRelease(t *testing.T) {
 func TestHandOver(t *testing.T) {
 	d, warm := drive(t, map[string]int{"0_0": 1}, true), &task.Warm{}
 	d.a.view.graph.Subs[0].Stores = []*plan.Store{{Changelog: "c"}}
-	d.step(offered{})
+	d.accept(0)
 	d.settle()
 	d.table(1, placement.Task{Member: 2, Epoch: 1, Next: 1})
 	d.table(2, placement.Task{Member: 1, Epoch: 2})
 	if !slices.Equal(d.a.out.standDown, []string{"0_0"}) || len(d.starts) > 0 {
 		t.Fatalf("%+v", d.a.out)
 	}
-	d.step(stoodBy{"0_0", warm})
-	if d.step(stoodBy{"0_0", stoodDown{}}); d.a.tasks["0_0"].life.warm != warm {
+	d.step(standbyEvent{"0_0", warm})
+	if d.step(standbyEvent{"0_0", standbyEnded{}}); d.a.tasks["0_0"].life.warm != warm {
 		t.Error("the task begins without them")
 	}
 }
@@ -96,11 +98,11 @@ func TestHandOver(t *testing.T) {
 // Goal: a cluster that is slow to give new topics their leaders does not end a run. Method: the first look at the topics says so.
 func TestTopicsWithoutLeadersAreWaitedFor(t *testing.T) {
 	d := drive(t, map[string]int{"0_0": 1}, true)
-	d.step(offered{})
+	d.accept(0)
 	d.jobs = nil
 	d.step(prepared{err: fault.New(fault.LeaderNotAvailable, "no leaders yet")})
-	d.now = d.now.Add(offerPause)
-	if d.step(rang{}); d.a.phase != following || len(d.jobs) != 1 || d.jobs[0] != job(prepare{first: true}) {
+	d.now = d.now.Add(retryDelay)
+	if d.step(timerFired{}); d.a.phase != following || len(d.jobs) != 1 || d.jobs[0] != job(prepare{first: true}) {
 		t.Errorf("it goes on with %+v, and ends with %v", d.jobs, d.a.end)
 	}
 }

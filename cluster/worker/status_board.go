@@ -10,39 +10,40 @@ import (
 )
 
 const (
-	// sampleTime is how often counts are noted. A rate is over one to two of these.
+	// sampleTime is how often counters are sampled. A rate covers one to two such intervals.
 	sampleTime = 5 * time.Second
-	// calmTime is how long a life with nothing to do has to last until the errors before it count as over.
-	calmTime = 2 * time.Second
+	// stableTime is how long an idle attempt must last before the errors of earlier attempts count as resolved.
+	stableTime = 2 * time.Second
 )
 
-// board is what the tasks on this member have done. The zero value is ready; it is safe for concurrent use, and no lock is held for long.
-type board struct {
-	mu        sync.Mutex
-	slots     map[string]map[int]*slot // by connector and task; kept over pauses
-	standings map[string]standings
+// statusBoard holds the counters and statuses of the tasks on this node. The zero value is ready. It is safe for concurrent use,
+// and no lock is held for long.
+type statusBoard struct {
+	mu           sync.Mutex
+	slots        map[string]map[int]*slot // by connector and task; kept during pauses
+	taskStatuses map[string]taskStatuses
 }
 
-type standings struct {
+type taskStatuses struct {
 	generation uint64
-	tasks      map[int]connector.Standing
+	tasks      map[int]connector.TaskStatus
 }
 
-// slot is one task on this member, over all its lives.
+// slot holds the counters of one task on this node, across all its attempts.
 type slot struct {
 	id        uint64 // of its connector
 	progress  runner.Progress
 	receivers sync.Pool // of a webhook
 
 	mu      sync.Mutex
-	began   time.Time     // of the life that runs; zero: none does
-	before  runner.Status // when that began
-	held    string        // why it is paused although nobody has asked for that
+	began   time.Time     // when the running attempt began; zero: none runs
+	before  runner.Status // the counters at that time
+	held    string        // why it is paused although no user has requested that
 	samples [2]sample     // the older first
 
-	// What has kept a webhook from taking records.
-	trouble                 string
-	troubleAt, troubleSince time.Time
+	// The last error that kept a webhook from accepting records.
+	webhookErr                    string
+	webhookErrAt, webhookErrSince time.Time
 }
 
 type sample struct {
@@ -50,7 +51,7 @@ type sample struct {
 	records int64
 }
 
-func (b *board) slot(d *defined, task int) *slot {
+func (b *statusBoard) slot(d *defined, task int) *slot {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.slots == nil {
@@ -67,18 +68,19 @@ func (b *board) slot(d *defined, task int) *slot {
 	return s
 }
 
-func (b *board) publish(name string, generation uint64, tasks map[int]connector.Standing) {
+func (b *statusBoard) publish(name string, generation uint64, tasks map[int]connector.TaskStatus) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.standings == nil {
-		b.standings = map[string]standings{}
+	if b.taskStatuses == nil {
+		b.taskStatuses = map[string]taskStatuses{}
 	}
-	if b.standings[name] = (standings{generation, tasks}); len(tasks) == 0 {
-		delete(b.standings, name)
+	b.taskStatuses[name] = (taskStatuses{generation, tasks})
+	if len(tasks) == 0 {
+		delete(b.taskStatuses, name)
 	}
 }
 
-func (b *board) forgetTopics(name string) {
+func (b *statusBoard) forgetTopics(name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, s := range b.slots[name] {
@@ -86,11 +88,11 @@ func (b *board) forgetTopics(name string) {
 	}
 }
 
-// sample notes the counts, and forgets the tasks of connectors that are gone.
-func (b *board) sample(now time.Time, current func() *catalog) {
+// sample records the counters, and drops the tasks of deleted connectors.
+func (b *statusBoard) sample(now time.Time, current func() *catalog) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	c := current() // under the lock it is as new as any that a slot was made of
+	c := current() // under the lock, it is at least as new as any that a slot was made from
 	for name, slots := range b.slots {
 		for n, s := range slots {
 			if d := c.byName[name]; d == nil || d.ID != s.id {
@@ -107,33 +109,33 @@ func (b *board) sample(now time.Time, current func() *catalog) {
 	}
 }
 
-// seen is a task as one member knows it.
-type seen struct {
+// nodeTaskState is a task's status as one node knows it.
+type nodeTaskState struct {
 	report.TaskState
-	Placed bool     `json:"placed,omitempty"` // it lives there, with the settings of now
+	Placed bool     `json:"placed,omitempty"` // it is placed on that node, with the current settings
 	Topics []string `json:"topics,omitempty"`
 }
 
-// tasks tells of those of a connector that have been here.
-func (b *board) tasks(now time.Time, d *defined, withTopics bool) map[int]seen {
+// tasks returns the status of a connector's tasks that run or have run on this node.
+func (b *statusBoard) tasks(now time.Time, d *defined, withTopics bool) map[int]nodeTaskState {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	all := map[int]seen{}
-	calm := map[int]bool{}
+	all := map[int]nodeTaskState{}
+	stable := map[int]bool{}
 	for n, s := range b.slots[d.name] {
 		if s.id == d.ID {
-			all[n], calm[n] = s.tell(now, withTopics)
+			all[n], stable[n] = s.tell(now, withTopics)
 		}
 	}
-	if here := b.standings[d.name]; here.generation == d.Generation {
-		for n, standing := range here.tasks {
-			all[n] = all[n].with(standing, calm[n])
+	if here := b.taskStatuses[d.name]; here.generation == d.Generation {
+		for n, status := range here.tasks {
+			all[n] = all[n].with(status, stable[n])
 		}
 	}
 	return all
 }
 
-func (t seen) with(s connector.Standing, calm bool) seen {
+func (t nodeTaskState) with(s connector.TaskStatus, stable bool) nodeTaskState {
 	t.Placed, t.Finished, t.Retries, t.LastErrorAt = true, s.Finished, s.Retries, s.LastErrorAt
 	if s.LastError != "" {
 		t.LastError = s.LastError
@@ -148,7 +150,8 @@ func (t seen) with(s connector.Standing, calm bool) seen {
 	case !s.Begun:
 		t.State, t.Reason = report.Unassigned, "it is about to begin"
 	default:
-		if t.State = report.Running; !calm {
+		t.State = report.Running
+		if !stable {
 			t.FailingSince = s.FailingSince
 		}
 	}
@@ -157,8 +160,8 @@ func (t seen) with(s connector.Standing, calm bool) seen {
 
 func done(s runner.Status) int64 { return s.Out + s.Dead + s.Filtered }
 
-// tell also says whether the life that runs is over the errors of those before it.
-func (s *slot) tell(now time.Time, withTopics bool) (t seen, calm bool) {
+// tell returns the task's status, and whether the running attempt has overcome the errors of earlier attempts.
+func (s *slot) tell(now time.Time, withTopics bool) (t nodeTaskState, stable bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.progress.Status()
@@ -169,8 +172,8 @@ func (s *slot) tell(now time.Time, withTopics bool) (t seen, calm bool) {
 	if p.LastDead != "" {
 		t.LastError = "dead letter: " + p.LastDead
 	}
-	if s.trouble != "" {
-		t.LastError, t.LastErrorAt, t.FailingSince = s.trouble, s.troubleAt, s.troubleSince
+	if s.webhookErr != "" {
+		t.LastError, t.LastErrorAt, t.FailingSince = s.webhookErr, s.webhookErrAt, s.webhookErrSince
 	}
 	if p.LagRecords >= 0 {
 		t.LagRecords = &p.LagRecords
@@ -184,7 +187,7 @@ func (s *slot) tell(now time.Time, withTopics bool) (t seen, calm bool) {
 	if withTopics {
 		t.Topics = p.Topics
 	}
-	idle := p.Opened && p.In-p.LeftOut == s.before.In-s.before.LeftOut && now.Sub(s.began) >= calmTime
+	idle := p.Opened && p.In-p.LeftOut == s.before.In-s.before.LeftOut && now.Sub(s.began) >= stableTime
 	return t, !s.began.IsZero() && (done(p) > done(s.before) || idle)
 }
 
@@ -197,7 +200,7 @@ func (s *slot) begin(now time.Time) {
 	}
 }
 
-// end reports whether the life has got anywhere.
+// end reports whether the attempt has made progress.
 func (s *slot) end() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -211,14 +214,14 @@ func (s *slot) hold(why string) {
 	s.held = why
 }
 
-// fail notes why a webhook has refused a request; "": it has taken one.
+// fail records why a webhook has rejected a request; "" means that it has accepted one.
 func (s *slot) fail(now time.Time, why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if why == "" || s.troubleSince.IsZero() {
-		s.troubleSince = now
+	if why == "" || s.webhookErrSince.IsZero() {
+		s.webhookErrSince = now
 	}
 	if why != "" {
-		s.trouble, s.troubleAt = why, now
+		s.webhookErr, s.webhookErrAt = why, now
 	}
 }

@@ -14,20 +14,21 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// live blocks for one life of a task. One that lacks a right lasts until that is back.
-func (w *Worker) live(ctx context.Context, l connector.Life) connector.Outcome {
+// runAttempt blocks for one attempt of a task. An attempt that lacks a permission stays paused until the owner has it again.
+func (w *Worker) runAttempt(ctx context.Context, l connector.Attempt) connector.Outcome {
 	d := l.Spec.(*defined)
-	if w.catalog().wishes[d.name].Generation != d.Generation {
-		return connector.Outcome{} // the actor is about to hear of it, and the status may say so already
+	if w.catalog().desired[d.name].Generation != d.Generation {
+		return connector.Outcome{} // the host actor is about to stop it, and the status may already say so
 	}
-	slot := w.board.slot(d, l.Task)
+	slot := w.statusBoard.slot(d, l.Task)
 	attempt, err := w.admit(ctx, d, l.Task, slot)
 	if err != nil {
 		return connector.Outcome{}
 	}
+	defer attempt.End() // also after a panic, which the task actor catches
 	running, end := context.WithCancel(ctx)
 	defer end()
-	p := w.newPermit(d.owner, end)
+	p := w.newACLCheck(d.owner, end)
 	s := p.prepare(d)
 	log := w.logger(s).With("task", l.Task)
 	slot.begin(w.ports.Now())
@@ -37,11 +38,11 @@ func (w *Worker) live(ctx context.Context, l connector.Life) connector.Outcome {
 	switch lacks, why := p.lacking(); {
 	case ctx.Err() != nil:
 	case lacks != nil:
-		log.Warn("task paused: the owner of its connector lacks a right", "user", d.owner.Name, "err", why)
+		log.Warn("task paused: the owner of its connector lacks a permission", "user", d.owner.Name, "err", why)
 		slot.hold(heldFor(why))
 		p.await(ctx, *lacks)
 		slot.hold("")
-	case running.Err() != nil: // other topics are its to read now
+	case running.Err() != nil: // an ACL change has altered the topics that it may read
 	case err == nil:
 		outcome.Finished = true
 		log.Info("task has finished")
@@ -55,17 +56,17 @@ func (w *Worker) live(ctx context.Context, l connector.Life) connector.Outcome {
 	return outcome
 }
 
-// prepare reads the settings of a connector that this member has the plugin of, with the secrets of now.
-func (p *permit) prepare(d *defined) *setup {
+// prepare parses a connector's settings with the current secrets. This node must have the plugin.
+func (p *aclCheck) prepare(d *defined) *setup {
 	plugin, _ := p.w.plugin(d.Plugin)
 	p.setup = p.w.prepare(plugin, d.Config, p.w.formatsOver(p.registry()))
 	return p.setup
 }
 
-func (w *Worker) run(ctx context.Context, l connector.Life, p *permit, slot *slot, attempt *crashloop.Attempt) error {
+func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot *slot, attempt *crashloop.Attempt) error {
 	s := p.setup
 	if err := invalid(s.problems); err != nil {
-		if s.referring { // somebody may mend the file
+		if s.referring { // the secret's file may be repaired, so retry
 			return err
 		}
 		return connect.Fatal(err)

@@ -16,37 +16,37 @@ import (
 const (
 	// batchBytes is the size of a batch, unless a record is larger or the topic takes less.
 	batchBytes = 1 << 20
-	// loadBytes is the size at which a load takes no more. It keeps buffers of twice that for the next.
-	loadBytes = 2 << 20
-	// moveBytes is what a position counts for in a load.
+	// batchSetBytes is the size at which a batchSet is full. It keeps buffers of up to twice that size for reuse.
+	batchSetBytes = 2 << 20
+	// moveBytes is the size that a source offset counts for in a batchSet.
 	moveBytes = 128
 )
 
-// load is batches that are written together. One goroutine at a time has it.
-type load struct {
-	lanes []*lane
-	index map[laneKey]*lane
-	last  *lane
-	bytes int
-	moves origin.Moves
-	tally tally // counts when it is durable
-	spare []*batch
+// batchSet holds batches that are written together. One goroutine at a time owns it.
+type batchSet struct {
+	byPartition []*partitionBatches
+	index       map[partitionKey]*partitionBatches
+	last        *partitionBatches
+	bytes       int
+	moves       origin.Moves
+	counts      counts // published once it is durable
+	spare       []*batch
 }
 
-type laneKey struct {
+type partitionKey struct {
 	topic     record.TopicID
 	partition record.Partition
 }
 
-// lane is the batches for one partition, in their order.
-type lane struct {
+// partitionBatches holds the batches for one partition, in order.
+type partitionBatches struct {
 	topic     *placement.Topic
 	partition record.Partition
 	batches   []*batch
 	sequence  record.Sequence // of the next batch that is sent
 }
 
-func (n *lane) records() (sum int64) {
+func (n *partitionBatches) records() (sum int64) {
 	for _, b := range n.batches {
 		sum += int64(b.Count())
 	}
@@ -56,30 +56,31 @@ func (n *lane) records() (sum int64) {
 type batch struct {
 	record.Builder
 	most     int           // the largest size that it has had
-	base     record.Offset // once it is durable; -1 where the partition does not know any more
+	base     record.Offset // set once it is durable; -1 for a duplicate whose offset is no longer known
 	followed []followed
 }
 
-// followed is a record of which a Follower will hear.
+// followed is a record whose offset will be reported to a connect.Follower.
 type followed struct {
 	position connect.Position
 	index    int
 }
 
-func (l *load) empty() bool { return len(l.lanes) == 0 && l.moves.Len() == 0 }
+func (l *batchSet) empty() bool { return len(l.byPartition) == 0 && l.moves.Len() == 0 }
 
-func (l *load) full() bool { return l.bytes+moveBytes*l.moves.Len() >= loadBytes }
+func (l *batchSet) full() bool { return l.bytes+moveBytes*l.moves.Len() >= batchSetBytes }
 
-// add copies a record of that record.RecordSize, which the topic can take, and returns its batch.
-func (l *load) add(t *placement.Topic, p record.Partition, r *record.Record, size int) (*batch, error) {
+// add copies a record into the set and returns its batch. size is its record.RecordSize, which the topic must accept.
+func (l *batchSet) add(t *placement.Topic, p record.Partition, r *record.Record, size int) (*batch, error) {
 	n := l.last
 	if n == nil || n.topic != t || n.partition != p {
-		if n = l.index[laneKey{t.ID, p}]; n == nil {
+		n = l.index[partitionKey{t.ID, p}]
+		if n == nil {
 			if l.index == nil {
-				l.index = map[laneKey]*lane{}
+				l.index = map[partitionKey]*partitionBatches{}
 			}
-			n = &lane{topic: t, partition: p}
-			l.index[laneKey{t.ID, p}], l.lanes = n, append(l.lanes, n)
+			n = &partitionBatches{topic: t, partition: p}
+			l.index[partitionKey{t.ID, p}], l.byPartition = n, append(l.byPartition, n)
 		}
 		l.last = n
 	}
@@ -91,7 +92,7 @@ func (l *load) add(t *placement.Topic, p record.Partition, r *record.Record, siz
 	return b, b.Append(r)
 }
 
-func (l *load) newBatch() *batch {
+func (l *batchSet) newBatch() *batch {
 	if len(l.spare) == 0 {
 		return &batch{}
 	}
@@ -100,39 +101,41 @@ func (l *load) newBatch() *batch {
 	return b
 }
 
-// reset empties it.
-func (l *load) reset() {
+// reset empties the set.
+func (l *batchSet) reset() {
 	kept := 0
 	for _, b := range l.spare {
 		kept += b.most
 	}
-	for _, n := range l.lanes {
+	for _, n := range l.byPartition {
 		for _, b := range n.batches {
-			if b.most = max(b.most, b.Size()); kept+b.most <= 2*loadBytes {
+			b.most = max(b.most, b.Size())
+			if kept+b.most <= 2*batchSetBytes {
 				b.Reset()
 				kept, b.followed, l.spare = kept+b.most, nil, append(l.spare, b)
 			}
 		}
 	}
 	clear(l.index)
-	*l = load{index: l.index, spare: l.spare}
+	*l = batchSet{index: l.index, spare: l.spare}
 }
 
-// sender writes loads. With a producer a batch is written once however often it is sent, and not at all after a fence.
+// sender writes batch sets. With an idempotent producer, a batch is written once however often it is sent, and never after the
+// producer is fenced.
 type sender struct {
-	*site
+	*taskEnv
 	as   origin.Life
-	next map[laneKey]record.Sequence // nil without a producer
+	next map[partitionKey]record.Sequence // nil without a producer
 }
 
-// send returns when all of a load is durable. After an error a sender with a producer is of no more use.
-func (s *sender) send(ctx context.Context, l *load) error {
-	for _, n := range l.lanes {
-		n.sequence = s.next[laneKey{n.topic.ID, n.partition}]
+// send returns when the whole set is durable. After an error, a sender with a producer must not be used again.
+func (s *sender) send(ctx context.Context, l *batchSet) error {
+	for _, n := range l.byPartition {
+		n.sequence = s.next[partitionKey{n.topic.ID, n.partition}]
 	}
-	err := each(len(l.lanes), func(i int) error {
-		for _, b := range l.lanes[i].batches {
-			if err := s.sendBatch(ctx, l.lanes[i], b); err != nil {
+	err := each(len(l.byPartition), func(i int) error {
+		for _, b := range l.byPartition[i].batches {
+			if err := s.sendBatch(ctx, l.byPartition[i], b); err != nil {
 				return err
 			}
 		}
@@ -141,20 +144,20 @@ func (s *sender) send(ctx context.Context, l *load) error {
 	if err != nil {
 		return err
 	}
-	for _, n := range l.lanes {
+	for _, n := range l.byPartition {
 		if s.next != nil {
-			s.next[laneKey{n.topic.ID, n.partition}] = n.sequence
+			s.next[partitionKey{n.topic.ID, n.partition}] = n.sequence
 		}
 		if n.topic.Name != PositionsTopic(s.name) {
 			s.Progress.used(n.topic.Name, moved{written: n.records()})
 		}
 	}
-	s.tell(&l.tally)
+	s.publish(&l.counts)
 	return nil
 }
 
-func (s *sender) sendBatch(ctx context.Context, n *lane, b *batch) (err error) {
-	b.base, err = ask(ctx, s.site, func(deadline time.Time, done func(record.Offset, error)) {
+func (s *sender) sendBatch(ctx context.Context, n *partitionBatches, b *batch) (err error) {
+	b.base, err = request(ctx, s.taskEnv, func(deadline time.Time, done func(record.Offset, error)) {
 		if s.next != nil {
 			b.Stamp(s.as.Producer, s.as.Epoch, n.sequence)
 		}
@@ -168,7 +171,7 @@ func (s *sender) sendBatch(ctx context.Context, n *lane, b *batch) (err error) {
 		s.Port.Produce(p, func(a broker.Produced) { done(a.Base, s.unlessGone(t, a.Err)) })
 	})
 	switch code := fault.CodeOf(err); {
-	case code == fault.UnknownProducer && n.sequence != 0: // it has written nothing there for days
+	case code == fault.UnknownProducer && n.sequence != 0: // the partition has expired the idle producer
 		n.sequence = 0
 		return s.sendBatch(ctx, n, b)
 	case code == fault.InvalidProducerEpoch:
@@ -182,15 +185,15 @@ func (s *sender) sendBatch(ctx context.Context, n *lane, b *batch) (err error) {
 	return nil
 }
 
-// sendRows writes to the topic of positions, in their order.
+// sendRows writes rows to the offsets topic, in order.
 func (s *sender) sendRows(ctx context.Context, t *placement.Topic, rows []origin.Row) error {
-	var l load
+	var l batchSet
 	nowMs := s.Task.Now().UnixMilli()
 	for _, row := range rows {
 		r := record.Record{TimestampMs: nowMs, Key: row.Key, Value: row.Value}
 		size := record.RecordSize(&r)
 		if now, ok := s.Port.Table().TopicByID(t.ID); ok && record.HeaderSize+size > now.Config.MaxMessageBytes {
-			return connect.Fatal(fmt.Errorf("a position of %d bytes is too large for topic %s: raise its max.message.bytes", size, t.Name))
+			return connect.Fatal(fmt.Errorf("a source offset of %d bytes is too large for topic %s: raise its max.message.bytes", size, t.Name))
 		}
 		if _, err := l.add(t, 0, &r, size); err != nil {
 			return err

@@ -12,70 +12,61 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
 const (
-	askTime = 10 * time.Second
-	// patience is how long a refusal that may pass is waited out. Then the life ends with it, so that the status can tell of it.
-	patience   = 30 * time.Second
-	firstPause = 5 * time.Millisecond
-	mostPause  = 500 * time.Millisecond
-	// atOnce bounds the questions that are under way for one step.
-	atOnce     = 128
-	fetchBytes = 1 << 20
+	requestTimeout = 10 * time.Second
+	// retryTimeout is how long a retriable error is retried. The attempt then ends with the error, so that the status shows it.
+	retryTimeout = 30 * time.Second
+	// maxInFlight limits the concurrent requests of one step.
+	maxInFlight = 128
+	fetchBytes  = 1 << 20
 )
 
-// ask puts a question to the cluster, again and again while its refusal may pass.
-func ask[A any](ctx context.Context, s *site, put func(deadline time.Time, done func(A, error))) (A, error) {
-	type answer struct {
+// requestBackoff follows a retriable error. The tasks of many connectors lose a leader together.
+var requestBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: 500 * time.Millisecond, Jitter: 0.2}
+
+// request sends a request to the cluster, and retries it with backoff while its error is retriable.
+func request[A any](ctx context.Context, s *taskEnv, put func(deadline time.Time, done func(A, error))) (A, error) {
+	type response struct {
 		a   A
 		err error
 	}
 	began := time.Now()
-	for wait := firstPause; ; wait = min(2*wait, mostPause) {
-		var got answer
+	for attempt := 0; ; attempt++ {
+		var got response
 		err := ctx.Err()
 		if err == nil {
-			got, err = caller.Await(ctx, func(done func(answer)) {
-				put(s.Task.Now().Add(askTime), func(a A, err error) { done(answer{a, err}) })
+			got, err = caller.Await(ctx, func(done func(response)) {
+				put(s.Task.Now().Add(requestTimeout), func(a A, err error) { done(response{a, err}) })
 			})
 		}
 		if err != nil {
 			return got.a, err
 		}
-		if !mayPass(got.err) || time.Since(began) > patience {
+		if !retriable(got.err) || time.Since(began) > retryTimeout {
 			return got.a, got.err
 		}
-		if err := pause(ctx, wait); err != nil {
+		if err := requestBackoff.Wait(ctx, attempt); err != nil {
 			return got.a, fmt.Errorf("%w: %w", err, got.err)
 		}
 	}
 }
 
-// order is ask for what has no answer but its error.
-func order(ctx context.Context, s *site, put func(deadline time.Time, done func(error))) error {
-	_, err := ask(ctx, s, func(deadline time.Time, done func(struct{}, error)) {
+// requestNoResult is request for a response that is only an error.
+func requestNoResult(ctx context.Context, s *taskEnv, put func(deadline time.Time, done func(error))) error {
+	_, err := request(ctx, s, func(deadline time.Time, done func(struct{}, error)) {
 		put(deadline, func(err error) { done(struct{}{}, err) })
 	})
 	return err
 }
 
-func mayPass(err error) bool { return err != nil && fault.CodeOf(err).Retryable() }
+func retriable(err error) bool { return err != nil && fault.CodeOf(err).Retryable() }
 
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// each calls f for all below n, several at a time, and begins no more after an error.
+// each calls f for each index below n, several at a time, and starts no more calls after an error.
 func each(n int, f func(i int) error) error {
 	if n == 1 {
 		return f(0)
@@ -85,7 +76,7 @@ func each(n int, f func(i int) error) error {
 		next  atomic.Int64
 		first atomic.Pointer[error]
 	)
-	for range min(n, atOnce) {
+	for range min(n, maxInFlight) {
 		all.Go(func() {
 			for i := int(next.Add(1)) - 1; i < n && first.Load() == nil; i = int(next.Add(1)) - 1 {
 				if err := f(i); err != nil {
@@ -101,8 +92,8 @@ func each(n int, f func(i int) error) error {
 	return nil
 }
 
-// unlessGone makes a refusal final where its topic has been deleted.
-func (s *site) unlessGone(t *placement.Topic, err error) error {
+// unlessGone makes an error permanent if its topic has been deleted.
+func (s *taskEnv) unlessGone(t *placement.Topic, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -112,10 +103,10 @@ func (s *site) unlessGone(t *placement.Topic, err error) error {
 	return err
 }
 
-// fence shuts the epochs of a producer below one out of a partition. With record.NoProducer it only looks.
-func (s *site) fence(ctx context.Context, t *placement.Topic, p int, id record.ProducerID, below record.ProducerEpoch) (
+// fence makes a partition reject a producer's epochs under below. With record.NoProducer it only reads the offsets.
+func (s *taskEnv) fence(ctx context.Context, t *placement.Topic, p int, id record.ProducerID, below record.ProducerEpoch) (
 	broker.Fenced, error) {
-	a, err := ask(ctx, s, func(deadline time.Time, done func(broker.Fenced, error)) {
+	a, err := request(ctx, s, func(deadline time.Time, done func(broker.Fenced, error)) {
 		f := broker.Fence{
 			Who: s.who, Topic: t.Name, Partition: record.Partition(p), Producer: id, Epoch: below, Deadline: deadline,
 			OnlyLook: id == record.NoProducer,
@@ -131,17 +122,17 @@ func (s *site) fence(ctx context.Context, t *placement.Topic, p int, id record.P
 	return a, nil
 }
 
-// look tells where a partition begins and ends.
-func (s *site) look(ctx context.Context, t *placement.Topic, p int) (broker.Fenced, error) {
+// look returns a partition's start and end offsets.
+func (s *taskEnv) look(ctx context.Context, t *placement.Topic, p int) (broker.Fenced, error) {
 	return s.fence(ctx, t, p, record.NoProducer, 0)
 }
 
-// scan shows the batches of a partition from an offset on, until it has come to where end says, which is told the high watermark.
-// What retention has taken is passed over; cut says that there was some.
-func (s *site) scan(ctx context.Context, t *placement.Topic, p int, from record.Offset, end func(high record.Offset) record.Offset,
+// scan visits a partition's batches from an offset on, up to the offset that end computes from the high watermark. It skips
+// records that retention has deleted, and sets cut if there were any.
+func (s *taskEnv) scan(ctx context.Context, t *placement.Topic, p int, from record.Offset, end func(high record.Offset) record.Offset,
 	see func(record.Batch) error) (cut bool, err error) {
 	for high := from; from < end(high); {
-		got, err := ask(ctx, s, func(deadline time.Time, done func(broker.FetchedPartition, error)) {
+		got, err := request(ctx, s, func(deadline time.Time, done func(broker.FetchedPartition, error)) {
 			f := broker.Fetch{
 				Who: s.who, Partitions: []broker.FetchPartition{fetchOf(t, p, from)}, MinBytes: 1, MaxBytes: fetchBytes, Deadline: deadline,
 				Borrow: true,
@@ -178,8 +169,8 @@ func fetchOf(t *placement.Topic, p int, from record.Offset) broker.FetchPartitio
 	}
 }
 
-// keep copies an answer, one batch to a slice, and gives it back. So it may be borrowed, nothing is held by an answer that nobody waits
-// for any more, and a sink may keep headers.
+// keep copies a fetch response, one batch per slice, and releases it. The fetch may therefore borrow its buffers, an abandoned
+// response holds no resources, and a sink may keep headers.
 func keep(a broker.Fetched) []broker.FetchedPartition {
 	parts := slices.Clone(a.Partitions)
 	for i := range parts {
@@ -187,7 +178,8 @@ func keep(a broker.Fetched) []broker.FetchedPartition {
 		rest := bytes.Join(p.Batches, nil)
 		for p.Batches = nil; len(rest) > 0 && p.Err == nil; {
 			var b record.Batch
-			if b, rest, p.Err = record.Next(rest); p.Err == nil {
+			b, rest, p.Err = record.Next(rest)
+			if p.Err == nil {
 				p.Batches = append(p.Batches, b)
 			}
 		}
