@@ -76,10 +76,9 @@ func Serve(ctx context.Context, l net.Listener, p broker.Port, o Options) error 
 
 // listen bounds the connections of l.
 func (d *door) listen(l net.Listener) net.Listener {
-	if d.o.Security.Enabled() {
-		return listener.SessionConfig{Name: "grpc", Security: d.o.Security, Connections: d.o.MaxConnections, Full: d.o.Observer.Refused}.Listen(l)
-	}
-	return listener.Limit(l, d.o.MaxConnections, func(net.Conn) { d.o.Observer.Refused() })
+	return listener.Limit(l, listener.Limits{
+		Security: d.o.Security, Connections: d.o.MaxConnections, Full: func(net.Conn) { d.o.Observer.Refused() }, Sessions: "grpc",
+	})
 }
 
 // server makes the gRPC server with everything that it serves.

@@ -59,11 +59,13 @@ func Serve(ctx context.Context, l net.Listener, port func() broker.Port, o Optio
 
 // listen bounds the connections of l.
 func listen(l net.Listener, o Options) net.Listener {
+	l = listener.Limit(l, listener.Limits{
+		Security: o.Security, Connections: o.MaxConnections, Full: func(net.Conn) { o.Observer.Refused() }, Sessions: "http",
+	})
 	if !o.Security.Enabled() {
-		return listener.Limit(l, o.MaxConnections, func(net.Conn) { o.Observer.Refused() })
+		return l
 	}
-	door := listener.SessionConfig{Name: "http", Security: o.Security, Connections: o.MaxConnections, Full: o.Observer.Refused}
-	return shakeHands(door.Listen(l), o.Security)
+	return shakeHands(l, o.Security)
 }
 
 // drain lets answers in flight finish, and cuts those that take too long.

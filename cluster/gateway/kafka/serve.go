@@ -39,11 +39,7 @@ func Serve(ctx context.Context, l net.Listener, p broker.Port, o Options) error 
 		return fmt.Errorf("serve kafka: %w", err)
 	}
 	s := &server{port: p, o: o, self: self, conns: map[*conn]struct{}{}}
-	if o.Security.Enabled() {
-		l = o.Security.Listen(l, o.MaxConnections)
-	} else {
-		l = listener.Limit(l, o.MaxConnections, s.refused)
-	}
+	l = listener.Limit(l, listener.Limits{Security: o.Security, Connections: o.MaxConnections, Full: s.refused})
 	open, closed := context.WithCancel(ctx)
 	if o.Security.Authenticator != nil {
 		s.wg.Go(func() { s.checkLogins(open) })

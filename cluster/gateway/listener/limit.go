@@ -1,45 +1,196 @@
 package listener
 
 import (
+	"container/list"
+	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"sync"
+	"time"
 )
 
-// Limit takes at most connections from l at one time. Further ones are closed at once, instead of waiting unseen, and
-// refused runs for each; it must not block. Closing the result closes l.
-func Limit(l net.Listener, connections int, refused func(net.Conn)) net.Listener {
-	return &limited{Listener: l, taken: make(chan struct{}, connections), refused: refused}
+// Limits says how a gateway takes connections.
+type Limits struct {
+	// Security says whether a connection is pending until Admit (Enabled), or takes a slot as soon as it is accepted.
+	Security Security
+	// Connections is the number of slots: admitted connections at one time.
+	Connections int
+	// Full is called for each connection that finds no slot, unless the gateway's own call of Admit reports that. It must not block.
+	Full func(net.Conn)
+	// Overflow is how many connections without a slot Accept still returns at one time, so that the gateway can send them an error.
+	// Admit fails for them. It applies only without Security.
+	Overflow int
+	// Sessions is the name of a gateway whose requests each carry credentials, "grpc" or "http". With Security, each connection then
+	// has a Session. Empty: the gateway calls Admit itself.
+	Sessions string
 }
 
-type limited struct {
+// Limit bounds the connections of l. Closing the result closes l.
+//
+// Without Security, a connection over the limit is closed at once, instead of waiting unseen in the backlog.
+//
+// With Security, a connection is pending until Admit, for at most LoginTimeout. Pending connections have a limit of their own, at
+// which one is evicted, so idle ones cannot lock clients out (see pickEviction). If the new connection is the one to go, Accept
+// returns it closed.
+func Limit(l net.Listener, limits Limits) net.Listener {
+	return &limiter{Listener: l, Limits: limits, addresses: map[string]*addressConns{}}
+}
+
+type limiter struct {
 	net.Listener
-	taken   chan struct{} // holds a value for each connection
-	refused func(net.Conn)
+	Limits
+
+	mu                          sync.Mutex
+	admitted, pending, overflow int                      // connections in each state
+	addresses                   map[string]*addressConns // the pending connections, by Origin.Network
+}
+
+type connState uint8
+
+const (
+	released connState = iota // closed or evicted: it counts for nothing
+	pending
+	admitted
+	overflow
+)
+
+// conn is a connection that came through a limiter.
+type conn struct {
+	net.Conn
+	limiter *limiter
+	session *Session // nil without Limits.Sessions
+	address string
+
+	// The limiter's lock guards these. All but state matter only while the connection is pending.
+	state    connState
+	queue    *list.List
+	element  *list.Element
+	accepted time.Time
+	timeout  *time.Timer
 }
 
 // Accept implements net.Listener.
-func (l *limited) Accept() (net.Conn, error) {
+func (l *limiter) Accept() (net.Conn, error) {
 	for {
-		c, err := l.Listener.Accept()
+		raw, err := l.Listener.Accept()
 		if err != nil {
 			return nil, err
 		}
-		select {
-		case l.taken <- struct{}{}:
-			return &conn{Conn: c, l: l}, nil
-		default:
-			l.refused(c)
-			_ = c.Close()
+		c := &conn{Conn: raw, limiter: l}
+		if l.Security.Enabled() {
+			l.acceptPending(c)
+			return c, nil
 		}
+		if l.takeSlot(c) {
+			return c, nil
+		}
+		l.Full(raw)
+		_ = raw.Close()
 	}
 }
 
-// conn is a connection that gives its place back once.
-type conn struct {
-	net.Conn
-	l    *limited
-	once sync.Once
+func (l *limiter) acceptPending(c *conn) {
+	origin := Origin{Door: l.Sessions, Remote: c.RemoteAddr().String()}
+	c.address = origin.Network()
+	if l.Sessions != "" {
+		c.session = &Session{limits: &l.Limits, conn: c, origin: origin, checking: make(chan struct{}, 1), admitted: make(chan struct{})}
+		c.session.ctx, c.session.cancel = context.WithCancel(context.Background())
+	}
+	if evicted := l.addPending(c); evicted != nil {
+		evicted.reject(Crowded)
+	}
+}
+
+// takeSlot admits c or counts it as overflow, and reports whether there was room for either.
+func (l *limiter) takeSlot(c *conn) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.admitted < l.Connections:
+		c.state = admitted
+		l.admitted++
+	case l.overflow < l.Overflow:
+		c.state = overflow
+		l.overflow++
+	}
+	return c.state != released
+}
+
+// release stops counting c. The caller holds the lock.
+func (l *limiter) release(c *conn) {
+	switch c.state {
+	case pending:
+		l.removePending(c)
+	case admitted:
+		l.admitted--
+	case overflow:
+		l.overflow--
+	}
+	c.state = released
+}
+
+// ErrFull is the error of Admit at a listener that has no free slot.
+var ErrFull = errors.New("the listener has reached its connection limit")
+
+// Admit gives a pending connection a slot. It returns nil for a connection that has one already, or did not come from Limit. After
+// an error the caller closes the connection. Errors: ErrFull; net.ErrClosed if the connection was closed or evicted meanwhile.
+func Admit(nc net.Conn) error {
+	c := connOf(nc)
+	if c == nil {
+		return nil
+	}
+	err := c.limiter.admit(c)
+	if security := c.limiter.Security; errors.Is(err, ErrFull) && security.Enabled() {
+		security.Reject(c.RemoteAddr().String(), Full, nil)
+	}
+	return err
+}
+
+func (l *limiter) admit(c *conn) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case c.state == admitted:
+		return nil
+	case c.state == released:
+		return net.ErrClosed
+	case c.state == overflow, l.admitted >= l.Connections:
+		return ErrFull
+	}
+	l.addresses[c.address].recordSuccess(c)
+	l.release(c)
+	c.state = admitted
+	l.admitted++
+	return nil
+}
+
+// Close implements net.Conn.
+func (c *conn) Close() error {
+	c.limiter.mu.Lock()
+	c.limiter.release(c)
+	c.limiter.mu.Unlock()
+	if c.session != nil {
+		c.session.cancel()
+	}
+	return c.Conn.Close()
+}
+
+// NetConn returns the socket, for what only a socket can do, such as writev.
+func (c *conn) NetConn() net.Conn { return c.Conn }
+
+// connOf finds the limiter's connection below TLS, or below any other wrapper with a method NetConn. It is nil if there is none.
+func connOf(c net.Conn) *conn {
+	for {
+		switch at := c.(type) {
+		case *conn:
+			return at
+		case interface{ NetConn() net.Conn }:
+			c = at.NetConn()
+		default:
+			return nil
+		}
+	}
 }
 
 // WriteBuffers writes all of b to a connection, with one system call where the connection can do that. It consumes b.
@@ -53,11 +204,10 @@ func WriteBuffers(c net.Conn, b *net.Buffers) (int64, error) {
 	}
 }
 
-// NetConn returns the socket, for what only that can do.
-func (c *conn) NetConn() net.Conn { return c.Conn }
-
-// Close implements net.Conn.
-func (c *conn) Close() error {
-	c.once.Do(func() { <-c.l.taken })
-	return c.Conn.Close()
+// Abort closes a connection at once. Close of a TLS connection may write for some seconds first.
+func Abort(c net.Conn) {
+	if secure, ok := c.(*tls.Conn); ok {
+		c = secure.NetConn()
+	}
+	_ = c.Close()
 }

@@ -16,7 +16,7 @@ func TestLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused := make(chan struct{}, 8)
-	l := listener.Limit(raw, 1, func(net.Conn) { refused <- struct{}{} })
+	l := listener.Limit(raw, listener.Limits{Connections: 1, Full: func(net.Conn) { refused <- struct{}{} }})
 	accepted := make(chan net.Conn, 8)
 	ended := make(chan error, 1)
 	go func() {
@@ -91,7 +91,7 @@ func TestWriteBuffers(t *testing.T) {
 		t.Fatal(err)
 	}
 	counting := &countedListener{Listener: raw}
-	l := listener.Limit(counting, 1, func(net.Conn) {})
+	l := listener.Limit(counting, listener.Limits{Connections: 1})
 	defer l.Close()
 	client, err := net.Dial("tcp", raw.Addr().String())
 	if err != nil {

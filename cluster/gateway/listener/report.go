@@ -6,6 +6,21 @@ import (
 	"time"
 )
 
+// Reason says why a connection was rejected.
+type Reason string
+
+// The reasons.
+const (
+	Crowded    Reason = "crowded"    // too many connections were pending
+	Late       Reason = "late"       // the client did not authenticate within LoginTimeout
+	Full       Reason = "full"       // the listener has reached its connection limit
+	PlainText  Reason = "plain_text" // a plaintext client at a TLS listener
+	SpeaksTLS  Reason = "speaks_tls" // a TLS client at a plaintext listener
+	Handshake  Reason = "handshake"  // the TLS handshake failed in another way
+	NoLogin    Reason = "no_login"   // the client sent a request before it had authenticated
+	Unreadable Reason = "unreadable" // the client does not speak the listener's protocol
+)
+
 // reportsAMinute bounds the log lines of each reason. Anybody who reaches a door can cause them.
 const reportsAMinute = 20
 

@@ -21,6 +21,16 @@ type Security struct {
 	Rejected func(remote string, why Reason, err error)
 }
 
+// Enabled reports whether a client needs a TLS handshake or authentication before it is admitted.
+func (e Security) Enabled() bool { return e.TLS != nil || e.Authenticator != nil }
+
+// Reject reports a rejected connection to Rejected. err may be nil.
+func (e Security) Reject(remote string, why Reason, err error) {
+	if e.Rejected != nil {
+		e.Rejected(remote, why, err)
+	}
+}
+
 // Origin is where a login comes from.
 type Origin struct {
 	Door   string               // "kafka", "grpc", "nats" or "http"

@@ -37,7 +37,7 @@ func (v *Session) Login(ctx context.Context, authorization []string) (*caller.Pr
 	switch {
 	case !v.Shows(authorization):
 		if !v.told.Swap(true) {
-			v.door.Security.Reject(v.origin.Remote, NoLogin, nil)
+			v.limits.Security.Reject(v.origin.Remote, NoLogin, nil)
 		}
 		return nil, noLogin()
 	case len(authorization) > 1:
@@ -72,7 +72,7 @@ func (v *Session) fresh(l login) bool {
 	if l.refusal != nil {
 		return time.Since(l.at) < refusalLasts
 	}
-	return v.door.Security.Authenticator.Check(l.who) == nil
+	return v.limits.Security.Authenticator.Check(l.who) == nil
 }
 
 // holds reports whether any login does. Call it with the lock held.
@@ -91,8 +91,8 @@ func (v *Session) check(ctx context.Context, key digest, header string) login {
 	defer cancel()
 	var l login
 	select {
-	case v.turn <- struct{}{}:
-		defer func() { <-v.turn }()
+	case v.checking <- struct{}{}:
+		defer func() { <-v.checking }()
 		if l, known := v.known(key); known {
 			return l
 		}
@@ -113,7 +113,7 @@ func (v *Session) check(ctx context.Context, key digest, header string) login {
 }
 
 func (v *Session) ask(ctx context.Context, header string) (p *caller.Principal, err error) {
-	logins := v.door.Security.Authenticator
+	logins := v.limits.Security.Authenticator
 	c, ok := parse(header)
 	switch {
 	case header == "":

@@ -67,7 +67,7 @@ func (pipes) Accept() (net.Conn, error) {
 func inBubble(t *testing.T, test func(t *testing.T, l *logins, come func(*tls.ConnectionState) *Session)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &logins{}
-		door := SessionConfig{Name: "test", Security: Security{Authenticator: l}, Connections: 1, Full: func() {}}.Listen(pipes{})
+		door := Limit(pipes{}, Limits{Sessions: "test", Security: Security{Authenticator: l}, Connections: 1, Full: func(net.Conn) {}})
 		test(t, l, func(state *tls.ConnectionState) *Session {
 			c, err := door.Accept()
 			if err == nil {

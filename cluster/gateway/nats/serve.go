@@ -51,9 +51,8 @@ func Serve(ctx context.Context, l net.Listener, o Options) {
 	}
 	life, end := context.WithCancel(context.Background())
 	defer end()
-	if s.life = life; o.Security.Enabled() {
-		l = o.Security.Listen(l, s.o.MaxConnections)
-	}
+	s.life = life
+	l = listener.Limit(l, listener.Limits{Security: o.Security, Connections: s.o.MaxConnections, Overflow: maxRefusals, Full: s.dropped})
 	if o.Security.Authenticator != nil {
 		version := o.Rules.MetadataVersion()
 		s.running.Go(func() { s.watchRights(life, version) })
@@ -108,26 +107,25 @@ func (s *server) tellAddresses() {
 	}
 }
 
+// dropped counts a connection over the limit that was closed without an error message.
+func (s *server) dropped(net.Conn) {
+	s.o.Observer.Opened()
+	s.o.Observer.Closed(CauseLimit)
+}
+
 // open starts a connection.
 func (s *server) open(nc net.Conn) {
+	tooMany := !s.o.Security.Enabled() && listener.Admit(nc) != nil // with security, Admit follows authentication
 	s.o.Observer.Opened()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	over := len(s.conns) - s.o.MaxConnections
-	if s.o.Security.Enabled() {
-		over = -1 // the lobby counts
-	}
-	if over >= maxRefusals {
-		_ = nc.Close()
-		s.o.Observer.Closed(CauseLimit)
-		return
-	}
 	s.lastID++
 	c := newConn(s, nc, s.lastID)
+	c.nc = bare(nc) // for writev and CloseWrite
 	s.conns[c] = struct{}{}
 	s.reading.Add(1)
 	s.running.Go(func() {
-		cause := c.run(over >= 0)
+		cause := c.run(tooMany)
 		s.mu.Lock()
 		delete(s.conns, c)
 		s.mu.Unlock()

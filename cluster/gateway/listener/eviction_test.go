@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"crypto/tls"
 	"errors"
 	"net"
 	"testing"
@@ -21,14 +22,15 @@ func (s *fakeConn) Close() error         { s.closed = true; return nil }
 // hall is a lobby whose connections come when the test says so.
 type hall struct {
 	net.Listener
-	next         *fakeConn
-	pendingConns net.Listener
-	turned       chan Reason
+	next    *fakeConn
+	limiter net.Listener
+	turned  chan Reason
 }
 
 func newHall(connections int) *hall {
 	h := &hall{turned: make(chan Reason, 20*MaxPending)}
-	h.pendingConns = Security{Rejected: func(_ string, why Reason, _ error) { h.turned <- why }}.Listen(h, connections)
+	security := Security{TLS: &tls.Config{}, Rejected: func(_ string, why Reason, _ error) { h.turned <- why }}
+	h.limiter = Limit(h, Limits{Security: security, Connections: connections})
 	return h
 }
 
@@ -36,7 +38,7 @@ func (h *hall) Accept() (net.Conn, error) { return h.next, nil }
 
 func (h *hall) come(from string) (net.Conn, *fakeConn) {
 	h.next = &fakeConn{from: from}
-	c, _ := h.pendingConns.Accept()
+	c, _ := h.limiter.Accept()
 	return c, h.next
 }
 
@@ -106,10 +108,11 @@ func TestPlacesAndDeadline(t *testing.T) {
 
 // Goal: strangers cannot take the memory of a small machine. Method: a full crowd at doors with little, some and much of it.
 func TestLobbyFitsItsMemory(t *testing.T) {
-	for bytes, want := range map[int64]int{1: leastLobby, 32 << 20: 128, 1 << 40: MaxPending} {
+	for bytes, want := range map[int64]int{1: minPending, 32 << 20: 128, 1 << 40: MaxPending} {
 		synctest.Test(t, func(t *testing.T) {
 			h, turned := &hall{}, 0
-			h.pendingConns = Security{PendingBytes: bytes, Rejected: func(_ string, why Reason, _ error) { turned++ }}.Listen(h, 1)
+			security := Security{TLS: &tls.Config{}, PendingBytes: bytes, Rejected: func(string, Reason, error) { turned++ }}
+			h.limiter = Limit(h, Limits{Security: security, Connections: 1})
 			for range 2 * MaxPending {
 				h.come("10.0.0.1")
 			}
@@ -164,4 +167,28 @@ func TestStormUndoesFewLogins(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Goal: without security, a bounded number of connections over the limit reach the gateway, and hold no slot. Method: one slot and
+// one overflow connection; the third connection is closed in Accept, whose callback frees the slot for the fourth.
+func TestOverflow(t *testing.T) {
+	h := &hall{}
+	var first net.Conn
+	h.limiter = Limit(h, Limits{Connections: 1, Overflow: 1, Full: func(net.Conn) {
+		_ = first.Close()
+		h.next = &fakeConn{}
+	}})
+	first, _ = h.come("10.0.0.1")
+	second, _ := h.come("10.0.0.1")
+	if a, b := Admit(first), Admit(second); a != nil || !errors.Is(b, ErrFull) {
+		t.Fatalf("the first two: %v, %v", a, b)
+	}
+	fourth, _ := h.come("10.0.0.1")
+	if a, b := Admit(fourth), Admit(second); a != nil || !errors.Is(b, ErrFull) {
+		t.Errorf("after the slot was freed: %v, %v", a, b)
+	}
+	_ = second.Close()
+	if fifth, socket := h.come("10.0.0.1"); !errors.Is(Admit(fifth), ErrFull) || socket.closed || connOf(fourth).state != admitted {
+		t.Error("a closed overflow connection still counts")
+	}
 }
