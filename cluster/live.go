@@ -9,8 +9,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/observe"
 
-	"github.com/millstream-io/millstream/cluster/gateway/feed"
-	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/partition/config"
@@ -32,7 +30,7 @@ const (
 	reportPatience = time.Second
 )
 
-// lookout is the feed.Source of a member, and what it tells the feeds of the others.
+// lookout is the api.Source of a member, and what it tells the feeds of the others.
 type lookout struct {
 	m         *Member
 	began     time.Time
@@ -50,9 +48,6 @@ func newLookout(m *Member) *lookout {
 	l.lags.turn, l.actors.turn = make(chan struct{}, 1), make(chan struct{}, 1)
 	return l
 }
-
-// feedRoutes serves the live feed, the lags and the actors.
-func (m *Member) feedRoutes(x *router.Router) { feed.Mount(x, m.lookout) }
 
 // open is the last step of the member's start: what it reads is set by then.
 func (l *lookout) open() {
@@ -111,7 +106,7 @@ func (l *lookout) noteLags(ctx context.Context, h *live.History) {
 	h.Note(l.m.config.Now().UnixMilli(), l.layouts.ofTable(l.m.table.Load()).shapes, parts)
 }
 
-// Lags implements feed.Source.
+// Lags implements api.Source.
 func (l *lookout) Lags(ctx context.Context, group string) (lags live.Lags, err error) {
 	known := false
 	err = l.lags.use(ctx, l.noteLags, func(h *live.History) bool {

@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Actors implements feed.Source.
+// Actors implements api.Source.
 func (l *lookout) Actors(ctx context.Context) (all []live.Actors, err error) {
 	err = l.actors.use(ctx, l.askActors, func(newest *[]live.Actors) bool {
 		all = *newest

@@ -9,7 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/feed"
+	"github.com/millstream-io/millstream/cluster/gateway/http/api"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -28,15 +28,15 @@ type watch struct {
 	heard  atomic.Pointer[map[record.MemberID]int64] // when the controller heard of members last, in milliseconds
 }
 
-// Watch implements feed.Source.
-func (l *lookout) Watch() feed.Watch {
+// Watch implements api.Source.
+func (l *lookout) Watch() api.Watch {
 	return &watch{l: l, asked: map[record.MemberID]chan live.Seat{}}
 }
 
-// Close implements feed.Watch.
+// Close implements api.Watch.
 func (w *watch) Close() { w.asking.Wait() }
 
-// Sample implements feed.Watch.
+// Sample implements api.Watch.
 func (w *watch) Sample(ctx context.Context) *live.State {
 	m := w.l.m
 	soon, cancel := context.WithTimeout(ctx, samplePatience)

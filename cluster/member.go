@@ -137,7 +137,8 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	m.damage = newDamageLog(m.config.Logger, m.replicaName)
 	m.damage.tell = m.tellReplica
 	m.inquiry = fanout.New(fanout.Options{Now: m.config.Now, Logger: m.config.Logger})
-	m.offerCentral()
+	offerLogs(m.inquiry, m.logbook, &m.id.member, m.config.Now)
+	offerMetrics(m.inquiry, m.metrics, m.bulletins, m.config.Now)
 	m.lookout = newLookout(m)
 	starting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)

@@ -113,7 +113,7 @@ func (m *Member) openActors(ctx context.Context) error {
 	})
 	port := &broker.HostPort{Shared: m.config.linked()}
 	m.apps = m.newApps(port)
-	m.inquiry.Offer(traceReport, m.reportTraces)
+	offerTraces(m.inquiry, m.apps.Traces)
 	groups, err := newGroupHost(m)
 	if err != nil {
 		return err

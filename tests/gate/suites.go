@@ -30,7 +30,7 @@ const (
 	natsAPI  = "cluster/gateway/nats/... proto/nats/... partition/stream/... partition/queue/... actors/stream/... cluster/queues/... "
 	tasks    = "cluster/app/... cluster/host/... topology/task/... actors/task/... actors/standby/... partition/placement/... " +
 		"topology/watermark actors/survey "
-	security   = "cluster/security/... cluster/gateway/listener/... cluster/gateway/listener/... partition/permit/... "
+	security   = "cluster/security/... cluster/gateway/listener/... partition/permit/... "
 	connectAPI = "cluster/worker/... actors/connector/... topology/connect/... "
 )
 
@@ -269,7 +269,7 @@ func programSuites(z *sizes) []step {
 				"go", "build", "-o", os.DevNull, "./cmd/millstream", "./cluster/...", "./topology/...", "./state/...")
 		}}
 	}
-	const consoleAPI = "cluster/gateway/http/console/... cluster/gateway/http/api/... cluster/gateway/feed/... cluster/observe/live/... tests/browser"
+	const consoleAPI = "cluster/gateway/http/console/... cluster/gateway/http/api/... cluster/observe/live/... tests/browser"
 	return []step{
 		suite("jobs/programs", 140, tasks+"tests/jobs/...", slices.Concat(java, python), jobs("", names("MemberIsLost"))),
 		suite("jobs/kafka", 30, "cluster/host/... cmd/millstream/load", java, goTest{packages: "./cluster/host/kafka ./cmd/millstream/load"}),

@@ -15,33 +15,21 @@ var doors = map[string][]string{
 		"proto/access", "proto/fault", "proto/record", "topology", "topology/query",
 		"cluster/registry", "state/schema", // the schemas of records, which it shows to who may know their subjects
 		"topology/connect", "topology/connect/data", // what a filter sees
+		"cluster/observe/fanout", "cluster/observe/logbuffer", // the log lines of all nodes, which it filters by the port's ACLs
+		"cluster/observe/live", "cluster/app", "cluster/app/trace", "topology/plan", // the live feed, traces and graphs
 	},
-	"cluster/gateway/budget":   {},
-	"cluster/gateway/listener": {"cluster/caller"},
-	"cluster/gateway/listener": {},
-	"cluster/gateway/listener": {"cluster/caller", "cluster/gateway/listener", "proto/fault"},
-	"cluster/gateway/http": {
-		"cluster/broker", "cluster/gateway/listener", "cluster/gateway/http/router", "cluster/gateway/listener", "cluster/gateway/listener",
-		"proto/access", "proto/fault",
-	},
+	"cluster/gateway/budget":       {},
+	"cluster/gateway/listener":     {"cluster/caller", "proto/fault"},
+	"cluster/gateway/http":         {"cluster/broker", "cluster/gateway/http/router", "cluster/gateway/listener", "proto/access", "proto/fault"},
 	"cluster/gateway/http/console": {"cluster/broker", "cluster/gateway/http/router", "proto/fault"},
 	"cluster/gateway/http/router":  {"cluster/broker", "cluster/gateway/listener", "proto/access", "proto/fault"},
-	"cluster/gateway/central": {
-		"cluster/gateway/http/router", "proto/access", "proto/fault", "proto/record",
-		"cluster/observe/fanout", "cluster/observe/logbuffer", // the lines of all members, which it holds to the rights that the port tells
-	},
-	"cluster/gateway/feed": {"cluster/gateway/http/router", "cluster/observe/live", "proto/access", "proto/fault"},
-	"cluster/gateway/insight": {
-		"cluster/app", "cluster/app/trace", "cluster/broker", "cluster/gateway/http/router", "proto/access", "proto/fault", "proto/record",
-		"topology/plan",
-	},
 	"cluster/gateway/kafka": {
-		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/listener",
+		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener",
 		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/record", "proto/uncleared",
 		"cluster/observe/jobreport", // what jobs tell with their heartbeats, which it takes from those whom the port allows
 	},
 	"cluster/gateway/nats": {
-		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/listener", "cluster/gateway/nats/router",
+		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/nats/router",
 		"proto/access", "proto/fault", "proto/nats", "proto/record",
 	},
 	"cluster/gateway/http/restproxy": {
@@ -62,8 +50,8 @@ var doors = map[string][]string{
 		"proto/record",
 	},
 	"cluster/gateway/grpc": {
-		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/listener",
-		"cluster/caller", "cluster/gateway/listener",
+		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/listener",
+		"cluster/caller",
 		"cluster/health",       // judges what the port has told
 		"cluster/queues",       // makes one queue of those of a topic's partitions, and asks the port
 		"cluster/subscription", // the memberships behind Consume, which ask the port

@@ -17,15 +17,15 @@ import (
 
 // login sends a user's password with each request.
 type login struct {
-	way  http.RoundTripper
-	user string
+	way            http.RoundTripper
+	user, password string
 }
 
 func passwordOf(user string) string { return "the long password of " + user }
 
 func (l login) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	r.SetBasicAuth(l.user, passwordOf(l.user))
+	r.SetBasicAuth(l.user, l.password)
 	return l.way.RoundTrip(r)
 }
 
@@ -46,7 +46,7 @@ func secured(t *testing.T) (admin, user door) {
 	as := func(name string) door {
 		way := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true}
 		t.Cleanup(way.CloseIdleConnections)
-		d.base, d.plain = "https://"+d.HTTPAddr(), &http.Client{Transport: login{way, name}}
+		d.base, d.plain = "https://"+d.HTTPAddr(), &http.Client{Transport: login{way, name, passwordOf(name)}}
 		d.http = routertest.Client(t, d.base, d.plain.Transport)
 		return d
 	}

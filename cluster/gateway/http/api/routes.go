@@ -4,15 +4,18 @@ import (
 	"context"
 	_ "embed"
 	"maps"
+	"net/http"
 	"net/url"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
+	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -36,12 +39,26 @@ type Options struct {
 	Filter func(source string) (match func(*connect.Record) (bool, error), err error)
 	// Now is the member's clock.
 	Now func() time.Time
+
+	// Source provides the live feed.
+	Source Source
+	// Logs sends a request to all nodes, which each respond with ReportLogs.
+	Logs func(ctx context.Context, request []byte) []fanout.Response
+	// Traces sends the JSON of a trace.Question to all nodes, and checks no ACLs. It blocks until all have responded or ctx ends.
+	Traces func(ctx context.Context, request []byte) []fanout.Response
+	// Metrics collects the metrics of all nodes, and returns a handler that writes them once.
+	Metrics func(context.Context) http.Handler
+	// AuditTopic is the topic that a caller must be allowed to read to see log lines about denied requests, which repeat its records.
+	AuditTopic string
 }
 
 type routes struct {
 	Options
 	producers producers
 	filtering chan struct{} // has a value for each filter at work
+	hub       hub
+	searches  chan struct{} // has a value for each running log search
+	scrapes   atomic.Int32
 }
 
 // call is a request to one of the routes.
@@ -53,7 +70,10 @@ type call struct {
 
 // Mount adds the routes to a door.
 func Mount(d *router.Router, o Options) {
-	r := &routes{Options: o, filtering: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+	r := &routes{
+		Options: o, filtering: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+		hub: hub{watch: o.Source.Watch}, searches: make(chan struct{}, maxSearches),
+	}
 	d.Mount(router.Set{OpenAPI: openAPI, Patience: patience, Routes: map[string]router.Route{
 		"GET /api/v1/topics":                  r.route(call.listTopics),
 		"POST /api/v1/topics":                 r.route(call.createTopic),
@@ -79,6 +99,19 @@ func Mount(d *router.Router, o Options) {
 
 		"GET /api/v1/cluster":                             r.route(call.showCluster),
 		"GET /api/v1/cluster/members/{member}/ok-to-stop": r.route(call.okToStop),
+	}})
+	// The monitoring routes have the default timeout, and ignore unknown parameters.
+	d.Mount(router.Set{Routes: map[string]router.Route{
+		"GET /api/v1/live":                       r.live,
+		"GET /api/v1/groups/{group}/lag-history": r.lagHistory,
+		"GET /api/v1/actors":                     r.actors,
+		"GET /api/v1/logs":                       r.logs,
+		"GET /metrics/cluster":                   r.metrics,
+		"GET /api/v1/apps/{app}/graph":           graph,
+
+		"POST /api/v1/topics/{topic}/trace":                                        o.startTracing,
+		"GET /api/v1/topics/{topic}/trace":                                         o.listTraces,
+		"GET /api/v1/topics/{topic}/partitions/{partition}/records/{offset}/trace": o.traceRecord,
 	}})
 }
 

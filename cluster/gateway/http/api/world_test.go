@@ -15,6 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router/routertest"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/topology/connect/transform/expression"
 )
@@ -26,25 +27,31 @@ const lines = "Content-Type: application/x-ndjson"
 // door is a member, asked through a client that holds every answer to the OpenAPI document.
 type door struct {
 	*cluster.Member
-	t     *testing.T
+	t     testing.TB
 	ctx   context.Context
 	base  string
 	http  *http.Client
 	plain *http.Client // for routes that the document does not describe
 }
 
-func start(t *testing.T, c cluster.Config) door {
+// limit is how long a test waits for a named fact; far more than it takes.
+const limit = 3 * time.Minute
+
+const loopback = "127.0.0.1:0"
+
+// start starts a node, and gives it no client yet.
+func start(t testing.TB, c cluster.Config) door {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
-	c.DataDir, c.HTTP, c.Schemas, c.Filter = t.TempDir(), "127.0.0.1:0", languages.All(), expression.Filter
+	c.DataDir, c.HTTP, c.Schemas, c.Filter = t.TempDir(), loopback, languages.All(), expression.Filter
 	m, err := cluster.Start(ctx, c)
 	check(t, err)
 	t.Cleanup(func() { check(t, m.Close()) })
 	return door{Member: m, t: t, ctx: ctx, base: "http://" + m.HTTPAddr()}
 }
 
-func open(t *testing.T, c cluster.Config) door {
+func open(t testing.TB, c cluster.Config) door {
 	t.Helper()
 	d := start(t, c)
 	way := &http.Transport{}
@@ -53,7 +60,7 @@ func open(t *testing.T, c cluster.Config) door {
 	return d
 }
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -95,20 +102,23 @@ func (d door) want(status int, text, request, body string, headers ...string) st
 	return answer
 }
 
-// until asks until the answer has a text.
-func (d door) until(text, request string) {
+// poll calls holds until it reports true. got is what the test prints if it never does.
+func (d door) poll(want string, holds func() (got string, ok bool)) {
 	d.t.Helper()
-	for {
-		_, answer := d.ask(request, "")
-		if strings.Contains(answer, text) {
-			return
-		}
-		select {
-		case <-d.ctx.Done():
-			d.t.Fatalf("%s: %s, want %s", request, answer, text)
-		case <-time.After(20 * time.Millisecond):
+	for got, ok := holds(); !ok; got, ok = holds() {
+		if backoff.Sleep(d.ctx, 10*time.Millisecond) != nil {
+			d.t.Fatalf("got\n%s\nwant\n%s", got, want)
 		}
 	}
+}
+
+// until repeats a request until the response contains a text.
+func (d door) until(text, request string) {
+	d.t.Helper()
+	d.poll(request+": "+text, func() (string, bool) {
+		_, response := d.ask(request, "")
+		return response, strings.Contains(response, text)
+	})
 }
 
 type line struct {

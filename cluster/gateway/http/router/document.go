@@ -57,6 +57,9 @@ func (d *Router) document() (*document, error) {
 }
 
 func (d *document) add(text []byte) error {
+	if text == nil {
+		return nil
+	}
 	var part document
 	if err := json.Unmarshal(text, &part); err != nil {
 		return err

@@ -36,7 +36,7 @@ type Route func(*Call) error
 type Set struct {
 	// Routes are by the patterns of http.ServeMux, each with its method.
 	Routes map[string]Route
-	// OpenAPI is the part of the document that describes them.
+	// OpenAPI is the part of the document that describes them; nil if the part of another set does.
 	OpenAPI []byte
 	// Refuse answers with an error in a form of the set's own, by Call.JSON; nil is this package's. Refusal helps with it. It is
 	// not called once the head is sent.

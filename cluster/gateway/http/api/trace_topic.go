@@ -1,9 +1,12 @@
-package insight
+package api
 
 import (
 	"cmp"
+	"context"
+	"encoding/json"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/app/trace"
@@ -12,6 +15,33 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
+
+// traceTimeout is how long a node may take to return the traces that it has in memory.
+const traceTimeout = 2 * time.Second
+
+// nodeTraces is the response of one node, or why there is none.
+type nodeTraces struct {
+	Member record.MemberID
+	Apps   []trace.Told
+	Err    error
+}
+
+// requestTraces sends q to all nodes.
+func (o Options) requestTraces(c *router.Call, q trace.Question) (all []nodeTraces) {
+	if len(q.Apps) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), traceTimeout)
+	defer cancel()
+	for _, response := range o.Traces(ctx, router.AppendJSON(nil, q)) {
+		traces := nodeTraces{Member: response.Member, Err: response.Err}
+		if response.Err == nil {
+			traces.Err = json.Unmarshal(response.Report, &traces.Apps)
+		}
+		all = append(all, traces)
+	}
+	return all
+}
 
 // tracing says for whom tracing is on, and until when for all of them.
 type tracing struct {
@@ -70,16 +100,16 @@ func downstream(all []app.Report, topic string) []string {
 	return names
 }
 
-func (o Options) switchOn(c *router.Call) error {
+func (o Options) startTracing(c *router.Call) error {
 	t, err := readable(c)
 	if err != nil {
 		return err
 	}
 	q := trace.Question{Apps: downstream(c.Port.Apps(c.Who), t.Name), SwitchOn: true}
-	return c.JSON(http.StatusOK, o.tracing(q.Apps, o.ask(c, q)))
+	return c.JSON(http.StatusOK, o.tracing(q.Apps, o.requestTraces(c, q)))
 }
 
-func (o Options) tracing(apps []string, answers []Answer) tracing {
+func (o Options) tracing(apps []string, answers []nodeTraces) tracing {
 	t, left := tracing{Apps: apps, Untold: []untold{}}, []int64{}
 	for _, a := range answers {
 		if a.Err != nil {
@@ -95,13 +125,13 @@ func (o Options) tracing(apps []string, answers []Answer) tracing {
 	return t
 }
 
-func (o Options) list(c *router.Call) error {
+func (o Options) listTraces(c *router.Call) error {
 	t, err := readable(c)
 	if err != nil {
 		return err
 	}
 	q := trace.Question{Apps: readers(c.Port.Apps(c.Who), t.Name), Topic: t.Name}
-	answers := o.ask(c, q)
+	answers := o.requestTraces(c, q)
 	return c.JSON(http.StatusOK, struct {
 		tracing
 		Records []trace.Place `json:"records"`
@@ -109,7 +139,7 @@ func (o Options) list(c *router.Call) error {
 }
 
 // newest returns the records that were traced last, the newest first and each once.
-func newest(answers []Answer) []trace.Place {
+func newest(answers []nodeTraces) []trace.Place {
 	var all []trace.Recent
 	for _, a := range answers {
 		for _, told := range a.Apps {

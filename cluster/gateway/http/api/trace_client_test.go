@@ -1,4 +1,4 @@
-package insight_test
+package api_test
 
 import (
 	"context"
@@ -17,50 +17,27 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/app/trace"
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cluster/gateway/http/router/routertest"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
 )
 
-// patience bounds every wait of these tests.
-const patience = 2 * time.Minute
+// world is a node with helpers for applications and their traces.
+type world struct{ door }
 
-// world is a member with its HTTP door.
-type world struct {
-	*cluster.Member
-	t    *testing.T
-	http *http.Client
-}
-
-func start(t *testing.T, c cluster.Config) *world {
+func startTraced(t *testing.T, c cluster.Config) *world {
 	t.Helper()
-	c.DataDir, c.HTTP, c.CommitInterval, c.Logger = t.TempDir(), "127.0.0.1:0", 10*time.Millisecond, slog.New(slog.DiscardHandler)
-	m, err := cluster.Start(t.Context(), c)
-	check(t, err)
-	t.Cleanup(func() { check(t, m.Close()) })
-	return &world{m, t, routertest.Client(t, "http://"+m.HTTPAddr(), nil)}
+	c.CommitInterval, c.Logger = 10*time.Millisecond, slog.New(slog.DiscardHandler)
+	return &world{open(t, c)}
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// await asks until it gets what it wants.
+// await polls until got returns want.
 func (w *world) await(want string, got func() string) {
 	w.t.Helper()
-	look, over := time.NewTicker(5*time.Millisecond), time.After(patience)
-	defer look.Stop()
-	for is := got(); is != want; is = got() {
-		select {
-		case <-look.C:
-		case <-over:
-			w.t.Fatalf("got\n%s\nwant\n%s", is, want)
-		}
-	}
+	w.poll(want, func() (string, bool) {
+		is := got()
+		return is, is == want
+	})
 }
 
 func textTopic(name string) topology.Topic[string, string] {
@@ -105,7 +82,7 @@ func place(topic string, p record.Partition, at record.Offset) string {
 	return fmt.Sprintf("%s/%d@%d", topic, p, at)
 }
 
-func line(value string) client.Record {
+func lineRecord(value string) client.Record {
 	return client.Record{Topic: "lines", Key: []byte("k"), Value: []byte(value)}
 }
 
@@ -116,7 +93,7 @@ func (w *world) ask(method, path string, into any) string {
 	check(w.t, err)
 	way := w.http
 	if !strings.HasPrefix(path, "/api/") {
-		way, r.Close = http.DefaultClient, true
+		way = w.plain
 	}
 	a, err := way.Do(r)
 	check(w.t, err)

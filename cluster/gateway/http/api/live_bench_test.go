@@ -1,6 +1,6 @@
 //go:build unix
 
-package feed_test
+package api_test
 
 import (
 	"fmt"
@@ -30,7 +30,7 @@ func load(b *testing.B, f func()) float64 {
 func BenchmarkTenPages(b *testing.B) {
 	for _, topics := range []int{10, 1000} {
 		b.Run(fmt.Sprintf("topics=%d", topics), func(b *testing.B) {
-			r := start(b, nil)
+			r := startLive(b, nil)
 			r.http = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // which checks nothing
 			for i := range topics {
 				name, at := fmt.Sprint("topic-", i), make([]client.GroupOffset, 10)

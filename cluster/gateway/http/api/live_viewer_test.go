@@ -1,4 +1,4 @@
-package feed_test
+package api_test
 
 import (
 	"bufio"
@@ -11,69 +11,35 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router/routertest"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// rig is a node with helpers for the live feed.
+type rig struct{ door }
 
-// limit is how long a test waits for a named fact; far more than it takes.
-const limit = 2 * time.Minute
-
-const loopback = "127.0.0.1:0"
-
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// rig is a member, and a client that holds its answers to the OpenAPI document.
-type rig struct {
-	*cluster.Member
-	t    testing.TB
-	http *http.Client
-}
-
-func start(t testing.TB, change func(*cluster.Config)) *rig {
+func startLive(t testing.TB, change func(*cluster.Config)) *rig {
 	t.Helper()
 	c := cluster.Defaults()
-	c.DataDir, c.HTTP, c.GroupRebalanceDelay = t.TempDir(), loopback, time.Millisecond
+	c.GroupRebalanceDelay = time.Millisecond
 	if change != nil {
 		change(&c)
 	}
-	m, err := cluster.Start(t.Context(), c)
-	check(t, err)
-	t.Cleanup(func() { check(t, m.Close()) })
-	r := &rig{Member: m, t: t}
 	if c.Security.AdminPassword != "" {
-		return r.as("admin", c.Security.AdminPassword)
+		return (&rig{start(t, c)}).as("admin", c.Security.AdminPassword)
 	}
-	r.http = routertest.Client(t, "http://"+m.HTTPAddr(), nil)
-	return r
-}
-
-type login struct {
-	user, password string
-	way            *http.Transport
-}
-
-func (l login) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context())
-	r.SetBasicAuth(l.user, l.password)
-	return l.way.RoundTrip(r)
+	return &rig{open(t, c)}
 }
 
 // as is the rig for another user.
 func (r *rig) as(user, password string) *rig {
 	way := &http.Transport{}
 	r.t.Cleanup(way.CloseIdleConnections)
-	return &rig{r.Member, r.t, routertest.Client(r.t, "http://"+r.HTTPAddr(), login{user, password, way})}
+	other := *r
+	other.http = routertest.Client(r.t, r.base, login{way, user, password})
+	return &other
 }
 
 func (r *rig) open(path, accept string) *http.Response {

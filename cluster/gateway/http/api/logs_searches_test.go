@@ -1,4 +1,4 @@
-package central
+package api
 
 import (
 	"context"
@@ -27,7 +27,7 @@ func TestSearchesTakeTurns(t *testing.T) {
 		o := Options{Logs: func(context.Context, []byte) []fanout.Response { asked.Add(1); <-answer; return nil }}
 		var all sync.WaitGroup
 		for range 5 {
-			r := reading{o: o, c: &router.Call{Request: httptest.NewRequest("GET", "/", nil), Guest: &router.Guest{}, Port: noRights{}}}
+			r := logReader{o: o, c: &router.Call{Request: httptest.NewRequest("GET", "/", nil), Guest: &router.Guest{}, Port: noRights{}}}
 			all.Go(func() {
 				if _, err := r.newest(searches); err != nil {
 					t.Error(err)

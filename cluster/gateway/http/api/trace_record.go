@@ -1,4 +1,4 @@
-package insight
+package api
 
 import (
 	"cmp"
@@ -22,7 +22,7 @@ type followed struct {
 	*trace.Record
 }
 
-func (o Options) follow(c *router.Call) error {
+func (o Options) traceRecord(c *router.Call) error {
 	t, err := readable(c)
 	if err != nil {
 		return err
@@ -32,7 +32,7 @@ func (o Options) follow(c *router.Call) error {
 		return err
 	}
 	q := trace.Question{Apps: readers(c.Port.Apps(c.Who), t.Name), Topic: t.Name, Record: &at}
-	answers, done, stands := o.ask(c, q), map[string]*trace.Record{}, map[string]standing{}
+	answers, done, stands := o.requestTraces(c, q), map[string]*trace.Record{}, map[string]standing{}
 	for _, name := range q.Apps {
 		if r := best(answers, name); r != nil && r.State == trace.Done {
 			done[name] = r
@@ -41,7 +41,7 @@ func (o Options) follow(c *router.Call) error {
 		}
 	}
 	if len(stands) > 0 { // a task tells of a record before it commits it: what had no trace after its commit will never have one
-		answers = o.ask(c, q)
+		answers = o.requestTraces(c, q)
 	}
 	all := []followed{}
 	for _, name := range q.Apps {
@@ -74,7 +74,7 @@ func placeIn(t broker.Topic, partition, offset string) (trace.Place, error) {
 }
 
 // best is the trace that has got furthest, of those that members have of a record: its task may have moved. nil: there is none.
-func best(answers []Answer, name string) (r *trace.Record) {
+func best(answers []nodeTraces, name string) (r *trace.Record) {
 	ranks := []string{trace.Unknown, trace.Pending, trace.Done}
 	for _, a := range answers {
 		for _, told := range a.Apps {
@@ -104,7 +104,7 @@ func standingOf(c *router.Call, name, topic string, p record.Partition) standing
 }
 
 // explain returns the trace of a record, or why there is none.
-func (s standing) explain(r *trace.Record, at record.Offset, answers []Answer, name string) *trace.Record {
+func (s standing) explain(r *trace.Record, at record.Offset, answers []nodeTraces, name string) *trace.Record {
 	passed := s.task != nil && s.input.Committed > at
 	failed := r != nil && slices.ContainsFunc(r.Steps, trace.Step.Failed)
 	switch {
@@ -134,7 +134,7 @@ func (s standing) explain(r *trace.Record, at record.Offset, answers []Answer, n
 }
 
 // toldBy is what a member has told of an application. Member 0 is the only one.
-func toldBy(answers []Answer, member record.MemberID, name string) (trace.Told, error) {
+func toldBy(answers []nodeTraces, member record.MemberID, name string) (trace.Told, error) {
 	for _, a := range answers {
 		if a.Member != member && member != 0 {
 			continue

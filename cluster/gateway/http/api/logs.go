@@ -1,4 +1,4 @@
-package central
+package api
 
 import (
 	"cmp"
@@ -16,6 +16,9 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
+// maxSearches bounds concurrent searches for the newest lines, each of which may hold a page from every node. Further ones wait.
+const maxSearches = 16
+
 // followPause is how long who follows waits before members are asked again.
 const followPause = 500 * time.Millisecond
 
@@ -26,11 +29,11 @@ func application(name string) access.Resource {
 	return access.Resource{Kind: access.Topic, Name: name + "-"}
 }
 
-// reading is one request for lines.
-type reading struct {
+// logReader is one request for lines.
+type logReader struct {
 	o       Options
 	c       *router.Call
-	request request
+	request logRequest
 	silent  map[record.MemberID]bool // who was named as not telling, and has not told since
 }
 
@@ -42,13 +45,13 @@ type round struct {
 	hidden          []string // applications that were searched, and that who asks may not see
 }
 
-func (o Options) logs(c *router.Call, searches chan struct{}) error {
-	q, err := parseRequest(c.URL.Query(), o.Now())
+func (rs *routes) logs(c *router.Call) error {
+	q, err := parseLogRequest(c.URL.Query(), rs.Now())
 	if err != nil {
 		return err
 	}
-	r := &reading{o: o, c: c, request: q, silent: map[record.MemberID]bool{}}
-	got, err := r.newest(searches)
+	r := &logReader{o: rs.Options, c: c, request: q, silent: map[record.MemberID]bool{}}
+	got, err := r.newest(rs.searches)
 	if err != nil {
 		return err
 	}
@@ -75,7 +78,7 @@ func (o Options) logs(c *router.Call, searches chan struct{}) error {
 
 // newest is the last lines of all members together. It takes a place in searches: the door's limit on answers that go on counts
 // only later.
-func (r *reading) newest(searches chan struct{}) (round, error) {
+func (r *logReader) newest(searches chan struct{}) (round, error) {
 	select {
 	case searches <- struct{}{}:
 		defer func() { <-searches }()
@@ -94,7 +97,7 @@ func (r *reading) newest(searches chan struct{}) (round, error) {
 
 // admit says in the request whose lines who asks may have now, and refuses one for an owner that they may not see. Connectors
 // are hidden from all who may not alter the cluster.
-func (r *reading) admit() error {
+func (r *logReader) admit() error {
 	c, q := r.c, &r.request
 	switch {
 	case q.Only == "":
@@ -111,7 +114,7 @@ func (r *reading) admit() error {
 }
 
 // ask asks all members once.
-func (r *reading) ask() (round, error) {
+func (r *logReader) ask() (round, error) {
 	if err := r.admit(); err != nil {
 		return round{}, err
 	}
@@ -133,7 +136,7 @@ func (r *reading) ask() (round, error) {
 	return r.merge(answers), nil
 }
 
-func (r *reading) merge(answers []fanout.Response) round {
+func (r *logReader) merge(answers []fanout.Response) round {
 	got, visible := round{cursors: map[record.MemberID]logbuffer.Cursor{}}, map[string]bool{}
 	for _, a := range answers {
 		var p logbuffer.Page
@@ -167,7 +170,7 @@ func (r *reading) merge(answers []fanout.Response) round {
 }
 
 // send hands a round to the client, and notes how far it has read. A member that stays silent is named once.
-func (r *reading) send(out *router.Stream, got round) error {
+func (r *logReader) send(out *router.Stream, got round) error {
 	for id, at := range got.cursors {
 		r.request.Cursors[id], r.silent[id] = at, false
 	}

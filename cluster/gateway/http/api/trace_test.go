@@ -1,4 +1,4 @@
-package insight_test
+package api_test
 
 import (
 	"context"
@@ -28,11 +28,11 @@ const (
 // branch, flat-map, repartition and aggregation.
 func TestCounts(t *testing.T) {
 	t.Parallel()
-	w := start(t, cluster.Config{})
+	w := startTraced(t, cluster.Config{})
 	w.addTopics(1, "lines", "loud", "counts")
 	w.run(counting())
 	for _, v := range []string{"a b c", "# no", "fire!", "why?", "a b", "", "#"} {
-		w.write(line(v))
+		w.write(lineRecord(v))
 	}
 	w.counts("w", "read 7>7, check 7>6, drop 6>4, part 4>4, shout 1>1, alarm 1>1, split 3>5, groupBy-7 5>5, n-repartition-sink 5>5, "+
 		"n-repartition-source 5>5, count 5>5, changes 5>5, write 5>5; "+
@@ -54,32 +54,32 @@ func TestCounts(t *testing.T) {
 // written right after the switch.
 func TestTraces(t *testing.T) {
 	t.Parallel()
-	w := start(t, cluster.Config{})
+	w := startTraced(t, cluster.Config{})
 	w.addTopics(1, "lines", "loud", "counts")
 	w.run(counting())
 	next := topology.NewBuilder("next")
 	topology.From(next, textTopic("loud"), topology.Named("read")).ForEach(func(_, _ string) {}, topology.Named("listen"))
 	w.run(next)
-	early := w.write(line("# early"))
+	early := w.write(lineRecord("# early"))
 	w.await("true", func() string {
 		return fmt.Sprint(strings.Contains(w.ask("GET", tracePath(early), nil), "switch tracing on before"))
 	})
 	w.says("GET", "/api/v1/topics/lines/trace", `"until_ms":0`, `"records":[]`)
 
 	w.says("POST", "/api/v1/topics/lines/trace", `"applications":["next","w"]`, `"untold":[]`)
-	words := w.follow(w.write(line("a b")), twoWords)
+	words := w.follow(w.write(lineRecord("a b")), twoWords)
 	if want := []string{"w-n-repartition/0@0", "w-n-repartition/0@1"}; !slices.Equal(words, want) {
 		t.Fatalf("the words went to %v", words)
 	}
 	if out := w.follow(words[1], oneWord); !slices.Equal(out, []string{"counts/0@1"}) {
 		t.Errorf("the second count went to %v", out)
 	}
-	w.follow(w.write(line("#")), "done: read 1>1 passed, check 1>1 passed, drop 1>0 filtered")
-	dead := w.follow(w.write(line("?")), "done: read 1>1 passed, check 1>0 dead letter process error")
+	w.follow(w.write(lineRecord("#")), "done: read 1>1 passed, check 1>1 passed, drop 1>0 filtered")
+	dead := w.follow(w.write(lineRecord("?")), "done: read 1>1 passed, check 1>0 dead letter process error")
 	if !slices.Equal(dead, []string{"w-dead-letter/0@0"}) {
 		t.Errorf("the dead letter went to %v", dead)
 	}
-	loud := w.follow(w.write(line("!")),
+	loud := w.follow(w.write(lineRecord("!")),
 		"done: read 1>1 passed, check 1>1 passed, drop 1>1 passed, part 1>1 passed, shout 1>1 passed, alarm 1>1 written")
 	w.follow(loud[0], "done: read 1>1 passed, listen 1>0 consumed")
 	w.says("GET", tracePath(early), `"state":"unknown"`, "while tracing was off")
@@ -87,7 +87,7 @@ func TestTraces(t *testing.T) {
 	w.says("GET", "/api/v1/topics/lines/trace", `"records":[{"partition":0,"offset":4},{"partition":0,"offset":3},`)
 
 	check(t, w.PauseApp(t.Context(), "w"))
-	waiting := w.write(line("c d"))
+	waiting := w.write(lineRecord("c d"))
 	w.says("GET", tracePath(waiting), `"state":"pending"`, "is paused")
 	check(t, w.ResumeApp(t.Context(), "w"))
 	w.follow(waiting, twoWords)
@@ -104,7 +104,7 @@ func TestTraces(t *testing.T) {
 // for windows with final results.
 func TestTracesOfWindows(t *testing.T) {
 	t.Parallel()
-	w := start(t, cluster.Config{})
+	w := startTraced(t, cluster.Config{})
 	w.addTopics(1, "lines", "counts")
 	b, named := topology.NewBuilder("w"), topology.Named
 	topology.CountWindowed(topology.From(b, textTopic("lines"), named("read")).GroupByKey(), topology.Tumbling(time.Minute),
@@ -113,17 +113,17 @@ func TestTracesOfWindows(t *testing.T) {
 	w.run(b)
 	w.says("POST", "/api/v1/topics/lines/trace", "200 ")
 	then := time.Now().Add(-time.Hour).UnixMilli()
-	w.follow(w.write(line("a").Timed(then)), "done: read 1>1 passed, count 1>0 stored")
-	w.follow(w.write(line("a").Timed(then+600_000)),
+	w.follow(w.write(lineRecord("a").Timed(then)), "done: read 1>1 passed, count 1>0 stored")
+	w.follow(w.write(lineRecord("a").Timed(then+600_000)),
 		"done: read 1>1 passed, count 1>0 stored, then count 0>1 passed, then changes 1>1 passed, then write 1>1 written")
-	w.follow(w.write(line("a").Timed(then)), "done: read 1>1 passed, count 1>0 late")
+	w.follow(w.write(lineRecord("a").Timed(then)), "done: read 1>1 passed, count 1>0 late")
 	w.follow(w.write(client.Record{Topic: "lines", Value: []byte("a")}.Timed(then)), "done: read 1>1 passed, count 1>0 skipped null key")
 }
 
 // Goal: counts and traces go on behind a call that ends later. Method: the call waits for the test.
 func TestAsync(t *testing.T) {
 	t.Parallel()
-	w := start(t, cluster.Config{})
+	w := startTraced(t, cluster.Config{})
 	w.addTopics(1, "lines", "loud")
 	b, named, answer := topology.NewBuilder("w"), topology.Named, make(chan string, 1)
 	topology.Async(topology.From(b, textTopic("lines"), named("read")), "slow", 1,
@@ -134,10 +134,10 @@ func TestAsync(t *testing.T) {
 			case <-ctx.Done():
 				return "", ctx.Err()
 			}
-		}, named("call"), topology.CallTimeout(patience)).To(textTopic("loud"), named("write"))
+		}, named("call"), topology.CallTimeout(limit)).To(textTopic("loud"), named("write"))
 	w.run(b)
 	w.says("POST", "/api/v1/topics/lines/trace", "200 ")
-	at := w.write(line("a"))
+	at := w.write(lineRecord("a"))
 	w.follow(at, "pending: read 1>1 passed, call 1>0 waiting")
 	w.counts("w", "read 1>1, call 1>0, write 0>0; lines 1, loud 0")
 	answer <- "A"
@@ -150,7 +150,7 @@ func TestAsync(t *testing.T) {
 // Goal: a query of SQL is counted and traced as any application. Method: a filter, and three rows of which it keeps two.
 func TestSQL(t *testing.T) {
 	t.Parallel()
-	w := start(t, cluster.Config{SQL: &statements.Config{}})
+	w := startTraced(t, cluster.Config{SQL: &statements.Config{}})
 	_, err := w.SQL().Execute(t.Context(), statements.Request{Text: `
 		CREATE STREAM lines (n INT) WITH (KAFKA_TOPIC='lines', VALUE_FORMAT='JSON', PARTITIONS=1);
 		CREATE STREAM big WITH (KAFKA_TOPIC='big') AS SELECT n * 2 AS m FROM lines WHERE n > 1 EMIT CHANGES;`})
@@ -177,11 +177,11 @@ func TestSQL(t *testing.T) {
 
 // Goal: graph, counts and traces are those of the whole cluster, also at a member that runs nothing. Method: two members share the
 // tasks, and the third is asked.
-func TestCluster(t *testing.T) {
+func TestTracesInACluster(t *testing.T) {
 	t.Parallel()
-	one := start(t, cluster.Config{Link: "127.0.0.1:0"})
+	one := startTraced(t, cluster.Config{Link: "127.0.0.1:0"})
 	joining := cluster.Config{Link: "127.0.0.1:0", Join: []string{one.LinkAddr().String()}}
-	two, w := start(t, joining), start(t, joining)
+	two, w := startTraced(t, joining), startTraced(t, joining)
 	w.addTopics(2, "lines", "loud", "counts")
 	one.run(counting())
 	two.run(counting())
@@ -204,7 +204,7 @@ func TestCluster(t *testing.T) {
 		`"topics":["lines"],"stores":[]}`)
 	w.says("POST", "/api/v1/topics/lines/trace", `"untold":[]`)
 	for p, text := range []string{"a b", "c d"} {
-		r := line(text)
+		r := lineRecord(text)
 		r.Partition = record.Partition(p)
 		for _, word := range w.follow(w.write(r), twoWords) {
 			if out := w.follow(word, oneWord); len(out) != 1 {

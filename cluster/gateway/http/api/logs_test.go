@@ -1,4 +1,4 @@
-package central_test
+package api_test
 
 import (
 	"fmt"
@@ -14,7 +14,7 @@ import (
 )
 
 // doubler fails at a record that is no number.
-func doubler(t *testing.T, name string) *topology.Topology {
+func doubler(t testing.TB, name string) *topology.Topology {
 	b := topology.NewBuilder(name)
 	numbers, doubled := topology.NewTopic[string, int64]("numbers", nil, nil), topology.NewTopic[string, int64]("doubled", nil, nil)
 	topology.MapValues(topology.From(b, numbers), func(n int64) int64 { return 2 * n }).To(doubled)
@@ -38,7 +38,7 @@ func TestLogsOfAMember(t *testing.T) {
 	if d.Run(d.ctx, doubler(t, "doubler")) == nil {
 		t.Fatal("the application has not failed")
 	}
-	if lines := d.lines("app=doubler"); !slices.ContainsFunc(lines, refusal) || lines[0].Member != d.ID() {
+	if lines := d.logLines("app=doubler"); !slices.ContainsFunc(lines, refusal) || lines[0].Member != d.ID() {
 		t.Errorf("of the application: %+v", lines)
 	}
 	log := d.Logger().With("app", "shop")
@@ -65,7 +65,7 @@ func TestLogsOfAMember(t *testing.T) {
 	if status, body := d.get("/api/v1/logs?member=7"); status != http.StatusNotFound {
 		t.Errorf("of no member: %d %s", status, body)
 	}
-	next := d.follow("app=shop&limit=0&follow")
+	next := d.followLogs("app=shop&limit=0&follow")
 	log.Info("five")
 	if l, _ := next(); l.Message != "five" {
 		t.Errorf("who follows gets %+v", l)
@@ -89,11 +89,11 @@ func TestACluster(t *testing.T) {
 		}
 	}
 	say("a", all...)
-	first.until("a line of each", func() bool { return first.says("app=shop") == "a,a,a" })
-	if lines := first.lines("app=shop&member=2"); len(lines) != 1 || lines[0].Member != 2 {
+	first.eventually("a line of each", func() bool { return first.says("app=shop") == "a,a,a" })
+	if lines := first.logLines("app=shop&member=2"); len(lines) != 1 || lines[0].Member != 2 {
 		t.Errorf("of member 2: %+v", lines)
 	}
-	next := first.follow("app=shop&follow")
+	next := first.followLogs("app=shop&follow")
 	expect := func(message string, members int) {
 		t.Helper()
 		for seen := map[uint64]bool{}; len(seen) < members; {
@@ -109,7 +109,7 @@ func TestACluster(t *testing.T) {
 	say("b", all...)
 	expect("b", 3)
 	told := func(want ...float64) {
-		first.until("the metrics of all that are there", func() bool {
+		first.eventually("the metrics of all that are there", func() bool {
 			m, same := first.scrape(), true
 			for i, d := range all {
 				up, named := m[fmt.Sprintf("millstream_cluster_member_up{member=%d}", d.ID())]
@@ -123,8 +123,8 @@ func TestACluster(t *testing.T) {
 	told(1, 1, 0)
 	say("c", all[:2]...)
 	expect("c", 2)
-	first.until("the lines of two, and a word of the third", func() bool {
-		lines := first.lines("app=shop")
+	first.eventually("the lines of two, and a word of the third", func() bool {
+		lines := first.logLines("app=shop")
 		return len(lines) == 7 && lines[6].Message == untold && lines[6].Member == all[2].ID() && lines[6].Level.String() == "WARN"
 	})
 }

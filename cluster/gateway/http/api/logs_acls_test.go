@@ -1,4 +1,4 @@
-package central_test
+package api_test
 
 import (
 	"context"
@@ -32,7 +32,7 @@ func certified(t *testing.T, k *harness.Keys, user string) *tls.Config {
 
 // Goal: each sees the lines and metrics that their rules allow, and a job speaks only for a group that it may read. Method: a user
 // for each rule, and one with none.
-func TestRights(t *testing.T) {
+func TestRightsOfLogs(t *testing.T) {
 	t.Parallel()
 	k := harness.NewKeys(t)
 	d := start(t, cluster.Config{Kafka: "127.0.0.1:0", Security: cluster.Security{
@@ -52,7 +52,7 @@ func TestRights(t *testing.T) {
 		way, theirs := &http.Transport{TLSClientConfig: certified(t, k, user)}, d
 		t.Cleanup(way.CloseIdleConnections)
 		theirs.base = "https://" + d.HTTPAddr()
-		theirs.client = routertest.Client(t, theirs.base, way)
+		theirs.http = routertest.Client(t, theirs.base, way)
 		return theirs
 	}
 	for _, user := range []string{"job", "shopper"} {
@@ -92,7 +92,7 @@ func TestRights(t *testing.T) {
 		}
 	}
 	checkRefusals(t, as)
-	next := as("shopper").follow("app=shop&limit=0&follow")
+	next := as("shopper").followLogs("app=shop&limit=0&follow")
 	_, err := d.Client().DeleteRules(d.ctx, access.Filter{Principal: shopRule[0].Principal})
 	check(t, err)
 	log.Info("too late", "app", "shop")
@@ -120,7 +120,7 @@ func TestSecretsStayScrubbed(t *testing.T) {
 	settings := map[string]string{"connector.class": "talker", "password": "open sesame"}
 	_, _, err := d.Connect().Put(d.ctx, caller.Local("test"), "feed", settings)
 	check(t, err)
-	d.until("its line", func() bool { return d.says("connector=feed&contains=logs+in") != "" })
+	d.eventually("its line", func() bool { return d.says("connector=feed&contains=logs+in") != "" })
 	if _, body := d.get("/api/v1/logs"); strings.Contains(body, "sesame") || !strings.Contains(body, `"connector":"feed","task":"0"`) {
 		t.Error(body)
 	}

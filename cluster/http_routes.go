@@ -5,13 +5,18 @@ import (
 	nethttp "net/http"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
+	"github.com/millstream-io/millstream/cluster/gateway/http/api"
 	"github.com/millstream-io/millstream/cluster/gateway/http/console"
+	"github.com/millstream-io/millstream/cluster/gateway/http/restproxy"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/gateway/rest"
 	"github.com/millstream-io/millstream/cluster/registry"
+	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/state/serde/registered"
 )
 
 // restRoutes are what the HTTP door serves beside its own.
@@ -55,12 +60,19 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who, port func() bro
 	}
 	rest.Mount(mux, o)
 	x := router.New(mux, router.Options{Gate: gate, Port: port, Pace: router.Pace{Closing: m.closed}})
-	m.feedRoutes(x)
 	x.MountDocument()
-	m.proxyRoutes(x, port)
-	m.apiRoutes(x)
-	m.centralRoutes(x)
-	m.insightRoutes(x)
+	restproxy.Mount(x, restproxy.Options{
+		Client: func(who broker.Who, opts ...client.Option) *client.Client {
+			return client.New(m.transportAs(who, port()), opts...)
+		},
+		Registry:  func(who broker.Who) registered.Registry { return m.schemasAs(who, port()) },
+		Languages: m.config.Schemas, Instances: &m.instances, Address: m.config.AdvertisedHTTP,
+	})
+	api.Mount(x, api.Options{
+		Registry: func() *registry.Registry { return m.registry }, Filter: m.config.Filter, Now: m.config.Now, Source: m.lookout,
+		Logs: requestAll(m.inquiry, logsReport), Traces: requestAll(m.inquiry, traceReport), Metrics: clusterMetrics(m.inquiry, m.metrics),
+		AuditTopic: audit.Topic,
+	})
 }
 
 // toClusterRoute sends a program that asks for the root to what tells of the cluster.

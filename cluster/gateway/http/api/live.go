@@ -1,8 +1,7 @@
-package feed
+package api
 
 import (
 	"context"
-	_ "embed"
 	"net/http"
 	"slices"
 
@@ -10,9 +9,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/proto/access"
 )
-
-//go:embed openapi.json
-var openAPI []byte
 
 // Source is where the figures come from. It asks for no right, and is called only when the member is ready.
 type Source interface {
@@ -30,21 +26,6 @@ type Watch interface {
 	Sample(ctx context.Context) *live.State
 	// Close waits for what was begun. The context of the samples has ended by then.
 	Close()
-}
-
-type routes struct {
-	source Source
-	hub    hub
-}
-
-// Mount adds the routes.
-func Mount(door *router.Router, source Source) {
-	r := &routes{source: source, hub: hub{watch: source.Watch}}
-	door.Mount(router.Set{OpenAPI: openAPI, Routes: map[string]router.Route{
-		"GET /api/v1/live":                       r.live,
-		"GET /api/v1/groups/{group}/lag-history": r.lagHistory,
-		"GET /api/v1/actors":                     r.actors,
-	}})
 }
 
 func (r *routes) live(c *router.Call) error {
@@ -79,7 +60,7 @@ func (r *routes) lagHistory(c *router.Call) error {
 	if err := c.Port.Authorize(c.Who, access.Describe, access.Resource{Kind: access.Group, Name: name}); err != nil {
 		return err
 	}
-	lags, err := r.source.Lags(c.Context(), name)
+	lags, err := r.Source.Lags(c.Context(), name)
 	if err != nil {
 		return err
 	}
@@ -97,7 +78,7 @@ func (r *routes) actors(c *router.Call) error {
 	if err := c.Need(access.Describe); err != nil {
 		return err
 	}
-	all, err := r.source.Actors(c.Context())
+	all, err := r.Source.Actors(c.Context())
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package feed
+package api
 
 import (
 	"context"
@@ -11,13 +11,13 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// MaxViewers is how many may watch the feed of one member at a time.
-const MaxViewers = 100
+// maxViewers is how many may watch the feed of one member at a time.
+const maxViewers = 100
 
 const (
-	period = time.Second
-	// early is when the second sample is taken: the first one has no rates.
-	early = 250 * time.Millisecond
+	samplePeriod = time.Second
+	// secondSampleAfter is when the second sample is taken: the first one has no rates.
+	secondSampleAfter = 250 * time.Millisecond
 )
 
 // hub has one show for all viewers, from the first that comes to the last that goes.
@@ -26,11 +26,11 @@ type hub struct {
 
 	mu      sync.Mutex
 	viewers int
-	show    *show // nil without viewers
+	sampler *sampler // nil without viewers
 }
 
-// show is the samples of one Watch.
-type show struct {
+// sampler is the samples of one Watch.
+type sampler struct {
 	newest atomic.Pointer[frame]
 	end    context.CancelFunc
 	over   chan struct{}
@@ -46,43 +46,43 @@ type frame struct {
 }
 
 // join admits a viewer, who has to call leave. Error: fault.ThrottlingQuotaExceeded.
-func (h *hub) join() (*show, error) {
+func (h *hub) join() (*sampler, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.viewers >= MaxViewers {
-		return nil, fault.New(fault.ThrottlingQuotaExceeded, "%d viewers watch the feed of this member, and no more may", MaxViewers).
+	if h.viewers >= maxViewers {
+		return nil, fault.New(fault.ThrottlingQuotaExceeded, "%d viewers watch the feed of this member, and no more may", maxViewers).
 			WithHint("close a page, or ask another member")
 	}
-	if h.viewers++; h.show == nil {
+	if h.viewers++; h.sampler == nil {
 		ctx, end := context.WithCancel(context.Background())
-		h.show = &show{end: end, over: make(chan struct{})}
-		h.show.newest.Store(&frame{passed: make(chan struct{})})
-		go h.show.run(ctx, h.watch())
+		h.sampler = &sampler{end: end, over: make(chan struct{})}
+		h.sampler.newest.Store(&frame{passed: make(chan struct{})})
+		go h.sampler.run(ctx, h.watch())
 	}
-	return h.show, nil
+	return h.sampler, nil
 }
 
 // leave ends the show with its last viewer, and waits for that.
 func (h *hub) leave() {
 	h.mu.Lock()
-	s := h.show
+	s := h.sampler
 	if h.viewers--; h.viewers > 0 {
 		h.mu.Unlock()
 		return
 	}
-	h.show = nil
+	h.sampler = nil
 	h.mu.Unlock()
 	s.end()
 	<-s.over
 }
 
-func (s *show) run(ctx context.Context, w Watch) {
+func (s *sampler) run(ctx context.Context, w Watch) {
 	defer close(s.over)
 	defer w.Close()
-	tick := time.NewTicker(period)
+	tick := time.NewTicker(samplePeriod)
 	defer tick.Stop()
 	state := s.publish(nil, w.Sample(ctx))
-	second := time.NewTimer(early)
+	second := time.NewTimer(secondSampleAfter)
 	defer second.Stop()
 	for {
 		select {
@@ -96,24 +96,24 @@ func (s *show) run(ctx context.Context, w Watch) {
 }
 
 // publish returns is. was is nil for the first.
-func (s *show) publish(was, is *live.State) *live.State {
+func (s *sampler) publish(was, is *live.State) *live.State {
 	last := s.newest.Load()
 	f := &frame{number: last.number + 1, document: sync.OnceValue(is.JSON), passed: make(chan struct{})}
-	f.snapshot = sync.OnceValue(func() []byte { return event("snapshot", f.document()) })
+	f.snapshot = sync.OnceValue(func() []byte { return encodeEvent("snapshot", f.document()) })
 	if was != nil {
-		f.change = event("change", live.Diff(was, is))
+		f.change = encodeEvent("change", live.Diff(was, is))
 	}
 	s.newest.Store(f)
 	close(last.passed)
 	return is
 }
 
-func event(name string, line []byte) []byte {
+func encodeEvent(name string, line []byte) []byte {
 	return slices.Concat([]byte("event: "+name+"\ndata: "), line, []byte("\n\n"))
 }
 
 // after waits for a frame behind that of a number, and returns the newest.
-func (s *show) after(ctx context.Context, number int) (*frame, error) {
+func (s *sampler) after(ctx context.Context, number int) (*frame, error) {
 	for {
 		f := s.newest.Load()
 		if f.number > number {
@@ -128,7 +128,7 @@ func (s *show) after(ctx context.Context, number int) (*frame, error) {
 }
 
 // play sends the newest frame whenever there is one, until ctx ends, or may or send refuses.
-func (s *show) play(ctx context.Context, may func() error, send func([]byte) error) error {
+func (s *sampler) play(ctx context.Context, may func() error, send func([]byte) error) error {
 	for sent := 0; ; {
 		f, err := s.after(ctx, sent)
 		if err == nil {

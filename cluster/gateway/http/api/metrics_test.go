@@ -1,4 +1,4 @@
-package central_test
+package api_test
 
 import (
 	"context"
@@ -69,7 +69,7 @@ func TestJobsReport(t *testing.T) {
 	h, ended := d.runJob(host.Config{}, "doubler")
 	h.Logger().Info("of the program", "k", "v")
 	labels := fmt.Sprintf("app=doubler,instance=%d,job=doubler", h.ID())
-	d.until("the figures of the job", func() bool {
+	d.eventually("the figures of the job", func() bool {
 		m := d.scrape()
 		return m["millstream_app_output_records_total{"+labels+",topic=doubled}"] == 1 && m["millstream_job_tasks{"+labels+",state=running}"] == 1
 	})
@@ -77,7 +77,7 @@ func TestJobsReport(t *testing.T) {
 	if ended() == nil || quietEnded() == nil {
 		t.Fatal("the jobs have not failed")
 	}
-	lines := d.lines("app=doubler")
+	lines := d.logLines("app=doubler")
 	if !slices.ContainsFunc(lines, refusal) || d.says("app=doubler&contains=k%3Dv") != "of the program" ||
 		!slices.ContainsFunc(lines, func(l logbuffer.Line) bool { return l.Message == "application stopped" && l.Attrs["err"] != "" }) ||
 		lines[0].Instance != fmt.Sprint(uint64(h.ID())) {
@@ -89,6 +89,6 @@ func TestJobsReport(t *testing.T) {
 	// A run may end before its first heartbeat.
 	_, ended = d.runJob(host.Config{}, "doubler")
 	if ended() == nil || d.says("app=doubler&contains=record+refused") != "record refused,record refused" {
-		t.Errorf("of a second run: %+v", d.lines("app=doubler"))
+		t.Errorf("of a second run: %+v", d.logLines("app=doubler"))
 	}
 }

@@ -1,4 +1,4 @@
-package central
+package api
 
 import (
 	"encoding/json"
@@ -22,8 +22,8 @@ const (
 	maxTextBytes = 1024    // of a name, and of what is searched for
 )
 
-// request is what all members are asked.
-type request struct {
+// logRequest is what all members are asked.
+type logRequest struct {
 	logbuffer.Query
 	// Member is the only one that is to tell; 0: all.
 	Member record.MemberID
@@ -33,9 +33,9 @@ type request struct {
 	BeganMs int64
 }
 
-// Report answers a request of Options.Logs from the book of one member.
-func Report(book *logbuffer.Buffer, self record.MemberID, now time.Time, asked []byte) ([]byte, error) {
-	var r request
+// ReportLogs answers a request of Options.Logs from the book of one member.
+func ReportLogs(book *logbuffer.Buffer, self record.MemberID, now time.Time, asked []byte) ([]byte, error) {
+	var r logRequest
 	if err := json.Unmarshal(asked, &r); err != nil {
 		return nil, fmt.Errorf("read a request for lines: %w", err)
 	}
@@ -51,14 +51,14 @@ func Report(book *logbuffer.Buffer, self record.MemberID, now time.Time, asked [
 	return json.Marshal(book.Read(r.Query, now))
 }
 
-// parseRequest reads the query of a URL. It leaves open whose lines are meant, but for Only.
-func parseRequest(v url.Values, now time.Time) (r request, err error) {
+// parseLogRequest reads the query of a URL. It leaves open whose lines are meant, but for Only.
+func parseLogRequest(v url.Values, now time.Time) (r logRequest, err error) {
 	r.Query = logbuffer.Query{
 		Only: v.Get("app") + v.Get("connector"), Contains: v.Get("contains"), Level: slog.LevelDebug - 4, Lines: defaultLines, Bytes: pageBytes,
 	}
 	r.BeganMs = now.UnixMilli()
-	bad := func(name, what, hint string) (request, error) {
-		return request{}, fault.New(fault.InvalidRequest, "%s=%.40q is %s", name, v.Get(name), what).WithHint("%s", hint)
+	bad := func(name, what, hint string) (logRequest, error) {
+		return logRequest{}, fault.New(fault.InvalidRequest, "%s=%.40q is %s", name, v.Get(name), what).WithHint("%s", hint)
 	}
 	for _, name := range []string{"app", "connector", "contains"} {
 		if len(v.Get(name)) > maxTextBytes {

@@ -1,4 +1,4 @@
-package feed_test
+package api_test
 
 import (
 	"context"
@@ -44,7 +44,7 @@ func (r *rig) runCopier() {
 // them run in the process, and a viewer applies the events.
 func TestFlow(t *testing.T) {
 	t.Parallel()
-	r := start(t, nil)
+	r := startLive(t, nil)
 	r.topic("in", 2, 1)
 	r.topic("out", 1, 1)
 	r.runCopier()
@@ -99,7 +99,7 @@ func TestFlow(t *testing.T) {
 // Goal: clients of the doors are shown under their ids. Method: one of each writes and reads; that of NATS pulls from a consumer.
 func TestClientsOfDoors(t *testing.T) {
 	t.Parallel()
-	r := start(t, func(c *cluster.Config) { c.Kafka, c.GRPC, c.NATS = loopback, loopback, loopback })
+	r := startLive(t, func(c *cluster.Config) { c.Kafka, c.GRPC, c.NATS = loopback, loopback, loopback })
 	r.topic("t", 1, 1)
 	k, err := kgo.NewClient(kgo.SeedBrokers(r.KafkaAddr()), kgo.ClientID("kafka"), kgo.ConsumeTopics("t"))
 	check(t, err)
@@ -159,7 +159,7 @@ func (r *rig) lags() (lags live.Lags) {
 // Goal: lags are exact in the feed, in the state and in the history, and the feed ends with the member. Method: a group that stands still.
 func TestLag(t *testing.T) {
 	t.Parallel()
-	r := start(t, nil)
+	r := startLive(t, nil)
 	r.get(history, http.StatusNotFound, nil)
 	r.lagging(1)
 	lags := r.lags()
@@ -209,7 +209,7 @@ func (r *rig) connector(name string, settings map[string]string) {
 // Goal: connectors have their state, rates and lag, and are no clients. Method: a source feeds a sink that works and one that fails.
 func TestConnectors(t *testing.T) {
 	t.Parallel()
-	r := start(t, withConnect)
+	r := startLive(t, withConnect)
 	r.topic("made", 1, 1)
 	r.connector("maker", map[string]string{"connector.class": "generator", "topic": "made", "rate": "100"})
 	r.connector("good", map[string]string{"connector.class": "drain", "topics": "made"})
@@ -236,10 +236,10 @@ func TestConnectors(t *testing.T) {
 
 // Goal: each route takes its right, a connector's error is its owner's, and a feed ends with its right or its login. Method: a
 // user is given rules one by one, and loses them.
-func TestRights(t *testing.T) {
+func TestRightsOfTheFeed(t *testing.T) {
 	t.Parallel()
 	const password = "a long password for a test"
-	r := start(t, func(c *cluster.Config) {
+	r := startLive(t, func(c *cluster.Config) {
 		withConnect(c)
 		c.Security.AdminPassword = password
 	})
@@ -284,11 +284,11 @@ func TestRights(t *testing.T) {
 
 // Goal: one member shows what all do, and since when one is gone. Method: three members; a client of the second writes, the third
 // is closed.
-func TestCluster(t *testing.T) {
+func TestFeedOfACluster(t *testing.T) {
 	t.Parallel()
-	first := start(t, func(c *cluster.Config) { c.Link = loopback })
+	first := startLive(t, func(c *cluster.Config) { c.Link = loopback })
 	join := func(c *cluster.Config) { c.Link, c.Join = loopback, []string{first.LinkAddr().String()} }
-	second, third := start(t, join), start(t, join)
+	second, third := startLive(t, join), startLive(t, join)
 	first.topic("spread", 3, 1)
 	second.lagging(3)
 	second.writeAlways(second.NewClient(client.WithClientID("shop")), "t")

@@ -1,4 +1,4 @@
-package feed
+package api
 
 import (
 	"bytes"
@@ -14,19 +14,21 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// counting is a Watch whose states are numbered.
-type counting struct{ samples, closed atomic.Int64 }
+// countingWatch is a Watch whose states are numbered.
+type countingWatch struct{ samples, closed atomic.Int64 }
 
-func (c *counting) Sample(context.Context) *live.State { return &live.State{AtMs: c.samples.Add(1)} }
-func (c *counting) Close()                             { c.closed.Add(1) }
+func (c *countingWatch) Sample(context.Context) *live.State {
+	return &live.State{AtMs: c.samples.Add(1)}
+}
+func (c *countingWatch) Close() { c.closed.Add(1) }
 
 // Goal: ten viewers cause one sample a second and share its bytes, a slow one gets a snapshot and holds up nobody, and nothing is
 // sampled without viewers. Method: fake time; one viewer takes three seconds for each event.
 func TestViewersShareSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var source counting
+		var source countingWatch
 		h := hub{watch: func() Watch { return &source }}
-		ctx, cancel := context.WithTimeout(t.Context(), 10*period+period/2)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*samplePeriod+samplePeriod/2)
 		defer cancel()
 		var viewers sync.WaitGroup
 		got := make([][][]byte, 10)
@@ -40,7 +42,7 @@ func TestViewersShareSamples(t *testing.T) {
 				defer h.leave()
 				_ = s.play(ctx, func() error { return nil }, func(event []byte) error {
 					if got[i] = append(got[i], event); i == 0 {
-						<-time.After(3*period + time.Millisecond)
+						<-time.After(3*samplePeriod + time.Millisecond)
 						return ctx.Err()
 					}
 					return nil
@@ -69,8 +71,8 @@ func TestViewersShareSamples(t *testing.T) {
 
 // Goal: viewers are bounded, and one that leaves makes room. Method: one more than may.
 func TestViewersAreBounded(t *testing.T) {
-	h := hub{watch: func() Watch { return &counting{} }}
-	for range MaxViewers {
+	h := hub{watch: func() Watch { return &countingWatch{} }}
+	for range maxViewers {
 		if _, err := h.join(); err != nil {
 			t.Fatal(err)
 		}

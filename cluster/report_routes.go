@@ -1,0 +1,68 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/app/trace"
+	"github.com/millstream-io/millstream/cluster/gateway/http/api"
+	"github.com/millstream-io/millstream/cluster/observe"
+	"github.com/millstream-io/millstream/cluster/observe/fanout"
+	"github.com/millstream-io/millstream/cluster/observe/jobreport"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// The names of the fan-out requests with which the HTTP API collects log lines, metrics and traces from all nodes.
+const (
+	logsReport    = "logs"
+	metricsReport = "metrics"
+	traceReport   = "traces"
+)
+
+// Logger returns the node's logger. Its lines go to Config.Logger, and are buffered for the console and GET /api/v1/logs. A line with
+// the attribute "app" belongs to that application, and `millstream app logs` shows it.
+func (m *Member) Logger() *slog.Logger { return m.config.Logger }
+
+// offerLogs serves this node's log lines to all nodes. self is read for each request, because the node gets its id later.
+func offerLogs(reports *fanout.Registry, lines *logbuffer.Buffer, self *record.MemberID, now func() time.Time) {
+	reports.Offer(logsReport, func(_ context.Context, request []byte) ([]byte, error) {
+		return api.ReportLogs(lines, *self, now(), request)
+	})
+}
+
+// offerMetrics serves the metrics of this node, and those that jobs have reported to it, to all nodes.
+func offerMetrics(reports *fanout.Registry, metrics *observe.Metrics, jobs *jobreport.Store, now func() time.Time) {
+	reports.Offer(metricsReport, func(context.Context, []byte) ([]byte, error) { return metrics.Part(jobs.Copies(now())) })
+}
+
+// offerTraces serves the traces of this node's tasks to all nodes.
+func offerTraces(reports *fanout.Registry, traces func(trace.Question) []trace.Told) {
+	reports.Offer(traceReport, func(_ context.Context, request []byte) ([]byte, error) {
+		var q trace.Question
+		if err := json.Unmarshal(request, &q); err != nil {
+			return nil, fmt.Errorf("decode a request for traces: %w", err)
+		}
+		return json.Marshal(traces(q))
+	})
+}
+
+// requestAll returns a function that sends the fan-out request of that name to all nodes.
+func requestAll(reports *fanout.Registry, name string) func(context.Context, []byte) []fanout.Response {
+	return func(ctx context.Context, request []byte) []fanout.Response { return reports.AskAll(ctx, name, request) }
+}
+
+// clusterMetrics returns a function that collects the metrics of all nodes.
+func clusterMetrics(reports *fanout.Registry, metrics *observe.Metrics) func(context.Context) http.Handler {
+	return func(ctx context.Context) http.Handler {
+		parts := map[record.MemberID][]byte{}
+		for _, response := range reports.AskAll(ctx, metricsReport, nil) {
+			parts[response.Member] = response.Report
+		}
+		return metrics.Together(parts)
+	}
+}
