@@ -54,8 +54,8 @@ func (m *Member) openHTTP() error {
 	o := http.Options{
 		Logger: m.config.Logger, Metrics: m.metrics.Handler(), Health: m.unhealthy, Ready: m.unready,
 		Notes: m.notes, Observer: m.metrics.HTTP(), DrainTimeout: closeTimeout, Security: m.entrance("http"),
-		MaxConnections: m.httpConnections(), Hosts: m.config.HTTPHosts,
-		Routes: func(mux *nethttp.ServeMux, who http.Who) { m.restRoutes(mux, who, port) },
+		MaxConnections: httpConnections(m.config), Hosts: m.config.HTTPHosts,
+		Routes: func(mux *nethttp.ServeMux, who http.Who) { m.mountRoutes(mux, who, port) },
 	}
 	_ = m.lock.Note(httpNote + m.http.listens) // on a full disk HTTPDoorOf knows nothing, and that is all
 	m.serve(m.http, "http", func(ctx context.Context) error { return http.Serve(ctx, l, port, o) })

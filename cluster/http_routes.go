@@ -8,10 +8,12 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
 	"github.com/millstream-io/millstream/cluster/gateway/http/api"
+	"github.com/millstream-io/millstream/cluster/gateway/http/connect"
 	"github.com/millstream-io/millstream/cluster/gateway/http/console"
+	"github.com/millstream-io/millstream/cluster/gateway/http/ksql"
+	registryapi "github.com/millstream-io/millstream/cluster/gateway/http/registry"
 	"github.com/millstream-io/millstream/cluster/gateway/http/restproxy"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
-	"github.com/millstream-io/millstream/cluster/gateway/rest"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
@@ -19,48 +21,32 @@ import (
 	"github.com/millstream-io/millstream/state/serde/registered"
 )
 
-// restRoutes are what the HTTP door serves beside its own.
-func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who, port func() broker.Port) {
-	gate := &router.Gate{Who: who, Quotas: m.protection.quotas, Closing: m.closed}
-	o := rest.Options{Gate: gate, Note: m.note}
+// mountRoutes adds all routes beside the HTTP gateway's own. port returns nil while the node starts. The router runs no route until
+// then, so the functions below read the node's fields only after the start has set them.
+func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() broker.Port) {
+	x := router.New(mux, router.Options{
+		Gate: &router.Gate{Who: who, Quotas: m.protection.quotas, Closing: m.closed}, Port: port, Pace: router.Pace{Closing: m.closed},
+	})
+	x.MountDocument()
 	healthy := func() bool { return !m.closing() && len(m.unhealthy()) == 0 }
+	clusterID := func() string { return m.id.cluster }
+	schemas := func() *registry.Registry { return m.registry }
 	if len(m.config.Schemas) > 0 {
-		o.Behind = func() (broker.Access, *registry.Registry) {
-			if guarded := port(); guarded != nil {
-				return guarded, m.registry
-			}
-			return nil, nil
-		}
+		registryapi.Mount(x, registryapi.Options{Registry: schemas, Audit: m.note})
 	}
 	if m.config.SQL != nil {
-		o.SQL = &rest.SQL{
-			Closing: m.closed, Healthy: healthy,
-			Behind: func() (rest.Engine, string) {
-				if !m.ready.Load() {
-					return nil, ""
-				}
-				return m.SQL(), m.id.cluster
-			},
-		}
+		ksql.Mount(x, ksql.Options{Engine: func() ksql.Engine { return m.SQL() }, ClusterID: clusterID, Healthy: healthy})
 	}
 	page := console.Console{Who: who}
 	page.Mount(mux)
 	if m.config.Connect == nil {
 		mux.Handle("GET /{$}", page.Front(nethttp.HandlerFunc(toClusterRoute)))
 	} else {
-		o.Connect = &rest.Connect{
-			Healthy: healthy, Authenticator: m.config.asksLogins(), Front: page.Front,
-			Behind: func() (worker.API, string) {
-				if !m.ready.Load() {
-					return nil, ""
-				}
-				return m.Connect(), m.id.cluster
-			},
-		}
+		connect.Mount(x, connect.Options{
+			Worker: func() worker.API { return m.Connect() }, ClusterID: clusterID, Healthy: healthy,
+			Authenticates: m.config.asksLogins(), Root: page.Front,
+		})
 	}
-	rest.Mount(mux, o)
-	x := router.New(mux, router.Options{Gate: gate, Port: port, Pace: router.Pace{Closing: m.closed}})
-	x.MountDocument()
 	restproxy.Mount(x, restproxy.Options{
 		Client: func(who broker.Who, opts ...client.Option) *client.Client {
 			return client.New(m.transportAs(who, port()), opts...)
@@ -69,22 +55,23 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who, port func() bro
 		Languages: m.config.Schemas, Instances: &m.instances, Address: m.config.AdvertisedHTTP,
 	})
 	api.Mount(x, api.Options{
-		Registry: func() *registry.Registry { return m.registry }, Filter: m.config.Filter, Now: m.config.Now, Source: m.lookout,
+		Registry: schemas, Filter: m.config.Filter, Now: m.config.Now, Source: m.lookout,
 		Logs: requestAll(m.inquiry, logsReport), Traces: requestAll(m.inquiry, traceReport), Metrics: clusterMetrics(m.inquiry, m.metrics),
 		AuditTopic: audit.Topic,
 	})
 }
 
-// toClusterRoute sends a program that asks for the root to what tells of the cluster.
+// toClusterRoute redirects a client that is not a browser from the root to the description of the cluster.
 func toClusterRoute(w nethttp.ResponseWriter, _ *nethttp.Request) {
-	w.Header().Set("Location", "api/v1/cluster") // relative, since a proxy may put the door below a path
+	w.Header().Set("Location", "api/v1/cluster") // relative, since a proxy may put the listener below a path
 	w.WriteHeader(nethttp.StatusTemporaryRedirect)
 }
 
-// httpConnections has one for each stream and query on top of the usual ones, so that those leave room for probes and the registry.
-func (m *Member) httpConnections() int {
-	if m.config.SQL == nil {
+// httpConnections is the HTTP listener's connection limit. Streams and SQL queries add to the default, so that they leave room for
+// probes and the registry.
+func httpConnections(c Config) int {
+	if c.SQL == nil {
 		return http.DefaultMaxConnections + router.DefaultStreams
 	}
-	return http.DefaultMaxConnections + router.DefaultStreams + cmp.Or(m.config.SQL.Limits.Sessions, transient.DefaultSessions)
+	return http.DefaultMaxConnections + router.DefaultStreams + cmp.Or(c.SQL.Limits.Sessions, transient.DefaultSessions)
 }

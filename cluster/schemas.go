@@ -6,8 +6,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client/schemas"
+	registryapi "github.com/millstream-io/millstream/cluster/gateway/http/registry"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
-	"github.com/millstream-io/millstream/cluster/gateway/rest"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/schema"
@@ -18,7 +18,7 @@ import (
 func (m *Member) Schemas() *schemas.Client { return m.schemasAs(localWho, m.port()) }
 
 // schemasAs is Schemas for somebody whom rules decide about.
-func (m *Member) schemasAs(who broker.Who, rules broker.Access) *schemas.Client {
+func (m *Member) schemasAs(who broker.Who, rules broker.Port) *schemas.Client {
 	gate := &router.Gate{Who: func(nethttp.ResponseWriter, *nethttp.Request) (broker.Who, error) {
 		switch {
 		case m.registry == nil:
@@ -28,8 +28,8 @@ func (m *Member) schemasAs(who broker.Who, rules broker.Access) *schemas.Client 
 		}
 		return who, nil
 	}}
-	return schemas.New("localhost", schemas.Options{Transport: rest.InProcess(rest.Options{
-		Gate: gate, Behind: func() (broker.Access, *registry.Registry) { return rules, m.registry }, Note: m.note,
+	return schemas.New("localhost", schemas.Options{Transport: registryapi.InProcess(gate, rules, registryapi.Options{
+		Registry: func() *registry.Registry { return m.registry }, Audit: m.note,
 	})})
 }
 

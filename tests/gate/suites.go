@@ -179,7 +179,8 @@ func protocolSuites(z *sizes) []step {
 	)
 	const (
 		own     = " tests/foreign/... tests/kafkaserver"
-		restAPI = " cluster/gateway/http/restproxy/... cluster/gateway/rest/... cluster/gateway/grpc/... cluster/registry/... state/schema/..."
+		restAPI = " cluster/gateway/http/restproxy/... cluster/gateway/http/registry/... cluster/gateway/http/ksql/..." +
+			" cluster/gateway/http/internal/... cluster/gateway/grpc/... cluster/registry/... state/schema/..."
 	)
 	return []step{
 		suite("conformance/kafka", 45, kafkaAPI+"tests/conformance", []string{"kcat"},
@@ -193,7 +194,7 @@ func protocolSuites(z *sizes) []step {
 		suite("foreign/transactions", 80, kafkaAPI+own, clients, foreign(names(transactions...), "")),
 		suite("foreign/secured", 60, kafkaAPI+security+own, clients, foreign(names(secured...), "")),
 		suite("foreign/operations", 70, kafkaAPI+own, slices.Concat(java, []string{"clients/tools/4.4.0"}), foreign(names(operations...), "")),
-		suite("foreign/connect", 60, connectAPI+"cluster/gateway/rest/... tests/connectworker"+own,
+		suite("foreign/connect", 60, connectAPI+"cluster/gateway/http/connect/... cluster/gateway/http/internal/... tests/connectworker"+own,
 			slices.Concat(clients, connectJVM, []string{"postgres"}), foreign(names(connect...), "")),
 		{name: "fuzz/kafka", takes: 90 * time.Second, folders: []string{"cluster/gateway/kafka"}, run: func(g *gate) error {
 			return g.fuzzFolders(z.duration("SERVED_FUZZTIME", "15s", "10m"), "cluster/gateway/kafka")

@@ -36,11 +36,18 @@ var doors = map[string][]string{
 		"cluster/broker", "cluster/gateway/http/router", "partition/config", "proto/access", "proto/fault", "proto/pattern", "proto/record",
 		"cluster/client", "state/schema", "state/serde/registered", // clients of the guarded port and of the registry, as who asks
 	},
-	"cluster/gateway/rest": {
-		"cluster/broker", "cluster/gateway/http/router", "cluster/security/audit", "proto/access", "proto/fault", "state/schema",
+	"cluster/gateway/http/internal/confluent": {"cluster/gateway/http/router", "state/schema"},
+	"cluster/gateway/http/registry": {
+		"cluster/broker", "cluster/gateway/http/internal/confluent", "cluster/gateway/http/router", "cluster/security/audit", "proto/access",
+		"proto/fault", "state/schema",
 		"cluster/registry", // the schemas, which it reads and writes as a client
-		// SQL, and its JSON
-		"cluster/statements", "cluster/client/ksql", "topology/sql", "topology/sql/row", "topology/sql/syntax",
+	},
+	"cluster/gateway/http/ksql": {
+		"cluster/broker", "cluster/gateway/http/internal/confluent", "cluster/gateway/http/router", "proto/fault", "state/schema",
+		"cluster/statements", "cluster/client/ksql", "topology/sql", "topology/sql/row", "topology/sql/syntax", // SQL, and its JSON
+	},
+	"cluster/gateway/http/connect": {
+		"cluster/gateway/http/internal/confluent", "cluster/gateway/http/router", "proto/fault", "state/schema",
 		"cluster/worker", "cluster/worker/report", "topology/connect", // connectors, their JSON, and the request to a webhook
 	},
 	"cluster/gateway/nats/router": {"cluster/caller", "proto/fault", "proto/nats", "proto/record"},

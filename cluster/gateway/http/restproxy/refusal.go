@@ -98,11 +98,11 @@ func refusalOf(err error, noTopic code) *refusal {
 }
 
 func refuseV2(c *router.Call, err error) {
-	r := refusalOf(err, unknownTopic)
+	r := refusalOf(c.Cause(err), unknownTopic)
 	_ = answerV2(c, r.Code.status(), r) // it is always nil
 }
 
 func refuseV3(c *router.Call, err error) {
-	r := refusalOf(err, unknownTopicOfV3)
+	r := refusalOf(c.Cause(err), unknownTopicOfV3)
 	_ = c.JSON(r.Code.status(), r) // likewise
 }

@@ -27,10 +27,12 @@ type Call struct {
 	Writer http.ResponseWriter
 	// Port is the guarded one. It is nil in Set.Refuse for a request that was not let in.
 	Port broker.Port
+	// Out writes the response in a set that is Streaming, and is nil in others.
+	Out *StreamWriter
 
 	d         *Router
 	unhurried *http.Request // with the context that has no deadline
-	patience  time.Duration
+	set       *Set
 	giveUp    context.CancelFunc
 	produces  bool // the body counts for the quota
 	stream    *Stream
@@ -39,10 +41,18 @@ type Call struct {
 // beginPatience has the deadlines of the context and of the answer count from now.
 func (c *Call) beginPatience() {
 	c.giveUp()
-	ctx, giveUp := context.WithTimeout(c.unhurried.Context(), c.patience)
+	ctx, giveUp := context.WithTimeout(c.unhurried.Context(), c.set.Patience)
 	c.Request, c.giveUp = c.WithContext(ctx), giveUp
 	// A connection that takes no deadline is closed, which the answer finds out.
-	_ = http.NewResponseController(c.Writer).SetWriteDeadline(time.Now().Add(c.patience + defaultStall))
+	_ = http.NewResponseController(c.Writer).SetWriteDeadline(time.Now().Add(c.set.Patience + c.set.WriteGrace))
+}
+
+// Cause returns why the call's context ended in place of an error without a fault code, which is then most likely a consequence.
+func (c *Call) Cause(err error) error {
+	if c.Context().Err() != nil && fault.CodeOf(err) == fault.Unknown {
+		return context.Cause(c.Context())
+	}
+	return err
 }
 
 // Need says why who asks may not do something to the cluster.
@@ -108,8 +118,8 @@ func Refusal(err error) (status int, e Error) {
 	return code.HTTP(), e
 }
 
-// AskForLogin adds the headers that belong to a 401.
+// AskForLogin sets the headers that belong to a 401.
 func AskForLogin(w http.ResponseWriter) {
-	w.Header().Add("WWW-Authenticate", `Basic realm="millstream", charset="UTF-8"`)
+	w.Header().Set("WWW-Authenticate", `Basic realm="millstream", charset="UTF-8"`)
 	w.Header().Add("WWW-Authenticate", `Bearer realm="millstream"`)
 }

@@ -35,6 +35,17 @@ type Gate struct {
 	whole, goingOn atomic.Int64 // bytes of bodies in hand
 }
 
+// Anonymous returns a gate that authenticates nobody, with a memory budget of its own. closeConn closes the connection after each
+// response: at a listener that requires authentication it would only stay pending.
+func Anonymous(closeConn bool) *Gate {
+	return &Gate{Who: func(w http.ResponseWriter, _ *http.Request) (broker.Who, error) {
+		if closeConn {
+			w.Header().Set("Connection", "close")
+		}
+		return broker.Who{}, nil
+	}}
+}
+
 // Guest is one request at a gate. It is safe for concurrent use, but for GoesOn.
 type Guest struct {
 	// Who asks. Its ClientID is the header X-Client-Id, or else User-Agent.
@@ -45,8 +56,8 @@ type Guest struct {
 	held   atomic.Int64
 }
 
-// Admit looks at where a request comes from, and from whom. There is a guest also with an error.
-func (g *Gate) Admit(w http.ResponseWriter, r *http.Request) (guest *Guest, err error) {
+// admit looks at where a request comes from, and from whom. There is a guest also with an error.
+func (g *Gate) admit(w http.ResponseWriter, r *http.Request) (guest *Guest, err error) {
 	guest = &Guest{gate: g, budget: &g.whole}
 	if g.origins.Check(r) != nil {
 		return guest, ErrOtherOrigin

@@ -2,7 +2,6 @@ package router
 
 import (
 	"cmp"
-	"context"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -36,14 +35,31 @@ type Route func(*Call) error
 type Set struct {
 	// Routes are by the patterns of http.ServeMux, each with its method.
 	Routes map[string]Route
-	// OpenAPI is the part of the document that describes them; nil if the part of another set does.
+	// OpenAPI is the part of the document that describes the routes; nil if the part of another set does.
 	OpenAPI []byte
-	// Refuse answers with an error in a form of the set's own, by Call.JSON; nil is this package's. Refusal helps with it. It is
-	// not called once the head is sent.
+	// Unlisted leaves the routes out of the document, for an API that another project specifies.
+	Unlisted bool
+	// Refuse sends an error in the set's own format; nil uses this package's. It gets the error as the route returned it: Call.Cause
+	// and Refusal help to translate it. It is not called once a Stream has begun.
 	Refuse func(*Call, error)
-	// Patience is when the context of a call ends; zero is DefaultPatience.
+	// Middleware wraps the handlers of some patterns. It runs before authentication.
+	Middleware map[string]func(http.Handler) http.Handler
+
+	// Gate admits the set's requests, with its own memory budget; nil is the router's.
+	Gate *Gate
+	// WhileStarting runs the routes also while the node starts. Call.Port is nil then.
+	WhileStarting bool
+
+	// Patience is the timeout of a call's context; zero is DefaultPatience.
 	Patience time.Duration
+	// WriteGrace is how long after that timeout the response may still be written; zero is 30 s.
+	WriteGrace time.Duration
+	// Streaming gives each call a Call.Out and no timeout. Such calls do not count for Options.Streams: the set bounds them itself.
+	Streaming bool
 }
+
+// ErrStarting is the error of every route while the node starts.
+var ErrStarting = fault.New(fault.LeaderNotAvailable, "the member is starting").WithHint("try again in a moment, /readyz says how far it is")
 
 // Router is where sets are mounted, all before the first request.
 type Router struct {
@@ -61,31 +77,42 @@ func New(mux *http.ServeMux, o Options) *Router {
 
 // Mount adds the routes of a set.
 func (d *Router) Mount(s Set) {
-	d.sets = append(d.sets, s)
+	if !s.Unlisted {
+		d.sets = append(d.sets, s)
+	}
+	s.Gate, s.Patience, s.WriteGrace = cmp.Or(s.Gate, d.o.Gate), cmp.Or(s.Patience, DefaultPatience), cmp.Or(s.WriteGrace, defaultStall)
 	for pattern, route := range s.Routes {
-		d.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, s, route) })
+		var handler http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, &s, route) })
+		if wrap := s.Middleware[pattern]; wrap != nil {
+			handler = wrap(handler)
+		}
+		d.mux.Handle(pattern, handler)
 	}
 }
 
-func (d *Router) serve(w http.ResponseWriter, r *http.Request, s Set, route Route) {
-	c := &Call{Request: r, Writer: w, d: d, unhurried: r, patience: cmp.Or(s.Patience, DefaultPatience), giveUp: func() {}}
+func (d *Router) serve(w http.ResponseWriter, r *http.Request, s *Set, route Route) {
+	c := &Call{Request: r, Writer: w, d: d, set: s, unhurried: r, giveUp: func() {}}
+	if s.Streaming {
+		ctx, out := openStreamWriter(w, r, d.o.Pace)
+		defer out.close()
+		c.Request, c.Out = r.WithContext(ctx), out
+	}
 	defer c.release()
 	err := d.admit(c)
 	if err == nil {
-		c.beginPatience()
+		if !s.Streaming {
+			c.beginPatience()
+		}
 		err = route(c)
 	}
 	if err == nil {
 		return
 	}
-	if c.Context().Err() != nil && fault.CodeOf(err) == fault.Unknown {
-		err = context.Cause(c.Context())
-	}
 	if c.stream != nil {
-		c.stream.fail(err)
+		c.stream.fail(c.Cause(err))
 		return
 	}
-	status, body := Refusal(err)
+	status, body := Refusal(c.Cause(err))
 	if status == http.StatusUnauthorized {
 		AskForLogin(w)
 	}
@@ -96,13 +123,14 @@ func (d *Router) serve(w http.ResponseWriter, r *http.Request, s Set, route Rout
 	_ = c.JSON(status, failure{body})
 }
 
-// admit lets a call in, once there is a port.
+// admit passes a call through its gate, and gives it the port.
 func (d *Router) admit(c *Call) (err error) {
-	if c.Guest, err = d.o.Gate.Admit(c.Writer, c.Request); err != nil {
+	if c.Guest, err = c.set.Gate.admit(c.Writer, c.Request); err != nil {
 		return err
 	}
-	if c.Port = d.o.Port(); c.Port == nil {
-		return fault.New(fault.LeaderNotAvailable, "the member is starting").WithHint("try again in a moment, /readyz says how far it is")
+	c.Port = d.o.Port()
+	if c.Port == nil && !c.set.WhileStarting {
+		return ErrStarting
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func (c *Call) open(contentType string, duplex bool) (*Stream, error) {
 		return nil, fault.New(fault.ThrottlingQuotaExceeded, "this member sends %d answers that go on, and no more", c.d.o.Streams).
 			WithHint("end one, or ask another member")
 	}
-	ctx, out := OpenStreamWriter(c.Writer, c.unhurried, c.d.o.Pace)
+	ctx, out := openStreamWriter(c.Writer, c.unhurried, c.d.o.Pace)
 	s := &Stream{StreamWriter: out, events: contentType == EventsType, stop: func() {}}
 	c.Request, c.stream = c.WithContext(ctx), s
 	if duplex {
@@ -105,5 +105,5 @@ func (s *Stream) fail(err error) {
 func (s *Stream) close() {
 	s.stop()
 	_ = s.Flush() // the client has gone
-	s.Close()
+	s.StreamWriter.close()
 }

@@ -44,9 +44,9 @@ type Pace struct {
 	KeepAlive, Stall time.Duration
 }
 
-// OpenStreamWriter returns the context of the request, which also ends with the member and with a write that fails. The caller closes
-// the outlet. Routes of a Set use Call.Stream instead.
-func OpenStreamWriter(w http.ResponseWriter, r *http.Request, s Pace) (context.Context, *StreamWriter) {
+// openStreamWriter returns the context of the request, which also ends with the member and with a write that fails. The caller closes
+// the outlet.
+func openStreamWriter(w http.ResponseWriter, r *http.Request, s Pace) (context.Context, *StreamWriter) {
 	o := &StreamWriter{
 		w: w, control: http.NewResponseController(w), keepAlive: cmp.Or(s.KeepAlive, defaultKeepAlive), stall: cmp.Or(s.Stall, defaultStall),
 	}
@@ -83,8 +83,8 @@ func (o *StreamWriter) timed(change func()) {
 	}
 }
 
-// Close leaves a deadline for what the server sends behind the answer.
-func (o *StreamWriter) Close() {
+// close leaves a deadline for what the server sends behind the answer.
+func (o *StreamWriter) close() {
 	o.end(nil)
 	o.watchers.Wait()
 	o.timed(func() { o.sending = true })

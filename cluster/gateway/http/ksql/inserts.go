@@ -1,4 +1,4 @@
-package rest
+package ksql
 
 import (
 	"bufio"
@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/cluster/client/ksql"
+	"github.com/millstream-io/millstream/cluster/gateway/http/internal/confluent"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -30,7 +31,7 @@ const (
 // inserter writes the rows of one request. They become an INSERT, so that rights and types are checked in one place. What a client
 // has sent gets into its text through backquoted, QuoteString and the grammar of JSON's numbers alone.
 type inserter struct {
-	*sqlCall
+	*call
 	in      *bufio.Reader
 	target  string
 	columns []row.Column
@@ -40,30 +41,30 @@ type inserter struct {
 	seq   int      // of the first of them
 }
 
-func (c *sqlCall) inserts() error {
+func (c *call) inserts() error {
 	c.GoesOn()
-	c.out.Duplex()
+	c.Out.Duplex()
 	c.ContentLength = 0 // the limit is that of a line
-	n := &inserter{sqlCall: c, in: bufio.NewReaderSize(c.call, insertBytes)}
+	n := &inserter{call: c, in: bufio.NewReaderSize(c, insertBytes)}
 	if err := n.findTarget(); err != nil {
 		return err
 	}
-	c.out.AwaitBody() // rows come when there are some
-	if c.out.Begin(delimited.contentType, nil) != nil {
+	c.Out.AwaitBody() // rows come when there are some
+	if c.Out.Begin(delimited.contentType, nil) != nil {
 		return nil // the client has gone
 	}
-	stop := c.out.Beat(delimited.keepAlive)
+	stop := c.Out.Beat(delimited.keepAlive)
 	err := n.run()
 	stop()
 	if err != nil {
 		if c.Context().Err() != nil {
 			err = context.Cause(c.Context())
 		}
-		_ = c.out.Send(append(router.AppendJSON(nil, struct {
+		_ = c.Out.Send(append(router.AppendJSON(nil, struct {
 			Status string `json:"status"`
 			Seq    int    `json:"seq"`
 			*ksql.Error
-		}{"error", n.seq, sqlRefusal(c.Context(), err)}), '\n')) // likewise
+		}{"error", n.seq, ksqlError(c.Context(), err)}), '\n')) // likewise
 	}
 	return nil
 }
@@ -76,7 +77,7 @@ func (n *inserter) line() ([]byte, error) {
 	case err != nil && (len(b) == 0 || !errors.Is(err, io.EOF)):
 		return nil, err
 	case !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0:
-		return nil, unreadable(errors.New("it is not text in UTF-8"), likeInserts)
+		return nil, confluent.Unreadable(errors.New("it is not text in UTF-8"), likeInserts)
 	}
 	return b, nil
 }
@@ -85,7 +86,7 @@ func (n *inserter) findTarget() error {
 	var first struct{ Target string }
 	b, err := n.line()
 	if err == nil {
-		err = decode(b, &first, likeInserts)
+		err = confluent.Decode(b, &first, likeInserts)
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
@@ -163,7 +164,7 @@ func (n *inserter) write() error {
 			acks = append(strconv.AppendInt(append(acks, `{"status":"ok","seq":`...), int64(n.seq), 10), "}\n"...)
 			n.seq++
 		}
-		if err := n.out.Send(acks); err != nil {
+		if err := n.Out.Send(acks); err != nil {
 			return err
 		}
 		waiting = waiting[size:]

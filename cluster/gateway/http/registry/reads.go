@@ -1,4 +1,4 @@
-package rest
+package registry
 
 import (
 	"slices"
@@ -42,7 +42,7 @@ func (c *call) subjects() (any, error) {
 }
 
 func (c *call) schemas() (any, error) {
-	latest := c.flag("latestOnly")
+	latest := c.IsTrue("latestOnly")
 	return c.ask(func(s *schema.Registry) (any, error) {
 		var list []version
 		all := c.known(s.Versions(c.prefix(), c.which()))
@@ -117,7 +117,7 @@ func (c *call) check() (any, error) {
 	return c.ask(func(s *schema.Registry) (any, error) {
 		differences, err := s.Check(want.Subject, against, want.Schema)
 		answer := map[string]any{"is_compatible": len(differences) == 0}
-		if c.flag("verbose") {
+		if c.IsTrue("verbose") {
 			answer["messages"] = append([]string{}, differences...)
 		}
 		return answer, err
@@ -156,7 +156,7 @@ type place struct {
 
 func (c *call) placesOfID(s *schema.Registry) (places []place, err error) {
 	all, err := c.withID(s)
-	deleted := c.flag("deleted")
+	deleted := c.IsTrue("deleted")
 	for _, v := range all {
 		if deleted || !v.Deleted {
 			places = append(places, place{v.Subject, v.Number})
@@ -186,7 +186,7 @@ func (c *call) subjectsOfID() (any, error) {
 func (c *call) level() (any, error) {
 	return c.ask(func(s *schema.Registry) (_ any, err error) {
 		level := s.Level(c.subject())
-		if !c.flag("defaultToGlobal") {
+		if !c.IsTrue("defaultToGlobal") {
 			level, err = s.OwnLevel(c.subject())
 		}
 		return map[string]any{"compatibilityLevel": level}, err
@@ -196,7 +196,7 @@ func (c *call) level() (any, error) {
 func (c *call) mode() (any, error) {
 	return c.ask(func(s *schema.Registry) (_ any, err error) {
 		mode := s.Mode(c.subject())
-		if !c.flag("defaultToGlobal") {
+		if !c.IsTrue("defaultToGlobal") {
 			mode, err = s.OwnMode(c.subject())
 		}
 		return map[string]any{"mode": mode}, err

@@ -1,4 +1,4 @@
-package rest
+package registry
 
 import (
 	"cmp"
@@ -26,7 +26,7 @@ func (c *call) register() (any, error) {
 }
 
 func (c *call) deletion() (operation string, forGood bool) {
-	if c.flag("permanent") {
+	if c.IsTrue("permanent") {
 		return "delete schema for good", true
 	}
 	return "delete schema", false
@@ -65,7 +65,7 @@ func (c *call) setLevel() (any, error) {
 		Compatibility, CompatibilityLevel schema.Level
 		rules
 	}
-	if err := c.body(&body, `{"compatibility":"FULL"}`); err != nil || body.refuse() != nil {
+	if err := c.ReadJSON(&body, `{"compatibility":"FULL"}`); err != nil || body.refuse() != nil {
 		return nil, cmp.Or(err, body.refuse())
 	}
 	return configure(c, "set compatibility", "compatibility", func(s *schema.Registry) (schema.Level, []schema.Row, error) {
@@ -81,7 +81,7 @@ func (c *call) unsetLevel() (any, error) {
 
 func (c *call) setMode() (any, error) {
 	var body struct{ Mode schema.Mode }
-	err := c.body(&body, `{"mode":"READONLY"}`)
+	err := c.ReadJSON(&body, `{"mode":"READONLY"}`)
 	if err == nil && schema.Mode(strings.ToUpper(string(body.Mode))) == schema.Import {
 		err = c.need(access.AlterConfigs, schema.Global)
 	}
@@ -89,7 +89,7 @@ func (c *call) setMode() (any, error) {
 		return nil, err
 	}
 	return configure(c, "set mode", "mode", func(s *schema.Registry) (schema.Mode, []schema.Row, error) {
-		return s.SetMode(c.subject(), body.Mode, c.flag("force"))
+		return s.SetMode(c.subject(), body.Mode, c.IsTrue("force"))
 	})
 }
 

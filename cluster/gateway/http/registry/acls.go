@@ -1,4 +1,4 @@
-package rest
+package registry
 
 import (
 	"fmt"
@@ -11,7 +11,7 @@ import (
 )
 
 func (c *call) need(op access.Operation, subject string) error {
-	return c.rules.Authorize(c.Who, op, registry.ResourceOf(subject))
+	return c.Port.Authorize(c.Who, op, registry.ResourceOf(subject))
 }
 
 // needToKnow lets everybody know the global settings.
@@ -23,7 +23,7 @@ func (c *call) needToKnow(subject string) error {
 }
 
 func (c *call) hidden(subject string) bool {
-	return !c.rules.Operations(c.Who, registry.ResourceOf(subject)).Has(access.Describe)
+	return !c.Port.Operations(c.Who, registry.ResourceOf(subject)).Has(access.Describe)
 }
 
 func (c *call) known(all []schema.Version) []schema.Version {
@@ -62,5 +62,5 @@ func (c *call) note(operation string, answer any, err error) {
 	if err != nil {
 		e.Error = err.Error()
 	}
-	c.d.o.Note(e)
+	c.audit(e)
 }

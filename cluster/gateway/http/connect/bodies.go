@@ -1,4 +1,4 @@
-package rest
+package connect
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/gateway/http/internal/confluent"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 )
 
@@ -25,16 +26,16 @@ type rawSettings map[string]json.RawMessage
 // texts takes numbers and booleans as they are written, as Kafka Connect does. null is nil.
 func (raw rawSettings) texts(like string) (map[string]*string, error) {
 	if raw == nil {
-		return nil, unreadable(errors.New("it has no settings"), like)
+		return nil, confluent.Unreadable(errors.New("it has no settings"), like)
 	}
 	all := make(map[string]*string, len(raw))
 	for _, key := range slices.Sorted(maps.Keys(raw)) {
 		var v *string
 		switch raw[key][0] {
 		case '{', '[':
-			return nil, unreadable(fmt.Errorf("the setting %.80q is no text, number or boolean (a list is one text with commas)", key), like)
+			return nil, confluent.Unreadable(fmt.Errorf("the setting %.80q is no text, number or boolean (a list is one text with commas)", key), like)
 		case '"', 'n':
-			if err := decode(raw[key], &v, like); err != nil {
+			if err := confluent.Decode(raw[key], &v, like); err != nil {
 				return nil, err
 			}
 		default:
@@ -56,23 +57,23 @@ func set(all map[string]*string, err error) (map[string]string, error) {
 	return config, err
 }
 
-func (c *connectCall) changes() (map[string]*string, error) {
+func (c *call) changes() (map[string]*string, error) {
 	var raw rawSettings
-	if err := c.body(&raw, likeSettings); err != nil {
+	if err := c.ReadJSON(&raw, likeSettings); err != nil {
 		return nil, err
 	}
 	return raw.texts(likeSettings)
 }
 
-func (c *connectCall) settings() (map[string]string, error) { return set(c.changes()) }
+func (c *call) settings() (map[string]string, error) { return set(c.changes()) }
 
-func (c *connectCall) creation() (report.Create, error) {
+func (c *call) creation() (report.Create, error) {
 	var body struct {
 		Name         string
 		Config       rawSettings
 		InitialState string `json:"initial_state"`
 	}
-	if err := c.body(&body, likeCreation); err != nil {
+	if err := c.ReadJSON(&body, likeCreation); err != nil {
 		return report.Create{}, err
 	}
 	config, err := set(body.Config.texts(likeCreation))
@@ -81,15 +82,15 @@ func (c *connectCall) creation() (report.Create, error) {
 }
 
 // positions keeps numbers as they are written: an offset may have more digits than a float.
-func (c *connectCall) positions() (o report.Offsets, err error) {
+func (c *call) positions() (o report.Offsets, err error) {
 	var raw json.RawMessage
-	if err := c.body(&raw, likePositions); err != nil {
+	if err := c.ReadJSON(&raw, likePositions); err != nil {
 		return o, err
 	}
 	d := json.NewDecoder(bytes.NewReader(raw))
 	d.UseNumber()
 	if d.Decode(&o) != nil || len(o.Offsets) == 0 {
-		return o, unreadable(errors.New("it has no list of offsets"), likePositions)
+		return o, confluent.Unreadable(errors.New("it has no list of offsets"), likePositions)
 	}
 	return o, nil
 }

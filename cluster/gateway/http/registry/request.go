@@ -1,69 +1,11 @@
-package rest
+package registry
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
-	"io"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/state/schema"
 )
-
-// maxBodyBytes has room for the largest schema with its escapes.
-const maxBodyBytes = 8 << 20
-
-// Read is the body, bounded and counted.
-func (c *call) Read(b []byte) (int, error) {
-	n, err := c.Body.Read(b)
-	switch held, busy := c.Hold(n); {
-	case max(held, c.ContentLength) > maxBodyBytes:
-		err = schema.Refuse(schema.BodyTooLarge, "the body has more than %d bytes; make references of the parts of the schema", maxBodyBytes)
-	case busy != nil:
-		err = schema.Refuse(schema.Busy, "%v", busy)
-	}
-	return n, err
-}
-
-// text reads a body in UTF-8, without its mark.
-func (c *call) text(like string) ([]byte, error) {
-	b, err := io.ReadAll(c)
-	if schema.CodeOf(err) != 0 {
-		return nil, err
-	}
-	if b = bytes.TrimPrefix(b, []byte("\ufeff")); err == nil && (!utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0) {
-		err = errors.New("it is not text in UTF-8")
-	}
-	return b, unreadable(err, like)
-}
-
-// body reads JSON, whatever type the request names. like is an example of it.
-func (c *call) body(into any, like string) error {
-	b, err := c.text(like)
-	if err != nil {
-		return err
-	}
-	return decode(b, into, like)
-}
-
-func decode(b []byte, into any, like string) error {
-	err := json.Unmarshal(b, into)
-	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		err = errors.New(strings.TrimPrefix(e.Field[strings.LastIndex(e.Field, ".")+1:]+" cannot be this "+e.Value, " "))
-	}
-	return unreadable(err, like)
-}
-
-func unreadable(err error, like string) error {
-	if err == nil {
-		return nil
-	}
-	return schema.Refuse(schema.BadRequest, "the body cannot be read: %.200v; send one like %s", err, like)
-}
-
-func (c *call) flag(name string) bool { return strings.EqualFold(c.URL.Query().Get(name), "true") }
 
 func (c *call) subject() string { return c.PathValue("subject") }
 
@@ -71,9 +13,9 @@ func (c *call) number() (schema.Number, error) { return schema.ParseNumber(c.Pat
 
 func (c *call) which() schema.Which {
 	switch {
-	case c.flag("deletedOnly"):
+	case c.IsTrue("deletedOnly"):
 		return schema.OnlyDeleted
-	case c.flag("deleted"):
+	case c.IsTrue("deleted"):
 		return schema.AlsoDeleted
 	}
 	return schema.NotDeleted
@@ -126,7 +68,7 @@ func (c *call) offered() (schema.Version, error) {
 		schema.Version
 		rules
 	}
-	if err := c.body(&body, `{"schemaType":"AVRO","schema":"{\"type\":\"string\"}"}`); err != nil {
+	if err := c.ReadJSON(&body, `{"schemaType":"AVRO","schema":"{\"type\":\"string\"}"}`); err != nil {
 		return schema.Version{}, err
 	}
 	for _, ref := range body.References {

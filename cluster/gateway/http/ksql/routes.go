@@ -1,4 +1,4 @@
-package rest
+package ksql
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client/ksql"
+	"github.com/millstream-io/millstream/cluster/gateway/http/internal/confluent"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -31,78 +32,66 @@ type Engine interface {
 	CloseQuery(who broker.Who, id string) error
 }
 
-// SQL is what the routes of SQL work with.
-type SQL struct {
-	// Behind returns what is asked, and the id of the cluster; nil while the member starts.
-	Behind func() (Engine, string)
-	// Healthy reports whether the member can do its work. It must not block.
+// Options is what the routes need. Engine and ClusterID are not called while the node starts.
+type Options struct {
+	Engine    func() Engine
+	ClusterID func() string
+	// Healthy reports whether the node can do its work. It must not block.
 	Healthy func() bool
-	// Closing is closed when the member begins to close, which ends all answers that go on.
-	Closing <-chan struct{}
-	// KeepAlive is how often a query without rows sends something, Stall how long a client may take nothing. Zero is 15 s and 30 s.
-	KeepAlive, Stall time.Duration
 }
 
-// sqlCall is one request of SQL that was let in.
-type sqlCall struct {
-	*call
+// call is one admitted request.
+type call struct {
+	confluent.Request
 	engine    Engine
 	clusterID string
-	out       *router.StreamWriter
-	w         http.ResponseWriter // for headers
 }
 
-// sqlRoutes are ksqlDB's. One that returns an error has sent nothing.
-var sqlRoutes = map[string]func(*sqlCall) error{
-	"POST /ksql":           func(c *sqlCall) error { return c.statements(nil) },
-	"POST /query":          func(c *sqlCall) error { return c.statements(c.framing(&chunked)) },
-	"POST /query-stream":   func(c *sqlCall) error { return c.statements(c.framing(&delimited)) },
-	"POST /close-query":    (*sqlCall).closeQuery,
-	"POST /inserts-stream": (*sqlCall).inserts,
-	"GET /info":            (*sqlCall).info,
+// routes are ksqlDB's. One that returns an error has sent nothing.
+var routes = map[string]func(*call) error{
+	"POST /ksql":           func(c *call) error { return c.statements(nil) },
+	"POST /query":          func(c *call) error { return c.statements(c.framing(&chunked)) },
+	"POST /query-stream":   func(c *call) error { return c.statements(c.framing(&delimited)) },
+	"POST /close-query":    (*call).closeQuery,
+	"POST /inserts-stream": (*call).inserts,
+	"GET /info":            (*call).info,
 }
 
-func (d *door) mountSQL(mux *http.ServeMux) {
-	pace := router.Pace{Closing: d.o.SQL.Closing, KeepAlive: d.o.SQL.KeepAlive, Stall: d.o.SQL.Stall}
-	for pattern, answer := range sqlRoutes {
-		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			ctx, out := router.OpenStreamWriter(w, r, pace)
-			defer out.Close()
-			if err := d.serveSQL(w, out, r.WithContext(ctx), answer); err != nil {
-				refusal := sqlRefusal(ctx, err)
-				if refusal.Code/100 == http.StatusUnauthorized {
-					router.AskForLogin(w)
-				}
-				out.Document(refusal.Code/100, refusal)
-			}
-		})
-	}
-	mux.HandleFunc("GET /healthcheck", func(w http.ResponseWriter, r *http.Request) {
-		engine, _ := d.o.SQL.Behind()
-		healthy := engine != nil && d.o.SQL.Healthy()
-		w.Header().Set("Connection", "close") // it has no login, and would only wait in the lobby
-		w.Header().Set("Content-Type", jsonType)
-		if !healthy {
-			w.WriteHeader(http.StatusServiceUnavailable)
+// Mount adds the routes.
+func Mount(to *router.Router, o Options) {
+	set := router.Set{Unlisted: true, Streaming: true, Refuse: refuse, Routes: map[string]router.Route{}}
+	for pattern, handle := range routes {
+		set.Routes[pattern] = func(c *router.Call) error {
+			return handle(&call{confluent.Request{Call: c}, o.Engine(), o.ClusterID()})
 		}
-		_, _ = fmt.Fprintf(w, `{"isHealthy":%t,"details":{}}`+"\n", healthy) // the client has gone
+	}
+	to.Mount(set)
+	to.Mount(router.Set{
+		Unlisted: true, Gate: router.Anonymous(true), WhileStarting: true, Routes: map[string]router.Route{"GET /healthcheck": o.healthcheck},
 	})
 }
 
-func (d *door) serveSQL(w http.ResponseWriter, out *router.StreamWriter, r *http.Request, answer func(*sqlCall) error) (err error) {
-	c := &sqlCall{out: out, w: w}
-	if c.call, err = d.admit(w, r); err != nil {
-		return err
+func (o Options) healthcheck(c *router.Call) error {
+	status := http.StatusOK
+	if c.Port == nil || !o.Healthy() {
+		status = http.StatusServiceUnavailable
 	}
-	if c.engine, c.clusterID = d.o.SQL.Behind(); c.engine == nil {
-		return errStarting
+	return c.JSON(status, struct {
+		Healthy bool     `json:"isHealthy"`
+		Details struct{} `json:"details"`
+	}{Healthy: status == http.StatusOK})
+}
+
+func refuse(c *router.Call, err error) {
+	e := ksqlError(c.Context(), confluent.FromRouter(err))
+	if e.Code/100 == http.StatusUnauthorized {
+		router.AskForLogin(c.Writer)
 	}
-	defer c.ReleaseAll()
-	return answer(c)
+	c.Out.Document(e.Code/100, e)
 }
 
 // statements answers with results, or with rows where there is a query and a framing for it.
-func (c *sqlCall) statements(f *framing) error {
+func (c *call) statements(f *framing) error {
 	r, err := c.request()
 	if err != nil {
 		return err
@@ -115,7 +104,7 @@ func (c *sqlCall) statements(f *framing) error {
 		return c.query(r, f)
 	}
 	if slices.ContainsFunc(parsed, hasValues) {
-		if err := c.PayFirst(c.Context(), c.w, router.Produce); err != nil {
+		if err := c.PayFirst(c.Context(), c.Writer, router.Produce); err != nil {
 			return err
 		}
 		c.Count(router.Produce, len(r.Text))
@@ -124,11 +113,11 @@ func (c *sqlCall) statements(f *framing) error {
 	defer cancel()
 	results, err := c.engine.Execute(ctx, r)
 	if err != nil {
-		refusal := sqlRefusal(ctx, err)
+		refusal := ksqlError(ctx, err)
 		refusal.Entities = entities(results)
 		return refusal
 	}
-	c.out.Document(http.StatusOK, entities(results))
+	c.Out.Document(http.StatusOK, entities(results))
 	return nil
 }
 
@@ -148,9 +137,9 @@ func hasValues(s syntax.Statement) bool {
 const likeStatements = `{"ksql":"SHOW STREAMS;"}, or the statements alone`
 
 // request reads the body, whatever type is named: no statement begins with a brace.
-func (c *sqlCall) request() (statements.Request, error) {
+func (c *call) request() (statements.Request, error) {
 	r := statements.Request{Who: c.Who, Properties: map[string]string{}}
-	b, err := c.text(likeStatements)
+	b, err := c.ReadText(likeStatements)
 	if err != nil {
 		return r, err
 	}
@@ -159,7 +148,7 @@ func (c *sqlCall) request() (statements.Request, error) {
 			KSQL, SQL                                       string
 			StreamsProperties, Properties, SessionVariables map[string]json.RawMessage
 		}
-		if err := decode(b, &body, likeStatements); err != nil {
+		if err := confluent.Decode(b, &body, likeStatements); err != nil {
 			return r, err
 		}
 		if len(body.SessionVariables) > 0 {
@@ -183,10 +172,10 @@ func (c *sqlCall) request() (statements.Request, error) {
 	return r, nil
 }
 
-func (c *sqlCall) closeQuery() error {
+func (c *call) closeQuery() error {
 	const like = `{"queryId":"the one in the header of the query"}`
 	var body struct{ QueryID string }
-	if err := c.body(&body, like); err != nil {
+	if err := c.ReadJSON(&body, like); err != nil {
 		return err
 	}
 	if body.QueryID == "" {
@@ -195,15 +184,15 @@ func (c *sqlCall) closeQuery() error {
 	if err := c.engine.CloseQuery(c.Who, body.QueryID); err != nil {
 		return err
 	}
-	c.out.Document(http.StatusOK, struct{}{})
+	c.Out.Document(http.StatusOK, struct{}{})
 	return nil
 }
 
 // dialect is the version of ksqlDB whose routes these are. Clients choose by it what they send.
 const dialect = "0.29.0"
 
-func (c *sqlCall) info() error {
-	c.out.Document(http.StatusOK, map[string]any{"KsqlServerInfo": map[string]string{
+func (c *call) info() error {
+	c.Out.Document(http.StatusOK, map[string]any{"KsqlServerInfo": map[string]string{
 		"version": dialect, "kafkaClusterId": c.clusterID, "ksqlServiceId": "millstream", "serverStatus": "RUNNING",
 	}})
 	return nil
@@ -218,8 +207,8 @@ func badRequest(format string, args ...any) error {
 	return schema.Refuse(schema.BadRequest, format, args...)
 }
 
-// sqlRefusal is err as clients get it. ctx may know why it was ended.
-func sqlRefusal(ctx context.Context, err error) *ksql.Error {
+// ksqlError is err as clients get it. ctx may know why it was ended.
+func ksqlError(ctx context.Context, err error) *ksql.Error {
 	if refusal, ok := errors.AsType[*ksql.Error](err); ok {
 		return refusal
 	}
@@ -227,7 +216,7 @@ func sqlRefusal(ctx context.Context, err error) *ksql.Error {
 		refusal := &ksql.Error{Type: genericError, Code: e.Code.Status() * 100, Message: e.Message}
 		switch e.Code {
 		case schema.BodyTooLarge:
-			refusal.Message = fmt.Sprintf("the body has more than %d bytes; send it in several requests", maxBodyBytes)
+			refusal.Message = fmt.Sprintf("the body has more than %d bytes; send it in several requests", confluent.MaxBodyBytes)
 		case schema.BadRequest:
 			refusal.Code = http.StatusBadRequest * 100
 		}

@@ -1,4 +1,4 @@
-package rest_test
+package ksql_test
 
 import (
 	"bufio"
@@ -12,11 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	door "github.com/millstream-io/millstream/cluster/gateway/http"
+	"github.com/millstream-io/millstream/cluster/gateway/http/ksql"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
-	"github.com/millstream-io/millstream/cluster/gateway/rest"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql"
@@ -24,9 +26,12 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
 // scripted is an engine that answers by the words in a statement, behind a real HTTP door with short timeouts.
 type scripted struct {
-	visitor
+	t       *testing.T
+	client  *http.Client
 	addr    string
 	closing chan struct{}
 	ended   chan error // of each query that went on
@@ -38,21 +43,28 @@ type scripted struct {
 const doorTimeout = 300 * time.Millisecond
 
 func script(t *testing.T, stall time.Duration) *scripted {
-	s := &scripted{visitor: visitor{t: t}, closing: make(chan struct{}), ended: make(chan error, 8)}
+	s := &scripted{t: t, closing: make(chan struct{}), ended: make(chan error, 8)}
 	s.client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	s.check(err)
 	s.addr = l.Addr().String()
 	o := door.Options{WriteTimeout: doorTimeout, Routes: func(mux *http.ServeMux, who door.Who) {
-		rest.Mount(mux, rest.Options{Gate: &router.Gate{Who: who}, SQL: &rest.SQL{
-			Behind: func() (rest.Engine, string) { return s, "c1" }, Healthy: func() bool { return true }, Closing: s.closing,
-			KeepAlive: 2 * doorTimeout, Stall: stall,
-		}})
+		ksql.Mount(router.New(mux, router.Options{
+			Gate: &router.Gate{Who: who}, Port: func() broker.Port { return struct{ broker.Port }{} },
+			Pace: router.Pace{Closing: s.closing, KeepAlive: 2 * doorTimeout, Stall: stall},
+		}), ksql.Options{Engine: func() ksql.Engine { return s }, ClusterID: func() string { return "c1" }, Healthy: func() bool { return true }})
 	}}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = door.Serve(t.Context(), l, func() broker.Port { return nil }, o) })
 	t.Cleanup(serving.Wait)
 	return s
+}
+
+func (s *scripted) check(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 func (s *scripted) Execute(_ context.Context, r statements.Request) ([]statements.Result, error) {

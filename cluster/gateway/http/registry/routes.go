@@ -1,11 +1,11 @@
-package rest
+package registry
 
 import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// registryRoutes are Confluent's, but for /schemas/adopt.
-var registryRoutes = map[string]func(*call) (any, error){
+// routes are Confluent's, but for /schemas/adopt.
+var routes = map[string]func(*call) (any, error){
 	"GET /subjects":                                           (*call).subjects,
 	"GET /subjects/{$}":                                       (*call).subjects,
 	"POST /subjects/{subject}":                                (*call).find,

@@ -1,4 +1,4 @@
-package rest_test
+package connect_test
 
 import (
 	"context"
@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	connectapi "github.com/millstream-io/millstream/cluster/gateway/http/connect"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
-	"github.com/millstream-io/millstream/cluster/gateway/rest"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -57,11 +57,18 @@ func (echo) Receive(_ context.Context, _ string, r connect.Request) (int, error)
 
 func connectDoor(api worker.API, refusal error) func(request, body string, header ...string) (string, http.Header) {
 	mux := http.NewServeMux()
-	rest.Mount(mux, rest.Options{
+	x := router.New(mux, router.Options{
 		Gate: &router.Gate{Who: func(http.ResponseWriter, *http.Request) (broker.Who, error) { return broker.Who{}, refusal }},
-		Connect: &rest.Connect{
-			Behind: func() (worker.API, string) { return api, "id" }, Healthy: func() bool { return refusal == nil }, Authenticator: refusal != nil,
+		Port: func() broker.Port {
+			if api == nil {
+				return nil
+			}
+			return struct{ broker.Port }{}
 		},
+	})
+	connectapi.Mount(x, connectapi.Options{
+		Worker: func() worker.API { return api }, ClusterID: func() string { return "id" }, Healthy: func() bool { return refusal == nil },
+		Authenticates: refusal != nil,
 	})
 	return func(request, body string, header ...string) (string, http.Header) {
 		method, path, _ := strings.Cut(request, " ")

@@ -1,4 +1,4 @@
-package rest
+package ksql
 
 import (
 	"cmp"
@@ -23,7 +23,7 @@ type framing struct {
 
 var (
 	chunked = framing{
-		contentType: jsonType, header: frame{`[{"header":`, "},\n"}, row: frame{`{"row":{"columns":`, "}},\n"},
+		contentType: router.JSONType, header: frame{`[{"header":`, "},\n"}, row: frame{`{"row":{"columns":`, "}},\n"},
 		deleted: frame{`{"row":{"columns":`, `,"tombstone":true}},` + "\n"}, refusal: frame{`{"errorMessage":`, "}]\n"},
 		ending: &frame{"", "]\n"}, keepAlive: "\n",
 	}
@@ -33,7 +33,7 @@ var (
 		refusal: frame{"", "\n"}, keepAlive: " ",
 	}
 	array = framing{
-		contentType: jsonType, header: frame{"[", "\n"}, row: frame{",", "\n"}, deleted: frame{",", "\n"}, refusal: frame{",", "]\n"},
+		contentType: router.JSONType, header: frame{"[", "\n"}, row: frame{",", "\n"}, deleted: frame{",", "\n"}, refusal: frame{",", "]\n"},
 		last: "]\n", keepAlive: " ",
 	}
 	events = framing{
@@ -44,7 +44,7 @@ var (
 )
 
 // framing is the first in Accept that the route has, or its usual one.
-func (c *sqlCall) framing(usual *framing) *framing {
+func (c *call) framing(usual *framing) *framing {
 	for accepted := range strings.SplitSeq(strings.Join(c.Header.Values("Accept"), ","), ",") {
 		name, _, _ := strings.Cut(accepted, ";")
 		switch name = strings.ToLower(strings.TrimSpace(name)); {
@@ -54,7 +54,7 @@ func (c *sqlCall) framing(usual *framing) *framing {
 			return &delimited
 		case name == "application/vnd.ksql.v1+json":
 			return &chunked
-		case name == jsonType && usual == &delimited:
+		case name == router.JSONType && usual == &delimited:
 			return &array
 		}
 	}
@@ -63,15 +63,15 @@ func (c *sqlCall) framing(usual *framing) *framing {
 
 // rows is the answer to a query on its way.
 type rows struct {
-	c       *sqlCall
+	c       *call
 	f       *framing
 	columns []row.Column
 	held    []byte
 	stop    func() // the keep-alives; nil until the header is sent
 }
 
-func (c *sqlCall) query(r statements.Request, f *framing) error {
-	if err := c.PayFirst(c.Context(), c.w, router.Fetch); err != nil {
+func (c *call) query(r statements.Request, f *framing) error {
+	if err := c.PayFirst(c.Context(), c.Writer, router.Fetch); err != nil {
 		return err
 	}
 	a := &rows{c: c, f: f}
@@ -82,7 +82,7 @@ func (c *sqlCall) query(r statements.Request, f *framing) error {
 	a.stop()
 	switch {
 	case err != nil:
-		a.add(f.refusal, sqlRefusal(c.Context(), err))
+		a.add(f.refusal, ksqlError(c.Context(), err))
 	case f.ending != nil:
 		a.add(*f.ending, ksql.Ending{Message: cmp.Or(ending.Message, "the query has ended"), Warnings: warnings(ending.Notes)})
 	default:
@@ -104,8 +104,8 @@ func (a *rows) Begin(h statements.Header) error {
 	}
 	told.Schema, a.columns = strings.Join(each(h.Columns, columnName), ", "), h.Columns
 	a.add(a.f.header, told)
-	err := a.c.out.Begin(a.f.contentType, a.held)
-	a.held, a.stop = a.held[:0], a.c.out.Beat(a.f.keepAlive)
+	err := a.c.Out.Begin(a.f.contentType, a.held)
+	a.held, a.stop = a.held[:0], a.c.Out.Beat(a.f.keepAlive)
 	return err
 }
 
@@ -135,7 +135,7 @@ func (a *rows) Flush() error {
 	}
 	err := a.c.Pay(a.c.Context(), router.Fetch)
 	a.c.Count(router.Fetch, len(a.held))
-	err = cmp.Or(a.c.out.Send(a.held), err) // a request that was ended is still told why
+	err = cmp.Or(a.c.Out.Send(a.held), err) // a request that was ended is still told why
 	a.held = a.held[:0]
 	return err
 }

@@ -1,15 +1,18 @@
-package rest
+package registry
 
 import (
 	"bytes"
 	"io"
 	"net/http"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 )
 
 // InProcess serves the routes to a client of HTTP in the same process, without a connection.
-func InProcess(o Options) http.RoundTripper {
+func InProcess(gate *router.Gate, port broker.Port, o Options) http.RoundTripper {
 	mux := http.NewServeMux()
-	Mount(mux, o)
+	Mount(router.New(mux, router.Options{Gate: gate, Port: func() broker.Port { return port }}), o)
 	return inProcess{mux}
 }
 
