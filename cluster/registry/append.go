@@ -11,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/schema"
@@ -94,7 +95,7 @@ func (r *Registry) appendBatch(ctx context.Context, at record.Offset, batch []cl
 		case !code.Retryable():
 			return err
 		}
-		if ended := pause(ctx, retryPause); ended != nil {
+		if ended := backoff.Sleep(ctx, retryPause); ended != nil {
 			return errors.Join(ended, err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/state/schema"
 )
 
@@ -159,7 +160,7 @@ func (r *Registry) write(ctx context.Context, adopt bool, decide func(*schema.Re
 				}
 			}
 			if errors.Is(err, errOvertaken) {
-				err = pause(ctx, time.Millisecond) // the other's rows may not be committed yet
+				err = backoff.Sleep(ctx, time.Millisecond) // the other's rows may not be committed yet
 			}
 			if err != nil {
 				return err
@@ -173,15 +174,6 @@ func (r *Registry) write(ctx context.Context, adopt bool, decide func(*schema.Re
 func (r *Registry) giveWay(ctx context.Context) {
 	const every, appends, longest = 16, 4, 200 * time.Millisecond
 	if r.writes++; r.o.Shared && r.writes%every == 0 {
-		_ = pause(ctx, min(appends*r.took, longest)) // the write is done
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+		_ = backoff.Sleep(ctx, min(appends*r.took, longest)) // the write is done
 	}
 }

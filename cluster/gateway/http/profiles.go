@@ -1,7 +1,6 @@
 package http
 
 import (
-	"context"
 	"fmt"
 	"io"
 	nethttp "net/http"
@@ -12,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 // Bounds of a profile that takes time.
@@ -97,7 +98,7 @@ func (p profiles) timed(
 		return
 	}
 	defer stop()
-	wait(r.Context(), d)
+	_ = backoff.Sleep(r.Context(), d) // a canceled request cuts the profile short
 }
 
 func attach(w nethttp.ResponseWriter, name string) {
@@ -115,13 +116,4 @@ func seconds(text string, def time.Duration) (time.Duration, error) {
 		return 0, fmt.Errorf("seconds=%q is not in (0, %d]", text, int(maxProfileTime.Seconds()))
 	}
 	return time.Duration(s * float64(time.Second)), nil
-}
-
-func wait(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }

@@ -5,36 +5,33 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
-// The pause after a listener's error doubles between these.
-const (
-	acceptPauseMin = 5 * time.Millisecond
-	acceptPauseMax = time.Second
-)
+// acceptBackoff applies after an error of Accept.
+var acceptBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: time.Second}
 
 // Accept gives the connections of l to open until ctx ends or l is closed, and closes l. Other errors, such as a lack of file
 // descriptors, may pass: failed hears of each, and of the pause that follows.
-func Accept(ctx context.Context, l net.Listener, open func(net.Conn), failed func(err error, pause time.Duration)) {
+func Accept(ctx context.Context, l net.Listener, open func(net.Conn), failed func(err error, delay time.Duration)) {
 	defer Close(l)
 	defer context.AfterFunc(ctx, func() { Close(l) })()
-	pause := acceptPauseMin
+	var delay time.Duration
 	for {
 		c, err := l.Accept()
 		if err == nil {
-			pause = acceptPauseMin
+			delay = 0
 			open(c)
 			continue
 		}
 		if ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 			return
 		}
-		failed(err, pause)
-		select {
-		case <-ctx.Done():
+		delay = acceptBackoff.Next(delay)
+		failed(err, delay)
+		if backoff.Sleep(ctx, delay) != nil {
 			return
-		case <-time.After(pause):
 		}
-		pause = min(2*pause, acceptPauseMax)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 // The limits of a Log. Changes have a queue of their own, so that a flood of refusals cannot hide one.
@@ -140,10 +142,7 @@ func (l *Log) Run(ctx context.Context, member uint64, write func(records [][]byt
 	for over := false; !over; {
 		select {
 		case <-l.wake:
-			select {
-			case <-time.After(gathering):
-			case <-ctx.Done():
-			}
+			_ = backoff.Sleep(ctx, gathering) // the next turn of the loop sees a canceled context
 		case <-periods.C:
 			l.endPeriod()
 		case <-ctx.Done():

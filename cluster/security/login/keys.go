@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -72,12 +73,8 @@ func (k *keys) follow(ctx context.Context) {
 			return
 		}
 		k.publish(old, set)
-		if asked || set.problem != nil {
-			select {
-			case <-time.After(fetchPause):
-			case <-ctx.Done():
-				return
-			}
+		if (asked || set.problem != nil) && backoff.Sleep(ctx, fetchPause) != nil {
+			return
 		}
 		if set.problem == nil {
 			select {

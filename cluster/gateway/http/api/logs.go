@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -65,10 +66,7 @@ func (rs *routes) logs(c *router.Call) error {
 			return err
 		}
 		if !got.cut {
-			select {
-			case <-c.Context().Done():
-			case <-time.After(followPause):
-			}
+			_ = backoff.Sleep(c.Context(), followPause) // the next request reports a canceled context
 		}
 		if got, err = r.ask(); err != nil {
 			return err

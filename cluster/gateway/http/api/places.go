@@ -33,7 +33,7 @@ func (c call) lookUp(wanted []broker.PartitionName, timestampMs int64, committed
 			return answers, nil
 		}
 		if try > 0 {
-			if err := pause(c.Context(), try); err != nil {
+			if err := retryBackoff.Wait(c.Context(), try); err != nil {
 				return nil, err
 			}
 		}

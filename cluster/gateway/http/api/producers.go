@@ -161,7 +161,7 @@ func (l *lane) send() (record.Offset, error) {
 		if _, err := l.still(l.topic); err != nil {
 			return -1, err
 		}
-		if err := pause(l.Context(), try); err != nil {
+		if err := retryBackoff.Wait(l.Context(), try); err != nil {
 			return -1, err
 		}
 	}

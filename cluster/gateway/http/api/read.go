@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -157,7 +158,7 @@ func (r *reading) follow() error {
 			return err
 		}
 		if read, total := r.counts(); read == total && len(r.spans) > partitionsAtOnce {
-			if err := rest(r.Context(), time.Duration(len(r.spans))*restPerPartition); err != nil {
+			if err := backoff.Sleep(r.Context(), time.Duration(len(r.spans))*restPerPartition); err != nil {
 				return err
 			}
 		}
@@ -194,7 +195,7 @@ func (r *reading) step(spans []*span, wait time.Duration) (err error) {
 		return err
 	}
 	r.tries++
-	return pause(r.Context(), r.tries)
+	return retryBackoff.Wait(r.Context(), r.tries)
 }
 
 func (r *reading) fetch(spans []*span, wait time.Duration) (broker.Fetched, error) {

@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/registry"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -170,19 +171,8 @@ func passing(err error) bool {
 	return code.Retryable() && (code.Family() == fault.FamilyPlace || code.Family() == fault.FamilyWait)
 }
 
-// pause waits before the try of that number, longer for later ones.
-func pause(ctx context.Context, try int) error { return rest(ctx, 5*time.Millisecond<<min(try, 6)) }
-
-func rest(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+// retryBackoff applies between attempts of a request to the port.
+var retryBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: 320 * time.Millisecond}
 
 // listed is a list that JSON does not write as null.
 func listed[T any](s []T) []T {
