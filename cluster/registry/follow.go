@@ -98,7 +98,8 @@ func (r *Registry) fill(ctx context.Context, f *fold, end record.Offset) error {
 				}
 				f.foreign = writeOf(rec) == ""
 			}
-			if f.next = next; skipped != nil {
+			f.next = next
+			if skipped != nil {
 				r.o.Logger.Warn("rows of the registry cannot be read, and are left out", "topic", Topic, "rows", len(skipped), "err", skipped[0])
 			}
 			return nil

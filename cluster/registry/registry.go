@@ -173,7 +173,8 @@ func (r *Registry) write(ctx context.Context, adopt bool, decide func(*schema.Re
 // overtake the others every time.
 func (r *Registry) giveWay(ctx context.Context) {
 	const every, appends, longest = 16, 4, 200 * time.Millisecond
-	if r.writes++; r.o.Shared && r.writes%every == 0 {
+	r.writes++
+	if r.o.Shared && r.writes%every == 0 {
 		_ = backoff.Sleep(ctx, min(appends*r.took, longest)) // the write is done
 	}
 }

@@ -299,11 +299,13 @@ func (a asker) pageOfQueues(at broker.At, q stream.DescribeQueues, passed int, p
 			if !a.may(access.Describe, groupNamed(d.Name)) {
 				continue
 			}
-			if page.Total++; page.Total > q.Skip && len(page.Queues) < q.Limit {
+			page.Total++
+			if page.Total > q.Skip && len(page.Queues) < q.Limit {
 				page.Queues = append(page.Queues, d)
 			}
 		}
-		if passed += len(all.Queues); len(all.Queues) == 0 || passed >= all.Total {
+		passed += len(all.Queues)
+		if len(all.Queues) == 0 || passed >= all.Total {
 			done(page, nil)
 			return
 		}

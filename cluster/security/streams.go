@@ -53,7 +53,8 @@ func (g *Guard) publishSome(at broker.At, p stream.Publish, refusal error, done 
 		}
 		done(published, err)
 	}
-	if p.Records = s.allowed; len(p.Records) == 0 {
+	p.Records = s.allowed
+	if len(p.Records) == 0 {
 		answer(stream.Published{}, nil)
 		return
 	}

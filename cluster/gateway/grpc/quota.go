@@ -25,7 +25,8 @@ func (d *door) metered() bool { return d.o.Security.Quotas != nil && d.o.Securit
 
 // used counts a use, which is paid for before the next.
 func (d *door) used(who broker.Who, use listener.Use) {
-	if use.Deferred = true; d.metered() {
+	use.Deferred = true
+	if d.metered() {
 		d.o.Security.Quotas.Charge(who, use)
 	}
 }

@@ -47,7 +47,8 @@ func (s *rows) GetRows(r *apiv1.GetRowsRequest, out apiv1.Rows_GetRowsServer) er
 		}
 		answers := make([]*apiv1.RowAnswer, len(part))
 		for i, a := range part {
-			if answers[i] = (&apiv1.RowAnswer{Index: uint32(a.Index), Error: wire.ErrorOf(a.Err)}); a.Err == nil {
+			answers[i] = &apiv1.RowAnswer{Index: uint32(a.Index), Error: wire.ErrorOf(a.Err)}
+			if a.Err == nil {
 				answers[i].Row = rowOf(a.Got)
 			}
 		}

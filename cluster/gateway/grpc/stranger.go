@@ -143,7 +143,8 @@ func (c *conn) Read(b []byte) (int, error) {
 		}
 	}
 	if c.visit.Admitted() {
-		if c.reader = c.Conn; !c.secure { // TLS has a buffer of its own
+		c.reader = c.Conn
+		if !c.secure { // TLS has a buffer of its own
 			c.reader = bufio.NewReaderSize(c.Conn, ioBuffer)
 		}
 		return c.reader.Read(b)
@@ -176,7 +177,8 @@ func (c *conn) awaitLogin() error {
 // may be years away.
 func countCall(ctx context.Context, _ *tap.Info) (context.Context, error) {
 	c := connOf(ctx)
-	if c.calls++; c.calls == 1 && !c.lacksTLS {
+	c.calls++
+	if c.calls == 1 && !c.lacksTLS {
 		listener.Progress(c.Conn)
 	}
 	return ctx, nil

@@ -121,7 +121,8 @@ func (v *Session) watch() {
 	look = time.AfterFunc(RecheckInterval, func() {
 		v.mu.Lock()
 		defer v.mu.Unlock()
-		if without++; v.holds() {
+		without++
+		if v.holds() {
 			without = 0
 		}
 		if without >= graceLooks {

@@ -108,7 +108,8 @@ func (a *Authority) Server(hosts ...string) (Pair, error) {
 				WithHint("take an IP address or a name in ASCII, without a port")
 		}
 	}
-	if c.Subject.CommonName = hosts[0]; fitsCommonName(hosts[0]) != nil {
+	c.Subject.CommonName = hosts[0]
+	if fitsCommonName(hosts[0]) != nil {
 		c.Subject.CommonName = "member"
 	}
 	return a.issue(c)

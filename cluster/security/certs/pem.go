@@ -52,7 +52,8 @@ func (f file) blocks() ([]*pem.Block, error) {
 	// Files are joined, also those without a last line break.
 	loose := strings.ReplaceAll(string(keyfile.Text(f.data)), "-----"+begin, "-----\n"+begin)
 	for line := range strings.Lines(loose) {
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			tidy = append(append(tidy, line...), '\n')
 		}
 		if strings.HasPrefix(line, begin) {

@@ -100,7 +100,8 @@ func (s *Source) Reload() {
 // that was taken out.
 func (s *Source) load(l loaded) loaded {
 	pair, err := readPair(s.files.Cert, s.files.Key, x509.ExtKeyUsageServerAuth)
-	if l.problem = err; err == nil {
+	l.problem = err
+	if err == nil {
 		l.pair = pair
 	}
 	if s.files.ClientCA == "" {

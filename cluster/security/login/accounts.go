@@ -55,7 +55,8 @@ func (a *attempt) find(name string) (account, error) {
 	case name != permit.Admin && usable(name):
 		found.user = found.table.Access.User(name)
 	}
-	if a.why = "no such user"; found.user != nil {
+	a.why = "no such user"
+	if found.user != nil {
 		a.user, a.why = name, "wrong password"
 	}
 	return found, nil

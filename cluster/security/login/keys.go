@@ -56,7 +56,8 @@ func newKeys(o OAuth, log *slog.Logger) (*keys, error) {
 	first := &keySet{replaced: make(chan struct{})}
 	if o.inFile() {
 		k.every = rereadEvery
-		if first = k.next(context.Background(), first); first.problem != nil {
+		first = k.next(context.Background(), first)
+		if first.problem != nil {
 			return nil, fault.New(fault.InvalidConfig, "%w", first.problem)
 		}
 	}

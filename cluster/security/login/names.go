@@ -37,7 +37,8 @@ var (
 func SplitCertificateNames(setting string) []string {
 	var rules []string
 	for {
-		if setting = strings.TrimLeft(setting, ", \t\r\n"); setting == "" {
+		setting = strings.TrimLeft(setting, ", \t\r\n")
+		if setting == "" {
 			return rules
 		}
 		end := len(leadingRule.FindString(setting))

@@ -84,7 +84,8 @@ func (t *turns) join(from string) *waiter {
 	}
 	w := &waiter{line: l, answer: make(chan error, 1)}
 	w.place = l.waiters.PushBack(w)
-	if t.waiting++; t.waiting > maxWaiting {
+	t.waiting++
+	if t.waiting > maxWaiting {
 		for _, other := range t.lines {
 			if other.waiters.Len() > l.waiters.Len() {
 				l = other

@@ -89,10 +89,12 @@ func (m *Meter) charge(t *permit.Table, s share, amount float64) time.Duration {
 	if !ok {
 		return 0
 	}
-	if s.of = of; of.User == (access.Party{}) {
+	s.of = of
+	if of.User == (access.Party{}) {
 		s.user = ""
 	}
-	if s.clientID = s.clientID[:min(len(s.clientID), clientIDBytes)]; of.ClientID == (access.Party{}) {
+	s.clientID = s.clientID[:min(len(s.clientID), clientIDBytes)]
+	if of.ClientID == (access.Party{}) {
 		s.clientID = ""
 	}
 	now := m.o.Now()

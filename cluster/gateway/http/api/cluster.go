@@ -81,7 +81,8 @@ func (c call) okToStop() error {
 		return fault.New(fault.ResourceNotFound, "the cluster has no member %.40q", word).WithHint("name its number, or self")
 	}
 	s := stoppable{Member: o.Members[at].ID, Reasons: append([]string{}, health.Needed(o, o.Members[at].ID)...)}
-	if s.OK = len(s.Reasons) == 0; !s.OK {
+	s.OK = len(s.Reasons) == 0
+	if !s.OK {
 		return c.JSON(http.StatusConflict, s)
 	}
 	return c.JSON(http.StatusOK, s)

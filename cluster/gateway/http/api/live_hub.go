@@ -53,7 +53,8 @@ func (h *hub) join() (*sampler, error) {
 		return nil, fault.New(fault.ThrottlingQuotaExceeded, "%d viewers watch the feed of this member, and no more may", maxViewers).
 			WithHint("close a page, or ask another member")
 	}
-	if h.viewers++; h.sampler == nil {
+	h.viewers++
+	if h.sampler == nil {
 		ctx, end := context.WithCancel(context.Background())
 		h.sampler = &sampler{end: end, over: make(chan struct{})}
 		h.sampler.newest.Store(&frame{passed: make(chan struct{})})
@@ -66,7 +67,8 @@ func (h *hub) join() (*sampler, error) {
 func (h *hub) leave() {
 	h.mu.Lock()
 	s := h.sampler
-	if h.viewers--; h.viewers > 0 {
+	h.viewers--
+	if h.viewers > 0 {
 		h.mu.Unlock()
 		return
 	}

@@ -44,7 +44,8 @@ func ReportLogs(book *logbuffer.Buffer, self record.MemberID, now time.Time, ask
 	}
 	if r.Cursors != nil {
 		at, known := r.Cursors[self]
-		if r.After = &at; !known {
+		r.After = &at
+		if !known {
 			r.SinceMs = max(r.SinceMs, r.BeganMs)
 		}
 	}
@@ -73,7 +74,8 @@ func parseLogRequest(v url.Values, now time.Time) (r logRequest, err error) {
 	}
 	if s := v.Get("member"); s != "" {
 		id, err := strconv.ParseUint(s, 10, 64)
-		if r.Member = record.MemberID(id); err != nil || id == 0 {
+		r.Member = record.MemberID(id)
+		if err != nil || id == 0 {
 			return bad("member", "no id of a member", "`millstream cluster ls` has the ids")
 		}
 	}

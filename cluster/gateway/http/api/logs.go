@@ -127,7 +127,8 @@ func (r *logReader) ask() (round, error) {
 		return round{}, err
 	}
 	if id := r.request.Member; id != 0 {
-		if answers = slices.DeleteFunc(answers, func(a fanout.Response) bool { return a.Member != id }); len(answers) == 0 {
+		answers = slices.DeleteFunc(answers, func(a fanout.Response) bool { return a.Member != id })
+		if len(answers) == 0 {
 			return round{}, fault.New(fault.ResourceNotFound, "the cluster has no member %d", id).WithHint("`millstream cluster ls` has the ids")
 		}
 	}
@@ -152,12 +153,14 @@ func (r *logReader) merge(answers []fanout.Response) round {
 			if _, known := visible[name]; known {
 				continue
 			}
-			if visible[name] = r.c.Port.Operations(r.c.Who, application(name)).Has(access.Describe); !visible[name] {
+			visible[name] = r.c.Port.Operations(r.c.Who, application(name)).Has(access.Describe)
+			if !visible[name] {
 				got.hidden = append(got.hidden, name)
 			}
 		}
 		for _, l := range p.Lines {
-			if l.Member = a.Member; l.App == "" || visible[l.App] {
+			l.Member = a.Member
+			if l.App == "" || visible[l.App] {
 				got.lines = append(got.lines, l)
 			}
 		}

@@ -61,7 +61,8 @@ func (c call) extents(wanted []broker.PartitionName, committed bool) ([]extent, 
 	all := make([]extent, len(wanted))
 	var answering []broker.PartitionName
 	for i, a := range starts {
-		if all[i] = (extent{a.Offset, -1, a.Err}); a.Err == nil {
+		all[i] = extent{a.Offset, -1, a.Err}
+		if a.Err == nil {
 			answering = append(answering, wanted[i])
 		}
 	}

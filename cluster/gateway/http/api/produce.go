@@ -116,7 +116,8 @@ func (c call) place(t broker.Topic, records []outgoing) error {
 		} else if err != nil {
 			return err
 		}
-		if size += record.RecordSize(&r.Record); size > maxRecordsBytes {
+		size += record.RecordSize(&r.Record)
+		if size > maxRecordsBytes {
 			return fault.New(fault.RecordListTooLarge, "the records have more than %d bytes", maxRecordsBytes).WithHint("send fewer at a time")
 		}
 	}

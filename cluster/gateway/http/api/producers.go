@@ -50,7 +50,8 @@ func (s *producers) take(at partitionID) *producer {
 	if len(idle) == 0 {
 		return nil
 	}
-	if s.idle[at] = idle[:len(idle)-1]; len(idle) == 1 {
+	s.idle[at] = idle[:len(idle)-1]
+	if len(idle) == 1 {
 		delete(s.idle, at)
 	}
 	s.count--

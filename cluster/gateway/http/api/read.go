@@ -133,7 +133,8 @@ func (r *reading) prepare() (err error) {
 func (r *reading) catchUp() error {
 	open := slices.Clone(r.spans)
 	for {
-		if open = slices.DeleteFunc(open, func(s *span) bool { return s.at >= s.until }); len(open) == 0 {
+		open = slices.DeleteFunc(open, func(s *span) bool { return s.at >= s.until })
+		if len(open) == 0 {
 			return nil
 		}
 		if err := r.step(open[:min(len(open), partitionsAtOnce)], reportEvery); err != nil {
@@ -250,7 +251,8 @@ func (r *reading) advance(s *span, to record.Offset) {
 
 // take sends the records of one partition that are wanted. none says that the whole answer has no batch.
 func (r *reading) take(s *span, p broker.FetchedPartition, none bool) error {
-	if s.refusedSince = (time.Time{}); r.following {
+	s.refusedSince = time.Time{}
+	if r.following {
 		s.until = max(s.until, p.LastStable)
 	}
 	if none { // compaction has left nothing: the first batch that is found comes whatever its size
@@ -320,7 +322,8 @@ func (r *reading) reportInTime() error {
 
 func (r *reading) report(done bool) error {
 	r.told, r.toldAt = progress{Matched: r.matched, Done: done, Failed: r.failed, Failure: r.failure}, time.Now()
-	if r.told.Read, r.told.Total = r.counts(); !r.reports {
+	r.told.Read, r.told.Total = r.counts()
+	if !r.reports {
 		return r.out.Flush()
 	}
 	var cursor []byte

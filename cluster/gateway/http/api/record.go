@@ -49,7 +49,8 @@ func show(topic string, p record.Partition, r *record.Record) shownRecord {
 	s.Value, s.ValueEncoding = encode(r.Value)
 	for i, h := range r.Headers {
 		to := &s.Headers[i]
-		if to.Key, to.KeyEncoding = encode(append([]byte{}, h.Key...)); to.KeyEncoding == asText {
+		to.Key, to.KeyEncoding = encode(append([]byte{}, h.Key...))
+		if to.KeyEncoding == asText {
 			to.KeyEncoding = ""
 		}
 		to.Value, to.Encoding = encode(h.Value)
@@ -103,7 +104,8 @@ func readLines(body []byte, usual outgoing) (all []outgoing, _ error) {
 	for line := range bytes.Lines(body) {
 		usual.line++
 		// Files that were joined have a mark at each beginning.
-		if line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\ufeff"))); len(line) == 0 {
+		line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\ufeff")))
+		if len(line) == 0 {
 			continue
 		}
 		var l postedLine
@@ -119,7 +121,8 @@ func readLines(body []byte, usual outgoing) (all []outgoing, _ error) {
 			return nil, invalid("line %d is no record, and nothing was written: %v", usual.line, err).
 				WithHint(`send one object a line, like {"key":"a","value":"b"}; curl keeps the ends of lines with --data-binary`)
 		}
-		if all = append(all, r); len(all) > maxRecords {
+		all = append(all, r)
+		if len(all) > maxRecords {
 			return nil, invalid("the body has more than %d records, and nothing was written", maxRecords).WithHint("send fewer at a time")
 		}
 	}

@@ -149,7 +149,8 @@ func (p *pager) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
 func (p *pager) QueryPage(ctx context.Context, s query.Scan) (_ query.Page, err error) {
 	for len(p.page.Rows) == 0 {
 		if p.begun {
-			if p.at, p.cut = p.page.Next, p.page.More && p.scanned > maxScannedBytes; p.cut || !p.page.More {
+			p.at, p.cut = p.page.Next, p.page.More && p.scanned > maxScannedBytes
+			if p.cut || !p.page.More {
 				return query.Page{}, nil
 			}
 		}
@@ -181,7 +182,8 @@ func parseRowCursor(text string) (at query.Cursor, _ error) {
 	}
 	number, key, hasKey := strings.Cut(text, ".")
 	n, err := strconv.ParseUint(number, 10, 31)
-	if at.Partition = record.Partition(n); err == nil && hasKey {
+	at.Partition = record.Partition(n)
+	if err == nil && hasKey {
 		at.After, err = base64.RawURLEncoding.DecodeString(key)
 	}
 	if err != nil {

@@ -73,7 +73,8 @@ func (c *call) inserts() error {
 func (n *inserter) line() ([]byte, error) {
 	b, err := n.in.ReadBytes('\n')
 	n.ReleaseAll()
-	switch b = bytes.TrimSpace(bytes.TrimPrefix(b, []byte("\ufeff"))); {
+	b = bytes.TrimSpace(bytes.TrimPrefix(b, []byte("\ufeff")))
+	switch {
 	case err != nil && (len(b) == 0 || !errors.Is(err, io.EOF)):
 		return nil, err
 	case !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0:
@@ -238,7 +239,8 @@ func appendStruct(dst []byte, t row.Type, object map[string]any) []byte {
 	given, fields := map[string]any{}, slices.Clone(t.Fields)
 	for _, name := range slices.Sorted(maps.Keys(object)) {
 		f := columnCalled(t.Fields, name)
-		if given[f.Name] = object[name]; f.Type.Kind == row.Unknown {
+		given[f.Name] = object[name]
+		if f.Type.Kind == row.Unknown {
 			fields = append(fields, f)
 		}
 	}

@@ -143,7 +143,8 @@ func (c *call) request() (statements.Request, error) {
 	if err != nil {
 		return r, err
 	}
-	if r.Text = string(b); bytes.HasPrefix(bytes.TrimSpace(b), []byte("{")) {
+	r.Text = string(b)
+	if bytes.HasPrefix(bytes.TrimSpace(b), []byte("{")) {
 		var body struct {
 			KSQL, SQL                                       string
 			StreamsProperties, Properties, SessionVariables map[string]json.RawMessage

@@ -47,7 +47,8 @@ var (
 func (c *call) framing(usual *framing) *framing {
 	for accepted := range strings.SplitSeq(strings.Join(c.Header.Values("Accept"), ","), ",") {
 		name, _, _ := strings.Cut(accepted, ";")
-		switch name = strings.ToLower(strings.TrimSpace(name)); {
+		name = strings.ToLower(strings.TrimSpace(name))
+		switch {
 		case name == events.contentType:
 			return &events
 		case name == delimited.contentType:
@@ -122,7 +123,8 @@ func (a *rows) Row(r row.Row, deleted bool) error {
 		}
 		b = row.AppendJSON(b, c.Type, r[i])
 	}
-	if a.held = append(append(b, ']'), f.behind...); len(a.held) < router.PieceBytes {
+	a.held = append(append(b, ']'), f.behind...)
+	if len(a.held) < router.PieceBytes {
 		return nil
 	}
 	return a.Flush()

@@ -131,7 +131,8 @@ func (c *call) withID(s *schema.Registry) ([]schema.Version, error) {
 		return nil, schema.Refuse(schema.UnknownSchema, "%.40q is no id; write a number", c.PathValue("id"))
 	}
 	all, err := s.VersionsWith(schema.ID(id), schema.AlsoDeleted)
-	if all = c.known(all); err == nil && len(all) == 0 {
+	all = c.known(all)
+	if err == nil && len(all) == 0 {
 		// Not "unknown": a reader would take good records for bad ones.
 		return nil, schema.Refuse(schema.Denied, "the schema %d is of a topic that you may not describe; ask an administrator for a rule", id)
 	}

@@ -232,7 +232,8 @@ func (k *consumer) sent(n int) {
 		k.queued -= sizeOf(r)
 	}
 	clear(k.queue[:n])
-	if k.queue = k.queue[n:]; len(k.queue) == 0 {
+	k.queue = k.queue[n:]
+	if len(k.queue) == 0 {
 		k.queue = nil
 	}
 }

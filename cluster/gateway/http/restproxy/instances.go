@@ -152,7 +152,8 @@ func (in *instance) hurry() {
 func (s *Instances) depart(in *instance) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if in.requests--; in.requests == 0 && s.all[in.name] == in {
+	in.requests--
+	if in.requests == 0 && s.all[in.name] == in {
 		in.idleSince = time.Now()
 		in.idle.Reset(s.idleTimeout())
 	}

@@ -157,7 +157,8 @@ func (p *parsedSchemas) get(v schema.Version) schema.Transcoder {
 func (p *parsedSchemas) put(v schema.Version, codec schema.Transcoder) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.bytes += len(v.Text); p.byID == nil || len(p.byID) == maxParsed || p.bytes > maxParsedBytes {
+	p.bytes += len(v.Text)
+	if p.byID == nil || len(p.byID) == maxParsed || p.bytes > maxParsedBytes {
 		p.byID, p.bytes = map[schema.ID]parsedSchema{}, len(v.Text)
 	}
 	p.byID[v.ID] = parsedSchema{v.Schema, codec}

@@ -204,7 +204,8 @@ func (c *call) subscribe(in *instance, o order) error {
 	if err := c.mayRead(topics...); err != nil {
 		return err
 	}
-	if in.pattern, in.matched = compiled, 0; compiled != nil {
+	in.pattern, in.matched = compiled, 0
+	if compiled != nil {
 		in.match(c)
 	} else if !slices.Equal(topics, in.topics) {
 		in.finish(c.Context())

@@ -178,7 +178,8 @@ func encode(topic string, sent []v2Record, keys, values writer) (records []clien
 		if r.Value, err = values.bytes(s.Value); err != nil {
 			return nil, about(err, "the value of records[%d]", i)
 		}
-		if size += len(r.Key) + len(r.Value); size > maxEncodedBytes {
+		size += len(r.Key) + len(r.Value)
+		if size > maxEncodedBytes {
 			return nil, refuse(tooLarge, "the records come to more than %d bytes; send fewer at a time", maxEncodedBytes)
 		}
 		records = append(records, r)

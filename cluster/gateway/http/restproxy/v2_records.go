@@ -115,7 +115,8 @@ func (c *call) answerOf(in *instance, most int) (answer []byte, n int, err error
 	s, size := c.schemas(), 0
 	answer = append(answer, '[')
 	for i, r := range in.queue {
-		if size += len(r.Key) + len(r.Value); i > 0 && (size > most || len(answer) > 2*maxAnswerBytes) {
+		size += len(r.Key) + len(r.Value)
+		if i > 0 && (size > most || len(answer) > 2*maxAnswerBytes) {
 			break
 		}
 		var key, value json.RawMessage
@@ -131,7 +132,8 @@ func (c *call) answerOf(in *instance, most int) (answer []byte, n int, err error
 		if err != nil {
 			break
 		}
-		if n++; i > 0 {
+		n++
+		if i > 0 {
 			answer = append(answer, ',')
 		}
 		answer = fmt.Appendf(answer, `{"topic":%s,"key":%s,"value":%s,"partition":%d,"offset":%d}`,

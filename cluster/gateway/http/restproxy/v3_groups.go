@@ -146,7 +146,8 @@ func (c *call) lagSummary() error {
 	}
 	most, total := lags[0], record.Offset(0)
 	for _, l := range lags {
-		if total += l.records; l.records > most.records {
+		total += l.records
+		if l.records > most.records {
 			most = l
 		}
 	}

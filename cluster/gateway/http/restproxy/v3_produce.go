@@ -258,7 +258,8 @@ func (o *objects) next() (text json.RawMessage, size int, err error) {
 	o.left = o.most
 	begun := o.decoder.InputOffset()
 	err = o.decoder.Decode(&text)
-	if size = int(o.decoder.InputOffset() - begun); size > keptObjectBytes {
+	size = int(o.decoder.InputOffset() - begun)
+	if size > keptObjectBytes {
 		ahead, _ := io.ReadAll(o.decoder.Buffered()) // it is in memory
 		o.from, o.decoder = io.MultiReader(bytes.NewReader(ahead), o.from), nil
 	}

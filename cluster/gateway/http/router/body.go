@@ -40,7 +40,8 @@ func (c *Call) DecodeLoosely(into any, like string) error { return c.decode(into
 
 func (c *Call) decode(into any, like string, strict bool) error {
 	b, err := c.Bytes()
-	if b = bytes.TrimSpace(bytes.TrimPrefix(b, []byte("\ufeff"))); err != nil || len(b) == 0 {
+	b = bytes.TrimSpace(bytes.TrimPrefix(b, []byte("\ufeff")))
+	if err != nil || len(b) == 0 {
 		return err
 	}
 	if err := Unmarshal(b, into, strict); err != nil {
