@@ -39,7 +39,7 @@ func processorTime(t *testing.T, pid int) (sum time.Duration) {
 	return sum
 }
 
-// cost tells the share of a core that a member takes by itself, and then how long it takes to acknowledge records.
+// cost tells the share of a core that a node takes by itself, and then how long it takes to acknowledge records.
 func cost(t *testing.T, address string, pid int) string {
 	const window = 20 * time.Second
 	before := processorTime(t, pid)
@@ -65,8 +65,8 @@ func cost(t *testing.T, address string, pid int) string {
 	return fmt.Sprintf("%.2f %% of a core; a record is acknowledged in %v, p99 %v", share, took[len(took)/2], took[len(took)*99/100])
 }
 
-// Goal: figures for the first paint, and for what ten open pages cost a member. Method: `dev --demo` without pages, with them, with
-// only their streams, and without again. The pages do not animate, since the browser shares the processors with the member.
+// Goal: figures for the first paint, and for what ten open pages cost a node. Method: `dev --demo` without pages, with them, with
+// only their streams, and without again. The pages do not animate, since the browser shares the CPUs with the node.
 func TestCosts(t *testing.T) {
 	if !*measure {
 		t.Skip("it takes minutes on a quiet machine: ask for it with -measure")

@@ -1,14 +1,14 @@
-// Package browser tests the console in a real headless Chromium, against real members. It is a module of its own, so that
+// Package browser tests the console in a real headless Chromium, against real nodes. It is a module of its own, so that
 // nobody else needs chromedp.
 //
 //	go test ./...                        skips where there is no chromium on the PATH, or in $CHROMIUM
-//	go test ./... -args -axe axe.min.js  also asks axe-core (tests/foreign/fetch axe installs it)
+//	go test ./... -args -axe axe.min.js  also runs axe-core (tests/foreign/fetch axe installs it)
 //	go test -run Looks -args -shots DIR  writes a picture of every page, at three widths, light and dark
-//	go test -run Costs -args -measure    measures first paint and what open pages cost a member, on a quiet machine
+//	go test -run Costs -args -measure    measures first paint and what open pages cost a node, on a quiet machine
 //
 // Invariants:
-//   - The tests work the page by keys alone.
-//   - Each of them fails when the page logs an error or asks another host.
+//   - The tests operate the page by keyboard only.
+//   - Each of them fails when the page logs an error or contacts another host.
 //
-// It must not stand in for a member: every answer comes from a real one.
+// It must not stand in for a node: every response comes from a real one.
 package browser

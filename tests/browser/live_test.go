@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// startDemo runs `millstream dev --demo` with its HTTP door at an address, until that is printed as the console's.
+// startDemo runs `millstream dev --demo` with its HTTP listener at an address, until that is printed as the console's.
 func startDemo(t *testing.T, address string) *os.Process {
 	t.Helper()
 	said, err := os.Create(filepath.Join(t.TempDir(), "said"))
@@ -59,7 +59,7 @@ func TestDemoMoves(t *testing.T) {
 				"demo,text-input,text-transformer,text-output,demo")
 			before := eval[string](b, "document.querySelector('.graph').textContent")
 			b.await("document.querySelector('.graph').textContent !== %s", before)
-			b.expect("net::ERR_") // the member ends before the page
+			b.expect("net::ERR_") // the node ends before the page
 		})
 	}
 	if !inTime {
@@ -67,44 +67,44 @@ func TestDemoMoves(t *testing.T) {
 	}
 }
 
-// Goal: the page says since when its member is gone, and comes back by itself. Method: the real binary is killed and started again,
+// Goal: the page says since when its node is gone, and comes back by itself. Method: the real binary is killed and started again,
 // and then stopped, which closes no connection.
 func TestMemberGoesAndComes(t *testing.T) {
 	browser, dir, address := startBrowser(t), t.TempDir(), harness.FreeAddress(t)
 	server := harness.StartServer(t, dir, "--http-listen", address)
 	b := openTab(browser, t, address)
 	b.expect("net::ERR_", "status of 503")
-	b.sees("#standing", "live")
+	b.sees("#status", "live")
 	eval[bool](b, "window.neverLoadedAgain = true")
 
 	before := time.Now()
 	server.Kill()
-	b.sees("#notice", "gone since")
+	b.sees("#notice", "down since")
 	since, err := time.ParseInLocation(time.DateTime,
 		before.Format(time.DateOnly+" ")+regexp.MustCompile(`\d\d:\d\d:\d\d`).FindString(pageText{b}.String()), time.Local)
 	check(t, err)
 	if off := since.Sub(before).Abs(); off > 7*time.Second && off < 23*time.Hour { // midnight may lie between
-		t.Errorf("killed at %v, gone since %v", before, since)
+		t.Errorf("killed at %v, down since %v", before, since)
 	}
 	server = harness.StartServer(t, dir, "--http-listen", address)
-	b.sees("#standing", "live")
+	b.sees("#status", "live")
 
 	server.Pause()
-	b.sees("#notice", "gone since")
+	b.sees("#notice", "down since")
 	server.Resume()
 	b.await("window.neverLoadedAgain && !document.querySelector('#notice').textContent")
 }
 
-// Goal: the page of one member tells since when another is gone. Method: three real members, of which one is killed.
+// Goal: the page of one node tells since when another is gone. Method: three real nodes, of which one is killed.
 func TestAnotherMemberIsGone(t *testing.T) {
 	browser, c := startBrowser(t), harness.StartCluster(t)
 	b := openTab(browser, t, c.Servers[0].HTTP())
-	b.sees(".figures", "3 of 3")
-	b.press("Members")
-	b.sees(".cells h3", "Member 3")
+	b.sees(".metrics", "3 of 3")
+	b.press("Nodes")
+	b.sees(".cells h3", "Node 3")
 	c.Servers[2].Kill()
-	b.sees("td", "gone since")
-	b.sees("#standing", "needs care")
+	b.sees("td", "down since")
+	b.sees("#status", "needs attention")
 	b.press("Health")
-	b.sees(".findings", "gone since")
+	b.sees(".findings", "down since")
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// Goal: behind a login the page may do what its user may, and one who may not see the cluster still has their own topics. Method: a
-// real member with TLS; the browser is given passwords in the address, which it keeps as it would typed ones.
+// Goal: behind an authentication the page may do what its user may, and one who may not see the cluster still has their own
+// topics. Method: a real node with TLS; the browser is given passwords in the address, which it keeps as it would typed ones.
 func TestLogins(t *testing.T) {
 	browser, keys := startBrowser(t), harness.NewKeys(t)
 	server := harness.StartServer(t, t.TempDir(), append(keys.Options(), "--tls-client-ca", "", "--security-certificate-names", "")...)
@@ -29,7 +29,7 @@ func TestLogins(t *testing.T) {
 	}
 
 	b := as("admin", keys.Admin)
-	b.sees("#standing", "live")
+	b.sees("#status", "live")
 	for _, name := range []string{"anns", "secrets"} {
 		b.visit("topics")
 		b.press("New topic")
@@ -47,7 +47,7 @@ func TestLogins(t *testing.T) {
 		t.Errorf("ann sees %q", names)
 	}
 	b.press("anns")
-	b.sees(".told", "no records yet")
+	b.sees(".summary", "no records yet")
 	b.press("Write a record")
 	b.press("Write")
 	b.sees("dialog .problem", "ann")

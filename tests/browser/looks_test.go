@@ -29,7 +29,7 @@ var sights = []sight{
 	{"settings", "topics/orders/settings", nil},
 	{"groups", "groups", nil},
 	{"reset", "groups/billing", func(b *tab) {
-		b.press("Reset positions")
+		b.press("Reset offsets")
 		b.choose("To", "The end")
 		b.press("Dry run")
 		b.sees(".plan", "orders")
@@ -41,7 +41,7 @@ var sights = []sight{
 	{"stores", "apps/order-counts/stores", func(b *tab) { b.press("Query"); b.sees("footer", "rows") }},
 	{"connectors", "connectors", nil},
 	{"connector", "connectors/visitors", nil},
-	{"members", "members", nil},
+	{"nodes", "nodes", nil},
 	{"logs", "logs", func(b *tab) { b.await("document.querySelector('.log li')") }},
 	{"health", "health", nil},
 }

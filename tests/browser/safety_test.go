@@ -57,7 +57,7 @@ func TestMarkupStaysText(t *testing.T) {
 	shows("logs", "panic")
 	shows("apps/fragile/tasks", "panic")
 	shows("topics/gifts/readers", "group/")
-	b.visit("members")
+	b.visit("members") // the former address of the page "nodes"
 	b.fill("Find an actor", "planted")
 	shows(".", "group/")
 	b.visit("topics")
@@ -72,7 +72,7 @@ func TestMarkupStaysText(t *testing.T) {
 	b.visit("topics/orders")
 	b.fill("Key", "key"+markup)
 	b.press("Search")
-	b.sees(".told", "1 found")
+	b.sees(".summary", "1 found")
 	b.press(eval[string](b, "document.querySelector('summary').textContent"))
 	shows(".", "key", "value", "name", "header")
 	b.press("Follow this record")

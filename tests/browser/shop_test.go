@@ -22,7 +22,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/transform/expression"
 )
 
-// shop is a member with what a small shop would have on it: orders, an application that counts them, and a group that is behind.
+// shop is a node with what a small shop would have on it: orders, an application that counts them, and a group that is behind.
 type shop struct {
 	*cluster.Member
 	t *testing.T
@@ -128,7 +128,7 @@ func (s *shop) read(clientID, group, topic string) {
 	})
 }
 
-// post sends JSON to the HTTP door, which has to take it.
+// post sends JSON to the HTTP listener, which has to take it.
 func (s *shop) post(path, body string) {
 	s.t.Helper()
 	answer, err := http.Post("http://"+s.HTTPAddr()+path, "application/json", strings.NewReader(body))

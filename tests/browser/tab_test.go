@@ -131,7 +131,7 @@ func (b *tab) fault(text string) {
 	b.faults = append(b.faults, text)
 }
 
-// expect lets the faults pass that hold one of the parts. The browser logs each refusal and each connection that fails.
+// expect lets the faults pass that hold one of the parts. The browser logs each error and each connection that fails.
 func (b *tab) expect(parts ...string) { b.expected = append(b.expected, parts...) }
 
 func (b *tab) logged(part string) bool {
@@ -189,12 +189,12 @@ func (b *tab) drawn() {
 	eval[bool](b, "new Promise(done => requestAnimationFrame(() => requestAnimationFrame(() => done(true))))")
 }
 
-// visit goes to a page, and waits until that has its answers.
+// visit goes to a page, and waits until that has its responses.
 func (b *tab) visit(page string) {
 	b.t.Helper()
 	eval[string](b, "location.hash = %s", "#/"+page)
 	b.drawn()
-	b.await("!/Asking …|Reading …/.test(document.querySelector('main').textContent)")
+	b.await("!/Loading …|Reading …/.test(document.querySelector('main').textContent)")
 }
 
 // nameOf is what the people who use an element call it.

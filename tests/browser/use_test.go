@@ -8,8 +8,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: a topic is made, written to, tailed, set up and deleted in the page. Method: keys alone, and the member is asked what became
-// of it.
+// Goal: a topic is made, written to, tailed, set up and deleted in the page. Method: keys alone, and the node is asked what
+// became of it.
 func TestTopicFromBeginningToEnd(t *testing.T) {
 	browser, s := startBrowser(t), openMember(t)
 	b := openTab(browser, t, s.HTTPAddr())
@@ -22,7 +22,7 @@ func TestTopicFromBeginningToEnd(t *testing.T) {
 	b.fill("Name", "notes")
 	b.fill("Partitions", "2")
 	b.press("Create")
-	b.sees(".told", "no records yet")
+	b.sees(".summary", "no records yet")
 
 	b.press("Write a record")
 	b.fill("Key", "k1")
@@ -38,7 +38,7 @@ func TestTopicFromBeginningToEnd(t *testing.T) {
 	b.choose("Show as", "Text")
 
 	b.press("Live tail")
-	b.sees(".told", "Live: 1 record")
+	b.sees(".summary", "Live: 1 record")
 	s.write("notes", "k2", "from elsewhere")
 	b.sees(".record .value", "from elsewhere")
 	_, err := s.Client().Produce(t.Context(), client.Record{Topic: "notes", Value: []byte("of long ago")}.Timed(1000))
@@ -82,7 +82,7 @@ func TestSearch(t *testing.T) {
 
 	b.fill("Key", "k7")
 	b.press("Search")
-	b.sees(".told", "Read 300 of 300, 3 found; that is all")
+	b.sees(".summary", "Read 300 of 300, 3 found; that is all")
 	first(7)
 	b.fill("Key", "")
 	b.fill("Filter", "value.n >")
@@ -91,7 +91,7 @@ func TestSearch(t *testing.T) {
 	b.fill("Filter", "value.n > 290")
 	b.fill("Contains", "5")
 	b.press("Search")
-	b.sees(".told", "1 found")
+	b.sees(".summary", "1 found")
 	first(295)
 	b.fill("Filter", "")
 	b.fill("Contains", "")
@@ -100,7 +100,7 @@ func TestSearch(t *testing.T) {
 	b.fill("Offset", "50")
 	b.press("Search")
 	first(50)
-	b.press("Read on")
+	b.press("Read more")
 	first(150)
 
 	b.choose("Start at", "Time")
@@ -123,7 +123,8 @@ func TestSchemaFormats(t *testing.T) {
 	b.sees(".record .value", `{"name":"Ada"}`)
 }
 
-// Goal: a reset shows what would move, moves nothing until it is confirmed, and then does. Method: the member is asked after each step.
+// Goal: a reset shows what would move, moves nothing until it is confirmed, and then does. Method: the node is asked after each
+// step.
 func TestResetOfAGroup(t *testing.T) {
 	browser, s := startBrowser(t), openMember(t)
 	s.topics(1, "orders")
@@ -141,19 +142,19 @@ func TestResetOfAGroup(t *testing.T) {
 	b.press("Groups")
 	b.press("billing")
 	b.await("document.querySelector('canvas[aria-label*=%s]')", "at most 7")
-	b.press("Reset positions")
+	b.press("Reset offsets")
 	b.choose("To", "The end")
 	b.press("Dry run")
 	b.sees(".plan tbody", "orders007")
 	stands(0)
-	b.choose("To", "By so many")
+	b.choose("To", "A shift by N")
 	b.fill("Records", "2")
 	b.press("Dry run") // what was shown is not what is asked for now
 	b.sees(".plan tbody", "orders002")
 	b.press("Reset")
 	b.lacks("dialog")
 	stands(2)
-	b.sees(".figures div", "Lag5")
+	b.sees(".metrics div", "Lag5")
 }
 
 // Goal: an application shows its operators with their lines, its tasks and its stores, and a record is followed through it. Method:
@@ -211,8 +212,8 @@ func TestConnector(t *testing.T) {
 	b.sees(".title", "paused")
 }
 
-// Goal: 1,000 topics with 10,000 partitions can be listed, searched and drawn, in a bounded number of elements. Method: a member that
-// has them.
+// Goal: 1,000 topics with 10,000 partitions can be listed, searched and drawn, in a bounded number of elements. Method: a node
+// that has them.
 func TestManyTopics(t *testing.T) {
 	browser, s := startBrowser(t), openMember(t)
 	for n := range 1000 {
@@ -237,8 +238,8 @@ func TestManyTopics(t *testing.T) {
 	small()
 	b.fill("Find a topic", "-999")
 	b.press("topic-999")
-	b.sees(".told", "no records yet")
-	b.press("Members")
+	b.sees(".summary", "no records yet")
+	b.press("Nodes")
 	b.sees("footer", "1–50 of 10,0")
 	small()
 	b.fill("Find an actor", "topic-999/9")

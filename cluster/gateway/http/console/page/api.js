@@ -1,9 +1,9 @@
-// Requests to the member that served the page. Addresses are relative, so a proxy may put the console below a path.
+// Requests to the node that served the page. URLs are relative, so a proxy may put the console below a path.
 import {redraw} from './dom.js';
 
 const headers = {'X-Client-Id': 'millstream-console'};
 
-// path`topics/${name}` keeps names in their place whatever they hold.
+// path`topics/${name}` percent-encodes the names.
 export const path = (fixed, ...names) => String.raw({raw: fixed}, ...names.map(encodeURIComponent));
 
 export function query(values) {
@@ -11,7 +11,7 @@ export function query(values) {
   return `?${new URLSearchParams(given)}`;
 }
 
-export class Refusal extends Error {
+export class ApiError extends Error {
   constructor(status, body) {
     super(body.message);
     Object.assign(this, {status, hint: body.hint});
@@ -21,33 +21,33 @@ export class Refusal extends Error {
 // An address is below api/v1 unless it begins with a slash.
 async function request(address, options) {
   if (/(^|\/)\.\.?(\/|$)/.test(address.split('?')[0])) {
-    throw new Refusal(400, {message: 'a browser cannot ask for the name "." or ".."', hint: 'use the command line'});
+    throw new ApiError(400, {message: 'a browser cannot request the name "." or ".."', hint: 'use the command line'});
   }
-  // A password in the page's own address must not get into this one: fetch refuses that.
+  // Credentials in the page's own URL must not get into this one: fetch rejects them.
   const url = new URL(address.startsWith('/') ? `.${address}` : `api/v1/${address}`, location.origin + location.pathname);
-  const answer = await fetch(url, {...options, headers: {...headers, ...options.headers}});
-  if (answer.ok) return answer;
-  const text = await answer.text();
-  let body = {message: text.trim() || answer.statusText};
+  const response = await fetch(url, {...options, headers: {...headers, ...options.headers}});
+  if (response.ok) return response;
+  const text = await response.text();
+  let body = {message: text.trim() || response.statusText};
   try {
     const parsed = JSON.parse(text);
     if ((parsed.error ?? parsed).message) body = parsed.error ?? parsed;
-  } catch { /* the older routes refuse in plain text */ }
-  throw new Refusal(answer.status, body);
+  } catch { /* the older routes send errors as plain text */ }
+  throw new ApiError(response.status, body);
 }
 
 export const get = async (address, signal) => (await request(address, {signal, headers: {Accept: 'application/json'}})).json();
 
 export async function send(method, address, body, type = 'application/json') {
-  const answer = await request(address, {method, body: body && JSON.stringify(body), headers: body && {'Content-Type': type}});
-  const text = await answer.text();
+  const response = await request(address, {method, body: body && JSON.stringify(body), headers: body && {'Content-Type': type}});
+  const text = await response.text();
   return text ? JSON.parse(text) : null;
 }
 
-// lines yields the lines of an answer as they come.
+// lines yields the lines of a response as they arrive.
 export async function* lines(address, signal, accept = 'application/x-ndjson') {
-  const answer = await request(address, {signal, headers: {Accept: accept}});
-  const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+  const response = await request(address, {signal, headers: {Accept: accept}});
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   for (let rest = ''; ;) {
     const {value, done} = await reader.read();
     if (done) return;
@@ -58,20 +58,20 @@ export async function* lines(address, signal, accept = 'application/x-ndjson') {
   }
 }
 
-// objects is lines for lines of JSON; one that tells of a failure is thrown.
+// objects is lines for lines of JSON; a line with an error is thrown.
 export async function* objects(address, signal) {
   for await (const line of lines(address, signal)) {
     if (!line.trim()) continue;
     const object = JSON.parse(line);
-    if (object.error) throw new Refusal(500, object.error);
+    if (object.error) throw new ApiError(500, object.error);
     yield object;
   }
 }
 
-export const pause = ms => new Promise(done => setTimeout(done, ms));
+export const sleep = ms => new Promise(done => setTimeout(done, ms));
 
-// persist runs a stream while the tab is seen, and again when it has ended. A browser has six connections to a host for all tabs.
-// failed is told why it ended; if it returns false there is no other try.
+// persist runs a stream, and restarts it when it ends, but only while the tab is visible: all tabs share six connections to a host.
+// failed gets the reason why the stream ended; if it returns false there is no retry.
 export async function persist(signal, run, failed) {
   while (!signal.aborted) {
     if (document.hidden) {
@@ -90,14 +90,14 @@ export async function persist(signal, run, failed) {
     hidden.abort();
     if (wanted) continue;
     if (failed(error) === false) return;
-    await pause(1000);
+    await sleep(1000);
   }
 }
 
-// lasting reports whether asking again would be refused again.
-export const lasting = error => error instanceof Refusal && error.status < 500 && error.status !== 429;
+// isPermanent reports whether a retry would fail in the same way.
+export const isPermanent = error => error instanceof ApiError && error.status < 500 && error.status !== 429;
 
-// watch keeps {data, error} of an address fresh until signal ends. What was known stays while the member is gone.
+// watch keeps {data, error} of an address fresh until signal ends. The last data stay while the node is down.
 export function watch(address, signal, everyMs = 2000) {
   let asked = 0, shown = 0;
   const known = {
@@ -109,8 +109,8 @@ export function watch(address, signal, everyMs = 2000) {
         const data = await get(address, signal);
         if (turn > shown) [known.data, known.error, shown] = [data, null, turn];
       } catch (e) {
-        if (e instanceof Refusal) known.error = e;
-        if (lasting(e)) known.data = null;
+        if (e instanceof ApiError) known.error = e;
+        if (isPermanent(e)) known.data = null;
       }
       redraw();
     },
@@ -119,8 +119,8 @@ export function watch(address, signal, everyMs = 2000) {
     while (!signal.aborted) {
       const began = performance.now();
       if (!document.hidden) await known.refresh();
-      // What takes the member long is asked for less often.
-      await pause(known.data ? Math.max(everyMs, 10 * (performance.now() - began)) : 2000);
+      // Slow requests are repeated less often.
+      await sleep(known.data ? Math.max(everyMs, 10 * (performance.now() - began)) : 2000);
     }
   })();
   return known;

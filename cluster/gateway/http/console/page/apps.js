@@ -1,4 +1,4 @@
-// Applications: their topology at work, tasks, stores and logs.
+// Applications: their running topology, tasks, state stores and logs.
 import {path, send, watch} from './api.js';
 import {line} from './chart.js';
 import {ask} from './dialog.js';
@@ -8,7 +8,7 @@ import {graph} from './graph.js';
 import {all, live, trace} from './live.js';
 import {logsView} from './logs.js';
 import {
-  asking, badge, button, card, dropped, figures, heading, link, links, loaded, named, number, problem, search, table, tabs,
+  loading, badge, button, card, dropped, metrics, heading, link, links, loaded, named, number, problem, search, table, tabs,
 } from './parts.js';
 import {storesView} from './stores.js';
 
@@ -18,7 +18,7 @@ export function appsPage(signal) {
     ['Name', 'name', a => link('app', a.name)],
     ['State', 'state', a => [badge(a.failed ? 'failed' : a.state), dropped(a) && [badge('degraded'), h('div.faint', dropped(a))]], 'wrap'],
     ['Tasks', 'tasks', a => `${a.running} of ${a.tasks}`, 'number minor'], number('Read', 'rate', rate, true), number('Lag', 'lag'),
-    number('Processor', 'cpu', cores, true), number('Memory', 'memory_bytes', bytes, true), number('Disk', 'disk_bytes', bytes, true),
+    number('CPU', 'cpu', cores, true), number('Memory', 'memory_bytes', bytes, true), number('Disk', 'disk_bytes', bytes, true),
   ], 'No application to show. A topology in Go or a query in SQL is one.');
   return () => [
     heading('Applications'),
@@ -36,29 +36,29 @@ function operatorView(node, counted, app) {
   return h('dl.facts', fact('Operator', node.name), fact('Written at', h('code', node.place || '–')),
     fact('In', rate(counted?.in)), fact('Out', rate(counted?.out)), fact('Records', count(counted?.records ?? 0)),
     node.topics.length > 0 && fact('Topics', links('topic', node.topics)), node.stores.length > 0 && fact('Stores', node.stores.join(', ')),
-    [...passed].map(([why, n]) => fact(`Let pass: ${why}`, count(n))));
+    [...passed].map(([why, n]) => fact(`Not processed: ${why}`, count(n))));
 }
 
 function topologyView(signal, name, app) {
   const plan = watch(path`apps/${name}/graph`, signal, 10000), draw = graph('Topology');
-  const [rates, lags] = ['rate', 'lag'].map(figure => trace(state => state.apps[name]?.[figure], signal));
+  const [rates, lags] = ['rate', 'lag'].map(metric => trace(state => state.apps[name]?.[metric], signal));
   const titleOf = n => n.internal && n.topics.length ? 'repartition' : n.topics[0] ?? n.stores[0] ?? n.name;
   let chosen = null;
   const picture = ({nodes, edges}) => {
     const counts = live.state?.apps[name]?.operators ?? {}, node = nodes.find(n => n.name === chosen);
-    // An edge carries what its end takes in, unless other edges end there too.
+    // An edge's rate is the input rate of its target, unless other edges end there too.
     const rateOf = e => edges.some(o => o !== e && o.to === e.to) ? counts[e.from]?.out : counts[e.to]?.in;
     return [
       draw(nodes.map(n => ({
         id: n.name, kind: n.kind, name: titleOf(n), detail: n.place, look: n.topics.length ? 'topic' : 'app',
         tone: n === node ? 'chosen' : '', onclick: () => (chosen = n.name, redraw()),
       })), edges.map(e => ({...e, rate: rateOf(e) ?? 0}))),
-      node ? operatorView(node, counts[node.name], app.data) : h('footer', 'Choose an operator to see its figures'),
+      node ? operatorView(node, counts[node.name], app.data) : h('footer', 'Choose an operator to see its metrics'),
     ];
   };
   return () => [
     card('Topology', null, loaded(plan, picture)),
-    h('div.columns', card('Records read a second', null, line('Records read a second', rates)), card('Lag', null, line('Lag', lags))),
+    h('div.columns', card('Records read per second', null, line('Records read per second', rates)), card('Lag', null, line('Lag', lags))),
   ];
 }
 
@@ -67,19 +67,19 @@ function tasksView(signal, name, app) {
   const held = by => by && h('div.faint', `held by ${by.topic ? `${by.topic}/${by.partition}` : by.app} (${by.reason})`);
   const list = table('Tasks', t => t.task, [
     ['Task', 'task'], ['State', 'state', t => [badge(t.state), t.error && h('div.error', t.error), restoring(t)], 'wrap'],
-    ['Member', 'member', t => [t.member ?? live.state?.member, t.moves_to && ` → ${t.moves_to}`], 'minor'],
+    ['Node', 'member', t => [t.member ?? live.state?.member, t.moves_to && ` → ${t.moves_to}`], 'minor'],
     ['Watermark', t => t.clock?.stream_time_ms ?? -1, t => [moment(t.clock?.stream_time_ms || undefined), held(t.clock?.held_by)], 'minor'],
     number('Restarts', 'restarts', count, true), number('Late', 'late', count, true), number('Skipped', 'skipped', count, true),
     number('State size', 'state_bytes', bytes, true), number('Lag', 'lag_records'),
   ]);
-  return () => card('Tasks', null, app.data ? list(app.data.tasks) : !app.error && asking());
+  return () => card('Tasks', null, app.data ? list(app.data.tasks) : !app.error && loading());
 }
 
 const views = new Map([['tasks', tasksView], ['stores', storesView], ['logs', (signal, app) => logsView(signal, {app})]]);
 
 export function appPage(signal, name, tab = 'topology') {
   const app = watch(path`apps/${name}`, signal), view = (views.get(tab) ?? topologyView)(signal, name, app);
-  const steer = (action, what) => button(action, () => ask({
+  const control = (action, what) => button(action, () => ask({
     title: `${action} ${name}`, action, body: h('p', what),
     run: () => send('POST', path`apps/${name}/${action.toLowerCase()}`).then(app.refresh),
   }));
@@ -91,12 +91,12 @@ export function appPage(signal, name, tab = 'topology') {
         beside: app.data && [
           badge(app.data.state), now?.failed > 0 && badge(`${many(now.failed, 'task')} failed`, 'bad'), dropped(now) && badge('degraded'),
         ],
-        actions: app.data && (paused ? steer('Resume', 'Its tasks go on where they stand.') :
-          steer('Pause', 'Its tasks take no more records until they are resumed. Its stores can still be read.')),
+        actions: app.data && (paused ? control('Resume', 'Its tasks continue from their committed offsets.') :
+          control('Pause', 'Its tasks take no more records until they are resumed. Its state stores can still be read.')),
       }),
       problem(app.error), dropped(now) && h('p.problem', dropped(now), h('span.hint', app.data?.degraded?.detail)),
-      figures(['Read', rate(now?.rate)], ['Lag', count(now?.lag ?? app.data?.lag_records)], ['Tasks', count(app.data?.tasks.length)],
-        ['Of a core', cores(now?.cpu)], ['Memory', bytes(now?.memory_bytes)], ['Disk', bytes(now?.disk_bytes)]),
+      metrics(['Read', rate(now?.rate)], ['Lag', count(now?.lag ?? app.data?.lag_records)], ['Tasks', count(app.data?.tasks.length)],
+        ['CPU', cores(now?.cpu)], ['Memory', bytes(now?.memory_bytes)], ['Disk', bytes(now?.disk_bytes)]),
       tabs('app', name, tab, ['Topology', 'Tasks', 'Stores', 'Logs']),
       h('div.page', {key: tab}, view()),
     ];

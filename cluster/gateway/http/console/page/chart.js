@@ -1,8 +1,8 @@
-// What has too many points for elements is drawn on a canvas: lines, heat maps and cells.
+// Charts with too many points for DOM elements are drawn on a canvas: lines, heat maps and cells.
 import {h} from './dom.js';
 import {brief, clock, span} from './format.js';
 
-// canvas calls paint with a pen that counts in CSS pixels, the width, and the page's colours by name. paint is asked after heightOf.
+// canvas calls paint with a pen that counts in CSS pixels, the width, and the page's colours by name. paint is called after heightOf.
 function canvas(label, heightOf, paint, props) {
   const draw = element => {
     const width = element.clientWidth, height = heightOf(width), style = getComputedStyle(element), pen = element.getContext('2d');

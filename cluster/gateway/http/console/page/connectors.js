@@ -6,7 +6,9 @@ import {h} from './dom.js';
 import {count, many, rate} from './format.js';
 import {all, live, sum, trace} from './live.js';
 import {logsView} from './logs.js';
-import {asking, badge, button, card, dotted, dropped, figures, heading, link, links, loaded, named, number, search, table} from './parts.js';
+import {
+  badge, button, card, dotted, dropped, heading, link, links, loaded, loading, metrics, named, number, search, table,
+} from './parts.js';
 
 /**
  * Says why a connector of the live state is degraded.
@@ -20,23 +22,24 @@ export function connectorsPage() {
   const list = table('Connectors', c => c.name, [
     ['Name', 'name', c => link('connector', c.name)],
     ['State', 'state', c => [
-      badge(c.failed ? 'failed' : c.state), degraded(c) && [badge('degraded'), h('div.faint', degraded(c))], c.error && h('div.error', c.error),
+      badge(c.failed ? 'failed' : c.state), degraded(c) && [badge('degraded'), h('div.faint', degraded(c))],
+      c.error && h('div.error', c.error),
     ], 'wrap'],
     ['Kind', c => `${c.class} (${c.type})`, null, 'minor'],
     ['Topics', c => Object.keys(c.topics ?? {})[0], c => links('topic', Object.keys(c.topics ?? {}).slice(0, 5)), 'minor wrap'],
     number('Tasks', 'tasks', count, true), number('Records', 'rate', rate),
-  ], ['No connector to show. ', h('code', 'millstream connect create'), ' makes one.']);
+  ], ['No connector to show. ', h('code', 'millstream connect create'), ' creates one.']);
   return () => [
     heading('Connectors'),
     card('All connectors', search('Find a connector', v => text = v),
-      live.state ? list(named(all(live.state.connectors), text)) : !live.refusal && asking()),
+      live.state ? list(named(all(live.state.connectors), text)) : !live.error && loading()),
   ];
 }
 
 export function connectorPage(signal, name) {
   const at = path`/connectors/${name}`, status = watch(`${at}/status`, signal), config = watch(`${at}/config`, signal, 10000);
   const rates = trace(state => state.connectors[name]?.rate, signal), log = logsView(signal, {connector: name});
-  const steer = (action, method, route, what) => button(action, () => ask({
+  const control = (action, method, route, what) => button(action, () => ask({
     title: `${action} ${name}`, action, body: h('p', what), run: () => send(method, at + route).then(status.refresh),
   }));
   const tasks = table('Tasks', t => t.id, [
@@ -51,9 +54,9 @@ export function connectorPage(signal, name) {
       heading(name, {
         within: ['Connectors', '#/connectors'], beside: state && [badge(state), degraded(now) && badge('degraded')],
         actions: state && [
-          steer('Restart', 'POST', '/restart?includeTasks=true', 'The connector and its tasks begin again at their last positions.'),
-          /paused|stopped/i.test(state) ? steer('Resume', 'PUT', '/resume', 'Its tasks go on where they stand.') :
-            steer('Pause', 'PUT', '/pause', 'Its tasks move no records until they are resumed.'),
+          control('Restart', 'POST', '/restart?includeTasks=true', 'The connector and its tasks restart from their committed offsets.'),
+          /paused|stopped/i.test(state) ? control('Resume', 'PUT', '/resume', 'Its tasks continue from their committed offsets.') :
+            control('Pause', 'PUT', '/pause', 'Its tasks move no records until they are resumed.'),
         ],
       }),
       loaded(status, s => [
@@ -61,9 +64,9 @@ export function connectorPage(signal, name) {
         s.connector.reason && h('p.problem', s.connector.reason),
         dropped(now) && h('p.problem', dropped(now), h('span.hint', s.degraded?.detail)),
         [s, ...s.tasks].flatMap(one => one.warnings ?? []).map(warning => h('p.problem', warning)),
-        figures(['Direction', s.type], ['Records', rate(now?.rate)], ['Tasks', count(s.tasks.length)],
+        metrics(['Direction', s.type], ['Records', rate(now?.rate)], ['Tasks', count(s.tasks.length)],
           s.type === 'sink' ? ['Lag', count(sum(all(now?.topics), 'lag'))] : ['Topics', count(all(now?.topics).length)]),
-        h('div.columns', card('Tasks', null, tasks(s.tasks)), card('Records a second', null, line('Records a second', rates))),
+        h('div.columns', card('Tasks', null, tasks(s.tasks)), card('Records per second', null, line('Records per second', rates))),
         card('Settings', null, loaded(config, c => settings(Object.entries(c)))), log(),
       ]),
     ];

@@ -1,10 +1,10 @@
-// Every change is asked for in a dialog, which stays open with the member's words when that refuses.
+// Every change is requested in a dialog, which stays open and shows the node's error if the request fails.
 import {h, redraw} from './dom.js';
 import {button, field, form, input, problem, submit} from './parts.js';
 
 let open = null;
 
-// ask opens a dialog. body and action may be functions, which are asked at each drawing. run is given the values of the form, and
+// ask opens a dialog. body and action may be functions, which are called at each redraw. run is given the values of the form, and
 // returns false to keep the dialog open.
 export function ask(options) {
   open = {...options, key: (open?.key ?? 0) + 1, busy: false, error: null};
@@ -13,11 +13,11 @@ export function ask(options) {
 
 export function dismiss() { document.querySelector('dialog')?.close(); }
 
-// confirm asks before something is lost for good: the name has to be typed.
+// confirm guards a permanent deletion: the user has to type the name.
 export function confirm(title, name, warning, run) {
   ask({
     title, danger: true, action: title,
-    body: [h('p', warning), field(['Type ', h('code', name), ' to go on'], input('name', {required: true}))],
+    body: [h('p', warning), field(['Type ', h('code', name), ' to confirm'], input('name', {required: true}))],
     run(values, inputs) {
       if (values.name === name) return run();
       inputs.elements.name.select();
@@ -26,7 +26,7 @@ export function confirm(title, name, warning, run) {
   });
 }
 
-async function carryOut(d, values, inputs) {
+async function submitDialog(d, values, inputs) {
   if (d.busy) return;
   [d.busy, d.error] = [true, null];
   redraw();
@@ -46,7 +46,7 @@ export function dialog() {
     redraw();
   };
   return d && !d.closed && h('dialog', {key: d.key, 'aria-labelledby': 'asked', mount: e => e.showModal(), onclose},
-    form('fields', (values, inputs) => carryOut(d, values, inputs),
+    form('fields', (values, inputs) => submitDialog(d, values, inputs),
       h('h2', {id: 'asked'}, d.title), now(d.body), problem(d.error),
       h('div.actions', button('Cancel', dismiss),
         submit(now(d.action), {class: now(d.danger) && 'danger', 'aria-busy': String(d.busy)}))));

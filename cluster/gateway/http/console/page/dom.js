@@ -1,11 +1,11 @@
-// A page is a function from what is known to elements; render changes only what differs from the last time.
+// A page is a function from state to elements; render updates only what differs from the last call.
 // Strings become text nodes and attributes, and nothing here parses markup.
 
 const svg = new Set(['svg', 'g', 'path', 'rect', 'text', 'title', 'circle']);
 const drawn = new WeakMap(); // element → the description that it was last made from
 
 // h describes an element: h('a.name', {href}, 'text', [more]). Children that are null or false are left out.
-// Besides attributes and on… handlers: key tells siblings apart, style is an object, mount and draw are given the element.
+// Besides attributes and on… handlers: key identifies a child among its siblings, style is an object, mount and draw are given the element.
 export function h(name, props, ...children) {
   if (props?.constructor !== Object || props.tag) [props, children] = [{}, [props, ...children]];
   const [tag, ...classes] = name.split('.');
@@ -13,7 +13,7 @@ export function h(name, props, ...children) {
   return {tag, props, children};
 }
 
-// A child without a key is known by its place, so one that comes and goes does not disturb what is typed beside it.
+// A child without a key is identified by its index, so an optional child does not disturb the inputs beside it.
 function flatten(children, place, into) {
   children.forEach((child, i) => {
     if (Array.isArray(child)) return flatten(child, `${place}${i}.`, into);
@@ -81,7 +81,7 @@ let paint = () => {}, due = false;
 
 export function paintWith(f) { paint = f; }
 
-// redraw asks for the page to be made again before the next frame, once however often it is asked.
+// redraw schedules a render before the next frame, once however often it is called.
 export function redraw() {
   if (due) return;
   due = true;

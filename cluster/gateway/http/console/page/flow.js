@@ -1,13 +1,13 @@
-// Page one: clients, topics, applications, groups and connectors as one graph.
+// The start page: clients, topics, applications, groups and connectors as one graph.
 import {line, legend} from './chart.js';
 import {h} from './dom.js';
 import {brief, bytes, count, cores, many, rate} from './format.js';
 import {graph} from './graph.js';
 import {all, live, sum, topicsOf, trace} from './live.js';
-import {address, asking, card, changed, check, empty, figures, heading, named, search} from './parts.js';
+import {address, loading, card, changed, check, empty, metrics, heading, named, search} from './parts.js';
 
-const mostNodes = 120; // more are not told apart by anybody
-const mostAlone = 12;
+const maxNodes = 120; // a larger graph is unreadable
+const maxUnconnected = 12;
 
 const ownTopics = state => topicsOf(state).filter(t => !t.internal);
 const written = state => sum(ownTopics(state), 'rate');
@@ -50,7 +50,7 @@ function flowOf(state, internal) {
   return {nodes, edges};
 }
 
-// choose takes what is searched for, or else the busiest, each with its neighbours, until the picture is full.
+// choose picks the search results, or else the busiest graph nodes, each with its neighbours, up to maxNodes.
 function choose({nodes, edges}, text) {
   const weight = new Map(nodes.map(n => [n.id, n.tone ? 1e12 : n.rate ?? 0])), near = new Map(nodes.map(n => [n.id, []]));
   for (const e of edges) {
@@ -61,10 +61,10 @@ function choose({nodes, edges}, text) {
   }
   // By orders of magnitude, so that the choice does not change with each second.
   const grade = n => Math.floor(Math.log10(1 + weight.get(n.id)));
-  const chosen = new Set(), take = id => chosen.size < mostNodes && chosen.add(id);
+  const chosen = new Set(), take = id => chosen.size < maxNodes && chosen.add(id);
   let alone = 0;
   for (const n of nodes.filter(n => n.name.toLowerCase().includes(text)).sort((a, b) => grade(b) - grade(a))) {
-    if (!near.get(n.id).length && n.look === 'topic' && ++alone > mostAlone) continue;
+    if (!near.get(n.id).length && n.look === 'topic' && ++alone > maxUnconnected) continue;
     take(n.id);
     near.get(n.id).forEach(take);
     if (text) near.get(n.id).flatMap(id => near.get(id)).forEach(take);
@@ -77,26 +77,26 @@ export function flowPage() {
   let text = '', internal = false;
   const picture = state => {
     const flow = flowOf(state, internal), chosen = choose(flow, text), left = flow.nodes.length - chosen.length;
-    if (!flow.nodes.length) return empty('Nothing flows yet. ', h('a', {href: '#/topics'}, 'Make a topic'), ' and write to it.');
+    if (!flow.nodes.length) return empty('Nothing flows yet. ', h('a', {href: '#/topics'}, 'Create a topic'), ' and write to it.');
     return [
-      chosen.length ? draw(chosen, flow.edges) : empty('Nothing has such a name.'),
-      h('footer', legend(['accent', 'keeps up'], ['warn', 'behind'], ['bad', 'far behind']),
-        h('span', left > 0 ? `${count(left)} more are not drawn: search for them` : 'The wider an edge, the more records a second')),
+      chosen.length ? draw(chosen, flow.edges) : empty('No name matches.'),
+      h('footer', legend(['accent', 'caught up'], ['warn', 'lagging'], ['bad', 'lagging badly']),
+        h('span', left > 0 ? `${count(left)} more are not drawn: search for them` : 'Thicker edges carry more records')),
     ];
   };
   return () => {
     const state = live.state;
-    if (!state) return [heading('Flow'), !live.refusal && asking()];
-    const members = all(state.members);
+    if (!state) return [heading('Flow'), !live.error && loading()];
+    const brokers = all(state.members);
     return [
       heading('Flow'),
-      figures(['Written', rate(written(state))], ['Lag', brief(lagging(state))], ['Topics', count(ownTopics(state).length)],
+      metrics(['Written', rate(written(state))], ['Lag', brief(lagging(state))], ['Topics', count(ownTopics(state).length)],
         ['Applications', count(all(state.apps).length)], ['Connectors', count(all(state.connectors).length)],
-        ['Members up', `${members.filter(m => m.up).length} of ${members.length}`]),
-      card('Who writes and reads what', h('div.actions',
+        ['Nodes up', `${brokers.filter(m => m.up).length} of ${brokers.length}`]),
+      card('Producers, topics and consumers', h('div.actions',
         check('Internal topics', {onchange: changed(v => internal = v)}), search('Find in the flow', v => text = v)), picture(state)),
-      h('div.columns', card('Records written a second', null, line('Records written a second', writtenTrace)),
-        card('Records not read yet', null, line('Lag of all groups and applications', lagTrace))),
+      h('div.columns', card('Records written per second', null, line('Records written per second', writtenTrace)),
+        card('Total lag', null, line('Lag of all groups and applications', lagTrace))),
     ];
   };
 }

@@ -1,4 +1,4 @@
-// Figures, times and bytes as people read them.
+// Formats numbers, times and bytes for display.
 
 const whole = new Intl.NumberFormat('en');
 const short = new Intl.NumberFormat('en', {notation: 'compact', maximumSignificantDigits: 3});
@@ -38,7 +38,7 @@ export function span(ms) {
 
 export const cut = (text, most) => text.length > most ? `${text.slice(0, most - 1).toWellFormed()}…` : text;
 
-// indent lays JSON out without reading its numbers, which would round those beyond 2^53. It is null for what is no JSON.
+// indent pretty-prints JSON without parsing its numbers, which would round those beyond 2^53. It returns null for invalid JSON.
 export function indent(text) {
   try {
     JSON.parse(text);

@@ -1,25 +1,25 @@
-// Draws a graph whose figures change each second: the width of an edge is its rate, and the colour its lag.
+// Draws a graph whose metrics change each second: the width of an edge is its rate, and the colour its lag.
 import {h} from './dom.js';
 import {brief, cut, rate} from './format.js';
 import {arrange} from './layout.js';
 import {scrolling} from './parts.js';
 
 const phoneWidth = 560;
-const leastScale = 0.8; // below it the words are too small: the graph scrolls
+const minScale = 0.8; // below it the text is too small, so the graph scrolls
 
-// behind grades a lag by the time that it takes to catch up at the edge's rate.
-export function behind(lag, perSecond) {
+// lagTone grades a lag by the time that it takes to catch up at the edge's rate.
+export function lagTone(lag, perSecond) {
   if (!(lag > 0)) return '';
   const seconds = lag / (perSecond || 0.001);
   return seconds > 60 && lag >= 1000 ? 'bad' : seconds > 5 ? 'warn' : '';
 }
 
 // frame turns layers into pixels: from left to right where that fits, else from the top down where that fits better.
-function frame({layers, breadth}, room) {
-  const phone = room < phoneWidth, box = {width: phone ? 136 : 164, height: 66}, margin = phone ? 8 : 20;
-  const gap = Math.max(84, Math.min(190, (room - 2 * margin - layers * box.width) / Math.max(layers - 1, 1)));
+function frame({layers, breadth}, space) {
+  const phone = space < phoneWidth, box = {width: phone ? 136 : 164, height: 66}, margin = phone ? 8 : 20;
+  const gap = Math.max(84, Math.min(190, (space - 2 * margin - layers * box.width) / Math.max(layers - 1, 1)));
   const wide = layers * (box.width + gap) - gap + 2 * margin;
-  const down = phone || (wide * leastScale > room && breadth * (box.width + 24) < wide);
+  const down = phone || (wide * minScale > space && breadth * (box.width + 24) < wide);
   const [size, step, space] = down ? [box.height, box.height + 52, phone ? 10 : 24] : [box.width, box.width + gap, 22];
   const pitch = (down ? box.width : box.height) + space;
   const along = layers * step - (step - size) + 2 * margin, across = breadth * pitch + 2 * margin - space;
@@ -39,7 +39,7 @@ function edgeView(e, {points, turned}, {down, point}) {
   }).join(' ');
   const [x, y] = [0, 1].map(i => (hops[0][0][i] + hops[0][1][i]) / 2);
   const width = e.rate > 0 ? Math.min(2.5 + 1.6 * Math.log10(1 + e.rate), 12) : 1.5;
-  const key = `${e.from}\n${e.to}`, tone = behind(e.lag, e.rate);
+  const key = `${e.from}\n${e.to}`, tone = lagTone(e.lag, e.rate);
   const words = [rate(e.rate), e.lag > 0 && `lag ${brief(e.lag)}`].filter(Boolean);
   const tag = {width: 10 + 6.3 * Math.max(...words.map(w => w.length)), height: 5 + 13 * words.length};
   return {
@@ -62,13 +62,13 @@ function nodeView(n, [x, y], box) {
 const shortened = new WeakMap(), ruler = document.createElement('canvas').getContext('2d');
 
 // SVG does not cut a text to its box.
-function shorten(element, text, room) {
-  if (shortened.get(element) === room + text) return;
-  shortened.set(element, room + text);
+function shorten(element, text, space) {
+  if (shortened.get(element) === space + text) return;
+  shortened.set(element, space + text);
   const style = getComputedStyle(element);
   ruler.font = `${style.fontWeight} ${style.fontSize} ${style.fontFamily}`;
   let most = Math.min(text.length, 40);
-  while (most > 4 && ruler.measureText(cut(text, most)).width > room) most--;
+  while (most > 4 && ruler.measureText(cut(text, most)).width > space) most--;
   element.textContent = cut(text, most);
 }
 
@@ -80,10 +80,10 @@ export function graph(label) {
     const ids = nodes.map(n => n.id), known = new Set(ids);
     edges = edges.filter(e => known.has(e.from) && known.has(e.to) && e.from !== e.to);
     const page = document.getElementById('page'), padding = parseFloat(getComputedStyle(page).paddingLeft) || 0;
-    const room = page.clientWidth - 2 * padding - 2;
-    const pairs = edges.map(e => [e.from, e.to]), now = JSON.stringify([ids, pairs, room < phoneWidth]);
-    if (now !== shape) [shape, layout] = [now, arrange(ids, pairs, room < phoneWidth)];
-    const f = frame(layout, room), scale = Math.max(Math.min(room / f.width, 1), leastScale);
+    const space = page.clientWidth - 2 * padding - 2;
+    const pairs = edges.map(e => [e.from, e.to]), now = JSON.stringify([ids, pairs, space < phoneWidth]);
+    if (now !== shape) [shape, layout] = [now, arrange(ids, pairs, space < phoneWidth)];
+    const f = frame(layout, space), scale = Math.max(Math.min(space / f.width, 1), minScale);
     const drawn = edges.map((e, i) => edgeView(e, layout.routes[i], f)), at = n => layout.places.get(n.id);
     const inOrder = nodes.toSorted((a, b) => at(a).layer - at(b).layer || at(a).across - at(b).across); // of the Tab key
     const size = {width: Math.floor(f.width * scale), height: Math.ceil(f.height * scale), viewBox: `0 0 ${f.width} ${f.height}`};

@@ -1,4 +1,4 @@
-// Consumer groups: their members, journal and lag, and moving their positions.
+// Consumer groups: their members, journal and lag, and resetting their offsets.
 import {path, send, watch} from './api.js';
 import {heat, legend} from './chart.js';
 import {ask, confirm} from './dialog.js';
@@ -6,7 +6,7 @@ import {h} from './dom.js';
 import {count, moment, rate} from './format.js';
 import {all, live} from './live.js';
 import {
-  badge, button, card, changed, empty, field, figures, heading, input, link, loaded, named, number, search, select, table,
+  badge, button, card, changed, empty, field, metrics, heading, input, link, loaded, named, number, search, select, table,
 } from './parts.js';
 
 const heatMs = 10 * 60 * 1000;
@@ -30,17 +30,17 @@ export function groupsPage(signal) {
   ];
 }
 
-const targets = [['earliest', 'The start'], ['latest', 'The end'], ['time', 'A time'], ['offset', 'An offset'], ['shift', 'By so many']];
+const targets = [['earliest', 'The start'], ['latest', 'The end'], ['time', 'A time'], ['offset', 'An offset'], ['shift', 'A shift by N']];
 
 // reset shows what would move first. Any change of the form makes it a dry run again.
 function reset(name, group) {
   let target = 'earliest', plan = null;
-  const moves = table('Positions that would move', o => `${o.topic} ${o.partition}`, [
+  const moves = table('Offsets that would move', o => `${o.topic} ${o.partition}`, [
     ['Topic', 'topic'], number('Partition', 'partition'), number('From', 'from'), number('To', 'to'),
-  ], 'No position would move.');
+  ], 'No offset would move.');
   const toOf = v => target === 'time' ? new Date(v.time).toISOString() : v.offset ?? v.shift?.replace(/^\d/, '+$&') ?? target;
   ask({
-    title: 'Reset positions', action: () => plan ? 'Reset' : 'Dry run', danger: () => Boolean(plan),
+    title: 'Reset offsets', action: () => plan ? 'Reset' : 'Dry run', danger: () => Boolean(plan),
     body: () => [
       h('div.fields', {oninput: changed(() => plan = null)},
         h('div.row', field('To', select('target', targets, {onchange: changed(v => target = v)})),
@@ -52,9 +52,9 @@ function reset(name, group) {
         h('p.faint', 'A dry run shows what would move. The group must have no members.'),
     ],
     async run(v) {
-      const answer = await send('POST', path`groups/${name}/reset`, {to: toOf(v), topic: v.topic || undefined, execute: Boolean(plan)});
-      if (answer.done) return group.refresh();
-      plan = answer;
+      const response = await send('POST', path`groups/${name}/reset`, {to: toOf(v), topic: v.topic || undefined, execute: Boolean(plan)});
+      if (response.done) return group.refresh();
+      plan = response;
       return false;
     },
   });
@@ -71,10 +71,10 @@ function heatMap({rows, unlisted, step_ms: step}) {
 
 export function groupPage(signal, name) {
   const group = watch(path`groups/${name}`, signal), history = watch(path`groups/${name}/lag-history`, signal, 3000);
-  const positions = table('Positions', o => `${o.topic} ${o.partition}`, [
+  const offsets = table('Offsets', o => `${o.topic} ${o.partition}`, [
     ['Topic', 'topic', o => link('topic', o.topic)], number('Partition', 'partition'), number('Committed', 'committed', count, true),
     number('End', 'end', count, true), number('Lag', 'lag'),
-  ], 'The group has committed no position.');
+  ], 'The group has committed no offset.');
   const members = table('Members', m => m.member, [
     ['Member', 'member', null, 'wrap'], ['Client', 'client', null, 'minor'], ['Host', 'host', null, 'minor'],
     ['Partitions', m => Object.entries(m.partitions ?? {}).map(([topic, list]) => `${topic}: ${list.join(', ')}`).join('; '), null, 'wrap'],
@@ -82,8 +82,8 @@ export function groupPage(signal, name) {
   const journal = table('Journal', e => e.line, [
     ['Time', 'line', e => moment(Date.parse(e.at))], number('Generation', 'generation', count, true),
     ['What happened', 'what', null, 'wrap'], ['Member', 'member', null, 'minor wrap'],
-  ], 'Nothing has happened since the coordinator began.');
-  const remove = () => confirm('Delete group', name, 'Its positions are lost.', async () => {
+  ], 'Nothing has happened since the coordinator started.');
+  const remove = () => confirm('Delete group', name, 'Its committed offsets are lost.', async () => {
     await send('DELETE', path`groups/${name}`);
     location.hash = '#/groups';
   });
@@ -91,14 +91,14 @@ export function groupPage(signal, name) {
     heading(name, {
       within: ['Groups', '#/groups'], beside: group.data && badge(group.data.state),
       actions: group.data && [
-        button('Delete', remove, {class: 'danger'}), button('Reset positions', () => reset(name, group), {class: 'primary'}),
+        button('Delete', remove, {class: 'danger'}), button('Reset offsets', () => reset(name, group), {class: 'primary'}),
       ],
     }),
     loaded(group, g => [
-      figures(['Lag', count(g.lag)], ['Read', rate(live.state?.groups[name]?.rate)], ['Members', count(g.members)],
+      metrics(['Lag', count(g.lag)], ['Read', rate(live.state?.groups[name]?.rate)], ['Members', count(g.members)],
         ['Generation', count(g.generation)]),
       card('Lag over ten minutes', legend(['sunken', 'not known'], ['calm', 'none'], ['heat', 'most']), loaded(history, heatMap)),
-      h('div.columns', card('Positions', null, positions(g.offsets)), card('Members', null, members(g.assignments))),
+      h('div.columns', card('Offsets', null, offsets(g.offsets)), card('Members', null, members(g.assignments))),
       card('Journal', null, journal(g.journal.map((e, line) => ({...e, line})).reverse())),
     ]),
   ];

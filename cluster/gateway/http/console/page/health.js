@@ -1,18 +1,18 @@
-// What needs care: members, partitions, applications, connectors and damage.
+// What needs attention: nodes, partitions, applications, connectors and damage.
 import {watch} from './api.js';
 import {h} from './dom.js';
 import {count, many} from './format.js';
 import {all, live} from './live.js';
-import {stateOf} from './members.js';
+import {stateOf} from './nodes.js';
 import {badge, card, dropped, empty, heading, link, loaded, number, table} from './parts.js';
 
 function findings(state) {
   const {reasons = [], warnings = [], damaged} = state.health;
   return [
     ...reasons, ...warnings,
-    ...all(state.members).filter(m => !m.up).map(m => [`Member ${m.name} `, stateOf(m)]),
-    ...all(state.members).filter(m => m.up && m.error).map(m => `Member ${m.name} tells no figures: ${m.error}`),
-    damaged > 0 && `Damage in ${many(damaged, 'place')}: the console of each member lists its own`,
+    ...all(state.members).filter(m => !m.up).map(m => [`Node ${m.name} `, stateOf(m)]),
+    ...all(state.members).filter(m => m.up && m.error).map(m => `Node ${m.name} reports no metrics: ${m.error}`),
+    damaged > 0 && `Damage in ${many(damaged, 'place')}: the console of each node lists its own`,
     ...all(state.apps).filter(a => a.failed).map(a => [link('app', a.name), `: ${many(a.failed, 'task')} failed`]),
     ...all(state.connectors).filter(c => c.failed || /failed/i.test(c.state))
       .map(c => [link('connector', c.name), `: ${c.error ?? 'failed'}`]),
@@ -21,7 +21,7 @@ function findings(state) {
   ].filter(Boolean);
 }
 
-export const troubles = state => findings(state).length;
+export const problemCount = state => findings(state).length;
 
 const damageOf = d => [
   ...d.lost.map(c => ({what: `The class ${c.class} takes no writes`, why: c.reason})),
@@ -35,18 +35,18 @@ export function healthPage(signal) {
   const cluster = watch('cluster', signal), damage = watch('/damage', signal, 5000);
   const place = [['Topic', 'topic', p => p.topic ? link('topic', p.topic) : '–'], number('Partition', 'partition')];
   const partitions = table('Partitions in trouble', p => `${p.topic} ${p.partition}`, [...place, ['What is wrong', 'what', null, 'wrap']],
-    'Every partition has a leader, and its replicas keep up.');
+    'Every partition has a leader, and its replicas are in sync.');
   const ranges = table('Damage', d => d.line, [...place, ['What', 'what', null, 'wrap'], ['Why', 'why', null, 'wrap']],
-    'This member has found no damage.');
+    'This node has found no damage.');
   const checks = table('Checks of the cluster', c => c.line, [
     ['Check', 'check'], ['State', 'state', c => badge(c.state, c.state === 'ok' ? undefined : c.state)], ['Finding', 'says', null, 'wrap'],
     ['What to do', 'remedy', c => c.remedy ?? '–', 'wrap minor'],
   ]);
   const summary = state => {
     const [found, notes] = [findings(state), state.health.notes ?? []];
-    return card('Now', found.length ? badge('needs care', 'warn') : badge('healthy'),
+    return card('Now', found.length ? badge('needs attention', 'warn') : badge('healthy'),
       found.length + notes.length ? h('ul.findings', found.map(one => h('li.bad', one)), notes.map(note => h('li', note))) :
-        empty('All members answer, and no task or connector has failed.'));
+        empty('All nodes respond, and no task or connector has failed.'));
   };
   return () => [
     heading('Health'), live.state && summary(live.state),

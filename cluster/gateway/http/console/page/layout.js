@@ -3,7 +3,7 @@
 
 const bendWidth = 0.45; // what an edge takes that only passes through a layer
 
-// rank gives each node its layer. An edge that would close a circle is turned round.
+// rank gives each node its layer. An edge that would close a cycle is reversed.
 function rank(nodes, edges) {
   const order = [], seen = new Set();
   const visit = node => {
@@ -20,7 +20,7 @@ function rank(nodes, edges) {
   for (const node of order) {
     for (const e of edges) if (e.from === node) e.to.layer = Math.max(e.to.layer, node.layer + 1);
   }
-  // What nothing feeds stands right before what it feeds.
+  // A node without inputs goes in the layer just before its first target.
   for (const node of order) {
     const next = edges.filter(e => e.from === node).map(e => e.to.layer);
     if (next.length && !edges.some(e => e.to === node)) node.layer = Math.min(...next) - 1;
@@ -67,7 +67,7 @@ function arrangeConnected(nodes, edges) {
   return {places, layers: layers.length, breadth: Math.max(...places.map(p => p.across + p.width / 2))};
 }
 
-// sideBySide and inTurn put parts together that are not connected, and behind them the nodes that are alone.
+// sideBySide and inTurn put parts together that are not connected, followed by the unconnected nodes.
 function sideBySide(parts, alone) {
   const layers = Math.max(...parts.map(part => part.layers), Math.min(alone.length, 4));
   let breadth = 0;

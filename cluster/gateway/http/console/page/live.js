@@ -1,18 +1,18 @@
-// The state of the cluster as the live feed tells it, and its last five minutes for charts.
-import {Refusal, lines, persist} from './api.js';
+// The state of the cluster from the live feed, and its last five minutes for charts.
+import {ApiError, lines, persist} from './api.js';
 import {redraw} from './dom.js';
 
 const keptPoints = 300;
-const silenceMs = 5000; // a member tells something each second
+const silenceMs = 5000; // a node sends an event each second
 
 export const live = {
   state: null,
-  heardAt: null,
-  goneSince: null, // ms since 1970, while the member does not answer
-  refusal: null,
+  receivedAt: null,
+  goneSince: null, // ms since 1970, while the node does not respond
+  error: null,
 };
 
-// merge applies a JSON merge patch. Keys are users' names, so the objects have no prototype that one could meet.
+// merge applies a JSON merge patch. Keys are names chosen by users, so the objects have no prototype that a key could collide with.
 function merge(target, patch) {
   if (patch === null || typeof patch !== 'object' || Array.isArray(patch)) return patch;
   if (target === null || typeof target !== 'object' || Array.isArray(target)) target = Object.create(null);
@@ -28,8 +28,8 @@ export const all = map => Object.entries(map ?? {}).map(([name, value]) => ({...
 
 export const sum = (list, field) => list.reduce((total, one) => total + Math.max(one[field] ?? 0, 0), 0);
 
-// topicsOf takes also those for internal that applications and connectors keep for themselves. The engine knows them by their
-// names too.
+// topicsOf also marks the own topics of applications and connectors as internal. The engine recognizes them by their names
+// too.
 export function topicsOf(state) {
   const apps = Object.keys(state.apps), kept = name => /^connect-.+-positions$/.test(name) ||
     (/-(changelog|repartition)$/.test(name) && apps.some(app => name.startsWith(`${app}-`)));
@@ -38,18 +38,18 @@ export function topicsOf(state) {
 
 const traces = new Set();
 
-// trace records a figure each second from now on, until signal ends.
-export function trace(figure, signal) {
-  const t = {figure, points: []};
+// trace records a metric each second from now on, until signal ends.
+export function trace(metric, signal) {
+  const t = {metric, points: []};
   traces.add(t);
   signal?.addEventListener('abort', () => traces.delete(t));
   if (live.state) note(t);
   return t.points;
 }
 
-function note({figure, points}) {
-  if (live.state.at_ms - points.at(-1)?.[0] > silenceMs) points.length = 0; // nobody knows what lay between
-  points.push([live.state.at_ms, figure(live.state) ?? 0]);
+function note({metric, points}) {
+  if (live.state.at_ms - points.at(-1)?.[0] > silenceMs) points.length = 0; // the values in the gap are unknown
+  points.push([live.state.at_ms, metric(live.state) ?? 0]);
   if (points.length > keptPoints) points.shift();
 }
 
@@ -64,8 +64,8 @@ async function listen(signal) {
       clearTimeout(timer);
       timer = wait();
       live.state = merge(event === 'snapshot' ? null : live.state, JSON.parse(line.slice(5)));
-      live.heardAt = Date.now();
-      live.goneSince = live.refusal = null;
+      live.receivedAt = Date.now();
+      live.goneSince = live.error = null;
       if (event === 'change') traces.forEach(note); // a first snapshot has no rates yet
       redraw();
     }
@@ -76,10 +76,10 @@ async function listen(signal) {
 
 export function connect() {
   persist(new AbortController().signal, listen, error => {
-    live.refusal = error instanceof Refusal ? error : null;
-    const denied = [401, 403].includes(live.refusal?.status);
-    if (!denied) live.goneSince ??= Math.max(live.heardAt ?? Date.now(), Date.now() - silenceMs);
+    live.error = error instanceof ApiError ? error : null;
+    const denied = [401, 403].includes(live.error?.status);
+    if (!denied) live.goneSince ??= Math.max(live.receivedAt ?? Date.now(), Date.now() - silenceMs);
     redraw();
-    return !denied; // each try with a wrong login counts against its address
+    return !denied; // each failed authentication counts against the client address
   });
 }

@@ -1,11 +1,11 @@
-// What members and tasks log, as it comes, the newest first.
-import {Refusal, lasting, objects, persist, query} from './api.js';
+// The live log of nodes and tasks, the newest line first.
+import {ApiError, isPermanent, objects, persist, query} from './api.js';
 import {h, redraw} from './dom.js';
 import {moment} from './format.js';
 import {all, live} from './live.js';
 import {badge, card, empty, field, form, heading, input, link, named, problem, select, submit} from './parts.js';
 
-const mostKept = 200;
+const maxKept = 200;
 const levels = [['', 'All'], ['info', 'Info and above'], ['warn', 'Warnings and errors'], ['error', 'Errors']];
 
 // logsView shows the lines of only one {app} or {connector}, or of everything if that is left out.
@@ -15,20 +15,20 @@ export function logsView(signal, only) {
     reading?.stop.abort();
     const r = reading = {stop: new AbortController(), lines: [], error: null};
     persist(AbortSignal.any([signal, r.stop.signal]), async until => {
-      let fresh = true; // each try begins with the last lines again
-      for await (const line of objects(`logs${query({...only, ...asked, limit: mostKept, follow: true})}`, until)) {
-        r.lines = [{...line, key: numbered++}, ...fresh ? [] : r.lines.slice(0, mostKept - 1)];
+      let fresh = true; // each retry begins with the last lines again
+      for await (const line of objects(`logs${query({...only, ...asked, limit: maxKept, follow: true})}`, until)) {
+        r.lines = [{...line, key: numbered++}, ...fresh ? [] : r.lines.slice(0, maxKept - 1)];
         [fresh, r.error] = [false, null];
         redraw();
       }
     }, error => {
-      r.error = error instanceof Refusal ? error : null;
+      r.error = error instanceof ApiError ? error : null;
       redraw();
-      return !lasting(error);
+      return !isPermanent(error);
     });
     redraw();
   };
-  const origin = l => [l.member > 0 && `member ${l.member}`, l.instance, l.task && `task ${l.task}`].filter(Boolean).join(' · ');
+  const origin = l => [l.member > 0 && `node ${l.member}`, l.instance, l.task && `task ${l.task}`].filter(Boolean).join(' · ');
   const row = l => h('li', {key: l.key}, h('span.time', moment(l.time_ms)), badge(l.level),
     h('div', h('span.message', l.message), !only && ['app', 'connector'].map(kind => l[kind] && link(kind, l[kind])),
       h('span.faint', origin(l)),
@@ -38,10 +38,11 @@ export function logsView(signal, only) {
   begin({});
   return () => card('Log', h('span.tailing', 'Live'),
     form('controls', begin,
-      !only && field('Application', select('app', [['', 'All, and the members'], ...apps()], {onchange}), {class: 'wide'}),
+      !only && field('Application', select('app', [['', 'All, and the nodes'], ...apps()], {onchange}), {class: 'wide'}),
       field('Level', select('level', levels, {onchange}), {class: 'wide'}), field('Contains', input('contains'), {class: 'wide'}),
       h('div.actions', submit('Show'))),
-    problem(reading.error), reading.lines.length ? h('ol.log', reading.lines.map(row)) : !reading.error && empty('No such line so far.'));
+    problem(reading.error),
+    reading.lines.length ? h('ol.log', reading.lines.map(row)) : !reading.error && empty('No matching line yet.'));
 }
 
 export function logsPage(signal) {

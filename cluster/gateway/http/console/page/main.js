@@ -6,22 +6,26 @@ import {h, paintWith, redraw, render} from './dom.js';
 import {flowPage} from './flow.js';
 import {clock, span} from './format.js';
 import {groupPage, groupsPage} from './groups.js';
-import {healthPage, troubles} from './health.js';
+import {healthPage, problemCount} from './health.js';
 import {connect, live} from './live.js';
 import {logsPage} from './logs.js';
-import {membersPage} from './members.js';
+import {nodesPage} from './nodes.js';
 import {badge, empty, heading, problem} from './parts.js';
 import {topicPage, topicsPage} from './topics.js';
 
-// A room has a page for all and one for a name. A page is given a signal that ends when it is left and the rest of its address, and
+// A section has a list page and a detail page. A page gets a signal that aborts when the user leaves it and the rest of its URL, and
 // returns its view.
-const rooms = [
+const sections = [
   ['', 'Flow', flowPage], ['topics', 'Topics', topicsPage, topicPage], ['groups', 'Groups', groupsPage, groupPage],
   ['apps', 'Applications', appsPage, appPage], ['connectors', 'Connectors', connectorsPage, connectorPage],
-  ['members', 'Members', membersPage], ['logs', 'Logs', logsPage], ['health', 'Health', healthPage],
+  ['nodes', 'Nodes', nodesPage], ['logs', 'Logs', logsPage], ['health', 'Health', healthPage],
 ];
 
-const lostPage = () => () => [heading('No such page'), empty('The address leads nowhere. ', h('a', {href: '#/'}, 'See the flow'), '.')];
+const formerNames = new Map([['members', 'nodes']]); // bookmarks keep working
+
+const notFoundPage = () => () => [
+  heading('No such page'), empty('There is no page at this address. ', h('a', {href: '#/'}, 'See the flow'), '.'),
+];
 const part = id => document.getElementById(id);
 
 let current = null;
@@ -35,12 +39,13 @@ function words() {
 }
 
 function visit() {
-  const [first, ...rest] = words(), room = rooms.find(r => r[0] === first), leave = new AbortController();
-  const page = (rest[0] ? room?.[3] : room?.[2]) ?? lostPage, before = current;
+  const [given, ...rest] = words(), first = formerNames.get(given) ?? given;
+  const section = sections.find(s => s[0] === first), leave = new AbortController();
+  const page = (rest[0] ? section?.[3] : section?.[2]) ?? notFoundPage, before = current;
   before?.leave.abort();
   dismiss();
-  current = {room, leave, subject: `${first}/${rest[0]}`, view: page(leave.signal, ...rest)};
-  document.title = [rest[0], room?.[1], 'Millstream'].filter(Boolean).join(' · ');
+  current = {section, leave, subject: `${first}/${rest[0]}`, view: page(leave.signal, ...rest)};
+  document.title = [rest[0], section?.[1], 'Millstream'].filter(Boolean).join(' · ');
   paint();
   // Between the tabs of one subject the focus stays on the tab.
   if (before && before.subject !== current.subject) {
@@ -49,23 +54,23 @@ function visit() {
   }
 }
 
-function standing() {
-  if (live.goneSince) return badge('gone');
+function status() {
+  if (live.goneSince) return badge('down');
   if (!live.state) return null;
-  const state = troubles(live.state) ? badge('needs care', 'warn') : badge('live', 'good');
-  return h('a', {href: '#/health'}, h('span.member', `member ${live.state.member}`), state);
+  const state = problemCount(live.state) ? badge('needs attention', 'warn') : badge('live', 'good');
+  return h('a', {href: '#/health'}, h('span.self', `node ${live.state.member}`), state);
 }
 
 function notice() {
-  if (!live.goneSince) return live.refusal && h('div.notice', problem(live.refusal));
-  return h('p.notice.gone', h('strong', `The member is gone since ${clock(live.goneSince)}`),
+  if (!live.goneSince) return live.error && h('div.notice', problem(live.error));
+  return h('p.notice.gone', h('strong', `The node has been down since ${clock(live.goneSince)}`),
     h('span', {'aria-hidden': 'true'}, ` (${span(Date.now() - live.goneSince)})`),
-    live.refusal ? `: ${live.refusal.message}.` : '. This is what it last told; the page comes back with it.');
+    live.error ? `: ${live.error.message}.` : '. This is its last known state; the page reconnects by itself.');
 }
 
 function paint() {
-  render(part('pages'), rooms.map(room => h('a', {href: `#/${room[0]}`, 'aria-current': room === current.room && 'page'}, room[1])));
-  render(part('standing'), standing());
+  render(part('pages'), sections.map(s => h('a', {href: `#/${s[0]}`, 'aria-current': s === current.section && 'page'}, s[1])));
+  render(part('status'), status());
   render(part('notice'), notice());
   document.body.classList.toggle('stale', Boolean(live.goneSince));
   render(part('page'), h('div.page', {key: current.subject}, current.view()));

@@ -1,15 +1,15 @@
-// What pages are put together from.
-import {Refusal, path} from './api.js';
+// The components that pages share.
+import {ApiError, path} from './api.js';
 import {h, redraw} from './dom.js';
 import {count, many} from './format.js';
 
-const rooms = {topic: 'topics', group: 'groups', app: 'apps', connector: 'connectors'};
+const sections = {topic: 'topics', group: 'groups', app: 'apps', connector: 'connectors'};
 
-export const address = (kind, name, ...more) => `#/${rooms[kind]}${[name, ...more].map(part => path`/${part}`).join('')}`;
+export const address = (kind, name, ...more) => `#/${sections[kind]}${[name, ...more].map(part => path`/${part}`).join('')}`;
 export const link = (kind, name) => h('a.name', {href: address(kind, name)}, name);
 export const links = (kind, names) => names?.length ? names.map((name, i) => [i > 0 && ', ', link(kind, name)]) : '–';
 
-// dotted lets a line break behind the dots of a setting's name.
+// dotted lets a line break after the dots of a setting's name.
 export const dotted = name => name.split(/(?<=\.)/).map(word => [word, h('wbr')]);
 
 export const button = (label, onclick, props) => h('button', {type: 'button', onclick, ...props}, label);
@@ -21,13 +21,13 @@ export const heading = (title, {within, beside, actions} = {}) => h('div.heading
 
 export const card = (title, aside, ...body) => h('section.card', h('header', h('h2', title), aside), body);
 
-export const figures = (...list) => h('dl.figures', list.map(one => one && h('div', h('dt', one[0]), h('dd', one[1]))));
+export const metrics = (...list) => h('dl.metrics', list.map(one => one && h('div', h('dt', one[0]), h('dd', one[1]))));
 
 export const empty = (...text) => h('p.empty', text);
 
 const tones = {
   good: /^(running|stable|up|ok|healthy|written|stored|passed|done|leader)$/i,
-  bad: /^(failed|dead|gone|error|dead letter|offline|unhealthy)$/i,
+  bad: /^(failed|dead|down|error|dead letter|offline|unhealthy)$/i,
   warn: /^(paused|warn|late|.*rebalance|restarting|restoring|moving|starting|unassigned|pending|waiting|retried|skipped|degraded)$/i,
 };
 
@@ -44,15 +44,15 @@ export const dropped = one => one?.degraded > 0 && `${many(one.degraded, 'record
 
 export function problem(error) {
   if (!error) return null;
-  if (!(error instanceof Refusal)) return h('p.problem', {role: 'alert'}, `The member did not answer: ${error.message}`);
+  if (!(error instanceof ApiError)) return h('p.problem', {role: 'alert'}, `The node did not respond: ${error.message}`);
   const hint = error.hint && !error.message.includes(error.hint) && h('span.hint', error.hint);
   return h('p.problem', {role: 'alert'}, error.message, hint);
 }
 
-export const asking = () => empty('Asking …');
+export const loading = () => empty('Loading …');
 
-// loaded shows what a watch has, and never takes "not yet" for "nothing".
-export const loaded = (known, view) => [problem(known.error), known.data ? view(known.data) : !known.error && asking()];
+// loaded shows what a watch has, and never shows "loading" as "empty".
+export const loaded = (known, view) => [problem(known.error), known.data ? view(known.data) : !known.error && loading()];
 
 export const tabs = (kind, name, current, names) => h('nav.tabs', {'aria-label': 'Views'}, names.map(tab =>
   h('a', {href: address(kind, name, tab.toLowerCase()), 'aria-current': tab.toLowerCase() === current && 'page'}, tab)));
@@ -120,7 +120,7 @@ export function table(label, key, columns, none) {
   };
 }
 
-// number is a column of figures. A minor one is left out where the screen is narrow.
+// number is a numeric column. A minor one is left out where the screen is narrow.
 export const number = (title, name, format = count, minor) => [title, name, row => format(row[name]), `number${minor ? ' minor' : ''}`];
 
 export const named = (list, text = '') =>

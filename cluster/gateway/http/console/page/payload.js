@@ -2,13 +2,13 @@
 import {h} from './dom.js';
 import {bytes, cut, hex, hexDump, indent, octets} from './format.js';
 
-const mostShown = 64 << 10; // of a value that is opened
+const maxShown = 64 << 10; // of a value that is opened
 
 export const formats = [['auto', 'Automatic'], ['json', 'JSON'], ['text', 'Text'], ['hex', 'Hex']];
 
 export const payloadOf = (record, part) => ({text: record[part], encoding: record[`${part}_encoding`], schema: record[`${part}_schema`]});
 
-// Signs that steer the direction of writing or cannot be seen would make a value look like another.
+// Bidirectional and invisible control characters would make a value look like another.
 const visible = text => text.replace(/[\0-\x08\x0b-\x1f\x7f\u202a-\u202e\u2066-\u2069]/g, c =>
   `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
@@ -16,8 +16,8 @@ const asText = p => p.encoding === 'base64' ? new TextDecoder().decode(octets(p.
 const decoded = (p, format) => format !== 'text' && format !== 'hex' ? p.schema?.json : undefined;
 const inHex = (p, format) => format === 'hex' || (format === 'auto' && p.encoding === 'base64' && !p.schema?.json);
 
-// glance is the beginning, for one line.
-export function glance(p, format = 'auto') {
+// preview is the beginning of a payload, for one line.
+export function preview(p, format = 'auto') {
   if (p.text == null) return h('span.null', 'null');
   const start = {...p, text: p.text.slice(0, 400)};
   if (p.text === '') return h('span.null', 'empty');
@@ -27,12 +27,12 @@ export function glance(p, format = 'auto') {
 export function whole(title, p, format = 'auto') {
   if (p.text == null) return null;
   const data = octets(p.text, p.encoding), text = decoded(p, format) ?? asText(p);
-  const json = format !== 'text' && !inHex(p, format) && text.length <= mostShown ? indent(text) : null;
+  const json = format !== 'text' && !inHex(p, format) && text.length <= maxShown ? indent(text) : null;
   const notes = [
     bytes(data.length), p.schema && `${p.schema.type}, schema ${p.schema.id}`, format === 'json' && json === null && 'shown as text',
-    data.length > mostShown && `the first ${bytes(mostShown)} are shown`,
+    data.length > maxShown && `the first ${bytes(maxShown)} are shown`,
   ];
   return h('div.payload', h('h3', title, h('span', notes.filter(Boolean).join(' · '))),
     h('pre', {tabindex: 0, class: inHex(p, format) && 'hex'},
-      inHex(p, format) ? hexDump(data.subarray(0, mostShown)) : visible(json ?? text.slice(0, mostShown))));
+      inHex(p, format) ? hexDump(data.subarray(0, maxShown)) : visible(json ?? text.slice(0, maxShown))));
 }

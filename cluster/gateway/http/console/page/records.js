@@ -1,14 +1,14 @@
-// The records of a topic: the newest, a search that says how far it has read, a live tail; and writing one.
-import {Refusal, lasting, objects, path, persist, query, send} from './api.js';
+// The records of a topic: the newest, a search that reports its progress, a live tail; and writing one.
+import {ApiError, isPermanent, objects, path, persist, query, send} from './api.js';
 import {ask} from './dialog.js';
 import {h, redraw} from './dom.js';
 import {count, many, moment} from './format.js';
-import {address, asking, button, card, changed, check, field, form, input, problem, select, submit} from './parts.js';
-import {formats, glance, payloadOf, whole} from './payload.js';
+import {address, loading, button, card, changed, check, field, form, input, problem, select, submit} from './parts.js';
+import {formats, preview, payloadOf, whole} from './payload.js';
 import {pairs} from './topics.js';
 
-const mostKept = 100;
-const mostFetched = 2000; // to find the newest among those of many partitions
+const maxKept = 100;
+const maxFetched = 2000; // to find the newest among those of many partitions
 
 const starts = [['newest', 'Newest'], ['earliest', 'Oldest'], ['offset', 'Offset'], ['time', 'Time']];
 const idOf = r => `${r.partition}:${r.offset}`;
@@ -42,11 +42,11 @@ function read(signal, topic, asked) {
   const stop = new AbortController(), both = AbortSignal.any([signal, stop.signal]), newestFirst = !asked.limit;
   const r = {asked, found: new Map(), seen: 0, progress: null, error: null, running: true, stop: () => (stop.abort(), r.running = false)};
   r.shown = () => {
-    const sorted = [...r.found.values()].sort(older), kept = newestFirst ? sorted.slice(-mostKept).reverse() : sorted;
+    const sorted = [...r.found.values()].sort(older), kept = newestFirst ? sorted.slice(-maxKept).reverse() : sorted;
     r.found = new Map(kept.map(record => [idOf(record), record]));
     return kept;
   };
-  // Producers set the times of records. So a tail goes by arrival, and else a partition keeps its own order.
+  // Producers set the timestamps. So a tail is ordered by arrival, and otherwise each partition keeps its own order.
   const latest = new Map();
   const rankOf = ({partition, timestamp_ms: ms}) =>
     asked.follow ? r.seen : latest.set(partition, Math.max(ms, latest.get(partition) ?? ms)).get(partition);
@@ -59,14 +59,14 @@ function read(signal, topic, asked) {
       r.error = null;
       if (line.progress) r.progress = line.progress;
       else if (!r.found.has(idOf(line))) take(line);
-      if (r.found.size > 2 * mostKept) r.shown();
+      if (r.found.size > 2 * maxKept) r.shown();
       redraw();
     }
   };
   const failed = error => {
     r.error = both.aborted ? null : error;
     redraw();
-    return !lasting(error);
+    return !isPermanent(error);
   };
   (asked.follow ? persist(both, run, failed) : run(both).catch(failed)).then(() => {
     r.running = false;
@@ -75,18 +75,18 @@ function read(signal, topic, asked) {
   return r;
 }
 
-function standing(r, shown) {
+function statusText(r, shown) {
   const p = r.progress, searching = r.asked.key || r.asked.contains || r.asked.filter;
   if (r.asked.follow) {
     const tally = `${many(r.seen, 'record')}${r.seen > shown ? `, the newest ${shown} are shown` : ''}`;
     return r.running ? `Live: ${tally}` : `Stopped after ${tally}`;
   }
   if (!p) return r.running ? 'Reading …' : 'Nothing was read.';
-  const end = r.running ? 'reading on …' : p.done && shown < (r.asked.limit ?? Infinity) ? 'that is all' : 'there may be more';
+  const end = r.running ? 'still reading …' : p.done && shown < (r.asked.limit ?? Infinity) ? 'that is all' : 'there may be more';
   if (!r.asked.limit) {
-    if (r.running || !p.done) return r.running ? 'Reading …' : 'The reading has not come to its end.';
+    if (r.running || !p.done) return r.running ? 'Reading …' : 'The read did not finish.';
     if (!shown) return p.total ? `The last ${many(p.total, 'offset')} hold no committed record.` : 'There are no records yet.';
-    return r.asked.from === `-${mostKept}` ? `The newest ${many(shown, 'record')}` : `${count(shown)} of the newest of each partition`;
+    return r.asked.from === `-${maxKept}` ? `The newest ${many(shown, 'record')}` : `${count(shown)} of the newest of each partition`;
   }
   return `Read ${count(p.read)} of ${count(p.total)}${searching ? `, ${count(shown)} found` : ''}; ${end}`;
 }
@@ -98,11 +98,11 @@ function recordRow(topic, r, format, opened) {
   };
   return h('details.record', {key: idOf(r), ontoggle},
     h('summary', h('span.place', `${r.partition} · ${r.offset}`), h('span.time', moment(r.timestamp_ms)),
-      h('code.key', glance(payloadOf(r, 'key'), format)), h('code.value', glance(payloadOf(r, 'value'), format))),
+      h('code.key', preview(payloadOf(r, 'key'), format)), h('code.value', preview(payloadOf(r, 'value'), format))),
     opened.has(idOf(r)) && h('div.opened',
       whole('Key', payloadOf(r, 'key'), format), whole('Value', payloadOf(r, 'value'), format),
       r.headers.length > 0 && h('div.payload', h('h3', 'Headers'),
-        h('pre', {tabindex: 0}, r.headers.map(one => [glance({text: one.key}), ': ', glance({...one, text: one.value}), '\n']))),
+        h('pre', {tabindex: 0}, r.headers.map(one => [preview({text: one.key}), ': ', preview({...one, text: one.value}), '\n']))),
       h('a.button', {href: address('topic', topic, 'follow', r.partition, r.offset)}, 'Follow this record')));
 }
 
@@ -116,13 +116,13 @@ export function recordsView(signal, topic, described) {
     redraw();
   };
   const last = (n, partition) =>
-    `-${Math.max(1, Math.min(n, Math.floor(mostFetched / (partition ? 1 : described.data.partitions.length))))}`;
+    `-${Math.max(1, Math.min(n, Math.floor(maxFetched / (partition ? 1 : described.data.partitions.length))))}`;
   const conditions = ({partition, key, contains, filter}) => ({partition, key, contains, filter});
   const find = (v, inputs) => {
-    // A search goes forward through all there is.
+    // A search scans forward through the whole topic.
     if (start === 'newest' && (v.key || v.contains || v.filter)) start = inputs.elements.start.value = 'earliest';
-    if (start === 'newest') return begin({...conditions(v), from: last(mostKept, v.partition)});
-    begin({...conditions(v), limit: mostKept, from: start === 'time' ? new Date(v.time).toISOString() : v.offset ?? start});
+    if (start === 'newest') return begin({...conditions(v), from: last(maxKept, v.partition)});
+    begin({...conditions(v), limit: maxKept, from: start === 'time' ? new Date(v.time).toISOString() : v.offset ?? start});
   };
   const tail = ({target}) => {
     const v = Object.fromEntries(new FormData(target.form));
@@ -138,18 +138,18 @@ export function recordsView(signal, topic, described) {
     h('div.actions', submit('Search'), reading.running && reading.asked.follow ? button('Stop the tail', () => (reading.stop(), redraw())) :
       button('Live tail', tail)));
   const view = () => {
-    if (!described.data) return card('Records', null, problem(described.error) ?? asking());
-    reading ??= read(signal, topic, {from: last(mostKept)});
+    if (!described.data) return card('Records', null, problem(described.error) ?? loading());
+    reading ??= read(signal, topic, {from: last(maxKept)});
     const r = reading, shown = r.shown(), p = r.progress;
     const more = !r.running && r.asked.limit && p && (!p.done || shown.length >= r.asked.limit);
     return card('Records', field('Show as', select('format', formats, {onchange: changed(v => format = v)}), {class: 'inline'}),
-      controls(), (r.error instanceof Refusal || !r.asked.follow) && problem(r.error),
+      controls(), (r.error instanceof ApiError || !r.asked.follow) && problem(r.error),
       h('div.progress',
-        h('span.told', {role: !r.running && 'status', class: r.running && r.asked.follow && 'tailing'}, standing(r, shown.length)),
+        h('span.summary', {role: !r.running && 'status', class: r.running && r.asked.follow && 'tailing'}, statusText(r, shown.length)),
         r.running && !r.asked.follow && [h('progress', {max: p?.total || 1, value: p?.read, 'aria-label': 'Read so far'}),
           button('Stop', () => (r.stop(), redraw()), {class: 'small'})],
-        more && button('Read on', () => begin({...r.asked, from: p.cursor}), {class: 'small'})),
-      p?.failed > 0 && h('p.progress', `The filter has no answer for ${many(p.failed, 'record')}: ${p.failure}`),
+        more && button('Read more', () => begin({...r.asked, from: p.cursor}), {class: 'small'})),
+      p?.failed > 0 && h('p.progress', `The filter failed for ${many(p.failed, 'record')}: ${p.failure}`),
       shown.length > 0 && h('div.records',
         h('div.record.head', {'aria-hidden': 'true'}, ['Partition · offset', 'Time', 'Key', 'Value'].map(title => h('span', title))),
         shown.map(record => recordRow(topic, record, format, opened))));

@@ -5,7 +5,7 @@ import {h} from './dom.js';
 import {bytes, count, rate} from './format.js';
 import {all, live, sum, topicsOf} from './live.js';
 import {
-  address, badge, button, card, changed, check, dotted, field, figures, heading, input, link, loaded, named, number, search, table, tabs,
+  address, badge, button, card, changed, check, dotted, field, metrics, heading, input, link, loaded, named, number, search, table, tabs,
 } from './parts.js';
 import {recordsView, writeRecord} from './records.js';
 import {traceView} from './trace.js';
@@ -34,7 +34,7 @@ function createTopic() {
 }
 
 export function topicsPage(signal) {
-  // Who may not see the feed still has their own topics.
+  // A user who may not see the feed can still list their own topics.
   let text = '', internal = false, listed = null;
   const list = table('Topics', t => t.name, [
     ['Name', 'name', t => [link('topic', t.name), t.internal && badge('internal'), t.offline > 0 && badge('offline')]],
@@ -51,15 +51,15 @@ export function topicsPage(signal) {
 
 function partitionsView(name, topic) {
   const list = table('Partitions', p => p.partition, [
-    ['Partition', 'partition'], ['Leader', 'leader', p => p.leader > 0 ? `member ${p.leader}` : badge('offline')],
+    ['Partition', 'partition'], ['Leader', 'leader', p => p.leader > 0 ? `node ${p.leader}` : badge('offline')],
     ['Replicas', p => p.replicas.join(', '), null, 'minor'],
     number('First offset', 'start', count, true), number('Next offset', 'end'), number('Size', 'bytes', bytes),
   ]);
   const add = () => ask({
     title: 'More partitions', action: 'Add',
     body: [
-      h('p', 'Keys go to other partitions from then on, and a topic never gets fewer.'),
-      field('Partitions in all', input('n', {type: 'number', min: topic.data.partitions.length + 1, required: true})),
+      h('p', 'Keys go to other partitions from then on, and partitions cannot be removed.'),
+      field('Total partitions', input('n', {type: 'number', min: topic.data.partitions.length + 1, required: true})),
     ],
     run: ({n}) => send('PATCH', path`topics/${name}`, {partitions: +n}).then(topic.refresh),
   });
@@ -109,7 +109,7 @@ export function topicPage(signal, name, tab = 'records', ...place) {
         within: ['Topics', '#/topics'], beside: topic.data?.internal && badge('internal'),
         actions: button('Write a record', () => writeRecord(name, records?.refresh), {class: 'primary'}),
       }),
-      figures(['Records', count(now?.records)], ['Written', rate(now?.rate)], ['Partitions', count(partitions?.length)],
+      metrics(['Records', count(now?.records)], ['Written', rate(now?.rate)], ['Partitions', count(partitions?.length)],
         ['Size', bytes(partitions && sum(partitions, 'bytes'))]),
       tabs('topic', name, tab, ['Records', 'Follow', 'Partitions', 'Readers', 'Settings']),
       h('div.page', {key: tab}, view()),

@@ -1,35 +1,35 @@
-// Follows one record: through which operators it went, what became of it, and on from there.
-import {get, objects, path, pause, query, send} from './api.js';
+// Follows one record: the operators that it passed, its outcome, and its output records.
+import {get, objects, path, sleep, query, send} from './api.js';
 import {h, redraw} from './dom.js';
 import {count, moment} from './format.js';
 import {address, badge, button, card, empty, link, problem} from './parts.js';
-import {glance, payloadOf} from './payload.js';
+import {preview, payloadOf} from './payload.js';
 
-const mostHops = 8; // a topology may write to what it reads
-const mostRecords = 40;
-const mostTries = 60; // of half a second, while an application has not come to the record
+const maxHops = 8; // a topology may write to what it reads
+const maxRecords = 40;
+const maxTries = 60; // of half a second, while an application has not reached the record
 
-// follow fills a hop {topic, partition, offset} with its record and with what applications made of it, as that comes to be known.
+// follow fills a hop {topic, partition, offset} with its record and with the traces of the applications, as they arrive.
 async function follow(hop, signal, budget, depth) {
   const {topic, partition, offset} = hop, onward = new Map();
   try {
     for await (const record of objects(path`topics/${topic}/records` + query({partition, from: offset, limit: 1}), signal)) {
       if (record.offset === +offset) hop.record = record;
     }
-    for (let tries = 0; tries < mostTries; tries++) {
+    for (let tries = 0; tries < maxTries; tries++) {
       ({applications: hop.apps} = await get(path`topics/${topic}/partitions/${partition}/records/${offset}/trace`, signal));
       for (const app of hop.apps) {
         app.outputs = app.outputs.map(output => {
           const id = `${output.topic} ${output.partition} ${output.offset}`;
           if (onward.has(id)) return onward.get(id);
           onward.set(id, output);
-          if (depth < mostHops && budget.left-- > 0) follow(output, signal, budget, depth + 1);
+          if (depth < maxHops && budget.left-- > 0) follow(output, signal, budget, depth + 1);
           return output;
         });
       }
       redraw();
       if (!hop.apps.some(app => app.state === 'pending')) break;
-      await pause(500);
+      await sleep(500);
     }
   } catch (e) {
     hop.error = e;
@@ -38,14 +38,14 @@ async function follow(hop, signal, budget, depth) {
 }
 
 const stepView = step => h('li', h('span.name', step.node), badge(step.fate), h('code.faint', step.place),
-  step.why && h('span.faint', step.why), step.released && h('span.faint', 'set free by the time of this record'));
+  step.why && h('span.faint', step.why), step.released && h('span.faint', 'released by the timestamp of this record'));
 
 const hopView = hop => h('div.hop',
   h('div.arrival',
     h('div', link('topic', hop.topic), h('a.faint', {href: address('topic', hop.topic, 'follow', hop.partition, hop.offset)},
       `partition ${hop.partition}, offset ${count(+hop.offset)}`), hop.record && h('span.faint', moment(hop.record.timestamp_ms))),
-    hop.record && h('code', hop.record.key != null && [glance(payloadOf(hop.record, 'key')), h('span.faint', ' → ')],
-      glance(payloadOf(hop.record, 'value')))),
+    hop.record && h('code', hop.record.key != null && [preview(payloadOf(hop.record, 'key')), h('span.faint', ' → ')],
+      preview(payloadOf(hop.record, 'value')))),
   problem(hop.error),
   hop.apps?.map(app => h('div.through', {key: app.app},
     h('div', link('app', app.app), app.state !== 'done' && badge(app.state), app.why && h('span.faint', app.why)),
@@ -54,7 +54,7 @@ const hopView = hop => h('div.hop',
 export function traceView(signal, topic, partition, offset) {
   const hop = offset === undefined ? null : {topic, partition, offset};
   let waiting = false, error = null;
-  if (hop) follow(hop, signal, {left: mostRecords}, 0);
+  if (hop) follow(hop, signal, {left: maxRecords}, 0);
   const next = async () => {
     if (waiting) return;
     [waiting, error] = [true, null];
@@ -62,7 +62,7 @@ export function traceView(signal, topic, partition, offset) {
     try {
       const at = path`topics/${topic}/trace`, idOf = r => `${r.partition}:${r.offset}`;
       const before = new Set((await get(at, signal)).records.map(idOf));
-      for (let tries = 0; !signal.aborted; tries++, await pause(500)) {
+      for (let tries = 0; !signal.aborted; tries++, await sleep(500)) {
         if (tries % 40 === 0) await send('POST', at);
         const record = (await get(at, signal)).records.find(r => !before.has(idOf(r)));
         if (record) return location.hash = address('topic', topic, 'follow', record.partition, record.offset);
