@@ -209,7 +209,7 @@ func TestReadyAfterTheStart(t *testing.T) {
 		t.Errorf("metrics while it starts: %d", code)
 	}
 	for _, path := range []string{"/damage", "/apps", "/groups/readers"} {
-		if code, body := ask(t, address, path); code != 503 || !strings.HasPrefix(body, "the member is starting; ") {
+		if code, body := ask(t, address, path); code != 503 || !strings.HasPrefix(body, "the node is starting; ") {
 			t.Errorf("%s while it starts: %d %q", path, code, body)
 		}
 	}
@@ -286,7 +286,7 @@ func TestHTTPAddresses(t *testing.T) {
 	}
 	defer l.Close()
 	_, err = Start(context.Background(), Config{DataDir: t.TempDir(), HTTP: l.Addr().String()})
-	if err == nil || !strings.Contains(err.Error(), "open the HTTP door on "+l.Addr().String()) {
+	if err == nil || !strings.Contains(err.Error(), "open the HTTP listener on "+l.Addr().String()) {
 		t.Errorf("an address that is taken: %v", err)
 	}
 }

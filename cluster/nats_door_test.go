@@ -105,7 +105,7 @@ func TestNATSAddressInUse(t *testing.T) {
 	}
 	defer func() { _ = taken.Close() }()
 	c := Config{NATS: taken.Addr().String()}
-	if _, err := Start(t.Context(), c); err == nil || !strings.Contains(err.Error(), "open the NATS door on "+c.NATS) {
+	if _, err := Start(t.Context(), c); err == nil || !strings.Contains(err.Error(), "open the NATS listener on "+c.NATS) {
 		t.Errorf("a door that was asked for: %v", err)
 	}
 	var log strings.Builder

@@ -2,8 +2,8 @@ package caller
 
 import "context"
 
-// Await turns an intent of a port into a blocking call: ask gets the done that brings the answer. It ends with ctx; what
-// was asked goes on then, and its answer is dropped.
+// Await turns an asynchronous request to a port into a blocking call: ask gets the callback that delivers the response. If ctx
+// ends first, the request continues and its response is dropped.
 func Await[A any](ctx context.Context, ask func(done func(A))) (A, error) {
 	answer := make(chan A, 1)
 	ask(func(a A) { answer <- a })

@@ -1,8 +1,9 @@
-// Package caller is who asks something of a member, and how one waits for the answer.
+// Package caller identifies the sender of a request to a node, and waits for the response.
 //
-//	caller.Await(ctx, func(done func(Answer)) { port.Intent(who, …, done) })
+//	caller.Await(ctx, func(done func(Response)) { port.Request(who, …, done) })
 //
-// Ports of a member are asynchronous: their done runs exactly once and must not block. Programs like to wait.
+// A node's ports are asynchronous: their callback done runs exactly once and must not block. Await is for code that prefers to
+// block.
 //
-// It must know neither what is asked nor who answers: both sides of a port import it.
+// It must know neither the requests nor their handlers: both sides of a port import it.
 package caller

@@ -2,25 +2,25 @@ package caller
 
 import "time"
 
-// Who is the origin of a request. Doors fill it in; authorisation and quotas look at it.
+// Who is the caller of a request. Gateways fill it in; authorization and quotas read it.
 type Who struct {
 	ClientID string
 	Remote   string // remote address, or "local"
 
-	// Principal is nil where nobody has logged in. It does not travel between members: the first one decides.
+	// Principal is nil without authentication. It is not sent between nodes: the first node authorizes the request.
 	Principal *Principal `json:"-"`
 }
 
-// Principal is who has proved at a door who they are. It never changes.
+// Principal is an identity that a listener has authenticated. It is immutable.
 type Principal struct {
 	Name    string    // without "User:"
 	Host    string    // the IP address that the connection comes from
-	Door    string    // "kafka", "grpc", "nats" or "http"
-	Method  string    // a mechanism of SASL, "password", "token" or "certificate"
-	Super   bool      // needs no rule
-	Life    uint64    // of a user of the metadata: permit.User.Life; 0 for all others
+	Door    string    // the gateway: "kafka", "grpc", "nats" or "http"
+	Method  string    // a SASL mechanism, "password", "token" or "certificate"
+	Super   bool      // a super user, who needs no ACL
+	Life    uint64    // the incarnation of a user in the metadata (permit.User.Life); 0 for all others
 	Expires time.Time // of a token or a certificate; zero: never
 }
 
-// Local is who asks from inside the member's process.
+// Local returns the caller for a request from inside the node's process.
 func Local(clientID string) Who { return Who{ClientID: clientID, Remote: "local"} }

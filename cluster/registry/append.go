@@ -17,19 +17,20 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// Topic has the rows.
+// Topic holds the registry's rows.
 const Topic = "_schemas"
 
-// writeHeader is on each record of ours, with a random name of its write.
+// writeHeader is on each record that this registry writes. Its value is a random id of the write.
 const writeHeader = "millstream.write"
 
-// batchBytes is where the rows of one decision are cut into several appends. A row of the largest schema may have six times its size.
+// batchBytes is the size at which the rows of one decision are split into several appends. A row of the largest schema may have
+// six times its size.
 const batchBytes = 2 << 20
 
-// retryPause is the time between two tries of an append.
-const retryPause = 50 * time.Millisecond
+// retryBackoff is the backoff between two attempts of an append.
+const retryBackoff = 50 * time.Millisecond
 
-var errOvertaken = errors.New("another member has written first")
+var errOvertaken = errors.New("another node has written first")
 
 func topicConfigs() map[string]string {
 	return map[string]string{config.KeyCleanupPolicy: "compact", config.KeyMaxMessageBytes: strconv.Itoa(config.MaxMaxMessageBytes)}
@@ -42,7 +43,7 @@ func (r *Registry) makeTopic(ctx context.Context) error {
 	return nil
 }
 
-// claim refuses a topic that is somebody else's, or would lose rows; with adopt it mends that.
+// claim rejects a topic that another registry has written, or that would lose rows. With adopt it repairs that instead.
 func (r *Registry) claim(ctx context.Context, at position, adopt bool) error {
 	if adopt {
 		return r.o.Client.AlterConfigs(ctx, client.ConfigChange{Topic: Topic, Set: topicConfigs()})
@@ -79,7 +80,7 @@ func (r *Registry) append(ctx context.Context, at record.Offset, rows []schema.R
 	return nil
 }
 
-// appendBatch tries until it knows whose records are at an offset.
+// appendBatch retries until it knows whose records are at an offset.
 func (r *Registry) appendBatch(ctx context.Context, at record.Offset, batch []client.Record) error {
 	for unsure := false; ; unsure = true {
 		err := r.o.Client.ProduceAt(ctx, client.Position{Topic: Topic, Offset: at}, batch...)
@@ -88,20 +89,20 @@ func (r *Registry) appendBatch(ctx context.Context, at record.Offset, batch []cl
 			return nil
 		case code == fault.ConditionFailed && !unsure:
 			return errOvertaken
-		case code == fault.ConditionFailed: // perhaps by an earlier try
+		case code == fault.ConditionFailed: // perhaps because an earlier attempt succeeded
 			if known, err := r.whose(ctx, at, writeOf(batch[0])); known {
 				return err
 			}
 		case !code.Retryable():
 			return err
 		}
-		if ended := backoff.Sleep(ctx, retryPause); ended != nil {
+		if ended := backoff.Sleep(ctx, retryBackoff); ended != nil {
 			return errors.Join(ended, err)
 		}
 	}
 }
 
-// whose is errOvertaken unless the record at an offset is of a write. That is not known before it is committed.
+// whose returns errOvertaken unless the record at an offset belongs to this write. That is unknown until the record is committed.
 func (r *Registry) whose(ctx context.Context, at record.Offset, write string) (known bool, whose error) {
 	if end, err := r.committed(ctx); err != nil || end <= at {
 		return false, nil

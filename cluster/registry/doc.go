@@ -1,13 +1,14 @@
-// Package registry keeps the schemas of a cluster in the topic _schemas. Every member has one, and none of them leads.
+// Package registry stores the schemas of a cluster in the topic _schemas. Every node has a Registry, and there is no leader among
+// them.
 //
-//	Read:  ask for the end of the log → apply the rows up to there → answer
-//	Write: the same → decide → append the rows if the log still ends there → else begin again
+//	Read:  request the log's end offset → apply the rows up to there → respond
+//	Write: the same → decide → append the rows if the log still ends there → otherwise retry
 //
 // Invariants:
-//   - An answer knows of every write that was answered before the question was asked, at whichever member.
+//   - A read sees every write that was acknowledged, by any node, before the read began.
 //   - A row follows exactly the rows for which it was decided, and a decision is written once at most.
-//   - Nothing is written behind a record of another writer, but by Adopt: two registries would give one id twice.
-//   - It costs nothing until it is asked, and has no goroutine of its own.
+//   - Nothing is written after a record of another registry, except by Adopt: two registries would assign one id twice.
+//   - It costs nothing until it is used, and has no goroutine of its own.
 //
-// It must not decide about schemas, which package schema does, nor know who asks.
+// It must not decide about schemas, which package schema does, nor know the caller.
 package registry

@@ -12,23 +12,24 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// fold is what the rows of the topic come to, up to a position.
+// fold is the state that the topic's rows produce, up to an offset.
 type fold struct {
 	*schema.Registry
 	position
-	current time.Time // when it last had all rows, or was begun
+	current time.Time // when it was last up to date, or was created
 }
 
 type position struct {
-	topic   record.TopicID // zero: there is none
+	topic   record.TopicID // zero: the topic does not exist
 	next    record.Offset
-	foreign bool // the newest record is another writer's
+	foreign bool // the newest record is from another registry
 }
 
-// staleAfter is when a fold that is behind begins again: compaction takes a tombstone away after a day, and it may have missed one.
+// staleAfter is the age at which a lagging fold is rebuilt: compaction removes a tombstone after a day, and it may have missed
+// one.
 const staleAfter = time.Hour
 
-// follow applies all rows that are committed. Who waits meanwhile shares the next round.
+// follow applies all committed rows. Callers that wait meanwhile share the next round.
 func (r *Registry) follow(ctx context.Context) error {
 	before := r.begun.Load()
 	return r.following.do(ctx, func() error {
@@ -53,10 +54,10 @@ func (r *Registry) follow(ctx context.Context) error {
 	})
 }
 
-// end asks where the log ends. topic is zero where there is none.
+// end requests the log's end offset. topic is zero if the topic does not exist.
 func (r *Registry) end(ctx context.Context) (topic record.TopicID, end record.Offset, err error) {
 	t, err := r.o.Client.Topic(ctx, Topic)
-	if errors.Is(err, fault.UnknownTopicOrPartition) { // another member may have made it in this moment
+	if errors.Is(err, fault.UnknownTopicOrPartition) { // another node may have just created it
 		if err := r.o.CatchUp(ctx); err != nil {
 			return topic, 0, err
 		}
@@ -107,7 +108,7 @@ func (r *Registry) fill(ctx context.Context, f *fold, end record.Offset) error {
 	})
 }
 
-// scan hands out whole batches until it has passed end.
+// scan passes whole batches to take until it has passed end.
 func (r *Registry) scan(ctx context.Context, from, end record.Offset, take func(records []client.Record, next record.Offset) error) error {
 	if from >= end {
 		return nil

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// Client is what is asked of a *client.Client.
+// Client is the part of *client.Client that a Registry uses.
 type Client interface {
 	Topic(ctx context.Context, name string) (client.TopicMetadata, error)
 	EnsureTopic(context.Context, client.NewTopic) (client.TopicMetadata, error)
@@ -24,62 +24,64 @@ type Client interface {
 	ProduceAt(context.Context, client.Position, ...client.Record) error
 }
 
-// Options is what a Registry works with. All but Confirm and Shared are needed.
+// Options is what a Registry needs. All but Confirm and Shared are required.
 type Options struct {
 	Client    Client
 	Languages map[schema.Type]schema.Language
-	// CatchUp blocks until Client knows of all topics that were made before.
+	// CatchUp blocks until Client knows of all topics that were created before the call.
 	CatchUp func(context.Context) error
-	// Confirm blocks until most replicas of Topic have said that its leader still leads. Without it one that is cut off would call
-	// schemas unknown which the next one has taken. Only a Shared registry asks.
+	// Confirm blocks until a majority of Topic's replicas have confirmed its leader. Without it, a partitioned leader would
+	// report schemas as unknown that its successor has accepted. Only a Shared registry calls it.
 	Confirm func(context.Context) error
-	Shared  bool // other members may write too
+	Shared  bool // other nodes may write too
 	Logger  *slog.Logger
 	Now     func() time.Time
 }
 
-// Registry is a member's view of the schemas. It is safe for concurrent use. Its methods block, as long as their ctx allows.
+// Registry is a node's view of the schemas. It is safe for concurrent use. Its methods block, as long as their ctx allows.
 type Registry struct {
 	o Options
 
-	// Turns are taken in this order. Only looking is never held while a leader is waited for.
-	writing, following, looking turn
+	// These locks are taken in this order. Only looking is never held while waiting for a leader.
+	writing, following, looking ctxMutex
 
-	writes   int           // with writing
-	took     time.Duration // by the last append; with writing
+	writes   int           // guarded by writing
+	took     time.Duration // by the last append; guarded by writing
 	begun    atomic.Uint64 // rounds of following
-	finished uint64        // the last of them that has reached the end; with following
-	filling  *fold         // with following, and changed with looking too
-	shown    *fold         // filling, once that was whole; with looking
-	gone     func() error  // of who looks
+	finished uint64        // the last round that reached the end; guarded by following
+	filling  *fold         // guarded by following; changing it needs looking too
+	shown    *fold         // filling, once that was complete; guarded by looking
+	gone     func() error  // the context error of the caller that holds looking
 }
 
 // New makes a registry that has read nothing yet.
 func New(o Options) *Registry {
-	r := &Registry{o: o, writing: make(turn, 1), following: make(turn, 1), looking: make(turn, 1)}
+	r := &Registry{o: o, writing: make(ctxMutex, 1), following: make(ctxMutex, 1), looking: make(ctxMutex, 1)}
 	r.o.Languages = map[schema.Type]schema.Language{}
 	for name, l := range o.Languages {
-		r.o.Languages[name] = impatient{l, r}
+		r.o.Languages[name] = cancelableLanguage{l, r}
 	}
 	r.shown = &fold{Registry: schema.New(r.o.Languages)}
 	r.filling = r.shown
 	return r
 }
 
-// impatient parses no more for who has gone. A check against all versions of a large subject would hold up the others for long.
-type impatient struct {
+// cancelableLanguage stops parsing once the caller's context has ended. A check against all versions of a large subject would block other
+// callers for long.
+type cancelableLanguage struct {
 	schema.Language
 	r *Registry
 }
 
-func (l impatient) Parse(text string, referenced []schema.Source) (schema.Parsed, error) {
+func (l cancelableLanguage) Parse(text string, referenced []schema.Source) (schema.Parsed, error) {
 	if err := l.r.gone(); err != nil {
 		return nil, err
 	}
 	return l.Language.Parse(text, referenced)
 }
 
-// look lets ask see what was read. An answer counts only if ctx has lasted, since a schema may have gone unread otherwise.
+// look calls ask with the current state. The result counts only if ctx has not ended, because a schema may have gone unparsed
+// otherwise.
 func (r *Registry) look(ctx context.Context, ask func(*schema.Registry) error) error {
 	return r.looking.do(ctx, func() error {
 		r.gone = ctx.Err
@@ -88,10 +90,10 @@ func (r *Registry) look(ctx context.Context, ask func(*schema.Registry) error) e
 	})
 }
 
-// turn lets one at a time do something. Unlike with a mutex, who waits can give up.
-type turn chan struct{}
+// ctxMutex is a mutex whose waiters can give up when their context ends.
+type ctxMutex chan struct{}
 
-func (t turn) do(ctx context.Context, f func() error) error {
+func (t ctxMutex) do(ctx context.Context, f func() error) error {
 	select {
 	case t <- struct{}{}:
 		defer func() { <-t }()
@@ -101,7 +103,7 @@ func (t turn) do(ctx context.Context, f func() error) error {
 	}
 }
 
-// Read lets ask look at the schemas as they are now, and returns its error. ask must not keep them.
+// Read calls ask with the up-to-date schemas, and returns its error. ask must not keep them.
 func (r *Registry) Read(ctx context.Context, ask func(*schema.Registry) error) error {
 	if err := r.follow(ctx); err != nil {
 		return err
@@ -109,13 +111,13 @@ func (r *Registry) Read(ctx context.Context, ask func(*schema.Registry) error) e
 	return r.look(ctx, ask)
 }
 
-// lastingPatience is how long ReadLasting waits for the log.
-const lastingPatience = time.Second
+// lastingTimeout is how long ReadLasting waits for the log.
+const lastingTimeout = time.Second
 
-// ReadLasting is Read for what does not change, such as the schema of an id. While the log has no leader it is answered from what
-// was read before. ask may be called twice.
+// ReadLasting is Read for immutable facts, such as the schema of an id. While the log has no leader it uses the last known state.
+// ask may be called twice.
 func (r *Registry) ReadLasting(ctx context.Context, ask func(*schema.Registry) error) error {
-	soon, cancel := context.WithTimeout(ctx, lastingPatience)
+	soon, cancel := context.WithTimeout(ctx, lastingTimeout)
 	behind := r.follow(soon)
 	cancel()
 	if err := r.look(ctx, ask); err == nil || behind == nil {
@@ -124,13 +126,13 @@ func (r *Registry) ReadLasting(ctx context.Context, ask func(*schema.Registry) e
 	return r.Read(ctx, ask)
 }
 
-// Write stores the rows that decide returns, and returns when they are committed. decide is called again when another member has
-// written first. After an error that is no *schema.Error the rows may have been written.
+// Write stores the rows that decide returns, and returns when they are committed. decide is called again when another node has
+// written first. After an error that is not a *schema.Error, the rows may have been written.
 func (r *Registry) Write(ctx context.Context, decide func(*schema.Registry) ([]schema.Row, error)) error {
 	return r.write(ctx, false, decide)
 }
 
-// Adopt makes the topic this registry's own, after another one has written to it. That one must have stopped.
+// Adopt takes over the topic after another registry has written to it. That registry must have stopped.
 func (r *Registry) Adopt(ctx context.Context) error {
 	return r.write(ctx, true, func(*schema.Registry) ([]schema.Row, error) { return []schema.Row{schema.Noop()}, nil })
 }
@@ -155,12 +157,12 @@ func (r *Registry) write(ctx context.Context, adopt bool, decide func(*schema.Re
 					err = r.append(ctx, at.next, rows)
 				}
 				if err == nil {
-					r.giveWay(ctx)
+					r.yield(ctx)
 					return nil
 				}
 			}
 			if errors.Is(err, errOvertaken) {
-				err = backoff.Sleep(ctx, time.Millisecond) // the other's rows may not be committed yet
+				err = backoff.Sleep(ctx, time.Millisecond) // the other node's rows may not be committed yet
 			}
 			if err != nil {
 				return err
@@ -169,9 +171,9 @@ func (r *Registry) write(ctx context.Context, adopt bool, decide func(*schema.Re
 	})
 }
 
-// giveWay leaves a gap now and then. The member beside the leader hears first that a write is over: with a queue of its own it would
-// overtake the others every time.
-func (r *Registry) giveWay(ctx context.Context) {
+// yield backs off now and then. The leader's node learns first that a write has ended, so with a queue of its own writes it
+// would always overtake the other nodes.
+func (r *Registry) yield(ctx context.Context) {
 	const every, appends, longest = 16, 4, 200 * time.Millisecond
 	r.writes++
 	if r.o.Shared && r.writes%every == 0 {

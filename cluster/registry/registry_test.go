@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// user has a registry on a real member, and can come between it and its appends.
+// user has a registry on a real node, and can come between it and its appends.
 type user struct {
 	*client.Client
 	t      *testing.T
@@ -57,7 +57,7 @@ func (u *user) ProduceAt(ctx context.Context, at client.Position, records ...cli
 	return produce()
 }
 
-// do returns the answer as text, or the code of the refusal.
+// do returns the response as text, or the code of the refusal.
 func (u *user) do(decide func(*schema.Registry) (any, []schema.Row, error)) string {
 	var answer any
 	err := u.r.Write(u.t.Context(), func(s *schema.Registry) (rows []schema.Row, err error) {
@@ -98,8 +98,9 @@ func (u *user) check(err error) {
 	}
 }
 
-// Goal: a decision is written once, for the rows before it, whatever happens to its append. Method: two registries on one log. The
-// latest version is deleted, which done twice would take two; the other registers before, or after, and the answer is lost, or not.
+// Goal: a decision is written once, for the rows before it, whatever happens to its append. Method: two registries on one log.
+// The latest version is deleted, which done twice would take two; the other registers before, or after, and the response is lost,
+// or not.
 func TestDecidedOnce(t *testing.T) {
 	c := member(t)
 	one, two := newUser(t, c), newUser(t, c)
@@ -180,7 +181,7 @@ func (u *user) reader() *client.Consumer {
 	return k
 }
 
-// Goal: a member that was not asked for long does not miss a tombstone that is gone since. Method: the rows of a subject and their
+// Goal: a node that was not asked for long does not miss a tombstone that is gone since. Method: the rows of a subject and their
 // tombstone are trimmed away behind the back of two registries. For the control no time has passed.
 func TestTombstoneThatIsGone(t *testing.T) {
 	c := member(t)

@@ -7,7 +7,8 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// ResourceOf is what the rules for a subject name: its topic, or a topic of its own name. schema.Global is the cluster's.
+// ResourceOf returns the ACL resource of a subject: its topic, or a topic of the subject's own name. For schema.Global it is the
+// cluster.
 func ResourceOf(subject string) access.Resource {
 	if subject == schema.Global {
 		return access.Resource{Kind: access.Cluster, Name: access.ClusterName}

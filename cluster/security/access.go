@@ -13,14 +13,14 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// Authorize decides by the rules. A no is a refusal, of which the audit is told: who only wants to know asks Operations.
+// Authorize decides by the ACLs, and audits a denial. To query permissions without that, use Operations.
 func (g *Guard) Authorize(who broker.Who, op access.Operation, r access.Resource) error {
-	return g.asker(who).need(op, r)
+	return g.authorization(who).need(op, r)
 }
 
-// Operations decides by the rules.
+// Operations returns what the ACLs allow who to do with r.
 func (g *Guard) Operations(who broker.Who, r access.Resource) access.Operations {
-	a, all := g.asker(who), r.Kind.Operations()
+	a, all := g.authorization(who), r.Kind.Operations()
 	var may access.Operations
 	for op := access.Read; op <= access.IdempotentWrite; op++ {
 		if all.Has(op) && a.may(op, r) {
@@ -30,9 +30,9 @@ func (g *Guard) Operations(who broker.Who, r access.Resource) access.Operations 
 	return may
 }
 
-// Explain answers everybody about themselves. A question about somebody else takes Describe on the cluster.
+// Explain is open to every caller about itself. A request about another user needs Describe on the cluster.
 func (g *Guard) Explain(who broker.Who, q access.Question) (access.Explanation, error) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	super := a.super()
 	if a.out != nil || q.User != who.Principal.Name {
 		if err := a.need(access.Describe, theCluster); err != nil {
@@ -44,23 +44,25 @@ func (g *Guard) Explain(who broker.Who, q access.Question) (access.Explanation, 
 	case err != nil:
 		return access.Explanation{}, err
 	case protected(q.Operation, q.Resource):
-		return access.Explanation{Reason: auditIsOurs}, nil
+		return access.Explanation{Reason: auditTopicReserved}, nil
 	case super:
-		return access.Explanation{Allowed: true, Reason: fmt.Sprintf("user %q is a super user, and needs no rule", q.User)}, nil
+		return access.Explanation{Allowed: true, Reason: fmt.Sprintf("user %q is a super user, and needs no ACL", q.User)}, nil
 	}
 	return g.port.Explain(who, q)
 }
 
-// DescribeUsers takes Describe on the cluster.
+// DescribeUsers needs Describe on the cluster.
 func (g *Guard) DescribeUsers(who broker.Who) ([]access.User, error) {
-	if err := g.asker(who).need(access.Describe, theCluster); err != nil {
+	if err := g.authorization(who).need(access.Describe, theCluster); err != nil {
 		return nil, err
 	}
 	return g.port.DescribeUsers(who)
 }
 
-// alterAccess is a batch of changes that takes op on the cluster. words is nil where the audit is not told.
-func alterAccess[Q any](a asker, op access.Operation, items []Q, words func(Q) change, ask func([]Q, func([]error)), done func([]error)) {
+// alterAccess runs a batch of changes that needs op on the cluster. words describes a change for the audit log; nil: not audited.
+func alterAccess[Q any](
+	a authorization, op access.Operation, items []Q, words func(Q) change, ask func([]Q, func([]error)), done func([]error),
+) {
 	batch[Q, error]{
 		check: whole[Q](a.need(op, theCluster)), refused: asError[Q], ask: ask,
 		tell: func(q Q, err error) error {
@@ -72,10 +74,10 @@ func alterAccess[Q any](a asker, op access.Operation, items []Q, words func(Q) c
 	}.run(items, done)
 }
 
-// AlterUsers takes Alter on the cluster.
+// AlterUsers needs Alter on the cluster.
 func (g *Guard) AlterUsers(who broker.Who, c []access.UserChange, deadline time.Time, done func([]error)) {
 	ask := func(c []access.UserChange, done func([]error)) { g.port.AlterUsers(who, c, deadline, done) }
-	alterAccess(g.asker(who), access.Alter, c, userChange, ask, done)
+	alterAccess(g.authorization(who), access.Alter, c, userChange, ask, done)
 }
 
 func userChange(c access.UserChange) change {
@@ -89,18 +91,18 @@ func userChange(c access.UserChange) change {
 	return change{"alter user", "user", c.Name, strings.Join(words, ", ")}
 }
 
-// DescribeRules takes Describe on the cluster.
+// DescribeRules needs Describe on the cluster.
 func (g *Guard) DescribeRules(who broker.Who, f access.Filter) ([]access.Rule, error) {
-	if err := g.asker(who).need(access.Describe, theCluster); err != nil {
+	if err := g.authorization(who).need(access.Describe, theCluster); err != nil {
 		return nil, err
 	}
 	return g.port.DescribeRules(who, f)
 }
 
-// CreateRules takes Alter on the cluster.
+// CreateRules needs Alter on the cluster.
 func (g *Guard) CreateRules(who broker.Who, r []access.Rule, deadline time.Time, done func([]error)) {
 	ask := func(r []access.Rule, done func([]error)) { g.port.CreateRules(who, r, deadline, done) }
-	alterAccess(g.asker(who), access.Alter, r, func(r access.Rule) change { return ruleChange("create rule", r) }, ask, done)
+	alterAccess(g.authorization(who), access.Alter, r, func(r access.Rule) change { return ruleChange("create rule", r) }, ask, done)
 }
 
 func ruleChange(operation string, r access.Rule) change {
@@ -108,9 +110,9 @@ func ruleChange(operation string, r access.Rule) change {
 	return change{operation, "rule", r.Principal, words}
 }
 
-// DeleteRules takes Alter on the cluster. The audit is told of each rule that has gone.
+// DeleteRules needs Alter on the cluster. Each deleted ACL is audited.
 func (g *Guard) DeleteRules(who broker.Who, f []access.Filter, deadline time.Time, done func([]broker.DeletedRules)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	batch[access.Filter, broker.DeletedRules]{
 		check:   whole[access.Filter](a.need(access.Alter, theCluster)),
 		refused: func(_ access.Filter, err error) broker.DeletedRules { return broker.DeletedRules{Err: err} },
@@ -127,15 +129,15 @@ func (g *Guard) DeleteRules(who broker.Who, f []access.Filter, deadline time.Tim
 	}.run(f, done)
 }
 
-// DescribeQuotas takes DescribeConfigs on the cluster.
+// DescribeQuotas needs DescribeConfigs on the cluster.
 func (g *Guard) DescribeQuotas(who broker.Who) ([]access.Quota, error) {
-	if err := g.asker(who).need(access.DescribeConfigs, theCluster); err != nil {
+	if err := g.authorization(who).need(access.DescribeConfigs, theCluster); err != nil {
 		return nil, err
 	}
 	return g.port.DescribeQuotas(who)
 }
 
-// AlterQuotas takes AlterConfigs on the cluster.
+// AlterQuotas needs AlterConfigs on the cluster.
 func (g *Guard) AlterQuotas(who broker.Who, c []access.QuotaChange, validateOnly bool, deadline time.Time, done func([]error)) {
 	words := quotaChange
 	if validateOnly {
@@ -144,7 +146,7 @@ func (g *Guard) AlterQuotas(who broker.Who, c []access.QuotaChange, validateOnly
 	ask := func(c []access.QuotaChange, done func([]error)) {
 		g.port.AlterQuotas(who, c, validateOnly, deadline, done)
 	}
-	alterAccess(g.asker(who), access.AlterConfigs, c, words, ask, done)
+	alterAccess(g.authorization(who), access.AlterConfigs, c, words, ask, done)
 }
 
 func quotaChange(c access.QuotaChange) change {
@@ -155,11 +157,11 @@ func quotaChange(c access.QuotaChange) change {
 	for _, key := range c.Remove {
 		words = append(words, "-"+key)
 	}
-	name := strings.TrimSpace(partyInWords("user", c.Entity.User) + " " + partyInWords("client-id", c.Entity.ClientID))
+	name := strings.TrimSpace(describeParty("user", c.Entity.User) + " " + describeParty("client-id", c.Entity.ClientID))
 	return change{"alter quota", "quota", name, strings.Join(words, " ")}
 }
 
-func partyInWords(kind string, p access.Party) string {
+func describeParty(kind string, p access.Party) string {
 	switch {
 	case p.Default:
 		return "default-" + kind

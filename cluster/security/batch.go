@@ -4,11 +4,11 @@ import (
 	"slices"
 )
 
-// sifted is a batch of which some items may have been refused.
+// sifted is a batch in which some items may have been denied.
 type sifted[Q any] struct {
-	all      []Q
-	allowed  []Q     // all itself where nothing is refused
-	refusals []error // beside all; nil where nothing is refused
+	all     []Q
+	allowed []Q     // the same slice as all if nothing is denied
+	denials []error // parallel to all; nil if nothing is denied
 }
 
 func sift[Q any](items []Q, check func(Q) error) sifted[Q] {
@@ -16,25 +16,25 @@ func sift[Q any](items []Q, check func(Q) error) sifted[Q] {
 	for i, q := range items {
 		err := check(q)
 		switch {
-		case err == nil && s.refusals != nil:
+		case err == nil && s.denials != nil:
 			s.allowed = append(s.allowed, q)
-		case err != nil && s.refusals == nil:
-			s.allowed, s.refusals = slices.Clone(items[:i]), make([]error, len(items))
+		case err != nil && s.denials == nil:
+			s.allowed, s.denials = slices.Clone(items[:i]), make([]error, len(items))
 			fallthrough
 		case err != nil:
-			s.refusals[i] = err
+			s.denials[i] = err
 		}
 	}
 	return s
 }
 
-// merge puts the answers to what was allowed and the refusals in the order of the batch.
+// merge puts the responses for the allowed items and the errors for the denied ones in the order of the batch.
 func merge[Q, A any](s sifted[Q], answers []A, refused func(Q, error) A) []A {
-	if s.refusals == nil {
+	if s.denials == nil {
 		return answers
 	}
 	out := make([]A, len(s.all))
-	for i, err := range s.refusals {
+	for i, err := range s.denials {
 		if err != nil {
 			out[i] = refused(s.all[i], err)
 		} else {
@@ -44,12 +44,12 @@ func merge[Q, A any](s sifted[Q], answers []A, refused func(Q, error) A) []A {
 	return out
 }
 
-// batch is an intent with an answer for each item.
+// batch is a request with a response for each item.
 type batch[Q, A any] struct {
 	check   func(Q) error
 	refused func(Q, error) A
 	ask     func(allowed []Q, done func([]A)) // is not called without items
-	tell    func(Q, A) A                      // sees each answer of the port, and may give another; nil: none
+	tell    func(Q, A) A                      // sees each response of the port, and may replace it; may be nil
 }
 
 func (b batch[Q, A]) run(items []Q, done func([]A)) {
@@ -69,7 +69,7 @@ func (b batch[Q, A]) run(items []Q, done func([]A)) {
 	})
 }
 
-// now is run for an intent that answers at once.
+// now is run for a synchronous request.
 func now[Q, A any](items []Q, check func(Q) error, refused func(Q, error) A, ask func([]Q) []A) []A {
 	s, answers := sift(items, check), []A{}
 	if len(s.allowed) > 0 {
@@ -78,13 +78,13 @@ func now[Q, A any](items []Q, check func(Q) error, refused func(Q, error) A, ask
 	return merge(s, answers, refused)
 }
 
-// whole is the check of a batch that is allowed or refused as one.
-func whole[Q any](refusal error) func(Q) error { return func(Q) error { return refusal } }
+// whole is the check for a batch that is allowed or denied as a whole.
+func whole[Q any](denial error) func(Q) error { return func(Q) error { return denial } }
 
-// asError is the refusal of an item that is answered with an error alone.
+// asError is the response for a denied item whose response is only an error.
 func asError[Q any](_ Q, err error) error { return err }
 
-// only returns the items that pass, and leaves all as it is.
+// only returns the items that pass, and does not change all.
 func only[T any](all []T, passes func(T) bool) []T {
 	fails := func(item T) bool { return !passes(item) }
 	if !slices.ContainsFunc(all, fails) {

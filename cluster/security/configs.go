@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// configured is the resource that has a configuration. What is no topic belongs to the cluster.
+// configured returns the ACL resource for a configuration. Anything but a topic belongs to the cluster.
 func configured(t broker.ResourceType, name string) access.Resource {
 	if t == broker.ResourceTopic {
 		return topicNamed(name)
@@ -19,9 +19,9 @@ func configured(t broker.ResourceType, name string) access.Resource {
 	return theCluster
 }
 
-// DescribeConfigs takes DescribeConfigs on each topic, or on the cluster for a member.
+// DescribeConfigs needs DescribeConfigs on each topic, or on the cluster for a node.
 func (g *Guard) DescribeConfigs(who broker.Who, r []broker.ConfigResource) []broker.ConfigDescription {
-	a := g.asker(who)
+	a := g.authorization(who)
 	return now(r, func(r broker.ConfigResource) error { return a.need(access.DescribeConfigs, configured(r.Type, r.Name)) },
 		func(r broker.ConfigResource, err error) broker.ConfigDescription {
 			return broker.ConfigDescription{Resource: r, Err: err}
@@ -29,11 +29,11 @@ func (g *Guard) DescribeConfigs(who broker.Who, r []broker.ConfigResource) []bro
 		func(r []broker.ConfigResource) []broker.ConfigDescription { return g.port.DescribeConfigs(who, r) })
 }
 
-// AlterConfigs takes AlterConfigs on each topic, or on the cluster for a member, and Read on the subjects that it binds anew.
+// AlterConfigs needs AlterConfigs on each topic, or on the cluster for a node, and Read on the subjects that it newly binds.
 func (g *Guard) AlterConfigs(
 	who broker.Who, c []broker.AlterConfig, validateOnly bool, deadline time.Time, done func([]broker.AlteredConfig),
 ) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	batch[broker.AlterConfig, broker.AlteredConfig]{
 		check: a.needAlter,
 		refused: func(c broker.AlterConfig, err error) broker.AlteredConfig {
@@ -46,13 +46,13 @@ func (g *Guard) AlterConfigs(
 			if !validateOnly {
 				a.configChanged(c, r.Err)
 			}
-			r.Err = a.discreet(c.Name, r.Err)
+			r.Err = a.redact(c.Name, r.Err)
 			return r
 		},
 	}.run(c, done)
 }
 
-func (a asker) needAlter(c broker.AlterConfig) error {
+func (a authorization) needAlter(c broker.AlterConfig) error {
 	r := configured(c.Type, c.Name)
 	if err := a.need(access.AlterConfigs, r); err != nil || r.Kind != access.Topic {
 		return err
@@ -64,7 +64,7 @@ func (a asker) needAlter(c broker.AlterConfig) error {
 	for _, op := range c.Ops {
 		switch {
 		case c.Name == audit.Topic && op.Key != config.KeyRetentionMs && op.Key != config.KeyRetentionBytes:
-			// Other keys could have it take messages, refuse events or compact them away.
+			// Other keys could make it accept NATS messages, reject events or compact them away.
 			return a.forbid(access.AlterConfigs, r, "of topic "+audit.Topic+" only the retention can be altered",
 				"set "+config.KeyRetentionMs+" or "+config.KeyRetentionBytes)
 		case op.Key == config.KeyStream && op.Verb != config.Delete:
@@ -76,9 +76,10 @@ func (a asker) needAlter(c broker.AlterConfig) error {
 	return nil
 }
 
-// needSubjects takes Read on the subjects in a value of config.KeyStream that are not bound already: a stream gets all that others
-// publish to them. What cannot be read here goes no further, since a controller of a later build might read it.
-func (a asker) needSubjects(value *string, bound []string) error {
+// needSubjects requires Read on the subjects in a value of config.KeyStream that are not bound already, because a stream captures
+// all that others publish to them. A value that cannot be parsed here is rejected, because a controller of a later build might
+// parse it.
+func (a authorization) needSubjects(value *string, bound []string) error {
 	if value == nil || a.super() {
 		return nil
 	}
@@ -99,8 +100,9 @@ func (a asker) needSubjects(value *string, bound []string) error {
 
 var verbSigns = map[config.Verb]string{config.Set: "=", config.Append: "+=", config.Subtract: "-="}
 
-// configChanged tells only the values that a topic has taken: tools send Kafka's keys to a member, and some of those are passwords.
-func (a asker) configChanged(c broker.AlterConfig, err error) {
+// configChanged audits only the values that a topic has accepted: tools send Kafka's broker settings to a node, and some of those
+// are passwords.
+func (a authorization) configChanged(c broker.AlterConfig, err error) {
 	var words []string
 	if c.Replace {
 		words = append(words, "(replace)")

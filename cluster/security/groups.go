@@ -13,53 +13,53 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// Coordinator takes Describe on the group.
+// Coordinator needs Describe on the group.
 func (g *Guard) Coordinator(who broker.Who, name string, deadline time.Time, done func(broker.Coordinated)) {
-	if err := g.asker(who).need(access.Describe, groupNamed(name)); err != nil {
+	if err := g.authorization(who).need(access.Describe, groupNamed(name)); err != nil {
 		done(broker.Coordinated{Err: err})
 		return
 	}
 	g.port.Coordinator(who, name, deadline, done)
 }
 
-// JoinGroup takes Read on the group.
+// JoinGroup needs Read on the group.
 func (g *Guard) JoinGroup(j broker.JoinGroup, done func(group.Joined, error)) (cancel func()) {
-	if err := g.asker(j.Who).need(access.Read, groupNamed(j.Group)); err != nil {
+	if err := g.authorization(j.Who).need(access.Read, groupNamed(j.Group)); err != nil {
 		done(group.Joined{Member: j.Join.Who.ID, Generation: -1}, err)
 		return nothing
 	}
 	return g.port.JoinGroup(j, done)
 }
 
-// SyncGroup takes Read on the group.
+// SyncGroup needs Read on the group.
 func (g *Guard) SyncGroup(s broker.SyncGroup, done func(group.Synced, error)) (cancel func()) {
-	if err := g.asker(s.Who).need(access.Read, groupNamed(s.Group)); err != nil {
+	if err := g.authorization(s.Who).need(access.Read, groupNamed(s.Group)); err != nil {
 		done(group.Synced{}, err)
 		return nothing
 	}
 	return g.port.SyncGroup(s, done)
 }
 
-// Heartbeat takes Read on the group.
+// Heartbeat needs Read on the group.
 func (g *Guard) Heartbeat(h broker.Heartbeat, done func(error)) {
-	if err := g.asker(h.Who).need(access.Read, groupNamed(h.Group)); err != nil {
+	if err := g.authorization(h.Who).need(access.Read, groupNamed(h.Group)); err != nil {
 		done(err)
 		return
 	}
 	g.port.Heartbeat(h, done)
 }
 
-// LeaveGroup takes Read on the group.
+// LeaveGroup needs Read on the group.
 func (g *Guard) LeaveGroup(l broker.LeaveGroup, done func([]error, error)) {
-	if err := g.asker(l.Who).need(access.Read, groupNamed(l.Group)); err != nil {
+	if err := g.authorization(l.Who).need(access.Read, groupNamed(l.Group)); err != nil {
 		done(nil, err)
 		return
 	}
 	g.port.LeaveGroup(l, done)
 }
 
-// needCommit is what positions take, beside Read on their topics.
-func (a asker) needCommit(name string, within *broker.Within) error {
+// needCommit checks what an offset commit needs beside Read on its topics.
+func (a authorization) needCommit(name string, within *broker.Within) error {
 	if within != nil {
 		if err := a.need(access.Write, transactor(within.ID)); err != nil {
 			return err
@@ -68,9 +68,9 @@ func (a asker) needCommit(name string, within *broker.Within) error {
 	return a.need(access.Read, groupNamed(name))
 }
 
-// CommitGroup takes Read on the group and on each topic, and Write on the transactional id, if there is one.
+// CommitGroup needs Read on the group and on each topic, and Write on the transactional id, if there is one.
 func (g *Guard) CommitGroup(c broker.CommitGroup, done func([]error)) {
-	a := g.asker(c.Who)
+	a := g.authorization(c.Who)
 	if err := a.needCommit(c.Group, c.Within); err != nil {
 		done(slices.Repeat([]error{err}, len(c.Offsets)))
 		return
@@ -86,9 +86,9 @@ func (g *Guard) CommitGroup(c broker.CommitGroup, done func([]error)) {
 	}.run(c.Offsets, done)
 }
 
-// Commit takes what CommitGroup does, for all positions or none.
+// Commit needs the same as CommitGroup, and is denied as a whole.
 func (g *Guard) Commit(c broker.Commit, done func(error)) {
-	a := g.asker(c.Who)
+	a := g.authorization(c.Who)
 	err := a.needCommit(c.Group, c.Within)
 	for i := 0; err == nil && i < len(c.Offsets); i++ {
 		err = a.need(access.Read, topicNamed(c.Offsets[i].Topic))
@@ -100,10 +100,11 @@ func (g *Guard) Commit(c broker.Commit, done func(error)) {
 	g.port.Commit(c, done)
 }
 
-// Committed takes Describe on the group and on each topic that is named. One that is denied refuses all: a position has no error of
-// its own, and "none" would have a reader start over. Asked for all, it tells of the topics on which who has Describe.
+// Committed needs Describe on the group and on each named topic. One denied topic fails the whole request: an offset has no error
+// of its own, and "none" would make a consumer start over. A request for all offsets returns those of the topics that the caller
+// may describe.
 func (g *Guard) Committed(q broker.CommittedQuery, done func(broker.Committed)) {
-	a := g.asker(q.Who)
+	a := g.authorization(q.Who)
 	err := a.need(access.Describe, groupNamed(q.Group))
 	for i := 0; err == nil && i < len(q.Partitions); i++ {
 		err = a.need(access.Describe, topicNamed(q.Partitions[i].Topic))
@@ -118,9 +119,9 @@ func (g *Guard) Committed(q broker.CommittedQuery, done func(broker.Committed)) 
 	})
 }
 
-// DescribeGroups takes Describe on each.
+// DescribeGroups needs Describe on each.
 func (g *Guard) DescribeGroups(who broker.Who, names []string, deadline time.Time, done func([]broker.DescribedGroup)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	batch[string, broker.DescribedGroup]{
 		check:   func(name string) error { return a.need(access.Describe, groupNamed(name)) },
 		refused: func(name string, err error) broker.DescribedGroup { return broker.DescribedGroup{Name: name, Err: err} },
@@ -131,9 +132,9 @@ func (g *Guard) DescribeGroups(who broker.Who, names []string, deadline time.Tim
 	}.run(names, done)
 }
 
-// visibleGroup leaves out the subscriptions and assignments that name a topic which who may not describe. The journal goes with them,
-// since clients name topics in their reasons for a rebalance.
-func (a asker) visibleGroup(d broker.DescribedGroup) broker.DescribedGroup {
+// visibleGroup leaves out the subscriptions and assignments that name a topic which the caller may not describe. The journal is
+// left out with them, because clients name topics in their rebalance reasons.
+func (a authorization) visibleGroup(d broker.DescribedGroup) broker.DescribedGroup {
 	if a.super() {
 		return d
 	}
@@ -152,15 +153,15 @@ func (a asker) visibleGroup(d broker.DescribedGroup) broker.DescribedGroup {
 	return d
 }
 
-// InspectGroup is made of DescribeGroups, as it is behind the guard.
+// InspectGroup is built on the guarded DescribeGroups, as the port builds it on its own.
 func (g *Guard) InspectGroup(ctx context.Context, who broker.Who, name string) (broker.GroupReport, error) {
 	return broker.Inspect(ctx, g, g.o.Now(), who, name)
 }
 
-// ListGroups lists those on which who has Describe. As in Kafka, Describe on the cluster shows all.
+// ListGroups lists the groups that the caller may describe. As in Kafka, Describe on the cluster shows all.
 func (g *Guard) ListGroups(who broker.Who, deadline time.Time, done func([]broker.ListedGroup, error)) {
-	a := g.asker(who)
-	if err := a.loggedIn(access.Group); err != nil {
+	a := g.authorization(who)
+	if err := a.authenticated(access.Group); err != nil {
 		done(nil, err)
 		return
 	}
@@ -170,9 +171,9 @@ func (g *Guard) ListGroups(who broker.Who, deadline time.Time, done func([]broke
 	})
 }
 
-// DeleteGroups takes Delete on each.
+// DeleteGroups needs Delete on each.
 func (g *Guard) DeleteGroups(who broker.Who, names []string, deadline time.Time, done func([]error)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	batch[string, error]{
 		check:   func(name string) error { return a.need(access.Delete, groupNamed(name)) },
 		refused: asError[string],
@@ -184,9 +185,9 @@ func (g *Guard) DeleteGroups(who broker.Who, names []string, deadline time.Time,
 	}.run(names, done)
 }
 
-// DeleteGroupOffsets takes Delete on the group and Read on each topic.
+// DeleteGroupOffsets needs Delete on the group and Read on each topic.
 func (g *Guard) DeleteGroupOffsets(who broker.Who, name string, p []group.TopicPartition, deadline time.Time, done func([]error, error)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	if err := a.need(access.Delete, groupNamed(name)); err != nil {
 		done(nil, err)
 		return
@@ -194,7 +195,7 @@ func (g *Guard) DeleteGroupOffsets(who broker.Who, name string, p []group.TopicP
 	need := a.needNames(access.Read)
 	s := sift(p, func(p group.TopicPartition) error { return need(p.Topic) })
 	if len(s.allowed) == 0 && len(p) > 0 {
-		done(s.refusals, nil)
+		done(s.denials, nil)
 		return
 	}
 	g.port.DeleteGroupOffsets(who, name, s.allowed, deadline, func(errs []error, err error) {

@@ -14,17 +14,17 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Options is what a Guard works with. Only Table is required. The functions must not block, and are called from any goroutine.
+// Options is what a Guard needs. Only Table is required. The functions must not block, and are called from any goroutine.
 type Options struct {
-	Table  func() *placement.Table       // the newest metadata; nil has no rules
-	Check  func(*caller.Principal) error // says whether a login still holds
-	Super  func(name string) bool        // names those who need no rule, for Explain alone
-	Note   func(audit.Event)             // is told of refusals and of administrative changes
+	Table  func() *placement.Table       // the newest metadata; nil has no ACLs
+	Check  func(*caller.Principal) error // returns an error if an authentication is no longer valid
+	Super  func(name string) bool        // reports super users, only for Explain
+	Note   func(audit.Event)             // receives denials and administrative changes
 	Logger *slog.Logger
 	Now    func() time.Time
 }
 
-// Guard lets through to a port what the rules allow. It is safe for concurrent use.
+// Guard is the authorizer: it passes to a port what the ACLs allow. It is safe for concurrent use.
 type Guard struct {
 	port   broker.Port
 	o      Options
@@ -53,23 +53,23 @@ func NewGuard(p broker.Port, o Options) *Guard {
 	return &Guard{port: p, o: o}
 }
 
-// asker is who asks for one intent, with the table that decides about all of it.
-type asker struct {
+// authorization is the caller of one request, with the metadata snapshot that decides all of it.
+type authorization struct {
 	g     *Guard
 	who   broker.Who
 	table *placement.Table // never nil
-	out   error            // why there is no login; who.Principal is not nil without it
+	out   error            // why the caller is not authenticated; if nil, who.Principal is set
 }
 
 var (
 	noTable = &placement.Table{}
 
-	errNoLogin error = fault.New(fault.AuthenticationFailed, "nobody has logged in").
-			WithHint("log in with a password, a token or a certificate")
+	errUnauthenticated error = fault.New(fault.AuthenticationFailed, "the client has not authenticated").
+				WithHint("authenticate with a password, a token or a certificate")
 )
 
-func (g *Guard) asker(who broker.Who) asker {
-	a := asker{g: g, who: who, table: g.o.Table(), out: errNoLogin}
+func (g *Guard) authorization(who broker.Who) authorization {
+	a := authorization{g: g, who: who, table: g.o.Table(), out: errUnauthenticated}
 	if a.table == nil {
 		a.table = noTable
 	}
@@ -77,7 +77,7 @@ func (g *Guard) asker(who broker.Who) asker {
 		a.out = g.o.Check(who.Principal)
 	}
 	if a.out != nil && fault.CodeOf(a.out) != fault.AuthenticationFailed {
-		a.out = fault.New(fault.AuthenticationFailed, "the login does not hold: %v", a.out).WithHint("log in again")
+		a.out = fault.New(fault.AuthenticationFailed, "the authentication is no longer valid: %v", a.out).WithHint("authenticate again")
 	}
 	return a
 }
@@ -90,10 +90,10 @@ func transactor(id string) access.Resource {
 	return access.Resource{Kind: access.TransactionalID, Name: id}
 }
 
-func (a asker) super() bool { return a.out == nil && a.who.Principal.Super }
+func (a authorization) super() bool { return a.out == nil && a.who.Principal.Super }
 
-// may decides, and tells nobody.
-func (a asker) may(op access.Operation, r access.Resource) bool {
+// may decides without auditing.
+func (a authorization) may(op access.Operation, r access.Resource) bool {
 	if a.out != nil || protected(op, r) {
 		return false
 	}
@@ -101,7 +101,8 @@ func (a asker) may(op access.Operation, r access.Resource) bool {
 	return p.Super || a.table.Access.Allows(p.Name, p.Host, op, r)
 }
 
-// protected reports whether something is for the members alone. A name that collides with the audit's would keep that from being made.
+// protected reports whether an operation is reserved for the nodes. A topic name that collides with the audit topic's would
+// prevent its creation.
 func protected(op access.Operation, r access.Resource) bool {
 	if r.Kind != access.Topic {
 		return false
@@ -112,28 +113,28 @@ func protected(op access.Operation, r access.Resource) bool {
 	return op == access.Create && config.Collide(r.Name, audit.Topic)
 }
 
-// sees reports whether who asks may know of a topic.
-func (a asker) sees(topic string) bool { return a.may(access.Describe, topicNamed(topic)) }
+// sees reports whether the caller may describe a topic.
+func (a authorization) sees(topic string) bool { return a.may(access.Describe, topicNamed(topic)) }
 
-// need is may with a refusal, of which the audit is told.
-func (a asker) need(op access.Operation, r access.Resource) error {
+// need is may, but returns an error for a denial and audits it.
+func (a authorization) need(op access.Operation, r access.Resource) error {
 	if a.may(op, r) {
 		return nil
 	}
 	return a.refuse(op, r)
 }
 
-// loggedIn refuses a list to who has no login. What it lists is filtered.
-func (a asker) loggedIn(kind access.Kind) error {
+// authenticated rejects a list request from an unauthenticated caller. The list itself is filtered.
+func (a authorization) authenticated(kind access.Kind) error {
 	if a.out == nil {
 		return nil
 	}
 	return a.refuse(access.Describe, access.Resource{Kind: kind})
 }
 
-// needTopic is need for a topic that has a name, an id or both. Both must pass, since intents differ in which of them counts. An
-// id that the table does not have goes no further: the port may know it a moment later.
-func (a asker) needTopic(op access.Operation, name string, id record.TopicID) error {
+// needTopic is need for a topic given by name, id or both. Both must pass, because requests differ in which one counts. An id
+// that the table lacks is rejected, because the port may know it a moment later.
+func (a authorization) needTopic(op access.Operation, name string, id record.TopicID) error {
 	if name != "" || id.IsZero() || a.out != nil {
 		if err := a.need(op, topicNamed(name)); err != nil || id.IsZero() {
 			return err
@@ -150,11 +151,11 @@ func (a asker) needTopic(op access.Operation, name string, id record.TopicID) er
 	if err != nil && !a.sees(t.Name) {
 		return broker.UnknownID(id)
 	}
-	return err // who may know of the topic hears the truth: clients would try an unknown id again for ever
+	return err // a caller that may describe the topic gets the real error: clients would retry an unknown id for ever
 }
 
-// needTopics is needTopic for the items of a batch. Partitions of one topic that follow each other are one question and one refusal.
-func (a asker) needTopics(op access.Operation) func(name string, id record.TopicID) error {
+// needTopics is needTopic for the items of a batch. Consecutive partitions of one topic are checked and audited once.
+func (a authorization) needTopics(op access.Operation) func(name string, id record.TopicID) error {
 	var last *broker.TopicRef
 	var err error
 	return func(name string, id record.TopicID) error {
@@ -166,13 +167,13 @@ func (a asker) needTopics(op access.Operation) func(name string, id record.Topic
 }
 
 // needNames is needTopics for items without an id.
-func (a asker) needNames(op access.Operation) func(name string) error {
+func (a authorization) needNames(op access.Operation) func(name string) error {
 	need := a.needTopics(op)
 	return func(name string) error { return need(name, record.TopicID{}) }
 }
 
-// topic finds a topic as the broker does: by id where there is one. It may be nil.
-func (a asker) topic(name string, id record.TopicID) *placement.Topic {
+// topic finds a topic as the broker does: by id if there is one. It may be nil.
+func (a authorization) topic(name string, id record.TopicID) *placement.Topic {
 	if id.IsZero() {
 		return a.table.Topics[name]
 	}
@@ -180,7 +181,7 @@ func (a asker) topic(name string, id record.TopicID) *placement.Topic {
 }
 
 // nameOf is the name of the topic that the broker will use, as far as that is known.
-func (a asker) nameOf(name string, id record.TopicID) string {
+func (a authorization) nameOf(name string, id record.TopicID) string {
 	if !id.IsZero() {
 		if t := a.table.ByID[id]; t != nil {
 			return t.Name
@@ -189,8 +190,8 @@ func (a asker) nameOf(name string, id record.TopicID) string {
 	return name
 }
 
-// mayTopic is needTopic without a refusal.
-func (a asker) mayTopic(op access.Operation, name string, id record.TopicID) bool {
+// mayTopic is needTopic without an error or an audit event.
+func (a authorization) mayTopic(op access.Operation, name string, id record.TopicID) bool {
 	if id.IsZero() {
 		return a.may(op, topicNamed(name))
 	}

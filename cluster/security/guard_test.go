@@ -25,7 +25,7 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// byRef asks every intent that takes a topic's id.
+// byRef asks every request that takes a topic's id.
 func byRef(w *world, as who, t broker.TopicRef) (text string) {
 	for _, r := range rows() {
 		if len(r.args) == 0 {
@@ -52,7 +52,7 @@ func byRef(w *world, as who, t broker.TopicRef) (text string) {
 }
 
 // Goal: an id opens no way to a topic, and tells neither its name nor that it exists. Method: who may do all to orders asks every
-// intent for the id of secret, alone and beside either name, with and without that topic.
+// request for the id of secret, alone and beside either name, with and without that topic.
 func TestTopicByID(t *testing.T) {
 	t.Parallel()
 	rules := least(onOrders(access.All), onGroup(access.All), onTopic(access.All, "new"))
@@ -77,7 +77,8 @@ func TestTopicByID(t *testing.T) {
 	newWorld().ask(nobody, "Produce", broker.Produce{TopicID: strangeID}).is(t, fault.AuthenticationFailed)
 }
 
-// Goal: of a batch the allowed items go on, and all answers keep their places. Method: every pattern of allowed and denied among six.
+// Goal: of a batch the allowed items go on, and all responses keep their places. Method: every pattern of allowed and denied
+// among six.
 func TestBatchesKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	const items = 6
@@ -121,7 +122,7 @@ func TestBatchesKeepTheirOrder(t *testing.T) {
 	}
 }
 
-// Goal: positions of other topics are refused one by one where each has an answer, else all. Method: secret stands before orders.
+// Goal: offsets of other topics are rejected one by one where each has a response, else all. Method: secret stands before orders.
 func TestPositionsOfSeveralTopics(t *testing.T) {
 	t.Parallel()
 	w, both := newWorld(onGroup(access.All), onOrders(read)), []broker.CommitOffset{{Topic: "secret"}, {Topic: "orders"}}
@@ -141,7 +142,7 @@ func TestPositionsOfSeveralTopics(t *testing.T) {
 	}
 }
 
-// Goal: nobody changes what the audit has. Method: a super user and one with all rules try every way, and then what is allowed.
+// Goal: nobody changes what the audit has. Method: a super user and one with all ACLs try every way, and then what is allowed.
 func TestAuditIsForMembersAlone(t *testing.T) {
 	t.Parallel()
 	at, partition := broker.At{TopicID: auditID}, broker.PartitionName{Topic: audit.Topic}
@@ -179,7 +180,7 @@ func TestAuditIsForMembersAlone(t *testing.T) {
 	}
 }
 
-// Goal: a rollup takes Delete through Produce too. Method: batches with and without the header, plain, compressed and too large.
+// Goal: a rollup needs Delete through Produce too. Method: batches with and without the header, plain, compressed and too large.
 func TestRollupInABatch(t *testing.T) {
 	t.Parallel()
 	innocent := record.Record{Value: []byte(nats.HeaderRollup)}
@@ -190,7 +191,7 @@ func TestRollupInABatch(t *testing.T) {
 		{frameOf(t, record.CodecNone, innocent, rollup), fault.TopicDenied},
 		{frameOf(t, record.CodecSnappy, record.Record{Value: make([]byte, 1000)}, rollup), fault.TopicDenied},
 		{append(frameOf(t, record.CodecNone, innocent), frameOf(t, record.CodecNone, rollup)[broker.FrameRoom:]...), fault.TopicDenied},
-		{frameOf(t, record.CodecSnappy, record.Record{Value: make([]byte, mostOpened+1)}), fault.TopicDenied},
+		{frameOf(t, record.CodecSnappy, record.Record{Value: make([]byte, maxDecompressedBytes+1)}), fault.TopicDenied},
 		{frameOf(t, record.CodecNone, innocent), fault.None},
 		{frameOf(t, record.CodecSnappy, record.Record{Value: make([]byte, 1000)}), fault.None},
 		{make([]byte, broker.FrameRoom+3), fault.None},
@@ -201,7 +202,7 @@ func TestRollupInABatch(t *testing.T) {
 	}
 }
 
-// Goal: a stream takes only subjects that its maker may read. Method: bindings that are old, wider than the rule, and unreadable.
+// Goal: a stream takes only subjects that its maker may read. Method: bindings that are old, wider than the ACL, and unreadable.
 func TestSubjectsOfAStream(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]fault.Code{
@@ -220,7 +221,7 @@ func TestSubjectsOfAStream(t *testing.T) {
 	}
 }
 
-// Goal: errors about a topic or a queue name no other. Method: the controller's own refusals come from behind.
+// Goal: errors about a topic or a queue name no other. Method: the controller's own errors come from behind.
 func TestErrorsNameNoOthers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(onTopic(access.All, "a_secret"), onOrders(access.All), onGroup(read))
@@ -243,7 +244,7 @@ func TestErrorsNameNoOthers(t *testing.T) {
 	}
 }
 
-// Goal: a rule that denies one topic of an application holds for its store and its reset. Method: all else of it is allowed.
+// Goal: an ACL that denies one topic of an application holds for its store and its reset. Method: all else of it is allowed.
 func TestOneTopicOfAnApplicationDenied(t *testing.T) {
 	t.Parallel()
 	w := newWorld(onApp(access.All), allow(read, access.Group, "shop"), deny(onTopic(access.All, "shop-sums-changelog")))
@@ -255,11 +256,12 @@ func TestOneTopicOfAnApplicationDenied(t *testing.T) {
 	w.ask(ann, "QueryRow", query.Get{Target: other}).is(t, fault.None)
 }
 
-// Goal: Explain says what the guard does. Method: it is asked about super users and about the audit, which the rules know nothing of.
+// Goal: Explain says what the guard does. Method: it is asked about super users and about the audit, which the ACLs know nothing
+// of.
 func TestExplainKnowsWhatRulesDoNot(t *testing.T) {
 	t.Parallel()
 	w := newWorld(onCluster(describe))
-	byToken := loggedIn(caller.Principal{Name: "admin"})
+	byToken := authenticated(caller.Principal{Name: "admin"})
 	for _, c := range []struct {
 		as    who
 		topic string
@@ -281,7 +283,7 @@ func TestBeforeTheMetadata(t *testing.T) {
 	w.ask(admin, "DeleteTopics", one(ordersRef)).is(t, fault.None)
 }
 
-// frequent is the intents that come with every record, for a user among a thousand with fifty rules each.
+// frequent is the requests that come with every record, for a user among a thousand with fifty ACLs each.
 func frequent(t testing.TB, users int) map[string]func() {
 	rules := least(onOrders(read), onOrders(write), onGroup(read), onID(write))
 	for i := range users * 50 {
@@ -312,7 +314,7 @@ func frequent(t testing.TB, users int) map[string]func() {
 	}
 }
 
-// Goal: a yes to a frequent intent allocates nothing. Method: counted before a port that allocates nothing either.
+// Goal: a yes to a frequent request allocates nothing. Method: counted before a port that allocates nothing either.
 func TestYesAllocatesNothing(t *testing.T) {
 	for name, ask := range frequent(t, 2) {
 		if n := testing.AllocsPerRun(100, ask); n != 0 {
@@ -333,7 +335,7 @@ func BenchmarkYes(b *testing.B) {
 	}
 }
 
-// Goal: to describe one's own topic is no refusal, although its sizes are the cluster's. Method: with and without that rule.
+// Goal: to describe one's own topic is no error, although its sizes are the cluster's. Method: with and without that ACL.
 func TestDescribeLogsIsNoRefusal(t *testing.T) {
 	t.Parallel()
 	for sizes, w := range []*world{newWorld(onOrders(read)), newWorld(onOrders(read), onCluster(describe))} {

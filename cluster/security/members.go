@@ -9,9 +9,9 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Cluster is told to everybody who has logged in: clients find their way by it.
+// Cluster is open to every authenticated caller, because clients need it to find the nodes.
 func (g *Guard) Cluster(who broker.Who) broker.Cluster {
-	if g.asker(who).loggedIn(access.Cluster) != nil {
+	if g.authorization(who).authenticated(access.Cluster) != nil {
 		return broker.Cluster{}
 	}
 	return g.port.Cluster(who)
@@ -19,15 +19,15 @@ func (g *Guard) Cluster(who broker.Who) broker.Cluster {
 
 // Quorum is empty without Describe on the cluster.
 func (g *Guard) Quorum(who broker.Who) broker.Quorum {
-	if g.asker(who).need(access.Describe, theCluster) != nil {
+	if g.authorization(who).need(access.Describe, theCluster) != nil {
 		return broker.Quorum{Epoch: record.NoEpoch, End: -1}
 	}
 	return g.port.Quorum(who)
 }
 
-// Damage is empty without Describe on the cluster. Ranges of topics that who may not describe are only counted.
+// Damage is empty without Describe on the cluster. Ranges of topics that the caller may not describe are only counted.
 func (g *Guard) Damage(who broker.Who) broker.DamageReport {
-	a := g.asker(who)
+	a := g.authorization(who)
 	if a.need(access.Describe, theCluster) != nil {
 		return broker.DamageReport{}
 	}
@@ -38,9 +38,9 @@ func (g *Guard) Damage(who broker.Who) broker.DamageReport {
 	return d
 }
 
-// DescribeLogDir takes Describe on the cluster, and tells of the topics on which who has Describe.
+// DescribeLogDir needs Describe on the cluster, and reports the topics that the caller may describe.
 func (g *Guard) DescribeLogDir(who broker.Who, wanted []broker.PartitionName, deadline time.Time, done func(broker.LogDir)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	if err := a.need(access.Describe, theCluster); err != nil {
 		done(broker.LogDir{TotalBytes: -1, UsableBytes: -1, Err: err})
 		return
@@ -51,10 +51,10 @@ func (g *Guard) DescribeLogDir(who broker.Who, wanted []broker.PartitionName, de
 	})
 }
 
-// Overview takes Describe on the cluster; a refusal is its Err, and it has no members then. Partitions of topics that who may not
-// describe are only counted.
+// Overview needs Describe on the cluster; a denial is its Err, and it has no nodes then. Partitions of topics that the caller may
+// not describe are only counted.
 func (g *Guard) Overview(who broker.Who, deadline time.Time, done func(broker.Overview)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	if err := a.need(access.Describe, theCluster); err != nil {
 		done(broker.Overview{Err: err})
 		return
@@ -65,11 +65,11 @@ func (g *Guard) Overview(who broker.Who, deadline time.Time, done func(broker.Ov
 	})
 }
 
-// AlterReplicas takes Alter on the cluster, as Kafka's reassignments do.
+// AlterReplicas needs Alter on the cluster, as Kafka's reassignments do.
 func (g *Guard) AlterReplicas(
 	who broker.Who, r []broker.ReplicaCount, validateOnly bool, deadline time.Time, done func([]broker.TopicResult),
 ) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	batch[broker.ReplicaCount, broker.TopicResult]{
 		check: whole[broker.ReplicaCount](a.need(access.Alter, theCluster)),
 		refused: func(r broker.ReplicaCount, err error) broker.TopicResult {
@@ -87,29 +87,29 @@ func (g *Guard) AlterReplicas(
 	}.run(r, done)
 }
 
-// ReplaceMember takes Alter on the cluster.
+// ReplaceMember needs Alter on the cluster.
 func (g *Guard) ReplaceMember(who broker.Who, old, new record.MemberID, deadline time.Time, done func(error)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	if err := a.need(access.Alter, theCluster); err != nil {
 		done(err)
 		return
 	}
-	c := change{"replace member", "member", fmt.Sprintf("%d", old), "by " + memberInWords(new)}
-	g.port.ReplaceMember(who, old, new, deadline, a.noting(c, done))
+	c := change{"replace member", "member", fmt.Sprintf("%d", old), "by " + describeNode(new)}
+	g.port.ReplaceMember(who, old, new, deadline, a.auditing(c, done))
 }
 
-// TransferLeader takes Alter on the cluster, as Kafka's elections do.
+// TransferLeader needs Alter on the cluster, as Kafka's elections do.
 func (g *Guard) TransferLeader(who broker.Who, p broker.PartitionName, to record.MemberID) error {
-	a := g.asker(who)
+	a := g.authorization(who)
 	if err := a.need(access.Alter, theCluster); err != nil {
 		return err
 	}
 	err := g.port.TransferLeader(who, p, to)
-	a.changed(change{"transfer leader", "topic", p.Topic, fmt.Sprintf("partition %d to %s", p.Partition, memberInWords(to))}, err)
+	a.changed(change{"transfer leader", "topic", p.Topic, fmt.Sprintf("partition %d to %s", p.Partition, describeNode(to))}, err)
 	return err
 }
 
-func memberInWords(id record.MemberID) string {
+func describeNode(id record.MemberID) string {
 	if id == 0 {
 		return "any other member"
 	}

@@ -9,13 +9,13 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-func (a asker) seenMoves(moves []broker.Move) []broker.Move {
+func (a authorization) seenMoves(moves []broker.Move) []broker.Move {
 	return only(moves, func(m broker.Move) bool { return a.sees(m.Topic) })
 }
 
-// ChangeMember takes Alter on the cluster. Moves of topics that who may not describe are only counted.
+// ChangeMember needs Alter on the cluster. Moves of topics that the caller may not describe are only counted.
 func (g *Guard) ChangeMember(who broker.Who, c broker.MemberChange, deadline time.Time, done func(broker.MemberChanged)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	if err := a.need(access.Alter, theCluster); err != nil {
 		done(broker.MemberChanged{Err: err})
 		return
@@ -29,9 +29,9 @@ func (g *Guard) ChangeMember(who broker.Who, c broker.MemberChange, deadline tim
 	})
 }
 
-// DescribeBalancer takes Describe on the cluster. Moves of topics that who may not describe are only counted.
+// DescribeBalancer needs Describe on the cluster. Moves of topics that the caller may not describe are only counted.
 func (g *Guard) DescribeBalancer(who broker.Who, deadline time.Time, done func(broker.BalancerStatus)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	if err := a.need(access.Describe, theCluster); err != nil {
 		done(broker.BalancerStatus{Err: err})
 		return
@@ -43,9 +43,9 @@ func (g *Guard) DescribeBalancer(who broker.Who, deadline time.Time, done func(b
 	})
 }
 
-// AlterBalancer takes Alter on the cluster.
+// AlterBalancer needs Alter on the cluster.
 func (g *Guard) AlterBalancer(who broker.Who, c broker.BalancerChange, deadline time.Time, done func(error)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	if err := a.need(access.Alter, theCluster); err != nil {
 		done(err)
 		return
@@ -54,12 +54,12 @@ func (g *Guard) AlterBalancer(who broker.Who, c broker.BalancerChange, deadline 
 	if c.Mode != broker.LeadersOnly {
 		detail = fmt.Sprintf("mode=%s %s", c.Mode, detail)
 	}
-	g.port.AlterBalancer(who, c, deadline, a.noting(change{"alter balancer", "cluster", access.ClusterName, detail}, done))
+	g.port.AlterBalancer(who, c, deadline, a.auditing(change{"alter balancer", "cluster", access.ClusterName, detail}, done))
 }
 
-// Reassign takes Alter on the cluster, as in Kafka.
+// Reassign needs Alter on the cluster, as in Kafka.
 func (g *Guard) Reassign(who broker.Who, r []broker.Reassignment, deadline time.Time, done func([]error)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	if err := a.need(access.Alter, theCluster); err != nil {
 		done(slices.Repeat([]error{err}, len(r)))
 		return
@@ -72,9 +72,9 @@ func (g *Guard) Reassign(who broker.Who, r []broker.Reassignment, deadline time.
 	})
 }
 
-// ElectLeaders takes Alter on the cluster, as in Kafka.
+// ElectLeaders needs Alter on the cluster, as in Kafka.
 func (g *Guard) ElectLeaders(who broker.Who, partitions []broker.PartitionName, deadline time.Time, done func([]error)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	if err := a.need(access.Alter, theCluster); err != nil {
 		done(slices.Repeat([]error{err}, len(partitions)))
 		return
@@ -87,9 +87,9 @@ func (g *Guard) ElectLeaders(who broker.Who, partitions []broker.PartitionName, 
 	})
 }
 
-// RecoverPartition takes Alter on the cluster, and Delete on the topic: it may give records up.
+// RecoverPartition needs Alter on the cluster, and Delete on the topic: it may lose records.
 func (g *Guard) RecoverPartition(who broker.Who, p broker.PartitionName, execute bool, deadline time.Time, done func(broker.Recovered)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	err := a.need(access.Alter, theCluster)
 	if err == nil {
 		err = a.needNames(access.Delete)(p.Topic)

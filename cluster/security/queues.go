@@ -16,17 +16,17 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// A queue is the group of its name. But NATS clients read a stream, and watch a bucket, through transient queues with random names,
-// which no rule can know. So one of these is open to whoever knows its name and may read the topic. A request does not say which
-// kind its queue is: for who has no rule, the guard looks it up first.
+// In ACLs a queue is the group of its name. But NATS clients read a stream, and watch a bucket, through transient queues with
+// random names, which no ACL can name. So a transient queue is open to any caller that knows its name and may read the topic. A
+// request does not say which kind its queue is, so for a caller without the group's ACL the guard looks it up first.
 
-// natsDoor is the only door whose clients make transient queues.
-const natsDoor = "nats"
+// natsGateway is the only gateway whose clients create transient queues.
+const natsGateway = "nats"
 
-// mayTransient reports whether who may use the transient queues of a topic without a rule for their names. What is taken from a work
-// queue is gone for everybody else.
-func (a asker) mayTransient(at broker.At) bool {
-	if a.out != nil || a.who.Principal.Door != natsDoor || !a.may(access.Read, a.topicAt(at)) {
+// mayTransient reports whether the caller may use the transient queues of a topic without an ACL for their names. It may not on a
+// work queue, where a record that one consumer takes is gone for all others.
+func (a authorization) mayTransient(at broker.At) bool {
+	if a.out != nil || a.who.Principal.Door != natsGateway || !a.may(access.Read, a.topicAt(at)) {
 		return false
 	}
 	t := a.topic(at.Topic, at.TopicID)
@@ -35,9 +35,9 @@ func (a asker) mayTransient(at broker.At) bool {
 
 var errNoQueue error = fault.New(fault.UnknownQueue, "there is no such queue").WithHint("make it first, or list the queues")
 
-// lookUp asks for the settings of a queue. Error: fault.UnknownQueue.
-func (a asker) lookUp(at broker.At, name string, done func(queue.Config, error)) {
-	if name == "" { // that would ask for all
+// lookUp requests the settings of a queue. Error: fault.UnknownQueue.
+func (a authorization) lookUp(at broker.At, name string, done func(queue.Config, error)) {
+	if name == "" { // an empty name would request all queues
 		done(queue.Config{}, errNoQueue)
 		return
 	}
@@ -50,9 +50,9 @@ func (a asker) lookUp(at broker.At, name string, done func(queue.Config, error))
 	})
 }
 
-// needQueue decides about op on a queue, and runs then exactly once. It does so at once for who has the rules, so that their calls
-// keep their order; the others keep it because the stream answers in order.
-func (a asker) needQueue(op access.Operation, at broker.At, name string, then func(error)) {
+// needQueue authorizes op on a queue, and calls then exactly once. For a caller with the ACLs it does so synchronously, which
+// keeps its calls in order. Other callers' calls stay in order because the stream responds in order.
+func (a authorization) needQueue(op access.Operation, at broker.At, name string, then func(error)) {
 	onTopic := access.Read
 	if op == access.Describe {
 		onTopic = op
@@ -67,9 +67,9 @@ func (a asker) needQueue(op access.Operation, at broker.At, name string, then fu
 	}
 }
 
-// needTransient judges what lookUp has found. A durable queue is told as one that is missing, which is an everyday answer: clients
-// look for a queue before they make it, and make it anew when it has ended. Only the audit hears the difference.
-func (a asker) needTransient(op access.Operation, at broker.At, name string, c queue.Config, err error) error {
+// needTransient judges what lookUp has found. A durable queue is reported as missing, which clients expect: they look for a queue
+// before they create it, and recreate it when it has ended. Only the audit log records the difference.
+func (a authorization) needTransient(op access.Operation, at broker.At, name string, c queue.Config, err error) error {
 	if err == nil && c.Transient || err != nil && fault.CodeOf(err) != fault.UnknownQueue {
 		return err
 	}
@@ -80,14 +80,14 @@ func (a asker) needTransient(op access.Operation, at broker.At, name string, c q
 	return fault.New(fault.UnknownQueue, "%s has no transient queue %.300q, and %s", a.topicAt(at), name, why).WithHint("%s", hint)
 }
 
-func (a asker) queueChanged(operation string, at broker.At, name, more string, err error) {
+func (a authorization) queueChanged(operation string, at broker.At, name, more string, err error) {
 	a.changed(change{operation, "queue", name, fmt.Sprintf("%s/%d%s", a.topicAt(at).Name, at.Partition, more)}, err)
 }
 
-// PutQueue takes Read on the topic and on the group of the queue's name. A topic for dead letters takes Write, and Create where the
-// member would have to make it.
+// PutQueue needs Read on the topic and on the group of the queue's name. A dead-letter topic needs Write, and Create if the node
+// would have to create it.
 func (g *Guard) PutQueue(at broker.At, p stream.PutQueue, done func(stream.Put, error)) {
-	a := g.asker(at.Who)
+	a := g.authorization(at.Who)
 	put := func(err error) {
 		if err != nil {
 			done(stream.Put{}, err)
@@ -114,7 +114,7 @@ func (g *Guard) PutQueue(at broker.At, p stream.PutQueue, done func(stream.Put, 
 	}
 }
 
-func (a asker) putQueue(at broker.At, p stream.PutQueue, done func(stream.Put, error)) {
+func (a authorization) putQueue(at broker.At, p stream.PutQueue, done func(stream.Put, error)) {
 	a.g.port.PutQueue(at, p, func(put stream.Put, err error) {
 		if fault.CodeOf(err) == fault.QueueAlreadyExists && !a.may(access.Read, groupNamed(p.Name)) {
 			err = a.refuse(access.Read, groupNamed(p.Name))
@@ -136,8 +136,8 @@ func (a asker) putQueue(at broker.At, p stream.PutQueue, done func(stream.Put, e
 	})
 }
 
-// needDeadLetters decides about the topic to which the member will write for a queue, and runs then exactly once.
-func (a asker) needDeadLetters(at broker.At, p stream.PutQueue, then func(error)) {
+// needDeadLetters authorizes the dead-letter topic that the node will write to for a queue, and calls then exactly once.
+func (a authorization) needDeadLetters(at broker.At, p stream.PutQueue, then func(error)) {
 	to := p.Config.DeadLetters
 	need := func() error {
 		if err := a.need(access.Write, topicNamed(to)); err != nil || a.table.Topics[to] != nil {
@@ -150,7 +150,7 @@ func (a asker) needDeadLetters(at broker.At, p stream.PutQueue, then func(error)
 		then(nil)
 	case !p.Spread || at.Partition == 0 || protected(access.Write, topicNamed(to)):
 		then(need())
-	default: // any worker brings a queue to a new partition, as somebody else has made it in the first
+	default: // any worker may extend a queue to a new partition, with the settings that it has in the first
 		at.Partition = 0
 		a.lookUp(at, p.Name, func(first queue.Config, err error) {
 			if err == nil && first.DeadLetters != to {
@@ -161,9 +161,9 @@ func (a asker) needDeadLetters(at broker.At, p stream.PutQueue, then func(error)
 	}
 }
 
-// DeleteQueue takes Read on the topic and Delete on the group of the queue's name.
+// DeleteQueue needs Read on the topic and Delete on the group of the queue's name.
 func (g *Guard) DeleteQueue(at broker.At, d stream.DeleteQueue, done func(stream.Done, error)) {
-	a := g.asker(at.Who)
+	a := g.authorization(at.Who)
 	err, byRule := a.needAt(access.Read, at), a.may(access.Delete, groupNamed(d.Name))
 	if err == nil && !byRule && !a.mayTransient(at) {
 		err = a.refuse(access.Delete, groupNamed(d.Name))
@@ -172,7 +172,7 @@ func (g *Guard) DeleteQueue(at broker.At, d stream.DeleteQueue, done func(stream
 		done(stream.Done{}, err)
 		return
 	}
-	a.lookUp(at, d.Name, func(c queue.Config, err error) { // also by rule: the end of each watch is nothing for the audit
+	a.lookUp(at, d.Name, func(c queue.Config, err error) { // also with the ACLs: the end of each watch is not worth an audit event
 		if !byRule {
 			err = a.needTransient(access.Delete, at, d.Name, c, err)
 		}
@@ -189,8 +189,8 @@ func (g *Guard) DeleteQueue(at broker.At, d stream.DeleteQueue, done func(stream
 	})
 }
 
-// steerQueue pauses or resets. Like a commit, that takes Read on the topic and on the group.
-func (a asker) steerQueue(
+// controlQueue pauses or resets. Like a commit, that needs Read on the topic and on the group.
+func (a authorization) controlQueue(
 	operation, more string, at broker.At, name string, ask func(func(queue.Description, error)), done func(queue.Description, error),
 ) {
 	a.needQueue(access.Read, at, name, func(err error) {
@@ -207,37 +207,37 @@ func (a asker) steerQueue(
 	})
 }
 
-// PauseQueue takes Read on the topic and on the group of the queue's name.
+// PauseQueue needs Read on the topic and on the group of the queue's name.
 func (g *Guard) PauseQueue(at broker.At, p stream.PauseQueue, done func(queue.Description, error)) {
 	operation, more := "resume queue", ""
 	if !p.Until.IsZero() {
 		operation, more = "pause queue", ", until "+p.Until.UTC().Format(time.RFC3339)
 	}
 	ask := func(done func(queue.Description, error)) { g.port.PauseQueue(at, p, done) }
-	g.asker(at.Who).steerQueue(operation, more, at, p.Name, ask, done)
+	g.authorization(at.Who).controlQueue(operation, more, at, p.Name, ask, done)
 }
 
-// ResetQueue takes Read on the topic and on the group of the queue's name.
+// ResetQueue needs Read on the topic and on the group of the queue's name.
 func (g *Guard) ResetQueue(at broker.At, r stream.ResetQueue, done func(queue.Description, error)) {
 	more := ""
 	if r.To != nil {
 		more = fmt.Sprintf(", to offset %d", *r.To)
 	}
 	ask := func(done func(queue.Description, error)) { g.port.ResetQueue(at, r, done) }
-	g.asker(at.Who).steerQueue("reset queue", more, at, r.Name, ask, done)
+	g.authorization(at.Who).controlQueue("reset queue", more, at, r.Name, ask, done)
 }
 
-// Take takes Read on the topic and on the group of the queue's name.
+// Take needs Read on the topic and on the group of the queue's name.
 func (g *Guard) Take(at broker.At, t stream.Take, done func(broker.Taken, error)) (cancel func()) {
 	var gone atomic.Bool
-	var abandon atomic.Pointer[func()] // nil until the port is asked, which may be after a look-up
+	var abandon atomic.Pointer[func()] // nil until the port is called, which may be after a lookup
 	cancel = func() {
 		gone.Store(true)
 		if f := abandon.Load(); f != nil {
 			(*f)()
 		}
 	}
-	g.asker(at.Who).needQueue(access.Read, at, t.Name, func(err error) {
+	g.authorization(at.Who).needQueue(access.Read, at, t.Name, func(err error) {
 		if err != nil {
 			done(broker.Taken{}, err)
 			return
@@ -249,9 +249,9 @@ func (g *Guard) Take(at broker.At, t stream.Take, done func(broker.Taken, error)
 	return cancel
 }
 
-// Settle takes Read on the topic and on the group of the queue's name.
+// Settle needs Read on the topic and on the group of the queue's name.
 func (g *Guard) Settle(at broker.At, s stream.Settle, done func(stream.Done, error)) {
-	g.asker(at.Who).needQueue(access.Read, at, s.Name, func(err error) {
+	g.authorization(at.Who).needQueue(access.Read, at, s.Name, func(err error) {
 		if err != nil {
 			done(stream.Done{}, err)
 			return
@@ -260,10 +260,10 @@ func (g *Guard) Settle(at broker.At, s stream.Settle, done func(stream.Done, err
 	})
 }
 
-// DescribeQueues takes Describe on the topic and on the group of the queue's name. A page has the queues on whose names who has
-// Describe, and counts only those: it must not give the name of somebody's transient queue away.
+// DescribeQueues needs Describe on the topic and on the group of the queue's name. A page has the queues whose names the caller
+// may describe, and counts only those: it must not reveal the name of another client's transient queue.
 func (g *Guard) DescribeQueues(at broker.At, q stream.DescribeQueues, done func(stream.Queues, error)) {
-	a := g.asker(at.Who)
+	a := g.authorization(at.Who)
 	ask := func(err error) {
 		switch {
 		case err != nil:
@@ -287,8 +287,10 @@ func (g *Guard) DescribeQueues(at broker.At, q stream.DescribeQueues, done func(
 // queuesInPage is the most that a stream describes at a time.
 const queuesInPage = 1024
 
-// pageOfQueues goes on through all queues behind the first so many, and adds to page what q asks for of those that are visible.
-func (a asker) pageOfQueues(at broker.At, q stream.DescribeQueues, passed int, page stream.Queues, done func(stream.Queues, error)) {
+// pageOfQueues scans the queues after the first passed, and adds to page the visible ones that q requests.
+func (a authorization) pageOfQueues(
+	at broker.At, q stream.DescribeQueues, passed int, page stream.Queues, done func(stream.Queues, error),
+) {
 	next := stream.DescribeQueues{Skip: passed, Limit: queuesInPage, Oldest: q.Oldest}
 	a.g.port.DescribeQueues(at, next, func(all stream.Queues, err error) {
 		if err != nil {
@@ -313,10 +315,10 @@ func (a asker) pageOfQueues(at broker.At, q stream.DescribeQueues, passed int, p
 	})
 }
 
-// ListQueues lists those on whose topic and name who has Describe.
+// ListQueues lists the queues whose topic and name the caller may describe.
 func (g *Guard) ListQueues(who broker.Who, deadline time.Time, done func([]stream.Listed, error)) {
-	a := g.asker(who)
-	if err := a.loggedIn(access.Group); err != nil {
+	a := g.authorization(who)
+	if err := a.authenticated(access.Group); err != nil {
 		done(nil, err)
 		return
 	}

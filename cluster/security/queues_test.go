@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// onQueue asks every intent that names a queue which is there.
+// onQueue asks every request that names a queue which is there.
 func onQueue(w *world, as who, name string) map[string]*answer {
 	transient := queue.Config{Transient: true}
 	answers := map[string]*answer{}
@@ -32,7 +32,8 @@ func onQueue(w *world, as who, name string) map[string]*answer {
 
 func (w *world) onlyLookedUp() bool { return len(w.calls) == len(w.reached("DescribeQueues")) }
 
-// Goal: Read on a topic is enough for a transient queue, and the audit hears nothing of it. Method: every intent, as a NATS client.
+// Goal: Read on a topic is enough for a transient queue, and the audit hears nothing of it. Method: every request, as a NATS
+// client.
 func TestTransientQueueTakesReadAlone(t *testing.T) {
 	t.Parallel()
 	w := newWorld(onOrders(read))
@@ -47,7 +48,7 @@ func TestTransientQueueTakesReadAlone(t *testing.T) {
 	}
 }
 
-// Goal: that opens no way to a durable queue, and does not tell of one. Method: every intent, with the queue and without it.
+// Goal: that opens no way to a durable queue, and does not tell of one. Method: every request, with the queue and without it.
 func TestDurableQueueStaysShut(t *testing.T) {
 	t.Parallel()
 	w, gone := newWorld(onOrders(read)), newWorld(onOrders(read))
@@ -76,7 +77,7 @@ func TestDurableQueueStaysShut(t *testing.T) {
 	}
 }
 
-// Goal: a transient queue takes its rule where it removes records, and at other doors. Method: every intent in both cases.
+// Goal: a transient queue takes its ACL where it removes records, and at other listeners. Method: every request in both cases.
 func TestTransientQueueElsewhere(t *testing.T) {
 	t.Parallel()
 	w, work := newWorld(onOrders(read)), newWorld(onOrders(read))
@@ -104,7 +105,7 @@ func TestTakeCanceledDuringTheLookUp(t *testing.T) {
 	}
 }
 
-// Goal: a worker brings a queue to a new partition, but not with other dead letters. Method: ann has no rule for their topic.
+// Goal: a worker brings a queue to a new partition, but not with other dead letters. Method: ann has no ACL for their topic.
 func TestSpreadKeepsDeadLetters(t *testing.T) {
 	t.Parallel()
 	w := newWorld(worker...)

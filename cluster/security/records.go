@@ -11,16 +11,16 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Produce takes Write on the topic and on the transactional id, if there is one. Records that roll others up take Delete too.
+// Produce needs Write on the topic and on the transactional id, if there is one. Records that roll others up need Delete too.
 func (g *Guard) Produce(p broker.Produce, done func(broker.Produced)) {
-	if err := g.asker(p.Who).needProduce(&p); err != nil {
+	if err := g.authorization(p.Who).needProduce(&p); err != nil {
 		done(broker.Produced{Base: -1, LogStart: -1, AppendTimeMs: -1, Err: err})
 		return
 	}
 	g.port.Produce(p, done)
 }
 
-func (a asker) needProduce(p *broker.Produce) error {
+func (a authorization) needProduce(p *broker.Produce) error {
 	if p.TransactionalID != "" {
 		if err := a.need(access.Write, transactor(p.TransactionalID)); err != nil {
 			return err
@@ -39,16 +39,16 @@ func (a asker) needProduce(p *broker.Produce) error {
 	return nil
 }
 
-// mostOpened is what a batch may decompress to, in bytes, to be searched for rollups.
-const mostOpened = 4 << 20
+// maxDecompressedBytes bounds the decompressed size of a batch that is searched for rollups, in bytes.
+const maxDecompressedBytes = 4 << 20
 
-// mayRollUp reports whether a frame has a record that removes others from a stream, or one that cannot be looked at. The stream
-// heeds the header whichever door the record has come through.
+// mayRollUp reports whether a frame has a record that removes others from a stream, or one that cannot be inspected. The stream
+// obeys the rollup header whichever gateway the record came through.
 func mayRollUp(frame []byte) bool {
 	for rest := frame[min(len(frame), broker.FrameRoom):]; len(rest) > 0; {
 		b, tail, err := record.Next(rest)
 		if err != nil {
-			return false // the broker refuses the whole frame
+			return false // the broker rejects the whole frame
 		}
 		if (b.Codec() != record.CodecNone || bytes.Contains(b, []byte(nats.HeaderRollup))) && b.Check() == nil && batchRollsUp(b) {
 			return true
@@ -59,7 +59,7 @@ func mayRollUp(frame []byte) bool {
 }
 
 func batchRollsUp(b record.Batch) bool {
-	for r, err := range b.Records(mostOpened) {
+	for r, err := range b.Records(maxDecompressedBytes) {
 		if err != nil || rollsUp(&r) {
 			return true
 		}
@@ -76,24 +76,25 @@ func rollsUp(r *record.Record) bool {
 	return false
 }
 
-// CheckProduce takes Write on the topic.
+// CheckProduce needs Write on the topic.
 func (g *Guard) CheckProduce(who broker.Who, t broker.TopicRef, p record.Partition, size int) error {
-	if err := g.asker(who).needTopic(access.Write, t.Name, t.ID); err != nil {
+	if err := g.authorization(who).needTopic(access.Write, t.Name, t.ID); err != nil {
 		return err
 	}
 	return g.port.CheckProduce(who, t, p, size)
 }
 
-// InitProducer takes Write on the transactional id. Without one it takes Write on any topic (KIP-679), or IdempotentWrite on the cluster.
+// InitProducer needs Write on the transactional id. Without one it needs Write on any topic (KIP-679), or IdempotentWrite on the
+// cluster.
 func (g *Guard) InitProducer(p broker.InitProducer, done func(broker.InitedProducer)) {
-	if err := g.asker(p.Who).needProducer(p.TransactionalID); err != nil {
+	if err := g.authorization(p.Who).needProducer(p.TransactionalID); err != nil {
 		done(broker.InitedProducer{ID: record.NoProducer, Epoch: -1, Err: err})
 		return
 	}
 	g.port.InitProducer(p, done)
 }
 
-func (a asker) needProducer(id *string) error {
+func (a authorization) needProducer(id *string) error {
 	switch p := a.who.Principal; {
 	case id != nil:
 		return a.need(access.Write, transactor(*id))
@@ -107,9 +108,9 @@ func (a asker) needProducer(id *string) error {
 	}
 }
 
-// Fetch takes Read on each topic.
+// Fetch needs Read on each topic.
 func (g *Guard) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func()) {
-	a := g.asker(f.Who)
+	a := g.authorization(f.Who)
 	allowed := a.out == nil
 	for i := 0; allowed && i < len(f.Partitions); i++ {
 		p := &f.Partitions[i]
@@ -122,8 +123,8 @@ func (g *Guard) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func())
 	return a.fetchSome(f, done)
 }
 
-// fetchSome reads what is there of the partitions that are allowed. It does not wait, so that the refusals are heard at once.
-func (a asker) fetchSome(f broker.Fetch, done func(broker.Fetched)) (cancel func()) {
+// fetchSome fetches the allowed partitions. It does not wait for records, so that the client gets the errors at once.
+func (a authorization) fetchSome(f broker.Fetch, done func(broker.Fetched)) (cancel func()) {
 	need := a.needTopics(access.Read)
 	s := sift(f.Partitions, func(p broker.FetchPartition) error { return need(p.Topic, p.TopicID) })
 	answer := func(got broker.Fetched) {
@@ -142,9 +143,9 @@ func (a asker) fetchSome(f broker.Fetch, done func(broker.Fetched)) (cancel func
 
 func nothing() {}
 
-// ListOffsets takes Describe on each topic.
+// ListOffsets needs Describe on each topic.
 func (g *Guard) ListOffsets(who broker.Who, q []broker.OffsetQuery, deadline time.Time, done func([]broker.OffsetAnswer)) {
-	need := g.asker(who).needNames(access.Describe)
+	need := g.authorization(who).needNames(access.Describe)
 	batch[broker.OffsetQuery, broker.OffsetAnswer]{
 		check: func(q broker.OffsetQuery) error { return need(q.Topic) },
 		refused: func(_ broker.OffsetQuery, err error) broker.OffsetAnswer {
@@ -156,9 +157,9 @@ func (g *Guard) ListOffsets(who broker.Who, q []broker.OffsetQuery, deadline tim
 	}.run(q, done)
 }
 
-// EpochEnds takes Describe on each topic.
+// EpochEnds needs Describe on each topic.
 func (g *Guard) EpochEnds(who broker.Who, q []broker.EpochQuery) []broker.EpochAnswer {
-	need := g.asker(who).needNames(access.Describe)
+	need := g.authorization(who).needNames(access.Describe)
 	return now(q, func(q broker.EpochQuery) error { return need(q.Topic) },
 		func(_ broker.EpochQuery, err error) broker.EpochAnswer {
 			return broker.EpochAnswer{End: broker.EpochEnd{Epoch: record.NoEpoch, End: -1}, Err: err}
@@ -166,11 +167,11 @@ func (g *Guard) EpochEnds(who broker.Who, q []broker.EpochQuery) []broker.EpochA
 		func(q []broker.EpochQuery) []broker.EpochAnswer { return g.port.EpochEnds(who, q) })
 }
 
-// DescribeProducers takes Read on each topic.
+// DescribeProducers needs Read on each topic.
 func (g *Guard) DescribeProducers(
 	who broker.Who, wanted []broker.PartitionName, deadline time.Time, done func([]broker.DescribedProducers),
 ) {
-	need := g.asker(who).needNames(access.Read)
+	need := g.authorization(who).needNames(access.Read)
 	batch[broker.PartitionName, broker.DescribedProducers]{
 		check: func(p broker.PartitionName) error { return need(p.Topic) },
 		refused: func(_ broker.PartitionName, err error) broker.DescribedProducers {
@@ -182,9 +183,9 @@ func (g *Guard) DescribeProducers(
 	}.run(wanted, done)
 }
 
-// DeleteRecords takes Delete on each topic.
+// DeleteRecords needs Delete on each topic.
 func (g *Guard) DeleteRecords(who broker.Who, r []broker.DeleteRecords, deadline time.Time, done func([]broker.DeletedRecords)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	need := a.needNames(access.Delete)
 	batch[broker.DeleteRecords, broker.DeletedRecords]{
 		check: func(r broker.DeleteRecords) error { return need(r.Topic) },

@@ -13,23 +13,23 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// row is one way to use one method of the port, with the least rules that allow it.
+// row is one way to use one method of the port, with the fewest ACLs that allow it.
 type row struct {
 	method string // and after a space, which way
 	args   []any
 	least  []access.Rule
 	traits trait
 	or     access.Operation // would do too, instead of that of the first rule
-	shows  string           // of a list: what is in it only with the rules
+	shows  string           // of a list: what is in it only with the ACLs
 }
 
 type trait uint8
 
 const (
 	changes trait = 1 << iota // the audit is told
-	filters                   // the port's answer names "secret"
+	filters                   // the port's response names "secret"
 	mute                      // it has no error to answer with
-	unheard                   // a no is no refusal, so the audit is not told
+	unheard                   // a no is no error, so the audit is not told
 	own                       // the guard answers without the port
 	public                    // it has no Who
 )

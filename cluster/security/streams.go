@@ -8,18 +8,18 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-func (a asker) needAt(op access.Operation, at broker.At) error {
+func (a authorization) needAt(op access.Operation, at broker.At) error {
 	return a.needTopic(op, at.Topic, at.TopicID)
 }
 
 // topicAt is the topic that the broker will use.
-func (a asker) topicAt(at broker.At) access.Resource {
+func (a authorization) topicAt(at broker.At) access.Resource {
 	return topicNamed(a.nameOf(at.Topic, at.TopicID))
 }
 
-// Publish takes Write on the topic. Records that roll others up take Delete too, and are stream.Failed without.
+// Publish needs Write on the topic. Records that roll others up need Delete too, and are stream.Failed without it.
 func (g *Guard) Publish(at broker.At, p stream.Publish, done func(stream.Published, error)) {
-	a := g.asker(at.Who)
+	a := g.authorization(at.Who)
 	if err := a.needAt(access.Write, at); err != nil {
 		done(stream.Published{}, err)
 		return
@@ -38,10 +38,10 @@ func (g *Guard) Publish(at broker.At, p stream.Publish, done func(stream.Publish
 }
 
 // publishSome publishes the records that roll nothing up.
-func (g *Guard) publishSome(at broker.At, p stream.Publish, refusal error, done func(stream.Published, error)) {
+func (g *Guard) publishSome(at broker.At, p stream.Publish, denial error, done func(stream.Published, error)) {
 	s := sift(p.Records, func(p stream.Proposal) error {
 		if rollsUp(&p.Record) {
-			return refusal
+			return denial
 		}
 		return nil
 	})
@@ -61,31 +61,31 @@ func (g *Guard) publishSome(at broker.At, p stream.Publish, refusal error, done 
 	g.port.Publish(at, p, answer)
 }
 
-// DescribeStream takes Describe on the topic. To list subjects takes Read: they are the keys of its records.
+// DescribeStream needs Describe on the topic. Listing subjects needs Read: they are the keys of its records.
 func (g *Guard) DescribeStream(at broker.At, q stream.Describe, done func(stream.Description, error)) {
 	op := access.Describe
 	if q.Subjects != "" {
 		op = access.Read
 	}
-	if err := g.asker(at.Who).needAt(op, at); err != nil {
+	if err := g.authorization(at.Who).needAt(op, at); err != nil {
 		done(stream.Description{}, err)
 		return
 	}
 	g.port.DescribeStream(at, q, done)
 }
 
-// FindRecords takes Read on the topic.
+// FindRecords needs Read on the topic.
 func (g *Guard) FindRecords(at broker.At, q stream.Find, done func(broker.FoundRecords, error)) {
-	if err := g.asker(at.Who).needAt(access.Read, at); err != nil {
+	if err := g.authorization(at.Who).needAt(access.Read, at); err != nil {
 		done(broker.FoundRecords{}, err)
 		return
 	}
 	g.port.FindRecords(at, q, done)
 }
 
-// PurgeStream takes Delete on the topic. The audit is not told the filter, which may be the key of a record.
+// PurgeStream needs Delete on the topic. The filter is not audited, because it may be the key of a record.
 func (g *Guard) PurgeStream(at broker.At, p stream.Purge, done func(stream.Removed, error)) {
-	a := g.asker(at.Who)
+	a := g.authorization(at.Who)
 	if err := a.needAt(access.Delete, at); err != nil {
 		done(stream.Removed{}, err)
 		return
@@ -96,9 +96,9 @@ func (g *Guard) PurgeStream(at broker.At, p stream.Purge, done func(stream.Remov
 	})
 }
 
-// RemoveRecord takes Delete on the topic.
+// RemoveRecord needs Delete on the topic.
 func (g *Guard) RemoveRecord(at broker.At, r stream.Remove, done func(stream.Removed, error)) {
-	a := g.asker(at.Who)
+	a := g.authorization(at.Who)
 	if err := a.needAt(access.Delete, at); err != nil {
 		done(stream.Removed{}, err)
 		return

@@ -14,8 +14,9 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Goal: every method of the port is decided as its rows say. Method: each row runs with exactly its rules, as a super user, without
-// a login, and with each rule taken away or changed in its operation or name. What is denied runs again where nothing exists.
+// Goal: every method of the port is decided as its rows say. Method: each row runs with exactly its ACLs, as a super user,
+// without authentication, and with each ACL taken away or changed in its operation or name. What is denied runs again where
+// nothing exists.
 func TestEveryIntent(t *testing.T) {
 	t.Parallel()
 	for _, method := range without(rows()) {
@@ -209,7 +210,7 @@ func (t *trial) denied(how string, as who, rules []access.Rule) {
 	}
 	onOrders := as == ann && slices.ContainsFunc(rules, func(r access.Rule) bool { return r.Name == "orders" })
 	if len(t.args) > 0 && t.args[0] == atOrders && onOrders {
-		return // who has some rule for a topic may know whether its id is the right one
+		return // who has some ACL for a topic may know whether its id is the right one
 	}
 	other := t.run(emptyWorld(rules...), as)
 	t.expect(other.text == a.text, "the answer is %s, but where nothing exists %s", a.text, other.text)

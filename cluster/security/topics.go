@@ -15,41 +15,42 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Topics lists those on which who has Describe.
+// Topics lists the topics that the caller may describe.
 func (g *Guard) Topics(who broker.Who) []broker.Topic {
-	a := g.asker(who)
+	a := g.authorization(who)
 	if a.out != nil {
 		return nil
 	}
 	return only(g.port.Topics(who), func(t broker.Topic) bool { return a.sees(t.Name) })
 }
 
-// Topic takes Describe on it.
+// Topic needs Describe on the topic.
 func (g *Guard) Topic(who broker.Who, t broker.TopicRef) (broker.Topic, error) {
-	if err := g.asker(who).needTopic(access.Describe, t.Name, t.ID); err != nil {
+	if err := g.authorization(who).needTopic(access.Describe, t.Name, t.ID); err != nil {
 		return broker.Topic{}, err
 	}
 	return g.port.Topic(who, t)
 }
 
-// Leader is not Known without Describe on the topic. Doors ask beside other intents, so that is no refusal of its own.
+// Leader is not Known without Describe on the topic. Gateways call it as part of other requests, so that is not audited as a
+// denial.
 func (g *Guard) Leader(who broker.Who, t broker.TopicRef, p record.Partition) broker.Leadership {
-	if !g.asker(who).mayTopic(access.Describe, t.Name, t.ID) {
+	if !g.authorization(who).mayTopic(access.Describe, t.Name, t.ID) {
 		return broker.Leadership{}
 	}
 	return g.port.Leader(who, t, p)
 }
 
-// MetadataVersion is nobody's secret.
+// MetadataVersion needs no permission.
 func (g *Guard) MetadataVersion() uint64 { return g.port.MetadataVersion() }
 
-// AutoCreate is nobody's secret. Doors make the topic by CreateTopics, in the name of their client.
+// AutoCreate needs no permission. Gateways create the topic with CreateTopics, as their client.
 func (g *Guard) AutoCreate() bool { return g.port.AutoCreate() }
 
-// CreateTopics takes Create on each topic or on the cluster, and Read on the subjects that it binds. Settings are told to who has
-// DescribeConfigs.
+// CreateTopics needs Create on each topic or on the cluster, and Read on the subjects that it binds. The response has the
+// settings only if the caller has DescribeConfigs.
 func (g *Guard) CreateTopics(who broker.Who, t []broker.NewTopic, validateOnly bool, deadline time.Time, done func([]broker.CreatedTopic)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	batch[broker.NewTopic, broker.CreatedTopic]{
 		check: func(t broker.NewTopic) error {
 			if err := a.needCreate(t.Name); err != nil {
@@ -65,25 +66,25 @@ func (g *Guard) CreateTopics(who broker.Who, t []broker.NewTopic, validateOnly b
 		},
 		tell: func(t broker.NewTopic, c broker.CreatedTopic) broker.CreatedTopic {
 			if !validateOnly {
-				a.changed(change{"create topic", "topic", t.Name, newTopicInWords(t, c)}, c.Err)
+				a.changed(change{"create topic", "topic", t.Name, describeNewTopic(t, c)}, c.Err)
 			}
 			if !a.may(access.DescribeConfigs, topicNamed(t.Name)) {
 				c.Configs = []config.Entry{}
 			}
-			c.Err = a.discreet(t.Name, c.Err)
+			c.Err = a.redact(t.Name, c.Err)
 			return c
 		},
 	}.run(t, done)
 }
 
-func (a asker) needCreate(name string) error {
+func (a authorization) needCreate(name string) error {
 	if t := topicNamed(name); protected(access.Create, t) || !a.may(access.Create, theCluster) {
 		return a.need(access.Create, t)
 	}
 	return nil
 }
 
-func newTopicInWords(t broker.NewTopic, c broker.CreatedTopic) string {
+func describeNewTopic(t broker.NewTopic, c broker.CreatedTopic) string {
 	if c.Err != nil {
 		return ""
 	}
@@ -96,8 +97,8 @@ func newTopicInWords(t broker.NewTopic, c broker.CreatedTopic) string {
 	return strings.Join(words, " ")
 }
 
-// discreet takes the names of other topics out of an error of the controller about this one.
-func (a asker) discreet(topic string, err error) error {
+// redact removes the names of other topics from the controller's error about this one.
+func (a authorization) redact(topic string, err error) error {
 	switch code := fault.CodeOf(err); {
 	case a.super():
 	case code == fault.SubjectsOverlap:
@@ -110,9 +111,9 @@ func (a asker) discreet(topic string, err error) error {
 	return err
 }
 
-// DeleteTopics takes Delete on each.
+// DeleteTopics needs Delete on each.
 func (g *Guard) DeleteTopics(who broker.Who, t []broker.TopicRef, deadline time.Time, done func([]broker.DeletedTopic)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	batch[broker.TopicRef, broker.DeletedTopic]{
 		check: func(t broker.TopicRef) error { return a.needTopic(access.Delete, t.Name, t.ID) },
 		refused: func(t broker.TopicRef, err error) broker.DeletedTopic {
@@ -128,11 +129,11 @@ func (g *Guard) DeleteTopics(who broker.Who, t []broker.TopicRef, deadline time.
 	}.run(t, done)
 }
 
-// CreatePartitions takes Alter on each topic.
+// CreatePartitions needs Alter on each topic.
 func (g *Guard) CreatePartitions(
 	who broker.Who, t []broker.MorePartitions, validateOnly bool, deadline time.Time, done func([]broker.TopicResult),
 ) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	batch[broker.MorePartitions, broker.TopicResult]{
 		check: func(t broker.MorePartitions) error { return a.need(access.Alter, topicNamed(t.Topic)) },
 		refused: func(t broker.MorePartitions, err error) broker.TopicResult {

@@ -9,18 +9,18 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// TransactionCoordinator takes Describe on the transactional id.
+// TransactionCoordinator needs Describe on the transactional id.
 func (g *Guard) TransactionCoordinator(who broker.Who, id string, deadline time.Time, done func(broker.Coordinated)) {
-	if err := g.asker(who).need(access.Describe, transactor(id)); err != nil {
+	if err := g.authorization(who).need(access.Describe, transactor(id)); err != nil {
 		done(broker.Coordinated{Err: err})
 		return
 	}
 	g.port.TransactionCoordinator(who, id, deadline, done)
 }
 
-// AddToTransaction takes Write on the transactional id and on all topics, and Read on the group, if there is one.
+// AddToTransaction needs Write on the transactional id and on all topics, and Read on the group, if there is one.
 func (g *Guard) AddToTransaction(add broker.AddToTransaction, done func(error)) {
-	a := g.asker(add.Who)
+	a := g.authorization(add.Who)
 	err := a.need(access.Write, transactor(add.ID))
 	if err == nil && add.Group != "" {
 		err = a.need(access.Read, groupNamed(add.Group))
@@ -35,18 +35,18 @@ func (g *Guard) AddToTransaction(add broker.AddToTransaction, done func(error)) 
 	g.port.AddToTransaction(add, done)
 }
 
-// EndTransaction takes Write on the transactional id.
+// EndTransaction needs Write on the transactional id.
 func (g *Guard) EndTransaction(e broker.EndTransaction, done func(broker.EndedTransaction)) {
-	if err := g.asker(e.Who).need(access.Write, transactor(e.ID)); err != nil {
+	if err := g.authorization(e.Who).need(access.Write, transactor(e.ID)); err != nil {
 		done(broker.EndedTransaction{Producer: record.NoProducer, Epoch: -1, Err: err})
 		return
 	}
 	g.port.EndTransaction(e, done)
 }
 
-// DescribeTransactions takes Describe on each id, and names the partitions of topics on which who has Describe.
+// DescribeTransactions needs Describe on each id, and names the partitions of topics that the caller may describe.
 func (g *Guard) DescribeTransactions(who broker.Who, ids []string, deadline time.Time, done func([]broker.DescribedTransaction)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	batch[string, broker.DescribedTransaction]{
 		check: func(id string) error { return a.need(access.Describe, transactor(id)) },
 		refused: func(id string, err error) broker.DescribedTransaction {
@@ -61,15 +61,15 @@ func (g *Guard) DescribeTransactions(who broker.Who, ids []string, deadline time
 	}.run(ids, done)
 }
 
-func (a asker) visibleTransaction(d broker.DescribedTransaction) broker.DescribedTransaction {
+func (a authorization) visibleTransaction(d broker.DescribedTransaction) broker.DescribedTransaction {
 	d.Partitions = only(d.Partitions, func(p broker.PartitionName) bool { return a.sees(p.Topic) })
 	return d
 }
 
-// ListTransactions lists what DescribeTransactions would tell.
+// ListTransactions lists what DescribeTransactions would return.
 func (g *Guard) ListTransactions(who broker.Who, deadline time.Time, done func([]broker.DescribedTransaction, error)) {
-	a := g.asker(who)
-	if err := a.loggedIn(access.TransactionalID); err != nil {
+	a := g.authorization(who)
+	if err := a.authenticated(access.TransactionalID); err != nil {
 		done(nil, err)
 		return
 	}
@@ -84,19 +84,19 @@ func (g *Guard) ListTransactions(who broker.Who, deadline time.Time, done func([
 	})
 }
 
-// AbortTransaction takes Write on the transactional id, with which InitProducer does the same.
+// AbortTransaction needs Write on the transactional id, which also lets InitProducer abort the transaction.
 func (g *Guard) AbortTransaction(who broker.Who, id string, deadline time.Time, done func(error)) {
-	a := g.asker(who)
+	a := g.authorization(who)
 	if err := a.need(access.Write, transactor(id)); err != nil {
 		done(err)
 		return
 	}
-	g.port.AbortTransaction(who, id, deadline, a.noting(change{"abort transaction", access.TransactionalID.String(), id, ""}, done))
+	g.port.AbortTransaction(who, id, deadline, a.auditing(change{"abort transaction", access.TransactionalID.String(), id, ""}, done))
 }
 
-// AbortInPartition takes Alter or ClusterAction on the cluster.
+// AbortInPartition needs Alter or ClusterAction on the cluster.
 func (g *Guard) AbortInPartition(m broker.Mark, done func(error)) {
-	a := g.asker(m.Who)
+	a := g.authorization(m.Who)
 	switch t := topicNamed(m.Topic); {
 	case !a.may(access.ClusterAction, theCluster) && !a.may(access.Alter, theCluster):
 		done(a.refuse(access.Alter, theCluster))
@@ -104,6 +104,6 @@ func (g *Guard) AbortInPartition(m broker.Mark, done func(error)) {
 		done(a.refuse(access.Write, t))
 	default:
 		detail := fmt.Sprintf("partition %d, producer %d, epoch %d", m.Partition, m.Marker.Producer, m.Marker.Epoch)
-		g.port.AbortInPartition(m, a.noting(change{"abort in partition", "topic", m.Topic, detail}, done))
+		g.port.AbortInPartition(m, a.auditing(change{"abort in partition", "topic", m.Topic, detail}, done))
 	}
 }

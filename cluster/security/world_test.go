@@ -27,7 +27,7 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// world is a guard with rules for the user ann, a played port behind it, and all that the guard has told.
+// world is a guard with ACLs for the user ann, a played port behind it, and all that the guard has told.
 type world struct {
 	*behind
 	port   broker.Port
@@ -40,14 +40,14 @@ type world struct {
 var (
 	ordersID, secretID, auditID, strangeID = record.TopicID{1}, record.TopicID{2}, record.TopicID{3}, record.TopicID{9}
 
-	ann     = loggedIn(caller.Principal{Name: "ann", Door: "kafka"})
-	natsAnn = loggedIn(caller.Principal{Name: "ann", Door: "nats"})
-	admin   = loggedIn(caller.Principal{Name: "admin", Door: "grpc", Super: true})
-	expired = loggedIn(caller.Principal{Name: "admin", Door: "nats", Super: true, Expires: time.Unix(1, 0)})
+	ann     = authenticated(caller.Principal{Name: "ann", Door: "kafka"})
+	natsAnn = authenticated(caller.Principal{Name: "ann", Door: "nats"})
+	admin   = authenticated(caller.Principal{Name: "admin", Door: "grpc", Super: true})
+	expired = authenticated(caller.Principal{Name: "admin", Door: "nats", Super: true, Expires: time.Unix(1, 0)})
 	nobody  = caller.Local("test")
 )
 
-func loggedIn(p caller.Principal) who {
+func authenticated(p caller.Principal) who {
 	p.Host = "192.0.2.1"
 	return who{ClientID: "test", Remote: p.Host + ":4000", Principal: &p}
 }
@@ -115,7 +115,7 @@ func (w *world) noted(kind audit.Kind) []audit.Event {
 	return only(w.events, func(e audit.Event) bool { return e.Kind == kind })
 }
 
-// answer is all that an intent has returned or given to its done.
+// answer is all that a request has returned or given to its done.
 type answer struct {
 	values []any
 	text   string  // of all values, at any depth

@@ -1,5 +1,5 @@
-// Package seek reads how people write a place in a log (start, -10, a time), and finds the offset that it means in a partition. The
-// command line and the HTTP API share it.
+// Package seek parses the ways to name an offset (start, -10, a time), and resolves them in a partition. The command line and the
+// HTTP API share it.
 //
-// It must not ask anybody: it is told what a partition holds, and what time it is.
+// It must do no I/O and read no clock: the caller passes a partition's offset range and the time.
 package seek

@@ -21,7 +21,7 @@ type Kind uint8
 // The kinds of positions.
 const (
 	Start  Kind = iota
-	End         // what comes from now on
+	End         // the log end: only new records
 	Offset      // N
 	Last        // N records before the end
 	Time        // N milliseconds since 1970
@@ -60,7 +60,8 @@ func Parse(text string, now time.Time) (_ Position, ok bool) {
 	return Position{Kind: Offset, N: n}, true
 }
 
-// In is where p begins in a partition that holds [start, end). young is its first record that is young enough for a Time, or end.
+// In resolves p in a partition that holds [start, end). For a Time, young is the offset of the first record at or after it, or
+// end.
 func (p Position) In(start, end, young record.Offset) record.Offset {
 	switch n := record.Offset(p.N); p.Kind {
 	case End:
@@ -80,7 +81,7 @@ func (p Position) In(start, end, young record.Offset) record.Offset {
 
 // Shift moves an offset by some records, and keeps it within [start, end].
 func Shift(from record.Offset, by int64, start, end record.Offset) record.Offset {
-	const most = 1 << 62 // no farther than offsets can be counted
+	const most = 1 << 62 // keeps the sum from overflowing
 	return min(max(min(from, most-1)+record.Offset(min(max(by, -most), most)), start), end)
 }
 

@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// doors is what each door knows of this module: the port, the words that its intents are made of, and where connections
-// come from. Whatever else there is lies behind the port, where a door has no way to ask who may see it.
+// doors lists what each gateway package may import of this module: the port, the types of its requests, and the listener.
+// Everything else lies behind the port, where a gateway would bypass authorization.
 var doors = map[string][]string{
 	"cluster/gateway/http/api": {
 		"cluster/app/rows", "cluster/broker", "cluster/gateway/http/router", "cluster/seek", "partition/config", "partition/machine/group",
-		"cluster/health", // judges what the port has told
+		"cluster/health", // evaluates the port's reports
 		"proto/access", "proto/fault", "proto/record", "topology", "topology/query",
-		"cluster/registry", "state/schema", // the schemas of records, which it shows to who may know their subjects
+		"cluster/registry", "state/schema", // the schemas of records, which it shows to callers that may describe their subjects
 		"topology/connect", "topology/connect/data", // what a filter sees
 		"cluster/observe/fanout", "cluster/observe/logbuffer", // the log lines of all nodes, which it filters by the port's ACLs
 		"cluster/observe/live", "cluster/app", "cluster/app/trace", "topology/plan", // the live feed, traces and graphs
@@ -26,7 +26,7 @@ var doors = map[string][]string{
 	"cluster/gateway/kafka": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener",
 		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/record", "proto/uncleared",
-		"cluster/observe/jobreport", // what jobs tell with their heartbeats, which it takes from those whom the port allows
+		"cluster/observe/jobreport", // jobs' reports in their heartbeats, which it accepts if the port authorizes them
 	},
 	"cluster/gateway/nats": {
 		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/nats/router",
@@ -34,7 +34,7 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/http/restproxy": {
 		"cluster/broker", "cluster/gateway/http/router", "partition/config", "proto/access", "proto/fault", "proto/pattern", "proto/record",
-		"cluster/client", "state/schema", "state/serde/registered", // clients of the guarded port and of the registry, as who asks
+		"cluster/client", "state/schema", "state/serde/registered", // clients of the guarded port and of the registry, as the caller
 	},
 	"cluster/gateway/http/internal/confluent": {"cluster/gateway/http/router", "state/schema"},
 	"cluster/gateway/http/registry": {
@@ -59,18 +59,18 @@ var doors = map[string][]string{
 	"cluster/gateway/grpc": {
 		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/listener",
 		"cluster/caller",
-		"cluster/health",       // judges what the port has told
-		"cluster/queues",       // makes one queue of those of a topic's partitions, and asks the port
-		"cluster/subscription", // the memberships behind Consume, which ask the port
+		"cluster/health",       // evaluates the port's reports
+		"cluster/queues",       // presents the queues of a topic's partitions as one, through the port
+		"cluster/subscription", // the memberships behind Consume, which use the port
 		"partition/config", "partition/machine/group", "proto/access", "proto/api/v1", "proto/api/wire", "proto/fault", "proto/record",
 		"topology/plan", "topology/query",
 	},
 }
 
-// anyDoor knows nothing of a member, like the standard library.
+// anyDoor may be imported by every gateway: like the standard library, it knows nothing about a node.
 const anyDoor = "proto/backoff"
 
-// doorsApart keeps doors from what is behind the port and from each other. Tests are free: they play what is behind.
+// doorsApart keeps gateways from importing each other or what is behind the port. Tests are exempt, because they fake that.
 func doorsApart(s *source) []finding {
 	if s.test || !s.under("cluster/gateway") {
 		return nil

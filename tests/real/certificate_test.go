@@ -110,7 +110,7 @@ func TestCertificateIsExchanged(t *testing.T) {
 		logged      string
 		shown, gone []byte
 	}{
-		{certs.Pair{Cert: next.Cert, Key: k.NewPair().Key}, "files of TLS cannot be used", old, next.Cert},
+		{certs.Pair{Cert: next.Cert, Key: k.NewPair().Key}, "TLS files cannot be used", old, next.Cert},
 		{next, "certificate exchanged", next.Cert, old},
 	} {
 		k.Install(step.install)

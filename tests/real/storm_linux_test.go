@@ -69,5 +69,5 @@ func TestStormOfLogins(t *testing.T) {
 	if s.in.Load() != int64(*stormSize) {
 		t.Error("the others starve")
 	}
-	harness.Await(t, limit, func() bool { return strings.Contains(member.Log(), "too many wait") }, "the lobby to have been full")
+	harness.Await(t, limit, func() bool { return strings.Contains(member.Log(), "too many are pending") }, "the lobby to have been full")
 }

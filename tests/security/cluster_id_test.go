@@ -10,8 +10,8 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 )
 
-// Goal: the id of the cluster, which keys the salts of users who do not exist, is not told before a login. Method: read the
-// greeting of the NATS door, the only one that speaks first, at a member that others may join.
+// Goal: the id of the cluster, which keys the salts of users who do not exist, is not told before authentication. Method: read
+// the greeting of the NATS listener, the only one that speaks first, at a node that others may join.
 func TestGreetingKeepsTheClusterID(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, func(c *cluster.Config) { c.Link = "127.0.0.1:0" })

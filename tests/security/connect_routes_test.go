@@ -63,8 +63,8 @@ var connectRouteTable = []connectRouteRow{
 	{"PUT /admin/loggers/{name}", "root", `{"level":"INFO"}`, "alter cluster"},
 }
 
-// Goal: every route of connectors takes a login and what its row says, and a stranger learns of no connector. Method: each is asked for
-// without a login, without a rule, and by who may, which is the control.
+// Goal: every route of connectors needs authentication and what its row says, and an unauthorized client learns of no connector.
+// Method: each is asked for without authentication, without an ACL, and by who may, which is the control.
 func TestConnectEveryRoute(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, func(c *cluster.Config) {

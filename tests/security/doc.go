@@ -1,3 +1,3 @@
-// Package security tests a member that asks for TLS and logins, through its real doors and with their clients: every intent
-// allowed and denied, and what the audit says of it.
+// Package security tests a node that requires TLS and authentication, through its real listeners and with their clients: every
+// request allowed and denied, and its audit events.
 package security

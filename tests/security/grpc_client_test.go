@@ -23,7 +23,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// mint makes tokens, by the clock of the member that believes them.
+// mint makes tokens, by the clock of the node that believes them.
 type mint struct {
 	key   ed25519.PrivateKey
 	oauth cluster.OAuth
@@ -74,7 +74,7 @@ type goWorker struct {
 	consumer *client.Consumer
 }
 
-// newGoWorker gives a user the least rules, and connects.
+// newGoWorker gives a user the fewest ACLs, and connects.
 func (w *world) newGoWorker(t *testing.T, name string, login ...remote.Option) *goWorker {
 	w.addTopic(t, name)
 	w.allow(t, name, access.Topic, name, access.Read, access.Write)
@@ -136,8 +136,8 @@ func (k *goWorker) refused(t *testing.T, want fault.Code) {
 	}
 }
 
-// Goal: the Go client works with each kind of login and the least rules. Method: produce, consume alone and in a group, a queue
-// and a transaction; then a topic of somebody else, which must be denied. No secret is in the member's log.
+// Goal: the Go client works with each kind of authentication and the fewest ACLs. Method: produce, consume alone and in a group,
+// a queue and a transaction; then a topic of somebody else, which must be denied. No secret is in the node's log.
 func TestGoClientLogsIn(t *testing.T) {
 	t.Parallel()
 	m := newMint(t)
@@ -174,7 +174,7 @@ func TestGoClientLogsIn(t *testing.T) {
 }
 
 // Goal: what is open when a token or a certificate expires goes on with the next one, and the group does not wait for its old
-// member. Method: the clock of the member passes the expiry between two rounds. The control is a client that keeps its token.
+// member. Method: the clock of the node passes the expiry between two rounds. The control is a client that keeps its token.
 func TestGoClientRenews(t *testing.T) {
 	t.Parallel()
 	m := newMint(t)
@@ -214,7 +214,7 @@ func TestGoClientRenews(t *testing.T) {
 	keeping.refused(t, fault.AuthenticationFailed)
 }
 
-// Goal: a user who is deleted, or loses the rules, hears of it in every way of working and gets nothing that is written later.
+// Goal: a user who is deleted, or loses the ACLs, hears of it in every way of working and gets nothing that is written later.
 // Method: both happen while producer, consumer and group are open and waiting.
 func TestGoClientHearsOfLostRights(t *testing.T) {
 	t.Parallel()
@@ -234,7 +234,7 @@ func TestGoClientHearsOfLostRights(t *testing.T) {
 	}
 }
 
-// Goal: Dial says at once what is wrong, and as what it is. Method: one mistake each, and a user without a rule as the control.
+// Goal: Dial says at once what is wrong, and as what it is. Method: one mistake each, and a user without an ACL as the control.
 func TestGoClientIsTold(t *testing.T) {
 	t.Parallel()
 	w, plain := newWorld(t), newWorld(t, func(c *cluster.Config) { c.Security.TLS = cluster.TLS{} })
@@ -258,7 +258,7 @@ func TestGoClientIsTold(t *testing.T) {
 		"loopback":             {plain, options{remote.WithPassword("admin", adminPassword)}, fault.None, ""},
 		"several addresses":    {nil, options{remote.WithTLS(&tls.Config{RootCAs: w.trust().RootCAs}), alice}, fault.None, ""},
 		"wrong password":       {w, options{secure, remote.WithPassword("alice", "wrong")}, fault.AuthenticationFailed, "password"},
-		"no login":             {w, options{secure}, fault.AuthenticationFailed, "asks for a login"},
+		"no login":             {w, options{secure}, fault.AuthenticationFailed, "requires authentication"},
 		"no token":             {w, options{secure, noToken}, fault.AuthenticationFailed, "the vault is shut"},
 		"forged certificate":   {w, options{remote.WithTLS(forged)}, fault.AuthenticationFailed, "refused the client's certificate"},
 		"plain at TLS":         {w, options{alice}, fault.AuthenticationFailed, "speaks TLS only"},

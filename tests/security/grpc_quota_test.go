@@ -40,7 +40,7 @@ type spender struct {
 	name string
 }
 
-// spend moves a value of some bytes through the door, and returns when it has arrived.
+// spend moves a value of some bytes through the listener, and returns when it has arrived.
 type spend func(bytes int)
 
 func (w *world) newSpender(t *testing.T, name string) spender {
@@ -64,7 +64,7 @@ func (s spender) produces() spend {
 	}
 }
 
-// polls writes each record from inside when the last one is read, so that no answer has two.
+// polls writes each record from inside when the last one is read, so that no response has two.
 func (s spender) polls(poll func(context.Context) ([]client.Record, error)) spend {
 	return func(bytes int) {
 		ctx, r := within(s.t), noise(s.name, bytes)
@@ -203,7 +203,7 @@ func (w *world) holds(t *testing.T, limit string, held, free spend) {
 }
 
 // Goal: the quota of a user holds in every way of writing and reading by gRPC, for that user and limit alone, until it is removed.
-// Method: a use beyond the burst and a small one, which has to wait for the debt. Pauses are counted by member, so each way has its
+// Method: a use beyond the burst and a small one, which has to wait for the debt. Pauses are counted by node, so each way has its
 // own. The controls are the same work by another user, and by the same one on the same connection once the limit is gone.
 func TestGRPCQuotasHold(t *testing.T) {
 	t.Parallel()
@@ -221,7 +221,7 @@ func TestGRPCQuotasHold(t *testing.T) {
 			w := newWorld(t)
 			admin, of := w.goClient(t, remote.WithPassword("admin", adminPassword)), access.Entity{User: access.Party{Name: "held"}}
 			held, free := c.way(w.newSpender(t, "held")), c.way(w.newSpender(t, "free"))
-			// The other limit stays to the end, so that the door goes on asking the meter.
+			// The other limit stays to the end, so that the listener goes on asking the meter.
 			both := map[string]float64{access.ProduceBytes: quotaRate, access.FetchBytes: quotaRate}
 			check(t, admin.AlterQuotas(within(t), access.QuotaChange{Entity: of, Set: both}))
 			w.holds(t, c.limit, held, free)

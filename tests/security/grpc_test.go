@@ -34,9 +34,9 @@ import (
 type rpcRow struct {
 	method  string
 	request string     // in JSON; of a stream the first
-	needs   string     // "operation kind name", with commas; "anybody" needs not even a login
+	needs   string     // "operation kind name", with commas; "anybody" needs not even authentication
 	lists   bool       // it leaves out, and does not refuse
-	fails   fault.Code // with its rules, for a reason that lies behind the guard
+	fails   fault.Code // with its ACLs, for a reason that lies behind the guard
 }
 
 const (
@@ -162,10 +162,10 @@ var rpcTable = []rpcRow{
 	{method: "Topics/DeleteTopics", request: `{"names":["t@"]}`, needs: "delete topic t@"},
 }
 
-// rpcScene is a member that has one of everything.
+// rpcScene is a node that has one of everything.
 type rpcScene struct {
 	*world
-	methods map[string][]protoreflect.MethodDescriptor // by "Service/Method", as the door tells of them
+	methods map[string][]protoreflect.MethodDescriptor // by "Service/Method", as the listener tells of them
 }
 
 func newRPCScene(t *testing.T) *rpcScene {
@@ -260,7 +260,7 @@ func (r rpcRow) rules(t *testing.T, user string, lacks int) (all []access.Rule) 
 
 var rpcCode = regexp.MustCompile(`"code":\s*"([A-Z_]+)"`)
 
-// call makes the call of a row for one of the two names. It returns the answer with "@" for that name, and its first refusal.
+// call makes the call of a row for one of the two names. It returns the response with "@" for that name, and its first error.
 func (s *rpcScene) call(t *testing.T, conn *grpc.ClientConn, m protoreflect.MethodDescriptor, r rpcRow, at string) (string, fault.Code) {
 	ctx, cancel := context.WithCancel(within(t))
 	defer cancel()
@@ -323,10 +323,10 @@ func (s *rpcScene) state(t *testing.T) string {
 	return b.String()
 }
 
-// Goal: every method of the gRPC door takes a login and the rules of its row, and no more; who lacks one changes nothing and
-// does not learn what exists. Method: the methods are those that the door's reflection tells. Each is called without a login,
-// without a rule, without each one of its rules, and with all of them. That last call is the control: it must not be refused,
-// and must change the state.
+// Goal: every method of the gRPC listener needs authentication and the ACLs of its row, and no more; who lacks one changes
+// nothing and does not learn what exists. Method: the methods are those that the listener's reflection tells. Each is called
+// without authentication, without an ACL, without each one of its ACLs, and with all of them. That last call is the control: it
+// must not be rejected, and must change the state.
 func TestGRPCEveryMethod(t *testing.T) {
 	t.Parallel()
 	s := newRPCScene(t)

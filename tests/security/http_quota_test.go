@@ -18,16 +18,16 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// asker is a spender at the HTTP door. Each request has a connection of its own, as those of curl have.
+// asker is a spender at the HTTP listener. Each request has a connection of its own, as those of curl have.
 type asker struct {
 	spender
 	login *tls.Config
 }
 
-// refusedLine finds a refusal in an answer that goes on.
+// refusedLine finds an error in a response that goes on.
 var refusedLine = regexp.MustCompile(`"error":\{|"error_code":[45]`)
 
-// ask returns the answer, which has to be a success. The type is the one that the proxy wants; other routes look at none.
+// ask returns the response, which has to be a success. The type is the one that the proxy wants; other routes look at none.
 func (a asker) ask(method, path string, body io.Reader) string {
 	a.t.Helper()
 	way := &http.Transport{TLSClientConfig: a.login, DisableKeepAlives: true}
@@ -140,8 +140,8 @@ func TestHTTPQuotasHold(t *testing.T) {
 	}
 }
 
-// Goal: the metrics count the pauses that are made, not each charge in debt. Method: at both doors that pause before the next work, one
-// use beyond the burst, and nothing after it.
+// Goal: the metrics count the pauses that are made, not each charge in debt. Method: at both listeners that pause before the next
+// work, one use beyond the burst, and nothing after it.
 func TestDebtIsNoPause(t *testing.T) {
 	t.Parallel()
 	for door, way := range map[string]func(asker) spend{"HTTP": httpWays["produce"].way, "gRPC": asker.getsRow} {
@@ -158,7 +158,7 @@ func TestDebtIsNoPause(t *testing.T) {
 	}
 }
 
-// Goal: who owes more than one pause is refused, so that new connections gain nothing. Method: a record of minutes' worth.
+// Goal: who owes more than one pause is rejected, so that new connections gain nothing. Method: a record of minutes' worth.
 func TestHTTPQuotaRefuses(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// routeRow says what one route of the HTTP door takes. Names are those of rpcRow.
+// routeRow says what one route of the HTTP listener takes. Names are those of rpcRow.
 type routeRow struct {
 	route, path, needs string
 	lists              bool
@@ -73,10 +73,10 @@ func (w *world) describedRoutes(t *testing.T) []string {
 	return document.Mounted
 }
 
-// Goal: every route takes a login and the rule of its row, and who lacks it does not learn what exists. Method: the routes are
-// the promised ones. Each is asked for without a login, without a rule, and with its rule, which is the control. Those of the
-// registry, of SQL and of connectors have tables and tests of their own. Those of the OpenAPI document are asked for without a login
-// here, and without their rules in the packages that have them.
+// Goal: every route needs authentication and the ACL of its row, and who lacks it does not learn what exists. Method: the routes
+// are the promised ones. Each is asked for without authentication, without an ACL, and with its ACL, which is the control. Those
+// of the registry, of SQL and of connectors have tables and tests of their own. Those of the OpenAPI document are asked for
+// without authentication here, and without their ACLs in the packages that have them.
 func TestHTTPEveryRoute(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -132,8 +132,8 @@ func TestHTTPEveryRoute(t *testing.T) {
 	}
 }
 
-// Goal: passwords and tokens log in at the HTTP door, wrong ones do not, and the command line is nobody's to see. Method: one
-// request each.
+// Goal: passwords and tokens authenticate at the HTTP listener, wrong ones do not, and the command line is nobody's to see.
+// Method: one request each.
 func TestHTTPLogins(t *testing.T) {
 	t.Parallel()
 	m := newMint(t)

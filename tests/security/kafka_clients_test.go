@@ -19,7 +19,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// kafkaClient makes a franz-go client that trusts the member.
+// kafkaClient makes a franz-go client that trusts the node.
 func (w *world) kafkaClient(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	c, err := kgo.NewClient(append([]kgo.Opt{
@@ -31,7 +31,7 @@ func (w *world) kafkaClient(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-// kafkaMechanisms logs in by each of those that take a password.
+// kafkaMechanisms authenticates by each of those that take a password.
 func kafkaMechanisms(user, password string) map[string]sasl.Mechanism {
 	auth := scram.Auth{User: user, Pass: password}
 	return map[string]sasl.Mechanism{
@@ -39,8 +39,8 @@ func kafkaMechanisms(user, password string) map[string]sasl.Mechanism {
 	}
 }
 
-// Goal: franz-go works by each way to log in, with the least rules that Kafka asks for. Method: a user for each makes a topic,
-// writes, and then reads in a group and writes in one transaction; a topic of another is denied.
+// Goal: franz-go works by each way to authenticate, with the fewest ACLs that Kafka asks for. Method: a user for each makes a
+// topic, writes, and then reads in a group and writes in one transaction; a topic of another is denied.
 func TestKafkaClientsLogIn(t *testing.T) {
 	t.Parallel()
 	issuer := logintest.NewFileIssuer(t)
@@ -94,7 +94,8 @@ func kafkaWork(t *testing.T, w *world, name string, login kgo.Opt) {
 	read("second")
 }
 
-// Goal: a client that cannot log in hears why, and the log tells what the protocol cannot. Method: wrong passwords, no TLS, no login.
+// Goal: a client that cannot authenticate hears why, and the log tells what the protocol cannot. Method: wrong passwords, no TLS,
+// no login.
 func TestKafkaClientsAreTold(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -115,7 +116,7 @@ func TestKafkaClientsAreTold(t *testing.T) {
 }
 
 // Goal: Kafka's tools manage users, rules and quotas. Method: kadm makes each, reads it back and removes it; the user can do what
-// was allowed while it was. A rule for subjects is neither listed nor removed.
+// was allowed while it was. An ACL for subjects is neither listed nor removed.
 func TestKafkaAdminManages(t *testing.T) {
 	t.Parallel()
 	w, ctx := newWorld(t), within(t)

@@ -20,7 +20,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// kafkaWire is a connection that speaks frames, logged in by a certificate.
+// kafkaWire is a connection that speaks frames, authenticated by a certificate.
 type kafkaWire struct {
 	t    *testing.T
 	conn *tls.Conn
@@ -96,7 +96,7 @@ func (n kafkaNames) fill(field string, v reflect.Value) {
 	}
 }
 
-// without is the bytes of an answer with these names taken out.
+// without is the bytes of a response with these names taken out.
 func (n kafkaNames) without(answer kmsg.Response) string {
 	names := strings.NewReplacer(n.topic, "T", n.group, "G", n.transactor, "X", string(n.id[:]), "I", record.TopicID(n.id).String(), "I")
 	return names.Replace(string(answer.AppendTo(nil)))
@@ -113,7 +113,7 @@ func kafkaBatch(valueBytes int) []byte {
 	return whole
 }
 
-// kafkaCodes lists the error codes of an answer, each behind the lists that it stands in: "Topics.Partitions.29".
+// kafkaCodes lists the error codes of a response, each behind the lists that it stands in: "Topics.Partitions.29".
 func kafkaCodes(path string, v reflect.Value) (list []string) {
 	switch v = reflect.Indirect(v); v.Kind() {
 	case reflect.Slice:
@@ -136,7 +136,7 @@ func kafkaCodesOf(answer kmsg.Response) string {
 	return strings.Join(kafkaCodes("", reflect.ValueOf(answer)), " ")
 }
 
-// kafkaDenies reports whether an answer has a refusal of the rules. An id that may not be described is unknown.
+// kafkaDenies reports whether a response has an error of the ACLs. An id that may not be described is unknown.
 func kafkaDenies(answer kmsg.Response) bool {
 	return slices.ContainsFunc(kafkaCodes("", reflect.ValueOf(answer)), func(code string) bool {
 		return slices.Contains([]string{"29", "30", "31", "53", "100"}, code[strings.LastIndex(code, ".")+1:])
@@ -146,7 +146,7 @@ func kafkaDenies(answer kmsg.Response) bool {
 // kafkaKey is what one key takes.
 type kafkaKey struct {
 	needs    string // all of "operation kind, ..."
-	denied   string // the codes that a user without rules gets in the newest version
+	denied   string // the codes that a user without ACLs gets in the newest version
 	complete func(kmsg.Request)
 }
 
@@ -154,7 +154,7 @@ func completing[R kmsg.Request](complete func(R)) func(kmsg.Request) {
 	return func(req kmsg.Request) { complete(req.(R)) }
 }
 
-// kafkaKeys has Kafka's own rules and places. Keys that need nothing are told to all who have logged in, or leave out.
+// kafkaKeys has Kafka's own ACLs and places. Keys that need nothing are told to all who have authenticated, or leave out.
 var kafkaKeys = map[kmsg.Key]kafkaKey{
 	kmsg.Produce: {"write topic", "Topics.Partitions.100", completing(func(r *kmsg.ProduceRequest) {
 		r.TransactionID, r.Acks, r.Topics[0].Partitions[0].Records = nil, -1, kafkaBatch(1)
@@ -247,7 +247,7 @@ var kafkaKeys = map[kmsg.Key]kafkaKey{
 	kmsg.DescribeTopicPartitions: {"describe topic", "Topics.29", nil},
 }
 
-// kafkaScene is a member with a topic, a group and a transactional id, and the names of others that it has not.
+// kafkaScene is a node with a topic, a group and a transactional id, and the names of others that it has not.
 type kafkaScene struct {
 	*world
 	root          kafkaWire // of a super user
@@ -275,7 +275,7 @@ func newKafkaScene(t *testing.T) *kafkaScene {
 	return s
 }
 
-// settled returns the first answer without an error that the super user gets: coordinators load for a moment.
+// settled returns the first response without an error that the super user gets: coordinators load for a moment.
 func (s *kafkaScene) settled(t *testing.T, req kmsg.Request) kmsg.Response {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
@@ -341,7 +341,7 @@ func kafkaUser(key kmsg.Key, lacks int) string {
 	return fmt.Sprintf("%s without %d", key.Name(), lacks)
 }
 
-// deny asks one key in all its versions, as a stranger and as those who lack one rule.
+// deny asks one key in all its versions, as an unauthorized client and as those who lack one ACL.
 func (s *kafkaScene) deny(t *testing.T, stranger kafkaWire, api kmsg.ApiVersionsResponseApiKey, row kafkaKey) {
 	key := kmsg.Key(api.ApiKey)
 	for v := api.MinVersion; v <= api.MaxVersion; v++ {
@@ -362,15 +362,15 @@ func (s *kafkaScene) deny(t *testing.T, stranger kafkaWire, api kmsg.ApiVersions
 	}
 }
 
-// Goal: every key takes the rules that it takes in Kafka; what is denied changes nothing, is told where Kafka tells it, and looks
-// the same for what exists and what does not. Method: a table that must have each served key. A stranger asks in every version,
-// then users who lack one rule, then those who have all, whose changes the same look at the state must find.
+// Goal: every key takes the ACLs that it takes in Kafka; what is denied changes nothing, is told where Kafka tells it, and looks
+// the same for what exists and what does not. Method: a table that must have each served key. An unauthorized client asks in
+// every version, then users who lack one ACL, then those who have all, whose changes the same look at the state must find.
 func TestKafkaEveryKey(t *testing.T) {
 	t.Parallel()
 	s := newKafkaScene(t)
 	s.grant(t)
 	before, stranger := s.state(t), s.kafkaWire(t, "stranger")
-	s.served = slices.DeleteFunc(s.served, func(api kmsg.ApiVersionsResponseApiKey) bool { // a login needs no rule
+	s.served = slices.DeleteFunc(s.served, func(api kmsg.ApiVersionsResponseApiKey) bool { // an authentication needs no ACL
 		return api.ApiKey == kmsg.SASLHandshake.Int16() || api.ApiKey == kmsg.SASLAuthenticate.Int16()
 	})
 	for _, api := range s.served {
@@ -405,8 +405,8 @@ func TestKafkaEveryKey(t *testing.T) {
 	allow(kmsg.DeleteTopics, 6)
 }
 
-// Goal: a client is told what it may do, and a topic that is denied costs it nothing of the others. Method: a user with a few rules
-// asks for operations, for positions in two topics, and for a topic that it may describe and not make.
+// Goal: a client is told what it may do, and a topic that is denied costs it nothing of the others. Method: a user with a few
+// ACLs asks for operations, for offsets in two topics, and for a topic that it may describe and not make.
 func TestKafkaPartlyAllowed(t *testing.T) {
 	t.Parallel()
 	s := newKafkaScene(t)
@@ -441,7 +441,7 @@ func TestKafkaPartlyAllowed(t *testing.T) {
 }
 
 // Goal: a quota holds a producer and a consumer, and nobody else. Method: a record a tenth above the second that an account has
-// saved up; the answer tells the pause, and the next request is not answered before it is over. Load only makes that later.
+// saved up; the response tells the pause, and the next request is not answered before it is over. Load only makes that later.
 func TestKafkaQuotaHolds(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, func(c *cluster.Config) { c.Security.SuperUsers = []string{"producer", "consumer", "other"} })

@@ -21,8 +21,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Goal: the audit has logins, refusals and changes, also those just before the member closes, and no data or password. Method: an
-// admin and a user work over gRPC; the member is closed at once, and its directory is read by the next one.
+// Goal: the audit has authentications, errors and changes, also those just before the node closes, and no data or password.
+// Method: an admin and a user work over gRPC; the node is closed at once, and its directory is read by the next one.
 func TestAuditTellsWhatHappened(t *testing.T) {
 	t.Parallel()
 	w, ctx := newWorld(t), within(t)
@@ -94,7 +94,7 @@ func auditIn(t *testing.T, dir string) (lines []string) {
 }
 
 // Goal: health tells of a certificate that soon expires, does not name the advertised address, or cannot be used, and only while
-// that is so. Method: exchange the files of a running member.
+// that is so. Method: exchange the files of a running node.
 func TestHealthTellsOfCertificates(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, func(c *cluster.Config) { c.AdvertisedKafka = "localhost:9092" })
@@ -119,7 +119,8 @@ func TestHealthTellsOfCertificates(t *testing.T) {
 	expect("")
 }
 
-// Goal: health tells of a link that is a way around the logins. Method: a member that others can join, with a secret and without.
+// Goal: health tells of a link that is a way around the authentications. Method: a node that others can join, with a secret and
+// without.
 func TestHealthTellsOfAnOpenLink(t *testing.T) {
 	t.Parallel()
 	for _, secret := range []string{"", "sixteen or more bytes"} {

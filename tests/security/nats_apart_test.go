@@ -68,8 +68,8 @@ func TestNATSKeepsUsersApart(t *testing.T) {
 	}
 }
 
-// Goal: rights count at the moment of a delivery, whoever has made the consumer. Method: the rules of a user come and go while it
-// subscribes, waits with a pull, and listens to a push consumer whose maker has left.
+// Goal: permissions count at the moment of a delivery, whoever has made the consumer. Method: the ACLs of a user come and go
+// while it subscribes, waits with a pull, and listens to a push consumer whose maker has left.
 func TestNATSFollowsTheRules(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -17,9 +17,9 @@ import (
 // natsCall is one request to JetStream, in which @ stands for the stream. It has two messages and the consumer "c".
 type natsCall struct {
 	subject, body string
-	topic, group  access.Operation // the rules that it takes; 0: none
-	allowed       string           // part of the answer with them
-	denied        string           // part of the answer without
+	topic, group  access.Operation // the ACLs that it takes; 0: none
+	allowed       string           // part of the response with them
+	denied        string           // part of the response without
 }
 
 const (
@@ -70,9 +70,10 @@ func stateOf(admin *natsUser, stream string) string {
 	return regexp.MustCompile(`"(ts|pause_remaining)":[^,}]*`).ReplaceAllString(all, "")
 }
 
-// Goal: each request of JetStream is served with the rules that it takes; without them it changes nothing, and a stranger gets the
-// same answer whether its stream is there or not. Method: a table, whose every row a stranger sends, then a user who may know of the
-// stream and no more, then one with the row's rules. That the state does change in the end is the negative control.
+// Goal: each request of JetStream is served with the ACLs that it takes; without them it changes nothing, and an unauthorized
+// client gets the same response whether its stream is there or not. Method: a table, whose every row an unauthorized client
+// sends, then a user who may know of the stream and no more, then one with the row's ACLs. That the state does change in the end
+// is the negative control.
 func TestNATSEveryRequest(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -23,7 +23,7 @@ type natsUser struct {
 	*nats.Conn
 	t        *testing.T
 	js       js.JetStream
-	troubles chan error // what the member has said by -ERR
+	troubles chan error // what the node has said by -ERR
 }
 
 func (w *world) dialNATS(t *testing.T, options ...nats.Option) (*natsUser, error) {
@@ -54,7 +54,7 @@ func (w *world) natsAdmin(t *testing.T) *natsUser {
 	return u
 }
 
-// settle returns when the member has done all that was sent, and the client has read what it said before.
+// settle returns when the node has done all that was sent, and the client has read what it said before.
 func (u *natsUser) settle() {
 	u.t.Helper()
 	check(u.t, u.FlushTimeout(patience))
@@ -101,7 +101,7 @@ func (u *natsUser) isTold(text string) {
 	}
 }
 
-// ask returns the answer to a request as text: its status, if it has one, and its payload.
+// ask returns the response to a request as text: its status, if it has one, and its payload.
 func (u *natsUser) ask(subject, body string) string {
 	u.t.Helper()
 	m, err := u.Request(subject, []byte(body), patience)
@@ -127,15 +127,15 @@ func (u *natsUser) makeStream(name string, messages ...string) js.Stream {
 	return s
 }
 
-// forget removes the rules of a user for one kind of resource.
+// forget removes the ACLs of a user for one kind of resource.
 func (w *world) forget(t *testing.T, user string, kind access.Kind) {
 	t.Helper()
 	_, err := w.Client().DeleteRules(within(t), access.Filter{Principal: access.UserPrefix + user, Kind: kind})
 	check(t, err)
 }
 
-// Goal: a password, a token and a certificate log in, a client that does it wrong is told how, a login ends with its user, and no secret is
-// logged. Method: nats.go, and a client that types, at a real member.
+// Goal: a password, a token and a certificate authenticate, a client that does it wrong is told how, an authentication ends with
+// its user, and no secret is logged. Method: nats.go, and a client that types, at a real node.
 func TestNATSLogins(t *testing.T) {
 	t.Parallel()
 	issuer := logintest.NewFileIssuer(t)
@@ -191,8 +191,8 @@ func TestNATSLogins(t *testing.T) {
 	}
 }
 
-// Goal: with the rules that docs/nats.md names, and no other, a user works with a bucket, an object store, pull and push consumers,
-// and requests. Method: nats.go as such users.
+// Goal: with the ACLs that docs/nats.md names, and no other, a user works with a bucket, an object store, pull and push
+// consumers, and requests. Method: nats.go as such users.
 func TestNATSWithLeastRules(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -12,7 +12,8 @@ import (
 	"github.com/millstream-io/millstream/state/schema/languages"
 )
 
-// registryRow says what one route of the registry takes: an operation on the subject's topic or on the cluster, or only a login.
+// registryRow says what one route of the registry takes: an operation on the subject's topic or on the cluster, or only
+// authentication.
 type registryRow struct{ route, needs string }
 
 const (
@@ -68,8 +69,10 @@ var registryTable = []registryRow{
 // registryBody is one that every route takes.
 const registryBody = `{"schema":"\"string\"","compatibility":"FULL","mode":"READWRITE"}`
 
-// Goal: every route of the registry takes a login and the rule of its row, and who lacks it does not learn which subjects exist.
-// Method: each row gets a subject, and is asked for without a login, without a rule, and with its rule, which is the control.
+// Goal: every route of the registry needs authentication and the ACL of its row, and who lacks it does not learn which subjects
+// exist.
+// Method: each row gets a subject, and is asked for without authentication, without an ACL, and with its ACL, which is the
+// control.
 func TestRegistryEveryRoute(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, func(c *cluster.Config) { c.Schemas = languages.All() })

@@ -10,8 +10,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements"
 )
 
-// sqlRouteRow is a route of SQL, a body for it, and what that takes. Statements have their own rights: these rows show that each
-// route tells the engine who asks.
+// sqlRouteRow is a route of SQL, a body for it, and what that takes. Statements have their own permissions: these rows show that
+// each route tells the engine the caller.
 type sqlRouteRow struct{ route, body, needs string }
 
 var sqlRouteTable = []sqlRouteRow{
@@ -24,8 +24,8 @@ var sqlRouteTable = []sqlRouteRow{
 	{"GET /healthcheck", "", "anybody"},
 }
 
-// Goal: every route of SQL takes a login and the rule of its row. Method: each is asked for without a login, without a rule, and
-// with its rule, which is the control.
+// Goal: every route of SQL needs authentication and the ACL of its row. Method: each is asked for without authentication, without
+// an ACL, and with its ACL, which is the control.
 func TestSQLEveryRoute(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, func(c *cluster.Config) { c.SQL = &statements.Config{} })

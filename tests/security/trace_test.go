@@ -12,8 +12,8 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: a graph takes the right to describe its application and a trace that to read its topic, and a trace shows only applications
-// and outputs that may be described. Method: one user gets one rule after the other.
+// Goal: a graph takes the permission to describe its application and a trace that to read its topic, and a trace shows only
+// applications and outputs that may be described. Method: one user gets one ACL after the other.
 func TestTraceRights(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

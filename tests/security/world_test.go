@@ -25,7 +25,7 @@ const patience = 2 * time.Minute
 // adminPassword is that of the user "admin".
 const adminPassword = "the admin's password"
 
-// world is one member with four doors that ask for TLS and a login. Its Client is inside, and may do everything.
+// world is one node with four listeners that ask for TLS and an authentication. Its Client is inside, and may do everything.
 type world struct {
 	*cluster.Member
 	ca  *certs.Authority
@@ -33,7 +33,7 @@ type world struct {
 	log *logBook
 }
 
-// newWorld starts a member, which ends with the test. A client's certificate names the user of its CN.
+// newWorld starts a node, which ends with the test. A client's certificate names the user of its CN.
 func newWorld(t testing.TB, change ...func(*cluster.Config)) *world {
 	t.Helper()
 	w := &world{dir: t.TempDir(), log: &logBook{}}
@@ -61,7 +61,7 @@ func newWorld(t testing.TB, change ...func(*cluster.Config)) *world {
 	return w
 }
 
-// certify writes a new certificate of the member.
+// certify writes a new certificate of the node.
 func (w *world) certify(t testing.TB, hosts ...string) {
 	t.Helper()
 	pair, err := w.ca.Server(hosts...)
@@ -133,7 +133,7 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// logBook keeps what a member logs.
+// logBook keeps what a node logs.
 type logBook struct {
 	mu   sync.Mutex
 	text bytes.Buffer

@@ -2,8 +2,8 @@ package budget
 
 import "sync"
 
-// Bytes is a budget of bytes in flight. Who takes from it waits, first come first served, until the bytes fit; a single
-// taker may have more than the limit when nothing else is out. It is safe for concurrent use. A nil one has no limit.
+// Bytes is a budget of bytes in flight. Callers of Take wait, first come first served, until their bytes fit. A single caller may
+// exceed the limit when nothing else is in use. It is safe for concurrent use. A nil Bytes has no limit.
 type Bytes struct {
 	mu      sync.Mutex
 	limit   int64
@@ -22,21 +22,21 @@ func New(limit int64) *Bytes { return &Bytes{limit: limit} }
 // Limit is the size of the budget in bytes.
 func (b *Bytes) Limit() int64 { return b.limit }
 
-// Used is the number of bytes that are out. It may pass Limit, since answers are charged when they are there.
+// Used is the number of bytes in use. It may exceed Limit, because responses are charged when they already exist.
 func (b *Bytes) Used() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.used
 }
 
-// Waiting is how many wait for room.
+// Waiting is how many callers are blocked in Take.
 func (b *Bytes) Waiting() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.waiting)
 }
 
-// Take blocks until n bytes fit or stop is closed; ok reports which, and waited whether it had to.
+// Take blocks until n bytes fit or stop is closed; ok reports which, and waited whether it blocked.
 func (b *Bytes) Take(stop <-chan struct{}, n int64) (waited, ok bool) {
 	if b == nil {
 		return false, true
@@ -104,7 +104,7 @@ func (b *Bytes) Give(n int64) { b.Force(-n) }
 
 func (b *Bytes) fits(n int64) bool { return b.used <= 0 || b.used+n <= b.limit }
 
-// serve wakes those at the head of the queue that fit.
+// serve wakes the waiters at the head of the queue whose bytes fit.
 func (b *Bytes) serve() {
 	for len(b.waiting) > 0 && b.fits(b.waiting[0].n) {
 		w := b.waiting[0]

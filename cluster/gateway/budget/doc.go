@@ -1,9 +1,10 @@
-// Package budget bounds the bytes of requests and answers that are in flight, over all doors of a member.
+// Package budget bounds the bytes of requests and responses in flight, over all gateways of a node. It is the node's backpressure
+// on clients.
 //
-//	door → Take → request → port → answer → Force → written → Give
+//	gateway → Take → request → port → response → Force → written → Give
 //
-// A request waits in its socket until its bytes fit. What a request in hand needs on top is charged without waiting,
-// since who holds some already and waited for more would hold up all others; the next request waits instead.
+// A request waits in its socket until its bytes fit. What a running request needs in addition is charged without waiting, because
+// a request that held some bytes and waited for more would block all others. The next request waits instead.
 //
-// Invariants: those who wait are served in their order; what was taken is given back once.
+// Invariants: waiters are served in order; bytes that were taken are given back once.
 package budget

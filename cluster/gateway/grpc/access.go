@@ -20,7 +20,7 @@ type rights struct {
 func (s *rights) WhoAmI(ctx context.Context, _ *apiv1.WhoAmIRequest) (*apiv1.WhoAmIResponse, error) {
 	who := whoOf(ctx)
 	p := who.Principal
-	if p == nil { // a door that asks lets nobody get this far
+	if p == nil { // only at a listener without authentication
 		return &apiv1.WhoAmIResponse{User: access.Anonymous, Host: listener.Origin{Remote: who.Remote}.Host(), SuperUser: true}, nil
 	}
 	out := &apiv1.WhoAmIResponse{User: p.Name, Method: p.Method, Host: p.Host, SuperUser: p.Super}
@@ -109,7 +109,7 @@ func (s *rights) AlterQuotas(ctx context.Context, r *apiv1.AlterQuotasRequest) (
 	return &apiv1.AlterQuotasResponse{Results: results}, err
 }
 
-// change asks the port for n changes, and waits for what becomes of each.
+// change requests n changes from the port, and waits for the result of each.
 func (s *rights) change(ctx context.Context, what string, n int, ask func(done func([]error))) ([]*apiv1.AccessResult, error) {
 	if err := s.d.some(what, n); err != nil {
 		return nil, err

@@ -51,7 +51,7 @@ func TestBorrowedComesBack(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s.until("the first read", func() bool { return port.lent.Load() > 0 }) // another message may go before its answer
+			s.until("the first read", func() bool { return port.lent.Load() > 0 }) // another message may go before its response
 			if lent, back := port.lent.Load(), port.back.Load(); lent != 1 || back != 0 {
 				t.Fatalf("%d borrowed, %d given back before they were sent", lent, back)
 			}

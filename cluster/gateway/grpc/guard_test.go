@@ -32,8 +32,8 @@ func (guard) Leader(broker.Who, broker.TopicRef, record.Partition) broker.Leader
 	return broker.Leadership{Member: 1, Known: true}
 }
 
-// Goal: a guard before the port decides alone who learns of a topic. Method: calls that list, name and write to a topic
-// that is there, by a stranger, to whom there is none, and by an insider.
+// Goal: a guard before the port decides alone who learns of a topic. Method: calls that list, name and write to a topic that is
+// there, by an unauthorized client, to whom there is none, and by an insider.
 func TestGuardHidesTopics(t *testing.T) {
 	port := newHeldPort()
 	port.answer()

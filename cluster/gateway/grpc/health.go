@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	watchPause   = time.Second            // how often the member is asked for those who watch
-	healthLasts  = 100 * time.Millisecond // how long an answer is good for everybody
-	checkTimeout = 2 * time.Second        // of one question; then the member is not ready
+	watchInterval = time.Second            // how often readiness is checked for Watch calls
+	healthTTL     = 100 * time.Millisecond // how long a result is cached for all callers
+	checkTimeout  = 2 * time.Second        // of one check; after it the node counts as not ready
 )
 
 const (
@@ -23,17 +23,17 @@ const (
 	noService  = healthv1.HealthCheckResponse_SERVICE_UNKNOWN
 )
 
-// health is the service of that name. The member as a whole, which has the empty name, and each of its services are as
-// ready as the HTTP door says.
+// health implements gRPC's health service. The node as a whole, which has the empty name, and each of its services are as ready
+// as /readyz says.
 type health struct {
 	healthv1.UnimplementedHealthServer
 	ready    func(context.Context) []string
 	services func() map[string]rpc.ServiceInfo
 
-	end    func() // says that the door closes; idempotent
+	end    func() // marks the gateway as closing; idempotent
 	ending chan struct{}
 
-	mu   sync.Mutex // held while the member is asked
+	mu   sync.Mutex // held during a readiness check
 	at   time.Time
 	last healthv1.HealthCheckResponse_ServingStatus
 }
@@ -48,12 +48,12 @@ func newHealth(s *rpc.Server, ready func(context.Context) []string) *health {
 func (h *health) Check(ctx context.Context, r *healthv1.HealthCheckRequest) (*healthv1.HealthCheckResponse, error) {
 	now := h.of(ctx, r.Service)
 	if now == noService {
-		return nil, status.Errorf(codes.NotFound, "this member has no service %q", r.Service)
+		return nil, status.Errorf(codes.NotFound, "this node has no service %q", r.Service)
 	}
 	return &healthv1.HealthCheckResponse{Status: now}, nil
 }
 
-// List implements the service. A stranger hears of the member as a whole only.
+// List implements the service. An unauthenticated caller gets only the state of the node as a whole.
 func (h *health) List(ctx context.Context, _ *healthv1.HealthListRequest) (*healthv1.HealthListResponse, error) {
 	now := &healthv1.HealthCheckResponse{Status: h.of(ctx, "")}
 	all := map[string]*healthv1.HealthCheckResponse{"": now}
@@ -65,9 +65,9 @@ func (h *health) List(ctx context.Context, _ *healthv1.HealthListRequest) (*heal
 	return &healthv1.HealthListResponse{Statuses: all}, nil
 }
 
-// Watch implements the service: it tells how things stand, and then each change.
+// Watch implements the service: it sends the current state, and then each change.
 func (h *health) Watch(r *healthv1.HealthCheckRequest, s healthv1.Health_WatchServer) error {
-	look := time.NewTicker(watchPause)
+	look := time.NewTicker(watchInterval)
 	defer look.Stop()
 	said, ending := healthv1.HealthCheckResponse_UNKNOWN, h.ending
 	for {
@@ -87,7 +87,7 @@ func (h *health) Watch(r *healthv1.HealthCheckRequest, s healthv1.Health_WatchSe
 	}
 }
 
-// of is the state of a service; "" is the whole member.
+// of returns the state of a service; "" is the whole node.
 func (h *health) of(ctx context.Context, service string) healthv1.HealthCheckResponse_ServingStatus {
 	if _, known := h.services()[service]; !known && service != "" {
 		return noService
@@ -99,8 +99,8 @@ func (h *health) of(ctx context.Context, service string) healthv1.HealthCheckRes
 		return notServing
 	default:
 	}
-	if h.at.IsZero() || time.Since(h.at) >= healthLasts {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkTimeout) // others wait for this answer too
+	if h.at.IsZero() || time.Since(h.at) >= healthTTL {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkTimeout) // other callers wait for this result too
 		defer cancel()
 		h.last = serving
 		if len(h.ready(ctx)) > 0 {

@@ -58,9 +58,8 @@ func TestFetchTakesTurns(t *testing.T) {
 	}
 }
 
-// Goal: an answer of structured records keeps to its bound however well the batches were compressed. Method:
-// a record of a megabyte of zeros in each of many partitions, read under a bound of 100 kB; then the others,
-// from where they are.
+// Goal: a response of structured records keeps to its bound however well the batches were compressed. Method: a record of a
+// megabyte of zeros in each of many partitions, read under a bound of 100 kB; then the others, from where they are.
 func TestReadOpensToBound(t *testing.T) {
 	const partitions, size = 8, 1 << 20
 	w := newWorld(t)

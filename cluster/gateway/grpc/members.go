@@ -20,7 +20,7 @@ type members struct {
 // DescribeState implements apiv1.MembersServer.
 func (s *members) DescribeState(ctx context.Context, _ *apiv1.DescribeStateRequest) (*apiv1.DescribeStateResponse, error) {
 	o, err := answerOf(ctx, func(done func(broker.Overview)) { s.d.port.Overview(whoOf(ctx), s.d.by(ctx), done) })
-	if code := fault.CodeOf(o.Err); code.Denied() || code == fault.AuthenticationFailed { // others are the controller's
+	if code := fault.CodeOf(o.Err); code.Denied() || code == fault.AuthenticationFailed { // other errors come from the controller
 		err = o.Err
 	}
 	if err != nil {

@@ -16,13 +16,13 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// queue serves apiv1.Queue. Its enums have the numbers of those of package client.
+// queue serves apiv1.Queue. Its enums have the same numbers as those of package client.
 type queue struct {
 	apiv1.UnimplementedQueueServer
 	d *door
 }
 
-// of is the queues as the caller sees them. What follows is a wait.
+// of returns the queues as the caller sees them. The time from here on counts as waiting, not as work.
 func (s *queue) of(ctx context.Context) queues.Caller {
 	waits(ctx)
 	return queues.Caller{Port: s.d.port, Who: whoOf(ctx), Now: s.d.o.Now, Stop: s.d.draining}
@@ -135,7 +135,7 @@ func queueCounts(c client.QueueCounts) *apiv1.QueueCounts {
 	}
 }
 
-// asText mends what came through other doors: one string that is no UTF-8 would cost the whole answer.
+// asText repairs strings that came through other gateways: one that is not UTF-8 would fail the whole response.
 func asText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
 // Take implements apiv1.QueueServer.
@@ -148,7 +148,7 @@ func (s *queue) Take(ctx context.Context, r *apiv1.TakeRequest) (*apiv1.TakeResp
 		QueueName: queueName(r), MaxRecords: int(min(r.MaxRecords, math.MaxInt32)), MaxBytes: answerBytes(r.MaxBytes),
 		MaxWait: s.d.waitWithin(of.Who, wire.Duration(int64(r.MaxWaitMs))),
 	})
-	if len(got) > 0 && of.Who.Principal != nil { // what is refused here comes again after its ack wait
+	if len(got) > 0 && of.Who.Principal != nil { // records that are denied here are redelivered after their ack wait
 		err = cmp.Or(s.d.stillReads(of.Who, broker.TopicRef{Name: r.Topic}),
 			s.d.port.Authorize(of.Who, access.Read, access.Resource{Kind: access.Group, Name: r.Name}))
 	}

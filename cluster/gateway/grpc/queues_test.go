@@ -41,7 +41,7 @@ func (p *heldPort) Settle(_ broker.At, _ stream.Settle, done func(stream.Done, e
 	done(stream.Done{}, nil)
 }
 
-// Goal: bytes that protobuf takes for no text cost no answer, and numbers that name nothing are refused, not taken for others.
+// Goal: bytes that protobuf takes for no text cost no response, and numbers that name nothing are rejected, not taken for others.
 // Method: calls that the Go client never makes.
 func TestQueueCalls(t *testing.T) {
 	s := serve(t, newHeldPort(), Options{})
@@ -67,8 +67,8 @@ func TestQueueCalls(t *testing.T) {
 	refused(c.ResetQueue(s.ctx, &apiv1.ResetQueueRequest{Topic: "t", Name: "q", Partitions: []*apiv1.QueueReset{{Offset: proto.Int64(-1)}}}))
 }
 
-// Goal: a condition is never passed over. Method: requests that are not whole; and a whole one without the field that a member
-// of an earlier build does not know, whose refusal the Go client knows by its words.
+// Goal: a condition is never passed over. Method: requests that are not whole; and a whole one without the field that a node of
+// an earlier build does not know, whose error the Go client knows by its words.
 func TestConditionIsNotIgnored(t *testing.T) {
 	port := newHeldPort()
 	port.answer()

@@ -12,18 +12,18 @@ import (
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 )
 
-// The least uses, which ask what is owed of a quota. A client pays that before its next work, not after the last one: so no
-// answer waits in memory, and giving a call up saves nothing.
+// The smallest uses, which query the throttle time of a quota. A client is throttled before its next work, not after the last, so
+// no response waits in memory and canceling a call does not avoid it.
 var (
 	aWrite = listener.Use{Produced: 1, Busy: 1}
 	aRead  = listener.Use{Fetched: 1, Busy: 1}
 	aCall  = listener.Use{Busy: 1}
 )
 
-// metered reports whether there is a quota at all.
+// metered reports whether any quota exists.
 func (d *door) metered() bool { return d.o.Security.Quotas != nil && d.o.Security.Quotas.Any() }
 
-// used counts a use, which is paid for before the next.
+// used charges a use. The client is throttled before its next one.
 func (d *door) used(who broker.Who, use listener.Use) {
 	use.Deferred = true
 	if d.metered() {
@@ -31,7 +31,7 @@ func (d *door) used(who broker.Who, use listener.Use) {
 	}
 }
 
-// owed is how long who has to pause before a use of the kind of least.
+// owed is the throttle time of who before a use of the same kind as least.
 func (d *door) owed(who broker.Who, least listener.Use) time.Duration {
 	if !d.metered() || d.life.Err() != nil {
 		return 0
@@ -39,12 +39,12 @@ func (d *door) owed(who broker.Who, least listener.Use) time.Duration {
 	return d.o.Security.Quotas.Charge(who, least)
 }
 
-// pay is listener.Pay at this door.
+// pay is listener.Pay for this gateway.
 func (d *door) pay(stop <-chan struct{}, who broker.Who, least listener.Use, owed time.Duration) bool {
 	return listener.Pay(stop, d.draining, owed, func() time.Duration { return d.owed(who, least) })
 }
 
-// payUp blocks until who may go on, or ctx ends.
+// payUp blocks until who is within its quota, or ctx ends.
 func (d *door) payUp(ctx context.Context, who broker.Who, least listener.Use) error {
 	if !d.pay(ctx.Done(), who, least, d.owed(who, least)) {
 		return ctx.Err()
@@ -52,7 +52,7 @@ func (d *door) payUp(ctx context.Context, who broker.Who, least listener.Use) er
 	return nil
 }
 
-// meter holds a unary call to its quotas. DescribeCluster is free: clients tell by it whether a member is alive.
+// meter applies quotas to a unary call. DescribeCluster is exempt, because clients use it to check that a node is alive.
 func (d *door) meter(ctx context.Context, method string, req any, call func(context.Context) (any, error)) (any, error) {
 	if !d.metered() || !strings.HasPrefix(method, ownMethods) || method == apiv1.Topics_DescribeCluster_FullMethodName {
 		return call(ctx)
@@ -81,7 +81,7 @@ func (d *door) meter(ctx context.Context, method string, req any, call func(cont
 	return answer, err
 }
 
-// work adds up how long one goroutine has worked for a client, without its waits. Nil measures nothing.
+// work measures how long one goroutine has worked for a client, without its waits. A nil work measures nothing.
 type work struct {
 	since time.Time // zero while it waits
 	busy  time.Duration
@@ -96,7 +96,7 @@ func withWork(ctx context.Context) (context.Context, *work) {
 
 func (w *work) begin() { w.since = time.Now() }
 
-// take stops, and returns what has come together since it was called last.
+// take stops the clock, and returns the time measured since its last call.
 func (w *work) take() time.Duration {
 	w.rest()
 	busy := w.busy
@@ -113,7 +113,7 @@ func (w *work) rest() (was bool) {
 	return true
 }
 
-// waits says that a call waits from now on, until what it returns is called.
+// waits stops a call's work clock until the returned function is called.
 func waits(ctx context.Context) (over func()) {
 	if w, _ := ctx.Value(workKey{}).(*work); w.rest() {
 		return w.begin
@@ -121,7 +121,7 @@ func waits(ctx context.Context) (over func()) {
 	return func() {}
 }
 
-// answerOf is broker.Await, of which the asking is work and the rest is not.
+// answerOf is broker.Await. Sending the request counts as work; waiting for the response does not.
 func answerOf[A any](ctx context.Context, ask func(done func(A))) (A, error) {
 	over := func() {}
 	defer func() { over() }()
@@ -131,7 +131,7 @@ func answerOf[A any](ctx context.Context, ask func(done func(A))) (A, error) {
 	})
 }
 
-// opened is opener.records, whose time counts for who: it may decompress.
+// opened is opener.records, with its time charged to who, because it may decompress.
 func (d *door) opened(who broker.Who, o *opener, room int) ([]*apiv1.Record, int, error) {
 	if d.metered() {
 		begun := time.Now()

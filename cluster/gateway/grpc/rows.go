@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// maxTargetBytes bounds the names of a store: each refusal of a key may repeat them.
+// maxTargetBytes bounds the names that identify a state store, because the error for each key may repeat them.
 const maxTargetBytes = 4 << 10
 
 // rows serves apiv1.Rows.
@@ -25,7 +25,7 @@ type rows struct {
 func (s *rows) GetRows(r *apiv1.GetRowsRequest, out apiv1.Rows_GetRowsServer) error {
 	if len(r.Keys) > query.MaxGets {
 		return fault.New(fault.InvalidRequest, "%d keys in one request, at most %d are taken", len(r.Keys), query.MaxGets).
-			WithHint("ask for fewer at a time")
+			WithHint("request fewer at a time")
 	}
 	if n := proto.Size(r.Target); n > maxTargetBytes {
 		return fault.New(fault.InvalidRequest, "the target has %d bytes, at most %d are taken", n, maxTargetBytes).

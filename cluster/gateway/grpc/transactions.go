@@ -178,7 +178,7 @@ func checkTransactionalID(id string) error {
 func checkProducer(id int64, epoch int32) error {
 	if id < 0 || epoch < 0 || epoch > math.MaxInt16 {
 		return fault.New(fault.InvalidRequest, "producer %d, epoch %d: one of them is out of range", id, epoch).
-			WithHint("send them as they were told")
+			WithHint("send them as the node returned them")
 	}
 	return nil
 }
@@ -189,7 +189,7 @@ func transactorOf(t *apiv1.Transactor) (broker.Transactor, error) {
 	}, cmp.Or(checkTransactionalID(t.GetTransactionalId()), checkProducer(t.GetProducerId(), t.GetProducerEpoch()))
 }
 
-// transactor is t on the wire. Kafka's clients may have named it with any bytes, and a string of protobuf has to be UTF-8.
+// transactor converts t to protobuf. A Kafka client may use any bytes as the id, but a protobuf string must be UTF-8.
 func transactor(t broker.Transactor) *apiv1.Transactor {
 	return &apiv1.Transactor{TransactionalId: strings.ToValidUTF8(t.ID, "?"), ProducerId: int64(t.Producer), ProducerEpoch: int32(t.Epoch)}
 }

@@ -11,22 +11,23 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
-// toPlainClients answers a client without TLS at a door with it.
-const toPlainClients = "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 64\r\n\r\n" +
-	"this door speaks TLS only; ask for https:// in place of http://\n"
+// plaintextResponse is the response to a plaintext client at a TLS listener.
+const plaintextResponse = "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 68\r\n\r\n" +
+	"this listener speaks TLS only; ask for https:// in place of http://\n"
 
-// What is read of such a client, and for how long, so that closing does not take the answer away.
+// How much is read from such a client, and for how long, so that closing does not reset the connection before the response
+// arrives.
 const (
 	plainBytes = 64 << 10
 	plainTime  = time.Second
 )
 
-// handshakes is a listener whose connections have their TLS behind them. Package net/http would do that by itself, but tell
-// nobody of those that fail.
-type handshakes struct {
+// tlsListener is a listener whose connections have completed the TLS handshake. Package net/http could do the handshake, but would
+// not report failures.
+type tlsListener struct {
 	net.Listener
-	entrance listener.Security
-	life     context.Context
+	security listener.Security
+	ctx      context.Context
 	end      context.CancelFunc
 	ready    chan accepted
 	wg       sync.WaitGroup
@@ -37,19 +38,19 @@ type accepted struct {
 	err  error
 }
 
-// shakeHands takes the connections of l, which have a visit each.
-func shakeHands(l net.Listener, e listener.Security) *handshakes {
-	h := &handshakes{Listener: l, entrance: e, ready: make(chan accepted)}
-	h.life, h.end = context.WithCancel(context.Background())
+// shakeHands accepts the connections of l, each of which has a listener.Session.
+func shakeHands(l net.Listener, e listener.Security) *tlsListener {
+	h := &tlsListener{Listener: l, security: e, ready: make(chan accepted)}
+	h.ctx, h.end = context.WithCancel(context.Background())
 	h.wg.Go(func() {
-		for h.life.Err() == nil {
+		for h.ctx.Err() == nil {
 			c, err := l.Accept()
 			if err != nil {
-				h.hand(accepted{err: err}) // the server pauses, or closes this
+				h.deliver(accepted{err: err}) // the server backs off, or closes this listener
 				continue
 			}
 			h.wg.Go(func() {
-				if ready := h.greet(c); ready == nil || !h.hand(accepted{conn: ready}) {
+				if ready := h.handshake(c); ready == nil || !h.deliver(accepted{conn: ready}) {
 					_ = c.Close()
 				}
 			})
@@ -58,28 +59,28 @@ func shakeHands(l net.Listener, e listener.Security) *handshakes {
 	return h
 }
 
-func (h *handshakes) hand(a accepted) bool {
+func (h *tlsListener) deliver(a accepted) bool {
 	select {
 	case h.ready <- a:
 		return true
-	case <-h.life.Done():
+	case <-h.ctx.Done():
 		return false
 	}
 }
 
-// greet returns what the server reads of a connection; nil: it is turned away.
-func (h *handshakes) greet(c net.Conn) net.Conn {
+// handshake does the handshake and begins the session. It returns the connection for the server, or nil if it is rejected.
+func (h *tlsListener) handshake(c net.Conn) net.Conn {
 	v := listener.SessionOf(c)
-	if h.entrance.TLS == nil {
+	if h.security.TLS == nil {
 		if v.Begin(nil) != nil {
 			return nil
 		}
 		return c
 	}
-	secure, _, err := h.entrance.Secure(h.life, c, "h2", "http/1.1")
+	secure, _, err := h.security.Secure(h.ctx, c, "h2", "http/1.1")
 	if errors.Is(err, listener.ErrPlainText) {
 		_ = c.SetDeadline(time.Now().Add(plainTime)) // whatever fails here, the connection is closed next
-		_, _ = io.WriteString(c, toPlainClients)
+		_, _ = io.WriteString(c, plaintextResponse)
 		_, _ = io.CopyN(io.Discard, c, plainBytes)
 	}
 	if err != nil || v.Begin(new(secure.ConnectionState())) != nil {
@@ -89,17 +90,17 @@ func (h *handshakes) greet(c net.Conn) net.Conn {
 }
 
 // Accept implements net.Listener.
-func (h *handshakes) Accept() (net.Conn, error) {
+func (h *tlsListener) Accept() (net.Conn, error) {
 	select {
 	case a := <-h.ready:
 		return a.conn, a.err
-	case <-h.life.Done():
+	case <-h.ctx.Done():
 		return nil, net.ErrClosed
 	}
 }
 
-// Close implements net.Listener. It waits for the handshakes, which it cuts short.
-func (h *handshakes) Close() error {
+// Close implements net.Listener. It aborts running handshakes and waits for them.
+func (h *tlsListener) Close() error {
 	h.end()
 	err := h.Listener.Close()
 	h.wg.Wait()

@@ -68,8 +68,8 @@ var documents = map[string]string{
 	"/apps/a%2Fb%20%3F": emptyReport,
 }
 
-// Goal: what the port reports is told as JSON, by a name whatever that holds; the port learns who asks; a refusal has its
-// status and its words. Method: a port that knows one of each.
+// Goal: what the port reports is told as JSON, by a name whatever that holds; the port learns the caller; an error has its status
+// and its words. Method: a port that knows one of each.
 func TestReports(t *testing.T) {
 	port := &reporter{}
 	d := openBefore(t, port, Options{})
@@ -95,11 +95,11 @@ func TestReports(t *testing.T) {
 	}
 }
 
-// Goal: a member that starts says so where its port is asked for, and answers all else. Method: a door without a port.
+// Goal: a node that starts says so where its port is asked for, and answers all else. Method: a listener without a port.
 func TestReportsOfAStartingMember(t *testing.T) {
 	d := open(t, Options{})
 	for path := range documents {
-		if code, text := d.get(path); code != 503 || !strings.Contains(text, "the member is starting; try again") {
+		if code, text := d.get(path); code != 503 || !strings.Contains(text, "the node is starting; try again") {
 			t.Errorf("%s: %d %q", path, code, text)
 		}
 	}

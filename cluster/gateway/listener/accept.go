@@ -12,8 +12,8 @@ import (
 // acceptBackoff applies after an error of Accept.
 var acceptBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: time.Second}
 
-// Accept gives the connections of l to open until ctx ends or l is closed, and closes l. Other errors, such as a lack of file
-// descriptors, may pass: failed hears of each, and of the pause that follows.
+// Accept passes the connections of l to open until ctx ends or l is closed, and closes l. It retries other errors, such as a lack
+// of file descriptors, and reports each to failed with the backoff that follows.
 func Accept(ctx context.Context, l net.Listener, open func(net.Conn), failed func(err error, delay time.Duration)) {
 	defer Close(l)
 	defer context.AfterFunc(ctx, func() { Close(l) })()

@@ -19,31 +19,31 @@ type fakeConn struct {
 func (s *fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(s.from), Port: 1} }
 func (s *fakeConn) Close() error         { s.closed = true; return nil }
 
-// hall is a lobby whose connections come when the test says so.
-type hall struct {
+// fakeListener is a limited listener whose connections arrive when the test says so.
+type fakeListener struct {
 	net.Listener
 	next    *fakeConn
 	limiter net.Listener
 	turned  chan Reason
 }
 
-func newHall(connections int) *hall {
-	h := &hall{turned: make(chan Reason, 20*MaxPending)}
+func newFakeListener(connections int) *fakeListener {
+	h := &fakeListener{turned: make(chan Reason, 20*MaxPending)}
 	security := Security{TLS: &tls.Config{}, Rejected: func(_ string, why Reason, _ error) { h.turned <- why }}
 	h.limiter = Limit(h, Limits{Security: security, Connections: connections})
 	return h
 }
 
-func (h *hall) Accept() (net.Conn, error) { return h.next, nil }
+func (h *fakeListener) Accept() (net.Conn, error) { return h.next, nil }
 
-func (h *hall) come(from string) (net.Conn, *fakeConn) {
+func (h *fakeListener) come(from string) (net.Conn, *fakeConn) {
 	h.next = &fakeConn{from: from}
 	c, _ := h.limiter.Accept()
 	return c, h.next
 }
 
-// Goal: a crowd is bounded, and keeps nobody out. Method: somebody comes into a full lobby and stays while many more come: from
-// another address, from the same one, silent, or stalled in their logins. The control is one that must go.
+// Goal: a crowd is bounded, and keeps nobody out. Method: somebody connects at the pending limit and stays while many more come:
+// from another address, from the same one, silent, or stalled in their authentications. The control is one that must go.
 func TestCrowdKeepsNobodyOut(t *testing.T) {
 	for name, c := range map[string]struct {
 		from, crowd     string
@@ -59,7 +59,7 @@ func TestCrowdKeepsNobodyOut(t *testing.T) {
 		"control: silent itself": {"10.0.0.1", "10.0.0.1", false, false, MaxPending, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			h := newHall(1)
+			h := newFakeListener(1)
 			crowd := func(n int) {
 				for range n {
 					if g, _ := h.come(c.crowd); c.stalled {
@@ -80,10 +80,11 @@ func TestCrowdKeepsNobodyOut(t *testing.T) {
 	}
 }
 
-// Goal: only those who wait have a deadline, and places come back once. Method: three connections at a door for one, in fake time.
+// Goal: only those who wait have a deadline, and places come back once. Method: three connections at a listener for one, in fake
+// time.
 func TestPlacesAndDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHall(1)
+		h := newFakeListener(1)
 		first, in := h.come("10.0.0.1")
 		second, out := h.come("10.0.0.1")
 		if err := errors.Join(Admit(first), Admit(first)); err != nil {
@@ -106,11 +107,12 @@ func TestPlacesAndDeadline(t *testing.T) {
 	})
 }
 
-// Goal: strangers cannot take the memory of a small machine. Method: a full crowd at doors with little, some and much of it.
+// Goal: unauthenticated clients cannot take the memory of a small machine. Method: a full crowd at listeners with little, some
+// and much of it.
 func TestLobbyFitsItsMemory(t *testing.T) {
 	for bytes, want := range map[int64]int{1: minPending, 32 << 20: 128, 1 << 40: MaxPending} {
 		synctest.Test(t, func(t *testing.T) {
-			h, turned := &hall{}, 0
+			h, turned := &fakeListener{}, 0
 			security := Security{TLS: &tls.Config{}, PendingBytes: bytes, Rejected: func(string, Reason, error) { turned++ }}
 			h.limiter = Limit(h, Limits{Security: security, Connections: 1})
 			for range 2 * MaxPending {
@@ -123,12 +125,13 @@ func TestLobbyFitsItsMemory(t *testing.T) {
 	}
 }
 
-// Goal: logins finish although newcomers fill the lobby in half the time that one takes, and few that have begun are undone. Method:
-// in fake time one comes each millisecond, and logs in two lobbies later. Then logins stall, and newcomers must have places again.
+// Goal: authentications finish although newcomers reach the pending limit in half the time that one takes, and few that have
+// begun are undone. Method: in fake time one comes each millisecond, and authenticates after twice the pending limit has arrived.
+// Then authentications stall, and newcomers must have places again.
 func TestStormUndoesFewLogins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const takes, all = 2 * MaxPending, 12 * MaxPending
-		h := newHall(all)
+		h := newFakeListener(all)
 		var seated [all]net.Conn
 		in, undone := 0, 0
 		for i := range all {
@@ -172,7 +175,7 @@ func TestStormUndoesFewLogins(t *testing.T) {
 // Goal: without security, a bounded number of connections over the limit reach the gateway, and hold no slot. Method: one slot and
 // one overflow connection; the third connection is closed in Accept, whose callback frees the slot for the fourth.
 func TestOverflow(t *testing.T) {
-	h := &hall{}
+	h := &fakeListener{}
 	var first net.Conn
 	h.limiter = Limit(h, Limits{Connections: 1, Overflow: 1, Full: func(net.Conn) {
 		_ = first.Close()

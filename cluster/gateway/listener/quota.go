@@ -9,24 +9,24 @@ import (
 // Use is what a request has cost.
 type Use struct {
 	Produced, Fetched int           // bytes
-	Busy              time.Duration // that the door worked for it, without waiting
-	Deferred          bool          // the door does not pause now: it asks again before the client's next work
+	Busy              time.Duration // how long the gateway worked for it, without waits
+	Deferred          bool          // the gateway does not throttle now, but checks again before the client's next work
 }
 
-// Quotas holds clients to their shares. It is safe for concurrent use, and does not block.
+// Quotas enforces client quotas. It is safe for concurrent use, and does not block.
 type Quotas interface {
-	// Any reports whether there is a quota at all. A door need not measure while there is none.
+	// Any reports whether any quota exists. A gateway need not measure while there is none.
 	Any() bool
-	// Charge counts a use, and returns for how long the door is to take nothing more from that client: at most MaxPause, and 0 for a
-	// deferred use. An empty use is fine.
+	// Charge counts a use, and returns the throttle time, for which the gateway takes nothing more from that client: at most
+	// MaxPause, and 0 for a deferred use. An empty use is allowed.
 	Charge(who caller.Who, use Use) time.Duration
 }
 
-// MaxPause bounds one pause of Quotas, so that clients do not take it for a dead member. What is still owed comes with the next.
+// MaxPause bounds one throttle time, so that clients do not mistake it for a dead node. The remainder comes with the next.
 const MaxPause = 10 * time.Second
 
-// Pay pauses for what is owed, and behind a pause of MaxPause for what rest says. It reports false where stop was closed first. A door
-// that is closing holds nobody back.
+// Pay waits for the throttle time owed, and after a full MaxPause for what rest returns. It reports false if stop is closed
+// first. It returns at once when the gateway is closing.
 func Pay(stop, closing <-chan struct{}, owed time.Duration, rest func() time.Duration) bool {
 	for owed > 0 {
 		select {

@@ -21,33 +21,33 @@ const (
 	Unreadable Reason = "unreadable" // the client does not speak the listener's protocol
 )
 
-// reportsAMinute bounds the log lines of each reason. Anybody who reaches a door can cause them.
-const reportsAMinute = 20
+// reportsPerMinute bounds the log lines of each reason. Any client that reaches a listener can cause them.
+const reportsPerMinute = 20
 
 var reports = map[Reason]string{
-	Crowded:    "connection closed before its login: too many wait for one",
-	Late:       "connection closed: no login in time",
-	Full:       "connection closed: the door has all that it takes",
-	PlainText:  "a client without TLS: this door speaks TLS only",
-	SpeaksTLS:  "a client with TLS: this door has none",
+	Crowded:    "connection closed before authentication: too many are pending",
+	Late:       "connection closed: not authenticated in time",
+	Full:       "connection closed: the listener has reached its connection limit",
+	PlainText:  "a client without TLS: this listener speaks TLS only",
+	SpeaksTLS:  "a client with TLS: this listener has none",
 	Handshake:  "TLS handshake failed",
-	NoLogin:    "a client asks without a login",
-	Unreadable: "connection closed before its login: it does not speak the door's protocol",
+	NoLogin:    "a client sent a request without authentication",
+	Unreadable: "connection closed before authentication: it does not speak the listener's protocol",
 }
 
-// Report returns a Rejected that tells the log, of each reason a few times a minute.
+// Report returns a function for Security.Rejected that logs each reason at most reportsPerMinute times a minute.
 func Report(log *slog.Logger, now func() time.Time) func(remote string, why Reason, err error) {
 	var mu sync.Mutex
 	var since time.Time
-	told := map[Reason]int{}
+	reported := map[Reason]int{}
 	return func(remote string, why Reason, err error) {
 		mu.Lock()
 		if at := now(); at.Sub(since).Abs() >= time.Minute {
 			since = at
-			clear(told)
+			clear(reported)
 		}
-		told[why]++
-		quiet := told[why] > reportsAMinute
+		reported[why]++
+		quiet := reported[why] > reportsPerMinute
 		mu.Unlock()
 		if quiet {
 			return

@@ -8,16 +8,16 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 )
 
-// Security is what one door asks of its clients. The zero value asks nothing.
+// Security is what one listener requires of its clients. The zero value requires nothing.
 type Security struct {
-	TLS           *tls.Config   // nil: plain text. It follows the files by itself. A door that needs ALPN adds it with WithProtocols.
-	Authenticator Authenticator // nil: nobody is asked
-	Quotas        Quotas        // nil: nobody is slowed down
+	TLS           *tls.Config   // nil: plaintext. It picks up reloaded certificates. WithProtocols adds ALPN.
+	Authenticator Authenticator // nil: no authentication
+	Quotas        Quotas        // nil: no throttling
 
-	// PendingBytes is the memory for those who wait for their login. Zero means enough for MaxPending of them.
+	// PendingBytes is the memory for pending (unauthenticated) connections. Zero means enough for MaxPending of them.
 	PendingBytes int64
 
-	// Rejected is told of each connection that is turned away before a login was tried. It must not block. May be nil.
+	// Rejected is called for each connection that is rejected before it has tried to authenticate. It must not block. May be nil.
 	Rejected func(remote string, why Reason, err error)
 }
 
@@ -31,11 +31,11 @@ func (e Security) Reject(remote string, why Reason, err error) {
 	}
 }
 
-// Origin is where a login comes from.
+// Origin is where an authentication attempt comes from.
 type Origin struct {
-	Door   string               // "kafka", "grpc", "nats" or "http"
+	Door   string               // the gateway: "kafka", "grpc", "nats" or "http"
 	Remote string               // "host:port"
-	TLS    *tls.ConnectionState // nil: plain text
+	TLS    *tls.ConnectionState // nil: plaintext
 }
 
 // Host is the IP address of Remote, empty where it has none.
@@ -47,7 +47,8 @@ func (o Origin) Host() string {
 	return at.Addr().Unmap().WithZone("").String()
 }
 
-// Network names whoever has the address: one machine has a whole /64 of IPv6. It is empty where Host is.
+// Network identifies the client's machine: its IPv4 address, or its IPv6 /64, all of which one machine may have. It is empty if
+// Host is.
 func (o Origin) Network() string {
 	host := o.Host()
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Is6() {
@@ -56,32 +57,34 @@ func (o Origin) Network() string {
 	return host
 }
 
-// Private reports whether nobody on the network can read along, so that a password or a token may be sent as it is.
+// Private reports whether the connection is encrypted or on loopback, so that a password or a token may be sent in the clear.
 func (o Origin) Private() bool {
 	host, err := netip.ParseAddr(o.Host())
 	return o.TLS != nil || err == nil && host.IsLoopback()
 }
 
-// Authenticator finds out who somebody is. It notes each success and failure for the audit, so a door asks once for a connection, not
-// for each request. It is safe for concurrent use. A refusal is fault.AuthenticationFailed, with a message for the client that is
-// the same for a wrong name and a wrong password; what may pass, such as a member that starts, is fault.LoginUnavailable.
+// Authenticator verifies credentials. It audits each success and failure, so a gateway calls it once for a connection, not for
+// each request. It is safe for concurrent use. Bad credentials are fault.AuthenticationFailed, with the same message for a wrong
+// name and a wrong password. A temporary failure, such as a node that is starting, is fault.LoginUnavailable.
 type Authenticator interface {
-	// Mechanisms lists those of SASL that are offered to an origin.
+	// Mechanisms lists the SASL mechanisms that are offered to an origin.
 	Mechanisms(o Origin) []string
-	// Begin begins a login by SASL. Error: fault.UnsupportedSASLMechanism.
+	// Begin begins a SASL authentication. Error: fault.UnsupportedSASLMechanism.
 	Begin(o Origin, mechanism string) (SASLSession, error)
-	// Password checks a name and a password. It may block, for its turn to compute.
+	// Password checks a name and a password. It may block, because few key derivations run at a time.
 	Password(ctx context.Context, o Origin, user, password string) (*caller.Principal, error)
-	// Token checks a bearer token. It may block, for the keys of its issuer.
+	// Token checks a bearer token. It may block while the issuer's keys are fetched.
 	Token(ctx context.Context, o Origin, token string) (*caller.Principal, error)
-	// Certificate is who the verified certificate of the origin names; nil without an error where it has shown none.
+	// Certificate returns the principal of the origin's verified client certificate (mTLS); nil and no error if there is none.
 	Certificate(o Origin) (*caller.Principal, error)
-	// Check says whether a login still holds: it has not expired, and its user was not deleted. It is cheap, and does not block.
+	// Check returns an error if an authentication is no longer valid: it has expired, or its user was deleted. It is cheap, and
+	// does not block.
 	Check(p *caller.Principal) error
 }
 
-// SASLSession is one login by SASL, for one goroutine.
+// SASLSession is one SASL authentication, for one goroutine.
 type SASLSession interface {
-	// Step answers a message of the client. The login is over with a principal or an error. It may block, as Password does.
+	// Step responds to a message of the client. The authentication ends with a principal or an error. It may block, as Password
+	// does.
 	Step(ctx context.Context, message []byte) (answer []byte, p *caller.Principal, err error)
 }

@@ -13,11 +13,12 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// RecheckInterval is how often open connections and streams are looked at, for whether their login still holds.
+// RecheckInterval is how often open connections and streams check that their authentication is still valid.
 const RecheckInterval = time.Second
 
-// graceLooks is how many looks a connection may be without a login: its client has to hear why, and may bring a new token.
-const graceLooks = 3
+// graceChecks is how many rechecks a connection survives without a valid authentication: its client must receive the error, and
+// may send a new token.
+const graceChecks = 3
 
 // SessionOf returns the session of a connection from Limit, also below TLS or another wrapper with a method NetConn. It is nil for a
 // connection that has none.
@@ -28,7 +29,7 @@ func SessionOf(nc net.Conn) *Session {
 	return nil
 }
 
-// Session is one connection and its logins. After Begin it is safe for concurrent use.
+// Session is the authentication state of one connection. After Begin it is safe for concurrent use.
 type Session struct {
 	limits *Limits
 	conn   net.Conn
@@ -36,26 +37,26 @@ type Session struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	checking chan struct{} // holds a value while a login is checked
+	checking chan struct{} // holds a value while credentials are checked
 	admitted chan struct{} // closed when it is admitted
 	admit    sync.Once
-	told     atomic.Bool // that it has asked without a login
+	reported atomic.Bool // a request without credentials has been reported
 
-	certificate *caller.Principal // who it has named in Begin
+	certificate *caller.Principal // the principal of the client certificate, from Begin
 
 	mu     sync.Mutex
-	logins map[digest]login
+	logins map[digest]authResult
 }
 
-// Begin takes what TLS has found out, nil for plain text. A certificate logs in at once, and where nobody is asked all are let
-// in. After an error the connection is the caller's to close.
+// Begin takes the result of the TLS handshake, nil for plaintext. A client certificate authenticates at once, and without an
+// Authenticator every connection is admitted. After an error the caller closes the connection.
 func (v *Session) Begin(state *tls.ConnectionState) error {
 	v.origin.TLS = state
 	if v.limits.Security.Authenticator == nil {
-		return v.letIn()
+		return v.admitConn()
 	}
 	if v.certified() {
-		v.certificate, _ = v.Login(v.ctx, nil) // a request is told what is wrong, unless it brings a password
+		v.certificate, _ = v.Login(v.ctx, nil) // a later request gets the error, unless it has other credentials
 	}
 	return nil
 }
@@ -64,10 +65,10 @@ func (v *Session) certified() bool {
 	return v.origin.TLS != nil && len(v.origin.TLS.PeerCertificates) > 0
 }
 
-// Context ends when the connection is closed, by whomever.
+// Context ends when the connection is closed, for any reason.
 func (v *Session) Context() context.Context { return v.ctx }
 
-// In is closed when the connection has left the lobby.
+// In returns a channel that is closed when the connection is admitted.
 func (v *Session) In() <-chan struct{} { return v.admitted }
 
 // Admitted reports whether In is closed.
@@ -80,28 +81,28 @@ func (v *Session) Admitted() bool {
 	}
 }
 
-// Cut closes the connection at once.
-func (v *Session) Cut() { _ = v.conn.Close() }
+// Abort closes the connection at once.
+func (v *Session) Abort() { _ = v.conn.Close() }
 
-// Outlived closes the connection if its certificate has expired since Begin, and reports that. A refusal would be for good, but
-// the client may well have a new one, which it can show only to a new connection.
-func (v *Session) Outlived() bool {
+// CloseIfExpired closes the connection if its certificate has expired since Begin, and reports whether it did. An authentication error
+// would be final for the client, but it may have a new certificate, which it can present only on a new connection.
+func (v *Session) CloseIfExpired() bool {
 	if v.certificate == nil || v.limits.Security.Authenticator.Check(v.certificate) == nil {
 		return false
 	}
-	v.Cut()
+	v.Abort()
 	return true
 }
 
-// letIn takes the connection out of the lobby.
-func (v *Session) letIn() error {
+// admitConn admits the connection.
+func (v *Session) admitConn() error {
 	switch err := Admit(v.conn); {
 	case errors.Is(err, ErrFull):
 		v.limits.Full(v.conn)
-		return fault.New(fault.LoginUnavailable, "this door has %d connections, as many as it takes", v.limits.Connections).
-			WithHint("try again in a moment, or at another member")
+		return fault.New(fault.LoginUnavailable, "this listener has reached its limit of %d connections", v.limits.Connections).
+			WithHint("try again in a moment, or at another node")
 	case err != nil:
-		return fault.New(fault.LoginUnavailable, "the login has taken too long").WithHint("connect again")
+		return fault.New(fault.LoginUnavailable, "authentication has taken too long").WithHint("connect again")
 	}
 	v.admit.Do(func() {
 		close(v.admitted)
@@ -112,24 +113,24 @@ func (v *Session) letIn() error {
 	return nil
 }
 
-// watch closes the connection when it has been without a login for a while.
+// watch closes the connection once it has had no valid authentication for graceChecks rechecks.
 func (v *Session) watch() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	var look *time.Timer
+	var recheck *time.Timer
 	without := 0
-	look = time.AfterFunc(RecheckInterval, func() {
+	recheck = time.AfterFunc(RecheckInterval, func() {
 		v.mu.Lock()
 		defer v.mu.Unlock()
 		without++
-		if v.holds() {
+		if v.anyValid() {
 			without = 0
 		}
-		if without >= graceLooks {
-			v.Cut()
+		if without >= graceChecks {
+			v.Abort()
 		} else if v.ctx.Err() == nil {
-			look.Reset(RecheckInterval)
+			recheck.Reset(RecheckInterval)
 		}
 	})
-	context.AfterFunc(v.ctx, func() { look.Stop() })
+	context.AfterFunc(v.ctx, func() { recheck.Stop() })
 }

@@ -12,37 +12,41 @@ import (
 )
 
 const (
-	// mostLogins is how many a connection keeps. A proxy may bring those of many users; beyond it they are checked again.
-	mostLogins = 64
-	// refusalLasts is how long a wrong password stays wrong without another look: the user may just be being made.
-	refusalLasts = time.Second
+	// maxCachedResults is how many results a connection caches. A proxy may send the credentials of many users; further ones are
+	// checked again.
+	maxCachedResults = 64
+	// failureTTL is how long a failure is cached. It is short, because the user may just be being created.
+	failureTTL = time.Second
 )
 
-// digest stands for what a request has shown, which is not to be kept.
+// digest is the hash of a request's credentials, which must not be kept themselves.
 type digest [sha256.Size]byte
 
-// login is what became of one check.
-type login struct {
+// authResult is the result of one check of credentials.
+type authResult struct {
 	who     *caller.Principal
-	refusal error
+	failure error
 	at      time.Time
 }
 
-// Shows reports whether a request with these values of the header "Authorization" tries to log in at all.
-func (v *Session) Shows(authorization []string) bool { return len(authorization) > 0 || v.certified() }
+// HasCredentials reports whether a request with these values of the header "Authorization" has any credentials, counting the connection's
+// certificate.
+func (v *Session) HasCredentials(authorization []string) bool {
+	return len(authorization) > 0 || v.certified()
+}
 
-// Login finds out who a request is from: by its header "Authorization", and without one by the connection's certificate. It may
-// block, at most for LoginTimeout. Errors: fault.AuthenticationFailed, fault.LoginUnavailable, that of ctx.
+// Login authenticates a request: by its header "Authorization", and without one by the connection's certificate. It may block, at
+// most for LoginTimeout. Errors: fault.AuthenticationFailed, fault.LoginUnavailable, that of ctx.
 func (v *Session) Login(ctx context.Context, authorization []string) (*caller.Principal, error) {
 	switch {
-	case !v.Shows(authorization):
-		if !v.told.Swap(true) {
+	case !v.HasCredentials(authorization):
+		if !v.reported.Swap(true) {
 			v.limits.Security.Reject(v.origin.Remote, NoLogin, nil)
 		}
-		return nil, noLogin()
+		return nil, noCredentials()
 	case len(authorization) > 1:
 		return nil, unreadable()
-	case len(authorization) == 0 && v.Outlived():
+	case len(authorization) == 0 && v.CloseIfExpired():
 		return nil, fault.New(fault.LoginUnavailable, "the certificate of the connection has expired").WithHint("connect again")
 	}
 	header := strings.Join(authorization, "")
@@ -51,68 +55,68 @@ func (v *Session) Login(ctx context.Context, authorization []string) (*caller.Pr
 	if !known {
 		l = v.check(ctx, key, header)
 	}
-	if l.refusal == nil && !v.Admitted() {
-		l.refusal = v.letIn()
+	if l.failure == nil && !v.Admitted() {
+		l.failure = v.admitConn()
 	}
-	if l.refusal != nil {
-		return nil, l.refusal
+	if l.failure != nil {
+		return nil, l.failure
 	}
 	return l.who, nil
 }
 
-// known is what was found out before, if it still holds.
-func (v *Session) known(key digest) (login, bool) {
+// known returns the cached result, if it is still valid.
+func (v *Session) known(key digest) (authResult, bool) {
 	v.mu.Lock()
 	l, ok := v.logins[key]
 	v.mu.Unlock()
 	return l, ok && v.fresh(l)
 }
 
-func (v *Session) fresh(l login) bool {
-	if l.refusal != nil {
-		return time.Since(l.at) < refusalLasts
+func (v *Session) fresh(l authResult) bool {
+	if l.failure != nil {
+		return time.Since(l.at) < failureTTL
 	}
 	return v.limits.Security.Authenticator.Check(l.who) == nil
 }
 
-// holds reports whether any login does. Call it with the lock held.
-func (v *Session) holds() bool {
+// anyValid reports whether any cached authentication is valid. Call it with the lock held.
+func (v *Session) anyValid() bool {
 	for _, l := range v.logins {
-		if l.refusal == nil && v.fresh(l) {
+		if l.failure == nil && v.fresh(l) {
 			return true
 		}
 	}
 	return false
 }
 
-// check waits for its turn, and asks unless another request has done so meanwhile.
-func (v *Session) check(ctx context.Context, key digest, header string) login {
+// check verifies credentials, one set at a time, unless another request has verified them meanwhile.
+func (v *Session) check(ctx context.Context, key digest, header string) authResult {
 	within, cancel := context.WithTimeout(ctx, LoginTimeout)
 	defer cancel()
-	var l login
+	var l authResult
 	select {
 	case v.checking <- struct{}{}:
 		defer func() { <-v.checking }()
 		if l, known := v.known(key); known {
 			return l
 		}
-		l.who, l.refusal = v.ask(within, header)
+		l.who, l.failure = v.verify(within, header)
 	case <-within.Done():
-		l.refusal = within.Err()
+		l.failure = within.Err()
 	}
-	switch code := fault.CodeOf(l.refusal); {
+	switch code := fault.CodeOf(l.failure); {
 	case code == fault.None, code == fault.AuthenticationFailed:
 		v.keep(key, l)
 	case ctx.Err() != nil:
-		l.refusal = ctx.Err()
+		l.failure = ctx.Err()
 	case within.Err() != nil:
-		l.refusal = fault.New(fault.LoginUnavailable, "the login was not checked within %s", LoginTimeout).
+		l.failure = fault.New(fault.LoginUnavailable, "the credentials were not checked within %s", LoginTimeout).
 			WithHint("try again in a moment")
 	}
 	return l
 }
 
-func (v *Session) ask(ctx context.Context, header string) (p *caller.Principal, err error) {
+func (v *Session) verify(ctx context.Context, header string) (p *caller.Principal, err error) {
 	logins := v.limits.Security.Authenticator
 	c, ok := parse(header)
 	switch {
@@ -129,25 +133,25 @@ func (v *Session) ask(ctx context.Context, header string) (p *caller.Principal, 
 	case err != nil:
 		return nil, err
 	case p == nil:
-		return nil, noLogin()
+		return nil, noCredentials()
 	}
 	return p, logins.Check(p)
 }
 
-// keep notes a login. Those that are over make room, and refusals never push out what holds.
-func (v *Session) keep(key digest, l login) {
+// keep caches a result. Expired entries make room, and a failure never evicts a valid authentication.
+func (v *Session) keep(key digest, l authResult) {
 	l.at = time.Now()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.logins == nil {
-		v.logins = map[digest]login{}
+		v.logins = map[digest]authResult{}
 	}
 	for k, old := range v.logins {
-		if k == key || !v.fresh(old) || len(v.logins) >= mostLogins && l.refusal == nil {
+		if k == key || !v.fresh(old) || len(v.logins) >= maxCachedResults && l.failure == nil {
 			delete(v.logins, k)
 		}
 	}
-	if len(v.logins) < mostLogins {
+	if len(v.logins) < maxCachedResults {
 		v.logins[key] = l
 	}
 }
@@ -173,8 +177,8 @@ func parse(header string) (c credentials, ok bool) {
 	return c, false
 }
 
-func noLogin() error {
-	return fault.New(fault.AuthenticationFailed, "this member asks for a login, and none was given").
+func noCredentials() error {
+	return fault.New(fault.AuthenticationFailed, "this node requires authentication, and no credentials were given").
 		WithHint("give a user and a password, a token, or a certificate that its client CA has signed")
 }
 

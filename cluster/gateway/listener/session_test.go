@@ -20,7 +20,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// logins takes the password "right", and every token for as many seconds as it has letters.
+// authentications takes the password "right", and every token for as many seconds as it has letters.
 type logins struct {
 	Authenticator
 	asked atomic.Int64
@@ -63,7 +63,7 @@ func (pipes) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// inBubble runs a test in fake time, at a door that admits one connection.
+// inBubble runs a test in fake time, at a listener that admits one connection.
 func inBubble(t *testing.T, test func(t *testing.T, l *logins, come func(*tls.ConnectionState) *Session)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &logins{}
@@ -76,7 +76,7 @@ func inBubble(t *testing.T, test func(t *testing.T, l *logins, come func(*tls.Co
 			if err != nil {
 				t.Fatal(err)
 			}
-			t.Cleanup(SessionOf(c).Cut)
+			t.Cleanup(SessionOf(c).Abort)
 			return SessionOf(c)
 		})
 	})
@@ -109,23 +109,24 @@ func TestCheckedOnce(t *testing.T) {
 		if _, err := v.Login(t.Context(), append(basic("0", "right"), basic("1", "right")...)); err == nil {
 			t.Error("two users in one request")
 		}
-		<-time.After(refusalLasts)
-		for i := range 2 * mostLogins {
+		<-time.After(failureTTL)
+		for i := range 2 * maxCachedResults {
 			_, _ = v.Login(t.Context(), basic(fmt.Sprint("guess", i), "wrong"))
 		}
 		asked := l.asked.Load()
-		if _, err := v.Login(t.Context(), basic("0", "right")); err != nil || l.asked.Load() != asked || len(v.logins) > mostLogins {
+		if _, err := v.Login(t.Context(), basic("0", "right")); err != nil || l.asked.Load() != asked || len(v.logins) > maxCachedResults {
 			t.Errorf("after many refusals: %v, %d more checks, %d kept", err, l.asked.Load()-asked, len(v.logins))
 		}
 	})
 }
 
-// Goal: a certificate logs in at once, and a password goes before it without falling back on it. Method: the three requests.
+// Goal: a certificate authenticates at once, and a password goes before it without falling back on it. Method: the three
+// requests.
 func TestCertificate(t *testing.T) {
 	inBubble(t, func(t *testing.T, _ *logins, come func(*tls.ConnectionState) *Session) {
 		v := come(&tls.ConnectionState{PeerCertificates: []*x509.Certificate{{}}})
 		if !v.Admitted() {
-			t.Error("it is still in the lobby")
+			t.Error("it is still pending")
 		}
 		for want, header := range map[string][]string{"certified": nil, "alice": basic("alice", "right"), "": basic("alice", "wrong")} {
 			if p, err := v.Login(t.Context(), header); (err != nil) != (want == "") || err == nil && p.Name != want {
@@ -135,8 +136,9 @@ func TestCertificate(t *testing.T) {
 	})
 }
 
-// Goal: a connection lasts as long as one of its logins, then gives its place to another, and one without a login is closed by the
-// lobby even while it is being checked. Method: tokens of 2 and 20 seconds in fake time, at a door with one place.
+// Goal: a connection lasts as long as one of its authentications, then gives its place to another, and one without authentication
+// is closed by the limiter even while it is being checked. Method: tokens of 2 and 20 seconds in fake time, at a listener with one
+// place.
 func TestEndsWithItsLogins(t *testing.T) {
 	inBubble(t, func(t *testing.T, _ *logins, come func(*tls.ConnectionState) *Session) {
 		v, begun := come(nil), time.Now()
@@ -152,7 +154,7 @@ func TestEndsWithItsLogins(t *testing.T) {
 		if _, err := second.Login(second.Context(), basic("alice", "slow")); err == nil || time.Since(begun) != LoginTimeout {
 			t.Errorf("a slow check ends after %s: %v", time.Since(begun), err)
 		}
-		if <-v.Context().Done(); time.Since(begun) != 20*time.Second+graceLooks*RecheckInterval {
+		if <-v.Context().Done(); time.Since(begun) != 20*time.Second+graceChecks*RecheckInterval {
 			t.Errorf("closed after %s", time.Since(begun))
 		}
 		if _, err := come(nil).Login(t.Context(), basic("alice", "right")); err != nil {

@@ -7,12 +7,12 @@ import (
 	"net"
 )
 
-// ErrPlainText is the error of Secure for a client that does not speak TLS. The connection is open then, so that the door can
-// tell it so in its own protocol.
-var ErrPlainText = errors.New("a client without TLS: this door speaks TLS only")
+// ErrPlainText is the error of Secure for a client that does not speak TLS. The connection stays open, so that the gateway can
+// send an error in its own protocol.
+var ErrPlainText = errors.New("a client without TLS: this listener speaks TLS only")
 
-// Secure does the server's half of the handshake on c, within LoginTimeout, and tells Rejected if it fails. protocols are those of
-// ALPN. Beside ErrPlainText it returns the first bytes that the client has sent, at least 5; what it sent after them may be lost.
+// Secure does the server's side of the TLS handshake on c, within LoginTimeout, and reports a failure to Rejected. protocols are
+// offered by ALPN. With ErrPlainText it returns the first bytes that the client sent, at least 5; later bytes may be lost.
 func (e Security) Secure(ctx context.Context, c net.Conn, protocols ...string) (secure *tls.Conn, head []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, LoginTimeout)
 	defer cancel()
@@ -27,17 +27,17 @@ func (e Security) Secure(ctx context.Context, c net.Conn, protocols ...string) (
 	case ok && bad.Conn != nil:
 		e.Reject(c.RemoteAddr().String(), PlainText, ErrPlainText)
 		return nil, head, ErrPlainText
-	case len(head) > 0 && !errors.Is(err, net.ErrClosed): // a probe of the port says nothing, and the lobby has told of its own
+	case len(head) > 0 && !errors.Is(err, net.ErrClosed): // a port probe sends nothing, and an eviction is reported already
 		e.Reject(c.RemoteAddr().String(), Handshake, err)
 	}
 	return nil, nil, err
 }
 
-// headBytes bounds what Secure keeps of the beginning.
+// headBytes bounds the first bytes that Secure keeps.
 const headBytes = 512
 
-// HandshakeBytes bounds what a client sends for its handshake, which is mostly its certificates: several times the longest chains in
-// use. crypto/tls alone would keep a quarter of a megabyte for each who waits in the lobby.
+// HandshakeBytes bounds what a client sends for its handshake, which is mostly its certificates: several times the longest chains
+// in use. crypto/tls alone would keep a quarter of a megabyte for each pending connection.
 const HandshakeBytes = 32 << 10
 
 var errLongHandshake = errors.New("the client's handshake has more than 32 KiB: it should show fewer or smaller certificates")
@@ -62,10 +62,10 @@ func (f *firstBytes) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// NetConn lets the lobby find its guest.
+// NetConn lets connOf find the limiter's connection.
 func (f *firstBytes) NetConn() net.Conn { return f.Conn }
 
-// WithProtocols returns a configuration that offers protocols by ALPN, also after its certificate was exchanged.
+// WithProtocols returns a configuration that offers protocols by ALPN, also after its certificate was reloaded.
 func WithProtocols(c *tls.Config, protocols ...string) *tls.Config {
 	if len(protocols) == 0 {
 		return c

@@ -12,20 +12,20 @@ import (
 	"github.com/millstream-io/millstream/proto/backoff"
 )
 
-// The limits of a Log. Changes have a queue of their own, so that a flood of refusals cannot hide one.
+// The limits of a Log. Changes have a queue of their own, so that a flood of denials cannot hide one.
 const (
 	queueBytes   = 8 << 20 // of each queue
-	mostOfSource = 2000    // different events of one user, or of one address without a login, in a period
-	mostOfPeriod = 20_000  // different events of all
+	maxPerSource = 2000    // distinct events of one user, or of one unauthenticated address, in a period
+	maxPerPeriod = 20_000  // distinct events of all sources
 	textBytes    = 256     // of a field
 	detailBytes  = 4 << 10
 )
 
-// period is for how long the repeats of an event are only counted.
+// period is how long repeats of an event are only counted.
 const period = time.Minute
 
-// gathering is how long events wait for others, so that a stream of logins costs few writes.
-const gathering = 100 * time.Millisecond
+// linger is how long events wait to be batched, so that many authentications cost few writes.
+const linger = 100 * time.Millisecond
 
 // Options are the settings of a Log. All are needed.
 type Options struct {
@@ -33,7 +33,7 @@ type Options struct {
 	Dropped func(events int) // must not block
 }
 
-// Log takes events and has them written. It is safe for concurrent use.
+// Log queues events and writes them in the background. It is safe for concurrent use.
 type Log struct {
 	o    Options
 	wake chan struct{}
@@ -42,10 +42,10 @@ type Log struct {
 	changes, others queue
 	seen            map[Event]int // the repeats of this period
 	sources         map[string]int
-	dropped         int // since the last record that has told of it
+	dropped         int // since the last Dropped record
 }
 
-// Record is an event as the topic has it.
+// Record is an event as it is stored in the topic.
 type Record struct {
 	Time   time.Time `json:"time"`
 	Member uint64    `json:"member"`
@@ -80,10 +80,10 @@ func (l *Log) Note(e Event) {
 		return
 	}
 	source := "user " + e.User
-	if e.Kind == LoginFailed || e.User == "" { // anybody can type that name
+	if e.Kind == LoginFailed || e.User == "" { // any client can claim that name
 		source = same.Remote
 	}
-	if len(l.seen) >= mostOfPeriod || l.sources[source] >= mostOfSource {
+	if len(l.seen) >= maxPerPeriod || l.sources[source] >= maxPerSource {
 		l.drop(1)
 		return
 	}
@@ -99,7 +99,7 @@ func hostOf(remote string) string {
 	return remote
 }
 
-// bounded cuts what clients can make long, and lets go of the requests that the texts may be part of.
+// bounded truncates the fields that clients control, and copies them so that they do not keep a request in memory.
 func (e Event) bounded() Event {
 	for _, text := range []*string{&e.User, &e.ClientID, &e.Name, &e.Error} {
 		*text = cut(*text, textBytes)
@@ -134,15 +134,15 @@ func (l *Log) drop(events int) {
 	l.o.Dropped(events)
 }
 
-// Run gives the records of a member to write, as JSON, until ctx ends; then it gives it the rest. write may block, and returns
-// how many it could not store.
+// Run passes the node's records to write, as JSON, until ctx ends, and then passes the rest. write may block, and returns how
+// many records it could not store.
 func (l *Log) Run(ctx context.Context, member uint64, write func(records [][]byte) (lost int)) {
 	periods := time.NewTicker(period)
 	defer periods.Stop()
 	for over := false; !over; {
 		select {
 		case <-l.wake:
-			_ = backoff.Sleep(ctx, gathering) // the next turn of the loop sees a canceled context
+			_ = backoff.Sleep(ctx, linger) // the next turn of the loop sees a canceled context
 		case <-periods.C:
 			l.endPeriod()
 		case <-ctx.Done():
@@ -152,7 +152,7 @@ func (l *Log) Run(ctx context.Context, member uint64, write func(records [][]byt
 		var texts [][]byte
 		for _, r := range l.take() {
 			r.Member = member
-			text, _ := json.Marshal(r) // texts, numbers and a time of this age
+			text, _ := json.Marshal(r) // cannot fail for strings, numbers and a current time
 			texts = append(texts, text)
 		}
 		if len(texts) == 0 {
@@ -166,7 +166,7 @@ func (l *Log) Run(ctx context.Context, member uint64, write func(records [][]byt
 	}
 }
 
-// endPeriod tells of repeats, and of what was dropped.
+// endPeriod queues the counts of repeated and of dropped events.
 func (l *Log) endPeriod() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -182,7 +182,7 @@ func (l *Log) endPeriod() {
 	}
 }
 
-// take empties the queues, in the order of time.
+// take empties the queues, and returns the records by time.
 func (l *Log) take() []Record {
 	l.mu.Lock()
 	all := append(l.others.records, l.changes.records...)

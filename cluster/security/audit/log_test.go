@@ -36,7 +36,8 @@ func written(t *testing.T, refuse int, note func(*Log)) (records []Record, dropp
 	return records, dropped
 }
 
-// Goal: repeats cost one more record, and changes are never folded. Method: the same refusal from many ports, the same change twice.
+// Goal: repeats cost one more record, and changes are never folded. Method: the same denial from many ports, the same change
+// twice.
 func TestRepeatsAreCounted(t *testing.T) {
 	records, dropped := written(t, 0, func(l *Log) {
 		for port := range 100 {
@@ -55,10 +56,10 @@ func TestRepeatsAreCounted(t *testing.T) {
 	}
 }
 
-// Goal: a flood hides neither the events of others nor its own size. Method: one user is refused under ever new names, and an
-// address fails to log in as somebody else, before that one logs in and changes something.
+// Goal: a flood hides neither the events of others nor its own size. Method: one user is rejected under ever new names, and an
+// address fails to authenticate as somebody else, before that one authenticates and changes something.
 func TestFloodCostsItsSource(t *testing.T) {
-	const flood = 3 * mostOfSource
+	const flood = 3 * maxPerSource
 	records, dropped := written(t, 0, func(l *Log) {
 		for i := range flood {
 			l.Note(Event{Kind: Denied, User: "noisy", Name: fmt.Sprint(i)})
@@ -71,7 +72,7 @@ func TestFloodCostsItsSource(t *testing.T) {
 	for _, r := range records {
 		count[r.Kind] += max(1, r.Count)
 	}
-	if want := 2 * (flood - mostOfSource); count[Login] != 1 || count[Changed] != 1 || count[Dropped] != want || dropped != want {
+	if want := 2 * (flood - maxPerSource); count[Login] != 1 || count[Changed] != 1 || count[Dropped] != want || dropped != want {
 		t.Errorf("%v, %d dropped; want the login, the change and %d dropped", count, dropped, want)
 	}
 }

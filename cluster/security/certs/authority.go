@@ -21,34 +21,35 @@ import (
 
 const (
 	authorityYears = 10
-	leafYears      = 2         // Apple's systems take no more than 825 days
+	leafYears      = 2         // Apple's systems accept at most 825 days
 	backDating     = time.Hour // for clocks that are behind
 	maxCommonName  = 64        // characters, by RFC 5280
 )
 
-// Pair is a certificate and its key in PEM. Keys that are made here are ECDSA on P-256, in PKCS#8.
+// Pair is a certificate and its key in PEM. Keys that are generated here are ECDSA on P-256, in PKCS#8.
 type Pair struct{ Cert, Key []byte }
 
-// Authority signs the certificates of members and clients. It never changes, and is safe for concurrent use.
+// Authority is a certificate authority (CA) for nodes and clients. It is immutable, and safe for concurrent use.
 type Authority struct {
 	own         keyed
 	pair        Pair
-	from, until time.Time // of what it signs; zero: the usual
+	from, until time.Time // the validity of issued certificates; zero: the default
 }
 
-// NewAuthority makes one that holds for 10 years. Error: fault.InvalidConfig for a name that does not fit a certificate.
+// NewAuthority creates a CA that is valid for 10 years. Error: fault.InvalidConfig for a name that does not fit a certificate.
 func NewAuthority(name string) (*Authority, error) {
 	now := time.Now()
 	return NewAuthorityBetween(name, now.Add(-backDating), now.AddDate(authorityYears, 0, 0))
 }
 
-// NewAuthorityBetween is NewAuthority with a validity of one's choice, as tests need it.
+// NewAuthorityBetween is NewAuthority with a given validity, for tests.
 func NewAuthorityBetween(name string, from, until time.Time) (*Authority, error) {
 	if err := fitsCommonName(name); err != nil {
 		return nil, err
 	}
 	pair, err := sign(&x509.Certificate{
-		// With the organisation no leaf has the same subject, which verifiers would take for one that has signed itself.
+		// The organization keeps the subject distinct from every leaf's. Verifiers would treat a leaf with the same subject as
+		// self-signed.
 		Subject:   pkix.Name{CommonName: name, Organization: []string{"Millstream"}},
 		NotBefore: from, NotAfter: until,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
@@ -60,7 +61,7 @@ func NewAuthorityBetween(name string, from, until time.Time) (*Authority, error)
 	return LoadAuthority(pair.Cert, pair.Key)
 }
 
-// LoadAuthority takes what Pair has returned, or the files of any other authority. Errors: fault.InvalidConfig.
+// LoadAuthority reads what Pair has returned, or the files of any other CA. Errors: fault.InvalidConfig.
 func LoadAuthority(certPEM, keyPEM []byte) (*Authority, error) {
 	cert := file{"the authority's certificate", certPEM}
 	own, err := parsePair(cert, file{"the authority's key", keyPEM})
@@ -77,11 +78,11 @@ func LoadAuthority(certPEM, keyPEM []byte) (*Authority, error) {
 	return &Authority{own: own, pair: pair}, nil
 }
 
-// Pair returns the authority's own: Cert is for all who are to trust it, Key for nobody. The bytes are read-only.
+// Pair returns the CA's own certificate and key. Cert is for everyone who should trust it; Key is secret. The bytes are
+// read-only.
 func (a *Authority) Pair() Pair { return a.pair }
 
-// Between returns the same authority, whose certificates have a validity of one's choice, as tests need it. Without it they
-// hold for 2 years.
+// Between returns the same CA, but issuing certificates with a given validity, for tests. The default is 2 years.
 func (a *Authority) Between(from, until time.Time) *Authority {
 	with := *a
 	with.from, with.until = from, until
@@ -90,11 +91,11 @@ func (a *Authority) Between(from, until time.Time) *Authority {
 
 var hostName = regexp.MustCompile(`^(\*\.)?[a-z0-9_-]+(\.[a-z0-9_-]+)*$`)
 
-// Server makes the pair of a member that clients reach at hosts: names and IP addresses. Nobody can log in with it. Error:
-// fault.InvalidConfig.
+// Server issues the certificate of a node that clients reach at hosts: names and IP addresses. It cannot authenticate a client.
+// Error: fault.InvalidConfig.
 func (a *Authority) Server(hosts ...string) (Pair, error) {
 	if len(hosts) == 0 {
-		return Pair{}, fault.New(fault.InvalidConfig, "the certificate of a member names no host").WithHint("say where clients reach it")
+		return Pair{}, fault.New(fault.InvalidConfig, "the certificate of a node names no host").WithHint("say where clients reach it")
 	}
 	c := &x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
 	for _, host := range hosts {
@@ -115,7 +116,7 @@ func (a *Authority) Server(hosts ...string) (Pair, error) {
 	return a.issue(c)
 }
 
-// Client makes a pair to log in with. Its subject is "CN=name". Error: fault.InvalidConfig.
+// Client issues a client certificate for mTLS. Its subject is "CN=name". Error: fault.InvalidConfig.
 func (a *Authority) Client(name string) (Pair, error) {
 	if err := fitsCommonName(name); err != nil {
 		return Pair{}, err
@@ -138,7 +139,7 @@ func (a *Authority) issue(c *x509.Certificate) (Pair, error) {
 	return sign(c, &a.own)
 }
 
-// sign makes a key and its certificate. Without an issuer that signs itself.
+// sign generates a key and its certificate, which is self-signed if issuer is nil.
 func sign(c *x509.Certificate, issuer *keyed) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -159,7 +160,7 @@ func sign(c *x509.Certificate, issuer *keyed) (Pair, error) {
 	}
 	chain := [][]byte{der}
 	for _, link := range issuer.chain {
-		if string(link.RawIssuer) != string(link.RawSubject) { // the other side has only the root
+		if string(link.RawIssuer) != string(link.RawSubject) { // the peer has only the root, so send the intermediates
 			chain = append(chain, link.Raw)
 		}
 	}

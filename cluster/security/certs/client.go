@@ -9,10 +9,10 @@ import (
 
 // ClientFiles names what a client needs for TLS, in PEM. All may be empty.
 type ClientFiles struct {
-	CA         string // those who sign the certificates of members; empty: whom the system trusts
-	Cert       string // the certificate to log in with, and after it those of its issuers
+	CA         string // the CAs of the nodes' certificates; empty: the system's trust store
+	Cert       string // the client certificate, followed by those of its issuers
 	Key        string // its key; empty: it is in Cert
-	ServerName string // no file: what a member's certificate must name; empty: the host that is dialled
+	ServerName string // not a file: the name that a node's certificate must have; empty: the host that is dialled
 }
 
 // Client reads the files once. Errors: fault.InvalidConfig.
@@ -37,7 +37,8 @@ func Client(files ClientFiles) (*tls.Config, error) {
 	}
 	shown := pair.certificate()
 	config.Certificates = []tls.Certificate{shown}
-	// Left to itself Go shows nothing to a member that knows other authorities, and its user would be told to log in.
+	// By default Go sends no certificate to a node that lists other CAs, and the user would get a misleading error about missing
+	// credentials.
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &shown, nil }
 	return config, nil
 }

@@ -17,7 +17,7 @@ import (
 
 const begin = "-----BEGIN "
 
-// file is what was read under a name.
+// file is a file's name and content.
 type file struct {
 	name string
 	data []byte
@@ -44,12 +44,12 @@ func (f file) bad(format string, args ...any) *fault.Error {
 	return fault.New(fault.InvalidConfig, "%s "+format, append([]any{f.name}, args...)...)
 }
 
-// blocks takes the file as editors and shells leave it. It does not step over a damaged block, as pem.Decode would: a chain
-// that is half written must not pass for a shorter one.
+// blocks decodes PEM, whatever editor or shell wrote it. Unlike pem.Decode it does not skip a damaged block: a half-written chain
+// must not pass for a shorter one.
 func (f file) blocks() ([]*pem.Block, error) {
 	var tidy []byte
 	begun := 0
-	// Files are joined, also those without a last line break.
+	// Files get concatenated, also those without a final newline.
 	loose := strings.ReplaceAll(string(keyfile.Text(f.data)), "-----"+begin, "-----\n"+begin)
 	for line := range strings.Lines(loose) {
 		line = strings.TrimSpace(line)
@@ -74,7 +74,7 @@ func (f file) blocks() ([]*pem.Block, error) {
 	return all, nil
 }
 
-// beginInBase64 is how a file of PEM begins in a secret of Kubernetes.
+// beginInBase64 is how a PEM file begins in a Kubernetes secret.
 const beginInBase64 = "LS0tLS1CRUdJTi"
 
 // notPEM says what the file is instead.
@@ -103,7 +103,7 @@ func (f file) notPEM() error {
 	return f.bad("is not PEM: no line begins with %q", begin).WithHint("name a file in PEM")
 }
 
-// certificates returns those of the file in their order, at least one.
+// certificates returns the file's certificates in order, at least one.
 func (f file) certificates() ([]*x509.Certificate, error) {
 	blocks, err := f.blocks()
 	if err != nil {
@@ -165,7 +165,7 @@ func (f file) key() (crypto.Signer, error) {
 	return key, nil
 }
 
-// parseKey returns nil for what is no key. The errors of the parsers are dropped: they may quote what they have read.
+// parseKey returns nil if der is not a key. The parsers' errors are dropped, because they may quote key material.
 func parseKey(der []byte) crypto.Signer {
 	if key, err := x509.ParsePKCS8PrivateKey(der); err == nil {
 		signer, _ := key.(crypto.Signer)
@@ -204,7 +204,7 @@ func parsePair(cert, key file) (k keyed, err error) {
 	return k, nil
 }
 
-// readPair reads the files of one side of a connection. Without a name for the key, that is beside the certificate.
+// readPair reads the files of one side of a connection. If keyName is empty, the key is in the certificate's file.
 func readPair(certName, keyName string, side x509.ExtKeyUsage) (keyed, error) {
 	cert, err := read(certName)
 	if err != nil {
@@ -221,7 +221,7 @@ func readPair(certName, keyName string, side x509.ExtKeyUsage) (keyed, error) {
 		return keyed{}, err
 	}
 	if uses := k.chain[0].ExtKeyUsage; len(uses) > 0 && !slices.Contains(uses, side) && !slices.Contains(uses, x509.ExtKeyUsageAny) {
-		return keyed{}, cert.bad("has a certificate that is not for %s, so the other side would refuse it", side).
+		return keyed{}, cert.bad("has a certificate that is not for %s, so the other side would reject it", side).
 			WithHint("see what it is for: openssl x509 -in %s -noout -ext extendedKeyUsage", certName)
 	}
 	return k, nil

@@ -84,7 +84,7 @@ func TestFormsOfKeys(t *testing.T) {
 	}
 }
 
-// Goal: what cannot be used is refused with its cause, and without the key. Method: a table of the usual mistakes.
+// Goal: what cannot be used is rejected with its cause, and without the key. Method: a table of the usual mistakes.
 func TestMistakesAreNamed(t *testing.T) {
 	t.Parallel()
 	ca, dir := sure(NewAuthority("test")), t.TempDir()
@@ -137,7 +137,7 @@ func TestMistakesAreNamed(t *testing.T) {
 	}
 }
 
-// Goal: no file breaks the reader, and each refusal is one for people. Method: any bytes as certificate and key.
+// Goal: no file breaks the reader, and each error is one for people. Method: any bytes as certificate and key.
 func FuzzFiles(f *testing.F) {
 	pair := sure(NewAuthority("test")).Pair()
 	for _, seed := range [][]byte{join(pair.Cert, pair.Key), derOf(pair.Cert), derOf(pair.Key), {0xfe, 0xff, 0, '-', 0}} {

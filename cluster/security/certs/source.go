@@ -14,17 +14,17 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// ExpiryWarning is how long before its end somebody is told of a certificate.
+// ExpiryWarning is how long before a certificate expires the node warns about it.
 const ExpiryWarning = 14 * 24 * time.Hour
 
-// Files names what a door needs for TLS, in PEM.
+// Files names what a listener needs for TLS, in PEM.
 type Files struct {
-	Cert     string // the certificate, and after it those of its issuers
+	Cert     string // the certificate, followed by those of its issuers
 	Key      string // its key; empty: it is in Cert
-	ClientCA string // those who sign the certificates of clients; empty: clients are not asked for one
+	ClientCA string // the CAs of client certificates (mTLS); empty: none is requested
 }
 
-// Source has what the files said when they were last in order. It is safe for concurrent use.
+// Source holds the last valid content of the files. It is safe for concurrent use.
 type Source struct {
 	files Files
 	log   *slog.Logger
@@ -59,7 +59,8 @@ func Open(files Files, logger *slog.Logger) (*Source, error) {
 	return s, nil
 }
 
-// Config returns a new configuration for a server, which follows each Reload. A client's certificate is verified if it shows one.
+// Config returns a new server configuration that follows each Reload. A client certificate is verified if the client presents
+// one.
 func (s *Source) Config() *tls.Config {
 	return &tls.Config{
 		MinVersion:         tls.VersionTLS12,
@@ -67,9 +68,9 @@ func (s *Source) Config() *tls.Config {
 	}
 }
 
-// Reload reads the files again, and gives what has changed to the connections that begin after it. It blocks for the disk.
+// Reload reads the files again. Changes apply to later connections. It blocks on the disk.
 //
-// It compares what the files say, not their times and sizes: a new key is as long as the old one, and copies keep times.
+// It compares the files' content, not their times and sizes: a new key is as long as the old one, and copies keep times.
 func (s *Source) Reload() {
 	s.reloading.Lock()
 	defer s.reloading.Unlock()
@@ -86,18 +87,18 @@ func (s *Source) Reload() {
 		s.log.Info("certificate exchanged", "file", s.files.Cert, "subject", leaf.Subject.String(), "expires", leaf.NotAfter)
 	}
 	if newClients {
-		s.log.Info("authorities of clients exchanged", "file", s.files.ClientCA, "authorities", len(next.clients))
+		s.log.Info("client CAs reloaded", "file", s.files.ClientCA, "authorities", len(next.clients))
 	}
 	switch {
 	case next.problem != nil && (old.problem == nil || old.problem.Error() != next.problem.Error()):
-		s.log.Warn("files of TLS cannot be used, what they had before stays", "err", next.problem)
+		s.log.Warn("TLS files cannot be used, their previous content stays in use", "err", next.problem)
 	case next.problem == nil && old.problem != nil:
-		s.log.Info("files of TLS are in order again", "file", s.files.Cert)
+		s.log.Info("TLS files are valid again", "file", s.files.Cert)
 	}
 }
 
-// load replaces what can be read. The two halves do not wait for each other: a broken key must not keep an authority in force
-// that was taken out.
+// load replaces what can be read. The key pair and the client CAs are independent: a broken key must not keep a removed CA
+// trusted.
 func (s *Source) load(l loaded) loaded {
 	pair, err := readPair(s.files.Cert, s.files.Key, x509.ExtKeyUsageServerAuth)
 	l.problem = err
@@ -116,8 +117,8 @@ func (s *Source) load(l loaded) loaded {
 }
 
 func (l *loaded) configure() {
-	// Tickets of sessions would be sealed with the keys of Config, which outlive an authority. These keys are of this
-	// configuration alone, and still change by themselves.
+	// By default session tickets would be sealed with the keys of Config, which outlive a CA. These keys belong to this
+	// configuration alone, and still rotate automatically.
 	tickets := &tls.Config{}
 	l.config = &tls.Config{
 		MinVersion:    tls.VersionTLS12,
@@ -133,13 +134,13 @@ func (l *loaded) configure() {
 // Problem says why the last Reload could not use a file, nil if it could.
 func (s *Source) Problem() error { return s.now.Load().problem }
 
-// Expiry says when a certificate ends.
+// Expiry says when a certificate expires.
 type Expiry struct {
 	File, Subject string
 	NotAfter      time.Time
 }
 
-// Expiries lists the certificates in use: the chain from the door's own on, then the authorities of clients.
+// Expiries lists the certificates in use: the listener's chain, leaf first, and then the client CAs.
 func (s *Source) Expiries() []Expiry {
 	l := s.now.Load()
 	var all []Expiry
@@ -152,8 +153,7 @@ func (s *Source) Expiries() []Expiry {
 	return all
 }
 
-// Names returns nil if clients that dial host, a name or an IP address without a port, find it in the certificate. Error:
-// fault.InvalidConfig.
+// Names returns nil if the certificate is valid for host, a name or an IP address without a port. Error: fault.InvalidConfig.
 func (s *Source) Names(host string) error {
 	leaf := s.now.Load().pair.chain[0]
 	if leaf.VerifyHostname(host) == nil {
@@ -167,6 +167,6 @@ func (s *Source) Names(host string) error {
 		return fault.New(fault.InvalidConfig, "the certificate in %s does not name %q: it has no subject alternative names, and "+
 			"most clients do not look at its common name", s.files.Cert, host).WithHint("have one made with that in subjectAltName")
 	}
-	return fault.New(fault.InvalidConfig, "the certificate in %s does not name %q, only %s, so clients will refuse it",
+	return fault.New(fault.InvalidConfig, "the certificate in %s does not name %q, only %s, so clients will reject it",
 		s.files.Cert, host, strings.Join(names, ", ")).WithHint("advertise one of its names, or have one made that names this too")
 }

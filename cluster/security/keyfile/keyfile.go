@@ -10,22 +10,22 @@ import (
 	"unicode/utf16"
 )
 
-// MostBytes is several times the bundle of all public authorities.
+// MostBytes bounds a file. It is several times the bundle of all public CAs.
 const MostBytes = 2 << 20
 
-// Why a file that is there is not read. Each follows its name.
+// The errors for a file that exists but is not read. Each message follows the file's name.
 var (
 	ErrNotOrdinary = errors.New("is no ordinary file")
 	ErrTooLarge    = fmt.Errorf("has more than %d MiB", MostBytes>>20)
 )
 
-// Read follows links, which is how Kubernetes exchanges files. Errors: ErrNotOrdinary, ErrTooLarge, those of package os.
+// Read follows symbolic links, which Kubernetes uses to replace files. Errors: ErrNotOrdinary, ErrTooLarge, those of package os.
 func Read(name string) ([]byte, error) {
 	info, err := os.Stat(name)
 	if err != nil {
 		return nil, err
 	}
-	if !info.Mode().IsRegular() { // to open a pipe may wait for ever, and it can be read only once
+	if !info.Mode().IsRegular() { // opening a pipe may block for ever, and it can be read only once
 		return nil, fmt.Errorf("%s %w", name, ErrNotOrdinary)
 	}
 	in, err := os.Open(name)
@@ -43,8 +43,8 @@ func Read(name string) ([]byte, error) {
 	return data, nil
 }
 
-// Text returns data as UTF-8 with "\n" at the ends of lines. It also reads UTF-16 behind its mark, which PowerShell writes. Marks
-// are dropped wherever they stand, since files are joined. It refuses nothing: the caller judges what comes out.
+// Text returns data as UTF-8 with "\n" line endings. It also reads UTF-16 with a byte order mark, which PowerShell writes. Byte
+// order marks are dropped anywhere, because files get concatenated. It rejects nothing: the caller validates the result.
 func Text(data []byte) []byte {
 	switch {
 	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
@@ -56,7 +56,7 @@ func Text(data []byte) []byte {
 	return bytes.ReplaceAll(bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
 }
 
-// fromUTF16 ends the text with a byte that UTF-8 does not have, where the last character is cut in half.
+// fromUTF16 ends the text with an invalid UTF-8 byte if the last character is truncated.
 func fromUTF16(data []byte, order binary.ByteOrder) []byte {
 	units := make([]uint16, len(data)/2)
 	for i := range units {

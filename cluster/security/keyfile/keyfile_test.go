@@ -13,7 +13,8 @@ import (
 	"unicode/utf8"
 )
 
-// Goal: what is no small, ordinary file is refused with its name and the cause. Method: one of each, and the largest that is read.
+// Goal: what is no small, ordinary file is rejected with its name and the cause. Method: one of each, and the largest that is
+// read.
 func TestRead(t *testing.T) {
 	dir := t.TempDir()
 	for name, size := range map[string]int{"full": MostBytes, "over": MostBytes + 1} {

@@ -36,14 +36,14 @@ func newAdmin(password string) (*permit.User, error) {
 	return admin, nil
 }
 
-// account is what the member has under a name that somebody claims.
+// account is what the node has stored under a name that a client claims.
 type account struct {
 	name  string
-	user  *permit.User     // nil: nobody has the name
+	user  *permit.User     // nil: there is no such user
 	table *placement.Table // nil only for the admin
 }
 
-// find looks a name up, and tells the audit what a failure would mean. Its only error is that the member is starting.
+// find looks a name up, and prepares the audit event for a failure. Its only error is that the node is starting.
 func (a *attempt) find(name string) (account, error) {
 	found := account{name: name, table: a.options.Table()}
 	a.user, a.why = "", ""
@@ -66,21 +66,21 @@ func (a *attempt) admitUser(u *permit.User) *caller.Principal {
 	return a.admit(caller.Principal{Name: u.Name, Life: u.Life, Super: u == a.admin})
 }
 
-// credential returns the one of a mechanism. Where there is none it makes one up, which no password fits.
+// credential returns the stored credential for a mechanism. If there is none it returns a fake one, which no password matches.
 func (s *Service) credential(of account, m access.Mechanism) (c access.Credential, stored bool) {
-	madeUp := s.makeUp(of, m) // in either case, so that the time tells nothing
+	fake := s.fakeCredential(of, m) // in either case, so that timing reveals nothing
 	if c, ok := of.user.Credential(m); ok {
 		return c, true
 	}
-	return madeUp, false
+	return fake, false
 }
 
-// makeUp gives a name the same salt on all members and after each start, as a stored one has it.
+// fakeCredential returns a fake credential. A name gets the same salt on all nodes and after each restart, as a stored one does.
 //
-// The key is the id of the cluster: 128 random bits that no door tells before a login. A key made of the admin's password or of
-// stored keys would be secret from users too, but each made-up salt would let them try passwords offline, and all these salts
-// would change with a password while the real ones stay.
-func (s *Service) makeUp(of account, m access.Mechanism) access.Credential {
+// The key is the cluster id: 128 random bits that no gateway reveals before authentication. A key derived from the admin's
+// password or from stored keys would be secret from users too. But each fake salt would then let them test passwords offline, and
+// all fake salts would change with a password while the real ones stay.
+func (s *Service) fakeCredential(of account, m access.Mechanism) access.Credential {
 	key, users := s.secret, (*permit.Table)(nil)
 	if t := of.table; t != nil && t.ClusterID != "" {
 		key, users = t.ClusterID, t.Access
@@ -89,11 +89,11 @@ func (s *Service) makeUp(of account, m access.Mechanism) access.Credential {
 	random := rand.NewChaCha8([32]byte(seed))
 	like := s.shapesOf(users).choose(m, random.Uint64())
 	salt := make([]byte, like.saltBytes)
-	if like.javas {
+	if like.javaSalt {
 		salt = make([]byte, 17)
 	}
 	_, _ = random.Read(salt) // it never fails
-	if like.javas {
+	if like.javaSalt {
 		salt[0] &= 3
 		salt = new(big.Int).SetBytes(salt).Append(nil, 36)
 	}
@@ -101,22 +101,22 @@ func (s *Service) makeUp(of account, m access.Mechanism) access.Credential {
 	return access.Credential{Mechanism: m, Iterations: like.iterations, Salt: salt, StoredKey: none, ServerKey: none}
 }
 
-// shape is what SCRAM tells everybody about a credential. It differs with the tool that has made it, so made-up ones take the
-// shapes that are in use.
+// shape is what SCRAM reveals to any client about a credential. It depends on the tool that created the credential, so fake ones
+// use the shapes of the stored ones.
 type shape struct {
 	iterations int
-	saltBytes  int  // 0 with javas
-	javas      bool // the salt is as Kafka's tools make it: a number of 130 bits in base 36
+	saltBytes  int  // 0 if javas is set
+	javaSalt   bool // the salt is as Kafka's tools make it: a number of 130 bits in base 36
 }
 
 func shapeOf(c access.Credential) shape {
 	if n := len(c.Salt); n >= 20 && n <= 26 && strings.Trim(string(c.Salt), "0123456789abcdefghijklmnopqrstuvwxyz") == "" {
-		return shape{iterations: c.Iterations, javas: true}
+		return shape{iterations: c.Iterations, javaSalt: true}
 	}
 	return shape{iterations: c.Iterations, saltBytes: len(c.Salt)}
 }
 
-// shapes is those of one table. It never changes.
+// shapes is the shapes of one table. It is immutable.
 type shapes struct {
 	of    *permit.Table
 	inUse map[access.Mechanism][]numberedShape
@@ -124,10 +124,10 @@ type shapes struct {
 
 type numberedShape struct {
 	shape
-	number uint64 // the same on all members
+	number uint64 // the same on all nodes
 }
 
-// shapesOf walks the users once for each table that a login meets.
+// shapesOf scans the users once for each table that an authentication meets.
 func (s *Service) shapesOf(t *permit.Table) *shapes {
 	if known := s.shapes.Load(); known != nil && known.of == t {
 		return known
@@ -149,7 +149,7 @@ func (s *Service) shapesOf(t *permit.Table) *shapes {
 	return all
 }
 
-// choose draws by rendezvous, so that a shape that comes or goes changes only the names that take it.
+// choose uses rendezvous hashing, so that adding or removing a shape changes only the names that use it.
 func (all *shapes) choose(m access.Mechanism, lot uint64) shape {
 	best, highest := shape{iterations: access.DefaultIterations, saltBytes: access.SaltBytes}, uint64(0)
 	for _, candidate := range all.inUse[m] {

@@ -11,8 +11,8 @@ import (
 
 func ignore(audit.Event) {}
 
-// BenchmarkLogin measures one login on one processor, without a network and without the delay after a failure. That of SCRAM has
-// the client's half in it, which knows its keys by then.
+// BenchmarkLogin measures one authentication on one CPU, without a network and without the delay after a failure. That of SCRAM
+// has the client's half in it, which knows its keys by then.
 func BenchmarkLogin(b *testing.B) {
 	issuer := logintest.NewFileIssuer(b)
 	w := newWorld(b, Options{OAuth: oauthOf(issuer), Note: ignore})
@@ -29,7 +29,7 @@ func BenchmarkLogin(b *testing.B) {
 	}
 	run("scram=256", func() { sure(w.scram(access.ScramSHA256, short)) })
 	run("scram=512", func() { sure(w.scram(access.ScramSHA512, long)) })
-	run("password=first", func() { clear(w.recent.proofs); sure(w.login("password", "ann", marker)) })
+	run("password=first", func() { clear(w.passwordCache.proofs); sure(w.login("password", "ann", marker)) })
 	run("password=again", func() { sure(w.login("password", "ann", marker)) })
 	run("password=wrong", func() { _, _ = w.login("password", "ann", "guess") })
 	run("password=no-user", func() { _, _ = w.login("password", "ghost", "guess") })

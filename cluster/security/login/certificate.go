@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Certificate implements listener.Authenticator. The login ends with the first certificate of its chain that does.
+// Certificate implements listener.Authenticator. The authentication expires with the first certificate of the chain that expires.
 func (s *Service) Certificate(o listener.Origin) (*caller.Principal, error) {
 	if o.TLS == nil || len(o.TLS.VerifiedChains) == 0 {
 		return nil, nil
@@ -22,8 +22,8 @@ func (s *Service) Certificate(o listener.Origin) (*caller.Principal, error) {
 	subject := subjectOf(leaf)
 	name, ok := nameOf(s.names, leaf, subject)
 	if !ok {
-		return nil, a.refuse(fault.New(fault.AuthenticationFailed, "authentication failed: no rule for names fits the certificate of %.200q",
-			subject).WithHint("give the member a rule for it, or DEFAULT as the last"))
+		return nil, a.refuse(fault.New(fault.AuthenticationFailed, "authentication failed: no mapping rule matches the certificate of %.200q",
+			subject).WithHint("give the node a mapping rule for it, or DEFAULT as the last"))
 	}
 	if !usable(name) {
 		return nil, a.refuse(fault.New(fault.AuthenticationFailed, "authentication failed: the certificate of %.200q names no user", subject).
@@ -36,7 +36,7 @@ func (s *Service) Certificate(o listener.Origin) (*caller.Principal, error) {
 			expires = first.NotAfter
 		}
 	}
-	if s.options.Now().After(expires) { // since the handshake: HTTP asks again on a connection that stays open
+	if s.options.Now().After(expires) { // since the handshake: HTTP authenticates again on an open connection
 		a.user = name
 		return nil, a.refuse(fault.New(fault.AuthenticationFailed, "authentication failed: the certificate has expired").
 			WithHint("get a new one"))
@@ -50,14 +50,14 @@ var keywords = map[string]string{
 	"0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID",
 }
 
-// attributeSET is one part of a subject. The end of its name tells encoding/asn1 what it is.
+// attributeSET is one relative distinguished name of a subject. The suffix SET is significant to encoding/asn1.
 type attributeSET []struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue
 }
 
-// subjectOf writes a subject as Java's X500Principal does, so that names and rules of a Kafka cluster can be taken over. Go's own
-// way changes the order, and has other keywords. It is empty for one that cannot be read.
+// subjectOf formats a subject as Java's X500Principal does, so that the principals and ACLs of a Kafka cluster can be reused.
+// Go's own format has another order and other keywords. The result is empty for a subject that cannot be parsed.
 func subjectOf(c *x509.Certificate) string {
 	var parts []attributeSET
 	if _, err := asn1.Unmarshal(c.RawSubject, &parts); err != nil {

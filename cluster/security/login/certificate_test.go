@@ -48,7 +48,7 @@ func showing(commonName string, issuerEnds time.Time) listener.Origin {
 	return listener.Origin{Remote: far.Remote, TLS: &tls.ConnectionState{VerifiedChains: chains}}
 }
 
-// Goal: rules name the user as in Kafka. Method: settings, and the name that each makes of one certificate; empty is a refusal.
+// Goal: rules name the user as in Kafka. Method: settings, and the name that each makes of one certificate; empty is an error.
 func TestCertificateNames(t *testing.T) {
 	t.Parallel()
 	ends := time.Now().Add(time.Hour)
@@ -80,7 +80,7 @@ func TestCertificateNames(t *testing.T) {
 	}
 }
 
-// Goal: only a certificate that is verified and still valid logs in. Method: origins that lack one thing each.
+// Goal: only a certificate that is verified and still valid authenticates. Method: origins that lack one thing each.
 func TestCertificateMustHold(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Options{})
@@ -98,7 +98,7 @@ func TestCertificateMustHold(t *testing.T) {
 	}
 }
 
-// Goal: a rule that is mistyped is refused, not read in some other way. Method: a list, through the splitter.
+// Goal: an ACL that is mistyped is rejected, not read in some other way. Method: a list, through the splitter.
 func TestBadRules(t *testing.T) {
 	t.Parallel()
 	for _, setting := range []string{
@@ -111,7 +111,7 @@ func TestBadRules(t *testing.T) {
 	}
 }
 
-// Goal: splitting undoes joining, whatever commas and slashes the rules have. Method: seeded rules and separators.
+// Goal: splitting undoes joining, whatever commas and slashes the ACLs have. Method: seeded rules and separators.
 func TestSplitUndoesJoin(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(3, 4))

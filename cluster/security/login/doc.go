@@ -1,15 +1,17 @@
-// Package login finds out who somebody is: by a password, a token or a certificate. It is the listener.Authenticator of all doors.
+// Package login authenticates clients by password (SASL PLAIN and SCRAM), by token (OAUTHBEARER, OIDC) or by certificate (mTLS).
+// It is the listener.Authenticator of all gateways.
 //
 //	SCRAM ──────────────────────────────┐
-//	PLAIN, Password → recent → turns ───┴→ the credentials of the metadata, or the admin's ┐
-//	OAUTHBEARER, Token → the keys of the issuer, fetched in the background ────────────────┼→ Principal, and a note for the audit
-//	Certificate → the rules for names ─────────────────────────────────────────────────────┘
+//	PLAIN, Password → cache → limiter ──┴→ the credentials of the metadata, or the admin's ┐
+//	OAUTHBEARER, Token → the keys of the issuer, fetched in the background ────────────────┼→ Principal, and an audit event
+//	Certificate → the mapping rules ───────────────────────────────────────────────────────┘
 //
 // Invariants:
-//   - To a stranger, a name that is not there looks like a wrong password: in the answer, in the salt and in the work.
-//   - Passwords take a bounded share of the processors, which is dealt out by address.
-//   - Failures of others never lock a user out.
-//   - No error, note or line of the log has a password, a token, or a name that was only claimed.
+//   - To an unauthenticated client, an unknown name looks like a wrong password: in the response, in the salt and in the time
+//     taken.
+//   - Password checks use a bounded share of the CPUs, which is divided fairly among client addresses.
+//   - Failed attempts by others never lock a user out.
+//   - No error, audit event or log line contains a password, a token, or a name that was only claimed.
 //
-// It must not decide what somebody may do, nor know a door's protocol.
+// It must not decide about authorization, nor know a gateway's protocol.
 package login

@@ -24,29 +24,30 @@ import (
 )
 
 const (
-	fetchTimeout   = 5 * time.Second
-	maxAnswerBytes = 1 << 20
-	maxRedirects   = 3
-	maxKeys        = 100
-	minRSABits     = 2048
+	fetchTimeout     = 5 * time.Second
+	maxResponseBytes = 1 << 20
+	maxRedirects     = 3
+	maxKeys          = 100
+	minRSABits       = 2048
 )
 
-// OAuth says whose tokens are believed: JSON Web Tokens of one issuer. The zero value takes none.
+// OAuth says which tokens are accepted: JSON Web Tokens of one OIDC issuer. The zero value accepts none.
 type OAuth struct {
 	Issuer   string // its URL, as tokens name it
-	Audience string // what tokens must be meant for
-	Keys     string // the URL or file of its keys (JWKS); empty asks the issuer where they are
+	Audience string // the audience that tokens must name
+	Keys     string // the URL or file of its keys (JWKS); empty: found by OIDC discovery
 	Claim    string // that names the user; empty is "sub"
 
-	// AllowNoAudience also takes tokens without the claim aud. Those that have it must still name Audience, which may then be empty.
+	// AllowNoAudience also accepts tokens without the claim aud. Those that have it must still name Audience, which may then be
+	// empty.
 	AllowNoAudience bool
 
-	CA      string // the PEM file of those who sign the certificate of the issuer; empty: whom the system trusts
+	CA      string // the PEM file of the CAs of the issuer's certificate; empty: the system's trust store
 	Proxy   string // through which keys are fetched over https, as in HTTPS_PROXY; empty: none
 	NoProxy string // the hosts that are reached without it, as in NO_PROXY
 }
 
-// Validate returns fault.InvalidConfig for settings that cannot work or are not safe. It reads no file and asks nobody.
+// Validate returns fault.InvalidConfig for settings that cannot work or are not safe. It reads no file and sends no request.
 func (o OAuth) Validate() error {
 	switch {
 	case o == OAuth{}:
@@ -54,7 +55,7 @@ func (o OAuth) Validate() error {
 	case o.Issuer == "":
 		return fault.New(fault.InvalidConfig, "tokens have settings, but no issuer").WithHint("give its URL, as the claim iss has it")
 	case o.Audience == "" && !o.AllowNoAudience:
-		return fault.New(fault.InvalidConfig, "tokens have no audience, so those for any other service of the issuer would log in").
+		return fault.New(fault.InvalidConfig, "tokens have no audience, so those for any other service of the issuer would be accepted").
 			WithHint("give what the claim aud has in tokens for this cluster; if they have none, set oauth.allow_no_audience")
 	case o.inFile():
 		return nil
@@ -66,7 +67,7 @@ func (o OAuth) Validate() error {
 
 func (o OAuth) inFile() bool { return o.Keys != "" && !strings.Contains(o.Keys, "://") }
 
-// safeURL refuses a way on which somebody could put in keys of their own. It does not quote the URL, which may have a password.
+// safeURL rejects a URL through which an attacker could substitute keys. It does not quote the URL, which may contain a password.
 func safeURL(of, address string, loopback bool) error {
 	u, err := url.Parse(address)
 	switch {
@@ -118,7 +119,7 @@ func (o OAuth) fetch(ctx context.Context) ([]byte, error) {
 	return get(ctx, client, found.Keys)
 }
 
-// client reads the file of authorities, so each fetch follows its changes.
+// client reads the CA file each time, so each fetch sees its changes.
 func (o OAuth) client() (*http.Client, error) {
 	trust, err := certs.Client(certs.ClientFiles{CA: o.CA})
 	if err != nil {
@@ -155,7 +156,7 @@ func get(ctx context.Context, client *http.Client, address string) ([]byte, erro
 	}
 	defer func() { _ = answer.Body.Close() }()
 	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s answers with status %d", address, answer.StatusCode)
+		return nil, fmt.Errorf("%s responds with status %d", address, answer.StatusCode)
 	}
 	return readBounded(address, answer.Body)
 }
@@ -169,20 +170,20 @@ func readKeyFile(name string) ([]byte, error) {
 }
 
 func readBounded(name string, from io.Reader) ([]byte, error) {
-	data, err := io.ReadAll(io.LimitReader(from, maxAnswerBytes+1))
+	data, err := io.ReadAll(io.LimitReader(from, maxResponseBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
-	if len(data) > maxAnswerBytes {
-		return nil, fmt.Errorf("%s has more than %d MiB", name, maxAnswerBytes>>20)
+	if len(data) > maxResponseBytes {
+		return nil, fmt.Errorf("%s has more than %d MiB", name, maxResponseBytes>>20)
 	}
 	return bytes.TrimPrefix(data, []byte("\ufeff")), nil
 }
 
-// errNoKeys is of a set that could be read. So the keys that the issuer had before are withdrawn.
+// errNoKeys is the error for a readable key set without a usable key. The issuer's earlier keys then count as withdrawn.
 var errNoKeys = errors.New("the set has no public key for signatures: RSA of 2048 bits or more, ECDSA or Ed25519")
 
-// parseKeys steps over keys that are of no use, as RFC 7517, 5 says.
+// parseKeys skips unusable keys, as RFC 7517, 5 says.
 func parseKeys(document []byte) ([]jose.JSONWebKey, error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`

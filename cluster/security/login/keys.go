@@ -15,24 +15,24 @@ import (
 )
 
 const (
-	fetchPause   = 3 * time.Second // after a fetch that has failed or that a token has caused
-	refreshEvery = 5 * time.Minute // so long a key that the issuer has withdrawn may still count
-	rereadEvery  = 10 * time.Second
+	minFetchInterval = 3 * time.Second // after a fetch that has failed or that a token has caused
+	refreshEvery     = 5 * time.Minute // how long a key that the issuer has withdrawn may still be accepted
+	rereadEvery      = 10 * time.Second
 )
 
 var (
-	errForged = badToken("is not signed by a key of the issuer that this member knows")
-	errIssuer = fault.New(fault.LoginUnavailable, "the token cannot be checked: the member cannot get the keys of its issuer").
-			WithHint("try again; the member's log says why")
+	errForged = badToken("is not signed by a key of the issuer that this node knows")
+	errIssuer = fault.New(fault.LoginUnavailable, "the token cannot be checked: the node cannot get the keys of its issuer").
+			WithHint("try again; the node's log says why")
 )
 
-// keys follows those of an issuer. While it cannot be reached, the keys that it had last stay.
+// keys tracks the signing keys of an issuer. While the issuer cannot be reached, its last keys stay in use.
 type keys struct {
 	fetch  func(context.Context) ([]byte, error)
 	every  time.Duration
 	log    *slog.Logger
-	wanted chan struct{} // has one when a token could not be verified
-	begun  atomic.Uint64 // fetches
+	wanted chan struct{} // has a value when a token could not be verified
+	begun  atomic.Uint64 // counts fetches
 	now    atomic.Pointer[keySet]
 }
 
@@ -44,7 +44,7 @@ type keySet struct {
 	replaced chan struct{} // closed by the next fetch
 }
 
-// newKeys returns nil without an issuer. A file must be in order at once: nothing that passes by itself can be wrong with it.
+// newKeys returns nil without an issuer. A key file must be valid at once, because its errors are not temporary.
 func newKeys(o OAuth, log *slog.Logger) (*keys, error) {
 	if err := o.Validate(); err != nil || o.Issuer == "" {
 		return nil, err
@@ -65,7 +65,7 @@ func newKeys(o OAuth, log *slog.Logger) (*keys, error) {
 	return k, nil
 }
 
-// follow fetches until ctx ends. However many tokens ask for it, they cause one fetch in fetchPause.
+// follow fetches keys until ctx ends. However many tokens request a fetch, they cause at most one in minFetchInterval.
 func (k *keys) follow(ctx context.Context) {
 	for asked := false; ; {
 		old := k.now.Load()
@@ -74,7 +74,7 @@ func (k *keys) follow(ctx context.Context) {
 			return
 		}
 		k.publish(old, set)
-		if (asked || set.problem != nil) && backoff.Sleep(ctx, fetchPause) != nil {
+		if (asked || set.problem != nil) && backoff.Sleep(ctx, minFetchInterval) != nil {
 			return
 		}
 		if set.problem == nil {
@@ -92,7 +92,7 @@ func (k *keys) follow(ctx context.Context) {
 
 func (k *keys) next(ctx context.Context, old *keySet) *keySet {
 	select {
-	case <-k.wanted: // who has asked so far is answered by this
+	case <-k.wanted: // this fetch serves all earlier requests
 	default:
 	}
 	set := &keySet{number: k.begun.Add(1), replaced: make(chan struct{})}
@@ -112,19 +112,19 @@ func (k *keys) next(ctx context.Context, old *keySet) *keySet {
 func (k *keys) publish(old, set *keySet) {
 	switch {
 	case set.problem != nil && old.problem == nil:
-		k.log.Warn("keys of tokens cannot be had", "kept", len(set.keys), "err", set.problem)
+		k.log.Warn("token keys cannot be fetched", "kept", len(set.keys), "err", set.problem)
 	case set.problem == nil && old.problem != nil:
-		k.log.Info("keys of tokens can be had again", "keys", len(set.keys))
+		k.log.Info("token keys can be fetched again", "keys", len(set.keys))
 	}
 	k.now.Store(set)
 	close(old.replaced)
 }
 
-// verify returns what is signed. The issuer may have a new key, so one that is not known is refused only after a fetch that has
-// begun later than the login.
+// verify returns the signed payload. The issuer may have a new key, so an unknown key is rejected only after a fetch that began
+// after the authentication did.
 func (k *keys) verify(ctx context.Context, closed <-chan struct{}, signed *jose.JSONWebSignature) ([]byte, error) {
 	before := k.begun.Load()
-	late := time.NewTimer(fetchPause + fetchTimeout)
+	late := time.NewTimer(minFetchInterval + fetchTimeout)
 	defer late.Stop()
 	for {
 		set := k.now.Load()
@@ -139,7 +139,7 @@ func (k *keys) verify(ctx context.Context, closed <-chan struct{}, signed *jose.
 			return nil, errIssuer
 		case set.number > before:
 			return nil, errForged
-		case set.number > 0: // the first comes by itself
+		case set.number > 0: // the first fetch needs no request
 			k.want()
 		}
 		select {
@@ -147,7 +147,7 @@ func (k *keys) verify(ctx context.Context, closed <-chan struct{}, signed *jose.
 		case <-late.C:
 			return nil, errIssuer
 		case <-ctx.Done():
-			return nil, givenUp(ctx)
+			return nil, canceled(ctx)
 		case <-closed:
 			return nil, errClosing
 		}
@@ -161,7 +161,7 @@ func (k *keys) want() {
 	}
 }
 
-// verify also reports whether the set has a key that the token may mean. Keys that a token brings or points to are not looked at.
+// verify also reports whether the set has a key that the token may refer to. Keys that a token embeds or links to are ignored.
 func (s *keySet) verify(signed *jose.JSONWebSignature) (payload []byte, known, ok bool) {
 	header := signed.Signatures[0].Header
 	for _, key := range s.keys {

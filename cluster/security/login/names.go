@@ -12,14 +12,15 @@ import (
 	"github.com/millstream-io/millstream/proto/pattern"
 )
 
-// ValidateCertificateNames returns fault.InvalidConfig for the first rule that cannot be used. A rule is one of
+// ValidateCertificateNames returns fault.InvalidConfig for the first mapping rule that cannot be used. A rule is one of
 //
 //	DEFAULT                            the whole subject, as Java writes it: CN=orders,O=shop
 //	RULE:pattern/replacement/          for a subject that the pattern matches as a whole
 //	SAN:dns:pattern/replacement/       the same for the first alternative name of a kind: dns, uri or email
 //
 // with L or U at the end for a name in lower or upper case. The first two are Kafka's ssl.principal.mapping.rules. A slash inside
-// is written \/. A pattern has Go's syntax; $1 and ${name} are its groups. The first rule that fits counts, and none is DEFAULT.
+// is written \/. A pattern has Go's syntax; $1 and ${name} are its groups. The first rule that matches applies, and no rules mean
+// DEFAULT.
 func ValidateCertificateNames(rules []string) error {
 	_, err := parseNameRules(rules)
 	return err
@@ -32,8 +33,8 @@ var (
 	leadingRule = regexp.MustCompile(`^` + ruleSyntax)
 )
 
-// SplitCertificateNames cuts a setting as Kafka has it into its rules: at the commas and line breaks that are not inside one. What
-// is no rule is kept, for ValidateCertificateNames to tell.
+// SplitCertificateNames splits a setting in Kafka's format into its rules, at the commas and line breaks outside of a rule.
+// Invalid text is kept, for ValidateCertificateNames to report.
 func SplitCertificateNames(setting string) []string {
 	var rules []string
 	for {
@@ -95,8 +96,8 @@ func parseNameRule(text string) (nameRule, error) {
 
 var replacementPart = regexp.MustCompile(`(?s)\\.|\$\{\w+\}|\$\d*|.`)
 
-// templateOf turns a replacement of Java into one of Go, where "$1x" would be a group of that name. A group that is not there is
-// refused: as text, or as nothing, it would give many certificates one name.
+// templateOf converts a replacement from Java's syntax to Go's, where "$1x" would be a group of that name. A missing group is
+// rejected: as literal text or as an empty string, it would give many certificates the same name.
 func templateOf(replacement string, re *regexp.Regexp) (string, error) {
 	var out strings.Builder
 	for _, part := range replacementPart.FindAllString(replacement, -1) {

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Password implements listener.Authenticator. The password of either mechanism of SCRAM counts.
+// Password implements listener.Authenticator. The password of either SCRAM mechanism is accepted.
 func (s *Service) Password(ctx context.Context, o listener.Origin, user, password string) (*caller.Principal, error) {
 	a := s.attempt(o, "password")
 	if !o.Private() {
@@ -29,40 +29,41 @@ func (a *attempt) password(ctx context.Context, name, password string) (*caller.
 		return nil, a.refuse(err)
 	}
 	from := a.origin.Network()
-	if a.recent.has(from, found, password) {
+	if a.passwordCache.has(from, found, password) {
 		return a.admitUser(found.user), nil
 	}
-	if err := a.turns.take(ctx, a.closed, from); err != nil {
+	if err := a.limiter.take(ctx, a.closed, from); err != nil {
 		a.why = ""
 		return nil, a.refuse(err)
 	}
 	// The user may have changed during the wait, and another connection of the same client may have done the work.
 	found, err = a.find(name)
-	if err == nil && !a.recent.has(from, found, password) {
+	if err == nil && !a.passwordCache.has(from, found, password) {
 		if a.fits(found, password) {
-			a.recent.keep(from, found, password)
+			a.passwordCache.keep(from, found, password)
 		} else {
 			err = errWrong
 		}
 	}
-	a.turns.give()
+	a.limiter.give()
 	if err != nil {
 		return nil, a.fail(ctx, err)
 	}
 	return a.admitUser(found.user), nil
 }
 
-// fits computes for some milliseconds. Each refusal costs one derivation of each mechanism, whatever the name has.
+// fits takes some milliseconds of CPU time. Each failure costs one key derivation for each mechanism, whichever credentials the
+// user has.
 func (s *Service) fits(found account, password string) bool {
-	var madeUp []access.Credential
+	var fake []access.Credential
 	for _, m := range scramMechanisms {
 		if c, stored := s.credential(found, m); !stored {
-			madeUp = append(madeUp, c)
+			fake = append(fake, c)
 		} else if derives(c, password) {
 			return true
 		}
 	}
-	for _, c := range madeUp {
+	for _, c := range fake {
 		derives(c, password)
 	}
 	return false
@@ -73,25 +74,28 @@ func derives(c access.Credential, password string) bool {
 	return err == nil && hmac.Equal(got.StoredKey, c.StoredKey)
 }
 
-// maxRecent bounds the logins that are remembered, at 64 bytes each.
-const maxRecent = 8192
+// maxCached bounds the cached authentications, at 64 bytes each.
+const maxCached = 8192
 
 type digest [sha256.Size]byte
 
-// recent remembers passwords that were right, so that clients who connect often cost microseconds and need no turn.
+// passwordCache caches correct passwords, so that clients that connect often cost microseconds and need no key derivation.
 //
-// It must not become a fast way to guess. So an entry is for the address that has earned it, and a wrong password ends it.
-type recent struct {
+// It must not become a fast way to guess. So an entry applies only to the address that authenticated, and a wrong password
+// removes it.
+type passwordCache struct {
 	key []byte // of this process
 
 	mu     sync.Mutex
 	proofs map[digest]digest // by address and name
 }
 
-func newRecent() *recent { return &recent{key: []byte(rand.Text()), proofs: map[digest]digest{}} }
+func newPasswordCache() *passwordCache {
+	return &passwordCache{key: []byte(rand.Text()), proofs: map[digest]digest{}}
+}
 
-// sign has the stored keys in the proof, which therefore holds no longer than they do.
-func (r *recent) sign(from string, found account, password string) (who, proof digest) {
+// sign includes the stored keys in the proof, so a changed password invalidates it.
+func (r *passwordCache) sign(from string, found account, password string) (who, proof digest) {
 	mac := hmac.New(sha256.New, r.key)
 	add := func(part []byte) {
 		mac.Write(binary.BigEndian.AppendUint64(nil, uint64(len(part))))
@@ -109,7 +113,7 @@ func (r *recent) sign(from string, found account, password string) (who, proof d
 	return who, proof
 }
 
-func (r *recent) has(from string, found account, password string) bool {
+func (r *passwordCache) has(from string, found account, password string) bool {
 	who, proof := r.sign(from, found, password)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -121,11 +125,11 @@ func (r *recent) has(from string, found account, password string) bool {
 	return false
 }
 
-func (r *recent) keep(from string, found account, password string) {
+func (r *passwordCache) keep(from string, found account, password string) {
 	who, proof := r.sign(from, found, password)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.proofs) >= maxRecent {
+	if len(r.proofs) >= maxCached {
 		for some := range r.proofs {
 			delete(r.proofs, some)
 			break

@@ -41,9 +41,9 @@ func TestRecentPasswords(t *testing.T) {
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	remembered := func(from listener.Origin, password string) bool {
-		w.turns = newTurns(0)
+		w.limiter = newLimiter(0)
 		_, err := w.Password(over, from, "ann", password)
-		w.turns = newTurns(1)
+		w.limiter = newLimiter(1)
 		return err == nil
 	}
 	w.set("ann", marker, access.ScramSHA256)
@@ -65,20 +65,21 @@ func TestRecentPasswords(t *testing.T) {
 			t.Errorf("%s: let in", name)
 		}
 	}
-	for i := range maxRecent + 10 {
-		w.recent.keep("", account{name: fmt.Sprint(i), user: &permit.User{}}, marker)
+	for i := range maxCached + 10 {
+		w.passwordCache.keep("", account{name: fmt.Sprint(i), user: &permit.User{}}, marker)
 	}
-	if len(w.recent.proofs) != maxRecent {
-		t.Errorf("%d are remembered", len(w.recent.proofs))
+	if len(w.passwordCache.proofs) != maxCached {
+		t.Errorf("%d are remembered", len(w.passwordCache.proofs))
 	}
 }
 
-// Goal: a wrong password is answered late, and meanwhile keeps nobody from logging in, not even its user. Method: fake time, one turn.
+// Goal: a wrong password is answered late, and meanwhile keeps nobody from authenticating, not even its user. Method: fake time,
+// one turn.
 func TestFailuresWaitWithoutATurn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, begun := newWorld(t, Options{AdminPassword: marker}), time.Now()
-		w.delay, w.turns = failureDelay, newTurns(1)
+		w.delay, w.limiter = failureDelay, newLimiter(1)
 		failed := make(chan time.Duration)
 		for _, method := range passwordMethods {
 			go func() {
@@ -102,7 +103,7 @@ func TestFailuresWaitWithoutATurn(t *testing.T) {
 // elsewhere, and give turns one by one.
 func TestTurnsAreFair(t *testing.T) {
 	t.Parallel()
-	q := newTurns(0)
+	q := newLimiter(0)
 	var flood []*waiter
 	for range maxWaiting + 1 {
 		flood = append(flood, q.join("flood"))
@@ -132,7 +133,7 @@ func TestTurnsAreFair(t *testing.T) {
 func TestTurnsComeBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		q, closed := newTurns(0), make(chan struct{})
+		q, closed := newLimiter(0), make(chan struct{})
 		if err := q.take(t.Context(), closed, "a"); err != error(errBusy) {
 			t.Errorf("without a turn: %v", err)
 		}

@@ -16,7 +16,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Goal: a token without aud logs in only by the setting, and one for another audience never. Method: each token with each setting.
+// Goal: a token without aud authenticates only by the setting, and one for another audience never. Method: each token with each
+// setting.
 func TestNoAudience(t *testing.T) {
 	t.Parallel()
 	issuer := logintest.NewFileIssuer(t)
@@ -44,8 +45,8 @@ func TestNoAudience(t *testing.T) {
 	}
 }
 
-// Goal: logout tokens and tokens that are bound to a key do not log in. Method: valid tokens with such a header or claim; access
-// tokens with similar ones are the control.
+// Goal: logout tokens and tokens that are bound to a key do not authenticate. Method: valid tokens with such a header or claim;
+// access tokens with similar ones are the control.
 func TestPurposeOfTokens(t *testing.T) {
 	t.Parallel()
 	issuer := logintest.NewFileIssuer(t)

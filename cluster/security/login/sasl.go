@@ -18,7 +18,7 @@ const (
 	maxMessageBytes = 64 << 10
 )
 
-// Mechanisms implements listener.Authenticator. It leaves out those that nobody has a password for.
+// Mechanisms implements listener.Authenticator. It leaves out the mechanisms for which no user has a password.
 func (s *Service) Mechanisms(o listener.Origin) []string {
 	var offered []string
 	t := s.options.Table()
@@ -57,13 +57,13 @@ func (a *attempt) notOffered(offered []string) error {
 	known := []string{plain, oauthBearer, access.ScramSHA256.String(), access.ScramSHA512.String(), "GSSAPI"}
 	switch {
 	case !slices.Contains(known, a.method):
-		a.method = "unknown" // what a stranger has typed stays out of the audit
+		a.method = "unknown" // input from an unauthenticated client stays out of the audit log
 	case !a.origin.Private() && (a.method == plain || a.method == oauthBearer):
 		return notPrivate(fault.UnsupportedSASLMechanism, a.method)
 	}
 	err := fault.New(fault.UnsupportedSASLMechanism, "the mechanism of SASL (%s) is not offered here", a.method)
 	if len(offered) == 0 {
-		return err.WithHint("no user has a password: connect with TLS, and log in with a certificate or a token")
+		return err.WithHint("no user has a password: connect with TLS, and authenticate with a certificate or a token")
 	}
 	return err.WithHint("take one of %s", strings.Join(offered, ", "))
 }
@@ -71,14 +71,14 @@ func (a *attempt) notOffered(offered []string) error {
 // step takes one message of a client.
 type step func(ctx context.Context, message string) (outcome, error)
 
-// outcome has either who has logged in, or the step that goes on.
+// outcome has either the authenticated principal or the next step.
 type outcome struct {
 	answer []byte
 	who    *caller.Principal
 	next   step
 }
 
-// exchange makes sure that no step runs twice: a proof has one try.
+// exchange makes sure that no step runs twice, so a proof gets one attempt.
 type exchange struct {
 	*attempt
 	next step
@@ -90,7 +90,7 @@ func (e *exchange) Step(ctx context.Context, message []byte) ([]byte, *caller.Pr
 	e.next = nil
 	switch {
 	case now == nil:
-		return nil, nil, fault.New(fault.IllegalSASLState, "this login is over, and takes no more messages")
+		return nil, nil, fault.New(fault.IllegalSASLState, "this authentication has ended, and takes no more messages")
 	case len(message) > maxMessageBytes:
 		return nil, nil, e.malformed(ctx, "it is too long")
 	}
@@ -121,8 +121,8 @@ func (a *attempt) plain(ctx context.Context, message string) (outcome, error) {
 	return outcome{who: who}, err
 }
 
-// cutHeader reads the header of RFC 5801 that SCRAM and OAUTHBEARER begin with. as is whom the client wants to act as, if it says.
-// "y" is a client that could bind to the channel, and sees that this is not offered.
+// cutHeader parses the GS2 header (RFC 5801) that SCRAM and OAUTHBEARER begin with. as is the authorization id, if there is one.
+// "y" means a client that supports channel binding and sees that it is not offered.
 func cutHeader(message string) (as, rest string, ok bool) {
 	parts := strings.SplitN(message, ",", 3)
 	if len(parts) != 3 || parts[0] != "n" && parts[0] != "y" {

@@ -14,10 +14,11 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// maxFirstBytes bounds what a login keeps between its two messages. The longest name fits twice, with every byte escaped.
+// maxFirstBytes bounds what an authentication keeps between its two messages. The longest name fits twice, with every byte
+// escaped.
 const maxFirstBytes = 8 << 10
 
-// scram is the server's half of RFC 5802. It is ours because libraries refuse the nonce of librdkafka, which Kafka takes.
+// scram is the server's side of RFC 5802. No library is used, because they reject librdkafka's nonce, which Kafka accepts.
 type scram struct {
 	*attempt
 	mechanism access.Mechanism
@@ -25,7 +26,7 @@ type scram struct {
 	name               string
 	header             string // of the first message
 	clientNonce, nonce string
-	said               string // the first message without its header, and the answer to it
+	said               string // the first message without its header, and the response to it
 }
 
 func (s *scram) first(ctx context.Context, message string) (outcome, error) {
@@ -50,7 +51,7 @@ func (s *scram) first(ctx context.Context, message string) (outcome, error) {
 		return outcome{}, s.fail(ctx, errOtherIdentity)
 	case slices.Contains(attributes[2:], "tokenauth=true"):
 		return outcome{}, s.fail(ctx, fault.New(fault.AuthenticationFailed, "authentication failed: there are no delegation tokens here").
-			WithHint("log in as a user, without tokenauth"))
+			WithHint("authenticate as a user, without tokenauth"))
 	}
 	found, err := s.find(s.name)
 	if err != nil {
@@ -74,9 +75,9 @@ func (s *scram) final(ctx context.Context, message string) (outcome, error) {
 	case attributes[0] != "c="+base64.StdEncoding.EncodeToString([]byte(s.header)):
 		return outcome{}, s.malformed(ctx, "its binding is not the header of the first one")
 	case attributes[1] != "r="+s.nonce && attributes[1] != "r="+s.clientNonce+s.nonce: // the second is librdkafka before 2.6.1
-		return outcome{}, s.malformed(ctx, "its nonce is not that of this login")
+		return outcome{}, s.malformed(ctx, "its nonce is not that of this exchange")
 	}
-	found, err := s.find(s.name) // anew: a password that was changed meanwhile counts no more
+	found, err := s.find(s.name) // again, so that a password that was changed meanwhile is not accepted
 	if err != nil {
 		return outcome{}, s.refuse(err)
 	}

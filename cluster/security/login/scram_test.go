@@ -81,7 +81,8 @@ func TestScramDialects(t *testing.T) {
 	}
 }
 
-// Goal: a proof counts once, in its own login, and only while the password does. Method: send a good one in each wrong place.
+// Goal: a proof counts once, in its own authentication, and only while the password does. Method: send a good one in each wrong
+// place.
 func TestScramProofHasOneTry(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Options{})
@@ -112,8 +113,8 @@ func (w *world) challenge(name string) challenge {
 	return challengeOf(answer)
 }
 
-// Goal: the salt of a name that is not there behaves as a stored one. Method: ask two members, with other admins, before and
-// after changes; another name and another cluster are the controls.
+// Goal: the salt of a name that is not there behaves as a stored one. Method: ask two nodes, with other admins, before and after
+// changes; another name and another cluster are the controls.
 func TestMadeUpSaltsStay(t *testing.T) {
 	t.Parallel()
 	one, two := newWorld(t, Options{AdminPassword: marker}), newWorld(t, Options{AdminPassword: marker + "2"})
@@ -133,8 +134,8 @@ func TestMadeUpSaltsStay(t *testing.T) {
 func TestMadeUpSaltsLookLikeStoredOnes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Options{})
-	javas := sure(access.Derive(access.ScramSHA256, marker, []byte("1m6jy2l0q8vxk3h9tzc5bw7eor"), 8192))
-	w.change(access.UserChange{Name: "ann", Set: []access.Credential{javas}})
+	javaSalt := sure(access.Derive(access.ScramSHA256, marker, []byte("1m6jy2l0q8vxk3h9tzc5bw7eor"), 8192))
+	w.change(access.UserChange{Name: "ann", Set: []access.Credential{javaSalt}})
 	count := func() map[shape]int {
 		seen := map[shape]int{}
 		for i := range 100 {
@@ -143,11 +144,11 @@ func TestMadeUpSaltsLookLikeStoredOnes(t *testing.T) {
 		}
 		return seen
 	}
-	if seen := count(); seen[shape{iterations: 8192, javas: true}] != 100 {
+	if seen := count(); seen[shape{iterations: 8192, javaSalt: true}] != 100 {
 		t.Errorf("beside one of Java: %v", seen)
 	}
 	w.set("bob", marker, access.ScramSHA256)
-	if seen := count(); len(seen) != 2 || seen[shapeOf(javas)] < 25 || seen[shapeOf(javas)] > 75 {
+	if seen := count(); len(seen) != 2 || seen[shapeOf(javaSalt)] < 25 || seen[shapeOf(javaSalt)] > 75 {
 		t.Errorf("beside both: %v", seen)
 	}
 }
@@ -179,7 +180,7 @@ func FuzzMessages(f *testing.F) {
 	issuer := logintest.NewFileIssuer(f)
 	w := newWorld(f, Options{OAuth: oauthOf(issuer), AdminPassword: "not in the corpus", Note: ignore})
 	w.Close() // so that nothing waits
-	w.turns = newTurns(0)
+	w.limiter = newLimiter(0)
 	for _, seed := range []string{
 		"n,a=a=2C,n=a=2C,r=abc,x=y", "c=biws,r=abc,p=" + b64.EncodeToString(make([]byte, 32)), "a\x00a\x00b",
 		"n,,\x01auth=Bearer " + issuer.Token("ann", -1e12) + "\x01\x01", string(issuer.KeySet()), `RULE:(a),\/(?<b>.)/$1\$${b}/L, DEFAULT`,

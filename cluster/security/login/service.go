@@ -22,32 +22,32 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// failureDelay is that of Kafka's connection.failed.authentication.delay.ms.
+// failureDelay is the default of Kafka's connection.failed.authentication.delay.ms (KIP-306).
 const failureDelay = 100 * time.Millisecond
 
-// Options says who may log in. Only Table is needed.
+// Options says who may authenticate. Only Table is required.
 type Options struct {
-	Table            func() *placement.Table // the metadata of now; nil while the member starts. It must not block.
+	Table            func() *placement.Table // the current metadata; nil while the node starts. It must not block.
 	AdminPassword    string                  // of the user "admin"; empty: there is none
-	SuperUsers       []string                // who else needs no rule, however they log in
+	SuperUsers       []string                // further users that need no ACL, however they authenticate
 	CertificateNames []string                // see ValidateCertificateNames
 	OAuth            OAuth
-	Note             func(audit.Event) // hears of each success and failure. It must not block.
+	Note             func(audit.Event) // receives each success and failure. It must not block.
 	Logger           *slog.Logger
-	Now              func() time.Time // for the ends of tokens and certificates
+	Now              func() time.Time // for the expiry of tokens and certificates
 }
 
-// Service checks logins. It is safe for concurrent use.
+// Service authenticates clients. It is safe for concurrent use.
 type Service struct {
-	options Options
-	admin   *permit.User // nil without a password
-	names   []nameRule
-	keys    *keys // nil without an issuer
-	turns   *turns
-	recent  *recent
-	shapes  atomic.Pointer[shapes]
-	secret  string // of this process
-	delay   time.Duration
+	options       Options
+	admin         *permit.User // nil without a password
+	names         []nameRule
+	keys          *keys // nil without an issuer
+	limiter       *limiter
+	passwordCache *passwordCache
+	shapes        atomic.Pointer[shapes]
+	secret        string // of this process
+	delay         time.Duration
 
 	closed  <-chan struct{}
 	close   context.CancelFunc
@@ -59,7 +59,7 @@ var _ listener.Authenticator = (*Service)(nil)
 // New makes a service, which its caller closes. It does not wait for the issuer of tokens. Errors: fault.InvalidConfig.
 func New(o Options) (*Service, error) {
 	if o.Table == nil {
-		return nil, fault.New(fault.InvalidConfig, "logins have no metadata to find users in")
+		return nil, fault.New(fault.InvalidConfig, "authentication has no metadata to find users in")
 	}
 	if o.Note == nil {
 		o.Note = func(audit.Event) {}
@@ -73,8 +73,10 @@ func New(o Options) (*Service, error) {
 	if err := ValidateSuperUsers(o.SuperUsers); err != nil {
 		return nil, err
 	}
-	// The other processors stay with the log, however many passwords come.
-	s := &Service{turns: newTurns(max(1, runtime.GOMAXPROCS(0)/4)), recent: newRecent(), secret: rand.Text(), delay: failureDelay}
+	// The other CPUs stay free for the log, however many passwords arrive.
+	s := &Service{
+		limiter: newLimiter(max(1, runtime.GOMAXPROCS(0)/4)), passwordCache: newPasswordCache(), secret: rand.Text(), delay: failureDelay,
+	}
 	var err error
 	if s.names, err = parseNameRules(o.CertificateNames); err != nil {
 		return nil, err
@@ -94,7 +96,7 @@ func New(o Options) (*Service, error) {
 	return s, nil
 }
 
-// ValidateSuperUsers returns fault.InvalidConfig for a name that nobody can have.
+// ValidateSuperUsers returns fault.InvalidConfig for a name that no user can have.
 func ValidateSuperUsers(names []string) error {
 	for _, name := range names {
 		if bare, ok := strings.CutPrefix(name, access.UserPrefix); ok {
@@ -107,19 +109,19 @@ func ValidateSuperUsers(names []string) error {
 	return nil
 }
 
-// Close ends what runs in the background and the logins that wait, and returns when it is quiet. It may be called again.
+// Close stops the background work and fails waiting authentications, and returns when all have ended. It is idempotent.
 func (s *Service) Close() {
 	s.close()
 	s.running.Wait()
 }
 
-// Super reports whether a user needs no rule, for explanations. It is no ground for a decision, as Principal.Super is: the
-// "admin" of a token or a certificate is not the member's.
+// Super reports whether a user name needs no ACL, for explanations only. Decisions use Principal.Super: the "admin" of a token or
+// a certificate is not the node's admin.
 func (s *Service) Super(name string) bool {
 	return name == permit.Admin && s.admin != nil || slices.Contains(s.options.SuperUsers, name)
 }
 
-// Problem says why the keys of the issuer of tokens could not be had at the last attempt, nil if they could.
+// Problem returns the error of the last fetch of the issuer's keys, or nil.
 func (s *Service) Problem() error {
 	if s.keys == nil {
 		return nil
@@ -127,20 +129,23 @@ func (s *Service) Problem() error {
 	return s.keys.now.Load().problem
 }
 
-// Refusals that are made once, so that Check allocates nothing.
+// Errors that are created once, so that Check allocates nothing.
 var (
-	errNobody   = fault.New(fault.AuthenticationFailed, "nobody has logged in").WithHint("give a password, a token or a certificate")
-	errExpired  = fault.New(fault.AuthenticationFailed, "the login is over: its token or certificate has expired").WithHint("log in again")
-	errDeleted  = fault.New(fault.AuthenticationFailed, "the login is over: its user was deleted")
-	errStarting = fault.New(fault.LoginUnavailable, "the member does not know its users yet: it is starting").WithHint("try again")
-	errClosing  = fault.New(fault.LoginUnavailable, "the member is stopping").WithHint("try another one")
+	errUnauthenticated = fault.New(fault.AuthenticationFailed, "the client has not authenticated").
+				WithHint("give a password, a token or a certificate")
+	errExpired = fault.New(fault.AuthenticationFailed, "the session has ended: its token or certificate has expired").
+			WithHint("authenticate again")
+	errDeleted  = fault.New(fault.AuthenticationFailed, "the session has ended: its user was deleted")
+	errStarting = fault.New(fault.LoginUnavailable, "the node does not know its users yet: it is starting").WithHint("try again")
+	errClosing  = fault.New(fault.LoginUnavailable, "the node is stopping").WithHint("try another one")
 )
 
-// Check implements listener.Authenticator. It takes no lock and allocates nothing. A new password does not end a login, as in Kafka.
+// Check implements listener.Authenticator. It takes no lock and allocates nothing. A new password does not end a session, as in
+// Kafka.
 func (s *Service) Check(p *caller.Principal) error {
 	switch {
 	case p == nil:
-		return errNobody
+		return errUnauthenticated
 	case !p.Expires.IsZero() && s.options.Now().After(p.Expires):
 		return errExpired
 	case p.Life == 0:
@@ -158,20 +163,20 @@ func (s *Service) Check(p *caller.Principal) error {
 
 const usableNames = `a name is not empty, "*" or ANONYMOUS, and has at most 1024 bytes and no control characters`
 
-// usable keeps out the names that mean something else in rules and quotas, and those that could forge a line of a log.
+// usable rejects names that have a special meaning in ACLs and quotas, and names that could forge a log line.
 func usable(name string) bool {
 	return name != "" && name != "*" && name != access.Anonymous && len(name) <= permit.MaxUserBytes && utf8.ValidString(name) &&
 		!strings.ContainsFunc(name, unicode.IsControl)
 }
 
-// attempt is one login. Each ends in exactly one of admit, refuse and fail.
+// attempt is one authentication. Each ends in exactly one of admit, refuse and fail.
 type attempt struct {
 	*Service
 	origin listener.Origin
 	method string
 
-	user string // for the audit, once it is known to exist
-	why  string // for the audit, where the client is told less
+	user string // for the audit log, once the user is known to exist
+	why  string // for the audit log, if the client gets less detail
 }
 
 func (s *Service) attempt(o listener.Origin, method string) *attempt {
@@ -184,7 +189,7 @@ func (a *attempt) note(kind audit.Kind, problem string) {
 	})
 }
 
-// admit completes p, which has a name and what is special of its method.
+// admit completes p, which has its name and the fields that depend on the method.
 func (a *attempt) admit(p caller.Principal) *caller.Principal {
 	p.Host, p.Door, p.Method = a.origin.Host(), a.origin.Door, a.method
 	p.Super = p.Super || slices.Contains(a.options.SuperUsers, p.Name)
@@ -193,13 +198,14 @@ func (a *attempt) admit(p caller.Principal) *caller.Principal {
 	return &p
 }
 
-// refuse ends a login that has told its client nothing about a secret.
+// refuse fails an authentication that has revealed nothing about a secret.
 func (a *attempt) refuse(err error) error {
 	a.note(audit.LoginFailed, err.Error())
 	return err
 }
 
-// fail ends a login that may have been a guess, and slows the next one down. Its caller holds no turn.
+// fail fails an authentication that may have been a guess, after a delay that slows the next one down. The caller must not hold a
+// slot for key derivation.
 func (a *attempt) fail(ctx context.Context, err error) error {
 	a.note(audit.LoginFailed, err.Error())
 	if fault.CodeOf(err) == fault.AuthenticationFailed {
@@ -214,12 +220,12 @@ func (a *attempt) fail(ctx context.Context, err error) error {
 	return err
 }
 
-// notPrivate refuses a secret that anybody on the way can read. It is not looked at, so that this is never a way that works.
+// notPrivate rejects a secret that was sent in the clear. The secret is not checked, so that sending it this way never works.
 func notPrivate(code fault.Code, what string) error {
 	return fault.New(code, "%s is taken only over TLS or on loopback, since others could read it on its way", what).
-		WithHint("connect with TLS, or log in by SCRAM with a client of Kafka")
+		WithHint("connect with TLS, or authenticate by SCRAM with a Kafka client")
 }
 
-func givenUp(ctx context.Context) error {
-	return fault.New(fault.LoginUnavailable, "the login was given up while it waited: %w", ctx.Err())
+func canceled(ctx context.Context) error {
+	return fault.New(fault.LoginUnavailable, "the authentication was canceled while it waited: %w", ctx.Err())
 }

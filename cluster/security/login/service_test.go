@@ -105,7 +105,7 @@ func scramClient(m access.Mechanism, name, password string) *xdg.Client {
 	return sure(xdg.HashGeneratorFcn(m.Hash()).NewClientUnprepped(name, password, ""))
 }
 
-// scram logs in with a client that is not ours, which also checks the server's signature.
+// scram authenticates with a client that is not ours, which also checks the server's signature.
 func (w *world) scram(m access.Mechanism, client *xdg.Client) (p *caller.Principal, err error) {
 	e, err := w.Begin(near, m.String())
 	if err != nil {
@@ -125,7 +125,7 @@ func (w *world) scram(m access.Mechanism, client *xdg.Client) (p *caller.Princip
 	return p, nil
 }
 
-// say begins a login and sends one message.
+// say begins an authentication and sends one message.
 func (w *world) say(mechanism, message string) (listener.SASLSession, string, *caller.Principal, error) {
 	e := sure(w.Begin(near, mechanism))
 	answer, p, err := e.Step(w.t.Context(), []byte(message))
@@ -179,7 +179,7 @@ func TestPasswords(t *testing.T) {
 	}
 }
 
-// Goal: the admin gets in while the member starts, and others are told to try again. Method: no table.
+// Goal: the admin gets in while the node starts, and others are told to try again. Method: no table.
 func TestStarting(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Options{AdminPassword: marker})
@@ -240,7 +240,7 @@ func TestMechanisms(t *testing.T) {
 	}
 }
 
-// Goal: a login ends with its user or its time, and asking costs nothing. Method: change table and clock; count.
+// Goal: an authentication ends with its user or its time, and asking costs nothing. Method: change table and clock; count.
 func TestCheck(t *testing.T) {
 	now, reads := time.Now(), 0
 	w := newWorld(t, Options{Now: func() time.Time { reads++; return now }})
@@ -267,7 +267,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// Goal: the issuer of tests works in both its forms. Method: log in with its tokens, directly and by SASL.
+// Goal: the issuer of tests works in both its forms. Method: authenticate with its tokens, directly and by SASL.
 func TestTokensLogIn(t *testing.T) {
 	t.Parallel()
 	served := logintest.NewIssuer(t)

@@ -17,10 +17,10 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// maxTokenBytes is above tokens that list some hundred groups.
+// maxTokenBytes has room for tokens that list several hundred groups.
 const maxTokenBytes = 48 << 10
 
-// algorithms are those with a public key. With "none" or HMAC, whoever can read the issuer's keys could sign.
+// algorithms are the asymmetric ones. With "none" or HMAC, anyone who can read the issuer's keys could sign.
 var algorithms = []string{
 	oidc.RS256, oidc.RS384, oidc.RS512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.ES256, oidc.ES384, oidc.ES512, oidc.EdDSA,
 }
@@ -29,7 +29,7 @@ func badToken(format string, args ...any) *fault.Error {
 	return fault.New(fault.AuthenticationFailed, "authentication failed: the token "+format, args...)
 }
 
-var errNoToken = badToken("is no JSON Web Token that is signed with RSA, ECDSA or Ed25519")
+var errNoToken = badToken("is not a JSON Web Token that is signed with RSA, ECDSA or Ed25519")
 
 // Token implements listener.Authenticator.
 func (s *Service) Token(ctx context.Context, o listener.Origin, token string) (*caller.Principal, error) {
@@ -38,7 +38,7 @@ func (s *Service) Token(ctx context.Context, o listener.Origin, token string) (*
 	case !o.Private():
 		return nil, a.refuse(notPrivate(fault.AuthenticationFailed, "a token"))
 	case s.keys == nil:
-		return nil, a.refuse(badToken("cannot be checked: this member knows no issuer").WithHint("log in with a password or a certificate"))
+		return nil, a.refuse(badToken("cannot be checked: this node knows no issuer").WithHint("authenticate with a password or a certificate"))
 	}
 	p, err := s.verify(ctx, token)
 	if err != nil {
@@ -47,7 +47,7 @@ func (s *Service) Token(ctx context.Context, o listener.Origin, token string) (*
 	return a.admit(p), nil
 }
 
-// bearer is RFC 7628. A client is told of a bad token by a challenge, and the login fails with its answer to that.
+// bearer is RFC 7628. A bad token is reported in a challenge, and the authentication fails when the client responds to it.
 func (a *attempt) bearer(ctx context.Context, message string) (outcome, error) {
 	as, token, ok := parseBearer(message)
 	if !ok {
@@ -67,7 +67,7 @@ func (a *attempt) bearer(ctx context.Context, message string) (outcome, error) {
 	return outcome{answer: []byte(`{"status":"invalid_token"}`), next: refuse}, nil
 }
 
-// parseBearer steps over the extensions of a client.
+// parseBearer skips the client's extensions.
 func parseBearer(message string) (as, token string, ok bool) {
 	as, pairs, ok := cutHeader(message)
 	if !ok || !strings.HasPrefix(pairs, "\x01") || !strings.HasSuffix(pairs, "\x01\x01") {
@@ -82,7 +82,8 @@ func parseBearer(message string) (as, token string, ok bool) {
 	return "", "", false
 }
 
-// verify returns the name and the end of a token. The library decides; its errors are dropped, since they quote the token.
+// verify returns the user name and the expiry of a token. The library decides; its errors are dropped, because they quote the
+// token.
 func (s *Service) verify(ctx context.Context, token string) (caller.Principal, error) {
 	if len(token) > maxTokenBytes {
 		return caller.Principal{}, badToken("has more than %d KiB", maxTokenBytes>>10)
@@ -126,7 +127,7 @@ func (o OAuth) accepts(audiences []string) bool {
 // logoutEvent marks a logout token (OpenID Connect Back-Channel Logout, 2.4), also one whose header does not.
 const logoutEvent = "http://schemas.openid.net/event/backchannel-logout"
 
-// checkPurpose refuses what the issuer has signed for something else than a login by whoever holds it. kind is the header typ.
+// checkPurpose rejects a token that the issuer has signed for a purpose other than bearer authentication. kind is the header typ.
 func checkPurpose(kind string, claims map[string]any) error {
 	kind = strings.TrimPrefix(strings.ToLower(kind), "application/")
 	events, _ := claims["events"].(map[string]any)
@@ -140,7 +141,7 @@ func checkPurpose(kind string, claims map[string]any) error {
 	return nil
 }
 
-// explain says why a token was refused. What this member expects is told only to those whom the issuer has given one.
+// explain says why a token was rejected. It reveals what this node expects only if the issuer has signed the token.
 func (s *Service) explain(seen *signature) error {
 	if seen.refusal != nil {
 		return seen.refusal
@@ -162,12 +163,12 @@ func (s *Service) explain(seen *signature) error {
 	case claims.Expiry.Time().Before(now):
 		return badToken("has expired").WithHint("get a new one")
 	case claims.NotBefore.Time().After(now):
-		return badToken("is not valid yet").WithHint("compare the clocks of the issuer and the member")
+		return badToken("is not valid yet").WithHint("compare the clocks of the issuer and the node")
 	}
 	return badToken("has claims that cannot be read")
 }
 
-// signature is the oidc.KeySet of one token, and keeps how that has fared.
+// signature is the oidc.KeySet for one token, and records the result of its verification.
 type signature struct {
 	service *Service
 	payload []byte

@@ -34,7 +34,7 @@ func resign(token string, algorithm jose.SignatureAlgorithm, key any, o *jose.Si
 	return sure(sure(sure(jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: key}, o)).Sign(claims)).CompactSerialize())
 }
 
-// Goal: each bad token is refused with its cause, and none is quoted. Method: a table of tokens with one flaw each.
+// Goal: each bad token is rejected with its cause, and none is quoted. Method: a table of tokens with one flaw each.
 func TestBadTokens(t *testing.T) {
 	t.Parallel()
 	issuer := logintest.NewFileIssuer(t)
@@ -60,9 +60,9 @@ func TestBadTokens(t *testing.T) {
 		{with("sub", marker+"\n"), "names no user"},
 		{logintest.NewFileIssuer(t).Token(marker, time.Hour), "not signed by"},
 		{resign(good, jose.EdDSA, own, &jose.SignerOptions{EmbedJWK: true}), "not signed by"},
-		{resign(good, jose.HS256, issuer.KeySet(), nil), "is no JSON Web Token"},
-		{base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + strings.Split(good, ".")[1] + ".", "is no JSON Web Token"},
-		{marker, "is no JSON Web Token"},
+		{resign(good, jose.HS256, issuer.KeySet(), nil), "is not a JSON Web Token"},
+		{base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + strings.Split(good, ".")[1] + ".", "is not a JSON Web Token"},
+		{marker, "is not a JSON Web Token"},
 		{strings.Repeat(marker, maxTokenBytes), "more than 48 KiB"},
 	} {
 		p, err := w.Token(t.Context(), near, c.token)
@@ -199,7 +199,7 @@ func TestKeysAreFollowed(t *testing.T) {
 	})
 }
 
-// Goal: tokens cannot make the member flood its issuer. Method: 300 with unknown keys in 30 s of fake time.
+// Goal: tokens cannot make the node flood its issuer. Method: 300 with unknown keys in 30 s of fake time.
 func TestUnknownKeysCauseFewFetches(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -222,7 +222,8 @@ func TestUnknownKeysCauseFewFetches(t *testing.T) {
 	})
 }
 
-// Goal: an issuer that is down makes logins wait only while there are no keys, and is told once. Method: down, up, down in fake time.
+// Goal: an issuer that is down makes authentications wait only while there are no keys, and is told once. Method: down, up, down
+// in fake time.
 func TestIssuerDown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -251,7 +252,7 @@ func TestAnswersOfIssuers(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch flaw := strings.Split(r.URL.Path, "/")[1]; flaw {
 		case "large":
-			_, _ = w.Write(make([]byte, 2*maxAnswerBytes))
+			_, _ = w.Write(make([]byte, 2*maxResponseBytes))
 		case "circle":
 			http.Redirect(w, r, r.URL.Path, http.StatusFound)
 		case "away":
@@ -279,7 +280,7 @@ func TestAnswersOfIssuers(t *testing.T) {
 	}
 }
 
-// Goal: settings that cannot work or are not safe are refused. Method: tables; nothing is dialled.
+// Goal: settings that cannot work or are not safe are rejected. Method: tables; nothing is dialled.
 func TestSettings(t *testing.T) {
 	t.Parallel()
 	for o, ok := range map[OAuth]bool{

@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	burst    = time.Second      // what an account saves up
-	mostDebt = 10 * time.Minute // what it can owe, so that one mistake is over some time
+	burst   = time.Second      // the capacity of an account
+	maxDebt = 10 * time.Minute // the largest debt, so that the throttling for one mistake ends
 
-	mostAccounts  = 50_000 // beyond it the new client ids of a user share one
-	clientIDBytes = 256    // what counts of a client id
-	sweepPause    = time.Second
+	maxAccounts   = 50_000 // beyond it the new client ids of a user share an account
+	clientIDBytes = 256    // the significant prefix of a client id
+	sweepInterval = time.Second
 )
 
 // Options are the settings of a Meter. All are needed.
@@ -39,7 +39,7 @@ type Meter struct {
 
 var _ listener.Quotas = (*Meter)(nil)
 
-// share is who draws on one account: as in Kafka, all clients that a quota does not tell apart.
+// share identifies an account: as in Kafka, all clients that a quota does not distinguish share one.
 type share struct {
 	limit, user, clientID string
 	of                    access.Entity
@@ -107,11 +107,11 @@ func (m *Meter) accountOf(s share, rate float64, now time.Time) *account {
 	if a := m.accounts[s]; a != nil {
 		return a
 	}
-	if len(m.accounts) >= mostAccounts/2 && now.Sub(m.swept).Abs() >= sweepPause {
+	if len(m.accounts) >= maxAccounts/2 && now.Sub(m.swept).Abs() >= sweepInterval {
 		m.swept = now
 		maps.DeleteFunc(m.accounts, func(_ share, a *account) bool { return a.filled(now) >= a.rate*burst.Seconds() })
 	}
-	if len(m.accounts) >= mostAccounts && s.clientID != "" {
+	if len(m.accounts) >= maxAccounts && s.clientID != "" {
 		s.clientID = ""
 		return m.accountOf(s, rate, now)
 	}
@@ -126,13 +126,13 @@ func (a *account) filled(now time.Time) float64 {
 	return min(a.balance+a.rate*max(now.Sub(a.at), 0).Seconds(), a.rate*burst.Seconds())
 }
 
-// draw takes an amount, and returns how long it takes to pay for it.
+// draw takes an amount, and returns the throttle time.
 func (a *account) draw(amount, rate float64, now time.Time) time.Duration {
 	if rate <= 0 {
 		return listener.MaxPause
 	}
 	a.rate = rate
-	a.balance = max(a.filled(now)-amount, -rate*mostDebt.Seconds())
+	a.balance = max(a.filled(now)-amount, -rate*maxDebt.Seconds())
 	if now.After(a.at) || a.at.Sub(now) > burst { // callers read the clock before the lock, and a clock may be set back
 		a.at = now
 	}

@@ -92,9 +92,9 @@ func TestDebtEnds(t *testing.T) {
 	if pause := b.Charge(orders, listener.Use{Fetched: 1 << 30}); pause != listener.MaxPause {
 		t.Errorf("a pause of %s", pause)
 	}
-	b.now = b.now.Add(mostDebt + burst)
+	b.now = b.now.Add(maxDebt + burst)
 	if pause := b.Charge(orders, listener.Use{Fetched: 1}); pause != 0 {
-		t.Errorf("a pause of %s after %s", pause, mostDebt)
+		t.Errorf("a pause of %s after %s", pause, maxDebt)
 	}
 	b.Charge(orders, listener.Use{Fetched: 1 << 30})
 	b.set(everyUser, access.FetchBytes, 1e6)
@@ -107,10 +107,10 @@ func TestDebtEnds(t *testing.T) {
 func TestAccountsAreBounded(t *testing.T) {
 	b := newBench(access.Entity{ClientID: access.Party{Default: true}}, access.ProduceBytes, 1000)
 	var pause time.Duration
-	for i := range 2 * mostAccounts {
+	for i := range 2 * maxAccounts {
 		pause = b.Charge(who("orders", fmt.Sprint(i)), listener.Use{Produced: 10})
 	}
-	if len(b.accounts) > mostAccounts+1 || pause == 0 {
+	if len(b.accounts) > maxAccounts+1 || pause == 0 {
 		t.Errorf("%d accounts, and a pause of %s for the last", len(b.accounts), pause)
 	}
 	b.now = b.now.Add(time.Minute)

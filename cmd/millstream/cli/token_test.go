@@ -30,7 +30,7 @@ func TestTokenLogsIn(t *testing.T) {
 		"expired":          {issuer.Token("alice", -time.Hour), "has expired"},
 		"foreign":          {foreign.Token("alice", time.Hour), "is not signed by a key of the issuer"},
 		"another audience": {issuer.TokenWith("alice", time.Hour, map[string]any{"aud": "another"}), "not meant for the audience"},
-		"no token":         {marker, "is no JSON Web Token"},
+		"no token":         {marker, "is not a JSON Web Token"},
 	} {
 		file := fileWith(t, c.token+"\n")
 		for source, o := range map[string]outcome{

@@ -33,7 +33,7 @@ func TestGroups(t *testing.T) {
 	} {
 		d.want(200, `"offsets":[{"topic":"t","partition":0,"from":4,"to":`+want+`}]`, reset, `{"to":"`+to+`"}`)
 	}
-	d.want(400, "no position", reset, `{}`)
+	d.want(400, "not an offset", reset, `{}`)
 	d.want(400, "no topic", reset, `{"to":"0","partitions":[0]}`)
 	d.want(404, "no partition 2", reset, `{"to":"0","topic":"t","partitions":[2]}`)
 	d.want(200, `"lag":5,"offsets":[{"topic":"t","partition":0,"committed":4,"end":9,"lag":5,"member":""}]`, "GET "+group, "")
@@ -53,7 +53,7 @@ func TestGroups(t *testing.T) {
 }
 
 // run has the application shop count the records of the topic in: by key, by minute and by session.
-func (d door) run() (stop func()) {
+func (d testNode) run() (stop func()) {
 	b := topology.NewBuilder("shop")
 	in := topology.From(b, topology.NewTopic("in", serde.String, serde.String)).GroupByKey()
 	in.Count(topology.KV("all", serde.String, serde.Int64))
@@ -72,8 +72,8 @@ func (d door) run() (stop func()) {
 	return stop
 }
 
-// keys goes through all answers of a query of rows.
-func (d door) keys(query string) string {
+// keys goes through all responses of a query of rows.
+func (d testNode) keys(query string) string {
 	d.t.Helper()
 	var all []string
 	for cursor := ""; ; {
@@ -130,19 +130,19 @@ func TestApplications(t *testing.T) {
 	d.want(409, "", "POST apps/shop/reset", `{"execute":true}`)
 	stop()
 	d.want(200, `"lag":0`, "GET groups/shop", "")
-	d.want(409, "positions of an application", "POST groups/shop/reset", `{"to":"earliest"}`)
+	d.want(409, "offsets of an application", "POST groups/shop/reset", `{"to":"earliest"}`)
 	d.want(200, `"done":false`, "POST apps/shop/reset", "")
 	d.want(200, `"done":true`, "POST apps/shop/reset", `{"execute":true}`)
 	d.want(404, "UNKNOWN_APPLICATION", "GET apps/shop", "")
 }
 
-// Goal: any member answers for the whole cluster, and writes go on when a leader goes. Method: three members. Each is asked about
-// a topic whose partitions have one replica, and about groups; then one closes under a topic of three replicas.
+// Goal: any node answers for the whole cluster, and writes go on when a leader goes. Method: three nodes. Each is asked about a
+// topic whose partitions have one replica, and about groups; then one closes under a topic of three replicas.
 func TestAnyMember(t *testing.T) {
 	t.Parallel()
 	first := open(t, cluster.Config{Link: "127.0.0.1:0"})
 	joins := cluster.Config{Link: "127.0.0.1:0", Join: []string{first.LinkAddr().String()}}
-	all := []door{first, open(t, joins), open(t, joins)}
+	all := []testNode{first, open(t, joins), open(t, joins)}
 	for _, d := range all {
 		d.until(`"id":3`, "GET cluster")
 	}

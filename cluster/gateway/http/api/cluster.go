@@ -21,7 +21,7 @@ type shownCluster struct {
 	Partitions    int             `json:"partitions"`
 	Troubled      []trouble       `json:"troubled"`
 	TroubledTotal int             `json:"troubled_total"`
-	Note          string          `json:"note,omitempty"` // why the controller has not said what it has heard of the members
+	Note          string          `json:"note,omitempty"` // why the controller has not reported the state of the nodes
 	Health        string          `json:"health"`
 	Checks        []shownCheck    `json:"checks"`
 }
@@ -66,10 +66,10 @@ func (c call) overview() (broker.Overview, error) {
 	if err := c.Need(access.Describe); err != nil {
 		return broker.Overview{}, err
 	}
-	return broker.Await(c.Context(), func(done func(broker.Overview)) { c.Port.Overview(c.Who, c.Now().Add(lookPatience), done) })
+	return broker.Await(c.Context(), func(done func(broker.Overview)) { c.Port.Overview(c.Who, c.Now().Add(lookupTimeout), done) })
 }
 
-// okToStop answers 200 where all stays writable without a member, and else 409.
+// okToStop responds with 200 if all partitions stay writable without a node, and otherwise with 409.
 func (c call) okToStop() error {
 	o, err := c.overview()
 	if err != nil {
@@ -78,7 +78,7 @@ func (c call) okToStop() error {
 	word := c.PathValue("member")
 	at := slices.IndexFunc(o.Members, func(m *broker.Member) bool { return fmt.Sprint(m.ID) == word || word == "self" && m.ID == o.Self })
 	if at < 0 {
-		return fault.New(fault.ResourceNotFound, "the cluster has no member %.40q", word).WithHint("name its number, or self")
+		return fault.New(fault.ResourceNotFound, "the cluster has no node %.40q", word).WithHint("give a node id, or self")
 	}
 	s := stoppable{Member: o.Members[at].ID, Reasons: append([]string{}, health.Needed(o, o.Members[at].ID)...)}
 	s.OK = len(s.Reasons) == 0
@@ -120,16 +120,16 @@ func (c call) showCluster() error {
 }
 
 func troubleOf(p broker.PartitionState) string {
-	members := func(ids []record.MemberID) string {
-		return "member " + strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", member ")
+	nodes := func(ids []record.MemberID) string {
+		return "node " + strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", node ")
 	}
 	switch {
 	case p.Leader == 0:
-		return "it has no leader; it is kept by " + members(p.Replicas)
+		return "it has no leader; its replicas are on " + nodes(p.Replicas)
 	case len(p.Damaged) > 0:
-		return "it is damaged on " + members(p.Damaged)
+		return "it is damaged on " + nodes(p.Damaged)
 	case len(p.Behind) > 0:
-		return "it is behind on " + members(p.Behind)
+		return "it is out of sync on " + nodes(p.Behind)
 	}
-	return "it is moving to other members"
+	return "it is moving to other nodes"
 }

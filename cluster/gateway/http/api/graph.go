@@ -29,7 +29,7 @@ type node struct {
 type edge struct {
 	From  string `json:"from"`
 	To    string `json:"to"`
-	Topic string `json:"topic,omitempty"` // the repartition topic that it goes through
+	Topic string `json:"topic,omitempty"` // the repartition topic that the edge goes through
 }
 
 func graph(c *router.Call) error {
@@ -67,7 +67,7 @@ func draw(g plan.GraphJSON) drawing {
 			for _, store := range n.Globals {
 				d.Edges = append(d.Edges, edge{From: globalNode(store), To: n.Name})
 			}
-			for _, next := range slices.Compact(n.Next) { // a stream that is joined with itself feeds a node twice
+			for _, next := range slices.Compact(n.Next) { // a self-join feeds an operator twice
 				d.Edges = append(d.Edges, edge{From: n.Name, To: names[next]})
 			}
 		}
@@ -78,5 +78,5 @@ func draw(g plan.GraphJSON) drawing {
 	return d
 }
 
-// globalNode names the node of a global table, which is no operator of any task.
+// globalNode names the graph node of a global table, which is not an operator of any task.
 func globalNode(store string) string { return store + " (global)" }

@@ -25,7 +25,7 @@ type shownGroup struct {
 	Offsets []shownOffset `json:"offsets"`
 }
 
-// shownOffset has -1 for what is not there or not known.
+// shownOffset has -1 for a value that is absent or unknown.
 type shownOffset struct {
 	Topic     string           `json:"topic"`
 	Partition record.Partition `json:"partition"`
@@ -41,7 +41,7 @@ func (c call) listGroups() error {
 		err    error
 	}
 	a, err := broker.Await(c.Context(), func(done func(answer)) {
-		c.Port.ListGroups(c.Who, c.Now().Add(lookPatience), func(g []broker.ListedGroup, err error) { done(answer{g, err}) })
+		c.Port.ListGroups(c.Who, c.Now().Add(lookupTimeout), func(g []broker.ListedGroup, err error) { done(answer{g, err}) })
 	})
 	if err = cmp.Or(err, a.err); err != nil {
 		return err
@@ -54,14 +54,14 @@ func (c call) listGroups() error {
 }
 
 func (c call) inspect(name string) (broker.GroupReport, error) {
-	ctx, cancel := context.WithTimeout(c.Context(), lookPatience)
+	ctx, cancel := context.WithTimeout(c.Context(), lookupTimeout)
 	defer cancel()
 	return c.Port.InspectGroup(ctx, c.Who, name)
 }
 
 func (c call) committed(name string) (map[broker.PartitionName]broker.CommitOffset, error) {
 	a, err := broker.Await(c.Context(), func(done func(broker.Committed)) {
-		c.Port.Committed(broker.CommittedQuery{Who: c.Who, Group: name, Deadline: c.Now().Add(lookPatience)}, done)
+		c.Port.Committed(broker.CommittedQuery{Who: c.Who, Group: name, Deadline: c.Now().Add(lookupTimeout)}, done)
 	})
 	all := map[broker.PartitionName]broker.CommitOffset{}
 	for _, o := range a.Offsets {
@@ -78,7 +78,8 @@ func ascending[V any](byPartition map[broker.PartitionName]V) []broker.Partition
 	})
 }
 
-// showGroup tells of the partitions that have an offset or a reader. All that one without an offset holds is lag.
+// showGroup reports the partitions that have a committed offset or a consumer. Without a committed offset, all records count as
+// lag.
 func (c call) showGroup() error {
 	report, err := c.inspect(c.PathValue("group"))
 	if err != nil {

@@ -10,21 +10,21 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// Source is where the figures come from. It asks for no right, and is called only when the member is ready.
+// Source provides the metrics of the live feed. It checks no ACLs, and is called only when the node is ready.
 type Source interface {
 	// Watch begins a series of samples. It does not block.
 	Watch() Watch
-	// Lags is the history of a group, which is the caller's. Errors: fault.GroupIDNotFound, the end of ctx.
+	// Lags returns the lag history of a group, which the caller owns. Errors: fault.GroupIDNotFound, that of ctx.
 	Lags(ctx context.Context, group string) (live.Lags, error)
-	// Actors lists those of all members, ascending by member; read-only. Error: the end of ctx.
+	// Actors lists the actors of all nodes, ascending by node; read-only. Error: that of ctx.
 	Actors(ctx context.Context) ([]live.Actors, error)
 }
 
 // Watch is a series of samples, for one goroutine.
 type Watch interface {
-	// Sample takes the next one, within a fraction of a second whatever other members do.
+	// Sample takes the next sample, within a fraction of a second even if other nodes do not respond.
 	Sample(ctx context.Context) *live.State
-	// Close waits for what was begun. The context of the samples has ended by then.
+	// Close waits for requests that samples have started. The context of the samples has ended by then.
 	Close()
 }
 
@@ -39,12 +39,12 @@ func (r *routes) live(c *router.Call) error {
 	}
 	defer r.hub.leave()
 	if c.Accepts(router.JSONType) && !c.Accepts(router.EventsType) {
-		f, err := s.after(c.Context(), 1) // the first has no rates
+		f, err := s.after(c.Context(), 1) // the first sample has no rates
 		if err != nil {
 			return err
 		}
 		c.Writer.Header().Set("Content-Type", router.JSONType)
-		_, _ = c.Writer.Write(append(slices.Clip(f.document()), '\n')) // the client has gone
+		_, _ = c.Writer.Write(append(slices.Clip(f.document()), '\n')) // the client has disconnected
 		return nil
 	}
 	out, err := c.Stream(router.EventsType)
@@ -54,7 +54,7 @@ func (r *routes) live(c *router.Call) error {
 	return s.play(c.Context(), may, out.Send)
 }
 
-// lagHistory shows what committed offsets would: a group that who asks may describe, in the topics that they may.
+// lagHistory needs the same ACLs as committed offsets: Describe on the group, and on each topic that it shows.
 func (r *routes) lagHistory(c *router.Call) error {
 	name := c.PathValue("group")
 	if err := c.Port.Authorize(c.Who, access.Describe, access.Resource{Kind: access.Group, Name: name}); err != nil {

@@ -25,8 +25,8 @@ func load(b *testing.B, f func()) float64 {
 	return 100 * float64(used()-before) / float64(time.Since(began))
 }
 
-// BenchmarkTenPages tells what a member takes of a core without viewers, and with ten: those are in the process too. Each topic has
-// ten partitions, and a group has positions in all of them. An operation is one second; run it with -benchtime 30x.
+// BenchmarkTenPages tells what a node takes of a core without viewers, and with ten: those are in the process too. Each topic has
+// ten partitions, and a group has offsets in all of them. An operation is one second; run it with -benchtime 30x.
 func BenchmarkTenPages(b *testing.B) {
 	for _, topics := range []int{10, 1000} {
 		b.Run(fmt.Sprintf("topics=%d", topics), func(b *testing.B) {

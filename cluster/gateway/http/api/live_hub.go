@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// maxViewers is how many may watch the feed of one member at a time.
+// maxViewers is how many clients may watch the feed of one node at a time.
 const maxViewers = 100
 
 const (
@@ -20,7 +20,7 @@ const (
 	secondSampleAfter = 250 * time.Millisecond
 )
 
-// hub has one show for all viewers, from the first that comes to the last that goes.
+// hub shares one sampler among all viewers, from the first to join until the last leaves.
 type hub struct {
 	watch func() Watch
 
@@ -29,29 +29,29 @@ type hub struct {
 	sampler *sampler // nil without viewers
 }
 
-// sampler is the samples of one Watch.
+// sampler publishes the samples of one Watch as frames.
 type sampler struct {
 	newest atomic.Pointer[frame]
 	end    context.CancelFunc
 	over   chan struct{}
 }
 
-// frame is one state, for all viewers. Number 0 has none: it is where a show begins.
+// frame is one state, encoded once for all viewers. Frame 0 is a sampler's placeholder and has no state.
 type frame struct {
 	number   int
-	change   []byte        // the event that leads here from the frame before
-	document func() []byte // the state
-	snapshot func() []byte // likewise, as an event
-	passed   chan struct{} // closed when there is a newer one
+	change   []byte        // the event with the patch from the previous frame
+	document func() []byte // the state as JSON
+	snapshot func() []byte // the state as an event
+	passed   chan struct{} // closed when there is a newer frame
 }
 
-// join admits a viewer, who has to call leave. Error: fault.ThrottlingQuotaExceeded.
+// join admits a viewer, which must call leave. Error: fault.ThrottlingQuotaExceeded.
 func (h *hub) join() (*sampler, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.viewers >= maxViewers {
-		return nil, fault.New(fault.ThrottlingQuotaExceeded, "%d viewers watch the feed of this member, and no more may", maxViewers).
-			WithHint("close a page, or ask another member")
+		return nil, fault.New(fault.ThrottlingQuotaExceeded, "the feed of this node has reached its limit of %d viewers", maxViewers).
+			WithHint("close a page, or use another node")
 	}
 	h.viewers++
 	if h.sampler == nil {
@@ -63,7 +63,7 @@ func (h *hub) join() (*sampler, error) {
 	return h.sampler, nil
 }
 
-// leave ends the show with its last viewer, and waits for that.
+// leave stops the sampler when the last viewer leaves, and waits for it.
 func (h *hub) leave() {
 	h.mu.Lock()
 	s := h.sampler
@@ -97,7 +97,7 @@ func (s *sampler) run(ctx context.Context, w Watch) {
 	}
 }
 
-// publish returns is. was is nil for the first.
+// publish makes a frame of the state is, and returns is. was is the previous state, nil at first.
 func (s *sampler) publish(was, is *live.State) *live.State {
 	last := s.newest.Load()
 	f := &frame{number: last.number + 1, document: sync.OnceValue(is.JSON), passed: make(chan struct{})}
@@ -114,7 +114,7 @@ func encodeEvent(name string, line []byte) []byte {
 	return slices.Concat([]byte("event: "+name+"\ndata: "), line, []byte("\n\n"))
 }
 
-// after waits for a frame behind that of a number, and returns the newest.
+// after waits for a frame with a higher number, and returns the newest.
 func (s *sampler) after(ctx context.Context, number int) (*frame, error) {
 	for {
 		f := s.newest.Load()
@@ -129,7 +129,7 @@ func (s *sampler) after(ctx context.Context, number int) (*frame, error) {
 	}
 }
 
-// play sends the newest frame whenever there is one, until ctx ends, or may or send refuses.
+// play sends the newest frame whenever there is one, until ctx ends or may or send fails.
 func (s *sampler) play(ctx context.Context, may func() error, send func([]byte) error) error {
 	for sent := 0; ; {
 		f, err := s.after(ctx, sent)

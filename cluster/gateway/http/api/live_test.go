@@ -96,7 +96,8 @@ func TestFlow(t *testing.T) {
 	}
 }
 
-// Goal: clients of the doors are shown under their ids. Method: one of each writes and reads; that of NATS pulls from a consumer.
+// Goal: clients of the listeners are shown under their ids. Method: one of each writes and reads; that of NATS pulls from a
+// consumer.
 func TestClientsOfDoors(t *testing.T) {
 	t.Parallel()
 	r := startLive(t, func(c *cluster.Config) { c.Kafka, c.GRPC, c.NATS = loopback, loopback, loopback })
@@ -156,7 +157,8 @@ func (r *rig) lags() (lags live.Lags) {
 	return lags
 }
 
-// Goal: lags are exact in the feed, in the state and in the history, and the feed ends with the member. Method: a group that stands still.
+// Goal: lags are exact in the feed, in the state and in the history, and the feed ends with the node. Method: a group that stands
+// still.
 func TestLag(t *testing.T) {
 	t.Parallel()
 	r := startLive(t, nil)
@@ -176,20 +178,20 @@ func TestLag(t *testing.T) {
 	}
 	v := r.view()
 	check(t, r.Close())
-	if last := v.end(); !strings.Contains(last, "the member is closing") {
+	if last := v.end(); !strings.Contains(last, "the node is closing") {
 		t.Errorf("the feed ends with %s", last)
 	}
 }
 
 // sink takes all records, or fails for good with its setting "refuse".
-type sink struct{ refusal string }
+type sink struct{ failure string }
 
 func (sink) Open(context.Context, []connect.Partition) error { return nil }
 func (sink) Close() error                                    { return nil }
 
 func (s sink) Write(context.Context, []connect.Record) error {
-	if s.refusal != "" {
-		return connect.Fatal(errors.New(s.refusal))
+	if s.failure != "" {
+		return connect.Fatal(errors.New(s.failure))
 	}
 	return nil
 }
@@ -234,8 +236,8 @@ func TestConnectors(t *testing.T) {
 	}
 }
 
-// Goal: each route takes its right, a connector's error is its owner's, and a feed ends with its right or its login. Method: a
-// user is given rules one by one, and loses them.
+// Goal: each route takes its permission, a connector's error is its owner's, and a feed ends with its permission or its
+// authentication. Method: a user is given ACLs one by one, and loses them.
 func TestRightsOfTheFeed(t *testing.T) {
 	t.Parallel()
 	const password = "a long password for a test"
@@ -282,8 +284,8 @@ func TestRightsOfTheFeed(t *testing.T) {
 	}
 }
 
-// Goal: one member shows what all do, and since when one is gone. Method: three members; a client of the second writes, the third
-// is closed.
+// Goal: one node shows what all do, and since when one is gone. Method: three nodes; a client of the second writes, the third is
+// closed.
 func TestFeedOfACluster(t *testing.T) {
 	t.Parallel()
 	first := startLive(t, func(c *cluster.Config) { c.Link = loopback })

@@ -18,7 +18,7 @@ import (
 )
 
 // rig is a node with helpers for the live feed.
-type rig struct{ door }
+type rig struct{ testNode }
 
 func startLive(t testing.TB, change func(*cluster.Config)) *rig {
 	t.Helper()

@@ -14,30 +14,30 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The limits of a request for lines.
+// The limits of a request for log lines.
 const (
 	defaultLines = 1000
 	maxLines     = 10_000
-	pageBytes    = 8 << 20 // from one member
-	maxTextBytes = 1024    // of a name, and of what is searched for
+	pageBytes    = 8 << 20 // from one node
+	maxTextBytes = 1024    // of a name, and of the search text
 )
 
-// logRequest is what all members are asked.
+// logRequest is the fan-out request for log lines. Its field names are wire format.
 type logRequest struct {
 	logbuffer.Query
-	// Member is the only one that is to tell; 0: all.
+	// Member is the only node that should return lines; 0: all nodes.
 	Member record.MemberID
-	// Cursors is nil in the first request. Later it has how far each member was read. One that has not told yet tells all from
-	// BeganMs on.
+	// Cursors is nil in the first request. Later it says how far each node's log was read. A node without a cursor returns all
+	// lines since BeganMs.
 	Cursors map[record.MemberID]logbuffer.Cursor
 	BeganMs int64
 }
 
-// ReportLogs answers a request of Options.Logs from the book of one member.
+// ReportLogs responds to a request of Options.Logs from the log buffer of one node.
 func ReportLogs(book *logbuffer.Buffer, self record.MemberID, now time.Time, asked []byte) ([]byte, error) {
 	var r logRequest
 	if err := json.Unmarshal(asked, &r); err != nil {
-		return nil, fmt.Errorf("read a request for lines: %w", err)
+		return nil, fmt.Errorf("decode a request for log lines: %w", err)
 	}
 	if r.Member != 0 && r.Member != self {
 		return nil, nil
@@ -52,7 +52,7 @@ func ReportLogs(book *logbuffer.Buffer, self record.MemberID, now time.Time, ask
 	return json.Marshal(book.Read(r.Query, now))
 }
 
-// parseLogRequest reads the query of a URL. It leaves open whose lines are meant, but for Only.
+// parseLogRequest reads the query of a URL. Apart from Only, it leaves the choice of sources to logReader.authorize.
 func parseLogRequest(v url.Values, now time.Time) (r logRequest, err error) {
 	r.Query = logbuffer.Query{
 		Only: v.Get("app") + v.Get("connector"), Contains: v.Get("contains"), Level: slog.LevelDebug - 4, Lines: defaultLines, Bytes: pageBytes,
@@ -67,27 +67,27 @@ func parseLogRequest(v url.Values, now time.Time) (r logRequest, err error) {
 		}
 	}
 	if v.Get("app") != "" && v.Get("connector") != "" {
-		return bad("connector", "given beside an application", "ask for one of them")
+		return bad("connector", "given together with an application", "give only one of them")
 	}
 	if s := v.Get("level"); s != "" && r.Level.UnmarshalText([]byte(s)) != nil {
-		return bad("level", "no level", "use debug, info, warn or error")
+		return bad("level", "not a level", "use debug, info, warn or error")
 	}
 	if s := v.Get("member"); s != "" {
 		id, err := strconv.ParseUint(s, 10, 64)
 		r.Member = record.MemberID(id)
 		if err != nil || id == 0 {
-			return bad("member", "no id of a member", "`millstream cluster ls` has the ids")
+			return bad("member", "not a node id", "`millstream cluster ls` has the ids")
 		}
 	}
 	if s := v.Get("limit"); s != "" {
 		if r.Lines, err = strconv.Atoi(s); err != nil || r.Lines < 0 || r.Lines > maxLines {
-			return bad("limit", "no number of lines", fmt.Sprintf("give 0 to %d", maxLines))
+			return bad("limit", "not a number of lines", fmt.Sprintf("give 0 to %d", maxLines))
 		}
 	}
 	if s := v.Get("since"); s != "" {
 		var ok bool
 		if r.SinceMs, ok = parseSince(s, now); !ok {
-			return bad("since", "no time", "give an age such as 10m, a time such as 2026-01-31T12:00:00Z, or milliseconds since 1970")
+			return bad("since", "not a time", "give an age such as 10m, a time such as 2026-01-31T12:00:00Z, or milliseconds since 1970")
 		}
 	}
 	return r, nil

@@ -20,30 +20,30 @@ import (
 // maxSearches bounds concurrent searches for the newest lines, each of which may hold a page from every node. Further ones wait.
 const maxSearches = 16
 
-// followPause is how long who follows waits before members are asked again.
-const followPause = 500 * time.Millisecond
+// followInterval is how long a follower waits before it polls the nodes again.
+const followInterval = 500 * time.Millisecond
 
 var theCluster = access.Resource{Kind: access.Cluster, Name: access.ClusterName}
 
-// application is what stands for one in rules, as in package security.
+// application is the resource that stands for an application in ACLs, as in package security.
 func application(name string) access.Resource {
 	return access.Resource{Kind: access.Topic, Name: name + "-"}
 }
 
-// logReader is one request for lines.
+// logReader serves one request for log lines.
 type logReader struct {
 	o       Options
 	c       *router.Call
 	request logRequest
-	silent  map[record.MemberID]bool // who was named as not telling, and has not told since
+	silent  map[record.MemberID]bool // nodes that were reported as not responding, and have not responded since
 }
 
-// round is what all members have said to one request.
+// round is the merged responses of all nodes to one request.
 type round struct {
 	lines, warnings []logbuffer.Line
 	cursors         map[record.MemberID]logbuffer.Cursor
-	cut             bool     // a member has more
-	hidden          []string // applications that were searched, and that who asks may not see
+	cut             bool     // a node has more lines
+	hidden          []string // applications that were searched, and that the caller may not see
 }
 
 func (rs *routes) logs(c *router.Call) error {
@@ -66,7 +66,7 @@ func (rs *routes) logs(c *router.Call) error {
 			return err
 		}
 		if !got.cut {
-			_ = backoff.Sleep(c.Context(), followPause) // the next request reports a canceled context
+			_ = backoff.Sleep(c.Context(), followInterval) // the next request reports a canceled context
 		}
 		if got, err = r.ask(); err != nil {
 			return err
@@ -74,8 +74,8 @@ func (rs *routes) logs(c *router.Call) error {
 	}
 }
 
-// newest is the last lines of all members together. It takes a place in searches: the door's limit on answers that go on counts
-// only later.
+// newest returns the last lines of all nodes together. It takes a slot in searches, because the router's limit on streaming
+// responses applies only later.
 func (r *logReader) newest(searches chan struct{}) (round, error) {
 	select {
 	case searches <- struct{}{}:
@@ -84,7 +84,7 @@ func (r *logReader) newest(searches chan struct{}) (round, error) {
 		return round{}, r.c.Context().Err()
 	}
 	got, err := r.ask()
-	if err == nil && got.cut && len(got.hidden) > 0 { // what is not theirs may have taken the room
+	if err == nil && got.cut && len(got.hidden) > 0 { // hidden lines may have filled the page
 		r.request.Hidden = got.hidden
 		got, err = r.ask()
 		r.request.Hidden = nil
@@ -93,9 +93,9 @@ func (r *logReader) newest(searches chan struct{}) (round, error) {
 	return got, err
 }
 
-// admit says in the request whose lines who asks may have now, and refuses one for an owner that they may not see. Connectors
-// are hidden from all who may not alter the cluster.
-func (r *logReader) admit() error {
+// authorize sets in the request which sources the caller may read now, and rejects a request for a source that it may not. The
+// lines of connectors need Alter on the cluster.
+func (r *logReader) authorize() error {
 	c, q := r.c, &r.request
 	switch {
 	case q.Only == "":
@@ -111,9 +111,9 @@ func (r *logReader) admit() error {
 	return c.Need(access.Alter)
 }
 
-// ask asks all members once.
+// poll sends the request to all nodes once.
 func (r *logReader) ask() (round, error) {
-	if err := r.admit(); err != nil {
+	if err := r.authorize(); err != nil {
 		return round{}, err
 	}
 	asked, err := json.Marshal(r.request)
@@ -122,29 +122,29 @@ func (r *logReader) ask() (round, error) {
 	}
 	ctx, cancel := context.WithTimeout(r.c.Context(), fanout.UsualTime)
 	defer cancel()
-	answers := r.o.Logs(ctx, asked)
+	responses := r.o.Logs(ctx, asked)
 	if err := r.c.Context().Err(); err != nil {
 		return round{}, err
 	}
 	if id := r.request.Member; id != 0 {
-		answers = slices.DeleteFunc(answers, func(a fanout.Response) bool { return a.Member != id })
-		if len(answers) == 0 {
-			return round{}, fault.New(fault.ResourceNotFound, "the cluster has no member %d", id).WithHint("`millstream cluster ls` has the ids")
+		responses = slices.DeleteFunc(responses, func(a fanout.Response) bool { return a.Member != id })
+		if len(responses) == 0 {
+			return round{}, fault.New(fault.ResourceNotFound, "the cluster has no node %d", id).WithHint("`millstream cluster ls` has the ids")
 		}
 	}
-	return r.merge(answers), nil
+	return r.merge(responses), nil
 }
 
-func (r *logReader) merge(answers []fanout.Response) round {
+func (r *logReader) merge(responses []fanout.Response) round {
 	got, visible := round{cursors: map[record.MemberID]logbuffer.Cursor{}}, map[string]bool{}
-	for _, a := range answers {
+	for _, a := range responses {
 		var p logbuffer.Page
 		if a.Err == nil {
 			a.Err = json.Unmarshal(a.Report, &p)
 		}
 		if a.Err != nil {
 			got.warnings = append(got.warnings, logbuffer.Line{
-				TimeMs: r.o.Now().UnixMilli(), Member: a.Member, Level: slog.LevelWarn, Message: "member does not tell its lines",
+				TimeMs: r.o.Now().UnixMilli(), Member: a.Member, Level: slog.LevelWarn, Message: "node did not return its log lines",
 				Attrs: map[string]string{"err": a.Err.Error()},
 			})
 			continue
@@ -170,7 +170,7 @@ func (r *logReader) merge(answers []fanout.Response) round {
 	return got
 }
 
-// send hands a round to the client, and notes how far it has read. A member that stays silent is named once.
+// send writes a round to the client, and advances the cursors. A node that keeps failing is reported once.
 func (r *logReader) send(out *router.Stream, got round) error {
 	for id, at := range got.cursors {
 		r.request.Cursors[id], r.silent[id] = at, false

@@ -30,8 +30,8 @@ func certified(t *testing.T, k *harness.Keys, user string) *tls.Config {
 	return c
 }
 
-// Goal: each sees the lines and metrics that their rules allow, and a job speaks only for a group that it may read. Method: a user
-// for each rule, and one with none.
+// Goal: each sees the lines and metrics that their ACLs allow, and a job speaks only for a group that it may read. Method: a user
+// for each ACL, and one with none.
 func TestRightsOfLogs(t *testing.T) {
 	t.Parallel()
 	k := harness.NewKeys(t)
@@ -48,7 +48,7 @@ func TestRightsOfLogs(t *testing.T) {
 	} {
 		check(t, d.Client().CreateRules(d.ctx, rules...))
 	}
-	as := func(user string) door {
+	as := func(user string) testNode {
 		way, theirs := &http.Transport{TLSClientConfig: certified(t, k, user)}, d
 		t.Cleanup(way.CloseIdleConnections)
 		theirs.base = "https://" + d.HTTPAddr()
@@ -102,7 +102,7 @@ func TestRightsOfLogs(t *testing.T) {
 }
 
 // checkRefusals wants what nobody was refused to be told only to who may read the audit.
-func checkRefusals(t *testing.T, as func(user string) door) {
+func checkRefusals(t *testing.T, as func(user string) testNode) {
 	for user, may := range map[string]bool{"watcher": false, "operator": false, "auditor": true} {
 		if got := as(user).says("contains=user%3Dnobody"); strings.Contains(got, "request denied") != may {
 			t.Errorf("of the refusals of others %s sees %q", user, got)

@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 )
 
-func (d door) begin(path string) *http.Response {
+func (d testNode) begin(path string) *http.Response {
 	d.t.Helper()
 	r, err := http.NewRequestWithContext(d.ctx, "GET", d.base+path, nil)
 	check(d.t, err)
@@ -20,7 +20,7 @@ func (d door) begin(path string) *http.Response {
 	return a
 }
 
-func (d door) get(path string) (status int, body string) {
+func (d testNode) get(path string) (status int, body string) {
 	d.t.Helper()
 	a := d.begin(path)
 	b, err := io.ReadAll(a.Body)
@@ -28,8 +28,8 @@ func (d door) get(path string) (status int, body string) {
 	return a.StatusCode, string(b)
 }
 
-// followLogs returns what reads the next line of an answer; false: it has ended.
-func (d door) followLogs(query string) func() (logbuffer.Line, bool) {
+// followLogs returns what reads the next line of a response; false: it has ended.
+func (d testNode) followLogs(query string) func() (logbuffer.Line, bool) {
 	d.t.Helper()
 	a := d.begin("/api/v1/logs?" + query)
 	if a.StatusCode != http.StatusOK {
@@ -49,7 +49,7 @@ func (d door) followLogs(query string) func() (logbuffer.Line, bool) {
 	}
 }
 
-func (d door) logLines(query string) (all []logbuffer.Line) {
+func (d testNode) logLines(query string) (all []logbuffer.Line) {
 	d.t.Helper()
 	next := d.followLogs(query)
 	for l, ok := next(); ok; l, ok = next() {
@@ -59,7 +59,7 @@ func (d door) logLines(query string) (all []logbuffer.Line) {
 }
 
 // says is the messages of the lines, with commas.
-func (d door) says(query string) string {
+func (d testNode) says(query string) string {
 	d.t.Helper()
 	var all []string
 	for _, l := range d.logLines(query) {
@@ -68,7 +68,7 @@ func (d door) says(query string) string {
 	return strings.Join(all, ",")
 }
 
-func (d door) eventually(what string, fact func() bool) {
+func (d testNode) eventually(what string, fact func() bool) {
 	d.t.Helper()
 	d.poll(what, func() (string, bool) { return "nothing", fact() })
 }

@@ -18,8 +18,8 @@ type noRights struct{ broker.Port }
 
 func (noRights) Operations(broker.Who, access.Resource) access.Operations { return 0 }
 
-// Goal: many requests at once, which take no right, do not have all their pages in memory together. Method: members that answer
-// when the test lets them.
+// Goal: many requests at once, which take no permission, do not have all their pages in memory together. Method: nodes that
+// respond when the test lets them.
 func TestSearchesTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked atomic.Int32
@@ -27,7 +27,7 @@ func TestSearchesTakeTurns(t *testing.T) {
 		o := Options{Logs: func(context.Context, []byte) []fanout.Response { asked.Add(1); <-answer; return nil }}
 		var all sync.WaitGroup
 		for range 5 {
-			r := logReader{o: o, c: &router.Call{Request: httptest.NewRequest("GET", "/", nil), Guest: &router.Guest{}, Port: noRights{}}}
+			r := logReader{o: o, c: &router.Call{Request: httptest.NewRequest("GET", "/", nil), Caller: &router.Caller{}, Port: noRights{}}}
 			all.Go(func() {
 				if _, err := r.newest(searches); err != nil {
 					t.Error(err)

@@ -23,13 +23,13 @@ func doubler(t testing.TB, name string) *topology.Topology {
 	return topo
 }
 
-func (d door) sendNoNumber() {
+func (d testNode) sendNoNumber() {
 	check(d.t, client.SendPairs(d.ctx, d.Client(), topology.NewTopic[string, string]("numbers", nil, nil), client.P("k", "two")))
 }
 
-func refusal(l logbuffer.Line) bool { return l.Message == "record refused" && l.Task == "0_0" }
+func isRejectedRecord(l logbuffer.Line) bool { return l.Message == "record refused" && l.Task == "0_0" }
 
-// Goal: a member without a logger tells what it and its tasks have logged, as much as is asked for. Method: an application that
+// Goal: a node without a logger tells what it and its tasks have logged, as much as is asked for. Method: an application that
 // fails, lines of the program's own, and a request for each parameter, good and bad.
 func TestLogsOfAMember(t *testing.T) {
 	t.Parallel()
@@ -38,7 +38,7 @@ func TestLogsOfAMember(t *testing.T) {
 	if d.Run(d.ctx, doubler(t, "doubler")) == nil {
 		t.Fatal("the application has not failed")
 	}
-	if lines := d.logLines("app=doubler"); !slices.ContainsFunc(lines, refusal) || lines[0].Member != d.ID() {
+	if lines := d.logLines("app=doubler"); !slices.ContainsFunc(lines, isRejectedRecord) || lines[0].Member != d.ID() {
 		t.Errorf("of the application: %+v", lines)
 	}
 	log := d.Logger().With("app", "shop")
@@ -76,14 +76,14 @@ func TestLogsOfAMember(t *testing.T) {
 	}
 }
 
-// Goal: any member tells the metrics of all and their lines, once each, and names one that has stopped.
-// Method: three members over loopback; one is followed while all log, and the third is closed.
+// Goal: any node tells the metrics of all and their lines, once each, and names one that has stopped.
+// Method: three nodes over loopback; one is followed while all log, and the third is closed.
 func TestACluster(t *testing.T) {
 	t.Parallel()
 	first := open(t, cluster.Config{Link: "127.0.0.1:0"})
 	joins := cluster.Config{Link: "127.0.0.1:0", Join: []string{first.LinkAddr().String()}}
-	all := []door{first, start(t, joins), start(t, joins)}
-	say := func(message string, members ...door) {
+	all := []testNode{first, start(t, joins), start(t, joins)}
+	say := func(message string, members ...testNode) {
 		for _, d := range members {
 			d.Logger().Info(message, "app", "shop")
 		}
@@ -100,7 +100,7 @@ func TestACluster(t *testing.T) {
 			switch l, _ := next(); {
 			case l.Message == message && !seen[uint64(l.Member)]:
 				seen[uint64(l.Member)] = true
-			case l.Message != untold: // a machine under load may make any member late
+			case l.Message != unresponsiveNode: // a machine under load may make any node late
 				t.Fatalf("got %+v, want %q", l, message)
 			}
 		}
@@ -125,8 +125,8 @@ func TestACluster(t *testing.T) {
 	expect("c", 2)
 	first.eventually("the lines of two, and a word of the third", func() bool {
 		lines := first.logLines("app=shop")
-		return len(lines) == 7 && lines[6].Message == untold && lines[6].Member == all[2].ID() && lines[6].Level.String() == "WARN"
+		return len(lines) == 7 && lines[6].Message == unresponsiveNode && lines[6].Member == all[2].ID() && lines[6].Level.String() == "WARN"
 	})
 }
 
-const untold = "member does not tell its lines"
+const unresponsiveNode = "node did not return its log lines"

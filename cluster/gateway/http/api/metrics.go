@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	maxScrapes = 4 // answered at the same time
-	// scrapeTime is how long members may take: half of what Prometheus waits by default.
+	maxScrapes = 4 // served at the same time
+	// scrapeTime is how long nodes may take: half of Prometheus's default scrape timeout.
 	scrapeTime = 5 * time.Second
 )
 
@@ -21,8 +21,8 @@ func (r *routes) metrics(c *router.Call) error {
 	}
 	defer r.scrapes.Add(-1)
 	if r.scrapes.Add(1) > maxScrapes {
-		return fault.New(fault.ThrottlingQuotaExceeded, "this member answers %d scrapes of all members at a time", maxScrapes).
-			WithHint("try again in a moment, or ask another member")
+		return fault.New(fault.ThrottlingQuotaExceeded, "this node serves at most %d cluster-wide scrapes at a time", maxScrapes).
+			WithHint("retry in a moment, or use another node")
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), scrapeTime)
 	defer cancel()

@@ -19,7 +19,7 @@ import (
 )
 
 // scrape reads the metrics of all with the parser of Prometheus, and returns them as name{label=value,…}. No series may come twice.
-func (d door) scrape() map[string]float64 {
+func (d testNode) scrape() map[string]float64 {
 	d.t.Helper()
 	status, body := d.get("/metrics/cluster")
 	parser := expfmt.NewTextParser(model.LegacyValidation)
@@ -45,7 +45,7 @@ func (d door) scrape() map[string]float64 {
 }
 
 // runJob runs an application in a host of its own. ended waits for the end of the run.
-func (d door) runJob(c host.Config, name string) (h *host.Host, ended func() error) {
+func (d testNode) runJob(c host.Config, name string) (h *host.Host, ended func() error) {
 	c.Address, c.Dir = d.KafkaAddr(), d.t.TempDir()
 	h, err := host.Open(d.ctx, c)
 	check(d.t, err)
@@ -78,7 +78,7 @@ func TestJobsReport(t *testing.T) {
 		t.Fatal("the jobs have not failed")
 	}
 	lines := d.logLines("app=doubler")
-	if !slices.ContainsFunc(lines, refusal) || d.says("app=doubler&contains=k%3Dv") != "of the program" ||
+	if !slices.ContainsFunc(lines, isRejectedRecord) || d.says("app=doubler&contains=k%3Dv") != "of the program" ||
 		!slices.ContainsFunc(lines, func(l logbuffer.Line) bool { return l.Message == "application stopped" && l.Attrs["err"] != "" }) ||
 		lines[0].Instance != fmt.Sprint(uint64(h.ID())) {
 		t.Errorf("of the job: %+v", lines)

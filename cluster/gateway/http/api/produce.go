@@ -19,14 +19,14 @@ import (
 const (
 	// maxRecords bounds the lines of one body.
 	maxRecords = 200_000
-	// maxRecordsBytes is more than a body, since the key and the headers of the query count for each line.
+	// maxRecordsBytes is larger than a body, because the key and the headers in the query count for each line.
 	maxRecordsBytes = 4 * router.MaxBodyBytes
 )
 
-// linesTypes are the names under which programs send lines of JSON.
+// linesTypes are the media types that clients use for newline-delimited JSON.
 var linesTypes = []string{router.LinesType, "application/ndjson", "application/jsonl", "application/x-jsonlines", "application/jsonlines"}
 
-// written is where a record is. Offset is -1 where it was not acknowledged.
+// written is a record's partition and offset. Offset is -1 if the record was not acknowledged.
 type written struct {
 	Partition record.Partition `json:"partition"`
 	Offset    record.Offset    `json:"offset"`
@@ -37,7 +37,7 @@ func (c call) produce() error {
 	if err := c.Port.Authorize(c.Who, access.Write, topicNamed(name)); err != nil {
 		return err
 	}
-	if err := c.Moves(router.Produce); err != nil {
+	if err := c.Throttle(router.Produce); err != nil {
 		return err
 	}
 	records, err := c.posted()
@@ -63,9 +63,9 @@ func (c call) produce() error {
 	if acknowledged == 0 {
 		return err
 	}
-	status, refusal := router.Refusal(err)
-	refusal.Message = fmt.Sprintf("%d of %d records were written: %s", acknowledged, len(records), refusal.Message)
-	return c.JSON(status, map[string]any{"error": refusal, "records": places})
+	status, failure := router.StatusOf(err)
+	failure.Message = fmt.Sprintf("%d of %d records were written: %s", acknowledged, len(records), failure.Message)
+	return c.JSON(status, map[string]any{"error": failure, "records": places})
 }
 
 // posted reads the records of the request.
@@ -98,7 +98,8 @@ func (c call) posted() ([]outgoing, error) {
 	return []outgoing{usual}, nil
 }
 
-// place gives each record its partition, and refuses all for one that the topic would refuse. Those without a key stay together.
+// place assigns each record its partition, and fails if the topic would reject any record. Records without a key go to one
+// partition.
 func (c call) place(t broker.Topic, records []outgoing) error {
 	keyless, nowMs, size := record.Partition(c.producers.turn.Add(1)%uint32(len(t.Partitions))), c.Now().UnixMilli(), 0
 	for i := range records {
@@ -110,9 +111,9 @@ func (c call) place(t broker.Topic, records []outgoing) error {
 		default:
 			r.partition = keyless
 		}
-		err := fits(t, r, nowMs)
+		err := validate(t, r, nowMs)
 		if wrong, ok := errors.AsType[*fault.Error](err); ok && r.line > 0 {
-			return fault.New(wrong.Code, "line %d is refused, and nothing was written: %s", r.line, wrong.Message).WithHint("%s", wrong.Hint)
+			return fault.New(wrong.Code, "line %d is rejected, and nothing was written: %s", r.line, wrong.Message).WithHint("%s", wrong.Hint)
 		} else if err != nil {
 			return err
 		}
@@ -124,7 +125,7 @@ func (c call) place(t broker.Topic, records []outgoing) error {
 	return nil
 }
 
-func fits(t broker.Topic, r *outgoing, nowMs int64) error {
+func validate(t broker.Topic, r *outgoing, nowMs int64) error {
 	limits := t.Config
 	timed := !limits.LogAppendTime && r.TimestampMs != record.NoTimestamp
 	switch {
@@ -141,7 +142,7 @@ func fits(t broker.Topic, r *outgoing, nowMs int64) error {
 	case record.HeaderSize+record.RecordSize(&r.Record) <= limits.MaxMessageBytes:
 		return nil
 	}
-	var alone record.Builder // RecordSize is only a bound
+	var alone record.Builder // RecordSize is only an upper bound
 	if alone.Append(&r.Record) == nil && alone.Size() <= limits.MaxMessageBytes {
 		return nil
 	}

@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	// lanesAtOnce is how many partitions one request writes to at a time.
-	lanesAtOnce = 64
-	// tryPatience bounds one try of a batch, so that there is time for another when a leader has fallen silent.
-	tryPatience = 10 * time.Second
-	// maxIdleProducers bounds those that are kept for later requests.
+	// maxPartitionWriters is how many partitions one request writes to at a time.
+	maxPartitionWriters = 64
+	// attemptTimeout bounds one attempt to produce a batch, so that there is time for a retry when a leader stops responding.
+	attemptTimeout = 10 * time.Second
+	// maxIdleProducers bounds the producers that are kept for later requests.
 	maxIdleProducers = 1 << 16
 )
 
-// producer is an idempotent one that writes to one partition, for one request at a time.
+// producer is an idempotent producer (KIP-98) for one partition, used by one request at a time.
 type producer struct {
 	id    record.ProducerID
 	epoch record.ProducerEpoch
@@ -33,7 +33,7 @@ type partitionID struct {
 	number record.Partition
 }
 
-// producers are kept between requests, so that a partition does not have to remember a new one for each.
+// producers is a pool, so that a partition does not have to keep the state of a new producer id for each request.
 type producers struct {
 	turn atomic.Uint32 // chooses the partition of records without a key
 
@@ -42,7 +42,7 @@ type producers struct {
 	count int
 }
 
-// take returns nil where none is idle.
+// take returns an idle producer, or nil.
 func (s *producers) take(at partitionID) *producer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,7 +58,7 @@ func (s *producers) take(at partitionID) *producer {
 	return idle[len(idle)-1]
 }
 
-// keep takes one of which all batches were acknowledged.
+// keep returns a producer to the pool. All its batches must have been acknowledged.
 func (s *producers) keep(at partitionID, p *producer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,18 +71,18 @@ func (s *producers) keep(at partitionID, p *producer) {
 	}
 }
 
-// lane writes the records of one request to one partition, batch after batch.
-type lane struct {
+// partitionWriter writes the records of one request to one partition, batch after batch.
+type partitionWriter struct {
 	call
 	topic     broker.Topic
 	partition record.Partition
 	deadline  time.Time
-	records   []int // indexes among those of the request
+	records   []int // indexes into the request's records
 	producer  *producer
 	batch     record.Builder
 }
 
-// write returns when every record has been acknowledged or given up. A partition is given up at its first refusal.
+// write returns when every record is acknowledged or has failed. A partition's remaining records fail with its first error.
 func (c call) write(t broker.Topic, records []outgoing) (places []written, acknowledged int, _ error) {
 	places, deadline := make([]written, len(records)), c.by()
 	lanes := map[record.Partition][]int{}
@@ -90,30 +90,30 @@ func (c call) write(t broker.Topic, records []outgoing) (places []written, ackno
 		lanes[r.partition], places[i] = append(lanes[r.partition], i), written{r.partition, -1}
 	}
 	var (
-		writers sync.WaitGroup
-		count   atomic.Int64
-		refusal atomic.Pointer[error]
+		writers  sync.WaitGroup
+		count    atomic.Int64
+		firstErr atomic.Pointer[error]
 	)
-	busy := make(chan struct{}, lanesAtOnce)
+	busy := make(chan struct{}, maxPartitionWriters)
 	for p, indexes := range lanes {
 		busy <- struct{}{}
 		writers.Go(func() {
-			l := &lane{call: c, topic: t, partition: p, deadline: deadline, records: indexes}
+			l := &partitionWriter{call: c, topic: t, partition: p, deadline: deadline, records: indexes}
 			if err := l.run(records, places); err != nil {
-				refusal.CompareAndSwap(nil, &err)
+				firstErr.CompareAndSwap(nil, &err)
 			}
 			count.Add(int64(len(indexes) - len(l.records)))
 			<-busy
 		})
 	}
 	writers.Wait()
-	if err := refusal.Load(); err != nil {
+	if err := firstErr.Load(); err != nil {
 		return places, int(count.Load()), *err
 	}
 	return places, len(records), nil
 }
 
-func (l *lane) run(all []outgoing, places []written) error {
+func (l *partitionWriter) run(all []outgoing, places []written) error {
 	at := partitionID{l.topic.ID, l.partition}
 	l.producer = l.producers.take(at)
 	for len(l.records) > 0 {
@@ -143,8 +143,8 @@ func (l *lane) run(all []outgoing, places []written) error {
 	return nil
 }
 
-// send tries the batch until it is acknowledged. The offset is -1 where the partition had it already and has forgotten where.
-func (l *lane) send() (record.Offset, error) {
+// send retries the batch until it is acknowledged. The offset is -1 for a duplicate whose offset the partition no longer knows.
+func (l *partitionWriter) send() (record.Offset, error) {
 	for try := 0; ; try++ {
 		base, err := l.sendOnce()
 		switch code := fault.CodeOf(err); {
@@ -155,11 +155,11 @@ func (l *lane) send() (record.Offset, error) {
 		case !l.Now().Before(l.deadline):
 			return -1, err
 		case code == fault.UnknownProducer || code == fault.OutOfOrderSequence:
-			l.producer = nil // the partition has forgotten it, so no try of this batch is there
-		case !passing(err):
+			l.producer = nil // the partition has forgotten the producer, so it has no copy of this batch
+		case !retriable(err):
 			return -1, err
 		}
-		if _, err := l.still(l.topic); err != nil {
+		if _, err := l.refresh(l.topic); err != nil {
 			return -1, err
 		}
 		if err := retryBackoff.Wait(l.Context(), try); err != nil {
@@ -168,8 +168,8 @@ func (l *lane) send() (record.Offset, error) {
 	}
 }
 
-func (l *lane) sendOnce() (record.Offset, error) {
-	deadline := l.Now().Add(tryPatience)
+func (l *partitionWriter) sendOnce() (record.Offset, error) {
+	deadline := l.Now().Add(attemptTimeout)
 	if l.producer == nil {
 		a, err := broker.Await(l.Context(), func(done func(broker.InitedProducer)) {
 			l.Port.InitProducer(broker.InitProducer{Who: l.Who, ID: record.NoProducer, Epoch: -1, Deadline: deadline}, done)

@@ -16,40 +16,40 @@ import (
 )
 
 const (
-	// reportEvery is how often progress is told.
+	// reportEvery is how often progress is reported.
 	reportEvery = 250 * time.Millisecond
 	// followWait is how long a follower waits before it looks for new partitions.
 	followWait = 2 * time.Second
-	// stuckAfter is how long a read waits for partitions that refuse it.
+	// stuckAfter is how long a read retries partitions that return errors.
 	stuckAfter = 30 * time.Second
-	// restPerPartition keeps a follower of thousands of partitions from asking for all of them without a pause.
-	restPerPartition = 50 * time.Microsecond
+	// delayPerPartition is a delay that keeps a follower of thousands of partitions from fetching them all in a busy loop.
+	delayPerPartition = 50 * time.Microsecond
 
 	fetchBytes, partitionBytes = 1 << 20, 256 << 10
-	partitionsAtOnce           = 128  // while what is there is read
+	partitionsAtOnce           = 128  // while catching up
 	fullCursor                 = 1000 // a cursor of more partitions leaves out those at 0
 )
 
-// progress counts offsets as read, also those without a record.
+// progress counts offsets, including those without a record.
 type progress struct {
 	Read    int64  `json:"read"`
 	Matched int    `json:"matched"`
 	Total   int64  `json:"total"`
 	Cursor  string `json:"cursor"`
 	Done    bool   `json:"done"`
-	Failed  int64  `json:"failed,omitempty"`  // records for which the filter had no answer
-	Failure string `json:"failure,omitempty"` // why, for the last of them
+	Failed  int64  `json:"failed,omitempty"`  // records for which the filter failed
+	Failure string `json:"failure,omitempty"` // the error for the last of them
 }
 
-// span is what is read of a partition: [from, until), of which [from, at) has been.
+// span is the range to read from a partition, [from, until). [from, at) has been read.
 type span struct {
 	partition       record.Partition
 	from, at, until record.Offset
-	refusedSince    time.Time
+	failingSince    time.Time
 }
 
-// reading is one request for records.
-type reading struct {
+// recordReader serves one request for records.
+type recordReader struct {
 	call
 	*search
 	topic broker.Topic
@@ -57,22 +57,22 @@ type reading struct {
 	limit int // -1: none
 	out   *router.Stream
 
-	reports   bool
-	following bool // it has read what was there, and the ends move
-	told      progress
-	toldAt    time.Time
-	matched   int
-	tries     int // fetches in a row that were refused in part
-	batch     record.Reader
+	reports    bool
+	following  bool // it has caught up, and the end offsets move
+	told       progress
+	reportedAt time.Time
+	matched    int
+	tries      int // consecutive fetches in which a partition failed
+	batch      record.Reader
 }
 
 var errEnough = errors.New("the limit is reached")
 
 func (c call) read() (err error) {
-	if err = c.Moves(router.Fetch); err != nil {
+	if err = c.Throttle(router.Fetch); err != nil {
 		return err
 	}
-	r := &reading{call: c, reports: c.Flag("progress")}
+	r := &recordReader{call: c, reports: c.Flag("progress")}
 	if err = r.prepare(); err != nil {
 		return err
 	}
@@ -85,12 +85,12 @@ func (c call) read() (err error) {
 		}
 	}
 	if err != nil && !errors.Is(err, errEnough) {
-		return cmp.Or(r.report(false), err) // the cursor says where to go on
+		return cmp.Or(r.report(false), err) // the cursor says where to continue
 	}
 	return r.report(true)
 }
 
-func (r *reading) prepare() (err error) {
+func (r *recordReader) prepare() (err error) {
 	name := r.PathValue("topic")
 	if err = r.Port.Authorize(r.Who, access.Read, topicNamed(name)); err != nil {
 		return err
@@ -129,8 +129,8 @@ func (r *reading) prepare() (err error) {
 	return nil
 }
 
-// catchUp reads up to the ends that the partitions had at the beginning.
-func (r *reading) catchUp() error {
+// catchUp reads up to the end offsets that the partitions had when the request began.
+func (r *recordReader) catchUp() error {
 	open := slices.Clone(r.spans)
 	for {
 		open = slices.DeleteFunc(open, func(s *span) bool { return s.at >= s.until })
@@ -143,8 +143,8 @@ func (r *reading) catchUp() error {
 	}
 }
 
-// follow reads what comes, also in partitions that are added.
-func (r *reading) follow() error {
+// follow reads new records, also from partitions that are added.
+func (r *recordReader) follow() error {
 	r.following = true
 	for turn := 0; ; turn++ {
 		for n := len(r.spans); n < len(r.topic.Partitions) && r.query.Get("partition") == ""; n++ {
@@ -154,21 +154,21 @@ func (r *reading) follow() error {
 		if read, total := r.counts(); r.reports && (read != r.told.Read || total != r.told.Total) {
 			wait = reportEvery
 		}
-		first := turn % len(r.spans) // the first ones get the room
+		first := turn % len(r.spans) // rotate, because the first partitions get the fetch's bytes
 		if err := r.step(slices.Concat(r.spans[first:], r.spans[:first]), wait); err != nil {
 			return err
 		}
 		if read, total := r.counts(); read == total && len(r.spans) > partitionsAtOnce {
-			if err := backoff.Sleep(r.Context(), time.Duration(len(r.spans))*restPerPartition); err != nil {
+			if err := backoff.Sleep(r.Context(), time.Duration(len(r.spans))*delayPerPartition); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// step fetches once, and sends what it has found. Each batch that is opened counts for the quota, also one that a search passes over.
-func (r *reading) step(spans []*span, wait time.Duration) (err error) {
-	if err := r.Pay(r.Context(), router.Fetch); err != nil {
+// step fetches once, and sends the matches. Each batch that is decoded counts for the quota, even if the search skips it.
+func (r *recordReader) step(spans []*span, wait time.Duration) (err error) {
+	if err := r.AwaitQuota(r.Context(), router.Fetch); err != nil {
 		return err
 	}
 	a, err := r.fetch(spans, wait)
@@ -176,14 +176,14 @@ func (r *reading) step(spans []*span, wait time.Duration) (err error) {
 	if err != nil {
 		return err
 	}
-	if r.topic, err = r.still(r.topic); err != nil {
+	if r.topic, err = r.refresh(r.topic); err != nil {
 		return err
 	}
 	none := !slices.ContainsFunc(a.Partitions, func(p broker.FetchedPartition) bool { return len(p.Batches) > 0 })
 	refused := false
 	for i, p := range a.Partitions {
 		if p.Err != nil {
-			refused, err = true, r.getOver(spans[i], p.Err)
+			refused, err = true, r.recoverFrom(spans[i], p.Err)
 		} else {
 			err = r.take(spans[i], p, none)
 		}
@@ -199,7 +199,7 @@ func (r *reading) step(spans []*span, wait time.Duration) (err error) {
 	return retryBackoff.Wait(r.Context(), r.tries)
 }
 
-func (r *reading) fetch(spans []*span, wait time.Duration) (broker.Fetched, error) {
+func (r *recordReader) fetch(spans []*span, wait time.Duration) (broker.Fetched, error) {
 	f := broker.Fetch{
 		Who: r.Who, MinBytes: 1, MaxBytes: fetchBytes, ReadCommitted: true, Deadline: r.Now().Add(wait),
 		Partitions: make([]broker.FetchPartition, len(spans)),
@@ -217,65 +217,65 @@ func (r *reading) fetch(spans []*span, wait time.Duration) (broker.Fetched, erro
 		return a, r.Context().Err()
 	case <-r.Context().Done():
 		cancel()
-		return <-answer, r.Context().Err() // it comes at once now
+		return <-answer, r.Context().Err() // the canceled fetch returns at once
 	}
 }
 
-// getOver returns nil for a refusal that the next fetch may not meet.
-func (r *reading) getOver(s *span, refusal error) error {
-	if s.refusedSince.IsZero() {
-		s.refusedSince = r.Now()
+// recoverFrom returns nil for an error that the next fetch may not meet.
+func (r *recordReader) recoverFrom(s *span, cause error) error {
+	if s.failingSince.IsZero() {
+		s.failingSince = r.Now()
 	}
-	if errors.Is(refusal, fault.OffsetOutOfRange) { // retention may have overtaken the reader
+	if errors.Is(cause, fault.OffsetOutOfRange) { // retention may have overtaken the reader
 		a, err := r.lookUp([]broker.PartitionName{{Topic: r.topic.Name, Partition: s.partition}}, broker.TimestampEarliest, true)
 		if err == nil && a[0].Err == nil && a[0].Offset > s.at {
 			r.advance(s, a[0].Offset)
 			return nil
 		}
-	} else if !passing(refusal) {
-		return fmt.Errorf("partition %d at offset %d: %w", s.partition, s.at, refusal)
+	} else if !retriable(cause) {
+		return fmt.Errorf("partition %d at offset %d: %w", s.partition, s.at, cause)
 	}
-	if r.Now().Sub(s.refusedSince) > stuckAfter {
-		return fmt.Errorf("partition %d at offset %d: %w", s.partition, s.at, refusal)
+	if r.Now().Sub(s.failingSince) > stuckAfter {
+		return fmt.Errorf("partition %d at offset %d: %w", s.partition, s.at, cause)
 	}
 	return nil
 }
 
-// advance never goes back, nor beyond an end that stands.
-func (r *reading) advance(s *span, to record.Offset) {
+// advance never moves back, nor beyond a fixed end.
+func (r *recordReader) advance(s *span, to record.Offset) {
 	if r.following {
 		s.until = max(s.until, to)
 	}
 	s.at = max(s.at, min(to, s.until))
 }
 
-// take sends the records of one partition that are wanted. none says that the whole answer has no batch.
-func (r *reading) take(s *span, p broker.FetchedPartition, none bool) error {
-	s.refusedSince = time.Time{}
+// take sends the matching records of one partition. none says that the whole fetch response has no batch.
+func (r *recordReader) take(s *span, p broker.FetchedPartition, none bool) error {
+	s.failingSince = time.Time{}
 	if r.following {
 		s.until = max(s.until, p.LastStable)
 	}
-	if none { // compaction has left nothing: the first batch that is found comes whatever its size
+	if none { // compaction has left nothing: a fetch returns its first batch whatever the size
 		r.advance(s, p.LastStable)
 	}
 	for _, left := range p.Batches {
 		for len(left) > 0 && (r.following || s.at < s.until) {
-			b, behind, err := record.Next(left)
+			b, prefixEnd, err := record.Next(left)
 			if err == nil && !b.Control() && b.Count() > 0 {
-				r.Count(router.Fetch, len(left)-len(behind))
+				r.Count(router.Fetch, len(left)-len(prefixEnd))
 				err = r.takeBatch(s, b)
 			}
 			if err != nil {
 				return err
 			}
 			r.advance(s, b.LastOffset()+1)
-			left = behind
+			left = prefixEnd
 		}
 	}
 	return nil
 }
 
-func (r *reading) takeBatch(s *span, b record.Batch) error {
+func (r *recordReader) takeBatch(s *span, b record.Batch) error {
 	if err := r.batch.Open(b, 0); err != nil {
 		return err
 	}
@@ -302,16 +302,17 @@ func (r *reading) takeBatch(s *span, b record.Batch) error {
 	return r.batch.Err()
 }
 
-func (r *reading) counts() (read, total int64) {
+func (r *recordReader) counts() (read, total int64) {
 	for _, s := range r.spans {
 		read, total = read+int64(s.at-s.from), total+int64(s.until-s.from)
 	}
 	return read, total
 }
 
-// reportInTime also ends a search whose client has gone. A follower that has nothing new to say is silent.
-func (r *reading) reportInTime() error {
-	if time.Since(r.toldAt) < reportEvery {
+// reportInTime reports progress when it is due, which also ends a search whose client has disconnected. A follower without new
+// progress sends nothing.
+func (r *recordReader) reportInTime() error {
+	if time.Since(r.reportedAt) < reportEvery {
 		return nil
 	}
 	if read, total := r.counts(); r.following && read == r.told.Read && total == r.told.Total {
@@ -320,8 +321,8 @@ func (r *reading) reportInTime() error {
 	return cmp.Or(r.Context().Err(), r.report(false))
 }
 
-func (r *reading) report(done bool) error {
-	r.told, r.toldAt = progress{Matched: r.matched, Done: done, Failed: r.failed, Failure: r.failure}, time.Now()
+func (r *recordReader) report(done bool) error {
+	r.told, r.reportedAt = progress{Matched: r.matched, Done: done, Failed: r.failed, Failure: r.failure}, time.Now()
 	r.told.Read, r.told.Total = r.counts()
 	if !r.reports {
 		return r.out.Flush()

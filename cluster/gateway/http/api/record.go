@@ -17,11 +17,11 @@ const (
 	asText   = "text"
 	asBase64 = "base64"
 
-	// anyPartition is that of a record which names none.
+	// anyPartition is the partition of a record that names none.
 	anyPartition record.Partition = -1
 )
 
-// shownRecord is a line that is read.
+// shownRecord is one line of a read.
 type shownRecord struct {
 	Topic         string           `json:"topic"`
 	Partition     record.Partition `json:"partition"`
@@ -38,7 +38,7 @@ type shownRecord struct {
 
 type shownHeader struct {
 	Key         *string `json:"key"`
-	KeyEncoding string  `json:"key_encoding,omitempty"` // only where it is no text
+	KeyEncoding string  `json:"key_encoding,omitempty"` // only if the key is not text
 	Value       *string `json:"value"`
 	Encoding    string  `json:"encoding"`
 }
@@ -72,10 +72,10 @@ func encode(b []byte) (_ *string, encoding string) {
 type outgoing struct {
 	record.Record
 	partition record.Partition
-	line      int // 0: it is the whole body
+	line      int // 0: the record is the whole body
 }
 
-// postedLine takes all that a read gives. What tells where a record was, or what it means, is passed over.
+// postedLine accepts every field of a shownRecord. It ignores the record's former location and its decoded form.
 type postedLine struct {
 	Partition     *record.Partition            `json:"partition"`
 	TimestampMs   *int64                       `json:"timestamp_ms"`
@@ -99,11 +99,11 @@ type postedHeader struct {
 	Encoding    string          `json:"encoding"`
 }
 
-// readLines reads a body of lines. usual has what a line does not say.
+// readLines parses a body of JSON lines. usual has the defaults for fields that a line leaves out.
 func readLines(body []byte, usual outgoing) (all []outgoing, _ error) {
 	for line := range bytes.Lines(body) {
 		usual.line++
-		// Files that were joined have a mark at each beginning.
+		// Concatenated files have a byte order mark at each beginning.
 		line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\ufeff")))
 		if len(line) == 0 {
 			continue
@@ -118,7 +118,7 @@ func readLines(body []byte, usual outgoing) (all []outgoing, _ error) {
 			err = l.fill(&r)
 		}
 		if err != nil {
-			return nil, invalid("line %d is no record, and nothing was written: %v", usual.line, err).
+			return nil, invalid("line %d is not a record, and nothing was written: %v", usual.line, err).
 				WithHint(`send one object a line, like {"key":"a","value":"b"}; curl keeps the ends of lines with --data-binary`)
 		}
 		all = append(all, r)
@@ -173,7 +173,7 @@ func (l *postedLine) fill(r *outgoing) (err error) {
 	return err
 }
 
-// decode is encode backwards. JSON that is no string stands for its own text.
+// decode is the inverse of encode. JSON that is not a string stands for its own text.
 func decode(what string, raw json.RawMessage, encoding string) ([]byte, error) {
 	var text string
 	switch {
@@ -182,7 +182,7 @@ func decode(what string, raw json.RawMessage, encoding string) ([]byte, error) {
 	case raw == nil || string(raw) == "null":
 		return nil, nil
 	case raw[0] != '"' && encoding == asBase64:
-		return nil, fmt.Errorf("the %s is no string of base64", what)
+		return nil, fmt.Errorf("the %s is not a base64 string", what)
 	case raw[0] != '"':
 		return raw, nil
 	}
@@ -191,7 +191,7 @@ func decode(what string, raw json.RawMessage, encoding string) ([]byte, error) {
 	}
 	b, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(text, "=\r\n"))
 	if err != nil {
-		return nil, fmt.Errorf("the %s is no base64: %w", what, err)
+		return nil, fmt.Errorf("the %s is not base64: %w", what, err)
 	}
 	return b, nil
 }

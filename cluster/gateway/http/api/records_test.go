@@ -16,7 +16,8 @@ import (
 
 var many = flag.Int("partitions", 300, "of the large topic; a topic may have 10000")
 
-// Goal: topics are made, shown, changed and deleted, and a change that is refused in part makes none. Method: one after the other.
+// Goal: topics are made, shown, changed and deleted, and a change that is rejected in part makes none. Method: one after the
+// other.
 func TestTopics(t *testing.T) {
 	t.Parallel()
 	d := open(t, cluster.Config{})
@@ -45,7 +46,7 @@ func TestTopics(t *testing.T) {
 	d.want(200, `"controller":true,"up":true`, "GET cluster", "")
 }
 
-// Goal: a body is a value or lines, keys go where other clients put them, and a line that is refused lets nothing be written.
+// Goal: a body is a value or lines, keys go where other clients put them, and a line that is rejected lets nothing be written.
 // Method: good and bad bodies, and what is in the topic then.
 func TestProduce(t *testing.T) {
 	t.Parallel()
@@ -67,7 +68,7 @@ func TestProduce(t *testing.T) {
 		`{"key":"a"}`:            "no value",
 		`{"key":"a","valeu":1}`:  "valeu",
 		`"a"`:                    "cannot be this string",
-		`{"key":"a","value":"*","value_encoding":"base64"}`: "no base64",
+		`{"key":"a","value":"*","value_encoding":"base64"}`: "not base64",
 		`{"key":"a","value":"61","value_encoding":"hex"}`:   "neither text nor base64",
 		`{"key":"a","value":1,"headers":[{"value":"b"}]}`:   "header has no key",
 		`{"key":"a","value":1,"partition":7}`:               "has no partition 7",
@@ -159,8 +160,8 @@ func TestSeekAndSearch(t *testing.T) {
 	d.finds("INVALID_REQUEST", "topics/t/records?filter="+url.QueryEscape("all(1..9999, all(1..9999, # > 0))"))
 }
 
-// Goal: readers see no record of a transaction that is open or aborted, and a follower gets what comes until its topic or its member
-// goes. Method: a follower of events beside two transactions and a new partition.
+// Goal: readers see no record of a transaction that is open or aborted, and a follower gets what comes until its topic or its
+// node goes. Method: a follower of events beside two transactions and a new partition.
 func TestFollowCommitted(t *testing.T) {
 	t.Parallel()
 	d := open(t, cluster.Config{})
@@ -202,7 +203,7 @@ func TestFollowCommitted(t *testing.T) {
 const avroSchema = `{"schema":"{\"type\":\"record\",\"name\":\"o\",\"fields\":[{\"name\":\"amount\",\"type\":\"int\"}]}"}`
 
 // register gives the subject t-value the schema of id 1, and t a record of it with the amount 21, and one of an id that nobody has.
-func (d door) register() {
+func (d testNode) register() {
 	d.t.Helper()
 	plain := d
 	plain.http = d.plain

@@ -40,7 +40,7 @@ func (c call) resetGroup() error {
 	}
 	to, ok := c.position(string(body.To))
 	if !ok {
-		return invalid("to=%.60q is no position", body.To).
+		return invalid("to=%.60q is not an offset or a time", body.To).
 			WithHint(`"earliest", "latest", an offset, "+10" or "-10" (from where the group is), "-1h" or "2026-01-31T12:00:00Z"`)
 	}
 	shift, err := strconv.ParseInt(string(body.To), 10, 64)
@@ -79,7 +79,7 @@ func (c call) resetGroup() error {
 	return c.JSON(http.StatusOK, map[string]any{"done": body.Execute, "offsets": moves})
 }
 
-// resettable returns the offsets of a group that nobody goes on from. With mayBeNew it need not be there yet.
+// resettable returns the committed offsets of a group that is not in use. With mayBeNew the group need not exist.
 func (c call) resettable(name string, mayBeNew bool) (map[broker.PartitionName]broker.CommitOffset, error) {
 	report, err := c.inspect(name)
 	switch {
@@ -92,14 +92,14 @@ func (c call) resettable(name string, mayBeNew bool) (map[broker.PartitionName]b
 	committed, err := c.committed(name)
 	for _, o := range committed {
 		if o.Generation > 0 {
-			return nil, fault.New(fault.NonEmptyGroup, "group %q has the positions of an application, which belong with what its stores keep", name).
-				WithHint("reset the application, or pass a record with `millstream app skip`")
+			return nil, fault.New(fault.NonEmptyGroup, "group %q has the offsets of an application, which must match its state stores", name).
+				WithHint("reset the application, or skip a record with `millstream app skip`")
 		}
 	}
 	return committed, err
 }
 
-// toReset is the partitions of the topic that is named, or else those that have an offset. Only those can be shifted.
+// toReset returns the partitions of the named topic, or else those with a committed offset. Only the latter can be shifted.
 func (c call) toReset(name string, body resetBody, committed map[broker.PartitionName]broker.CommitOffset, shifts bool) (
 	[]broker.PartitionName, error,
 ) {
@@ -127,7 +127,7 @@ func (c call) toReset(name string, body resetBody, committed map[broker.Partitio
 	if len(wanted) == 0 {
 		return nil, fault.New(fault.GroupIDNotFound, "group %q has no offsets to move", name).WithHint(`name a "topic", and a position in it`)
 	}
-	// The commit would be refused for some topics and made for the others.
+	// Authorize first, or the commit could succeed for some topics and be denied for others.
 	err := c.Port.Authorize(c.Who, access.Read, access.Resource{Kind: access.Group, Name: name})
 	for i := 0; err == nil && i < len(wanted); i++ {
 		if i == 0 || wanted[i].Topic != wanted[i-1].Topic {
@@ -137,7 +137,7 @@ func (c call) toReset(name string, body resetBody, committed map[broker.Partitio
 	return wanted, err
 }
 
-// commit is refused by the coordinator once somebody has joined the group.
+// commit fails at the coordinator if a member has joined the group meanwhile.
 func (c call) commit(name string, moves []move) error {
 	commit := broker.CommitGroup{Who: c.Who, Group: name, Generation: group.NoGeneration, Deadline: c.by()}
 	for _, m := range moves {

@@ -23,22 +23,22 @@ import (
 )
 
 const (
-	// patience bounds a request that is no search. One may make thousands of partitions.
-	patience = time.Minute
-	// lookPatience bounds a question whose answer a report can do without.
-	lookPatience = 8 * time.Second
+	// requestTimeout bounds a request other than a search. A request may create thousands of partitions.
+	requestTimeout = time.Minute
+	// lookupTimeout bounds a request whose result is optional in a report.
+	lookupTimeout = 8 * time.Second
 )
 
 //go:embed openapi.json
 var openAPI []byte
 
-// Options is what the routes work with beside the port.
+// Options is what the routes need beside the port.
 type Options struct {
-	// Registry returns the schemas, or nil where there are none. It is not called while the member starts.
+	// Registry returns the schema registry, or nil if there is none. It is not called while the node starts.
 	Registry func() *registry.Registry
-	// Filter compiles the filter of a search, as expression.Filter does; nil refuses filters.
+	// Filter compiles the filter of a search, as expression.Filter does; nil rejects filters.
 	Filter func(source string) (match func(*connect.Record) (bool, error), err error)
-	// Now is the member's clock.
+	// Now is the node's clock.
 	Now func() time.Time
 
 	// Source provides the live feed.
@@ -56,7 +56,7 @@ type Options struct {
 type routes struct {
 	Options
 	producers producers
-	filtering chan struct{} // has a value for each filter at work
+	filtering chan struct{} // has a value for each running filter
 	hub       hub
 	searches  chan struct{} // has a value for each running log search
 	scrapes   atomic.Int32
@@ -69,13 +69,13 @@ type call struct {
 	query url.Values
 }
 
-// Mount adds the routes to a door.
+// Mount adds the routes.
 func Mount(d *router.Router, o Options) {
 	r := &routes{
 		Options: o, filtering: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 		hub: hub{watch: o.Source.Watch}, searches: make(chan struct{}, maxSearches),
 	}
-	d.Mount(router.Set{OpenAPI: openAPI, Patience: patience, Routes: map[string]router.Route{
+	d.Mount(router.Set{OpenAPI: openAPI, Timeout: requestTimeout, Routes: map[string]router.Route{
 		"GET /api/v1/topics":                  r.route(call.listTopics),
 		"POST /api/v1/topics":                 r.route(call.createTopic),
 		"GET /api/v1/topics/{topic}":          r.route(call.showTopic),
@@ -116,7 +116,7 @@ func Mount(d *router.Router, o Options) {
 	}})
 }
 
-// route refuses parameters that it does not know: one that is misspelled would have a search find what was not asked for.
+// route rejects unknown parameters: a misspelled one would make a search return records that the caller did not want.
 func (r *routes) route(answer func(call) error, parameters ...string) router.Route {
 	return func(c *router.Call) error {
 		query, err := url.ParseQuery(c.URL.RawQuery)
@@ -141,32 +141,32 @@ func invalid(format string, args ...any) *fault.Error {
 	return fault.New(fault.InvalidRequest, format, args...)
 }
 
-// number reads a parameter that is not negative; without it, or empty, it is usual.
+// number parses a non-negative parameter. usual is the default if it is absent or empty.
 func (c call) number(name string, usual int) (int, error) {
 	if c.query.Get(name) == "" {
 		return usual, nil
 	}
 	n, err := strconv.ParseUint(c.query.Get(name), 10, 31)
 	if err != nil {
-		return 0, invalid("%s=%.40q is no number from 0 to 2147483647", name, c.query.Get(name)).WithHint("%s=10", name)
+		return 0, invalid("%s=%.40q is not a number from 0 to 2147483647", name, c.query.Get(name)).WithHint("%s=10", name)
 	}
 	return int(n), nil
 }
 
-// by is the deadline of a question to the port, early enough for its refusal to be the answer.
-func (c call) by() time.Time { return c.Now().Add(patience / 2) }
+// by is the deadline for a request to the port, early enough for the port's error to reach the client.
+func (c call) by() time.Time { return c.Now().Add(requestTimeout / 2) }
 
-// only waits for the answer to a question about one thing, and returns the error that it has.
-func only[A any](ctx context.Context, ask func(done func([]A)), refusal func(A) error) error {
+// only waits for the port's response to a request with one item, and returns that item's error.
+func only[A any](ctx context.Context, ask func(done func([]A)), errOf func(A) error) error {
 	a, err := broker.Await(ctx, ask)
 	if err != nil {
 		return err
 	}
-	return refusal(a[0])
+	return errOf(a[0])
 }
 
-// passing reports whether a refusal is one of a partition that is being made or changes its leader.
-func passing(err error) bool {
+// retriable reports whether err is retriable because a partition is being created or is changing its leader.
+func retriable(err error) bool {
 	code := fault.CodeOf(err)
 	return code.Retryable() && (code.Family() == fault.FamilyPlace || code.Family() == fault.FamilyWait)
 }
@@ -174,7 +174,7 @@ func passing(err error) bool {
 // retryBackoff applies between attempts of a request to the port.
 var retryBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: 320 * time.Millisecond}
 
-// listed is a list that JSON does not write as null.
+// listed makes sure that JSON has an empty list instead of null.
 func listed[T any](s []T) []T {
 	if s == nil {
 		return []T{}

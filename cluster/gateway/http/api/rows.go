@@ -19,7 +19,7 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// An answer ends, with a cursor, when it has so many rows or has looked at so many bytes.
+// A response ends, with a cursor, when it has this many rows or has scanned this many bytes.
 const (
 	usualRows, maxRows = 100, 10_000
 	maxScannedBytes    = 8 << 20
@@ -35,7 +35,7 @@ type shownRow struct {
 }
 
 func (c call) readRows() error {
-	if err := c.Moves(router.Fetch); err != nil {
+	if err := c.Throttle(router.Fetch); err != nil {
 		return err
 	}
 	pages := &pager{c: c}
@@ -113,15 +113,15 @@ func (c call) rowQuery(pages *pager) (q rows.Query, prefix []byte, _ error) {
 	case !q.Windowed() && (!q.Since.IsZero() || !q.Until.IsZero()):
 		return q, nil, invalid("since and until are for stores of windows").WithHint("from and to bound keys")
 	case !q.Windowed() && prefix != nil:
-		q.Lo, q.Hi = prefix, behind(prefix)
+		q.Lo, q.Hi = prefix, prefixEnd(prefix)
 	}
 	p, err := c.number("partition", int(query.AnyPartition))
 	q.Options = []topology.QueryOption{topology.OnPartition(record.Partition(p))}
 	return q, prefix, err
 }
 
-// behind is the first key after all that have a prefix; nil where there is none.
-func behind(prefix []byte) []byte {
+// prefixEnd returns the first key after all keys with a prefix; nil if there is none.
+func prefixEnd(prefix []byte) []byte {
 	for n := len(prefix) - 1; n >= 0; n-- {
 		if prefix[n] < 0xff {
 			return append(bytes.Clone(prefix[:n]), prefix[n]+1)
@@ -130,14 +130,14 @@ func behind(prefix []byte) []byte {
 	return nil
 }
 
-// pager asks the port, and hands its pages on row by row, so that it knows where each row stands.
+// pager fetches pages from the port and hands them on row by row, so that it knows the cursor after each row.
 type pager struct {
 	c       call
-	at      query.Cursor // behind what was handed on
-	page    query.Page   // what is left of it
+	at      query.Cursor // after the last row that was handed on
+	page    query.Page   // the rows that are left
 	begun   bool
 	scanned int
-	cut     bool // there may be more behind at
+	cut     bool // there may be more rows after at
 }
 
 // QueryRow implements topology.Querier.
@@ -165,7 +165,7 @@ func (p *pager) QueryPage(ctx context.Context, s query.Scan) (_ query.Page, err 
 	return query.Page{Rows: []query.Row{row}, Window: p.page.Window, More: true}, nil
 }
 
-// cursor is "" at the end, else the partition, and behind a point the row key after which it goes on.
+// cursor is "" at the end. Otherwise it is the partition, and after a dot the row key after which the scan continues.
 func (p *pager) cursor() string {
 	switch {
 	case !p.cut:
@@ -187,7 +187,8 @@ func parseRowCursor(text string) (at query.Cursor, _ error) {
 		at.After, err = base64.RawURLEncoding.DecodeString(key)
 	}
 	if err != nil {
-		return at, invalid("cursor=%.60q is none of a store", text).WithHint("give that of the answer before, with the same parameters")
+		return at, invalid("cursor=%.60q is not the cursor of a state store", text).
+			WithHint("give the cursor of the previous response, with the same parameters")
 	}
 	return at, nil
 }

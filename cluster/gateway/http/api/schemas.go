@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// Any bytes that begin with 0 look like a frame, so what one read asks of the registry is bounded.
+// Any bytes that begin with 0 look like the registry's wire format, so the registry lookups of one read are bounded.
 const (
 	frameBytes  = 5
 	maxKnown    = 256
@@ -29,7 +29,7 @@ type decoded struct {
 	JSON string      `json:"json"`
 }
 
-// or is the JSON, or raw where there is none.
+// or returns the JSON, or raw if there is none.
 func (d *decoded) or(raw []byte) []byte {
 	if d == nil {
 		return raw
@@ -37,7 +37,7 @@ func (d *decoded) or(raw []byte) []byte {
 	return []byte(d.JSON)
 }
 
-// plain is or, with a string as its text.
+// plain is like or, but returns a JSON string without its quotes.
 func (d *decoded) plain(raw []byte) []byte {
 	var text *string
 	if d != nil && json.Unmarshal([]byte(d.JSON), &text) == nil && text != nil {
@@ -46,14 +46,14 @@ func (d *decoded) plain(raw []byte) []byte {
 	return d.or(raw)
 }
 
-// schemas are those that one read has met, of the subjects that who asks may describe.
+// schemas caches the schemas that one read has met, of subjects that the caller may describe.
 type schemas struct {
 	c        call
 	registry *registry.Registry // may be nil
 	known    map[schema.ID]transcoder
 	unknown  map[schema.ID]bool
-	there    map[schema.ID]bool // all that the registry has, once unknown is full: no others are asked for then
-	since    time.Time          // of unknown
+	there    map[schema.ID]bool // all ids of the registry, once unknown is full: no others are looked up then
+	since    time.Time          // when unknown was last emptied
 }
 
 type transcoder struct {
@@ -65,7 +65,7 @@ func (c call) newSchemas() *schemas {
 	return &schemas{c: c, registry: c.Registry(), known: map[schema.ID]transcoder{}, unknown: map[schema.ID]bool{}}
 }
 
-// decode returns nil for bytes that are not as a schema says.
+// decode returns nil for bytes that match no schema.
 func (s *schemas) decode(b []byte) *decoded {
 	if s.registry == nil || len(b) < frameBytes || b[0] != 0 {
 		return nil
@@ -92,7 +92,7 @@ func (s *schemas) find(id schema.ID) (t transcoder, ok bool) {
 	if id <= 0 || s.unknown[id] || len(s.unknown) >= maxUnknown && !s.there[id] {
 		return t, false
 	}
-	ctx, cancel := context.WithTimeout(s.c.Context(), lookPatience/4)
+	ctx, cancel := context.WithTimeout(s.c.Context(), lookupTimeout/4)
 	defer cancel()
 	err := s.registry.ReadLasting(ctx, func(r *schema.Registry) error {
 		if len(s.unknown) == maxUnknown-1 {

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// search decides which records are wanted.
+// search decides which records match.
 type search struct {
 	c        *router.Call
 	name     string // of the topic
@@ -37,13 +37,13 @@ func (c call) newSearch(topic string) (s *search, err error) {
 		return s, nil
 	}
 	if c.Filter == nil {
-		return nil, invalid("this member has no language for filters").WithHint("use key or contains, or set Config.Filter")
+		return nil, invalid("this node has no language for filters").WithHint("use key or contains, or set Config.Filter")
 	}
 	s.filter, err = c.Filter(source)
 	return s, err
 }
 
-// match returns nil for a record that is not wanted. What has a schema is searched in its bytes and in its JSON.
+// match returns nil for a record that does not match. A payload with a schema is searched both as bytes and as JSON.
 func (s *search) match(p record.Partition, r *record.Record) (*shownRecord, error) {
 	key := s.schemas.decode(r.Key)
 	if s.key != nil && !bytes.Equal(r.Key, s.key) && !bytes.Equal(key.plain(nil), s.key) {

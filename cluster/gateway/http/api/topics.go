@@ -30,7 +30,7 @@ type shownTopic struct {
 	Configs    []shownConfig    `json:"configs"`
 }
 
-// shownPartition has -1 for a figure that is not known, and 0 for no leader.
+// shownPartition has -1 for an unknown value, and 0 for no leader.
 type shownPartition struct {
 	Partition record.Partition  `json:"partition"`
 	Leader    record.MemberID   `json:"leader"`
@@ -55,8 +55,8 @@ func (c call) topic(name string) (broker.Topic, error) {
 	return c.Port.Topic(c.Who, broker.TopicRef{Name: name})
 }
 
-// still returns a topic as it is now, unless it is gone or another one has its name.
-func (c call) still(was broker.Topic) (broker.Topic, error) {
+// refresh returns the current metadata of a topic. It fails if the topic was deleted, even if a new one has its name.
+func (c call) refresh(was broker.Topic) (broker.Topic, error) {
 	t, err := c.topic(was.Name)
 	if fault.CodeOf(err) == fault.UnknownTopicOrPartition || err == nil && t.ID != was.ID {
 		err = fault.New(fault.UnknownTopicOrPartition, "topic %q has been deleted", was.Name)
@@ -78,7 +78,7 @@ func partitionsOf(t broker.Topic) []broker.PartitionName {
 
 func noPartition(t broker.Topic, n int) error {
 	return fault.New(fault.UnknownTopicOrPartition, "topic %q has no partition %d", t.Name, n).
-		WithHint("it has those from 0 to %d", len(t.Partitions)-1)
+		WithHint("its partitions are 0 to %d", len(t.Partitions)-1)
 }
 
 func (c call) listTopics() error {
@@ -89,16 +89,16 @@ func (c call) listTopics() error {
 	return c.JSON(http.StatusOK, map[string]any{"topics": topics})
 }
 
-func (c call) showTopic() error { return c.answerWithTopic(http.StatusOK, c.PathValue("topic")) }
+func (c call) showTopic() error { return c.respondWithTopic(http.StatusOK, c.PathValue("topic")) }
 
-// answerWithTopic leaves out the settings for who may not see them.
-func (c call) answerWithTopic(status int, name string) error {
+// respondWithTopic leaves out the settings if the caller may not see them.
+func (c call) respondWithTopic(status int, name string) error {
 	t, err := c.topic(name)
 	if err != nil {
 		return err
 	}
 	logs, err := broker.Await(c.Context(), func(done func([]broker.PartitionLog)) {
-		broker.DescribeLogs(c.Port, c.Who, partitionsOf(t), c.Now().Add(lookPatience), done)
+		broker.DescribeLogs(c.Port, c.Who, partitionsOf(t), c.Now().Add(lookupTimeout), done)
 	})
 	if err != nil {
 		return err
@@ -149,7 +149,7 @@ func (c call) createTopic() error {
 		return err
 	}
 	c.Writer.Header().Set("Location", "/api/v1/topics/"+url.PathEscape(t.Name))
-	return c.answerToChange(http.StatusCreated, t.Name)
+	return c.respondToChange(http.StatusCreated, t.Name)
 }
 
 func (c call) create(t broker.NewTopic) error {
@@ -158,15 +158,15 @@ func (c call) create(t broker.NewTopic) error {
 	}, func(a broker.CreatedTopic) error { return a.Err })
 }
 
-// answerToChange does not refuse who may change a topic and not describe it: the change is made.
-func (c call) answerToChange(status int, name string) error {
+// respondToChange succeeds for a caller that may change a topic but not describe it, because the change has been made.
+func (c call) respondToChange(status int, name string) error {
 	if !c.Port.Operations(c.Who, topicNamed(name)).Has(access.Describe) {
 		return c.JSON(status, shownTopic{Name: name, Partitions: []shownPartition{}, Configs: []shownConfig{}})
 	}
-	return c.answerWithTopic(status, name)
+	return c.respondWithTopic(status, name)
 }
 
-// alterTopic tries both changes before it makes one.
+// alterTopic validates both changes before it makes either.
 func (c call) alterTopic() error {
 	name := c.PathValue("topic")
 	var body struct {
@@ -200,7 +200,7 @@ func (c call) alterTopic() error {
 			return err
 		}
 	}
-	return c.answerToChange(http.StatusOK, name)
+	return c.respondToChange(http.StatusOK, name)
 }
 
 func (c call) configure(name string, settings map[string]*router.Word, try bool) error {

@@ -23,7 +23,7 @@ import (
 )
 
 // world is a node with helpers for applications and their traces.
-type world struct{ door }
+type world struct{ testNode }
 
 func startTraced(t *testing.T, c cluster.Config) *world {
 	t.Helper()
@@ -52,7 +52,7 @@ func (w *world) addTopics(partitions int, names ...string) {
 	}
 }
 
-// run runs a topology until the test ends, and returns when this member tells of it.
+// run runs a topology until the test ends, and returns when this node tells of it.
 func (w *world) run(b *topology.Builder) {
 	w.t.Helper()
 	topo, err := b.Build()
@@ -86,7 +86,7 @@ func lineRecord(value string) client.Record {
 	return client.Record{Topic: "lines", Key: []byte("k"), Value: []byte(value)}
 }
 
-// ask returns the status and the body of an answer, which it also decodes unless into is nil.
+// ask returns the status and the body of a response, which it also decodes unless into is nil.
 func (w *world) ask(method, path string, into any) string {
 	w.t.Helper()
 	r, err := http.NewRequestWithContext(w.t.Context(), method, "http://"+w.HTTPAddr()+path, nil)
@@ -153,7 +153,7 @@ func (w *world) follow(at, want string) (outputs []string) {
 	return outputs
 }
 
-// report is what all members have counted of an application.
+// report is what all nodes have counted of an application.
 func (w *world) report(name string) (r app.Report) {
 	w.t.Helper()
 	w.ask("GET", "/apps/"+name, &r)

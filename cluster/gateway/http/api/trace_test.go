@@ -50,8 +50,8 @@ func TestCounts(t *testing.T) {
 		`millstream_app_memory_bytes{app="w"}`, `millstream_app_disk_bytes{app="w"}`)
 }
 
-// Goal: a trace tells what became of a record, and where there is none the answer says why. Method: one record of each fate, each
-// written right after the switch.
+// Goal: a trace tells what became of a record, and where there is none the response says why. Method: one record of each fate,
+// each written right after the switch.
 func TestTraces(t *testing.T) {
 	t.Parallel()
 	w := startTraced(t, cluster.Config{})
@@ -95,7 +95,7 @@ func TestTraces(t *testing.T) {
 	w.says("GET", tracePath("counts/0@0"), `200 {"applications":[]}`)
 	w.says("GET", tracePath("lines/0@99"), "OFFSET_OUT_OF_RANGE")
 	w.says("GET", tracePath("lines/1@0"), "404 ", "has no partition 1")
-	w.says("GET", tracePath("lines/0@-1"), "400 ", "whole numbers")
+	w.says("GET", tracePath("lines/0@-1"), "400 ", "non-negative integers")
 	w.says("POST", "/api/v1/topics/none/trace", "404 ")
 	w.says("GET", "/api/v1/apps/none/graph", "404 ")
 }
@@ -175,7 +175,7 @@ func TestSQL(t *testing.T) {
 	}
 }
 
-// Goal: graph, counts and traces are those of the whole cluster, also at a member that runs nothing. Method: two members share the
+// Goal: graph, counts and traces are those of the whole cluster, also at a node that runs nothing. Method: two nodes share the
 // tasks, and the third is asked.
 func TestTracesInACluster(t *testing.T) {
 	t.Parallel()

@@ -43,20 +43,20 @@ func (o Options) requestTraces(c *router.Call, q trace.Question) (all []nodeTrac
 	return all
 }
 
-// tracing says for whom tracing is on, and until when for all of them.
+// tracing says which applications are traced, and until when tracing is on for all of them.
 type tracing struct {
-	UntilMs int64    `json:"until_ms"` // 0: it is off, for one of them at least
-	Apps    []string `json:"applications"`
-	Untold  []untold `json:"untold"`
+	UntilMs int64              `json:"until_ms"` // 0: tracing is off for at least one of them
+	Apps    []string           `json:"applications"`
+	Untold  []unresponsiveNode `json:"untold"`
 }
 
-// untold is a member that has not answered.
-type untold struct {
+// unresponsiveNode is a node that has not responded.
+type unresponsiveNode struct {
 	Member record.MemberID `json:"member"`
 	Error  string          `json:"error"`
 }
 
-// readable returns the topic of the path, if who asks may read it.
+// readable returns the topic of the path, if the caller may read it.
 func readable(c *router.Call) (broker.Topic, error) {
 	name := c.PathValue("topic")
 	if err := c.Port.Authorize(c.Who, access.Read, access.Resource{Kind: access.Topic, Name: name}); err != nil {
@@ -76,17 +76,17 @@ func readers(all []app.Report, topic string) []string {
 	return names
 }
 
-// downstream names the applications that a record of a topic may come to, over however many others.
+// downstream names the applications that a record of a topic may reach, directly or through other applications.
 func downstream(all []app.Report, topic string) []string {
-	reading := map[string][]*app.Report{}
+	recordReader := map[string][]*app.Report{}
 	for i, a := range all {
 		for _, in := range a.Inputs {
-			reading[in.Topic] = append(reading[in.Topic], &all[i])
+			recordReader[in.Topic] = append(recordReader[in.Topic], &all[i])
 		}
 	}
 	names, seen := []string{}, map[string]bool{}
 	for topics := []string{topic}; len(topics) > 0; topics = topics[1:] {
-		for _, a := range reading[topics[0]] {
+		for _, a := range recordReader[topics[0]] {
 			if seen[a.Name] {
 				continue
 			}
@@ -109,11 +109,11 @@ func (o Options) startTracing(c *router.Call) error {
 	return c.JSON(http.StatusOK, o.tracing(q.Apps, o.requestTraces(c, q)))
 }
 
-func (o Options) tracing(apps []string, answers []nodeTraces) tracing {
-	t, left := tracing{Apps: apps, Untold: []untold{}}, []int64{}
-	for _, a := range answers {
+func (o Options) tracing(apps []string, responses []nodeTraces) tracing {
+	t, left := tracing{Apps: apps, Untold: []unresponsiveNode{}}, []int64{}
+	for _, a := range responses {
 		if a.Err != nil {
-			t.Untold = append(t.Untold, untold{a.Member, a.Err.Error()})
+			t.Untold = append(t.Untold, unresponsiveNode{a.Member, a.Err.Error()})
 		}
 		for _, told := range a.Apps {
 			left = append(left, told.LeftMs)
@@ -131,17 +131,17 @@ func (o Options) listTraces(c *router.Call) error {
 		return err
 	}
 	q := trace.Question{Apps: readers(c.Port.Apps(c.Who), t.Name), Topic: t.Name}
-	answers := o.requestTraces(c, q)
+	responses := o.requestTraces(c, q)
 	return c.JSON(http.StatusOK, struct {
 		tracing
 		Records []trace.Place `json:"records"`
-	}{o.tracing(q.Apps, answers), newest(answers)})
+	}{o.tracing(q.Apps, responses), newest(responses)})
 }
 
 // newest returns the records that were traced last, the newest first and each once.
-func newest(answers []nodeTraces) []trace.Place {
+func newest(responses []nodeTraces) []trace.Place {
 	var all []trace.Recent
-	for _, a := range answers {
+	for _, a := range responses {
 		for _, told := range a.Apps {
 			all = append(all, told.Newest...)
 		}

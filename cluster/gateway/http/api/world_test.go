@@ -24,8 +24,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const lines = "Content-Type: application/x-ndjson"
 
-// door is a member, asked through a client that holds every answer to the OpenAPI document.
-type door struct {
+// testNode is a node, asked through a client that holds every response to the OpenAPI document.
+type testNode struct {
 	*cluster.Member
 	t     testing.TB
 	ctx   context.Context
@@ -40,7 +40,7 @@ const limit = 3 * time.Minute
 const loopback = "127.0.0.1:0"
 
 // start starts a node, and gives it no client yet.
-func start(t testing.TB, c cluster.Config) door {
+func start(t testing.TB, c cluster.Config) testNode {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
@@ -48,10 +48,10 @@ func start(t testing.TB, c cluster.Config) door {
 	m, err := cluster.Start(ctx, c)
 	check(t, err)
 	t.Cleanup(func() { check(t, m.Close()) })
-	return door{Member: m, t: t, ctx: ctx, base: "http://" + m.HTTPAddr()}
+	return testNode{Member: m, t: t, ctx: ctx, base: "http://" + m.HTTPAddr()}
 }
 
-func open(t testing.TB, c cluster.Config) door {
+func open(t testing.TB, c cluster.Config) testNode {
 	t.Helper()
 	d := start(t, c)
 	way := &http.Transport{}
@@ -68,7 +68,7 @@ func check(t testing.TB, err error) {
 }
 
 // send takes a request like "GET topics", and headers like "Accept: text/plain".
-func (d door) send(request, body string, headers ...string) *http.Response {
+func (d testNode) send(request, body string, headers ...string) *http.Response {
 	d.t.Helper()
 	method, path, _ := strings.Cut(request, " ")
 	r, err := http.NewRequestWithContext(d.ctx, method, d.base+"/api/v1/"+path, strings.NewReader(body))
@@ -84,7 +84,7 @@ func (d door) send(request, body string, headers ...string) *http.Response {
 	return a
 }
 
-func (d door) ask(request, body string, headers ...string) (status int, answer string) {
+func (d testNode) ask(request, body string, headers ...string) (status int, answer string) {
 	d.t.Helper()
 	a := d.send(request, body, headers...)
 	b, err := io.ReadAll(a.Body)
@@ -92,8 +92,8 @@ func (d door) ask(request, body string, headers ...string) (status int, answer s
 	return a.StatusCode, string(b)
 }
 
-// want returns an answer that must have a status, and a text in it.
-func (d door) want(status int, text, request, body string, headers ...string) string {
+// want returns a response that must have a status, and a text in it.
+func (d testNode) want(status int, text, request, body string, headers ...string) string {
 	d.t.Helper()
 	got, answer := d.ask(request, body, headers...)
 	if got != status || !strings.Contains(answer, text) {
@@ -103,7 +103,7 @@ func (d door) want(status int, text, request, body string, headers ...string) st
 }
 
 // poll calls holds until it reports true. got is what the test prints if it never does.
-func (d door) poll(want string, holds func() (got string, ok bool)) {
+func (d testNode) poll(want string, holds func() (got string, ok bool)) {
 	d.t.Helper()
 	for got, ok := holds(); !ok; got, ok = holds() {
 		if backoff.Sleep(d.ctx, 10*time.Millisecond) != nil {
@@ -113,7 +113,7 @@ func (d door) poll(want string, holds func() (got string, ok bool)) {
 }
 
 // until repeats a request until the response contains a text.
-func (d door) until(text, request string) {
+func (d testNode) until(text, request string) {
 	d.t.Helper()
 	d.poll(request+": "+text, func() (string, bool) {
 		_, response := d.ask(request, "")
@@ -133,7 +133,7 @@ type line struct {
 }
 
 // follow returns the next line each time; the zero one is the end.
-func (d door) follow(path string, headers ...string) (next func() line) {
+func (d testNode) follow(path string, headers ...string) (next func() line) {
 	d.t.Helper()
 	in := bufio.NewScanner(d.send("GET "+path, "", headers...).Body)
 	in.Buffer(nil, 8<<20)
@@ -150,7 +150,7 @@ func (d door) follow(path string, headers ...string) (next func() line) {
 	}
 }
 
-func (d door) read(path string) (all []line) {
+func (d testNode) read(path string) (all []line) {
 	d.t.Helper()
 	next := d.follow(path)
 	for l := next(); l != (line{}); l = next() {
@@ -160,7 +160,7 @@ func (d door) read(path string) (all []line) {
 }
 
 // finds compares the values of the records that a read gives, and the code of its error.
-func (d door) finds(want, path string) {
+func (d testNode) finds(want, path string) {
 	d.t.Helper()
 	var got []string
 	for _, l := range d.read(path) {

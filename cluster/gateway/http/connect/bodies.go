@@ -13,17 +13,17 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker/report"
 )
 
-// Examples of bodies, for who has sent another.
+// Examples of valid bodies, for error messages.
 const (
-	likeSettings  = `{"connector.class":"generator","topic":"numbers"}`
-	likeCreation  = `{"name":"numbers","config":` + likeSettings + `}`
-	likePositions = `{"offsets":[{"partition":{"kafka_topic":"t","kafka_partition":0},"offset":{"kafka_offset":10}}]}`
+	likeSettings = `{"connector.class":"generator","topic":"numbers"}`
+	likeCreation = `{"name":"numbers","config":` + likeSettings + `}`
+	likeOffsets  = `{"offsets":[{"partition":{"kafka_topic":"t","kafka_partition":0},"offset":{"kafka_offset":10}}]}`
 )
 
 // rawSettings are settings as they were sent.
 type rawSettings map[string]json.RawMessage
 
-// texts takes numbers and booleans as they are written, as Kafka Connect does. null is nil.
+// texts converts the settings to strings. Numbers and booleans stay as they are written, as in Kafka Connect. null is nil.
 func (raw rawSettings) texts(like string) (map[string]*string, error) {
 	if raw == nil {
 		return nil, confluent.Unreadable(errors.New("it has no settings"), like)
@@ -33,7 +33,8 @@ func (raw rawSettings) texts(like string) (map[string]*string, error) {
 		var v *string
 		switch raw[key][0] {
 		case '{', '[':
-			return nil, confluent.Unreadable(fmt.Errorf("the setting %.80q is no text, number or boolean (a list is one text with commas)", key), like)
+			err := fmt.Errorf("the setting %.80q is not a string, number or boolean (a list is one string with commas)", key)
+			return nil, confluent.Unreadable(err, like)
 		case '"', 'n':
 			if err := confluent.Decode(raw[key], &v, like); err != nil {
 				return nil, err
@@ -46,7 +47,7 @@ func (raw rawSettings) texts(like string) (map[string]*string, error) {
 	return all, nil
 }
 
-// set leaves out what is null.
+// set leaves out the settings that are null.
 func set(all map[string]*string, err error) (map[string]string, error) {
 	config := make(map[string]string, len(all))
 	for key, v := range all {
@@ -81,16 +82,16 @@ func (c *call) creation() (report.Create, error) {
 	return report.Create{Name: strings.TrimSpace(body.Name), Config: config, InitialState: state}, err
 }
 
-// positions keeps numbers as they are written: an offset may have more digits than a float.
-func (c *call) positions() (o report.Offsets, err error) {
+// offsetsBody reads a body of offsets. Numbers stay as they are written: an offset may have more digits than a float.
+func (c *call) offsetsBody() (o report.Offsets, err error) {
 	var raw json.RawMessage
-	if err := c.ReadJSON(&raw, likePositions); err != nil {
+	if err := c.ReadJSON(&raw, likeOffsets); err != nil {
 		return o, err
 	}
 	d := json.NewDecoder(bytes.NewReader(raw))
 	d.UseNumber()
 	if d.Decode(&o) != nil || len(o.Offsets) == 0 {
-		return o, confluent.Unreadable(errors.New("it has no list of offsets"), likePositions)
+		return o, confluent.Unreadable(errors.New("it has no list of offsets"), likeOffsets)
 	}
 	return o, nil
 }

@@ -42,13 +42,13 @@ type call struct {
 	clusterID string
 }
 
-// reply is an answer with another status than 200. A nil body is none.
+// reply is a response with a status other than 200. A nil body sends none.
 type reply struct {
 	status int
 	body   any
 }
 
-// errorBody is the body of a refusal. Kafka Connect has no reason.
+// errorBody is Kafka Connect's error format. Reason is our addition.
 type errorBody struct {
 	Status  int    `json:"error_code"`
 	Message string `json:"message"`
@@ -58,7 +58,7 @@ type errorBody struct {
 // Mount adds the routes.
 func Mount(to *router.Router, o Options) {
 	set := router.Set{
-		Unlisted: true, Patience: timeout, WriteGrace: writeGrace, Refuse: refuseWith(router.AskForLogin), Routes: map[string]router.Route{},
+		Unlisted: true, Timeout: timeout, WriteGrace: writeGrace, Refuse: refuseWith(router.Challenge), Routes: map[string]router.Route{},
 		Middleware: map[string]func(http.Handler) http.Handler{"GET /{$}": o.Root},
 	}
 	for pattern, handle := range routes {
@@ -68,7 +68,7 @@ func Mount(to *router.Router, o Options) {
 
 	anonymous := router.Anonymous(o.Authenticates)
 	to.Mount(router.Set{
-		Unlisted: true, Patience: timeout, WriteGrace: writeGrace, Gate: anonymous, Refuse: refuseWith(askForSecret),
+		Unlisted: true, Timeout: timeout, WriteGrace: writeGrace, Gate: anonymous, Refuse: refuseWith(challengeWebhook),
 		Routes: map[string]router.Route{"POST /connectors/{name}/webhook": o.route((*call).webhook)},
 	})
 	to.Mount(router.Set{Unlisted: true, Gate: anonymous, WhileStarting: true, Routes: map[string]router.Route{"GET /health": o.health}})
@@ -94,16 +94,16 @@ func (o Options) route(handle func(*call) (any, error)) router.Route {
 }
 
 func (o Options) health(c *router.Call) error {
-	status, word, message := http.StatusOK, "healthy", "the member takes requests"
+	status, word, message := http.StatusOK, "healthy", "the node takes requests"
 	if c.Port == nil {
-		status, word, message = http.StatusServiceUnavailable, "starting", "the member is starting; /readyz says how far it is"
+		status, word, message = http.StatusServiceUnavailable, "starting", "the node is starting; /readyz shows its progress"
 	} else if !o.Healthy() {
-		status, word, message = http.StatusInternalServerError, "unhealthy", "the member cannot do its work; /healthz says why"
+		status, word, message = http.StatusInternalServerError, "unhealthy", "the node cannot do its work; /healthz says why"
 	}
 	return c.JSON(status, map[string]string{"status": word, "message": message})
 }
 
-// webhook takes the body as it is: a signature is over its bytes.
+// webhook passes the body on unchanged, because a signature covers its exact bytes.
 func (c *call) webhook() (any, error) {
 	body, err := io.ReadAll(c)
 	if err != nil && schema.CodeOf(err) == 0 {
@@ -116,7 +116,7 @@ func (c *call) webhook() (any, error) {
 	return map[string]int{"records": n}, err
 }
 
-func askForSecret(w http.ResponseWriter) {
+func challengeWebhook(w http.ResponseWriter) {
 	w.Header().Set("WWW-Authenticate", `Bearer realm="webhook"`)
 }
 
@@ -141,7 +141,7 @@ func errorBodyOf(err error) errorBody {
 		e.Status = code.Status()
 	} else if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		e.Status, e.Reason = fault.RequestTimedOut.HTTP(), fault.RequestTimedOut.Reason()
-		e.Message = "there was no answer in time, and a change may have been made; ask again, and see `millstream cluster health`"
+		e.Message = "the request timed out, and a change may have been made; retry, and see `millstream cluster health`"
 	}
 	return e
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// dialect is the version of Kafka Connect whose routes these are. Clients decide by it what they may ask.
+// dialect is the Kafka Connect version whose API this is. Clients use it to decide which requests they may send.
 const dialect = "4.0.0"
 
-// routes are Kafka Connect's, but for the preview and the snapshot.
+// routes are Kafka Connect's, except preview and snapshot.
 var routes = map[string]func(*call) (any, error){
 	"GET /{$}": func(c *call) (any, error) {
 		return map[string]string{"version": dialect, "commit": "millstream", "kafka_cluster_id": c.clusterID}, nil
@@ -46,7 +46,7 @@ var routes = map[string]func(*call) (any, error){
 	"PUT /connectors/{name}/topics/reset": (*call).resetTopics,
 	"GET /connectors/{name}/offsets":      (*call).offsets,
 	"PATCH /connectors/{name}/offsets":    (*call).alterOffsets,
-	"DELETE /connectors/{name}/offsets":   func(c *call) (any, error) { return said(c.api.ResetOffsets(c.Context(), c.Who, c.name())) },
+	"DELETE /connectors/{name}/offsets":   func(c *call) (any, error) { return withMessage(c.api.ResetOffsets(c.Context(), c.Who, c.name())) },
 
 	"GET /connector-plugins":                        (*call).plugins,
 	"GET /connector-plugins/{$}":                    (*call).plugins,
@@ -60,16 +60,18 @@ var routes = map[string]func(*call) (any, error){
 	"PUT /admin/loggers/{name}": (*call).setLevel,
 }
 
-// The answers without a body.
+// The responses without a body.
 var (
 	accepted = reply{status: http.StatusAccepted}
 	done     = reply{status: http.StatusNoContent}
 )
 
-// some is a list that is not null where it is empty.
-func some[T any](all []T, err error) ([]T, error) { return append([]T{}, all...), err }
+// nonNil makes sure that JSON has an empty list instead of null.
+func nonNil[T any](all []T, err error) ([]T, error) { return append([]T{}, all...), err }
 
-func said(message string, err error) (any, error) { return map[string]string{"message": message}, err }
+func withMessage(message string, err error) (any, error) {
+	return map[string]string{"message": message}, err
+}
 
 func (c *call) name() string { return c.PathValue("name") }
 
@@ -103,7 +105,7 @@ func (c *call) created(info report.Info) reply {
 	return reply{http.StatusCreated, info}
 }
 
-// delete has a body only where something was left behind.
+// delete has a response body only if something could not be cleaned up.
 func (c *call) delete() (any, error) {
 	keep, given := c.URL.Query()["keep"]
 	if given && !slices.Equal(keep, []string{"positions"}) {
@@ -162,7 +164,7 @@ func (c *call) snapshot() (any, error) {
 	return accepted, s.Snapshot(c.Context(), c.Who, c.name(), asked)
 }
 
-func (c *call) tasks() (any, error) { return some(c.api.Tasks(c.Context(), c.Who, c.name())) }
+func (c *call) tasks() (any, error) { return nonNil(c.api.Tasks(c.Context(), c.Who, c.name())) }
 
 func (c *call) task() (int, error) {
 	n, err := strconv.Atoi(c.PathValue("task"))
@@ -190,7 +192,7 @@ func (c *call) restartTask() (any, error) {
 
 func (c *call) topics() (any, error) {
 	t, err := c.api.Topics(c.Context(), c.Who, c.name())
-	t.Topics, err = some(t.Topics, err)
+	t.Topics, err = nonNil(t.Topics, err)
 	return map[string]report.Topics{c.name(): t}, err
 }
 
@@ -200,27 +202,27 @@ func (c *call) resetTopics() (any, error) {
 
 func (c *call) offsets() (any, error) {
 	o, err := c.api.Offsets(c.Context(), c.Who, c.name())
-	o.Offsets, err = some(o.Offsets, err)
+	o.Offsets, err = nonNil(o.Offsets, err)
 	return o, err
 }
 
 func (c *call) alterOffsets() (any, error) {
-	o, err := c.positions()
+	o, err := c.offsetsBody()
 	if err != nil {
 		return nil, err
 	}
-	return said(c.api.AlterOffsets(c.Context(), c.Who, c.name(), o))
+	return withMessage(c.api.AlterOffsets(c.Context(), c.Who, c.name(), o))
 }
 
 func (c *call) plugins() (any, error) {
-	all, err := some(c.api.Plugins(c.Context(), c.Who, !c.URL.Query().Has("connectorsOnly") || c.IsTrue("connectorsOnly")))
+	all, err := nonNil(c.api.Plugins(c.Context(), c.Who, !c.URL.Query().Has("connectorsOnly") || c.IsTrue("connectorsOnly")))
 	for i := range all {
 		all[i].Version = dialect
 	}
 	return all, err
 }
 
-func (c *call) keys() (any, error) { return some(c.api.Keys(c.Context(), c.Who, c.name())) }
+func (c *call) keys() (any, error) { return nonNil(c.api.Keys(c.Context(), c.Who, c.name())) }
 
 func (c *call) validate() (any, error) {
 	config, err := c.settings()
@@ -242,7 +244,7 @@ func (c *call) preview() (any, error) {
 		}
 	}
 	p, err := c.api.Preview(c.Context(), c.Who, c.name(), config, n)
-	p.Records, err = some(p.Records, err)
+	p.Records, err = nonNil(p.Records, err)
 	return p, err
 }
 
@@ -250,11 +252,11 @@ func (c *call) loggers() (any, error) { return c.api.Loggers(c.Context(), c.Who)
 
 func (c *call) setLevel() (any, error) {
 	if scope := c.URL.Query().Get("scope"); scope != "" && !strings.EqualFold(scope, "worker") {
-		return nil, fault.New(fault.InvalidRequest, "a level is that of one member").WithHint("ask each member, without scope")
+		return nil, fault.New(fault.InvalidRequest, "a log level applies to one node").WithHint("send the request to each node, without scope")
 	}
 	var body struct{ Level string }
 	if err := c.ReadJSON(&body, `{"level":"DEBUG"}`); err != nil {
 		return nil, err
 	}
-	return some(c.api.SetLevel(c.Context(), c.Who, c.name(), body.Level))
+	return nonNil(c.api.SetLevel(c.Context(), c.Who, c.name(), body.Level))
 }

@@ -81,8 +81,8 @@ func connectDoor(api worker.API, refusal error) func(request, body string, heade
 	}
 }
 
-// Goal: bodies and queries reach the engine as Kafka Connect would read them, and wrong ones are refused with the reason. Method: a
-// table, against an engine that tells what it got.
+// Goal: bodies and queries reach the engine as Kafka Connect would read them, and wrong ones are rejected with the reason.
+// Method: a table, against an engine that tells what it got.
 func TestConnectRequests(t *testing.T) {
 	ask := connectDoor(echo{}, nil)
 	for _, tt := range [][3]string{
@@ -110,7 +110,7 @@ func TestConnectRequests(t *testing.T) {
 		{"PUT /connectors/late/pause", "", "504 "},
 		{"PUT /connectors/odd/pause", "", "500 "},
 		{"GET /", "", `200 {"commit":"millstream","kafka_cluster_id":"id","version":"4.0.0"}`},
-		{"GET /health", "", `200 {"message":"the member takes requests","status":"healthy"}`},
+		{"GET /health", "", `200 {"message":"the node takes requests","status":"healthy"}`},
 	} {
 		if got, _ := ask(tt[0], tt[1]); !strings.HasPrefix(got, tt[2]) {
 			t.Errorf("%s %.80s\n got %.200s\nwant %s", tt[0], tt[1], got, tt[2])
@@ -121,8 +121,8 @@ func TestConnectRequests(t *testing.T) {
 	}
 }
 
-// Goal: without a login only the webhook and the health are served, nothing while the member starts, and nothing is changed by a page
-// of another origin. Method: doors in each of these states.
+// Goal: without authentication only the webhook and the health are served, nothing while the node starts, and nothing is changed
+// by a page of another origin. Method: listeners in each of these states.
 func TestConnectEntrance(t *testing.T) {
 	locked, starting := connectDoor(echo{}, fault.New(fault.AuthenticationFailed, "who?")), connectDoor(nil, nil)
 	for request, want := range map[string]string{

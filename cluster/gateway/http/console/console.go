@@ -25,7 +25,7 @@ const index = "index.html"
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; " +
 	"form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// Package mime asks the system, and some say that a script is plain text.
+// Package mime uses the system's table, which sometimes lists JavaScript as plain text.
 var mediaTypes = map[string]string{
 	".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8", ".svg": "image/svg+xml",
 }
@@ -36,7 +36,7 @@ type file struct {
 	tag           string
 }
 
-// files are packed when a browser first asks.
+// files are compressed on the first request.
 var files = sync.OnceValue(func() map[string]file {
 	entries, _ := page.ReadDir("page") // it is embedded
 	all := make(map[string]file, len(entries))
@@ -53,16 +53,16 @@ var files = sync.OnceValue(func() map[string]file {
 	return all
 })
 
-// Console serves the page to those whom Who lets in.
+// Console serves the page to callers that Who authenticates.
 type Console struct {
-	// Who tells who a request is from, or why they are not let in.
+	// Who authenticates a request.
 	Who func(http.ResponseWriter, *http.Request) (broker.Who, error)
 }
 
-// Mount adds the files that the page asks for to a mux.
+// Mount adds the page's modules, style and icon to a mux.
 func (c Console) Mount(mux *http.ServeMux) {
 	mux.HandleFunc("GET /console/{file}", func(w http.ResponseWriter, r *http.Request) {
-		if name := r.PathValue("file"); name == index { // its addresses are relative to the root
+		if name := r.PathValue("file"); name == index { // its URLs are relative to the root
 			http.NotFound(w, r)
 		} else {
 			c.send(w, r, name)
@@ -70,7 +70,7 @@ func (c Console) Mount(mux *http.ServeMux) {
 	})
 }
 
-// Front is the handler of the root: it gives the page to browsers, and leaves all others to next.
+// Front is the handler of the root: it serves the page to browsers, and passes other clients to next.
 func (c Console) Front(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Add("Vary", "Accept")
@@ -82,8 +82,8 @@ func (c Console) Front(next http.Handler) http.Handler {
 	})
 }
 
-// wantsPage reports whether an Accept header asks for HTML and means it. Java's HttpURLConnection names it with images beside it,
-// whatever its program wants.
+// wantsPage reports whether an Accept header is a browser's. Java's HttpURLConnection lists HTML and images by default, whatever
+// its program wants.
 func wantsPage(accept string) bool {
 	return strings.HasPrefix(accept, "text/html") && !strings.HasPrefix(accept, "text/html, image/gif")
 }
@@ -93,7 +93,7 @@ func (c Console) send(w http.ResponseWriter, r *http.Request, name string) {
 	if _, err := c.Who(w, r); err != nil {
 		status := fault.CodeOf(err).HTTP()
 		if status == http.StatusUnauthorized {
-			router.AskForLogin(w)
+			router.Challenge(w)
 		}
 		http.Error(w, err.Error(), status)
 		return
@@ -119,5 +119,5 @@ func (c Console) send(w http.ResponseWriter, r *http.Request, name string) {
 	}
 	header.Set("Content-Type", mediaTypes[path.Ext(name)])
 	header.Set("Content-Length", strconv.Itoa(len(body)))
-	_, _ = w.Write(body) // the browser has gone
+	_, _ = w.Write(body) // fails only if the browser has disconnected
 }

@@ -1,16 +1,16 @@
-// Package console serves the page that shows a cluster in a browser. The page is the folder page as it stands: ES modules and
-// CSS that nothing builds. It asks the routes of the HTTP door like any other client.
+// Package console serves the web console. The page is the folder page, unchanged: ES modules and CSS without a build step. It
+// uses the HTTP API like any other client.
 //
-//	GET /                 the page, to browsers; others get what they got before
+//	GET /                 the page, for browsers; other clients get the next handler
 //	GET /console/FILE     its modules, style and icon
 //
-//	main.js (address → page) → a page (flow.js, topics.js, …: what is known → elements) → dom.js (changes what differs)
-//	live.js (the feed) and api.js (requests) tell what is known; parts.js, dialog.js, graph.js and chart.js are shared by pages
+//	main.js (URL → page) → a page (flow.js, topics.js, …: state → elements) → dom.js (updates what differs)
+//	live.js (the feed) and api.js (requests) provide the state; parts.js, dialog.js, graph.js and chart.js are shared by pages
 //
 // Invariants:
-//   - The page asks no other host, and runs no script but its own files: its content security policy forbids both.
-//   - Users' text becomes text nodes. No module parses markup, and the policy has the browser refuse any that would.
-//   - Where the door asks for a login, the files need one too, so that the browser asks for it once.
+//   - The page contacts no other host, and runs no script but its own files: its content security policy forbids both.
+//   - Text from users becomes DOM text nodes. No module parses markup, and the policy makes the browser block any that tries.
+//   - If the listener requires authentication, so do the files, so that the browser prompts for credentials once.
 //
-// It must not know anything of the cluster.
+// It must not know anything about the cluster.
 package console

@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// each is never nil: a list without entries is written too.
+// each maps a list. The result is never nil, so that JSON has an empty list.
 func each[A, B any](all []A, f func(A) B) []B {
 	out := make([]B, len(all))
 	for i, a := range all {
@@ -125,7 +125,7 @@ func schemaOf(t row.Type) ksql.Schema {
 	return s
 }
 
-// kindName is ksqlDB's word, which has none for the type of NULL.
+// kindName is ksqlDB's name for a kind. ksqlDB has none for the type of NULL.
 func kindName(k row.Kind) string {
 	switch k {
 	case row.Varchar, row.Unknown:
@@ -153,5 +153,5 @@ func typeName(t row.Type) string {
 
 func columnName(c row.Column) string { return backquoted(c.Name) + " " + typeName(c.Type) }
 
-// backquoted is a name that means itself and no other case of it.
+// backquoted quotes a name, which makes it case-sensitive.
 func backquoted(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }

@@ -24,36 +24,36 @@ import (
 
 const (
 	likeInserts = `{"target":"orders"} and then one object a line, as {"id":1}`
-	// insertBytes is how much of the body is looked at together: rows that have come in it are written by one statement.
+	// insertBytes is the size of the read buffer. The rows that arrive in it together are written by one statement.
 	insertBytes = 32 << 10
 )
 
-// inserter writes the rows of one request. They become an INSERT, so that rights and types are checked in one place. What a client
-// has sent gets into its text through backquoted, QuoteString and the grammar of JSON's numbers alone.
+// inserter writes the rows of one request. They become an INSERT, so that ACLs and types are checked in one place. Client input
+// gets into the statement only through backquoted, QuoteString and the grammar of JSON numbers.
 type inserter struct {
 	*call
 	in      *bufio.Reader
 	target  string
 	columns []row.Column
 
-	names string   // of the columns of the rows that wait
-	rows  []string // that wait
-	seq   int      // of the first of them
+	names string   // the column names of the buffered rows
+	rows  []string // buffered, as SQL values
+	seq   int      // of the first buffered row
 }
 
 func (c *call) inserts() error {
-	c.GoesOn()
+	c.MarkStreamed()
 	c.Out.Duplex()
-	c.ContentLength = 0 // the limit is that of a line
+	c.ContentLength = 0 // the size limit applies to each line
 	n := &inserter{call: c, in: bufio.NewReaderSize(c, insertBytes)}
 	if err := n.findTarget(); err != nil {
 		return err
 	}
-	c.Out.AwaitBody() // rows come when there are some
+	c.Out.AwaitBody() // the client may pause between rows
 	if c.Out.Begin(delimited.contentType, nil) != nil {
-		return nil // the client has gone
+		return nil // the client has disconnected
 	}
-	stop := c.Out.Beat(delimited.keepAlive)
+	stop := c.Out.StartKeepAlive(delimited.keepAlive)
 	err := n.run()
 	stop()
 	if err != nil {
@@ -64,12 +64,12 @@ func (c *call) inserts() error {
 			Status string `json:"status"`
 			Seq    int    `json:"seq"`
 			*ksql.Error
-		}{"error", n.seq, ksqlError(c.Context(), err)}), '\n')) // likewise
+		}{"error", n.seq, ksqlError(c.Context(), err)}), '\n')) // the client has disconnected
 	}
 	return nil
 }
 
-// line is the next one, which may be empty.
+// line returns the next line, which may be empty.
 func (n *inserter) line() ([]byte, error) {
 	b, err := n.in.ReadBytes('\n')
 	n.ReleaseAll()
@@ -95,7 +95,8 @@ func (n *inserter) findTarget() error {
 	if first.Target == "" {
 		return badRequest("the first line names no target; send %s", likeInserts)
 	}
-	if len(first.Target) > 2 && first.Target[0] == '`' && strings.HasSuffix(first.Target, "`") { // as ksqlDB's clients ask for a case
+	// ksqlDB's clients quote a name to keep its case.
+	if len(first.Target) > 2 && first.Target[0] == '`' && strings.HasSuffix(first.Target, "`") {
 		first.Target = first.Target[1 : len(first.Target)-1]
 	}
 	found, err := n.execute("DESCRIBE " + syntax.QuoteName(first.Target))
@@ -108,12 +109,12 @@ func (n *inserter) findTarget() error {
 }
 
 func (n *inserter) execute(text string) ([]statements.Result, error) {
-	ctx, cancel := context.WithTimeout(n.Context(), statementPatience)
+	ctx, cancel := context.WithTimeout(n.Context(), statementTimeout)
 	defer cancel()
 	return n.engine.Execute(ctx, statements.Request{Who: n.Who, Text: text})
 }
 
-// run ends with the body, or at the first row that is refused.
+// run ends with the body, or at the first row that is rejected.
 func (n *inserter) run() error {
 	for {
 		var names, values string
@@ -142,12 +143,12 @@ func (n *inserter) run() error {
 	}
 }
 
-// write writes the rows that wait. Where they do not bind nothing was written, and halves find the row that is wrong.
+// write writes the buffered rows. If the statement is invalid nothing was written, and bisection finds the bad row.
 func (n *inserter) write() error {
 	waiting := n.rows
 	n.rows = nil
 	for size := len(waiting); len(waiting) > 0; size = min(size, len(waiting)) {
-		if err := n.Pay(n.Context(), router.Produce); err != nil {
+		if err := n.AwaitQuota(n.Context(), router.Produce); err != nil {
 			return err
 		}
 		values := strings.Join(waiting[:size], "),\n(")
@@ -188,7 +189,7 @@ func (n *inserter) literals(line []byte) (names, values string, err error) {
 	return strings.Join(ns, ", "), strings.Join(vs, ", "), nil
 }
 
-// columnCalled is one without a type where there is none: the engine says what is wrong with it.
+// columnCalled finds a column. An unknown one gets no type, and the engine reports the error.
 func columnCalled(all []row.Column, name string) row.Column {
 	found := row.Column{Name: name}
 	for _, c := range all {
@@ -202,7 +203,8 @@ func columnCalled(all []row.Column, name string) row.Column {
 	return found
 }
 
-// appendLiteral writes JSON as a constant. The type tells a struct from a map. The decoder of JSON has bounded the depth.
+// appendLiteral writes JSON as an SQL literal. The type distinguishes a struct from a map. The JSON decoder has bounded the
+// depth.
 func appendLiteral(dst []byte, t row.Type, v any) []byte {
 	var element row.Type
 	if t.Element != nil {
@@ -234,7 +236,7 @@ func appendLiteral(dst []byte, t row.Type, v any) []byte {
 	return append(dst, "NULL"...)
 }
 
-// appendStruct writes the fields in the order of their type, NULL for those that are missing, and then those that it does not have.
+// appendStruct writes the fields in the order of the type, with NULL for missing ones, and then the fields that the type lacks.
 func appendStruct(dst []byte, t row.Type, object map[string]any) []byte {
 	given, fields := map[string]any{}, slices.Clone(t.Fields)
 	for _, name := range slices.Sorted(maps.Keys(object)) {

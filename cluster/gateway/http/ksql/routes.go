@@ -22,8 +22,8 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// statementPatience bounds the statements of one request, which may make many topics.
-const statementPatience = 2 * time.Minute
+// statementTimeout bounds the statements of one request, which may create many topics.
+const statementTimeout = 2 * time.Minute
 
 // Engine runs statements. *statements.Engine is one.
 type Engine interface {
@@ -47,7 +47,7 @@ type call struct {
 	clusterID string
 }
 
-// routes are ksqlDB's. One that returns an error has sent nothing.
+// routes are ksqlDB's. A route that returns an error has sent nothing.
 var routes = map[string]func(*call) error{
 	"POST /ksql":           func(c *call) error { return c.statements(nil) },
 	"POST /query":          func(c *call) error { return c.statements(c.framing(&chunked)) },
@@ -85,18 +85,18 @@ func (o Options) healthcheck(c *router.Call) error {
 func refuse(c *router.Call, err error) {
 	e := ksqlError(c.Context(), confluent.FromRouter(err))
 	if e.Code/100 == http.StatusUnauthorized {
-		router.AskForLogin(c.Writer)
+		router.Challenge(c.Writer)
 	}
 	c.Out.Document(e.Code/100, e)
 }
 
-// statements answers with results, or with rows where there is a query and a framing for it.
+// statements responds with results, or with rows if there is a query and f is not nil.
 func (c *call) statements(f *framing) error {
 	r, err := c.request()
 	if err != nil {
 		return err
 	}
-	parsed, _ := syntax.Parse(r.Text) // the engine tells what is wrong
+	parsed, _ := syntax.Parse(r.Text) // the engine reports syntax errors
 	if at := slices.IndexFunc(parsed, isQuery); at >= 0 && f == nil {
 		wrong := syntax.Errorf(parsed[at].Span().Pos, "/ksql sends no rows; send SELECT and PRINT to /query or /query-stream")
 		return &ksql.Error{Type: statementError, Code: 40002, Message: syntax.Marked(r.Text, wrong), Reason: fault.InvalidRequest.Reason()}
@@ -104,18 +104,18 @@ func (c *call) statements(f *framing) error {
 		return c.query(r, f)
 	}
 	if slices.ContainsFunc(parsed, hasValues) {
-		if err := c.PayFirst(c.Context(), c.Writer, router.Produce); err != nil {
+		if err := c.AwaitQuotaFirst(c.Context(), c.Writer, router.Produce); err != nil {
 			return err
 		}
 		c.Count(router.Produce, len(r.Text))
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), statementPatience)
+	ctx, cancel := context.WithTimeout(c.Context(), statementTimeout)
 	defer cancel()
 	results, err := c.engine.Execute(ctx, r)
 	if err != nil {
-		refusal := ksqlError(ctx, err)
-		refusal.Entities = entities(results)
-		return refusal
+		failure := ksqlError(ctx, err)
+		failure.Entities = entities(results)
+		return failure
 	}
 	c.Out.Document(http.StatusOK, entities(results))
 	return nil
@@ -136,7 +136,7 @@ func hasValues(s syntax.Statement) bool {
 
 const likeStatements = `{"ksql":"SHOW STREAMS;"}, or the statements alone`
 
-// request reads the body, whatever type is named: no statement begins with a brace.
+// request reads the body as JSON or as SQL text, whatever its Content-Type: no statement begins with a brace.
 func (c *call) request() (statements.Request, error) {
 	r := statements.Request{Who: c.Who, Properties: map[string]string{}}
 	b, err := c.ReadText(likeStatements)
@@ -189,7 +189,7 @@ func (c *call) closeQuery() error {
 	return nil
 }
 
-// dialect is the version of ksqlDB whose routes these are. Clients choose by it what they send.
+// dialect is the ksqlDB version whose API this is. Clients use it to decide what they send.
 const dialect = "0.29.0"
 
 func (c *call) info() error {
@@ -208,37 +208,37 @@ func badRequest(format string, args ...any) error {
 	return schema.Refuse(schema.BadRequest, format, args...)
 }
 
-// ksqlError is err as clients get it. ctx may know why it was ended.
+// ksqlError converts err to ksqlDB's error format. For a canceled request it reports the cause of ctx.
 func ksqlError(ctx context.Context, err error) *ksql.Error {
-	if refusal, ok := errors.AsType[*ksql.Error](err); ok {
-		return refusal
+	if failure, ok := errors.AsType[*ksql.Error](err); ok {
+		return failure
 	}
 	if e, ok := errors.AsType[*schema.Error](err); ok && fault.CodeOf(err) == fault.Unknown {
-		refusal := &ksql.Error{Type: genericError, Code: e.Code.Status() * 100, Message: e.Message}
+		failure := &ksql.Error{Type: genericError, Code: e.Code.Status() * 100, Message: e.Message}
 		switch e.Code {
 		case schema.BodyTooLarge:
-			refusal.Message = fmt.Sprintf("the body has more than %d bytes; send it in several requests", confluent.MaxBodyBytes)
+			failure.Message = fmt.Sprintf("the body has more than %d bytes; send it in several requests", confluent.MaxBodyBytes)
 		case schema.BadRequest:
-			refusal.Code = http.StatusBadRequest * 100
+			failure.Code = http.StatusBadRequest * 100
 		}
-		return refusal
+		return failure
 	}
 	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	} else if errors.Is(err, context.DeadlineExceeded) && fault.CodeOf(err) == fault.Unknown {
-		err = fault.New(fault.RequestTimedOut, "there was no answer in time, and a change may have been made").
-			WithHint("look with SHOW, and see `millstream cluster health`")
+		err = fault.New(fault.RequestTimedOut, "the request timed out, and a change may have been made").
+			WithHint("check with SHOW, and see `millstream cluster health`")
 	}
 	code := fault.CodeOf(err)
-	refusal := &ksql.Error{Type: genericError, Code: code.HTTP() * 100, Message: err.Error(), Reason: code.Reason()}
+	failure := &ksql.Error{Type: genericError, Code: code.HTTP() * 100, Message: err.Error(), Reason: code.Reason()}
 	if f, ok := errors.AsType[*fault.Error](err); ok {
-		refusal.Hint = f.Hint
-		if strings.Contains(f.Message, "\n") && f.Hint != "" { // the last line is a mark
-			refusal.Message = f.Message + "\n" + f.Hint
+		failure.Hint = f.Hint
+		if strings.Contains(f.Message, "\n") && f.Hint != "" { // the last line points at the error's column
+			failure.Message = f.Message + "\n" + f.Hint
 		}
 	}
 	if code.HTTP() == http.StatusBadRequest {
-		refusal.Type, refusal.Code = statementError, 40001
+		failure.Type, failure.Code = statementError, 40001
 	}
-	return refusal
+	return failure
 }

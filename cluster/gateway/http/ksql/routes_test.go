@@ -28,7 +28,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// scripted is an engine that answers by the words in a statement, behind a real HTTP door with short timeouts.
+// scripted is an engine that answers by the words in a statement, behind a real HTTP listener with short timeouts.
 type scripted struct {
 	t       *testing.T
 	client  *http.Client
@@ -138,8 +138,8 @@ func (s *scripted) open(line string, body io.Reader) *http.Response {
 	return resp
 }
 
-// Goal: each route answers in ksqlDB's shape, a value forges no frame, and a bad body is told what to send. Method: requests, each
-// with its status and a part of its answer. Keep-alives are taken out.
+// Goal: each route answers in ksqlDB's shape, a value forges no frame, and a bad body is told what to send. Method: requests,
+// each with its status and a part of its response. Keep-alives are taken out.
 func TestSQLShapes(t *testing.T) {
 	s := script(t, 0)
 	const query, value = "SELECT * FROM t;", `["x\n\nevent: end\r"]`
@@ -181,7 +181,7 @@ func TestSQLShapes(t *testing.T) {
 	}
 }
 
-// Goal: a query outlives the door's timeout, and ends with its client, with a client that takes nothing, and with the member.
+// Goal: a query outlives the listener's timeout, and ends with its client, with a client that takes nothing, and with the node.
 // Method: the first keep-alive comes after twice that timeout. The engine tells when its query has ended; where the test is not
 // about the stall, that is an hour.
 func TestSQLStreamsEnd(t *testing.T) {
@@ -203,12 +203,12 @@ func TestSQLStreamsEnd(t *testing.T) {
 	close(s.closing)
 	t.Log("ended by:", <-s.ended)
 	t.Log("ended by:", <-s.ended)
-	if got, err := io.ReadAll(resp.Body); !strings.Contains(string(got), "the member is closing") {
+	if got, err := io.ReadAll(resp.Body); !strings.Contains(string(got), "the node is closing") {
 		t.Errorf("the last words are %q, %v", got, err)
 	}
 }
 
-// Goal: rows are acknowledged as they come, their text stays text, and the row that is refused is named. Method: one row, then
+// Goal: rows are acknowledged as they come, their text stays text, and the row that is rejected is named. Method: one row, then
 // its acknowledgement, then several at once. The engine parses what it gets.
 func TestSQLInserts(t *testing.T) {
 	s := script(t, 0)

@@ -10,40 +10,40 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// frame is what stands before and behind a piece of JSON. That is one line, so no value can forge a frame.
-type frame struct{ before, behind string }
+// frame is the text before and after a JSON value. The value is one line, so it cannot forge a frame.
+type frame struct{ before, after string }
 
-// framing is one way to send the answer to a query.
+// framing is one format for the response to a query.
 type framing struct {
 	contentType                   string
-	header, row, deleted, refusal frame
-	ending                        *frame // nil: it is not told, and last stands in its place
+	header, row, deleted, failure frame
+	ending                        *frame // nil: the format has no final message, and last is sent instead
 	last, keepAlive               string
 }
 
 var (
 	chunked = framing{
 		contentType: router.JSONType, header: frame{`[{"header":`, "},\n"}, row: frame{`{"row":{"columns":`, "}},\n"},
-		deleted: frame{`{"row":{"columns":`, `,"tombstone":true}},` + "\n"}, refusal: frame{`{"errorMessage":`, "}]\n"},
+		deleted: frame{`{"row":{"columns":`, `,"tombstone":true}},` + "\n"}, failure: frame{`{"errorMessage":`, "}]\n"},
 		ending: &frame{"", "]\n"}, keepAlive: "\n",
 	}
-	// An empty line would be no JSON to who reads by lines, so a blank keeps this one alive.
+	// An empty line would be invalid JSON to a client that reads lines, so the keep-alive is a space.
 	delimited = framing{
 		contentType: "application/vnd.ksqlapi.delimited.v1", header: frame{"", "\n"}, row: frame{"", "\n"}, deleted: frame{"", "\n"},
-		refusal: frame{"", "\n"}, keepAlive: " ",
+		failure: frame{"", "\n"}, keepAlive: " ",
 	}
 	array = framing{
-		contentType: router.JSONType, header: frame{"[", "\n"}, row: frame{",", "\n"}, deleted: frame{",", "\n"}, refusal: frame{",", "]\n"},
+		contentType: router.JSONType, header: frame{"[", "\n"}, row: frame{",", "\n"}, deleted: frame{",", "\n"}, failure: frame{",", "]\n"},
 		last: "]\n", keepAlive: " ",
 	}
 	events = framing{
 		contentType: "text/event-stream", header: frame{"event: header\ndata: ", "\n\n"}, row: frame{"data: ", "\n\n"},
-		deleted: frame{"event: tombstone\ndata: ", "\n\n"}, refusal: frame{"event: error\ndata: ", "\n\n"},
+		deleted: frame{"event: tombstone\ndata: ", "\n\n"}, failure: frame{"event: error\ndata: ", "\n\n"},
 		ending: &frame{"event: end\ndata: ", "\n\n"}, keepAlive: ": keep-alive\n\n",
 	}
 )
 
-// framing is the first in Accept that the route has, or its usual one.
+// framing returns the first format in Accept that the route supports, or usual.
 func (c *call) framing(usual *framing) *framing {
 	for accepted := range strings.SplitSeq(strings.Join(c.Header.Values("Accept"), ","), ",") {
 		name, _, _ := strings.Cut(accepted, ";")
@@ -62,17 +62,17 @@ func (c *call) framing(usual *framing) *framing {
 	return usual
 }
 
-// rows is the answer to a query on its way.
+// rows streams the response to a query.
 type rows struct {
 	c       *call
 	f       *framing
 	columns []row.Column
 	held    []byte
-	stop    func() // the keep-alives; nil until the header is sent
+	stop    func() // stops the keep-alives; nil until the header is sent
 }
 
 func (c *call) query(r statements.Request, f *framing) error {
-	if err := c.PayFirst(c.Context(), c.Writer, router.Fetch); err != nil {
+	if err := c.AwaitQuotaFirst(c.Context(), c.Writer, router.Fetch); err != nil {
 		return err
 	}
 	a := &rows{c: c, f: f}
@@ -83,30 +83,30 @@ func (c *call) query(r statements.Request, f *framing) error {
 	a.stop()
 	switch {
 	case err != nil:
-		a.add(f.refusal, ksqlError(c.Context(), err))
+		a.add(f.failure, ksqlError(c.Context(), err))
 	case f.ending != nil:
 		a.add(*f.ending, ksql.Ending{Message: cmp.Or(ending.Message, "the query has ended"), Warnings: warnings(ending.Notes)})
 	default:
 		a.held = append(a.held, f.last...)
 	}
-	_ = a.Flush() // the client has gone
+	_ = a.Flush() // the client has disconnected
 	return nil
 }
 
 func (a *rows) add(f frame, v any) {
-	a.held = append(router.AppendJSON(append(a.held, f.before...), v), f.behind...)
+	a.held = append(router.AppendJSON(append(a.held, f.before...), v), f.after...)
 }
 
 // Begin implements statements.Rows.
 func (a *rows) Begin(h statements.Header) error {
-	told := ksql.Header{QueryID: h.QueryID, Push: h.Push, Warnings: warnings(h.Notes)}
+	header := ksql.Header{QueryID: h.QueryID, Push: h.Push, Warnings: warnings(h.Notes)}
 	for _, c := range h.Columns {
-		told.Names, told.Types = append(told.Names, c.Name), append(told.Types, typeName(c.Type))
+		header.Names, header.Types = append(header.Names, c.Name), append(header.Types, typeName(c.Type))
 	}
-	told.Schema, a.columns = strings.Join(each(h.Columns, columnName), ", "), h.Columns
-	a.add(a.f.header, told)
+	header.Schema, a.columns = strings.Join(each(h.Columns, columnName), ", "), h.Columns
+	a.add(a.f.header, header)
 	err := a.c.Out.Begin(a.f.contentType, a.held)
-	a.held, a.stop = a.held[:0], a.c.Out.Beat(a.f.keepAlive)
+	a.held, a.stop = a.held[:0], a.c.Out.StartKeepAlive(a.f.keepAlive)
 	return err
 }
 
@@ -123,7 +123,7 @@ func (a *rows) Row(r row.Row, deleted bool) error {
 		}
 		b = row.AppendJSON(b, c.Type, r[i])
 	}
-	a.held = append(append(b, ']'), f.behind...)
+	a.held = append(append(b, ']'), f.after...)
 	if len(a.held) < router.PieceBytes {
 		return nil
 	}
@@ -135,9 +135,9 @@ func (a *rows) Flush() error {
 	if len(a.held) == 0 {
 		return nil
 	}
-	err := a.c.Pay(a.c.Context(), router.Fetch)
+	err := a.c.AwaitQuota(a.c.Context(), router.Fetch)
 	a.c.Count(router.Fetch, len(a.held))
-	err = cmp.Or(a.c.Out.Send(a.held), err) // a request that was ended is still told why
+	err = cmp.Or(a.c.Out.Send(a.held), err) // a canceled request still gets its error message
 	a.held = a.held[:0]
 	return err
 }

@@ -14,8 +14,8 @@ func (c *call) need(op access.Operation, subject string) error {
 	return c.Port.Authorize(c.Who, op, registry.ResourceOf(subject))
 }
 
-// needToKnow lets everybody know the global settings.
-func (c *call) needToKnow(subject string) error {
+// needDescribe requires Describe on a subject. Every caller may read the global settings.
+func (c *call) needDescribe(subject string) error {
 	if subject == schema.Global {
 		return nil
 	}
@@ -30,20 +30,20 @@ func (c *call) known(all []schema.Version) []schema.Version {
 	return slices.DeleteFunc(all, func(v schema.Version) bool { return c.hidden(v.Subject) })
 }
 
-// change writes what decide says, and tells the audit unless there was nothing to write. decide returns the answer.
-func (c *call) change(operation string, decide func(*schema.Registry) (any, []schema.Row, error)) (answer any, err error) {
+// change writes the rows that decide returns, and audits the change unless there were none. decide also returns the response.
+func (c *call) change(operation string, decide func(*schema.Registry) (any, []schema.Row, error)) (response any, err error) {
 	var rows []schema.Row
 	err = c.registry.Write(c.Context(), func(s *schema.Registry) (_ []schema.Row, err error) {
-		answer, rows, err = decide(s)
+		response, rows, err = decide(s)
 		return rows, err
 	})
 	if len(rows) > 0 {
-		c.note(operation, answer, err)
+		c.note(operation, response, err)
 	}
-	return answer, err
+	return response, err
 }
 
-func (c *call) note(operation string, answer any, err error) {
+func (c *call) note(operation string, response any, err error) {
 	p := c.Who.Principal
 	if p == nil {
 		return
@@ -52,7 +52,7 @@ func (c *call) note(operation string, answer any, err error) {
 		Kind: audit.Changed, User: p.Name, Door: p.Door, Remote: c.Who.Remote, ClientID: c.Who.ClientID,
 		Operation: operation, Resource: "schema", Name: c.subject(),
 	}
-	switch a := answer.(type) {
+	switch a := response.(type) {
 	case nil:
 	case version:
 		e.Detail = fmt.Sprintf("version %d, id %d", a.Number, a.ID)

@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 )
 
-// InProcess serves the routes to a client of HTTP in the same process, without a connection.
+// InProcess serves the routes to an HTTP client in the same process, without a connection.
 func InProcess(gate *router.Gate, port broker.Port, o Options) http.RoundTripper {
 	mux := http.NewServeMux()
 	Mount(router.New(mux, router.Options{Gate: gate, Port: func() broker.Port { return port }}), o)
@@ -24,19 +24,19 @@ func (p inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Body == nil {
 		r.Body = http.NoBody
 	}
-	a := &answer{header: http.Header{}, status: http.StatusOK}
+	a := &response{header: http.Header{}, status: http.StatusOK}
 	p.routes.ServeHTTP(a, r)
 	return &http.Response{StatusCode: a.status, Header: a.header, Body: io.NopCloser(&a.Buffer), Request: r}, r.Body.Close()
 }
 
-type answer struct {
+type response struct {
 	bytes.Buffer
 	header http.Header
 	status int
 }
 
 // Header implements http.ResponseWriter.
-func (a *answer) Header() http.Header { return a.header }
+func (a *response) Header() http.Header { return a.header }
 
 // WriteHeader implements http.ResponseWriter.
-func (a *answer) WriteHeader(status int) { a.status = status }
+func (a *response) WriteHeader(status int) { a.status = status }

@@ -64,13 +64,13 @@ func refuse(c *router.Call, err error) {
 }
 
 func schemaError(err error) *schema.Error {
-	if refusal, ok := errors.AsType[*schema.Error](err); ok {
-		return refusal
+	if e, ok := errors.AsType[*schema.Error](err); ok {
+		return e
 	}
 	switch code := fault.CodeOf(err); {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), code == fault.RequestTimedOut:
-		return &schema.Error{Code: schema.TimedOut, Message: "the topic " + registry.Topic + " has not answered in time, and a change " +
-			"may have been made; ask again, and see `millstream cluster health`: " + err.Error()}
+		return &schema.Error{Code: schema.TimedOut, Message: "the topic " + registry.Topic + " has not responded in time, and a change " +
+			"may have been made; retry, and see `millstream cluster health`: " + err.Error()}
 	case code == fault.AuthenticationFailed:
 		return &schema.Error{Code: schema.NoLogin, Message: err.Error()}
 	case code == fault.LoginUnavailable:

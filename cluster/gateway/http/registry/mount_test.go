@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// visitor asks the HTTP door of a real member.
+// visitor asks the HTTP listener of a real node.
 type visitor struct {
 	t      testing.TB
 	m      *cluster.Member
@@ -48,8 +48,8 @@ func visit(t testing.TB, security cluster.Security) visitor {
 	return v
 }
 
-// ask takes "METHOD /path", and returns the body of an answer; of a refusal the code, a blank, and the message.
-func (v visitor) ask(line, body string) string {
+// read takes "METHOD /path", and returns the body of a response; of an error the code, a blank, and the message.
+func (v visitor) read(line, body string) string {
 	v.t.Helper()
 	method, path, _ := strings.Cut(line, " ")
 	req, err := http.NewRequestWithContext(v.t.Context(), method, "http://"+v.m.HTTPAddr()+path, strings.NewReader(body))
@@ -68,20 +68,20 @@ func (v visitor) ask(line, body string) string {
 	if resp.StatusCode == http.StatusOK {
 		return strings.TrimSpace(string(text))
 	}
-	var refusal schema.Error
-	if json.Unmarshal(text, &refusal) != nil || refusal.Code.Status() != resp.StatusCode {
+	var e schema.Error
+	if json.Unmarshal(text, &e) != nil || e.Code.Status() != resp.StatusCode {
 		v.t.Fatalf("%s: status %d, %s", line, resp.StatusCode, text)
 	}
-	return fmt.Sprint(refusal.Code, " ", refusal.Message)
+	return fmt.Sprint(e.Code, " ", e.Message)
 }
 
-// step is a request, its body, and the answer. In that … stands for any text.
+// step is a request, its body, and the response. In that … stands for any text.
 type step [3]string
 
 func (v visitor) walk(steps ...step) {
 	v.t.Helper()
 	for _, s := range steps {
-		got := v.ask(s[0], s[1])
+		got := v.read(s[0], s[1])
 		parts := strings.Split(s[2], "…")
 		rest, ok := strings.CutPrefix(got, parts[0])
 		for _, part := range parts[1:] {
@@ -108,7 +108,7 @@ func offer(text string, more ...string) string {
 }
 
 // Goal: a page of another origin changes nothing. Method: the headers that browsers send, new and old ones, on each method that
-// changes; a page of the door's own and a program are the controls.
+// changes; a page of the listener's own and a program are the controls.
 func TestOtherOrigins(t *testing.T) {
 	v := visit(t, cluster.Security{})
 	v.walk(step{"POST /subjects/a/versions", offer(`"int"`), `{"subject":"a"…`})
@@ -123,7 +123,7 @@ func TestOtherOrigins(t *testing.T) {
 	v.walk(step{"GET /subjects", "", `["a"]`}, step{"DELETE /subjects/a", "", "[1]"})
 }
 
-// Goal: bodies as people send them are read, and others are refused with the cause. Method: one of each.
+// Goal: bodies as people send them are read, and others are rejected with the cause. Method: one of each.
 func TestBodies(t *testing.T) {
 	const post = "POST /subjects/a/versions"
 	visit(t, cluster.Security{}).walk(
@@ -147,7 +147,7 @@ func TestBodies(t *testing.T) {
 	)
 }
 
-// Goal: a body beyond the limit is refused. Method: 9 MiB, inside the process, where no closed connection hides the answer.
+// Goal: a body beyond the limit is rejected. Method: 9 MiB, inside the process, where no closed connection hides the response.
 func TestLargeBody(t *testing.T) {
 	r := visit(t, cluster.Security{}).m.Schemas()
 	_, err := r.Register(t.Context(), "a", schema.Schema{Text: strings.Repeat("x", 9<<20)})
@@ -185,7 +185,7 @@ func TestSubjectsAreText(t *testing.T) {
 	}
 }
 
-// Goal: a subject is guarded by the rules of its topic, and changes are in the audit. Method: ann may write orders and alter its
+// Goal: a subject is guarded by the ACLs of its topic, and changes are in the audit. Method: ann may write orders and alter its
 // settings, bob may read it, and nobody may know of the topic secret. What admin does is the control.
 func TestRights(t *testing.T) {
 	nobody := visit(t, cluster.Security{AdminPassword: password})
@@ -218,7 +218,7 @@ func TestRights(t *testing.T) {
 	for i, s := range slices.Concat(changes, questions) {
 		nobody.walk(step{fmt.Sprintf(s[0], "orders-value"), s[1], "40101 …"})
 		bob.walk(step{fmt.Sprintf(s[0], "secret-value"), s[1], "40301 …"}, step{fmt.Sprintf(s[0], "missing-value"), s[1], "40301 …"})
-		if got := bob.ask(fmt.Sprintf(s[0], "orders-value"), s[1]); strings.HasPrefix(got, "40301") != (i < len(changes)) {
+		if got := bob.read(fmt.Sprintf(s[0], "orders-value"), s[1]); strings.HasPrefix(got, "40301") != (i < len(changes)) {
 			t.Errorf("%s: %s", s[0], got)
 		}
 	}

@@ -7,48 +7,48 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// ask answers a question about the subject in the path, if there is one.
-func (c *call) ask(question func(*schema.Registry) (any, error)) (answer any, err error) {
-	if err := c.needToKnow(c.subject()); err != nil {
+// read runs a read of the registry. It needs Describe on the subject in the path, if there is one.
+func (c *call) read(query func(*schema.Registry) (any, error)) (response any, err error) {
+	if err := c.needDescribe(c.subject()); err != nil {
 		return nil, err
 	}
 	err = c.registry.Read(c.Context(), func(s *schema.Registry) (err error) {
-		answer, err = question(s)
+		response, err = query(s)
 		return err
 	})
-	return answer, err
+	return response, err
 }
 
-// formatted gives a client the descriptor of a Protobuf schema, if it asks for that.
+// formatted returns a Protobuf schema as its serialized descriptor, if the client requests that.
 func (c *call) formatted(s *schema.Registry, v schema.Version) (version, error) {
 	if v.Type != schema.Protobuf || c.URL.Query().Get("format") != "serialized" {
-		return told(v), nil
+		return versionBody(v), nil
 	}
 	parsed, err := s.Parse(v.Schema)
 	if p, ok := parsed.(interface{ Serialized() (string, error) }); ok {
 		v.Text, err = p.Serialized()
 	}
-	return told(v), err
+	return versionBody(v), err
 }
 
 func (c *call) types() (any, error) {
-	return c.ask(func(s *schema.Registry) (any, error) { return s.Types(), nil })
+	return c.read(func(s *schema.Registry) (any, error) { return s.Types(), nil })
 }
 
 func (c *call) subjects() (any, error) {
-	return c.ask(func(s *schema.Registry) (any, error) {
+	return c.read(func(s *schema.Registry) (any, error) {
 		return page(c, slices.DeleteFunc(s.Subjects(c.prefix(), c.which()), c.hidden)), nil
 	})
 }
 
 func (c *call) schemas() (any, error) {
 	latest := c.IsTrue("latestOnly")
-	return c.ask(func(s *schema.Registry) (any, error) {
+	return c.read(func(s *schema.Registry) (any, error) {
 		var list []version
 		all := c.known(s.Versions(c.prefix(), c.which()))
 		for i, v := range all {
 			if !latest || i+1 == len(all) || all[i+1].Subject != v.Subject {
-				list = append(list, told(v))
+				list = append(list, versionBody(v))
 			}
 		}
 		return page(c, list), nil
@@ -56,7 +56,7 @@ func (c *call) schemas() (any, error) {
 }
 
 func (c *call) numbers() (any, error) {
-	return c.ask(func(s *schema.Registry) (any, error) {
+	return c.read(func(s *schema.Registry) (any, error) {
 		all, err := s.VersionsOf(c.subject(), c.which())
 		var numbers []schema.Number
 		for _, v := range all {
@@ -71,7 +71,7 @@ func (c *call) version() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.ask(func(s *schema.Registry) (any, error) {
+	return c.read(func(s *schema.Registry) (any, error) {
 		v, err := s.Version(c.subject(), n, c.which())
 		if err != nil {
 			return nil, err
@@ -85,18 +85,18 @@ func (c *call) referencedBy() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.ask(func(s *schema.Registry) (any, error) {
+	return c.read(func(s *schema.Registry) (any, error) {
 		ids, err := s.ReferencedBy(c.subject(), n)
 		return page(c, ids), err
 	})
 }
 
 func (c *call) find() (any, error) {
-	want, err := c.offered()
+	want, err := c.requestedSchema()
 	if err != nil {
 		return nil, err
 	}
-	return c.ask(func(s *schema.Registry) (any, error) {
+	return c.read(func(s *schema.Registry) (any, error) {
 		v, err := s.Find(want.Subject, want.Schema, c.which())
 		if err != nil {
 			return nil, err
@@ -106,7 +106,7 @@ func (c *call) find() (any, error) {
 }
 
 func (c *call) check() (any, error) {
-	want, err := c.offered()
+	want, err := c.requestedSchema()
 	var against schema.Number
 	if err == nil && c.PathValue("version") != "" {
 		against, err = c.number()
@@ -114,40 +114,42 @@ func (c *call) check() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.ask(func(s *schema.Registry) (any, error) {
+	return c.read(func(s *schema.Registry) (any, error) {
 		differences, err := s.Check(want.Subject, against, want.Schema)
-		answer := map[string]any{"is_compatible": len(differences) == 0}
+		response := map[string]any{"is_compatible": len(differences) == 0}
 		if c.IsTrue("verbose") {
-			answer["messages"] = append([]string{}, differences...)
+			response["messages"] = append([]string{}, differences...)
 		}
-		return answer, err
+		return response, err
 	})
 }
 
-// withID returns the versions that have the id in the path, the soft-deleted too. One of them must be known to who asks.
+// withID returns the versions that have the id in the path, including soft-deleted ones. The caller must be allowed to describe
+// at least one.
 func (c *call) withID(s *schema.Registry) ([]schema.Version, error) {
 	id, err := strconv.ParseInt(c.PathValue("id"), 10, 32)
 	if err != nil {
-		return nil, schema.Refuse(schema.UnknownSchema, "%.40q is no id; write a number", c.PathValue("id"))
+		return nil, schema.Refuse(schema.UnknownSchema, "%.40q is not an id; give a number", c.PathValue("id"))
 	}
 	all, err := s.VersionsWith(schema.ID(id), schema.AlsoDeleted)
 	all = c.known(all)
 	if err == nil && len(all) == 0 {
-		// Not "unknown": a reader would take good records for bad ones.
-		return nil, schema.Refuse(schema.Denied, "the schema %d is of a topic that you may not describe; ask an administrator for a rule", id)
+		// Not "unknown": a consumer would treat valid records as corrupt.
+		return nil, schema.Refuse(schema.Denied,
+			"the schema %d belongs to a topic that you may not describe; ask an administrator for an ACL", id)
 	}
 	return all, err
 }
 
-func (c *call) schema() (answer any, err error) {
+func (c *call) schema() (response any, err error) {
 	err = c.registry.ReadLasting(c.Context(), func(s *schema.Registry) error {
 		all, err := c.withID(s)
 		if err == nil {
-			answer, err = c.formatted(s, schema.Version{Schema: all[0].Schema})
+			response, err = c.formatted(s, schema.Version{Schema: all[0].Schema})
 		}
 		return err
 	})
-	return answer, err
+	return response, err
 }
 
 type place struct {
@@ -167,14 +169,14 @@ func (c *call) placesOfID(s *schema.Registry) (places []place, err error) {
 }
 
 func (c *call) versionsOfID() (any, error) {
-	return c.ask(func(s *schema.Registry) (any, error) {
+	return c.read(func(s *schema.Registry) (any, error) {
 		places, err := c.placesOfID(s)
 		return page(c, places), err
 	})
 }
 
 func (c *call) subjectsOfID() (any, error) {
-	return c.ask(func(s *schema.Registry) (any, error) {
+	return c.read(func(s *schema.Registry) (any, error) {
 		places, err := c.placesOfID(s)
 		var subjects []string
 		for _, p := range places {
@@ -185,7 +187,7 @@ func (c *call) subjectsOfID() (any, error) {
 }
 
 func (c *call) level() (any, error) {
-	return c.ask(func(s *schema.Registry) (_ any, err error) {
+	return c.read(func(s *schema.Registry) (_ any, err error) {
 		level := s.Level(c.subject())
 		if !c.IsTrue("defaultToGlobal") {
 			level, err = s.OwnLevel(c.subject())
@@ -195,7 +197,7 @@ func (c *call) level() (any, error) {
 }
 
 func (c *call) mode() (any, error) {
-	return c.ask(func(s *schema.Registry) (_ any, err error) {
+	return c.read(func(s *schema.Registry) (_ any, err error) {
 		mode := s.Mode(c.subject())
 		if !c.IsTrue("defaultToGlobal") {
 			mode, err = s.OwnMode(c.subject())

@@ -15,7 +15,7 @@ func order(more string) string {
 }
 
 // Goal: a schema is read by its id, its version and as the latest, and has one id however often and wherever it is registered.
-// Method: requests and their answers.
+// Method: requests and their responses.
 func TestRegisterAndRead(t *testing.T) {
 	const first = `{"subject":"a","version":1,"id":1,"schema":"\"int\""}`
 	visit(t, cluster.Security{}).walk(
@@ -37,8 +37,8 @@ func TestRegisterAndRead(t *testing.T) {
 	)
 }
 
-// Goal: a field without a default is refused under BACKWARD, with its name, and taken under FORWARD; NONE takes anything, and a mode
-// nothing, or ids. Method: requests and their answers.
+// Goal: a field without a default is rejected under BACKWARD, with its name, and taken under FORWARD; NONE takes anything, and a
+// mode nothing, or ids. Method: requests and their responses.
 func TestLevelsAndModes(t *testing.T) {
 	wider := offer(order(`,{"name":"currency","type":"string"}`))
 	visit(t, cluster.Security{}).walk(
@@ -66,7 +66,7 @@ func TestLevelsAndModes(t *testing.T) {
 }
 
 // Goal: what is soft-deleted can be looked up and comes back with its id; what another refers to stays; no id is given again.
-// Method: requests and their answers.
+// Method: requests and their responses.
 func TestDeletes(t *testing.T) {
 	visit(t, cluster.Security{}).walk(
 		step{"POST /subjects/a/versions", offer(order("")), `…"id":1`},
@@ -84,7 +84,7 @@ func TestDeletes(t *testing.T) {
 }
 
 // Goal: rows in the format of another registry answer the questions, and a copy of the topic answers each as the original does.
-// Method: rows written by hand from that format; one more by the registry; then the records go to a second member.
+// Method: rows written by hand from that format; one more by the registry; then the records go to a second node.
 func TestCopiedRows(t *testing.T) {
 	var records []client.Record
 	for _, row := range [][2]string{
@@ -125,14 +125,14 @@ func (v visitor) copied(records []client.Record) {
 	v.check(v.m.Client().ProduceAt(v.t.Context(), client.Position{Topic: registry.Topic}, records...))
 }
 
-// BenchmarkRegistry asks a member with 10,000 subjects over loopback.
+// BenchmarkRegistry asks a node with 10,000 subjects over loopback.
 func BenchmarkRegistry(b *testing.B) {
 	const subjects = 10_000
 	v := visit(b, cluster.Security{})
 	fresh := func(i int) string { return offer(order(fmt.Sprintf(`,{"name":"f%d","type":"int"}`, i))) }
 	n := 0
 	register := func() {
-		if n++; !strings.HasPrefix(v.ask(fmt.Sprintf("POST /subjects/topic-%d-value/versions", n), fresh(n)), "{") {
+		if n++; !strings.HasPrefix(v.read(fmt.Sprintf("POST /subjects/topic-%d-value/versions", n), fresh(n)), "{") {
 			b.Fatal("not registered")
 		}
 	}
@@ -141,7 +141,7 @@ func BenchmarkRegistry(b *testing.B) {
 	}
 	b.Run("list", func(b *testing.B) {
 		for b.Loop() {
-			if got := strings.Count(v.ask("GET /subjects", ""), "-value"); got != subjects {
+			if got := strings.Count(v.read("GET /subjects", ""), "-value"); got != subjects {
 				b.Fatalf("%d subjects", got)
 			}
 		}

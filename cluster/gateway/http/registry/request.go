@@ -21,10 +21,10 @@ func (c *call) which() schema.Which {
 	return schema.NotDeleted
 }
 
-// prefix is that of the subjects that are asked for. Clients write :*: for all contexts.
+// prefix is the requested subject prefix. Clients write :*: for all contexts.
 func (c *call) prefix() string { return strings.TrimPrefix(c.URL.Query().Get("subjectPrefix"), ":*:") }
 
-// page is the part of a list that offset and limit ask for. It is never nil.
+// page returns the part of a list that the parameters offset and limit select. It is never nil.
 func page[T any](c *call, all []T) []T {
 	if n, err := strconv.Atoi(c.URL.Query().Get("offset")); err == nil && n > 0 {
 		all = all[min(n, len(all)):]
@@ -38,16 +38,16 @@ func page[T any](c *call, all []T) []T {
 	return all
 }
 
-// rules are parts of a request that a client counts on, and that are not kept here.
-type rules struct {
+// unsupported are the parts of a request that a client relies on and this registry does not store: metadata, rule sets, aliases.
+type unsupported struct {
 	Metadata, RuleSet                 map[string]any
 	DefaultMetadata, OverrideMetadata map[string]any
 	DefaultRuleSet, OverrideRuleSet   map[string]any
 	Alias, CompatibilityGroup         string
 }
 
-// refuse is better than to drop them: a rule may be what encrypts a field.
-func (r rules) refuse() error {
+// refuse returns an error if any is set. Dropping them silently would be unsafe: a rule may be what encrypts a field.
+func (r unsupported) refuse() error {
 	some := r.Alias != "" || r.CompatibilityGroup != ""
 	for _, part := range []map[string]any{r.Metadata, r.RuleSet, r.DefaultMetadata, r.OverrideMetadata, r.DefaultRuleSet, r.OverrideRuleSet} {
 		for _, v := range part {
@@ -62,17 +62,17 @@ func (r rules) refuse() error {
 	return nil
 }
 
-// offered reads the schema in the body. Who refers to a subject must be allowed to know it.
-func (c *call) offered() (schema.Version, error) {
+// requestedSchema reads the schema in the body. The caller needs Describe on each subject that it references.
+func (c *call) requestedSchema() (schema.Version, error) {
 	var body struct {
 		schema.Version
-		rules
+		unsupported
 	}
 	if err := c.ReadJSON(&body, `{"schemaType":"AVRO","schema":"{\"type\":\"string\"}"}`); err != nil {
 		return schema.Version{}, err
 	}
 	for _, ref := range body.References {
-		if err := c.needToKnow(ref.Subject); err != nil {
+		if err := c.needDescribe(ref.Subject); err != nil {
 			return schema.Version{}, err
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// routes are Confluent's, but for /schemas/adopt.
+// routes are Confluent's, except /schemas/adopt.
 var routes = map[string]func(*call) (any, error){
 	"GET /subjects":                                           (*call).subjects,
 	"GET /subjects/{$}":                                       (*call).subjects,
@@ -41,13 +41,13 @@ var routes = map[string]func(*call) (any, error){
 
 	"GET /contexts": func(*call) (any, error) { return []string{"."}, nil },
 
-	// Newer serializers ask which subject belongs to a topic, and take the usual one after this answer.
+	// Newer serializers look up the subject of a topic here, and fall back to the default name after this error.
 	"GET /associations/": func(*call) (any, error) {
 		return nil, schema.Refuse(schema.UnknownPath, "this registry has no associations; a topic's subjects are <topic>-key and <topic>-value")
 	},
 }
 
-// version is a schema as clients get it: without a type where that is Avro.
+// version is a schema in a response. The type is left out for Avro.
 type version struct {
 	Subject string        `json:"subject,omitempty"`
 	Number  schema.Number `json:"version,omitempty"`
@@ -56,17 +56,17 @@ type version struct {
 	Deleted bool `json:"deleted,omitempty"`
 }
 
-func told(v schema.Version) version {
+func versionBody(v schema.Version) version {
 	if v.Type == schema.Avro {
 		v.Type = ""
 	}
 	return version(v)
 }
 
-// textOf answers with the schema alone.
-func textOf(ask func(*call) (any, error)) func(*call) (any, error) {
+// textOf responds with the schema alone.
+func textOf(read func(*call) (any, error)) func(*call) (any, error) {
 	return func(c *call) (any, error) {
-		v, err := ask(c)
+		v, err := read(c)
 		if err != nil {
 			return nil, err
 		}

@@ -12,8 +12,8 @@ func (c *call) register() (any, error) {
 	if err := c.need(access.Write, c.subject()); err != nil {
 		return nil, err
 	}
-	want, err := c.offered()
-	if err == nil && want.ID > 0 { // ids are those of all subjects
+	want, err := c.requestedSchema()
+	if err == nil && want.ID > 0 { // ids are shared by all subjects
 		err = c.need(access.AlterConfigs, schema.Global)
 	}
 	if err != nil {
@@ -21,11 +21,11 @@ func (c *call) register() (any, error) {
 	}
 	return c.change("register schema", func(s *schema.Registry) (any, []schema.Row, error) {
 		v, rows, err := s.Register(want)
-		return told(v), rows, err
+		return versionBody(v), rows, err
 	})
 }
 
-func (c *call) deletion() (operation string, forGood bool) {
+func (c *call) deletion() (operation string, permanent bool) {
 	if c.IsTrue("permanent") {
 		return "delete schema for good", true
 	}
@@ -36,8 +36,8 @@ func (c *call) deleteSubject() (any, error) {
 	if err := c.need(access.Delete, c.subject()); err != nil {
 		return nil, err
 	}
-	operation, forGood := c.deletion()
-	return c.change(operation, func(s *schema.Registry) (any, []schema.Row, error) { return s.DeleteSubject(c.subject(), forGood) })
+	operation, permanent := c.deletion()
+	return c.change(operation, func(s *schema.Registry) (any, []schema.Row, error) { return s.DeleteSubject(c.subject(), permanent) })
 }
 
 func (c *call) deleteVersion() (any, error) {
@@ -45,11 +45,11 @@ func (c *call) deleteVersion() (any, error) {
 	if err := cmp.Or(c.need(access.Delete, c.subject()), err); err != nil {
 		return nil, err
 	}
-	operation, forGood := c.deletion()
-	return c.change(operation, func(s *schema.Registry) (any, []schema.Row, error) { return s.DeleteVersion(c.subject(), n, forGood) })
+	operation, permanent := c.deletion()
+	return c.change(operation, func(s *schema.Registry) (any, []schema.Row, error) { return s.DeleteVersion(c.subject(), n, permanent) })
 }
 
-// configure changes a setting of the subject in the path, or the global one. field is its name in the answer.
+// configure changes a setting of the subject in the path, or the global one. field is its name in the response.
 func configure[T any](c *call, operation, field string, decide func(*schema.Registry) (T, []schema.Row, error)) (any, error) {
 	if err := c.need(access.AlterConfigs, c.subject()); err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func configure[T any](c *call, operation, field string, decide func(*schema.Regi
 func (c *call) setLevel() (any, error) {
 	var body struct {
 		Compatibility, CompatibilityLevel schema.Level
-		rules
+		unsupported
 	}
 	if err := c.ReadJSON(&body, `{"compatibility":"FULL"}`); err != nil || body.refuse() != nil {
 		return nil, cmp.Or(err, body.refuse())

@@ -14,17 +14,17 @@ import (
 )
 
 const (
-	// aheadBytes bounds the batches that are read ahead for a consumer, partitionBytes those of one partition at a time.
+	// aheadBytes bounds the batches that are prefetched for a consumer, and partitionBytes those of one partition.
 	aheadBytes     = 1 << 20
 	partitionBytes = 256 << 10
-	// recordOverhead is what a record in the queue counts for beside its key and value.
+	// recordOverhead is the memory that a queued record is charged for beside its key and value.
 	recordOverhead = 100
-	// autoCommitTimeout is how long an automatic commit may hold a poll up. One that fails is made with the next.
+	// autoCommitTimeout is how long an automatic commit may delay a poll. A failed commit is repeated with the next.
 	autoCommitTimeout = 5 * time.Second
-	// leaveTimeout is how long a consumer that ends waits for its group.
+	// leaveTimeout is how long a closing consumer waits to leave its group.
 	leaveTimeout = 5 * time.Second
-	// heedEvery is how often a member whose queue is full listens to its group, and heedWait for how long.
-	heedEvery, heedWait = 3 * time.Second, 20 * time.Millisecond
+	// rebalanceCheckInterval is how often a group member with a full queue checks for a rebalance, and rebalanceCheckWait for how long.
+	rebalanceCheckInterval, rebalanceCheckWait = 3 * time.Second, 20 * time.Millisecond
 )
 
 // source is a client.Group or a client.Consumer.
@@ -34,28 +34,28 @@ type source interface {
 	Seek(ctx context.Context, topic string, to client.Start, partitions ...record.Partition) error
 }
 
-// consumer is what an instance reads, and how far it is. One goroutine at a time.
+// consumer is an instance's subscription and its progress. One goroutine uses it at a time.
 type consumer struct {
 	group, id  string
 	format     format
-	start      client.Start // where the group has no position, or one outside of the log
+	start      client.Start // if the group has no committed offset, or one outside of the log
 	autoCommit bool
 	isolation  client.Isolation
-	wait       time.Duration // of a poll that does not say
+	wait       time.Duration // the default timeout of a poll
 
-	// What it was told to read: topics, which may be those of a pattern, or else partitions.
+	// What to consume: topics, which may come from a pattern, or else partitions.
 	topics   []string
 	pattern  *regexp.Regexp
-	matched  uint64 // the version of the metadata in which pattern has found topics
+	matched  uint64 // the metadata version against which pattern was last matched
 	assigned []client.TopicPartition
 
-	// It reads from when that is first needed, as Kafka's consumer does: one that never polls holds no group up.
+	// Consuming starts when it is first needed, as in Kafka's consumer, so an instance that never polls delays no rebalance.
 	who       broker.Who
-	asks      *client.Client // nil: it does not read
+	ownClient *client.Client // nil: not consuming
 	source    source
-	member    *client.Group   // the source, of a subscription
-	heeded    time.Time       // when it has last listened to its group without reading
-	queue     []client.Record // read, and in no answer that was written; ascending in each partition
+	member    *client.Group   // the source, if there is a subscription
+	checkedAt time.Time       // when it last checked for a rebalance without consuming
+	queue     []client.Record // fetched, and not yet in a written response; ascending in each partition
 	queued    int             // bytes
 	committed map[client.TopicPartition]record.Offset
 }
@@ -66,19 +66,19 @@ func (k *consumer) resource() access.Resource {
 	return access.Resource{Kind: access.Group, Name: k.group}
 }
 
-// read begins to read, as who has sent the request, unless it does or there is nothing to read.
+// read starts consuming as the caller, unless it has started or there is nothing to consume.
 func (k *consumer) read(c *call) (err error) {
-	if k.asks != nil && !c.Port.Operations(k.who, k.resource()).Has(access.Read) {
-		k.stop() // the login with which it began is over, as that of a token is; the request has a newer one
+	if k.ownClient != nil && !c.Port.Operations(k.who, k.resource()).Has(access.Read) {
+		k.stop() // the credentials that it started with have expired, as a token does; this request has newer ones
 	}
 	if k.pattern != nil && k.matched != c.Port.MetadataVersion() {
 		k.match(c)
 	}
-	if k.asks != nil || len(k.topics)+len(k.assigned) == 0 {
+	if k.ownClient != nil || len(k.topics)+len(k.assigned) == 0 {
 		return nil
 	}
 	k.who, k.committed = c.Who, map[client.TopicPartition]record.Offset{}
-	k.asks = c.p.Client(c.Who, client.WithClientID(k.id), client.WithCloseTimeout(leaveTimeout), k.isolation)
+	k.ownClient = c.p.Client(c.Who, client.WithClientID(k.id), client.WithCloseTimeout(leaveTimeout), k.isolation)
 	if k.subscribed() {
 		err = k.join(c.Context())
 	} else {
@@ -90,12 +90,12 @@ func (k *consumer) read(c *call) (err error) {
 	return err
 }
 
-// match finds the topics of the pattern, among those that who asks may read. It stops reading if they are others than before.
+// match finds the topics of the pattern that the caller may read. It stops consuming if they have changed.
 func (k *consumer) match(c *call) {
 	k.matched = c.Port.MetadataVersion()
 	var topics []string
 	for _, t := range c.publicTopics() {
-		at := k.pattern.FindStringIndex(t.Name) // the longest
+		at := k.pattern.FindStringIndex(t.Name) // the longest match
 		if slices.Equal(at, []int{0, len(t.Name)}) && c.Port.Operations(c.Who, topicResource(t.Name)).Has(access.Read) {
 			topics = append(topics, t.Name)
 		}
@@ -107,7 +107,7 @@ func (k *consumer) match(c *call) {
 }
 
 func (k *consumer) join(ctx context.Context) error {
-	g, err := k.asks.Group(ctx, k.group, k.topics, client.WithStart(k.start), client.WithManualCommit(),
+	g, err := k.ownClient.Group(ctx, k.group, k.topics, client.WithStart(k.start), client.WithManualCommit(),
 		client.WithPrefetchBytes(aheadBytes), client.WithGroupPartitionBytes(partitionBytes),
 		client.OnRevoked(func(ctx context.Context, p []client.Position) {
 			k.commitDone(ctx)
@@ -115,17 +115,18 @@ func (k *consumer) join(ctx context.Context) error {
 		}),
 		client.OnLost(func(p []client.Position, _ error) { k.forget(p) }))
 	if err == nil {
-		k.source, k.member, k.heeded = g, g, time.Now()
+		k.source, k.member, k.checkedAt = g, g, time.Now()
 	}
 	return err
 }
 
 func (k *consumer) takeAssigned(ctx context.Context) error {
-	from, err := k.asks.GroupOffsets(ctx, k.group, k.assigned...)
+	from, err := k.ownClient.GroupOffsets(ctx, k.group, k.assigned...)
 	if err != nil {
 		return err
 	}
-	reader := k.asks.Consumer(client.OnOutOfRange(k.start), client.WithMaxPollBytes(aheadBytes), client.WithMaxPartitionBytes(partitionBytes))
+	reader := k.ownClient.Consumer(
+		client.OnOutOfRange(k.start), client.WithMaxPollBytes(aheadBytes), client.WithMaxPartitionBytes(partitionBytes))
 	k.source = reader
 	for _, o := range from {
 		start := k.start
@@ -139,31 +140,31 @@ func (k *consumer) takeAssigned(ctx context.Context) error {
 	return nil
 }
 
-// finish is stop for a client that has come back, and so has got all that it was sent.
+// finish is stop for a client that has sent another request, and so has received all earlier responses.
 func (k *consumer) finish(ctx context.Context) {
 	k.commitDone(ctx)
 	k.stop()
 }
 
-// stop ends the reading and commits nothing. The next begins at what is committed.
+// stop ends consuming and commits nothing. The next start is at the committed offsets.
 func (k *consumer) stop() {
 	if reader, ok := k.source.(*client.Consumer); ok {
 		reader.Close()
 	}
 	if k.member != nil {
-		_ = k.member.Close() // a group that was not told finds out when the session ends
+		_ = k.member.Close() // if the request fails, the group notices at the session timeout
 	}
-	if k.asks != nil {
-		_ = k.asks.Close() // nothing was produced
+	if k.ownClient != nil {
+		_ = k.ownClient.Close() // nothing was produced
 	}
-	k.asks, k.source, k.member, k.queue, k.queued = nil, nil, nil, nil, 0
+	k.ownClient, k.source, k.member, k.queue, k.queued = nil, nil, nil, nil, 0
 }
 
-// poll adds to the queue what one Poll brings, and reports whether that came before ctx ended.
+// poll queues the records of one Poll, and reports whether Poll returned before ctx ended.
 func (k *consumer) poll(ctx context.Context) (bool, error) {
 	records, err := k.source.Poll(ctx)
 	for _, r := range records {
-		r.Headers = nil // v2 has none
+		r.Headers = nil // v2 has no headers
 		k.queue, k.queued = append(k.queue, r.Clone()), k.queued+sizeOf(r)
 	}
 	if err == nil || ctx.Err() != nil && errors.Is(err, ctx.Err()) {
@@ -172,24 +173,24 @@ func (k *consumer) poll(ctx context.Context) (bool, error) {
 	switch refused, ofPartition := errors.AsType[*client.PartitionError](err); {
 	case k.member == nil:
 	case ofPartition:
-		_ = k.member.Resume(refused.Topic, refused.Partition) // or it would be told once, and then stand still; it may be gone
+		_ = k.member.Resume(refused.Topic, refused.Partition) // or the partition would fail once and stay paused; it may have been revoked
 	default:
-		k.stop() // the membership is over; the next poll begins another
+		k.stop() // the membership has ended; the next poll joins again
 	}
 	return false, err
 }
 
-// heed lets a member give partitions back without reading more. It does that only in Poll, and a client that takes little at a time
-// may live on the queue for longer than its group waits.
-func (k *consumer) heed(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, heedWait)
+// checkRebalance lets a group member give up revoked partitions without fetching more. It does that only in Poll, and a client that takes
+// few records at a time may be served from the queue for longer than the rebalance timeout.
+func (k *consumer) checkRebalance(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, rebalanceCheckWait)
 	defer cancel()
-	k.heeded = time.Now()
+	k.checkedAt = time.Now()
 	for _, topic := range k.topics {
-		_ = k.member.Pause(topic) // it may have no partition of it
+		_ = k.member.Pause(topic) // it may have no partition of the topic
 	}
 	if _, err := k.poll(ctx); k.member == nil {
-		return err // any other refusal comes again
+		return err // any other error recurs
 	}
 	for _, topic := range k.topics {
 		_ = k.member.Resume(topic) // likewise
@@ -197,10 +198,10 @@ func (k *consumer) heed(ctx context.Context) error {
 	return nil
 }
 
-// fill waits for a record until ctx ends, and takes what else is there, until the queue has so many bytes.
+// fill waits for a record until ctx ends, and then takes what else is available, until the queue has this many bytes.
 func (k *consumer) fill(ctx context.Context, bytes int) error {
-	if k.member != nil && k.queued >= bytes && time.Since(k.heeded) >= heedEvery {
-		if err := k.heed(ctx); err != nil {
+	if k.member != nil && k.queued >= bytes && time.Since(k.checkedAt) >= rebalanceCheckInterval {
+		if err := k.checkRebalance(ctx); err != nil {
 			return err
 		}
 	}
@@ -208,13 +209,13 @@ func (k *consumer) fill(ctx context.Context, bytes int) error {
 	defer enough()
 	for k.queued < bytes {
 		if len(k.queue) > 0 {
-			enough() // a member still gives what it has
+			enough() // a group member still returns its buffered records
 		}
 		switch more, err := k.poll(ctx); {
 		case !more && len(k.queue) == 0:
 			return err
 		case !more:
-			return nil // a refusal comes again
+			return nil // an error recurs
 		}
 	}
 	return nil
@@ -238,7 +239,7 @@ func (k *consumer) sent(n int) {
 	}
 }
 
-// forget drops what is known of partitions.
+// forget drops the queued records and the state of partitions.
 func (k *consumer) forget(parts []client.Position) {
 	gone := map[client.TopicPartition]bool{}
 	for _, p := range parts {
@@ -255,7 +256,7 @@ func (k *consumer) forget(parts []client.Position) {
 	})
 }
 
-// positions are what the client gets next, in each partition that is read.
+// positions returns the offset that the client gets next in each consumed partition.
 func (k *consumer) positions() (all []client.GroupOffset) {
 	if k.source == nil {
 		return nil
@@ -274,8 +275,8 @@ func (k *consumer) positions() (all []client.GroupOffset) {
 	return all
 }
 
-// commitDone commits the positions that have moved, where commits are automatic. Who reads on after a refusal gets records twice,
-// and misses none.
+// commitDone commits the offsets that have advanced, if commits are automatic. After a failed commit the next consumer gets
+// records twice, and misses none.
 func (k *consumer) commitDone(ctx context.Context) {
 	if !k.autoCommit {
 		return
@@ -289,14 +290,14 @@ func (k *consumer) commitDone(ctx context.Context) {
 	_ = k.commit(ctx, moved)
 }
 
-// commit stores positions of a consumer that reads.
+// commit commits offsets. The consumer must have started.
 func (k *consumer) commit(ctx context.Context, offsets []client.GroupOffset) (err error) {
 	switch {
 	case len(offsets) == 0:
 	case k.member != nil:
 		err = k.member.CommitOffsets(ctx, offsets...)
 	default:
-		err = k.asks.SetGroupOffsets(ctx, k.group, offsets...)
+		err = k.ownClient.SetGroupOffsets(ctx, k.group, offsets...)
 	}
 	for _, o := range offsets {
 		if delete(k.committed, o.TopicPartition); err == nil {

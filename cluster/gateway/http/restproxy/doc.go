@@ -1,14 +1,14 @@
-// Package restproxy is the routes of Confluent's REST proxy: v2 for records and consumers, v3 for administration and records.
+// Package restproxy serves the API of Confluent's REST Proxy: v2 for records and consumers, v3 for administration and records.
 //
-//	request → exchange.Call → the guarded port, or a client of it, as who asks → Confluent's JSON
-//	GET …/records → instance → client.Group or client.Consumer → queue → answer → only then out of the queue
+//	request → router.Call → the guarded port, or a client of it, as the caller → Confluent's JSON
+//	GET …/records → instance → client.Group or client.Consumer → queue → response → only then removed from the queue
 //
 // Invariants:
-//   - An instance lives in the memory of one member, and only who made it may use it.
-//   - A record leaves the queue of an instance when the answer that has it is written. The position of a partition is its first
-//     record in the queue, so none is lost with a client that has gone.
-//   - Positions are committed by themselves only when the client has come back for more, or says that it is done.
-//   - The records of a request of v2 are all read and encoded before the first is produced.
+//   - A consumer instance lives in the memory of one node, and only the principal that created it may use it.
+//   - A record leaves an instance's queue when its response has been written. A partition's offset to commit is that of its first
+//     queued record, so no record is lost when a client disconnects.
+//   - Offsets are committed automatically only when the client polls again, or says that it is done.
+//   - All records of a v2 request are read and encoded before the first is produced.
 //
-// It must know no language of schemas: who embeds a member links those that it names.
+// It must not import a schema language: a program that embeds a node links only those that it names.
 package restproxy

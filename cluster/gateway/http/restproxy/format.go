@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// format says how keys and values stand in JSON. The words are those of v2; v3 has them in capitals.
+// format says how keys and values are embedded in JSON. The names are those of v2; v3 has them in capitals.
 type format string
 
 const (
@@ -32,7 +32,7 @@ var languageOf = map[format]schema.Type{formatAvro: schema.Avro, formatJSONSchem
 
 func (f format) mediaType() string { return "application/vnd.kafka." + string(f) + ".v2+json" }
 
-// formatsIn are those whose media type a header names.
+// formatsIn returns the formats whose media type a header names.
 func formatsIn(header string) (named []format) {
 	for _, f := range v2Formats {
 		if strings.Contains(strings.ToLower(header), f.mediaType()) {
@@ -42,20 +42,20 @@ func formatsIn(header string) (named []format) {
 	return named
 }
 
-// writer makes the bytes of keys or of values.
+// writer serializes keys or values.
 type writer struct {
 	format format
-	// With a schema; subject and version where they were needed to find it.
+	// Set with a schema. subject and version are set only if they were needed to find it.
 	codec   schema.Transcoder
 	id      schema.ID
 	subject string
 	version schema.Number
 }
 
-// schemaHeaderBytes stand before a payload: a zero, and the id of its schema.
+// schemaHeaderBytes is the prefix of a payload in the registry's wire format: a zero, and the schema id.
 const schemaHeaderBytes = 5
 
-// bytes are nil for JSON's null, and for nothing.
+// bytes serializes a key or a value. It returns nil for JSON's null and for an absent one.
 func (w writer) bytes(text json.RawMessage) ([]byte, error) {
 	switch {
 	case isNull(text):
@@ -65,7 +65,7 @@ func (w writer) bytes(text json.RawMessage) ([]byte, error) {
 	case w.codec != nil:
 		b, err := w.codec.AppendPayload(binary.BigEndian.AppendUint32([]byte{0}, uint32(w.id)), text)
 		if err != nil {
-			return nil, refuse(misfit, "it does not fit the schema %d: %.500v", w.id, err)
+			return nil, refuse(invalidPayload, "it does not fit the schema %d: %.500v", w.id, err)
 		}
 		return b, nil
 	}
@@ -83,7 +83,7 @@ func (w writer) bytes(text json.RawMessage) ([]byte, error) {
 	return b, nil
 }
 
-// text is the JSON of a key or a value that was read. A refusal with the code misfit says that the bytes are at fault.
+// text deserializes a key or a value to JSON. An error with the code misfit means that the bytes are invalid.
 func (s *schemas) text(ctx context.Context, f format, b []byte) (json.RawMessage, error) {
 	var err error
 	switch {
@@ -96,8 +96,8 @@ func (s *schemas) text(ctx context.Context, f format, b []byte) (json.RawMessage
 		err = errors.New("it does not begin with a zero and the id of a schema")
 	default:
 		w, refused := s.writer(ctx, choice{format: f, id: schema.ID(binary.BigEndian.Uint32(b[1:]))})
-		if r, ok := errors.AsType[*refusal](refused); ok && r.Code == invalidSchema {
-			return nil, refuse(misfit, "%v", r)
+		if r, ok := errors.AsType[*apiError](refused); ok && r.Code == invalidSchema {
+			return nil, refuse(invalidPayload, "%v", r)
 		}
 		if refused != nil {
 			return nil, refused
@@ -105,7 +105,7 @@ func (s *schemas) text(ctx context.Context, f format, b []byte) (json.RawMessage
 		b, err = w.codec.PayloadJSON(b[schemaHeaderBytes:])
 	}
 	if err != nil {
-		return nil, refuse(misfit, "%.500v", err)
+		return nil, refuse(invalidPayload, "%.500v", err)
 	}
 	return compact(b)
 }
@@ -113,10 +113,10 @@ func (s *schemas) text(ctx context.Context, f format, b []byte) (json.RawMessage
 func compact(text []byte) (json.RawMessage, error) {
 	var b bytes.Buffer
 	if !utf8.Valid(text) {
-		return nil, refuse(misfit, "it is not text in UTF-8")
+		return nil, refuse(invalidPayload, "it is not text in UTF-8")
 	}
 	if err := json.Compact(&b, text); err != nil {
-		return nil, refuse(misfit, "it is no JSON: %v", err)
+		return nil, refuse(invalidPayload, "it is no JSON: %v", err)
 	}
 	return b.Bytes(), nil
 }

@@ -17,30 +17,30 @@ const (
 	DefaultIdleTimeout  = 5 * time.Minute
 )
 
-// How long a client has to take an answer, while its instance waits; and how long once that is to end.
+// How long a client may take to read a response while it holds its instance, and how long once the instance is closing.
 const (
 	sendTimeout     = 30 * time.Second
 	lastSendTimeout = time.Second
 )
 
-// Instances are the consumers of one member. The zero value has none, and the default limits. It is safe for concurrent use, and
-// needs a Close.
+// Instances are the consumer instances of one node. The zero value has none, and the default limits. It is safe for concurrent
+// use, and needs a Close.
 type Instances struct {
-	// Max is how many there may be. One who has logged in may have half of them.
+	// Max is the limit on instances. One authenticated user may have half of them.
 	Max int
-	// IdleTimeout ends one that gets no request.
+	// IdleTimeout closes an instance that gets no request.
 	IdleTimeout time.Duration
 
-	mu     sync.Mutex // also of each instance's requests, idle, interrupt and sending
+	mu     sync.Mutex // also guards each instance's requests, idle, interrupt and sending
 	all    map[instanceName]*instance
 	closed bool
-	ending sync.WaitGroup // of those that are taken out, and have not left their groups yet
+	ending sync.WaitGroup // instances that are removed, and have not left their groups yet
 }
 
-// instanceName is one user's: another may have the same, and learns nothing of this one.
+// instanceName is scoped to a user: another user may use the same name, and learns nothing about this instance.
 type instanceName struct {
 	user        string
-	life        uint64 // a user that is made again is another
+	incarnation uint64 // a user that is deleted and created again is a different user
 	group, name string
 }
 
@@ -51,22 +51,22 @@ func nameOf(who broker.Who, group, name string) instanceName {
 	return instanceName{group: group, name: name}
 }
 
-// instance is a consumer with what lets requests take turns at it.
+// instance is a consumer and the lock (turn) with which requests use it one at a time.
 type instance struct {
-	consumer // for who has the turn
+	consumer // guarded by turn
 	name     instanceName
 	turn     chan struct{}
-	gone     bool // with the turn
+	gone     bool // guarded by turn
 
-	requests  int // that have the turn or wait for it
-	urgent    int // those of them that wait and are no polls
+	requests  int // that hold turn or wait for it
+	urgent    int // waiting requests other than polls
 	idleSince time.Time
 	idle      *time.Timer
-	interrupt context.CancelFunc       // ends the wait of the poll that has the turn
-	sending   *http.ResponseController // of that poll, while it writes its answer
+	interrupt context.CancelFunc       // ends the wait of the poll that holds turn
+	sending   *http.ResponseController // of that poll, while it writes its response
 }
 
-var errClosing = fault.New(fault.Closing, "the member is closing").WithHint("make an instance at another member")
+var errClosing = fault.New(fault.Closing, "the node is closing").WithHint("create an instance on another node")
 
 func (s *Instances) idleTimeout() time.Duration { return cmp.Or(s.IdleTimeout, DefaultIdleTimeout) }
 
@@ -85,7 +85,7 @@ func (s *Instances) add(name instanceName, k consumer) error {
 	case s.all[name] != nil:
 		return refuse(instanceExists, "group %q has an instance %q here already; delete it, or take another name", name.group, name.name)
 	case len(s.all) >= most || 2*own >= most:
-		return refuse(tooMany, "a member keeps %d instances, and half as many for one user; delete some, or ask another member", most)
+		return refuse(tooMany, "a node keeps %d instances, and half as many for one user; delete some, or use another node", most)
 	case s.all == nil:
 		s.all = map[instanceName]*instance{}
 	}
@@ -95,7 +95,7 @@ func (s *Instances) add(name instanceName, k consumer) error {
 	return nil
 }
 
-// use lets work have an instance to itself. What is urgent does not wait for a poll to run out.
+// use runs work with exclusive access to an instance. An urgent request interrupts a waiting poll.
 func (s *Instances) use(ctx context.Context, name instanceName, urgent bool, work func(*instance) error) error {
 	in := s.arrive(name, urgent)
 	if in == nil {
@@ -124,8 +124,8 @@ func (s *Instances) use(ctx context.Context, name instanceName, urgent bool, wor
 }
 
 func (s *Instances) unknown(name instanceName) error {
-	return refuse(unknownInstance, "this member has no instance %.200q of yours in group %.200q; an instance is only at its base_uri, and "+
-		"ends with its member and after %s without a request; make a new one", name.name, name.group, s.idleTimeout())
+	return refuse(unknownInstance, "this node has no instance %.200q of yours in group %.200q; an instance is only at its base_uri, and "+
+		"ends with its node and after %s without a request; create a new one", name.name, name.group, s.idleTimeout())
 }
 
 func (s *Instances) arrive(name instanceName, urgent bool) *instance {
@@ -135,14 +135,14 @@ func (s *Instances) arrive(name instanceName, urgent bool) *instance {
 	if in != nil {
 		in.requests++
 		if urgent {
-			in.hurry()
+			in.interruptPoll()
 		}
 	}
 	return in
 }
 
-// hurry ends the wait of a poll, and lets none begin. Call it with the lock held.
-func (in *instance) hurry() {
+// interruptPoll ends the wait of a poll, and keeps new polls from waiting. Call it with the lock held.
+func (in *instance) interruptPoll() {
 	in.urgent++
 	if in.interrupt != nil {
 		in.interrupt()
@@ -159,7 +159,7 @@ func (s *Instances) depart(in *instance) {
 	}
 }
 
-// wait is the context of a poll that has the turn: it also ends when something urgent comes.
+// wait returns the context for a poll that holds the instance. It also ends when an urgent request arrives.
 func (s *Instances) wait(ctx context.Context, in *instance) (context.Context, context.CancelFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,8 +170,8 @@ func (s *Instances) wait(ctx context.Context, in *instance) (context.Context, co
 	return ctx, in.interrupt
 }
 
-// send runs write with a deadline, which is a near one once the instance is to end: a client that takes nothing must not keep
-// the member from closing.
+// send runs write with a deadline, which is short once the instance is closing: a client that reads nothing must not keep the
+// node from shutting down.
 func (s *Instances) send(in *instance, control *http.ResponseController, write func()) {
 	set := func(to *http.ResponseController) {
 		s.mu.Lock()
@@ -184,26 +184,26 @@ func (s *Instances) send(in *instance, control *http.ResponseController, write f
 	write()
 }
 
-// timeSending sets the deadline of an answer that is being written. Call it with the lock held.
+// timeSending sets the deadline of a response that is being written. Call it with the lock held.
 func (s *Instances) timeSending(in *instance) {
 	within := sendTimeout
 	if s.all[in.name] != in {
 		within = lastSendTimeout
 	}
 	if in.sending != nil {
-		_ = in.sending.SetWriteDeadline(time.Now().Add(within)) // a connection that takes none fails the write
+		_ = in.sending.SetWriteDeadline(time.Now().Add(within)) // if this fails, so does the write
 	}
 }
 
 func (s *Instances) expire(in *instance) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if in.requests == 0 && time.Since(in.idleSince) >= s.idleTimeout() { // else a request came in between
+	if in.requests == 0 && time.Since(in.idleSince) >= s.idleTimeout() { // otherwise a request has arrived meanwhile
 		s.remove(in)
 	}
 }
 
-// delete is for who has the turn. The instance has left its group when it returns.
+// delete closes an instance that the caller holds. The instance has left its group when it returns.
 func (s *Instances) delete(in *instance) {
 	in.end()
 	s.mu.Lock()
@@ -211,14 +211,14 @@ func (s *Instances) delete(in *instance) {
 	s.remove(in)
 }
 
-// remove takes an instance out, and has it end when its turn comes. Call it with the lock held.
+// remove unregisters an instance, and closes it once no request holds it. Call it with the lock held.
 func (s *Instances) remove(in *instance) {
 	if s.all[in.name] != in {
 		return
 	}
 	delete(s.all, in.name)
 	in.idle.Stop()
-	in.hurry()
+	in.interruptPoll()
 	s.timeSending(in)
 	s.ending.Go(func() {
 		in.turn <- struct{}{}
@@ -232,7 +232,7 @@ func (in *instance) end() {
 	in.stop()
 }
 
-// Close ends all instances, and lets no more be made. It commits nothing. It blocks until they have left their groups.
+// Close closes all instances, and rejects new ones. It commits nothing. It blocks until they have left their groups.
 func (s *Instances) Close() {
 	s.mu.Lock()
 	s.closed = true

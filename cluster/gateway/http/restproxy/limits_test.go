@@ -11,12 +11,12 @@ import (
 	"github.com/millstream-io/millstream/state/schema/languages"
 )
 
-// Goal: instances are bounded, one user cannot take all, and none is made after Close. Method: add until it is refused.
+// Goal: instances are bounded, one user cannot take all, and none is made after Close. Method: add until it is rejected.
 func TestInstancesAreBounded(t *testing.T) {
 	s := Instances{Max: 4}
 	add := func(user, name string) code {
 		if err := s.add(instanceName{user: user, name: name}, consumer{}); err != nil {
-			return refusalOf(err, 0).Code
+			return apiErrorOf(err, 0).Code
 		}
 		return 0
 	}
@@ -49,7 +49,7 @@ func FuzzBodies(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		var o order
+		var o instanceRequest
 		var s instanceSettings
 		for _, into := range []any{new(v2Batch), new(v3Record), &o, &s} {
 			_ = router.Unmarshal(body, into, false)

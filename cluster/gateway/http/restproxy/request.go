@@ -12,12 +12,12 @@ import (
 
 func isNull(text []byte) bool { return len(text) == 0 || string(text) == "null" }
 
-// deadline is when the port has to answer. A request that goes on has none of its own.
+// deadline is the deadline for a request to the port. A streaming request has none of its own.
 func (c *call) deadline() time.Time {
 	if t, ok := c.Context().Deadline(); ok {
 		return t
 	}
-	return time.Now().Add(router.DefaultPatience)
+	return time.Now().Add(router.DefaultTimeout)
 }
 
 func topicResource(name string) access.Resource {
@@ -30,7 +30,7 @@ func (c *call) topicNamed(name string) (broker.Topic, error) {
 
 func (c *call) topicOfPath() (broker.Topic, error) { return c.topicNamed(c.PathValue("topic")) }
 
-// partitionOfPath refuses a number that the topic does not have with missing.
+// partitionOfPath returns the partition in the path. missing is the error code for a number that the topic does not have.
 func (c *call) partitionOfPath(missing code) (broker.Topic, record.Partition, error) {
 	t, err := c.topicOfPath()
 	if err != nil {
@@ -48,7 +48,7 @@ func partitionIn(topic string, count int, number string, missing code) (record.P
 	return record.Partition(n), nil
 }
 
-// number reads a whole number of the query.
+// number parses an integer parameter of the query.
 func (c *call) number(name string, otherwise int64) (int64, error) {
 	text := c.URL.Query().Get(name)
 	if text == "" {

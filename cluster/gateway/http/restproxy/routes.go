@@ -16,17 +16,17 @@ import (
 	"github.com/millstream-io/millstream/state/serde/registered"
 )
 
-// Options is what the routes work with.
+// Options is what the routes need.
 type Options struct {
-	// Client makes a client of the guarded port that asks as who does. The proxy closes it.
+	// Client returns a client of the guarded port that acts as who. The proxy closes it.
 	Client func(who broker.Who, opts ...client.Option) *client.Client
-	// Registry is the schema registry with the rights of who. It is not called without Languages.
+	// Registry returns the schema registry with the permissions of who. It is not called without Languages.
 	Registry func(who broker.Who) registered.Registry
-	// Languages are those of the registry; none refuses the formats that need one.
+	// Languages are the registry's schema languages. Without any, the formats that need a schema are rejected.
 	Languages map[schema.Type]schema.Language
 	// Instances keeps the consumers. Its owner closes it.
 	Instances *Instances
-	// Address is where clients reach this very member, "host:port". Empty is where each request was sent to.
+	// Address is where clients reach this node, "host:port". Empty means the host that each request was sent to.
 	Address string
 }
 
@@ -35,12 +35,12 @@ type proxy struct {
 	parsed parsedSchemas
 }
 
-// call is one request that was let in.
+// call is one admitted request.
 type call struct {
 	*router.Call
 	p *proxy
 
-	asks *client.Client // made when it is first needed
+	ownClient *client.Client // created when it is first needed
 }
 
 type routes map[string]func(*call) error
@@ -79,7 +79,7 @@ const (
 	consumerPath  = groupPath + "/consumers/{consumer}"
 	inTopic       = "/{topic}/partitions/{partition}"
 
-	// cloudPrefix stands before the paths of v3 at Confluent's cloud, whose tools know no others.
+	// cloudPrefix precedes the v3 paths in Confluent Cloud, whose tools know no others.
 	cloudPrefix = "/kafka"
 )
 
@@ -131,7 +131,7 @@ var v3Routes = routes{
 	"DELETE " + clusterPath + "/acls":     (*call).deleteRules,
 }
 
-// Mount adds the routes to a door.
+// Mount adds the routes.
 func Mount(door *router.Router, o Options) {
 	p := &proxy{Options: o}
 	v3 := routes{}
@@ -144,7 +144,7 @@ func Mount(door *router.Router, o Options) {
 	door.Mount(router.Set{Routes: p.bind(v3), Refuse: refuseV3, OpenAPI: none})
 	door.Mount(router.Set{
 		Routes: p.bind(routes{"GET " + instancePath + "/records": (*call).records}), Refuse: refuseV2, OpenAPI: none,
-		Patience: maxPollWait + router.DefaultPatience,
+		Timeout: maxPollWait + router.DefaultTimeout,
 	})
 }
 
@@ -163,7 +163,7 @@ func (p *proxy) bind(all routes) map[string]router.Route {
 //go:embed openapi.json
 var openAPI []byte
 
-// described is openAPI with the paths of v3 once more, behind cloudPrefix. One that cannot be read is the door's to tell of.
+// described is openAPI with a copy of the v3 paths under cloudPrefix. If openAPI is invalid, the router reports that.
 var described = sync.OnceValue(func() []byte {
 	var part map[string]map[string]json.RawMessage
 	if json.Unmarshal(openAPI, &part) != nil {
@@ -177,24 +177,24 @@ var described = sync.OnceValue(func() []byte {
 	return router.AppendJSON(nil, part)
 })
 
-// client asks as who has sent the request, until that is answered. It takes no producer id: one for each request would fill the
-// tables of the partitions, and a client that repeats its request writes twice anyway.
+// client returns a client that acts as the caller until the request ends. It is not idempotent: a producer id for each request
+// would fill the partitions' producer state, and a client that repeats its request writes twice anyway.
 func (c *call) client() *client.Client {
-	if c.asks == nil {
-		c.asks = c.p.Client(c.Who, client.WithClientID(c.Who.ClientID), client.WithoutIdempotence(), client.WithCloseTimeout(0),
+	if c.ownClient == nil {
+		c.ownClient = c.p.Client(c.Who, client.WithClientID(c.Who.ClientID), client.WithoutIdempotence(), client.WithCloseTimeout(0),
 			client.WithMaxRecordBytes(router.MaxBodyBytes), client.WithMaxBufferedBytes(maxBufferedBytes),
 			client.WithDeliveryTimeout(deliveryTimeout))
 	}
-	return c.asks
+	return c.ownClient
 }
 
 func (c *call) closeClient() {
-	if c.asks != nil {
-		_ = c.asks.Close() // each record has had its own answer
+	if c.ownClient != nil {
+		_ = c.ownClient.Close() // each record's result has been reported
 	}
 }
 
-// origin is how the URLs of a host begin, for who has sent r.
+// origin returns the scheme and host of URLs for the sender of r.
 func origin(r *http.Request, host string) string {
 	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
 		return "https://" + host

@@ -13,24 +13,24 @@ import (
 )
 
 const (
-	// maxChoices is how many schemas one request remembers.
+	// maxChoices is how many schemas one request caches.
 	maxChoices = 64
-	// maxParsed and maxParsedBytes bound the schemas that are kept parsed, and their texts.
+	// maxParsed and maxParsedBytes bound the cache of parsed schemas: its entries, and the size of their texts.
 	maxParsed      = 1000
 	maxParsedBytes = 8 << 20
 )
 
-// choice is how a request names a schema: by its id, by its text, which is registered, or by a version of a subject; else it is the
-// subject's newest.
+// choice is how a request names a schema: by id, by text (which is then registered), or by a version of a subject. The default is
+// the subject's latest version.
 type choice struct {
-	format  format // empty: that of the schema
+	format  format // empty: the schema's own
 	id      schema.ID
 	text    string
 	subject string
 	version schema.Number
 }
 
-// schemas is the registry as one request sees it. Each schema is asked for once, which checks the rights of who asks.
+// schemas is the registry as one request sees it. Each schema is looked up once, which checks the caller's ACLs.
 type schemas struct {
 	c        *call
 	registry registered.Registry
@@ -41,7 +41,7 @@ func (c *call) schemas() *schemas { return &schemas{c: c, chosen: map[choice]wri
 
 func (p *proxy) needRegistry(refused code) error {
 	if len(p.Languages) == 0 {
-		return refuse(refused, "this member has no schema registry; use the format binary or json")
+		return refuse(refused, "this node has no schema registry; use the format binary or json")
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func (s *schemas) parse(ctx context.Context, v schema.Version) (schema.Transcode
 	}
 	language := s.c.p.Languages[v.Type]
 	if language == nil {
-		return nil, refuse(invalidSchema, "the schema %d is of the type %s, which this member does not know", v.ID, v.Type)
+		return nil, refuse(invalidSchema, "the schema %d is of the type %s, which this node does not know", v.ID, v.Type)
 	}
 	parsed, err := schema.Parse(language, v.Schema, func(r schema.Reference) (schema.Schema, error) {
 		to, err := s.registry.Version(ctx, r.Subject, r.Number, schema.AlsoDeleted)
@@ -112,13 +112,13 @@ func (s *schemas) parse(ctx context.Context, v schema.Version) (schema.Transcode
 	}
 	codec, ok := parsed.(schema.Transcoder)
 	if !ok {
-		return nil, refuse(invalidSchema, "this member cannot turn JSON into %s; use the format binary", v.Type)
+		return nil, refuse(invalidSchema, "this node cannot turn JSON into %s; use the format binary", v.Type)
 	}
 	s.c.p.parsed.put(v, codec)
 	return codec, nil
 }
 
-// fromRegistry translates its codes, which mean other things here.
+// fromRegistry translates the registry's error codes, which mean something else in this API.
 func fromRegistry(err error) error {
 	e, ok := errors.AsType[*schema.Error](err)
 	if !ok {
@@ -133,7 +133,7 @@ func fromRegistry(err error) error {
 	return refuse(code(e.Code), "%s", e.Message)
 }
 
-// parsedSchemas spares requests the parser. It forgets all when it is full.
+// parsedSchemas is a cache of parsed schemas. It is emptied when it is full.
 type parsedSchemas struct {
 	mu    sync.Mutex
 	byID  map[schema.ID]parsedSchema
@@ -141,7 +141,7 @@ type parsedSchemas struct {
 }
 
 type parsedSchema struct {
-	of    schema.Schema // an id may mean another once the registry's topic was made anew
+	of    schema.Schema // an id may mean another schema after the registry's topic was recreated
 	codec schema.Transcoder
 }
 

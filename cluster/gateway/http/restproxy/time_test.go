@@ -51,7 +51,7 @@ func (p *pipes) dial(context.Context, string, string) (net.Conn, error) {
 	return near, nil
 }
 
-// onLoopback is a connection that a member takes a login over.
+// onLoopback is a connection that a node needs authentication over.
 type onLoopback struct {
 	net.Conn
 	addr net.Addr
@@ -91,8 +91,8 @@ func (w world) ends(c net.Conn, with string) {
 	}
 }
 
-// Goal: no record is lost or committed unseen when a client goes away. Method: one leaves while its poll waits, one in the middle of
-// the answer, and one takes nothing; each time the next poll gets the record.
+// Goal: no record is lost or committed unseen when a client goes away. Method: one leaves while its poll waits, one in the middle
+// of the response, and one takes nothing; each time the next poll gets the record.
 func TestClientsGoAway(t *testing.T) {
 	inBubble(t, func(w world, one string, connect func(string) net.Conn) {
 		poll := "GET " + one + "/records?timeout=30000"
@@ -120,8 +120,8 @@ func TestClientsGoAway(t *testing.T) {
 	})
 }
 
-// Goal: a poll outlasts the timeouts of the door, and holds up neither other requests to its instance nor the member's end. Method:
-// polls of a minute, and one whose answer nobody takes, in fake time.
+// Goal: a poll outlasts the timeouts of the listener, and holds up neither other requests to its instance nor the node's end.
+// Method: polls of a minute, and one whose response nobody takes, in fake time.
 func TestLongPolls(t *testing.T) {
 	inBubble(t, func(w world, one string, connect func(string) net.Conn) {
 		poll := "GET " + one + "/records?timeout=60000"
@@ -177,8 +177,8 @@ func TestSlowInstancesGiveWay(t *testing.T) {
 	})
 }
 
-// Goal: an instance that gets no request leaves its group, and does not commit its last answer. Method: wait, in fake time; a request
-// in between lets it live on.
+// Goal: an instance that gets no request leaves its group, and does not commit its last response. Method: wait, in fake time; a
+// request in between lets it live on.
 func TestIdleInstancesEnd(t *testing.T) {
 	inBubble(t, func(w world, one string, _ func(string) net.Conn) {
 		<-time.After(time.Minute)
@@ -220,8 +220,8 @@ func TestInstancesOutliveTokens(t *testing.T) {
 	})
 }
 
-// Goal: the pause of a quota takes nothing from the time that a body and its answer have. Method: a debt of nine seconds, and a body
-// that comes five seconds after it; the door alone would wait ten in all.
+// Goal: the pause of a quota takes nothing from the time that a body and its response have. Method: a debt of nine seconds, and a
+// body that comes five seconds after it; the listener alone would wait ten in all.
 func TestQuotaLeavesTime(t *testing.T) {
 	inBubble(t, func(w world, _ string, _ func(string) net.Conn) {
 		check(w.t, w.Client().AlterQuotas(within(w.t), access.QuotaChange{

@@ -20,7 +20,7 @@ import (
 const (
 	// maxNameBytes bounds the names of an instance, of its group and of its topics.
 	maxNameBytes = 255
-	// maxPatternBytes bounds the pattern of a subscription, and maxPatternSteps what it is with its repetitions written out.
+	// maxPatternBytes bounds the pattern of a subscription, and maxPatternSteps its size with repetitions expanded.
 	maxPatternBytes = 4 << 10
 	maxPatternSteps = 10_000
 	// maxNamed bounds the topics or partitions that one request to an instance names.
@@ -29,7 +29,7 @@ const (
 
 type instanceSettings struct {
 	Name       string      `json:"name"`
-	ID         string      `json:"id"` // the older word
+	ID         string      `json:"id"` // the older name of Name
 	Format     format      `json:"format"`
 	Reset      string      `json:"auto.offset.reset"`
 	Isolation  string      `json:"isolation.level"`
@@ -68,12 +68,12 @@ func (s instanceSettings) consumer(group string) (consumer, error) {
 	case !slices.Contains(v2Formats, k.format):
 		return k, refuse(invalidSettings, "the format is %.40q; it may be one of %v", s.Format, v2Formats)
 	case len(k.id) > maxNameBytes || len(group) > maxNameBytes || k.id == "." || k.id == "..":
-		return k, refuse(invalidSettings, "the names of an instance and of its group stand in a URL, and may have %d bytes", maxNameBytes)
+		return k, refuse(invalidSettings, "the names of an instance and of its group are part of a URL, and may have %d bytes", maxNameBytes)
 	}
 	return k, nil
 }
 
-// pollWait is a time in milliseconds within its bounds; a negative one is otherwise.
+// pollWait clamps a timeout in milliseconds. For a negative one it returns otherwise.
 func pollWait(ms int64, otherwise time.Duration) time.Duration {
 	if ms < 0 {
 		return otherwise
@@ -107,8 +107,8 @@ func (c *call) instanceName() instanceName {
 	return nameOf(c.Who, c.PathValue("group"), c.PathValue("instance"))
 }
 
-// order is the body of any request to an instance.
-type order struct {
+// instanceRequest is the body of any request to an instance.
+type instanceRequest struct {
 	Topics     router.List[string]      `json:"topics"`
 	Pattern    *string                  `json:"topic_pattern"`
 	Partitions router.List[v2Partition] `json:"partitions"`
@@ -130,7 +130,7 @@ func (p v2Partition) name() client.TopicPartition {
 	return client.TopicPartition{Topic: p.Topic, Partition: *p.Partition}
 }
 
-func (o order) check() error {
+func (o instanceRequest) check() error {
 	incomplete := func(p v2Partition) bool { return p.Topic == "" || p.Partition == nil || *p.Partition < 0 }
 	switch {
 	case max(len(o.Topics), len(o.Partitions), len(o.Offsets)) > maxNamed:
@@ -145,11 +145,11 @@ func (o order) check() error {
 	return nil
 }
 
-// onInstance reads the body before it takes the turn, so that a slow sender holds nobody up. Who has lost the right to its group
-// may still end the instance.
-func onInstance(route func(*call, *instance, order) error) func(*call) error {
+// onInstance reads the body before it locks the instance, so that a slow sender blocks no other request. A caller that has lost
+// its permission on the group may still delete the instance.
+func onInstance(route func(*call, *instance, instanceRequest) error) func(*call) error {
 	return func(c *call) error {
-		var o order
+		var o instanceRequest
 		if err := c.DecodeLoosely(&o, `{"topics":["orders"]}, or {"partitions":[{"topic":"orders","partition":0}]}`); err != nil {
 			return err
 		}
@@ -167,20 +167,20 @@ func onInstance(route func(*call, *instance, order) error) func(*call) error {
 	}
 }
 
-func (c *call) deleteInstance(in *instance, _ order) error {
+func (c *call) deleteInstance(in *instance, _ instanceRequest) error {
 	in.finish(c.Context())
 	c.p.Instances.delete(in)
 	return c.Done()
 }
 
-func (c *call) subscription(in *instance, _ order) error {
-	if in.pattern != nil && in.asks == nil {
+func (c *call) subscription(in *instance, _ instanceRequest) error {
+	if in.pattern != nil && in.ownClient == nil {
 		in.match(c)
 	}
 	return c.okV2(object{"topics": append([]string{}, in.topics...)})
 }
 
-func (c *call) subscribe(in *instance, o order) error {
+func (c *call) subscribe(in *instance, o instanceRequest) error {
 	var compiled *regexp.Regexp
 	switch {
 	case len(in.assigned) > 0:
@@ -196,7 +196,7 @@ func (c *call) subscribe(in *instance, o order) error {
 	case o.Pattern != nil:
 		var err error
 		if compiled, err = regexp.Compile(*o.Pattern); err != nil {
-			return refuse(unprocessable, "topic_pattern is no regular expression of RE2: %v", err)
+			return refuse(unprocessable, "topic_pattern is not an RE2 regular expression: %v", err)
 		}
 		compiled.Longest()
 	}
@@ -223,13 +223,13 @@ func (c *call) mayRead(topics ...string) error {
 	return nil
 }
 
-func (c *call) unsubscribe(in *instance, _ order) error {
+func (c *call) unsubscribe(in *instance, _ instanceRequest) error {
 	in.finish(c.Context())
 	in.topics, in.pattern, in.assigned = nil, nil, nil
 	return c.Done()
 }
 
-func (c *call) assignments(in *instance, _ order) error {
+func (c *call) assignments(in *instance, _ instanceRequest) error {
 	parts := in.assigned
 	if in.subscribed() {
 		parts = each(in.positions(), func(o client.GroupOffset) client.TopicPartition { return o.TopicPartition })
@@ -237,8 +237,8 @@ func (c *call) assignments(in *instance, _ order) error {
 	return c.okV2(object{"partitions": each(parts, func(p client.TopicPartition) v2Partition { return v2Partition{p.Topic, &p.Partition} })})
 }
 
-// assign keeps the positions of partitions that stay.
-func (c *call) assign(in *instance, o order) error {
+// assign keeps the offsets of partitions that stay assigned.
+func (c *call) assign(in *instance, o instanceRequest) error {
 	switch {
 	case in.subscribed():
 		return refuse(illegalState, "the instance has a subscription; DELETE that first")
@@ -270,7 +270,7 @@ func byName(a, b client.TopicPartition) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-// readable says why partitions cannot be assigned.
+// readable returns an error if the partitions cannot be assigned.
 func (c *call) readable(parts []client.TopicPartition) error {
 	for _, p := range parts {
 		if err := c.mayRead(p.Topic); err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// committed tells what the group reads next in the partitions of the body, or in all without one.
-func (c *call) committed(in *instance, o order) error {
+// committed returns the group's committed offsets for the partitions in the body, or for all if there is no body.
+func (c *call) committed(in *instance, o instanceRequest) error {
 	stored, err := c.client().GroupOffsets(c.Context(), in.group, each(o.Partitions, v2Partition.name)...)
 	if err != nil {
 		return err
@@ -23,28 +23,28 @@ func (c *call) committed(in *instance, o order) error {
 	return c.okV2(object{"offsets": offsets})
 }
 
-// commit takes the offsets of the last records that are done, as Confluent's proxy does; without any, all that was sent is done.
-func (c *call) commit(in *instance, o order) (err error) {
+// commit takes the offsets of the last processed records, as Confluent's proxy does. Without any, it commits all that was sent.
+func (c *call) commit(in *instance, o instanceRequest) (err error) {
 	offsets := in.positions()
 	if o.Offsets != nil {
 		offsets = nil
 	}
 	for _, done := range o.Offsets {
 		if *done.Offset < -1 || *done.Offset == math.MaxInt64 {
-			return refuse(unprocessable, "%d is no offset of a record", *done.Offset)
+			return refuse(unprocessable, "%d is not the offset of a record", *done.Offset)
 		}
 		offsets = append(offsets, client.GroupOffset{
 			TopicPartition: done.name(), Offset: *done.Offset + 1, LeaderEpoch: record.NoEpoch, Metadata: done.Metadata,
 		})
 	}
 	switch {
-	case in.asks != nil:
+	case in.ownClient != nil:
 		err = in.commit(c.Context(), offsets)
 	case len(offsets) > 0:
 		err = c.client().SetGroupOffsets(c.Context(), in.group, offsets...)
 	}
-	if fault.CodeOf(err) == fault.AuthenticationFailed { // not the login of this request, which was just checked
-		return refuse(illegalState, "the login with which the instance has read is over; poll again, which reads on from what is committed")
+	if fault.CodeOf(err) == fault.AuthenticationFailed { // the instance's credentials, not those of this request, which were just checked
+		return refuse(illegalState, "the credentials of the last poll have expired; poll again to continue from the committed offsets")
 	}
 	if err != nil {
 		return err
@@ -53,7 +53,7 @@ func (c *call) commit(in *instance, o order) (err error) {
 }
 
 // seek applies auto.offset.reset to an offset outside of the log, as Kafka's consumer does.
-func (c *call) seek(in *instance, o order) error {
+func (c *call) seek(in *instance, o instanceRequest) error {
 	parts := each(o.Offsets, func(o v2Offset) client.TopicPartition { return o.name() })
 	return c.move(in, parts, func(i int) (client.Start, error) {
 		start, end, err := c.ends(parts[i])
@@ -64,9 +64,9 @@ func (c *call) seek(in *instance, o order) error {
 	})
 }
 
-// seekTo moves all partitions where the body names none.
-func seekTo(to client.Start) func(*call, *instance, order) error {
-	return func(c *call, in *instance, o order) error {
+// seekTo seeks in all partitions if the body names none.
+func seekTo(to client.Start) func(*call, *instance, instanceRequest) error {
+	return func(c *call, in *instance, o instanceRequest) error {
 		parts := each(o.Partitions, v2Partition.name)
 		if len(parts) == 0 {
 			parts = each(in.positions(), func(o client.GroupOffset) client.TopicPartition { return o.TopicPartition })
@@ -75,7 +75,7 @@ func seekTo(to client.Start) func(*call, *instance, order) error {
 	}
 }
 
-// move sets the positions of partitions, if the instance has all of them.
+// move seeks in partitions, if all of them are assigned to the instance.
 func (c *call) move(in *instance, parts []client.TopicPartition, target func(i int) (client.Start, error)) error {
 	if !in.subscribed() {
 		if err := in.read(c); err != nil {

@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// deliveryTimeout is when a record that is not written yet gets an error: before its request would.
-	deliveryTimeout = router.DefaultPatience - time.Second
-	// maxBufferedBytes bounds the records of one request that are under way.
+	// deliveryTimeout is when an unwritten record fails. It is shorter than the request's timeout.
+	deliveryTimeout = router.DefaultTimeout - time.Second
+	// maxBufferedBytes bounds the records of one request that are in flight.
 	maxBufferedBytes = router.MaxBodyBytes
-	// maxEncodedBytes bounds the keys and values of one request of v2. Defaults of a schema may make much of a small body.
+	// maxEncodedBytes bounds the keys and values of one v2 request. A schema's defaults may expand a small body a lot.
 	maxEncodedBytes = 2 * router.MaxBodyBytes
 )
 
@@ -56,7 +56,7 @@ func (c *call) v2Produce() error {
 	if err := c.mayWrite(topic); err != nil {
 		return err
 	}
-	if err := c.Moves(router.Produce); err != nil {
+	if err := c.Throttle(router.Produce); err != nil {
 		return err
 	}
 	var b v2Batch
@@ -99,7 +99,7 @@ func (c *call) sentFormat() (format, error) {
 		sent, formatJSON.mediaType(), v2Formats)
 }
 
-// mayWrite says why nothing can be produced to a topic.
+// mayWrite returns an error if the caller cannot produce to a topic.
 func (c *call) mayWrite(topic string) error {
 	err := c.Port.Authorize(c.Who, access.Write, topicResource(topic))
 	if err == nil && !c.Port.AutoCreate() {
@@ -108,7 +108,7 @@ func (c *call) mayWrite(topic string) error {
 	return err
 }
 
-// target finds the topic of records, or makes it where the member does that on first use.
+// target finds the topic to produce to, and creates it if the node auto-creates topics.
 func (c *call) target(topic string) (broker.Topic, error) {
 	t, err := c.topicNamed(topic)
 	if fault.CodeOf(err) != fault.UnknownTopicOrPartition || !c.Port.AutoCreate() {
@@ -187,8 +187,8 @@ func encode(topic string, sent []v2Record, keys, values writer) (records []clien
 	return records, nil
 }
 
-// deliver produces records, and tells what became of each. Where none was written the request fails as a whole: many clients
-// look at nothing but the status.
+// deliver produces records, and returns the result of each. If none was written, the whole request fails: many clients check only
+// the status.
 func (c *call) deliver(records []client.Record) ([]v2Delivery, error) {
 	all := make([]client.Delivery, len(records))
 	var answered sync.WaitGroup

@@ -17,20 +17,20 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// How long a poll waits for a record. The least leaves time for a fetch from another member.
+// How long a poll waits for a record. The minimum leaves time for a fetch from another node.
 const (
 	minPollWait     = 100 * time.Millisecond
 	defaultPollWait = time.Second
 	maxPollWait     = time.Minute
-	// joinWait is what a poll that does not say how long it waits gives a new member on top, to be taken into its group.
+	// joinWait is the extra time that a poll without a timeout gives a new member to join its group.
 	joinWait = 5 * time.Second
 )
 
-// maxAnswerBytes bounds the keys and values of one answer, but for its first record.
-const maxAnswerBytes = 4 << 20
+// maxResponseBytes bounds the keys and values of one response, except for its first record.
+const maxResponseBytes = 4 << 20
 
 func (c *call) records() error {
-	if err := c.Moves(router.Fetch); err != nil {
+	if err := c.Throttle(router.Fetch); err != nil {
 		return err
 	}
 	if err := c.mayPoll(); err != nil {
@@ -44,8 +44,8 @@ func (c *call) records() error {
 	if err != nil {
 		return err
 	}
-	if most <= 0 || most > maxAnswerBytes {
-		most = maxAnswerBytes
+	if most <= 0 || most > maxResponseBytes {
+		most = maxResponseBytes
 	}
 	return c.p.Instances.use(c.Context(), c.instanceName(), false, func(in *instance) error {
 		if named := formatsIn(strings.Join(c.Header.Values("Accept"), ",")); len(named) > 0 && !slices.Contains(named, in.format) {
@@ -60,7 +60,7 @@ func (c *call) records() error {
 		if err := c.awaitRecords(in, ms, int(most)); err != nil {
 			return err
 		}
-		answer, n, err := c.answerOf(in, int(most))
+		answer, n, err := c.encodeRecords(in, int(most))
 		if err == nil {
 			c.Count(router.Fetch, len(answer))
 			c.send(in, answer, n)
@@ -69,7 +69,8 @@ func (c *call) records() error {
 	})
 }
 
-// mayPoll refuses those who would move positions and see no record. It reads the body, or the server would not notice a client go.
+// mayPoll rejects requests that would advance offsets without the caller seeing the records. It reads the body, or the server
+// would not notice a disconnect.
 func (c *call) mayPoll() error {
 	if c.Method == http.MethodHead {
 		c.Writer.Header().Set("Allow", http.MethodGet)
@@ -78,13 +79,13 @@ func (c *call) mayPoll() error {
 	change := *c.Request
 	change.Method = http.MethodPost
 	if new(http.CrossOriginProtection).Check(&change) != nil {
-		return refuse(denied, "a page of another origin may not take records; let its server ask, or use curl")
+		return refuse(denied, "a page of another origin may not take records; send the request from its server, or use curl")
 	}
 	_, err := c.Bytes()
 	return err
 }
 
-// awaitRecords fills the queue. A client that asks again has got what was sent before.
+// awaitRecords fills the queue. A client that polls again has received the previous response.
 func (c *call) awaitRecords(in *instance, ms int64, bytes int) error {
 	was := in.member
 	if err := in.read(c); err != nil {
@@ -99,29 +100,30 @@ func (c *call) awaitRecords(in *instance, ms int64, bytes int) error {
 	}
 	ctx, cancel = context.WithTimeout(ctx, wait)
 	defer cancel()
-	if in.source == nil { // its pattern has found no topic
+	if in.source == nil { // its pattern matches no topic
 		<-ctx.Done()
 		return nil
 	}
 	err := in.fill(ctx, bytes)
 	if fault.CodeOf(err) == fault.AuthenticationFailed {
-		return nil // the login with which it began has ended in the wait; the next poll brings its own
+		return nil // its credentials expired during the wait; the next poll brings its own
 	}
 	return err
 }
 
-// answerOf is the JSON of the first n records of the queue. One that cannot be told ends it, or is the error if it is the first.
-func (c *call) answerOf(in *instance, most int) (answer []byte, n int, err error) {
+// encodeRecords encodes the first n records of the queue as JSON. It stops before a record that cannot be returned, or fails if that
+// is the first.
+func (c *call) encodeRecords(in *instance, most int) (answer []byte, n int, err error) {
 	s, size := c.schemas(), 0
 	answer = append(answer, '[')
 	for i, r := range in.queue {
 		size += len(r.Key) + len(r.Value)
-		if i > 0 && (size > most || len(answer) > 2*maxAnswerBytes) {
+		if i > 0 && (size > most || len(answer) > 2*maxResponseBytes) {
 			break
 		}
 		var key, value json.RawMessage
 		if i == 0 || r.Topic != in.queue[i-1].Topic {
-			err = c.mayRead(r.Topic) // they were read with an older login, under older rules
+			err = c.mayRead(r.Topic) // they were fetched with older credentials, under older ACLs
 		}
 		if err == nil {
 			key, value, err = s.texts(c.Context(), in.format, r)
@@ -148,17 +150,17 @@ func (s *schemas) texts(ctx context.Context, f format, r client.Record) (key, va
 		part = "value"
 		value, err = s.text(ctx, f, r.Value)
 	}
-	if e, ok := errors.AsType[*refusal](err); ok && e.Code == misfit {
+	if e, ok := errors.AsType[*apiError](err); ok && e.Code == invalidPayload {
 		err = refuse(failed, "the %s at offset %d of %s/%d cannot be read in the format %s: %v; POST positions with the offset %d to "+
-			"pass over it, or read it in the format binary", part, r.Offset, r.Topic, r.Partition, f, e, r.Offset+1)
+			"skip it, or read it in the format binary", part, r.Offset, r.Topic, r.Partition, f, e, r.Offset+1)
 	}
 	return key, value, err
 }
 
-// send answers with the first n records of the queue, and takes them out if all has gone to a client that was still there.
+// send writes the response with the first n records of the queue, and removes them if the write to a connected client succeeded.
 func (c *call) send(in *instance, answer []byte, n int) {
 	if c.Context().Err() != nil {
-		answer, n = []byte("[]\n"), 0 // for one that has only closed its side of the connection
+		answer, n = []byte("[]\n"), 0 // for a client that has only half-closed the connection
 	}
 	c.Writer.Header().Set("Content-Type", in.format.mediaType())
 	c.Writer.Header().Set("Content-Length", strconv.Itoa(len(answer)))

@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: the lines of the manual work, and print what it says. Method: bash runs them all against a member.
+// Goal: the lines of the manual work, and print what it says. Method: bash runs them all against a node.
 func TestTheManual(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{"bash", "curl"} {
@@ -92,7 +92,7 @@ func TestTopicsAndProduce(t *testing.T) {
 }
 
 // Goal: the formats of the registry write the bytes of Confluent's serializers and read them. Method: for each a record by its
-// schema and one by its id are read in binary and in their format; what does not fit is refused.
+// schema and one by its id are read in binary and in their format; what does not fit is rejected.
 func TestFormatsWithSchemas(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, withRegistry())
@@ -177,7 +177,8 @@ func TestCommitsAndPositions(t *testing.T) {
 	}
 }
 
-// Goal: what an instance cannot do is refused with Confluent's codes, and moves nothing. Method: a table; at the end it reads all.
+// Goal: what an instance cannot do is rejected with Confluent's codes, and moves nothing. Method: a table; at the end it reads
+// all.
 func TestInstancesRefuse(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, cluster.Config{AdvertisedHTTP: "b.example:8080"})
@@ -235,7 +236,7 @@ func TestReadCommitted(t *testing.T) {
 	w.reads(one, "1", "3")
 }
 
-// Goal: a new assignment keeps the positions of partitions that stay, and the loss of a topic stops no other. Method: an instance
+// Goal: a new assignment keeps the offsets of partitions that stay, and the loss of a topic stops no other. Method: an instance
 // that commits nothing is given more, and one that subscribes has a topic deleted.
 func TestWhatIsReadChanges(t *testing.T) {
 	t.Parallel()
@@ -278,8 +279,8 @@ func TestPattern(t *testing.T) {
 	w.want("GET "+one+"/subscription", "", 200, `{"topics":["a-1","a-3"]}`)
 }
 
-// Goal: any member of a cluster serves all partitions and groups, and instances at two members share a group, with no record lost
-// or read twice. Method: one writes, an instance at each of the others reads; the second joins while the first has records in hand.
+// Goal: any node of a cluster serves all partitions and groups, and instances at two nodes share a group, with no record lost or
+// read twice. Method: one writes, an instance at each of the others reads; the second joins while the first has records in hand.
 func TestInstancesShareAGroupInACluster(t *testing.T) {
 	t.Parallel()
 	a := newWorld(t, cluster.Config{Link: "127.0.0.1:0"})

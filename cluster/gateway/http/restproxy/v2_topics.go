@@ -14,17 +14,17 @@ import (
 
 const v2Type = "application/vnd.kafka.v2+json"
 
-// object is one of JSON.
+// object is a JSON object.
 type object = map[string]any
 
-func answerV2(c *router.Call, status int, v any) error {
+func respondV2(c *router.Call, status int, v any) error {
 	if !c.Accepts(router.JSONType) || c.Accepts(v2Type) {
 		c.Writer.Header().Set("Content-Type", v2Type)
 	}
 	return c.JSON(status, v)
 }
 
-func (c *call) okV2(v any) error { return answerV2(c.Call, http.StatusOK, v) }
+func (c *call) okV2(v any) error { return respondV2(c.Call, http.StatusOK, v) }
 
 func (c *call) v2Brokers() error {
 	ids := []record.MemberID{}
@@ -34,7 +34,7 @@ func (c *call) v2Brokers() error {
 	return c.okV2(object{"brokers": ids})
 }
 
-// publicTopics are those that who asks may know of, without the cluster's own.
+// publicTopics lists the topics that the caller may describe, without internal ones.
 func (c *call) publicTopics() []broker.Topic {
 	return slices.DeleteFunc(slices.Clone(c.Port.Topics(c.Who)), func(t broker.Topic) bool { return t.Internal })
 }
@@ -43,7 +43,7 @@ func (c *call) v2Topics() error {
 	return c.okV2(each(c.publicTopics(), func(t broker.Topic) string { return t.Name }))
 }
 
-// v2Topic tells the settings to who may know them.
+// v2Topic includes the settings if the caller may read them.
 func (c *call) v2Topic() error {
 	t, err := c.topicOfPath()
 	if err != nil {
@@ -59,7 +59,7 @@ func (c *call) v2Topic() error {
 			configs[e.Key] = e.Value
 		}
 	}
-	return c.okV2(object{"name": t.Name, "configs": configs, "partitions": each(c.placesOf(t), place.v2)})
+	return c.okV2(object{"name": t.Name, "configs": configs, "partitions": each(c.assignmentsOf(t), assignment.v2)})
 }
 
 func (c *call) v2Partitions() error {
@@ -67,7 +67,7 @@ func (c *call) v2Partitions() error {
 	if err != nil {
 		return err
 	}
-	return c.okV2(each(c.placesOf(t), place.v2))
+	return c.okV2(each(c.assignmentsOf(t), assignment.v2))
 }
 
 func (c *call) v2Partition() error {
@@ -75,7 +75,7 @@ func (c *call) v2Partition() error {
 	if err != nil {
 		return err
 	}
-	return c.okV2(c.placeOf(t, p).v2())
+	return c.okV2(c.assignmentOf(t, p).v2())
 }
 
 func (c *call) v2Offsets() error {
@@ -90,7 +90,7 @@ func (c *call) v2Offsets() error {
 	return c.okV2(object{"beginning_offset": start, "end_offset": end})
 }
 
-// ends are those of a log: its records lie in [start, end).
+// ends returns the offset range of a partition, [start, end).
 func (c *call) ends(tp client.TopicPartition) (start, end record.Offset, err error) {
 	a, err := c.client().Offsets(c.Context(),
 		client.OffsetQuery{Topic: tp.Topic, Partition: tp.Partition, TimestampMs: client.TimestampEarliest},
@@ -101,7 +101,7 @@ func (c *call) ends(tp client.TopicPartition) (start, end record.Offset, err err
 	return a[0].Offset, a[1].Offset, cmp.Or(a[0].Err, a[1].Err)
 }
 
-func (p place) v2() object {
+func (p assignment) v2() object {
 	replicas := each(p.replicas, func(m record.MemberID) object {
 		return object{"broker": m, "leader": m == p.leader, "in_sync": slices.Contains(p.inSync, m)}
 	})

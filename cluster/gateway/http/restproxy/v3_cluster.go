@@ -28,7 +28,7 @@ func (c *call) clusterData() object {
 
 func (c *call) brokers() error { return c.collection("KafkaBroker", each(c.members(), c.brokerData)) }
 
-// memberOfPath also finds one that is away: replicas link to it.
+// memberOfPath also finds a broker that is down, because replicas link to it.
 func (c *call) memberOfPath() (member, error) {
 	for _, m := range c.Port.Cluster(c.Who).Members {
 		if strconv.FormatUint(uint64(m.ID), 10) == c.PathValue("broker") {
@@ -48,7 +48,7 @@ func (c *call) broker() error {
 
 func (c *call) brokerData(m member) object {
 	at := c.root().in("brokers", m.id)
-	host, port, _ := net.SplitHostPort(m.address) // both are null without a Kafka door
+	host, port, _ := net.SplitHostPort(m.address) // both are null without a Kafka listener
 	number, _ := strconv.Atoi(port)
 	return at.resource("KafkaBroker", object{
 		"broker_id": m.id, "host": orNull(host), "port": orNull(number), "rack": orNull(m.rack),
@@ -62,7 +62,7 @@ func (c *call) brokerReplicas() error {
 		return err
 	}
 	var data []object
-	for _, p := range c.placesOf(c.Port.Topics(c.Who)...) {
+	for _, p := range c.assignmentsOf(c.Port.Topics(c.Who)...) {
 		if slices.Contains(p.replicas, m.id) {
 			data = append(data, c.replicaData(p, m.id))
 		}
@@ -84,7 +84,7 @@ func (c *call) configsOfCluster() ([]object, error) {
 	return configData(c.root(), "broker-configs", "KafkaClusterConfig", entries, object{"config_type": "BROKER"}), err
 }
 
-func (c *call) partitionSpot(topic string, p record.Partition) spot {
+func (c *call) partitionLocator(topic string, p record.Partition) locator {
 	return c.root().in("topics", topic).in("partitions", p)
 }
 
@@ -93,27 +93,27 @@ func (c *call) partitions() error {
 	if err != nil {
 		return err
 	}
-	return c.collection("KafkaPartition", each(c.placesOf(t), c.partitionData))
+	return c.collection("KafkaPartition", each(c.assignmentsOf(t), c.partitionData))
 }
 
-func (c *call) placeOfPath() (place, error) {
+func (c *call) assignmentOfPath() (assignment, error) {
 	t, p, err := c.partitionOfPath(notFound)
 	if err != nil {
-		return place{}, err
+		return assignment{}, err
 	}
-	return c.placeOf(t, p), nil
+	return c.assignmentOf(t, p), nil
 }
 
 func (c *call) partition() error {
-	p, err := c.placeOfPath()
+	p, err := c.assignmentOfPath()
 	if err != nil {
 		return err
 	}
 	return c.ok(c.partitionData(p))
 }
 
-func (c *call) partitionData(p place) object {
-	at := c.partitionSpot(p.topic, p.partition)
+func (c *call) partitionData(p assignment) object {
+	at := c.partitionLocator(p.topic, p.partition)
 	data := object{
 		"topic_name": p.topic, "partition_id": p.partition, "replicas": at.related("/replicas"), "reassignment": at.related("/reassignment"),
 	}
@@ -124,21 +124,21 @@ func (c *call) partitionData(p place) object {
 }
 
 func (c *call) replicasOfPath() ([]object, error) {
-	p, err := c.placeOfPath()
+	p, err := c.assignmentOfPath()
 	return each(p.replicas, func(m record.MemberID) object { return c.replicaData(p, m) }), err
 }
 
-func (c *call) replicaData(p place, m record.MemberID) object {
-	return c.partitionSpot(p.topic, p.partition).in("replicas", m).resource("KafkaReplica", object{
+func (c *call) replicaData(p assignment, m record.MemberID) object {
+	return c.partitionLocator(p.topic, p.partition).in("replicas", m).resource("KafkaReplica", object{
 		"topic_name": p.topic, "partition_id": p.partition, "broker_id": m, "is_leader": m == p.leader,
 		"is_in_sync": slices.Contains(p.inSync, m), "broker": c.root().in("brokers", m).related(""),
 	})
 }
 
-// reassignments are those of one partition, or with "-" in the place of a name of all.
+// reassignments lists those of one partition, or of all if the path has "-" in place of a name.
 func (c *call) reassignments() error {
 	if c.PathValue("partition") != "-" {
-		p, err := c.placeOfPath()
+		p, err := c.assignmentOfPath()
 		switch {
 		case err != nil:
 			return err
@@ -155,12 +155,12 @@ func (c *call) reassignments() error {
 		}
 		topics = []broker.Topic{t}
 	}
-	moving := slices.DeleteFunc(c.placesOf(topics...), func(p place) bool { return len(p.next) == 0 })
+	moving := slices.DeleteFunc(c.assignmentsOf(topics...), func(p assignment) bool { return len(p.next) == 0 })
 	return c.collection("KafkaReassignment", each(moving, c.reassignmentData))
 }
 
-func (c *call) reassignmentData(p place) object {
-	at := c.partitionSpot(p.topic, p.partition)
+func (c *call) reassignmentData(p assignment) object {
+	at := c.partitionLocator(p.topic, p.partition)
 	return at.below("reassignment").resource("KafkaReassignment", object{
 		"topic_name": p.topic, "partition_id": p.partition, "replicas": at.related("/replicas"),
 		"adding_replicas": without(p.next, p.replicas), "removing_replicas": without(p.replicas, p.next),

@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// groupsOfCluster passes over a group that is gone by now, or that who asks may list and not describe.
+// groupsOfCluster skips a group that was deleted meanwhile, or that the caller may list but not describe.
 func (c *call) groupsOfCluster() (data []object, err error) {
 	listed, err := c.client().Groups(c.Context())
 	if err != nil {
@@ -42,12 +42,12 @@ func (c *call) group() error {
 	return c.ok(c.groupData(g))
 }
 
-func (c *call) groupSpot(g client.GroupDescription) spot {
+func (c *call) groupLocator(g client.GroupDescription) locator {
 	return c.root().in("consumer-groups", g.Name)
 }
 
 func (c *call) groupData(g client.GroupDescription) object {
-	at := c.groupSpot(g)
+	at := c.groupLocator(g)
 	return at.resource("KafkaConsumerGroup", object{
 		"consumer_group_id": g.Name, "is_simple": g.ProtocolType == "", "partition_assignor": g.Protocol,
 		"state": strings.ToUpper(strings.Replace(g.State, "Rebalance", "_Rebalance", 1)), "type": "CLASSIC", "is_mixed_consumer_group": false,
@@ -59,7 +59,7 @@ func (c *call) groupData(g client.GroupDescription) object {
 func (c *call) consumersOfPath() ([]object, error) {
 	g, err := c.groupOfPath()
 	return each(g.Members, func(m client.GroupMember) object {
-		at := c.groupSpot(g).in("consumers", m.ID)
+		at := c.groupLocator(g).in("consumers", m.ID)
 		return at.resource("KafkaConsumer", object{
 			"consumer_group_id": g.Name, "consumer_id": m.ID, "instance_id": orNull(m.Instance), "client_id": m.ClientID,
 			"assignments": at.related("/assignments"),
@@ -78,16 +78,16 @@ func (c *call) assignmentsOfPath() ([]object, error) {
 	}
 	m := g.Members[i]
 	return each(m.Partitions, func(p client.TopicPartition) object {
-		at := c.groupSpot(g).in("consumers", m.ID).in("assignments", p.Topic).in("partitions", p.Partition)
+		at := c.groupLocator(g).in("consumers", m.ID).in("assignments", p.Topic).in("partitions", p.Partition)
 		return at.resource("KafkaConsumerAssignment", object{
 			"consumer_group_id": g.Name, "consumer_id": m.ID, "topic_name": p.Topic, "partition_id": p.Partition,
-			"partition": c.partitionSpot(p.Topic, p.Partition).related(""),
-			"lag":       c.groupSpot(g).in("lags", p.Topic).in("partitions", p.Partition).related(""),
+			"partition": c.partitionLocator(p.Topic, p.Partition).related(""),
+			"lag":       c.groupLocator(g).in("lags", p.Topic).in("partitions", p.Partition).related(""),
 		})
 	}), nil
 }
 
-// lag is how far a group is behind in a partition in which it has committed. by is zero where no member has the partition.
+// lag is a group's lag in a partition with a committed offset. by is zero if no member has the partition.
 type lag struct {
 	client.GroupOffset
 	end, records record.Offset
@@ -129,7 +129,7 @@ func (c *call) lagsOfGroup() (g client.GroupDescription, lags []lag, err error) 
 func (c *call) lagsOfPath() ([]object, error) {
 	g, lags, err := c.lagsOfGroup()
 	return each(lags, func(l lag) object {
-		return c.groupSpot(g).in("lags", l.Topic).in("partitions", l.Partition).resource("KafkaConsumerLag", object{
+		return c.groupLocator(g).in("lags", l.Topic).in("partitions", l.Partition).resource("KafkaConsumerLag", object{
 			"consumer_group_id": g.Name, "topic_name": l.Topic, "partition_id": l.Partition, "current_offset": l.Offset,
 			"log_end_offset": l.end, "lag": l.records, "consumer_id": l.by.ID, "instance_id": orNull(l.by.Instance), "client_id": l.by.ClientID,
 		})
@@ -151,7 +151,7 @@ func (c *call) lagSummary() error {
 			most = l
 		}
 	}
-	at := c.groupSpot(g)
+	at := c.groupLocator(g)
 	consumer := at.related("/consumers")
 	if most.by.ID != "" {
 		consumer = at.in("consumers", most.by.ID).related("")
@@ -160,6 +160,6 @@ func (c *call) lagSummary() error {
 		"consumer_group_id": g.Name, "total_lag": total, "max_lag": most.records, "max_lag_topic_name": most.Topic,
 		"max_lag_partition_id": most.Partition, "max_lag_consumer_id": most.by.ID, "max_lag_instance_id": orNull(most.by.Instance),
 		"max_lag_client_id": most.by.ClientID, "max_lag_consumer": consumer,
-		"max_lag_partition": c.partitionSpot(most.Topic, most.Partition).related(""),
+		"max_lag_partition": c.partitionLocator(most.Topic, most.Partition).related(""),
 	}))
 }

@@ -21,12 +21,13 @@ import (
 )
 
 const (
-	// maxObjectBytes bounds one record, as JSON, of a body that goes on.
+	// maxObjectBytes bounds the JSON of one record in a streamed body.
 	maxObjectBytes = 4 << 20
-	// keptObjectBytes is the size beyond which an object's buffer is not kept for the next: nothing counts it while the client is silent.
+	// keptObjectBytes is the size above which a buffer is not reused for the next object: no budget counts it while the client is
+	// idle.
 	keptObjectBytes = 64 << 10
-	// maxUnanswered is how many records of one request may wait for their answers.
-	maxUnanswered = 1024
+	// maxInFlight is how many records of one request may be in flight.
+	maxInFlight = 1024
 
 	recordLike = `{"key":{"type":"STRING","data":"ada"},"value":{"type":"JSON","data":{"total":12}}}`
 )
@@ -52,20 +53,20 @@ type v3Data struct {
 	Data     json.RawMessage `json:"data"`
 }
 
-// report is the answer for one record. It is whole when delivered has told, or at once where that is nil.
+// report is the result of one record. It is complete when delivered has a value, or at once if delivered is nil.
 type report struct {
 	fields    object
-	refusal   error
+	apiError  error
 	delivered chan client.Delivery
 }
 
-// v3Produce answers each object of the body with one, in their order. A body that says how long it is is read first: its client
-// may not read before it has sent all.
+// v3Produce responds to each object of the body with one object, in order. A body with a Content-Length is read first: its client
+// may not read before it has sent everything.
 func (c *call) v3Produce() (err error) {
 	if err := c.mayWrite(c.PathValue("topic")); err != nil {
 		return err
 	}
-	if err := c.Moves(router.Produce); err != nil {
+	if err := c.Throttle(router.Produce); err != nil {
 		return err
 	}
 	if c.ContentLength < 0 {
@@ -76,7 +77,7 @@ func (c *call) v3Produce() (err error) {
 		if err != nil {
 			return err
 		}
-		return c.produceAll(&objects{from: c.Records(), most: maxObjectBytes, goesOn: true}, out)
+		return c.produceAll(&objects{from: c.Records(), most: maxObjectBytes, streamed: true}, out)
 	}
 	body, err := c.Bytes()
 	if err != nil {
@@ -102,7 +103,7 @@ func (c *call) v3Produce() (err error) {
 }
 
 func unreadable(err error) error {
-	if _, ok := errors.AsType[*refusal](err); ok || errors.Is(err, router.ErrBusy) {
+	if _, ok := errors.AsType[*apiError](err); ok || errors.Is(err, router.ErrBusy) {
 		return err
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -111,17 +112,17 @@ func unreadable(err error) error {
 	return refuse(badRequest, "the body cannot be read: %.200v; send records like %s", err, recordLike)
 }
 
-// produceAll reads on while answers are awaited, so that records share batches.
+// produceAll keeps reading while earlier records are in flight, so that records share batches.
 func (c *call) produceAll(in *objects, out *router.Stream) error {
-	reports := make(chan report, maxUnanswered)
+	reports := make(chan report, maxInFlight)
 	var answering sync.WaitGroup
 	answering.Go(func() {
 		for r := range reports {
 			if len(r.delivered) == 0 {
-				_ = out.Flush() // an error has ended the request, and so the reading
+				_ = out.Flush() // an error has canceled the request, and so the reading
 			}
 			if fields, err := r.await(); err != nil {
-				_ = out.Add("", refusalOf(err, unknownTopicOfV3)) // likewise
+				_ = out.Add("", apiErrorOf(err, unknownTopicOfV3)) // likewise
 			} else {
 				_ = out.Add("", fields)
 			}
@@ -136,23 +137,23 @@ func (c *call) produceAll(in *objects, out *router.Stream) error {
 		text, size, err := in.next()
 		switch {
 		case c.Context().Err() != nil:
-			reports <- report{refusal: context.Cause(c.Context())}
+			reports <- report{apiError: context.Cause(c.Context())}
 		case err == nil:
 			reports <- c.produce(s, text, in.held(size))
 			continue
 		case err != io.EOF:
-			reports <- report{refusal: unreadable(err)} // nobody knows where the next begins
+			reports <- report{apiError: unreadable(err)} // the start of the next object is unknown
 		}
 		return nil
 	}
 }
 
-// produce writes one object of the body, and releases the bytes that are held for it alone once the record is out of hand.
+// produce writes one object of the body, and releases its bytes from the budget once the record is done.
 func (c *call) produce(s *schemas, text []byte, held int) report {
 	r, fields, err := c.recordOf(s, text)
 	if err != nil {
 		c.Release(held)
-		return report{refusal: err}
+		return report{apiError: err}
 	}
 	delivered := make(chan client.Delivery, 1)
 	c.client().ProduceAsync(c.Context(), r, func(d client.Delivery) {
@@ -165,7 +166,7 @@ func (c *call) produce(s *schemas, text []byte, held int) report {
 // await blocks for deliveryTimeout at most.
 func (r report) await() (object, error) {
 	if r.delivered == nil {
-		return nil, r.refusal
+		return nil, r.apiError
 	}
 	d := <-r.delivered
 	r.fields["partition_id"], r.fields["offset"] = d.Partition, d.Offset
@@ -206,7 +207,7 @@ func (c *call) recordOf(s *schemas, text []byte) (r client.Record, fields object
 	return r.At(p), fields, err
 }
 
-// bytesOf encodes a key or a value, and tells of it in the fields of the answer.
+// bytesOf encodes a key or a value, and describes it in the fields of the response.
 func (c *call) bytesOf(s *schemas, part string, d *v3Data, fields object) (b []byte, err error) {
 	if d == nil {
 		return nil, nil
@@ -242,15 +243,15 @@ func (c *call) bytesOf(s *schemas, part string, d *v3Data, fields object) (b []b
 	return b, err
 }
 
-// objects splits a body into values of JSON, with anything or nothing of white space between them.
+// objects splits a body into JSON values, with optional white space between them.
 type objects struct {
 	from       io.Reader
-	goesOn     bool // else the body is held as a whole
-	most, left int  // bytes of one
+	streamed   bool // otherwise the body is held as a whole
+	most, left int  // bytes of one object
 	decoder    *json.Decoder
 }
 
-// next returns an object and how many bytes of the body it has taken, or io.EOF behind the last.
+// next returns an object and how many bytes of the body it took, or io.EOF after the last.
 func (o *objects) next() (text json.RawMessage, size int, err error) {
 	if o.decoder == nil {
 		o.decoder = json.NewDecoder(o)
@@ -266,9 +267,9 @@ func (o *objects) next() (text json.RawMessage, size int, err error) {
 	return text, size, err
 }
 
-// held is how much is held for an object alone.
+// held is how many bytes of the budget belong to one object.
 func (o *objects) held(size int) int {
-	if o.goesOn {
+	if o.streamed {
 		return size
 	}
 	return 0
@@ -277,7 +278,7 @@ func (o *objects) held(size int) int {
 // Read implements io.Reader.
 func (o *objects) Read(b []byte) (int, error) {
 	if o.left == 0 {
-		return 0, refuse(tooLarge, "a record of a body that goes on may have %d bytes of JSON; send it in a request of its own", o.most)
+		return 0, refuse(tooLarge, "a record of a streamed body may have %d bytes of JSON; send it in a request of its own", o.most)
 	}
 	n, err := o.from.Read(b[:min(len(b), o.left)])
 	o.left -= n

@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// cloudID may stand before the id of the cluster. Confluent's Terraform provider takes no id without it.
+// cloudID is an optional prefix of the cluster id. Confluent's Terraform provider accepts no id without it.
 const cloudID = "lkc-"
 
-// inCluster refuses a path that names another cluster.
+// inCluster rejects a path that names another cluster.
 func inCluster(route func(*call) error) func(*call) error {
 	return func(c *call) error {
 		if named, id := c.PathValue("cluster"), c.Port.Cluster(c.Who).ID; named != "" && named != id && named != cloudID+id {
@@ -21,10 +21,10 @@ func inCluster(route func(*call) error) func(*call) error {
 	}
 }
 
-// spot is where a resource of v3 is: its URL, and its name as Confluent writes those.
-type spot struct{ cluster, url, name string }
+// locator locates a v3 resource: its URL, and its Confluent resource name (CRN).
+type locator struct{ cluster, url, name string }
 
-// clustersURL keeps to the prefix that the client has used.
+// clustersURL keeps the prefix that the client has used.
 func (c *call) clustersURL() string {
 	if strings.HasPrefix(c.URL.Path, cloudPrefix+"/") {
 		return origin(c.Request, c.Host) + cloudPrefix + "/v3/clusters"
@@ -32,32 +32,32 @@ func (c *call) clustersURL() string {
 	return origin(c.Request, c.Host) + "/v3/clusters"
 }
 
-func (c *call) root() spot {
+func (c *call) root() locator {
 	id := c.PathValue("cluster")
 	if id == "" {
 		id = c.Port.Cluster(c.Who).ID
 	}
-	return spot{id, c.clustersURL() + "/" + url.PathEscape(id), "crn:///kafka=" + id}
+	return locator{id, c.clustersURL() + "/" + url.PathEscape(id), "crn:///kafka=" + id}
 }
 
-// in is one of a collection, such as "topics".
-func (s spot) in(collection string, id any) spot {
+// in locates an item of a collection, such as "topics".
+func (s locator) in(collection string, id any) locator {
 	escaped := url.PathEscape(fmt.Sprint(id))
 	s.url += "/" + collection + "/" + escaped
 	s.name += "/" + strings.TrimSuffix(collection, "s") + "=" + escaped
 	return s
 }
 
-// below is the only one of its kind, such as "lag-summary".
-func (s spot) below(name string) spot {
-	return spot{s.cluster, s.url + "/" + name, s.name + "/" + name}
+// below locates a singleton, such as "lag-summary".
+func (s locator) below(name string) locator {
+	return locator{s.cluster, s.url + "/" + name, s.name + "/" + name}
 }
 
-// related is a link to it, or to what lies below it.
-func (s spot) related(below string) object { return object{"related": s.url + below} }
+// related is a link to the resource, or to a path below it.
+func (s locator) related(below string) object { return object{"related": s.url + below} }
 
-// resource adds to fields what each resource has.
-func (s spot) resource(kind string, fields object) object {
+// resource adds the fields that every resource has.
+func (s locator) resource(kind string, fields object) object {
 	fields["kind"], fields["cluster_id"] = kind, s.cluster
 	fields["metadata"] = object{"self": s.url, "resource_name": s.name}
 	return fields
@@ -65,7 +65,7 @@ func (s spot) resource(kind string, fields object) object {
 
 func (c *call) ok(v any) error { return c.JSON(http.StatusOK, v) }
 
-// collection answers with a list, which always has one page.
+// collection responds with a list, which always has one page.
 func (c *call) collection(kind string, data []object) error {
 	self := origin(c.Request, c.Host) + c.URL.RequestURI()
 	return c.ok(object{"kind": kind + "List", "metadata": object{"self": self, "next": nil}, "data": append([]object{}, data...)})
@@ -82,7 +82,7 @@ func listOf(kind string, find func(*call) ([]object, error)) func(*call) error {
 	}
 }
 
-// oneOf is the route of a resource of a collection: of the one whose fields are as the path says.
+// oneOf is the route of one item of a collection: the one whose fields match the path.
 func oneOf(what string, find func(*call) ([]object, error), wildcards by) func(*call) error {
 	return func(c *call) error {
 		data, err := find(c)
@@ -99,10 +99,10 @@ func oneOf(what string, find func(*call) ([]object, error), wildcards by) func(*
 	}
 }
 
-// by says which wildcards of a path name which fields.
+// by maps the wildcards of a path to fields.
 type by map[string]string
 
-// capitals is a word as v3 has them: DESCRIBE_CONFIGS.
+// capitals spells a name as v3 does: DESCRIBE_CONFIGS.
 func capitals(word fmt.Stringer) string {
 	return strings.ToUpper(strings.ReplaceAll(word.String(), "-", "_"))
 }

@@ -70,7 +70,7 @@ func TestAdministration(t *testing.T) {
 }
 
 // Goal: each link of v3 leads somewhere, all routes that read are reached so, and groups are told as they are. Method: follow all
-// links from the list of clusters and from that of lags, to which none leads, in a member with a topic and a group at work.
+// links from the list of clusters and from that of lags, to which none leads, in a node with a topic and a group at work.
 func TestLinksLeadEverywhere(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, cluster.Config{})
@@ -116,7 +116,7 @@ func TestLinksLeadEverywhere(t *testing.T) {
 }
 
 // Goal: records of v3 are answered one by one and in order, also while the body goes on; a bad one costs only itself, and the
-// member closes under an open stream. Method: bodies with a length, and one through a pipe that waits for each answer.
+// node closes under an open stream. Method: bodies with a length, and one through a pipe that waits for each response.
 func TestProduceStreams(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, cluster.Config{})
@@ -199,7 +199,7 @@ func (w world) stream(request string) func(send, has string) {
 	answers := bufio.NewReader(a.Body)
 	return func(send, has string) {
 		w.t.Helper()
-		_, _ = io.WriteString(sender, send) // the answer tells
+		_, _ = io.WriteString(sender, send) // the response tells
 		line, err := answers.ReadString('\n')
 		for line == "\n" {
 			line, err = answers.ReadString('\n')

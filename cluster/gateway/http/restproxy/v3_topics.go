@@ -90,7 +90,7 @@ func (c *call) createTopic() error {
 	return c.JSON(http.StatusCreated, data)
 }
 
-// only awaits the answer of the port to one question.
+// only waits for the port's response to a request with one item.
 func only[A any](c *call, ask func(done func([]A))) (a A, err error) {
 	all, err := broker.Await(c.Context(), ask)
 	if err != nil {
@@ -141,8 +141,8 @@ var sourceNames = map[config.Source]string{
 	config.SourceTopic: "DYNAMIC_TOPIC_CONFIG", config.SourceBroker: "STATIC_BROKER_CONFIG", config.SourceDefault: "DEFAULT_CONFIG",
 }
 
-// configData gives each entry the fields that say whose it is.
-func configData(of spot, collection, kind string, entries []config.Entry, whose object) []object {
+// configData adds to each entry the fields that identify its resource.
+func configData(of locator, collection, kind string, entries []config.Entry, whose object) []object {
 	return each(entries, func(e config.Entry) object {
 		synonyms := []object{{"name": e.Key, "value": e.Value, "source": sourceNames[e.Source]}}
 		if e.Source != config.SourceDefault {
@@ -187,7 +187,7 @@ func (c *call) alterConfigs() error {
 	return c.alter(body.Validate, body.Changes...)
 }
 
-// alter makes all changes of the path's topic, or none.
+// alter applies all changes to the topic in the path, or none.
 func (c *call) alter(validateOnly bool, changes ...configChange) error {
 	a := broker.AlterConfig{Type: broker.ResourceTopic, Name: c.PathValue("topic")}
 	for _, change := range changes {

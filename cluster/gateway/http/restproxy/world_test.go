@@ -20,7 +20,7 @@ import (
 // patience bounds every wait of these tests.
 const patience = 2 * time.Minute
 
-// world is a member, and somebody who asks it. Each answer is held to the OpenAPI document.
+// world is a node, and somebody the caller it. Each response is held to the OpenAPI document.
 type world struct {
 	*cluster.Member
 	t       *testing.T
@@ -95,7 +95,7 @@ func (w world) ask(request, body string) (status int, answer string) {
 	return a.StatusCode, string(b)
 }
 
-// want asks, and fails unless the answer has a status, or an error_code, and all of some texts.
+// want asks, and fails unless the response has a status, or an error_code, and all of some texts.
 func (w world) want(request, body string, code int, has ...string) string {
 	w.t.Helper()
 	status, answer := w.ask(request, body)
@@ -133,7 +133,7 @@ func (w world) instance(group, name, format, settings string) string {
 	return "/consumers/" + group + "/instances/" + name
 }
 
-// poll returns the values of one answer.
+// poll returns the values of one response.
 func (w world) poll(instance, query string) (values []string) {
 	w.t.Helper()
 	var records []struct{ Value json.RawMessage }

@@ -16,26 +16,27 @@ import (
 // MaxBodyBytes bounds one body.
 const MaxBodyBytes = 16 << 20
 
-// BodyPatience is how long a body may take to arrive. The pause of a quota does not count.
+// BodyPatience is how long a body may take to arrive. Throttling does not count.
 const BodyPatience = 10 * time.Second
 
-// Bytes reads the body as it is, whatever type the request names. Errors: fault.RecordListTooLarge,
-// fault.ThrottlingQuotaExceeded, fault.InvalidRequest.
+// Bytes reads the body unchanged, whatever its Content-Type. Errors: fault.RecordListTooLarge, fault.ThrottlingQuotaExceeded,
+// fault.InvalidRequest.
 func (c *Call) Bytes() ([]byte, error) {
 	if coding := c.Header.Get("Content-Encoding"); coding != "" && coding != "identity" {
 		return nil, fault.New(fault.InvalidRequest, "the body has the encoding %.20q", coding).WithHint("send it as it is")
 	}
-	b, err := io.ReadAll(charged{c})
+	b, err := io.ReadAll(meteredBody{c})
 	if err != nil && fault.CodeOf(err) == fault.Unknown {
 		err = fault.New(fault.InvalidRequest, "the body has not arrived: %v", err).WithHint("send less at a time")
 	}
 	return b, err
 }
 
-// Decode reads a body of JSON, and refuses keys that into does not have. No body is {}. like is an example for the error.
+// Decode reads a JSON body, and rejects keys that into does not have. An empty body is {}. like is an example for the error
+// message.
 func (c *Call) Decode(into any, like string) error { return c.decode(into, like, true) }
 
-// DecodeLoosely is Decode for a form that others define: it passes over keys that it does not know.
+// DecodeLoosely is Decode for a format that another project defines: it ignores unknown keys.
 func (c *Call) DecodeLoosely(into any, like string) error { return c.decode(into, like, false) }
 
 func (c *Call) decode(into any, like string, strict bool) error {
@@ -50,7 +51,7 @@ func (c *Call) decode(into any, like string, strict bool) error {
 	return nil
 }
 
-// Unmarshal reads one value of JSON, and says what is wrong without naming types of Go. strict refuses unknown keys.
+// Unmarshal reads one JSON value. Its errors name no Go types. strict rejects unknown keys.
 func Unmarshal(b []byte, into any, strict bool) error {
 	if !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0 {
 		return errors.New("it is not text in UTF-8")
@@ -72,16 +73,16 @@ func Unmarshal(b []byte, into any, strict bool) error {
 	case err != nil:
 		return fmt.Errorf("%.200s", strings.TrimPrefix(err.Error(), "json: "))
 	case len(bytes.TrimSpace(b[d.InputOffset():])) > 0:
-		return errors.New("it goes on behind its JSON")
+		return errors.New("it has more data after its JSON")
 	}
 	return nil
 }
 
-// charged is a body that is bounded and counted.
-type charged struct{ c *Call }
+// meteredBody reads a body, and counts it against its size limit, the memory budget and the quota.
+type meteredBody struct{ c *Call }
 
 // Read implements io.Reader.
-func (r charged) Read(b []byte) (n int, err error) {
+func (r meteredBody) Read(b []byte) (n int, err error) {
 	c := r.c
 	if c.ContentLength <= MaxBodyBytes {
 		n, err = c.Body.Read(b)

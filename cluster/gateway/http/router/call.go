@@ -12,42 +12,43 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// The types of answers.
+// The media types of responses.
 const (
 	JSONType   = "application/json"
 	LinesType  = "application/x-ndjson"
 	EventsType = "text/event-stream"
 )
 
-// Call is one request. Its context ends after the patience of its set, unless it has become a Stream.
+// Call is one request. Its context ends after the timeout of its set, unless it has become a Stream.
 type Call struct {
 	*http.Request
-	*Guest
-	// Writer is for the headers of the answer, and for an answer that is no JSON.
+	*Caller
+	// Writer is for the response's headers, and for a response that is not JSON.
 	Writer http.ResponseWriter
-	// Port is the guarded one. It is nil in Set.Refuse for a request that was not let in.
+	// Port is the guarded port. It is nil in Set.Refuse for a request that was not admitted.
 	Port broker.Port
 	// Out writes the response in a set that is Streaming, and is nil in others.
 	Out *StreamWriter
 
-	d         *Router
-	unhurried *http.Request // with the context that has no deadline
-	set       *Set
-	giveUp    context.CancelFunc
-	produces  bool // the body counts for the quota
-	stream    *Stream
+	d          *Router
+	noDeadline *http.Request // with the context that has no deadline
+	set        *Set
+	cancel     context.CancelFunc
+	produces   bool // the body counts for the quota
+	stream     *Stream
 }
 
-// beginPatience has the deadlines of the context and of the answer count from now.
-func (c *Call) beginPatience() {
-	c.giveUp()
-	ctx, giveUp := context.WithTimeout(c.unhurried.Context(), c.set.Patience)
-	c.Request, c.giveUp = c.WithContext(ctx), giveUp
-	// A connection that takes no deadline is closed, which the answer finds out.
-	_ = http.NewResponseController(c.Writer).SetWriteDeadline(time.Now().Add(c.set.Patience + c.set.WriteGrace))
+// startTimeout restarts the timeouts of the context and of the response.
+func (c *Call) startTimeout() {
+	c.cancel()
+	ctx, cancel := context.WithTimeout(c.noDeadline.Context(), c.set.Timeout)
+	c.Request, c.cancel = c.WithContext(ctx), cancel
+	// This fails only on a closed connection, where writing the response fails too.
+	_ = http.NewResponseController(c.Writer).SetWriteDeadline(time.Now().Add(c.set.Timeout + c.set.WriteGrace))
 }
 
-// Cause returns why the call's context ended in place of an error without a fault code, which is then most likely a consequence.
+// Cause replaces an error without a fault code by the cause of the call's context, if that has ended: the error most likely
+// follows from it.
 func (c *Call) Cause(err error) error {
 	if c.Context().Err() != nil && fault.CodeOf(err) == fault.Unknown {
 		return context.Cause(c.Context())
@@ -55,35 +56,35 @@ func (c *Call) Cause(err error) error {
 	return err
 }
 
-// Need says why who asks may not do something to the cluster.
+// Need returns an error unless the caller may do op on the cluster.
 func (c *Call) Need(op access.Operation) error {
 	return c.Port.Authorize(c.Who, op, access.Resource{Kind: access.Cluster, Name: access.ClusterName})
 }
 
-// Flag reports whether the query has a name alone, or with a value other than 0 and false, in any case.
+// Flag reports whether the query has a parameter without a value, or with one other than 0 and false (in any case).
 func (c *Call) Flag(name string) bool {
 	v, ok := c.URL.Query()[name]
 	return ok && !strings.EqualFold(v[0], "false") && v[0] != "0"
 }
 
-// JSON is the whole answer, of the type application/json unless the header has one. It returns nil, for a route to return.
+// JSON sends a whole response, as application/json unless Content-Type is set. It returns nil, for a route to return.
 func (c *Call) JSON(status int, v any) error {
 	if h := c.Writer.Header(); h.Get("Content-Type") == "" {
 		h.Set("Content-Type", JSONType)
 	}
 	c.Writer.WriteHeader(status)
-	_, _ = c.Writer.Write(append(AppendJSON(nil, v), '\n')) // the client has gone
+	_, _ = c.Writer.Write(append(AppendJSON(nil, v), '\n')) // the client has disconnected
 	return nil
 }
 
-// Done answers 204. It returns nil, for a route to return.
+// Done responds with 204. It returns nil, for a route to return.
 func (c *Call) Done() error {
 	c.Writer.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
 func (c *Call) release() {
-	defer c.giveUp()
+	defer c.cancel()
 	c.ReleaseAll()
 	if c.stream != nil {
 		c.stream.close()
@@ -91,7 +92,7 @@ func (c *Call) release() {
 	}
 }
 
-// Error is a refusal as clients get it.
+// Error is the body of an error response.
 type Error struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
@@ -102,11 +103,11 @@ type failure struct {
 	Error Error `json:"error"`
 }
 
-// Refusal is the HTTP status and the words for an error.
-func Refusal(err error) (status int, e Error) {
+// StatusOf returns the HTTP status and the body for an error.
+func StatusOf(err error) (status int, e Error) {
 	if fault.CodeOf(err) == fault.Unknown && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)) {
-		err = fault.New(fault.RequestTimedOut, "there was no answer in time, and a change may have been made").
-			WithHint("ask again, and see `millstream cluster health`")
+		err = fault.New(fault.RequestTimedOut, "the request timed out, and a change may have been made").
+			WithHint("retry, and see `millstream cluster health`")
 	}
 	code := fault.CodeOf(err)
 	e = Error{Code: code.Reason(), Message: err.Error()}
@@ -118,8 +119,8 @@ func Refusal(err error) (status int, e Error) {
 	return code.HTTP(), e
 }
 
-// AskForLogin sets the headers that belong to a 401.
-func AskForLogin(w http.ResponseWriter) {
+// Challenge sets the WWW-Authenticate headers of a 401.
+func Challenge(w http.ResponseWriter) {
 	w.Header().Set("WWW-Authenticate", `Basic realm="millstream", charset="UTF-8"`)
 	w.Header().Add("WWW-Authenticate", `Bearer realm="millstream"`)
 }

@@ -16,18 +16,19 @@ const DocumentPath = "/api/openapi.json"
 //go:embed openapi.json
 var head []byte
 
-// document is the whole, or a set's part of it.
+// document is the whole OpenAPI document, or one set's part of it.
 type document struct {
 	OpenAPI    string                                `json:"openapi"`
 	Info       json.RawMessage                       `json:"info"`
 	Security   json.RawMessage                       `json:"security"`
 	Paths      map[string]map[string]json.RawMessage `json:"paths"`
 	Components map[string]map[string]json.RawMessage `json:"components"`
-	// Mounted is the patterns that are served, to which tests hold Paths.
+	// Mounted lists the served patterns, which tests compare with Paths.
 	Mounted []string `json:"x-mounted"`
 }
 
-// MountDocument adds the route that describes all sets, those mounted later too. The document is made when it is first asked for.
+// MountDocument adds the route that describes all sets, including those mounted later. The document is built on its first
+// request.
 func (d *Router) MountDocument() {
 	made := sync.OnceValues(d.document)
 	d.Mount(Set{OpenAPI: head, Routes: map[string]Route{"GET " + DocumentPath: func(c *Call) error {
@@ -75,7 +76,7 @@ func (d *document) add(text []byte) error {
 	return join(d.Components, part.Components)
 }
 
-// withDefault gives an operation the usual error, unless it has another. What is no operation stays as it is.
+// withDefault adds the default error response to an operation that has none. Anything but an operation stays unchanged.
 func withDefault(text json.RawMessage) json.RawMessage {
 	var operation, responses map[string]json.RawMessage
 	if json.Unmarshal(text, &operation) != nil || json.Unmarshal(operation["responses"], &responses) != nil ||

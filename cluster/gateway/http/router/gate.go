@@ -12,27 +12,27 @@ import (
 )
 
 const (
-	maxHeldBytes     = 256 << 20 // of all bodies in hand, and again of those that go on
+	maxHeldBytes     = 256 << 20 // of all buffered bodies, and separately of all streamed bodies
 	maxClientIDBytes = 255
 )
 
-// The refusals of a gate, for routes that tell them in a form of their own.
+// The errors of a gate, for sets that have their own error format.
 var (
 	ErrOtherOrigin = fault.New(fault.PolicyViolation, "a page of another origin may change nothing here").
-			WithHint("let its server ask, or use curl")
-	ErrBusy = fault.New(fault.ThrottlingQuotaExceeded, "too many large requests are in hand").WithHint("try again in a moment")
+			WithHint("send the request from its server, or use curl")
+	ErrBusy = fault.New(fault.ThrottlingQuotaExceeded, "too many large requests are in progress").WithHint("try again in a moment")
 )
 
-// Gate lets requests in, whatever the form of their answers. All routes behind one gate share a budget for bodies.
+// Gate admits requests: it checks their origin and authenticates them. All routes of one gate share a memory budget for bodies.
 type Gate struct {
-	// Who tells who a request is from, or why they are not let in.
+	// Who authenticates a request.
 	Who func(http.ResponseWriter, *http.Request) (broker.Who, error)
-	// Quotas count the bytes of records; nil counts nothing. Closing ends their pauses.
+	// Quotas count the bytes of records; nil counts nothing. Closing ends all throttling.
 	Quotas  listener.Quotas
 	Closing <-chan struct{}
 
-	origins        http.CrossOriginProtection
-	whole, goingOn atomic.Int64 // bytes of bodies in hand
+	origins         http.CrossOriginProtection
+	whole, streamed atomic.Int64 // bytes of bodies in memory
 }
 
 // Anonymous returns a gate that authenticates nobody, with a memory budget of its own. closeConn closes the connection after each
@@ -46,9 +46,9 @@ func Anonymous(closeConn bool) *Gate {
 	}}
 }
 
-// Guest is one request at a gate. It is safe for concurrent use, but for GoesOn.
-type Guest struct {
-	// Who asks. Its ClientID is the header X-Client-Id, or else User-Agent.
+// Caller is the caller of one request, with its share of the gate's budget. It is safe for concurrent use, except for MarkStreamed.
+type Caller struct {
+	// Who is the caller. Its ClientID is the header X-Client-Id, or else User-Agent.
 	Who broker.Who
 
 	gate   *Gate
@@ -56,35 +56,35 @@ type Guest struct {
 	held   atomic.Int64
 }
 
-// admit looks at where a request comes from, and from whom. There is a guest also with an error.
-func (g *Gate) admit(w http.ResponseWriter, r *http.Request) (guest *Guest, err error) {
-	guest = &Guest{gate: g, budget: &g.whole}
+// admit checks the origin of a request and authenticates it. The Guest is not nil even with an error.
+func (g *Gate) admit(w http.ResponseWriter, r *http.Request) (caller *Caller, err error) {
+	caller = &Caller{gate: g, budget: &g.whole}
 	if g.origins.Check(r) != nil {
-		return guest, ErrOtherOrigin
+		return caller, ErrOtherOrigin
 	}
-	if guest.Who, err = g.Who(w, r); err != nil {
-		return guest, err
+	if caller.Who, err = g.Who(w, r); err != nil {
+		return caller, err
 	}
-	id := cmp.Or(r.Header.Get("X-Client-Id"), guest.Who.ClientID)
-	guest.Who.ClientID = strings.ToValidUTF8(id[:min(len(id), maxClientIDBytes)], "")
-	return guest, nil
+	id := cmp.Or(r.Header.Get("X-Client-Id"), caller.Who.ClientID)
+	caller.Who.ClientID = strings.ToValidUTF8(id[:min(len(id), maxClientIDBytes)], "")
+	return caller, nil
 }
 
-// GoesOn says, before the body is read, that it has no deadline. Such bodies have a budget of their own: a client that stops in the
-// middle of many would else leave no room for other requests.
-func (g *Guest) GoesOn() { g.budget = &g.gate.goingOn }
+// MarkStreamed marks the body as streamed, without a deadline. Call it before reading. Streamed bodies have their own budget: a client
+// that stalls in many of them would otherwise leave no room for other requests.
+func (g *Caller) MarkStreamed() { g.budget = &g.gate.streamed }
 
-// Hold counts bytes of the body that have come, so a slow sender holds nothing that it has not sent. It returns how many the guest
-// holds, and ErrBusy where all together hold too many.
-func (g *Guest) Hold(bytes int) (held int64, err error) {
+// Hold counts bytes of the body as they arrive, so a slow sender reserves nothing that it has not sent. It returns how many bytes
+// this request holds, and ErrBusy if all requests together hold too many.
+func (g *Caller) Hold(bytes int) (held int64, err error) {
 	if g.budget.Add(int64(bytes)) > maxHeldBytes {
 		err = ErrBusy
 	}
 	return g.held.Add(int64(bytes)), err
 }
 
-// Release says that some of what Hold has counted is not in hand any more.
-func (g *Guest) Release(bytes int) { _, _ = g.Hold(-bytes) }
+// Release returns bytes that Hold has counted to the budget.
+func (g *Caller) Release(bytes int) { _, _ = g.Hold(-bytes) }
 
-// ReleaseAll says that of all of it.
-func (g *Guest) ReleaseAll() { g.budget.Add(-g.held.Swap(0)) }
+// ReleaseAll returns all of them.
+func (g *Caller) ReleaseAll() { g.budget.Add(-g.held.Swap(0)) }

@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Flow is the way that records go, and so the quota that they count for.
+// Flow is the direction of records, which selects the quota.
 type Flow bool
 
 // The flows.
@@ -20,14 +20,14 @@ const (
 	Fetch   Flow = false
 )
 
-// Count charges bytes to the guest's quota. They are paid for before the next work, not after the last: so no answer waits in memory,
-// and another connection saves nothing.
-func (g *Guest) Count(f Flow, bytes int) { g.charge(f, bytes, true) }
+// Count charges bytes to the caller's quota. Throttling comes before the next work, not after this one, so no response waits in
+// memory and a new connection does not avoid it.
+func (g *Caller) Count(f Flow, bytes int) { g.charge(f, bytes, true) }
 
-// owed is the pause that the guest is about to make.
-func (g *Guest) owed(f Flow) time.Duration { return g.charge(f, 1, false) }
+// throttleTime is the throttle time that the caller is about to wait.
+func (g *Caller) throttleTime(f Flow) time.Duration { return g.charge(f, 1, false) }
 
-func (g *Guest) charge(f Flow, bytes int, deferred bool) time.Duration {
+func (g *Caller) charge(f Flow, bytes int, deferred bool) time.Duration {
 	switch quotas := g.gate.Quotas; {
 	case quotas == nil:
 		return 0
@@ -38,59 +38,63 @@ func (g *Guest) charge(f Flow, bytes int, deferred bool) time.Duration {
 	}
 }
 
-// Pay pauses an answer that goes on for all that is owed.
-func (g *Guest) Pay(ctx context.Context, f Flow) error { return g.pause(ctx, f, g.owed(f)) }
+// AwaitQuota throttles a streaming response until the caller is within its quota.
+func (g *Caller) AwaitQuota(ctx context.Context, f Flow) error {
+	return g.pause(ctx, f, g.throttleTime(f))
+}
 
-// PayFirst pauses a request whose answer has not begun. Errors: fault.ThrottlingQuotaExceeded, that of ctx.
-func (g *Guest) PayFirst(ctx context.Context, w http.ResponseWriter, f Flow) error {
-	owed, err := g.owedFirst(w, f)
+// AwaitQuotaFirst throttles a request whose response has not begun. Errors: fault.ThrottlingQuotaExceeded, that of ctx.
+func (g *Caller) AwaitQuotaFirst(ctx context.Context, w http.ResponseWriter, f Flow) error {
+	throttleTime, err := g.throttleOrReject(w, f)
 	if err == nil {
-		err = g.pause(ctx, f, owed)
+		err = g.pause(ctx, f, throttleTime)
 	}
 	return err
 }
 
-// owedFirst refuses who owes more than one pause: the client would give up, and its request would hold a connection.
-func (g *Guest) owedFirst(w http.ResponseWriter, f Flow) (time.Duration, error) {
-	if owed := g.owed(f); owed < listener.MaxPause {
-		return owed, nil
+// throttleOrReject rejects a caller whose throttle time is MaxPause or more: the client would time out, and its request would hold a
+// connection.
+func (g *Caller) throttleOrReject(w http.ResponseWriter, f Flow) (time.Duration, error) {
+	if throttleTime := g.throttleTime(f); throttleTime < listener.MaxPause {
+		return throttleTime, nil
 	}
 	w.Header().Set("Retry-After", strconv.Itoa(int(listener.MaxPause.Seconds())))
 	return 0, fault.New(fault.ThrottlingQuotaExceeded, "this client is more than %s ahead of its quota", listener.MaxPause).
 		WithHint("try again then; `millstream quota ls` shows the rate")
 }
 
-func (g *Guest) pause(ctx context.Context, f Flow, owed time.Duration) error {
-	if !listener.Pay(ctx.Done(), g.gate.Closing, owed, func() time.Duration { return g.owed(f) }) {
+func (g *Caller) pause(ctx context.Context, f Flow, throttleTime time.Duration) error {
+	if !listener.Pay(ctx.Done(), g.gate.Closing, throttleTime, func() time.Duration { return g.throttleTime(f) }) {
 		return context.Cause(ctx)
 	}
 	return nil
 }
 
-// Moves is PayFirst for a route, before it reads the body. The call has all of its patience after it. With Produce, the body counts.
-func (c *Call) Moves(f Flow) error {
+// Throttle is AwaitQuotaFirst for a route, before it reads the body. The call's timeout restarts afterwards. With Produce, the body counts
+// for the quota.
+func (c *Call) Throttle(f Flow) error {
 	c.produces = f == Produce
-	owed, err := c.owedFirst(c.Writer, f)
-	if owed <= 0 {
+	throttleTime, err := c.throttleOrReject(c.Writer, f)
+	if throttleTime <= 0 {
 		return err
 	}
 	if c.ContentLength != 0 { // without a body, the deadline would end the request
-		_ = http.NewResponseController(c.Writer).SetReadDeadline(time.Now().Add(owed + BodyPatience)) // as in beginPatience
+		_ = http.NewResponseController(c.Writer).SetReadDeadline(time.Now().Add(throttleTime + BodyPatience)) // errors as in startTimeout
 	}
-	err = c.pause(c.unhurried.Context(), f, owed)
-	c.beginPatience()
+	err = c.pause(c.noDeadline.Context(), f, throttleTime)
+	c.startTimeout()
 	return err
 }
 
-// Records is a body of records that goes on, after Duplex. It is read no faster than the quota allows. What is read is held until the
-// route releases it.
+// Records returns a streamed body of records, after Duplex. It is read no faster than the quota allows. The bytes count against
+// the budget until the route releases them.
 func (c *Call) Records() io.Reader { return records{c} }
 
 type records struct{ c *Call }
 
 // Read implements io.Reader.
 func (r records) Read(b []byte) (int, error) {
-	if err := r.c.Pay(r.c.Context(), Produce); err != nil {
+	if err := r.c.AwaitQuota(r.c.Context(), Produce); err != nil {
 		return 0, err
 	}
 	n, err := r.c.Body.Read(b)

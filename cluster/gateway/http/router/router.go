@@ -11,36 +11,36 @@ import (
 )
 
 const (
-	// DefaultStreams is how many answers may go on at one time.
+	// DefaultStreams is the default limit on concurrent streaming responses.
 	DefaultStreams = 256
-	// DefaultPatience bounds a request. It is shorter than the time that the HTTP door gives an answer.
-	DefaultPatience = 10 * time.Second
+	// DefaultTimeout bounds a request. It is shorter than the HTTP gateway's write timeout.
+	DefaultTimeout = 10 * time.Second
 )
 
-// Options is what all routes work with.
+// Options is what all routes need.
 type Options struct {
-	// Gate lets requests in.
+	// Gate admits requests.
 	Gate *Gate
-	// Port returns the guarded port; nil while the member starts.
+	// Port returns the guarded port; nil while the node starts.
 	Port func() broker.Port
-	// Pace is that of answers that go on, and Streams how many there may be; zero is DefaultStreams.
+	// Pace applies to streaming responses, and Streams is their limit; zero is DefaultStreams.
 	Pace    Pace
 	Streams int
 }
 
-// Route answers one request. The error that it returns becomes the answer, or the last line of one that goes on.
+// Route handles one request. An error that it returns becomes the response, or the last line of a streaming response.
 type Route func(*Call) error
 
 // Set is routes that belong together.
 type Set struct {
-	// Routes are by the patterns of http.ServeMux, each with its method.
+	// Routes maps patterns of http.ServeMux, each with its method, to their handlers.
 	Routes map[string]Route
 	// OpenAPI is the part of the document that describes the routes; nil if the part of another set does.
 	OpenAPI []byte
 	// Unlisted leaves the routes out of the document, for an API that another project specifies.
 	Unlisted bool
 	// Refuse sends an error in the set's own format; nil uses this package's. It gets the error as the route returned it: Call.Cause
-	// and Refusal help to translate it. It is not called once a Stream has begun.
+	// and StatusOf help to translate it. It is not called once a Stream has begun.
 	Refuse func(*Call, error)
 	// Middleware wraps the handlers of some patterns. It runs before authentication.
 	Middleware map[string]func(http.Handler) http.Handler
@@ -50,8 +50,8 @@ type Set struct {
 	// WhileStarting runs the routes also while the node starts. Call.Port is nil then.
 	WhileStarting bool
 
-	// Patience is the timeout of a call's context; zero is DefaultPatience.
-	Patience time.Duration
+	// Timeout is the timeout of a call's context; zero is DefaultTimeout.
+	Timeout time.Duration
 	// WriteGrace is how long after that timeout the response may still be written; zero is 30 s.
 	WriteGrace time.Duration
 	// Streaming gives each call a Call.Out and no timeout. Such calls do not count for Options.Streams: the set bounds them itself.
@@ -59,7 +59,7 @@ type Set struct {
 }
 
 // ErrStarting is the error of every route while the node starts.
-var ErrStarting = fault.New(fault.LeaderNotAvailable, "the member is starting").WithHint("try again in a moment, /readyz says how far it is")
+var ErrStarting = fault.New(fault.LeaderNotAvailable, "the node is starting").WithHint("try again in a moment; /readyz shows its progress")
 
 // Router is where sets are mounted, all before the first request.
 type Router struct {
@@ -69,7 +69,7 @@ type Router struct {
 	streams atomic.Int64
 }
 
-// New makes a door that adds routes to mux.
+// New returns a router that adds its routes to mux.
 func New(mux *http.ServeMux, o Options) *Router {
 	o.Streams = cmp.Or(o.Streams, DefaultStreams)
 	return &Router{mux: mux, o: o}
@@ -80,7 +80,7 @@ func (d *Router) Mount(s Set) {
 	if !s.Unlisted {
 		d.sets = append(d.sets, s)
 	}
-	s.Gate, s.Patience, s.WriteGrace = cmp.Or(s.Gate, d.o.Gate), cmp.Or(s.Patience, DefaultPatience), cmp.Or(s.WriteGrace, defaultStall)
+	s.Gate, s.Timeout, s.WriteGrace = cmp.Or(s.Gate, d.o.Gate), cmp.Or(s.Timeout, DefaultTimeout), cmp.Or(s.WriteGrace, defaultStall)
 	for pattern, route := range s.Routes {
 		var handler http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, &s, route) })
 		if wrap := s.Middleware[pattern]; wrap != nil {
@@ -91,7 +91,7 @@ func (d *Router) Mount(s Set) {
 }
 
 func (d *Router) serve(w http.ResponseWriter, r *http.Request, s *Set, route Route) {
-	c := &Call{Request: r, Writer: w, d: d, set: s, unhurried: r, giveUp: func() {}}
+	c := &Call{Request: r, Writer: w, d: d, set: s, noDeadline: r, cancel: func() {}}
 	if s.Streaming {
 		ctx, out := openStreamWriter(w, r, d.o.Pace)
 		defer out.close()
@@ -101,7 +101,7 @@ func (d *Router) serve(w http.ResponseWriter, r *http.Request, s *Set, route Rou
 	err := d.admit(c)
 	if err == nil {
 		if !s.Streaming {
-			c.beginPatience()
+			c.startTimeout()
 		}
 		err = route(c)
 	}
@@ -112,9 +112,9 @@ func (d *Router) serve(w http.ResponseWriter, r *http.Request, s *Set, route Rou
 		c.stream.fail(c.Cause(err))
 		return
 	}
-	status, body := Refusal(c.Cause(err))
+	status, body := StatusOf(c.Cause(err))
 	if status == http.StatusUnauthorized {
-		AskForLogin(w)
+		Challenge(w)
 	}
 	if s.Refuse != nil {
 		s.Refuse(c, err)
@@ -125,7 +125,7 @@ func (d *Router) serve(w http.ResponseWriter, r *http.Request, s *Set, route Rou
 
 // admit passes a call through its gate, and gives it the port.
 func (d *Router) admit(c *Call) (err error) {
-	if c.Guest, err = c.set.Gate.admit(c.Writer, c.Request); err != nil {
+	if c.Caller, err = c.set.Gate.admit(c.Writer, c.Request); err != nil {
 		return err
 	}
 	c.Port = d.o.Port()

@@ -125,7 +125,7 @@ func TestAdmissionAndBodies(t *testing.T) {
 		{`{"n":"1"}`, "", `400 {"error":{"code":"INVALID_REQUEST","message":"the body cannot be read: n cannot be this string","hint":"send`},
 		{`{"m":1}`, "", `unknown field \"m\"`},
 		{`{"n":1`, "", "it ends before its JSON does"},
-		{`{"n":1}}`, "", "it goes on behind its JSON"},
+		{`{"n":1}}`, "", "it has more data after its JSON"},
 		{"{\x00}\x00", "", "not text in UTF-8"},
 		{"{}", "Content-Encoding: gzip", "has the encoding"},
 		{strings.Repeat(" ", router.MaxBodyBytes+1), "", "413 "},
@@ -143,7 +143,7 @@ func TestAdmissionAndBodies(t *testing.T) {
 	}
 }
 
-// Goal: streams are bounded, and end with their client and with the member. Method: a door with room for one.
+// Goal: streams are bounded, and end with their client and with the node. Method: a listener with room for one.
 func TestStreams(t *testing.T) {
 	w := newWorld(t, described, 0)
 	client := routertest.Client(t, w.url, nil)
@@ -167,7 +167,7 @@ func TestStreams(t *testing.T) {
 	}
 }
 
-// Goal: the timeout of the door does not end a stream. Method: two keep-alives are awaited, which come after it.
+// Goal: the timeout of the listener does not end a stream. Method: two keep-alives are awaited, which come after it.
 func TestAStreamOutlivesTheTimeout(t *testing.T) {
 	w := newWorld(t, described, 20*time.Millisecond)
 	in := bufio.NewReader(w.ask(t.Context(), t, routertest.Client(t, w.url, nil), "GET", "/things/a", "", "").Body)

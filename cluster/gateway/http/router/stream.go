@@ -7,8 +7,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Stream is an answer of lines of JSON, or of server-sent events. Add and Flush are for one goroutine; Send, for what is framed
-// already, is for any. It is closed when the route returns.
+// Stream is a streaming response of JSON lines or server-sent events. Add and Flush are for one goroutine; Send, which takes
+// framed bytes, is safe for concurrent use. The stream is closed when the route returns.
 type Stream struct {
 	*StreamWriter
 	events bool
@@ -21,7 +21,7 @@ func (c *Call) Accepts(contentType string) bool {
 	return strings.Contains(strings.Join(c.Header.Values("Accept"), ","), contentType)
 }
 
-// Lines is Stream with events for who accepts them, and with lines for all others.
+// Lines is Stream with server-sent events if the client accepts them, and otherwise with JSON lines.
 func (c *Call) Lines() (*Stream, error) {
 	if c.Accepts(EventsType) {
 		return c.Stream(EventsType)
@@ -29,25 +29,25 @@ func (c *Call) Lines() (*Stream, error) {
 	return c.Stream(LinesType)
 }
 
-// Stream sends the head of an answer that goes on: of events for EventsType, else of lines. From here on c.Context() has no
-// deadline, and ends with the client and with the member; an empty line or a comment is sent now and then. Refuse what can be
-// refused before. Errors: fault.ThrottlingQuotaExceeded.
+// Stream sends the headers of a streaming response: server-sent events for EventsType, otherwise lines. From then on c.Context()
+// has no deadline, and ends when the client disconnects or the node shuts down. An empty line or a comment is sent as a
+// keep-alive. Validate the request first: the status is sent now. Errors: fault.ThrottlingQuotaExceeded.
 func (c *Call) Stream(contentType string) (*Stream, error) { return c.open(contentType, false) }
 
-// Duplex is Stream for a route that reads c.Records while it answers, for as long as the body goes on. The route bounds what it reads.
+// Duplex is Stream for a route that reads c.Records while it responds. The route bounds what it reads.
 func (c *Call) Duplex(contentType string) (*Stream, error) { return c.open(contentType, true) }
 
 func (c *Call) open(contentType string, duplex bool) (*Stream, error) {
 	if c.d.streams.Add(1) > int64(c.d.o.Streams) {
 		c.d.streams.Add(-1)
-		return nil, fault.New(fault.ThrottlingQuotaExceeded, "this member sends %d answers that go on, and no more", c.d.o.Streams).
-			WithHint("end one, or ask another member")
+		return nil, fault.New(fault.ThrottlingQuotaExceeded, "this node has reached its limit of %d streaming responses", c.d.o.Streams).
+			WithHint("end one, or use another node")
 	}
-	ctx, out := openStreamWriter(c.Writer, c.unhurried, c.d.o.Pace)
+	ctx, out := openStreamWriter(c.Writer, c.noDeadline, c.d.o.Pace)
 	s := &Stream{StreamWriter: out, events: contentType == EventsType, stop: func() {}}
 	c.Request, c.stream = c.WithContext(ctx), s
 	if duplex {
-		c.GoesOn()
+		c.MarkStreamed()
 		out.Duplex()
 		out.AwaitBody()
 	}
@@ -58,14 +58,14 @@ func (c *Call) open(contentType string, duplex bool) (*Stream, error) {
 		return nil, context.Canceled // or it would never end, since no write fails
 	}
 	if s.events {
-		s.stop = out.Beat(":\n\n")
+		s.stop = out.StartKeepAlive(":\n\n")
 	} else {
-		s.stop = out.Beat("\n")
+		s.stop = out.StartKeepAlive("\n")
 	}
 	return s, nil
 }
 
-// Add holds v for Flush, as a line or as an event of that name; "" is an event without one. It flushes when it holds much.
+// Add buffers v as a line, or as an event of that name; "" is an unnamed event. It flushes when the buffer reaches PieceBytes.
 func (s *Stream) Add(event string, v any) error {
 	if s.events {
 		s.held = AppendEvent(s.held, event, v)
@@ -78,7 +78,7 @@ func (s *Stream) Add(event string, v any) error {
 	return s.Flush()
 }
 
-// Flush sends what is held. An error has ended the request.
+// Flush sends the buffer. After an error the request is canceled.
 func (s *Stream) Flush() error {
 	if len(s.held) == 0 {
 		return nil
@@ -88,7 +88,7 @@ func (s *Stream) Flush() error {
 	return err
 }
 
-// AppendEvent writes v as one server-sent event. name is one of ours; "" is none.
+// AppendEvent appends v as one server-sent event. name is not escaped, so it must not come from a user; "" is an unnamed event.
 func AppendEvent(dst []byte, name string, v any) []byte {
 	if name != "" {
 		dst = append(append(append(dst, "event: "...), name...), '\n')
@@ -96,14 +96,14 @@ func AppendEvent(dst []byte, name string, v any) []byte {
 	return append(AppendJSON(append(dst, "data: "...), v), "\n\n"...)
 }
 
-// fail is the last line. As an event it has no name: "error" is what a browser calls a lost connection.
+// fail sends err as the last line. The event has no name, because browsers use "error" for a lost connection.
 func (s *Stream) fail(err error) {
-	_, e := Refusal(err)
-	_ = s.Add("", failure{e}) // the client has gone
+	_, e := StatusOf(err)
+	_ = s.Add("", failure{e}) // the client has disconnected
 }
 
 func (s *Stream) close() {
 	s.stop()
-	_ = s.Flush() // the client has gone
+	_ = s.Flush() // the client has disconnected
 	s.StreamWriter.close()
 }

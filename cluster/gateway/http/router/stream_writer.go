@@ -14,13 +14,13 @@ import (
 const (
 	defaultKeepAlive = 15 * time.Second
 	defaultStall     = 30 * time.Second
-	// lastWords is how long a client has to take what is sent after its request was ended.
-	lastWords = 500 * time.Millisecond
-	// PieceBytes is what a client has to take within one Stall.
+	// finalWriteTimeout is how long a client may take to read what is sent after its request was canceled.
+	finalWriteTimeout = 500 * time.Millisecond
+	// PieceBytes is how much a client must read within one Stall.
 	PieceBytes = 32 << 10
 )
 
-// StreamWriter is an answer that may go on for ever. Each write has a deadline of its own in the place of the door's.
+// StreamWriter writes a response of unbounded duration. Each write has its own deadline in place of the gateway's.
 type StreamWriter struct {
 	w                http.ResponseWriter
 	control          *http.ResponseController
@@ -28,24 +28,24 @@ type StreamWriter struct {
 	end              context.CancelCauseFunc
 	watchers         sync.WaitGroup
 
-	writing sync.Mutex // held while something is sent
+	writing sync.Mutex // held during a write
 
-	timing  sync.Mutex // never held while something is sent: who ends the request must get through
+	timing  sync.Mutex // never held during a write, so that canceling the request does not block
 	sending bool
 	ended   bool
 	reading bool
 }
 
-// Pace says when an outlet speaks and ends.
+// Pace has the timing of streaming responses.
 type Pace struct {
-	// Closing is closed when the member begins to close, which ends all answers that go on.
+	// Closing is closed when the node begins to shut down, which ends all streaming responses.
 	Closing <-chan struct{}
-	// KeepAlive is how often Beat sends something, Stall how long a client may take nothing. Zero is 15 s and 30 s.
+	// KeepAlive is the interval of keep-alives, and Stall how long a client may read nothing. Zero is 15 s and 30 s.
 	KeepAlive, Stall time.Duration
 }
 
-// openStreamWriter returns the context of the request, which also ends with the member and with a write that fails. The caller closes
-// the outlet.
+// openStreamWriter returns the request's context, which also ends when the node shuts down or a write fails. The caller closes
+// the writer.
 func openStreamWriter(w http.ResponseWriter, r *http.Request, s Pace) (context.Context, *StreamWriter) {
 	o := &StreamWriter{
 		w: w, control: http.NewResponseController(w), keepAlive: cmp.Or(s.KeepAlive, defaultKeepAlive), stall: cmp.Or(s.Stall, defaultStall),
@@ -57,15 +57,15 @@ func openStreamWriter(w http.ResponseWriter, r *http.Request, s Pace) (context.C
 		select {
 		case <-ctx.Done():
 		case <-s.Closing:
-			end(fault.New(fault.LeaderNotAvailable, "the member is closing").WithHint("ask again, or ask another member"))
+			end(fault.New(fault.LeaderNotAvailable, "the node is closing").WithHint("retry, or use another node"))
 		}
 		o.timed(func() { o.ended = true })
 	})
 	return ctx, o
 }
 
-// timed changes what the deadlines follow from, and sets them. None stands while nothing is sent: HTTP/2 would end the stream.
-// A connection that takes no deadline is closed, which the next write tells.
+// timed applies a change of state, and sets the deadlines that follow from it. There is no write deadline between writes, because
+// HTTP/2 would reset the stream. Setting a deadline fails only on a closed connection, which the next write reports.
 func (o *StreamWriter) timed(change func()) {
 	o.timing.Lock()
 	defer o.timing.Unlock()
@@ -73,7 +73,7 @@ func (o *StreamWriter) timed(change func()) {
 	var deadline time.Time
 	switch {
 	case o.sending && o.ended:
-		deadline = time.Now().Add(lastWords)
+		deadline = time.Now().Add(finalWriteTimeout)
 	case o.sending:
 		deadline = time.Now().Add(o.stall)
 	}
@@ -83,14 +83,14 @@ func (o *StreamWriter) timed(change func()) {
 	}
 }
 
-// close leaves a deadline for what the server sends behind the answer.
+// close leaves a deadline for what the server writes after the response.
 func (o *StreamWriter) close() {
 	o.end(nil)
 	o.watchers.Wait()
 	o.timed(func() { o.sending = true })
 }
 
-// Send hands bytes to the client. An error has ended the request.
+// Send writes bytes to the client and flushes them. After an error the request is canceled.
 func (o *StreamWriter) Send(b []byte) (err error) {
 	o.writing.Lock()
 	defer o.writing.Unlock()
@@ -109,28 +109,29 @@ func (o *StreamWriter) Send(b []byte) (err error) {
 	return err
 }
 
-// Duplex lets the body be read while the answer goes on, and has the end of the request end a read. The connection is not used again.
+// Duplex allows reading the body while the response is written, and makes canceling the request end a read. The connection is not
+// reused.
 func (o *StreamWriter) Duplex() {
-	_ = o.control.EnableFullDuplex() // HTTP/2 is so anyway
+	_ = o.control.EnableFullDuplex() // HTTP/2 is always full duplex
 	o.w.Header().Set("Connection", "close")
 	o.timed(func() { o.reading = true })
 }
 
-// AwaitBody takes the door's deadline from the rest of the body, after Duplex.
+// AwaitBody removes the gateway's read deadline from the rest of the body, after Duplex.
 func (o *StreamWriter) AwaitBody() {
 	_ = o.control.SetReadDeadline(time.Time{})
 	o.timed(func() {}) // unless the request has ended meanwhile
 }
 
-// Begin sends the head of an answer that goes on.
+// Begin sends the headers and the first bytes of a streaming response.
 func (o *StreamWriter) Begin(contentType string, first []byte) error {
 	o.w.Header().Set("Content-Type", contentType)
-	o.w.Header().Set("X-Accel-Buffering", "no") // or nginx holds rows back
+	o.w.Header().Set("X-Accel-Buffering", "no") // or nginx buffers the rows
 	return o.Send(first)
 }
 
-// Beat sends something that says nothing, now and then, so that no proxy takes the connection for dead. stop waits for its end.
-func (o *StreamWriter) Beat(nothing string) (stop func()) {
+// StartKeepAlive sends a keep-alive at each interval, so that no proxy closes the connection as idle. stop waits until it has stopped.
+func (o *StreamWriter) StartKeepAlive(nothing string) (stop func()) {
 	done := make(chan struct{})
 	var beating sync.WaitGroup
 	beating.Go(func() {
@@ -141,7 +142,7 @@ func (o *StreamWriter) Beat(nothing string) (stop func()) {
 			case <-done:
 				return
 			case <-t.C:
-				_ = o.Send([]byte(nothing)) // it has ended the request
+				_ = o.Send([]byte(nothing)) // an error has canceled the request
 			}
 		}
 	})
@@ -151,14 +152,14 @@ func (o *StreamWriter) Beat(nothing string) (stop func()) {
 	}
 }
 
-// Document is a whole answer.
+// Document sends a whole JSON response.
 func (o *StreamWriter) Document(status int, v any) {
 	o.w.Header().Set("Content-Type", JSONType)
 	o.w.WriteHeader(status)
-	_ = o.Send(append(AppendJSON(nil, v), '\n')) // the client has gone
+	_ = o.Send(append(AppendJSON(nil, v), '\n')) // the client has disconnected
 }
 
-// AppendJSON writes one line, without its end. v is one of ours, which all can be written.
+// AppendJSON appends v as one line of JSON, without a newline. v must be encodable; otherwise it appends null.
 func AppendJSON(dst []byte, v any) []byte {
 	w := appender{dst}
 	e := json.NewEncoder(&w)

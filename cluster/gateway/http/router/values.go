@@ -6,10 +6,10 @@ import (
 	"fmt"
 )
 
-// maxItems bounds a list in a body: an item may be three bytes there, and a hundred in memory.
+// maxItems bounds a list in a body: an item may take three bytes as JSON, and a hundred in memory.
 const maxItems = 100_000
 
-// List is an array in a body, of bounded length. Its items are read loosely.
+// List is a JSON array of bounded length. Unknown keys in its items are ignored.
 type List[T any] []T
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -34,7 +34,7 @@ func (l *List[T]) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// Word is a string, or a number or a boolean as it is written.
+// Word is a JSON string, or the text of a number or a boolean.
 type Word string
 
 // UnmarshalJSON implements json.Unmarshaler.

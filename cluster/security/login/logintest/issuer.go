@@ -19,12 +19,12 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 )
 
-// Audience is what tokens are meant for.
+// Audience is the audience of the tokens.
 const Audience = "millstream"
 
 // Issuer signs with ES256. It is safe for concurrent use.
 type Issuer struct {
-	URL  string // as its tokens name it; nothing to dial where there is a file
+	URL  string // as its tokens name it; not reachable if the keys are in a file
 	Keys string // the file of its keys; empty for one that serves them
 
 	t    testing.TB
@@ -47,7 +47,7 @@ func NewIssuer(t testing.TB) *Issuer {
 	return i
 }
 
-// NewFileIssuer has its keys in a file and needs no network, so it also serves in a bubble of testing/synctest.
+// NewFileIssuer has its keys in a file and needs no network, so it also works in a bubble of testing/synctest.
 func NewFileIssuer(t testing.TB) *Issuer {
 	i := &Issuer{URL: "urn:millstream:test", Keys: filepath.Join(t.TempDir(), "keys.json"), t: t}
 	i.Rotate()
@@ -58,7 +58,7 @@ func NewFileIssuer(t testing.TB) *Issuer {
 func (i *Issuer) Rotate() {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	i.check(err)
-	// All issuers count alike, so that a member refuses the token of another without waiting for a fetch.
+	// All issuers number their keys alike, so that a node rejects another issuer's token without waiting for a fetch.
 	i.key.Store(&jose.JSONWebKey{Key: key, KeyID: strconv.FormatInt(i.made.Add(1), 10), Algorithm: string(jose.ES256), Use: "sig"})
 	if i.Keys != "" {
 		i.check(os.WriteFile(i.Keys+".new", i.KeySet(), 0o600))
@@ -73,7 +73,7 @@ func (i *Issuer) KeySet() []byte {
 	return set
 }
 
-// Token returns one that ends after lifetime, cut down to a whole second. A negative lifetime makes one that has expired.
+// Token returns a token that expires after lifetime, rounded down to a second. A negative lifetime gives an expired token.
 func (i *Issuer) Token(subject string, lifetime time.Duration) string {
 	return i.TokenWith(subject, lifetime, nil)
 }

@@ -19,8 +19,9 @@ import (
 
 const documentURL = "urn:millstream:openapi"
 
-// Client returns a client that checks every answer. base is as "http://127.0.0.1:8080". way carries the requests, that for the
-// document too, so it logs in where that is asked for; nil is a plain one, whose connections end with the test.
+// Client returns a client that checks every response. base is like "http://127.0.0.1:8080". way carries all requests, including
+// that for the document, so it must authenticate if the node requires it. nil is a plain transport, whose connections end with
+// the test.
 func Client(t testing.TB, base string, way http.RoundTripper) *http.Client {
 	t.Helper()
 	if way == nil {
@@ -92,7 +93,7 @@ func (c *checker) followReferences(v any) {
 	}
 }
 
-// operationOf is the JSON pointer to what describes a pattern.
+// operationOf returns the JSON pointer to the operation that describes a pattern.
 func operationOf(pattern string) string {
 	method, path, _ := strings.Cut(strings.NewReplacer("{$}", "", "...}", "}").Replace(pattern), " ")
 	return "/paths/" + step(path) + "/" + strings.ToLower(method)
@@ -100,7 +101,7 @@ func operationOf(pattern string) string {
 
 func step(name string) string { return strings.NewReplacer("~", "~0", "/", "~1").Replace(name) }
 
-// at follows a JSON pointer through objects; nil is nothing.
+// at follows a JSON pointer through objects. It returns nil if there is no such value.
 func (c *checker) at(pointer string) any {
 	v := c.document
 	for name := range strings.SplitSeq(strings.TrimPrefix(pointer, "/"), "/") {

@@ -17,39 +17,39 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
-// What is read of a connection before its login. Then it waits for that, in the socket: so windows, streams and the size of
-// messages cost nothing here.
+// Limits on a connection before it authenticates. Further bytes wait in the socket, so windows, streams and message sizes cost no
+// memory here.
 const (
-	strangerBytes  = 64 << 10 // four times the largest head of a call
-	strangerCalls  = 16
-	strangerChecks = 2 // calls of the health service that are open at one time
+	preAuthBytes  = 64 << 10 // four times the largest headers of a call
+	preAuthCalls  = 16
+	preAuthChecks = 2 // concurrent calls of the health service
 )
 
-// firstOfTLS is the first byte of every handshake.
+// firstOfTLS is the first byte of every TLS handshake.
 const firstOfTLS = 0x16
 
-// handshake begins the connections of a door that asks for something.
+// handshake begins the connections of a listener with TLS or authentication.
 type handshake struct{ d *door }
 
-// ServerHandshake implements credentials.TransportCredentials. A client without TLS at a door with it gets as far as its calls,
-// since only their status reaches people in every language.
+// ServerHandshake implements credentials.TransportCredentials. A plaintext client at a TLS listener may still make calls, which
+// fail: a call's status is the only error that clients in every language show to their users.
 func (h handshake) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	e, v := h.d.o.Security, listener.SessionOf(raw)
 	stop := context.AfterFunc(h.d.life, func() {
-		if !v.Admitted() { // nobody waits for strangers
-			v.Cut()
+		if !v.Admitted() { // shutdown does not wait for pending connections
+			v.Abort()
 		}
 	})
 	context.AfterFunc(v.Context(), func() { stop() })
 	begun := &peeked{Conn: raw, first: make([]byte, 1)}
 	if _, err := io.ReadFull(raw, begun.first); err != nil {
-		return nil, nil, io.EOF // a probe of the port, which gRPC passes over in silence
+		return nil, nil, io.EOF // a port probe; gRPC does not log io.EOF
 	}
-	c := &conn{Conn: begun, visit: v, bytes: strangerBytes}
+	c := &conn{Conn: begun, session: v, bytes: preAuthBytes}
 	var state *tls.ConnectionState
 	switch remote, speaksTLS := raw.RemoteAddr().String(), begun.first[0] == firstOfTLS; {
 	case e.TLS == nil && speaksTLS:
-		e.Reject(remote, listener.SpeaksTLS, nil) // what gRPC sends first tells the client
+		e.Reject(remote, listener.SpeaksTLS, nil) // the first bytes that gRPC sends make the client fail
 		return c, c, nil
 	case e.TLS != nil && !speaksTLS:
 		e.Reject(remote, listener.PlainText, listener.ErrPlainText)
@@ -67,7 +67,7 @@ func (h handshake) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (handshake) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return nil, nil, errors.New("a door does not dial")
+	return nil, nil, errors.New("a gateway does not dial")
 }
 
 // Info implements credentials.TransportCredentials.
@@ -79,7 +79,7 @@ func (h handshake) Clone() credentials.TransportCredentials { return h }
 // OverrideServerName implements credentials.TransportCredentials.
 func (handshake) OverrideServerName(string) error { return nil }
 
-// peeked is a connection of which the beginning was looked at.
+// peeked is a connection whose first byte has been read, and is returned again.
 type peeked struct {
 	net.Conn
 	first []byte
@@ -94,26 +94,26 @@ func (p *peeked) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// NetConn lets the lobby find its guest.
+// NetConn lets package listener find its own connection.
 func (p *peeked) NetConn() net.Conn { return p.Conn }
 
-// conn is what gRPC reads of a door that asks for something, and what calls know of their connection.
+// conn is a connection of a listener with TLS or authentication. gRPC reads from it, and calls get it as their AuthInfo.
 type conn struct {
 	net.Conn
-	visit    *listener.Session
+	session  *listener.Session
 	secure   bool
 	lacksTLS bool
 
-	// These belong to the one goroutine that reads.
-	bytes  int       // that may still be read before the login
-	calls  int64     // begun before it
-	reader io.Reader // from the login on
+	// Only the reading goroutine uses these.
+	bytes  int       // that may still be read before authentication
+	calls  int64     // begun before authentication
+	reader io.Reader // after authentication
 
-	decided atomic.Int64 // calls that were let in or refused
-	checks  atomic.Int64 // of health without a login, open now
+	decided atomic.Int64 // calls that were admitted or rejected
+	checks  atomic.Int64 // unauthenticated health calls that are open now
 }
 
-// connOf finds the connection of a call; nil at a door that asks for nothing.
+// connOf returns the connection of a call; nil at a listener without TLS and authentication.
 func connOf(ctx context.Context) *conn {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
@@ -126,23 +126,23 @@ func connOf(ctx context.Context) *conn {
 // AuthType implements credentials.AuthInfo.
 func (*conn) AuthType() string { return "millstream" }
 
-// Close implements net.Conn. It never waits: HTTP/2 needs no last word of TLS.
+// Close implements net.Conn. It never waits: HTTP/2 does not need TLS's close_notify.
 func (c *conn) Close() error {
-	c.visit.Cut()
+	c.session.Abort()
 	return nil
 }
 
-// Read implements net.Conn. gRPC has no buffer in front of it, since it would make one for every stranger.
+// Read implements net.Conn. gRPC's own read buffer is off, because it would allocate one for every pending connection.
 func (c *conn) Read(b []byte) (int, error) {
 	if c.reader != nil {
 		return c.reader.Read(b)
 	}
-	if c.bytes <= 0 || c.calls >= strangerCalls {
-		if err := c.awaitLogin(); err != nil {
+	if c.bytes <= 0 || c.calls >= preAuthCalls {
+		if err := c.awaitAuth(); err != nil {
 			return 0, err
 		}
 	}
-	if c.visit.Admitted() {
+	if c.session.Admitted() {
 		c.reader = c.Conn
 		if !c.secure { // TLS has a buffer of its own
 			c.reader = bufio.NewReaderSize(c.Conn, ioBuffer)
@@ -154,26 +154,26 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// awaitLogin waits while one of the calls may still bring a login, and a moment longer, for the refusals to arrive.
-func (c *conn) awaitLogin() error {
+// awaitAuth waits while one of the calls may still authenticate, and a moment longer, so that their errors reach the client.
+func (c *conn) awaitAuth() error {
 	look := time.NewTicker(listener.RecheckInterval)
 	defer look.Stop()
 	for {
 		hopeless := c.decided.Load() >= c.calls
 		select {
-		case <-c.visit.In():
+		case <-c.session.In():
 			return nil
-		case <-c.visit.Context().Done():
+		case <-c.session.Context().Done():
 			return net.ErrClosed
 		case <-look.C:
-			if hopeless && !c.visit.Admitted() {
-				return errors.New("no call has logged in")
+			if hopeless && !c.session.Admitted() {
+				return errors.New("no call has authenticated")
 			}
 		}
 	}
 }
 
-// countCall runs on the goroutine that reads, for each call. It refuses none: gRPC would keep the timer of its deadline, which
+// countCall runs on the reading goroutine for each call. It rejects none: gRPC would keep the timer of the call's deadline, which
 // may be years away.
 func countCall(ctx context.Context, _ *tap.Info) (context.Context, error) {
 	c := connOf(ctx)

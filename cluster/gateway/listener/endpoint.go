@@ -7,35 +7,35 @@ import (
 	"net/netip"
 )
 
-// Door says where a door listens.
+// Door says where a listener listens.
 type Door struct {
-	Name     string       // as errors call it: "Kafka"
-	Given    net.Listener // one that is open already; it is taken as it is, and Address does not count
-	Address  string       // "host:port"; without a host it is loopback; empty: the door stays closed
-	Anywhere bool         // other addresses than loopback are fine too
+	Name     string       // for errors: "Kafka"
+	Given    net.Listener // an open listener, which is used as it is; Address is ignored then
+	Address  string       // "host:port"; without a host it is loopback; empty: no listener
+	Anywhere bool         // addresses other than loopback are allowed
 }
 
-// Open opens the door's listener, which is the caller's to close. It is nil without an error where the door stays closed.
-// Errors name the door and the address, and say what to try.
+// Open opens the listener, which the caller closes. It returns nil and no error if none is configured. Errors name the listener
+// and the address, and say what to try.
 func (d Door) Open() (net.Listener, error) {
 	if d.Given != nil || d.Address == "" {
 		return d.Given, nil
 	}
 	address, err := Resolve(d.Address, d.Anywhere)
 	if err != nil {
-		return nil, fmt.Errorf("open the %s door: %w", d.Name, err)
+		return nil, fmt.Errorf("open the %s listener: %w", d.Name, err)
 	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {
-		return nil, fmt.Errorf("open the %s door on %s: %w; free the port, or give another address", d.Name, address, err)
+		return nil, fmt.Errorf("open the %s listener on %s: %w; free the port, or give another address", d.Name, address, err)
 	}
 	return l, nil
 }
 
-// ErrExposed is why Resolve refuses an address that others can reach.
+// ErrExposed is the error of Resolve for an address that other machines can reach.
 var ErrExposed = errors.New("not a loopback address")
 
-// Resolve completes the address of a door: no host means loopback. Another host than loopback is refused unless anywhere.
+// Resolve completes a listen address: no host means loopback. Any other host than loopback is rejected unless anywhere is set.
 func Resolve(address string, anywhere bool) (string, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -50,7 +50,7 @@ func Resolve(address string, anywhere bool) (string, error) {
 	return "", fmt.Errorf("%q is %w", address, ErrExposed)
 }
 
-// Exposed reports whether other machines may reach a listener, by the address that it tells.
+// Exposed reports whether other machines may reach a listener with this address.
 func Exposed(listens string) bool {
 	at, err := netip.ParseAddrPort(listens)
 	return err == nil && !at.Addr().IsLoopback()

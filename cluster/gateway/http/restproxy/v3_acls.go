@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// acl is a rule, or a filter of rules, in the words of v3.
+// acl is an ACL, or an ACL filter, in the format of v3.
 type acl struct {
 	Kind       string `json:"resource_type"`
 	Name       string `json:"resource_name"`
@@ -25,7 +25,7 @@ type acl struct {
 const aclLike = `{"resource_type":"TOPIC","resource_name":"orders","pattern_type":"LITERAL","principal":"User:ada","host":"*",` +
 	`"operation":"READ","permission":"ALLOW"}`
 
-// word reads one of some. None and ANY are zero, which in a filter selects all.
+// word parses one value of an enum. An empty text and ANY are zero, which in a filter matches all.
 func word[T interface {
 	~uint8
 	String() string
@@ -42,7 +42,7 @@ func word[T interface {
 		strings.Join(each(among, func(w T) string { return capitals(w) }), ", "))
 }
 
-// filter leaves out the rules for subjects of NATS, of which Kafka's tools know nothing.
+// filter leaves out the ACLs for NATS subjects, which Kafka's tools do not know.
 func (a acl) filter() (access.Filter, error) {
 	f := access.Filter{Principal: a.Principal, Host: a.Host, Name: a.Name, NoSubjects: true}
 	var errs [4]error
@@ -113,7 +113,7 @@ func (c *call) createRules() error {
 	return c.addRules(http.StatusNoContent, body.Rules...)
 }
 
-// addRules adds none where one cannot be read. Beyond that each is added by itself, and the first refusal is the answer.
+// addRules creates no ACL if any is invalid. Otherwise each is created separately, and the first error is the response.
 func (c *call) addRules(status int, all ...acl) (err error) {
 	rules := make([]access.Rule, len(all))
 	for i, a := range all {
@@ -129,7 +129,7 @@ func (c *call) addRules(status int, all ...acl) (err error) {
 	return nil
 }
 
-// deleteRules wants ANY spelled out, so that a request that has lost its query deletes nothing.
+// deleteRules requires an explicit ANY, so that a request that has lost its query deletes nothing.
 func (c *call) deleteRules() error {
 	a := c.aclOfQuery()
 	if a.Kind == "" || a.Pattern == "" || a.Operation == "" || a.Permission == "" {

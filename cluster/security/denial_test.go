@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Goal: each refusal goes to the audit, and to the log once a minute, in bounded memory. Method: a clock of the test's.
+// Goal: each error goes to the audit, and to the log once a minute, in bounded memory. Method: a clock of the test's.
 func TestRefusalsInTheLog(t *testing.T) {
 	t.Parallel()
 	w := newWorld()
@@ -30,16 +30,16 @@ func TestRefusalsInTheLog(t *testing.T) {
 	if n := refuse(3, orders); n != 1 || len(w.events) != 3 || !strings.Contains(w.log.String(), "acl allow ann write topic orders") {
 		t.Errorf("%d events, and the log has %s", len(w.events), &w.log)
 	}
-	if w.now = w.now.Add(linePause - 1); refuse(1, orders) != 0 {
+	if w.now = w.now.Add(lineInterval - 1); refuse(1, orders) != 0 {
 		t.Error("it is logged again within a minute")
 	}
 	if w.now = w.now.Add(1); refuse(2, orders) != 1 {
 		t.Error("it is not logged again after a minute")
 	}
-	if n, kept := refuse(mostLines+10, strconv.Itoa), &w.port.(*Guard).logged; n != mostLines-1 || len(kept.has) != mostLines {
+	if n, kept := refuse(maxLines+10, strconv.Itoa), &w.port.(*Guard).logged; n != maxLines-1 || len(kept.has) != maxLines {
 		t.Errorf("%d lines are logged, %d are kept", n, len(kept.has))
 	}
-	w.now, w.events = w.now.Add(linePause), nil
+	w.now, w.events = w.now.Add(lineInterval), nil
 	if n := refuse(1, func(int) string { return strings.Repeat("x", 1<<15) }); n != 1 || w.log.Len()+len(textOf(w.events)) > 4000 {
 		t.Errorf("a long name makes %d lines of %d bytes, and the event %+v", n, w.log.Len(), w.events)
 	}

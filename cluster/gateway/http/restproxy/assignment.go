@@ -7,13 +7,13 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// member is what Kafka calls a broker. address is that of its Kafka door, empty without one.
+// member is a node, which Kafka calls a broker. address is that of its Kafka listener, empty without one.
 type member struct {
 	id            record.MemberID
 	address, rack string
 }
 
-// members are those that are there, as Kafka's clients are told.
+// members lists the live brokers, as Kafka's Metadata response does.
 func (c *call) members() (all []member) {
 	cluster := c.Port.Cluster(c.Who)
 	for _, m := range cluster.Members {
@@ -24,16 +24,16 @@ func (c *call) members() (all []member) {
 	return all
 }
 
-// place is who keeps a partition. leader is 0 where nobody leads; next is where it is moving to, if it is.
-type place struct {
+// assignment is the replica assignment of a partition. leader is 0 if there is none; next is the target of a running reassignment.
+type assignment struct {
 	topic                  string
 	partition              record.Partition
 	leader                 record.MemberID
 	replicas, inSync, next []record.MemberID
 }
 
-func (c *call) placeOf(t broker.Topic, p record.Partition) place {
-	at := place{topic: t.Name, partition: p}
+func (c *call) assignmentOf(t broker.Topic, p record.Partition) assignment {
+	at := assignment{topic: t.Name, partition: p}
 	for _, r := range t.Partitions[p].Replicas {
 		at.replicas = append(at.replicas, r.Member)
 	}
@@ -49,16 +49,16 @@ func (c *call) placeOf(t broker.Topic, p record.Partition) place {
 	return at
 }
 
-func (c *call) placesOf(topics ...broker.Topic) (all []place) {
+func (c *call) assignmentsOf(topics ...broker.Topic) (all []assignment) {
 	for _, t := range topics {
 		for p := range t.Partitions {
-			all = append(all, c.placeOf(t, record.Partition(p)))
+			all = append(all, c.assignmentOf(t, record.Partition(p)))
 		}
 	}
 	return all
 }
 
-// without are those of all that are not among some.
+// without returns the ids of all that are not in some.
 func without(all, some []record.MemberID) []record.MemberID {
 	return slices.DeleteFunc(append([]record.MemberID{}, all...), func(m record.MemberID) bool { return slices.Contains(some, m) })
 }

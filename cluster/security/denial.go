@@ -11,10 +11,10 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Bounds of what a client has chosen, in bytes, where it is written down.
+// Limits, in bytes, on client-chosen text in audit events and log lines.
 const (
-	mostNameBytes   = 300
-	mostDetailBytes = 2000
+	maxNameBytes   = 300
+	maxDetailBytes = 2000
 )
 
 var deniedCodes = map[access.Kind]fault.Code{
@@ -22,10 +22,10 @@ var deniedCodes = map[access.Kind]fault.Code{
 	access.Subject: fault.SubjectDenied,
 }
 
-const auditIsOurs = "only the members make, write and delete topic " + audit.Topic
+const auditTopicReserved = "only the nodes create, write and delete topic " + audit.Topic
 
-// refuse makes the refusal of something that may has said no to, and tells the audit and the log.
-func (a asker) refuse(op access.Operation, r access.Resource) error {
+// refuse returns the error for an operation that may has denied, and audits and logs the denial.
+func (a authorization) refuse(op access.Operation, r access.Resource) error {
 	if a.out != nil {
 		a.denied(op, r, a.out.Error(), "")
 		return a.out
@@ -34,27 +34,27 @@ func (a asker) refuse(op access.Operation, r access.Resource) error {
 	return a.forbid(op, r, why, hint)
 }
 
-// explain says why something is not allowed, and what to try. It depends on the rules alone, never on what exists.
-func (a asker) explain(op access.Operation, r access.Resource) (why, hint string) {
+// explain says why something is not allowed, and what to try. It depends only on the ACLs, never on what exists.
+func (a authorization) explain(op access.Operation, r access.Resource) (why, hint string) {
 	if protected(op, r) {
-		return auditIsOurs, "it can be read, and its retention altered"
+		return auditTopicReserved, "it can be read, and its retention altered"
 	}
 	p := a.who.Principal
 	e := a.table.Access.Explain(access.Question{User: p.Name, Host: p.Host, Operation: op, Resource: r})
-	if e.Command == "" || len(r.Name) > mostNameBytes {
-		return e.Reason, "ask an administrator for a rule"
+	if e.Command == "" || len(r.Name) > maxNameBytes {
+		return e.Reason, "ask an administrator for an ACL"
 	}
 	return e.Reason, "an administrator can allow it: " + e.Command
 }
 
-// forbid is refuse with a reason of its own.
-func (a asker) forbid(op access.Operation, r access.Resource, why, hint string) error {
+// forbid is refuse with a given reason.
+func (a authorization) forbid(op access.Operation, r access.Resource, why, hint string) error {
 	a.denied(op, r, why, hint)
 	return fault.New(cmp.Or(deniedCodes[r.Kind], fault.ClusterDenied), "%s", why).WithHint("%s", hint)
 }
 
-// denied tells the audit and the log of a refusal.
-func (a asker) denied(op access.Operation, r access.Resource, why, hint string) {
+// denied audits and logs a denial.
+func (a authorization) denied(op access.Operation, r access.Resource, why, hint string) {
 	e := a.event(audit.Denied, change{op.String(), r.Kind.String(), r.Name, why})
 	a.g.o.Note(e)
 	if a.g.logged.admit(line{e.User, e.Door, e.Operation, e.Resource, e.Name}, a.g.o.Now()) {
@@ -63,30 +63,30 @@ func (a asker) denied(op access.Operation, r access.Resource, why, hint string) 
 	}
 }
 
-// change is what the audit is told of an intent. It has no credential and nothing of a record.
+// change describes a request for the audit log. It has no credential and nothing from a record.
 type change struct{ operation, resource, name, detail string }
 
-// changed tells the audit how a change has ended.
-func (a asker) changed(c change, err error) {
+// changed audits the result of a change.
+func (a authorization) changed(c change, err error) {
 	e := a.event(audit.Changed, c)
 	if err != nil {
-		e.Error = clip(err.Error(), mostDetailBytes)
+		e.Error = clip(err.Error(), maxDetailBytes)
 	}
 	a.g.o.Note(e)
 }
 
-// noting has the audit told of a change before done is.
-func (a asker) noting(c change, done func(error)) func(error) {
+// auditing wraps done so that the change is audited first.
+func (a authorization) auditing(c change, done func(error)) func(error) {
 	return func(err error) {
 		a.changed(c, err)
 		done(err)
 	}
 }
 
-func (a asker) event(kind audit.Kind, c change) audit.Event {
+func (a authorization) event(kind audit.Kind, c change) audit.Event {
 	e := audit.Event{
-		Kind: kind, Remote: a.who.Remote, ClientID: clip(a.who.ClientID, mostNameBytes),
-		Operation: c.operation, Resource: c.resource, Name: clip(c.name, mostNameBytes), Detail: clip(c.detail, mostDetailBytes),
+		Kind: kind, Remote: a.who.Remote, ClientID: clip(a.who.ClientID, maxNameBytes),
+		Operation: c.operation, Resource: c.resource, Name: clip(c.name, maxNameBytes), Detail: clip(c.detail, maxDetailBytes),
 	}
 	if p := a.who.Principal; p != nil {
 		e.User, e.Door = p.Name, p.Door
@@ -102,16 +102,16 @@ func clip(text string, most int) string {
 	return strings.ToValidUTF8(text[:most], "") + "…"
 }
 
-// A line is logged once in linePause. Beyond mostLines different ones in that time, only the audit is told.
+// A line is logged once in lineInterval. Beyond maxLines distinct lines in that time, denials are only audited.
 const (
-	linePause = time.Minute
-	mostLines = 1024
+	lineInterval = time.Minute
+	maxLines     = 1024
 )
 
-// line is what makes two refusals the same one for the log.
+// line is the key by which denials are deduplicated in the log.
 type line struct{ user, door, operation, resource, name string }
 
-// recentLines is the lines that were logged within linePause.
+// recentLines is the lines that were logged within lineInterval.
 type recentLines struct {
 	mu    sync.Mutex
 	has   map[line]bool
@@ -127,11 +127,11 @@ type loggedLine struct {
 func (r *recentLines) admit(l line, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for len(r.order) > 0 && now.Sub(r.order[0].at).Abs() >= linePause {
+	for len(r.order) > 0 && now.Sub(r.order[0].at).Abs() >= lineInterval {
 		delete(r.has, r.order[0].line)
 		r.order = r.order[1:]
 	}
-	if r.has[l] || len(r.order) >= mostLines {
+	if r.has[l] || len(r.order) >= maxLines {
 		return false
 	}
 	if r.has == nil {

@@ -96,7 +96,7 @@ func (p *fed) Authorize(broker.Who, access.Operation, access.Resource) error {
 	return nil
 }
 
-// entered is a door with an entrance, in fake time.
+// entered is a listener with authentication, in fake time.
 type entered struct {
 	*testing.T
 	l    *counted
@@ -144,25 +144,25 @@ func publishing(bytes int) *apiv1.PublishRequest {
 
 var withTokens = Options{Security: listener.Security{Authenticator: tokens{}}, MaxStreams: 40}
 
-// Goal: before its login little is read of a connection, and yet a large first message is no mistake. Method: 900 KB with a
-// wrong token, and with one that takes five seconds to check, beside more calls than a stranger may begin.
+// Goal: before authentication little is read of a connection, and yet a large first message is no mistake. Method: 900 KB with a
+// wrong token, and with one that takes five seconds to check, beside more calls than an unauthorized client may begin.
 func TestLittleIsReadBeforeTheLogin(t *testing.T) {
 	enterAt(t, withTokens, func(e *entered) {
 		_, err := apiv1.NewRecordsClient(e.dial()).Publish(e.bearing("wrong"), publishing(900_000))
-		if <-time.After(listener.LoginTimeout); status.Code(err) != codes.Unauthenticated || e.l.read.Swap(0) > strangerBytes {
+		if <-time.After(listener.LoginTimeout); status.Code(err) != codes.Unauthenticated || e.l.read.Swap(0) > preAuthBytes {
 			e.Errorf("with a wrong token: %v", err)
 		}
 		records, ended := apiv1.NewRecordsClient(e.dial()), make(chan error)
-		for range 2 * strangerCalls {
+		for range 2 * preAuthCalls {
 			go func() {
 				_, err := records.Publish(e.bearing("slow"), publishing(30_000))
 				ended <- err
 			}()
 		}
-		if <-time.After(4 * time.Second); e.l.read.Load() > strangerBytes {
+		if <-time.After(4 * time.Second); e.l.read.Load() > preAuthBytes {
 			e.Errorf("%d bytes are read while the token is checked", e.l.read.Load())
 		}
-		for range 2 * strangerCalls {
+		for range 2 * preAuthCalls {
 			e.must(<-ended)
 		}
 		if e.l.read.Load() < 900_000 {
@@ -171,17 +171,17 @@ func TestLittleIsReadBeforeTheLogin(t *testing.T) {
 	})
 }
 
-// Goal: strangers get health, but few calls of it, no place of others, and no more time than the lobby gives. Method: more
-// watchers than the door has places, then a call with a login.
+// Goal: unauthenticated clients get health, but few calls of it, no place of others, and no more time than a pending connection gets.
+// Method: more watchers than the listener has places, then a call with an authentication.
 func TestStrangersGetHealth(t *testing.T) {
 	enterAt(t, withTokens, func(e *entered) {
 		var last healthv1.Health_WatchClient
 		for range withTokens.MaxStreams {
 			health := healthv1.NewHealthClient(e.dial())
-			for i := range strangerChecks + 1 {
+			for i := range preAuthChecks + 1 {
 				w, err := health.Watch(e.Context(), &healthv1.HealthCheckRequest{})
 				e.must(err)
-				if _, err = w.Recv(); (err == nil) != (i < strangerChecks) {
+				if _, err = w.Recv(); (err == nil) != (i < preAuthChecks) {
 					e.Fatalf("watch %d: %v", i, err)
 				} else if err == nil {
 					last = w
@@ -197,7 +197,8 @@ func TestStrangersGetHealth(t *testing.T) {
 	})
 }
 
-// Goal: a silent stream ends with its login, and says that it had one. Method: a token of a minute. The control is a wrong one.
+// Goal: a silent stream ends with its authentication, and says that it had one. Method: a token of a minute. The control is a
+// wrong one.
 func TestStreamEndsWithItsLogin(t *testing.T) {
 	enterAt(t, withTokens, func(e *entered) {
 		records := apiv1.NewRecordsClient(e.dial())
@@ -216,8 +217,8 @@ func TestStreamEndsWithItsLogin(t *testing.T) {
 
 var bothPartitions = &apiv1.ReadRequest{Partitions: []*apiv1.ReadPartition{{Topic: "t"}, {Topic: "t", Partition: 1}}}
 
-// Goal: what a read has found is not handed out when the right is gone by then, and no other partition is skipped for it. Method:
-// a port that answers Fetch and refuses Authorize; partition 1 has records that did not fit the answer.
+// Goal: what a read has found is not handed out when the permission is gone by then, and no other partition is skipped for it.
+// Method: a port that answers Fetch and refuses Authorize; partition 1 has records that did not fit the response.
 func TestReadAsksAgainAfterItsWait(t *testing.T) {
 	enterAt(t, withTokens, func(e *entered) {
 		records := apiv1.NewRecordsClient(e.dial())
@@ -305,7 +306,7 @@ func (e *entered) restlessFetch(records apiv1.RecordsClient) func() error {
 	}
 }
 
-// Goal: the time of a request is what the door works, not what it waits. Method: a second of each, and of work again.
+// Goal: the time of a request is what the listener works, not what it waits. Method: a second of each, and of work again.
 func TestWorkLeavesWaitsOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, w := withWork(t.Context())

@@ -64,7 +64,7 @@ func (w world) allow(user string, op access.Operation, kind access.Kind, name st
 	}))
 }
 
-// Goal: who has no rule changes nothing and learns nothing of what exists. Method: each route that names a topic, a group or rules
+// Goal: who has no ACL changes nothing and learns nothing of what exists. Method: each route that names a topic, a group or rules
 // is asked for what is there and for what is not, and the lists are empty.
 func TestNoRuleNoAnswer(t *testing.T) {
 	t.Parallel()

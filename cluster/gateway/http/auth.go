@@ -11,32 +11,34 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// theCluster is what metrics, profiles and damage are about.
+// theCluster is the resource in the ACLs for metrics, profiles and damage reports.
 var theCluster = access.Resource{Kind: access.Cluster, Name: access.ClusterName}
 
-// visitKey finds the connection's visit in the context of a request.
+// visitKey is the context key of the connection's listener.Session.
 type visitKey struct{}
 
-func visitOf(ctx context.Context) *listener.Session { return ctx.Value(visitKey{}).(*listener.Session) }
-
-// porter finds out who asks, and what the port allows them.
-type porter struct {
-	port func() broker.Port
-	asks bool // for a login
+func sessionOf(ctx context.Context) *listener.Session {
+	return ctx.Value(visitKey{}).(*listener.Session)
 }
 
-// who is who a request is from. A connection that has no login is good for this one answer: it would only wait in the lobby.
+// porter authenticates a request, and checks the caller's permissions at the port.
+type porter struct {
+	port func() broker.Port
+	asks bool // the listener requires authentication
+}
+
+// who authenticates a request. If that fails, the connection is closed after the response: it would only stay pending.
 func (p porter) who(w nethttp.ResponseWriter, r *nethttp.Request) (who broker.Who, err error) {
 	who = broker.Who{ClientID: r.UserAgent(), Remote: r.RemoteAddr}
 	if p.asks {
-		if who.Principal, err = visitOf(r.Context()).Login(r.Context(), r.Header.Values("Authorization")); err != nil {
+		if who.Principal, err = sessionOf(r.Context()).Login(r.Context(), r.Header.Values("Authorization")); err != nil {
 			w.Header().Set("Connection", "close")
 		}
 	}
 	return who, err
 }
 
-// allowed says why who may not do something to the cluster. While the member starts it knows no rules.
+// allowed returns an error unless who may do op on the cluster. While the node starts it has no ACLs, so only super users may.
 func (p porter) allowed(who broker.Who, op access.Operation) error {
 	switch port := p.port(); {
 	case !p.asks:
@@ -50,10 +52,10 @@ func (p porter) allowed(who broker.Who, op access.Operation) error {
 }
 
 func starting() error {
-	return fault.New(fault.LoginUnavailable, "the member is starting").WithHint("try again in a moment, /readyz says how far it is")
+	return fault.New(fault.LoginUnavailable, "the node is starting").WithHint("try again in a moment; /readyz shows its progress")
 }
 
-// needs lets those through who may do something to the cluster.
+// needs wraps a handler that needs op on the cluster.
 func (p porter) needs(op access.Operation, next nethttp.HandlerFunc) nethttp.HandlerFunc {
 	return func(w nethttp.ResponseWriter, r *nethttp.Request) {
 		who, err := p.who(w, r)
@@ -68,12 +70,12 @@ func (p porter) needs(op access.Operation, next nethttp.HandlerFunc) nethttp.Han
 	}
 }
 
-// confides reports whether a check may say why it is as it is: reasons name topics and paths. Nobody is refused here.
+// confides reports whether a health check may give its reasons, which name topics and paths. It rejects no request.
 func (p porter) confides(w nethttp.ResponseWriter, r *nethttp.Request) bool {
 	if !p.asks {
 		return true
 	}
-	if !visitOf(r.Context()).Shows(r.Header.Values("Authorization")) {
+	if !sessionOf(r.Context()).HasCredentials(r.Header.Values("Authorization")) {
 		w.Header().Set("Connection", "close")
 		return false
 	}
@@ -87,11 +89,11 @@ func (p porter) confides(w nethttp.ResponseWriter, r *nethttp.Request) bool {
 	return who.Principal.Super
 }
 
-// refuse answers with the HTTP status of a refusal's code.
+// refuse sends an error as plain text, with the HTTP status of its code.
 func refuse(w nethttp.ResponseWriter, err error) {
 	status := fault.CodeOf(err).HTTP()
 	if status == nethttp.StatusUnauthorized {
-		router.AskForLogin(w)
+		router.Challenge(w)
 	}
 	nethttp.Error(w, err.Error(), status)
 }

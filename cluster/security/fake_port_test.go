@@ -20,7 +20,7 @@ import (
 )
 
 // behind plays the port behind the guard. It notes what reaches it and answers at once. Its reports name a topic, a group, an id
-// and an application that are called "secret", for which nobody has a rule.
+// and an application that are called "secret", for which nobody has an ACL.
 type behind struct {
 	broker.Port // nil: what the guard answers by itself must not come here
 

@@ -41,8 +41,8 @@ func (p ruled) Authorize(who broker.Who, op access.Operation, r access.Resource)
 	return nil
 }
 
-// Goal: checks answer everybody, and say why only to who may describe the cluster; while the member starts, only super users get
-// more. Method: a member that is not well, before and after it has a port.
+// Goal: checks answer everybody, and say why only to who may describe the cluster; while the node starts, only super users get
+// more. Method: a node that is not well, before and after it has a port.
 func TestWhoIsToldWhat(t *testing.T) {
 	o := Options{
 		Security: listener.Security{Authenticator: tokens{}}, Metrics: nethttp.NotFoundHandler(),
@@ -77,8 +77,8 @@ func TestWhoIsToldWhat(t *testing.T) {
 	}
 }
 
-// Goal: a client without TLS is told so, and so is the member; one that stays silent does not hold up the end of the door. Method:
-// both at a door with TLS, which needs no certificate for that.
+// Goal: a client without TLS is told so, and so is the node; one that stays silent does not hold up the end of the listener.
+// Method: both at a listener with TLS, which needs no certificate for that.
 func TestPlainClientIsTold(t *testing.T) {
 	turned := make(chan listener.Reason, 2)
 	tell := func(_ string, why listener.Reason, _ error) { turned <- why }
@@ -88,7 +88,7 @@ func TestPlainClientIsTold(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = silent.Close() }()
-	if status, body := d.get("/healthz"); status != nethttp.StatusBadRequest || !strings.HasSuffix(toPlainClients, "\r\n"+body) {
+	if status, body := d.get("/healthz"); status != nethttp.StatusBadRequest || !strings.HasSuffix(plaintextResponse, "\r\n"+body) {
 		t.Errorf("%d %q", status, body)
 	}
 	if d.stop(); len(turned) != 1 || <-turned != listener.PlainText {

@@ -17,10 +17,10 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// healthMethods begin the names of the calls that need no login.
+// healthMethods is the prefix of the methods that need no authentication.
 var healthMethods = "/" + healthv1.Health_ServiceDesc.ServiceName + "/"
 
-// principalKey finds who has logged in in the context of a call. A stranger has a nil one.
+// principalKey is the context key of a call's principal, which is nil for an unauthenticated call.
 type principalKey struct{}
 
 func principalOf(ctx context.Context) *caller.Principal {
@@ -28,13 +28,14 @@ func principalOf(ctx context.Context) *caller.Principal {
 	return p
 }
 
-// isStranger reports whether a call was let in without the login that its door asks for.
+// isStranger reports whether a call is unauthenticated although the listener requires authentication.
 func isStranger(ctx context.Context) bool {
 	p, asked := ctx.Value(principalKey{}).(*caller.Principal)
 	return asked && p == nil
 }
 
-// doorway registers services so that a unary call logs in before its message is read. Interceptors run after that.
+// doorway registers services so that a unary call is authenticated before its message is read. Interceptors would run too late
+// for that.
 type doorway struct {
 	*rpc.Server
 	d *door
@@ -58,7 +59,7 @@ func (w doorway) RegisterService(service *rpc.ServiceDesc, impl any) {
 	w.Server.RegisterService(&guarded, impl)
 }
 
-// enter lets a call in, and puts who it is from into its context; leave is called at its end. The error is a status.
+// enter authenticates a call, and puts its principal into the context. Call leave when the call ends. The error is a gRPC status.
 func (d *door) enter(ctx context.Context, method string) (_ context.Context, leave func(), err error) {
 	if !d.o.Security.Enabled() {
 		return ctx, func() {}, nil
@@ -71,31 +72,31 @@ func (d *door) enter(ctx context.Context, method string) (_ context.Context, lea
 		}
 	}()
 	if c.lacksTLS {
-		return nil, nil, fault.New(fault.AuthenticationFailed, "this door speaks TLS only, and the client has connected without it").
-			WithHint("connect with TLS, and give the client the certificate of the member's authority (CA)")
+		return nil, nil, fault.New(fault.AuthenticationFailed, "this listener speaks TLS only, and the client has connected without it").
+			WithHint("connect with TLS, and give the client the certificate of the node's authority (CA)")
 	}
 	if d.o.Security.Authenticator == nil {
 		return ctx, func() {}, nil
 	}
 	var p *caller.Principal
 	shown, open := metadata.ValueFromIncomingContext(ctx, wire.Authorization), strings.HasPrefix(method, healthMethods)
-	if !open || c.visit.Shows(shown) {
-		p, err = c.visit.Login(ctx, shown)
+	if !open || c.session.HasCredentials(shown) {
+		p, err = c.session.Login(ctx, shown)
 	}
 	ctx = context.WithValue(ctx, principalKey{}, p)
 	if err == nil && p != nil || !open {
 		return ctx, func() {}, err
 	}
 	leave = func() { c.checks.Add(-1) }
-	if c.checks.Add(1) > strangerChecks {
+	if c.checks.Add(1) > preAuthChecks {
 		leave()
-		return nil, nil, fault.New(fault.ThrottlingQuotaExceeded, "%d calls of health are open on this connection", strangerChecks).
-			WithHint("ask one after the other, or log in")
+		return nil, nil, fault.New(fault.ThrottlingQuotaExceeded, "%d health calls are open on this connection", preAuthChecks).
+			WithHint("send them one at a time, or authenticate")
 	}
 	return ctx, leave, nil
 }
 
-// over says why the login of a call holds no more; nil: it does, or there is none.
+// over returns an error if a call's authentication is no longer valid. It returns nil for a nil principal.
 func (d *door) over(p *caller.Principal) error {
 	if p == nil {
 		return nil
@@ -103,15 +104,15 @@ func (d *door) over(p *caller.Principal) error {
 	return d.o.Security.Authenticator.Check(p)
 }
 
-// tellOver says in the trailer that a call fails for a login that was good when it began: another call may bring a new token.
-// For a new certificate the connection ends.
+// tellOver says in the trailer that a call failed because its credentials expired while it ran, so a retry with a new token may
+// succeed. If the certificate has expired, it closes the connection.
 func (d *door) tellOver(ctx context.Context, err error) {
-	if fault.CodeOf(err) == fault.AuthenticationFailed && d.over(principalOf(ctx)) != nil && !connOf(ctx).visit.Outlived() {
-		_ = rpc.SetTrailer(ctx, metadata.Pairs(wire.LoginOver, "true")) // a call that is over has nobody to tell
+	if fault.CodeOf(err) == fault.AuthenticationFailed && d.over(principalOf(ctx)) != nil && !connOf(ctx).session.CloseIfExpired() {
+		_ = rpc.SetTrailer(ctx, metadata.Pairs(wire.LoginOver, "true")) // fails only if the call has ended
 	}
 }
 
-// waitWithin cuts a wait so that it ends with the login: what came later would be read for nobody.
+// waitWithin shortens a wait so that it ends when the credentials expire: later records could not be returned.
 func (d *door) waitWithin(who broker.Who, wait time.Duration) time.Duration {
 	if p := who.Principal; p != nil {
 		if left := p.Expires.Sub(d.o.Now()); left > 0 {
@@ -121,7 +122,7 @@ func (d *door) waitWithin(who broker.Who, wait time.Duration) time.Duration {
 	return wait
 }
 
-// stillReads says why who may not have what a long wait has brought: the rules were asked when it began.
+// stillReads checks after a long wait that who may still read the topic: the ACLs were checked when the wait began.
 func (d *door) stillReads(who broker.Who, of broker.TopicRef) error {
 	if who.Principal == nil {
 		return nil

@@ -29,8 +29,8 @@ func (l login) RoundTrip(r *http.Request) (*http.Response, error) {
 	return l.way.RoundTrip(r)
 }
 
-// secured starts a member with logins, and returns how to ask it as admin and as a user without rules.
-func secured(t *testing.T) (admin, user door) {
+// secured starts a node with authentications, and returns how to ask it as admin and as a user without ACLs.
+func secured(t *testing.T) (admin, user testNode) {
 	ca, err := certs.NewAuthority("tests")
 	check(t, err)
 	pair, err := ca.Server("127.0.0.1")
@@ -43,7 +43,7 @@ func secured(t *testing.T) (admin, user door) {
 	check(t, d.Client().SetPassword(d.ctx, "ann", passwordOf("ann")))
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca.Pair().Cert)
-	as := func(name string) door {
+	as := func(name string) testNode {
 		way := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true}
 		t.Cleanup(way.CloseIdleConnections)
 		d.base, d.plain = "https://"+d.HTTPAddr(), &http.Client{Transport: login{way, name, passwordOf(name)}}
@@ -53,14 +53,14 @@ func secured(t *testing.T) (admin, user door) {
 	return as("admin"), as("ann")
 }
 
-func (d door) rule(kind access.Kind, name string, op access.Operation, permission access.Permission) {
+func (d testNode) rule(kind access.Kind, name string, op access.Operation, permission access.Permission) {
 	d.t.Helper()
 	check(d.t, d.Client().CreateRules(d.ctx, access.Rule{
 		Principal: access.UserPrefix + "ann", Host: "*", Permission: permission, Kind: kind, Pattern: access.Literal, Name: name, Operation: op,
 	}))
 }
 
-// Goal: every route takes its rule, and who lacks it learns nothing. Method: a user without rules asks for all; then rules are given
+// Goal: every route takes its ACL, and who lacks it learns nothing. Method: a user without ACLs asks for all; then ACLs are given
 // one by one, which is the control, and one is taken away under a follower.
 func TestRights(t *testing.T) {
 	t.Parallel()

@@ -8,8 +8,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
-// Goal: a door listens on loopback alone unless it is told that everybody may come. Method: a table of addresses, with
-// and without Anywhere; none is opened.
+// Goal: a listener listens on loopback alone unless it is told that everybody may come. Method: a table of addresses, with and
+// without Anywhere; none is opened.
 func TestResolve(t *testing.T) {
 	for address, want := range map[string]struct{ safe, insecure string }{
 		":9092":          {"127.0.0.1:9092", "127.0.0.1:9092"},
@@ -29,8 +29,8 @@ func TestResolve(t *testing.T) {
 	}
 }
 
-// Goal: a door is opened where it should be, is taken as it is where it is open, stays closed without an address, and
-// says its name, the address and what to try where it cannot be opened. Method: a listener in the way.
+// Goal: a listener is opened where it should be, is taken as it is where it is open, stays closed without an address, and says
+// its name, the address and what to try where it cannot be opened. Method: a listener in the way.
 func TestOpen(t *testing.T) {
 	l, err := listener.Door{Name: "Kafka", Address: ":0"}.Open()
 	if err != nil {
@@ -47,8 +47,8 @@ func TestOpen(t *testing.T) {
 		t.Errorf("no address: %v, %v", none, err)
 	}
 	for address, wants := range map[string][]string{
-		l.Addr().String(): {"open the Kafka door on " + l.Addr().String(), "free the port, or give another address"},
-		"0.0.0.0:0":       {"open the Kafka door", `"0.0.0.0:0" is not a loopback address`},
+		l.Addr().String(): {"open the Kafka listener on " + l.Addr().String(), "free the port, or give another address"},
+		"0.0.0.0:0":       {"open the Kafka listener", `"0.0.0.0:0" is not a loopback address`},
 	} {
 		_, err := listener.Door{Name: "Kafka", Address: address}.Open()
 		for _, want := range wants {

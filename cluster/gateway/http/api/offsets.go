@@ -10,27 +10,27 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// extent is what a partition holds, [start, end), or why nobody knows.
+// extent is the offset range of a partition, [start, end), or why it is unknown.
 type extent struct {
 	start, end record.Offset
 	err        error
 }
 
-// lookUp asks for one offset of each partition, and again for a while where one has no leader yet.
+// lookUp requests one offset of each partition, and retries for a while if a partition has no leader yet.
 func (c call) lookUp(wanted []broker.PartitionName, timestampMs int64, committed bool) ([]broker.OffsetAnswer, error) {
-	answers, deadline := make([]broker.OffsetAnswer, len(wanted)), c.Now().Add(lookPatience)
+	responses, deadline := make([]broker.OffsetAnswer, len(wanted)), c.Now().Add(lookupTimeout)
 	for try := 0; ; try++ {
 		var ask []broker.OffsetQuery
 		var open []int
 		for i, w := range wanted {
-			if try == 0 || passing(answers[i].Err) && c.has(w) {
+			if try == 0 || retriable(responses[i].Err) && c.has(w) {
 				open, ask = append(open, i), append(ask, broker.OffsetQuery{
 					Topic: w.Topic, Partition: w.Partition, Epoch: record.NoEpoch, TimestampMs: timestampMs, ReadCommitted: committed,
 				})
 			}
 		}
 		if len(open) == 0 || try > 0 && !c.Now().Before(deadline) {
-			return answers, nil
+			return responses, nil
 		}
 		if try > 0 {
 			if err := retryBackoff.Wait(c.Context(), try); err != nil {
@@ -42,7 +42,7 @@ func (c call) lookUp(wanted []broker.PartitionName, timestampMs int64, committed
 			return nil, err
 		}
 		for n, i := range open {
-			answers[i] = some[n]
+			responses[i] = some[n]
 		}
 	}
 }
@@ -52,7 +52,7 @@ func (c call) has(p broker.PartitionName) bool {
 	return err == nil && int(p.Partition) < len(t.Partitions)
 }
 
-// extents end before the first open transaction where committed says so.
+// extents returns the offset ranges. With committed they end at the last stable offset.
 func (c call) extents(wanted []broker.PartitionName, committed bool) ([]extent, error) {
 	starts, err := c.lookUp(wanted, broker.TimestampEarliest, committed)
 	if err != nil {
@@ -75,7 +75,7 @@ func (c call) extents(wanted []broker.PartitionName, committed bool) ([]extent, 
 	return all, err
 }
 
-// knownExtents is extents that refuses all for one that is not known.
+// knownExtents is extents, but fails if any range is unknown.
 func (c call) knownExtents(wanted []broker.PartitionName, committed bool) ([]extent, error) {
 	all, err := c.extents(wanted, committed)
 	if i := slices.IndexFunc(all, func(e extent) bool { return e.err != nil }); err == nil && i >= 0 {
@@ -84,16 +84,16 @@ func (c call) knownExtents(wanted []broker.PartitionName, committed bool) ([]ext
 	return all, err
 }
 
-// position reads a word, an offset, a negative count or a time.
+// position parses a keyword, an offset, a negative count or a time.
 func (c call) position(text string) (seek.Position, bool) {
 	now := c.Now().UTC()
 	if p, ok := seek.Parse(text, now); ok {
 		return p, p.Kind != seek.Range
 	}
-	return seek.Parse("@"+strings.ReplaceAll(text, " ", "+"), now) // the + of a zone that was not encoded
+	return seek.Parse("@"+strings.ReplaceAll(text, " ", "+"), now) // the + of a time zone that was not percent-encoded
 }
 
-// offsetsAt finds a position in each partition.
+// offsetsAt resolves p to an offset in each partition.
 func (c call) offsetsAt(p seek.Position, wanted []broker.PartitionName, held []extent) ([]record.Offset, error) {
 	var young []broker.OffsetAnswer
 	if p.Kind == seek.Time {
@@ -115,7 +115,7 @@ func (c call) offsetsAt(p seek.Position, wanted []broker.PartitionName, held []e
 	return offsets, nil
 }
 
-// offsetsOf reads a parameter that is a position or a cursor. A partition that a cursor does not name is at its start.
+// offsetsOf parses a parameter that is a seek.Position or a cursor. A partition that a cursor leaves out is at its start.
 func (c call) offsetsOf(name, text string, wanted []broker.PartitionName, held []extent) ([]record.Offset, error) {
 	if named, ok := parseCursor(text); ok {
 		offsets := make([]record.Offset, len(wanted))
@@ -126,7 +126,7 @@ func (c call) offsetsOf(name, text string, wanted []broker.PartitionName, held [
 	}
 	p, ok := c.position(text)
 	if !ok {
-		return nil, invalid("%s=%.60q is no position", name, text).
+		return nil, invalid("%s=%.60q is not an offset, a time or a cursor", name, text).
 			WithHint("earliest, latest, an offset, -10 (the last ten), -1h, 2026-01-31T12:00:00Z, or a cursor like 0:12,1:40")
 	}
 	return c.offsetsAt(p, wanted, held)
@@ -135,9 +135,9 @@ func (c call) offsetsOf(name, text string, wanted []broker.PartitionName, held [
 func parseCursor(text string) (map[record.Partition]record.Offset, bool) {
 	named := map[record.Partition]record.Offset{}
 	for part := range strings.SplitSeq(text, ",") {
-		before, behind, _ := strings.Cut(part, ":")
+		before, prefixEnd, _ := strings.Cut(part, ":")
 		p, err1 := strconv.ParseUint(before, 10, 31)
-		at, err2 := strconv.ParseUint(behind, 10, 63)
+		at, err2 := strconv.ParseUint(prefixEnd, 10, 63)
 		if err1 != nil || err2 != nil {
 			return nil, false
 		}
@@ -146,7 +146,7 @@ func parseCursor(text string) (map[record.Partition]record.Offset, bool) {
 	return named, true
 }
 
-// chosen reads the partitions that are asked for, as 0,2,10-19; none is all.
+// chosen parses a list of partitions such as 0,2,10-19. An empty list means all.
 func chosen(t broker.Topic, text string) ([]broker.PartitionName, error) {
 	all := partitionsOf(t)
 	if text == "" {
@@ -154,12 +154,12 @@ func chosen(t broker.Topic, text string) ([]broker.PartitionName, error) {
 	}
 	wanted := make([]bool, len(all))
 	for part := range strings.SplitSeq(text, ",") {
-		before, behind, isRange := strings.Cut(part, "-")
+		before, prefixEnd, isRange := strings.Cut(part, "-")
 		if !isRange {
-			behind = before
+			prefixEnd = before
 		}
 		first, err1 := strconv.ParseUint(before, 10, 31)
-		last, err2 := strconv.ParseUint(behind, 10, 31)
+		last, err2 := strconv.ParseUint(prefixEnd, 10, 31)
 		if err1 != nil || err2 != nil || last < first {
 			return nil, invalid("partition=%.60q names no partitions", text).WithHint("partition=0, or partition=0,2,10-19")
 		}

@@ -12,14 +12,14 @@ import (
 
 const (
 	maxWaiting  = 2 * listener.MaxPending
-	maxTurnWait = listener.LoginTimeout / 2 // so that the client hears why
+	maxSlotWait = listener.LoginTimeout / 2 // so that the client still gets the error
 )
 
 var errBusy = fault.New(fault.LoginUnavailable, "too many passwords wait to be checked").WithHint("try again")
 
-// turns lets a few compute at one time. It goes round the addresses that wait, so one of them with a thousand passwords
-// delays another by one.
-type turns struct {
+// limiter limits concurrent key derivations. It serves the waiting addresses round-robin, so an address with a thousand passwords
+// delays another by only one.
+type limiter struct {
 	mu      sync.Mutex
 	free    int
 	waiting int
@@ -27,7 +27,7 @@ type turns struct {
 	round   list.List // of *line, the next one first
 }
 
-// line is those of one address who wait. It is there only while it has somebody.
+// line is the waiters of one address. It exists only while it has one.
 type line struct {
 	from    string
 	place   *list.Element
@@ -35,20 +35,20 @@ type line struct {
 }
 
 type waiter struct {
-	line   *line // nil once it waits no more
+	line   *line // nil once it has stopped waiting
 	place  *list.Element
-	answer chan error // gets one: nil is the turn
+	answer chan error // gets one value; nil grants the slot
 }
 
-func newTurns(atOnce int) *turns { return &turns{free: atOnce, lines: map[string]*line{}} }
+func newLimiter(atOnce int) *limiter { return &limiter{free: atOnce, lines: map[string]*line{}} }
 
-// take waits for a turn, which its caller gives back. Error: fault.LoginUnavailable.
-func (t *turns) take(ctx context.Context, closed <-chan struct{}, from string) (err error) {
+// take waits for a slot, which the caller gives back. Error: fault.LoginUnavailable.
+func (t *limiter) take(ctx context.Context, closed <-chan struct{}, from string) (err error) {
 	w := t.join(from)
 	if w == nil {
 		return nil
 	}
-	late := time.NewTimer(maxTurnWait)
+	late := time.NewTimer(maxSlotWait)
 	defer late.Stop()
 	select {
 	case err = <-w.answer:
@@ -56,21 +56,21 @@ func (t *turns) take(ctx context.Context, closed <-chan struct{}, from string) (
 	case <-late.C:
 		err = errBusy
 	case <-ctx.Done():
-		err = givenUp(ctx)
+		err = canceled(ctx)
 	case <-closed:
 		err = errClosing
 	}
 	t.mu.Lock()
 	t.dismiss(w, err)
 	t.mu.Unlock()
-	if <-w.answer == nil { // the turn has come in the same moment
+	if <-w.answer == nil { // the slot was granted at the same moment
 		t.give()
 	}
 	return err
 }
 
-// join returns nil for one who has the turn at once. Where too many wait, the newest of the longest line goes.
-func (t *turns) join(from string) *waiter {
+// join returns nil if a slot is free at once. If too many wait, the newest waiter of the longest queue is rejected.
+func (t *limiter) join(from string) *waiter {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.free > 0 {
@@ -96,7 +96,7 @@ func (t *turns) join(from string) *waiter {
 	return w
 }
 
-func (t *turns) give() {
+func (t *limiter) give() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	next := t.round.Front()
@@ -108,8 +108,8 @@ func (t *turns) give() {
 	t.dismiss(next.Value.(*line).waiters.Front().Value.(*waiter), nil)
 }
 
-// dismiss answers w, unless it has an answer.
-func (t *turns) dismiss(w *waiter, answer error) {
+// dismiss sends w its result, unless it has one.
+func (t *limiter) dismiss(w *waiter, answer error) {
 	l := w.line
 	if l == nil {
 		return

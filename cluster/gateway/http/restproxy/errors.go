@@ -10,13 +10,13 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// code is a number by which Confluent's clients know a refusal: an HTTP status, or one with two digits behind it.
+// code is Confluent's error code: an HTTP status, or a status followed by two digits.
 type code int
 
 const (
 	badRequest         code = 400
 	refusedByCluster   code = 40002
-	noLogin            code = 40101
+	unauthenticated    code = 40101
 	denied             code = 40301
 	notFound           code = 404
 	unknownTopic       code = 40401
@@ -32,7 +32,7 @@ const (
 	unprocessable      code = 422
 	keySchemaMissing   code = 42201
 	valueSchemaMissing code = 42202
-	misfit             code = 42203
+	invalidPayload     code = 42203
 	invalidSettings    code = 42204
 	invalidSchema      code = 42205
 	tooMany            code = 429
@@ -43,34 +43,34 @@ const (
 
 func (c code) status() int { return schema.Code(c).Status() }
 
-// refusal is an error as Confluent's clients get it.
-type refusal struct {
+// apiError is an error in Confluent's format.
+type apiError struct {
 	Code    code   `json:"error_code"`
 	Message string `json:"message"` // what, why, and what to try
 }
 
 // Error returns the message.
-func (r *refusal) Error() string { return r.Message }
+func (r *apiError) Error() string { return r.Message }
 
 func refuse(c code, format string, args ...any) error {
-	return &refusal{c, fmt.Sprintf("%.2000s", fmt.Sprintf(format, args...))}
+	return &apiError{c, fmt.Sprintf("%.2000s", fmt.Sprintf(format, args...))}
 }
 
-// about puts the place of an error before it.
+// about prefixes an error with the part of the request that caused it.
 func about(err error, format string, args ...any) error {
-	if r, ok := errors.AsType[*refusal](err); ok {
+	if r, ok := errors.AsType[*apiError](err); ok {
 		return refuse(r.Code, "%s: %s", fmt.Sprintf(format, args...), r.Message)
 	}
 	return err
 }
 
-// refusalOf translates an error. The versions differ in their code for a topic that is not there.
-func refusalOf(err error, noTopic code) *refusal {
-	if r, ok := errors.AsType[*refusal](err); ok {
+// apiErrorOf translates an error. v2 and v3 differ in their code for an unknown topic.
+func apiErrorOf(err error, noTopic code) *apiError {
+	if r, ok := errors.AsType[*apiError](err); ok {
 		return r
 	}
-	status, e := router.Refusal(err)
-	r := &refusal{code(status), e.Message}
+	status, e := router.StatusOf(err)
+	r := &apiError{code(status), e.Message}
 	if e.Hint != "" {
 		r.Message += "; " + e.Hint
 	}
@@ -82,7 +82,7 @@ func refusalOf(err error, noTopic code) *refusal {
 	case status == http.StatusBadRequest, f == fault.TopicAlreadyExists:
 		r.Code = refusedByCluster
 	case status == http.StatusUnauthorized:
-		r.Code = noLogin
+		r.Code = unauthenticated
 	case status == http.StatusForbidden:
 		r.Code = denied
 	case status == http.StatusConflict, f == fault.UnknownMember: // a 404 would say that the instance is gone
@@ -98,11 +98,11 @@ func refusalOf(err error, noTopic code) *refusal {
 }
 
 func refuseV2(c *router.Call, err error) {
-	r := refusalOf(c.Cause(err), unknownTopic)
-	_ = answerV2(c, r.Code.status(), r) // it is always nil
+	r := apiErrorOf(c.Cause(err), unknownTopic)
+	_ = respondV2(c, r.Code.status(), r) // it is always nil
 }
 
 func refuseV3(c *router.Call, err error) {
-	r := refusalOf(c.Cause(err), unknownTopicOfV3)
+	r := apiErrorOf(c.Cause(err), unknownTopicOfV3)
 	_ = c.JSON(r.Code.status(), r) // likewise
 }
