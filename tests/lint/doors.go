@@ -18,9 +18,11 @@ var doors = map[string][]string{
 		"cluster/observe/fanout", "cluster/observe/logbuffer", // the log lines of all nodes, which it filters by the port's ACLs
 		"cluster/observe/live", "cluster/app", "cluster/app/trace", "topology/plan", // the live feed, traces and graphs
 	},
-	"cluster/gateway/budget":       {},
-	"cluster/gateway/listener":     {"cluster/caller", "proto/fault"},
-	"cluster/gateway/http":         {"cluster/broker", "cluster/gateway/http/router", "cluster/gateway/listener", "proto/access", "proto/fault"},
+	"cluster/gateway/budget":   {},
+	"cluster/gateway/listener": {"cluster/caller", "proto/fault"},
+	"cluster/gateway/http": {
+		"cluster/broker", "cluster/gateway/http/router", "cluster/gateway/listener", "proto/access", "proto/fault",
+	},
 	"cluster/gateway/http/console": {"cluster/broker", "cluster/gateway/http/router", "proto/fault"},
 	"cluster/gateway/http/router":  {"cluster/broker", "cluster/gateway/listener", "proto/access", "proto/fault"},
 	"cluster/gateway/kafka": {

@@ -98,7 +98,7 @@ func TestProduce(t *testing.T) {
 	d.want(400, "NAME=VALUE", "POST topics/saved/records?header=a", "")
 
 	d.want(200, "", "PATCH topics/saved", `{"configs":{"message.timestamp.after.max.ms":60000}}`)
-	d.want(400, "line 1 is refused", "POST topics/saved/records", `{"value":1,"timestamp_ms":99999999999999}`, lines)
+	d.want(400, "line 1 is rejected", "POST topics/saved/records", `{"value":1,"timestamp_ms":99999999999999}`, lines)
 	_, err := d.Client().DeleteRecords(d.ctx, "saved", 0, 3) // the partition may forget the producer
 	check(t, err)
 	d.want(200, `"offset":3`, "POST topics/saved/records?partition=0", "")

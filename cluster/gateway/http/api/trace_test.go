@@ -83,7 +83,7 @@ func TestTraces(t *testing.T) {
 		"done: read 1>1 passed, check 1>1 passed, drop 1>1 passed, part 1>1 passed, shout 1>1 passed, alarm 1>1 written")
 	w.follow(loud[0], "done: read 1>1 passed, listen 1>0 consumed")
 	w.says("GET", tracePath(early), `"state":"unknown"`, "while tracing was off")
-	w.says("GET", tracePath(words[0]), `"stores":["n"]`, `"place":"world_test.go:`)
+	w.says("GET", tracePath(words[0]), `"stores":["n"]`, `"place":"trace_client_test.go:`)
 	w.says("GET", "/api/v1/topics/lines/trace", `"records":[{"partition":0,"offset":4},{"partition":0,"offset":3},`)
 
 	check(t, w.PauseApp(t.Context(), "w"))
@@ -200,7 +200,7 @@ func TestTracesInACluster(t *testing.T) {
 	})
 	w.says("GET", "/api/v1/apps/w/graph", `{"from":"part","to":"shout"}`, `{"from":"part","to":"split"}`,
 		`{"from":"n-repartition-sink","to":"n-repartition-source","topic":"w-n-repartition"}`,
-		`{"name":"count","kind":"count","subtopology":1,"place":"world_test.go:`, `"topics":[],"stores":["n"]}`,
+		`{"name":"count","kind":"count","subtopology":1,"place":"trace_client_test.go:`, `"topics":[],"stores":["n"]}`,
 		`"topics":["lines"],"stores":[]}`)
 	w.says("POST", "/api/v1/topics/lines/trace", `"untold":[]`)
 	for p, text := range []string{"a b", "c d"} {

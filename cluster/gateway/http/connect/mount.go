@@ -31,7 +31,7 @@ type Options struct {
 	Healthy func() bool
 	// Authenticates says that the listener requires authentication. A connection without it then serves one response.
 	Authenticates bool
-	// Root wraps the handler of "/", which the console shares. It may be nil.
+	// Root wraps the handler of the root path, which the console shares. It may be nil.
 	Root func(http.Handler) http.Handler
 }
 
