@@ -28,9 +28,13 @@ func TestRoutesStay(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer m.Close()
-	sources, err := filepath.Glob(root + "/cluster/gateway/[hr]*/*.go") // http and rest
-	if err != nil {
-		t.Fatal(err)
+	var sources []string
+	for _, dir := range []string{"", "/registry", "/ksql", "/connect"} { // the other routes are in the OpenAPI document
+		some, err := filepath.Glob(root + "/cluster/gateway/http" + dir + "/*.go")
+		if err != nil {
+			t.Fatal(err)
+		}
+		sources = append(sources, some...)
 	}
 	have := described(t, m.HTTPAddr())
 	for _, name := range sources {

@@ -13,106 +13,50 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// RecheckInterval is how often open connections and streams are looked at, for whether their login still holds.
+// RecheckInterval is how often open connections and streams check that their authentication is still valid.
 const RecheckInterval = time.Second
 
-// graceLooks is how many looks a connection may be without a login: its client has to hear why, and may bring a new token.
-const graceLooks = 3
+// graceChecks is how many rechecks a connection survives without a valid authentication: its client must receive the error, and
+// may send a new token.
+const graceChecks = 3
 
-// SessionConfig says where visits come in.
-type SessionConfig struct {
-	Name        string // "grpc" or "http"
-	Security    Security
-	Connections int    // that are admitted at one time
-	Full        func() // is told of one too many; it must not block
-}
-
-// Listen gives each connection of l a place in the lobby and a Visit, which Of finds. Closing the result closes l.
-func (d SessionConfig) Listen(l net.Listener) net.Listener {
-	return sessionListener{d.Security.Listen(sessionConns{l, &d}, d.Connections)}
-}
-
-// sessionConns lies below the lobby, so that a visit knows when it is turned away.
-type sessionConns struct {
-	net.Listener
-	door *SessionConfig
-}
-
-func (s sessionConns) Accept() (net.Conn, error) {
-	c, err := s.Listener.Accept()
-	if err != nil {
-		return nil, err
+// SessionOf returns the session of a connection from Limit, also below TLS or another wrapper with a method NetConn. It is nil for a
+// connection that has none.
+func SessionOf(nc net.Conn) *Session {
+	if c := connOf(nc); c != nil {
+		return c.session
 	}
-	v := &Session{door: s.door, turn: make(chan struct{}, 1), in: make(chan struct{})}
-	v.origin = Origin{Door: s.door.Name, Remote: c.RemoteAddr().String()}
-	v.life, v.end = context.WithCancel(context.Background())
-	return sessionConn{c, v}, nil
+	return nil
 }
 
-type sessionConn struct {
-	net.Conn
-	session *Session
-}
-
-func (s sessionConn) Close() error {
-	s.session.end()
-	return s.Conn.Close()
-}
-
-// sessionListener tells each visit its connection as the lobby knows it.
-type sessionListener struct{ net.Listener }
-
-func (l sessionListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err == nil {
-		SessionOf(c).pendingConn = c
-	}
-	return c, err
-}
-
-// SessionOf finds the visit of a connection that came from Listen, also below TLS or whatever else has a method NetConn. It is nil for
-// any other.
-func SessionOf(c net.Conn) *Session {
-	for {
-		switch at := c.(type) {
-		case sessionConn:
-			return at.session
-		case interface{ NetConn() net.Conn }:
-			c = at.NetConn()
-		default:
-			return nil
-		}
-	}
-}
-
-// Session is one connection and its logins. After Begin it is safe for concurrent use.
+// Session is the authentication state of one connection. After Begin it is safe for concurrent use.
 type Session struct {
-	door        *SessionConfig
-	pendingConn net.Conn
-	origin      Origin
-	life        context.Context
-	end         context.CancelFunc
+	limits *Limits
+	conn   net.Conn
+	origin Origin
+	ctx    context.Context
+	cancel context.CancelFunc
 
-	turn  chan struct{} // holds a value while a login is checked
-	in    chan struct{} // closed when it is admitted
-	admit sync.Once
-	told  atomic.Bool // that it has asked without a login
+	checking chan struct{} // holds a value while credentials are checked
+	admitted chan struct{} // closed when it is admitted
+	admit    sync.Once
+	reported atomic.Bool // a request without credentials has been reported
 
-	certificate *caller.Principal // who it has named in Begin
+	certificate *caller.Principal // the principal of the client certificate, from Begin
 
 	mu     sync.Mutex
-	logins map[digest]login
+	logins map[digest]authResult
 }
 
-// Begin takes what TLS has found out, nil for plain text. A certificate logs in at once, and where nobody is asked all are let
-// in. After an error the connection is the caller's to close.
+// Begin takes the result of the TLS handshake, nil for plaintext. A client certificate authenticates at once, and without an
+// Authenticator every connection is admitted. After an error the caller closes the connection.
 func (v *Session) Begin(state *tls.ConnectionState) error {
 	v.origin.TLS = state
-	if v.door.Security.Authenticator == nil {
-		return v.letIn()
+	if v.limits.Security.Authenticator == nil {
+		return v.admitConn()
 	}
 	if v.certified() {
-		v.certificate, _ = v.Login(v.life, nil) // a request is told what is wrong, unless it brings a password
+		v.certificate, _ = v.Login(v.ctx, nil) // a later request gets the error, unless it has other credentials
 	}
 	return nil
 }
@@ -121,71 +65,72 @@ func (v *Session) certified() bool {
 	return v.origin.TLS != nil && len(v.origin.TLS.PeerCertificates) > 0
 }
 
-// Context ends when the connection is closed, by whomever.
-func (v *Session) Context() context.Context { return v.life }
+// Context ends when the connection is closed, for any reason.
+func (v *Session) Context() context.Context { return v.ctx }
 
-// In is closed when the connection has left the lobby.
-func (v *Session) In() <-chan struct{} { return v.in }
+// In returns a channel that is closed when the connection is admitted.
+func (v *Session) In() <-chan struct{} { return v.admitted }
 
 // Admitted reports whether In is closed.
 func (v *Session) Admitted() bool {
 	select {
-	case <-v.in:
+	case <-v.admitted:
 		return true
 	default:
 		return false
 	}
 }
 
-// Cut closes the connection at once.
-func (v *Session) Cut() { _ = v.pendingConn.Close() }
+// Abort closes the connection at once.
+func (v *Session) Abort() { _ = v.conn.Close() }
 
-// Outlived closes the connection if its certificate has expired since Begin, and reports that. A refusal would be for good, but
-// the client may well have a new one, which it can show only to a new connection.
-func (v *Session) Outlived() bool {
-	if v.certificate == nil || v.door.Security.Authenticator.Check(v.certificate) == nil {
+// CloseIfExpired closes the connection if its certificate has expired since Begin, and reports whether it did. An authentication error
+// would be final for the client, but it may have a new certificate, which it can present only on a new connection.
+func (v *Session) CloseIfExpired() bool {
+	if v.certificate == nil || v.limits.Security.Authenticator.Check(v.certificate) == nil {
 		return false
 	}
-	v.Cut()
+	v.Abort()
 	return true
 }
 
-// letIn takes the connection out of the lobby.
-func (v *Session) letIn() error {
-	switch err := Admit(v.pendingConn); {
+// admitConn admits the connection.
+func (v *Session) admitConn() error {
+	switch err := Admit(v.conn); {
 	case errors.Is(err, ErrFull):
-		v.door.Full()
-		return fault.New(fault.LoginUnavailable, "this door has %d connections, as many as it takes", v.door.Connections).
-			WithHint("try again in a moment, or at another member")
+		v.limits.Full(v.conn)
+		return fault.New(fault.LoginUnavailable, "this listener has reached its limit of %d connections", v.limits.Connections).
+			WithHint("try again in a moment, or at another node")
 	case err != nil:
-		return fault.New(fault.LoginUnavailable, "the login has taken too long").WithHint("connect again")
+		return fault.New(fault.LoginUnavailable, "authentication has taken too long").WithHint("connect again")
 	}
 	v.admit.Do(func() {
-		close(v.in)
-		if v.door.Security.Authenticator != nil {
+		close(v.admitted)
+		if v.limits.Security.Authenticator != nil {
 			v.watch()
 		}
 	})
 	return nil
 }
 
-// watch closes the connection when it has been without a login for a while.
+// watch closes the connection once it has had no valid authentication for graceChecks rechecks.
 func (v *Session) watch() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	var look *time.Timer
+	var recheck *time.Timer
 	without := 0
-	look = time.AfterFunc(RecheckInterval, func() {
+	recheck = time.AfterFunc(RecheckInterval, func() {
 		v.mu.Lock()
 		defer v.mu.Unlock()
-		if without++; v.holds() {
+		without++
+		if v.anyValid() {
 			without = 0
 		}
-		if without >= graceLooks {
-			v.Cut()
-		} else if v.life.Err() == nil {
-			look.Reset(RecheckInterval)
+		if without >= graceChecks {
+			v.Abort()
+		} else if v.ctx.Err() == nil {
+			recheck.Reset(RecheckInterval)
 		}
 	})
-	context.AfterFunc(v.life, func() { look.Stop() })
+	context.AfterFunc(v.ctx, func() { recheck.Stop() })
 }

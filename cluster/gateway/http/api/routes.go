@@ -4,44 +4,62 @@ import (
 	"context"
 	_ "embed"
 	"maps"
+	"net/http"
 	"net/url"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
+	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/registry"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
 const (
-	// patience bounds a request that is no search. One may make thousands of partitions.
-	patience = time.Minute
-	// lookPatience bounds a question whose answer a report can do without.
-	lookPatience = 8 * time.Second
+	// requestTimeout bounds a request other than a search. A request may create thousands of partitions.
+	requestTimeout = time.Minute
+	// lookupTimeout bounds a request whose result is optional in a report.
+	lookupTimeout = 8 * time.Second
 )
 
 //go:embed openapi.json
 var openAPI []byte
 
-// Options is what the routes work with beside the port.
+// Options is what the routes need beside the port.
 type Options struct {
-	// Registry returns the schemas, or nil where there are none. It is not called while the member starts.
+	// Registry returns the schema registry, or nil if there is none. It is not called while the node starts.
 	Registry func() *registry.Registry
-	// Filter compiles the filter of a search, as expression.Filter does; nil refuses filters.
+	// Filter compiles the filter of a search, as expression.Filter does; nil rejects filters.
 	Filter func(source string) (match func(*connect.Record) (bool, error), err error)
-	// Now is the member's clock.
+	// Now is the node's clock.
 	Now func() time.Time
+
+	// Source provides the live feed.
+	Source Source
+	// Logs sends a request to all nodes, which each respond with ReportLogs.
+	Logs func(ctx context.Context, request []byte) []fanout.Response
+	// Traces sends the JSON of a trace.Question to all nodes, and checks no ACLs. It blocks until all have responded or ctx ends.
+	Traces func(ctx context.Context, request []byte) []fanout.Response
+	// Metrics collects the metrics of all nodes, and returns a handler that writes them once.
+	Metrics func(context.Context) http.Handler
+	// AuditTopic is the topic that a caller must be allowed to read to see log lines about denied requests, which repeat its records.
+	AuditTopic string
 }
 
 type routes struct {
 	Options
 	producers producers
-	filtering chan struct{} // has a value for each filter at work
+	filtering chan struct{} // has a value for each running filter
+	hub       hub
+	searches  chan struct{} // has a value for each running log search
+	scrapes   atomic.Int32
 }
 
 // call is a request to one of the routes.
@@ -51,10 +69,13 @@ type call struct {
 	query url.Values
 }
 
-// Mount adds the routes to a door.
+// Mount adds the routes.
 func Mount(d *router.Router, o Options) {
-	r := &routes{Options: o, filtering: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
-	d.Mount(router.Set{OpenAPI: openAPI, Patience: patience, Routes: map[string]router.Route{
+	r := &routes{
+		Options: o, filtering: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+		hub: hub{watch: o.Source.Watch}, searches: make(chan struct{}, maxSearches),
+	}
+	d.Mount(router.Set{OpenAPI: openAPI, Timeout: requestTimeout, Routes: map[string]router.Route{
 		"GET /api/v1/topics":                  r.route(call.listTopics),
 		"POST /api/v1/topics":                 r.route(call.createTopic),
 		"GET /api/v1/topics/{topic}":          r.route(call.showTopic),
@@ -80,9 +101,22 @@ func Mount(d *router.Router, o Options) {
 		"GET /api/v1/cluster":                             r.route(call.showCluster),
 		"GET /api/v1/cluster/members/{member}/ok-to-stop": r.route(call.okToStop),
 	}})
+	// The monitoring routes have the default timeout, and ignore unknown parameters.
+	d.Mount(router.Set{Routes: map[string]router.Route{
+		"GET /api/v1/live":                       r.live,
+		"GET /api/v1/groups/{group}/lag-history": r.lagHistory,
+		"GET /api/v1/actors":                     r.actors,
+		"GET /api/v1/logs":                       r.logs,
+		"GET /metrics/cluster":                   r.metrics,
+		"GET /api/v1/apps/{app}/graph":           graph,
+
+		"POST /api/v1/topics/{topic}/trace":                                        o.startTracing,
+		"GET /api/v1/topics/{topic}/trace":                                         o.listTraces,
+		"GET /api/v1/topics/{topic}/partitions/{partition}/records/{offset}/trace": o.traceRecord,
+	}})
 }
 
-// route refuses parameters that it does not know: one that is misspelled would have a search find what was not asked for.
+// route rejects unknown parameters: a misspelled one would make a search return records that the caller did not want.
 func (r *routes) route(answer func(call) error, parameters ...string) router.Route {
 	return func(c *router.Call) error {
 		query, err := url.ParseQuery(c.URL.RawQuery)
@@ -107,51 +141,40 @@ func invalid(format string, args ...any) *fault.Error {
 	return fault.New(fault.InvalidRequest, format, args...)
 }
 
-// number reads a parameter that is not negative; without it, or empty, it is usual.
+// number parses a non-negative parameter. usual is the default if it is absent or empty.
 func (c call) number(name string, usual int) (int, error) {
 	if c.query.Get(name) == "" {
 		return usual, nil
 	}
 	n, err := strconv.ParseUint(c.query.Get(name), 10, 31)
 	if err != nil {
-		return 0, invalid("%s=%.40q is no number from 0 to 2147483647", name, c.query.Get(name)).WithHint("%s=10", name)
+		return 0, invalid("%s=%.40q is not a number from 0 to 2147483647", name, c.query.Get(name)).WithHint("%s=10", name)
 	}
 	return int(n), nil
 }
 
-// by is the deadline of a question to the port, early enough for its refusal to be the answer.
-func (c call) by() time.Time { return c.Now().Add(patience / 2) }
+// by is the deadline for a request to the port, early enough for the port's error to reach the client.
+func (c call) by() time.Time { return c.Now().Add(requestTimeout / 2) }
 
-// only waits for the answer to a question about one thing, and returns the error that it has.
-func only[A any](ctx context.Context, ask func(done func([]A)), refusal func(A) error) error {
+// only waits for the port's response to a request with one item, and returns that item's error.
+func only[A any](ctx context.Context, ask func(done func([]A)), errOf func(A) error) error {
 	a, err := broker.Await(ctx, ask)
 	if err != nil {
 		return err
 	}
-	return refusal(a[0])
+	return errOf(a[0])
 }
 
-// passing reports whether a refusal is one of a partition that is being made or changes its leader.
-func passing(err error) bool {
+// retriable reports whether err is retriable because a partition is being created or is changing its leader.
+func retriable(err error) bool {
 	code := fault.CodeOf(err)
 	return code.Retryable() && (code.Family() == fault.FamilyPlace || code.Family() == fault.FamilyWait)
 }
 
-// pause waits before the try of that number, longer for later ones.
-func pause(ctx context.Context, try int) error { return rest(ctx, 5*time.Millisecond<<min(try, 6)) }
+// retryBackoff applies between attempts of a request to the port.
+var retryBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: 320 * time.Millisecond}
 
-func rest(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// listed is a list that JSON does not write as null.
+// listed makes sure that JSON has an empty list instead of null.
 func listed[T any](s []T) []T {
 	if s == nil {
 		return []T{}

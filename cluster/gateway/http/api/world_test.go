@@ -15,6 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router/routertest"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/topology/connect/transform/expression"
 )
@@ -23,28 +24,34 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const lines = "Content-Type: application/x-ndjson"
 
-// door is a member, asked through a client that holds every answer to the OpenAPI document.
-type door struct {
+// testNode is a node, asked through a client that holds every response to the OpenAPI document.
+type testNode struct {
 	*cluster.Member
-	t     *testing.T
+	t     testing.TB
 	ctx   context.Context
 	base  string
 	http  *http.Client
 	plain *http.Client // for routes that the document does not describe
 }
 
-func start(t *testing.T, c cluster.Config) door {
+// limit is how long a test waits for a named fact; far more than it takes.
+const limit = 3 * time.Minute
+
+const loopback = "127.0.0.1:0"
+
+// start starts a node, and gives it no client yet.
+func start(t testing.TB, c cluster.Config) testNode {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
-	c.DataDir, c.HTTP, c.Schemas, c.Filter = t.TempDir(), "127.0.0.1:0", languages.All(), expression.Filter
+	c.DataDir, c.HTTP, c.Schemas, c.Filter = t.TempDir(), loopback, languages.All(), expression.Filter
 	m, err := cluster.Start(ctx, c)
 	check(t, err)
 	t.Cleanup(func() { check(t, m.Close()) })
-	return door{Member: m, t: t, ctx: ctx, base: "http://" + m.HTTPAddr()}
+	return testNode{Member: m, t: t, ctx: ctx, base: "http://" + m.HTTPAddr()}
 }
 
-func open(t *testing.T, c cluster.Config) door {
+func open(t testing.TB, c cluster.Config) testNode {
 	t.Helper()
 	d := start(t, c)
 	way := &http.Transport{}
@@ -53,7 +60,7 @@ func open(t *testing.T, c cluster.Config) door {
 	return d
 }
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +68,7 @@ func check(t *testing.T, err error) {
 }
 
 // send takes a request like "GET topics", and headers like "Accept: text/plain".
-func (d door) send(request, body string, headers ...string) *http.Response {
+func (d testNode) send(request, body string, headers ...string) *http.Response {
 	d.t.Helper()
 	method, path, _ := strings.Cut(request, " ")
 	r, err := http.NewRequestWithContext(d.ctx, method, d.base+"/api/v1/"+path, strings.NewReader(body))
@@ -77,7 +84,7 @@ func (d door) send(request, body string, headers ...string) *http.Response {
 	return a
 }
 
-func (d door) ask(request, body string, headers ...string) (status int, answer string) {
+func (d testNode) ask(request, body string, headers ...string) (status int, answer string) {
 	d.t.Helper()
 	a := d.send(request, body, headers...)
 	b, err := io.ReadAll(a.Body)
@@ -85,8 +92,8 @@ func (d door) ask(request, body string, headers ...string) (status int, answer s
 	return a.StatusCode, string(b)
 }
 
-// want returns an answer that must have a status, and a text in it.
-func (d door) want(status int, text, request, body string, headers ...string) string {
+// want returns a response that must have a status, and a text in it.
+func (d testNode) want(status int, text, request, body string, headers ...string) string {
 	d.t.Helper()
 	got, answer := d.ask(request, body, headers...)
 	if got != status || !strings.Contains(answer, text) {
@@ -95,20 +102,23 @@ func (d door) want(status int, text, request, body string, headers ...string) st
 	return answer
 }
 
-// until asks until the answer has a text.
-func (d door) until(text, request string) {
+// poll calls holds until it reports true. got is what the test prints if it never does.
+func (d testNode) poll(want string, holds func() (got string, ok bool)) {
 	d.t.Helper()
-	for {
-		_, answer := d.ask(request, "")
-		if strings.Contains(answer, text) {
-			return
-		}
-		select {
-		case <-d.ctx.Done():
-			d.t.Fatalf("%s: %s, want %s", request, answer, text)
-		case <-time.After(20 * time.Millisecond):
+	for got, ok := holds(); !ok; got, ok = holds() {
+		if backoff.Sleep(d.ctx, 10*time.Millisecond) != nil {
+			d.t.Fatalf("got\n%s\nwant\n%s", got, want)
 		}
 	}
+}
+
+// until repeats a request until the response contains a text.
+func (d testNode) until(text, request string) {
+	d.t.Helper()
+	d.poll(request+": "+text, func() (string, bool) {
+		_, response := d.ask(request, "")
+		return response, strings.Contains(response, text)
+	})
 }
 
 type line struct {
@@ -123,7 +133,7 @@ type line struct {
 }
 
 // follow returns the next line each time; the zero one is the end.
-func (d door) follow(path string, headers ...string) (next func() line) {
+func (d testNode) follow(path string, headers ...string) (next func() line) {
 	d.t.Helper()
 	in := bufio.NewScanner(d.send("GET "+path, "", headers...).Body)
 	in.Buffer(nil, 8<<20)
@@ -140,7 +150,7 @@ func (d door) follow(path string, headers ...string) (next func() line) {
 	}
 }
 
-func (d door) read(path string) (all []line) {
+func (d testNode) read(path string) (all []line) {
 	d.t.Helper()
 	next := d.follow(path)
 	for l := next(); l != (line{}); l = next() {
@@ -150,7 +160,7 @@ func (d door) read(path string) (all []line) {
 }
 
 // finds compares the values of the records that a read gives, and the code of its error.
-func (d door) finds(want, path string) {
+func (d testNode) finds(want, path string) {
 	d.t.Helper()
 	var got []string
 	for _, l := range d.read(path) {

@@ -1,0 +1,143 @@
+package ksql
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/client/ksql"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// frame is the text before and after a JSON value. The value is one line, so it cannot forge a frame.
+type frame struct{ before, after string }
+
+// framing is one format for the response to a query.
+type framing struct {
+	contentType                   string
+	header, row, deleted, failure frame
+	ending                        *frame // nil: the format has no final message, and last is sent instead
+	last, keepAlive               string
+}
+
+var (
+	chunked = framing{
+		contentType: router.JSONType, header: frame{`[{"header":`, "},\n"}, row: frame{`{"row":{"columns":`, "}},\n"},
+		deleted: frame{`{"row":{"columns":`, `,"tombstone":true}},` + "\n"}, failure: frame{`{"errorMessage":`, "}]\n"},
+		ending: &frame{"", "]\n"}, keepAlive: "\n",
+	}
+	// An empty line would be invalid JSON to a client that reads lines, so the keep-alive is a space.
+	delimited = framing{
+		contentType: "application/vnd.ksqlapi.delimited.v1", header: frame{"", "\n"}, row: frame{"", "\n"}, deleted: frame{"", "\n"},
+		failure: frame{"", "\n"}, keepAlive: " ",
+	}
+	array = framing{
+		contentType: router.JSONType, header: frame{"[", "\n"}, row: frame{",", "\n"}, deleted: frame{",", "\n"}, failure: frame{",", "]\n"},
+		last: "]\n", keepAlive: " ",
+	}
+	events = framing{
+		contentType: "text/event-stream", header: frame{"event: header\ndata: ", "\n\n"}, row: frame{"data: ", "\n\n"},
+		deleted: frame{"event: tombstone\ndata: ", "\n\n"}, failure: frame{"event: error\ndata: ", "\n\n"},
+		ending: &frame{"event: end\ndata: ", "\n\n"}, keepAlive: ": keep-alive\n\n",
+	}
+)
+
+// framing returns the first format in Accept that the route supports, or usual.
+func (c *call) framing(usual *framing) *framing {
+	for accepted := range strings.SplitSeq(strings.Join(c.Header.Values("Accept"), ","), ",") {
+		name, _, _ := strings.Cut(accepted, ";")
+		name = strings.ToLower(strings.TrimSpace(name))
+		switch {
+		case name == events.contentType:
+			return &events
+		case name == delimited.contentType:
+			return &delimited
+		case name == "application/vnd.ksql.v1+json":
+			return &chunked
+		case name == router.JSONType && usual == &delimited:
+			return &array
+		}
+	}
+	return usual
+}
+
+// rows streams the response to a query.
+type rows struct {
+	c       *call
+	f       *framing
+	columns []row.Column
+	held    []byte
+	stop    func() // stops the keep-alives; nil until the header is sent
+}
+
+func (c *call) query(r statements.Request, f *framing) error {
+	if err := c.AwaitQuotaFirst(c.Context(), c.Writer, router.Fetch); err != nil {
+		return err
+	}
+	a := &rows{c: c, f: f}
+	ending, err := c.engine.Query(c.Context(), r, a)
+	if a.stop == nil {
+		return err
+	}
+	a.stop()
+	switch {
+	case err != nil:
+		a.add(f.failure, ksqlError(c.Context(), err))
+	case f.ending != nil:
+		a.add(*f.ending, ksql.Ending{Message: cmp.Or(ending.Message, "the query has ended"), Warnings: warnings(ending.Notes)})
+	default:
+		a.held = append(a.held, f.last...)
+	}
+	_ = a.Flush() // the client has disconnected
+	return nil
+}
+
+func (a *rows) add(f frame, v any) {
+	a.held = append(router.AppendJSON(append(a.held, f.before...), v), f.after...)
+}
+
+// Begin implements statements.Rows.
+func (a *rows) Begin(h statements.Header) error {
+	header := ksql.Header{QueryID: h.QueryID, Push: h.Push, Warnings: warnings(h.Notes)}
+	for _, c := range h.Columns {
+		header.Names, header.Types = append(header.Names, c.Name), append(header.Types, typeName(c.Type))
+	}
+	header.Schema, a.columns = strings.Join(each(h.Columns, columnName), ", "), h.Columns
+	a.add(a.f.header, header)
+	err := a.c.Out.Begin(a.f.contentType, a.held)
+	a.held, a.stop = a.held[:0], a.c.Out.StartKeepAlive(a.f.keepAlive)
+	return err
+}
+
+// Row implements statements.Rows.
+func (a *rows) Row(r row.Row, deleted bool) error {
+	f := a.f.row
+	if deleted {
+		f = a.f.deleted
+	}
+	b := append(append(a.held, f.before...), '[')
+	for i, c := range a.columns {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = row.AppendJSON(b, c.Type, r[i])
+	}
+	a.held = append(append(b, ']'), f.after...)
+	if len(a.held) < router.PieceBytes {
+		return nil
+	}
+	return a.Flush()
+}
+
+// Flush implements statements.Rows.
+func (a *rows) Flush() error {
+	if len(a.held) == 0 {
+		return nil
+	}
+	err := a.c.AwaitQuota(a.c.Context(), router.Fetch)
+	a.c.Count(router.Fetch, len(a.held))
+	err = cmp.Or(a.c.Out.Send(a.held), err) // a canceled request still gets its error message
+	a.held = a.held[:0]
+	return err
+}
