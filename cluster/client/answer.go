@@ -18,7 +18,7 @@ func (s *sink) answered(b *batch, a Produced, now time.Time) (moved bool) {
 	switch {
 	case a.Err == nil:
 		s.lastAcked = max(s.lastAcked, a.Base+record.Offset(b.builder.Count())-1)
-		s.backoff, s.retryAt = 0, time.Time{}
+		s.retries, s.retryAt = 0, time.Time{}
 		b.resolve(a.Base, nil)
 	case code == fault.DuplicateSequence && s.o.idempotent:
 		b.resolve(-1, nil) // an earlier attempt has been written
@@ -87,8 +87,8 @@ func (s *sink) backOff(now time.Time) {
 	if now.Before(s.retryAt) {
 		return // several batches that failed together wait once
 	}
-	s.backoff = s.o.longer(s.backoff)
-	s.retryAt = now.Add(jitter(s.backoff))
+	s.retryAt = now.Add(s.o.produceBackoff().Delay(s.retries))
+	s.retries++
 }
 
 func outOfSequence(c fault.Code) bool {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology"
@@ -70,21 +71,19 @@ func (c *Client) whileStarting(ctx context.Context, wait bool, ask func() error)
 		return ask()
 	}
 	var last error
-	for wait := leastBackoff; ; wait = min(2*wait, mostQueryBackoff) {
+	return backoff.Retry(ctx, queryBackoff, func() (bool, error) {
 		err := ask()
 		if err != nil && last != nil && ctx.Err() != nil { // the try that was cut off says less
-			return last
+			return false, last
 		}
 		last = err
 		code := fault.CodeOf(err)
-		if err == nil || !code.Retryable() && code != fault.UnknownApp || c.shut.Load() || !pause(ctx, jitter(wait)) {
-			return err
-		}
-	}
+		return err != nil && (code.Retryable() || code == fault.UnknownApp) && !c.shut.Load(), err
+	})
 }
 
-// mostQueryBackoff bounds how late somebody hears that what he asks for runs.
-const mostQueryBackoff = 100 * time.Millisecond
+// queryBackoff has a low maximum, which bounds how late a query notices that its application is running.
+var queryBackoff = backoff.Policy{Min: leastBackoff, Max: 100 * time.Millisecond, Jitter: retryBackoff.Jitter}
 
 // Apps lists the applications that the member runs, by name.
 func (c *Client) Apps(ctx context.Context) (out []app.Listing, err error) {

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
@@ -34,7 +35,7 @@ func (f *fakeCluster) seen() int {
 func eventually(t *testing.T, fact string, is func() bool) {
 	t.Helper()
 	for ctx := within(t); !is(); {
-		if !pause(ctx, 200*time.Microsecond) {
+		if backoff.Sleep(ctx, 200*time.Microsecond) != nil {
 			t.Fatalf("never came true: %s", fact)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -138,7 +139,7 @@ func (f *fakeCluster) Produce(o Outgoing, done func(Produced)) {
 	}
 	if m.zombie > 0 {
 		f.jobs.Go(func() {
-			pause(context.Background(), m.zombie)
+			_ = backoff.Sleep(context.Background(), m.zombie)
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			f.append(o, b)
@@ -162,11 +163,11 @@ func (f *fakeCluster) Produce(o Outgoing, done func(Produced)) {
 		answer = func() Produced { return a }
 	}
 	f.jobs.Go(func() {
-		pause(context.Background(), m.delay)
+		_ = backoff.Sleep(context.Background(), m.delay)
 		f.mu.Lock()
 		a := answer()
 		f.mu.Unlock()
-		pause(context.Background(), m.late)
+		_ = backoff.Sleep(context.Background(), m.late)
 		done(a)
 	})
 }

@@ -29,7 +29,7 @@ type Consumer struct {
 	rotate  int // the partition that is asked first: MaxPollBytes must not starve the others
 	box     inbox
 	pending error // of the last fetch, told after its records
-	backoff time.Duration
+	retries int
 	closed  bool
 }
 

@@ -2,10 +2,10 @@ package client
 
 import (
 	"context"
-	"math/rand/v2"
 	"sync"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -160,16 +160,11 @@ func unknownTopic(topic string) error {
 // retry calls f until it succeeds, is refused for good, or ctx ends; then the last error comes back. A topic
 // that is unknown stays so until somebody makes it: that is not waited for.
 func retry(ctx context.Context, f func() error) error {
-	for wait := leastBackoff; ; wait = min(2*wait, mostBackoff) {
+	return backoff.Retry(ctx, retryBackoff, func() (bool, error) {
 		err := f()
 		code := fault.CodeOf(err)
-		if err == nil || err == error(errClosed) || !code.Retryable() || code == fault.UnknownTopicOrPartition {
-			return err
-		}
-		if !pause(ctx, jitter(wait)) {
-			return err
-		}
-	}
+		return err != nil && err != error(errClosed) && code.Retryable() && code != fault.UnknownTopicOrPartition, err
+	})
 }
 
 // retry is the function retry for calls of the application: they end when the client is closed.
@@ -185,18 +180,3 @@ func (c *Client) retry(ctx context.Context, f func() error) error {
 		return err
 	})
 }
-
-// pause waits for d and reports whether ctx still runs.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// jitter spreads retries of many clients: between half of d and d.
-func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -58,10 +59,13 @@ func defaults() options {
 	}
 }
 
-// longer is the wait after one of the length last. Short delivery timeouts must leave time for several
-// attempts.
-func (o *options) longer(last time.Duration) time.Duration {
-	return min(max(2*last, o.leastBackoff), mostBackoff, max(o.deliveryTimeout/8, o.leastBackoff))
+// retryBackoff is the delay between attempts of a request. Its jitter spreads the retries of many clients.
+var retryBackoff = backoff.Policy{Min: leastBackoff, Max: mostBackoff, Jitter: 0.5}
+
+// produceBackoff is the delay between attempts of a batch. Short delivery timeouts must leave time for several attempts.
+func (o *options) produceBackoff() backoff.Policy {
+	limit := min(mostBackoff, max(o.deliveryTimeout/8, o.leastBackoff))
+	return backoff.Policy{Min: o.leastBackoff, Max: limit, Jitter: retryBackoff.Jitter}
 }
 
 // inFlight is how many batches of a partition may be under way. Without idempotence a second one could

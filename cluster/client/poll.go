@@ -71,13 +71,13 @@ func (k *Consumer) fill(ctx context.Context) error {
 			return err
 		}
 		if len(k.box.records) > 0 || err == nil && moved(asked) {
-			k.backoff = 0
+			k.retries = 0
 			return nil
 		}
 		k.box.release()
 		if retriable && k.pending == nil {
-			k.backoff = min(max(2*k.backoff, leastBackoff), mostBackoff)
-			pause(ctx, jitter(k.backoff))
+			_ = retryBackoff.Wait(ctx, k.retries) // the next round notices that ctx has ended
+			k.retries++
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -139,7 +140,7 @@ func (w *worker) delay(deliveries int) time.Duration {
 
 // keepAlive says that the work goes on, three times in each ack wait, until ctx ends.
 func keepAlive(ctx context.Context, t *Taken) {
-	for pause(ctx, max(t.AckWait/3, leastAlive)) && !t.settled.Load() {
+	for backoff.Sleep(ctx, max(t.AckWait/3, leastAlive)) == nil && !t.settled.Load() {
 		_ = t.Working(ctx) // at worst the record comes again
 	}
 }

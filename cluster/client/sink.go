@@ -41,7 +41,7 @@ type sink struct {
 	remade    *record.TopicID // the topic was made again: what was written went with the old one
 
 	retryAt time.Time
-	backoff time.Duration
+	retries int
 
 	dirty bool // in the producer's list of sinks to look at
 }

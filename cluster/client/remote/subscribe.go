@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"sync"
-	"time"
 
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 
@@ -94,21 +93,17 @@ func (t *transport) Subscribe(_ context.Context, r client.SubscribeRequest) (cli
 func (m *membership) run() {
 	defer close(m.over)
 	defer m.end()
-	for wait := leastReconnect; ; wait = min(2*wait, mostReconnect) {
+	rejoin := backoff.Policy{Min: leastReconnect, Max: mostReconnect, Jitter: 0.5}
+	for attempt := 0; ; attempt++ {
 		joined, err := m.session()
 		if m.ended(err) {
 			return
 		}
 		m.t.o.logger.Warn("group membership broke, joining again", "member", m.t.addr, "group", m.join.Group, "err", err)
 		if joined {
-			wait = leastReconnect
+			attempt = 0
 		}
-		timer := time.NewTimer(wait/2 + rand.N(wait/2+1))
-		select {
-		case <-timer.C:
-		case <-m.life.Done():
-			timer.Stop()
-		}
+		_ = rejoin.Wait(m.life, attempt) // the next session notices that the membership is closed
 	}
 }
 

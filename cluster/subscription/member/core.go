@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/subscription/assign"
 	"github.com/millstream-io/millstream/partition/machine/group"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -301,7 +302,7 @@ func (c *Core) who() group.Identity { return group.Identity{ID: c.id, Instance: 
 
 // nextBackoff grows with each call until something succeeds.
 func (c *Core) nextBackoff(last time.Duration) time.Duration {
-	return min(max(2*last, leastBackoff), mostBackoff)
+	return backoff.Policy{Min: leastBackoff, Max: mostBackoff}.Next(last)
 }
 
 // spread is a random time from d/2 to d.

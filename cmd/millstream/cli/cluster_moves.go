@@ -11,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -51,7 +52,7 @@ func (s *shell) clusterTransfer(c *urfave.Context) error {
 				return refused(fmt.Sprintf("the leader of %s/%d was not asked", topic, n), err)
 			}
 			for range 10 { // an election takes about as long; the leader gives up by itself then
-				if !waitOr(ctx, 100*time.Millisecond) {
+				if backoff.Sleep(ctx, 100*time.Millisecond) != nil {
 					return fail(exitUnreachable, fmt.Sprintf("member %d still leads %s/%d", before, topic, n)).
 						because("no other member took over within the time limit").hint("`millstream cluster health` tells who keeps up")
 				}

@@ -8,6 +8,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 // How a long operation is waited for.
@@ -67,7 +68,7 @@ func (s *shell) awaitWith(
 			told, toldAt = now.says, time.Now()
 			s.notef("%s", told)
 		}
-		if !waitOr(c.Context, lookEvery) {
+		if backoff.Sleep(c.Context, lookEvery) != nil {
 			return now, c.Err()
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client/connectors"
 	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 const (
@@ -101,7 +102,7 @@ func (s *shell) tellStart(c *urfave.Context, name, done string) error {
 					since = time.Now()
 				}
 			}
-			if err == nil && time.Since(since) < quietRun && waitOr(ctx, statusPause) {
+			if err == nil && time.Since(since) < quietRun && backoff.Sleep(ctx, statusPause) == nil {
 				continue
 			}
 			if ctx.Err() != nil && status.Name != "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/connectors/generator"
 	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -18,7 +19,7 @@ import (
 type unreachable struct{ connect.Source }
 
 func (unreachable) Open(ctx context.Context, _ connect.Resume) error {
-	waitOr(ctx, 2*quietRun)
+	_ = backoff.Sleep(ctx, 2*quietRun)
 	return errors.New("it is \x1b[2J away")
 }
 

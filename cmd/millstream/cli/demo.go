@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cmd/examples/texts"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology"
 )
@@ -108,7 +109,7 @@ func (d *demoRun) feed(ctx context.Context) error {
 		begin, n := time.Now(), 0
 		for line := range texts.Sherlock() {
 			due := begin.Add(time.Duration(n) * time.Second / time.Duration(rate))
-			if wait := time.Until(due); wait > 5*time.Millisecond && !waitOr(ctx, wait) {
+			if wait := time.Until(due); wait > 5*time.Millisecond && backoff.Sleep(ctx, wait) != nil {
 				return nil
 			}
 			n++
@@ -188,7 +189,7 @@ func (d *demoRun) narrate(ctx context.Context, m *cluster.Member) {
 	begin, pause := time.Now(), time.Second
 	live := isTerminal(d.shell.Stderr)
 	told := false
-	for waitOr(ctx, pause) {
+	for backoff.Sleep(ctx, pause) == nil {
 		took := time.Since(begin)
 		line := d.status(took)
 		switch {
@@ -208,7 +209,7 @@ func (d *demoRun) narrate(ctx context.Context, m *cluster.Member) {
 			d.shell.notef("")
 		}
 		if !live && told {
-			pause = min(2*pause, time.Minute)
+			pause = backoff.Policy{Max: time.Minute}.Next(pause)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"log/slog"
 	"net"
@@ -240,16 +239,4 @@ func programName(arg0 string) string {
 		return arg0[i+1:]
 	}
 	return arg0
-}
-
-// waitOr waits for a duration, or until the context ends; it reports whether the context is still on.
-func waitOr(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -19,6 +19,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 const (
@@ -71,7 +72,7 @@ func (n *node) keep(ctx context.Context) {
 			return
 		}
 		n.s.sayf("member %d has gone (%v). The others go on; it is started again in %s", n.number, state, restartPause)
-		if !waitOr(ctx, restartPause) {
+		if backoff.Sleep(ctx, restartPause) != nil {
 			return
 		}
 	}

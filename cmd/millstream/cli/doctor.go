@@ -14,6 +14,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -371,7 +372,7 @@ func (s *shell) progress(ctx context.Context, what string) (stop func()) {
 	go func() {
 		defer close(done)
 		began := time.Now()
-		for waitOr(ctx, time.Second) {
+		for backoff.Sleep(ctx, time.Second) == nil {
 			fmt.Fprintf(s.Stderr, "\r%s: %s", what, time.Since(began).Round(time.Second))
 		}
 		if time.Since(began) > time.Second {

@@ -14,6 +14,8 @@ import (
 	"unicode/utf8"
 
 	urfave "github.com/urfave/cli/v2"
+
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 // maxLine bounds the memory that one line of input may take.
@@ -202,7 +204,7 @@ func (i *input) trim(line []byte) []byte {
 // cutOff reports whether more was to come when the input ended.
 func (i *input) cutOff() bool {
 	if i.err == io.EOF && i.live {
-		waitOr(i.ctx, cutGrace)
+		_ = backoff.Sleep(i.ctx, cutGrace)
 	}
 	return i.err != io.EOF || i.ctx.Err() != nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -193,14 +194,7 @@ func (p *sending) pace(ctx context.Context, begin time.Time, n int64) error {
 		return nil
 	}
 	due := begin.Add(time.Duration(float64(n-1) / p.rate * float64(time.Second)))
-	wait := time.NewTimer(time.Until(due))
-	defer wait.Stop()
-	select {
-	case <-wait.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return backoff.Sleep(ctx, time.Until(due))
 }
 
 // done notes what became of a record; the client calls it on its own goroutine.

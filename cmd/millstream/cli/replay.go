@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -257,8 +258,7 @@ func (r *replaying) fill(ctx context.Context) error {
 
 // rest waits, and reports whether the replay is to go on.
 func (r *replaying) rest(ctx context.Context, cl *client.Client, wait time.Duration) bool {
-	due := time.NewTimer(wait)
-	defer due.Stop()
+	due := time.Now().Add(wait)
 	if wait >= settleBefore { // a refusal is told now, and not behind a gap of hours
 		flush, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
@@ -266,12 +266,7 @@ func (r *replaying) rest(ctx context.Context, cl *client.Client, wait time.Durat
 			return false
 		}
 	}
-	select {
-	case <-due.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return backoff.Sleep(ctx, time.Until(due)) == nil
 }
 
 // again is a record as it is sent.

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 // Writing is a load of producers, of which each has a writer.
@@ -164,15 +166,8 @@ func called(f func() error) error {
 
 // until waits for a moment, or until ctx ends.
 func until(ctx context.Context, at time.Time) {
-	wait := time.Until(at)
-	if wait <= 0 {
-		return
-	}
-	t := time.NewTimer(wait)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
+	if wait := time.Until(at); wait > 0 {
+		_ = backoff.Sleep(ctx, wait)
 	}
 }
 

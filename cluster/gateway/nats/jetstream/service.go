@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -189,15 +190,15 @@ func launch[A any](s *Service, ask func(done func(A, error))) (wait func() (A, e
 // call is await for an intent of broker.Streams. It asks again while the partition has no leader, as just after it was made:
 // the port of a member that is alone does not.
 func call[Q, A any](r *request, st *streamView, intent func(broker.At, Q, func(A, error)), q Q) (A, error) {
-	const longestPause = 100 * time.Millisecond
+	policy := backoff.Policy{Min: time.Millisecond, Max: 100 * time.Millisecond}
 	at := st.at(r.who, r.s.deadline())
-	for pause := time.Millisecond; ; pause = min(2*pause, longestPause) {
+	for delay := policy.Min; ; delay = policy.Next(delay) {
 		answer, err := await(r.s, func(done func(A, error)) { intent(at, q, done) })
-		if code := fault.CodeOf(err); code != fault.NotLeader && code != fault.LeaderNotAvailable || r.s.now().Add(pause).After(at.Deadline) {
+		if code := fault.CodeOf(err); code != fault.NotLeader && code != fault.LeaderNotAvailable || r.s.now().Add(delay).After(at.Deadline) {
 			return answer, err
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(delay):
 		case <-r.s.closing:
 			return answer, err
 		}
