@@ -10,28 +10,28 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// AccessTransport is a Transport that knows users, rules and quotas. It is apart from Transport so that transports from before
-// it stay whole. Changes are answered one by one, in their order.
+// AccessTransport is a Transport that manages users, ACLs and quotas. It is a separate interface so that existing Transport
+// implementations still compile. Methods that take several changes return one result for each, in the same order.
 type AccessTransport interface {
-	// WhoAmI tells who the member takes the client for.
+	// WhoAmI returns the principal that the node has authenticated the client as.
 	WhoAmI(ctx context.Context) (Login, error)
 
-	// DescribeUsers lists those who have a password, ascending by name.
+	// DescribeUsers lists the users that have a password, sorted by name.
 	DescribeUsers(ctx context.Context) ([]access.User, error)
 
 	// AlterUsers sets and removes credentials.
 	AlterUsers(ctx context.Context, c []access.UserChange) ([]error, error)
 
-	// DescribeRules lists the rules that a filter selects.
+	// DescribeRules lists the ACLs that match a filter.
 	DescribeRules(ctx context.Context, f access.Filter) ([]access.Rule, error)
 
-	// CreateRules adds rules.
+	// CreateRules creates ACLs.
 	CreateRules(ctx context.Context, r []access.Rule) ([]error, error)
 
-	// DeleteRules removes the rules that filters select.
+	// DeleteRules deletes the ACLs that match the filters.
 	DeleteRules(ctx context.Context, f []access.Filter) ([]DeletedRules, error)
 
-	// Explain says whether the rules allow something, and why.
+	// Explain reports whether the ACLs allow an operation, and why.
 	Explain(ctx context.Context, q access.Question) (access.Explanation, error)
 
 	// DescribeQuotas lists all quotas.
@@ -41,17 +41,17 @@ type AccessTransport interface {
 	AlterQuotas(ctx context.Context, c []access.QuotaChange) ([]error, error)
 }
 
-// Login is who a member takes a client for. Inside its process, and where it asks nobody, that is access.Anonymous without a
-// Method, who may do everything.
+// Login is the principal that a node has authenticated a client as. Inside the node's process, and if the node requires no
+// authentication, it is access.Anonymous without a Method, and may do everything.
 type Login struct {
 	User    string    // without "User:"
 	Method  string    // "password", "token" or "certificate"
-	Host    string    // the IP address that rules see; empty inside the process
-	Super   bool      // needs no rule
+	Host    string    // the IP address that ACLs are matched against; empty inside the process
+	Super   bool      // a super user needs no ACL
 	Expires time.Time // of a token or a certificate; zero: never
 }
 
-// DeletedRules answers one filter.
+// DeletedRules is the result of one filter of DeleteRules.
 type DeletedRules struct {
 	Rules []access.Rule
 	Err   error
@@ -60,21 +60,21 @@ type DeletedRules struct {
 func (c *Client) access() (AccessTransport, error) {
 	t, ok := c.t.(AccessTransport)
 	if !ok {
-		return nil, fault.New(fault.UnsupportedVersion, "the transport of this client knows nothing of users, rules and quotas")
+		return nil, fault.New(fault.UnsupportedVersion, "the transport of this client does not support users, ACLs and quotas")
 	}
 	return t, nil
 }
 
-// changeAccess makes changes of which twice is the same as once.
+// changeAccess applies idempotent changes, with retries.
 func (c *Client) changeAccess(ctx context.Context, change func(AccessTransport) ([]error, error)) error {
-	_, err := administer(ctx, c, c.access, func(t AccessTransport) (struct{}, error) {
+	_, err := callAdmin(ctx, c, c.access, func(t AccessTransport) (struct{}, error) {
 		each, err := change(t)
 		return struct{}{}, distinct(append(each, err))
 	})
 	return err
 }
 
-// distinct joins refusals, and tells those that are the same once.
+// distinct joins errors, and reports equal ones only once.
 func distinct(errs []error) error {
 	var all []error
 	told := map[string]bool{}
@@ -90,18 +90,19 @@ func distinct(errs []error) error {
 	return errors.Join(all...)
 }
 
-// WhoAmI tells who the member takes this client for. It needs no rule.
+// WhoAmI returns the principal that the node has authenticated this client as. It needs no ACL.
 func (c *Client) WhoAmI(ctx context.Context) (Login, error) {
-	return administer(ctx, c, c.access, func(t AccessTransport) (Login, error) { return t.WhoAmI(ctx) })
+	return callAdmin(ctx, c, c.access, func(t AccessTransport) (Login, error) { return t.WhoAmI(ctx) })
 }
 
-// Users lists those who have a password, ascending by name. Error: fault.ClusterDenied, as for all that follows.
+// Users lists the users that have a password, sorted by name. Error: fault.ClusterDenied, as for the other methods on users, ACLs
+// and quotas.
 func (c *Client) Users(ctx context.Context) ([]access.User, error) {
-	return administer(ctx, c, c.access, func(t AccessTransport) ([]access.User, error) { return t.DescribeUsers(ctx) })
+	return callAdmin(ctx, c, c.access, func(t AccessTransport) ([]access.User, error) { return t.DescribeUsers(ctx) })
 }
 
-// SetPassword makes a user, or gives one another password, for the mechanisms that are named, or for all. What the user had for
-// other mechanisms is removed, so that the old password is good no more. Only keys that are derived from the password leave
+// SetPassword creates a user, or changes a user's password, for the named SCRAM mechanisms or else for all. The user's
+// credentials for other mechanisms are removed, so that the old password stops working. Only keys derived from the password leave
 // this process. Errors: fault.UnacceptableCredential, fault.UnsupportedSASLMechanism.
 func (c *Client) SetPassword(ctx context.Context, name, password string, mechanisms ...access.Mechanism) error {
 	all := len(mechanisms) == 0
@@ -128,8 +129,8 @@ func (c *Client) SetPassword(ctx context.Context, name, password string, mechani
 	})
 }
 
-// DeleteUser removes the password of a user, and so ends the connections that were made with it. Rules and quotas that name the
-// user stay. It is not repeated, so that an answer is about this call. Error: fault.ResourceNotFound.
+// DeleteUser removes a user's password, which closes the connections that authenticated with it. ACLs and quotas that name the
+// user remain. It is not retried, so the result is that of this one request. Error: fault.ResourceNotFound.
 func (c *Client) DeleteUser(ctx context.Context, name string) error {
 	t, err := c.access()
 	if err != nil {
@@ -146,7 +147,7 @@ func (c *Client) DeleteUser(ctx context.Context, name string) error {
 	return distinct(append(each, err))
 }
 
-// mechanismsOf are those for which a user has a credential.
+// mechanismsOf returns the mechanisms for which a user has a credential.
 func mechanismsOf(ctx context.Context, t AccessTransport, name string) (has []access.Mechanism, err error) {
 	users, err := t.DescribeUsers(ctx)
 	if at := slices.IndexFunc(users, func(u access.User) bool { return u.Name == name }); at >= 0 {
@@ -157,19 +158,19 @@ func mechanismsOf(ctx context.Context, t AccessTransport, name string) (has []ac
 	return has, err
 }
 
-// Rules lists the rules that a filter selects, by resource and principal. The zero filter selects all.
+// Rules lists the ACLs that match a filter, sorted by resource and principal. The zero filter matches all.
 func (c *Client) Rules(ctx context.Context, f access.Filter) ([]access.Rule, error) {
-	return administer(ctx, c, c.access, func(t AccessTransport) ([]access.Rule, error) { return t.DescribeRules(ctx, f) })
+	return callAdmin(ctx, c, c.access, func(t AccessTransport) ([]access.Rule, error) { return t.DescribeRules(ctx, f) })
 }
 
-// CreateRules adds rules, each by itself: the error tells of those that were refused. One that is there already is no error.
-// Error: fault.InvalidRequest.
+// CreateRules creates ACLs, each independently: the error covers those that were rejected. An ACL that already exists is not an
+// error. Error: fault.InvalidRequest.
 func (c *Client) CreateRules(ctx context.Context, rules ...access.Rule) error {
 	return c.changeAccess(ctx, func(t AccessTransport) ([]error, error) { return t.CreateRules(ctx, rules) })
 }
 
-// DeleteRules removes the rules that the filters select, and returns them, also beside the error of another filter. The zero
-// filter selects all. It is not repeated, so that an answer is about this call.
+// DeleteRules deletes the ACLs that match the filters and returns them, even if another filter fails. The zero filter matches
+// all. It is not retried, so the result is that of this one request.
 func (c *Client) DeleteRules(ctx context.Context, filters ...access.Filter) (removed []access.Rule, err error) {
 	t, err := c.access()
 	if err != nil {
@@ -189,17 +190,17 @@ func (c *Client) DeleteRules(ctx context.Context, filters ...access.Filter) (rem
 	return removed, distinct(errs)
 }
 
-// Explain says whether the rules allow a user something, which rule decides, and what would allow it.
+// Explain reports whether the ACLs allow a user an operation, which ACL decides, and what would allow it.
 func (c *Client) Explain(ctx context.Context, q access.Question) (access.Explanation, error) {
-	return administer(ctx, c, c.access, func(t AccessTransport) (access.Explanation, error) { return t.Explain(ctx, q) })
+	return callAdmin(ctx, c, c.access, func(t AccessTransport) (access.Explanation, error) { return t.Explain(ctx, q) })
 }
 
-// Quotas lists all quotas, by user and client id.
+// Quotas lists all quotas, sorted by user and client id.
 func (c *Client) Quotas(ctx context.Context) ([]access.Quota, error) {
-	return administer(ctx, c, c.access, func(t AccessTransport) ([]access.Quota, error) { return t.DescribeQuotas(ctx) })
+	return callAdmin(ctx, c, c.access, func(t AccessTransport) ([]access.Quota, error) { return t.DescribeQuotas(ctx) })
 }
 
-// AlterQuotas sets and removes limits, each change by itself: the error tells of those that were refused. Error:
+// AlterQuotas sets and removes limits, each change independently: the error covers those that were rejected. Error:
 // fault.InvalidRequest.
 func (c *Client) AlterQuotas(ctx context.Context, changes ...access.QuotaChange) error {
 	return c.changeAccess(ctx, func(t AccessTransport) ([]error, error) { return t.AlterQuotas(ctx, changes) })

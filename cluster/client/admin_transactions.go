@@ -9,11 +9,11 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// partitionsAtOnce is how many partitions one question for open transactions names.
+// partitionsAtOnce is how many partitions one request for open transactions names.
 const partitionsAtOnce = 256
 
-// administer asks the part of the transport that serves something, and again where that may help.
-func administer[T, A any](ctx context.Context, c *Client, part func() (T, error), ask func(T) (A, error)) (a A, err error) {
+// callAdmin calls an optional interface of the transport, and retries retryable errors.
+func callAdmin[T, A any](ctx context.Context, c *Client, part func() (T, error), ask func(T) (A, error)) (a A, err error) {
 	t, err := part()
 	if err != nil {
 		return a, err
@@ -25,10 +25,10 @@ func administer[T, A any](ctx context.Context, c *Client, part func() (T, error)
 	return a, err
 }
 
-// StableGroupOffsets is GroupOffsets that waits while a transaction is about to move one of the positions. Error:
-// fault.UnstableOffsetCommit where ctx ends meanwhile.
+// StableGroupOffsets is like GroupOffsets, but waits while a transaction has a pending commit for one of the offsets (KIP-447).
+// Error: fault.UnstableOffsetCommit if ctx ends first.
 func (c *Client) StableGroupOffsets(ctx context.Context, group string, parts ...TopicPartition) ([]GroupOffset, error) {
-	o, err := administer(ctx, c, c.transactions, func(t TransactionTransport) ([]GroupOffset, error) {
+	o, err := callAdmin(ctx, c, c.transactions, func(t TransactionTransport) ([]GroupOffset, error) {
 		return t.StableOffsets(ctx, group, parts)
 	})
 	if len(parts) == 0 {
@@ -37,23 +37,23 @@ func (c *Client) StableGroupOffsets(ctx context.Context, group string, parts ...
 	return o, err
 }
 
-// Transactions tells of all transactional ids, ascending. It blocks, like all calls here.
+// Transactions describes all transactional ids, in ascending order. Like the other calls on transactions, it blocks.
 func (c *Client) Transactions(ctx context.Context) ([]TransactionDescription, error) {
-	return administer(ctx, c, c.transactions, func(t TransactionTransport) ([]TransactionDescription, error) {
+	return callAdmin(ctx, c, c.transactions, func(t TransactionTransport) ([]TransactionDescription, error) {
 		return t.ListTransactions(ctx)
 	})
 }
 
-// DescribeTransaction tells of one transactional id. Error: fault.TransactionalIDNotFound.
+// DescribeTransaction describes one transactional id. Error: fault.TransactionalIDNotFound.
 func (c *Client) DescribeTransaction(ctx context.Context, id string) (TransactionDescription, error) {
-	return administer(ctx, c, c.transactions, func(t TransactionTransport) (TransactionDescription, error) {
+	return callAdmin(ctx, c, c.transactions, func(t TransactionTransport) (TransactionDescription, error) {
 		return t.DescribeTransaction(ctx, id)
 	})
 }
 
-// AbortTransaction aborts the open transaction of an id and fences its producer, as its timeout would. It returns when readers
-// go on. It is not repeated, so that it cannot hit a later transaction. Errors: fault.TransactionalIDNotFound,
-// fault.InvalidTransactionState where none is open.
+// AbortTransaction aborts the open transaction of an id and fences its producer, as its timeout would. It returns when consumers
+// are no longer blocked by it. It is not retried, so that it cannot hit a later transaction. Errors:
+// fault.TransactionalIDNotFound, fault.InvalidTransactionState if none is open.
 func (c *Client) AbortTransaction(ctx context.Context, id string) error {
 	t, err := c.transactions()
 	if err != nil {
@@ -62,8 +62,8 @@ func (c *Client) AbortTransaction(ctx context.Context, id string) error {
 	return t.AbortTransaction(ctx, id)
 }
 
-// OpenTransactions asks the partitions of topics, of all where none is named, which transactions hold their readers up; sorted
-// by topic and partition. Error: fault.UnknownTopicOrPartition.
+// OpenTransactions lists the transactions that block ReadCommitted consumers in the partitions of the named topics, or of all
+// topics if none is named. The result is sorted by topic and partition. Error: fault.UnknownTopicOrPartition.
 func (c *Client) OpenTransactions(ctx context.Context, topics ...string) ([]OpenTransaction, error) {
 	described, err := c.Topics(ctx, topics...)
 	if err != nil {
@@ -79,10 +79,10 @@ func (c *Client) OpenTransactions(ctx context.Context, topics ...string) ([]Open
 			parts[n] = TopicPartition{d.Name, record.Partition(n)}
 		}
 		for some := range slices.Chunk(parts, partitionsAtOnce) {
-			o, err := administer(ctx, c, c.transactions, func(t TransactionTransport) ([]OpenTransaction, error) {
+			o, err := callAdmin(ctx, c, c.transactions, func(t TransactionTransport) ([]OpenTransaction, error) {
 				return t.OpenTransactions(ctx, some)
 			})
-			if err != nil && (len(topics) > 0 || !errors.Is(err, fault.UnknownTopicOrPartition)) { // else deleted meanwhile
+			if err != nil && (len(topics) > 0 || !errors.Is(err, fault.UnknownTopicOrPartition)) { // otherwise the topic was deleted meanwhile
 				return nil, err
 			}
 			open = append(open, o...)
@@ -91,8 +91,8 @@ func (c *Client) OpenTransactions(ctx context.Context, topics ...string) ([]Open
 	return open, nil
 }
 
-// HangingTransactions are those of OpenTransactions that no coordinator knows of (KIP-664). No timeout ends them, only
-// AbortInPartition. Errors: OpenTransactions'.
+// HangingTransactions returns the open transactions that no coordinator knows of (KIP-664). No timeout ends them; only
+// AbortInPartition does. Errors: those of OpenTransactions.
 func (c *Client) HangingTransactions(ctx context.Context, topics ...string) ([]OpenTransaction, error) {
 	before, err := c.OpenTransactions(ctx, topics...)
 	if err != nil || len(before) == 0 {
@@ -121,7 +121,7 @@ func (c *Client) HangingTransactions(ctx context.Context, topics ...string) ([]O
 	if len(suspects) == 0 {
 		return nil, nil
 	}
-	// One that is open before and after the coordinators were asked has not just ended.
+	// A transaction that is open both before and after the coordinators were queried cannot be one that has just ended.
 	after, err := c.OpenTransactions(ctx, topics...)
 	return slices.DeleteFunc(after, func(o OpenTransaction) bool {
 		first, suspect := suspects[share{o.TopicPartition, o.Producer}]
@@ -129,8 +129,8 @@ func (c *Client) HangingTransactions(ctx context.Context, topics ...string) ([]O
 	}), err
 }
 
-// AbortInPartition aborts one of HangingTransactions. Any other transaction would be torn: its producer may still commit it in
-// its other partitions. Error: fault.InvalidTransactionState where it is not open any more.
+// AbortInPartition aborts one of HangingTransactions. Using it on any other transaction breaks atomicity, because the producer
+// may still commit in its other partitions. Error: fault.InvalidTransactionState if the transaction is no longer open.
 func (c *Client) AbortInPartition(ctx context.Context, o OpenTransaction) error {
 	t, err := c.transactions()
 	if err != nil {

@@ -30,9 +30,9 @@ func SendPairs[K, V any](ctx context.Context, c *Client, t topology.Topic[K, V],
 	})
 }
 
-// SendAll writes a sequence of keys and values to a typed topic, in batches, and returns when all of them have their
-// answer. It stops at the first record that is refused and returns why; those before it, and some behind it, may be
-// written. Errors: Send's.
+// SendAll writes a sequence of keys and values to a typed topic, in batches, and returns when every record is acknowledged or has
+// failed. It stops at the first rejected record and returns its error; the records before it, and some after it, may have been
+// written. Errors: those of Send.
 func SendAll[K, V any](ctx context.Context, c *Client, t topology.Topic[K, V], pairs iter.Seq2[K, V]) error {
 	var refused atomic.Pointer[error]
 	n := 0
@@ -59,9 +59,9 @@ func SendAll[K, V any](ctx context.Context, c *Client, t topology.Topic[K, V], p
 	return err
 }
 
-// Read returns n records of a typed topic, from a start on, and waits until they are there. Those of a partition are in
-// order; with several partitions they interleave as they come. Where ctx ends earlier, or a record cannot be decoded,
-// the records before that come with the error, which has the cause of ctx (context.Cause).
+// Read returns n records of a typed topic, beginning at from, and waits until they exist. Records of one partition are in order;
+// partitions interleave as they arrive. If ctx ends first, or a record cannot be decoded, Read returns the records so far with
+// the error, which wraps context.Cause(ctx).
 func Read[K, V any](ctx context.Context, c *Client, t topology.Topic[K, V], from Start, n int) ([]Typed[K, V], error) {
 	var read []Typed[K, V]
 	if n <= 0 {
@@ -74,7 +74,7 @@ func Read[K, V any](ctx context.Context, c *Client, t topology.Topic[K, V], from
 			}
 			return read, fmt.Errorf("read topic %s: %d of %d records: %w", t.Name, len(read), n, err)
 		}
-		r.Record = r.Record.Clone() // its bytes are good until the next one
+		r.Record = r.Record.Clone() // its bytes are valid only until the next record
 		if read = append(read, r); len(read) == n {
 			break
 		}
@@ -82,9 +82,9 @@ func Read[K, V any](ctx context.Context, c *Client, t topology.Topic[K, V], from
 	return read, nil
 }
 
-// Follow reads all partitions of a typed topic from a start on, for ever; it is Records with a consumer of its own, which
-// reads as the client's Isolation says. A topic that is missing is made where the cluster makes topics on first
-// use, so a reader may come before the first writer; else the loop gets fault.UnknownTopicOrPartition and ends.
+// Follow reads all partitions of a typed topic indefinitely, beginning at from. It is Records with its own consumer, which uses
+// the client's Isolation. A missing topic is created if the cluster creates topics on first use, so a reader may start before the
+// first writer; otherwise the loop yields fault.UnknownTopicOrPartition and ends.
 //
 //	for rec, err := range client.Follow(ctx, c, Orders, client.FromLatest()) { … }
 func Follow[K, V any](ctx context.Context, c *Client, t topology.Topic[K, V], from Start) iter.Seq2[Typed[K, V], error] {

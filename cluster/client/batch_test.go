@@ -10,9 +10,9 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: a batch is there when SendAll returns, and Read gives it back; what is refused ends both with its reason, and
-// so does the end of their context. Method: a sequence without an end that has a record too large, a topic that is not
-// there, and reads of more than there is.
+// Goal: a batch is there when SendAll returns, and Read gives it back; what is rejected ends both with its reason, and so does
+// the end of their context. Method: a sequence without an end that has a record too large, a topic that is not there, and reads
+// of more than there is.
 func TestBatches(t *testing.T) {
 	f := newCluster(map[string]int{"t": 1})
 	c := newClient(t, f, WithMaxBatchBytes(2000))

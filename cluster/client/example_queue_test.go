@@ -74,7 +74,7 @@ func ExampleRecord_Delayed() {
 	// true
 }
 
-// Of two who have read up to the same end, only one writes behind it.
+// Of two who have read up to the same end, only one writes after it.
 func ExampleClient_ProduceAt() {
 	m := aMember()
 	defer func() { _ = m.Close() }()

@@ -9,12 +9,13 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Transact is Client.Transact that also commits the member's positions: what f produces and what Poll has returned, or
-// Records given, count together. After an error the member is back where the last transaction ended, and Poll returns those
-// records again. The group needs ReadCommitted and WithManualCommit, and each member an id of its own.
+// Transact is like Client.Transact, but also commits the group member's offsets: the records that f produces and those that Poll
+// has returned, or Records has yielded, are committed atomically. After an error the member rewinds to the end of the last
+// transaction, and Poll returns those records again. The group needs ReadCommitted and WithManualCommit, and each member its own
+// transactional id.
 //
-// Errors: those of Client.Transact, and fault.RebalanceInProgress where the group has changed since the records were
-// read: poll on. After ErrOutcomeUnknown the member does not know where it is, and Poll returns that too: Close it and join
+// Errors: those of Client.Transact, and fault.RebalanceInProgress if the group has rebalanced since the records were read: keep
+// polling. After ErrOutcomeUnknown the member's offsets are unknown, and Poll returns that error too: Close the group and join
 // again.
 func (g *Group) Transact(ctx context.Context, id string, f func(tx *Tx) error) error {
 	if err := g.open(); err != nil {
@@ -24,7 +25,7 @@ func (g *Group) Transact(ctx context.Context, id string, f func(tx *Tx) error) e
 		return fault.New(fault.InvalidRequest, "group %q commits by itself, or does not wait for transactions", g.name).
 			WithHint("join it with ReadCommitted and WithManualCommit")
 	}
-	back := true // also where f panics
+	back := true // also if f panics
 	defer func() {
 		if back {
 			g.rewind()
@@ -49,18 +50,18 @@ func (g *Group) Transact(ctx context.Context, id string, f func(tx *Tx) error) e
 	return err
 }
 
-// moved are the positions that are not where the last transaction has left them.
+// moved returns the offsets that have changed since the last transaction.
 func (g *Group) moved() (o []GroupOffset) {
 	for _, r := range g.parts {
-		if at := r.position(); at >= 0 && (at != r.begun || at == r.done && at != r.committed) { // read on, or sought
+		if at := r.position(); at >= 0 && (at != r.begun || at == r.done && at != r.committed) { // advanced by reading, or by a seek
 			o = append(o, GroupOffset{TopicPartition: TopicPartition{r.topic, r.partition}, Offset: at, LeaderEpoch: record.NoEpoch})
 		}
 	}
 	return o
 }
 
-// commitIn adds positions to a transaction in the name of the generation that Poll has seen last (KIP-447). While that is the
-// group's nobody else has got these partitions, and who gets them later waits for the end of the transaction.
+// commitIn adds offsets to a transaction under the generation that Poll saw last (KIP-447). While that generation is current, no
+// other member has these partitions, and a later owner waits for the transaction to end.
 func (g *Group) commitIn(ctx context.Context, tx *Tx, o []GroupOffset) error {
 	if g.orphans {
 		return g.rebalanced(errors.New("records were read of a partition that has gone"))
@@ -80,8 +81,8 @@ func (g *Group) rebalanced(why error) error {
 		WithHint("poll on: its records are read again")
 }
 
-// rewind goes back to where the last transaction ended. It drops what was read ahead of all partitions, so that news of the
-// group that waits behind that comes first.
+// rewind seeks back to the end of the last transaction. It drops the prefetched records of all partitions, so that any rebalance
+// event queued after them is seen first.
 func (g *Group) rewind() {
 	var parts []*reading
 	for _, r := range g.parts {

@@ -8,16 +8,16 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// lane is sinks that belong together: those of a client's plain records, or those of one transaction. A transaction has
-// an epoch of its own, so its sequences begin and end with its lane. The producer's lock guards it.
+// lane is a group of sinks: those of a client's non-transactional records, or those of one transaction. Each transaction has its
+// own producer epoch, so its sequence numbers begin and end with its lane. The producer's lock guards it.
 type lane struct {
 	o      *options
 	sinks  map[place]*sink
-	sticky map[string]stuck
+	sticky map[string]stickyPartition
 
-	by     *Transactor // nil: no transaction
-	used   bool        // the cluster may have heard of it
-	calls  int         // commits of offsets under way
+	by     *Transactor // nil: not a transaction
+	used   bool        // the cluster may have received part of it
+	calls  int         // offset commits in flight
 	sealed bool        // its function has returned
 	failed error       // the first reason why it cannot commit
 }
@@ -27,17 +27,17 @@ type place struct {
 	partition record.Partition
 }
 
-// stuck is where a topic's records without a preference go, until the batch there is closed.
-type stuck struct {
-	sink   *sink // nil: nowhere yet
+// stickyPartition is the sticky partition of a topic: records that name no partition go there until its batch is closed (KIP-480).
+type stickyPartition struct {
+	sink   *sink // nil: none chosen yet
 	closed uint64
 }
 
 func newLane(o *options, by *Transactor) *lane {
-	return &lane{o: o, by: by, sinks: map[place]*sink{}, sticky: map[string]stuck{}}
+	return &lane{o: o, by: by, sinks: map[place]*sink{}, sticky: map[string]stickyPartition{}}
 }
 
-// refusal says why a lane takes nothing more.
+// refusal returns the reason why a lane accepts no more records, or nil.
 func (l *lane) refusal() error {
 	if l.sealed {
 		return fault.New(fault.InvalidTransactionState, "the transaction of %q is over", l.by.ID).
@@ -46,14 +46,14 @@ func (l *lane) refusal() error {
 	return l.failed
 }
 
-// fail keeps a transaction from committing. A nil lane is none.
+// fail prevents a transaction from committing. It does nothing for a nil lane.
 func (l *lane) fail(err error) {
 	if l != nil && l.failed == nil {
 		l.failed = err
 	}
 }
 
-// choose asks the partitioner.
+// choose returns the sink of a record's partition, calling the partitioner if necessary.
 func (l *lane) choose(r *Record, m TopicMetadata) (*sink, error) {
 	n := len(m.Partitions)
 	to := r.Partition
@@ -70,7 +70,7 @@ func (l *lane) choose(r *Record, m TopicMetadata) (*sink, error) {
 	return l.sink(m, to), nil
 }
 
-// stick goes on with the partition that the topic's batch is open for, else takes another one.
+// stick returns the partition whose batch is still open for the topic, or else picks another one.
 func (l *lane) stick(m TopicMetadata, n int) *sink {
 	at := l.sticky[m.Name]
 	if s := at.sink; s != nil && int(s.partition) < n && s.closed == at.closed {
@@ -81,7 +81,7 @@ func (l *lane) stick(m TopicMetadata, n int) *sink {
 		next = (next + 1) % record.Partition(n)
 	}
 	s := l.sink(m, next)
-	l.sticky[m.Name] = stuck{s, s.closed}
+	l.sticky[m.Name] = stickyPartition{s, s.closed}
 	return s
 }
 
@@ -98,7 +98,7 @@ func (l *lane) sink(m TopicMetadata, to record.Partition) *sink {
 	return s
 }
 
-// sinks are those of one lane, or of all for nil. Call it with the lock held.
+// sinks yields the sinks of one lane, or of all lanes for nil. Call it with the lock held.
 func (p *producer) sinks(only *lane) iter.Seq[*sink] {
 	return func(yield func(*sink) bool) {
 		for l := range p.lanes {
@@ -114,7 +114,7 @@ func (p *producer) sinks(only *lane) iter.Seq[*sink] {
 	}
 }
 
-// openLane begins the lane of a transaction. Its batches are idempotent and wait for all replicas, whatever the options.
+// openLane begins the lane of a transaction. Its batches are idempotent and wait for all replicas, regardless of the options.
 func (p *producer) openLane(by Transactor) *lane {
 	o := *p.o
 	o.acks, o.idempotent = AcksAll, true
@@ -125,8 +125,8 @@ func (p *producer) openLane(by Transactor) *lane {
 	return l
 }
 
-// endLane has the sender take a lane away: only it knows that no batch is being read. It returns whether the cluster may have
-// heard of the transaction, and why that cannot commit.
+// endLane asks the sender to remove a lane, because only the sender knows that no batch is being read. It returns whether the
+// cluster may have received part of the transaction, and why the transaction cannot commit.
 func (p *producer) endLane(l *lane) (used bool, failed error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -136,7 +136,7 @@ func (p *producer) endLane(l *lane) (used bool, failed error) {
 	return l.used, l.failed
 }
 
-// removeEnded gives up what is left in lanes that have ended. Call it with the lock held.
+// removeEnded fails the records left in lanes that have ended. Call it with the lock held.
 func (p *producer) removeEnded() {
 	var e effects
 	for _, l := range p.ended {

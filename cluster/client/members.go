@@ -10,50 +10,51 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// MemberTransport is a Transport that knows how members are, and has them take over from each other. It is apart from
-// Transport so that transports from before it stay whole.
+// MemberTransport is a Transport that describes the nodes of a cluster, and moves replicas and leaders between them. It is a
+// separate interface so that existing Transport implementations still compile.
 type MemberTransport interface {
-	// ClusterState tells who is there, and which partitions are not as they should be.
+	// ClusterState returns the state of the nodes, and the partitions that are unhealthy or moving.
 	ClusterState(ctx context.Context) (ClusterState, error)
 
-	// AlterReplicas changes how many replicas topics have; answers are in the order of r. With validateOnly it only says what
-	// would be refused.
+	// AlterReplicas changes the replication factor of topics. Results are in the order of r. With validateOnly it only reports
+	// what would be rejected.
 	AlterReplicas(ctx context.Context, r []ReplicaCount, validateOnly bool) ([]TopicAnswer, error)
 
-	// ReplaceMember has another member take the replicas of one, or all others where it is 0.
+	// ReplaceMember moves the replicas of node old to node new, or to all other nodes if new is 0.
 	ReplaceMember(ctx context.Context, old, new record.MemberID) error
 
-	// TransferLeader asks the leader of a partition to let another member lead; 0 lets it choose.
+	// TransferLeader asks the leader of a partition to hand leadership to another node; 0 lets the leader choose.
 	TransferLeader(ctx context.Context, topic string, p record.Partition, to record.MemberID) error
 }
 
-// ClusterState tells how a cluster is. Controller is the member that leads the metadata, 0 where none is known. Troubled are
-// the partitions that are not as they should be, at most 1000 of TroubledTotal. ControllerErr says why the controller did
-// not tell what it has heard of the members: what they say of being away is old then.
+// ClusterState is the state of a cluster. Controller is the node that leads the metadata log, or 0 if none is known. Troubled
+// lists the partitions that are unhealthy or moving, at most 1000 out of TroubledTotal. ControllerErr is set if the controller
+// did not report node liveness; the nodes' Away fields are stale then.
 type ClusterState struct {
 	ID            string
-	Member        record.MemberID // that answers
+	Member        record.MemberID // the node that responded
 	Controller    record.MemberID
 	Members       []MemberState // ascending by id
-	Partitions    int           // of all topics, internal ones too
+	Partitions    int           // of all topics, including internal ones
 	Troubled      []PartitionState
 	TroubledTotal int
 	ControllerErr error
 	Degraded      []app.DegradedEntry // by kind and name
-	Checks        []HealthCheck       // the verdict of `millstream cluster health`; none from a member of release 0.2.0
+	Checks        []HealthCheck       // the checks of `millstream cluster health`; none from a node of release 0.2.0
 }
 
-// HealthCheck is one finding about the cluster, with its remedy. Level is 0 (well), 1 (all works, but less may fail than usual) or 2
-// (something cannot be used).
+// HealthCheck is one finding about the cluster, with its remedy. Level is 0 (well), 1 (everything works, but fewer failures are
+// tolerated than usual) or 2 (something is unavailable).
 type HealthCheck struct {
 	Name         string
 	Level        int
 	Says, Remedy string
 }
 
-// MemberState tells how a member is. Its addresses are empty where it has no such door, and Link where no other member can
-// reach it. Away says that nobody has heard of it for a while. Silent is since then, FreeBytes what may still be written to
-// its volume; both are -1 where that is not known. ClockAhead is its clock before the controller's.
+// MemberState is the state of one node. An address is empty if the node has no such listener, and Link is empty if no other node
+// can reach it. Away means that the node has not been heard from for a while. Silent is the time since it was last heard from,
+// and FreeBytes the writable space on its volume; both are -1 if unknown. ClockAhead is how far its clock is ahead of the
+// controller's.
 type MemberState struct {
 	ID                record.MemberID
 	Kafka, GRPC, Link string
@@ -65,16 +66,15 @@ type MemberState struct {
 	Leads             int // partitions
 	Replicas          int
 
-	// A member of release 0.2.0 tells nothing of what follows.
+	// A node of release 0.2.0 reports none of the following fields.
 	State    string // MemberActive, MemberDraining or MemberLeaving
 	Presence string // "here", "silent", "away" or "unknown"
-	Votes    bool   // about the metadata
+	Votes    bool   // it is a voter of the metadata log
 	Tasks    int
-	Needed   string // why it must not be stopped now; empty where all stays writable without it
+	Needed   string // why it must not be stopped now; empty if everything stays writable without it
 }
 
-// PartitionState is a partition without a leader (0), with members that do not keep up with it, or with replicas that are on
-// their way to other members.
+// PartitionState describes a partition that has no leader (0), has replicas that are out of sync, or is being reassigned.
 type PartitionState struct {
 	Topic     string
 	Partition record.Partition
@@ -84,7 +84,7 @@ type PartitionState struct {
 	Moving    bool
 }
 
-// ReplicaCount asks for a topic to have so many replicas, 0 for the cluster's default.
+// ReplicaCount requests a replication factor for a topic; 0 means the cluster's default.
 type ReplicaCount struct {
 	Topic    string
 	Replicas int
@@ -93,13 +93,13 @@ type ReplicaCount struct {
 func (c *Client) members() (MemberTransport, error) {
 	t, ok := c.t.(MemberTransport)
 	if !ok {
-		return nil, fault.New(fault.UnsupportedVersion, "the transport of this client knows nothing of members")
+		return nil, fault.New(fault.UnsupportedVersion, "the transport of this client does not support operations on nodes")
 	}
 	return t, nil
 }
 
-// ClusterState tells who is there, who leads and keeps how much, and which partitions are not as they should be. It also
-// answers while no member leads the metadata.
+// ClusterState returns the state of the nodes, how many partitions each leads and stores, and the partitions that are unhealthy
+// or moving. It also works while the cluster has no controller.
 func (c *Client) ClusterState(ctx context.Context) (s ClusterState, err error) {
 	t, err := c.members()
 	if err != nil {
@@ -112,14 +112,14 @@ func (c *Client) ClusterState(ctx context.Context) (s ClusterState, err error) {
 	return s, err
 }
 
-// SetReplicas changes how many replicas a topic has, 0 for the cluster's default. It returns when that is decided: the
-// replicas follow, and ClusterState tells which are on their way. Errors: fault.UnknownTopicOrPartition,
+// SetReplicas changes the replication factor of a topic; 0 means the cluster's default. It returns when the change is decided.
+// The replicas move afterwards, and ClusterState lists those that are moving. Errors: fault.UnknownTopicOrPartition,
 // fault.InvalidReplicationFactor.
 func (c *Client) SetReplicas(ctx context.Context, topic string, replicas int) error {
 	return c.setReplicas(ctx, topic, replicas, false)
 }
 
-// CheckReplicas tells what SetReplicas would be refused for, and changes nothing.
+// CheckReplicas returns the error that SetReplicas would return, and changes nothing.
 func (c *Client) CheckReplicas(ctx context.Context, topic string, replicas int) error {
 	return c.setReplicas(ctx, topic, replicas, true)
 }
@@ -129,16 +129,16 @@ func (c *Client) setReplicas(ctx context.Context, topic string, replicas int, va
 	if err != nil {
 		return err
 	}
-	return c.retry(ctx, func() error { // the number is set: twice is the same as once
+	return c.retry(ctx, func() error { // setting the number is idempotent
 		a, err := t.AlterReplicas(ctx, []ReplicaCount{{Topic: topic, Replicas: replicas}}, validateOnly)
 		_, err = only(a, err, func(a TopicAnswer) error { return a.Err })
 		return err
 	})
 }
 
-// ReplaceMember has member new take the replicas of old, which is dead or is to go, or all others where new is 0. It returns
-// when that is decided; ClusterState tells what is still on its way. The member is removed once it has nothing left: a
-// partition whose only replica is on a dead member stays there. Error: fault.InvalidReplicaAssignment.
+// ReplaceMember moves the replicas of node old, which is dead or being retired, to node new, or to all other nodes if new is 0.
+// It returns when the change is decided; ClusterState lists what is still moving. The old node is removed once it has no replicas
+// left, and a partition whose only replica is on a dead node stays there. Error: fault.InvalidReplicaAssignment.
 func (c *Client) ReplaceMember(ctx context.Context, old, new record.MemberID) error {
 	t, err := c.members()
 	if err != nil {
@@ -147,8 +147,9 @@ func (c *Client) ReplaceMember(ctx context.Context, old, new record.MemberID) er
 	return c.retry(ctx, func() error { return t.ReplaceMember(ctx, old, new) })
 }
 
-// TransferLeader asks the leader of a partition to let member to lead, or another one that it chooses where that is 0. It
-// does not wait for that: Topic tells who leads. Errors: fault.UnknownTopicOrPartition, fault.InvalidReplicaAssignment.
+// TransferLeader asks the leader of a partition to hand leadership to the node to, or to one of its choice if to is 0. It does
+// not wait for the transfer: Topic reports the current leader. Errors: fault.UnknownTopicOrPartition,
+// fault.InvalidReplicaAssignment.
 func (c *Client) TransferLeader(ctx context.Context, topic string, p record.Partition, to record.MemberID) error {
 	t, err := c.members()
 	if err != nil {

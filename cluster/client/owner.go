@@ -13,26 +13,27 @@ import (
 
 const (
 	maxOwners = 10_000          // transactional ids of one client
-	abortTime = 5 * time.Second // then an abort is left to the next transaction of its id, or to the timeout
+	abortTime = 5 * time.Second // after that, the abort is left to the id's next transaction, or to the timeout
 )
 
-// owner is what a client knows of one transactional id. It is never forgotten: a client that forgot that it was fenced would
+// owner is a client's state for one transactional id. It is never evicted, because a client that forgot that it was fenced would
 // take the id back.
 type owner struct {
 	c    *Client
 	t    TransactionTransport
 	id   string
-	turn chan struct{}              // holds a value while somebody has the fields below
-	open atomic.Pointer[Transactor] // of a transaction that is not known to have ended; Close looks at it
+	turn chan struct{}              // a semaphore that guards the fields below
+	open atomic.Pointer[Transactor] // the producer of a transaction that is not known to have ended; read by Close
 
-	by         *Transactor // nil: the id is not taken yet
-	committing bool        // the commit of what is open has been asked for
+	by         *Transactor // nil: the id is not claimed yet
+	committing bool        // the commit of the open transaction has been requested
 	fenced     error
 }
 
-// Claim takes a transactional id now, also one for which this client was fenced. Whoever had it is fenced, and Claim returns
-// when what they left open has ended. Call it before reading the offsets that earlier transactions of the id have committed.
-// Errors: fault.InvalidRequest, fault.InvalidTransactionTimeout, fault.UnsupportedVersion from a member of an earlier build.
+// Claim takes ownership of a transactional id now, like Kafka's initTransactions, even if this client was fenced for it. The
+// previous owner is fenced, and Claim returns when that owner's open transaction has ended. Call it before reading the offsets
+// that earlier transactions of the id have committed. Errors: fault.InvalidRequest, fault.InvalidTransactionTimeout,
+// fault.UnsupportedVersion from a node of an earlier build.
 func (c *Client) Claim(ctx context.Context, id string) error {
 	o, err := c.own(ctx, id)
 	if err != nil {
@@ -45,13 +46,13 @@ func (c *Client) Claim(ctx context.Context, id string) error {
 func (c *Client) transactions() (TransactionTransport, error) {
 	t, ok := c.t.(TransactionTransport)
 	if !ok {
-		return nil, fault.New(fault.UnsupportedVersion, "the transport of this client knows no transactions").
-			WithHint("give it the methods of TransactionTransport")
+		return nil, fault.New(fault.UnsupportedVersion, "the transport of this client does not support transactions").
+			WithHint("implement TransactionTransport")
 	}
 	return t, nil
 }
 
-// own waits for the turn of an id.
+// own waits for exclusive use of an id.
 func (c *Client) own(ctx context.Context, id string) (*owner, error) {
 	t, err := c.transactions()
 	switch {
@@ -83,9 +84,9 @@ func (c *Client) own(ctx context.Context, id string) (*owner, error) {
 
 func (o *owner) release() { <-o.turn }
 
-// insist asks until there is an answer for good, as a batch is sent: each attempt within the RequestTimeout, all of them
-// within the DeliveryTimeout.
-func (c *Client) insist(ctx context.Context, ask func(context.Context) error) error {
+// retryUntilFinal retries a request until it succeeds or fails permanently, like a batch: each attempt within the RequestTimeout, and all
+// of them within the DeliveryTimeout.
+func (c *Client) retryUntilFinal(ctx context.Context, ask func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.o.deliveryTimeout)
 	defer cancel()
 	defer context.AfterFunc(c.stopped, cancel)()
@@ -94,7 +95,7 @@ func (c *Client) insist(ctx context.Context, ask func(context.Context) error) er
 		defer cancel()
 		err := ask(attempt)
 		if fault.CodeOf(err) == fault.Unknown && attempt.Err() != nil {
-			return fault.New(fault.RequestTimedOut, "no answer from the coordinator: %w", err)
+			return fault.New(fault.RequestTimedOut, "no response from the coordinator: %w", err)
 		}
 		return err
 	})
@@ -102,7 +103,7 @@ func (c *Client) insist(ctx context.Context, ask func(context.Context) error) er
 
 func (o *owner) claim(ctx context.Context) error {
 	var by Transactor
-	err := o.c.insist(ctx, func(ctx context.Context) (err error) {
+	err := o.c.retryUntilFinal(ctx, func(ctx context.Context) (err error) {
 		by, err = o.t.InitTransactions(ctx, o.id, o.c.o.transactionTimeout)
 		return err
 	})
@@ -110,17 +111,17 @@ func (o *owner) claim(ctx context.Context) error {
 		return fmt.Errorf("take transactional id %q: %w", o.id, err)
 	}
 	o.fenced = nil
-	o.goOn(by)
+	o.advance(by)
 	return nil
 }
 
-// goOn notes that nothing is open, and who the next transaction is of.
-func (o *owner) goOn(by Transactor) {
+// advance records that no transaction is open, and the producer ID and epoch of the next one.
+func (o *owner) advance(by Transactor) {
 	o.by, o.committing = &by, false
 	o.open.Store(nil)
 }
 
-// prepare takes the id, or ends what the last call has left open.
+// prepare claims the id, or ends the transaction that the last call left open.
 func (o *owner) prepare(ctx context.Context) error {
 	switch {
 	case o.fenced != nil:
@@ -140,19 +141,19 @@ func (o *owner) prepare(ctx context.Context) error {
 	return o.fenced
 }
 
-// end asks for the end of what is open, and says how often it has asked.
+// end commits or aborts the open transaction, and returns the number of attempts.
 func (o *owner) end(ctx context.Context, commit bool) (asked int, err error) {
 	o.committing = commit
 	var next Transactor
-	err = o.c.insist(ctx, func(ctx context.Context) (err error) {
+	err = o.c.retryUntilFinal(ctx, func(ctx context.Context) (err error) {
 		asked++
 		next, err = o.t.EndTransaction(ctx, *o.by, commit)
 		return err
 	})
 	switch {
 	case err == nil:
-		o.goOn(next)
-	case fences(err):
+		o.advance(next)
+	case isFenced(err):
 		o.fence(err)
 	}
 	return asked, err
@@ -165,7 +166,7 @@ func (o *owner) commit(ctx context.Context) error {
 		return nil
 	case o.fenced != nil && asked == 1:
 		return o.fenced
-	case o.fenced != nil: // an attempt before may have gone through
+	case o.fenced != nil: // an earlier attempt may have succeeded
 		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, o.fenced)
 	case asked > 0 && !wasAborted(err):
 		return fmt.Errorf("commit the transaction of %q: %w: %w", o.id, ErrOutcomeUnknown, err)
@@ -176,7 +177,7 @@ func (o *owner) commit(ctx context.Context) error {
 	return fmt.Errorf("the transaction of %q is aborted: %w", o.id, err)
 }
 
-// abort is not bound by ctx: readers wait for it. Where it fails the transaction still never commits.
+// abort is not bounded by ctx, because consumers are waiting for it. If it fails, the transaction still never commits.
 func (o *owner) abort(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTime)
 	defer cancel()
@@ -187,32 +188,32 @@ func (o *owner) abort(ctx context.Context) {
 
 func (o *owner) fence(why error) {
 	o.fenced = fault.New(fault.ProducerFenced, "this client has lost the transactional id %q: %w", o.id, why).
-		WithHint("stop where another client has taken it; after a timeout or an abort by hand, Claim takes it again")
+		WithHint("stop if another client has taken it; after a timeout or a manual abort, Claim takes it again")
 	o.open.Store(nil)
 	o.c.o.logger.Warn("transactional id lost", "txn", o.id, "err", why)
 }
 
-// fences reports whether a refusal says that the id has gone on without this producer.
-func fences(err error) bool {
+// isFenced reports whether an error means that this producer has been fenced.
+func isFenced(err error) bool {
 	code := fault.CodeOf(err)
 	return code == fault.ProducerFenced || code == fault.InvalidProducerEpoch || code == fault.InvalidProducerIDMapping
 }
 
-// wasAborted reports whether the refusal of a commit says that none has gone through.
+// wasAborted reports whether the error of a commit means that no attempt has succeeded.
 func wasAborted(err error) bool {
 	code := fault.CodeOf(err)
 	return code == fault.InvalidTransactionState || code == fault.TransactionAbortable
 }
 
-// abortOpen asks once for the end of what is open when the client closes, so that readers need not wait for timeouts. A commit
-// that has gone through stays.
+// abortOpen makes one attempt to abort open transactions when the client closes, so that consumers need not wait for their
+// timeouts. A commit that has succeeded stays committed.
 func (c *Client) abortOpen(ctx context.Context) {
 	c.mu.Lock()
 	owners := slices.Collect(maps.Values(c.owners))
 	c.mu.Unlock()
 	for _, o := range owners {
 		if by := o.open.Load(); by != nil {
-			_, _ = o.t.EndTransaction(ctx, *by, false) // else its timeout does it
+			_, _ = o.t.EndTransaction(ctx, *by, false) // if this fails, the transaction's timeout aborts it
 		}
 	}
 }

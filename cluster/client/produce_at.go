@@ -8,26 +8,27 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// ConditionalTransport is a Transport that appends on a condition. It is apart so that transports from before it stay whole.
+// ConditionalTransport is a Transport that supports conditional appends. It is a separate interface so that existing Transport
+// implementations still compile.
 type ConditionalTransport interface {
-	// ProduceAt appends records as one batch if the first gets that offset, and returns when they are committed. It is
-	// tried once, and only reads the records.
+	// ProduceAt appends records as one batch if the first gets that offset, and returns when they are committed. It makes one
+	// attempt, and does not modify the records.
 	ProduceAt(ctx context.Context, at Position, records []record.Record) error
 }
 
-// ProduceAt writes records, all or none, only if the first of them gets the offset at.Offset: if nobody else has written to the
-// partition since the caller saw it end there. Their own Topic and Partition are not looked at. It blocks until they are
-// committed, and goes past what ProduceAsync has gathered.
+// ProduceAt writes records atomically, but only if the first of them gets the offset at.Offset, that is, if nothing has been
+// appended since the caller saw the partition end there (optimistic concurrency). The records' own Topic and Partition are
+// ignored. It blocks until they are committed, and bypasses the batches that ProduceAsync has buffered.
 //
-// It is tried once. After fault.ConditionFailed nothing was written: read on and decide again. After a retryable error the
-// records may have been written; to repeat the call never writes them twice. Other errors: those of Produce, and
-// fault.UnsupportedVersion from a member of an earlier build, which has written nothing.
+// It makes one attempt. After fault.ConditionFailed nothing was written: read the new records and decide again. After a retryable
+// error the records may have been written, but repeating the call never writes them twice. Other errors: those of Produce, and
+// fault.UnsupportedVersion from a node of an earlier build, which has written nothing.
 func (c *Client) ProduceAt(ctx context.Context, at Position, records ...Record) error {
 	t, ok := c.t.(ConditionalTransport)
 	switch {
 	case !ok:
-		return fault.New(fault.UnsupportedVersion, "the transport of this client knows no conditions").
-			WithHint("give it the method of ConditionalTransport")
+		return fault.New(fault.UnsupportedVersion, "the transport of this client does not support conditional appends").
+			WithHint("implement ConditionalTransport")
 	case c.shut.Load():
 		return errClosed
 	case len(records) == 0 || at.Offset < 0:

@@ -11,23 +11,23 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Queue hands the records of a topic to any number of workers, one by one, and delivers each again until it is acknowledged.
-// It is only a name: it holds nothing, needs no Close, and is safe for concurrent use. All its calls block, and ask again where
-// that may help. Beside their own errors there are fault.UnknownQueue, fault.UnknownTopicOrPartition, and
-// fault.UnsupportedVersion from a member of an earlier build.
+// Queue distributes the records of a topic to any number of workers, record by record, and redelivers each until it is
+// acknowledged. A Queue is only a handle: it holds no resources, needs no Close, and is safe for concurrent use. All its methods
+// block, and retry retryable errors. Besides their own errors they return fault.UnknownQueue, fault.UnknownTopicOrPartition, and
+// fault.UnsupportedVersion from a node of an earlier build.
 type Queue struct {
 	c    *Client
 	name QueueName
 }
 
-// Queue names a queue of a topic. It asks nobody: see Create and Ensure.
+// Queue returns a handle for a queue of a topic. It sends no request: see Create and Ensure.
 func (c *Client) Queue(topic, name string) *Queue {
 	return &Queue{c, QueueName{Topic: topic, Name: name}}
 }
 
-// Queues names the queues of all topics, ascending by name and topic. The durable consumers of NATS clients are among them.
+// Queues lists the queues of all topics, sorted by name and topic. They include the durable consumers of NATS clients.
 func (c *Client) Queues(ctx context.Context) (all []QueueName, err error) {
-	err = c.askQueues(ctx, func(ctx context.Context, t QueueTransport) (err error) {
+	err = c.callQueues(ctx, func(ctx context.Context, t QueueTransport) (err error) {
 		all, err = t.ListQueues(ctx)
 		return err
 	})
@@ -37,17 +37,17 @@ func (c *Client) Queues(ctx context.Context) (all []QueueName, err error) {
 // Name returns the topic and the name of the queue.
 func (q *Queue) Name() QueueName { return q.name }
 
-// Create makes the queue. One that is there with the same settings is no error. Errors: fault.QueueAlreadyExists,
+// Create creates the queue. An existing queue with the same settings is not an error. Errors: fault.QueueAlreadyExists,
 // fault.InvalidConfig.
 func (q *Queue) Create(ctx context.Context, c QueueConfig) error { return q.put(ctx, c, QueueCreate) }
 
-// Ensure makes the queue unless it is there. One that is there keeps its settings. Error: fault.InvalidConfig.
+// Ensure creates the queue unless it exists. An existing queue keeps its settings. Error: fault.InvalidConfig.
 func (q *Queue) Ensure(ctx context.Context, c QueueConfig) error { return q.put(ctx, c, QueueEnsure) }
 
 // Update replaces all settings but the start. Error: fault.InvalidConfig.
 func (q *Queue) Update(ctx context.Context, c QueueConfig) error { return q.put(ctx, c, QueueUpdate) }
 
-// CreateOrUpdate gives the queue these settings, whether it is there or not. Error: fault.InvalidConfig.
+// CreateOrUpdate gives the queue these settings, whether it exists or not. Error: fault.InvalidConfig.
 func (q *Queue) CreateOrUpdate(ctx context.Context, c QueueConfig) error {
 	return q.put(ctx, c, QueueCreateOrUpdate)
 }
@@ -57,16 +57,16 @@ func (q *Queue) put(ctx context.Context, c QueueConfig, mode QueuePut) error {
 	for i, d := range c.Backoff {
 		c.Backoff[i] = wholeMs(d)
 	}
-	return q.c.askQueues(ctx, func(ctx context.Context, t QueueTransport) error { return t.PutQueue(ctx, q.name, c, mode) })
+	return q.c.callQueues(ctx, func(ctx context.Context, t QueueTransport) error { return t.PutQueue(ctx, q.name, c, mode) })
 }
 
-// Delete deletes the queue, and ends the takes that wait at it. The records stay in the topic. After an error it may be left
-// on some partitions: delete it again.
+// Delete deletes the queue, and ends the Take calls that are waiting on it. The records stay in the topic. After an error the
+// queue may remain on some partitions: delete it again.
 func (q *Queue) Delete(ctx context.Context) error {
 	again := false
-	return q.c.askQueues(ctx, func(ctx context.Context, t QueueTransport) error {
+	return q.c.callQueues(ctx, func(ctx context.Context, t QueueTransport) error {
 		err := t.DeleteQueue(ctx, q.name)
-		if again && errors.Is(err, fault.UnknownQueue) { // the attempt before went through
+		if again && errors.Is(err, fault.UnknownQueue) { // the previous attempt succeeded
 			return nil
 		}
 		again = true
@@ -74,18 +74,18 @@ func (q *Queue) Delete(ctx context.Context) error {
 	})
 }
 
-// Pause has the queue deliver nothing until a time. What is out can still be settled.
+// Pause stops deliveries until the given time. Records that are already delivered can still be settled.
 func (q *Queue) Pause(ctx context.Context, until time.Time) error {
 	until = until.Truncate(time.Millisecond)
-	return q.c.askQueues(ctx, func(ctx context.Context, t QueueTransport) error { return t.PauseQueue(ctx, q.name, until) })
+	return q.c.callQueues(ctx, func(ctx context.Context, t QueueTransport) error { return t.PauseQueue(ctx, q.name, until) })
 }
 
 // Resume ends a pause.
 func (q *Queue) Resume(ctx context.Context) error { return q.Pause(ctx, time.Time{}) }
 
-// Reset forgets what is out in partitions, in all where none is named, and delivers from a place on: from the first record that
-// is not done where that is the zero Start. Deliveries count from 1 again. Error: fault.InvalidRequest for a place before where
-// the queue was told to start.
+// Reset discards the unacknowledged deliveries in the given partitions, or in all if none is given, and delivers again from to.
+// The zero Start means the first record that is not done. Delivery counts restart at 1. Error: fault.InvalidRequest for an offset
+// before the queue's configured start.
 func (q *Queue) Reset(ctx context.Context, to Start, partitions ...record.Partition) error {
 	if to.kind == startOffset && to.n < 0 {
 		return fault.New(fault.InvalidRequest, "queue %q cannot be reset to offset %d", q.name.Name, to.n).WithHint("offsets begin at 0")
@@ -99,15 +99,15 @@ func (q *Queue) Reset(ctx context.Context, to Start, partitions ...record.Partit
 			partitions = append(partitions, record.Partition(p))
 		}
 	}
-	moves, err := q.places(ctx, to, partitions)
+	moves, err := q.resolveStart(ctx, to, partitions)
 	if err != nil {
 		return err
 	}
-	return q.c.askQueues(ctx, func(ctx context.Context, t QueueTransport) error { return t.ResetQueue(ctx, q.name, moves) })
+	return q.c.callQueues(ctx, func(ctx context.Context, t QueueTransport) error { return t.ResetQueue(ctx, q.name, moves) })
 }
 
-// places looks up where a start is in partitions. A queue sees committed records only.
-func (q *Queue) places(ctx context.Context, to Start, partitions []record.Partition) (moves []QueueReset, err error) {
+// resolveStart resolves a Start to an offset in each partition. A queue sees only committed records.
+func (q *Queue) resolveStart(ctx context.Context, to Start, partitions []record.Partition) (moves []QueueReset, err error) {
 	var queries []OffsetQuery
 	for _, p := range partitions {
 		queries = append(queries, to.queries(q.name.Topic, p)...)
@@ -131,22 +131,22 @@ func (q *Queue) places(ctx context.Context, to Start, partitions []record.Partit
 	return moves, nil
 }
 
-// Describe tells what waits, what is out, and why nothing is delivered. Each partition lists up to oldest of the records that
-// are not done. A partition that does not answer has its Err set.
+// Describe returns the counts of waiting and unacknowledged records, and the reason if nothing is being delivered. Each partition
+// lists its first records that are not done, at most oldest of them. A partition that does not respond has Err set.
 func (q *Queue) Describe(ctx context.Context, oldest int) (d QueueDescription, err error) {
-	err = q.c.askQueues(ctx, func(ctx context.Context, t QueueTransport) (err error) {
+	err = q.c.callQueues(ctx, func(ctx context.Context, t QueueTransport) (err error) {
 		d, err = t.DescribeQueue(ctx, q.name, max(oldest, 0))
 		return err
 	})
 	return d, err
 }
 
-// askQueues asks until there is an answer for good. The context of ask also ends with the client.
-func (c *Client) askQueues(ctx context.Context, ask func(context.Context, QueueTransport) error) error {
+// callQueues retries a request until it succeeds or fails permanently. The context passed to ask also ends when the client closes.
+func (c *Client) callQueues(ctx context.Context, ask func(context.Context, QueueTransport) error) error {
 	t, ok := c.t.(QueueTransport)
 	if !ok {
-		return fault.New(fault.UnsupportedVersion, "the transport of this client knows no queues").
-			WithHint("give it the methods of QueueTransport")
+		return fault.New(fault.UnsupportedVersion, "the transport of this client does not support queues").
+			WithHint("implement QueueTransport")
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -154,7 +154,7 @@ func (c *Client) askQueues(ctx context.Context, ask func(context.Context, QueueT
 	var gone error
 	err := c.retry(ctx, func() error {
 		err := ask(ctx, t)
-		if errors.Is(err, fault.UnknownTopicID) { // that life of the topic never comes back
+		if errors.Is(err, fault.UnknownTopicID) { // that incarnation of the topic never comes back
 			gone, err = err, nil
 		}
 		return err

@@ -9,23 +9,23 @@ import (
 )
 
 const (
-	takeWait   = 30 * time.Second       // of one request; Take asks again
-	takeMargin = 100 * time.Millisecond // before its deadline a Take stops waiting: what is on its way then would reach nobody
+	takeWait   = 30 * time.Second       // the wait of one request; Take then sends another
+	takeMargin = 100 * time.Millisecond // Take stops waiting this long before its deadline, so that no record is delivered too late
 )
 
-// Taken is a record that a worker has got from a queue. Its bytes are the worker's. Unless it is settled within AckWait, by
-// Ack, Later, Reject or Release, it is delivered again. The methods block until the outcome is durable, and may be repeated;
-// for a record that is done they change nothing.
+// Taken is a record that a worker has taken from a queue. The worker owns its bytes. Unless it is settled within AckWait, by Ack,
+// Later, Reject or Release, it is redelivered. These methods block until the outcome is durable, and may be repeated; they have
+// no effect on a record that is done.
 type Taken struct {
 	QueueDelivery
 	q       *Queue
 	told    atomic.Bool // an outcome that ends the delivery was sent
-	settled atomic.Bool // and is stored
+	settled atomic.Bool // that outcome is stored
 }
 
-// Take returns at least one record and at most so many, of one partition and of about 1 MiB in all. Partitions take turns. It
-// blocks until there is one, the client is closed, or ctx ends, which gives ctx.Err(). Take no more than is worked off within
-// the ack wait.
+// Take returns between one and most records, all from one partition and about 1 MiB at most in total. Partitions take turns. It
+// blocks until there is a record, the client is closed, or ctx ends, in which case it returns ctx.Err(). Take no more records
+// than can be processed within the ack wait.
 func (q *Queue) Take(ctx context.Context, most int) ([]*Taken, error) {
 	for {
 		last := waitWithin(ctx) == 0
@@ -45,7 +45,7 @@ func (q *Queue) Take(ctx context.Context, most int) ([]*Taken, error) {
 	}
 }
 
-// TryTake is Take without waiting: it returns none where no partition has a record to deliver now.
+// TryTake is Take without waiting: it returns no records if no partition has a record to deliver now.
 func (q *Queue) TryTake(ctx context.Context, most int) ([]*Taken, error) {
 	return q.take(ctx, most, false)
 }
@@ -56,7 +56,7 @@ func (q *Queue) take(ctx context.Context, most int, wait bool) ([]*Taken, error)
 			WithHint("take at least one")
 	}
 	var got []QueueDelivery
-	err := q.c.askQueues(ctx, func(ctx context.Context, t QueueTransport) (err error) {
+	err := q.c.callQueues(ctx, func(ctx context.Context, t QueueTransport) (err error) {
 		r := TakeRequest{QueueName: q.name, MaxRecords: most}
 		if wait {
 			r.MaxWait = waitWithin(ctx)
@@ -74,7 +74,7 @@ func (q *Queue) take(ctx context.Context, most int, wait bool) ([]*Taken, error)
 	return taken, nil
 }
 
-// waitWithin is how long one request may wait.
+// waitWithin returns how long one request may wait.
 func waitWithin(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
 		return wholeMs(min(max(time.Until(deadline), takeMargin)-takeMargin, takeWait))
@@ -82,26 +82,26 @@ func waitWithin(ctx context.Context) time.Duration {
 	return takeWait
 }
 
-// Ack says that the record is done. When it returns nil, the record is never delivered again.
+// Ack acknowledges the record. Once it has returned nil, the record is never redelivered.
 func (t *Taken) Ack(ctx context.Context) error { return t.q.Ack(ctx, t) }
 
-// Later has the record delivered again after a delay, or given up where this was its last delivery.
+// Later redelivers the record after a delay (a negative acknowledgement), or gives it up if this was its last delivery.
 func (t *Taken) Later(ctx context.Context, delay time.Duration) error {
 	return t.q.settle(ctx, Settlement{Outcome: OutcomeLater, Delay: wholeMs(delay)}, t)
 }
 
-// Working has the ack wait of the record begin again. It does not wait for the disk.
+// Working restarts the record's ack wait. It does not wait for the disk.
 func (t *Taken) Working(ctx context.Context) error {
 	return t.q.settle(ctx, Settlement{Outcome: OutcomeWorking}, t)
 }
 
-// Reject gives the record up now. A queue with a topic for dead letters writes a copy there, with up to 256 bytes of the
-// reason in the header record.HeaderDeadReason.
+// Reject gives the record up now. A queue with a dead-letter topic writes a copy there, with up to 256 bytes of the reason in the
+// header record.HeaderDeadReason.
 func (t *Taken) Reject(ctx context.Context, reason string) error {
 	return t.q.settle(ctx, Settlement{Outcome: OutcomeReject, Reason: reason}, t)
 }
 
-// Release gives the record back untried: it is delivered again at once, and this delivery is not counted.
+// Release returns the record unprocessed: it is redelivered at once, and this delivery is not counted.
 func (t *Taken) Release(ctx context.Context) error { return t.q.Release(ctx, t) }
 
 // Ack acknowledges records of this queue with one wait for the disk. After an error some of them may be acknowledged.
@@ -109,7 +109,7 @@ func (q *Queue) Ack(ctx context.Context, taken ...*Taken) error {
 	return q.settle(ctx, Settlement{Outcome: OutcomeAck}, taken...)
 }
 
-// Release gives records of this queue back untried; see Taken.Release.
+// Release returns records of this queue unprocessed; see Taken.Release.
 func (q *Queue) Release(ctx context.Context, taken ...*Taken) error {
 	return q.settle(ctx, Settlement{Outcome: OutcomeRelease}, taken...)
 }
@@ -137,7 +137,7 @@ func (q *Queue) settle(ctx context.Context, s Settlement, taken ...*Taken) error
 				t.told.Store(true)
 			}
 		}
-		if err := q.c.askQueues(ctx, func(ctx context.Context, t QueueTransport) error { return t.Settle(ctx, r) }); err != nil {
+		if err := q.c.callQueues(ctx, func(ctx context.Context, t QueueTransport) error { return t.Settle(ctx, r) }); err != nil {
 			return err
 		}
 		for _, t := range taken[:len(r.Settlements)] {

@@ -11,22 +11,22 @@ import (
 )
 
 const (
-	maxSettling = 128 // outcomes of one Work that wait for the disk while their handlers have gone on
-	leastAlive  = 5 * time.Millisecond
+	maxSettling          = 128 // outcomes per Work call that may wait for the disk after their handlers have returned
+	minKeepAliveInterval = 5 * time.Millisecond
 )
 
-// WorkOption changes how Queue.Work works.
+// WorkOption configures Queue.Work.
 type WorkOption interface{ applyWork(*worker) }
 
 type workOptionFunc func(*worker)
 
 func (f workOptionFunc) applyWork(w *worker) { f(w) }
 
-// WithConcurrency has up to n records handled at one time. The default is 1.
+// WithConcurrency handles up to n records at a time. The default is 1.
 func WithConcurrency(n int) WorkOption { return workOptionFunc(func(w *worker) { w.concurrency = n }) }
 
-// WithRetryDelays says how long a record waits after its handler has failed, by the number of the delivery; the last one
-// repeats, and none is no wait. The default is one second, twice as long each time, up to a minute.
+// WithRetryDelays sets how long a record waits after its handler has failed, indexed by the number of the delivery. The last
+// delay repeats, and an empty list means no wait. The default starts at one second and doubles up to a minute.
 func WithRetryDelays(delays ...time.Duration) WorkOption {
 	return workOptionFunc(func(w *worker) { w.delays = slices.Clone(delays) })
 }
@@ -38,18 +38,18 @@ type worker struct {
 	concurrency int
 	delays      []time.Duration
 
-	busy     chan struct{} // holds a value for each handler that runs, or that records are being taken for
+	busy     chan struct{} // a semaphore: one slot for each handler that is running or reserved for a Take
 	settling chan struct{}
 	wg       sync.WaitGroup
 }
 
-// Work takes records and calls handle for each, on a goroutine of its own. It takes no more than it has handlers free, and keeps
-// a record from being delivered again for as long as its handler runs. Nil acknowledges the record, an error has it delivered
-// again later; a record that the handler has settled itself, as by Reject, is left alone.
+// Work takes records and calls handle for each on its own goroutine. It takes no more records than it has free handlers, and
+// extends a record's ack wait while its handler runs. If handle returns nil, the record is acknowledged; if it returns an error,
+// the record is redelivered later. A record that the handler has settled itself, for example with Reject, is left alone.
 //
-// Work blocks until ctx ends, and returns nil then. The handlers' context ends too; what they give up with an error is
-// released, and Work returns when all is settled. It ends the same way, with the error, when the queue is deleted or the client
-// closed. An outcome that cannot be stored is logged, and its record comes again.
+// Work blocks until ctx ends, and then returns nil. The handlers' context ends too: records whose handlers then return an error
+// are released, and Work returns when all records are settled. If the queue is deleted or the client is closed, Work ends the
+// same way and returns the error. An outcome that cannot be stored is logged, and its record is redelivered.
 func (q *Queue) Work(ctx context.Context, handle func(context.Context, *Taken) error, opts ...WorkOption) error {
 	const s = time.Second
 	w := &worker{q: q, handle: handle, concurrency: 1, delays: []time.Duration{s, 2 * s, 4 * s, 8 * s, 16 * s, 32 * s, time.Minute}}
@@ -82,7 +82,7 @@ func (w *worker) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		taken, err := w.q.Take(ctx, 1+cap(w.busy)-len(w.busy)) // nobody else fills busy
+		taken, err := w.q.Take(ctx, 1+cap(w.busy)-len(w.busy)) // no other goroutine fills busy
 		if err != nil {
 			return err
 		}
@@ -95,7 +95,7 @@ func (w *worker) run(ctx context.Context) error {
 	}
 }
 
-// do handles a record and settles it. Its handler is free for the next while the outcome goes to the disk.
+// do handles a record and settles it. The handler's slot is free for the next record while the outcome is written to disk.
 func (w *worker) do(ctx context.Context, t *Taken) {
 	lasting := context.WithoutCancel(ctx)
 	alive, over := context.WithCancel(lasting)
@@ -110,7 +110,7 @@ func (w *worker) do(ctx context.Context, t *Taken) {
 	defer func() { <-w.settling }()
 	<-w.busy
 	over()
-	if t.settled.Load() || t.told.Load() && failure == nil { // no Ack in place of an outcome that was not stored
+	if t.settled.Load() || t.told.Load() && failure == nil { // never send an Ack in place of an outcome that was not stored
 		return
 	}
 	lasting, cancel := context.WithTimeout(lasting, w.q.c.o.requestTimeout)
@@ -138,9 +138,9 @@ func (w *worker) delay(deliveries int) time.Duration {
 	return w.delays[min(max(deliveries, 1), len(w.delays))-1]
 }
 
-// keepAlive says that the work goes on, three times in each ack wait, until ctx ends.
+// keepAlive extends the record's ack wait, three times per ack wait, until ctx ends.
 func keepAlive(ctx context.Context, t *Taken) {
-	for backoff.Sleep(ctx, max(t.AckWait/3, leastAlive)) == nil && !t.settled.Load() {
-		_ = t.Working(ctx) // at worst the record comes again
+	for backoff.Sleep(ctx, max(t.AckWait/3, minKeepAliveInterval)) == nil && !t.settled.Load() {
+		_ = t.Working(ctx) // at worst the record is redelivered
 	}
 }

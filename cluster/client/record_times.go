@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Delayed returns a copy that no queue delivers until d after its timestamp. Consumers and groups read it at once. Error:
-// fault.InvalidRecord for a negative delay, and for one that the record would not outlive.
+// Delayed returns a copy of the record that no queue delivers until d after its timestamp. Consumers and groups read it at once.
+// Error: fault.InvalidRecord for a negative delay, or one that is not shorter than the record's time to live.
 func (r Record) Delayed(d time.Duration) (Record, error) {
 	if d < 0 {
 		return r, fault.New(fault.InvalidRecord, "the delay %s is negative", d).WithHint("0 is no delay")
@@ -18,7 +18,7 @@ func (r Record) Delayed(d time.Duration) (Record, error) {
 	return r.withDuration(record.HeaderDelay, d)
 }
 
-// Expiring returns a copy that no queue delivers any more from ttl after its timestamp on. Consumers and groups still read it.
+// Expiring returns a copy of the record that queues stop delivering ttl after its timestamp. Consumers and groups still read it.
 // Error: fault.InvalidRecord for a time to live that is not positive, or not longer than the record's delay.
 func (r Record) Expiring(ttl time.Duration) (Record, error) {
 	if ttl <= 0 {
@@ -28,7 +28,7 @@ func (r Record) Expiring(ttl time.Duration) (Record, error) {
 	return r.withDuration(record.HeaderTTL, ttl)
 }
 
-// withDuration replaces a header, or takes it away for 0.
+// withDuration replaces a header, or removes it if d is 0.
 func (r Record) withDuration(key string, d time.Duration) (Record, error) {
 	out := r
 	out.Headers = slices.DeleteFunc(slices.Clone(r.Headers), func(h record.Header) bool { return h.Key == key })
@@ -42,7 +42,7 @@ func (r Record) withDuration(key string, d time.Duration) (Record, error) {
 	return out, nil
 }
 
-// duration reads a header; 0 where there is none that says a duration.
+// duration parses a header. It returns 0 if the header is missing or not a duration.
 func (r Record) duration(key string) time.Duration {
 	for _, h := range r.Headers {
 		if h.Key != key {

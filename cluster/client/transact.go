@@ -10,28 +10,28 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// ErrOutcomeUnknown is in the error of a transaction whose commit got no answer: all of it counts, or none, and the client
-// cannot tell which. Running it again may write it twice.
+// ErrOutcomeUnknown is wrapped in the error of a transaction whose commit got no response. The transaction is either fully
+// committed or not at all, and the client cannot tell which. Running it again may write its records twice.
 var ErrOutcomeUnknown = errors.New("the transaction may have been committed or not")
 
-// Tx is an open transaction. It is safe for concurrent use until the function that it was given to returns. Whatever fails
-// in it keeps it from committing, also where the function goes on and returns nil.
+// Tx is an open transaction. It is safe for concurrent use until the function that received it returns. Any failure in it
+// prevents the commit, even if the function continues and returns nil.
 type Tx struct {
 	c    *Client
 	t    TransactionTransport
 	lane *lane
 }
 
-// Transact runs f once, and commits the records and offsets that f gave to tx: readers with ReadCommitted see all of them,
-// a moment after it has returned nil, or none. It aborts where f returns an error, which it returns, where f panics, where
-// a record or an offset is refused, and where ctx ends before the commit. It blocks. Calls with one id take turns, so f must
-// not call it with the same.
+// Transact runs f once, and atomically commits the records and offsets that f gave to tx. ReadCommitted consumers see either all
+// of them, shortly after Transact has returned nil, or none. The transaction is aborted if f returns an error (which Transact
+// returns), if f panics, if a record or an offset is rejected, or if ctx ends before the commit. Transact blocks. Calls with the
+// same id are serialized, so f must not call Transact with that id.
 //
-// The id names this producer over its restarts. The first call takes it, as Claim does. When another client has taken it, or
-// a transaction was aborted by its timeout or by hand, this and all later calls return fault.ProducerFenced.
+// The transactional id identifies this producer across restarts. The first call claims it, as Claim does. Once another client has
+// claimed it, or a transaction was aborted by its timeout or manually, this call and all later ones return fault.ProducerFenced.
 //
-// After an error nothing is committed, unless errors.Is finds ErrOutcomeUnknown in it: the commit was asked for again and
-// again, until ctx or the DeliveryTimeout ended. The next call with the id first ends that transaction.
+// After an error nothing is committed, unless the error wraps ErrOutcomeUnknown: the commit was retried until ctx or the
+// DeliveryTimeout ended. The next call with the id first ends that transaction.
 func (c *Client) Transact(ctx context.Context, id string, f func(tx *Tx) error) error {
 	o, err := c.own(ctx, id)
 	if err != nil {
@@ -46,7 +46,7 @@ func (c *Client) Transact(ctx context.Context, id string, f func(tx *Tx) error) 
 	returned := false
 	defer func() {
 		if !returned {
-			tx.abort(ctx, o) // the panic goes on
+			tx.abort(ctx, o) // the panic continues
 		}
 	}()
 	err = f(tx)
@@ -61,21 +61,21 @@ func (c *Client) Transact(ctx context.Context, id string, f func(tx *Tx) error) 
 	switch {
 	case o.fenced == nil:
 		return err
-	case fences(err):
+	case isFenced(err):
 		return o.fenced
 	}
 	return errors.Join(o.fenced, err)
 }
 
-// Produce is Client.Produce as part of the transaction. It waits for the answer, which a commit does anyway: ProduceAsync is
-// faster.
+// Produce is Client.Produce as part of the transaction. It waits for the acknowledgement; since the commit does so anyway,
+// ProduceAsync is faster.
 func (tx *Tx) Produce(ctx context.Context, r Record) (record.Offset, error) {
 	at, err := tx.c.produce(ctx, tx.lane, &r)
 	return at, tx.fail(err)
 }
 
-// ProduceAsync is Client.ProduceAsync as part of the transaction. done may be nil: Transact returns the first refusal. An
-// offset that done hears of does not say that the transaction commits.
+// ProduceAsync is Client.ProduceAsync as part of the transaction. done may be nil, since Transact returns the first error. An
+// offset passed to done does not mean that the transaction will commit.
 func (tx *Tx) ProduceAsync(ctx context.Context, r Record, done func(Delivery)) {
 	if done == nil {
 		done = func(Delivery) {}
@@ -85,16 +85,16 @@ func (tx *Tx) ProduceAsync(ctx context.Context, r Record, done func(Delivery)) {
 	}
 }
 
-// SendIn writes a typed record as part of a transaction, like Tx.ProduceAsync. Transact returns what refuses it, also where
-// key or value cannot be encoded.
+// SendIn writes a typed record as part of a transaction, like Tx.ProduceAsync. Transact returns any error, including a failure to
+// encode the key or the value.
 func SendIn[K, V any](ctx context.Context, tx *Tx, t topology.Topic[K, V], key K, value V) {
 	if r, err := Encode(t, key, value); tx.fail(err) == nil {
 		tx.ProduceAsync(ctx, r, nil)
 	}
 }
 
-// CommitOffsets stores positions of a group, which count when the transaction commits. It is for who reads with a Consumer;
-// a member of a group has Group.Transact. It blocks. Errors, with the place of the first refusal as a *PartitionError:
+// CommitOffsets stores offsets of a group, which take effect when the transaction commits. It is for callers that read with a
+// Consumer; a group member uses Group.Transact. It blocks. Errors, with the first rejected partition as a *PartitionError:
 // fault.UnknownTopicOrPartition, fault.OffsetMetadataTooLarge, fault.ProducerFenced.
 func (tx *Tx) CommitOffsets(ctx context.Context, group string, o ...GroupOffset) error {
 	return tx.commitOffsets(ctx, TransactionCommit{Group: group, Offsets: o})
@@ -116,7 +116,7 @@ func (tx *Tx) commitOffsets(ctx context.Context, c TransactionCommit) error {
 		return err
 	}
 	c.Transactor = *l.by
-	err = tx.c.insist(ctx, func(ctx context.Context) error {
+	err = tx.c.retryUntilFinal(ctx, func(ctx context.Context) error {
 		errs, err := tx.t.CommitInTransaction(ctx, c)
 		if err != nil {
 			return err
@@ -130,7 +130,7 @@ func (tx *Tx) commitOffsets(ctx context.Context, c TransactionCommit) error {
 	return err
 }
 
-// fail keeps the transaction from committing where err is one, and returns it.
+// fail prevents the commit if err is not nil, and returns err.
 func (tx *Tx) fail(err error) error {
 	if err != nil {
 		tx.c.producer.mu.Lock()
@@ -140,7 +140,7 @@ func (tx *Tx) fail(err error) error {
 	return err
 }
 
-// seal takes nothing more, waits for what is under way, and says why the transaction cannot commit.
+// seal stops accepting records, waits for those in flight, and returns the reason if the transaction cannot commit.
 func (tx *Tx) seal(ctx context.Context) error {
 	p, l := tx.c.producer, tx.lane
 	p.mu.Lock()
@@ -165,7 +165,7 @@ func (tx *Tx) seal(ctx context.Context) error {
 	return nil
 }
 
-// commit ends a transaction of which everything is acknowledged. The cluster need not hear of one that is empty.
+// commit commits a transaction whose records are all acknowledged. An empty transaction needs no request.
 func (tx *Tx) commit(ctx context.Context, o *owner) error {
 	if used, _ := tx.c.producer.endLane(tx.lane); !used {
 		o.open.Store(nil)
@@ -174,13 +174,13 @@ func (tx *Tx) commit(ctx context.Context, o *owner) error {
 	return o.commit(ctx)
 }
 
-// abort ends a transaction, also where ctx has ended, and waits for the callbacks of its records.
+// abort aborts a transaction, even if ctx has ended, and waits for the callbacks of its records.
 func (tx *Tx) abort(ctx context.Context, o *owner) {
 	used, failed := tx.c.producer.endLane(tx.lane)
 	switch {
 	case !used:
 		o.open.Store(nil)
-	case fences(failed):
+	case isFenced(failed):
 		o.fence(failed)
 	default:
 		o.abort(ctx)

@@ -59,7 +59,7 @@ func newScripted(t *testing.T, refusals []fault.Code, opts ...Option) (*scripted
 }
 
 // Goal: what Transact says of a commit is true, and the next call neither begins within what is open nor takes the id again.
-// Method: scripts of refusals, then a second transaction with a coordinator that is well.
+// Method: scripts of errors, then a second transaction with a coordinator that is well.
 func TestOutcomeOfCommit(t *testing.T) {
 	const lost, fenced = fault.Unreachable, fault.ProducerFenced
 	for _, e := range []struct {
@@ -102,7 +102,7 @@ func TestOutcomeOfCommit(t *testing.T) {
 	}
 }
 
-// givingUp ends a context with each answer to the end of a transaction.
+// givingUp ends a context with each response to the end of a transaction.
 type givingUp struct {
 	*scripted
 	cancel func()
@@ -113,8 +113,8 @@ func (g givingUp) EndTransaction(ctx context.Context, t Transactor, commit bool)
 	return g.scripted.EndTransaction(ctx, t, commit)
 }
 
-// Goal: an abort does not wait for batches under way, each of its records gets its callback, and plain records beside it are
-// left alone. Method: hold all answers back.
+// Goal: an abort does not wait for batches in flight, each of its records gets its callback, and plain records beside it are left
+// alone. Method: hold all responses back.
 func TestAbortUnderWay(t *testing.T) {
 	s, c := newScripted(t, nil)
 	release := hold(s.fakeCluster)

@@ -7,75 +7,76 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// QueueTransport is a Transport that serves queues. It is apart so that transports from before it stay whole. A call that
-// failed may have been done on some partitions; every call may be repeated. Times and durations are whole milliseconds.
+// QueueTransport is a Transport that serves queues. It is a separate interface so that existing Transport implementations still
+// compile. A failed call may have taken effect on some partitions; every call may be repeated. Times and durations are whole
+// milliseconds.
 type QueueTransport interface {
-	// PutQueue makes a queue or changes it.
+	// PutQueue creates or updates a queue.
 	PutQueue(ctx context.Context, q QueueName, c QueueConfig, mode QueuePut) error
 
 	// DeleteQueue deletes a queue from every partition that has it.
 	DeleteQueue(ctx context.Context, q QueueName) error
 
-	// PauseQueue has a queue deliver nothing until a time; the zero time ends the pause.
+	// PauseQueue stops deliveries until the given time; the zero time ends the pause.
 	PauseQueue(ctx context.Context, q QueueName, until time.Time) error
 
-	// ResetQueue forgets what is out in partitions, and delivers from an offset on.
+	// ResetQueue discards the unacknowledged deliveries in partitions, and delivers again from an offset.
 	ResetQueue(ctx context.Context, q QueueName, to []QueueReset) error
 
-	// DescribeQueue tells of a queue; each partition lists up to oldest of the records that are not done.
+	// DescribeQueue describes a queue. Each partition lists its first records that are not done, at most oldest of them.
 	DescribeQueue(ctx context.Context, q QueueName, oldest int) (QueueDescription, error)
 
-	// ListQueues names the queues of all topics, ascending by name and topic.
+	// ListQueues lists the queues of all topics, sorted by name and topic.
 	ListQueues(ctx context.Context) ([]QueueName, error)
 
-	// Take returns records as soon as there are any, or none after the wait. They are the caller's.
+	// Take returns records as soon as there are any, or none after the wait. The caller owns them.
 	Take(ctx context.Context, r TakeRequest) ([]QueueDelivery, error)
 
-	// Settle returns when the outcomes are durable, and at once where all are OutcomeWorking.
+	// Settle returns when the outcomes are durable, or at once if all are OutcomeWorking.
 	Settle(ctx context.Context, r SettleRequest) error
 }
 
-// QueueName names a queue. Queues of different topics have nothing to do with each other, nor with a group of their name.
+// QueueName names a queue. Queues of different topics are unrelated to each other, and to a group of the same name.
 type QueueName struct {
 	Topic string
 	Name  string
 }
 
-// QueueConfig is the settings of a queue. The zero value is a queue of all records that tries each for ever.
+// QueueConfig is the settings of a queue. The zero value is a queue of all records that retries each indefinitely.
 type QueueConfig struct {
-	// Filters are patterns of keys, which do not overlap; none: all records. They are written as NATS subjects: dots part a
-	// key into words, * stands for one word, and > at the end for the rest. The empty pattern is for records without a key.
+	// Filters are key patterns, which must not overlap; none means all records. They have the syntax of NATS subjects: dots split
+	// a key into tokens, * matches one token, and a final > matches the rest. The empty pattern matches records without a key.
 	Filters []string
 
-	// The start counts only when the queue is made.
+	// The start applies only when the queue is created.
 	Start       QueueStart
 	StartOffset record.Offset // for QueueFromOffset
 	StartTime   time.Time     // for QueueFromTime
 
-	AckWait       time.Duration   // after which a record that is out is delivered again; 0: 30 seconds
-	Backoff       []time.Duration // instead of AckWait, by the number of the delivery; the last one repeats
+	AckWait       time.Duration   // after which an unacknowledged record is redelivered; 0: 30 seconds
+	Backoff       []time.Duration // replaces AckWait, indexed by the number of the delivery; the last one repeats
 	MaxDeliveries int             // after which a record is given up; 0: never
-	DeadLetters   string          // the topic that gets a copy of what is given up; empty: none
-	MaxOut        int             // records of one partition that may be out at one time; 0: 1000, -1: as many as the member allows
+	DeadLetters   string          // the dead-letter topic, which gets a copy of each record given up; empty: none
+	MaxOut        int             // unacknowledged records per partition at a time; 0: 1000, -1: the node's limit
 }
 
 // QueueStart is where a new queue begins in each partition.
 type QueueStart uint8
 
-// The places to begin.
+// The start positions.
 const (
 	QueueFromFirst      QueueStart = iota // at the oldest record
-	QueueFromNew                          // behind the newest
+	QueueFromNew                          // after the newest record
 	QueueFromLast                         // at the newest that passes the filters
 	QueueFromLastPerKey                   // with the newest of each key, then all that follow
 	QueueFromOffset                       // at QueueConfig.StartOffset
 	QueueFromTime                         // at the first that is not older than QueueConfig.StartTime
 )
 
-// QueuePut says whether the queue that is put may be there.
+// QueuePut says whether PutQueue creates a queue, updates it, or either.
 type QueuePut uint8
 
-// The ways to put a queue; see the methods of Queue.
+// The modes of PutQueue; see the methods of Queue.
 const (
 	QueueCreateOrUpdate QueuePut = iota
 	QueueCreate
@@ -89,7 +90,7 @@ type QueueReset struct {
 	Offset    record.Offset
 }
 
-// QueueDescription is a queue at one moment. The counts are those of all partitions that answered.
+// QueueDescription is a queue at one moment. The counts are those of all partitions that responded.
 type QueueDescription struct {
 	QueueName
 	QueueCounts
@@ -97,37 +98,37 @@ type QueueDescription struct {
 	Acks        QueueAcks
 	Created     time.Time
 	PausedUntil time.Time        // zero: it is not paused
-	Hold        string           // why it delivers nothing now, for people; empty where it does
-	Partitions  []QueuePartition // all of the topic, in order
+	Hold        string           // why it delivers nothing now, as text for people; empty if it delivers
+	Partitions  []QueuePartition // all partitions of the topic, in order
 }
 
-// QueueAcks is what an acknowledgement means: the ack policy of JetStream. Only a NATS client makes a queue with another than the first.
+// QueueAcks is JetStream's ack policy. Only a NATS client can create a queue with a policy other than QueueAcksExplicit.
 type QueueAcks uint8
 
 // The policies.
 const (
-	QueueAcksExplicit QueueAcks = iota // it counts for its record
-	QueueAcksAll                       // it counts for all earlier records too
+	QueueAcksExplicit QueueAcks = iota // an ack covers only its own record
+	QueueAcksAll                       // an ack also covers all earlier records
 	QueueAcksNone                      // none is needed: a record is done when it is taken
 )
 
-// QueueCounts is how much there is in a queue.
+// QueueCounts counts the records of a queue by state.
 type QueueCounts struct {
 	Waiting     int64 // records that were not delivered yet
-	Delayed     int64 // of those, held back by their header, as far as the queue has come
-	Out         int64 // delivered and not done
+	Delayed     int64 // of those, delayed by their header, as far as the queue has scanned
+	Out         int64 // delivered and not done (unacknowledged)
 	Redelivered int64 // of those, delivered more than once
-	GivenUp     int64 // since the queue was made
-	Takers      int64 // takes that wait for records
+	GivenUp     int64 // since the queue was created
+	Takers      int64 // Take requests that are waiting for records
 }
 
-// QueuePartition is a queue in one partition. Err says why nothing is known of it: with fault.UnknownQueue the partition does
-// not have the queue yet.
+// QueuePartition is the state of a queue in one partition. Err says why the state is unknown: fault.UnknownQueue means that the
+// partition does not have the queue yet.
 type QueuePartition struct {
 	QueueCounts
 	Partition record.Partition
-	Floor     record.Offset // all before it is done
-	Next      record.Offset // behind the newest record that was delivered
+	Floor     record.Offset // the ack floor: all records before it are done
+	Next      record.Offset // the offset after the newest delivered record
 	Hold      string
 	Oldest    []QueueRecord // the first that are not done, ascending
 	Err       error
@@ -139,10 +140,10 @@ type QueueRecord struct {
 	Deliveries int       // 0 for one that its header delays
 	Since      time.Time // of the newest delivery
 	Due        time.Time // when it is delivered (again)
-	Holder     string    // who has it; empty while it waits for its next delivery, and where that is not known
+	Holder     string    // the worker that has it; empty between deliveries, or if unknown
 }
 
-// TakeRequest asks a queue for records. The first comes whatever its size.
+// TakeRequest requests records from a queue. The first record is returned regardless of its size.
 type TakeRequest struct {
 	QueueName
 	MaxRecords int // 0: 1
@@ -150,15 +151,16 @@ type TakeRequest struct {
 	MaxWait    time.Duration
 }
 
-// QueueDelivery is one handing out of a record.
+// QueueDelivery is one delivery of a record.
 type QueueDelivery struct {
 	Record
 	TopicID    record.TopicID
 	Deliveries int           // how often the record was delivered, this time included
-	AckWait    time.Duration // after which it is delivered again, unless it is settled
+	AckWait    time.Duration // after which it is redelivered, unless it is settled
 }
 
-// SettleRequest says what became of records. TopicID, where it is not zero, is the life of the topic that they are of.
+// SettleRequest reports the outcomes of deliveries. TopicID, if not zero, identifies the incarnation of the topic that the
+// records came from.
 type SettleRequest struct {
 	QueueName
 	TopicID     record.TopicID
@@ -170,12 +172,12 @@ type Settlement struct {
 	Partition  record.Partition
 	Offset     record.Offset
 	Outcome    Outcome
-	Deliveries int           // as it was told, or 0
+	Deliveries int           // as given in the delivery, or 0
 	Delay      time.Duration // for OutcomeLater
 	Reason     string        // for OutcomeReject
 }
 
-// Outcome is what a worker says of a record. The zero value is none.
+// Outcome is a worker's result for a record. The zero value is not a valid outcome.
 type Outcome uint8
 
 // The outcomes; see the methods of Taken.

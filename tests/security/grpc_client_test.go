@@ -260,11 +260,11 @@ func TestGoClientIsTold(t *testing.T) {
 		"wrong password":       {w, options{secure, remote.WithPassword("alice", "wrong")}, fault.AuthenticationFailed, "password"},
 		"no login":             {w, options{secure}, fault.AuthenticationFailed, "asks for a login"},
 		"no token":             {w, options{secure, noToken}, fault.AuthenticationFailed, "the vault is shut"},
-		"forged certificate":   {w, options{remote.WithTLS(forged)}, fault.AuthenticationFailed, "refused the client's certificate"},
+		"forged certificate":   {w, options{remote.WithTLS(forged)}, fault.AuthenticationFailed, "rejected the client's certificate"},
 		"plain at TLS":         {w, options{alice}, fault.AuthenticationFailed, "speaks TLS only"},
 		"TLS at plain":         {plain, options{secure}, fault.Unreachable, "does not speak TLS"},
 		"TLS where none asks":  {open, options{secure}, fault.Unreachable, "does not speak TLS"},
-		"an unknown authority": {w, options{remote.WithTLS(foreign)}, fault.Unreachable, "authority (CA)"},
+		"an unknown authority": {w, options{remote.WithTLS(foreign)}, fault.Unreachable, "the CA that signed"},
 		"a wrong name":         {w, options{remote.WithTLS(misnamed)}, fault.Unreachable, "elsewhere.test"},
 	} {
 		addr := w.GRPCAddr() + "," + w.GRPCAddr()

@@ -12,39 +12,39 @@ import (
 	"github.com/millstream-io/millstream/cluster/client/httpway"
 )
 
-const maxAnswerBytes = 1 << 30
+const maxResponseBytes = 1 << 30
 
-// Options say how a member is reached. The zero value is plain HTTP without a login.
+// Options configures the connection to a node. The zero value is plain HTTP without authentication.
 type Options struct {
-	TLS            *tls.Config // also makes https of an address without a scheme
+	TLS            *tls.Config // if set, an address without a scheme uses https
 	User, Password string
-	Token          func(context.Context) (string, error) // is asked before each request
+	Token          func(context.Context) (string, error) // called before each request
 }
 
-// Client manages connectors. It is safe for concurrent use. Its methods block, as long as their ctx allows.
+// Client manages connectors. It is safe for concurrent use. Its methods block until they are done or ctx ends.
 type Client struct{ way *httpway.Way }
 
-// Error is a refusal.
+// Error is an error response of the node.
 type Error struct {
-	Status  int    `json:"error_code"` // of HTTP
+	Status  int    `json:"error_code"` // the HTTP status
 	Message string `json:"message"`
-	Reason  string `json:"reason,omitempty"` // that of a fault.Code, where there is one
+	Reason  string `json:"reason,omitempty"` // the reason of a fault.Code, if there is one
 }
 
-// Error is the message.
+// Error returns the message.
 func (e *Error) Error() string { return e.Message }
 
-// New makes a client of the HTTP door at an address, "host:port" or a URL, or at one of several with commas. It connects when it is
-// first asked.
+// New returns a client of a node's HTTP listener. addresses is "host:port" or a URL, or a comma-separated list of them. The
+// client connects on first use.
 func New(addresses string, o Options) *Client {
 	return &Client{httpway.New(addresses, "application/json", httpway.Options{TLS: o.TLS, User: o.User, Password: o.Password, Token: o.Token})}
 }
 
-// Close ends the connections that are idle.
+// Close closes idle connections.
 func (c *Client) Close() { c.way.Close() }
 
-// ask answers with the zero value where the member sends no body.
-func ask[A any](ctx context.Context, c *Client, method, path string, body any) (answer A, err error) {
+// call sends a request and decodes the response. It returns the zero value if the response has no body.
+func call[A any](ctx context.Context, c *Client, method, path string, body any) (answer A, err error) {
 	var sent []byte
 	if body != nil {
 		if sent, err = json.Marshal(body); err != nil {
@@ -57,9 +57,9 @@ func ask[A any](ctx context.Context, c *Client, method, path string, body any) (
 	}
 	defer func() { _ = resp.Body.Close() }() // it was only read
 	host := resp.Request.URL.Host
-	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
-		return answer, fmt.Errorf("read the answer of %s: %w", host, err)
+		return answer, fmt.Errorf("read the response of %s: %w", host, err)
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber() // an offset may have more digits than a float
@@ -73,8 +73,8 @@ func ask[A any](ctx context.Context, c *Client, method, path string, body any) (
 	return answer, fmt.Errorf("%s runs no connectors: status %d, %.200q", host, resp.StatusCode, bytes.TrimSpace(text))
 }
 
-// tell is ask for what has no answer.
-func (c *Client) tell(ctx context.Context, method, path string) error {
-	_, err := ask[struct{}](ctx, c, method, path, nil)
+// callNoBody is ask for a request without a response body.
+func (c *Client) callNoBody(ctx context.Context, method, path string) error {
+	_, err := call[struct{}](ctx, c, method, path, nil)
 	return err
 }

@@ -1,9 +1,9 @@
-// Package connectors is the Go client of a member's routes for connectors, which are Kafka Connect's with some more.
+// Package connectors is the Go client of a node's connector routes: Kafka Connect's REST API, with some additions.
 //
 // Invariants:
-//   - A refusal is an *Error. Any other error says that there was no whole answer.
-//   - A request is sent once. Another address is tried only where no connection was made.
-//   - A login goes to the addresses that were given, and follows no redirection.
+//   - An error response is an *Error. Any other error means that no complete response arrived.
+//   - A request is sent once. The next address is tried only if no connection could be made.
+//   - Credentials are sent only to the given addresses, and never follow a redirect.
 //
-// It must not know a plugin or the engine, so it links neither.
+// The package must not depend on a plugin or the engine, so that it links neither.
 package connectors

@@ -1,6 +1,7 @@
-// Package httpway is what the clients of a member's HTTP door share: its addresses, the connections and the login.
+// Package httpway is the HTTP transport that the clients of a node's HTTP listener share: addresses, connections and
+// authentication.
 //
-// Invariant: a login goes to the addresses that were given, and follows no redirection.
+// Invariant: credentials are sent only to the given addresses, and never follow a redirect.
 //
-// It must not know a route, nor read an answer.
+// The package must not know any route, or read a response body.
 package httpway

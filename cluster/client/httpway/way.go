@@ -14,15 +14,15 @@ import (
 
 const dialTimeout = 3 * time.Second
 
-// Options say how a door is reached. The zero value is plain HTTP without a login.
+// Options configures the connection to a listener. The zero value is plain HTTP without authentication.
 type Options struct {
-	TLS            *tls.Config // also makes https of an address without a scheme
+	TLS            *tls.Config // if set, an address without a scheme uses https
 	User, Password string
-	Token          func(context.Context) (string, error) // is asked before each request
-	Transport      http.RoundTripper                     // in the place of connections of its own
+	Token          func(context.Context) (string, error) // called before each request
+	Transport      http.RoundTripper                     // replaces the default transport
 }
 
-// Way sends requests. It is safe for concurrent use.
+// Way is an HTTP client for a list of addresses. It is safe for concurrent use.
 type Way struct {
 	// Roots are the addresses as URLs, without a slash at the end. There is at least one.
 	Roots []string
@@ -32,7 +32,8 @@ type Way struct {
 	contentType string
 }
 
-// New makes the way to an address, "host:port" or a URL, or to several with commas, for bodies of one type. It does not connect.
+// New returns a Way that sends bodies of one content type. addresses is "host:port" or a URL, or a comma-separated list of them.
+// New does not connect.
 func New(addresses, contentType string, o Options) *Way {
 	w := &Way{o: o, contentType: contentType, http: http.Client{
 		Transport: o.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -55,10 +56,10 @@ func New(addresses, contentType string, o Options) *Way {
 	return w
 }
 
-// Close ends the connections that are idle.
+// Close closes idle connections.
 func (w *Way) Close() { w.http.CloseIdleConnections() }
 
-// Send blocks until the head of the answer is there. The caller closes its body.
+// Send blocks until the response headers arrive. The caller closes the body.
 func (w *Way) Send(ctx context.Context, method, url string, body []byte) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
@@ -78,7 +79,7 @@ func (w *Way) Send(ctx context.Context, method, url string, body []byte) (*http.
 	return w.http.Do(req)
 }
 
-// SendOnce is Send to a path at the first of the roots that takes a connection.
+// SendOnce is Send to a path on the first of the roots that accepts a connection.
 func (w *Way) SendOnce(ctx context.Context, method, path string, body []byte) (resp *http.Response, err error) {
 	for _, root := range w.Roots {
 		if resp, err = w.Send(ctx, method, root+path, body); !NotSent(err) {

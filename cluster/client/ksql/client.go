@@ -13,29 +13,29 @@ import (
 	"github.com/millstream-io/millstream/cluster/client/httpway"
 )
 
-const maxRefusalBytes = 16 << 20
+const maxErrorBytes = 16 << 20
 
-// Options say how a member is reached. The zero value is plain HTTP without a login.
+// Options configures the connection to a node. The zero value is plain HTTP without authentication.
 type Options struct {
-	TLS            *tls.Config // also makes https of an address without a scheme
+	TLS            *tls.Config // if set, an address without a scheme uses https
 	User, Password string
-	Token          func(context.Context) (string, error) // is asked before each request
+	Token          func(context.Context) (string, error) // called before each request
 }
 
-// Client sends statements. It is safe for concurrent use. Its methods block, as long as their ctx allows.
+// Client sends statements. It is safe for concurrent use. Its methods block until they are done or ctx ends.
 type Client struct{ way *httpway.Way }
 
-// New makes a client of the HTTP door at an address, "host:port" or a URL, or at one of several with commas. It connects when it is
-// first asked.
+// New returns a client of a node's HTTP listener. addresses is "host:port" or a URL, or a comma-separated list of them. The
+// client connects on first use.
 func New(addresses string, o Options) *Client {
 	reach := httpway.Options{TLS: o.TLS, User: o.User, Password: o.Password, Token: o.Token}
 	return &Client{httpway.New(addresses, "application/vnd.ksql.v1+json", reach)}
 }
 
-// Close ends the connections that are idle.
+// Close closes idle connections.
 func (c *Client) Close() { c.way.Close() }
 
-// Execute runs statements of which none is a SELECT or a PRINT. properties are what SET would say, and may be nil.
+// Execute runs statements other than SELECT and PRINT. properties has the session's settings, as made by SET, and may be nil.
 func (c *Client) Execute(ctx context.Context, text string, properties map[string]string) (all []Entity, err error) {
 	body, err := c.post(ctx, "/ksql", text, properties)
 	if err != nil {
@@ -43,28 +43,28 @@ func (c *Client) Execute(ctx context.Context, text string, properties map[string
 	}
 	defer func() { _ = body.Close() }() // it was only read
 	if err := json.NewDecoder(body).Decode(&all); err != nil {
-		return nil, fmt.Errorf("read the answer: %w", err)
+		return nil, fmt.Errorf("read the response: %w", err)
 	}
 	return all, nil
 }
 
-// Row is a row of a query, each value as JSON. A row of a table that is gone is Deleted, and has its key columns only.
+// Row is a row of a query, with each value as JSON. A deleted row of a table has Deleted set, and only its key columns.
 type Row struct {
 	Columns []json.RawMessage `json:"columns"`
 	Deleted bool              `json:"tombstone"`
 }
 
-// Rows takes the answer to a query. An error of a method ends the query.
+// Rows receives the result of a query. An error from one of its methods ends the query.
 type Rows interface {
-	// Begin is called once, first. What is written to a topic after that is seen by a push query.
+	// Begin is called once, before any row. A push query sees everything that is written to a topic after this call.
 	Begin(Header) error
-	// Row takes a row, which it may keep.
+	// Row receives a row, which it may retain.
 	Row(Row) error
-	// Flush says that all rows that have come were handed on.
+	// Flush is called when all rows received so far have been passed to Row.
 	Flush() error
 }
 
-// Query runs one SELECT or PRINT. The end of ctx ends it on the member too.
+// Query runs one SELECT or PRINT. When ctx ends, the query also ends on the node.
 func (c *Client) Query(ctx context.Context, text string, properties map[string]string, out Rows) (Ending, error) {
 	body, err := c.post(ctx, "/query", text, properties)
 	if err != nil {
@@ -94,10 +94,10 @@ func (c *Client) Query(ctx context.Context, text string, properties map[string]s
 			err = errors.New("it is not that of a query")
 		}
 	}
-	return Ending{}, fmt.Errorf("read the answer: %w", err)
+	return Ending{}, fmt.Errorf("read the response: %w", err)
 }
 
-// flushing tells before it waits for more.
+// flushing is a reader that calls Rows.Flush before it waits for more input.
 type flushing struct {
 	in  io.Reader
 	out Rows
@@ -123,8 +123,8 @@ func (c *Client) post(ctx context.Context, path, text string, properties map[str
 	if resp.StatusCode == http.StatusOK {
 		return resp.Body, nil
 	}
-	defer func() { _ = resp.Body.Close() }()                          // it was only read
-	said, _ := io.ReadAll(io.LimitReader(resp.Body, maxRefusalBytes)) // a part of it is told as it is
+	defer func() { _ = resp.Body.Close() }()                        // it was only read
+	said, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes)) // a partial body is reported as it is
 	if refusal := new(Error); json.Unmarshal(said, refusal) == nil && refusal.Code != 0 {
 		return nil, refusal
 	}

@@ -1,9 +1,9 @@
-// Package ksql is the Go client of a member's SQL routes, and has the JSON that they speak: ksqlDB's, with some fields more.
+// Package ksql is the Go client of a node's SQL routes, and defines their JSON types: those of ksqlDB, with additional fields.
 //
 // Invariants:
-//   - A refusal is an *Error. Any other error says that there was no whole answer.
-//   - A statement is sent once. Another address is tried only where no connection was made.
-//   - A login goes to the addresses that were given, and follows no redirection.
+//   - An error response is an *Error. Any other error means that no complete response arrived.
+//   - A statement is sent once. The next address is tried only if no connection could be made.
+//   - Credentials are sent only to the given addresses, and never follow a redirect.
 //
-// It must not read a statement, so it links no parser.
+// The package must not parse statements, so that it links no parser.
 package ksql

@@ -6,7 +6,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 )
 
-// Entity is the answer to a statement that is no query. Type says which of the other fields it has.
+// Entity is the response to a statement that is not a query. Type says which of the other fields are set.
 type Entity struct {
 	// Type is currentStatus, streams, tables, kafka_topics, queries, function_names, properties, sourceDescription,
 	// describe_function or queryDescription.
@@ -25,7 +25,7 @@ type Entity struct {
 	Query      *Query     `json:"queryDescription,omitempty"`
 }
 
-// Warning is something else that the user should know.
+// Warning is a warning that accompanies a successful statement.
 type Warning struct {
 	Message string `json:"message"`
 }
@@ -46,7 +46,7 @@ type Source struct {
 	ValueFormat string `json:"valueFormat"`
 	Windowed    bool   `json:"isWindowed"`
 
-	// Of DESCRIBE only.
+	// Set by DESCRIBE only.
 	Fields     []Field `json:"fields,omitzero"`
 	Timestamp  string  `json:"timestamp,omitempty"`
 	Partitions int     `json:"partitions,omitempty"`
@@ -54,7 +54,7 @@ type Source struct {
 	Readers    []Query `json:"readQueries,omitzero"`
 	Writers    []Query `json:"writeQueries,omitzero"`
 
-	// Of DESCRIBE … EXTENDED only.
+	// Set by DESCRIBE … EXTENDED only.
 	Records          int64   `json:"records,omitempty"`
 	RecordsPerSecond float64 `json:"recordsPerSecond,omitempty"`
 }
@@ -63,7 +63,7 @@ type Source struct {
 type Field struct {
 	Name   string `json:"name"`
 	Schema Schema `json:"schema"`
-	Type   string `json:"type,omitempty"` // KEY, or nothing
+	Type   string `json:"type,omitempty"` // KEY, or empty
 }
 
 // Schema is a type.
@@ -72,22 +72,22 @@ type Schema struct {
 	Fields     []Field        `json:"fields,omitempty"`
 	Member     *Schema        `json:"memberSchema,omitempty"`
 	Parameters map[string]int `json:"parameters,omitempty"` // precision and scale
-	SQL        string         `json:"sql"`                  // as a statement writes it
+	SQL        string         `json:"sql"`                  // the type in SQL syntax
 }
 
-// Topic is a topic. Replicas has the number of them for each partition.
+// Topic describes a topic. Replicas has the number of replicas of each partition.
 type Topic struct {
 	Name     string `json:"name"`
 	Replicas []int  `json:"replicaInfo"`
 }
 
-// Query is a query that runs, or one that is explained.
+// Query describes a running or an explained query.
 type Query struct {
 	ID          string   `json:"id"`
 	Statement   string   `json:"queryString,omitempty"`
 	Type        string   `json:"queryType,omitempty"` // PERSISTENT or PUSH
 	State       string   `json:"state,omitempty"`
-	Why         string   `json:"why,omitempty"` // it does not run
+	Why         string   `json:"why,omitempty"` // the reason why it is not running
 	Owner       string   `json:"owner,omitempty"`
 	App         string   `json:"application,omitempty"`
 	Sources     []string `json:"sources,omitzero"`
@@ -97,7 +97,7 @@ type Query struct {
 
 	Degraded app.Degraded `json:"degraded,omitzero"`
 
-	// Of EXPLAIN and EXTENDED only.
+	// Set by EXPLAIN and EXTENDED only.
 	Fields     []Field     `json:"fields,omitempty"`
 	Plan       string      `json:"executionPlan,omitempty"`
 	Diagram    string      `json:"topology,omitempty"`
@@ -105,19 +105,19 @@ type Query struct {
 	Late       int64       `json:"lateRecords,omitempty"`
 	Skipped    int64       `json:"skippedRecords,omitempty"`
 	Failures   []Failure   `json:"failures,omitempty"`
-	Unmatched  int64       `json:"unmatchedRecords,omitempty"` // for which a join found no row
-	Misplaced  int64       `json:"misplacedKeys,omitempty"`    // rows of joined tables in another partition than their key's
+	Unmatched  int64       `json:"unmatchedRecords,omitempty"` // records for which a join found no row
+	Misplaced  int64       `json:"misplacedKeys,omitempty"`    // rows of joined tables that are not in their key's partition
 	Watermarks []Watermark `json:"watermarks,omitempty"`
 }
 
-// Watermark is how far event time has come in a task of a query.
+// Watermark is the progress of event time in one task of a query.
 type Watermark struct {
 	Task   string `json:"task"`
 	TimeMs int64  `json:"timeMs"`           // 0: it has none yet
 	HeldBy string `json:"heldBy,omitempty"` // the input that holds it back, and why
 }
 
-// Failure is how often an expression has failed, and was NULL.
+// Failure counts how often an expression has failed and evaluated to NULL.
 type Failure struct {
 	Line   int    `json:"line"`
 	Column int    `json:"column"`
@@ -133,36 +133,36 @@ type Function struct {
 	Description string   `json:"description"`
 }
 
-// Property is what SET has said, or a default.
+// Property is a value set by SET, or a default.
 type Property struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
 }
 
-// Header is what a query tells before its first row.
+// Header is the metadata that precedes the first row of a query.
 type Header struct {
 	QueryID  string    `json:"queryId"`
-	Schema   string    `json:"schema"` // the columns in one text
+	Schema   string    `json:"schema"` // all columns as one string
 	Names    []string  `json:"columnNames"`
 	Types    []string  `json:"columnTypes"`
-	Push     bool      `json:"push"` // it goes on until it is ended
+	Push     bool      `json:"push"` // a push query runs until it is ended
 	Warnings []Warning `json:"warnings,omitempty"`
 }
 
-// Ending is how a query has ended that was not cut off.
+// Ending says how a query ended, if its response was not cut off.
 type Ending struct {
 	Message  string    `json:"finalMessage"`
 	Warnings []Warning `json:"warnings,omitempty"`
 }
 
-// Error is a refusal.
+// Error is an error response of the node.
 type Error struct {
 	Type     string   `json:"@type"`              // statement_error or generic_error
-	Code     int      `json:"error_code"`         // the status of HTTP and two digits more
-	Message  string   `json:"message"`            // may have several lines, with a mark under a place; it ends with Hint
+	Code     int      `json:"error_code"`         // the HTTP status followed by two more digits
+	Message  string   `json:"message"`            // may span lines, with a marker under the error's position; ends with Hint
 	Hint     string   `json:"hint,omitempty"`     // what to try
 	Reason   string   `json:"reason,omitempty"`   // as fault.Code.Reason gives it
-	Entities []Entity `json:"entities,omitempty"` // of the statements that were done before
+	Entities []Entity `json:"entities,omitempty"` // results of the statements that succeeded before
 }
 
 // Error returns the message.

@@ -39,10 +39,10 @@ func (t *transport) DescribeUsers(ctx context.Context) ([]access.User, error) {
 // AlterUsers implements client.AccessTransport.
 func (t *transport) AlterUsers(ctx context.Context, c []access.UserChange) ([]error, error) {
 	a, err := t.access.AlterUsers(t.with(ctx), &apiv1.AlterUsersRequest{Changes: convert(c, wire.UserChangeOf)})
-	return convert(a.GetResults(), accessRefusal), t.refusal(ctx, err)
+	return convert(a.GetResults(), accessError), t.refusal(ctx, err)
 }
 
-func accessRefusal(r *apiv1.AccessResult) error { return wire.Refusal(r.Error) }
+func accessError(r *apiv1.AccessResult) error { return wire.Refusal(r.Error) }
 
 // DescribeRules implements client.AccessTransport.
 func (t *transport) DescribeRules(ctx context.Context, f access.Filter) ([]access.Rule, error) {
@@ -53,7 +53,7 @@ func (t *transport) DescribeRules(ctx context.Context, f access.Filter) ([]acces
 // CreateRules implements client.AccessTransport.
 func (t *transport) CreateRules(ctx context.Context, r []access.Rule) ([]error, error) {
 	a, err := t.access.CreateRules(t.with(ctx), &apiv1.CreateRulesRequest{Rules: convert(r, wire.RuleOf)})
-	return convert(a.GetResults(), accessRefusal), t.refusal(ctx, err)
+	return convert(a.GetResults(), accessError), t.refusal(ctx, err)
 }
 
 // DeleteRules implements client.AccessTransport.
@@ -93,5 +93,5 @@ func (t *transport) AlterQuotas(ctx context.Context, c []access.QuotaChange) ([]
 	a, err := t.access.AlterQuotas(t.with(ctx), &apiv1.AlterQuotasRequest{Changes: convert(c, func(c access.QuotaChange) *apiv1.QuotaChange {
 		return &apiv1.QuotaChange{Entity: wire.EntityOf(c.Entity), Set: c.Set, Remove: c.Remove}
 	})})
-	return convert(a.GetResults(), accessRefusal), t.refusal(ctx, err)
+	return convert(a.GetResults(), accessError), t.refusal(ctx, err)
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Goal: users, rules and quotas are managed alike in the process and over a connection. Method: each is made, listed, changed and
-// removed on a member that asks nobody, with one mistake each.
+// Goal: users, ACLs and quotas are managed alike in the process and over a connection. Method: each is made, listed, changed and
+// removed on a node without authentication, with one mistake each.
 func TestAccess(t *testing.T) {
 	forEach(t, cluster.Config{}, func(w *world) {
 		ctx, c := within(w.t), w.client()
@@ -74,7 +74,7 @@ func (d distant) Write(b []byte) (int, error) {
 	return d.Conn.Write(b)
 }
 
-// Goal: neither a password nor a token leaves this machine in plain text. Method: a connection to a member here that says it is
+// Goal: neither a password nor a token leaves this machine in plain text. Method: a connection to a node here that says it is
 // elsewhere: not a byte is written to it. The control is a client without a secret.
 func TestNoSecretInPlainText(t *testing.T) {
 	t.Parallel()

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 )
 
-// A user may do what rules allow. A member on another machine is dialled with WithTLS too.
+// A user may do what ACLs allow. A node on another machine is dialled with WithTLS too.
 func ExampleWithPassword() {
 	ctx := context.Background()
 	m, err := cluster.Start(ctx, cluster.Config{GRPC: ":0", Security: cluster.Security{AdminPassword: "the admin's password"}})

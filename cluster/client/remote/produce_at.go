@@ -14,8 +14,9 @@ import (
 
 var _ client.ConditionalTransport = (*transport)(nil)
 
-// foundNone is in the refusal of a member that knows no conditions, and so finds no records in the request.
-const foundNone = "holds no records"
+// noRecordsText occurs in the error of a node that does not support conditional appends, and therefore finds no records in the
+// request.
+const noRecordsText = "holds no records"
 
 // ProduceAt implements client.ConditionalTransport.
 func (t *transport) ProduceAt(ctx context.Context, at client.Position, records []record.Record) error {
@@ -28,13 +29,13 @@ func (t *transport) ProduceAt(ctx context.Context, at client.Position, records [
 		Conditional: &apiv1.ConditionalRecords{ExpectedEnd: int64(at.Offset), Records: list},
 	})
 	switch err = t.refusal(ctx, err); {
-	case fault.CodeOf(err) == fault.InvalidRecord && strings.Contains(err.Error(), foundNone):
-		return fault.New(fault.UnsupportedVersion, "member %s knows no conditions, and has written nothing", t.addr).
-			WithHint("upgrade the member")
+	case fault.CodeOf(err) == fault.InvalidRecord && strings.Contains(err.Error(), noRecordsText):
+		return fault.New(fault.UnsupportedVersion, "node %s does not support conditional appends, and has written nothing", t.addr).
+			WithHint("upgrade the node")
 	case err != nil:
 		return err
 	case len(a.Appended) != 1:
-		return fault.New(fault.Unknown, "%d answers to records of one partition", len(a.Appended))
+		return fault.New(fault.Unknown, "%d responses to records of one partition", len(a.Appended))
 	}
 	return wire.Refusal(a.Appended[0].Error)
 }

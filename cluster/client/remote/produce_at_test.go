@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// earlier is a member from before conditions and queues.
+// earlier is a node from before conditions and queues.
 type earlier struct {
 	apiv1.UnimplementedTopicsServer
 	apiv1.UnimplementedRecordsServer
@@ -36,8 +36,8 @@ func (earlier) Publish(_ context.Context, r *apiv1.PublishRequest) (*apiv1.Publi
 	return &apiv1.PublishResponse{Appended: []*apiv1.Appended{{}}}, nil
 }
 
-// Goal: a member of an earlier build writes nothing that has a condition, and the client says why. Method: a server that answers
-// as those builds do.
+// Goal: a node of an earlier build writes nothing that has a condition, and the client says why. Method: a server that answers as
+// those builds do.
 func TestEarlierMember(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -19,7 +19,7 @@ import (
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
-// Goal: a queue behaves the same in the process and over gRPC. Method: one table over both, on one member each; every case has a
+// Goal: a queue behaves the same in the process and over gRPC. Method: one table over both, on one node each; every case has a
 // topic of three partitions to itself.
 func TestQueue(t *testing.T) {
 	integration.Only(t)
@@ -409,7 +409,7 @@ func work(k *queueCase) {
 	k.same("done and given up", []any{done.Load(), k.describe().GivenUp}, []any{int32(39), int64(1)})
 }
 
-// A handler whose own outcome is refused has failed like any other: its record does not sit out the ack wait.
+// A handler whose own outcome is rejected has failed like any other: its record does not sit out the ack wait.
 func workUnsettled(k *queueCase) {
 	k.ok(k.q.Create(k.ctx, client.QueueConfig{AckWait: long}))
 	k.put(0, "a")

@@ -18,10 +18,10 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 )
 
-// The enums of apiv1.Queue have the numbers of those of package client.
+// The enums of apiv1.Queue have the same values as those of package client.
 var _ client.QueueTransport = (*transport)(nil)
 
-// reasonBytes is how much of a reason is sent: more than a member keeps.
+// reasonBytes is how much of a reason is sent: more than a node keeps.
 const reasonBytes = 1024
 
 // PutQueue implements client.QueueTransport.
@@ -33,19 +33,19 @@ func (t *transport) PutQueue(ctx context.Context, q client.QueueName, c client.Q
 			MaxDeliveries: int64(c.MaxDeliveries), DeadLetterTopic: c.DeadLetters, MaxOut: int64(c.MaxOut),
 		},
 	})
-	return t.queueRefusal(ctx, err)
+	return t.queueError(ctx, err)
 }
 
 // DeleteQueue implements client.QueueTransport.
 func (t *transport) DeleteQueue(ctx context.Context, q client.QueueName) error {
 	_, err := t.queues.DeleteQueue(t.with(ctx), &apiv1.DeleteQueueRequest{Topic: q.Topic, Name: q.Name})
-	return t.queueRefusal(ctx, err)
+	return t.queueError(ctx, err)
 }
 
 // PauseQueue implements client.QueueTransport.
 func (t *transport) PauseQueue(ctx context.Context, q client.QueueName, until time.Time) error {
 	_, err := t.queues.PauseQueue(t.with(ctx), &apiv1.PauseQueueRequest{Topic: q.Topic, Name: q.Name, UntilMs: wire.Ms(until)})
-	return t.queueRefusal(ctx, err)
+	return t.queueError(ctx, err)
 }
 
 // ResetQueue implements client.QueueTransport.
@@ -58,14 +58,14 @@ func (t *transport) ResetQueue(ctx context.Context, q client.QueueName, to []cli
 		return move
 	})
 	_, err := t.queues.ResetQueue(t.with(ctx), &apiv1.ResetQueueRequest{Topic: q.Topic, Name: q.Name, Partitions: moves})
-	return t.queueRefusal(ctx, err)
+	return t.queueError(ctx, err)
 }
 
 // ListQueues implements client.QueueTransport.
 func (t *transport) ListQueues(ctx context.Context) ([]client.QueueName, error) {
 	a, err := t.queues.ListQueues(t.with(ctx), &apiv1.ListQueuesRequest{})
 	if err != nil {
-		return nil, t.queueRefusal(ctx, err)
+		return nil, t.queueError(ctx, err)
 	}
 	return convert(a.Queues, func(q *apiv1.ListedQueue) client.QueueName { return client.QueueName{Topic: q.Topic, Name: q.Name} }), nil
 }
@@ -74,7 +74,7 @@ func (t *transport) ListQueues(ctx context.Context) ([]client.QueueName, error) 
 func (t *transport) DescribeQueue(ctx context.Context, q client.QueueName, oldest int) (client.QueueDescription, error) {
 	a, err := t.queues.DescribeQueue(t.with(ctx), &apiv1.DescribeQueueRequest{Topic: q.Topic, Name: q.Name, Oldest: unsigned(oldest)})
 	if err != nil {
-		return client.QueueDescription{}, t.queueRefusal(ctx, err)
+		return client.QueueDescription{}, t.queueError(ctx, err)
 	}
 	c := a.GetConfig()
 	d := client.QueueDescription{
@@ -119,7 +119,7 @@ func (t *transport) Take(ctx context.Context, r client.TakeRequest) ([]client.Qu
 		MaxWaitMs: unsigned(r.MaxWait.Milliseconds()),
 	})
 	if err != nil {
-		return nil, t.queueRefusal(ctx, err)
+		return nil, t.queueError(ctx, err)
 	}
 	return convert(a.Records, func(d *apiv1.TakenRecord) client.QueueDelivery {
 		from := d.GetRecord()
@@ -143,16 +143,16 @@ func (t *transport) Settle(ctx context.Context, r client.SettleRequest) error {
 		}
 	})
 	_, err := t.queues.Settle(t.with(ctx), &apiv1.SettleRequest{Topic: r.Topic, Name: r.Name, TopicId: idOf(r.TopicID), Settlements: all})
-	return t.queueRefusal(ctx, err)
+	return t.queueError(ctx, err)
 }
 
-// queueRefusal is refusal, which names a member that does not have the service. A member's own refusal stays as it is.
-func (t *transport) queueRefusal(ctx context.Context, err error) error {
+// queueError is like refusal, but explains the error of a node that lacks the queue service. A node's own errors are unchanged.
+func (t *transport) queueError(ctx context.Context, err error) error {
 	if status.Code(err) == codes.Unimplemented && !errors.As(wire.RefusalOf(err), new(*fault.Error)) {
-		return fault.New(fault.UnsupportedVersion, "member %s knows no queues", t.addr).WithHint("upgrade the members")
+		return fault.New(fault.UnsupportedVersion, "node %s does not support queues", t.addr).WithHint("upgrade the nodes")
 	}
 	return t.refusal(ctx, err)
 }
 
-// unsigned is the nearest number that a limit on the wire can be.
+// unsigned clamps a limit to the range of its field on the wire.
 func unsigned[N int | int64](n N) uint32 { return uint32(min(max(int64(n), 0), math.MaxUint32)) }

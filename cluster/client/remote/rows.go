@@ -16,15 +16,15 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// A call costs far more than a row. So while rowSlots calls are under way, questions gather and leave together: when one of those
-// ends, or after gatherTime, since those may wait for a member that stands still.
+// An RPC costs far more than a row. So while rowSlots RPCs are in flight, further lookups are batched. A batch is sent when one
+// of those RPCs ends, or after batchLinger, since they may be waiting for a stalled node.
 const (
-	rowSlots      = 2
-	gatherTime    = 5 * time.Millisecond
-	gatheredBytes = 1 << 10 // of keys; a larger question goes alone
+	rowSlots           = 2
+	batchLinger        = 5 * time.Millisecond
+	maxBatchedKeyBytes = 1 << 10 // of keys; a larger lookup is sent alone
 )
 
-// rowCalls are the calls of a transport that ask for rows by their keys.
+// rowCalls batches a transport's lookups of rows by key.
 type rowCalls struct {
 	t      *transport
 	client apiv1.RowsClient
@@ -34,16 +34,17 @@ type rowCalls struct {
 	next map[query.Target]*rowBatch // not sent yet
 }
 
-// rowBatch is questions that leave together.
+// rowBatch is lookups that are sent in one RPC.
 type rowBatch struct {
 	keys    []*apiv1.RowKey
-	answers []chan *apiv1.RowAnswer // closed: none comes
-	wanted  atomic.Int64            // by so many askers
-	missed  atomic.Bool             // one has given up
+	answers []chan *apiv1.RowAnswer // closed if no response will come
+	wanted  atomic.Int64            // number of waiting callers
+	missed  atomic.Bool             // a caller has given up
 	cancel  context.CancelFunc
 }
 
-// leave is called by each asker. The call ends with the last, if any has given up: else it is about to end by itself.
+// leave is called by each caller. The last one cancels the RPC if any caller has given up; otherwise the RPC is about to end by
+// itself.
 func (b *rowBatch) leave(gaveUp bool) {
 	if gaveUp {
 		b.missed.Store(true)
@@ -57,14 +58,14 @@ func newRowCalls(t *transport) *rowCalls {
 	return &rowCalls{t: t, client: apiv1.NewRowsClient(t.conn), slots: make(chan struct{}, rowSlots), next: map[query.Target]*rowBatch{}}
 }
 
-// QueryRow implements client.Transport. What gets no answer together with others is asked alone: a member may be of a build that
-// does not know how, and an error is then that of this very question.
+// QueryRow implements client.Transport. A lookup that gets no response in a batch is sent again alone: the node's build may not
+// support batches, and any error then belongs to this lookup.
 func (t *transport) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
 	select {
 	case t.rows.slots <- struct{}{}:
 		defer func() { <-t.rows.slots }()
 	default:
-		a := t.rows.together(ctx, g)
+		a := t.rows.batched(ctx, g)
 		if err := wire.Refusal(a.GetError()); a != nil && fault.CodeOf(err) != fault.UnsupportedVersion {
 			return gotOf(a.Row), err
 		}
@@ -82,9 +83,10 @@ func gotOf(a *apiv1.GetRowResponse) query.Got {
 	}
 }
 
-// together asks with the next batch; nil: there is no answer. A caller's own metadata is for its own call.
-func (c *rowCalls) together(ctx context.Context, g query.Get) *apiv1.RowAnswer {
-	if _, own := metadata.FromOutgoingContext(ctx); own || len(g.Row)+len(g.Owner) > gatheredBytes {
+// batched adds a lookup to the next batch, and returns nil if there is no response. A caller with its own gRPC metadata is never
+// batched.
+func (c *rowCalls) batched(ctx context.Context, g query.Get) *apiv1.RowAnswer {
+	if _, own := metadata.FromOutgoingContext(ctx); own || len(g.Row)+len(g.Owner) > maxBatchedKeyBytes {
 		return nil
 	}
 	answer := make(chan *apiv1.RowAnswer, 1)
@@ -103,7 +105,7 @@ func (c *rowCalls) together(ctx context.Context, g query.Get) *apiv1.RowAnswer {
 	}
 }
 
-// join adds a question to the batch of its store, or begins one; nil: the transport is closed.
+// join adds a lookup to the batch of its state store, or starts a batch. It returns nil if the transport is closed.
 func (c *rowCalls) join(of query.Target, key *apiv1.RowKey, answer chan *apiv1.RowAnswer) *rowBatch {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -122,13 +124,13 @@ func (c *rowCalls) join(of query.Target, key *apiv1.RowKey, answer chan *apiv1.R
 	return b
 }
 
-// send waits for the turn of a batch, and hands its answers out.
+// send waits for a free slot, sends a batch, and distributes its responses.
 func (c *rowCalls) send(ctx context.Context, of query.Target, b *rowBatch) {
 	defer b.cancel()
 	select {
 	case c.slots <- struct{}{}:
 		defer func() { <-c.slots }()
-	case <-time.After(gatherTime):
+	case <-time.After(batchLinger):
 	}
 	c.mu.Lock()
 	if c.next[of] == b {

@@ -31,7 +31,7 @@ func (e echoRows) GetRows(_ *apiv1.GetRowsRequest, out apiv1.Rows_GetRowsServer)
 	return e.many(out)
 }
 
-// busyWith is a transport all of whose slots are taken. Without many its member does not know the service Rows.
+// busyWith is a transport all of whose slots are taken. Without many its node does not know the service Rows.
 func busyWith(t *testing.T, many func(apiv1.Rows_GetRowsServer) error) *transport {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -54,8 +54,8 @@ func busyWith(t *testing.T, many func(apiv1.Rows_GetRowsServer) error) *transpor
 	return tr
 }
 
-// Goal: every question is answered where they cannot travel together. Method: a member of the release; and one that has an older
-// member behind it, answers one key twice, one that nobody asked for, and the others not at all.
+// Goal: every question is answered where they cannot travel together. Method: a node of the release; and one that has an older
+// node behind it, answers one key twice, one that nobody asked for, and the others not at all.
 func TestRowsAreAskedAlone(t *testing.T) {
 	old := &apiv1.RowAnswer{Error: wire.ErrorOf(fault.New(fault.UnsupportedVersion, "not known here"))}
 	for _, many := range []func(apiv1.Rows_GetRowsServer) error{nil, func(out apiv1.Rows_GetRowsServer) error {
@@ -74,7 +74,7 @@ func TestRowsAreAskedAlone(t *testing.T) {
 	}
 }
 
-// Goal: an asker may give up, and a call that nobody waits for ends. Method: a member that answers nothing.
+// Goal: an asker may give up, and a call that nobody waits for ends. Method: a node that answers nothing.
 func TestRowsAreGivenUp(t *testing.T) {
 	ctx, giveUp := context.WithCancel(t.Context())
 	ended := make(chan struct{})

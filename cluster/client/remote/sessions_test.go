@@ -12,8 +12,8 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: sessions and sliding windows can be asked for by every way, and show none of the operators' own rows; a handle of
-// another kind is refused. Method: two sessions of one user and one of a user whose name begins alike, a row a page.
+// Goal: sessions and sliding windows can be asked for by every way, and show none of the operators' own rows; a handle of another
+// kind is rejected. Method: two sessions of one user and one of a user whose name begins alike, a row a page.
 func TestQuerySessions(t *testing.T) {
 	t.Parallel()
 	stays, recent := topology.SessionKV("stays", serde.String, serde.Int64), topology.WindowKV("recent", serde.String, serde.Int64)

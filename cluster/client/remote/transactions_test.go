@@ -118,7 +118,7 @@ func TestTransactionEndings(t *testing.T) {
 }
 
 // Goal: an open transaction holds readers of committed records up at its first record, and they miss nothing when it commits.
-// Method: a plain record before it and one behind it; a reader that has begun at the end, and one that waits in front of it.
+// Method: a plain record before it and one after it; a reader that has begun at the end, and one that waits in front of it.
 func TestOpenTransactionHoldsReaders(t *testing.T) {
 	forEach(t, cluster.Config{}, func(w *world) {
 		c, ctx := w.client(client.ReadCommitted), within(w.t)
@@ -174,7 +174,7 @@ func TestFencedClientStops(t *testing.T) {
 }
 
 // Goal: a transaction that nobody ends holds readers up until its timeout, an abort by hand, or the Close of its client.
-// Method: its function waits until a reader has got the plain record behind it.
+// Method: its function waits until a reader has got the plain record after it.
 func TestAbandonedTransactions(t *testing.T) {
 	forEach(t, cluster.Config{}, func(w *world) {
 		admin, ctx := w.client(), within(w.t)
@@ -320,7 +320,7 @@ func (w *world) copier(ctx context.Context, id string, committed func()) {
 }
 
 // Goal: members that read, write and commit in transactions copy each record once, through aborts and rebalances, and leave no
-// lag behind the last marker. Method: the input is written in transactions while a second member comes and the first goes.
+// lag after the last marker. Method: the input is written in transactions while a second member comes and the first goes.
 func TestGroupTransact(t *testing.T) {
 	forEach(t, cluster.Config{}, func(w *world) {
 		c, ctx := w.client(), within(w.t)

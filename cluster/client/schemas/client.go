@@ -14,33 +14,34 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-const maxAnswerBytes = 1 << 30
+const maxResponseBytes = 1 << 30
 
-// Options say how a registry is reached. The zero value is plain HTTP without a login.
+// Options configures the connection to a registry. The zero value is plain HTTP without authentication.
 type Options struct {
-	TLS            *tls.Config // also makes https of an address without a scheme
+	TLS            *tls.Config // if set, an address without a scheme uses https
 	User, Password string
-	Token          func(context.Context) (string, error) // is asked before each request
-	Transport      http.RoundTripper                     // in the place of connections of the client's own
+	Token          func(context.Context) (string, error) // called before each request
+	Transport      http.RoundTripper                     // replaces the default transport
 }
 
-// Client asks a registry. It is safe for concurrent use. Its methods block, as long as their ctx allows.
+// Client is a client of a schema registry. It is safe for concurrent use. Its methods block until they are done or ctx ends.
 type Client struct {
 	way *httpway.Way
-	at  atomic.Uint64 // the root that is asked first
+	at  atomic.Uint64 // index of the root that is tried first
 }
 
-// New makes a client of the registry at an address, "host:port" or a URL, or at one of several with commas. It connects when it is
-// first asked.
+// New returns a client of a registry. addresses is "host:port" or a URL, or a comma-separated list of them. The client connects
+// on first use.
 func New(addresses string, o Options) *Client {
 	return &Client{way: httpway.New(addresses, "application/vnd.schemaregistry.v1+json", httpway.Options(o))}
 }
 
-// Close ends the connections that are idle.
+// Close closes idle connections.
 func (c *Client) Close() { c.way.Close() }
 
-// ask goes on to the next address where one gives no answer. A deletion does not: it may have been done, and "latest" is another then.
-func ask[A any](ctx context.Context, c *Client, method, path string, body any) (answer A, err error) {
+// call sends a request, and fails over to the next address if there is no response. A deletion does not fail over: it may have
+// succeeded, and "latest" would then mean another version.
+func call[A any](ctx context.Context, c *Client, method, path string, body any) (answer A, err error) {
 	var encoded []byte
 	if body != nil {
 		if encoded, err = json.Marshal(body); err != nil {
@@ -50,7 +51,7 @@ func ask[A any](ctx context.Context, c *Client, method, path string, body any) (
 	first := c.at.Load()
 	for i := range uint64(len(c.way.Roots)) {
 		at := (first + i) % uint64(len(c.way.Roots))
-		err = c.exchange(ctx, method, c.way.Roots[at]+path, encoded, &answer)
+		err = c.roundTrip(ctx, method, c.way.Roots[at]+path, encoded, &answer)
 		if code := schema.CodeOf(err); err == nil || code != 0 && code.Status() < http.StatusInternalServerError {
 			break
 		}
@@ -62,16 +63,16 @@ func ask[A any](ctx context.Context, c *Client, method, path string, body any) (
 	return answer, err
 }
 
-func (c *Client) exchange(ctx context.Context, method, url string, body []byte, answer any) error {
+func (c *Client) roundTrip(ctx context.Context, method, url string, body []byte, answer any) error {
 	resp, err := c.way.Send(ctx, method, url, body)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }() // it was only read
 	host := resp.Request.URL.Host
-	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
-		return fmt.Errorf("read the answer of %s: %w", host, err)
+		return fmt.Errorf("read the response of %s: %w", host, err)
 	}
 	var refusal schema.Error
 	switch {
@@ -80,5 +81,5 @@ func (c *Client) exchange(ctx context.Context, method, url string, body []byte, 
 	case json.Unmarshal(text, &refusal) == nil && refusal.Code != 0:
 		return &refusal
 	}
-	return fmt.Errorf("%s does not answer as a registry does: status %d, %.200q", host, resp.StatusCode, bytes.TrimSpace(text))
+	return fmt.Errorf("%s does not respond as a registry does: status %d, %.200q", host, resp.StatusCode, bytes.TrimSpace(text))
 }

@@ -1,9 +1,9 @@
-// Package schemas is the Go client of a schema registry: Millstream's, or any other that has Confluent's routes.
+// Package schemas is the Go client of a schema registry: Millstream's, or any other with Confluent's REST API.
 //
 // Invariants:
-//   - A refusal is a *schema.Error. Any other error says that there was no answer.
-//   - It keeps nothing: the serdes of state/serde remember what they have asked.
-//   - A login goes to the addresses that were given, and follows no redirection.
+//   - An error response is a *schema.Error. Any other error means that no response arrived.
+//   - The client caches nothing: the serdes of state/serde cache their lookups.
+//   - Credentials are sent only to the given addresses, and never follow a redirect.
 //
-// It must not read a schema, so it links none of their languages.
+// The package must not parse schemas, so that it links no schema language.
 package schemas

@@ -14,37 +14,37 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// WithPassword logs in as a user. Without WithTLS the password is sent to loopback only. Of WithPassword and WithToken the last
-// one counts, and either goes before a certificate.
+// WithPassword authenticates as a user. Without WithTLS the password is sent only to loopback addresses. If both WithPassword and
+// WithToken are given, the last one wins; either takes precedence over a client certificate.
 func WithPassword(user, password string) Option {
 	header := "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
 	return optionFunc(func(o *options) {
 		o.login = func(context.Context) (string, error) {
 			if strings.Contains(user, ":") {
-				return "", fault.New(fault.AuthenticationFailed, "the name of a user has a colon, which would end it on this connection").
-					WithHint("take a name without one")
+				return "", fault.New(fault.AuthenticationFailed, "the user name contains a colon, which would end the name on this connection").
+					WithHint("use a name without one")
 			}
 			return header, nil
 		}
 	})
 }
 
-// WithToken logs in with bearer tokens. Without WithTLS they are sent to loopback only. token is asked before every call, from
-// many goroutines: it should keep a token, and get the next one a little before that expires. Streams that were begun with a
-// token that has expired go on with the next one. An error of token reaches the caller as fault.AuthenticationFailed, unless
-// it has a code of its own: with fault.LoginUnavailable the client tries again.
+// WithToken authenticates with bearer tokens (OAuth, OIDC). Without WithTLS they are sent only to loopback addresses. token is
+// called before every request, from many goroutines: it should cache a token, and fetch the next one shortly before that expires.
+// A stream whose token has expired is reopened with the next one. An error from token reaches the caller as
+// fault.AuthenticationFailed, unless it has its own code; with fault.LoginUnavailable the client retries.
 func WithToken(token func(ctx context.Context) (string, error)) Option {
 	return optionFunc(func(o *options) {
 		o.login = func(ctx context.Context) (string, error) {
 			t, err := token(ctx)
-			t = strings.TrimSpace(t) // that of a file ends with a line break
+			t = strings.TrimSpace(t) // a token from a file ends with a line break
 			switch code := fault.CodeOf(err); {
 			case err != nil && ctx.Err() != nil:
 				return "", status.FromContextError(ctx.Err()).Err()
 			case code == fault.Unknown:
-				return "", fault.New(fault.AuthenticationFailed, "there is no token to log in with: %w", err)
+				return "", fault.New(fault.AuthenticationFailed, "there is no token to authenticate with: %w", err)
 			case err != nil:
-				return "", fault.New(code, "there is no token to log in with: %w", err)
+				return "", fault.New(code, "there is no token to authenticate with: %w", err)
 			case t == "" || strings.ContainsFunc(t, func(r rune) bool { return r <= ' ' || r > '~' }):
 				return "", fault.New(fault.AuthenticationFailed, "the token is empty, or has characters that no token has").
 					WithHint(`give the token alone, without "Bearer"`)
@@ -54,8 +54,8 @@ func WithToken(token func(ctx context.Context) (string, error)) Option {
 	})
 }
 
-// loggedIn adds the password or the token to a call. No connection is made over which others could read them: see handshake.
-func (t *transport) loggedIn(ctx context.Context) (context.Context, error) {
+// withCredentials adds the password or the token to a call. The type handshake ensures that no connection would expose them.
+func (t *transport) withCredentials(ctx context.Context) (context.Context, error) {
 	if t.o.login == nil {
 		return ctx, nil
 	}
@@ -66,10 +66,10 @@ func (t *transport) loggedIn(ctx context.Context) (context.Context, error) {
 	return metadata.AppendToOutgoingContext(ctx, wire.Authorization, header), nil
 }
 
-// call is around every unary call of a client that logs in.
+// call is the unary interceptor of a client with credentials.
 func (t *transport) call(ctx context.Context, method string, ask, answer any, c *grpc.ClientConn, next grpc.UnaryInvoker,
 	opts ...grpc.CallOption) error {
-	ctx, err := t.loggedIn(ctx)
+	ctx, err := t.withCredentials(ctx)
 	if err != nil {
 		return err
 	}
@@ -78,10 +78,10 @@ func (t *transport) call(ctx context.Context, method string, ask, answer any, c 
 	return renewable(err, trailer)
 }
 
-// stream is around every stream of a client that logs in.
+// stream is the stream interceptor of a client with credentials.
 func (t *transport) stream(ctx context.Context, d *grpc.StreamDesc, c *grpc.ClientConn, method string, next grpc.Streamer,
 	opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	ctx, err := t.loggedIn(ctx)
+	ctx, err := t.withCredentials(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -89,26 +89,26 @@ func (t *transport) stream(ctx context.Context, d *grpc.StreamDesc, c *grpc.Clie
 	if err != nil {
 		return nil, err
 	}
-	return renewing{s}, nil
+	return renewingStream{s}, nil
 }
 
-// renewing is a stream whose login may end before it does.
-type renewing struct{ grpc.ClientStream }
+// renewingStream is a stream that may outlast its credentials.
+type renewingStream struct{ grpc.ClientStream }
 
 // RecvMsg implements grpc.ClientStream.
-func (s renewing) RecvMsg(m any) error {
+func (s renewingStream) RecvMsg(m any) error {
 	if err := s.ClientStream.RecvMsg(m); err != nil {
 		return renewable(err, s.Trailer())
 	}
 	return nil
 }
 
-// renewable makes the end of a login that was good a refusal that passes. The next attempt brings a new token, or is refused for
-// good.
+// renewable turns the expiry of valid credentials into a retryable error. The next attempt sends a new token, or is rejected
+// permanently.
 func renewable(err error, trailer metadata.MD) error {
 	if len(trailer[wire.LoginOver]) == 0 || status.Code(err) != codes.Unauthenticated {
 		return err
 	}
-	return fault.New(fault.LoginUnavailable, "the login has ended during the call: %s", status.Convert(err).Message()).
-		WithHint("try again, which logs in anew")
+	return fault.New(fault.LoginUnavailable, "authentication expired during the call: %s", status.Convert(err).Message()).
+		WithHint("retry, which authenticates again")
 }

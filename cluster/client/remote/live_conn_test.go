@@ -12,9 +12,9 @@ import (
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
-// Goal: a client of several members leaves one that is frozen, which TCP alone does not notice, and stays with one that only has
-// nothing to say. Method: two ways to one member, the first of which swallows everything from some moment on; before that, a
-// reader waits for longer than it takes to leave.
+// Goal: a client of several nodes leaves one that is frozen, which TCP alone does not notice, and stays with one that only has
+// nothing to say. Method: two ways to one node, the first of which swallows everything from some moment on; before that, a reader
+// waits for longer than it takes to leave.
 func TestFrozenMember(t *testing.T) {
 	integration.Only(t)
 	m, err := cluster.Start(t.Context(), cluster.Config{GRPC: "127.0.0.1:0", AutoCreateTopics: true})
@@ -44,13 +44,13 @@ func TestFrozenMember(t *testing.T) {
 	quiet, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
 	_, _ = k.Poll(quiet) // nothing comes
-	if log.has("does not answer") {
+	if log.has("does not respond") {
 		t.Error("a member that had nothing to say was left")
 	}
 	first.frozen.Store(true)
 	begun := time.Now()
 	put()
-	if !log.has("does not answer") {
+	if !log.has("does not respond") {
 		t.Errorf("the client did not notice, and had its answer after %v", time.Since(begun))
 	}
 }

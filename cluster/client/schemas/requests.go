@@ -12,25 +12,25 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// escaped is a subject as one part of a path, whatever it has in it.
+// escaped escapes any subject as one path segment.
 func escaped(subject string) string { return strings.ReplaceAll(url.PathEscape(subject), ".", "%2E") }
 
-// about asks about a subject, whose name stands for the %s of a path.
-func about[A any](ctx context.Context, c *Client, method, path, subject string, body any) (A, error) {
+// callSubject sends a request about a subject, whose name replaces the %s in path.
+func callSubject[A any](ctx context.Context, c *Client, method, path, subject string, body any) (A, error) {
 	if subject == "" || subject == "/" {
 		var none A
-		return none, schema.Refuse(schema.InvalidSubject, "%q is no subject; a topic's are called <topic>-key and <topic>-value", subject)
+		return none, schema.Refuse(schema.InvalidSubject, "%q is not a subject; a topic's are called <topic>-key and <topic>-value", subject)
 	}
-	return ask[A](ctx, c, method, strings.Replace(path, "%s", escaped(subject), 1), body)
+	return call[A](ctx, c, method, strings.Replace(path, "%s", escaped(subject), 1), body)
 }
 
-// send is about with a schema. JSON would change bytes that are no text.
+// send is about with a schema as the body. It rejects invalid UTF-8, which JSON encoding would alter.
 func send[A any](ctx context.Context, c *Client, path, subject string, s schema.Schema) (A, error) {
 	if !utf8.ValidString(s.Text) {
 		var none A
 		return none, schema.Refuse(schema.InvalidSchema, "the schema is not text in UTF-8; save it as that")
 	}
-	return about[A](ctx, c, http.MethodPost, path, subject, s)
+	return callSubject[A](ctx, c, http.MethodPost, path, subject, s)
 }
 
 func numbered(n schema.Number) string {
@@ -49,28 +49,29 @@ func typed(v schema.Version, err error) (schema.Version, error) {
 	return v, err
 }
 
-// Subjects returns those that begin with a prefix, in order.
+// Subjects returns the subjects that begin with a prefix, in order.
 func (c *Client) Subjects(ctx context.Context, prefix string, w schema.Which) ([]string, error) {
-	return ask[[]string](ctx, c, http.MethodGet, "/subjects"+deleted(w)+"&subjectPrefix="+url.QueryEscape(prefix), nil)
+	return call[[]string](ctx, c, http.MethodGet, "/subjects"+deleted(w)+"&subjectPrefix="+url.QueryEscape(prefix), nil)
 }
 
-// Versions returns those of all subjects that begin with a prefix, by subject and number.
+// Versions returns the versions of all subjects that begin with a prefix, sorted by subject and number.
 func (c *Client) Versions(ctx context.Context, prefix string, w schema.Which) ([]schema.Version, error) {
-	all, err := ask[[]schema.Version](ctx, c, http.MethodGet, "/schemas"+deleted(w)+"&subjectPrefix="+url.QueryEscape(prefix), nil)
+	all, err := call[[]schema.Version](ctx, c, http.MethodGet, "/schemas"+deleted(w)+"&subjectPrefix="+url.QueryEscape(prefix), nil)
 	for i := range all {
 		all[i], _ = typed(all[i], nil)
 	}
 	return all, err
 }
 
-// Version returns one of a subject, by its number or as schema.Latest. Errors: schema.UnknownSubject, schema.UnknownVersion.
+// Version returns one version of a subject, by its number or as schema.Latest. Errors: schema.UnknownSubject,
+// schema.UnknownVersion.
 func (c *Client) Version(ctx context.Context, subject string, n schema.Number, w schema.Which) (schema.Version, error) {
-	return typed(about[schema.Version](ctx, c, http.MethodGet, "/subjects/%s/versions/"+numbered(n)+deleted(w), subject, nil))
+	return typed(callSubject[schema.Version](ctx, c, http.MethodGet, "/subjects/%s/versions/"+numbered(n)+deleted(w), subject, nil))
 }
 
-// Schema returns that of an id. Error: schema.UnknownSchema.
+// Schema returns the schema with an id. Error: schema.UnknownSchema.
 func (c *Client) Schema(ctx context.Context, id schema.ID) (schema.Schema, error) {
-	v, err := typed(ask[schema.Version](ctx, c, http.MethodGet, fmt.Sprint("/schemas/ids/", id), nil))
+	v, err := typed(call[schema.Version](ctx, c, http.MethodGet, fmt.Sprint("/schemas/ids/", id), nil))
 	return v.Schema, err
 }
 
@@ -79,17 +80,18 @@ func (c *Client) Find(ctx context.Context, subject string, s schema.Schema) (sch
 	return typed(send[schema.Version](ctx, c, "/subjects/%s", subject, s))
 }
 
-// Register makes s the next version of a subject, or returns the one that it is already. Errors: schema.Incompatible,
-// schema.InvalidSchema, schema.NotPermitted.
+// Register registers s as the next version of a subject, or returns the existing version that equals s. Errors:
+// schema.Incompatible, schema.InvalidSchema, schema.NotPermitted.
 func (c *Client) Register(ctx context.Context, subject string, s schema.Schema) (schema.Version, error) {
 	v, err := typed(send[schema.Version](ctx, c, "/subjects/%s/versions", subject, s))
-	if err == nil && (v.Number == 0 || v.Subject == "") { // other registries tell only the id
+	if err == nil && (v.Number == 0 || v.Subject == "") { // other registries return only the id
 		return c.Find(ctx, subject, s)
 	}
 	return v, err
 }
 
-// Check tells why s would not be taken behind a version of a subject, or with n = 0 as its next; nothing if it would.
+// Check returns the reasons why s is incompatible with version n of a subject, or, with n = 0, why it would be rejected as the
+// next version. It returns none if s is compatible.
 func (c *Client) Check(ctx context.Context, subject string, n schema.Number, s schema.Schema) ([]string, error) {
 	path := "/compatibility/subjects/%s/versions"
 	if n != 0 {
@@ -108,17 +110,17 @@ func (c *Client) Check(ctx context.Context, subject string, n schema.Number, s s
 	return a.Messages, nil
 }
 
-// DeleteSubject soft-deletes all its versions, or removes them for good once they are, and returns their numbers. Errors:
-// schema.UnknownSubject, schema.SubjectSoftDeleted, schema.SubjectNotSoftDeleted, schema.StillReferenced.
+// DeleteSubject soft-deletes all versions of a subject or, with forGood, permanently deletes the soft-deleted ones, and returns
+// their numbers. Errors: schema.UnknownSubject, schema.SubjectSoftDeleted, schema.SubjectNotSoftDeleted, schema.StillReferenced.
 func (c *Client) DeleteSubject(ctx context.Context, subject string, forGood bool) ([]schema.Number, error) {
 	path := "/subjects/%s" + fmt.Sprint("?permanent=", forGood)
-	return about[[]schema.Number](ctx, c, http.MethodDelete, path, subject, nil)
+	return callSubject[[]schema.Number](ctx, c, http.MethodDelete, path, subject, nil)
 }
 
 // DeleteVersion is DeleteSubject for one version.
 func (c *Client) DeleteVersion(ctx context.Context, subject string, n schema.Number, forGood bool) (schema.Number, error) {
 	path := "/subjects/%s/versions/" + numbered(n) + fmt.Sprint("?permanent=", forGood)
-	return about[schema.Number](ctx, c, http.MethodDelete, path, subject, nil)
+	return callSubject[schema.Number](ctx, c, http.MethodDelete, path, subject, nil)
 }
 
 type settings struct {
@@ -129,18 +131,20 @@ type settings struct {
 
 func (c *Client) setting(ctx context.Context, method, path, subject string, body any) (settings, error) {
 	if subject == schema.Global {
-		return ask[settings](ctx, c, method, path, body)
+		return call[settings](ctx, c, method, path, body)
 	}
-	return about[settings](ctx, c, method, path+"/%s?defaultToGlobal=true", subject, body)
+	return callSubject[settings](ctx, c, method, path+"/%s?defaultToGlobal=true", subject, body)
 }
 
-// Level returns the one that holds for a subject, or with schema.Global for those that have none of their own.
+// Level returns the compatibility level in effect for a subject, or with schema.Global the level of subjects that have none of
+// their own.
 func (c *Client) Level(ctx context.Context, subject string) (schema.Level, error) {
 	s, err := c.setting(ctx, http.MethodGet, "/config", subject, nil)
 	return s.Level, err
 }
 
-// SetLevel sets that of a subject, or with schema.Global that of all others. An empty one takes it away. Error: schema.InvalidLevel.
+// SetLevel sets the compatibility level of a subject, or with schema.Global the default. An empty level removes the setting.
+// Error: schema.InvalidLevel.
 func (c *Client) SetLevel(ctx context.Context, subject string, to schema.Level) error {
 	return c.set(ctx, "/config", subject, settings{To: to})
 }
@@ -168,8 +172,9 @@ func (c *Client) set(ctx context.Context, path, subject string, to settings) err
 	return err
 }
 
-// Adopt lets Millstream's registry write to a topic _schemas that another one has written. That one must have stopped.
+// Adopt lets Millstream's registry write to a _schemas topic that another registry has written. The other registry must have
+// stopped.
 func (c *Client) Adopt(ctx context.Context) error {
-	_, err := ask[struct{}](ctx, c, http.MethodPost, "/schemas/adopt", nil)
+	_, err := call[struct{}](ctx, c, http.MethodPost, "/schemas/adopt", nil)
 	return err
 }
