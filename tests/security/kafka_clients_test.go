@@ -111,7 +111,7 @@ func TestKafkaClientsAreTold(t *testing.T) {
 	if err := w.kafkaClient(t).Ping(within(t)); err == nil {
 		t.Error("answered without a login")
 	}
-	w.log.await(t, "before a login")
+	w.log.await(t, "before authentication")
 }
 
 // Goal: Kafka's tools manage users, rules and quotas. Method: kadm makes each, reads it back and removes it; the user can do what

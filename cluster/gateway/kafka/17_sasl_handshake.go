@@ -1,14 +1,15 @@
 package kafka
 
-// SaslHandshake, versions 0 and 1.
+// SaslHandshake, versions 0 and 1 (KIP-43).
 //
-// It names the mechanism of a login. After v0 the messages follow bare, each behind its size, and a refusal can only be told
-// by closing · after v1 they come in SaslAuthenticate. A mechanism that is not offered leaves the connection open: some
-// clients try their next one on it.
+// It selects the SASL mechanism. After v0 the SASL messages follow without a Kafka header, each prefixed by its size, and a
+// failure can only be signalled by closing the connection. After v1 they come in SaslAuthenticate requests (KIP-152). An
+// unsupported mechanism leaves the connection open, because some clients try their next mechanism on it.
 //
-// Where no login can succeed (the client has left TLS out, or the member asks nobody), the reason must reach a person, and this
-// answer has no message. So SCRAM, which begins with nothing secret, may go on to a SaslAuthenticate that has one. Others
-// would send their password: they are refused here, with the reason in place of the mechanisms, which clients print.
+// If authentication cannot succeed (the client did not use TLS, or the node requires no authentication), the user must see the
+// reason, but this response has no message field. So SCRAM, whose first message holds no secret, may continue to
+// SaslAuthenticate, which has one. Other mechanisms would send their password, so they are rejected here, with the reason in
+// place of the list of mechanisms, which clients print.
 
 import (
 	"errors"
@@ -29,7 +30,7 @@ func (c *conn) saslHandshake(k *call, body []byte) error {
 	}
 	r := kmsg.NewPtrSASLHandshakeResponse()
 	k.answer = func(o *output) { o.message(r) }
-	if why := c.noLogin(); why != nil {
+	if why := c.authImpossible(); why != nil {
 		if k.version >= saslHandshakeFramed && strings.HasPrefix(req.Mechanism, "SCRAM-SHA-") {
 			r.SupportedMechanisms = []string{req.Mechanism}
 		} else {
@@ -41,7 +42,7 @@ func (c *conn) saslHandshake(k *call, body []byte) error {
 	r.SupportedMechanisms = logins.Mechanisms(l.origin)
 	if l.exchange != nil {
 		r.ErrorCode = fault.IllegalSASLState.Kafka()
-		c.last = turnedAway{listener.Unreadable, errors.New("a second SaslHandshake within a login")}
+		c.last = turnedAway{listener.Unreadable, errors.New("a second SaslHandshake during authentication")}
 		return nil
 	}
 	exchange, err := logins.Begin(l.origin, req.Mechanism)
@@ -56,7 +57,7 @@ func (c *conn) saslHandshake(k *call, body []byte) error {
 	return nil
 }
 
-// bareMessage takes a message of a login that began with version 0.
+// bareMessage handles a SASL message without a Kafka header, which follows a version 0 handshake.
 func (c *conn) bareMessage(f *frame, size int) error {
 	k := c.newCall(keySaslAuthenticate, 0, size)
 	defer k.done()

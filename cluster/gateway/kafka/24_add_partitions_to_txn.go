@@ -1,9 +1,10 @@
 package kafka
 
-// AddPartitionsToTxn, versions 0 to 3; later ones are between Kafka's brokers.
+// AddPartitionsToTxn, versions 0 to 3 (KIP-98). Later versions are used only between Kafka's brokers.
 //
-// v2 PRODUCER_FENCED · v3 flexible. All partitions are added or none: one that the client may not write to or that does not
-// exist is told as that, and the others are OPERATION_NOT_ATTEMPTED. Clients of transaction version 2 do not send it.
+// v2 PRODUCER_FENCED (KIP-588) · v3 flexible. Either all partitions are added or none. A partition that the client may not write
+// to, or that does not exist, gets its own error, and the others get OPERATION_NOT_ATTEMPTED. Clients of transaction version 2
+// (KIP-890) do not send this request.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,8 +15,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// coordinatorTimeoutMs bounds a request to the coordinator of a transactional id, which names no time. It is less than
-// any client waits for such an answer, so that the client hears why and keeps its connection.
+// coordinatorTimeoutMs bounds a request to the transaction coordinator, since such requests have no timeout field. It is shorter
+// than any client's request timeout, so that the client receives the error and keeps its connection.
 const coordinatorTimeoutMs = 8_000
 
 func (c *conn) addPartitionsToTxn(k *call, body []byte) error {
@@ -54,7 +55,7 @@ func (c *conn) addPartitionsToTxn(k *call, body []byte) error {
 	return nil
 }
 
-// addedPartitions makes the answer in the shape of the request; code is that of the partitions that are not refused.
+// addedPartitions builds a response with the partitions of the request. code is the error code of those that are not in refused.
 func addedPartitions(req *kmsg.AddPartitionsToTxnRequest, refused map[partitionName]int16, code int16) kmsg.Response {
 	r := kmsg.NewPtrAddPartitionsToTxnResponse()
 	for _, t := range req.Topics {
@@ -73,7 +74,7 @@ func addedPartitions(req *kmsg.AddPartitionsToTxnRequest, refused map[partitionN
 	return r
 }
 
-// transactor is a transactional producer as a request names it.
+// transactor converts the fields by which a request identifies a transactional producer.
 func transactor(id string, producer int64, epoch int16) broker.Transactor {
 	return broker.Transactor{ID: id, Producer: record.ProducerID(producer), Epoch: record.ProducerEpoch(epoch)}
 }

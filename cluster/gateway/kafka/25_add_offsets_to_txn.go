@@ -1,9 +1,9 @@
 package kafka
 
-// AddOffsetsToTxn, versions 0 to 4.
+// AddOffsetsToTxn, versions 0 to 4 (KIP-98).
 //
-// Adds the partition that keeps a group's positions to the transaction. v2 PRODUCER_FENCED · v3 flexible · v4
-// TRANSACTION_ABORTABLE. Clients of transaction version 2 do not send it.
+// It adds the partition that stores a group's committed offsets to the transaction. v2 PRODUCER_FENCED (KIP-588) · v3 flexible ·
+// v4 TRANSACTION_ABORTABLE (KIP-890). Clients of transaction version 2 do not send this request.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,7 +19,7 @@ func (c *conn) addOffsetsToTxn(k *call, body []byte) error {
 	}
 	r := kmsg.NewPtrAddOffsetsToTxnResponse()
 	k.answer = func(o *output) { o.message(r) }
-	if req.Group == "" { // to the port it would be a transaction without a group
+	if req.Group == "" { // the broker would read this as a transaction without a group
 		r.ErrorCode = fault.InvalidGroupID.Kafka()
 		return nil
 	}

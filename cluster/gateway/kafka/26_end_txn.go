@@ -1,9 +1,9 @@
 package kafka
 
-// EndTxn, versions 0 to 5.
+// EndTxn, versions 0 to 5 (KIP-98).
 //
-// v2 PRODUCER_FENCED · v3 flexible · v4 TRANSACTION_ABORTABLE · v5 the producer's epoch ends with the transaction, and
-// the answer names the id and epoch of the next (KIP-890).
+// v2 PRODUCER_FENCED (KIP-588) · v3 flexible · v4 TRANSACTION_ABORTABLE · v5 the producer epoch is bumped at the end of every
+// transaction, and the response has the producer ID and epoch for the next one (both KIP-890).
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -2,9 +2,9 @@ package kafka
 
 // WriteTxnMarkers, versions 0 to 2.
 //
-// Kafka's coordinators end transactions with it; ours do not. It is served for tools that abort a transaction by hand
-// (KIP-664), at the leader of each partition. A marker that commits is INVALID_REQUEST: it would commit in one partition
-// what may be aborted in the others. v1 flexible · v2 the transaction version, which says nothing about an abort by hand.
+// Kafka's coordinators end transactions with this request; ours do not. It is served, by the leader of each partition, for tools
+// that abort a hanging transaction (KIP-664). A commit marker is INVALID_REQUEST, because it would commit in one partition what
+// may be aborted in the others. v1 flexible · v2 the transaction version, which is irrelevant to a manual abort.
 
 import (
 	"cmp"
@@ -26,13 +26,13 @@ func (c *conn) writeTxnMarkers(k *call, body []byte) error {
 	r.Markers = make([]kmsg.WriteTxnMarkersResponseMarker, len(req.Markers))
 	k.answer = func(o *output) { o.message(r) }
 	for i := range req.Markers {
-		c.abortByHand(k, &req.Markers[i], &r.Markers[i])
+		c.abortHanging(k, &req.Markers[i], &r.Markers[i])
 	}
 	return nil
 }
 
-// abortByHand asks for one marker in each of its partitions; the answers come into r.
-func (c *conn) abortByHand(k *call, m *kmsg.WriteTxnMarkersRequestMarker, r *kmsg.WriteTxnMarkersResponseMarker) {
+// abortHanging writes one abort marker to each of its partitions, and puts the results into r.
+func (c *conn) abortHanging(k *call, m *kmsg.WriteTxnMarkersRequestMarker, r *kmsg.WriteTxnMarkersResponseMarker) {
 	mark := broker.Mark{Who: k.who, Deadline: c.after(leaderMs), Marker: record.Marker{
 		Producer: record.ProducerID(m.ProducerID), Epoch: record.ProducerEpoch(m.ProducerEpoch),
 		CoordinatorEpoch: record.Epoch(m.CoordinatorEpoch),

@@ -1,10 +1,10 @@
 package kafka
 
-// TxnOffsetCommit, versions 0 to 6.
+// TxnOffsetCommit, versions 0 to 6 (KIP-98).
 //
-// Positions that count when their transaction commits; the request goes to the group's coordinator. v2 leader epochs · v3
-// flexible, and the member with its generation, so that the group fences who has lost its partitions (KIP-447) · v4
-// TRANSACTION_ABORTABLE · v5 the request adds the group to the transaction (KIP-890) · v6 topics by id.
+// It commits offsets that take effect when their transaction commits, and is sent to the group coordinator. v2 leader epochs
+// (KIP-320) · v3 flexible, with the member ID and generation, so that the group fences a member that has lost its partitions
+// (KIP-447) · v4 TRANSACTION_ABORTABLE · v5 the request adds the group to the transaction (both KIP-890) · v6 topic IDs.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,7 +34,7 @@ func (c *conn) txnOffsetCommit(k *call, body []byte) error {
 	}
 	r := kmsg.NewPtrTxnOffsetCommitResponse()
 	r.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
-	var codes []*int16 // where the answer to each of m.Offsets belongs
+	var codes []*int16 // the response's error code for each of m.Offsets
 	for i, t := range req.Topics {
 		rt := &r.Topics[i]
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
@@ -66,13 +66,13 @@ func (c *conn) txnOffsetCommit(k *call, body []byte) error {
 	return nil
 }
 
-// committedTopic is the name of a topic of the request: groups keep their positions by name.
+// committedTopic resolves a topic of the request to its name, because groups store offsets by topic name.
 func (c *conn) committedTopic(k *call, t *kmsg.TxnOffsetCommitRequestTopic) (string, error) {
 	if k.version < txnOffsetCommitTopicIDs {
 		return t.Topic, nil
 	}
 	id := record.TopicID(t.TopicID)
-	if id.IsZero() { // to the port it would be a topic without a name
+	if id.IsZero() { // the broker would read this as a topic without a name
 		return "", fault.New(fault.UnknownTopicID, "no topic has the id %s", id)
 	}
 	topic, err := c.s.port.Topic(k.who, broker.TopicRef{ID: id})

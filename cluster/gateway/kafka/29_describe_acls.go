@@ -1,9 +1,9 @@
 package kafka
 
-// DescribeAcls, versions 0 to 3.
+// DescribeAcls, versions 0 to 3 (KIP-140).
 //
-// v0 knows literal names only · v1 patterns · v2 flexible · v3 users as a type of resource, for which there are no rules here.
-// Rules for subjects of NATS are left out: Kafka's tools fail at a type that they do not know.
+// v0 literal names only · v1 prefixed patterns (KIP-290) · v2 flexible · v3 the resource type User (KIP-373), for which there are
+// no ACLs here. ACLs on NATS subjects are omitted, because Kafka's tools fail on an unknown resource type.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -32,7 +32,7 @@ func (c *conn) describeACLs(k *call, body []byte) error {
 	return nil
 }
 
-// rulesByResource puts the rules for one name and pattern together.
+// rulesByResource groups ACLs by resource name and pattern.
 func rulesByResource(rules []access.Rule) (list []kmsg.DescribeACLsResponseResource) {
 	places := map[access.Rule]int{}
 	for _, rule := range rules {

@@ -1,9 +1,10 @@
 package kafka
 
-// CreateAcls, versions 0 to 3.
+// CreateAcls, versions 0 to 3 (KIP-140).
 //
-// One result for each rule, in their order; one that is there already is no error. v0 knows literal names only · v1 patterns ·
-// v2 flexible · v3 users as a type of resource, which are refused as delegation tokens are: there is nothing to do to them here.
+// There is one result for each ACL, in request order. An ACL that already exists is not an error. v0 literal names only · v1
+// prefixed patterns (KIP-290) · v2 flexible · v3 the resource type User (KIP-373), which is rejected like DelegationToken: no
+// operation applies to either here.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,7 +25,7 @@ func (c *conn) createACLs(k *call, body []byte) error {
 			Kind: access.Kind(q.ResourceType), Name: q.ResourceName, Pattern: access.Pattern(q.ResourcePatternType),
 		}
 		if !kafkaKind(q.ResourceType) {
-			errs[i] = fault.New(fault.InvalidRequest, "there are no rules for resources of type %d (%s)", q.ResourceType, q.ResourceType).
+			errs[i] = fault.New(fault.InvalidRequest, "there are no ACLs for resources of type %d (%s)", q.ResourceType, q.ResourceType).
 				WithHint("name a topic, a group, a transactional id or the cluster")
 		}
 	}
@@ -35,7 +36,7 @@ func (c *conn) createACLs(k *call, body []byte) error {
 		}
 		o.message(r)
 	}
-	askRest(k, rules, errs, func(rest []access.Rule, done func([]error)) {
+	forwardRest(k, rules, errs, func(rest []access.Rule, done func([]error)) {
 		c.s.port.CreateRules(k.who, rest, c.after(accessTimeoutMs), done)
 	})
 	return nil

@@ -1,9 +1,9 @@
 package kafka
 
-// DeleteAcls, versions 0 to 3.
+// DeleteAcls, versions 0 to 3 (KIP-140).
 //
-// One result for each filter, with the rules that it has removed. Filters and versions are those of DescribeAcls: no filter
-// removes a rule for subjects of NATS.
+// There is one result for each filter, with the ACLs that it deleted. Filters and versions are those of DescribeAcls, so no
+// filter deletes an ACL on NATS subjects.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

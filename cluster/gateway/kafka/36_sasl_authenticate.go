@@ -1,12 +1,12 @@
 package kafka
 
-// SaslAuthenticate, versions 0 to 2.
+// SaslAuthenticate, versions 0 to 2 (KIP-152).
 //
-// One message of a login. v1 tells how long the login holds, 0 for ever; before that is over the client logs in again on the
-// same connection, as the same user (KIP-368) · v2 flexible.
+// It carries one SASL message. v1 returns the session lifetime, 0 for unlimited; before it expires, the client re-authenticates
+// on the same connection as the same user (KIP-368) · v2 flexible.
 //
-// A refusal is answered with its message, and the connection ends. Clients give up at any error code here, so what may pass, such
-// as a member that starts, has no answer: they connect again after a close.
+// A failure is returned with its message, and the connection is closed. Clients treat every error code here as fatal, so a
+// transient failure, such as a node that is starting, gets no response: after a close they reconnect.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,7 +23,7 @@ func (c *conn) saslAuthenticate(k *call, body []byte) error {
 	r := kmsg.NewPtrSASLAuthenticateResponse()
 	r.SASLAuthBytes = []byte{}
 	k.answer = func(o *output) { o.message(r) }
-	if why := c.noLogin(); why != nil {
+	if why := c.authImpossible(); why != nil {
 		r.ErrorCode, r.ErrorMessage = kafkaCode(why), kafkaMessage(why)
 		return nil
 	}

@@ -1,10 +1,11 @@
 package kafka
 
-// ElectLeaders, versions 0 to 2.
+// ElectLeaders, versions 0 to 2 (KIP-183).
 //
-// v1 preferred (0) or unclean (1) · v2 flexible. A preferred election hands a partition to its first replica, and the answer waits
-// until that leads. Null asks for all partitions, and names those for which there was something to do. An unclean election is never
-// held: a partition without a majority is ELIGIBLE_LEADERS_NOT_AVAILABLE, with the command that recovers it.
+// v1 election type, preferred (0) or unclean (1) (KIP-460) · v2 flexible. A preferred election transfers a partition to its first
+// replica, and the response waits until that replica leads. Null means all partitions, and the response then lists only those
+// that needed an election. An unclean election is never held: a partition without a majority gets ELIGIBLE_LEADERS_NOT_AVAILABLE,
+// with the command that recovers it.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,7 +18,7 @@ import (
 
 const electionUnclean int8 = 1
 
-// elected is the answer for one partition.
+// elected is the result for one partition.
 type elected = kmsg.ElectLeadersResponseTopicPartition
 
 func (c *conn) electLeaders(k *call, body []byte) error {

@@ -1,10 +1,10 @@
 package kafka
 
-// AlterPartitionReassignments, versions 0 and 1, flexible from the first.
+// AlterPartitionReassignments, versions 0 and 1, both flexible (KIP-455).
 //
-// v1 whether the number of replicas may change. The order of the replicas is kept, and the balancer leaves the partition alone from
-// then on. Null cancels: the partition keeps the replicas that vote by then. Two replicas are refused, since the tool that asks would
-// take a third for a failure.
+// v1 says whether the replication factor may change (KIP-860). The order of the replicas is preserved, and the balancer leaves
+// the partition alone from then on. Null cancels a reassignment: the partition keeps the replicas that are voters at that point.
+// A list of two replicas is rejected, since the requesting tool would treat a third one as a failure.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -59,7 +59,7 @@ func (c *conn) alterPartitionReassignments(k *call, body []byte) error {
 	return nil
 }
 
-// checkReassignment refuses what the controller need not be asked; err is why the topic is not told of.
+// checkReassignment rejects what needs no request to the controller. err is the error of looking up the topic.
 func checkReassignment(
 	k *call, req *kmsg.AlterPartitionAssignmentsRequest, t broker.Topic, err error, p kmsg.AlterPartitionAssignmentsRequestTopicPartition,
 ) (code int16, message *string) {
@@ -77,8 +77,8 @@ func checkReassignment(
 	return k.code(err), kafkaMessage(err)
 }
 
-// partitionIn refuses a partition that does not exist; err is why its topic is not told of. The answer has the topic's
-// name beside it: it is not told again for each partition.
+// partitionIn rejects a partition that does not exist. err is the error of looking up the topic. The response already has the
+// topic's name, so the message does not repeat it for each partition.
 func partitionIn(t broker.Topic, err error, p int32) error {
 	if err != nil && fault.CodeOf(err) != fault.UnknownTopicOrPartition {
 		return err

@@ -1,9 +1,9 @@
 package kafka
 
-// ListPartitionReassignments, version 0, flexible.
+// ListPartitionReassignments, version 0, flexible (KIP-455).
 //
-// It lists the moves of the balancer too. Null asks for all topics; what is not being moved is not listed, nor is a damaged
-// replica that is renewed on its own member.
+// It includes the balancer's moves. Null means all topics. Partitions that are not moving are omitted, and so is a damaged
+// replica that is being rebuilt on the same node.
 
 import (
 	"slices"

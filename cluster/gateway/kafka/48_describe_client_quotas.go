@@ -1,10 +1,11 @@
 package kafka
 
-// DescribeClientQuotas, versions 0 and 1.
+// DescribeClientQuotas, versions 0 and 1 (KIP-546).
 //
-// A filter has a component for users, for client ids, for both or for none. Each selects one name, the default, or whatever has
-// that part. A strict filter leaves out quotas with a part that it has no component for. Other types, such as "ip", are refused.
-// v1 flexible. The entries are null beside an error, and only there: that is what null means to the Java client.
+// A filter has a component for users, for client IDs, for both or for neither. Each component matches one name, the default, or
+// any entity with that part. A strict filter omits quotas with a part for which it has no component. Other entity types, such as
+// "ip", are rejected. v1 flexible. The entries are null only together with an error, because that is what null means to the Java
+// client.
 
 import (
 	"maps"
@@ -22,7 +23,7 @@ const (
 	entityClientID = "client-id"
 )
 
-// quotaFilter has the components of a request by their types.
+// quotaFilter holds the components of a request, by entity type.
 type quotaFilter struct {
 	components map[string]kmsg.DescribeClientQuotasRequestComponent
 	strict     bool
@@ -70,19 +71,19 @@ func newQuotaFilter(req *kmsg.DescribeClientQuotasRequest) (quotaFilter, error) 
 	return f, nil
 }
 
-// checkEntityType refuses a type that no quota has, and one that stands a second time.
+// checkEntityType rejects an unsupported or repeated entity type.
 func checkEntityType(kind string, twice bool) error {
 	switch {
 	case kind != entityUser && kind != entityClientID:
 		return fault.New(fault.InvalidRequest, "there are no quotas for entities of type %.100q", kind).
 			WithHint("take %q or %q", entityUser, entityClientID)
 	case twice:
-		return fault.New(fault.InvalidRequest, "entity type %q stands twice", kind)
+		return fault.New(fault.InvalidRequest, "entity type %q appears twice", kind)
 	}
 	return nil
 }
 
-// selects reports whether the filter lets one part of an entity pass.
+// selects reports whether the filter matches one part of an entity.
 func (f quotaFilter) selects(kind string, p access.Party) bool {
 	q, named := f.components[kind]
 	switch {

@@ -1,10 +1,10 @@
 package kafka
 
-// AlterClientQuotas, versions 0 and 1.
+// AlterClientQuotas, versions 0 and 1 (KIP-546).
 //
-// One result for each entry, whose operations are done all or none. A null name is the default; an empty one is refused, and
-// so are other types than "user" and "client-id". An entity that stands twice is refused both times: clients keep one result for
-// it. v1 flexible.
+// There is one result for each entry, whose operations are applied atomically. A null name means the default. An empty name is
+// rejected, as are entity types other than "user" and "client-id". An entity that appears twice is rejected both times, because
+// clients keep one result per entity. v1 flexible.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,7 +26,7 @@ func (c *conn) alterClientQuotas(k *call, body []byte) error {
 	}
 	for i, change := range changes {
 		if n := times[change.Entity]; n > 1 && errs[i] == nil {
-			errs[i] = fault.New(fault.InvalidRequest, "the entity stands %d times in the request", n)
+			errs[i] = fault.New(fault.InvalidRequest, "the entity appears %d times in the request", n)
 		}
 	}
 	k.answer = func(o *output) {
@@ -40,7 +40,7 @@ func (c *conn) alterClientQuotas(k *call, body []byte) error {
 		}
 		o.message(r)
 	}
-	askRest(k, changes, errs, func(rest []access.QuotaChange, done func([]error)) {
+	forwardRest(k, changes, errs, func(rest []access.QuotaChange, done func([]error)) {
 		c.s.port.AlterQuotas(k.who, rest, req.ValidateOnly, c.after(accessTimeoutMs), done)
 	})
 	return nil
@@ -54,7 +54,7 @@ func quotaChange(e *kmsg.AlterClientQuotasRequestEntry) (access.QuotaChange, err
 		if err := checkEntityType(part.Type, twice); err != nil {
 			return access.QuotaChange{}, err
 		}
-		if part.Name != nil && *part.Name == "" { // to the port it would be no part at all
+		if part.Name != nil && *part.Name == "" { // the broker would read this as an absent part
 			return access.QuotaChange{}, fault.New(fault.InvalidRequest, "the name of the %s is empty", part.Type).
 				WithHint("give one, or null for the default")
 		}

@@ -1,9 +1,9 @@
 package kafka
 
-// DescribeUserScramCredentials, version 0, flexible.
+// DescribeUserScramCredentials, version 0, flexible (KIP-554).
 //
-// Mechanisms and iterations of the users that are named, or of all where none is. A user who has no password is
-// RESOURCE_NOT_FOUND. One who stands twice is answered once, with DUPLICATE_RESOURCE.
+// It returns the mechanisms and iteration counts of the named users, or of all users if none is named. A user without a password
+// gets RESOURCE_NOT_FOUND. A user that appears twice gets one result, DUPLICATE_RESOURCE.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -46,7 +46,7 @@ func describedUsers(req *kmsg.DescribeUserSCRAMCredentialsRequest, users []acces
 		var err error
 		switch {
 		case times[name] > 1:
-			err = fault.New(fault.DuplicateResource, "the user stands %d times in the request", times[name])
+			err = fault.New(fault.DuplicateResource, "the user appears %d times in the request", times[name])
 		case len(passwords[name]) == 0:
 			err = fault.New(fault.ResourceNotFound, "no password is stored for the user")
 		default:

@@ -1,10 +1,10 @@
 package kafka
 
-// AlterUserScramCredentials, version 0, flexible.
+// AlterUserScramCredentials, version 0, flexible (KIP-554).
 //
-// One result for each user, whose changes are done all or none. Both mechanisms of a user may be changed in one request; one
-// that stands twice is DUPLICATE_RESOURCE. The client sends a salted password, with which one could log in: only the keys that are
-// made of it go to the port.
+// There is one result for each user, whose changes are applied atomically. One request may change both mechanisms of a user; a
+// mechanism that appears twice is DUPLICATE_RESOURCE. The client sends a salted password, which is enough to authenticate, so
+// only the keys derived from it are passed to the broker.
 
 import (
 	"cmp"
@@ -28,13 +28,13 @@ func (c *conn) alterUserCredentials(k *call, body []byte) error {
 		}
 		o.message(r)
 	}
-	askRest(k, changes, errs, func(rest []access.UserChange, done func([]error)) {
+	forwardRest(k, changes, errs, func(rest []access.UserChange, done func([]error)) {
 		c.s.port.AlterUsers(k.who, rest, c.after(accessTimeoutMs), done)
 	})
 	return nil
 }
 
-// userChanges puts together what a request says of each user, and says for each why it is no change.
+// userChanges groups the changes of a request by user, and returns for each user the reason if they are invalid.
 func userChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) (changes []access.UserChange, errs []error) {
 	places := map[string]int{}
 	placeOf := func(name string) int {

@@ -1,10 +1,11 @@
 package kafka
 
-// DescribeQuorum, versions 0 to 2, flexible from the first.
+// DescribeQuorum, versions 0 to 2, all flexible (KIP-595).
 //
-// It is about partition 0 of __cluster_metadata, a name under which the metadata log is known to Kafka's tools;
-// others are UNKNOWN_TOPIC_OR_PARTITION. Its offsets are indexes of commands. v1 when a voter was heard of and had
-// all, which is now for the leader · v2 the members, without endpoints: voters have none of their own.
+// It describes partition 0 of __cluster_metadata, the name by which Kafka's tools know the metadata log. Other partitions get
+// UNKNOWN_TOPIC_OR_PARTITION. Its offsets are indexes of metadata commands. v1 the times when a voter was last heard from and
+// last caught up, which are now for the leader (KIP-836) · v2 the nodes (KIP-853), without endpoints, because voters have no
+// separate ones.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,7 +35,7 @@ func (c *conn) describeQuorum(k *call, body []byte) error {
 			rt.Topic = t.Topic
 			for _, p := range t.Partitions {
 				if t.Topic == metadataTopic && p.Partition == 0 && told {
-					continue // once: a small request must not make an answer of any size
+					continue // only once: a small request must not cause an arbitrarily large response
 				}
 				told = told || t.Topic == metadataTopic && p.Partition == 0
 				rt.Partitions = append(rt.Partitions, c.quorumOf(k, t.Topic, p.Partition))

@@ -1,9 +1,9 @@
 package kafka
 
-// DescribeTransactions, version 0, flexible.
+// DescribeTransactions, version 0, flexible (KIP-664).
 //
-// What the coordinator knows of transactional ids. The partitions are those that wait for a marker. An id that stands
-// twice is answered once.
+// It returns the coordinator's state of transactional IDs. The partitions listed are those that still wait for a marker. An ID
+// that appears twice gets one result.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

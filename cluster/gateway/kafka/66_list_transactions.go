@@ -1,10 +1,10 @@
 package kafka
 
-// ListTransactions, versions 0 to 2, flexible.
+// ListTransactions, versions 0 to 2, flexible (KIP-664).
 //
-// The transactional ids that this member decides for, chosen by states and by producer ids; a state that Kafka does not
-// know is named in the answer and chooses nothing. v1 chooses those whose last transaction began longer ago than a
-// duration · v2 those that a pattern (RE2) matches as a whole.
+// It lists the transactional IDs that this node coordinates, filtered by state and by producer ID. A state that Kafka does not
+// define is reported in the response and matches nothing. v1 filters by the age of the last transaction (KIP-994) · v2 by an RE2
+// pattern that must match the whole ID (KIP-1152).
 
 import (
 	"regexp"
@@ -16,18 +16,18 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 )
 
-// A pattern is held against every id, so it is bounded: in bytes, and in the instructions that it is compiled to.
+// A pattern is matched against every ID, so its size is bounded: in bytes, and in compiled instructions.
 const (
 	maxPatternBytes        = 1000
 	maxPatternInstructions = 2000
 )
 
-// transactionStates are Kafka's words, also those that no coordinator here says.
+// transactionStates are Kafka's state names, including those that no coordinator here reports.
 var transactionStates = []string{
 	"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence",
 }
 
-// transactionFilter is what a request chooses by. An empty set lets everything pass.
+// transactionFilter is the filter of a request. An empty set matches everything.
 type transactionFilter struct {
 	states     map[string]bool
 	producers  map[int64]bool
@@ -81,7 +81,7 @@ func (f *transactionFilter) choose(list []broker.DescribedTransaction, nowMs int
 	return chosen
 }
 
-// compilePattern returns what finds the longest match; nil where the pattern is none, or beyond the bounds.
+// compilePattern compiles a pattern for longest matches. It returns nil if the pattern is invalid or too large.
 func compilePattern(pattern string) *regexp.Regexp {
 	if len(pattern) > maxPatternBytes {
 		return nil
@@ -101,9 +101,9 @@ func compilePattern(pattern string) *regexp.Regexp {
 	return compiled
 }
 
-// unrolled is about how many instructions a pattern has once its repetitions are written out. To find that out by compiling
-// would take 200 MB for a pattern of 1,000 bytes. The parser bounds the product of nested repetitions. pattern.Steps is rougher,
-// and would refuse patterns that are within the bound.
+// unrolled estimates the number of instructions of a pattern once its repetitions are expanded. Finding that out by compiling
+// would take 200 MB for a pattern of 1,000 bytes. The parser bounds the product of nested repetitions. pattern.Steps is coarser,
+// and would reject patterns that are within the bound.
 func unrolled(r *syntax.Regexp) int {
 	n := 0
 	for _, sub := range r.Sub {

@@ -1,10 +1,10 @@
 package kafka
 
-// ListConfigResources, versions 0 and 1, flexible from the first.
+// ListConfigResources, versions 0 and 1, both flexible.
 //
-// v0 lists subscriptions of client metrics, of which there are none · v1 names the types: topics and members have a
-// configuration; loggers of members, client metrics and groups are types of Kafka's that are empty here. None named means
-// all. Another type is UNSUPPORTED_VERSION.
+// v0 lists client metrics subscriptions (KIP-1000), of which there are none · v1 takes resource types (KIP-1142). Topics and
+// brokers have a configuration; Kafka's types for broker loggers, client metrics and groups are empty here. No types means all.
+// Any other type gets UNSUPPORTED_VERSION.
 
 import (
 	"slices"
@@ -17,7 +17,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// emptyResources are types of configurations that Kafka has and a member has not.
+// emptyResources are the configuration resource types that Kafka has and Millstream does not.
 var emptyResources = []int8{8, 16, 32}
 
 func (c *conn) listConfigResources(k *call, body []byte) error {

@@ -8,13 +8,13 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// accessTimeoutMs bounds a change of users, rules or quotas, which names no time.
+// accessTimeoutMs bounds a change of users, ACLs or quotas, since those requests have no timeout field.
 const accessTimeoutMs = 30_000
 
-// wireAny stands for every kind, pattern, operation or permission in a filter.
+// wireAny is Kafka's ANY: in a filter it matches every resource type, pattern, operation or permission.
 const wireAny = 1
 
-// may says whether the client of k may do something, for what the door answers without another intent.
+// may checks the ACLs for the client of k. It is for requests that the gateway serves without another call to the broker.
 func (k *call) may(op access.Operation, kind access.Kind, name string) error {
 	return k.conn.s.port.Authorize(k.who, op, access.Resource{Kind: kind, Name: name})
 }
@@ -23,7 +23,7 @@ func (k *call) onCluster(op access.Operation) error {
 	return k.may(op, access.Cluster, access.ClusterName)
 }
 
-// topicUnless finds a topic, unless what the client wants of it is denied.
+// topicUnless looks up a topic, unless denied is set.
 func (k *call) topicUnless(denied error, name string) (broker.Topic, error) {
 	if denied != nil {
 		return broker.Topic{}, denied
@@ -31,18 +31,18 @@ func (k *call) topicUnless(denied error, name string) (broker.Topic, error) {
 	return k.conn.s.port.Topic(k.who, broker.TopicRef{Name: name})
 }
 
-// operations is what the client of k may do to a resource, as answers tell it.
+// operations returns the authorized operations of k's client on a resource, as the bit field of KIP-430.
 func (k *call) operations(kind access.Kind, name string) int32 {
 	return int32(k.conn.s.port.Operations(k.who, access.Resource{Kind: kind, Name: name}))
 }
 
-// kafkaKind reports whether a type of resource is one of Kafka's that rules can have.
+// kafkaKind reports whether a resource type is one of Kafka's that ACLs can have here.
 func kafkaKind(t kmsg.ACLResourceType) bool {
 	return t >= kmsg.ACLResourceTypeTopic && t <= kmsg.ACLResourceTypeTransactionalId
 }
 
-// ruleFilter translates a filter by which the client wants to do op to rules. It is nil where it can select nothing: it names
-// what no rule has, or an empty name, which to the port would be every name.
+// ruleFilter translates the filter of a request that performs op on ACLs. It returns nil if the filter can match nothing: it
+// names a value that no ACL has, or an empty name, which the broker would read as every name.
 func (k *call) ruleFilter(op access.Operation, f *kmsg.DeleteACLsRequestFilter) (*access.Filter, error) {
 	if f.ResourceType <= 0 || f.ResourcePatternType <= 0 || f.Operation <= 0 || f.PermissionType <= 0 {
 		return nil, fault.New(fault.InvalidRequest, "a type, pattern, operation or permission of the filter is UNKNOWN").
@@ -66,9 +66,9 @@ func zeroForAny[T ~int8](v T) T {
 	return v
 }
 
-// askRest asks the port for the items of a request that the door has not refused. errs has a place for each item, which holds
-// why it is refused, and then what the port has said.
-func askRest[T any](k *call, items []T, errs []error, ask func(items []T, done func([]error))) {
+// forwardRest passes the items of a request that the gateway has not rejected to the broker. errs has one slot for each item: it
+// holds the gateway's error on entry, and receives the broker's result for the other items.
+func forwardRest[T any](k *call, items []T, errs []error, ask func(items []T, done func([]error))) {
 	var asked []T
 	var places []int
 	for i, item := range items {

@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// answered fails unless the codes of an answer are these, in their order.
+// answered fails unless the codes of a response are these, in their order.
 func (r *raw) answered(req kmsg.Request, want ...int16) kmsg.Response {
 	r.t.Helper()
 	answer := r.ask(req)
@@ -30,7 +30,7 @@ func wantHeard(t *testing.T, port *memPort, want any) {
 }
 
 // Goal: rules and filters mean to the port what they mean to Kafka, and none reaches subjects or selects more than it says.
-// Method: every version, with items that are refused between those that are not.
+// Method: every version, with items that are rejected between those that are not.
 func TestRuleKeys(t *testing.T) {
 	port := newMemPort()
 	read := access.Rule{
@@ -151,7 +151,7 @@ func TestQuotaFilters(t *testing.T) {
 	}
 }
 
-// Goal: an entry changes its entity and no wider one. Method: entries that are refused beside one that is not.
+// Goal: an entry changes its entity and no wider one. Method: entries that are rejected beside one that is not.
 func TestAlterQuotas(t *testing.T) {
 	port := newMemPort()
 	r := openDoor(t, port).dial()
@@ -176,7 +176,7 @@ func TestAlterQuotas(t *testing.T) {
 	wantHeard(t, port, nil)
 }
 
-// Goal: a refusal of the rules stays one for every key, and a login that ends under a request is not the end of the client.
+// Goal: an ACL denial stays one for every key, and credentials that expire during a request are not fatal to the client.
 // Method: the translation of each such code. ListTransactions leaves out what is denied.
 func TestDenialsSurviveTranslation(t *testing.T) {
 	for key := range known {

@@ -1,9 +1,9 @@
 package kafka
 
-// Clients know some error codes of each key, and take any other for a fault of the broker: the Java consumer
-// throws an IllegalStateException at a Fetch that says LEADER_NOT_AVAILABLE, and librdkafka gives a record
-// up that was refused with THROTTLING_QUOTA_EXCEEDED. So a refusal goes out as the nearest one that they
-// know. The tables follow what the Java client and librdkafka do with the answers of each key.
+// For each API key, clients handle only some error codes, and treat any other as a broker bug: the Java consumer throws an
+// IllegalStateException if a Fetch returns LEADER_NOT_AVAILABLE, and librdkafka fails a record that was rejected with
+// THROTTLING_QUOTA_EXCEEDED. So every error is sent as the nearest code that clients handle. The tables follow what the Java
+// client and librdkafka do with the responses of each API key.
 
 import (
 	"slices"
@@ -11,19 +11,19 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// vocabulary is what the clients of one key know. A refusal that is not among codes, or is known to later
-// versions only, is told as instead says; without a word there as again, where the same request may succeed
-// later, and as never, where it will not.
-type vocabulary struct {
+// knownCodes is the error codes that clients handle for one API key. A code that is not in codes, or that only later versions
+// handle, is replaced by its entry in instead. Without an entry it is replaced by again if the request may succeed later, and by
+// never otherwise.
+type knownCodes struct {
 	codes        []fault.Code
-	later        map[fault.Code]int16 // the first version whose clients know it, where older ones do not
+	later        map[fault.Code]int16 // the first version whose clients handle the code
 	instead      map[fault.Code]fault.Code
 	again, never fault.Code
 }
 
-// vocabularies has the keys whose clients are particular. Those of the others, which administer, hand every
-// code of Kafka's table to who asked, and repeat the request where the table says that it is worth it.
-var vocabularies = map[int16]*vocabulary{
+// knownCodesByKey has the API keys whose clients handle only some codes. For the other keys, the admin APIs, clients pass every code
+// of Kafka's table to the caller, and retry if the table marks it retriable.
+var knownCodesByKey = map[int16]*knownCodes{
 	keyProduce: {
 		codes: []fault.Code{
 			fault.CorruptRecord, fault.UnknownTopicOrPartition, fault.LeaderNotAvailable, fault.NotLeader,
@@ -40,7 +40,7 @@ var vocabularies = map[int16]*vocabulary{
 			fault.StorageError: fault.NotLeader, fault.ProducerFenced: fault.InvalidProducerEpoch,
 			fault.TransactionAbortable: fault.InvalidTransactionState,
 		},
-		// Nothing was written: the same again, without new metadata. Also where a transaction's coordinator is away.
+		// Nothing was written: retry without refreshing metadata. Also used if the transaction coordinator is unavailable.
 		again: fault.NotEnoughReplicas,
 		never: fault.Unknown,
 	},
@@ -69,7 +69,7 @@ var vocabularies = map[int16]*vocabulary{
 			fault.UnknownTopicOrPartition, fault.LeaderNotAvailable, fault.InvalidTopic, fault.UnknownTopicID,
 		},
 		again: fault.LeaderNotAvailable,
-		never: fault.UnknownTopicOrPartition, // a topic that could not be made is none
+		never: fault.UnknownTopicOrPartition, // a topic that could not be created does not exist
 	},
 	keyOffsetForLeaderEpoch: {
 		codes: []fault.Code{
@@ -105,7 +105,7 @@ var vocabularies = map[int16]*vocabulary{
 		},
 		instead: map[fault.Code]fault.Code{
 			fault.ProducerFenced: fault.InvalidProducerEpoch, fault.TransactionAbortable: fault.InvalidTransactionState,
-			// These would end the Java producer, which aborts and goes on at an illegal generation.
+			// These would be fatal to the Java producer, whereas on ILLEGAL_GENERATION it aborts and continues.
 			fault.GroupIDNotFound: fault.IllegalGeneration, fault.RebalanceInProgress: fault.IllegalGeneration,
 		},
 		again: fault.CoordinatorNotAvailable,
@@ -130,7 +130,7 @@ var vocabularies = map[int16]*vocabulary{
 	},
 	keyListTransactions: {
 		codes: []fault.Code{fault.CoordinatorLoadInProgress},
-		again: fault.CoordinatorLoadInProgress, // the Java client gives a member up at any other
+		again: fault.CoordinatorLoadInProgress, // any other code is fatal to a Java group member
 		never: fault.Unknown,
 	},
 
@@ -152,7 +152,7 @@ var vocabularies = map[int16]*vocabulary{
 		codes: []fault.Code{
 			fault.UnknownTopicOrPartition, fault.CoordinatorLoadInProgress, fault.NotCoordinator, fault.InvalidGroupID,
 		},
-		again: fault.NotCoordinator, // COORDINATOR_NOT_AVAILABLE ends the Java consumer here
+		again: fault.NotCoordinator, // COORDINATOR_NOT_AVAILABLE is fatal to the Java consumer here
 		never: fault.Unknown,
 	},
 	keyFindCoordinator: {
@@ -181,7 +181,7 @@ var vocabularies = map[int16]*vocabulary{
 			fault.InconsistentGroupProtocol, fault.InvalidGroupID, fault.UnknownMember, fault.RebalanceInProgress,
 			fault.FencedInstanceID,
 		},
-		// A coordinator that loads does not know of the round under way: the members join again.
+		// A loading coordinator does not know the rebalance in progress, so the group members rejoin.
 		instead: map[fault.Code]fault.Code{fault.CoordinatorLoadInProgress: fault.RebalanceInProgress},
 		again:   fault.CoordinatorNotAvailable,
 		never:   fault.Unknown,
@@ -191,7 +191,7 @@ var vocabularies = map[int16]*vocabulary{
 			fault.CoordinatorNotAvailable, fault.NotCoordinator, fault.IllegalGeneration, fault.InvalidGroupID,
 			fault.UnknownMember, fault.RebalanceInProgress, fault.FencedInstanceID,
 		},
-		// A coordinator that loads has lost nobody yet: the member stays and asks again at its next beat.
+		// A loading coordinator has evicted nobody yet, so the group member stays until its next heartbeat.
 		instead: map[fault.Code]fault.Code{fault.CoordinatorLoadInProgress: fault.None},
 		again:   fault.CoordinatorNotAvailable,
 		never:   fault.Unknown,
@@ -208,7 +208,8 @@ var vocabularies = map[int16]*vocabulary{
 	},
 }
 
-// denials has, for the keys with a vocabulary, the refusals of the rules that Kafka gives. Any other is told as the first.
+// denials has the authorization errors that Kafka returns for each API key in knownCodesByKey. Any other denial is sent as the
+// first of them.
 var denials = map[int16][]fault.Code{
 	keyProduce:              {fault.TopicDenied, fault.TransactionalIDDenied},
 	keyFetch:                {fault.TopicDenied},
@@ -236,9 +237,9 @@ var denials = map[int16][]fault.Code{
 	keyListGroups:           {fault.GroupDenied},
 }
 
-// coordinated is what the clients know of a request that they send to a group's coordinator, and more.
-func coordinated(more ...fault.Code) *vocabulary {
-	return &vocabulary{
+// coordinated returns the codes that clients handle for a request to the group coordinator, plus more.
+func coordinated(more ...fault.Code) *knownCodes {
+	return &knownCodes{
 		codes: append(more, fault.CoordinatorLoadInProgress, fault.CoordinatorNotAvailable, fault.NotCoordinator,
 			fault.InvalidGroupID),
 		again: fault.CoordinatorNotAvailable,
@@ -246,10 +247,10 @@ func coordinated(more ...fault.Code) *vocabulary {
 	}
 }
 
-// transactional is what the clients know of a request that they send to the coordinator of a transactional id, and more.
-// PRODUCER_FENCED and TRANSACTION_ABORTABLE came with the versions that are named.
-func transactional(fenced, abortable int16, more ...fault.Code) *vocabulary {
-	return &vocabulary{
+// transactional returns the codes that clients handle for a request to the transaction coordinator, plus more. fenced and
+// abortable are the versions that introduced PRODUCER_FENCED (KIP-588) and TRANSACTION_ABORTABLE (KIP-890).
+func transactional(fenced, abortable int16, more ...fault.Code) *knownCodes {
+	return &knownCodes{
 		codes: append(more, fault.CoordinatorLoadInProgress, fault.CoordinatorNotAvailable, fault.NotCoordinator,
 			fault.InvalidRequest, fault.InvalidProducerEpoch, fault.InvalidTransactionState, fault.InvalidProducerIDMapping,
 			fault.ConcurrentTransactions, fault.TransactionalIDRefused, fault.ProducerFenced, fault.TransactionAbortable),
@@ -262,16 +263,16 @@ func transactional(fenced, abortable int16, more ...fault.Code) *vocabulary {
 	}
 }
 
-// quotaSince is any code, but THROTTLING_QUOTA_EXCEEDED from a version on.
-func quotaSince(version int16) *vocabulary {
-	return &vocabulary{
+// quotaSince allows every code, but THROTTLING_QUOTA_EXCEEDED only from the given version on (KIP-599).
+func quotaSince(version int16) *knownCodes {
+	return &knownCodes{
 		later: map[fault.Code]int16{fault.ThrottlingQuotaExceeded: version},
 		again: fault.RequestTimedOut,
 	}
 }
 
-// knows reports whether the clients of a version know a code. Without codes they know all.
-func (v *vocabulary) knows(code fault.Code, version int16) bool {
+// knows reports whether the clients of a version handle a code. Without codes, all are allowed.
+func (v *knownCodes) knows(code fault.Code, version int16) bool {
 	for c, since := range v.later {
 		if c.Kafka() == code.Kafka() && version < since {
 			return false
@@ -288,25 +289,25 @@ func (v *vocabulary) knows(code fault.Code, version int16) bool {
 	return false
 }
 
-// told is the refusal that the clients of a key and version are told for a code.
+// told returns the code to send to the clients of an API key and version in place of code.
 func told(key, version int16, code fault.Code) fault.Code {
 	if known := denials[key]; code.Denied() && known != nil {
 		return known[max(slices.Index(known, code), 0)]
 	}
-	v := vocabularies[key]
+	v := knownCodesByKey[key]
 	if code == fault.None || v == nil || v.knows(code, version) {
 		return code
 	}
 	if nearest, ok := v.instead[code]; ok {
 		return nearest
 	}
-	if code.Retryable() || code == fault.AuthenticationFailed { // a login that has just ended: the next connection has a new one
+	if code.Retryable() || code == fault.AuthenticationFailed { // credentials that have just expired: the next connection authenticates again
 		return v.again
 	}
 	return v.never
 }
 
-// code is the error code of a refusal in the answer to k, 0 for nil.
+// code returns the Kafka error code for err in the response to k, or 0 for nil.
 func (k *call) code(err error) int16 {
 	if err == nil {
 		return 0

@@ -195,9 +195,8 @@ func (p *refusingPort) ListTransactions(_ broker.Who, _ time.Time, done func([]b
 	done(nil, p.refusal())
 }
 
-// known lists, by key, the codes that the Java client, librdkafka and franz-go have an answer to, by Kafka's
-// numbers. Beside them all take -1. Keys that are not here are those of administration, whose clients hand every
-// code of Kafka's table on.
+// known lists, by key, the codes that the Java client, librdkafka and franz-go have a handler for, by Kafka's numbers. Beside
+// them all take -1. Keys that are not here are those of administration, whose clients hand every code of Kafka's table on.
 var known = map[int16][]int16{
 	keyProduce: {
 		2, 3, 5, 6, 7, 10, 17, 18, 19, 20, 21, 29, 32, 35, 42, 43, 44, 45, 46, 47, 48, 49, 51, 53, 56, 59, 76, 87, 100, 120,
@@ -269,7 +268,7 @@ func refusable(key, version int16, t [16]byte) kmsg.Request {
 	return req
 }
 
-// codesIn appends every error code of an answer.
+// codesIn appends every error code of a response.
 func codesIn(list []int16, v reflect.Value) []int16 {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -292,7 +291,7 @@ func codesIn(list []int16, v reflect.Value) []int16 {
 	return list
 }
 
-// faultCodes are all codes of refusals.
+// faultCodes are all codes of errors.
 func faultCodes() (list []fault.Code) {
 	for c := fault.Unknown; c == fault.Unknown || c.String() != fault.Unknown.String(); c++ {
 		list = append(list, c)
@@ -300,9 +299,9 @@ func faultCodes() (list []fault.Code) {
 	return list
 }
 
-// Goal: no refusal reaches a client as a code that it takes for a fault of the broker, whatever the key and
-// whatever went wrong. Method: a port that refuses everything with each of our codes in turn, asked with every key
-// in every version; each code in the answers is one of those that clients have an answer to.
+// Goal: no error reaches a client as a code that it takes for a fault of the broker, whatever the key and whatever went wrong.
+// Method: a port that refuses everything with each of our codes in turn, asked with every key in every version; each code in the
+// responses is one of those that clients have a handler for.
 func TestOnlyKnownCodes(t *testing.T) {
 	port := &refusingPort{memPort: newMemPort()}
 	port.autoCreate = true

@@ -1,13 +1,14 @@
 package kafka
 
-// Incremental fetch sessions (KIP-227): the door remembers what a reader has asked for and what it was told, so that requests and
-// answers name only what has changed.
+// Incremental fetch sessions (KIP-227): the gateway remembers which partitions a consumer fetches and what was last returned for
+// them, so that requests and responses list only what has changed.
 //
-// A session belongs to its connection, which has at most one. So nobody else can use or end it, and nothing has to be evicted.
-// A client that comes back on another connection is told FETCH_SESSION_ID_NOT_FOUND and begins anew, as after an eviction.
+// A session belongs to its connection, which has at most one. So no other client can use or close it, and nothing has to be
+// evicted. A client that reconnects gets FETCH_SESSION_ID_NOT_FOUND and starts a new session, as after an eviction.
 //
-// The port is asked for the partitions that are awake. A large session leaves the others in a broker.Rest, so that a request costs
-// what has changed and not what is read. One of each topic is always awake: who may read it is checked with every request.
+// Only the active partitions are passed to the broker. A large session parks its idle partitions in a broker.Rest, so that the
+// cost of a request depends on what has changed, not on the session's size. One partition of each topic always stays active, so
+// that the topic's ACLs are checked on every request.
 
 import (
 	"math"
@@ -20,29 +21,30 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The epochs of a request that names all its partitions.
+// The session epochs of a full fetch request.
 const (
-	epochBegin int32 = 0  // and asks for a session
-	epochFinal int32 = -1 // and asks for none
+	epochBegin int32 = 0  // requests a new session
+	epochFinal int32 = -1 // requests no session
 )
 
 // sessionShare says that one session may have a quarter of Options.SessionBytes.
 const sessionShare = 4
 
-// leastResting is from how many partitions on a session has a Rest. Fewer are looked at in less time than waking one takes.
-const leastResting = 32
+// minPartitionsToPark is the session size from which idle partitions are parked. Checking fewer takes less time than waking one.
+const minPartitionsToPark = 32
 
-// fetchSession is the session of a connection. All of it is the reader's, but for partitions and awake while it is busy.
+// fetchSession is the fetch session of a connection. The reader goroutine owns it, except for partitions and active while it is
+// busy.
 type fetchSession struct {
 	id, epoch int32 // epoch is that of the next request
 	byID      bool  // its topics are named by their ids
 	bytes     int64 // counted against Options.SessionBytes
 	index     map[partitionKey]int
 
-	busy       atomic.Bool // the port has a request of it
+	busy       atomic.Bool // the broker is serving a request of this session
 	partitions []sessionPartition
-	awake      []int        // of partitions, in the order in which they are asked for
-	rest       *broker.Rest // nil: all are awake
+	active     []int        // indexes of the active partitions, in fetch order
+	rest       *broker.Rest // the idle partitions; nil: all are active
 }
 
 type partitionKey struct {
@@ -55,23 +57,23 @@ func keyOf(p *broker.FetchPartition) partitionKey {
 	return partitionKey{p.Topic, p.TopicID, p.Partition}
 }
 
-// cost is what a partition takes in a session and in the request that is under way, in bytes.
+// cost returns the bytes that a partition takes in a session and in the request in flight.
 func (k partitionKey) cost() int64 { return elementBytes + int64(len(k.topic)) }
 
 type sessionPartition struct {
 	asked broker.FetchPartition
 	told  watermarks
-	place *broker.Resting // nil while it is awake
+	place *broker.Resting // nil while it is active
 }
 
-// watermarks are what an answer says of a partition beside its records.
+// watermarks are the offsets that a response reports for a partition besides its records.
 type watermarks struct{ high, stable, start record.Offset }
 
-// untold equals no watermarks of an answer.
-var untold = watermarks{-1, -1, -1}
+// unreported differs from the watermarks of every response.
+var unreported = watermarks{-1, -1, -1}
 
-// beginSession makes the session of a request that names all its partitions. It makes none where there is no room, or where a
-// partition is named twice: the request is answered all the same.
+// beginSession creates a session for a full fetch request. It creates none if there is no room or a partition is listed twice;
+// the request is still served.
 func (c *conn) beginSession(version int16, asked []broker.FetchPartition) *fetchSession {
 	s := &fetchSession{epoch: 1, byID: version >= fetchTopicIDs, index: make(map[partitionKey]int, len(asked))}
 	for s.id == 0 {
@@ -84,13 +86,13 @@ func (c *conn) beginSession(version int16, asked []broker.FetchPartition) *fetch
 	return c.session
 }
 
-// continueSession changes the session as an incremental request says. It returns the error code of a refusal, else 0.
+// continueSession applies an incremental request to the session. It returns a Kafka error code, or 0.
 func (c *conn) continueSession(req *kmsg.FetchRequest, asked []broker.FetchPartition) int16 {
 	s := c.session
 	switch {
 	case s == nil || s.id != req.SessionID:
 		return wireFetchSessionIDNotFound
-	case s.epoch != req.SessionEpoch || s.busy.Load(): // who has not had the last answer cannot know what has changed
+	case s.epoch != req.SessionEpoch || s.busy.Load(): // a client without the last response cannot know what has changed
 		return wireInvalidFetchSessionEpoch
 	case s.byID != (req.Version >= fetchTopicIDs):
 		return wireFetchSessionTopicIDError
@@ -104,14 +106,14 @@ func (c *conn) continueSession(req *kmsg.FetchRequest, asked []broker.FetchParti
 	return 0
 }
 
-// keep counts n more bytes for the session, and reports whether there is room for it.
+// keep charges n more bytes to the session, and reports whether they fit.
 func (c *conn) keep(n int64) bool {
 	c.session.bytes += n
 	all := c.s.sessionBytes.Add(n)
 	return n <= 0 || all <= c.s.o.SessionBytes && c.session.bytes <= c.s.o.SessionBytes/sessionShare
 }
 
-// endSession forgets the session, if there is one. A request of it that is under way is still answered.
+// endSession closes the session, if there is one. A request in flight still gets its response.
 func (c *conn) endSession() {
 	if c.session != nil {
 		c.s.sessionBytes.Add(-c.session.bytes)
@@ -122,7 +124,7 @@ func (c *conn) endSession() {
 	}
 }
 
-// update takes what is asked of partitions now, and returns the cost of those that are new.
+// update adds or updates the requested partitions, and returns the cost of the new ones.
 func (s *fetchSession) update(asked []broker.FetchPartition) (cost int64) {
 	for i := range asked {
 		key := keyOf(&asked[i])
@@ -132,14 +134,15 @@ func (s *fetchSession) update(asked []broker.FetchPartition) (cost int64) {
 			continue
 		}
 		s.index[key] = len(s.partitions)
-		s.awake = append(s.awake, len(s.partitions))
-		s.partitions = append(s.partitions, sessionPartition{asked: asked[i], told: untold})
+		s.active = append(s.active, len(s.partitions))
+		s.partitions = append(s.partitions, sessionPartition{asked: asked[i], told: unreported})
 		cost += key.cost()
 	}
 	return cost
 }
 
-// forget takes partitions out, and returns their cost. The others keep their order, in memory that is no larger than they need.
+// forget removes partitions, and returns their cost. The others keep their order, and are copied so that no excess memory is
+// retained.
 func (s *fetchSession) forget(topics []kmsg.FetchRequestForgottenTopic) (cost int64) {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
@@ -153,41 +156,41 @@ func (s *fetchSession) forget(topics []kmsg.FetchRequestForgottenTopic) (cost in
 	if cost == 0 {
 		return 0
 	}
-	if s.rest != nil { // its places are known by numbers that change now
+	if s.rest != nil { // parked partitions are tagged with indexes that are about to change
 		for i := range s.partitions {
 			s.wake(i)
 		}
 	}
 	index, kept := make(map[partitionKey]int, len(s.index)), make([]sessionPartition, 0, len(s.index))
-	awake := make([]int, 0, len(s.index))
-	for _, i := range s.awake {
+	active := make([]int, 0, len(s.index))
+	for _, i := range s.active {
 		p := &s.partitions[i]
 		if _, stays := s.index[keyOf(&p.asked)]; stays {
 			index[keyOf(&p.asked)] = len(kept)
-			awake, kept = append(awake, len(kept)), append(kept, *p)
+			active, kept = append(active, len(kept)), append(kept, *p)
 		}
 	}
-	s.index, s.partitions, s.awake = index, kept, awake
+	s.index, s.partitions, s.active = index, kept, active
 	return cost
 }
 
 func (s *fetchSession) wake(i int) {
 	if p := &s.partitions[i]; p.place != nil {
 		p.place.Leave()
-		p.place, s.awake = nil, append(s.awake, i)
+		p.place, s.active = nil, append(s.active, i)
 	}
 }
 
-// take makes the session busy until answered, and returns its Rest.
+// take marks the session busy until the response is built, and returns its set of idle partitions.
 func (s *fetchSession) take() *broker.Rest {
 	s.busy.Store(true)
-	if s.rest == nil && len(s.partitions) >= leastResting {
+	if s.rest == nil && len(s.partitions) >= minPartitionsToPark {
 		s.rest = &broker.Rest{}
 	}
 	return s.rest
 }
 
-// ask lists the partitions that the port is asked for.
+// ask returns the partitions to fetch from the broker: the active ones, and idle ones that have changed.
 func (s *fetchSession) ask() []broker.FetchPartition {
 	if s.rest != nil {
 		for _, place := range s.rest.Stirred() {
@@ -196,52 +199,52 @@ func (s *fetchSession) ask() []broker.FetchPartition {
 			}
 		}
 	}
-	list := make([]broker.FetchPartition, len(s.awake))
-	for n, i := range s.awake {
+	list := make([]broker.FetchPartition, len(s.active))
+	for n, i := range s.active {
 		list[n] = s.partitions[i].asked
 	}
 	return list
 }
 
-// answered takes the port's answer to ask, and returns the partitions that have something new to say, with their answers.
+// answered processes the broker's results, and returns the partitions that have changed, with their results.
 //
-// The first partition whose records found no room comes first the next time, and so gets some: else those before it could keep it
-// waiting for ever.
+// The first partition whose records did not fit comes first in the next fetch. Otherwise the partitions before it could starve
+// it.
 func (s *fetchSession) answered(all []broker.FetchedPartition, committed bool) (
 	topics []kmsg.FetchRequestTopic, news []broker.FetchedPartition,
 ) {
 	defer s.busy.Store(false)
-	must(len(all) == len(s.awake), "port answered %d partitions of %d", len(all), len(s.awake))
-	starved, awake := -1, s.awake[:0]
-	for n, i := range s.awake {
+	must(len(all) == len(s.active), "port answered %d partitions of %d", len(all), len(s.active))
+	starved, active := -1, s.active[:0]
+	for n, i := range s.active {
 		a, p := &all[n], &s.partitions[i]
 		now := watermarks{a.HighWatermark, a.LastStable, a.LogStart}
 		if a.Err != nil || a.Diverging != nil || a.Preferred != 0 {
-			now = untold // so that the end of it is told too
+			now = unreported // so that the end of this state is reported too
 		}
 		end := now.high
 		if committed {
 			end = now.stable
 		}
-		if starved < 0 && len(a.Batches) == 0 && now != untold && p.asked.From < end {
-			starved = len(awake)
+		if starved < 0 && len(a.Batches) == 0 && now != unreported && p.asked.From < end {
+			starved = len(active)
 		}
-		if now == untold || now != p.told || len(a.Batches) > 0 {
+		if now == unreported || now != p.told || len(a.Batches) > 0 {
 			topics, news = withPartition(topics, &p.asked), append(news, *a)
 		}
 		if p.told, p.place = now, a.Resting; p.place != nil {
 			p.place.Tag = i
 		} else {
-			awake = append(awake, i)
+			active = append(active, i)
 		}
 	}
-	if s.awake = awake; starved > 0 {
-		s.awake = slices.Concat(awake[starved:], awake[:starved])
+	if s.active = active; starved > 0 {
+		s.active = slices.Concat(active[starved:], active[:starved])
 	}
 	return topics, news
 }
 
-// withPartition appends a partition to its topic where that is the last one, else with its topic.
+// withPartition appends a partition to the last topic if it belongs to that, and otherwise under a new topic.
 func withPartition(topics []kmsg.FetchRequestTopic, p *broker.FetchPartition) []kmsg.FetchRequestTopic {
 	if n := len(topics); n == 0 || topics[n-1].Topic != p.Topic || topics[n-1].TopicID != p.TopicID {
 		topics = append(topics, kmsg.FetchRequestTopic{Topic: p.Topic, TopicID: p.TopicID})

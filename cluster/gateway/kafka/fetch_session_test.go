@@ -47,7 +47,7 @@ func (c *sessionClient) request(named from, forgotten ...int32) *kmsg.FetchReque
 	return req
 }
 
-// next sends the session's next request, and returns the partitions of the answer.
+// next sends the session's next request, and returns the partitions of the response.
 func (c *sessionClient) next(t *testing.T, named from, forgotten ...int32) (all []kmsg.FetchResponseTopicPartition) {
 	t.Helper()
 	resp := c.ask(c.request(named, forgotten...)).(*kmsg.FetchResponse)
@@ -61,7 +61,7 @@ func (c *sessionClient) next(t *testing.T, named from, forgotten ...int32) (all 
 	return all
 }
 
-// wantTold compares an answer with "partition:high watermark", behind which + stands for records and !code for an error.
+// wantTold compares a response with "partition:high watermark", after which + stands for records and !code for an error.
 func wantTold(t *testing.T, what string, got []kmsg.FetchResponseTopicPartition, want ...string) {
 	t.Helper()
 	var told []string
@@ -80,7 +80,7 @@ func wantTold(t *testing.T, what string, got []kmsg.FetchResponseTopicPartition,
 	}
 }
 
-// Goal: requests and answers of a session name only what has changed. Method: a reader's life, in every version.
+// Goal: requests and responses of a session name only what has changed. Method: a reader's life, in every version.
 func TestSessionTellsWhatHasChanged(t *testing.T) {
 	for v := int16(7); v <= 18; v++ {
 		port := newMemPort()
@@ -149,7 +149,7 @@ func TestSessionEpochs(t *testing.T) {
 	}
 }
 
-// Goal: a request of a session waits at partitions that it does not name; one that overtakes it is refused; and it is answered
+// Goal: a request of a session waits at partitions that it does not name; one that overtakes it is rejected; and it is answered
 // also where the session has ended meanwhile. Method: three requests at once, then a record.
 func TestSessionWaits(t *testing.T) {
 	port := newMemPort()
@@ -174,7 +174,7 @@ func TestSessionWaits(t *testing.T) {
 	}
 }
 
-// Goal: every partition gets its turn where an answer has room for one. Method: a reader that never moves on.
+// Goal: every partition gets its turn where a response has room for one. Method: a reader that never moves on.
 func TestSessionStarvesNoPartition(t *testing.T) {
 	port := newMemPort()
 	id := port.topic("t", 4).ID

@@ -36,7 +36,7 @@ func hide(who broker.Who, t broker.TopicRef) broker.TopicRef {
 	return t
 }
 
-// Goal: a guard before the port decides alone who learns of a topic: the door tells nothing that it has not been told.
+// Goal: a guard before the port decides alone who learns of a topic: the listener tells nothing that it has not been told.
 // Method: every request that names topics, by a stranger and by an insider, for a topic that is hidden and for one that
 // is not there; to the stranger both look the same.
 func TestGuardHidesTopics(t *testing.T) {

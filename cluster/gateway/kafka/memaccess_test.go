@@ -25,7 +25,7 @@ func (p *memAccess) hear(intent any) {
 	p.heard = append(p.heard, intent)
 }
 
-// lastHeard takes the newest intent; nil where there was none since the last call.
+// lastHeard takes the newest request; nil where there was none since the last call.
 func (p *memAccess) lastHeard() (intent any) {
 	p.heardMu.Lock()
 	defer p.heardMu.Unlock()

@@ -9,11 +9,11 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// memTransactions agrees to whatever a transaction asks for, and remembers the intents. The zero value is ready.
+// memTransactions agrees to whatever a transaction asks for, and remembers the requests. The zero value is ready.
 type memTransactions struct {
 	tmu     sync.Mutex
 	intents []any
-	known   []broker.DescribedTransaction // set before the door opens
+	known   []broker.DescribedTransaction // set before the listener opens
 }
 
 func (p *memTransactions) note(intent any) {
@@ -22,7 +22,7 @@ func (p *memTransactions) note(intent any) {
 	p.intents = append(p.intents, intent)
 }
 
-// asked returns the intents that came since it was last called.
+// asked returns the requests that came since it was last called.
 func (p *memTransactions) asked() []any {
 	p.tmu.Lock()
 	defer p.tmu.Unlock()

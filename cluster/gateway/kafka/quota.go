@@ -1,10 +1,11 @@
 package kafka
 
-// A client that is over its quota is answered at once, with the time for which nothing more of it is read (KIP-219). Older
-// versions do not know that they are to wait, and would take the silence for a fault: their answer waits instead.
+// Quotas on bytes (KIP-13) and on request time (KIP-124). A client over its quota gets its response at once, with the throttle
+// time during which its connection is not read (KIP-219). Clients of older versions do not know that they must wait, and would
+// treat the silence as a failure, so their response is delayed instead.
 //
-// A Produce is charged by the reader, before the next request is read and also where it has no answer. All others are charged by
-// the writer, when their cost is known. While there is no quota at all, nothing is measured.
+// A Produce is charged by the reader before the next request is read, even if it has no response. All other requests are charged
+// by the writer, when their cost is known. While no quota exists, nothing is measured.
 
 import (
 	"time"
@@ -14,14 +15,15 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
-// meter is what quotas need to know of one request.
+// meter is the quota accounting of one request.
 type meter struct {
 	use   listener.Use  // not charged yet
-	pause time.Duration // that the client is told of
-	until time.Time     // when that is over
+	pause time.Duration // the throttle time reported to the client
+	until time.Time     // when the throttle time ends
 }
 
-// meterFor returns a meter for a request of a key, nil where it counts for no quota. A login never does: it must not be late.
+// meterFor returns a meter for a request with this API key, or nil if no quota applies. SASL requests are exempt, because
+// re-authentication must not be late.
 func (c *conn) meterFor(key int16) *meter {
 	q := c.s.o.Security.Quotas
 	if q == nil || !q.Any() || !c.login.admitted || ofSASL(key) {
@@ -30,7 +32,7 @@ func (c *conn) meterFor(key int16) *meter {
 	return &meter{}
 }
 
-// start returns when work begins that stop adds to the request's. Both are free without a meter.
+// start returns the start time of work that stop adds to the request time. Both cost nothing on a nil meter.
 func (m *meter) start() (began time.Time) {
 	if m != nil {
 		began = time.Now()
@@ -44,14 +46,14 @@ func (m *meter) stop(began time.Time) {
 	}
 }
 
-// spend charges what k has used so far, and returns the pause that is due.
+// spend charges what k has used so far, and returns the throttle time.
 func (k *call) spend() time.Duration {
 	use := k.meter.use
 	k.meter.use = listener.Use{}
 	return k.conn.s.o.Security.Quotas.Charge(k.who, use)
 }
 
-// slowDown has the answer to k tell of a pause, and the reader keep it.
+// slowDown puts a throttle time into the response to k, and makes the reader observe it.
 func (k *call) slowDown(pause time.Duration) {
 	if pause <= 0 {
 		return
@@ -65,7 +67,8 @@ func (k *call) slowDown(pause time.Duration) {
 	}
 }
 
-// hold makes the reader wait until its pause is over; size is that of the frame that has begun. False means that the connection ends.
+// hold blocks the reader until its throttle time is over. size is that of the frame that has begun to arrive. It returns false if
+// the connection is closing.
 func (c *conn) hold(size int) bool {
 	for until := c.held.Load(); until != nil; until = c.held.Load() {
 		if !c.sleep(*until) {
@@ -77,7 +80,7 @@ func (c *conn) hold(size int) bool {
 	return true
 }
 
-// sleep waits until a time; false means that the connection ends before.
+// sleep waits until the given time. It returns false if the connection closes first.
 func (c *conn) sleep(until time.Time) bool {
 	over := time.NewTimer(time.Until(until))
 	defer over.Stop()
@@ -89,7 +92,7 @@ func (c *conn) sleep(until time.Time) bool {
 	}
 }
 
-// throttle charges a call that is about to be answered, and returns the milliseconds that its answer tells.
+// throttle charges a call whose response is about to be written, and returns the response's throttle time in milliseconds.
 func (w *writer) throttle(k *call) int32 {
 	if k.key != keyProduce {
 		k.slowDown(max(k.spend(), k.meter.pause))
@@ -108,13 +111,14 @@ func (w *writer) throttle(k *call) int32 {
 	return int32((k.meter.pause + time.Millisecond - 1) / time.Millisecond)
 }
 
-// overdrawn reports whether the client of a Fetch owes more than one pause pays for. It gets no records then: else one large
-// answer after each pause would take it past any quota.
+// overdrawn reports whether the client of a Fetch is further over its quota than the longest throttle time makes up for. It then
+// gets no records, since one large response after each throttle time would otherwise exceed any quota.
 func (k *call) overdrawn() bool {
 	if k.meter == nil {
 		return false
 	}
-	if k.meter.use.Fetched = 1; k.spend() < listener.MaxPause { // the least use that asks about fetched bytes
+	k.meter.use.Fetched = 1 // the smallest use that checks the fetch quota
+	if k.spend() < listener.MaxPause {
 		return false
 	}
 	k.meter.pause = listener.MaxPause

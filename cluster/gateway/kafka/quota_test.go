@@ -32,7 +32,7 @@ func (q *fixedPause) Charge(_ caller.Who, use listener.Use) time.Duration {
 	return q.pause
 }
 
-// withPause runs a test in fake time, against a door whose quotas ask for one pause, and which has the topic "t".
+// withPause runs a test in fake time, against a listener whose quotas ask for one pause, and which has the topic "t".
 func withPause(t *testing.T, pause time.Duration, test func(t *testing.T, dial func() *raw, port *memPort, q *fixedPause)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -47,7 +47,7 @@ func withPause(t *testing.T, pause time.Duration, test func(t *testing.T, dial f
 	})
 }
 
-// Goal: every answer that has the field tells the pause, at once where its version knows KIP-219 and after the pause where not;
+// Goal: every response that has the field tells the pause, at once where its version knows KIP-219 and after the pause where not;
 // the next request waits in both. Method: every key and version, then a request whose answer is never late.
 func TestThrottleEveryKey(t *testing.T) {
 	withPause(t, time.Second, func(t *testing.T, dial func() *raw, port *memPort, _ *fixedPause) {
@@ -71,8 +71,8 @@ func TestThrottleEveryKey(t *testing.T) {
 	})
 }
 
-// Goal: bytes are charged, and a producer that waits for no answer is held too. Method: three requests with acks 0 in one write,
-// then a Fetch; the last ones are held when the door closes.
+// Goal: bytes are charged, and a producer that waits for no response is held too. Method: three requests with acks 0 in one
+// write, then a Fetch; the last ones are held when the listener closes.
 func TestThrottleWithoutAnswers(t *testing.T) {
 	withPause(t, time.Second, func(t *testing.T, dial func() *raw, port *memPort, q *fixedPause) {
 		batch := testBatch("v", 1)

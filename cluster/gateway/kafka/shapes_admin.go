@@ -1,6 +1,6 @@
 package kafka
 
-// The shapes of requests by which tools administer a cluster.
+// The wire layouts of the admin requests.
 
 var electLeadersShape = shape{fields: []field{
 	number8.since(1), // kind of election

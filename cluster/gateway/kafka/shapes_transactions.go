@@ -1,6 +1,6 @@
 package kafka
 
-// The shapes of the requests of transactions.
+// The wire layouts of the transaction requests.
 
 var addPartitionsToTxnShape = shape{fields: []field{
 	text(),   // transactional id

@@ -18,7 +18,7 @@ import (
 
 var payer = broker.Transactor{ID: "pay", Producer: 7, Epoch: 2}
 
-// transactingPort has, in every partition, two aborted transactions and an open one, which is about to move the position of
+// transactingPort has, in every partition, two aborted transactions and an open one, which is about to move the offset of
 // partition 1.
 type transactingPort struct{ *memPort }
 
@@ -44,14 +44,14 @@ func (p transactingPort) CommitGroup(c broker.CommitGroup, done func([]error)) {
 	done(errs)
 }
 
-// transacting opens a door to a transactingPort with the topic "t" of two partitions.
+// transacting opens a listener to a transactingPort with the topic "t" of two partitions.
 func transacting(t *testing.T) (*memPort, record.TopicID, *raw) {
 	port := newMemPort()
 	id := port.topic("t", 2).ID
 	return port, id, openDoorOn(t, transactingPort{port}).dial()
 }
 
-// theOne returns the one intent that the port got.
+// theOne returns the one request that the port got.
 func theOne[T any](t *testing.T, port *memPort) T {
 	t.Helper()
 	asked := port.asked()
@@ -161,8 +161,8 @@ func TestAddPartitionsAllOrNone(t *testing.T) {
 	}
 }
 
-// Goal: positions reach the port with their transaction and member, and each answer finds its partition. Method: every
-// version; in front of the topic stand two that are not known by id, and the port refuses the last position.
+// Goal: offsets reach the port with their transaction and member, and each response finds its partition. Method: every version;
+// in front of the topic stand two that are not known by id, and the port refuses the last offset.
 func TestTxnOffsetCommit(t *testing.T) {
 	port, id, r := transacting(t)
 	for v := range apis[keyTxnOffsetCommit].max + 1 {
@@ -194,8 +194,8 @@ func TestTxnOffsetCommit(t *testing.T) {
 	}
 }
 
-// Goal: a reader of committed records is told what to leave out and where to stop. Method: every version of Fetch at both
-// levels; the answer, which is encoded by hand, must be kmsg's.
+// Goal: a reader of committed records is told what to leave out and where to stop. Method: every version of Fetch at both levels;
+// the response, which is encoded by hand, must be kmsg's.
 func TestFetchListsAborted(t *testing.T) {
 	_, id, r := transacting(t)
 	for v := apis[keyFetch].min; v <= apis[keyFetch].max; v++ {
@@ -213,8 +213,8 @@ func TestFetchListsAborted(t *testing.T) {
 	}
 }
 
-// Goal: who asks for stable positions gets none that a transaction is about to move. Method: both forms of the request, with
-// and without asking for it.
+// Goal: who asks for stable offsets gets none that a transaction is about to move. Method: both forms of the request, with and
+// without asking for it.
 func TestOffsetFetchStable(t *testing.T) {
 	_, _, r := transacting(t)
 	req := &kmsg.OffsetFetchRequest{Version: 7, Group: "g", Groups: []kmsg.OffsetFetchRequestGroup{{Group: "g"}}}
@@ -243,7 +243,8 @@ func TestMarkersOnlyAbort(t *testing.T) {
 	}
 }
 
-// knowingThree opens a door to a port that knows three transactional ids; the transaction of the second is too young for any duration.
+// knowingThree opens a listener to a port that knows three transactional ids; the transaction of the second is too young for any
+// duration.
 func knowingThree(t *testing.T) *raw {
 	port := newMemPort()
 	port.known = []broker.DescribedTransaction{
@@ -273,7 +274,7 @@ func TestDescribeTransactions(t *testing.T) {
 	}
 }
 
-// Goal: each filter chooses as Kafka's does, and a pattern that is none or dear is refused. Method: three ids.
+// Goal: each filter chooses as Kafka's does, and a pattern that is none or dear is rejected. Method: three ids.
 func TestListTransactionsFilters(t *testing.T) {
 	r := knowingThree(t)
 	for _, tt := range []struct {
@@ -310,7 +311,7 @@ func TestListTransactionsFilters(t *testing.T) {
 	}
 }
 
-// Goal: a pattern that is too dear is refused before it has cost anything, and those at the bound are taken. Method: short ones
+// Goal: a pattern that is too dear is rejected before it has cost anything, and those at the bound are taken. Method: short ones
 // that stand for up to a million instructions; what is allocated is counted.
 func TestDearPatternIsNotCompiled(t *testing.T) {
 	long := strings.Repeat("a", 980)
@@ -333,7 +334,7 @@ func TestDearPatternIsNotCompiled(t *testing.T) {
 	}
 }
 
-// Goal: a refusal of a transaction has the code that Kafka sends in that version. Method: a port that refuses, asked in the
+// Goal: an error of a transaction has the code that Kafka sends in that version. Method: a port that refuses, asked in the
 // version that brought a code and in the one before.
 func TestTransactionCodesByVersion(t *testing.T) {
 	port := &refusingPort{memPort: newMemPort()}

@@ -129,7 +129,7 @@ func (r *raw) writesAs(port *memPort, user string) {
 	}
 }
 
-// withLogins runs a test in fake time, against a door that asks for a login and has the topic "t".
+// withLogins runs a test in fake time, against a listener that requires authentication and has the topic "t".
 func withLogins(t *testing.T, o Options, test func(t *testing.T, dial func() *raw, port *memPort, logins *wordLogins)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -204,7 +204,7 @@ func TestLoginRefused(t *testing.T) {
 }
 
 // Goal: before its login a connection gets nothing, and costs little and not for long. Method: every other key, a large frame,
-// many tags, many requests and silence, at a member that has no credit left, where a login must succeed all the same.
+// many tags, many requests and silence, at a node that has no credit left, where a login must succeed all the same.
 func TestBeforeLogin(t *testing.T) {
 	member := budget.New(1 << 20)
 	member.Force(1 << 20)
@@ -233,7 +233,7 @@ func TestBeforeLogin(t *testing.T) {
 		}
 		tagged.send(req)
 		ends(tagged, listener.Unreadable)
-		for range maxLoginRequests {
+		for range maxAuthRequests {
 			talker.ask(&kmsg.ApiVersionsRequest{})
 		}
 		talker.send(&kmsg.ApiVersionsRequest{})
@@ -256,7 +256,7 @@ func TestLoginEnds(t *testing.T) {
 	withLogins(t, Options{}, func(t *testing.T, dial func() *raw, port *memPort, logins *wordLogins) {
 		logins.lasts = time.Minute
 		r := dial()
-		for range 2 * maxLoginRequests {
+		for range 2 * maxAuthRequests {
 			if a := r.logIn("ann"); a.SessionLifetimeMillis != 60_000 {
 				t.Fatalf("%+v", a)
 			}
@@ -264,11 +264,11 @@ func TestLoginEnds(t *testing.T) {
 			r.writesAs(port, "ann")
 		}
 		began := time.Now()
-		poll := fetchRequest(12, "t", [16]byte{}, 2*maxLoginRequests)
+		poll := fetchRequest(12, "t", [16]byte{}, 2*maxAuthRequests)
 		poll.MaxWaitMillis = 3_600_000
 		r.send(poll)
-		_, _ = io.Copy(io.Discard, r.r) // the poll is given up, and its empty answer may get out before the end
-		if r.closed(); time.Since(began) < 10*time.Second || time.Since(began) > 10*time.Second+checkLoginsEvery {
+		_, _ = io.Copy(io.Discard, r.r) // the poll is given up, and its empty response may get out before the end
+		if r.closed(); time.Since(began) < 10*time.Second || time.Since(began) > 10*time.Second+authCheckInterval {
 			t.Errorf("a long poll was ended after %v", time.Since(began))
 		}
 		synctest.Wait()
@@ -282,7 +282,8 @@ func TestLoginEnds(t *testing.T) {
 	})
 }
 
-// Goal: a full door refuses so that the client comes again, and a door that closes waits for no login. Method: room for one.
+// Goal: a full listener refuses so that the client comes again, and a listener that closes waits for no login. Method: room for
+// one.
 func TestLoginAtFullDoor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logins := &wordLogins{}
@@ -300,7 +301,7 @@ func TestLoginAtFullDoor(t *testing.T) {
 	})
 }
 
-// testTLS makes the configuration of a door, and those of clients with a certificate of a name, or without one.
+// testTLS makes the configuration of a listener, and those of clients with a certificate of a name, or without one.
 func testTLS(t *testing.T) (server *tls.Config, client func(name string) *tls.Config) {
 	t.Helper()
 	ca, err := certs.NewAuthority("test")
@@ -367,7 +368,7 @@ func TestLoginByCertificate(t *testing.T) {
 }
 
 // Goal: batches pass TLS unchanged, and small ones do not cost a record each. Method: 200 small batches and a large one in one
-// answer; a record adds 22 bytes to what the socket carries.
+// response; a record adds 22 bytes to what the socket carries.
 func TestTLSJoinsPieces(t *testing.T) {
 	server, client := testTLS(t)
 	port := newMemPort()
@@ -389,12 +390,12 @@ func TestTLSJoinsPieces(t *testing.T) {
 }
 
 // Goal: who cannot log in as they try it is told why, before they send a password. Method: the requests that clients begin with,
-// without TLS at a door with it, and at a door that asks nobody.
+// without TLS at a listener with it, and at a listener without authentication.
 func TestMistakenClientsAreTold(t *testing.T) {
 	server, _ := testTLS(t)
 	logins := &wordLogins{}
 	secure := openDoor(t, newMemPort(), func(o *Options) { o.Security = logins.entrance(server) })
-	for d, want := range map[*door]string{secure: "speaks TLS only", openDoor(t, newMemPort()): "asks for no login"} {
+	for d, want := range map[*door]string{secure: "speaks TLS only", openDoor(t, newMemPort()): "requires no authentication"} {
 		r := d.dial()
 		r.ask(&kmsg.ApiVersionsRequest{})
 		if h := r.handshake(1, "PLAIN"); h.ErrorCode != 33 || !strings.Contains(h.SupportedMechanisms[0], want) {
