@@ -13,18 +13,18 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// A socket that is closed while bytes arrive is reset, and its client may lose what was written last. So it is read on: until
-// the client closes it or is silent for lingerSilence, and for lingerMost in all.
+// Closing a socket while bytes still arrive resets it, and the client may lose what was written last. So the socket is drained
+// first: until the client closes it or is silent for lingerSilence, and for at most maxLinger.
 const (
 	lingerSilence = 100 * time.Millisecond
-	lingerMost    = time.Second
+	maxLinger     = time.Second
 )
 
-// Why connections are ended without an -ERR. Clients take one that they do not know for final, and would not come back.
+// Reasons for closing a connection without an -ERR. Clients treat an unknown -ERR as fatal, and would not reconnect.
 var (
-	errPending       = errors.New("slow consumer: too much waits for it")
-	errMemberPending = errors.New("slow consumer: too much waits for all connections, and most for this one")
-	errNotReading    = errors.New("slow consumer: it takes nothing of what waits for it")
+	errPending       = errors.New("slow consumer: too much output is pending for it")
+	errMemberPending = errors.New("slow consumer: too much output is pending for all connections, and most for this one")
+	errNotReading    = errors.New("slow consumer: it reads none of its pending output")
 	errUnfinished    = errors.New("a message has begun and does not arrive")
 )
 
@@ -32,13 +32,13 @@ var (
 type conn struct {
 	s      *server
 	socket net.Conn // for deadlines, and to close it
-	nc     net.Conn // for its reader and its writer: TLS, where the door has that
+	nc     net.Conn // used by the reader and the writer; TLS if the listener has it
 	id     uint64
 	remote string
 	out    output
 
-	takesInfo atomic.Bool          // at any time
-	user      atomic.Pointer[user] // nil without a login
+	takesInfo atomic.Bool          // the client accepts asynchronous INFO
+	user      atomic.Pointer[user] // nil without authentication
 
 	once  sync.Once
 	gone  chan struct{} // closed when nothing more is to be read; cause and why are set then
@@ -55,15 +55,15 @@ func newConn(s *server, nc net.Conn, id uint64) *conn {
 	return c
 }
 
-// run is the life of the connection, on the goroutine of its reader.
+// run serves the connection until it ends, on its reader goroutine.
 func (c *conn) run(tooMany bool) Cause {
-	var in *entry
+	var in *authResult
 	if c.s.o.Security.Enabled() {
 		in = c.enter()
 	} else {
 		c.sayInfo(c.s.addresses(false))
 	}
-	entered := !c.ended() // the entrance tells of the others, and not of each
+	entered := !c.ended() // the listener reports failed authentications, in aggregate
 	var writer sync.WaitGroup
 	writer.Go(c.out.write)
 	if tooMany {
@@ -81,7 +81,7 @@ func (c *conn) run(tooMany bool) Cause {
 		c.out.refuse(refusal)
 	}
 	c.out.finish()
-	// A client that takes a byte now and then must not keep its place for ever.
+	// A client that reads a byte now and then must not hold its connection slot forever.
 	late := time.AfterFunc(max(c.s.o.WriteTimeout, c.s.o.DrainTimeout), func() { c.kill(CauseSlow, errNotReading) })
 	writer.Wait()
 	late.Stop()
@@ -101,7 +101,7 @@ func (c *conn) linger() {
 		return
 	}
 	waste := make([]byte, smallBytes)
-	for until := time.Now().Add(lingerMost); time.Now().Before(until); {
+	for until := time.Now().Add(maxLinger); time.Now().Before(until); {
 		_ = c.nc.SetReadDeadline(time.Now().Add(lingerSilence))
 		if _, err := c.nc.Read(waste); err != nil {
 			return
@@ -109,7 +109,8 @@ func (c *conn) linger() {
 	}
 }
 
-// end has nothing more read; what waits is still written. The first cause counts. why is logged, and told if it is a refusal.
+// end stops reading; pending output is still written. The first cause wins. why is logged, and sent as -ERR if it is a protocol
+// error.
 func (c *conn) end(cause Cause, why error) {
 	c.once.Do(func() {
 		c.cause, c.why = cause, why
@@ -118,7 +119,7 @@ func (c *conn) end(cause Cause, why error) {
 	})
 }
 
-// kill is end, and nothing more is written either.
+// kill is like end, but also discards pending output.
 func (c *conn) kill(cause Cause, why error) {
 	c.end(cause, why)
 	c.out.abandon()
@@ -137,7 +138,7 @@ func (c *conn) ended() bool {
 func (c *conn) sayInfo(addresses []string) {
 	info := c.s.info
 	info.ClientID, info.ConnectURLs = c.id, addresses
-	info.ClientIP, _, _ = net.SplitHostPort(c.remote) // empty where it has none
+	info.ClientIP, _, _ = net.SplitHostPort(c.remote) // empty if it has none
 	c.out.say(string(nats.AppendInfo(nil, &info)))
 	c.out.Wake()
 }
@@ -146,7 +147,7 @@ func (c *conn) sayInfo(addresses []string) {
 type client struct {
 	sender router.Sender
 	who    caller.Who
-	own    *router.Circle // nil without a login
+	own    *router.Scope // nil without authentication
 	gone   <-chan struct{}
 }
 

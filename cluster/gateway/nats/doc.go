@@ -1,22 +1,23 @@
-// Package nats is the door of the NATS client protocol: it owns connections, and what they may cost.
+// Package nats is the gateway for the NATS client protocol. It owns the connections and bounds their resources.
 //
-//	socket → reader → nats.Parse → router → the output of each who listens → its writer → socket
-//	                             ↘ Service, which answers through the router
+//	socket → reader → nats.Parse → router → the output of each subscriber → its writer → socket
+//	                             ↘ Service, which responds through the router
 //
-// A connection has a reader and a writer. All that one read has brought is routed and offered to the service; then each
-// writer that got something is woken once. An idle connection holds one small buffer, and is woken for a ping every two
-// minutes. TLS and the login come before both, after an INFO that tells little. Rules decide about plain subjects; what the
-// service takes is for it to decide.
+// A connection has a reader and a writer goroutine. Everything that one socket read returns is routed and offered to the service;
+// then each writer with new output is woken once. An idle connection holds one small buffer, and wakes for a ping every two
+// minutes. TLS and authentication come before both goroutines, after a minimal INFO. ACLs decide access to core NATS subjects;
+// the service authorizes what it handles.
 //
 // Invariants:
-//   - Nobody waits for a client that does not read. It is ended when too much waits for it, when it takes nothing for a
-//     while, or when too much waits for all and most of it for this one.
-//   - What cannot be read costs its connection, and an -ERR says why before that closes.
-//   - A publish to what is no literal subject reaches subscriptions as at nats-server, and no stream.
-//   - When the door closes nothing more is read, then the service ends, then what waits is written.
+//   - Nothing waits for a client that does not read. Such a slow consumer is disconnected when too much output is pending for it,
+//     when it reads nothing for a while, or when too much is pending for all connections and most of it for this one.
+//   - Malformed input closes its connection, after an -ERR with the reason.
+//   - A publish to a subject that is not literal reaches subscriptions as in nats-server, but no stream.
+//   - When the listener closes, reading stops, then the service ends, then pending output is written.
 //   - Nothing of a CONNECT is logged.
-//   - At a door with logins nothing but one CONNECT is read before the login, and a connection ends with its login.
-//   - An answer to a connection with a login reaches that connection alone, whatever its reply subject is.
+//   - On a listener with authentication, only one CONNECT is read before authentication, and a connection is closed when its
+//     credentials stop being valid.
+//   - A response to an authenticated connection reaches only that connection, whatever its reply subject is.
 //
-// It must not know who listens, or what a request of JetStream means.
+// The package must not know the subscriptions, or what a JetStream request means.
 package nats

@@ -6,15 +6,15 @@ import (
 )
 
 const (
-	// smallBytes is the buffer that a connection begins with, and comes back to.
+	// smallBytes is the size of a connection's initial buffer, to which it shrinks again.
 	smallBytes = 2 << 10
-	// ownBytes is the largest buffer that is not taken from the member's budget: every line fits, and most messages.
+	// ownBytes is the largest buffer that is not charged to the node's budget: every line fits, and most messages.
 	ownBytes = 8 << 10
-	// batchBytes is the most that a buffer grows to only because more has arrived.
+	// batchBytes is the largest size to which a buffer grows just to read more at a time.
 	batchBytes = 512 << 10
 )
 
-// input is the buffer that a connection is read into. What has been read and not parsed is at its front.
+// input is a connection's read buffer. Bytes that are read but not yet parsed are at its front.
 type input struct {
 	budget *budget.Bytes
 	buffer []byte
@@ -22,7 +22,7 @@ type input struct {
 	peak   int // the most that was used since the last trim
 }
 
-// charge is what a buffer takes from the budget.
+// charge returns what a buffer of this size costs the budget.
 func charge(size int) int64 {
 	if size <= ownBytes {
 		return 0
@@ -30,21 +30,22 @@ func charge(size int) int64 {
 	return int64(size)
 }
 
-// charged reports whether the buffer is one that others may wait for.
+// charged reports whether the buffer holds budget that other connections may be waiting for.
 func (in *input) charged() bool { return charge(len(in.buffer)) > 0 }
 
-// free is where the next read goes.
+// free returns the space for the next read.
 func (in *input) free() []byte { return in.buffer[in.filled:] }
 
-// add notes a read, and returns all that waits to be parsed.
+// add records a read of n bytes, and returns all unparsed bytes.
 func (in *input) add(n int) []byte {
 	in.filled += n
 	in.peak = max(in.peak, in.filled)
 	return in.buffer[:in.filled]
 }
 
-// keep drops what was parsed, and makes room for the next read; the operation that rest begins has need bytes at least. Memory
-// is taken for bytes that have come, not for those that were announced. It is false if stop was closed while it waited for some.
+// keep drops the parsed bytes and makes room for the next read. The operation at the start of rest has at least need bytes.
+// Memory is reserved for bytes that have arrived, not for those that were only announced. keep returns false if stop was closed
+// while it waited for memory.
 func (in *input) keep(rest []byte, need int, stop <-chan struct{}) bool {
 	full := in.filled == len(in.buffer)
 	if len(rest) < in.filled {
@@ -60,7 +61,7 @@ func (in *input) keep(rest []byte, need int, stop <-chan struct{}) bool {
 			in.budget.Give(charge(size))
 		}
 	case full && size < batchBytes:
-		// Batches are worth some memory, but no waiting, and not what others need.
+		// Larger reads are worth some memory, but not waiting for it, nor memory that others need.
 		larger := min(4*size, batchBytes)
 		if in.budget.Used()+charge(larger) <= in.budget.Limit()/4 {
 			in.budget.Force(charge(larger) - charge(size))
@@ -70,8 +71,8 @@ func (in *input) keep(rest []byte, need int, stop <-chan struct{}) bool {
 	return true
 }
 
-// grow makes room for an operation that is larger than the buffer. What it holds is given back first: those who wait for more
-// would otherwise wait for each other.
+// grow makes room for an operation that is larger than the buffer. It releases its budget first, since connections that wait for
+// more would otherwise deadlock.
 func (in *input) grow(need int, stop <-chan struct{}) bool {
 	size := ownBytes
 	for size < need {
@@ -91,7 +92,7 @@ func (in *input) grow(need int, stop <-chan struct{}) bool {
 	return true
 }
 
-// trim makes the buffer smaller where little of it has been used since the last call.
+// trim shrinks the buffer if little of it has been used since the last call.
 func (in *input) trim() {
 	before, size := len(in.buffer), smallBytes
 	for size <= in.peak {

@@ -94,7 +94,7 @@ func TestCrowded(t *testing.T) {
 	})
 }
 
-// Goal: connections and subscriptions beyond their limits are refused in the words that clients know, and others go on.
+// Goal: connections and subscriptions beyond their limits are rejected in the words that clients know, and others go on.
 // Method: small limits.
 func TestFloods(t *testing.T) {
 	r := router.New(router.Options{ConnectionSubscriptions: 100})
@@ -113,8 +113,8 @@ func TestFloods(t *testing.T) {
 	})
 }
 
-// Goal: large messages take turns at the member's memory while small ones pass; one that is only announced takes none, and one
-// that stops halfway gives it up; buffers shrink when they are not used. Method: a budget with room for one, in fake time.
+// Goal: large messages take turns at the node's memory while small ones pass; one that is only announced takes none, and one that
+// stops halfway gives it up; buffers shrink when they are not used. Method: a budget with room for one, in fake time.
 func TestMemoryOfReaders(t *testing.T) {
 	inBubble(t, Options{MemberBytes: budget.New(3 << 19)}, func(t *testing.T, d *door) {
 		d.connect(terse + "PUB a 1048576|")

@@ -6,16 +6,16 @@ type Cause string
 // The causes.
 const (
 	CauseClient    Cause = "client"    // the client closed it
-	CauseDrain     Cause = "drain"     // the door closes
-	CauseMalformed Cause = "malformed" // it sent what cannot be read, or is too large
-	CauseTimeout   Cause = "timeout"   // it said no CONNECT, answered no PING, or did not finish a message
-	CauseSlow      Cause = "slow"      // it did not take its messages
+	CauseDrain     Cause = "drain"     // the listener is closing
+	CauseMalformed Cause = "malformed" // it sent malformed or oversized input
+	CauseTimeout   Cause = "timeout"   // it sent no CONNECT, answered no PING, or did not finish a message
+	CauseSlow      Cause = "slow"      // it did not read its messages
 	CausePanic     Cause = "panic"     // the service panicked
-	CauseLimit     Cause = "limit"     // it was one too many
-	CauseLogin     Cause = "login"     // TLS or its login has failed, or the login is over
+	CauseLimit     Cause = "limit"     // it exceeded the connection limit
+	CauseLogin     Cause = "login"     // TLS or authentication failed, or its credentials are no longer valid
 )
 
-// Observer is told what a door does. Its calls come from many goroutines and must not block.
+// Observer receives the gateway's events. Its methods are called from many goroutines and must not block.
 type Observer interface {
 	// Opened is called for each connection, Closed once when it has ended.
 	Opened()
@@ -25,10 +25,10 @@ type Observer interface {
 	Sent(messages, bytes int)
 }
 
-// nobody is the Observer of a door that has none.
-type nobody struct{}
+// noopObserver is the default Observer, which does nothing.
+type noopObserver struct{}
 
-func (nobody) Opened()           {}
-func (nobody) Closed(Cause)      {}
-func (nobody) Received(int, int) {}
-func (nobody) Sent(int, int)     {}
+func (noopObserver) Opened()           {}
+func (noopObserver) Closed(Cause)      {}
+func (noopObserver) Received(int, int) {}
+func (noopObserver) Sent(int, int)     {}

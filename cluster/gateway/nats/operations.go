@@ -12,21 +12,22 @@ import (
 )
 
 const (
-	// reservedReply begins the subjects on which a client must not have answers sent: they would be requests of the server.
+	// reservedReply is the prefix of subjects that must not be reply subjects, since a reply would then be a request to the
+	// server.
 	reservedReply = "$JS."
-	// requestPrefix begins the subjects that may end in a filter, as that which makes a consumer does.
+	// requestPrefix is the prefix of subjects that may end in a filter, like the one that creates a consumer.
 	requestPrefix = "$JS.API."
 
 	statusNoResponders = 503
 	maxNameBytes       = 255
 )
 
-// do carries out the operation that was parsed. An error ends the connection.
+// do executes the parsed operation. An error closes the connection.
 func (r *reader) do() error {
 	op := &r.op
 	switch op.Verb {
 	case nats.VerbConnect:
-		if r.user != nil { // it would believe that it is somebody else now
+		if r.user != nil { // the client would believe that it had changed its identity
 			return nats.ErrAuthorization
 		}
 		options, err := nats.ParseConnect(op.Options)
@@ -34,7 +35,7 @@ func (r *reader) do() error {
 			return err
 		}
 		r.connect(options)
-		r.agree()
+		r.sendOK()
 		return nil
 	case nats.VerbPing:
 		r.pong()
@@ -42,7 +43,7 @@ func (r *reader) do() error {
 	case nats.VerbPong:
 		return nil
 	}
-	if !r.connected { // as at nats-server, somebody who types may leave it out
+	if !r.connected { // as in nats-server, a person who types the protocol may omit CONNECT
 		r.connect(r.options)
 	}
 	switch op.Verb {
@@ -52,7 +53,7 @@ func (r *reader) do() error {
 		r.subscribe(op)
 	default:
 		r.route.Unsubscribe(op.ID, op.After)
-		r.agree()
+		r.sendOK()
 	}
 	return nil
 }
@@ -77,13 +78,13 @@ func (r *reader) connect(options nats.Connect) {
 	}
 }
 
-// pong answers a PING, by which clients learn that all before it has been passed on.
+// pong responds to a PING, which tells the client that everything before it has been processed.
 func (r *reader) pong() {
 	r.flush()
 	r.say(nats.Pong)
 	if r.connected && !r.greeted {
-		// Clients take nothing but the PONG while they connect, so they may have missed a member that came meanwhile. And
-		// the INFO before a login tells little.
+		// While they connect, clients ignore everything but the PONG, so they may have missed a node that joined meanwhile. Also,
+		// the INFO before authentication is minimal.
 		r.greeted = true
 		r.c.takesInfo.Store(r.options.Protocol > 0)
 		if addresses := r.c.s.addresses(false); r.options.Protocol > 0 && (len(addresses) > 0 || r.c.s.o.Security.Enabled()) {
@@ -103,7 +104,7 @@ func (r *reader) subscribe(op *nats.Operation) {
 		r.refuse(refusal)
 		return
 	}
-	r.agree()
+	r.sendOK()
 }
 
 func (r *reader) publish(m *nats.Message) error {
@@ -120,13 +121,13 @@ func (r *reader) publish(m *nats.Message) error {
 		r.refuse(nats.ReservedReply(m.Reply))
 		return nil
 	}
-	r.agree()
+	r.sendOK()
 	subject, reply := m.Subject, m.Reply
 	var heard, taken bool
 	if r.user == nil {
 		heard = r.route.Publish(m, r.options.Echo)
 		taken = r.session != nil && r.session.Publish(m)
-	} else { // the service first, which keeps subscribers from answering in its name
+	} else { // the service goes first, so that it can stop subscribers from replying in its name
 		taken = r.session != nil && r.session.Publish(m)
 		heard = r.user.publish(m, r.options.Echo)
 	}
@@ -143,8 +144,8 @@ func (r *reader) publish(m *nats.Message) error {
 	return nil
 }
 
-// agree says +OK to a client that has asked for it.
-func (r *reader) agree() {
+// sendOK sends +OK to a client in verbose mode.
+func (r *reader) sendOK() {
 	if r.options.Verbose {
 		r.say(nats.OK)
 	}

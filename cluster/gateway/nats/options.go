@@ -26,41 +26,42 @@ const (
 	DefaultDrainTimeout       = 10 * time.Second
 )
 
-// Options says how a door behaves. The zero value is useful: every zero field means its default.
+// Options configures the gateway. The zero value is useful: every zero field means its default.
 type Options struct {
-	// Logger takes the door's log lines; nil drops them.
+	// Logger receives the gateway's log lines; nil drops them.
 	Logger *slog.Logger
-	// Name and Cluster are what clients are told of the member, and of the cluster that it is part of.
+	// Name and Cluster are the names of the node and of its cluster in INFO.
 	Name, Cluster string
-	// Advertised is the "host:port" at which clients of other members may find this door; empty keeps it from them.
+	// Advertised is the "host:port" of this listener that other nodes advertise to their clients; empty advertises none.
 	Advertised string
-	// Security is what clients are asked; the zero value asks nothing.
+	// Security is the TLS and authentication that clients need; the zero value requires neither.
 	Security listener.Security
-	// Rules decides who may publish and subscribe. A door with logins must have them, and no other asks them.
+	// Rules is the authorizer for publishing and subscribing. It is required on a listener with authentication, and unused
+	// otherwise.
 	Rules Rules
-	// Router knows who listens, and stays the caller's to close; nil means one of the door's own.
+	// Router holds the subscriptions. The caller closes it; nil means that the gateway creates its own.
 	Router *router.Router
-	// Service makes what sees all that clients publish; nil means plain subjects only.
+	// Service creates the service that sees everything that clients publish; nil means core NATS only.
 	Service func(router.Sender) router.Service
-	// APILevel is the level of the JetStream API that Service has, as clients are told.
+	// APILevel is the JetStream API level of Service, as advertised to clients.
 	APILevel int
-	// MaxConnections is the number of connections at one time; further ones are refused.
+	// MaxConnections is the number of connections at one time; further ones are rejected.
 	MaxConnections int
-	// PendingBytes is what may wait to be written to one connection, MemberPendingBytes to all of them.
+	// PendingBytes limits the pending output of one connection, and MemberPendingBytes that of all connections.
 	PendingBytes, MemberPendingBytes int64
-	// MemberBytes bounds the buffers that connections read into, but for a small one each. The member's doors share it.
+	// MemberBytes bounds the read buffers of all connections, beyond a small one each. The node's gateways share it.
 	MemberBytes *budget.Bytes
-	// ConnectTimeout is how long a new connection may take to say CONNECT.
+	// ConnectTimeout is how long a new connection may take to send CONNECT.
 	ConnectTimeout time.Duration
-	// PingInterval is the silence after which a client is asked whether it is there. It is ended if it ignores that twice.
+	// PingInterval is the idle time after which a client is sent a PING. A client that ignores two is disconnected.
 	PingInterval time.Duration
-	// WriteTimeout is how long a client may take nothing of what waits for it.
+	// WriteTimeout is how long a client may read none of its pending output.
 	WriteTimeout time.Duration
 	// MessageTimeout is how long a message that has begun to arrive may hold a part of MemberBytes.
 	MessageTimeout time.Duration
-	// DrainTimeout is how long Serve lets clients take what waits for them once it has been told to end.
+	// DrainTimeout is how long Serve lets clients read their pending output during shutdown.
 	DrainTimeout time.Duration
-	// Observer is told what happens; nil means nobody.
+	// Observer receives events, and may be nil.
 	Observer Observer
 }
 
@@ -72,7 +73,7 @@ func (o Options) withDefaults() Options {
 		o.MemberBytes = budget.New(DefaultMemberBytes)
 	}
 	if o.Observer == nil {
-		o.Observer = nobody{}
+		o.Observer = noopObserver{}
 	}
 	o.Name = cmp.Or(o.Name, "millstream")
 	o.MaxConnections = cmp.Or(o.MaxConnections, DefaultMaxConnections)

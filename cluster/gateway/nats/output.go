@@ -12,18 +12,18 @@ import (
 )
 
 const (
-	// The sizes of chunks: of the first one that waits, and of those behind it.
+	// The sizes of the first pending chunk, and of those after it.
 	firstChunkBytes = 2 << 10
 	chunkBytes      = 32 << 10
 	// chunksAtOnce go into one system call.
 	chunksAtOnce = 32
-	// wakeBytes is so much that the writer begins without being asked.
+	// wakeBytes is the amount of pending output at which the writer starts without a Wake.
 	wakeBytes = 256 << 10
-	// crowdBytes is how much may wait behind what is being written before those who can wait are asked to.
-	crowdBytes = 2 << 20
+	// backpressureBytes is the pending output, beyond the write in progress, at which backpressure is applied to senders that can wait.
+	backpressureBytes = 2 << 20
 )
 
-// chunk is a piece of what waits. Chunks are borrowed, so an idle connection has none.
+// chunk is a piece of pending output. Chunks are pooled, so an idle connection holds none.
 type chunk struct {
 	bytes []byte
 	next  *chunk
@@ -39,7 +39,7 @@ func borrow(from *sync.Pool, size int) *chunk {
 	return &chunk{bytes: make([]byte, 0, size), from: from}
 }
 
-// output is what waits to be written to a connection. It implements router.Outlet.
+// output is the pending output of a connection. It implements router.Outlet.
 type output struct {
 	c     *conn
 	woken chan struct{}
@@ -48,14 +48,14 @@ type output struct {
 	head, tail *chunk // the writer has not taken them yet
 	queued     int    // bytes in them
 	messages   int    // likewise
-	held       int64  // size of all chunks, also of those that are being written; part of the server's pending
+	held       int64  // size of all chunks, including those being written; part of the server's pending
 	rooms      []func()
-	headers    bool // the client takes them
+	headers    bool // the client supports headers
 	finished   bool // nothing more is added
-	abandoned  bool // nor written
+	abandoned  bool // nothing more is written either
 
 	pieces, unwritten net.Buffers // of the writer
-	joined            bool        // TLS: a write is a chunk, which has the small messages joined, and one that has timed out cannot go on
+	joined            bool        // TLS: each write is one chunk of coalesced messages, and cannot resume after a timeout
 }
 
 // Deliver implements router.Outlet.
@@ -78,7 +78,7 @@ func (o *output) Deliver(id string, m nats.Message) bool {
 	return o.settle(before)
 }
 
-// say adds a line. It is written after the next Wake.
+// say appends a protocol line. It is written after the next Wake.
 func (o *output) say(line string) {
 	o.mu.Lock()
 	if o.finished {
@@ -92,7 +92,7 @@ func (o *output) say(line string) {
 
 func (o *output) refuse(r nats.Refusal) { o.say(string(nats.AppendError(nil, r))) }
 
-// put copies bytes behind those that wait. The caller has the lock, and calls settle.
+// put appends bytes to the pending output. The caller holds the lock, and calls settle.
 func put[T string | []byte](o *output, b T) {
 	o.queued += len(b)
 	for len(b) > 0 {
@@ -108,7 +108,7 @@ func put[T string | []byte](o *output, b T) {
 	}
 }
 
-// settle accounts for new chunks, gives up the lock, and sees to the limits. It reports whether the connection goes on.
+// settle accounts for new chunks, releases the lock, and enforces the limits. It reports whether the connection stays open.
 func (o *output) settle(before int64) bool {
 	if o.held == before {
 		o.mu.Unlock()
@@ -138,11 +138,12 @@ func (o *output) Wake() {
 	}
 }
 
-// Crowded implements router.Outlet. room is called as the writer takes what waits, so that more is there when it has written it.
+// Crowded implements router.Outlet. room is called when the writer takes the pending output, so that more is ready by the time
+// that is written.
 func (o *output) Crowded(room func()) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.finished || o.queued < crowdBytes || len(o.rooms) >= router.MaxRooms {
+	if o.finished || o.queued < backpressureBytes || len(o.rooms) >= router.MaxRooms {
 		return false
 	}
 	o.rooms = append(o.rooms, room)
@@ -161,7 +162,7 @@ func (o *output) holds() int64 {
 	return o.held
 }
 
-// finish has the writer end when it has written what waits.
+// finish makes the writer stop once it has written the pending output.
 func (o *output) finish() {
 	o.mu.Lock()
 	o.finished = true
@@ -169,7 +170,7 @@ func (o *output) finish() {
 	o.Wake()
 }
 
-// abandon drops what waits. It counts as free at once, or others would be ended for it too.
+// abandon discards the pending output. The memory counts as free at once, or other connections would be closed because of it.
 func (o *output) abandon() {
 	o.mu.Lock()
 	o.c.s.pending.Add(-o.held)
@@ -204,7 +205,7 @@ func (o *output) write() {
 	}
 }
 
-// writeSome writes the first chunks of a list, gives them back, and returns the others.
+// writeSome writes the first chunks of a list, returns them to the pool, and returns the rest.
 func (o *output) writeSome(head *chunk) (rest *chunk, err error) {
 	most := chunksAtOnce
 	if o.joined {

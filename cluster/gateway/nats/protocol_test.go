@@ -13,8 +13,8 @@ import (
 	natsgo "github.com/nats-io/nats.go"
 )
 
-// Goal: the options of CONNECT and the refusals that a connection survives work as at nats-server, and the service is offered
-// what may be stored. Method: what one connection says, and all that it gets.
+// Goal: the options of CONNECT and the errors that a connection survives work as at nats-server, and the service is offered what
+// may be stored. Method: what one connection says, and all that it gets.
 func TestConversations(t *testing.T) {
 	for name, c := range map[string][2]string{
 		"typed":      {"sub a 1|pub a 2|hi|unsub 1|", "+OK|+OK|MSG a 1 2|hi|+OK|"},
@@ -68,8 +68,8 @@ func TestMalformed(t *testing.T) {
 	}
 }
 
-// Goal: a door that closes lets go of readers that the service holds, closes the sessions and then the service, and writes what
-// that says last; a client that does not read holds it up for DrainTimeout. Method: fake time.
+// Goal: a listener that closes lets go of readers that the service holds, closes the sessions and then the service, and writes
+// what that says last; a client that does not read holds it up for DrainTimeout. Method: fake time.
 func TestDrain(t *testing.T) {
 	o := new(store).options()
 	o.DrainTimeout = time.Second
@@ -124,7 +124,7 @@ func TestWithTheGoClient(t *testing.T) {
 	}
 }
 
-// BenchmarkAnsweredPublish is the door's part of a publish with an acknowledgement: 1 KiB in, a few bytes out, 500 at a time.
+// BenchmarkAnsweredPublish is the listener's part of a publish with an acknowledgement: 1 KiB in, a few bytes out, 500 at a time.
 func BenchmarkAnsweredPublish(b *testing.B) {
 	d, _ := onSockets(b, new(store).options())
 	c := d.connect(terse + "SUB _INBOX.abcdefghijklmnopqrstuv.* 1|")

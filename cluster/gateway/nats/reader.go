@@ -16,15 +16,15 @@ import (
 )
 
 const (
-	// trimInterval is how often a buffer that has grown is looked at.
+	// trimInterval is how often a buffer that has grown is considered for shrinking.
 	trimInterval = time.Second
-	// mostBusy bounds the time that one read counts for a quota. What takes longer has waited.
-	mostBusy = 20 * time.Millisecond
+	// maxBusy caps the time that one read is charged to a quota. Anything longer was spent waiting.
+	maxBusy = 20 * time.Millisecond
 	// maxPings is how many pings a client may leave unanswered.
 	maxPings = 2
 )
 
-// reader reads a connection and does what it says. Its one timer is the deadline of the socket.
+// reader reads a connection and executes its operations. Its only timer is the socket's read deadline.
 type reader struct {
 	c     *conn
 	route *router.Conn
@@ -32,21 +32,21 @@ type reader struct {
 	op    nats.Operation
 	from  io.Reader
 	who   caller.Who // after CONNECT
-	user  *user      // nil without a login
+	user  *user      // nil without authentication
 
 	options   nats.Connect
 	connected bool
 	session   router.Session // nil before CONNECT, and without a service
 	greeted   bool           // its first PING has been answered
-	said      bool           // something waits for the writer to be woken
+	said      bool           // there is output for which the writer must be woken
 	published int            // since the last read
 	produced  int            // their bytes
 
 	connectBy time.Time
 	pingAt    time.Time
 	pings     int
-	heard     bool      // since pingAt was set
-	stuck     time.Time // since when no operation has been finished although one has begun
+	heard     bool      // data arrived since pingAt was set
+	stuck     time.Time // since when an operation has been incomplete
 }
 
 func newReader(c *conn, route *router.Conn) *reader {
@@ -57,40 +57,40 @@ func newReader(c *conn, route *router.Conn) *reader {
 	}
 }
 
-// run reads until the connection has ended. in is nil without a login.
-func (r *reader) run(in *entry) {
+// run reads until the connection has ended. in is nil without authentication.
+func (r *reader) run(in *authResult) {
 	defer r.in.close()
-	r.guarded(func() {
+	r.recovering(func() {
 		if in != nil {
 			r.from = io.MultiReader(bytes.NewReader(in.early), r.from)
 			r.who.Principal = in.principal
 			r.connect(in.options)
-			r.agree()
+			r.sendOK()
 			r.flush()
 		}
-		// Invariant: ended is asked after a deadline is set, which may have replaced the one that end has set.
+		// Invariant: ended is checked after every deadline is set, because that may have replaced the deadline that end has set.
 		for r.setAlarm(time.Now()); !r.c.ended(); {
 			n, err := r.from.Read(r.in.free())
 			if n > 0 {
 				r.take(n)
 			}
 			if errors.Is(err, os.ErrDeadlineExceeded) {
-				r.ring(time.Now())
+				r.onDeadline(time.Now())
 			} else if err != nil {
 				r.c.end(CauseClient, nil)
 			}
 		}
 	})
 	if r.session != nil {
-		r.guarded(r.session.Close)
+		r.recovering(r.session.Close)
 	}
 	if r.user != nil {
 		r.user.close()
 	}
 }
 
-// guarded makes a panic cost this connection, and not the process.
-func (r *reader) guarded(work func()) {
+// recovering recovers a panic, so that it closes this connection rather than the process.
+func (r *reader) recovering(work func()) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			r.c.s.o.Logger.Error("nats handler panicked", "remote", r.c.remote, "err", fmt.Sprint(reason), "stack", string(debug.Stack()))
@@ -100,9 +100,9 @@ func (r *reader) guarded(work func()) {
 	work()
 }
 
-// take does all that a read has made whole.
+// take executes all operations that a read has completed.
 func (r *reader) take(n int) {
-	if r.user != nil && !r.c.checkLogin(r.who.Principal) {
+	if r.user != nil && !r.c.checkCredentials(r.who.Principal) {
 		return
 	}
 	var begun time.Time
@@ -120,10 +120,10 @@ func (r *reader) take(n int) {
 		}
 		rest, r.stuck = rest[size:], time.Time{}
 	}
-	r.op = nats.Operation{} // it would keep a buffer that has been replaced
+	r.op = nats.Operation{} // it would retain a buffer that has been replaced
 	var pause time.Duration
 	if !begun.IsZero() && len(rest) < all {
-		pause = quotas.Charge(r.who, listener.Use{Produced: r.produced, Busy: min(time.Since(begun), mostBusy)})
+		pause = quotas.Charge(r.who, listener.Use{Produced: r.produced, Busy: min(time.Since(begun), maxBusy)})
 	}
 	r.flush()
 	r.c.s.o.Observer.Received(r.published, n)
@@ -145,7 +145,7 @@ func (r *reader) take(n int) {
 	}
 }
 
-// flush passes on what has gathered.
+// flush passes on the buffered work.
 func (r *reader) flush() {
 	if r.said {
 		r.said = false
@@ -157,8 +157,8 @@ func (r *reader) flush() {
 	}
 }
 
-// ring does what is due at the deadline.
-func (r *reader) ring(now time.Time) {
+// onDeadline handles the timers that are due at the deadline.
+func (r *reader) onDeadline(now time.Time) {
 	o := &r.c.s.o
 	if !r.connected && !now.Before(r.connectBy) {
 		r.c.end(CauseTimeout, nats.ErrNoConnect)
@@ -195,5 +195,5 @@ func (r *reader) setAlarm(now time.Time) {
 	if trim := now.Add(trimInterval); len(r.in.buffer) > smallBytes && trim.Before(at) {
 		at = trim
 	}
-	_ = r.c.nc.SetReadDeadline(at) // a socket that takes none fails at the next read
+	_ = r.c.nc.SetReadDeadline(at) // if this fails, so does the next read
 }

@@ -14,42 +14,43 @@ import (
 )
 
 const (
-	// maxReplyBytes bounds the reply subject of a connection with a login, so that it fits a responder's line when it is sealed.
+	// maxReplyBytes bounds the reply subject of an authenticated connection, so that it still fits a responder's protocol line
+	// when sealed.
 	maxReplyBytes = 1024
-	// sealBytes is how much of the digest a seal has.
+	// sealBytes is the length of a seal, which is a truncated MAC.
 	sealBytes = 12
 )
 
-// replies lets those who get the requests of one connection answer them without a rule. They see the reply subject as
+// replies lets responders reply to one connection's requests without an ACL. They see the reply subject as
 //
 //	_SEALED_.<connection>.<seal>.<the reply subject>
 //
-// and everybody may publish there. What has the right seal goes on to that connection, and to no other. So a responder can neither
-// read nor forge answers to other requests, a reply subject makes nobody publish anywhere else, and no member keeps a list of
-// requests. It implements router.Outlet.
+// and everyone may publish there. A message with a valid seal is forwarded to that connection, and to no other. So a responder
+// can neither read nor forge replies to other requests, a reply subject cannot make anyone publish elsewhere, and no node keeps a
+// list of requests. replies implements router.Outlet.
 type replies struct {
 	router *router.Router
 	route  *router.Conn
-	own    *router.Circle
+	own    *router.Scope
 	prefix string // up to the seal
-	sealed []byte // the newest; the reader's
+	sealed []byte // the latest sealed subject; owned by the reader
 
 	mu  sync.Mutex
 	mac hash.Hash
 	sum []byte
 }
 
-func newReplies(r *router.Router, own *router.Circle) *replies {
+func newReplies(r *router.Router, own *router.Scope) *replies {
 	const nameBytes = 16 // 80 bits
 	p := &replies{router: r, own: own, prefix: router.SealedPrefix + rand.Text()[:nameBytes] + "."}
 	p.mac = hmac.New(sha256.New, []byte(rand.Text()))
 	p.route = r.Attach(p)
-	_ = p.route.Subscribe([]byte(p.prefix+">"), nil, []byte("1")) // the first of a connection is never refused
+	_ = p.route.Subscribe([]byte(p.prefix+">"), nil, []byte("1")) // a connection's first subscription is never rejected
 	p.route.Flush(nil)
 	return p
 }
 
-// seal returns the subject under which others answer to reply. It is valid until the next call.
+// seal returns the subject that responders use in place of reply. It is valid until the next call.
 func (p *replies) seal(reply []byte) []byte {
 	p.sealed = p.appendSeal(append(p.sealed[:0], p.prefix...), reply)
 	p.sealed = append(append(p.sealed, '.'), reply...)
@@ -68,7 +69,7 @@ func (p *replies) appendSeal(dst, reply []byte) []byte {
 // Deliver implements router.Outlet.
 func (p *replies) Deliver(_ string, m nats.Message) bool {
 	var room [2 * sealBytes]byte
-	rest, ours := bytes.CutPrefix(m.Subject, []byte(p.prefix)) // a delivery of another member has a subject of its own
+	rest, ours := bytes.CutPrefix(m.Subject, []byte(p.prefix)) // a delivery from another node may have a different subject
 	seal, reply, _ := bytes.Cut(rest, []byte{'.'})
 	if !ours || !hmac.Equal(seal, p.appendSeal(room[:0], reply)) {
 		return false

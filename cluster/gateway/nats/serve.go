@@ -21,14 +21,14 @@ import (
 // maxRefusals is how many connections beyond the limit are told so at one time. Further ones are closed without a word.
 const maxRefusals = 128
 
-// server is one door.
+// server is the gateway on one listener.
 type server struct {
 	o       Options
 	service router.Service  // nil: there is none
-	info    nats.Info       // what all clients are told
-	life    context.Context // of logins; it ends when the door closes
+	info    nats.Info       // the INFO that all clients get
+	life    context.Context // bounds authentications; ends when the listener closes
 
-	pending  atomic.Int64 // bytes that wait for all connections
+	pending  atomic.Int64 // pending output of all connections, in bytes
 	shedding sync.Mutex
 
 	mu     sync.Mutex
@@ -36,7 +36,7 @@ type server struct {
 	lastID uint64
 
 	reading sync.WaitGroup // connections that may still offer something to the service
-	served  chan struct{}  // closed when the service has said its last
+	served  chan struct{}  // closed when the service has sent its last response
 	running sync.WaitGroup
 }
 
@@ -90,7 +90,8 @@ func (s *server) describe(at net.Addr) nats.Info {
 	return info
 }
 
-// addresses are the doors of the cluster, where there are others or have been. Clients forget those that are left out.
+// addresses returns the NATS addresses of the cluster, if there are or have been other nodes. Clients forget those that are left
+// out.
 func (s *server) addresses(always bool) []string {
 	all := s.o.Router.Addresses()
 	if s.o.Advertised != "" && (always || len(all) > 0) {
@@ -135,7 +136,7 @@ func (s *server) open(nc net.Conn) {
 	})
 }
 
-// shed ends the connections for which most waits, until what waits for all fits again. Those who keep up have little.
+// shed closes the connections with the most pending output, until the total fits again. Clients that keep up have little.
 func (s *server) shed() {
 	s.shedding.Lock()
 	defer s.shedding.Unlock()
@@ -154,7 +155,7 @@ func (s *server) shed() {
 	}
 }
 
-// drain ends all connections: those that have not taken what waits for them after DrainTimeout at once.
+// drain closes all connections. Those that have not read their pending output after DrainTimeout are closed at once.
 func (s *server) drain(endLife func()) {
 	conns := s.all()
 	for _, c := range conns {

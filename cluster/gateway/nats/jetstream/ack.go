@@ -15,39 +15,39 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Limits of what one connection acknowledges. At the first two, what was gathered is sent; at the third, the reader waits.
+// Limits on the acknowledgements of one connection. At the first two, the buffered acks are sent; at the third, the reader waits.
 const (
-	mostGatheredAcks      = 4096
-	mostGatheredConsumers = 32
-	mostAcksInFlight      = 1 << 16
+	maxBufferedAcks      = 4096
+	maxBufferedConsumers = 32
+	maxAcksInFlight      = 1 << 16
 )
 
-// acks is what a connection has acknowledged since its last flush. It is the reader's.
+// acks is a connection's acknowledgements since its last flush. The reader goroutine owns it.
 type acks struct {
-	subject  nats.Ack // the newest, which lends its names to the next
-	gathered []*gatheredAcks
+	subject  nats.Ack // the latest ack subject, whose strings the next one reuses
+	gathered []*bufferedAcks
 	count    int
 	inFlight *budget.Bytes // counts acknowledgements, not bytes; nil before the first
 }
 
-// gatheredAcks becomes one Settle.
-type gatheredAcks struct {
+// bufferedAcks becomes one Settle.
+type bufferedAcks struct {
 	key         consumerKey
-	st          *streamView // the life of the stream that they were meant for
+	st          *streamView // the incarnation of the stream that they are for
 	settlements []queue.Settlement
 	replies     []router.Outgoing
 }
 
-// ack gathers what a client says of a message. It runs on the reader, and reports whether the subject names a stream and
-// the client may read it: clients take any other answer than "no responders" for a yes.
+// ack buffers a client's acknowledgement of a message. It runs on the reader, and reports whether the subject names a stream that
+// the client may read, because clients treat every response but "no responders" as success.
 func (cs *consumers) ack(c *session, m *nats.Message) bool {
 	a := &c.acks
 	if !nats.ParseAck(m.Subject, &a.subject) || a.subject.StreamSequence == 0 {
 		return false
 	}
-	g, err := cs.gatheredFor(c, consumerKey{a.subject.Stream, a.subject.Consumer})
-	if cs.s.guarded && errors.Is(err, errStreamNotFound) { // the door would call it a violation
-		c.refusePull(m.Reply, nobodyThere)
+	g, err := cs.ackBufferFor(c, consumerKey{a.subject.Stream, a.subject.Consumer})
+	if cs.s.guarded && errors.Is(err, errStreamNotFound) { // the gateway would report a permissions violation
+		c.refusePull(m.Reply, statusNoResponders)
 		return true
 	} else if err != nil {
 		return false
@@ -63,36 +63,36 @@ func (cs *consumers) ack(c *session, m *nats.Message) bool {
 	} else if len(m.Reply) > 0 {
 		g.replies = append(g.replies, router.Outgoing{To: bytes.Clone(m.Reply)})
 	}
-	if a.count >= mostGatheredAcks {
+	if a.count >= maxBufferedAcks {
 		cs.flush(c)
 	}
 	return true
 }
 
-// gatheredFor finds where the acknowledgements of a consumer are gathered. Errors: errStreamNotFound, and those of the guard.
-func (cs *consumers) gatheredFor(c *session, key consumerKey) (*gatheredAcks, error) {
+// ackBufferFor returns the buffer for a consumer's acknowledgements. Errors: errStreamNotFound, and those of the authorizer.
+func (cs *consumers) ackBufferFor(c *session, key consumerKey) (*bufferedAcks, error) {
 	for _, g := range c.acks.gathered {
 		if g.key == key {
 			return g, nil
 		}
 	}
-	if err := cs.s.permit(c.who, access.Read, key.stream); err != nil {
+	if err := cs.s.authorize(c.who, access.Read, key.stream); err != nil {
 		return nil, err
 	}
 	st, err := cs.s.lookup(key.stream)
 	if err != nil {
 		return nil, err
 	}
-	if len(c.acks.gathered) >= mostGatheredConsumers {
+	if len(c.acks.gathered) >= maxBufferedConsumers {
 		cs.flush(c)
 	}
-	g := &gatheredAcks{key: key, st: st}
+	g := &bufferedAcks{key: key, st: st}
 	c.acks.gathered = append(c.acks.gathered, g)
 	return g, nil
 }
 
-// settlementOf reads the payload of an acknowledgement. As in JetStream, one that it does not know says nothing, and a delay
-// that cannot be read is none.
+// settlementOf parses the payload of an acknowledgement. As in JetStream, an unknown payload is ignored, and an invalid delay
+// means no delay.
 func settlementOf(payload []byte) (s queue.Settlement, ok bool) {
 	switch {
 	case len(payload) == 0, string(payload) == "+ACK", string(payload) == "+OK", hasPrefix(payload, "+NXT"):
@@ -124,15 +124,15 @@ func delayOf(text []byte) time.Duration {
 	return options.Delay
 }
 
-// flush settles what a connection has gathered. The reader calls it at the end of a read, before each request of the API and
-// each pull, which therefore see the acknowledgements before them, and when the connection ends.
+// flush settles a connection's buffered acknowledgements. The reader calls it at the end of a read, when the connection ends, and
+// before each API request and each pull, which therefore see the earlier acknowledgements.
 func (cs *consumers) flush(c *session) {
 	a := &c.acks
 	if len(a.gathered) == 0 {
 		return
 	}
 	if a.inFlight == nil {
-		a.inFlight = budget.New(mostAcksInFlight)
+		a.inFlight = budget.New(maxAcksInFlight)
 	}
 	for _, g := range a.gathered {
 		cs.settle(c, g)
@@ -141,12 +141,12 @@ func (cs *consumers) flush(c *session) {
 	a.gathered, a.count = a.gathered[:0], 0
 }
 
-// settle sends one Settle. Who has asked for an answer gets it when that is durable, and "no responders" when it fails.
-func (cs *consumers) settle(c *session, g *gatheredAcks) {
+// settle sends one Settle. An ack with a reply subject gets its reply when the Settle is durable, or "no responders" if it fails.
+func (cs *consumers) settle(c *session, g *bufferedAcks) {
 	const costOfCall = 16 // bounds the calls too
 	inFlight, cost := c.acks.inFlight, int64(costOfCall+len(g.settlements)+len(g.replies))
 	if _, ok := inFlight.Take(c.client.Gone(), cost); !ok {
-		inFlight.Force(cost) // a client may acknowledge and leave; no more is read from it
+		inFlight.Force(cost) // a client may acknowledge and disconnect; no more is read from it
 	}
 	client, replies := c.client, g.replies
 	s := stream.Settle{Name: g.key.name, Settlements: g.settlements, Durable: len(replies) > 0}
@@ -157,7 +157,7 @@ func (cs *consumers) settle(c *session, g *gatheredAcks) {
 		}
 		if err != nil {
 			for i := range replies {
-				replies[i].Header = nobodyThere.header()
+				replies[i].Header = statusNoResponders.header()
 			}
 		}
 		client.Send(replies)

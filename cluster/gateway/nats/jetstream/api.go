@@ -6,11 +6,11 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// operation is a request of the API that is not about consumers.
+// operation is a JetStream API request that is not about consumers.
 type operation struct {
-	subject string           // behind apiPrefix; a dot at its end stands before the name of a stream
+	subject string           // after apiPrefix; a final dot is followed by a stream name
 	kind    string           // request.kind
-	needs   access.Operation // on the stream's topic; 0 where the stream need not be there, or none is named
+	needs   access.Operation // on the stream's topic; 0 if the stream need not exist, or none is named
 	serve   func(s *Service, r *request, name string) (answer any, err error)
 }
 
@@ -27,7 +27,7 @@ var operations = []operation{
 	{"STREAM.MSG.DELETE.", "stream_msg_delete", access.Delete, (*Service).deleteMessage},
 }
 
-// serve answers a request; subject is what follows apiPrefix.
+// serve handles a request; subject is what follows apiPrefix.
 func (s *Service) serve(subject string, r *request) {
 	if target, ok := strings.CutPrefix(subject, "DIRECT.GET."); ok {
 		s.directGet(r, target)
@@ -47,7 +47,7 @@ func (s *Service) serve(subject string, r *request) {
 		if ok && (name != "") == strings.HasSuffix(op.subject, ".") && !strings.Contains(name, ".") {
 			r.kind = op.kind
 			if op.needs != 0 {
-				if err := s.permit(r.who, op.needs, name); err != nil {
+				if err := s.authorize(r.who, op.needs, name); err != nil {
 					r.fail(err)
 					return
 				}

@@ -12,35 +12,35 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// batch is messages of one connection for one stream. It is the reader's until start, then the port's callback's.
+// batch is messages from one connection to one stream. The reader owns it until start, and the broker's callback afterwards.
 type batch struct {
 	flight
 	p    *publisher
 	size int // bytes of records and inboxes, at most
 
-	builder   *record.Builder   // where it goes straight to the log
-	proposals []stream.Proposal // where it is decided
+	builder   *record.Builder   // if it is appended directly to the log
+	proposals []stream.Proposal // if it is checked against the stream's index
 
-	inboxes []byte // one behind the other
+	inboxes []byte // concatenated
 	senders []sender
 
 	answers []byte
 	out     []router.Outgoing
 }
 
-// sender is who waits for the answer to one message.
+// sender is where the response to one message goes.
 type sender struct {
-	inboxEnd   int  // in batch.inboxes; where that of the one before ends, nobody waits
-	repeatable bool // a second copy would be known as one
+	inboxEnd   int  // in batch.inboxes; equal to the previous one if there is no reply subject
+	repeatable bool // a second copy would be deduplicated
 }
 
-// Builders are apart from batches because they are large, and free again before the batch is under way.
+// Builders are pooled separately from batches because they are large, and are free again before the batch is in flight.
 var (
 	batches  = sync.Pool{New: func() any { return new(batch) }}
 	builders = sync.Pool{New: func() any { return new(record.Builder) }}
 )
 
-// noResponders is what NATS answers where nobody listens. Clients of JetStream publish again when they get it.
+// noResponders is the NATS status for a subject without subscribers. JetStream clients retry a publish that gets it.
 var noResponders = nats.AppendStatus(nil, 503, "")
 
 func newBatch(p *publisher, st *streamView, decided bool) *batch {
@@ -57,7 +57,7 @@ func (b *batch) add(p *proposal, inbox []byte, size int) {
 	if b.decided {
 		b.proposals = append(b.proposals, p.owned())
 	} else {
-		_ = b.builder.Append(&p.Record) // refuses only beyond 2 GiB
+		_ = b.builder.Append(&p.Record) // fails only beyond 2 GiB
 	}
 	b.size += size
 	b.silent = b.silent || len(inbox) == 0
@@ -65,15 +65,15 @@ func (b *batch) add(p *proposal, inbox []byte, size int) {
 	b.senders = append(b.senders, sender{len(b.inboxes), p.identified && !p.conditional() && b.st.config.DuplicateWindow > 0})
 }
 
-// charge is what the batch takes of the budgets.
+// charge returns what the batch costs the budgets.
 func (b *batch) charge() int64 {
-	return int64(max(b.size+len(b.proposals)*proposalBytes, leastBatchBytes))
+	return int64(max(b.size+len(b.proposals)*proposalBytes, minBatchBytes))
 }
 
-// proposalBytes is about what a stream.Proposal and its receipt take beside the record's bytes.
+// proposalBytes is the approximate size of a stream.Proposal and its receipt, excluding the record's bytes.
 const proposalBytes = 200
 
-// start hands the batch to the port. Its charge has been taken.
+// start passes the batch to the broker. Its charge has been reserved.
 func (b *batch) start() {
 	s := b.p.s
 	at := b.st.at(b.p.client.Who(), s.deadline())
@@ -102,23 +102,23 @@ func (b *batch) start() {
 	})
 }
 
-// finish answers all messages, and gives the charge back.
+// finish responds to all messages, and releases the charge.
 func (b *batch) finish(receipt func(i int) stream.Receipt) {
 	p, charge := b.p, b.charge()
 	if b.silent {
-		b.countUnstored(func(i int) *apiError { r := receipt(i); return refusalOf(&r) })
+		b.countUnstored(func(i int) *apiError { r := receipt(i); return receiptError(&r) })
 	}
 	close(b.done)
 	b.answer(func(i int) nats.Message {
 		r, start := receipt(i), len(b.answers)
-		switch err := refusalOf(&r); {
+		switch err := receiptError(&r); {
 		case err == nil:
 			b.answers = appendReceipt(b.answers, b.st, &r)
 		case err.ErrCode == errUnavailable.ErrCode && b.senders[i].repeatable:
-			// It may have been appended. Only a message with an id can be sent again without a look.
+			// It may have been appended. Only a message with an ID can safely be sent again.
 			return nats.Message{Header: noResponders}
 		default:
-			b.answers = appendRefusal(b.answers, b.st, err)
+			b.answers = appendError(b.answers, b.st, err)
 		}
 		return nats.Message{Payload: b.answers[start:]}
 	})
@@ -126,13 +126,13 @@ func (b *batch) finish(receipt func(i int) stream.Receipt) {
 	p.s.bytes.Give(charge)
 }
 
-// turnAway answers a batch that was not started: nothing was appended, so clients may publish it again.
-func (b *batch) turnAway() {
+// rejectUnstarted rejects a batch that was not started. Nothing was appended, so clients may publish it again.
+func (b *batch) rejectUnstarted() {
 	b.countUnstored(func(int) *apiError { return errUnavailable })
 	b.answer(func(int) nats.Message { return nats.Message{Header: noResponders} })
 }
 
-// countUnstored tells of the refused messages that get no answer.
+// countUnstored reports the rejected messages that have no reply subject.
 func (b *batch) countUnstored(refusal func(i int) *apiError) {
 	begin := 0
 	for i, s := range b.senders {
@@ -146,7 +146,7 @@ func (b *batch) countUnstored(refusal func(i int) *apiError) {
 	}
 }
 
-// answer sends all answers at once, and ends the batch.
+// answer sends all responses at once, and recycles the batch.
 func (b *batch) answer(message func(i int) nats.Message) {
 	begin := 0
 	for i, s := range b.senders {
@@ -162,7 +162,7 @@ func (b *batch) answer(message func(i int) nats.Message) {
 	batches.Put(b)
 }
 
-// appendReceipt writes the acknowledgement of a publish. No name of a stream needs an escape in JSON.
+// appendReceipt writes the acknowledgement of a publish. Stream names never need escaping in JSON.
 func appendReceipt(dst []byte, st *streamView, r *stream.Receipt) []byte {
 	dst = append(append(append(dst, `{"stream":"`...), st.name...), `","seq":`...)
 	dst = strconv.AppendUint(dst, r.Sequence, 10)
@@ -172,7 +172,7 @@ func appendReceipt(dst []byte, st *streamView, r *stream.Receipt) []byte {
 	return append(dst, '}')
 }
 
-func appendRefusal(dst []byte, st *streamView, err *apiError) []byte {
+func appendError(dst []byte, st *streamView, err *apiError) []byte {
 	text, _ := json.Marshal(err) // numbers and a string
 	dst = append(append(dst, `{"error":`...), text...)
 	return append(append(append(dst, `,"stream":"`...), st.name...), `","seq":0}`...)

@@ -22,14 +22,14 @@ type streamView struct {
 	name      string
 	topic     broker.Topic
 	partition record.Partition
-	prefix    string         // what keys leave out of subjects
-	config    *config.Stream // never nil: the zero one where no subjects are bound
+	prefix    string         // the part of subjects that keys omit
+	config    *config.Stream // never nil; the zero value if no subjects are bound
 	client    clientSettings
 
 	conditionMs *atomic.Int64 // when a publish last had a condition; all views of one topic share it
 }
 
-// clientSettings is what a client has set on a stream and the engine has no use for: config.Stream.Client.
+// clientSettings is the stream settings that the engine stores for clients but does not use: config.Stream.Client.
 type clientSettings struct {
 	Description    string                  `json:"description,omitempty"`
 	Metadata       map[string]string       `json:"metadata,omitempty"`
@@ -42,13 +42,14 @@ type clientSettings struct {
 	MirrorDirect   bool                    `json:"mirror_direct,omitempty"`
 	ConsumerLimits js.StreamConsumerLimits `json:"consumer_limits,omitzero"`
 
-	OwnTopic bool `json:"own_topic,omitempty"` // the topic was made for the stream, which so decides how it is cleaned up
+	OwnTopic bool `json:"own_topic,omitempty"` // the topic was created for the stream, which therefore sets its cleanup policy
 }
 
-// partitionMark stands between a topic and a partition in the name of a stream. No topic has it in its name.
+// partitionMark separates topic and partition in a stream name. Topic names cannot contain it.
 const partitionMark = "~"
 
-// streamName is the name of a topic of one partition as a stream. Topics whose names would collide are refused when they are made.
+// streamName returns the stream name of a single-partition topic. Topics whose stream names would collide are rejected at
+// creation.
 func streamName(topic string) string { return strings.ReplaceAll(topic, ".", "_") }
 
 func newView(t broker.Topic) *streamView {
@@ -59,7 +60,7 @@ func newView(t broker.Topic) *streamView {
 		st.config, st.client.AllowDirect = &config.Stream{}, true
 		return st
 	}
-	// Whoever sets the topic key by hand may put anything there. What cannot be read counts as not set.
+	// A manually set topic setting may contain anything. What cannot be parsed counts as not set.
 	_ = json.Unmarshal(st.config.Client, &st.client)
 	return st
 }
@@ -67,31 +68,31 @@ func newView(t broker.Topic) *streamView {
 // bound reports whether the stream has subjects to publish to.
 func (st *streamView) bound() bool { return st.topic.Config.Stream != nil }
 
-// part is a partition of the same topic, which has several.
+// part returns the view of one partition of a topic that has several.
 func (st *streamView) part(p int) *streamView {
 	other := *st
 	other.name, other.partition = st.name+partitionMark+strconv.Itoa(p), record.Partition(p)
 	return &other
 }
 
-// at addresses this life of the stream.
+// at addresses this incarnation of the stream.
 func (st *streamView) at(who caller.Who, deadline time.Time) broker.At {
 	return broker.At{Who: who, Topic: st.topic.Name, TopicID: st.topic.ID, Partition: st.partition, Deadline: deadline}
 }
 
-// cluster tells where the stream lives.
+// cluster returns the stream's leader and replicas.
 func (s *Service) cluster(who caller.Who, st *streamView) *js.ClusterInfo {
 	c := s.port.Cluster(who)
 	info := &js.ClusterInfo{Name: c.ID}
 	lead := s.port.Leader(who, broker.TopicRef{ID: st.topic.ID}, st.partition)
 	if elected(lead) {
-		info.Leader = memberName(lead.Member)
+		info.Leader = nodeName(lead.Member)
 	}
 	for _, replica := range st.topic.Partitions[st.partition].Replicas {
 		if elected(lead) && replica.Member == lead.Member {
 			continue
 		}
-		peer := &js.PeerInfo{Name: memberName(replica.Member), Peer: strconv.Itoa(int(replica.Member))}
+		peer := &js.PeerInfo{Name: nodeName(replica.Member), Peer: strconv.Itoa(int(replica.Member))}
 		for _, m := range c.Members {
 			peer.Offline = peer.Offline || m.ID == replica.Member && m.Away
 		}
@@ -101,20 +102,20 @@ func (s *Service) cluster(who caller.Who, st *streamView) *js.ClusterInfo {
 	return info
 }
 
-// elected reports whether somebody leads. The port also names who is only likely to.
+// elected reports whether a leader has been elected. The broker may also name a node that is only likely to lead.
 func elected(l broker.Leadership) bool { return l.Known && l.Epoch != record.NoEpoch }
 
-// memberName is what clients are told that a member is called.
-func memberName(id record.MemberID) string { return "millstream-" + strconv.Itoa(int(id)) }
+// nodeName returns a node's name as clients see it.
+func nodeName(id record.MemberID) string { return "millstream-" + strconv.Itoa(int(id)) }
 
-// catalog is the topics that are not internal, at one version of the metadata. It is immutable, and the same for all
-// clients: nothing of it is told to one before permit or visible has agreed.
+// catalog is the non-internal topics at one version of the metadata. It is immutable, and shared by all clients: nothing in it is
+// revealed to a client before authorize or visible has allowed it.
 type catalog struct {
 	version uint64
-	byName  map[string]*streamView // of a topic with several partitions: the name without a partition
+	byName  map[string]*streamView // for a topic with several partitions, the name without a partition
 
 	subjects  func() *matcher // built for the first publish
-	storesOwn bool            // a stream takes subjects that begin with ownPrefix
+	storesOwn bool            // a stream stores subjects that start with ownPrefix
 }
 
 // current returns the catalog of the newest metadata. It costs two loads unless that has changed.
@@ -137,7 +138,7 @@ func (s *Service) current() *catalog {
 			continue
 		}
 		st := old.byName[streamName(t.Name)]
-		if st == nil || st.topic.Config != t.Config { // a topic that changes is copied, its configuration with it
+		if st == nil || st.topic.Config != t.Config { // a changed topic is copied together with its configuration
 			before := st
 			if st = newView(t); before != nil {
 				st.conditionMs = before.conditionMs

@@ -13,7 +13,7 @@ import (
 	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 )
 
-// api answers a request; op is what follows "CONSUMER." in its subject. It has a goroutine of its own, and may block.
+// api handles a consumer request; op is what follows "CONSUMER." in its subject. It runs on its own goroutine, and may block.
 func (cs *consumers) api(op string, r *request) {
 	verb, path, _ := strings.Cut(op, ".")
 	legacy := false
@@ -45,7 +45,7 @@ func (cs *consumers) api(op string, r *request) {
 // withConsumer serves a request whose subject ends in a stream and a consumer.
 func (cs *consumers) withConsumer(r *request, path string, serve func(*request, *streamView, string) (any, error)) (any, error) {
 	streamName, name, _ := strings.Cut(path, ".")
-	if err := cs.s.permit(r.who, access.Describe, streamName); err != nil {
+	if err := cs.s.authorize(r.who, access.Describe, streamName); err != nil {
 		return nil, err
 	}
 	st, err := cs.s.lookup(streamName)
@@ -57,7 +57,7 @@ func (cs *consumers) withConsumer(r *request, path string, serve func(*request, 
 	}
 	answer, err := serve(r, st, name)
 	if errors.Is(err, fault.UnknownQueue) && !cs.s.may(r.who, access.Delete, groupResource(name)) {
-		return nil, errConsumerNotFound.saying("%s: %v", errConsumerNotFound.Description, err) // the guard may say which rule is missing
+		return nil, errConsumerNotFound.withText("%s: %v", errConsumerNotFound.Description, err) // the authorizer may name the missing ACL
 	}
 	return answer, err
 }
@@ -73,7 +73,8 @@ func (cs *consumers) describe(r *request, st *streamView, name string) (any, err
 	return cs.info(r, st, d), nil
 }
 
-// info is a description as clients see it. A client that has it may subscribe here, so the member learns of the consumer.
+// info returns a consumer's description as clients see it. A client that has it may subscribe on this node, so the node also
+// registers the consumer.
 func (cs *consumers) info(r *request, st *streamView, d *queue.Description) *js.ConsumerInfo {
 	c, now := consumerOf(st, d), cs.s.now()
 	cs.learn(c.note(), false)
@@ -93,7 +94,7 @@ func (cs *consumers) info(r *request, st *streamView, d *queue.Description) *js.
 		info.PushBound = cs.bound(c)
 		return info
 	}
-	// The queue sees one Take for all the pulls of a member. Only this member's are known one by one.
+	// The queue sees one Take for all the pulls of a node. Only this node's pulls are known individually.
 	info.NumWaiting = d.Waiting
 	if p := cs.running(c.key()); p != nil {
 		pulls := int(p.waiting.Load())
@@ -105,7 +106,7 @@ func (cs *consumers) info(r *request, st *streamView, d *queue.Description) *js.
 	return info
 }
 
-// bound reports whether a push consumer has a subscriber on any member.
+// bound reports whether a push consumer has a subscriber on any node.
 func (cs *consumers) bound(c *consumer) bool {
 	anywhere, _ := cs.s.sender.Subscribed(c.DeliverSubject, c.DeliverGroup)
 	return anywhere
@@ -122,7 +123,7 @@ func (cs *consumers) delete(r *request, st *streamView, name string) (any, error
 	return success{true}, nil
 }
 
-// pauseState is the body of CONSUMER.PAUSE, which has only the time, and its answer.
+// pauseState is the body of CONSUMER.PAUSE, which has only the time, and also its response.
 type pauseState struct {
 	Paused    bool          `json:"paused"`
 	Until     time.Time     `json:"pause_until"`
@@ -158,11 +159,11 @@ func (cs *consumers) reset(r *request, st *streamView, name string) (any, error)
 	}
 	d, err := call(r, st, cs.s.port.ResetQueue, reset)
 	if errors.Is(err, fault.InvalidRequest) {
-		return nil, errInvalidReset.saying("invalid reset: below start seq")
+		return nil, errInvalidReset.withText("invalid reset: below start seq")
 	} else if err != nil {
 		return nil, err
 	}
-	cs.changed(consumerOf(st, &d).note()) // heartbeats tell how far it has come
+	cs.changed(consumerOf(st, &d).note()) // heartbeats report its progress
 	return struct {
 		*js.ConsumerInfo
 		Sequence uint64 `json:"reset_seq"`
@@ -177,7 +178,7 @@ func (cs *consumers) page(r *request, streamName string, whole bool) (any, error
 	if err := r.decode(&q); err != nil {
 		return nil, err
 	}
-	if err := cs.s.permit(r.who, access.Describe, streamName); err != nil {
+	if err := cs.s.authorize(r.who, access.Describe, streamName); err != nil {
 		return nil, err
 	}
 	st, err := cs.s.lookup(streamName)

@@ -13,32 +13,32 @@ import (
 	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 )
 
-// Refusals of a consumer that several places say, with JetStream's numbers and words. The others stand at their rules.
+// Consumer errors that several places return, with JetStream's codes and texts. The others are defined at their rules.
 var (
 	errConsumerCreate   = &apiError{500, 10012, ""}
 	errConsumerNameUsed = &apiError{400, 10013, "consumer name already in use"}
 	errConsumerPolicy   = &apiError{400, 10094, ""}
 	errConsumerMissing  = &apiError{400, 10149, "consumer does not exist"}
 	errInvalidReset     = &apiError{400, 10204, ""}
-	errNoPriorityGroups = errConsumerCreate.saying("priority groups are not supported by Millstream")
+	errNoPriorityGroups = errConsumerCreate.withText("priority groups are not supported by Millstream")
 )
 
 // JetStream's limits and defaults.
 const (
-	mostConsumerDescriptionBytes = 4 << 10
-	mostConsumerMetadataBytes    = 128 << 10
-	leastPushHeartbeat           = 100 * time.Millisecond
-	defaultInactiveThreshold     = 5 * time.Second
+	maxConsumerDescriptionBytes = 4 << 10
+	maxConsumerMetadataBytes    = 128 << 10
+	minPushHeartbeat            = 100 * time.Millisecond
+	defaultInactiveThreshold    = 5 * time.Second
 )
 
-// consumerRule is something that a request must not do, and JetStream's refusal of it.
+// consumerRule is a validation rule for a request, and JetStream's error for breaking it.
 type consumerRule struct {
 	broken        bool
 	code, errCode int
 	description   string
 }
 
-// firstBroken is the refusal of the first rule that is broken, or nil.
+// firstBroken returns the error of the first broken rule, or nil.
 func firstBroken(rules []consumerRule) error {
 	for _, r := range rules {
 		if r.broken {
@@ -50,12 +50,12 @@ func firstBroken(rules []consumerRule) error {
 
 func validConsumerName(name string) bool { return queue.CheckName(name) == nil }
 
-// validDeliverSubject refuses also what the service itself listens to.
+// validDeliverSubject also rejects the subjects that the service itself handles.
 func validDeliverSubject(s string) bool {
 	return nats.ValidSubject(s) && !strings.HasPrefix(s, apiPrefix) && !strings.HasPrefix(s, ackPrefix) && !strings.HasPrefix(s, flowPrefix)
 }
 
-// checkPedantic refuses what consumerDefaults would change, for a client that wants nothing changed.
+// checkPedantic rejects settings that consumerDefaults would change, for a client in pedantic mode.
 func checkPedantic(c *js.ConsumerConfig, limits js.StreamConsumerLimits) error {
 	rule := func(broken bool, words string) consumerRule {
 		return consumerRule{broken, errPedantic.Code, errPedantic.ErrCode, "pedantic mode: " + words}
@@ -90,7 +90,8 @@ func consumerDefaults(c *js.ConsumerConfig, limits js.StreamConsumerLimits) {
 	if c.DeliverSubject == "" {
 		c.MaxWaiting = cmp.Or(c.MaxWaiting, queue.DefaultMaxWaiting)
 	}
-	// Unlike in JetStream, a consumer without acknowledgements does not get the stream's limit: it would be refused for it.
+	// Unlike in JetStream, a consumer without acknowledgements does not get the stream's limit: it would be rejected for having
+	// it.
 	if c.MaxAckPending = max(c.MaxAckPending, -1); c.AckPolicy != js.AckNonePolicy {
 		c.AckWait = cmp.Or(c.AckWait, queue.DefaultAckWait)
 		c.MaxAckPending = cmp.Or(c.MaxAckPending, max(limits.MaxAckPending, -1), queue.DefaultMaxOut)
@@ -100,13 +101,13 @@ func consumerDefaults(c *js.ConsumerConfig, limits js.StreamConsumerLimits) {
 	}
 }
 
-// checkConsumer refuses settings, which have their defaults, as JetStream does, and those that Millstream has not.
+// checkConsumer validates settings that have their defaults, as JetStream does, and rejects features that Millstream lacks.
 func checkConsumer(c *js.ConsumerConfig, st *streamView) error {
 	limits, metadata := st.client.ConsumerLimits, 0
 	for k, v := range c.Metadata {
 		metadata += len(k) + len(v)
 	}
-	replicas := []int{st.replicas(), 1} // a stream that was asked to have one has as many as any topic
+	replicas := []int{st.replicas(), 1} // a stream that was created with one replica has the default number of any topic
 	sample, badSample := strconv.Atoi(strings.TrimSuffix(cmp.Or(c.SampleFrequency, "0"), "%"))
 	if err := firstBroken([]consumerRule{
 		{len(c.Name) > queue.MaxNameBytes, 400, 10102, "consumer name is too long, maximum allowed is 255"},
@@ -119,13 +120,13 @@ func checkConsumer(c *js.ConsumerConfig, st *streamView) error {
 		{c.AckWait < 0, 400, 10183, "consumer ack wait needs to be positive"},
 		{!slices.Contains(ackPolicies, c.AckPolicy), 400, 10181, "consumer ack policy invalid: flow_control is not supported by Millstream"},
 		{c.MaxDeliver != -1 && len(c.BackOff) > c.MaxDeliver, 400, 10116, "max deliver is required to be > length of backoff values"},
-		{len(c.Description) > mostConsumerDescriptionBytes, 400, 10107, "consumer description is too long, maximum allowed is 4096"},
+		{len(c.Description) > maxConsumerDescriptionBytes, 400, 10107, "consumer description is too long, maximum allowed is 4096"},
 		{limits.MaxAckPending > 0 && c.MaxAckPending > limits.MaxAckPending,
 			400, 10121, "consumer max ack pending exceeds system limit of " + strconv.Itoa(limits.MaxAckPending)},
 		{limits.InactiveThreshold > 0 && c.InactiveThreshold > limits.InactiveThreshold,
 			400, 10153, "consumer inactive threshold exceeds system limit of " + limits.InactiveThreshold.String()},
 		{badSample != nil || sample < 0, 400, 10095, "failed to parse consumer sampling configuration: it is no percentage"},
-		{metadata > mostConsumerMetadataBytes, 400, 10135, "consumer metadata exceeds maximum size of 128KB"},
+		{metadata > maxConsumerMetadataBytes, 400, 10135, "consumer metadata exceeds maximum size of 128KB"},
 		{c.Metadata[deadLettersKey] == st.topic.Name, 500, 10012, deadLettersKey + " names the topic of the stream itself"},
 	}); err != nil {
 		return err
@@ -154,7 +155,7 @@ func checkDelivery(c *js.ConsumerConfig, st *streamView) error {
 		{cycle, 400, 10081, "consumer deliver subject forms a cycle"},
 		{c.MaxWaiting != 0, 400, 10080, "consumer in push mode can not set max waiting"},
 		{c.MaxAckPending > 0 && c.AckPolicy == js.AckNonePolicy, 400, 10082, "consumer requires ack policy for max ack pending"},
-		{c.IdleHeartbeat > 0 && c.IdleHeartbeat < leastPushHeartbeat, 400, 10083, "consumer idle heartbeat needs to be >= 100ms"},
+		{c.IdleHeartbeat > 0 && c.IdleHeartbeat < minPushHeartbeat, 400, 10083, "consumer idle heartbeat needs to be >= 100ms"},
 		{c.FlowControl && c.IdleHeartbeat == 0, 400, 10108, "consumer with flow control also needs heartbeats"},
 	})
 }
@@ -177,7 +178,7 @@ func checkConsumerFilters(c *js.ConsumerConfig) error {
 	return nil
 }
 
-// checkStart refuses a start that does not go with the deliver policy.
+// checkStart rejects a start that does not match the deliver policy.
 func checkStart(c *js.ConsumerConfig) error {
 	policy := strings.ReplaceAll(c.DeliverPolicy.String(), "_", " ")
 	bySequence, byTime := c.DeliverPolicy == js.DeliverByStartSequencePolicy, c.DeliverPolicy == js.DeliverByStartTimePolicy
@@ -196,7 +197,7 @@ func checkStart(c *js.ConsumerConfig) error {
 	default:
 		return nil
 	}
-	return errConsumerPolicy.saying("consumer delivery policy is deliver %s, but optional %s", policy, wrong)
+	return errConsumerPolicy.withText("consumer delivery policy is deliver %s, but optional %s", policy, wrong)
 }
 
 func checkPriority(c *js.ConsumerConfig) error {
@@ -209,7 +210,7 @@ func checkPriority(c *js.ConsumerConfig) error {
 	})
 }
 
-// checkConsumerUpdate refuses a change of what JetStream keeps as it was made.
+// checkConsumerUpdate rejects changes to settings that are immutable in JetStream.
 func checkConsumerUpdate(old, c *js.ConsumerConfig) error {
 	fixed := func(changed bool, what string) consumerRule {
 		return consumerRule{changed, errConsumerCreate.Code, errConsumerCreate.ErrCode, what + " can not be updated"}

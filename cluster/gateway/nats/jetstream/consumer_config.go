@@ -15,8 +15,8 @@ import (
 // deadLettersKey is the key of a consumer's metadata that names the topic for its dead letters.
 const deadLettersKey = "millstream.dead_letters"
 
-// consumerSettings is what a client has set on a consumer and the engine has no field for: queue.Config.Client. It is stored.
-// The zero value is a durable pull consumer, which is what a queue of another door is.
+// consumerSettings is the consumer settings that the engine has no field for: queue.Config.Client. It is stored. The zero value
+// is a durable pull consumer, which is how a queue created through another gateway appears.
 type consumerSettings struct {
 	Ephemeral   bool              `json:"ephemeral,omitempty"` // it has no durable name
 	Description string            `json:"description,omitempty"`
@@ -29,7 +29,7 @@ type consumerSettings struct {
 	ReplayOriginal bool `json:"replay_original,omitempty"`
 	FilterList     bool `json:"filter_list,omitempty"` // its one filter was given as a list
 
-	// What was set though nothing is acknowledged.
+	// Values that were set although the consumer has no acknowledgements.
 	AckWait       time.Duration `json:"ack_wait,omitempty"`
 	MaxAckPending int           `json:"max_ack_pending,omitempty"`
 
@@ -42,21 +42,21 @@ type consumerSettings struct {
 	Heartbeat      time.Duration `json:"idle_heartbeat,omitempty"`
 	FlowControl    bool          `json:"flow_control,omitempty"`
 	RateLimit      uint64        `json:"rate_limit_bps,omitempty"`
-	InboxOf        string        `json:"inbox_of,omitempty"` // the user whose connections alone get what it pushes, with logins
+	InboxOf        string        `json:"inbox_of,omitempty"` // with authentication, the only user whose connections get what it pushes
 }
 
-// settingsOf reads queue.Config.Client. Other doors may put anything there: what cannot be read counts as not set.
+// settingsOf parses queue.Config.Client. Other gateways may store anything there: what cannot be parsed counts as not set.
 func settingsOf(client json.RawMessage) (s consumerSettings) {
 	if len(client) == 0 || json.Unmarshal(client, &s) != nil || s.DeliverSubject != "" && !validDeliverSubject(s.DeliverSubject) {
 		return consumerSettings{}
 	}
 	if s.Heartbeat = max(s.Heartbeat, 0); s.Heartbeat > 0 {
-		s.Heartbeat = max(s.Heartbeat, leastHeartbeat)
+		s.Heartbeat = max(s.Heartbeat, minHeartbeat)
 	}
 	return s
 }
 
-// encode is nil for the zero value, so that a queue is the same whatever door has made it.
+// encode returns nil for the zero value, so that a queue is the same whichever gateway created it.
 func (s *consumerSettings) encode() json.RawMessage {
 	var b bytes.Buffer
 	encoder := json.NewEncoder(&b)
@@ -87,7 +87,7 @@ func (c *consumer) note() consumerNote {
 	return consumerNote{Stream: c.st.name, Consumer: c.name, Subject: c.DeliverSubject, Group: c.DeliverGroup, Idle: c.queue.Idle}
 }
 
-// JetStream's policies, by the engine's.
+// JetStream's policies, indexed by the engine's.
 var (
 	deliverPolicies = []js.DeliverPolicy{
 		queue.StartFirst: js.DeliverAllPolicy, queue.StartNew: js.DeliverNewPolicy, queue.StartLast: js.DeliverLastPolicy,
@@ -97,7 +97,7 @@ var (
 	ackPolicies = []js.AckPolicy{queue.AckEach: js.AckExplicitPolicy, queue.AckUpTo: js.AckAllPolicy, queue.AckNone: js.AckNonePolicy}
 )
 
-// earliest stands for a start at the zero time, which to a queue is no time. No record lies between the two.
+// earliest represents a start at the zero time, which a queue would read as unset. No record lies between the two.
 var earliest = time.Time{}.Add(time.Nanosecond)
 
 // queueConfig translates settings that have their defaults and were checked.
@@ -141,7 +141,7 @@ func queueConfigFor(c *js.ConsumerConfig, inboxOf string) queue.Config {
 	return q
 }
 
-// offsetOfSequence is the offset of a stream sequence above 0. One that no stream comes to stays so.
+// offsetOfSequence returns the offset of a stream sequence above 0. An unreachably large sequence stays unreachable.
 func offsetOfSequence(sequence uint64) record.Offset { return record.Offset(min(sequence, 1<<62) - 1) }
 
 func filtersOf(c *js.ConsumerConfig) []string {
@@ -151,7 +151,7 @@ func filtersOf(c *js.ConsumerConfig) []string {
 	return c.FilterSubjects
 }
 
-// config is the settings as clients see them.
+// config returns the settings as clients see them.
 func (c *consumer) config() js.ConsumerConfig {
 	q := &c.queue
 	out := js.ConsumerConfig{

@@ -46,7 +46,7 @@ func TestStoredConsumerSettings(t *testing.T) {
 	}
 }
 
-// Goal: settings are refused with JetStream's numbers. Method: a table.
+// Goal: settings are rejected with JetStream's numbers. Method: a table.
 func TestConsumerRefusals(t *testing.T) {
 	for body, want := range map[string]int{
 		`{"name":"a b"}`:                                       10052,
@@ -84,13 +84,13 @@ func FuzzConsumerBodies(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		if w, err := parsePull(body, time.Unix(1e9, 0)); err == nil &&
-			(w.left < 1 || w.bytesLeft < 0 || w.heartbeat != 0 && (w.heartbeat < leastHeartbeat || w.expires.IsZero())) {
+			(w.left < 1 || w.bytesLeft < 0 || w.heartbeat != 0 && (w.heartbeat < minHeartbeat || w.expires.IsZero())) {
 			t.Errorf("the pull is %+v", w)
 		}
 		if s, _ := settlementOf(body); s.Delay < 0 || len(s.Reason) > queue.MaxReasonBytes || s.Outcome == queue.Unsent {
 			t.Errorf("the settlement is %+v", s)
 		}
-		if s := settingsOf(body); s.Heartbeat != 0 && s.Heartbeat < leastHeartbeat {
+		if s := settingsOf(body); s.Heartbeat != 0 && s.Heartbeat < minHeartbeat {
 			t.Errorf("the stored settings are %+v", s)
 		}
 		c, err := checkedConsumer(body)

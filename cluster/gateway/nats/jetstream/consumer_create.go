@@ -28,7 +28,7 @@ type consumerRequest struct {
 
 var putModes = map[string]stream.PutMode{"": stream.CreateOrUpdate, "create": stream.Create, "update": stream.Update}
 
-// queueObjections is what JetStream says where a stream takes no such queue.
+// queueObjections maps the reasons why a stream rejects a queue to JetStream's errors.
 var queueObjections = map[stream.Objection]*apiError{
 	stream.TooManyQueues:    {400, 10026, "maximum consumers limit reached"},
 	stream.WorkNeedsAcks:    {400, 10098, "workqueue stream requires explicit ack"},
@@ -41,18 +41,18 @@ var queueObjections = map[stream.Objection]*apiError{
 // path begins at the stream.
 func (cs *consumers) create(r *request, path string, durable bool) (*js.ConsumerInfo, error) {
 	var q consumerRequest
-	q.Config.AckPolicy = js.AckNonePolicy // what JetStream takes where none is named
+	q.Config.AckPolicy = js.AckNonePolicy // JetStream's default
 	if err := r.decode(&q); err != nil {
 		return nil, err
 	}
 	mode, known := putModes[q.Action]
 	if !known {
-		return nil, errInvalidJSON.saying("invalid JSON: unknown consumer action: %.100q", q.Action)
+		return nil, errInvalidJSON.withText("invalid JSON: unknown consumer action: %.100q", q.Action)
 	}
 	if err := q.name(path, durable); err != nil {
 		return nil, err
 	}
-	if err := cs.s.permit(r.who, access.Read, q.Stream); err != nil {
+	if err := cs.s.authorize(r.who, access.Read, q.Stream); err != nil {
 		return nil, err
 	}
 	st, err := cs.s.lookup(q.Stream)
@@ -70,9 +70,9 @@ func (cs *consumers) create(r *request, path string, durable bool) (*js.Consumer
 		return nil, err
 	}
 	if c.DeliverSubject != "" && !cs.roomForPush(consumerKey{st.name, c.Name}) {
-		return nil, errNoResources.saying("%s: the cluster has %d push consumers", errNoResources.Description, mostPushed)
+		return nil, errNoResources.withText("%s: the cluster has %d push consumers", errNoResources.Description, maxPushed)
 	}
-	// Somebody else may make or delete the consumer between the look and the change.
+	// Another client may create or delete the consumer between the lookup and the change.
 	const tries = 3
 	for try := 1; ; try++ {
 		info, err := cs.put(r, st, c, mode)
@@ -86,7 +86,7 @@ func (cs *consumers) create(r *request, path string, durable bool) (*js.Consumer
 	}
 }
 
-// name checks that subject and body say the same, and gives the consumer its name.
+// name checks that subject and body agree, and gives the consumer its name.
 func (q *consumerRequest) name(path string, durable bool) error {
 	c := &q.Config
 	streamName, rest, named := strings.Cut(path, ".")
@@ -112,7 +112,7 @@ func (q *consumerRequest) name(path string, durable bool) error {
 	return err
 }
 
-// put makes the consumer, or changes the one that is there as far as the mode and JetStream's rules allow.
+// put creates the consumer, or updates the existing one as far as the mode and JetStream's rules allow.
 func (cs *consumers) put(r *request, st *streamView, c *js.ConsumerConfig, mode stream.PutMode) (*js.ConsumerInfo, error) {
 	put := stream.PutQueue{Name: c.Name, Config: queueConfig(c), Mode: stream.Create}
 	if err := broker.CheckQueueTimes(fault.InvalidConfig, put.Config.StartTime, put.Config.PausedUntil); err != nil {
@@ -129,13 +129,13 @@ func (cs *consumers) put(r *request, st *streamView, c *js.ConsumerConfig, mode 
 	default:
 		old = consumerOf(st, d)
 	}
-	if inboxOf, err := cs.permitDelivery(r, c.DeliverSubject, old); err != nil {
+	if inboxOf, err := cs.authorizeDelivery(r, c.DeliverSubject, old); err != nil {
 		return nil, err
 	} else if inboxOf != "" {
 		put.Config = queueConfigFor(c, inboxOf)
 	}
 	if old != nil {
-		// A durable name may come or go. Whether the consumer has rows stays.
+		// A durable name may be added or removed, but whether the consumer's state is stored does not change.
 		put.Mode, put.Config.Transient = stream.Update, d.Config.Transient
 		if put.Config.Equal(d.Config) {
 			return cs.info(r, st, d), nil
@@ -152,7 +152,7 @@ func (cs *consumers) put(r *request, st *streamView, c *js.ConsumerConfig, mode 
 		return nil, err
 	}
 	if done.Objection != stream.NoObjection {
-		return nil, cmp.Or(queueObjections[done.Objection], errConsumerCreate.saying("%s", done.Why))
+		return nil, cmp.Or(queueObjections[done.Objection], errConsumerCreate.withText("%s", done.Why))
 	}
 	if note := consumerOf(st, &done.Queue).note(); put.Mode == stream.Update || note.Subject != "" {
 		cs.changed(note)
@@ -173,7 +173,7 @@ func (cs *consumers) checkUpdate(old *consumer, c *js.ConsumerConfig) error {
 	return nil
 }
 
-// describeQueue asks for one queue. Error: fault.UnknownQueue.
+// describeQueue describes one queue. Error: fault.UnknownQueue.
 func describeQueue(r *request, st *streamView, name string) (*queue.Description, error) {
 	found, err := call(r, st, r.s.port.DescribeQueues, stream.DescribeQueues{Name: name})
 	if err != nil {

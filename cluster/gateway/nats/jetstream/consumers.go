@@ -8,18 +8,18 @@ import (
 // consumerKey names a consumer as clients do.
 type consumerKey struct{ stream, name string }
 
-// consumers serves what is asked of consumers. A consumer is a queue, and all that it must remember is behind the port. The
-// door keeps who waits here (pump), and which subjects push consumers deliver to (pushed).
+// consumers serves the consumer API. A consumer is a queue, and the broker holds all of its durable state. The gateway keeps only
+// the clients waiting on this node (pump), and the deliver subjects of push consumers (pushed).
 type consumers struct {
 	s     *Service
-	pulls atomic.Int64 // that wait on this member
+	pulls atomic.Int64 // that wait on this node
 
-	// The sender's callbacks take mu, so the sender is never called with it.
+	// The sender's callbacks take mu, so the sender is never called while mu is held.
 	mu       sync.Mutex
 	pumps    map[consumerKey]*pump
 	pushes   map[consumerKey]*pushed
-	listing  bool // a goroutine asks for the push consumers of the cluster
-	listMore bool // and has to ask once more
+	listing  bool // a goroutine is listing the cluster's push consumers
+	listMore bool // it has to list them once more
 }
 
 func newConsumers(s *Service) *consumers {
@@ -29,7 +29,7 @@ func newConsumers(s *Service) *consumers {
 	return cs
 }
 
-// close stops listening. The pumps see by themselves that the service closes, and it waits for them.
+// close stops the subject watches. The pumps notice by themselves that the service is closing, and the service waits for them.
 func (cs *consumers) close() {
 	cs.mu.Lock()
 	pushes := cs.pushes
@@ -40,7 +40,7 @@ func (cs *consumers) close() {
 	}
 }
 
-// pumpOf returns the pump of a consumer, which it starts if there is none; nil once the service closes. The caller holds mu.
+// pumpOf returns the pump of a consumer, starting it if necessary, or nil once the service closes. The caller holds mu.
 func (cs *consumers) pumpOf(key consumerKey) *pump {
 	p := cs.pumps[key]
 	if p == nil {

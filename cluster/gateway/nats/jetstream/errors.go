@@ -7,7 +7,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// apiError is a refusal in JetStream's terms. Clients compare ErrCode, and some the description. It is immutable.
+// apiError is a JetStream API error. Clients compare ErrCode, and some also the description. It is immutable.
 type apiError struct {
 	Code        int    `json:"code"`
 	ErrCode     int    `json:"err_code"`
@@ -17,12 +17,12 @@ type apiError struct {
 // Error implements error.
 func (e *apiError) Error() string { return e.Description }
 
-// saying is the same refusal in other words.
-func (e *apiError) saying(format string, args ...any) *apiError {
+// withText returns the same error with another description.
+func (e *apiError) withText(format string, args ...any) *apiError {
 	return &apiError{e.Code, e.ErrCode, fmt.Sprintf(format, args...)}
 }
 
-// The refusals that are not a consumer's alone, with JetStream's numbers and words. Those without words get them from saying.
+// The errors that are not specific to consumers, with JetStream's codes and texts. Those without a text get one from withText.
 var (
 	errBadRequest       = &apiError{400, 10003, "bad request"}
 	errUnavailable      = &apiError{503, 10008, "JetStream system temporarily unavailable"}
@@ -46,7 +46,7 @@ var (
 	errRequiredLevel    = &apiError{412, 10185, "JetStream minimum api level required"}
 )
 
-// errorOf translates what the engine has refused. What JetStream has no code for gets that of otherwise, and the engine's words.
+// errorOf translates an engine error. If JetStream has no code for it, it gets the code of otherwise and the engine's message.
 func errorOf(err error, otherwise *apiError) *apiError {
 	var own *apiError
 	if errors.As(err, &own) {
@@ -68,19 +68,19 @@ func errorOf(err error, otherwise *apiError) *apiError {
 	case fault.DiskFull:
 		return errNoStorage
 	case fault.ThrottlingQuotaExceeded:
-		return errTooManyRequests.saying("%s: %v", errTooManyRequests.Description, err)
+		return errTooManyRequests.withText("%s: %v", errTooManyRequests.Description, err)
 	default:
 		if code.Denied() || code == fault.AuthenticationFailed {
-			return errDenied.saying("permissions violation: %v", err)
+			return errDenied.withText("permissions violation: %v", err)
 		}
 		if family := code.Family(); family == fault.FamilyPlace || family == fault.FamilyWait {
-			return errUnavailable.saying("%s: %v", errUnavailable.Description, err)
+			return errUnavailable.withText("%s: %v", errUnavailable.Description, err)
 		}
 	}
-	return otherwise.saying("%v", err)
+	return otherwise.withText("%v", err)
 }
 
-// unknownAPI refuses a subject of the API that is not served; op is what follows apiPrefix.
+// unknownAPI returns the error for an unsupported API subject; op is what follows apiPrefix.
 func unknownAPI(op string) *apiError {
-	return errBadRequest.saying("%s%.200s is not supported by Millstream", apiPrefix, op)
+	return errBadRequest.withText("%s%.200s is not supported by Millstream", apiPrefix, op)
 }

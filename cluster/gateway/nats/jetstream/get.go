@@ -14,8 +14,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// mostGot is how many messages one direct get brings. Its last answer tells how many more there are.
-const mostGot = 1024
+// maxDirectGet is how many messages one direct get returns. Its last response says how many more there are.
+const maxDirectGet = 1024
 
 // getRequest is the body of STREAM.MSG.GET and DIRECT.GET.
 type getRequest struct {
@@ -37,7 +37,7 @@ func (q *getRequest) empty() bool {
 	return q.Sequence == 0 && q.LastOf == "" && q.NextOf == "" && q.StartTime == nil && len(q.LastOfEach) == 0
 }
 
-// contradictory reports whether it asks in two ways at once, or out of range.
+// contradictory reports whether the request has conflicting or out-of-range fields.
 func (q *getRequest) contradictory() bool {
 	each := len(q.LastOfEach) > 0
 	return q.Sequence > 0 && q.StartTime != nil || q.NextOf != "" && each || q.UpToSequence > 0 && q.UpToTime != nil ||
@@ -47,10 +47,10 @@ func (q *getRequest) contradictory() bool {
 
 // find reads what a request asks for. Error: errNoMessage.
 func (s *Service) find(r *request, st *streamView, q *getRequest) (broker.FoundRecords, error) {
-	f := stream.Find{By: stream.FindNext, Offset: offsetAt(q.Sequence), Limit: min(q.Batch, mostGot)}
+	f := stream.Find{By: stream.FindNext, Offset: offsetAt(q.Sequence), Limit: min(q.Batch, maxDirectGet)}
 	switch {
 	case len(q.LastOfEach) > 0:
-		f.By, f.Filters, f.Limit = stream.FindLastPerSubject, q.LastOfEach, cmp.Or(f.Limit, mostGot)
+		f.By, f.Filters, f.Limit = stream.FindLastPerSubject, q.LastOfEach, cmp.Or(f.Limit, maxDirectGet)
 	case q.LastOf != "":
 		f.By, f.Filters = stream.FindLast, []string{q.LastOf}
 	case q.NextOf != "":
@@ -110,11 +110,11 @@ func (s *Service) getMessage(r *request, name string) (any, error) {
 	return map[string]stored{"message": {string(m.Subject), sequenceOf(rec.Offset), m.Header, m.Payload, timeOf(rec)}}, nil
 }
 
-// directGet serves DIRECT.GET; target is a stream, and perhaps a subject whose newest message is wanted. The answers are
-// the messages themselves, or a status.
+// directGet serves DIRECT.GET; target is a stream, optionally followed by a subject whose newest message is wanted. The responses
+// are the messages themselves, or a status.
 func (s *Service) directGet(r *request, target string) {
 	name, subject, _ := strings.Cut(target, ".")
-	if err := s.permit(r.who, access.Read, name); err != nil {
+	if err := s.authorize(r.who, access.Read, name); err != nil {
 		r.send(nats.Message{Header: statusOf(err).header()})
 		return
 	}
@@ -149,7 +149,7 @@ func (s *Service) sendFound(r *request, st *streamView, q *getRequest) {
 		r.status(404, "Message Not Found")
 	case err != nil:
 		r.status(500, err.Error())
-	case each && q.Batch == 0 && int64(len(found.Records))+found.More > mostGot:
+	case each && q.Batch == 0 && int64(len(found.Records))+found.More > maxDirectGet:
 		r.status(413, "Too Many Results")
 	case each && q.passedBy(found.Records):
 		r.status(408, "Up To An Earlier Message Is Not Supported")
@@ -158,14 +158,15 @@ func (s *Service) sendFound(r *request, st *streamView, q *getRequest) {
 	}
 }
 
-// passedBy reports whether one of the newest records lies behind where the request ends. What was the newest then is not known.
+// passedBy reports whether one of the newest records lies after the request's upper bound. The record that was newest at that
+// bound is then unknown.
 func (q *getRequest) passedBy(records []record.Record) bool {
 	return slices.ContainsFunc(records, func(r record.Record) bool {
 		return q.UpToSequence > 0 && sequenceOf(r.Offset) > q.UpToSequence || q.UpToTime != nil && !timeOf(&r).Before(*q.UpToTime)
 	})
 }
 
-// directMessages are the answers to a direct get. Those of a batch are chained by their sequences, and a status ends them.
+// directMessages returns the responses to a direct get. Those of a batch are chained by their sequences, and end with a status.
 func directMessages(st *streamView, q *getRequest, found broker.FoundRecords) []nats.Message {
 	var out []nats.Message
 	batched, pending, last, size := q.Batch > 0 || len(q.LastOfEach) > 0, uint64(len(found.Records))+uint64(found.More), uint64(0), 0
@@ -184,7 +185,7 @@ func directMessages(st *streamView, q *getRequest, found broker.FoundRecords) []
 		if batched {
 			headers = append(headers, chain()...)
 		}
-		if !q.NoHeaders { // clients read the first of a name, and a message that was got and published again has these too
+		if !q.NoHeaders { // clients read the first header of a name, and a fetched and republished message has these too
 			m.Header = nats.AppendHeader(nil, append(headers, rec.Headers...))
 		}
 		out, last, size = append(out, m), sequenceOf(rec.Offset), size+len(subject)+len(m.Header)+len(m.Payload)

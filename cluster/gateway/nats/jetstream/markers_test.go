@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 )
 
-// Goal: a key that ages out is purged for the watchers of its bucket, and a null value for the readers of its topic. Method: a key
-// whose record is too old when another door writes it.
+// Goal: a key that ages out is purged for the watchers of its bucket, and a null value for the readers of its topic. Method: a
+// key whose record is too old when another listener writes it.
 func TestMarkerInABucket(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)

@@ -8,7 +8,7 @@ import (
 // matcher finds the stream of a subject. It is a tree of tokens, and immutable once it is built.
 type matcher struct {
 	literal map[string]*matcher
-	any     *matcher    // behind *
+	any     *matcher    // after *
 	rest    *streamView // of >
 	end     *streamView // of the subject that ends here
 }
@@ -47,7 +47,7 @@ func (m *matcher) add(filter string, st *streamView) {
 	m.end = st
 }
 
-// find returns nil where no stream takes the subject. Subjects of streams do not overlap, so the first match is the only one.
+// find returns nil if no stream stores the subject. Subjects of streams do not overlap, so the first match is the only one.
 func (m *matcher) find(subject []byte) *streamView {
 	if m.rest != nil {
 		return m.rest

@@ -12,12 +12,12 @@ import (
 // sequenceOf is the stream sequence of the record at an offset.
 func sequenceOf(o record.Offset) uint64 { return uint64(o) + 1 }
 
-// timeOf is when a record was stored, as far as it tells.
-func timeOf(r *record.Record) time.Time { return tellable(time.UnixMilli(r.TimestampMs)) }
+// timeOf returns a record's timestamp, which stands in for the time it was stored.
+func timeOf(r *record.Record) time.Time { return clampTime(time.UnixMilli(r.TimestampMs)) }
 
-// tellable is the nearest time that JetStream's nanoseconds since 1970 can hold; zero stays zero. Producers of other doors give
-// records any time, such as microseconds for milliseconds.
-func tellable(t time.Time) time.Time {
+// clampTime clamps a time to the range of JetStream's nanoseconds since 1970; zero stays zero. Producers on other gateways may
+// give records any timestamp, such as microseconds instead of milliseconds.
+func clampTime(t time.Time) time.Time {
 	if first := time.Unix(0, 0); t.Before(first) && !t.IsZero() {
 		t = first
 	} else if last := time.Unix(0, math.MaxInt64); t.After(last) {
@@ -26,8 +26,8 @@ func tellable(t time.Time) time.Time {
 	return t.UTC()
 }
 
-// message is a record as clients see it, with more headers behind its own. Subject and header block are appended to buf,
-// which is returned; the payload is the record's.
+// message converts a record to a NATS message, with the headers in more after its own. Subject and header block are appended to
+// buf, which is returned; the payload is the record's.
 func (st *streamView) message(buf []byte, r *record.Record, more ...record.Header) (nats.Message, []byte) {
 	start := len(buf)
 	buf = st.appendSubject(buf, r.Key)
@@ -40,8 +40,8 @@ func (st *streamView) message(buf []byte, r *record.Record, more ...record.Heade
 	return m, buf
 }
 
-// appendSubject appends the subject of a key as clients see it. One that is too long for any client to publish to, or to ask for,
-// is told as the index knows it.
+// appendSubject appends the subject of a key as clients see it. A subject that is too long for a client to publish to or request
+// appears in the shortened form that the index uses.
 func (st *streamView) appendSubject(dst, key []byte) []byte {
 	start := len(dst)
 	if dst = nats.AppendSubject(dst, st.prefix, key); len(dst)-start > nats.MaxLineBytes {

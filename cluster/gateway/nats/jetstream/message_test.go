@@ -15,8 +15,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: what other doors have written reaches NATS clients well-formed, and can be asked for. Method: keys that are no subjects,
-// and headers that would end their line.
+// Goal: what other listeners have written reaches NATS clients well-formed, and can be asked for. Method: keys that are no
+// subjects, and headers that would end their line.
 func TestRecordsOfOtherDoors(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)
@@ -62,7 +62,7 @@ func TestMessagesAsRecords(t *testing.T) {
 	}
 }
 
-// Goal: a publish that cannot be stored as it is meant is refused with JetStream's code. Method: a table; nothing may be stored.
+// Goal: a publish that cannot be stored as it is meant is rejected with JetStream's code. Method: a table; nothing may be stored.
 func TestRefusedPublishes(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)
@@ -119,7 +119,7 @@ func TestOrderWithoutReplies(t *testing.T) {
 }
 
 // Goal: direct gets answer as JetStream does, also in batches. Method: a table of requests, with sequence or status, what is
-// pending and the sequence before, of each answer.
+// pending and the sequence before, of each response.
 func TestDirectGet(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)

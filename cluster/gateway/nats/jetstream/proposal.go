@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The headers that make a publish depend on what is there.
+// The headers that make a publish conditional on the stream's contents.
 const (
 	headerExpectedStream          = "Nats-Expected-Stream"
 	headerExpectedSequence        = "Nats-Expected-Last-Sequence"
@@ -21,7 +21,7 @@ const (
 	headerExpectedID              = "Nats-Expected-Last-Msg-Id"
 )
 
-// The refusals of a publish.
+// The errors of a publish.
 var (
 	errOtherStream     = &apiError{400, 10060, "expected stream does not match"}
 	errWrongLastID     = &apiError{400, 10070, ""}
@@ -42,7 +42,7 @@ var (
 // fastBatchSuffix ends the reply subject of a message that belongs to a fast batch.
 const fastBatchSuffix = ".$FI"
 
-// proposal is a message as a stream is asked to store it. Its bytes are the message's.
+// proposal is a message that is proposed to a stream. It aliases the message's bytes.
 type proposal struct {
 	stream.Proposal
 	identified bool // it has a message id
@@ -53,8 +53,8 @@ func (p *proposal) conditional() bool {
 	return p.LastSequence != nil || p.SubjectSequence != nil || p.LastID != ""
 }
 
-// read makes p of a message, but for its time, or says why the stream refuses it whatever it holds. The room of p's headers
-// is used again.
+// read fills p from a message, except for its timestamp, or returns why the stream rejects it regardless of its contents. It
+// reuses p's header slice.
 func (p *proposal) read(st *streamView, m *nats.Message) *apiError {
 	switch limit := int(st.config.MaxRecordBytes); {
 	case st.config.Sealed:
@@ -64,13 +64,13 @@ func (p *proposal) read(st *streamView, m *nats.Message) *apiError {
 	case len(m.Header) > math.MaxUint16:
 		return errHeaderTooLarge
 	case !nats.ValidSubject(m.Subject):
-		return errBadRequest.saying("invalid subject %.200q: a stored message has no wildcard, no empty token, and only UTF-8", m.Subject)
+		return errBadRequest.withText("invalid subject %.200q: a stored message has no wildcard, no empty token, and only UTF-8", m.Subject)
 	case bytes.HasSuffix(m.Reply, []byte(fastBatchSuffix)):
 		return errNoFastBatches
 	}
 	headers, ok := nats.ParseHeader(m.Header, p.Record.Headers[:0])
 	if !ok {
-		return errBadRequest.saying("invalid headers: they are lines of name and value between NATS/1.0 and an empty line")
+		return errBadRequest.withText("invalid headers: they are lines of name and value between NATS/1.0 and an empty line")
 	}
 	*p = proposal{}
 	p.Record = record.Record{Key: nats.KeyOf(st.prefix, m.Subject), Value: m.Payload, Headers: headers}
@@ -78,12 +78,12 @@ func (p *proposal) read(st *streamView, m *nats.Message) *apiError {
 		p.Record.Value = []byte{}
 	}
 	if p.Record.Key == nil && st.topic.Config.Compact {
-		return errBadRequest.saying("subject %.200q stands for a record without a key, and topic %s is compacted", m.Subject, st.topic.Name)
+		return errBadRequest.withText("subject %.200q stands for a record without a key, and topic %s is compacted", m.Subject, st.topic.Name)
 	}
-	// Backwards, so that the first of a repeated name counts.
+	// Backwards, so that the first header of a repeated name wins.
 	for i := len(headers) - 1; i >= 0; i-- {
 		if h := headers[i]; len(h.Value) > 0 {
-			if err := p.obey(st, h); err != nil {
+			if err := p.applyHeader(st, h); err != nil {
 				return err
 			}
 		}
@@ -94,8 +94,8 @@ func (p *proposal) read(st *streamView, m *nats.Message) *apiError {
 	return nil
 }
 
-// obey does what a header asks for.
-func (p *proposal) obey(st *streamView, h record.Header) *apiError {
+// applyHeader applies one JetStream header.
+func (p *proposal) applyHeader(st *streamView, h record.Header) *apiError {
 	switch h.Key {
 	case nats.HeaderMsgID:
 		p.identified = true
@@ -109,13 +109,13 @@ func (p *proposal) obey(st *streamView, h record.Header) *apiError {
 		p.SubjectSequence = expectedSequence(h.Value)
 	case headerExpectedSubject:
 		if p.Subject = string(h.Value); !nats.ValidFilter(p.Subject) {
-			return errBadRequest.saying("invalid subject %.200q in %s", h.Value, h.Key)
+			return errBadRequest.withText("invalid subject %.200q in %s", h.Value, h.Key)
 		}
 	case headerExpectedID:
 		p.LastID = string(h.Value)
 	case nats.HeaderKVOperation:
 		if op := string(h.Value); len(p.Record.Value) == 0 && (op == "DEL" || op == "PURGE") {
-			p.Record.Value = nil // a tombstone for the readers of other doors
+			p.Record.Value = nil // a tombstone, for consumers on other gateways
 		}
 	case nats.HeaderRollup:
 		return checkRollup(st, h.Value)
@@ -133,7 +133,7 @@ func (p *proposal) obey(st *streamView, h record.Header) *apiError {
 	return nil
 }
 
-// expectedSequence reads a condition. What is no number is one that never holds, as in JetStream.
+// expectedSequence parses a condition. As in JetStream, a value that is not a number never matches.
 func expectedSequence(value []byte) *uint64 {
 	n, err := strconv.ParseUint(string(value), 10, 64)
 	if err != nil {
@@ -147,7 +147,7 @@ func checkRollup(st *streamView, value []byte) *apiError {
 	case !st.config.AllowRollup || st.config.DenyPurge:
 		return errRollup
 	case lower != "sub" && lower != "all":
-		return errRollup.saying("rollup value invalid: %.200q", lower)
+		return errRollup.withText("rollup value invalid: %.200q", lower)
 	}
 	return nil
 }
@@ -160,14 +160,14 @@ func checkTTL(st *streamView, value string) *apiError {
 	case !st.config.AllowTTL:
 		return errNoTTL
 	case strings.EqualFold(value, "never") && st.topic.Config.RetentionMs > 0:
-		return errInvalidTTL.saying("%s: no message outlives max_age in Millstream", errInvalidTTL.Description)
+		return errInvalidTTL.withText("%s: no message outlives max_age in Millstream", errInvalidTTL.Description)
 	case !strings.EqualFold(value, "never") && (!ok || ttl < time.Second):
 		return errInvalidTTL
 	}
 	return nil
 }
 
-// owned is the proposal with bytes of its own, all in one piece.
+// owned returns a copy of the proposal, with all its bytes in one allocation.
 func (p *proposal) owned() stream.Proposal {
 	own, r := p.Proposal, &p.Record
 	n := len(r.Key) + len(r.Value)
@@ -192,21 +192,21 @@ func (p *proposal) owned() stream.Proposal {
 	return own
 }
 
-// refusalOf is why a receipt's record was not stored; nil where the stream has it.
-func refusalOf(r *stream.Receipt) *apiError {
+// receiptError returns why a receipt's record was not stored, or nil if the stream has it.
+func receiptError(r *stream.Receipt) *apiError {
 	switch r.Verdict {
 	case stream.Stored, stream.Duplicate:
 		return nil
 	case stream.WrongLastSequence, stream.WrongSubjectSequence:
-		return errWrongSequence.saying("wrong last sequence: %d", r.Sequence)
+		return errWrongSequence.withText("wrong last sequence: %d", r.Sequence)
 	case stream.WrongLastID:
-		return errWrongLastID.saying("wrong last msg ID: %s", r.LastID)
+		return errWrongLastID.withText("wrong last msg ID: %s", r.LastID)
 	case stream.TooManyRecords:
-		return errNotStored.saying("maximum messages exceeded")
+		return errNotStored.withText("maximum messages exceeded")
 	case stream.TooManyBytes:
-		return errNotStored.saying("maximum bytes exceeded")
+		return errNotStored.withText("maximum bytes exceeded")
 	case stream.TooManyOfSubject:
-		return errNotStored.saying("maximum messages per subject exceeded")
+		return errNotStored.withText("maximum messages per subject exceeded")
 	case stream.Sealed:
 		return errSealed
 	}

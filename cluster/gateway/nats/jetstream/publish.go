@@ -11,32 +11,32 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Bytes of publishes that may be under way. A batch counts as leastBatchBytes at least, which bounds how many there are: a
-// reader that waits finds more in its socket, and makes larger ones.
+// Limits on the bytes of publishes in flight. A batch counts as at least minBatchBytes, which bounds the number of batches: a
+// reader that has to wait finds more data in its socket, and builds larger ones.
 const (
-	mostBytes          = 128 << 20
-	mostBytesOfSession = 16 << 20
-	mostOpenBytes      = 1 << 20 // of one connection, that are gathered and not sent
-	leastBatchBytes    = 32 << 10
+	maxBytesInFlight = 128 << 20
+	maxSessionBytes  = 16 << 20
+	maxOpenBytes     = 1 << 20 // per connection, buffered and not yet sent
+	minBatchBytes    = 32 << 10
 )
 
-// conditionsLast is how long after a condition all publishes of a stream are decided on its index. A condition is decided again
-// whenever another append comes between, so plain ones beside it could keep it out for ever.
-const conditionsLast = time.Minute
+// conditionWindow is how long after a conditional publish all publishes of a stream go through its index. A condition is evaluated
+// again whenever another append intervenes, so concurrent direct appends could starve it.
+const conditionWindow = time.Minute
 
-// A connection holds its publishes back for leaderWait while a stream has no leader, which is longer than an election takes.
+// While a stream has no leader, a connection holds its publishes for up to leaderWait, which is longer than an election takes.
 const (
 	leaderWait = 3 * time.Second
 	leaderPoll = 10 * time.Millisecond
 )
 
-// mostKeptHeaders is how many names of headers a connection keeps from one read to the next, to use them again.
-const mostKeptHeaders = 64
+// maxKeptHeaders is how many header names a connection keeps for reuse from one read to the next.
+const maxKeptHeaders = 64
 
-// publisher gathers the publishes of a connection into batches, and knows which are under way. It is the reader's.
+// publisher collects the publishes of a connection into batches, and tracks those in flight. The reader goroutine owns it.
 //
-// A batch goes one of two ways: straight to the log, or to the stream's index to be decided. Each way keeps its order.
-// Invariant: the batches of a stream that are under way all go the same way.
+// A batch takes one of two paths: directly to the log, or through the stream's index, which checks it first. Each path preserves
+// order. Invariant: all batches of a stream that are in flight take the same path.
 type publisher struct {
 	s      *Service
 	client router.Client
@@ -46,19 +46,19 @@ type publisher struct {
 	next      proposal
 	open      map[record.TopicID]*batch
 	openBytes int
-	nowMs     int64 // when the first of the open messages came
+	nowMs     int64 // when the first buffered message arrived
 	flights   []flight
 
-	leaderless time.Time      // when the wait for a leader began that has not ended well
-	awaited    record.TopicID // whose that was
+	leaderless time.Time      // start of the last unsuccessful wait for a leader
+	awaited    record.TopicID // the topic of that wait
 }
 
-// flight is a batch that is under way.
+// flight is a batch that is in flight.
 type flight struct {
 	st      *streamView
 	decided bool
-	silent  bool          // some of its messages get no answer
-	done    chan struct{} // closed when it is committed or refused
+	silent  bool          // some of its messages have no reply subject
+	done    chan struct{} // closed when it is committed or rejected
 }
 
 func (f flight) over() bool {
@@ -70,7 +70,7 @@ func (f flight) over() bool {
 	}
 }
 
-// publish takes a message if a stream has its subject.
+// publish accepts a message if a stream stores its subject.
 func (p *publisher) publish(m *nats.Message) bool {
 	c := p.s.current()
 	st := c.subjects().find(m.Subject)
@@ -79,7 +79,7 @@ func (p *publisher) publish(m *nats.Message) bool {
 	}
 	var refusal *apiError
 	if p.s.guarded {
-		right := p.rightTo(st, c.version)
+		right := p.permissionFor(st, c.version)
 		if refusal = right.denied; refusal != nil && !right.visible {
 			return false // for this user there is no such stream
 		}
@@ -95,14 +95,14 @@ func (p *publisher) publish(m *nats.Message) bool {
 	}
 	if refusal != nil {
 		if len(inbox) > 0 {
-			p.client.Send([]router.Outgoing{{To: inbox, Message: nats.Message{Payload: appendRefusal(nil, st, refusal)}}})
+			p.client.Send([]router.Outgoing{{To: inbox, Message: nats.Message{Payload: appendError(nil, st, refusal)}}})
 		} else {
 			p.s.unstored(LossRefused)
 		}
 		return true
 	}
 	size := record.RecordSize(&p.next.Record) + len(inbox)
-	if p.openBytes+size > mostOpenBytes {
+	if p.openBytes+size > maxOpenBytes {
 		p.flush()
 	}
 	if p.openBytes == 0 {
@@ -128,8 +128,8 @@ func (p *publisher) batchFor(st *streamView, size int) *batch {
 	if b != nil {
 		p.send(b)
 	}
-	// Plain messages follow decided ones on their way, so that a mix of both does not wait at each change.
-	decided = decided || p.nowMs-st.conditionMs.Load() < conditionsLast.Milliseconds() ||
+	// Plain messages follow indexed ones on their path, so that a mix of both does not wait at each switch.
+	decided = decided || p.nowMs-st.conditionMs.Load() < conditionWindow.Milliseconds() ||
 		slices.ContainsFunc(p.flights, func(f flight) bool { return f.decided && f.st.topic.ID == st.topic.ID && !f.over() })
 	b = newBatch(p, st, decided)
 	if p.open == nil {
@@ -151,12 +151,12 @@ func (p *publisher) flush() {
 	p.openBytes = 0
 }
 
-// send gives a batch to the port, when there is room and its turn has come.
+// send passes a batch to the broker, once the budgets have room and ordering allows it.
 func (p *publisher) send(b *batch) {
 	p.flights = slices.DeleteFunc(p.flights, flight.over)
 	inTurn := !b.decided || p.await(func(f flight) bool { return !f.decided && f.st.topic.ID == b.st.topic.ID })
 	if !inTurn || !p.awaitLeader(b.st) || !p.take(b.charge()) {
-		b.turnAway()
+		b.rejectUnstarted()
 		return
 	}
 	p.flights = append(p.flights, b.flight)
@@ -174,7 +174,7 @@ func (p *publisher) take(n int64) bool {
 	return ok
 }
 
-// await waits for some of the batches under way. It reports false where the connection ends before.
+// await waits for the selected batches in flight. It returns false if the connection ends first.
 func (p *publisher) await(wanted func(flight) bool) bool {
 	for _, f := range p.flights {
 		if f.over() || !wanted(f) {
@@ -189,8 +189,8 @@ func (p *publisher) await(wanted func(flight) bool) bool {
 	return true
 }
 
-// awaitLeader reports whether the stream has a leader. A connection that has waited in vain does not wait again for a minute, or
-// until that stream has one: it has other streams too.
+// awaitLeader waits for the stream to have a leader, and reports whether it has. After an unsuccessful wait, a connection does
+// not wait again for a minute, or until that stream has a leader, because it may publish to other streams too.
 func (p *publisher) awaitLeader(st *streamView) bool {
 	who, ref := p.client.Who(), broker.TopicRef{ID: st.topic.ID}
 	if elected(p.s.unguarded.Leader(who, ref, 0)) {
@@ -218,14 +218,15 @@ func (p *publisher) awaitLeader(st *streamView) bool {
 	return false
 }
 
-// underWay sends the open batches, and returns all that are not over.
-func (p *publisher) underWay() []flight {
+// pendingBatches sends the open batches, and returns all batches in flight.
+func (p *publisher) pendingBatches() []flight {
 	p.flush()
 	p.flights = slices.DeleteFunc(p.flights, flight.over)
 	return slices.Clone(p.flights)
 }
 
-// awaitSilent waits until a stream has what was published to it without a reply: the client has no other way to know.
+// awaitSilent waits until a stream has stored the messages published to it without a reply subject, since the client has no other
+// way to know.
 func (p *publisher) awaitSilent(name []byte) {
 	for _, b := range p.open {
 		if b.silent && b.st.name == string(name) {
@@ -236,12 +237,12 @@ func (p *publisher) awaitSilent(name []byte) {
 	p.await(func(f flight) bool { return f.silent && f.st.name == string(name) })
 }
 
-// rest is flush at the end of a read. An idle connection must not hold on to the buffer that its last message lay in.
+// rest flushes at the end of a read. It also drops references, so that an idle connection does not retain its last read buffer.
 func (p *publisher) rest() {
 	p.flush()
 	r := &p.next.Record
 	r.Key, r.Value, r.Headers = nil, nil, r.Headers[:cap(r.Headers)]
-	if len(r.Headers) > mostKeptHeaders {
+	if len(r.Headers) > maxKeptHeaders {
 		r.Headers = nil
 	}
 	for i := range r.Headers {

@@ -124,8 +124,8 @@ const (
 	withCondition = "Nats-Expected-Last-Subject-Sequence: 0"
 )
 
-// Goal: batches of both ways are never under way together, and after a condition all go to the index for a while. Method: hold
-// the answers, in fake time.
+// Goal: batches of both ways are never in flight together, and after a condition all go to the index for a while. Method: hold
+// the responses, in fake time.
 func TestWaysTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, c := holdPublishes(t)
@@ -138,17 +138,17 @@ func TestWaysTakeTurns(t *testing.T) {
 			offer(c, header)
 			p.end(t, "i", nil)
 		}
-		<-time.After(conditionsLast)
+		<-time.After(conditionWindow)
 		offer(c, "")
 		p.end(t, "l", nil)
 	})
 }
 
-// Goal: a reader waits while too much is under way, and no longer than its connection lives. Method: offer more batches than fit.
+// Goal: a reader waits while too much is in flight, and no longer than its connection lives. Method: offer more batches than fit.
 func TestReaderWaitsForRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, c := holdPublishes(t)
-		const fit = mostBytesOfSession / leastBatchBytes
+		const fit = maxSessionBytes / minBatchBytes
 		go func() {
 			for range 2*fit + 1 {
 				offer(c, "")
@@ -162,7 +162,7 @@ func TestReaderWaitsForRoom(t *testing.T) {
 }
 
 // Goal: a client is told to publish again by itself only where that cannot double a message. Method: take the leader away before
-// and while batches are under way.
+// and while batches are in flight.
 func TestLeaderChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, c := holdPublishes(t)

@@ -16,38 +16,38 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Pulls that may wait at one time, beside the limit of each consumer. They count by their weight.
+// Limits on waiting pulls, in addition to each consumer's own. Pulls count by their weight.
 const (
-	mostPulls          = 1 << 18
-	mostPullsOfSession = 1 << 16
+	maxPulls        = 1 << 18
+	maxSessionPulls = 1 << 16
 )
 
-// leastHeartbeat keeps a pull from having the member do nothing else.
-const leastHeartbeat = 10 * time.Millisecond
+// minHeartbeat is the shortest heartbeat interval, so that one pull cannot keep the node busy.
+const minHeartbeat = 10 * time.Millisecond
 
-// pullStatus is the first line of a message that has only headers. Clients compare code and text.
+// pullStatus is the status line of a message that has only headers. Clients compare code and text.
 type pullStatus struct {
 	code    int
 	text    string
-	pending bool // it tells what the pull had left to get
+	pending bool // it reports how much the pull had left to receive
 }
 
-// What a consumer says to those who wait at it.
+// The statuses that a consumer sends to waiting clients.
 var (
-	idleHeartbeat    = pullStatus{code: 100, text: "Idle Heartbeat"}
-	flowRequest      = pullStatus{code: 100, text: "FlowControl Request"}
-	noMessages       = pullStatus{code: 404, text: "No Messages"}
-	requestTimeout   = pullStatus{code: 408, text: "Request Timeout", pending: true}
-	batchCompleted   = pullStatus{code: 409, text: "Batch Completed", pending: true}
-	exceedsMaxBytes  = pullStatus{code: 409, text: "Message Size Exceeds MaxBytes", pending: true}
-	serverShutdown   = pullStatus{code: 409, text: "Server Shutdown", pending: true}
-	exceededWaiting  = pullStatus{code: 409, text: "Exceeded MaxWaiting"}
-	consumerDeleted  = pullStatus{code: 409, text: "Consumer Deleted"}
-	leadershipChange = pullStatus{code: 409, text: "Leadership Change"}
-	pushBased        = pullStatus{code: 409, text: "Consumer is push based"}
-	requiredLevel    = pullStatus{code: 412, text: "Required Api Level"}
-	nobodyThere      = pullStatus{code: 503}
-	silence          = pullStatus{} // ends a pull without a word
+	idleHeartbeat      = pullStatus{code: 100, text: "Idle Heartbeat"}
+	flowRequest        = pullStatus{code: 100, text: "FlowControl Request"}
+	noMessages         = pullStatus{code: 404, text: "No Messages"}
+	requestTimeout     = pullStatus{code: 408, text: "Request Timeout", pending: true}
+	batchCompleted     = pullStatus{code: 409, text: "Batch Completed", pending: true}
+	exceedsMaxBytes    = pullStatus{code: 409, text: "Message Size Exceeds MaxBytes", pending: true}
+	serverShutdown     = pullStatus{code: 409, text: "Server Shutdown", pending: true}
+	exceededWaiting    = pullStatus{code: 409, text: "Exceeded MaxWaiting"}
+	consumerDeleted    = pullStatus{code: 409, text: "Consumer Deleted"}
+	leadershipChange   = pullStatus{code: 409, text: "Leadership Change"}
+	pushBased          = pullStatus{code: 409, text: "Consumer is push based"}
+	requiredLevel      = pullStatus{code: 412, text: "Required Api Level"}
+	statusNoResponders = pullStatus{code: 503}
+	silence            = pullStatus{} // ends a pull without a status
 )
 
 func (s pullStatus) header(more ...record.Header) []byte {
@@ -58,31 +58,31 @@ func numberHeader[N int | uint64](name string, n N) record.Header {
 	return record.Header{Key: name, Value: strconv.AppendUint(nil, uint64(n), 10)}
 }
 
-// pull is one who waits for messages: a request of CONSUMER.MSG.NEXT, or the subscribers of a push consumer, which are a pull
-// without an end. It belongs to its pump, but for the two flags.
+// pull is a waiting receiver of messages: a CONSUMER.MSG.NEXT request, or the subscribers of a push consumer, which act as one
+// endless pull. Its pump owns it, except for the two atomic flags.
 type pull struct {
 	inbox   string
-	to      []byte         // inbox
-	session *session       // nil for a push consumer
-	among   *router.Circle // who of those at the inbox; nil without logins
+	to      []byte        // inbox
+	session *session      // nil for a push consumer
+	among   *router.Scope // which subscribers of the inbox receive; nil without authentication
 
 	left      int // messages
 	bytesLeft int // 0: any number
 	noWait    bool
-	wait      time.Duration // as it was asked for
+	wait      time.Duration // as requested
 	expires   time.Time     // zero: never
 	heartbeat time.Duration // 0: none
 
-	since     uint64    // how many calls its pump had begun when it came
+	since     uint64    // the number of calls that its pump had started when it arrived
 	round     uint64    // the number of the call that last brought it a message
 	beat      time.Time // when the next heartbeat is due
-	served    bool      // it has got a message
+	served    bool      // it has received a message
 	ended     bool
 	unbilled  int // bytes
 	stopWatch func()
 
-	doubted atomic.Bool // perhaps nobody listens to the inbox any more
-	crowded atomic.Bool // much waits to be written to the inbox
+	doubted atomic.Bool // the inbox may have lost its last subscriber
+	crowded atomic.Bool // the inbox has much pending output
 }
 
 // outgoing addresses a message to the pull.
@@ -90,7 +90,7 @@ func (w *pull) outgoing(m nats.Message) router.Outgoing {
 	return router.Outgoing{To: w.to, Among: w.among, Message: m}
 }
 
-// weight is 1 for a usual inbox. Memory goes with its bytes, and with its tokens, by which the router watches it.
+// weight is 1 for a typical inbox. It grows with the inbox's bytes and tokens, because the router's watch needs memory for both.
 func (w *pull) weight() int64 { return int64(1 + len(w.inbox)/256 + strings.Count(w.inbox, ".")/4) }
 
 // pullRequest is the body of CONSUMER.MSG.NEXT.
@@ -127,19 +127,19 @@ func parsePull(body []byte, now time.Time) (*pull, error) {
 		w.expires = now.Add(q.Expires)
 	}
 	if q.Heartbeat > 0 {
-		w.heartbeat = max(q.Heartbeat, leastHeartbeat)
+		w.heartbeat = max(q.Heartbeat, minHeartbeat)
 		w.beat = now.Add(w.heartbeat)
 	}
 	return w, nil
 }
 
-// next takes a request of CONSUMER.MSG.NEXT on the reader, and reports whether the subject names a stream.
+// next handles a CONSUMER.MSG.NEXT request on the reader, and reports whether the subject names a stream.
 func (cs *consumers) next(c *session, m *nats.Message) bool {
 	streamName, name, ok := strings.Cut(string(m.Subject[len(nextPrefix):]), ".")
 	if !ok || !validConsumerName(name) {
 		return false
 	}
-	if err := cs.s.permit(c.who, access.Read, streamName); err != nil { // the pump asks for the group
+	if err := cs.s.authorize(c.who, access.Read, streamName); err != nil { // the pump checks the ACL on the group
 		c.refusePull(m.Reply, statusOf(err))
 		return true
 	}
@@ -165,7 +165,7 @@ func (cs *consumers) pull(c *session, key consumerKey, inbox, body []byte) {
 		return
 	}
 	w.inbox, w.to, w.session, w.among = string(inbox), bytes.Clone(inbox), c, c.own
-	if c.pulls.Load() >= mostPullsOfSession || cs.pulls.Load() >= mostPulls {
+	if c.pulls.Load() >= maxSessionPulls || cs.pulls.Load() >= maxPulls {
 		c.refusePull(inbox, w.tooMany())
 		return
 	}
@@ -175,7 +175,7 @@ func (cs *consumers) pull(c *session, key consumerKey, inbox, body []byte) {
 	if p != nil {
 		p.count(w, 1)
 		p.mail.pulls = append(p.mail.pulls, w)
-		p.rouse()
+		p.signal()
 	}
 	cs.mu.Unlock()
 	if p == nil {
@@ -189,8 +189,8 @@ func (c *session) refusePull(inbox []byte, s pullStatus) {
 	}
 }
 
-// tooMany refuses a pull that finds no room. One with heartbeats is told nothing: its client would ask again at once, and
-// so it asks when it misses them.
+// tooMany returns the status for a pull over the limit. A pull with heartbeats gets none: its client would retry at once, and
+// without a status it retries when it misses the heartbeats.
 func (w *pull) tooMany() pullStatus {
 	if w.heartbeat > 0 {
 		return silence
@@ -198,8 +198,8 @@ func (w *pull) tooMany() pullStatus {
 	return exceededWaiting
 }
 
-// objection says why a consumer, at which so many wait already, does not take the pull.
-func (w *pull) objection(c *consumer, waiting int) (s pullStatus, refused bool) {
+// rejection returns why a consumer with so many waiting pulls rejects this one.
+func (w *pull) rejection(c *consumer, waiting int) (s pullStatus, refused bool) {
 	exceeded := func(what string, limit any) pullStatus {
 		return pullStatus{code: 409, text: fmt.Sprintf("Exceeded %s of %v", what, limit)}
 	}
@@ -218,6 +218,6 @@ func (w *pull) objection(c *consumer, waiting int) (s pullStatus, refused bool) 
 	return silence, false
 }
 
-// impatient reports whether the pull ends when the consumer has no more. With no_wait and expires it waits for the first
+// endsWhenEmpty reports whether the pull ends when the consumer has no more. With no_wait and expires it waits for the first
 // message only.
-func (w *pull) impatient() bool { return w.noWait && (w.served || w.expires.IsZero()) }
+func (w *pull) endsWhenEmpty() bool { return w.noWait && (w.served || w.expires.IsZero()) }

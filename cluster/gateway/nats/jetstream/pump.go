@@ -13,86 +13,86 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// The times of a pump.
+// The timeouts of a pump.
 const (
-	// pumpLinger is how long it keeps the settings for the next pull.
+	// pumpLinger is how long an idle pump caches the settings for the next pull.
 	pumpLinger = 2 * time.Second
-	// expiryGrace is how long a pull that has expired waits for the records that are on their way to it.
+	// expiryGrace is how long an expired pull waits for the records that are in flight to it.
 	expiryGrace = 250 * time.Millisecond
-	// leaderPatience is how long pulls wait for a leader. Then they are sent back, so that their clients know.
-	leaderPatience = 5 * time.Second
-	// closePatience is how long a member that closes waits to give back what nobody has got.
-	closePatience = time.Second
+	// leaderTimeout is how long pulls wait for a leader. Then they end with a status, so that their clients know.
+	leaderTimeout = 5 * time.Second
+	// closeTimeout is how long a closing node waits to release undelivered records.
+	closeTimeout = time.Second
 
 	firstRetry, lastRetry = 20 * time.Millisecond, 2 * time.Second
 )
 
-// pump serves those who wait at one consumer on this member. It is one goroutine, which has one call of the port in flight,
-// so that records leave in their order. It sleeps until something happens or is due, and ends when nobody waits.
+// pump is the dispatcher for the clients that wait for one consumer on this node. It is one goroutine with at most one broker
+// call in flight, so that records are delivered in order. It sleeps until an event or a deadline, and ends when no client waits.
 type pump struct {
 	cs      *consumers
 	key     consumerKey
 	wake    chan struct{}
-	answers chan func()  // what to do with the answer of the call in flight
+	answers chan func()  // the continuation of the call in flight
 	mail    pumpMail     // guarded by cs.mu
 	waiting atomic.Int64 // pulls
 	taking  atomic.Bool  // a Take is in flight
 	flow    flowControl
 
-	// The rest is the goroutine's.
+	// The pump's goroutine owns the remaining fields.
 	consumer *consumer // the newest settings that were read; nil before the first
-	current  bool      // nothing has told of newer ones
-	seen     bool      // the consumer has answered since those who wait began to
+	current  bool      // no newer settings are known
+	seen     bool      // the consumer has responded since the clients began to wait
 	position queue.Position
 	pending  int64
 
 	readers readers
 
-	fresh    []*pull // they wait for the settings
-	pulls    []*pull // in their turn; push is among them
-	push     *pull
-	pushed   *pushed // what the member knows of the deliver subject
-	listened bool    // a client of this member subscribes to it
-	inquire  bool    // ask whether the consumer is there, though nobody waits
+	fresh       []*pull // pulls that wait for the settings
+	pulls       []*pull // in round-robin order; includes push
+	push        *pull
+	pushed      *pushed // what the node knows of the deliver subject
+	listened    bool    // a client of this node subscribes to it
+	checkExists bool    // check that the consumer exists, although no client waits
 
 	flight          *pumpCall
-	begun, answered uint64 // numbers of the newest call, and of the newest Take that was answered
+	begun, answered uint64 // numbers of the latest call, and of the latest completed Take
 	pace            pace
-	full            bool // as many records are out as the consumer allows
+	full            bool // the consumer's limit of unacknowledged records is reached
 	tight           bool // the next record may not fit into the smallest max_bytes
 
-	trouble, retry time.Time // since when calls fail, and when the next is made
-	used           time.Time // when the consumer last saw that somebody waits
-	idle           time.Time // since when nobody waits
-	now, alarm     time.Time // of this round, and of the next if nothing happens
-	out            []router.Outgoing
+	failingSince, retry time.Time // since when calls fail, and when to retry
+	used                time.Time // when the consumer last saw a waiting client
+	idle                time.Time // since when no client waits
+	now, alarm          time.Time // time of this round, and of the next if no event comes
+	out                 []router.Outgoing
 }
 
-// pumpMail is what others leave for a pump.
+// pumpMail is the input that other goroutines leave for a pump.
 type pumpMail struct {
-	pulls    []*pull
-	outdated bool // the consumer was made, changed or deleted
-	look     bool // subscribers of the deliver subject may have come or gone
-	inquire  bool
+	pulls       []*pull
+	outdated    bool // the consumer was created, changed or deleted
+	look        bool // subscribers of the deliver subject may have come or gone
+	checkExists bool
 }
 
 func newPump(cs *consumers, key consumerKey) *pump {
 	p := &pump{cs: cs, key: key, wake: make(chan struct{}, 1), answers: make(chan func(), 1)}
 	if cs.s.guarded {
-		p.readers.pushTo = &router.Circle{Has: p.mayBePushed, Named: true}
+		p.readers.pushTo = &router.Scope{Has: p.mayBePushed, Named: true}
 	}
 	return p
 }
 
-// rouse has the pump make a round. It does not block.
-func (p *pump) rouse() {
+// signal makes the pump run a round. It does not block.
+func (p *pump) signal() {
 	select {
 	case p.wake <- struct{}{}:
 	default:
 	}
 }
 
-// count notes that a pull has come or gone.
+// count updates the counters of waiting pulls.
 func (p *pump) count(w *pull, n int64) {
 	if w.session != nil {
 		weight := n * w.weight()
@@ -113,7 +113,7 @@ func (p *pump) run() {
 		case <-p.wake:
 		case <-timer.C:
 		case then := <-p.answers:
-			p.land(then)
+			p.complete(then)
 		case <-p.cs.s.closing:
 			p.shutDown(timer)
 			return
@@ -121,7 +121,7 @@ func (p *pump) run() {
 	}
 }
 
-// round does all that is due, and reports whether the pump goes on.
+// round does everything that is due, and reports whether the pump keeps running.
 func (p *pump) round() bool {
 	p.now, p.alarm = p.cs.s.now(), time.Time{}
 	p.readMail()
@@ -136,7 +136,7 @@ func (p *pump) round() bool {
 	return !p.retire()
 }
 
-// due reports whether a time has come. If not, the pump wakes then.
+// due reports whether time t has come. If not, it sets the pump's timer for t.
 func (p *pump) due(t time.Time) bool {
 	if !t.After(p.now) {
 		return true
@@ -156,9 +156,9 @@ func (p *pump) readMail() {
 		w.since = p.begun
 	}
 	p.fresh = append(p.fresh, mail.pulls...)
-	if mail.inquire {
-		p.inquire = true
-		p.flight.hurry()
+	if mail.checkExists {
+		p.checkExists = true
+		p.flight.cancelWait()
 	}
 	if mail.outdated {
 		p.current, p.retry = false, time.Time{}
@@ -166,7 +166,7 @@ func (p *pump) readMail() {
 	}
 	if p.cs.s.guarded {
 		p.review()
-		p.inquire = p.inquire || mail.outdated && p.pushed != nil // the new settings may be for other subscribers
+		p.checkExists = p.checkExists || mail.outdated && p.pushed != nil // the new settings may be for other subscribers
 		_, p.listened = p.subscriber()
 	} else if mail.look || mail.outdated || p.pushed == nil {
 		p.listened = p.pushed != nil && p.cs.subscribed(p.pushed)
@@ -174,36 +174,36 @@ func (p *pump) readMail() {
 	p.tendPush()
 }
 
-// admit lets the new pulls wait, or refuses them.
+// admit adds the new pulls to the waiting ones, or rejects them.
 func (p *pump) admit() {
 	for _, w := range p.fresh {
-		if p.turnDown(w) {
+		if p.rejectUnauthorized(w) {
 			continue
 		}
-		if s, refused := w.objection(p.consumer, len(p.pulls)); refused {
+		if s, refused := w.rejection(p.consumer, len(p.pulls)); refused {
 			p.end(w, s)
 			continue
 		}
 		w.doubted.Store(true)
 		w.stopWatch = p.cs.s.sender.Watch(w.inbox, func() {
 			w.doubted.Store(true)
-			p.rouse()
+			p.signal()
 		})
-		p.mindCrowd(w)
+		p.applyBackpressure(w)
 		p.pulls = append(p.pulls, w)
-		if w.impatient() {
-			p.flight.hurry()
+		if w.endsWhenEmpty() {
+			p.flight.cancelWait()
 		}
 	}
 	clear(p.fresh)
 	p.fresh = p.fresh[:0]
 }
 
-// tend ends the pulls that are over, and sends the heartbeats that are due.
+// tend ends the expired and abandoned pulls, and sends the heartbeats that are due.
 func (p *pump) tend() {
 	for _, pulls := range [...][]*pull{p.pulls, p.fresh} {
 		for _, w := range pulls {
-			if p.deserted(w) || p.expired(w) {
+			if p.abandoned(w) || p.expired(w) {
 				continue
 			}
 			if w.heartbeat > 0 && p.due(w.beat) {
@@ -216,8 +216,8 @@ func (p *pump) tend() {
 	p.sweep()
 }
 
-// deserted drops a pull whose inbox nobody listens to, and reports whether the pull is over.
-func (p *pump) deserted(w *pull) bool {
+// abandoned drops a pull whose inbox has no subscriber, and reports whether the pull has ended.
+func (p *pump) abandoned(w *pull) bool {
 	if !w.ended && w.doubted.Load() {
 		w.doubted.Store(false)
 		var listens bool
@@ -233,20 +233,20 @@ func (p *pump) deserted(w *pull) bool {
 	return w.ended
 }
 
-// expired ends a pull whose time is over. It has had one try by then, and the Take that was made for it has come back:
-// what that brings would else have to be given back.
+// expired ends a pull whose time is up, but only after it has had one attempt and that Take has returned. Otherwise the Take's
+// records would have to be released.
 func (p *pump) expired(w *pull) bool {
 	if w.expires.IsZero() || !p.due(w.expires) {
 		return false
 	}
-	p.flight.hurry()
+	p.flight.cancelWait()
 	if p.answered > w.since && p.flight == nil || p.due(w.expires.Add(expiryGrace)) {
 		p.end(w, requestTimeout)
 	}
 	return w.ended
 }
 
-// end says a last word to a pull. It stays in its list until the next sweep.
+// end ends a pull with a final status. The pull stays in its list until the next sweep.
 func (p *pump) end(w *pull, s pullStatus) {
 	if w.ended {
 		return
@@ -257,11 +257,11 @@ func (p *pump) end(w *pull, s pullStatus) {
 		w.stopWatch()
 	}
 	if admitted := w.stopWatch != nil; admitted || w == p.push {
-		p.flight.hurry() // it asks for too much now
+		p.flight.cancelWait() // the Take in flight now requests too much
 	}
 	switch {
 	case w == p.push:
-		p.push = nil // subscribers would take a status for a message
+		p.push = nil // subscribers would mistake a status for a message
 	case s.pending:
 		p.say(w, s.header(numberHeader("Nats-Pending-Messages", w.left), numberHeader("Nats-Pending-Bytes", w.bytesLeft)))
 	case s != silence:
@@ -269,7 +269,7 @@ func (p *pump) end(w *pull, s pullStatus) {
 	}
 }
 
-// endAll ends the pulls, and those new ones that were there before the newest call.
+// endAll ends the admitted pulls, and the new ones that arrived before the latest call.
 func (p *pump) endAll(admitted, fresh pullStatus) {
 	for _, w := range p.pulls {
 		p.end(w, admitted)
@@ -298,12 +298,12 @@ func (p *pump) send() {
 	}
 }
 
-// mindCrowd leaves a pull out while its client has much to read.
-func (p *pump) mindCrowd(w *pull) {
-	w.crowded.Store(true) // first, since room may come at once
+// applyBackpressure skips a pull while its client has much pending output (backpressure).
+func (p *pump) applyBackpressure(w *pull) {
+	w.crowded.Store(true) // set first, since room may be called at once
 	room := func() {
 		w.crowded.Store(false)
-		p.rouse()
+		p.signal()
 	}
 	var crowded bool
 	if w.among != nil {
@@ -316,36 +316,36 @@ func (p *pump) mindCrowd(w *pull) {
 	}
 }
 
-// failed deals with the error of a call.
+// failed handles the error of a call.
 func (p *pump) failed(err error) {
-	if p.vanished(err) {
+	if p.isGone(err) {
 		p.gone()
 		return
 	}
-	if p.trouble.IsZero() {
-		p.trouble = p.now
+	if p.failingSince.IsZero() {
+		p.failingSince = p.now
 	}
-	lasted := p.now.Sub(p.trouble)
+	lasted := p.now.Sub(p.failingSince)
 	p.retry = p.now.Add(min(max(lasted/4, firstRetry), lastRetry))
 	code := fault.CodeOf(err)
 	passing := code.Retryable() || code.Family() == fault.FamilyPlace || errors.Is(err, errStreamNotFound)
 	if !passing && lasted == 0 {
 		p.cs.s.log.Warn("consumer cannot deliver", "stream", p.key.stream, "consumer", p.key.name, "err", err)
 	}
-	p.inquire = false
+	p.checkExists = false
 	switch {
-	case p.push != nil: // nobody would ask again
+	case p.push != nil: // no subscriber would send another request
 	case !passing:
 		s := pullStatus{code: 500, text: err.Error()}
 		p.endAll(s, s)
-	case lasted >= leaderPatience:
+	case lasted >= leaderTimeout:
 		p.endAll(leadershipChange, leadershipChange)
 	}
 }
 
-// vanished reports whether an error says that the consumer is not there. Only this member's own metadata can say so of its
-// stream, and only when that has had time to catch up with the member that told of the consumer.
-func (p *pump) vanished(err error) bool {
+// isGone reports whether an error means that the consumer does not exist. For its stream, only this node's own metadata can
+// confirm that, and only after it has had time to catch up with the node that announced the consumer.
+func (p *pump) isGone(err error) bool {
 	if errors.Is(err, fault.UnknownQueue) {
 		return true
 	}
@@ -353,19 +353,19 @@ func (p *pump) vanished(err error) bool {
 	if p.consumer != nil {
 		return missing != nil || st.topic.ID != p.consumer.st.topic.ID
 	}
-	return missing != nil && (p.pushed == nil || p.now.Sub(p.pushed.learnt) > patience)
+	return missing != nil && (p.pushed == nil || p.now.Sub(p.pushed.learnt) > brokerTimeout)
 }
 
-// gone tells those who wait that the consumer is not there. Who has never reached it hears what JetStream says of a subject
-// that nobody serves.
+// gone tells the waiting clients that the consumer does not exist. Clients that never reached it get "no responders", as in
+// JetStream.
 func (p *pump) gone() {
-	s := nobodyThere
+	s := statusNoResponders
 	if p.seen {
 		s = consumerDeleted
 	}
-	p.endAll(s, nobodyThere)
-	p.consumer, p.current, p.seen, p.inquire = nil, false, false, false
-	p.pace, p.trouble = pace{}, time.Time{}
+	p.endAll(s, statusNoResponders)
+	p.consumer, p.current, p.seen, p.checkExists = nil, false, false, false
+	p.pace, p.failingSince = pace{}, time.Time{}
 	if p.pushed != nil && p.cs.forget(p.key, p.pushed) {
 		p.cs.announce(consumerNote{Stream: p.key.stream, Consumer: p.key.name})
 	}
@@ -373,29 +373,29 @@ func (p *pump) gone() {
 
 // retire ends the pump if it has had nothing to do for a while.
 func (p *pump) retire() bool {
-	if p.flight != nil || len(p.pulls)+len(p.fresh) > 0 || p.listened || p.inquire {
+	if p.flight != nil || len(p.pulls)+len(p.fresh) > 0 || p.listened || p.checkExists {
 		p.idle = time.Time{}
 		return false
 	}
 	if p.idle.IsZero() {
-		p.idle, p.seen, p.trouble = p.now, false, time.Time{}
+		p.idle, p.seen, p.failingSince = p.now, false, time.Time{}
 	}
 	if p.current && !p.due(p.idle.Add(pumpLinger)) || p.pace.replay && !p.due(p.pace.until) {
 		return false
 	}
 	p.cs.mu.Lock()
 	defer p.cs.mu.Unlock()
-	if m := &p.mail; len(m.pulls) > 0 || m.outdated || m.look || m.inquire {
+	if m := &p.mail; len(m.pulls) > 0 || m.outdated || m.look || m.checkExists {
 		return false
 	}
 	delete(p.cs.pumps, p.key)
 	if e := p.cs.pushes[p.key]; e != nil {
-		e.inquireLater()
+		e.scheduleCheck()
 	}
 	return true
 }
 
-// shutDown tells those who wait to ask elsewhere, and gives back what was on its way to them.
+// shutDown tells the waiting clients to use another node, and releases the records in flight to them.
 func (p *pump) shutDown(timer *time.Timer) {
 	p.cs.mu.Lock()
 	delete(p.cs.pumps, p.key)
@@ -404,18 +404,18 @@ func (p *pump) shutDown(timer *time.Timer) {
 	p.cs.mu.Unlock()
 	p.endAll(serverShutdown, serverShutdown)
 	p.send()
-	timer.Reset(closePatience)
+	timer.Reset(closeTimeout)
 	for p.flight != nil {
 		select {
 		case then := <-p.answers:
-			p.land(then)
+			p.complete(then)
 		case <-timer.C:
 			return
 		}
 	}
 }
 
-// who is in whose name the pump asks: the client that has waited longest. No guard looks at it.
+// who returns the identity for the pump's calls: that of the client that has waited longest. It is not used for authorization.
 func (p *pump) who() caller.Who {
 	for _, pulls := range [...][]*pull{p.pulls, p.fresh} {
 		if len(pulls) > 0 && pulls[0].session != nil {

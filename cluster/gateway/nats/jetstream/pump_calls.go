@@ -10,20 +10,20 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// The most that one Take asks for, and how long it waits.
+// The most that one Take requests, and how long it waits.
 const (
 	takeRecords = 2048
 	takeBytes   = 1 << 20
 	takeWait    = 5 * time.Minute
 )
 
-// pumpCall is the call of the port that a pump waits for. Its methods do nothing where it is nil.
+// pumpCall is the broker call that a pump waits for. Its methods do nothing on nil.
 type pumpCall struct {
 	cancel   func() // ends the wait of a Take
 	outdated bool   // the consumer has changed since the call began
 }
 
-func (f *pumpCall) hurry() {
+func (f *pumpCall) cancelWait() {
 	if f != nil && f.cancel != nil {
 		f.cancel()
 		f.cancel = nil
@@ -33,40 +33,40 @@ func (f *pumpCall) hurry() {
 func (f *pumpCall) outdate() {
 	if f != nil {
 		f.outdated = true
-		f.hurry()
+		f.cancelWait()
 	}
 }
 
-// begin notes that a call is in flight, and returns its callback. then runs on the pump's goroutine.
+// begin records that a call is in flight, and returns its callback. then runs on the pump's goroutine.
 func begin[A any](p *pump, then func(A, error)) func(A, error) {
 	p.flight = &pumpCall{}
 	p.begun++
 	return func(a A, err error) { p.answers <- func() { then(a, err) } }
 }
 
-// land ends the flight.
-func (p *pump) land(then func()) {
+// complete completes the call in flight.
+func (p *pump) complete(then func()) {
 	p.now, p.flight = p.cs.s.now(), nil
 	p.taking.Store(false)
 	then()
 }
 
-// ask makes the next call, if there is one to make.
+// ask starts the next call, if one is needed.
 func (p *pump) ask() {
 	switch {
-	case len(p.pulls)+len(p.fresh) == 0 && !p.listened && !p.inquire, !p.due(p.retry):
-	case !p.current || p.inquire:
+	case len(p.pulls)+len(p.fresh) == 0 && !p.listened && !p.checkExists, !p.due(p.retry):
+	case !p.current || p.checkExists:
 		p.describe(func() {})
 	case len(p.pulls) > 0:
 		if t, tightest := p.demand(); t.Records > 0 {
 			p.take(t, tightest)
-		} else if idle := p.consumer.queue.Idle; idle > 0 && p.due(p.used.Add(max(idle/3, leastHeartbeat))) {
-			p.take(t, nil) // of no records: those who wait cannot get any now, but the consumer is in use
+		} else if idle := p.consumer.queue.Idle; idle > 0 && p.due(p.used.Add(max(idle/3, minHeartbeat))) {
+			p.take(t, nil) // takes no records: no client can receive any now, but the consumer is in use
 		}
 	}
 }
 
-// describe reads the settings of the consumer, and then goes on, whatever came of it.
+// describe reads the settings of the consumer, and calls then regardless of the result.
 func (p *pump) describe(then func()) {
 	var f *pumpCall
 	st, missing := p.cs.s.lookup(p.key.stream)
@@ -88,27 +88,27 @@ func (p *pump) describe(then func()) {
 		done(stream.Queues{}, missing)
 		return
 	}
-	p.cs.s.unguarded.DescribeQueues(st.at(p.who(), p.now.Add(leaderPatience)), stream.DescribeQueues{Name: p.key.name}, done)
+	p.cs.s.unguarded.DescribeQueues(st.at(p.who(), p.now.Add(leaderTimeout)), stream.DescribeQueues{Name: p.key.name}, done)
 }
 
-// adopt takes the settings that were read.
+// adopt applies the settings that were read.
 func (p *pump) adopt(st *streamView, d *queue.Description) {
 	c := consumerOf(st, d)
 	if old := p.consumer; old == nil || !old.created.Equal(c.created) {
-		for _, w := range p.pulls { // they have waited at another consumer of that name
+		for _, w := range p.pulls { // they waited for an earlier consumer of that name
 			p.end(w, consumerDeleted)
 		}
 		p.sweep()
 		p.pace = pace{replay: c.ReplayOriginal}
 	}
-	p.consumer, p.current, p.seen, p.inquire, p.trouble = c, true, true, false, time.Time{}
+	p.consumer, p.current, p.seen, p.checkExists, p.failingSince = c, true, true, false, time.Time{}
 	p.position, p.pending = d.Delivered, d.Pending
-	p.readers.known = nil // those who wait are judged by the new settings
+	p.readers.known = nil // authorize the waiting clients against the new settings
 	p.cs.learn(c.note(), false)
 }
 
-// demand is the Take for all who can get a record now, and the one of them that has the fewest bytes left. Whatever it brings
-// fits, however it is shared out.
+// demand returns the Take for all pulls that can receive a record now, and the pull with the fewest bytes left. The Take's
+// records fit however they are distributed.
 func (p *pump) demand() (t stream.Take, tightest *pull) {
 	t = stream.Take{Name: p.key.name, Push: p.push != nil, Holder: p.who().Remote}
 	if t.Push {
@@ -126,13 +126,13 @@ func (p *pump) demand() (t stream.Take, tightest *pull) {
 		if w.bytesLeft > 0 && (tightest == nil || w.bytesLeft < tightest.bytesLeft) {
 			tightest = w
 		}
-		if w.impatient() && !p.full {
+		if w.endsWhenEmpty() && !p.full {
 			wait = 0
 		} else if !w.expires.IsZero() {
 			wait = max(min(wait, w.expires.Sub(p.now)), 0)
 		}
 	}
-	if t.Records > 0 && p.seen { // else the answer has to tell first that the consumer is still there
+	if t.Records > 0 && p.seen { // otherwise a response must first confirm that the consumer still exists
 		t.Wait = wait
 	}
 	t.Bytes = takeBytes
@@ -140,8 +140,8 @@ func (p *pump) demand() (t stream.Take, tightest *pull) {
 	if tightest == nil || tightest.bytesLeft > broker.MaxAnswerBytes {
 		return t, nil
 	}
-	// max_bytes counts the ack subject, whose numbers are not known yet. So room is left for longer ones, until that is too
-	// much: then the records come one by one. Of headers_only the queue counts more than is sent.
+	// max_bytes includes the ack subject, whose numbers are not known yet. So room is left for longer numbers, until that margin
+	// is too large; then records are taken one by one. With headers_only, the queue counts more bytes than are sent.
 	const moreDigits = 8
 	t.Bytes, t.Strict, t.Extra = tightest.bytesLeft, !p.consumer.HeadersOnly, p.nextAckBytes()+moreDigits
 	if p.tight {
@@ -155,7 +155,7 @@ func (p *pump) ready(w *pull) bool {
 	return !w.ended && !w.crowded.Load() && !p.held(w) && (w != p.push || !p.flow.stalled())
 }
 
-// nextAckBytes is how long the ack subject of the next record is, as far as that can be told.
+// nextAckBytes estimates the length of the next record's ack subject.
 func (p *pump) nextAckBytes() int {
 	var room [128]byte
 	return len(nats.AppendAck(room[:0], &nats.Ack{
@@ -169,18 +169,18 @@ func (p *pump) take(t stream.Take, tightest *pull) {
 	c, number := p.consumer, p.begun+1
 	done := begin(p, func(taken broker.Taken, err error) {
 		if err != nil {
-			if !f.outdated { // else the settings are read next, and tell more
+			if !f.outdated { // otherwise the settings are read next, which says more
 				p.failed(err)
 			}
 			return
 		}
-		p.seen, p.trouble, p.used = true, time.Time{}, p.now
+		p.seen, p.failingSince, p.used = true, time.Time{}, p.now
 		finish := func() {
 			if p.deliver(c, &taken); t.Records > 0 {
 				p.took(number, &taken, tightest)
 			}
 		}
-		// A topic that is bound gets other subjects, and one that grows another name.
+		// Binding a topic changes its subjects, and adding partitions changes its stream name.
 		st, missing := p.cs.s.lookup(p.key.stream)
 		changed := c.version != 0 && c.version != taken.Version || missing != nil || st.prefix != c.st.prefix
 		if c.version = taken.Version; changed {
@@ -194,13 +194,13 @@ func (p *pump) take(t stream.Take, tightest *pull) {
 	})
 	f = p.flight
 	p.taking.Store(true)
-	cancel := p.cs.s.unguarded.Take(c.st.at(p.who(), p.now.Add(t.Wait+leaderPatience)), t, done)
+	cancel := p.cs.s.unguarded.Take(c.st.at(p.who(), p.now.Add(t.Wait+leaderTimeout)), t, done)
 	if t.Wait > 0 {
 		f.cancel = cancel
 	}
 }
 
-// took ends the pulls for which the answer of a Take means the end.
+// took ends the pulls that the result of a Take completes.
 func (p *pump) took(number uint64, taken *broker.Taken, tightest *pull) {
 	empty, wasTight := len(taken.Records) == 0, p.tight
 	p.answered, p.full, p.tight = number, empty && taken.Hold == queue.HeldMaxOut, false
@@ -213,7 +213,7 @@ func (p *pump) took(number uint64, taken *broker.Taken, tightest *pull) {
 		p.tight = true
 	case !p.full && !taken.Ready: // as in JetStream, even no_wait waits for acknowledgements
 		for _, w := range p.pulls {
-			if w.impatient() && w.since < number && p.ready(w) {
+			if w.endsWhenEmpty() && w.since < number && p.ready(w) {
 				p.end(w, noMessages)
 			}
 		}
@@ -221,13 +221,13 @@ func (p *pump) took(number uint64, taken *broker.Taken, tightest *pull) {
 	p.sweep()
 }
 
-// pace holds back a consumer that replays at the original speed, or has a rate limit.
+// pace throttles a consumer that replays at the original speed, or has a rate limit.
 type pace struct {
-	replay bool      // it has not come to the records that are newer than itself
-	until  time.Time // nothing is taken before
+	replay bool      // it has not reached the records that are newer than the consumer
+	until  time.Time // nothing is taken before this time
 }
 
-// limit makes a Take as small as the pace needs it.
+// limit shrinks a Take to what the pace allows.
 func (pc *pace) limit(t *stream.Take, c *consumer) {
 	const takesPerSecond = 20
 	if pc.replay {
@@ -238,15 +238,15 @@ func (pc *pace) limit(t *stream.Take, c *consumer) {
 	}
 }
 
-// spent holds the consumer back for as long as so many bytes take at its rate.
+// spent throttles the consumer for the time that the bytes take at its rate limit.
 func (pc *pace) spent(now time.Time, bytes int, bitsPerSecond uint64) {
 	if bitsPerSecond > 0 {
 		pc.until = now.Add(time.Duration(float64(bytes) * 8 / float64(bitsPerSecond) * float64(time.Second)))
 	}
 }
 
-// delivered holds a replay back for the time between the newest record and the next. It looks that one up and does not take
-// it, since the wait for its acknowledgement would begin.
+// delivered delays a replay by the gap between the last delivered record and the next. It looks the next record up rather than
+// taking it, since taking it would start its ack wait.
 func (pc *pace) delivered(p *pump, taken *broker.Taken) {
 	last := len(taken.Records) - 1
 	c, stored, d := p.consumer, timeOf(&taken.Records[last]), taken.Deliveries[last]
@@ -258,7 +258,7 @@ func (pc *pace) delivered(p *pump, taken *broker.Taken) {
 		return
 	}
 	sent, q := p.now, stream.Find{By: stream.FindNext, Offset: d.Offset + 1, Filters: c.queue.Filters}
-	p.cs.s.unguarded.FindRecords(c.st.at(p.who(), sent.Add(leaderPatience)), q, begin(p, func(found broker.FoundRecords, err error) {
+	p.cs.s.unguarded.FindRecords(c.st.at(p.who(), sent.Add(leaderTimeout)), q, begin(p, func(found broker.FoundRecords, err error) {
 		if err != nil || len(found.Records) == 0 {
 			return // the next one comes early
 		}

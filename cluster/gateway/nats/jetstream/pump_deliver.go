@@ -12,32 +12,31 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// shipment is the messages that the answer of one Take becomes. It is pooled, so that a pump that waits holds no buffer.
-type shipment struct {
-	out    []router.Outgoing
-	parcel []parcel // of each message
-	text   []byte   // subjects and headers
-	bytes  int      // as max_bytes counts them
+// outBatch is the outgoing messages built from one Take. It is pooled, so that a waiting pump holds no buffer.
+type outBatch struct {
+	out       []router.Outgoing
+	recipient []recipient // of each message
+	text      []byte      // subjects and headers
+	bytes     int         // as max_bytes counts them
 }
 
-// parcel says for whom a message is, and which delivery; -1 for a status.
-type parcel struct {
+// recipient names the pull that a message is for, and the index of its delivery; -1 for a status.
+type recipient struct {
 	to       *pull
 	delivery int
 }
 
-var shipments = sync.Pool{New: func() any { return new(shipment) }}
+var outBatches = sync.Pool{New: func() any { return new(outBatch) }}
 
-// deliver shares out what was taken from c among those who wait, in their turn and message by message, and gives back what
-// nobody has got.
+// deliver distributes the records taken from c among the waiting pulls, round-robin, and releases those that reach no client.
 func (p *pump) deliver(c *consumer, taken *broker.Taken) {
 	if p.position = taken.Delivered; len(taken.Records) == 0 {
 		return
 	}
 	p.pending = taken.Deliveries[len(taken.Deliveries)-1].Pending
-	p.readMail() // subscribers may have gone, or the deliver subject is another
+	p.readMail() // subscribers may have gone, or the deliver subject may have changed
 	p.send()
-	sh := shipments.Get().(*shipment)
+	sh := outBatches.Get().(*outBatch)
 	shared := 0
 	if p.consumer != nil {
 		shared = p.share(sh, taken)
@@ -48,7 +47,7 @@ func (p *pump) deliver(c *consumer, taken *broker.Taken) {
 		unsent = append(unsent, queue.Settlement{Offset: d.Offset, Outcome: queue.Unsent, Count: d.Count})
 	}
 	for _, i := range p.cs.s.sender.Send(sh.out) {
-		if pc := sh.parcel[i]; pc.delivery >= 0 {
+		if pc := sh.recipient[i]; pc.delivery >= 0 {
 			giveBack(taken.Deliveries[pc.delivery])
 			p.end(pc.to, silence)
 		}
@@ -56,28 +55,28 @@ func (p *pump) deliver(c *consumer, taken *broker.Taken) {
 	for _, d := range taken.Deliveries[shared:] {
 		giveBack(d)
 	}
-	if len(unsent) > 0 { // where this fails, they come again when the wait for their acknowledgement is over
-		at := c.st.at(p.who(), p.now.Add(patience))
+	if len(unsent) > 0 { // if this fails, they are redelivered after their ack wait
+		at := c.st.at(p.who(), p.now.Add(brokerTimeout))
 		p.cs.s.unguarded.Settle(at, stream.Settle{Name: p.key.name, Settlements: unsent}, func(stream.Done, error) {})
 	}
-	for _, pc := range sh.parcel {
+	for _, pc := range sh.recipient {
 		if pc.to != nil {
 			p.bill(pc.to)
 		}
 		if w := pc.to; w != nil && !w.ended && w.round != p.begun {
 			w.round, w.beat = p.begun, p.now.Add(w.heartbeat)
-			p.mindCrowd(w)
+			p.applyBackpressure(w)
 		}
 	}
 	p.sweep()
 	clear(sh.out)
-	clear(sh.parcel)
-	*sh = shipment{out: sh.out[:0], parcel: sh.parcel[:0], text: sh.text[:0]}
-	shipments.Put(sh)
+	clear(sh.recipient)
+	*sh = outBatch{out: sh.out[:0], recipient: sh.recipient[:0], text: sh.text[:0]}
+	outBatches.Put(sh)
 }
 
-// share gives each pull that is ready one record after the other, and returns how many records have found one.
-func (p *pump) share(sh *shipment, taken *broker.Taken) (shared int) {
+// share assigns records to the ready pulls, round-robin, and returns how many were assigned.
+func (p *pump) share(sh *outBatch, taken *broker.Taken) (shared int) {
 	ack := nats.Ack{Stream: p.key.stream, Consumer: p.key.name}
 	turn := 0
 	for ; shared < len(taken.Records); shared++ {
@@ -86,7 +85,7 @@ func (p *pump) share(sh *shipment, taken *broker.Taken) (shared int) {
 		var w *pull
 		for tried := 0; w == nil && tried < len(p.pulls); tried++ {
 			w, turn = p.pulls[turn], (turn+1)%len(p.pulls)
-			if p.deserted(w) || w.crowded.Load() || p.held(w) {
+			if p.abandoned(w) || w.crowded.Load() || p.held(w) {
 				w = nil
 			} else if w.bytesLeft > 0 && size > w.bytesLeft {
 				p.end(w, exceedsMaxBytes)
@@ -96,30 +95,30 @@ func (p *pump) share(sh *shipment, taken *broker.Taken) (shared int) {
 		if w == nil {
 			break
 		}
-		p.stow(sh)
-		sh.out, sh.parcel = append(sh.out, w.outgoing(m)), append(sh.parcel, parcel{w, shared})
+		p.appendStatuses(sh)
+		sh.out, sh.recipient = append(sh.out, w.outgoing(m)), append(sh.recipient, recipient{w, shared})
 		sh.bytes += size
 		w.unbilled += size
 		p.charge(w, size)
 	}
-	p.stow(sh)
-	// Whose turn it is comes first.
+	p.appendStatuses(sh)
+	// Rotate, so that the pull whose turn is next comes first.
 	slices.Reverse(p.pulls[:turn])
 	slices.Reverse(p.pulls[turn:])
 	slices.Reverse(p.pulls)
 	return shared
 }
 
-// stow puts what was said meanwhile behind the messages so far.
-func (p *pump) stow(sh *shipment) {
+// appendStatuses appends the statuses queued meanwhile to the messages so far.
+func (p *pump) appendStatuses(sh *outBatch) {
 	for _, o := range p.out {
-		sh.out, sh.parcel = append(sh.out, o), append(sh.parcel, parcel{delivery: -1})
+		sh.out, sh.recipient = append(sh.out, o), append(sh.recipient, recipient{delivery: -1})
 	}
 	p.out = nil
 }
 
-// message is a delivery as clients see it.
-func (p *pump) message(sh *shipment, ack *nats.Ack, r *record.Record, d *queue.Delivery) (m nats.Message) {
+// message converts a delivery to a NATS message.
+func (p *pump) message(sh *outBatch, ack *nats.Ack, r *record.Record, d *queue.Delivery) (m nats.Message) {
 	if c := p.consumer; c.HeadersOnly {
 		m, sh.text = c.st.message(sh.text, r, numberHeader("Nats-Msg-Size", len(r.Value)))
 		m.Payload = nil
@@ -134,7 +133,7 @@ func (p *pump) message(sh *shipment, ack *nats.Ack, r *record.Record, d *queue.D
 	return m
 }
 
-// charge counts a message against who gets it.
+// charge counts a message against the pull that receives it.
 func (p *pump) charge(w *pull, size int) {
 	if w == p.push {
 		p.chargePush(size)
@@ -151,6 +150,6 @@ func (p *pump) charge(w *pull, size int) {
 	if w.bytesLeft -= size; w.bytesLeft == 0 {
 		p.end(w, silence)
 	} else if w.left == 0 {
-		p.end(w, batchCompleted) // clients count the bytes that they have asked for
+		p.end(w, batchCompleted) // clients count the bytes that they have requested
 	}
 }

@@ -169,7 +169,7 @@ func TestPumpWaitsForALeader(t *testing.T) {
 		w.expect(time.Minute)
 		w.with(func() { w.answer(nil, 0) })
 		w.with(lose)
-		w.expect(leaderPatience-time.Millisecond, "0")
+		w.expect(leaderTimeout-time.Millisecond, "0")
 		w.expect(lastRetry, "409 Leadership Change")
 	})
 }

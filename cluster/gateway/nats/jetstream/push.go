@@ -13,15 +13,15 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The bytes that a consumer with flow control sends ahead of its subscriber. The window doubles with each answer.
-const firstWindow, widestWindow = 2 << 20, 32 << 20
+// The flow control window: the bytes that a consumer may send ahead of its subscriber. It doubles with each reply.
+const firstWindow, maxWindow = 2 << 20, 32 << 20
 
-// flowControl is how far a push consumer is ahead of its subscriber. At half of the window it sends a request among the
-// messages, which the subscriber answers when it has come so far.
+// flowControl tracks how far a push consumer is ahead of its subscriber. At half the window it sends a flow control request among
+// the messages, and the subscriber replies when it reaches that request.
 type flowControl struct {
-	unanswered atomic.Pointer[string] // the reply subject of the request; the reader that gets the answer clears it
+	unanswered atomic.Pointer[string] // the reply subject of the request; the reader that receives the reply clears it
 
-	// The rest is the pump's.
+	// The pump owns the remaining fields.
 	window int // 0: there is no flow control
 	ahead  int // bytes that are not known to be handled
 	asked  int // of those, the ones before the request; 0: there is none
@@ -29,8 +29,8 @@ type flowControl struct {
 
 func (f *flowControl) stalled() bool { return f.window > 0 && f.ahead > f.window }
 
-// flow takes the answer to a request of flow control, on the reader. Of a deliver group only one subscriber gets the request,
-// perhaps that of another member, which is told then.
+// flow handles the reply to a flow control request, on the reader. In a deliver group only one subscriber gets the request, and
+// the request may be another node's, which is then notified.
 func (cs *consumers) flow(c *session, m *nats.Message) bool {
 	subject := string(m.Subject)
 	tokens := strings.SplitN(subject[len(flowPrefix):], ".", 3)
@@ -38,7 +38,7 @@ func (cs *consumers) flow(c *session, m *nats.Message) bool {
 		return false
 	}
 	key := consumerKey{tokens[0], tokens[1]}
-	if err := cs.s.permit(c.who, access.Read, key.stream); err != nil { // the subject is known to the subscribers alone
+	if err := cs.s.authorize(c.who, access.Read, key.stream); err != nil { // only the subscribers know the subject
 		return errors.Is(err, errStreamNotFound)
 	}
 	if !cs.flowAnswered(key, subject) && cs.grouped(key) {
@@ -47,7 +47,7 @@ func (cs *consumers) flow(c *session, m *nats.Message) bool {
 	return true
 }
 
-// flowAnswered reports whether subject answers the request of this member's pump, which goes on then.
+// flowAnswered reports whether subject is the reply to the request of this node's pump, which then resumes.
 func (cs *consumers) flowAnswered(key consumerKey, subject string) bool {
 	p := cs.running(key)
 	if p == nil {
@@ -57,11 +57,11 @@ func (cs *consumers) flowAnswered(key consumerKey, subject string) bool {
 	if asked == nil || *asked != subject || !p.flow.unanswered.CompareAndSwap(asked, nil) {
 		return false
 	}
-	p.rouse()
+	p.signal()
 	return true
 }
 
-// tendPush has the subscribers of this member wait as one pull, for as long as there are any.
+// tendPush represents this node's subscribers as one pull, for as long as there are any.
 func (p *pump) tendPush() {
 	wanted := p.listened && p.pushed != nil && p.consumer != nil && p.consumer.DeliverSubject == p.pushed.subject
 	if p.push != nil && (!wanted || p.push.inbox != p.pushed.subject) {
@@ -75,19 +75,19 @@ func (p *pump) tendPush() {
 			heartbeat: c.Heartbeat, beat: p.now.Add(c.Heartbeat),
 		}
 		p.pulls = append(p.pulls, p.push)
-		p.mindCrowd(p.push)
+		p.applyBackpressure(p.push)
 		p.flow.unanswered.Store(nil)
 		if p.flow.window, p.flow.ahead, p.flow.asked = 0, 0, 0; c.FlowControl {
 			p.flow.window = firstWindow
 		}
 	}
 	if f := &p.flow; p.push != nil && f.asked > 0 && f.unanswered.Load() == nil {
-		f.window, f.ahead, f.asked = min(2*f.window, widestWindow), f.ahead-f.asked, 0
+		f.window, f.ahead, f.asked = min(2*f.window, maxWindow), f.ahead-f.asked, 0
 		p.chargePush(0)
 	}
 }
 
-// chargePush counts bytes that the subscribers are sent, and asks them to answer when that is due.
+// chargePush counts the bytes sent to the subscribers, and sends a flow control request when one is due.
 func (p *pump) chargePush(size int) {
 	f := &p.flow
 	if f.window == 0 {
@@ -102,7 +102,7 @@ func (p *pump) chargePush(size int) {
 	p.out = append(p.out, p.push.outgoing(nats.Message{Reply: []byte(reply), Header: flowRequest.header()}))
 }
 
-// sendHeartbeat tells one who has got nothing for a while how far the consumer has come.
+// sendHeartbeat sends the consumer's position to a pull that has received nothing for a while.
 func (p *pump) sendHeartbeat(w *pull) {
 	headers := []record.Header{
 		numberHeader("Nats-Last-Consumer", p.position.Sequence), numberHeader("Nats-Last-Stream", uint64(p.position.Next)),

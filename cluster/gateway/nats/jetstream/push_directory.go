@@ -11,38 +11,38 @@ import (
 	"github.com/millstream-io/millstream/partition/stream"
 )
 
-// mostPushed bounds the push consumers that a member knows of.
-const mostPushed = 1 << 18
+// maxPushed bounds the push consumers that a node knows of.
+const maxPushed = 1 << 18
 
-// When a member asks whether a push consumer without a subscriber here is still there. The pause grows from the first to the
-// last. Nothing else tells it of one that was inactive for too long, or whose stream was deleted.
-const firstInquiry, lastInquiry = 10 * time.Second, 2 * time.Hour
+// How often a node checks whether a push consumer without a local subscriber still exists. The interval grows from the first
+// value to the last. There is no other notice of a consumer that was inactive for too long, or whose stream was deleted.
+const minCheckInterval, maxCheckInterval = 10 * time.Second, 2 * time.Hour
 
-// consumerNote is what members tell each other when a consumer was made, changed or deleted. Members of other builds read it.
+// consumerNote is the notification between nodes that a consumer was created, changed or deleted. Nodes of other builds read it.
 type consumerNote struct {
 	Stream   string        `json:"stream"`
 	Consumer string        `json:"consumer"`
-	Subject  string        `json:"deliver_subject,omitempty"` // empty: it is no push consumer, or not there
+	Subject  string        `json:"deliver_subject,omitempty"` // empty: not a push consumer, or deleted
 	Group    string        `json:"deliver_group,omitempty"`
 	Idle     time.Duration `json:"inactive_threshold,omitempty"`
 
-	FlowAnswer string `json:"flow_answer,omitempty"` // instead: a subscriber has answered this request of flow control
+	FlowAnswer string `json:"flow_answer,omitempty"` // instead: a subscriber has replied to this flow control request
 }
 
-// pushed is a push consumer that this member knows of. A subscriber says nothing but its subject, and may come to any member,
-// so each member watches the deliver subjects of all. That costs no goroutine.
+// pushed is a push consumer that this node knows of. A subscriber names only a subject, and may connect to any node, so every
+// node watches the deliver subjects of all push consumers. That costs no goroutine.
 type pushed struct {
 	subject, group string
 	learnt         time.Time
 
-	mu        sync.Mutex // is never held while another lock is taken
-	stopped   bool
-	stopWatch func()
-	inquiry   *time.Timer
-	pause     time.Duration // before the next inquiry
+	mu         sync.Mutex // is never held while another lock is taken
+	stopped    bool
+	stopWatch  func()
+	checkTimer *time.Timer
+	pause      time.Duration // until the next check
 }
 
-// watch keeps what ends the watch of the subject.
+// watch stores the function that stops the watch of the subject.
 func (e *pushed) watch(stopWatch func()) {
 	e.mu.Lock()
 	stopped := e.stopped
@@ -57,24 +57,24 @@ func (e *pushed) stop() {
 	e.mu.Lock()
 	stopWatch := e.stopWatch
 	e.stopped = true
-	e.inquiry.Stop()
+	e.checkTimer.Stop()
 	e.mu.Unlock()
 	if stopWatch != nil {
 		stopWatch()
 	}
 }
 
-// inquireLater sets the next inquiry, at a time that differs from those of the consumers that were learnt with this one.
-func (e *pushed) inquireLater() {
+// scheduleCheck schedules the next check, with jitter, so that consumers learnt together are not checked together.
+func (e *pushed) scheduleCheck() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !e.stopped {
-		e.inquiry.Reset(e.pause + rand.N(e.pause))
-		e.pause = min(4*e.pause, lastInquiry)
+		e.checkTimer.Reset(e.pause + rand.N(e.pause))
+		e.pause = min(4*e.pause, maxCheckInterval)
 	}
 }
 
-// changed tells this member and the others that a consumer was made, changed or deleted.
+// changed notifies this node and the others that a consumer was created, changed or deleted.
 func (cs *consumers) changed(n consumerNote) {
 	cs.learn(n, true)
 	cs.announce(n)
@@ -86,7 +86,7 @@ func (cs *consumers) announce(n consumerNote) {
 	}
 }
 
-// heard takes the note of another member, or nil for a member that has come.
+// heard handles another node's notification, or nil when a node has connected.
 func (cs *consumers) heard(note []byte) {
 	var n consumerNote
 	switch {
@@ -102,24 +102,24 @@ func (cs *consumers) heard(note []byte) {
 	}
 }
 
-// inDoubt reports whether a push consumer that is said to be gone has to be asked for. Notes of different members overtake each
-// other, so that one may be about an earlier consumer of the name.
+// inDoubt reports whether a push consumer that was reported deleted must be checked. Notifications from different nodes can be
+// reordered, so the report may be about an earlier consumer of that name.
 func (cs *consumers) inDoubt(key consumerKey) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	e := cs.pushes[key]
-	return e != nil && cs.s.now().Sub(e.learnt) < patience
+	return e != nil && cs.s.now().Sub(e.learnt) < brokerTimeout
 }
 
-// learn notes where a consumer delivers to; news says that it has changed just now. What is noted is only a reason to look:
-// a pump delivers by the settings that it reads.
+// learn records a consumer's deliver subject; news means that it has just changed. This is only a hint: a pump delivers according
+// to the settings that it reads.
 func (cs *consumers) learn(n consumerNote, news bool) {
 	key := consumerKey{n.Stream, n.Consumer}
 	cs.mu.Lock()
 	old, p := cs.pushes[key], cs.pumps[key]
 	if p != nil && news {
 		p.mail.outdated = true
-		p.rouse()
+		p.signal()
 	}
 	same := old == nil && n.Subject == "" || old != nil && old.subject == n.Subject && old.group == n.Group
 	if same && !news {
@@ -127,13 +127,13 @@ func (cs *consumers) learn(n consumerNote, news bool) {
 		return
 	}
 	var e *pushed
-	if delete(cs.pushes, key); n.Subject != "" && len(cs.pushes) < mostPushed && !cs.s.closed() {
-		e = &pushed{subject: n.Subject, group: n.Group, learnt: cs.s.now(), pause: lastInquiry}
+	if delete(cs.pushes, key); n.Subject != "" && len(cs.pushes) < maxPushed && !cs.s.closed() {
+		e = &pushed{subject: n.Subject, group: n.Group, learnt: cs.s.now(), pause: maxCheckInterval}
 		if n.Idle > 0 {
-			e.pause = min(n.Idle, lastInquiry) + firstInquiry
+			e.pause = min(n.Idle, maxCheckInterval) + minCheckInterval
 		}
-		e.inquiry = time.AfterFunc(lastInquiry, func() { cs.tell(key, true) })
-		e.inquireLater()
+		e.checkTimer = time.AfterFunc(maxCheckInterval, func() { cs.tell(key, true) })
+		e.scheduleCheck()
 		cs.pushes[key] = e
 	}
 	cs.mu.Unlock()
@@ -148,7 +148,7 @@ func (cs *consumers) learn(n consumerNote, news bool) {
 	}
 }
 
-// forget drops a push consumer that is not there, unless it was learnt again meanwhile, and reports whether it did.
+// forget drops a push consumer that no longer exists, unless it was learnt again meanwhile, and reports whether it did.
 func (cs *consumers) forget(key consumerKey, e *pushed) bool {
 	cs.mu.Lock()
 	same := cs.pushes[key] == e
@@ -162,18 +162,18 @@ func (cs *consumers) forget(key consumerKey, e *pushed) bool {
 	return same
 }
 
-// tell has the pump of a push consumer look for subscribers, and perhaps inquire about the consumer. It does not block.
-func (cs *consumers) tell(key consumerKey, inquire bool) {
+// tell makes the pump of a push consumer look for subscribers, and optionally check that the consumer exists. It does not block.
+func (cs *consumers) tell(key consumerKey, checkExists bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if p := cs.pumpOf(key); p != nil {
-		p.mail.look, p.mail.inquire = true, p.mail.inquire || inquire
-		p.rouse()
+		p.mail.look, p.mail.checkExists = true, p.mail.checkExists || checkExists
+		p.signal()
 	}
 }
 
-// subscribed reports whether a client of this member waits for what a push consumer delivers. As in JetStream, one who
-// only looks on, with a wildcard or outside of the group, does not count: it would use the messages up.
+// subscribed reports whether a client of this node subscribes to a push consumer's deliveries. As in JetStream, a subscriber with
+// a wildcard or outside the deliver group does not count, since it would use up the messages.
 func (cs *consumers) subscribed(e *pushed) bool {
 	_, here := cs.s.sender.Subscribed(e.subject, e.group)
 	return here
@@ -187,14 +187,14 @@ func (cs *consumers) grouped(key consumerKey) bool {
 	return e != nil && e.group != ""
 }
 
-// roomForPush reports whether the member can watch the deliver subject of a consumer.
+// roomForPush reports whether the node can watch the deliver subject of a consumer.
 func (cs *consumers) roomForPush(key consumerKey) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	return len(cs.pushes) < mostPushed || cs.pushes[key] != nil
+	return len(cs.pushes) < maxPushed || cs.pushes[key] != nil
 }
 
-// discover has the push consumers of the cluster listed, once more if that is under way. It does not block.
+// discover starts listing the cluster's push consumers, or schedules another listing if one is running. It does not block.
 func (cs *consumers) discover() {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -203,7 +203,7 @@ func (cs *consumers) discover() {
 	}
 }
 
-// list asks until it has an answer that is newer than the last call of discover.
+// list retries until it has a listing that is newer than the last call of discover.
 func (cs *consumers) list() {
 	const longestPause = 30 * time.Second
 	for pause := firstRetry; ; {

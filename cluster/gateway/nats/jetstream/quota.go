@@ -6,7 +6,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
-// held reports whether the client of a pull has had its share for now. The pump wakes when that is over.
+// held reports whether the client of a pull is throttled by its quota. The pump wakes when the throttle time ends.
 func (p *pump) held(w *pull) bool {
 	if w.session == nil {
 		return false
@@ -15,7 +15,7 @@ func (p *pump) held(w *pull) bool {
 	return until != nil && !p.due(*until)
 }
 
-// bill counts what a pull has got for the quota of its client. What is pushed counts for one of the subscribers.
+// bill charges what a pull has received to its client's quota. Pushed messages are charged to one of the subscribers.
 func (p *pump) bill(w *pull) {
 	s, bytes := p.cs.s, w.unbilled
 	if w.unbilled = 0; bytes == 0 || !s.metered() {
@@ -32,7 +32,7 @@ func (p *pump) bill(w *pull) {
 
 func (s *Service) metered() bool { return s.quotas != nil && s.quotas.Any() }
 
-// fetched counts bytes for the client's quota. Where it is over that, its pulls and gets wait.
+// fetched charges bytes to the client's quota. While the client is over its quota, its pulls and gets wait.
 func (c *session) fetched(bytes int) {
 	if !c.s.metered() {
 		return
@@ -43,8 +43,8 @@ func (c *session) fetched(bytes int) {
 	}
 }
 
-// awaitShare blocks the reader while the client has had its share.
-func (c *session) awaitShare() {
+// awaitThrottle blocks the reader while the client is throttled.
+func (c *session) awaitThrottle() {
 	until := c.heldUntil.Load()
 	if until == nil {
 		return

@@ -12,19 +12,19 @@ import (
 
 const headerRequiredLevel = "Nats-Required-Api-Level"
 
-// request is one call of the API. It owns its bytes, and is served on a goroutine of its own, which may block.
+// request is one call of the API. It owns its bytes, and is served on its own goroutine, which may block.
 type request struct {
 	s       *Service
 	session *session
 	who     caller.Who
-	inbox   []byte // empty: nobody wants the answer
+	inbox   []byte // empty: no response is wanted
 	body    []byte
-	tooNew  bool // it asks for a level of the API that is not served
+	tooNew  bool // it requires an unsupported API level
 
-	kind string // names the type of the answer, such as "stream_create"; who serves the request sets it first
+	kind string // the type of the response, such as "stream_create"; the handler sets it first
 }
 
-// page says which part of a list an answer holds. Answers embed it.
+// page says which part of a list a response holds. Responses embed it.
 type page struct {
 	Total  int `json:"total"`
 	Offset int `json:"offset"`
@@ -37,29 +37,29 @@ const (
 	infosPerPage = 256
 )
 
-// success is the answer of what has nothing to tell.
+// success is a response without data.
 type success struct {
 	Success bool `json:"success"`
 }
 
-// empty reports whether the request has no body worth the name.
+// empty reports whether the request's body is effectively empty.
 func (r *request) empty() bool {
 	body := bytes.TrimSpace(r.body)
 	return len(body) == 0 || body[0] == '{' && string(bytes.TrimSpace(body[1:])) == "}"
 }
 
-// decode reads the body into v, which an empty one leaves as it is. Error: errInvalidJSON.
+// decode parses the body into v; an empty body leaves v unchanged. Error: errInvalidJSON.
 func (r *request) decode(v any) error {
 	if r.empty() {
 		return nil
 	}
 	if err := json.Unmarshal(r.body, v); err != nil {
-		return errInvalidJSON.saying("invalid JSON: %v", err)
+		return errInvalidJSON.withText("invalid JSON: %v", err)
 	}
 	return nil
 }
 
-// answer is fail where there is an error, else reply.
+// answer calls fail if there is an error, and reply otherwise.
 func (r *request) answer(v any, err error) {
 	if err != nil {
 		r.fail(err)
@@ -68,13 +68,13 @@ func (r *request) answer(v any, err error) {
 	r.reply(v)
 }
 
-// reply answers with v, which is a JSON object, and adds the type.
+// reply responds with v, which is a JSON object, and adds the type.
 func (r *request) reply(v any) {
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)
 	encoder.SetEscapeHTML(false) // subjects end in '>'
 	if err := encoder.Encode(v); err != nil {
-		r.fail(errGeneral.saying("the answer cannot be written as JSON: %v", err))
+		r.fail(errGeneral.withText("the response cannot be written as JSON: %v", err))
 		return
 	}
 	payload := bytes.TrimSpace(body.Bytes())
@@ -88,7 +88,7 @@ func (r *request) reply(v any) {
 	r.send(nats.Message{Payload: payload})
 }
 
-// fail answers with an error: an *apiError as it is, another one as errorOf translates it.
+// fail responds with an error: an *apiError as it is, another one as errorOf translates it.
 func (r *request) fail(err error) {
 	r.s.refused.Add(1)
 	r.reply(struct {
@@ -96,7 +96,7 @@ func (r *request) fail(err error) {
 	}{errorOf(err, errGeneral)})
 }
 
-// send gives messages to who has asked.
+// send sends messages to the requester.
 func (r *request) send(messages ...nats.Message) {
 	if len(r.inbox) == 0 {
 		return
@@ -108,7 +108,7 @@ func (r *request) send(messages ...nats.Message) {
 	r.session.client.Send(out)
 }
 
-// status answers with a status instead of JSON.
+// status responds with a status instead of JSON.
 func (r *request) status(code int, text string) {
 	r.send(nats.Message{Header: nats.AppendStatus(nil, code, text)})
 }

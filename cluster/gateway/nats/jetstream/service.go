@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Port is what the service asks of a member. It must find leaders by itself.
+// Port is the part of the broker that the service uses. It must route requests to leaders by itself.
 type Port interface {
 	broker.Port
 	broker.Streams
@@ -26,60 +26,59 @@ type Options struct {
 	Logger *slog.Logger     // nil: nothing is logged
 	Now    func() time.Time // nil: time.Now
 
-	// Unguarded is the port behind the guard, where there is one: then every client has a login. It is for the index of subjects,
-	// for pumps, and for figures of which a client is told its own part. Nil: nobody is asked.
+	// Unguarded is the port without the authorizer, if there is one; every client is then authenticated. It is used for the
+	// subject index, for pumps, and for statistics of which a client sees only its own part. Nil means no authorization.
 	Unguarded Port
-	// Quotas is charged for what clients get of streams. May be nil.
+	// Quotas is charged for what clients read from streams. May be nil.
 	Quotas listener.Quotas
 
-	// Unstored is told of each publish that its stream has not taken and that gets no answer: nobody else hears of it. Any goroutine
-	// calls it, and it must not block. May be nil.
+	// Unstored is called for each publish without a reply subject that its stream did not store, since nothing else reports
+	// those. Any goroutine may call it, and it must not block. May be nil.
 	Unstored func(Loss)
 }
 
-// Loss says why a stream has not taken a publish.
+// Loss says why a stream did not store a publish.
 type Loss string
 
 // The reasons.
 const (
-	LossRefused     Loss = "refused"     // by the stream's rules or limits, or for what the message is
-	LossUnavailable Loss = "unavailable" // no leader, or no answer of it: then the message may be stored all the same
+	LossRefused     Loss = "refused"     // by the stream's rules or limits, or because the message is invalid
+	LossUnavailable Loss = "unavailable" // no leader, or no response from it, in which case the message may still be stored
 )
 
 // APILevel is the newest level of the JetStream API that a request may ask for.
 const APILevel = 4
 
-// patience is how long the engine is given for a request or a publish. Clients give up after five seconds, unless told
-// otherwise.
-const patience = 10 * time.Second
+// brokerTimeout is the engine's timeout for a request or a publish. By default clients give up after five seconds.
+const brokerTimeout = 10 * time.Second
 
-// lastAnswers is how long Close waits for the publishes that are under way.
-const lastAnswers = time.Second
+// drainTimeout is how long Close waits for the publishes that are in flight.
+const drainTimeout = time.Second
 
-// Requests of the API that may be under way at one time. Each has a goroutine, and an answer of up to some MiB.
+// Limits on API requests in flight. Each has a goroutine, and a response of up to several MiB.
 const (
-	mostRequests          = 256
-	mostRequestsOfSession = 32
+	maxRequests        = 256
+	maxSessionRequests = 32
 )
 
-// Service is JetStream on one member. It is safe for concurrent use.
+// Service is JetStream on one node. It is safe for concurrent use.
 type Service struct {
 	port   Port
 	sender router.Sender
 	log    *slog.Logger
 	now    func() time.Time
 
-	guarded   bool // port is a guard
-	unguarded Port // port, where that is none
+	guarded   bool // port checks ACLs
+	unguarded Port // the same as port if that checks no ACLs
 	quotas    listener.Quotas
 	unstored  func(Loss)
 
 	consumers *consumers
 
 	catalog    atomic.Pointer[catalog]
-	rebuilding sync.Mutex // one at a time makes the next catalog
+	rebuilding sync.Mutex // only one goroutine builds the next catalog
 
-	bytes          *budget.Bytes // of publishes that are under way
+	bytes          *budget.Bytes // of publishes that are in flight
 	requests       *budget.Bytes // counts requests, not bytes
 	stored         atomic.Pointer[measured]
 	asked, refused atomic.Uint64 // requests of the API so far
@@ -91,12 +90,12 @@ type Service struct {
 
 var _ router.Service = (*Service)(nil)
 
-// New makes the service of a member. It begins to look for push consumers, and has to be closed.
+// New creates the service of a node. It starts discovering push consumers, and must be closed.
 func New(port Port, sender router.Sender, o Options) *Service {
 	s := &Service{
 		port: port, sender: sender, log: o.Logger, now: o.Now, unstored: o.Unstored,
 		guarded: o.Unguarded != nil, unguarded: o.Unguarded, quotas: o.Quotas,
-		bytes: budget.New(mostBytes), requests: budget.New(mostRequests), closing: make(chan struct{}),
+		bytes: budget.New(maxBytesInFlight), requests: budget.New(maxRequests), closing: make(chan struct{}),
 	}
 	if !s.guarded {
 		s.unguarded = port
@@ -117,8 +116,8 @@ func New(port Port, sender router.Sender, o Options) *Service {
 // Open implements router.Service.
 func (s *Service) Open(c router.Client) router.Session {
 	return &session{
-		s: s, client: c, who: c.Who(), own: router.Own(c.Who()), requests: budget.New(mostRequestsOfSession),
-		publisher: publisher{s: s, client: c, bytes: budget.New(mostBytesOfSession)},
+		s: s, client: c, who: c.Who(), own: router.Own(c.Who()), requests: budget.New(maxSessionRequests),
+		publisher: publisher{s: s, client: c, bytes: budget.New(maxSessionBytes)},
 	}
 }
 
@@ -135,10 +134,10 @@ func (s *Service) Close() {
 	}
 	s.work.Wait()
 	// The whole budget is free when the last publish is answered.
-	last, cancel := context.WithTimeout(context.Background(), lastAnswers)
+	last, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
-	if _, ok := s.bytes.Take(last.Done(), mostBytes); ok {
-		s.bytes.Give(mostBytes)
+	if _, ok := s.bytes.Take(last.Done(), maxBytesInFlight); ok {
+		s.bytes.Give(maxBytesInFlight)
 	}
 }
 
@@ -162,13 +161,13 @@ func (s *Service) spawn(f func()) bool {
 	return true
 }
 
-// deadline is until when the engine may work on what is asked now.
-func (s *Service) deadline() time.Time { return s.now().Add(patience) }
+// deadline returns the deadline for a broker request made now.
+func (s *Service) deadline() time.Time { return s.now().Add(brokerTimeout) }
 
-// await turns an intent of the port into a blocking call. It ends early when the service closes.
+// await turns an asynchronous broker request into a blocking call. It ends early when the service closes.
 func await[A any](s *Service, ask func(done func(A, error))) (A, error) { return launch(s, ask)() }
 
-// launch is await in two steps: it asks now, and what it returns waits, once.
+// launch is await in two steps: it sends the request now, and the returned function waits for it, once.
 func launch[A any](s *Service, ask func(done func(A, error))) (wait func() (A, error)) {
 	type result struct {
 		answer A
@@ -187,8 +186,8 @@ func launch[A any](s *Service, ask func(done func(A, error))) (wait func() (A, e
 	}
 }
 
-// call is await for an intent of broker.Streams. It asks again while the partition has no leader, as just after it was made:
-// the port of a member that is alone does not.
+// call is await for a request of broker.Streams. It retries while the partition has no leader, as just after its creation,
+// because the broker of a single node does not.
 func call[Q, A any](r *request, st *streamView, intent func(broker.At, Q, func(A, error)), q Q) (A, error) {
 	policy := backoff.Policy{Min: time.Millisecond, Max: 100 * time.Millisecond}
 	at := st.at(r.who, r.s.deadline())

@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// The subjects that the service listens to, beside those of streams.
+// The subjects that the service handles, besides those of streams.
 const (
 	ownPrefix    = "$JS."
 	apiPrefix    = "$JS.API."
@@ -22,18 +22,18 @@ const (
 	directPrefix = "$JS.API.DIRECT.GET."
 )
 
-// session is the service's side of one connection. Its methods are the reader's.
+// session is the service's side of one connection. Only the reader calls its methods.
 type session struct {
 	s        *Service
 	client   router.Client
 	who      caller.Who
-	own      *router.Circle // nil without a login
-	requests *budget.Bytes  // counts requests, not bytes
+	own      *router.Scope // nil without authentication
+	requests *budget.Bytes // counts requests, not bytes
 
 	publisher publisher
 	acks      acks
-	pulls     atomic.Int64              // that wait; pumps count too
-	heldUntil atomic.Pointer[time.Time] // by its quota, it gets no records before
+	pulls     atomic.Int64              // waiting pulls; pumps update it too
+	heldUntil atomic.Pointer[time.Time] // throttled by its quota until then
 }
 
 // Publish implements router.Session.
@@ -72,13 +72,13 @@ func (c *session) Flush() {
 // Close implements router.Session.
 func (c *session) Close() { c.Flush() }
 
-// request has a request of the API served on a goroutine of its own, when the earlier publishes are over. It waits
-// while too many are under way.
+// request serves an API request on its own goroutine, once the connection's earlier publishes have completed. It blocks while too
+// many requests are in flight.
 func (c *session) request(m *nats.Message) {
-	earlier := c.publisher.underWay()
+	earlier := c.publisher.pendingBatches()
 	c.s.consumers.flush(c)
 	if hasPrefix(m.Subject, getPrefix) || hasPrefix(m.Subject, directPrefix) {
-		c.awaitShare()
+		c.awaitThrottle()
 	}
 	if _, ok := c.requests.Take(c.client.Gone(), 1); !ok {
 		return

@@ -14,7 +14,7 @@ import (
 	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 )
 
-// The refusals of making, changing and deleting a stream.
+// The errors of creating, changing and deleting a stream.
 var (
 	errStreamCreate = &apiError{500, 10049, ""}
 	errStreamDelete = &apiError{500, 10050, ""}
@@ -22,35 +22,35 @@ var (
 	errStreamUpdate = &apiError{500, 10069, ""}
 )
 
-// created answers STREAM.CREATE.
+// created is the response to STREAM.CREATE.
 type created struct {
 	*js.StreamInfo
 	DidCreate bool `json:"did_create,omitempty"`
 }
 
-// createStream makes a topic, or binds subjects to one that has none. To make a stream that is there as it is asked for is
-// no error.
+// createStream creates a topic, or binds subjects to one that has none. Creating a stream that exists with the same settings is
+// not an error.
 func (s *Service) createStream(r *request, name string) (any, error) {
 	w, err := readWanted(r, name)
 	if err != nil {
 		return nil, err
 	}
 	if w.Sealed {
-		return nil, errInvalidConfig.saying("stream configuration for create can not be sealed")
+		return nil, errInvalidConfig.withText("stream configuration for create can not be sealed")
 	}
 	st := s.visible(r.who, name)
 	if st == nil {
 		err := s.createTopic(r, w)
 		if err != nil && fault.CodeOf(err) != fault.TopicAlreadyExists {
-			return nil, changeRefusal(err, errStreamCreate)
+			return nil, changeError(err, errStreamCreate)
 		}
 		if st = s.current().byName[name]; st == nil {
-			return nil, errUnavailable // deleted at once, or made by another member and not heard of yet
+			return nil, errUnavailable // deleted at once, or created through another node and not in this node's metadata yet
 		}
 		if err != nil && !s.may(r.who, access.Describe, topicResource(st.topic.Name)) {
 			return nil, errNameInUse
 		}
-		if err == nil { // an empty stream need not be woken to say so
+		if err == nil { // an empty stream need not be activated to report that
 			return created{s.streamInfo(r, st, &stream.Description{}), true}, nil
 		}
 	}
@@ -70,7 +70,7 @@ func (s *Service) createStream(r *request, name string) (any, error) {
 
 func (s *Service) createTopic(r *request, w *wanted) error {
 	if config.CheckName(w.Name) != nil {
-		return errInvalidConfig.saying("stream name %.300q is not supported by Millstream: use 1 to %d of a-z, A-Z, 0-9, '_' and '-'",
+		return errInvalidConfig.withText("stream name %.300q is not supported by Millstream: use 1 to %d of a-z, A-Z, 0-9, '_' and '-'",
 			w.Name, config.MaxNameBytes)
 	}
 	if err := w.settle(); err != nil {
@@ -81,7 +81,7 @@ func (s *Service) createTopic(r *request, w *wanted) error {
 	}
 	o := origin{prefix: nats.Prefix(w.Subjects), created: s.now().UTC(), ownTopic: true}
 	topic := broker.NewTopic{Name: w.Name, Partitions: 1, Replicas: -1, Configs: w.topicSettings(o, nil)}
-	if w.Replicas > 1 { // clients send 1 where nobody has chosen, and that must not cost a cluster its copies
+	if w.Replicas > 1 { // clients send 1 by default, and that must not reduce a cluster's replication
 		topic.Replicas = int16(w.Replicas)
 	}
 	return s.ask(func(done func(error)) {
@@ -89,7 +89,7 @@ func (s *Service) createTopic(r *request, w *wanted) error {
 	})
 }
 
-// describes reports whether settled settings are those of a stream.
+// describes reports whether the normalized settings equal those of a stream.
 func (w *wanted) describes(st *streamView) bool {
 	topic, settings := st.topic, *st.topic.Config
 	topic.Config, settings.Stream = &settings, w.binding(st.origin())
@@ -105,7 +105,7 @@ func (s *Service) updateStream(r *request, name string) (any, error) {
 	}
 	st, err := s.lookup(name)
 	if whole := s.current().byName[name]; whole != nil {
-		st, err = whole, nil // with several partitions it is refused by name
+		st, err = whole, nil // with several partitions it gets a specific error
 	}
 	if err != nil {
 		return nil, err
@@ -114,16 +114,16 @@ func (s *Service) updateStream(r *request, name string) (any, error) {
 		return nil, err
 	}
 	if why := w.forbiddenChange(st.settings()); why != "" && st.bound() {
-		return nil, errInvalidConfig.saying("%s", why)
+		return nil, errInvalidConfig.withText("%s", why)
 	}
 	return s.change(r, w, st)
 }
 
-// settleFor settles settings for a topic that is there. One that was not made for its stream keeps its own retention.ms
-// unless the client names an age.
+// settleFor normalizes settings for an existing topic. A topic that was not created for its stream keeps its own retention.ms,
+// unless the client sets a maximum age.
 func (w *wanted) settleFor(st *streamView) error {
 	if n := len(st.topic.Partitions); n > 1 {
-		return errInvalidConfig.saying("topic %s has %d partitions, and only a topic of one takes subjects and settings; "+
+		return errInvalidConfig.withText("topic %s has %d partitions, and only a topic of one takes subjects and settings; "+
 			"its partitions are read as the streams %s and so on", st.topic.Name, n, streamName(st.topic.Name)+partitionMark+"0")
 	}
 	if !st.client.OwnTopic && w.MaxAge == 0 {
@@ -132,7 +132,7 @@ func (w *wanted) settleFor(st *streamView) error {
 	return w.settle()
 }
 
-// change gives a topic that is there settled settings.
+// change applies normalized settings to an existing topic.
 func (s *Service) change(r *request, w *wanted, st *streamView) (*js.StreamInfo, error) {
 	o := st.origin()
 	if !st.bound() {
@@ -150,7 +150,7 @@ func (s *Service) change(r *request, w *wanted, st *streamView) (*js.StreamInfo,
 			s.port.AlterReplicas(r.who, count, validateOnly, s.deadline(), func(a []broker.TopicResult) { done(a[0].Err) })
 		})
 	}
-	// Settings and replicas are two changes. The second is tried out first, so that a refusal leaves all as it was.
+	// Settings and replicas are two changes. The second is validated first, so that its rejection leaves everything unchanged.
 	err := resize(true)
 	if err == nil {
 		err = s.alterTopic(r, st, w.topicSettings(o, st))
@@ -159,7 +159,7 @@ func (s *Service) change(r *request, w *wanted, st *streamView) (*js.StreamInfo,
 		err = resize(false)
 	}
 	if err != nil {
-		return nil, changeRefusal(err, errStreamUpdate)
+		return nil, changeError(err, errStreamUpdate)
 	}
 	if st, err = s.lookup(st.name); err != nil {
 		return nil, err
@@ -167,7 +167,7 @@ func (s *Service) change(r *request, w *wanted, st *streamView) (*js.StreamInfo,
 	return s.describe(r, st)
 }
 
-// checkChange refuses what the topic cannot do, and a binding that would remove records: who asks for it may believe that the
+// checkChange rejects what the topic cannot do, and a binding that would remove records, since the client may believe that the
 // stream is new.
 func (s *Service) checkChange(r *request, w *wanted, st *streamView) error {
 	if err := s.checkReplicas(r, w); err != nil {
@@ -175,14 +175,14 @@ func (s *Service) checkChange(r *request, w *wanted, st *streamView) error {
 	}
 	shorter := w.MaxAge > 0 && (st.maxAge() == 0 || w.MaxAge < st.maxAge())
 	if shorter && !st.topic.Config.Deletes() {
-		return errInvalidConfig.saying("max_age needs delete in the %s of topic %s", config.KeyCleanupPolicy, st.topic.Name)
+		return errInvalidConfig.withText("max_age needs delete in the %s of topic %s", config.KeyCleanupPolicy, st.topic.Name)
 	}
 	if st.bound() || !shorter && w.Retention == js.LimitsPolicy && max(w.MaxMsgs, w.MaxBytes, w.MaxMsgsPerSubject) <= 0 {
 		return nil
 	}
 	d, err := call(r, st, s.port.DescribeStream, stream.Describe{})
 	if err == nil && d.Records > 0 {
-		return errInvalidConfig.saying("topic %s has %d records already, which these limits or this retention could remove; "+
+		return errInvalidConfig.withText("topic %s has %d records already, which these limits or this retention could remove; "+
 			"bind the subjects without them, and update the stream if that is meant", st.topic.Name, d.Records)
 	}
 	return err
@@ -193,7 +193,7 @@ func (s *Service) checkReplicas(r *request, w *wanted) error {
 	case w.Replicas > 1 && members <= 1:
 		return errNotClustered
 	case w.Replicas > max(members, 1):
-		return errNoPeers.saying("no suitable peers for placement: %d replicas, and %d members", w.Replicas, members)
+		return errNoPeers.withText("no suitable peers for placement: %d replicas, and %d nodes", w.Replicas, members)
 	}
 	return nil
 }
@@ -222,7 +222,7 @@ func (s *Service) deleteStream(r *request, name string) (any, error) {
 		return nil, err
 	}
 	if len(st.topic.Partitions) > 1 {
-		return nil, errStreamDelete.saying("stream %s is one partition of topic %s, which can only be deleted as a whole", name, st.topic.Name)
+		return nil, errStreamDelete.withText("stream %s is one partition of topic %s, which can only be deleted as a whole", name, st.topic.Name)
 	}
 	err = s.ask(func(done func(error)) {
 		s.port.DeleteTopics(r.who, []broker.TopicRef{{ID: st.topic.ID}}, s.deadline(), func(a []broker.DeletedTopic) { done(a[0].Err) })
@@ -233,14 +233,14 @@ func (s *Service) deleteStream(r *request, name string) (any, error) {
 	return success{true}, nil
 }
 
-// ask is await for what answers with an error alone.
+// ask is await for a request that returns only an error.
 func (s *Service) ask(intent func(done func(error))) error {
 	_, err := await(s, func(done func(struct{}, error)) { intent(func(err error) { done(struct{}{}, err) }) })
 	return err
 }
 
-// changeRefusal translates what the controller says of a topic's settings.
-func changeRefusal(err error, otherwise *apiError) *apiError {
+// changeError translates the controller's error about a topic's settings.
+func changeError(err error, otherwise *apiError) *apiError {
 	switch fault.CodeOf(err) {
 	case fault.InvalidConfig, fault.InvalidTopic, fault.InvalidPartitions:
 		otherwise = errInvalidConfig

@@ -15,7 +15,7 @@ import (
 	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 )
 
-// The refusals of a stream's settings.
+// The errors of a stream's settings.
 var (
 	errNoPeers        = &apiError{400, 10005, ""}
 	errInvalidConfig  = &apiError{500, 10052, ""}
@@ -25,27 +25,27 @@ var (
 
 // JetStream's bounds and defaults.
 const (
-	mostDescriptionBytes = 4 << 10
-	mostReplicas         = 5
-	leastAge             = 100 * time.Millisecond
-	defaultDuplicates    = 2 * time.Minute
+	maxDescriptionBytes = 4 << 10
+	maxReplicas         = 5
+	minAge              = 100 * time.Millisecond
+	defaultDuplicates   = 2 * time.Minute
 )
 
 // wanted is the body of STREAM.CREATE and STREAM.UPDATE.
 type wanted struct {
 	js.StreamConfig
-	Pedantic bool `json:"pedantic"` // refuse what would be put right
+	Pedantic bool `json:"pedantic"` // reject settings that would be adjusted
 }
 
-// readWanted reads the settings that a request asks of the stream in its subject. A field that is not known may stand for
-// something that is not done, so it is refused.
+// readWanted parses the settings that a request wants for the stream in its subject. An unknown field is rejected, because it may
+// request a feature that would silently not work.
 func readWanted(r *request, name string) (*wanted, error) {
 	w := new(wanted)
 	in := json.NewDecoder(bytes.NewReader(r.body))
 	in.DisallowUnknownFields()
 	switch err := in.Decode(w); {
 	case err != nil:
-		return nil, errInvalidJSON.saying("invalid JSON: %v", err)
+		return nil, errInvalidJSON.withText("invalid JSON: %v", err)
 	case w.Name != name:
 		return nil, errStreamMismatch
 	case strings.ContainsAny(name, `\/`):
@@ -54,10 +54,10 @@ func readWanted(r *request, name string) (*wanted, error) {
 	return w, nil
 }
 
-// settle fills the defaults in, and refuses what JetStream refuses and what the engine has not.
+// settle fills in the defaults, and rejects what JetStream rejects and what the engine lacks.
 func (w *wanted) settle() error {
 	if feature := w.missingFeature(); feature != "" {
-		return errInvalidConfig.saying("%s is not supported by Millstream", feature)
+		return errInvalidConfig.withText("%s is not supported by Millstream", feature)
 	}
 	if err := w.settleLimits(); err != nil {
 		return err
@@ -69,7 +69,7 @@ func (w *wanted) settle() error {
 		w.Subjects = []string{w.Name}
 	}
 	if why := cmp.Or(w.contradiction(), w.badMarkers(), w.badSubjects()); why != "" {
-		return errInvalidConfig.saying("%s", why)
+		return errInvalidConfig.withText("%s", why)
 	}
 	if w.SubjectDeleteMarkerTTL > 0 { // a marker is a rollup with a time to live
 		w.AllowMsgTTL, w.AllowRollup, w.DenyPurge = true, true, false
@@ -77,12 +77,12 @@ func (w *wanted) settle() error {
 	if w.Sealed {
 		w.MaxAge, w.Discard, w.DenyDelete, w.DenyPurge, w.AllowRollup = 0, js.DiscardNew, true, true, false
 	}
-	// What a NATS server has said of itself comes along when settings are copied from there.
+	// Settings copied from a NATS server include that server's own metadata.
 	maps.DeleteFunc(w.Metadata, func(key, _ string) bool { return strings.HasPrefix(key, "_nats.") })
 	return nil
 }
 
-// missingFeature names the first setting that asks for what the engine has not.
+// missingFeature names the first setting that needs a feature that the engine lacks.
 func (w *wanted) missingFeature() string {
 	switch {
 	case w.Mirror != nil:
@@ -121,38 +121,38 @@ func (w *wanted) settleLimits() error {
 	}
 	for _, l := range limits {
 		if w.Pedantic && l.value < -1 {
-			return errPedantic.saying("pedantic mode: %s must be set to -1", l.name)
+			return errPedantic.withText("pedantic mode: %s must be set to -1", l.name)
 		}
 	}
 	if w.Duplicates != 0 {
 		return nil
 	}
 	w.Duplicates = defaultDuplicates
-	if w.MaxAge >= leastAge && w.MaxAge < w.Duplicates {
+	if w.MaxAge >= minAge && w.MaxAge < w.Duplicates {
 		if w.Pedantic {
-			return errPedantic.saying("pedantic mode: duplicate window cannot be bigger than max age")
+			return errPedantic.withText("pedantic mode: duplicate window cannot be bigger than max age")
 		}
 		w.Duplicates = w.MaxAge
 	}
 	return nil
 }
 
-// contradiction says in JetStream's words what is out of range, or does not go together.
+// contradiction returns JetStream's message for settings that are out of range or inconsistent.
 func (w *wanted) contradiction() string {
 	switch {
-	case len(w.Description) > mostDescriptionBytes:
+	case len(w.Description) > maxDescriptionBytes:
 		return "stream description is too long, maximum allowed is 4096"
-	case w.Replicas > mostReplicas:
+	case w.Replicas > maxReplicas:
 		return "maximum replicas is 5"
 	case w.MaxAge < 0:
 		return "max age can not be negative"
-	case w.MaxAge != 0 && w.MaxAge < leastAge:
+	case w.MaxAge != 0 && w.MaxAge < minAge:
 		return "max age needs to be >= 100ms"
 	case w.Duplicates < 0:
 		return "duplicates window can not be negative"
 	case w.MaxAge != 0 && w.Duplicates > w.MaxAge:
 		return "duplicates window can not be larger then max age"
-	case w.Duplicates < leastAge:
+	case w.Duplicates < minAge:
 		return "duplicates window needs to be >= 100ms"
 	case w.DenyPurge && w.AllowRollup:
 		return "roll-ups require the purge permission"
@@ -192,7 +192,7 @@ func (w *wanted) badSubjects() string {
 			return "invalid subject"
 		case slices.Contains(w.Subjects[:i], subject):
 			return "duplicate subjects detected"
-		case w.NoAck: // it answers nothing, so it may listen to requests
+		case w.NoAck: // it never replies, so it may capture requests
 		case subject == ">":
 			return "capturing all subjects requires no-ack to be true"
 		case slices.ContainsFunc([]string{"$JS.>", "$JSC.>", "$NRG.>"}, overlaps) && !nats.Covers("$JS.EVENT.>", subject):
@@ -207,7 +207,7 @@ func (w *wanted) badSubjects() string {
 	return ""
 }
 
-// forbiddenChange says in JetStream's words what cannot be changed of old.
+// forbiddenChange returns JetStream's message for a setting of old that cannot be changed.
 func (w *wanted) forbiddenChange(old js.StreamConfig) string {
 	const not = "stream configuration update can not "
 	switch {

@@ -13,19 +13,20 @@ import (
 	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 )
 
-// describedAtOnce is how many streams a list asks at one time. Each may have to be woken.
+// describedAtOnce is how many streams a list queries at a time. Each may have to be activated.
 const describedAtOnce = 32
 
-// listPatience is how long a list waits for its streams: less than clients wait for the list.
-const listPatience = 4 * time.Second
+// listTimeout is how long a list waits for its streams: less than clients wait for the list.
+const listTimeout = 4 * time.Second
 
-// countsPatience is how long INFO and lists wait for counts. Clients ask INFO before they make a bucket, only to see who answers.
-const countsPatience = time.Second
+// countsTimeout is how long INFO and lists wait for counts. Clients request INFO before they create a bucket, only to check that
+// JetStream is available.
+const countsTimeout = time.Second
 
-// measureLasts is how old the storage that INFO tells may be.
-const measureLasts = 2 * time.Second
+// storageCacheTTL is how long the storage usage that INFO reports is cached.
+const storageCacheTTL = 2 * time.Second
 
-// describe tells settings and state of a stream.
+// describe returns the settings and the state of a stream.
 func (s *Service) describe(r *request, st *streamView) (*js.StreamInfo, error) {
 	d, err := call(r, st, s.port.DescribeStream, stream.Describe{})
 	if err != nil {
@@ -37,7 +38,7 @@ func (s *Service) describe(r *request, st *streamView) (*js.StreamInfo, error) {
 func (s *Service) streamInfo(r *request, st *streamView, d *stream.Description) *js.StreamInfo {
 	state := js.StreamState{
 		Msgs: uint64(d.Records), Bytes: uint64(d.Bytes), LastSeq: uint64(d.End),
-		FirstTime: tellable(d.FirstTime), LastTime: tellable(d.LastTime),
+		FirstTime: clampTime(d.FirstTime), LastTime: clampTime(d.LastTime),
 		Consumers: d.Queues, NumDeleted: int(int64(d.End-d.First) - d.Records), NumSubjects: uint64(d.Subjects),
 	}
 	if d.End > 0 {
@@ -69,7 +70,7 @@ func (s *Service) inspectStream(r *request, name string) (any, error) {
 		return nil, err
 	}
 	if !nats.ValidFilter(q.Filter) {
-		q.Filter = "" // no subject passes it
+		q.Filter = "" // no subject matches it
 	}
 	d, err := call(r, st, s.port.DescribeStream, stream.Describe{Subjects: q.Filter, Skip: max(q.Offset, 0), Removed: q.Deleted})
 	if err != nil {
@@ -93,7 +94,8 @@ func (s *Service) open(r *request, name string, q any) (*streamView, error) {
 	return s.lookup(name)
 }
 
-// streams returns the streams that the client may know of, by name; with a filter, those that take a subject of it.
+// streams returns the streams that the client may describe, sorted by name. With a filter, only those that store a matching
+// subject.
 func (s *Service) streams(r *request, filter string) []*streamView {
 	var all []*streamView
 	known := s.current().byName
@@ -140,8 +142,8 @@ func (s *Service) nameStreams(r *request, _ string) (any, error) {
 	}{p, names}, err
 }
 
-// listStreams serves STREAM.LIST. Clients go on from the number of streams that they have got, so one that does not answer
-// keeps its place with an empty state, and is named as missing.
+// listStreams serves STREAM.LIST. Clients page by the number of streams that they have received, so a stream that does not
+// respond keeps its place with an empty state, and is listed as missing.
 func (s *Service) listStreams(r *request, _ string) (any, error) {
 	streams, p, err := s.streamPage(r, infosPerPage)
 	answer := struct {
@@ -149,7 +151,7 @@ func (s *Service) listStreams(r *request, _ string) (any, error) {
 		Streams []*js.StreamInfo `json:"streams"`
 		Missing []string         `json:"missing,omitempty"`
 	}{page: p, Streams: make([]*js.StreamInfo, 0, len(streams))}
-	deadline := s.now().Add(listPatience)
+	deadline := s.now().Add(listTimeout)
 	estimate := s.estimate(r, slices.DeleteFunc(slices.Clone(streams), (*streamView).bound), deadline)
 	waits := make([]func() (stream.Description, error), len(streams))
 	asked := 0 // the streams before it
@@ -174,9 +176,9 @@ func (s *Service) listStreams(r *request, _ string) (any, error) {
 	return answer, err
 }
 
-// estimate asks for what can be told of streams without waking them, which would have their whole logs read. Every offset
-// counts as a record, bytes are those on the disk, and only durable queues are seen. It returns a wait for each stream.
-// The caller has found that the client may know of them.
+// estimate requests the state of streams without activating them, which would read their whole logs. Every offset counts as a
+// record, bytes are those on disk, and only durable queues are seen. It returns a wait function for each stream. The caller has
+// checked that the client may describe them.
 func (s *Service) estimate(r *request, streams []*streamView, deadline time.Time) map[*streamView]func() (stream.Description, error) {
 	if len(streams) == 0 {
 		return nil
@@ -188,7 +190,7 @@ func (s *Service) estimate(r *request, streams []*streamView, deadline time.Time
 	logs := sync.OnceValues(launch(s, func(done func([]broker.PartitionLog, error)) {
 		broker.DescribeLogs(s.unguarded, r.who, names, deadline, func(l []broker.PartitionLog) { done(l, nil) })
 	}))
-	listed, _ := await(s, func(done func([]stream.Listed, error)) { s.port.ListQueues(r.who, s.now().Add(countsPatience), done) })
+	listed, _ := await(s, func(done func([]stream.Listed, error)) { s.port.ListQueues(r.who, s.now().Add(countsTimeout), done) })
 	queues := map[broker.PartitionName]int{}
 	for _, q := range listed {
 		queues[broker.PartitionName{Topic: q.Topic, Partition: q.Partition}]++
@@ -217,7 +219,7 @@ func (s *Service) estimate(r *request, streams []*streamView, deadline time.Time
 	return waits
 }
 
-// account serves INFO. A count that cannot be had in time is 0.
+// account serves INFO. A count that is not available in time is 0.
 func (s *Service) account(r *request, _ string) (any, error) {
 	streams := s.streams(r, "")
 	info := js.AccountInfo{API: js.APIStats{Level: APILevel}}
@@ -228,7 +230,7 @@ func (s *Service) account(r *request, _ string) (any, error) {
 	info.Limits = js.AccountLimits{
 		MaxMemory: -1, MaxStore: -1, MaxStreams: -1, MaxConsumers: -1, MaxAckPending: -1, MemoryMaxStreamBytes: -1, StoreMaxStreamBytes: -1,
 	}
-	deadline := s.now().Add(countsPatience)
+	deadline := s.now().Add(countsTimeout)
 	stored := s.storage(r, deadline)
 	for _, st := range streams {
 		info.Store += stored[broker.PartitionName{Topic: st.topic.Name, Partition: st.partition}]
@@ -238,16 +240,16 @@ func (s *Service) account(r *request, _ string) (any, error) {
 	return info, nil
 }
 
-// measured is how many bytes the logs took at a time.
+// measured is the size of the logs at one point in time.
 type measured struct {
 	bytes map[broker.PartitionName]uint64
 	at    time.Time
 }
 
-// storage is what all logs take on this member. To measure that means to look at each, so it holds for a while, and for all
+// storage returns the size of all logs on this node. Measuring visits every log, so the result is cached for a while, for all
 // clients. It is read-only.
 func (s *Service) storage(r *request, deadline time.Time) map[broker.PartitionName]uint64 {
-	if m := s.stored.Load(); m != nil && s.now().Sub(m.at) < measureLasts {
+	if m := s.stored.Load(); m != nil && s.now().Sub(m.at) < storageCacheTTL {
 		return m.bytes
 	}
 	m := &measured{at: s.now(), bytes: map[broker.PartitionName]uint64{}}

@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The refusals of removing messages.
+// The errors of removing messages.
 var (
 	errNoSequence    = &apiError{400, 10043, ""}
 	errMessageDelete = &apiError{500, 10057, "message delete not permitted"}
@@ -24,7 +24,7 @@ func offsetAt(sequence uint64) record.Offset {
 // purgeStream serves STREAM.PURGE.
 func (s *Service) purgeStream(r *request, name string) (any, error) {
 	var q struct {
-		Sequence uint64 `json:"seq"` // the first that stays
+		Sequence uint64 `json:"seq"` // the first sequence to keep
 		Filter   string `json:"filter"`
 		Keep     uint64 `json:"keep"`
 	}
@@ -77,7 +77,7 @@ func (s *Service) deleteMessage(r *request, name string) (any, error) {
 	}
 	switch {
 	case fault.CodeOf(err) == fault.RecordNotFound:
-		return nil, errNoSequence.saying("sequence %d not found", q.Sequence)
+		return nil, errNoSequence.withText("sequence %d not found", q.Sequence)
 	case err != nil:
 		return nil, errorOf(err, errMessageDelete)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 )
 
-// errorIn is the refusal in an answer, or nil.
+// errorIn is the error in a response, or nil.
 func errorIn(t testing.TB, answer *nats.Msg) error {
 	t.Helper()
 	var a struct{ Error *js.APIError }
@@ -27,7 +27,7 @@ func errorIn(t testing.TB, answer *nats.Msg) error {
 	return a.Error
 }
 
-// Goal: what is wrong or not there is refused with JetStream's code and by name, and leaves nothing behind. Method: a table of
+// Goal: what is wrong or not there is rejected with JetStream's code and by name, and leaves nothing behind. Method: a table of
 // requests as they are on the wire.
 func TestRefusedRequests(t *testing.T) {
 	t.Parallel()
@@ -195,8 +195,8 @@ func TestPartitionsAsStreams(t *testing.T) {
 	}
 }
 
-// Goal: whatever is asked or published gets an answer that a client can read. Method: the fuzzer chooses a request, and a header of
-// a publish, for a real member.
+// Goal: whatever is asked or published gets a response that a client can read. Method: the fuzzer chooses a request, and a header
+// of a publish, for a real node.
 func FuzzAPI(f *testing.F) {
 	f.Add("STREAM.CREATE.N", `{"name":"N","subjects":["n.*"],"max_msgs_per_subject":1,"max_age":1000000000}`, "Nats-Msg-Id", "1")
 	f.Add("STREAM.UPDATE.S", `{"name":"S","subjects":["s.>","t"],"allow_direct":true}`, "Nats-Expected-Last-Sequence", "1")
@@ -261,7 +261,7 @@ func TestListWakesNoTopic(t *testing.T) {
 	}
 }
 
-// Goal: the time of one record spoils no answer. Method: a record whose milliseconds are microseconds, in the year 55,000.
+// Goal: the time of one record spoils no response. Method: a record whose milliseconds are microseconds, in the year 55,000.
 func TestFarTimes(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)

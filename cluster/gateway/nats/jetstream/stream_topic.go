@@ -10,22 +10,22 @@ import (
 	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 )
 
-// roomyBatchBytes is max.message.bytes of a topic that is made for a stream: the largest message, and room for its subject and
-// for how a batch frames it and its headers.
-const roomyBatchBytes = nats.MaxPayloadBytes + 128<<10
+// streamBatchBytes is max.message.bytes of a topic created for a stream: the largest message, plus room for its subject and for
+// the batch's framing of it and its headers.
+const streamBatchBytes = nats.MaxPayloadBytes + 128<<10
 
 var retentions = map[js.RetentionPolicy]config.Retention{
 	js.LimitsPolicy: config.RetainToLimits, js.InterestPolicy: config.RetainInterest, js.WorkQueuePolicy: config.RetainWork,
 }
 
-// origin is what a stream keeps from when it was made.
+// origin is the properties that a stream keeps from its creation.
 type origin struct {
 	prefix   string
 	created  time.Time
 	ownTopic bool
 }
 
-// binding is the value of config.KeyStream for settled settings.
+// binding returns the value of config.KeyStream for normalized settings.
 func (w *wanted) binding(o origin) *config.Stream {
 	client, _ := json.Marshal(clientSettings{ // its enumerations have been read from JSON
 		Description: w.Description, Metadata: w.Metadata, Storage: w.Storage, Compression: w.Compression, PersistMode: w.PersistMode,
@@ -42,15 +42,15 @@ func (w *wanted) binding(o origin) *config.Stream {
 	}
 }
 
-// topicSettings are the topic keys that stand for settled settings; nil is a key's default. old is the stream as it is, or nil.
-// Keys that nothing has asked to change are left out, so that what an operator has set stays.
+// topicSettings returns the topic settings for normalized stream settings; nil means a key's default. old is the current stream,
+// or nil. Keys that the request does not change are left out, so that an operator's settings are kept.
 func (w *wanted) topicSettings(o origin, old *streamView) map[string]*string {
 	number := func(n int64) *string { return text(strconv.FormatInt(n, 10)) }
 	binding := w.binding(o)
-	spelled, _ := json.Marshal(binding) // of strings, numbers, a time of the clock, and JSON
+	spelled, _ := json.Marshal(binding) // cannot fail: strings, numbers, a clock time and JSON
 	settings := map[string]*string{config.KeyStream: text(string(spelled))}
 	if old == nil {
-		settings[config.KeyMaxMessageBytes] = number(roomyBatchBytes)
+		settings[config.KeyMaxMessageBytes] = number(streamBatchBytes)
 	}
 	if old == nil || w.MaxAge != old.maxAge() {
 		settings[config.KeyRetentionMs] = nil
@@ -59,7 +59,7 @@ func (w *wanted) topicSettings(o origin, old *streamView) map[string]*string {
 		}
 	}
 	switch {
-	case !o.ownTopic: // others write it too, and may rely on every record
+	case !o.ownTopic: // other producers write it too, and may rely on every record
 	case compactable(binding):
 		settings[config.KeyCleanupPolicy] = text("compact,delete")
 		settings[config.KeyKeepPerKey] = number(binding.MaxPerSubject)
@@ -73,8 +73,8 @@ func (w *wanted) topicSettings(o origin, old *streamView) map[string]*string {
 	return settings
 }
 
-// compactable reports whether all that compaction would take from the log is what the stream has removed anyway. That is not so
-// where a newer record of a subject can go while an older one stays, nor where a subject stands for the null key.
+// compactable reports whether compaction would remove only records that the stream has removed anyway. That is not so if a newer
+// record of a subject can be removed while an older one stays, or if a subject maps to the null key.
 func compactable(s *config.Stream) bool {
 	if s.Prefix != "" {
 		for _, subject := range s.Subjects {
@@ -89,15 +89,15 @@ func compactable(s *config.Stream) bool {
 
 func text(s string) *string { return &s }
 
-// wholeMs rounds up, so that nothing goes early.
+// wholeMs rounds up, so that nothing expires early.
 func wholeMs(d time.Duration) int64 { return (d - 1).Milliseconds() + 1 }
 
-// maxAge is 0 where records stay for ever.
+// maxAge returns 0 if records are kept forever.
 func (st *streamView) maxAge() time.Duration {
 	return time.Duration(max(st.topic.Config.RetentionMs, 0)) * time.Millisecond
 }
 
-// replicas is how many the stream has, or is about to have.
+// replicas returns the number of replicas that the stream has, or is about to have.
 func (st *streamView) replicas() int {
 	p := st.topic.Partitions[st.partition]
 	if len(p.Next) > 0 {
@@ -110,7 +110,7 @@ func (st *streamView) origin() origin {
 	return origin{st.prefix, st.config.Created, st.client.OwnTopic}
 }
 
-// settings is the stream as clients see it.
+// settings returns the stream's configuration as clients see it.
 func (st *streamView) settings() js.StreamConfig {
 	s, c := st.config, &st.client
 	out := js.StreamConfig{
@@ -133,7 +133,7 @@ func (st *streamView) settings() js.StreamConfig {
 	return out
 }
 
-// limit writes none as JetStream does.
+// limit writes "no limit" as JetStream does.
 func limit[N int | int32 | int64](n N) N {
 	if n <= 0 {
 		return -1

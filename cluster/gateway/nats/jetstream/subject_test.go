@@ -12,7 +12,7 @@ import (
 )
 
 // Goal: a record with a huge key is a small message with a valid subject, by which it is found; the longest subject that can be
-// published stays whole. Method: keys that grow threefold by escapes, or have a letter where they are cut; pulls with little room.
+// published stays whole. Method: keys that grow threefold by escapes, or have a frame where they are cut; pulls with little room.
 func TestHugeKeys(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)

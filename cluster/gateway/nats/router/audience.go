@@ -2,23 +2,23 @@ package router
 
 import "sync/atomic"
 
-// audience is who listens to one filter. It is in the tree as long as it has a subscription.
+// audience is all subscriptions to one filter. It is in the tree as long as it has a subscription.
 type audience struct {
-	filter    string
-	node      *node[audience]
-	plain     group
-	queues    map[string]*group
-	here, far int // subscriptions in all its groups
+	filter       string
+	node         *node[audience]
+	plain        group
+	queues       map[string]*group
+	here, remote int // local and remote subscriptions in all its groups
 }
 
 // group is the subscriptions to one filter with one queue name, or with none.
 type group struct {
-	of        *audience
-	queue     string
-	here, far []*subscription // far has one for each member
+	of           *audience
+	queue        string
+	here, remote []*subscription // local and remote; one remote entry per node
 }
 
-// subscription is that of a connection here, or stands for all that another member has in a group.
+// subscription is a local connection's subscription, or represents all that another node has in a group.
 type subscription struct {
 	group *group // nil when it has ended
 	index int    // in the group
@@ -30,10 +30,10 @@ type subscription struct {
 	got   atomic.Int64 // counted under the read lock
 
 	peer   *peer
-	weight int // how many it stands for
+	weight int // how many subscriptions it represents
 }
 
-// interest names a group between members.
+// interest identifies a group in messages between nodes.
 type interest struct{ filter, queue string }
 
 // all yields the groups.
@@ -48,7 +48,7 @@ func (a *audience) all(yield func(*group) bool) {
 	}
 }
 
-// weight is what other members are told of a group: only for a queue does it matter how many there are.
+// weight returns what other nodes are told about a group. The number of subscriptions matters only for a queue group.
 func (g *group) weight() int {
 	if g.queue == "" {
 		return min(len(g.here), 1)
@@ -56,15 +56,15 @@ func (g *group) weight() int {
 	return len(g.here)
 }
 
-// side is where a subscription is kept and counted.
+// side returns the list and the counter, local or remote, that hold a subscription.
 func (g *group) side(s *subscription) (list *[]*subscription, count *int) {
 	if s.conn != nil {
 		return &g.here, &g.of.here
 	}
-	return &g.far, &g.of.far
+	return &g.remote, &g.of.remote
 }
 
-// insert makes a subscription count. The caller has the lock, and calls post afterwards.
+// insert adds a subscription. The caller holds the lock, and calls post afterwards.
 func (r *Router) insert(s *subscription, in interest) {
 	n := r.filters.reach(in.filter)
 	if n.value == nil {
@@ -85,10 +85,10 @@ func (r *Router) insert(s *subscription, in interest) {
 	list, count := g.side(s)
 	s.group, s.index = g, len(*list)
 	*list = append(*list, s)
-	if *count++; len(*list) == 1 || s.loggedIn() {
-		r.tellWatches(a.filter)
+	if *count++; len(*list) == 1 || s.authenticated() {
+		r.notifyWatches(a.filter)
 	}
-	r.tellPeers(g, before)
+	r.notifyPeers(g, before)
 }
 
 // remove is the opposite of insert.
@@ -100,14 +100,14 @@ func (r *Router) remove(s *subscription) {
 	(*list)[s.index] = (*list)[last]
 	(*list)[s.index].index = s.index
 	(*list)[last], *list, s.group = nil, (*list)[:last], nil
-	if *count--; len(*list) == 0 || s.loggedIn() {
-		r.tellWatches(a.filter)
+	if *count--; len(*list) == 0 || s.authenticated() {
+		r.notifyWatches(a.filter)
 	}
-	r.tellPeers(g, before)
-	if len(g.here)+len(g.far) == 0 {
+	r.notifyPeers(g, before)
+	if len(g.here)+len(g.remote) == 0 {
 		delete(a.queues, g.queue)
 	}
-	if a.here+a.far == 0 {
-		a.node.vacate()
+	if a.here+a.remote == 0 {
+		a.node.clearValue()
 	}
 }

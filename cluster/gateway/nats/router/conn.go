@@ -8,24 +8,25 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// What a subscription takes of the memory at worst, beside its names: for itself, and for each token of its filter.
+// The worst-case memory of a subscription besides its names: for itself, and for each token of its filter.
 const (
 	subscriptionBytes = 384
 	tokenBytes        = 320
 )
 
 const (
-	// ownBytes is what a connection may hold in subscriptions however much the others have taken.
+	// ownBytes is the subscription memory that a connection may use regardless of what others have taken.
 	ownBytes = 16 << 10
-	// endedAtOnce is how many subscriptions of a connection that closes end under one lock, for which all publishers wait.
-	endedAtOnce = 512
+	// removeBatch is how many subscriptions of a closing connection are removed per acquisition of the lock, which blocks all
+	// publishers.
+	removeBatch = 512
 )
 
-// Outlet is where the messages for a connection go. It is safe for concurrent use, and no call blocks.
+// Outlet is the output of a connection. It is safe for concurrent use, and no call blocks.
 type Outlet interface {
-	// Deliver copies a message for the subscription id. False says that the connection takes no more.
+	// Deliver copies a message for the subscription id. It returns false if the connection accepts no more.
 	Deliver(id string, m nats.Message) bool
-	// Wake has what was delivered written.
+	// Wake starts writing what was delivered.
 	Wake()
 	// Crowded is Sender.Crowded for this connection. It must neither call the router nor call room itself.
 	Crowded(room func()) bool
@@ -37,13 +38,13 @@ type Conn struct {
 	outlet Outlet
 	who    caller.Who
 	round  round
-	stamp  atomic.Uint64 // of the last round that has something for it
+	stamp  atomic.Uint64 // of the last round that delivered to it
 
-	subscriptions map[string]*subscription // by id; under the router's lock, as is held
+	subscriptions map[string]*subscription // by ID; guarded by the router's lock, as is held
 	held          holding
 }
 
-// holding is what subscriptions take.
+// holding is the number and the memory of subscriptions.
 type holding struct{ count, bytes int }
 
 func (h *holding) add(count, bytes int) { h.count, h.bytes = h.count+count, h.bytes+bytes }
@@ -52,12 +53,12 @@ func (h holding) fits(bytes, mostCount, mostBytes int) bool {
 	return h.count < mostCount && h.bytes+bytes <= mostBytes
 }
 
-// Attach begins a connection. Close ends it.
+// Attach registers a connection. Close removes it.
 func (r *Router) Attach(o Outlet) *Conn {
 	return &Conn{r: r, outlet: o, round: round{r: r}, subscriptions: map[string]*subscription{}}
 }
 
-// Subscribe begins a subscription, in a queue group unless queue is empty. An id that is in use changes nothing. Errors:
+// Subscribe adds a subscription, in a queue group unless queue is empty. An id that is in use changes nothing. Errors:
 // nats.ErrFilter, nats.ErrManySubscriptions.
 func (c *Conn) Subscribe(filter, queue, id []byte) error {
 	if !nats.ValidFilter(filter) {
@@ -85,7 +86,8 @@ func (c *Conn) Subscribe(filter, queue, id []byte) error {
 	return nil
 }
 
-// Unsubscribe ends a subscription when it has got so many messages in all, which may be now. An unknown id changes nothing.
+// Unsubscribe removes a subscription once it has received after messages in total, which may be now. An unknown id changes
+// nothing.
 func (c *Conn) Unsubscribe(id []byte, after int64) {
 	c.r.mu.Lock()
 	defer c.r.mu.Unlock()
@@ -99,12 +101,12 @@ func (c *Conn) Unsubscribe(id []byte, after int64) {
 	}
 }
 
-// Publish copies a message to those who listen, and reports whether anybody does. Without echo the connection's own
-// subscriptions do not count. Flush has it written.
+// Publish copies a message to its subscribers, and reports whether there are any. Without echo the connection's own subscriptions
+// do not count. Flush starts the writes.
 func (c *Conn) Publish(m *nats.Message, echo bool) (heard bool) { return c.PublishAmong(m, echo, nil) }
 
-// PublishAmong is Publish to a circle.
-func (c *Conn) PublishAmong(m *nats.Message, echo bool, among *Circle) (heard bool) {
+// PublishAmong is Publish restricted to a scope.
+func (c *Conn) PublishAmong(m *nats.Message, echo bool, among *Scope) (heard bool) {
 	if echo {
 		return c.round.route(m.Subject, m, origin{among: among})
 	}
@@ -114,21 +116,21 @@ func (c *Conn) PublishAmong(m *nats.Message, echo bool, among *Circle) (heard bo
 // Answer is Publish to one subscription of this connection, and to nobody else.
 func (c *Conn) Answer(m *nats.Message) { c.round.route(m.Subject, m, origin{only: c}) }
 
-// Flush has all written that was published, and tells other members of subscriptions. Where much waits for one of them, it
-// waits a moment, or until stop is closed: what does not fit is lost.
+// Flush starts writing everything that was published, and sends subscription changes to other nodes. If much is pending for one
+// of those nodes, Flush waits briefly, or until stop is closed, because messages that do not fit are dropped.
 func (c *Conn) Flush(stop <-chan struct{}) {
 	if behind := c.round.wake(); behind != nil {
 		behind.awaitRoom(stop)
 	}
 }
 
-// Close ends all subscriptions.
+// Close removes all subscriptions.
 func (c *Conn) Close() {
 	c.r.mu.Lock()
 	for _, s := range c.subscriptions {
 		c.end(s)
 		c.round.changed = true
-		if c.held.count%endedAtOnce == 0 {
+		if c.held.count%removeBatch == 0 {
 			c.r.mu.Unlock()
 			c.round.wake()
 			c.r.mu.Lock()
@@ -138,7 +140,7 @@ func (c *Conn) Close() {
 	c.round.wake()
 }
 
-// end ends a subscription unless somebody else has. The caller has the lock.
+// end removes a subscription, unless it has been removed already. The caller holds the lock.
 func (c *Conn) end(s *subscription) {
 	if s.group == nil {
 		return

@@ -1,19 +1,21 @@
-// Package router knows who listens to which plain subjects, on this member and on the others, and brings messages there.
+// Package router tracks the subscriptions to core NATS subjects, on this node and on the others, and routes messages to them.
 //
 //	Conn.Publish, Send ─▶ tree of filters ─▶ every subscription, and one of each queue group ─▶ Outlet
-//	                                       ↘ once for each other member that listens ─▶ letter ═▶ Receive ─▶ its Outlets
+//	                                       ↘ once for each other node with interest ─▶ frame ═▶ Receive ─▶ its Outlets
 //
-// Members tell each other their interest: each filter and queue group that has subscriptions, everything when a member comes
-// and changes afterwards. Interest, messages and notes travel in the same letters, one letter at a time.
+// Nodes send each other their interest: every filter and queue group that has subscriptions, in full when a node connects and as
+// changes afterwards. Interest, messages and notifications travel in the same frames, one frame at a time.
 //
 // Invariants:
-//   - A subscription gets a message at most once, and those of one publisher in their order.
-//   - The publisher's member chooses who of a queue group gets a message, each subscription in the cluster with equal chance.
-//   - A member hears of a subscription before any message that its connection published later: a reply finds its inbox.
-//   - What comes from another member goes to subscriptions here, and no further.
-//   - What a member has told is forgotten when it goes. What waits for it is bounded: the rest is dropped, and counted.
-//   - A connection with a login gets nothing on an inbox but as one of a Circle, and that is of its own member.
-//   - No function of a Service but Circle.Has runs inside a call of Sender, so a service may hold its locks while it calls.
+//   - A subscription receives a message at most once, and the messages of one publisher in order.
+//   - The publisher's node chooses which subscription of a queue group gets a message, each in the cluster with equal
+//     probability.
+//   - A node learns of a subscription before any message that its connection published later, so a reply finds its inbox.
+//   - A message from another node goes only to local subscriptions, and is never forwarded again.
+//   - A node's interest is dropped when it disconnects. The messages pending for it are bounded; the rest are dropped and
+//     counted.
+//   - An authenticated connection receives on an inbox only as part of a Scope, which is always local to its node.
+//   - No function of a Service except Circle.Has runs inside a call of Sender, so a service may hold its locks while it calls.
 //
-// It must not store a message, know JetStream, or know how connections and members are reached.
+// The package must not store messages, know JetStream, or know how connections and nodes are reached.
 package router

@@ -10,56 +10,56 @@ import (
 )
 
 const (
-	// partBytes is the size at which interest, and messages, are enough for one letter.
+	// partBytes is the size at which the interest, or the messages, of one frame are full.
 	partBytes = 1 << 20
-	// crowdBytes is how much may wait for a member before those who can wait are asked to.
-	crowdBytes = 4 << 20
-	// roomPatience is how long a publisher waits for a member that is behind, after each read of its connection.
-	roomPatience = 50 * time.Millisecond
-	// retryPause follows a letter that failed.
-	retryPause = 250 * time.Millisecond
+	// backpressureBytes is the amount pending for a node at which backpressure is applied to senders that can wait.
+	backpressureBytes = 4 << 20
+	// backpressureTimeout is how long a publisher waits for a lagging node, after each read of its connection.
+	backpressureTimeout = 50 * time.Millisecond
+	// retryBackoff is the backoff after a failed frame.
+	retryBackoff = 250 * time.Millisecond
 )
 
-// peer is another member that is connected: what it has told, and what it is still to be told.
+// peer is another connected node: the state that it has sent, and what remains to be sent to it.
 type peer struct {
 	r  *Router
 	id record.MemberID
 
-	// Under the router's lock.
-	interest map[interest]*subscription // nil until its first letter
+	// Guarded by the router's lock.
+	interest map[interest]*subscription // nil until its first frame
 	address  string
 
 	mu       sync.Mutex
-	open     bool // false: it takes no letters at present, and nothing is kept for it
-	known    bool // its first letter has come
-	first    bool // the next letter begins anew
-	underWay bool // a letter is
-	begun    int  // how often; answers to letters of an earlier time say nothing
+	open     bool // false: it accepts no frames now, and nothing is queued for it
+	known    bool // its first frame has arrived
+	first    bool // the next frame starts a full resync
+	inFlight bool // a frame is in flight
+	begun    int  // number of resyncs; responses from before the last one are ignored
 	changes  map[interest]change
-	moved    *string // this member's address, where that is to be told
+	moved    *string // this node's address, if it has to be sent
 	parts    []part
 	bytes    int  // in parts
-	noteLost bool // for lack of room
+	noteLost bool // a notification was dropped for lack of room
 	rooms    []func()
-	roomy    chan struct{} // closed with the call of rooms; nil where nobody waits for that
+	roomy    chan struct{} // closed when rooms are called; nil if nothing waits
 	retry    *time.Timer
 }
 
-// change is the weight of a group as the member knows it, and as it is.
+// change is a group's weight as the peer knows it, and its current weight.
 type change struct{ told, now int }
 
-// part is the messages and notes of one letter.
+// part is the messages and notifications of one frame.
 type part struct {
 	items    []byte
 	messages int
 }
 
-// begin has the member told everything anew. The caller has the router's lock, and calls post afterwards.
+// begin starts a full resync of the peer. The caller holds the router's lock, and calls post afterwards.
 //
-// A letter that is under way is not waited for: one that came before the member took this one for connected gets no answer.
+// It does not wait for a frame in flight, since a frame that arrived before the peer saw this node as connected gets no response.
 func (p *peer) begin() {
 	changes := map[interest]change{}
-	p.r.filters.passing(">", func(a *audience) {
+	p.r.filters.visitMatching(">", func(a *audience) {
 		for g := range a.all {
 			if len(g.here) > 0 {
 				changes[interest{a.filter, g.queue}] = change{now: g.weight()}
@@ -70,10 +70,10 @@ func (p *peer) begin() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.open, p.first, p.changes, p.moved = true, true, changes, &address
-	p.underWay, p.begun = false, p.begun+1
+	p.inFlight, p.begun = false, p.begun+1
 }
 
-// met notes that the member's first letter has come, and reports whether it was thought to take none.
+// met records that the peer's first frame has arrived, and reports whether the peer was marked as accepting none.
 func (p *peer) met() (wasClosed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,7 +81,7 @@ func (p *peer) met() (wasClosed bool) {
 	return !p.open
 }
 
-// rest drops all that waits, and keeps nothing more until begin. The caller has the lock.
+// rest drops everything pending, and queues nothing more until begin. The caller holds the lock.
 func (p *peer) rest() {
 	for _, part := range p.parts {
 		p.r.o.Observer.Dropped(part.messages)
@@ -93,7 +93,7 @@ func (p *peer) rest() {
 	p.makeRoom()
 }
 
-// change notes the new weight of a group. One that came and went meanwhile costs nothing.
+// change queues the new weight of a group. A group that came and went meanwhile costs nothing.
 func (p *peer) change(in interest, before, now int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -120,7 +120,7 @@ func (p *peer) advertise(address string) {
 	p.moved = &address
 }
 
-// forward keeps a message for the next letter, if there is room.
+// forward queues a message for the next frame, if there is room.
 func (p *peer) forward(to []byte, m *nats.Message, queues []string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -155,24 +155,24 @@ func (p *peer) keep(messages int, add func(items []byte) []byte) bool {
 	return true
 }
 
-// post sends the next letter, unless one is under way, and reports whether much waits still.
+// post sends the next frame, unless one is in flight, and reports whether much is still pending.
 func (p *peer) post() bool {
 	p.mu.Lock()
-	if p.underWay || !p.open || !p.first && p.moved == nil && len(p.changes) == 0 && len(p.parts) == 0 && !p.noteLost {
+	if p.inFlight || !p.open || !p.first && p.moved == nil && len(p.changes) == 0 && len(p.parts) == 0 && !p.noteLost {
 		defer p.mu.Unlock()
-		return p.bytes >= crowdBytes
+		return p.bytes >= backpressureBytes
 	}
-	p.underWay = true
+	p.inFlight = true
 	head, body := p.compose()
-	behind, begun := p.bytes >= crowdBytes, p.begun
+	behind, begun := p.bytes >= backpressureBytes, p.begun
 	p.mu.Unlock()
-	p.r.o.Post(p.id, [][]byte{head, body.items}, func(err error) { p.answered(begun, body.messages, err) })
+	p.r.o.Post(p.id, [][]byte{head, body.items}, func(err error) { p.onResponse(begun, body.messages, err) })
 	return behind
 }
 
-// compose takes what the next letter has. The caller has the lock.
+// compose dequeues the contents of the next frame. The caller holds the lock.
 //
-// Invariant: no message leaves while a change of interest waits.
+// Invariant: no message is sent while a change of interest is pending.
 func (p *peer) compose() (head []byte, body part) {
 	head = []byte{0}
 	if p.first {
@@ -199,15 +199,15 @@ func (p *peer) compose() (head []byte, body part) {
 		body, p.parts[0] = p.parts[0], part{}
 		p.parts, p.bytes = p.parts[1:], p.bytes-len(body.items)
 	}
-	if p.bytes < crowdBytes {
+	if p.bytes < backpressureBytes {
 		p.makeRoom()
 	}
 	return head, body
 }
 
-// answered goes on after a letter. Nobody knows what has arrived of one that failed, so its messages are given up and the
-// interest is told anew. A member without a router is left alone: if it gets one, that writes first.
-func (p *peer) answered(begun, messages int, err error) {
+// onResponse handles the response to a frame. It is unknown how much of a failed frame arrived, so its messages are dropped and the
+// interest is resent in full. A node without a router is not retried: if it gets a router, that sends first.
+func (p *peer) onResponse(begun, messages int, err error) {
 	if err != nil {
 		p.r.o.Observer.Dropped(messages)
 	}
@@ -216,17 +216,17 @@ func (p *peer) answered(begun, messages int, err error) {
 		p.mu.Unlock()
 		return
 	}
-	if p.underWay = false; err != nil && p.open {
+	if p.inFlight = false; err != nil && p.open {
 		p.rest()
 		if code := fault.CodeOf(err); code != fault.NotLeader && code != fault.UnsupportedVersion {
-			p.retry = time.AfterFunc(retryPause, func() { p.r.callers.call(p.again) })
+			p.retry = time.AfterFunc(retryBackoff, func() { p.r.callbacks.call(p.resync) })
 		}
 	}
 	p.mu.Unlock()
 	p.post()
 }
 
-func (p *peer) again() {
+func (p *peer) resync() {
 	p.r.mu.RLock()
 	if p.r.peers[p.id] == p {
 		p.begin()
@@ -235,21 +235,21 @@ func (p *peer) again() {
 	p.post()
 }
 
-// crowded is Sender.Crowded for all connections of the member.
+// crowded is Sender.Crowded for all connections of the node.
 func (p *peer) crowded(room func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.bytes < crowdBytes || len(p.rooms) >= MaxRooms {
+	if p.bytes < backpressureBytes || len(p.rooms) >= MaxRooms {
 		return false
 	}
 	p.rooms = append(p.rooms, room)
 	return true
 }
 
-// awaitRoom blocks while much waits for the member, for a moment at most.
+// awaitRoom blocks briefly while much is pending for the peer.
 func (p *peer) awaitRoom(stop <-chan struct{}) {
 	p.mu.Lock()
-	if p.bytes >= crowdBytes && p.roomy == nil {
+	if p.bytes >= backpressureBytes && p.roomy == nil {
 		p.roomy = make(chan struct{})
 	}
 	roomy := p.roomy
@@ -260,15 +260,15 @@ func (p *peer) awaitRoom(stop <-chan struct{}) {
 	select {
 	case <-roomy:
 	case <-stop:
-	case <-time.After(roomPatience):
+	case <-time.After(backpressureTimeout):
 	}
 }
 
-// makeRoom tells all who wait for it. The caller has the lock.
+// makeRoom wakes everything that waits for room. The caller holds the lock.
 func (p *peer) makeRoom() {
 	if p.roomy != nil {
 		close(p.roomy)
 	}
-	p.r.callers.call(p.rooms...)
+	p.r.callbacks.call(p.rooms...)
 	p.rooms, p.roomy = nil, nil
 }

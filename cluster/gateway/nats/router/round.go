@@ -8,42 +8,43 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// round routes some messages for one goroutine, and wakes those who got any once, at its end. Receivers are chosen under the
-// router's read lock; bytes are copied without it.
+// round routes some messages for one goroutine, and wakes each receiver once, at its end. Receivers are chosen under the router's
+// read lock; bytes are copied without it.
 type round struct {
 	r *Router
 
-	// Of one message.
+	// Per message.
 	found  []*audience
 	queues []*group
 	chosen []*subscription
-	spent  []*subscription // it is their last one
+	spent  []*subscription // subscriptions for which this is the last message
 	hops   []hop
 
 	// Until wake.
 	stamp   uint64
 	conns   []*Conn
 	peers   []*peer
-	changed bool // interest has
+	changed bool // the interest has changed
 }
 
-// hop is the way of a message to another member: for its plain subscriptions, and for one of each of the queue groups.
+// hop is a message's route to another node: for that node's plain subscriptions, and for one subscription of each listed queue
+// group.
 type hop struct {
 	peer   *peer
 	queues []string // sorted
 }
 
-// origin narrows who may get a message.
+// origin restricts the receivers of a message.
 type origin struct {
 	to     []byte // route sets it
-	among  *Circle
+	among  *Scope
 	except *Conn
 	only   *Conn    // and only one of its subscriptions
-	far    bool     // it came from another member,
+	remote bool     // it came from another node,
 	queues [][]byte // which has chosen these groups; sorted
 }
 
-// route delivers one message, and reports whether somebody got it.
+// route delivers one message, and reports whether it had a receiver.
 func (d *round) route(to []byte, m *nats.Message, from origin) (heard bool) {
 	d.r.mu.RLock()
 	if d.found = d.r.filters.match(d.found[:0], to); len(d.found) == 0 {
@@ -82,7 +83,7 @@ func (d *round) route(to []byte, m *nats.Message, from origin) (heard bool) {
 	return heard
 }
 
-// emptied keeps the room of a list and nothing that was in it. Much room is given up: every idle connection has such lists.
+// emptied clears a slice and keeps its capacity, unless that is large: every idle connection has such slices.
 func emptied[T any](list []T) []T {
 	if cap(list) > 256 {
 		return nil
@@ -91,13 +92,13 @@ func emptied[T any](list []T) []T {
 	return list[:0]
 }
 
-// choose finds who gets a message. Groups of one name are one group, whatever their filters.
+// choose selects the receivers of a message. Queue groups of the same name are one group, whatever their filters.
 func (d *round) choose(from *origin) {
 	for _, a := range d.found {
 		for _, s := range a.plain.here {
 			d.claim(s, from)
 		}
-		for _, s := range a.plain.far {
+		for _, s := range a.plain.remote {
 			d.claim(s, from)
 		}
 		if len(a.queues) > 0 {
@@ -117,20 +118,21 @@ func (d *round) choose(from *origin) {
 		for len(from.queues) > 0 && string(from.queues[0]) < name {
 			from.queues = from.queues[1:]
 		}
-		if !from.far || len(from.queues) > 0 && string(from.queues[0]) == name {
+		if !from.remote || len(from.queues) > 0 && string(from.queues[0]) == name {
 			d.chooseOne(rest[:n], from)
 		}
 		rest = rest[n:]
 	}
 }
 
-// chooseOne draws one subscription of a queue group. If that one may not have the message, the first gets it that may.
+// chooseOne picks a random subscription of a queue group. If that one may not receive the message, the first one that may gets
+// it.
 func (d *round) chooseOne(groups []*group, from *origin) {
-	if s := draw(groups, !from.far && from.among == nil); s == nil || d.claim(s, from) {
+	if s := draw(groups, !from.remote && from.among == nil); s == nil || d.claim(s, from) {
 		return
 	}
 	for _, g := range groups {
-		for _, list := range [...][]*subscription{g.here, g.far} {
+		for _, list := range [...][]*subscription{g.here, g.remote} {
 			for _, s := range list {
 				if d.claim(s, from) {
 					return
@@ -140,8 +142,8 @@ func (d *round) chooseOne(groups []*group, from *origin) {
 	}
 }
 
-// draw gives each subscription the same chance, with those of other members or without. It is nil where there is none.
-func draw(groups []*group, far bool) *subscription {
+// draw picks a subscription uniformly at random, including those of other nodes if far is set. It returns nil if there is none.
+func draw(groups []*group, remote bool) *subscription {
 	var drawn *subscription
 	total := 0
 	for _, g := range groups {
@@ -150,10 +152,10 @@ func draw(groups []*group, far bool) *subscription {
 				drawn = g.here[i]
 			}
 		}
-		if !far {
+		if !remote {
 			continue
 		}
-		for _, s := range g.far {
+		for _, s := range g.remote {
 			if total += s.weight; rand.IntN(total) < s.weight {
 				drawn = s
 			}
@@ -169,13 +171,13 @@ func (d *round) claim(s *subscription, from *origin) bool {
 		return false
 	case from.among != nil && !from.among.has(s, from.to):
 		return false
-	case s.loggedIn() && from.among == nil && from.only == nil && IsInbox(from.to):
+	case s.authenticated() && from.among == nil && from.only == nil && IsInbox(from.to):
 		return false
 	case s.peer != nil:
-		if !from.far {
+		if !from.remote {
 			d.hop(s.peer, s.group.queue)
 		}
-		return !from.far
+		return !from.remote
 	case s.conn == from.except:
 		return false
 	}
@@ -200,7 +202,7 @@ func (d *round) hop(p *peer, queue string) {
 	}
 }
 
-// note remembers to wake a connection. Where rounds take turns at one, it is woken more than once, which does no harm.
+// note marks a connection to be woken. If rounds interleave on a connection, it is woken more than once, which is harmless.
 func (d *round) note(c *Conn) {
 	if d.stamp == 0 {
 		d.stamp = d.r.stamps.Add(1)
@@ -211,7 +213,7 @@ func (d *round) note(c *Conn) {
 	}
 }
 
-// wake ends the round. It returns a member that got some of it and for which much waits, if there is one.
+// wake ends the round. It returns a peer that received messages and has much pending, if there is one.
 func (d *round) wake() (behind *peer) {
 	for _, c := range d.conns {
 		c.outlet.Wake()

@@ -18,65 +18,65 @@ const (
 	DefaultOutboxBytes             = 32 << 20
 )
 
-// MaxRooms is how many may wait for room at one connection or member. Further ones are told that it is not crowded, and the
-// limit of what waits there does the rest.
+// MaxRooms is how many senders may wait for room at one connection or node. Further senders get no backpressure, and the limit on
+// pending output applies instead.
 const MaxRooms = 1 << 16
 
-// Options says how a router behaves. The zero value is useful: every zero field means its default.
+// Options configures a router. The zero value is useful: every zero field means its default.
 type Options struct {
-	// ConnectionSubscriptions and ConnectionBytes bound the subscriptions of one connection: their number, and the memory that
-	// they take at worst, in bytes.
+	// ConnectionSubscriptions and ConnectionBytes bound the subscriptions of one connection: their number, and their worst-case
+	// memory, in bytes.
 	ConnectionSubscriptions, ConnectionBytes int
-	// MemberSubscriptions and MemberBytes bound those of all connections. The first few of a connection are never refused for
-	// what others hold.
+	// MemberSubscriptions and MemberBytes bound those of all connections. A connection's first few subscriptions are never
+	// rejected because of what others hold.
 	MemberSubscriptions, MemberBytes int
-	// OutboxBytes bounds the messages that wait for one other member.
+	// OutboxBytes bounds the messages pending for one other node.
 	OutboxBytes int
-	// Post gives a letter, in parts that it may keep, to Receive of another member's router, and does not block. done gets what
-	// that returned, once, or why it is not known: fault.NotLeader and fault.UnsupportedVersion say that the member has no
-	// router. It is needed only where Came is called.
+	// Post sends a frame, in parts that it may retain, to Receive of another node's router, and does not block. done is called
+	// once, with Receive's result or the reason why that is unknown: fault.NotLeader and fault.UnsupportedVersion mean that the
+	// node has no router. Post is needed only if Came is called.
 	Post func(to record.MemberID, parts [][]byte, done func(error))
-	// Observer is told what happens; nil means nobody.
+	// Observer receives events, and may be nil.
 	Observer Observer
 }
 
-// Observer is told what a router does. Its calls come from many goroutines and must not block.
+// Observer receives a router's events. Its methods are called from many goroutines and must not block.
 type Observer interface {
 	// Subscribed is called with 1 for a subscription of a client that begins, and with -1 for one that ends.
 	Subscribed(change int)
-	// SubscriptionRefused is called for a subscription that was one too many.
+	// SubscriptionRefused is called for a subscription that exceeded a limit.
 	SubscriptionRefused()
-	// Dropped is called for messages that did not fit what waits for another member, or may not have reached it.
+	// Dropped is called for messages that did not fit the queue for another node, or may not have reached it.
 	Dropped(messages int)
 }
 
-type nobody struct{}
+type noopObserver struct{}
 
-func (nobody) Subscribed(int)       {}
-func (nobody) SubscriptionRefused() {}
-func (nobody) Dropped(int)          {}
+func (noopObserver) Subscribed(int)       {}
+func (noopObserver) SubscriptionRefused() {}
+func (noopObserver) Dropped(int)          {}
 
-// Router is the plain subjects of one member. It is safe for concurrent use.
+// Router routes the core NATS subjects of one node. It is safe for concurrent use.
 type Router struct {
-	o       Options
-	rounds  sync.Pool     // of *round
-	stamps  atomic.Uint64 // names rounds
-	heard   atomic.Pointer[func(note []byte)]
-	callers callers
+	o         Options
+	rounds    sync.Pool     // of *round
+	stamps    atomic.Uint64 // numbers the rounds
+	heard     atomic.Pointer[func(note []byte)]
+	callbacks callbacks
 
-	mu      sync.RWMutex // taken before that of a peer
+	mu      sync.RWMutex // acquired before a peer's lock
 	filters node[audience]
 	watched node[watches]
 	held    holding // by all connections
 	peers   map[record.MemberID]*peer
-	address string // of this member's door
-	moved   *watch // of the addresses
+	address string // of this node's listener
+	moved   *watch // watches the addresses
 	closed  bool
 }
 
 var _ Sender = (*Router)(nil)
 
-// New makes a router to which nobody listens. Close ends it.
+// New returns a router without subscriptions. It must be closed.
 func New(o Options) *Router {
 	o.ConnectionSubscriptions = cmp.Or(o.ConnectionSubscriptions, DefaultConnectionSubscriptions)
 	o.ConnectionBytes = cmp.Or(o.ConnectionBytes, DefaultConnectionBytes)
@@ -84,22 +84,22 @@ func New(o Options) *Router {
 	o.MemberBytes = cmp.Or(o.MemberBytes, DefaultMemberBytes)
 	o.OutboxBytes = cmp.Or(o.OutboxBytes, DefaultOutboxBytes)
 	if o.Observer == nil {
-		o.Observer = nobody{}
+		o.Observer = noopObserver{}
 	}
 	r := &Router{o: o, peers: map[record.MemberID]*peer{}}
 	r.rounds.New = func() any { return &round{r: r} }
 	return r
 }
 
-// Close forgets the other members, and returns when no goroutine of the router is left.
+// Close forgets the other nodes, and returns when no goroutine of the router is left.
 func (r *Router) Close() {
 	r.mu.Lock()
 	r.closed = true
 	for _, p := range r.peers {
-		r.dismiss(p)
+		r.removePeer(p)
 	}
 	r.mu.Unlock()
-	r.callers.close()
+	r.callbacks.close()
 }
 
 // Send implements Sender.
@@ -115,8 +115,8 @@ func (r *Router) Send(out []Outgoing) (unheard []int) {
 	return unheard
 }
 
-// SendAmong is Send for one message to its own subject. It reports whether one of the circle listens.
-func (r *Router) SendAmong(m *nats.Message, among *Circle) (heard bool) {
+// SendAmong is Send for one message to its own subject. It reports whether the scope has a subscriber.
+func (r *Router) SendAmong(m *nats.Message, among *Scope) (heard bool) {
 	d := r.rounds.Get().(*round)
 	heard = d.route(m.Subject, m, origin{among: among})
 	d.wake()
@@ -149,7 +149,7 @@ func (r *Router) Subscribed(subject, queue string) (anywhere, here bool) {
 	return anywhere, here
 }
 
-// Crowded implements Sender. Of a connection at another member it knows only what waits for that member.
+// Crowded implements Sender. For a connection on another node, it knows only what is pending for that node.
 func (r *Router) Crowded(subject string, room func()) bool {
 	return r.audiences(subject, func(a *audience) bool {
 		for g := range a.all {
@@ -158,7 +158,7 @@ func (r *Router) Crowded(subject string, room func()) bool {
 					return true
 				}
 			}
-			for _, s := range g.far {
+			for _, s := range g.remote {
 				if s.peer.crowded(room) {
 					return true
 				}
@@ -168,7 +168,7 @@ func (r *Router) Crowded(subject string, room func()) bool {
 	})
 }
 
-// audiences reports whether one of those that listen to a subject is as asked for.
+// audiences reports whether an audience that matches the subject satisfies is.
 func (r *Router) audiences(subject string, is func(*audience) bool) bool {
 	var few [8]*audience
 	r.mu.RLock()

@@ -5,66 +5,69 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// Service sees what the clients of this member publish: after the subscribers, and before them where the client has a login.
-// JetStream is one.
+// Service sees what this node's clients publish: after the subscribers, or before them if the client is authenticated. JetStream
+// is a Service.
 type Service interface {
-	// Open begins the session of a connection that has said CONNECT.
+	// Open begins the session of a connection that has sent CONNECT.
 	Open(c Client) Session
-	// Close ends all work and tells who waits. It is called when no more is read, and connections are still written to.
+	// Close ends all work and notifies waiting clients. It is called after reading has stopped, while connections can still be
+	// written to.
 	Close()
 }
 
 // Session is a service's side of one connection. Its methods are called by the connection's reader, one at a time. They may
 // block to slow that client down, until Client.Gone.
 type Session interface {
-	// Publish offers a message, whose subject is not checked and whose bytes are valid during the call. False says that it is none
-	// of the service's business: if nobody listens either, a request is answered with "no responders". The
-	// service clears m.Reply where no subscriber is to answer beside it.
+	// Publish offers a message, whose subject is not validated and whose bytes are valid only during the call. It returns false
+	// if the service does not handle it; if it has no subscriber either, a request gets "no responders". The service clears
+	// m.Reply if no subscriber may reply besides it.
 	Publish(m *nats.Message) (taken bool)
-	// Flush says that all was offered that has arrived, or that a PING is about to be answered.
+	// Flush is called when everything received so far has been offered, or before a PING is answered.
 	Flush()
-	// Close says that nothing more is offered. What is under way goes on.
+	// Close is called when nothing more will be offered. Work in flight continues.
 	Close()
 }
 
 // Client is one connection, as a service sees it. It is safe for concurrent use.
 type Client interface {
 	Who() caller.Who
-	// Send is Sender.Send. Where the connection has a login, the messages are for it alone.
+	// Send is Sender.Send. If the connection is authenticated, only it receives the messages.
 	Send(out []Outgoing) (unheard []int)
-	// Gone is closed when the connection ends or the door closes.
+	// Gone is closed when the connection ends or the listener closes.
 	Gone() <-chan struct{}
 }
 
-// Outgoing is a message for those who listen to To. They see the message's own subject, or To where it has none.
+// Outgoing is a message for the subscribers of To. They see the message's own subject, or To if it has none.
 type Outgoing struct {
 	To    []byte
-	Among *Circle // nil: everybody, on all members
+	Among *Scope // nil: everybody, on all nodes
 	nats.Message
 }
 
-// Sender is how a service speaks. It is safe for concurrent use, and no call blocks. Those who listen may be clients of
-// other members.
+// Sender is how a service sends messages. It is safe for concurrent use, and no call blocks. Subscribers may be clients of other
+// nodes.
 type Sender interface {
-	// Send copies messages to those who listen, in order, to one of each queue group, and wakes each writer once. It returns
-	// the indexes of the messages that nobody listens to.
+	// Send copies messages to their subscribers, in order, to one of each queue group, and wakes each writer once. It returns the
+	// indexes of the messages without a subscriber.
 	Send(out []Outgoing) (unheard []int)
-	// Listening reports whether somebody listens to a subject; here, whether a client of this member does.
+	// Listening reports whether a subject has a subscriber on any node, and whether it has one on this node.
 	Listening(subject string) (anywhere, here bool)
-	// Subscribed is Listening for those who have named the subject itself, without wildcards; with a queue, in that group.
+	// Subscribed is like Listening, but counts only subscriptions to the literal subject, and with a queue only those in that
+	// group.
 	Subscribed(subject, queue string) (anywhere, here bool)
-	// Watch calls changed whenever these two, or Listener, may say something else of the subject, until stop. changed must not block.
+	// Watch calls changed whenever Listening, Subscribed or Listener may give another result for the subject, until stop is
+	// called. changed must not block.
 	Watch(subject string, changed func()) (stop func())
-	// Crowded reports whether much waits already for a connection that listens to the subject. If so, it calls room once,
-	// when that has been written or the connection is gone. room must not block.
+	// Crowded reports whether a subscriber of the subject already has much pending output (backpressure). If so, it calls room
+	// once, when that output has been written or the connection is gone. room must not block.
 	Crowded(subject string, room func()) bool
-	// Listener finds a connection of a circle that listens to a subject; with a queue, in that group.
-	Listener(subject, queue string, among *Circle) (who caller.Who, found bool)
-	// CrowdedAmong is Crowded for the connections of a circle.
-	CrowdedAmong(subject string, among *Circle, room func()) bool
-	// Announce gives a note to the services of the other members, as far as they can be reached.
+	// Listener finds a connection in a scope that subscribes to a subject; with a queue, in that group.
+	Listener(subject, queue string, among *Scope) (who caller.Who, found bool)
+	// CrowdedAmong is Crowded for the connections of a scope.
+	CrowdedAmong(subject string, among *Scope, room func()) bool
+	// Announce sends a notification to the services of the other nodes, best effort.
 	Announce(note []byte)
-	// Hear names who gets the notes of other members; nil is heard when a member comes that may have announced in vain.
-	// heard must not block.
+	// Hear sets the function that receives other nodes' notifications. It receives nil when a node connects whose notifications
+	// may have been lost. heard must not block.
 	Hear(heard func(note []byte))
 }

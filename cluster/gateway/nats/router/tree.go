@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// node is one token in a tree of filters or of subjects. It is there as long as it, or one below it, has a value.
+// node is one token in a tree of filters or of subjects. It exists as long as it, or one below it, has a value.
 type node[T any] struct {
 	parent    *node[T]
 	token     string
@@ -14,7 +14,7 @@ type node[T any] struct {
 	value     *T
 }
 
-// reach returns the node of a path, and makes what is missing.
+// reach returns the node of a path, creating missing nodes.
 func (n *node[T]) reach(path string) *node[T] {
 	for token := range strings.SplitSeq(path, ".") {
 		child := n.next[token]
@@ -40,8 +40,8 @@ func (n *node[T]) noteWildcard(token string, child *node[T]) {
 	}
 }
 
-// vacate takes the value away, and the nodes that were there for it alone.
-func (n *node[T]) vacate() {
+// clearValue removes the value, and the nodes that existed only for it.
+func (n *node[T]) clearValue() {
 	for n.value = nil; n.parent != nil && n.value == nil && len(n.next) == 0; n = n.parent {
 		delete(n.parent.next, n.token)
 		n.parent.noteWildcard(n.token, nil)
@@ -51,8 +51,8 @@ func (n *node[T]) vacate() {
 	}
 }
 
-// match appends the values of the filters that a subject passes. Wildcards in the subject are tokens like any other; one with an
-// empty token passes nothing, and a sealed one no filter that begins with a wildcard.
+// match appends the values of the filters that match a subject. Wildcards in the subject are ordinary tokens. A subject with an
+// empty token matches nothing, and a sealed subject matches no filter that starts with a wildcard.
 func (n *node[T]) match(dst []*T, subject []byte) []*T {
 	rest := subject
 	if IsSealed(subject) {
@@ -95,19 +95,19 @@ func (n *node[T]) descend(dst []*T, subject []byte) []*T {
 	return dst
 }
 
-// passing visits the values of the subjects that pass a filter.
-func (n *node[T]) passing(filter string, visit func(*T)) {
+// visitMatching visits the values of the subjects that match a filter.
+func (n *node[T]) visitMatching(filter string, visit func(*T)) {
 	token, filter, more := strings.Cut(filter, ".")
 	enter := func(child *node[T]) {
 		if more {
-			child.passing(filter, visit)
+			child.visitMatching(filter, visit)
 			return
 		}
 		if child.value != nil {
 			visit(child.value)
 		}
 		if token == ">" {
-			child.passing(">", visit)
+			child.visitMatching(">", visit)
 		}
 	}
 	if token == "*" || token == ">" {

@@ -10,17 +10,17 @@ import (
 // watch is a function that waits for a change.
 type watch struct {
 	changed func()
-	due     atomic.Bool // it is going to be called, so that many changes cost one call
+	due     atomic.Bool // a call is pending, so that many changes cost one call
 	stopped atomic.Bool
 }
 
 // watches are those of one subject.
 type watches map[*watch]struct{}
 
-// watchedTokens is how many tokens tell watches apart. Each takes a node, and a subject may have thousands.
+// watchedTokens is how many tokens distinguish watches. Each token takes a tree node, and a subject may have thousands.
 const watchedTokens = 16
 
-// watchedPart cuts a subject or a filter to watchedTokens. What passed before still does.
+// watchedPart truncates a subject or a filter to watchedTokens. Whatever matched before still matches.
 func watchedPart(s string) string {
 	for i, dots := 0, 0; i < len(s); i++ {
 		if s[i] == '.' {
@@ -49,32 +49,32 @@ func (r *Router) Watch(subject string, changed func()) (stop func()) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if delete(*n.value, w); len(*n.value) == 0 {
-			n.vacate()
+			n.clearValue()
 		}
 	}
 }
 
-// tellWatches is called, with the lock, when a group has its first listener or has lost its last, here or elsewhere. Listeners with
-// a login differ in their rights, so it is called for each of them.
-func (r *Router) tellWatches(filter string) {
-	r.watched.passing(watchedPart(filter), func(all *watches) {
+// notifyWatches is called, with the lock held, when a group gets its first subscriber or loses its last, on any node. Authenticated
+// subscribers differ in their permissions, so it is called for each of them.
+func (r *Router) notifyWatches(filter string) {
+	r.watched.visitMatching(watchedPart(filter), func(all *watches) {
 		for w := range *all {
-			r.callers.tell(w)
+			r.callbacks.notify(w)
 		}
 	})
 }
 
-// tellNamed calls the watches of a filter that has no wildcard.
-func (r *Router) tellNamed(filter string) {
+// notifyLiteral calls the watches of a filter that has no wildcard.
+func (r *Router) notifyLiteral(filter string) {
 	if nats.Literal(filter) {
 		r.mu.RLock()
 		defer r.mu.RUnlock()
-		r.tellWatches(filter)
+		r.notifyWatches(filter)
 	}
 }
 
-// callers calls functions of others on a goroutine that holds no lock, and is there only while some are due.
-type callers struct {
+// callbacks runs callbacks on a goroutine that holds no lock, and that exists only while callbacks are pending.
+type callbacks struct {
 	mu      sync.Mutex
 	due     []func()
 	running bool
@@ -82,8 +82,8 @@ type callers struct {
 	done    sync.WaitGroup
 }
 
-// tell has a watch called, unless that is due already. Nil is nobody.
-func (c *callers) tell(w *watch) {
+// notify schedules a call of a watch, unless one is pending. It ignores nil.
+func (c *callbacks) notify(w *watch) {
 	if w == nil || w.due.Swap(true) {
 		return
 	}
@@ -94,7 +94,7 @@ func (c *callers) tell(w *watch) {
 	})
 }
 
-func (c *callers) call(all ...func()) {
+func (c *callbacks) call(all ...func()) {
 	if len(all) == 0 {
 		return
 	}
@@ -110,7 +110,7 @@ func (c *callers) call(all ...func()) {
 	}
 }
 
-func (c *callers) run() {
+func (c *callbacks) run() {
 	for {
 		c.mu.Lock()
 		due := c.due
@@ -125,7 +125,7 @@ func (c *callers) run() {
 	}
 }
 
-func (c *callers) close() {
+func (c *callbacks) close() {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()

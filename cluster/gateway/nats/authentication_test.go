@@ -108,7 +108,7 @@ func TestLoginRefusals(t *testing.T) {
 	})
 }
 
-// Goal: a connection that only listens loses its subscription with the rule, and ends with its login. Method: fake time.
+// Goal: a connection that only listens loses its subscription with the ACL, and ends with its login. Method: fake time.
 func TestRightsEnd(t *testing.T) {
 	f := new(office)
 	o := f.options()
@@ -125,7 +125,7 @@ func TestRightsEnd(t *testing.T) {
 	})
 }
 
-// twoDoors serves those of two members with logins, in a bubble.
+// twoDoors serves those of two nodes with authentication, in a bubble.
 func twoDoors(t *testing.T) (a, b *door) {
 	var routers [2]*router.Router
 	var doors [2]*door
@@ -133,7 +133,7 @@ func twoDoors(t *testing.T) (a, b *door) {
 	t.Cleanup(letters.Wait)
 	connected := make(chan struct{})
 	for i := range record.MemberID(2) {
-		var last atomic.Pointer[chan struct{}] // letters keep their order, as on a link
+		var last atomic.Pointer[chan struct{}] // frames keep their order, as on a link
 		last.Store(&connected)
 		routers[i] = router.New(router.Options{Post: func(to record.MemberID, parts [][]byte, done func(error)) {
 			arrived := make(chan struct{})
@@ -155,8 +155,8 @@ func twoDoors(t *testing.T) (a, b *door) {
 	return doors[0], doors[1]
 }
 
-// Goal: who gets a request can answer it without a rule, and can do nothing else with its reply subject. Method: a responder at
-// another member that also listens to the requester's inbox, and tries the inbox itself and the seal on another subject.
+// Goal: who gets a request can answer it without an ACL, and can do nothing else with its reply subject. Method: a responder at
+// another node that also listens to the requester's inbox, and tries the inbox itself and the seal on another subject.
 func TestSealedReplies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		here, d := twoDoors(t)
@@ -176,7 +176,7 @@ func TestSealedReplies(t *testing.T) {
 	})
 }
 
-// Goal: the rules cost a publish no memory once they have been asked, and what is remembered of them is bounded. Method: a count.
+// Goal: the ACLs cost a publish no memory once they have been asked, and what is remembered of them is bounded. Method: a count.
 func TestRulesAreRemembered(t *testing.T) {
 	s := &server{o: new(office).options()}
 	s.o.Router = router.New(router.Options{})
@@ -194,7 +194,7 @@ func TestRulesAreRemembered(t *testing.T) {
 	}
 }
 
-// Goal: behind TLS a message of the largest size comes back whole, also at a door without logins. Method: a socket.
+// Goal: behind TLS a message of the largest size comes back whole, also at a listener without authentication. Method: a socket.
 func TestTLS(t *testing.T) {
 	must := func(err error) {
 		t.Helper()

@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Came says that another member is connected. Came and Gone take turns for each member.
+// Came reports that another node has connected. Calls of Came and Gone alternate for each node.
 func (r *Router) Came(id record.MemberID) {
 	p := &peer{r: r, id: id}
 	r.mu.Lock()
@@ -20,16 +20,16 @@ func (r *Router) Came(id record.MemberID) {
 	p.post()
 }
 
-// Gone says that a member is connected no more. What it has told is forgotten.
+// Gone reports that a node has disconnected. Its interest is dropped.
 func (r *Router) Gone(id record.MemberID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if p := r.peers[id]; p != nil {
-		r.dismiss(p)
+		r.removePeer(p)
 	}
 }
 
-// Advertise tells other members where clients find this one's door, "host:port"; empty takes that back.
+// Advertise sends other nodes the "host:port" of this node's listener; empty withdraws it.
 func (r *Router) Advertise(address string) {
 	r.mu.Lock()
 	r.address = address
@@ -40,7 +40,7 @@ func (r *Router) Advertise(address string) {
 	r.post()
 }
 
-// Addresses are those that other members advertise, sorted.
+// Addresses returns the addresses that other nodes advertise, sorted.
 func (r *Router) Addresses() (all []string) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -53,14 +53,14 @@ func (r *Router) Addresses() (all []string) {
 	return all
 }
 
-// WatchAddresses names who is called when Addresses may have changed. It must not block.
+// WatchAddresses sets the function that is called when Addresses may have changed. It must not block.
 func (r *Router) WatchAddresses(changed func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.moved = &watch{changed: changed}
 }
 
-// Announce implements Sender. An empty note is heard as nil.
+// Announce implements Sender. An empty note is received as nil.
 func (r *Router) Announce(note []byte) {
 	for _, p := range r.others() {
 		p.announce(note)
@@ -71,17 +71,17 @@ func (r *Router) Announce(note []byte) {
 // Hear implements Sender.
 func (r *Router) Hear(heard func(note []byte)) { r.heard.Store(&heard) }
 
-// Receive takes a letter that the router of another member has posted. Those of one member come one at a time. It does not
-// block, and the error is for the sender.
-func (r *Router) Receive(from record.MemberID, letter []byte) error {
-	if len(letter) == 0 {
-		return fault.New(fault.InvalidRequest, "a letter between routers is empty")
+// Receive handles a frame that another node's router has posted. The frames of one node arrive one at a time. It does not block,
+// and the error is returned to the sender.
+func (r *Router) Receive(from record.MemberID, frame []byte) error {
+	if len(frame) == 0 {
+		return fault.New(fault.InvalidRequest, "a frame between routers is empty")
 	}
-	p, rest, err := r.learn(from, letter[0], letter[1:])
+	p, rest, err := r.learn(from, frame[0], frame[1:])
 	if err != nil {
 		return err
 	}
-	if letter[0]&flagFirst != 0 {
+	if frame[0]&flagFirst != 0 {
 		p.post()
 		r.hear(nil)
 	}
@@ -97,7 +97,7 @@ func (r *Router) Receive(from record.MemberID, letter []byte) error {
 		switch it.kind {
 		case itemMessage:
 			to, m, queues := it.message(few[:0])
-			d.route(to, &m, origin{far: true, queues: queues})
+			d.route(to, &m, origin{remote: true, queues: queues})
 		case itemNote:
 			r.hear(append([]byte(nil), it.fields[0]...))
 		}
@@ -111,8 +111,8 @@ func (r *Router) hear(note []byte) {
 	}
 }
 
-// learn takes what a letter begins with, the state of its sender, and returns the rest. It does so under one lock: interest
-// that is told anew is not missed in between.
+// learn applies the start of a frame, the sender's state, and returns the rest. It holds the lock throughout, so that there is no
+// gap while interest is being replaced.
 func (r *Router) learn(from record.MemberID, flags byte, items []byte) (p *peer, rest []byte, err error) {
 	first := flags&flagFirst != 0
 	if first || len(items) > 0 && items[0] != itemMessage {
@@ -123,7 +123,7 @@ func (r *Router) learn(from record.MemberID, flags byte, items []byte) (p *peer,
 		defer r.mu.RUnlock()
 	}
 	if p = r.peers[from]; p == nil || !first && p.interest == nil {
-		return nil, nil, fault.New(fault.Unreachable, "member %d has not been heard from its beginning", from).WithHint("begin again")
+		return nil, nil, fault.New(fault.Unreachable, "the initial state of node %d has not been received", from).WithHint("begin again")
 	}
 	if first {
 		r.forget(p)
@@ -140,16 +140,16 @@ func (r *Router) learn(from record.MemberID, flags byte, items []byte) (p *peer,
 		switch it.kind {
 		case itemInterest:
 			in, weight := it.interest()
-			r.weigh(p, in, weight)
+			r.setWeight(p, in, weight)
 		case itemAddress:
-			r.locate(p, string(it.fields[0]))
+			r.setAddress(p, string(it.fields[0]))
 		}
 	}
 	return p, items, nil
 }
 
-// weigh notes how many subscriptions a member has in a group.
-func (r *Router) weigh(p *peer, in interest, weight int) {
+// setWeight records how many subscriptions a node has in a group.
+func (r *Router) setWeight(p *peer, in interest, weight int) {
 	switch s := p.interest[in]; {
 	case s == nil && weight > 0:
 		s = &subscription{peer: p, weight: weight}
@@ -163,14 +163,14 @@ func (r *Router) weigh(p *peer, in interest, weight int) {
 	}
 }
 
-func (r *Router) locate(p *peer, address string) {
+func (r *Router) setAddress(p *peer, address string) {
 	if p.address != address {
 		p.address = address
-		r.callers.tell(r.moved)
+		r.callbacks.notify(r.moved)
 	}
 }
 
-// forget drops the interest that a member has told.
+// forget drops a node's interest.
 func (r *Router) forget(p *peer) {
 	for _, s := range p.interest {
 		r.remove(s)
@@ -178,17 +178,17 @@ func (r *Router) forget(p *peer) {
 	p.interest = nil
 }
 
-func (r *Router) dismiss(p *peer) {
+func (r *Router) removePeer(p *peer) {
 	delete(r.peers, p.id)
 	r.forget(p)
-	r.locate(p, "")
+	r.setAddress(p, "")
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rest()
 }
 
-// tellPeers notes for other members that a group has changed here. The caller has the lock.
-func (r *Router) tellPeers(g *group, before int) {
+// notifyPeers queues a local group's change for the other nodes. The caller holds the lock.
+func (r *Router) notifyPeers(g *group, before int) {
 	if now := g.weight(); now != before {
 		for _, p := range r.peers {
 			p.change(interest{g.of.filter, g.queue}, before, now)
@@ -196,7 +196,7 @@ func (r *Router) tellPeers(g *group, before int) {
 	}
 }
 
-// post sends what waits for any member.
+// post sends the pending frames of all nodes.
 func (r *Router) post() {
 	for _, p := range r.others() {
 		p.post()

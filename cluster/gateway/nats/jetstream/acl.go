@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// mostKnown is how many answers of the rules a connection or a pump remembers.
-const mostKnown = 1024
+// maxCachedDecisions is how many ACL decisions a connection or a pump caches.
+const maxCachedDecisions = 1024
 
 func topicResource(name string) access.Resource {
 	return access.Resource{Kind: access.Topic, Name: name}
@@ -19,14 +19,14 @@ func groupResource(name string) access.Resource {
 	return access.Resource{Kind: access.Group, Name: name}
 }
 
-// may asks the rules, and leaves no trace in the audit.
+// may checks the ACLs without an entry in the audit log.
 func (s *Service) may(who caller.Who, op access.Operation, r access.Resource) bool {
 	return !s.guarded || s.port.Operations(who, r).Has(op)
 }
 
-// permit says why who may not do op to the stream of a name. It comes before the catalog is asked, which knows all streams, and
-// is the same for a stream that who may not know of as for one that is not there.
-func (s *Service) permit(who caller.Who, op access.Operation, name string) error {
+// authorize returns an error if the caller may not perform op on the named stream. It runs before the lookup in the catalog, which
+// knows all streams, and gives the same error for a stream that the caller may not describe as for one that does not exist.
+func (s *Service) authorize(who caller.Who, op access.Operation, name string) error {
 	if !s.guarded {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (s *Service) permit(who caller.Who, op access.Operation, name string) error
 	return errStreamNotFound
 }
 
-// visible returns the stream of a whole topic, if it is there and who may know of it.
+// visible returns the stream of a whole topic, if it exists and the caller may describe it.
 func (s *Service) visible(who caller.Who, name string) *streamView {
 	if st := s.current().byName[name]; st != nil && s.may(who, access.Describe, topicResource(st.topic.Name)) {
 		return st
@@ -50,9 +50,10 @@ func (s *Service) visible(who caller.Who, name string) *streamView {
 	return nil
 }
 
-// permitDelivery says why the client may not have a consumer deliver to a subject, and else whose connections alone get it there:
-// nobody can prove that an inbox is theirs, so one must not have messages put into those of others. old is nil for a new consumer.
-func (cs *consumers) permitDelivery(r *request, subject string, old *consumer) (inboxOf string, err error) {
+// authorizeDelivery returns an error if the client may not make a consumer deliver to a subject. Otherwise it returns the user whose
+// connections alone may receive there: ownership of an inbox cannot be proved, so a user must not be able to put messages into
+// the inboxes of others. old is nil for a new consumer.
+func (cs *consumers) authorizeDelivery(r *request, subject string, old *consumer) (inboxOf string, err error) {
 	switch {
 	case old != nil && old.DeliverSubject == subject:
 		return old.InboxOf, nil
@@ -64,37 +65,38 @@ func (cs *consumers) permitDelivery(r *request, subject string, old *consumer) (
 	return "", cs.s.port.Authorize(r.who, access.Write, access.Resource{Kind: access.Subject, Name: subject})
 }
 
-// statusOf is an error of permit for those who expect a message or a status.
+// statusOf converts an error of authorize for a client that expects a message or a status.
 func statusOf(err error) pullStatus {
 	if e := errorOf(err, errGeneral); e.Code == errDenied.Code {
 		return pullStatus{code: e.Code, text: e.Description}
 	}
-	return nobodyThere
+	return statusNoResponders
 }
 
-// writes is what the rules have said about the publishes of one connection, at one version of the metadata.
+// writes caches the ACL decisions for one connection's publishes, at one version of the metadata.
 type writes struct {
 	version uint64
-	known   map[record.TopicID]writeRight
+	known   map[record.TopicID]writePermission
 }
 
-// writeRight is nil where the user may write a topic, and else whether they may know that it is there.
-type writeRight struct {
+// writePermission has a nil error if the user may write a topic. Otherwise it also says whether the user may know that the topic
+// exists.
+type writePermission struct {
 	denied  *apiError
 	visible bool
 }
 
-// rightTo says whether the connection may write a stream. version is that of the catalog in which it was found.
-func (p *publisher) rightTo(st *streamView, version uint64) writeRight {
+// permissionFor returns whether the connection may write a stream. version is that of the catalog in which it was found.
+func (p *publisher) permissionFor(st *streamView, version uint64) writePermission {
 	w := &p.writes
-	if w.known == nil || w.version != version || len(w.known) >= mostKnown {
-		w.version, w.known = version, map[record.TopicID]writeRight{}
+	if w.known == nil || w.version != version || len(w.known) >= maxCachedDecisions {
+		w.version, w.known = version, map[record.TopicID]writePermission{}
 	}
 	right, known := w.known[st.topic.ID]
 	if !known {
 		who, topic := p.client.Who(), topicResource(st.topic.Name)
 		if err := p.s.port.Authorize(who, access.Write, topic); err != nil {
-			right = writeRight{errorOf(err, errDenied), p.s.may(who, access.Describe, topic)}
+			right = writePermission{errorOf(err, errDenied), p.s.may(who, access.Describe, topic)}
 		}
 		w.known[st.topic.ID] = right
 	}

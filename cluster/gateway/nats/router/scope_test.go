@@ -24,13 +24,13 @@ func (e *ear) expect(t *testing.T, what string, want ...string) {
 	}
 }
 
-// Goal: a connection with a login gets on an inbox only what is sent to a circle that has it, and such a message stays on its member;
-// wildcards see nothing sealed. Method: two members. A connection without a login is the negative control.
+// Goal: a connection with a login gets on an inbox only what is sent to a scope that has it, and such a message stays on its
+// node; wildcards see nothing sealed. Method: two nodes. A connection without authentication is the negative control.
 func TestCircles(t *testing.T) {
 	m := newMesh(t, 2)
 	here, there := m.routers[0], m.routers[1]
 	ann, twin := listenAs(here, "ann", "1 _INBOX.a q", "2 _INBOX.*"), listenAs(here, "ann", "1 _INBOX.a q", "2 >")
-	far, open := listenAs(there, "ann", "1 _INBOX.a q", "2 *.>"), listen(there, "1 _INBOX.a", "2 _SEALED_.x.>")
+	remote, open := listenAs(there, "ann", "1 _INBOX.a q", "2 *.>"), listen(there, "1 _INBOX.a", "2 _SEALED_.x.>")
 	m.carry()
 
 	open.pub("_INBOX.a", "")
@@ -42,10 +42,10 @@ func TestCircles(t *testing.T) {
 		here.SendAmong(&nats.Message{Subject: []byte("_INBOX.a")}, own)
 		ann.expect(t, "her own", "1 _INBOX.a ", "2 _INBOX.a ")
 	}
-	here.Send([]Outgoing{{To: []byte("_INBOX.a"), Among: &Circle{Has: own.Has, Named: true}}})
+	here.Send([]Outgoing{{To: []byte("_INBOX.a"), Among: &Scope{Has: own.Has, Named: true}}})
 	ann.expect(t, "by name", "1 _INBOX.a ")
 	m.carry()
-	for _, e := range []*ear{twin, far, open} {
+	for _, e := range []*ear{twin, remote, open} {
 		e.expect(t, "somebody else")
 	}
 

@@ -22,9 +22,9 @@ import (
 
 var seeds = flag.Uint64("seeds", 60, "runs of TestRoutersComeToAgree")
 
-// mesh is routers whose letters wait until the test carries them. A member's id is its index.
+// mesh is routers whose frames wait until the test carries them. A node's id is its index.
 type mesh struct {
-	nobody
+	noopObserver
 	routers []*Router
 	dropped atomic.Int64
 
@@ -34,7 +34,7 @@ type mesh struct {
 
 type posted struct {
 	from, to record.MemberID
-	letter   []byte
+	frame    []byte
 	done     func(error)
 }
 
@@ -58,7 +58,7 @@ func newMesh(t *testing.T, n int) *mesh {
 	return m
 }
 
-// next takes one of the letters that wait. As on the link, those of one member to another keep their order.
+// next takes one of the frames that wait. As on the link, those of one node to another keep their order.
 func (m *mesh) next(which func(n int) int) (p posted, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -74,17 +74,17 @@ func (m *mesh) next(which func(n int) int) (p posted, ok bool) {
 
 func oldest(int) int { return 0 }
 
-// carry brings letters until none waits.
+// carry brings frames until none waits.
 func (m *mesh) carry() {
 	for p, ok := m.next(oldest); ok; p, ok = m.next(oldest) {
 		m.bring(p)
 	}
 }
 
-// bring delivers a letter. As on the link, a member that does not take its sender for connected cannot answer.
+// bring delivers a frame. As on the link, a node that does not take its sender for connected cannot answer.
 func (m *mesh) bring(p posted) {
 	to := m.routers[p.to]
-	if err := to.Receive(p.from, p.letter); to.peers[p.from] != nil {
+	if err := to.Receive(p.from, p.frame); to.peers[p.from] != nil {
 		p.done(err)
 	}
 }
@@ -93,7 +93,7 @@ func (m *mesh) bring(p posted) {
 func (m *mesh) settle() {
 	for range 3 {
 		m.carry()
-		<-time.After(retryPause)
+		<-time.After(retryBackoff)
 		synctest.Wait()
 	}
 	m.carry()
@@ -169,8 +169,8 @@ func disturb(r *rand.Rand, m *mesh, ears []*ear, model map[string]modelled) {
 	switch _, there := model[id]; {
 	case r.IntN(2) == 0:
 		if p, ok := m.next(r.IntN); ok && r.IntN(8) == 0 {
-			if r.IntN(2) == 0 { // only the answer is lost
-				_ = m.routers[p.to].Receive(p.from, p.letter)
+			if r.IntN(2) == 0 { // only the response is lost
+				_ = m.routers[p.to].Receive(p.from, p.frame)
 			}
 			p.done(fault.New(fault.RequestTimedOut, "lost"))
 		} else if ok {
@@ -192,7 +192,7 @@ func disturb(r *rand.Rand, m *mesh, ears []*ear, model map[string]modelled) {
 	}
 }
 
-// Goal: the workers of a queue group get equal shares, wherever they are. Method: one here, three at another member.
+// Goal: the workers of a queue group get equal shares, wherever they are. Method: one here, three at another node.
 func TestQueueSharesAreEqual(t *testing.T) {
 	m := newMesh(t, 2)
 	here, there := listen(m.routers[0], "1 a q"), listen(m.routers[1], "1 a q", "2 a q", "3 * q")
@@ -205,8 +205,8 @@ func TestQueueSharesAreEqual(t *testing.T) {
 	}
 }
 
-// Goal: a reply finds an inbox that is newer than much other interest; addresses and notes arrive, and go with their member.
-// Method: more subscriptions than one letter has room for, then a request.
+// Goal: a reply finds an inbox that is newer than much other interest; addresses and notes arrive, and go with their node.
+// Method: more subscriptions than one frame has room for, then a request.
 func TestInterestGoesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMesh(t, 2)
@@ -215,7 +215,7 @@ func TestInterestGoesFirst(t *testing.T) {
 		asker, responder := listen(m.routers[0]), listen(m.routers[1], "1 ask")
 		m.routers[0].Advertise("there:4222")
 		m.carry()
-		notes = notes[:1] // a member that comes may be heard of twice
+		notes = notes[:1] // a node that comes may be heard of twice
 		for i := range 1000 {
 			_ = asker.sub(fmt.Sprintf("%d %d.%s", i, i, strings.Repeat("x", 4000)))
 		}
@@ -238,7 +238,7 @@ func TestInterestGoesFirst(t *testing.T) {
 	})
 }
 
-// Goal: what waits for a member that takes nothing is bounded, and what is lost is counted and told. Method: hold its letters.
+// Goal: what waits for a node that takes nothing is bounded, and what is lost is counted and told. Method: hold its frames.
 func TestMemberThatIsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMesh(t, 2)
@@ -264,7 +264,8 @@ func TestMemberThatIsBehind(t *testing.T) {
 	})
 }
 
-// Goal: a member without a router, of an older build or with a closed door, gets one letter and no more. Method: refuse as it would.
+// Goal: a node without a router, of an older build or with a closed listener, gets one frame and no more. Method: refuse as it
+// would.
 func TestMemberWithoutRouter(t *testing.T) {
 	for _, code := range []fault.Code{fault.UnsupportedVersion, fault.NotLeader} {
 		synctest.Test(t, func(t *testing.T) {
@@ -276,7 +277,7 @@ func TestMemberWithoutRouter(t *testing.T) {
 			m.routers[0].Announce([]byte("news"))
 			<-time.After(time.Hour)
 			if p, ok := m.next(oldest); ok {
-				t.Errorf("it is sent %q", p.letter)
+				t.Errorf("it is sent %q", p.frame)
 			}
 		})
 	}
@@ -284,13 +285,13 @@ func TestMemberWithoutRouter(t *testing.T) {
 
 const pinnedLetter = "\x01A\x01\x03h:1I\x03\x03a.*\x01q\x04\x00\x00\x00\x02N\x01\x01nM\x06\x01t\x01s\x01r\x01h\x01p\x02\x01q"
 
-// Goal: letters stay as members of other builds read them, and what a later one adds is skipped. Method: known bytes.
+// Goal: frames stay as nodes of other builds read them, and what a later one adds is skipped. Method: known bytes.
 func TestLetterFormat(t *testing.T) {
-	letter := appendInterest(appendSingle([]byte{flagFirst}, itemAddress, "h:1"), interest{"a.*", "q"}, 2)
+	frame := appendInterest(appendSingle([]byte{flagFirst}, itemAddress, "h:1"), interest{"a.*", "q"}, 2)
 	message := &nats.Message{Subject: []byte("s"), Reply: []byte("r"), Header: []byte("h"), Payload: []byte("p")}
-	letter = appendMessage(appendSingle(letter, itemNote, "n"), []byte("t"), message, []string{"q"})
-	if !bytes.Equal(letter, []byte(pinnedLetter)) {
-		t.Errorf("%q", letter)
+	frame = appendMessage(appendSingle(frame, itemNote, "n"), []byte("t"), message, []string{"q"})
+	if !bytes.Equal(frame, []byte(pinnedLetter)) {
+		t.Errorf("%q", frame)
 	}
 	m := newMesh(t, 2)
 	e := listen(m.routers[0], "1 t q", "2 t other")
@@ -301,13 +302,13 @@ func TestLetterFormat(t *testing.T) {
 	expect(t, m.routers[0].Addresses(), "h:1")
 }
 
-// Goal: no letter makes a router panic, or leaves anything when its sender goes. Method: receive, publish, forget.
+// Goal: no frame makes a router panic, or leaves anything when its sender goes. Method: receive, publish, forget.
 func FuzzReceive(f *testing.F) {
 	f.Add([]byte(pinnedLetter))
-	f.Fuzz(func(t *testing.T, letter []byte) {
+	f.Fuzz(func(t *testing.T, frame []byte) {
 		r := newMesh(t, 2).routers[0]
 		e := listen(r, "1 > q")
-		_ = r.Receive(1, letter)
+		_ = r.Receive(1, frame)
 		e.pub("a.b", "")
 		e.Close()
 		if r.Gone(1); r.filters.next != nil {

@@ -12,40 +12,41 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// Rules decides about plain subjects. It is safe for concurrent use, and no call blocks. A member's guarded port is one.
+// Rules is the authorizer for core NATS subjects. It is safe for concurrent use, and no call blocks. A node's guarded broker port
+// implements it.
 type Rules interface {
-	// Authorize says why who may not do something, and notes that for the audit.
+	// Authorize returns an error if the caller may not perform an operation, and records that in the audit log.
 	Authorize(who caller.Who, op access.Operation, r access.Resource) error
-	// Operations is all that who may do to a resource. It notes nothing.
+	// Operations returns the operations that the caller may perform on a resource. It records nothing.
 	Operations(who caller.Who, r access.Resource) access.Operations
-	// MetadataVersion is another number whenever the two may answer otherwise, but for a login that has ended.
+	// MetadataVersion changes whenever the two methods may give different results, except when credentials expire.
 	MetadataVersion() uint64
 }
 
-// Connections that send nothing are looked after: each reviewInterval if the rules may have changed, else each loginInterval.
+// Idle connections are rechecked too: every reviewInterval if the ACLs may have changed, otherwise every credentialsInterval.
 const (
-	reviewInterval = 250 * time.Millisecond
-	loginInterval  = time.Second
+	reviewInterval      = 250 * time.Millisecond
+	credentialsInterval = time.Second
 )
 
-// A connection remembers what it may publish to in knownBytes. Each subject takes knownEntryBytes beside its name.
+// A connection caches its publish permissions in at most knownBytes. Each subject takes knownEntryBytes plus its name.
 const (
 	knownBytes      = 32 << 10
 	knownEntryBytes = 48
 )
 
-// notPlain begins the subjects that are for the member: requests, acknowledgements, keys and objects of one user are nothing for
-// others to hear, and what comes from there must not be a client's invention.
-var notPlain = [][]byte{[]byte("$JS."), []byte("$KV."), []byte("$O."), []byte("$SYS.")}
+// reservedPrefixes has the prefixes of subjects reserved for the node. One user's requests, acknowledgements, keys and objects must not
+// reach other subscribers, and clients must not forge messages on these subjects.
+var reservedPrefixes = [][]byte{[]byte("$JS."), []byte("$KV."), []byte("$O."), []byte("$SYS.")}
 
-// user is a connection with a login.
+// user is the authorization state of an authenticated connection.
 type user struct {
 	c     *conn
 	route *router.Conn
 	who   caller.Who
-	own   *router.Circle
+	own   *router.Scope
 
-	// The rest is the reader's.
+	// The reader goroutine owns the remaining fields.
 	replies *replies // nil before its first request
 	version uint64
 	known   map[string]bool // whether it may publish to a subject, at version
@@ -56,7 +57,7 @@ func subjectResource(name string) access.Resource {
 	return access.Resource{Kind: access.Subject, Name: name}
 }
 
-// mayPublish reports whether a rule lets the user publish to a subject.
+// mayPublish reports whether an ACL lets the user publish to a subject.
 func (u *user) mayPublish(subject []byte) bool {
 	rules := u.c.s.o.Rules
 	if version := rules.MetadataVersion(); version != u.version || u.bytes > knownBytes {
@@ -72,12 +73,12 @@ func (u *user) mayPublish(subject []byte) bool {
 	return may
 }
 
-// publish gives a message to the subscribers that may have it from this user, and reports whether there are any.
+// publish delivers a message to the subscribers that may receive it from this user, and reports whether there are any.
 func (u *user) publish(m *nats.Message, echo bool) (heard bool) {
 	subject := m.Subject
-	// Most subjects of streams are new ones that nobody listens to. The rules are not asked about those.
+	// Most stream subjects are new and have no subscriber. The ACLs are not checked for those.
 	if !u.c.s.o.Router.Wanted(subject) ||
-		subject[0] == '$' && slices.ContainsFunc(notPlain, func(prefix []byte) bool { return bytes.HasPrefix(subject, prefix) }) {
+		subject[0] == '$' && slices.ContainsFunc(reservedPrefixes, func(prefix []byte) bool { return bytes.HasPrefix(subject, prefix) }) {
 		return false
 	}
 	if router.IsInbox(subject) && u.route.PublishAmong(m, echo, u.own) {
@@ -87,7 +88,7 @@ func (u *user) publish(m *nats.Message, echo bool) (heard bool) {
 		return false
 	}
 	sealed := *m
-	if len(m.Reply) > 0 && !router.IsSealed(m.Reply) { // a request that is passed on is answered to who has made it
+	if len(m.Reply) > 0 && !router.IsSealed(m.Reply) { // the reply to a forwarded request goes to the original requester
 		if u.replies == nil {
 			u.replies = newReplies(u.c.s.o.Router, u.own)
 		}
@@ -96,16 +97,16 @@ func (u *user) publish(m *nats.Message, echo bool) (heard bool) {
 	return u.route.Publish(&sealed, echo)
 }
 
-// denied reports whether a message that nobody has taken was one that the user may not publish, and has that noted.
+// denied reports whether the user may not publish a message that nobody received, and records that in the audit log.
 func (u *user) denied(subject []byte) bool {
-	if router.IsSealed(subject) || u.mayPublish(subject) { // who has asked may be gone
+	if router.IsSealed(subject) || u.mayPublish(subject) { // the requester may have disconnected
 		return false
 	}
 	_ = u.c.s.o.Rules.Authorize(u.who, access.Write, subjectResource(string(subject)))
 	return true
 }
 
-// subscribe is router.Conn.Subscribe for what the user may hear.
+// subscribe is router.Conn.Subscribe with an ACL check.
 func (u *user) subscribe(op *nats.Operation) error {
 	rules := u.c.s.o.Rules
 	version := rules.MetadataVersion()
@@ -114,13 +115,13 @@ func (u *user) subscribe(op *nats.Operation) error {
 		return nats.DeniedSubscription(string(op.Subject), string(op.Queue))
 	}
 	err := u.route.Subscribe(op.Subject, op.Queue, op.ID)
-	if rules.MetadataVersion() != version { // the review for that change may have come too early
+	if rules.MetadataVersion() != version { // the recheck for that change may have run too early
 		u.review()
 	}
 	return err
 }
 
-// review ends the subscriptions that have lost their right. Any goroutine may call it.
+// review removes the subscriptions that the ACLs no longer allow. Any goroutine may call it.
 func (u *user) review() {
 	u.route.Review(func(filter string) bool {
 		return router.IsInbox([]byte(filter)) || u.c.s.o.Rules.Authorize(u.who, access.Read, subjectResource(filter)) == nil
@@ -136,7 +137,8 @@ func (u *user) close() {
 	}
 }
 
-// watchRights ends the connections whose login is over, and the subscriptions that have lost their right, until ctx ends.
+// watchRights closes connections whose credentials are no longer valid, and removes subscriptions that the ACLs no longer allow,
+// until ctx ends.
 func (s *server) watchRights(ctx context.Context, reviewed uint64) {
 	ticker := time.NewTicker(reviewInterval)
 	defer ticker.Stop()
@@ -147,11 +149,11 @@ func (s *server) watchRights(ctx context.Context, reviewed uint64) {
 		case <-ticker.C:
 		}
 		version := s.o.Rules.MetadataVersion()
-		if version == reviewed && time.Since(checked) < loginInterval {
+		if version == reviewed && time.Since(checked) < credentialsInterval {
 			continue
 		}
 		for _, c := range s.all() {
-			if u := c.user.Load(); u != nil && c.checkLogin(u.who.Principal) && version != reviewed {
+			if u := c.user.Load(); u != nil && c.checkCredentials(u.who.Principal) && version != reviewed {
 				u.review()
 			}
 		}

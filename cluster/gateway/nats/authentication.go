@@ -14,43 +14,44 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// doorName is what logins and the audit call this door.
-const doorName = "nats"
+// listenerName is this listener's name in authentication and in the audit log.
+const listenerName = "nats"
 
-// lastWord is how long before the lobby closes a connection the door ends it, which can say why.
-const lastWord = time.Second
+// authDeadlineMargin is how long before the listener's authentication deadline the gateway closes a connection itself, so that it can send
+// the reason.
+const authDeadlineMargin = time.Second
 
-// entry is what a connection brings in from its login.
-type entry struct {
+// authResult is the result of a connection's authentication.
+type authResult struct {
 	principal *caller.Principal
 	options   nats.Connect
-	early     []byte // what the client has sent behind its CONNECT
+	early     []byte // bytes that the client sent after its CONNECT
 }
 
-// enter takes a connection through TLS and the login, before its writer runs. If that fails, the connection has ended. The
-// result is nil then, and at a door without logins.
-func (c *conn) enter() *entry {
-	until := time.Now().Add(min(c.s.o.ConnectTimeout, listener.LoginTimeout-lastWord))
+// enter performs the TLS handshake and authentication, before the connection's writer runs. If that fails, the connection is
+// closed. It returns nil then, and on a listener without authentication.
+func (c *conn) enter() *authResult {
+	until := time.Now().Add(min(c.s.o.ConnectTimeout, listener.LoginTimeout-authDeadlineMargin))
 	ctx, cancel := context.WithDeadline(c.s.life, until)
 	defer cancel()
 	_ = c.socket.SetDeadline(until)
 	if c.ended() { // the deadline may have replaced the one that end has set
 		return nil
 	}
-	greeting := c.s.greeting()
-	if _, err := c.nc.Write(nats.AppendInfo(nil, &greeting)); err != nil {
+	preAuthInfo := c.s.preAuthInfo()
+	if _, err := c.nc.Write(nats.AppendInfo(nil, &preAuthInfo)); err != nil {
 		c.end(CauseClient, nil)
 		return nil
 	}
-	origin := listener.Origin{Door: doorName, Remote: c.remote}
+	origin := listener.Origin{Door: listenerName, Remote: c.remote}
 	if c.s.o.Security.TLS != nil {
 		if origin.TLS = c.secure(ctx); origin.TLS == nil {
 			return nil
 		}
 	}
-	var in *entry
+	var in *authResult
 	if c.s.o.Security.Authenticator != nil {
-		if in = c.logIn(ctx, origin); in == nil {
+		if in = c.authenticate(ctx, origin); in == nil {
 			return nil
 		}
 	}
@@ -65,9 +66,9 @@ func (c *conn) enter() *entry {
 	return in
 }
 
-// greeting is the INFO for those who are not let in yet: what clients need to choose their CONNECT, and no name or address. Above
-// all not the id of the cluster, with which a stranger could tell the salts that SCRAM makes up from those of users.
-func (s *server) greeting() nats.Info {
+// preAuthInfo returns the INFO for unauthenticated clients: what they need to build their CONNECT, and no name or address. In
+// particular it omits the cluster ID, with which an attacker could distinguish SCRAM's fake salts from those of real users.
+func (s *server) preAuthInfo() nats.Info {
 	i := &s.info
 	return nats.Info{
 		ServerID: i.ServerID, Version: i.Version, Protocol: i.Protocol, Headers: i.Headers, MaxPayload: i.MaxPayload,
@@ -75,7 +76,7 @@ func (s *server) greeting() nats.Info {
 	}
 }
 
-// secure does the handshake, or ends the connection and returns nil.
+// secure performs the TLS handshake, or closes the connection and returns nil.
 func (c *conn) secure(ctx context.Context) *tls.ConnectionState {
 	secure, _, err := c.s.o.Security.Secure(ctx, c.socket)
 	switch {
@@ -91,9 +92,9 @@ func (c *conn) secure(ctx context.Context) *tls.ConnectionState {
 	return &state
 }
 
-// logIn finds out who the client is, or ends the connection and returns nil.
-func (c *conn) logIn(ctx context.Context, origin listener.Origin) *entry {
-	login, early, ok := c.readLogin(origin)
+// authenticate authenticates the client, or closes the connection and returns nil.
+func (c *conn) authenticate(ctx context.Context, origin listener.Origin) *authResult {
+	login, early, ok := c.readConnect(origin)
 	if !ok {
 		return nil
 	}
@@ -111,20 +112,20 @@ func (c *conn) logIn(ctx context.Context, origin listener.Origin) *entry {
 	switch {
 	case fault.CodeOf(err) == fault.AuthenticationFailed:
 		c.end(CauseLogin, nats.ErrAuthorization)
-	case err != nil: // it may pass, and clients give up on a server that has refused them twice
+	case err != nil: // may be transient, and clients give up on a server that has rejected them twice
 		c.end(CauseLogin, nil)
 	case p == nil:
 		c.s.o.Security.Reject(c.remote, listener.NoLogin, nil)
 		c.end(CauseLogin, nats.ErrAuthorization)
 	default:
-		own := *p // the router tells connections apart by it
-		return &entry{principal: &own, options: login.Connect, early: early}
+		own := *p // the router distinguishes connections by this pointer
+		return &authResult{principal: &own, options: login.Connect, early: early}
 	}
 	return nil
 }
 
-// readLogin reads the CONNECT, and returns what has come behind it. Where there is none, it ends the connection.
-func (c *conn) readLogin(origin listener.Origin) (login nats.Login, early []byte, ok bool) {
+// readConnect reads the CONNECT, and also returns the bytes after it. If there is no CONNECT, it closes the connection.
+func (c *conn) readConnect(origin listener.Origin) (login nats.Login, early []byte, ok bool) {
 	buffer, filled := make([]byte, smallBytes), 0
 	for {
 		if filled == len(buffer) {
@@ -157,8 +158,8 @@ func (c *conn) readLogin(origin listener.Origin) (login nats.Login, early []byte
 	}
 }
 
-// checkLogin ends the connection if its login is over, and reports whether it goes on.
-func (c *conn) checkLogin(p *caller.Principal) bool {
+// checkCredentials closes the connection if its credentials are no longer valid, and reports whether it stays open.
+func (c *conn) checkCredentials(p *caller.Principal) bool {
 	switch err := c.s.o.Security.Authenticator.Check(p); {
 	case err == nil:
 		return true
@@ -170,7 +171,7 @@ func (c *conn) checkLogin(p *caller.Principal) bool {
 	return false
 }
 
-// bare is the socket below what the lobby has put around it: only that writes many pieces at once, and can be closed by half.
+// bare unwraps the listener's wrapper, because only the underlying socket supports vectored writes and half-close.
 func bare(c net.Conn) net.Conn {
 	if guest, ok := c.(interface{ NetConn() net.Conn }); ok {
 		return guest.NetConn()

@@ -43,9 +43,9 @@ func (p *pipes) Accept() (net.Conn, error) {
 func (p *pipes) Close() error   { p.close(); return nil }
 func (p *pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
 
-// door is one that is served until stop, or the end of the test, with what it has told its observer and its log.
+// listener is one that is served until stop, or the end of the test, with what it has told its observer and its log.
 type door struct {
-	nobody
+	noopObserver
 	t      testing.TB
 	dial   func() net.Conn
 	stop   func()
@@ -76,12 +76,12 @@ func serveOn(t testing.TB, l net.Listener, o Options) *door {
 	return d
 }
 
-// inBubble runs a test on a door in fake time.
+// inBubble runs a test on a listener in fake time.
 func inBubble(t *testing.T, o Options, test func(*testing.T, *door)) {
 	synctest.Test(t, func(t *testing.T) { test(t, onPipes(t, o)) })
 }
 
-// onPipes serves a door that needs no network.
+// onPipes serves a listener that needs no network.
 func onPipes(t *testing.T, o Options) *door {
 	p := &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
 	p.close = sync.OnceFunc(func() { close(p.closed) })
@@ -94,7 +94,7 @@ func onPipes(t *testing.T, o Options) *door {
 	return d
 }
 
-// onSockets serves a door on loopback.
+// onSockets serves a listener on loopback.
 func onSockets(t testing.TB, o Options) (d *door, address string) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

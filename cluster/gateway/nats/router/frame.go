@@ -7,22 +7,23 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// A letter is a byte of flags, and items. An item is its kind, the number of its fields, and each field behind its size; numbers
-// are uvarints. Flags, kinds and last fields that a build does not know are skipped, so that later ones may add some.
+// A frame between routers is a byte of flags followed by items. An item is its kind, the number of its fields, and each field
+// prefixed by its size; numbers are uvarints. A build skips unknown flags, kinds and trailing fields, so that later builds may
+// add some.
 const (
-	flagFirst   = 1 << iota // what the sender has told before counts no more
-	flagMissing             // the sender knows nothing of the receiver, who is to begin again
+	flagFirst   = 1 << iota // the sender's earlier interest is void
+	flagMissing             // the sender lacks the receiver's state, which must be sent in full
 )
 
 // The kinds of items, and their fields.
 const (
 	itemInterest = 'I' // filter, queue, number of subscriptions as four bytes
-	itemAddress  = 'A' // "host:port" of the sender's door, or nothing
-	itemNote     = 'N' // the note; an empty one says that some were lost
+	itemAddress  = 'A' // "host:port" of the sender's listener, or empty
+	itemNote     = 'N' // the notification; an empty one means that some were lost
 	itemMessage  = 'M' // to, subject, reply, header, payload, the names of queue groups as the fields of one field
 )
 
-// item is a piece of a letter that was read. Its bytes alias the letter.
+// item is a parsed item of a frame. Its bytes alias the frame.
 type item struct {
 	kind   byte
 	fields [6][]byte
@@ -74,18 +75,18 @@ func cutItem(b []byte) (it item, rest []byte, err error) {
 		}
 	}
 	if !ok || it.kind == itemInterest && (!nats.ValidFilter(it.fields[0]) || len(it.fields[2]) != 4) {
-		return item{}, nil, fault.New(fault.InvalidRequest, "an item of kind %q in a letter between routers cannot be read", b[0])
+		return item{}, nil, fault.New(fault.InvalidRequest, "an item of kind %q in a frame between routers cannot be read", b[0])
 	}
 	return it, rest, nil
 }
 
-// interest is what an item of that kind says.
+// interest decodes an itemInterest.
 func (it *item) interest() (in interest, weight int) {
 	const most = 1 << 24 // far above any limit, and sums of it fit an int
 	return interest{string(it.fields[0]), string(it.fields[1])}, int(min(binary.BigEndian.Uint32(it.fields[2]), most))
 }
 
-// message is what an item of that kind says; the names of its queue groups are appended to dst.
+// message decodes an itemMessage. The names of its queue groups are appended to dst.
 func (it *item) message(dst [][]byte) (to []byte, m nats.Message, queues [][]byte) {
 	for name, rest, ok := cutField(it.fields[5]); ok; name, rest, ok = cutField(rest) {
 		dst = append(dst, name)

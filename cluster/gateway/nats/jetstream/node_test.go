@@ -18,7 +18,7 @@ import (
 // longWait is for what comes at once on a quiet machine.
 const longWait = time.Minute
 
-// member is a real member with a client of its NATS door, and one in its process. Its methods end the test where they fail.
+// node is a real node with a client of its NATS listener, and one in its process. Its methods end the test where they fail.
 type member struct {
 	t     testing.TB
 	ctx   context.Context
@@ -46,7 +46,7 @@ func succeed(t testing.TB, err error) {
 	}
 }
 
-// refused checks that err is JetStream's refusal of that code, and has some words.
+// refused checks that err is JetStream's error of that code, and has some words.
 func refused(t testing.TB, err error, code js.ErrorCode, words string) {
 	t.Helper()
 	var e *js.APIError
