@@ -13,26 +13,26 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// answerTime is how long a partition may take to answer, beside the wait of a take.
-const answerTime = 10 * time.Second
+// responseTimeout is how long a partition may take to respond, in addition to the wait of a take.
+const responseTimeout = 10 * time.Second
 
-// Port is what queues need of broker.Port.
+// Port is the part of broker.Port that queues use.
 type Port interface {
 	broker.Streams
 	Topic(who broker.Who, t broker.TopicRef) (broker.Topic, error)
 }
 
-// Caller is the queues of a cluster as one client sees them. Its calls block.
+// Caller performs queue operations on behalf of one client. Its calls block.
 type Caller struct {
 	Port Port
 	Who  broker.Who
 	Now  func() time.Time // the clock of the port's deadlines
-	Stop <-chan struct{}  // closed when the member ends: takes wait no longer; may be nil
+	Stop <-chan struct{}  // closed when the node stops, which ends waiting takes; may be nil
 }
 
 var _ client.QueueTransport = Caller{}
 
-// target is a queue in one life of its topic.
+// target is a queue in one incarnation of its topic.
 type target struct {
 	Caller
 	topic broker.Topic
@@ -45,18 +45,18 @@ func (c Caller) find(q client.QueueName, id record.TopicID) (target, error) {
 	}
 	t, err := c.Port.Topic(c.Who, broker.TopicRef{Name: q.Topic})
 	if err == nil && !id.IsZero() && id != t.ID {
-		err = fault.New(fault.UnknownTopicID, "topic %q was deleted and made again since the records were taken", q.Topic).
+		err = fault.New(fault.UnknownTopicID, "topic %q was deleted and recreated since the records were taken", q.Topic).
 			WithHint("take from its new queue")
 	}
 	return target{c, t, q.Name}, err
 }
 
-// at addresses a partition, which has so long to answer.
+// at addresses a partition, with the time that it has to respond.
 func (t target) at(p record.Partition, within time.Duration) broker.At {
 	return broker.At{Who: t.Who, Topic: t.topic.Name, TopicID: t.topic.ID, Partition: p, Deadline: t.Now().Add(within)}
 }
 
-// all is the partitions of the topic.
+// all returns the partitions of the topic.
 func (t target) all() []record.Partition {
 	all := make([]record.Partition, len(t.topic.Partitions))
 	for p := range all {
@@ -78,23 +78,23 @@ func (t target) unknown() error {
 		WithHint("create it, or check the name with a listing of the queues")
 }
 
-// answer is what one partition has said.
-type answer[A any] struct {
+// result is the result of one partition.
+type result[A any] struct {
 	value A
 	err   error
 }
 
-func (a answer[A]) missing() bool { return fault.CodeOf(a.err) == fault.UnknownQueue }
+func (a result[A]) missing() bool { return fault.CodeOf(a.err) == fault.UnknownQueue }
 
-// each asks partitions at once, and returns their answers in their order. The error is that of ctx.
-func each[A any](ctx context.Context, t target, partitions []record.Partition, ask func(broker.At, func(A, error))) ([]answer[A], error) {
+// each sends a request to partitions concurrently, and returns their results in the same order. The error is that of ctx.
+func each[A any](ctx context.Context, t target, partitions []record.Partition, ask func(broker.At, func(A, error))) ([]result[A], error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	answers, came, within := make([]answer[A], len(partitions)), make(chan struct{}, len(partitions)), patience(ctx)
+	results, came, within := make([]result[A], len(partitions)), make(chan struct{}, len(partitions)), partitionTimeout(ctx)
 	for i, p := range partitions {
 		ask(t.at(p, within), func(a A, err error) {
-			answers[i] = answer[A]{a, err}
+			results[i] = result[A]{a, err}
 			came <- struct{}{}
 		})
 	}
@@ -105,20 +105,21 @@ func each[A any](ctx context.Context, t target, partitions []record.Partition, a
 			return nil, ctx.Err()
 		}
 	}
-	return answers, nil
+	return results, nil
 }
 
-// patience is how long a partition may take: a little less than the caller waits, who then still hears which one was late.
-func patience(ctx context.Context) time.Duration {
+// partitionTimeout returns the timeout for a partition. It is slightly shorter than the caller's, so that the caller learns which
+// partition was late.
+func partitionTimeout(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
-		return min(time.Until(deadline)/10*9, answerTime)
+		return min(time.Until(deadline)/10*9, responseTimeout)
 	}
-	return answerTime
+	return responseTimeout
 }
 
-// refusal is the first error of answers, but that a partition does not have the queue.
-func refusal[A any](answers []answer[A], err error) error {
-	for _, a := range answers {
+// firstError returns the first error of the results, ignoring partitions that do not have the queue.
+func firstError[A any](results []result[A], err error) error {
+	for _, a := range results {
 		if a.err != nil && !a.missing() {
 			return a.err
 		}
@@ -126,9 +127,9 @@ func refusal[A any](answers []answer[A], err error) error {
 	return err
 }
 
-// anywhere is refusal, and the error for a queue that none of the partitions has.
-func anywhere[A any](t target, answers []answer[A], err error) error {
-	if err = refusal(answers, err); err == nil && !slices.ContainsFunc(answers, func(a answer[A]) bool { return a.err == nil }) {
+// anywhere is like firstError, but also fails if no partition has the queue.
+func anywhere[A any](t target, results []result[A], err error) error {
+	if err = firstError(results, err); err == nil && !slices.ContainsFunc(results, func(a result[A]) bool { return a.err == nil }) {
 		return t.unknown()
 	}
 	return err
@@ -136,8 +137,8 @@ func anywhere[A any](t target, answers []answer[A], err error) error {
 
 // ListQueues implements client.QueueTransport.
 func (c Caller) ListQueues(ctx context.Context) ([]client.QueueName, error) {
-	a, err := broker.Await(ctx, func(done func(answer[[]stream.Listed])) {
-		c.Port.ListQueues(c.Who, c.Now().Add(patience(ctx)), func(l []stream.Listed, err error) { done(answer[[]stream.Listed]{l, err}) })
+	a, err := broker.Await(ctx, func(done func(result[[]stream.Listed])) {
+		c.Port.ListQueues(c.Who, c.Now().Add(partitionTimeout(ctx)), func(l []stream.Listed, err error) { done(result[[]stream.Listed]{l, err}) })
 	})
 	if err = cmp.Or(err, a.err); err != nil {
 		return nil, err

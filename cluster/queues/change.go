@@ -14,13 +14,13 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// first is the partition that says whether the topic has a queue.
+// first is the partition that determines whether the topic has a queue.
 var first = []record.Partition{0}
 
 // PutQueue implements client.QueueTransport.
 func (c Caller) PutQueue(ctx context.Context, q client.QueueName, settings client.QueueConfig, mode client.QueuePut) error {
 	if mode > client.QueueEnsure {
-		return fault.New(fault.InvalidRequest, "mode %d is none that this member knows", mode)
+		return fault.New(fault.InvalidRequest, "mode %d is unknown to this node", mode)
 	}
 	if q.Topic != "" && settings.DeadLetters == q.Topic {
 		return fault.New(fault.InvalidConfig, "the dead letters of queue %q would come back to it for ever", q.Name).
@@ -35,7 +35,7 @@ func (c Caller) PutQueue(ctx context.Context, q client.QueueName, settings clien
 		return err
 	}
 	has, err := t.describe(ctx, t.all(), 0)
-	if err = refusal(has, err); err != nil {
+	if err = firstError(has, err); err != nil {
 		return err
 	}
 	switch {
@@ -43,7 +43,7 @@ func (c Caller) PutQueue(ctx context.Context, q client.QueueName, settings clien
 		return t.unknown()
 	case has[0].missing():
 		return t.create(ctx, config, mode)
-	case mode == client.QueueCreate: // the partition knows what the same settings are
+	case mode == client.QueueCreate: // the partition decides whether the settings are equal
 		same := changed(has[0].value.Config, config)
 		same.Start, same.StartOffset, same.StartTime = config.Start, config.StartOffset, config.StartTime
 		err = t.put(ctx, first, stream.PutQueue{Mode: stream.Create}, func(record.Partition) queue.Config { return same })
@@ -58,7 +58,7 @@ func (c Caller) PutQueue(ctx context.Context, q client.QueueName, settings clien
 	return t.spread(ctx, slices.DeleteFunc(t.all(), func(p record.Partition) bool { return !has[p].missing() }))
 }
 
-// create makes a queue that the first partition does not have. Others may have it from an attempt that failed.
+// create creates a queue that the first partition does not have. Other partitions may have it from a failed attempt.
 func (t target) create(ctx context.Context, config queue.Config, mode client.QueuePut) error {
 	how := stream.PutQueue{Mode: stream.CreateOrUpdate}
 	switch mode {
@@ -74,13 +74,13 @@ func (t target) create(ctx context.Context, config queue.Config, mode client.Que
 	return t.put(ctx, first, how, same)
 }
 
-// put asks partitions for how, with the name of the queue and the settings for each.
+// put sends the request how to partitions, with the queue's name and each partition's settings.
 func (t target) put(ctx context.Context, to []record.Partition, how stream.PutQueue, config func(record.Partition) queue.Config) error {
-	answers, err := each(ctx, t, to, func(at broker.At, done func(stream.Put, error)) {
+	results, err := each(ctx, t, to, func(at broker.At, done func(stream.Put, error)) {
 		how.Name, how.Config = t.name, config(at.Partition)
 		t.Port.PutQueue(at, how, done)
 	})
-	for _, a := range answers {
+	for _, a := range results {
 		if a.err == nil && a.value.Objection != stream.NoObjection {
 			return fault.New(fault.PolicyViolation, "topic %q takes no such queue: %s", t.topic.Name, a.value.Why).
 				WithHint("look at the queues that it has, and at its stream.config")
@@ -90,7 +90,7 @@ func (t target) put(ctx context.Context, to []record.Partition, how stream.PutQu
 	return err
 }
 
-// spread gives partitions that were added later the queue of the first, where they do not have it.
+// spread copies the queue from the first partition to partitions that were added later and lack it.
 func (t target) spread(ctx context.Context, to []record.Partition) error {
 	if len(to) == 0 {
 		return nil
@@ -103,13 +103,13 @@ func (t target) spread(ctx context.Context, to []record.Partition) error {
 	if err := t.put(ctx, to, how, func(record.Partition) queue.Config { return fromFirst(config) }); err != nil {
 		return err
 	}
-	if _, err = t.config(ctx); fault.CodeOf(err) == fault.UnknownQueue { // a delete has passed these partitions meanwhile
-		return cmp.Or(refusal(t.delete(ctx, to)), err)
+	if _, err = t.config(ctx); fault.CodeOf(err) == fault.UnknownQueue { // a concurrent delete has already passed these partitions
+		return cmp.Or(firstError(t.delete(ctx, to)), err)
 	}
 	return err
 }
 
-// config is the settings of the queue in the first partition.
+// config returns the settings of the queue in the first partition.
 func (t target) config(ctx context.Context) (queue.Config, error) {
 	has, err := t.describe(ctx, first, 0)
 	if err = anywhere(t, has, err); err != nil {
@@ -124,15 +124,15 @@ func (c Caller) DeleteQueue(ctx context.Context, q client.QueueName) error {
 	if err != nil {
 		return err
 	}
-	answers, err := t.delete(ctx, first)
-	if err = refusal(answers, err); err != nil {
+	results, err := t.delete(ctx, first)
+	if err = firstError(results, err); err != nil {
 		return err
 	}
 	others, err := t.delete(ctx, t.all()[1:])
-	return anywhere(t, append(answers, others...), err)
+	return anywhere(t, append(results, others...), err)
 }
 
-func (t target) delete(ctx context.Context, from []record.Partition) ([]answer[stream.Done], error) {
+func (t target) delete(ctx context.Context, from []record.Partition) ([]result[stream.Done], error) {
 	return each(ctx, t, from, func(at broker.At, done func(stream.Done, error)) {
 		t.Port.DeleteQueue(at, stream.DeleteQueue{Name: t.name}, done)
 	})
@@ -147,10 +147,10 @@ func (c Caller) PauseQueue(ctx context.Context, q client.QueueName, until time.T
 	if err != nil {
 		return err
 	}
-	answers, err := each(ctx, t, t.all(), func(at broker.At, done func(queue.Description, error)) {
+	results, err := each(ctx, t, t.all(), func(at broker.At, done func(queue.Description, error)) {
 		t.Port.PauseQueue(at, stream.PauseQueue{Name: t.name, Until: until.UTC()}, done)
 	})
-	return anywhere(t, answers, err)
+	return anywhere(t, results, err)
 }
 
 // ResetQueue implements client.QueueTransport.
@@ -177,12 +177,12 @@ func (c Caller) ResetQueue(ctx context.Context, q client.QueueName, moves []clie
 	reset := func(at broker.At, done func(queue.Description, error)) {
 		t.Port.ResetQueue(at, stream.ResetQueue{Name: t.name, To: to[at.Partition]}, done)
 	}
-	answers, err := each(ctx, t, named, reset)
-	if err = refusal(answers, err); err != nil {
+	results, err := each(ctx, t, named, reset)
+	if err = firstError(results, err); err != nil {
 		return err
 	}
 	var without []record.Partition
-	for i, a := range answers {
+	for i, a := range results {
 		if a.missing() {
 			without = append(without, named[i])
 		}
@@ -190,6 +190,6 @@ func (c Caller) ResetQueue(ctx context.Context, q client.QueueName, moves []clie
 	if err := t.spread(ctx, without); err != nil || len(without) == 0 {
 		return err
 	}
-	answers, err = each(ctx, t, without, reset)
-	return anywhere(t, answers, err)
+	results, err = each(ctx, t, without, reset)
+	return anywhere(t, results, err)
 }

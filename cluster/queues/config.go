@@ -12,20 +12,20 @@ import (
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
-// starts has the engine's word for each of the client's.
+// starts maps the client's start positions to the engine's.
 var starts = []queue.Start{
 	client.QueueFromFirst: queue.StartFirst, client.QueueFromNew: queue.StartNew, client.QueueFromLast: queue.StartLast,
 	client.QueueFromLastPerKey: queue.StartLastPerSubject, client.QueueFromOffset: queue.StartOffset,
 	client.QueueFromTime: queue.StartTime,
 }
 
-// prefix is what stands before the keys of the topic in their subjects.
+// prefix returns the prefix that turns the topic's keys into subjects.
 func (t target) prefix() string { return t.topic.Config.SubjectPrefix(t.topic.Name) }
 
-// engineConfig translates settings. What does not depend on the words of the client is checked by the partitions.
+// engineConfig translates settings. The partitions validate whatever is not specific to the client's representation.
 func engineConfig(c client.QueueConfig, prefix string) (queue.Config, error) {
 	if int(c.Start) >= len(starts) {
-		return queue.Config{}, fault.New(fault.InvalidConfig, "start %d is none that this member knows", c.Start)
+		return queue.Config{}, fault.New(fault.InvalidConfig, "start %d is unknown to this node", c.Start)
 	}
 	if c.Start != client.QueueFromOffset && c.StartOffset != 0 || (c.Start == client.QueueFromTime) == c.StartTime.IsZero() {
 		return queue.Config{}, fault.New(fault.InvalidConfig, "the start of the queue does not go with its offset or its time").
@@ -45,21 +45,21 @@ func engineConfig(c client.QueueConfig, prefix string) (queue.Config, error) {
 		case nats.ValidFilter(pattern):
 			out.Filters = append(out.Filters, prefix+pattern)
 		default:
-			return queue.Config{}, fault.New(fault.InvalidConfig, "%q is no pattern of keys", pattern).
+			return queue.Config{}, fault.New(fault.InvalidConfig, "%q is not a key pattern", pattern).
 				WithHint("words with dots between them, * for one word, > for the rest; write a space as %%20")
 		}
 	}
 	return out, nil
 }
 
-// changed is the settings that a queue has, with those replaced that a client can change.
+// changed returns a queue's current settings, with those that a client can change replaced.
 func changed(has, to queue.Config) queue.Config {
 	has.Filters, has.AckWait, has.Backoff = to.Filters, to.AckWait, to.Backoff
 	has.MaxDeliveries, has.DeadLetters, has.MaxOut = to.MaxDeliveries, to.DeadLetters, to.MaxOut
 	return has
 }
 
-// fromFirst is the settings for a partition that was added after the queue was made.
+// fromFirst returns the settings for a partition that was added after the queue was created.
 func fromFirst(c queue.Config) queue.Config {
 	c.Start, c.StartOffset, c.StartTime = queue.StartFirst, 0, time.Time{}
 	return c
@@ -79,8 +79,8 @@ func clientConfig(c queue.Config, prefix string) client.QueueConfig {
 	return out
 }
 
-// patternOf is a filter of subjects as a pattern of keys. A NATS client may have put wildcards where the prefix is. A filter
-// that matches nothing behind the prefix stays as it is.
+// patternOf converts a subject filter to a key pattern. A NATS client may have used wildcards within the prefix. A filter that
+// matches nothing after the prefix is returned unchanged.
 func patternOf(filter, prefix string) string {
 	if filter == string(nats.AppendSubject(nil, prefix, nil)) {
 		return ""
@@ -97,7 +97,7 @@ func patternOf(filter, prefix string) string {
 	return rest
 }
 
-// inMs is a time as it comes over a wire.
+// inMs truncates a time to milliseconds, as on the wire.
 func inMs(t time.Time) time.Time {
 	if t.IsZero() {
 		return time.Time{}

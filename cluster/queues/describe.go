@@ -11,39 +11,40 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// maxOldest is how many records that are not done one description lists, of all partitions together.
+// maxOldest is how many unfinished records one description lists, over all partitions.
 const maxOldest = 10_000
 
-// holds are the reasons of partitions, first those that say most about the whole queue.
+// holds are the reasons why a partition delivers nothing, most relevant to the whole queue first.
 var holds = []queue.Hold{
 	queue.HeldDeadLetter, queue.HeldPaused, queue.HeldMaxOut, queue.NotHeld, queue.HeldNoTaker, queue.HeldOpen,
 	queue.HeldDelayed, queue.HeldEmpty,
 }
 
-// acks has the client's word for each of the engine's.
+// acks maps the engine's ack policies to the client's.
 var acks = map[queue.Acks]client.QueueAcks{
 	queue.AckEach: client.QueueAcksExplicit, queue.AckUpTo: client.QueueAcksAll, queue.AckNone: client.QueueAcksNone,
 }
 
-// DescribeQueue implements client.QueueTransport. It changes nothing: a partition that does not have the queue is told as such.
+// DescribeQueue implements client.QueueTransport. It changes nothing: a partition that does not have the queue is reported as
+// such.
 func (c Caller) DescribeQueue(ctx context.Context, q client.QueueName, oldest int) (client.QueueDescription, error) {
 	t, err := c.find(q, record.TopicID{})
 	if err != nil {
 		return client.QueueDescription{}, err
 	}
-	answers, err := t.describe(ctx, t.all(), min(oldest, maxOldest/max(len(t.topic.Partitions), 1)))
-	known := slices.IndexFunc(answers, func(a answer[queue.Description]) bool { return a.err == nil })
+	results, err := t.describe(ctx, t.all(), min(oldest, maxOldest/max(len(t.topic.Partitions), 1)))
+	known := slices.IndexFunc(results, func(a result[queue.Description]) bool { return a.err == nil })
 	if known < 0 {
-		return client.QueueDescription{}, anywhere(t, answers, err)
+		return client.QueueDescription{}, anywhere(t, results, err)
 	}
-	model := answers[known].value
+	model := results[known].value
 	d := client.QueueDescription{QueueName: q, Config: clientConfig(model.Config, t.prefix()), Created: inMs(model.Created)}
 	d.Acks = acks[model.Config.Acks]
 	if model.Config.PausedUntil.After(c.Now()) {
 		d.PausedUntil = inMs(model.Config.PausedUntil)
 	}
 	rank := len(holds)
-	for n, a := range answers {
+	for n, a := range results {
 		p := client.QueuePartition{Partition: record.Partition(n), Err: a.err}
 		if a.err == nil {
 			p = partitionOf(p.Partition, a.value)
@@ -59,7 +60,7 @@ func (c Caller) DescribeQueue(ctx context.Context, q client.QueueName, oldest in
 	return d, nil
 }
 
-func (t target) describe(ctx context.Context, partitions []record.Partition, oldest int) ([]answer[queue.Description], error) {
+func (t target) describe(ctx context.Context, partitions []record.Partition, oldest int) ([]result[queue.Description], error) {
 	return each(ctx, t, partitions, func(at broker.At, done func(queue.Description, error)) {
 		t.Port.DescribeQueues(at, stream.DescribeQueues{Name: t.name, Oldest: oldest}, func(a stream.Queues, err error) {
 			switch {

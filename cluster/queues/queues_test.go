@@ -137,7 +137,7 @@ func (p *port) Settle(at broker.At, s stream.Settle, done func(stream.Done, erro
 	done(stream.Done{}, nil)
 }
 
-// pass lets fake time go by, until nothing is under way.
+// pass lets fake time go by, until nothing is in flight.
 func pass(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
@@ -170,7 +170,7 @@ func TestChangesCanBeRepeated(t *testing.T) {
 	}
 }
 
-// Goal: a take that gives an added partition the queue leaves none behind a delete. Method: the delete passes just before.
+// Goal: a take that gives an added partition the queue leaves none after a delete. Method: the delete passes just before.
 func TestDeleteBesideSpreading(t *testing.T) {
 	p, c := newPort(2, &queue.Config{})
 	p.parts[1].config = nil

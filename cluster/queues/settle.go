@@ -17,13 +17,13 @@ import (
 // maxSettlements is how many outcomes one request may have.
 const maxSettlements = 100_000
 
-// outcomes has the engine's word for each of the client's.
+// outcomes maps the client's outcomes to the engine's.
 var outcomes = map[client.Outcome]queue.Outcome{
 	client.OutcomeAck: queue.Ack, client.OutcomeLater: queue.Later, client.OutcomeWorking: queue.Working,
 	client.OutcomeReject: queue.Reject, client.OutcomeRelease: queue.Unsent,
 }
 
-// Settle implements client.QueueTransport. Of a request with a fault nothing is settled.
+// Settle implements client.QueueTransport. An invalid request settles nothing.
 func (c Caller) Settle(ctx context.Context, r client.SettleRequest) error {
 	t, err := c.find(r.QueueName, r.TopicID)
 	if err != nil {
@@ -51,11 +51,11 @@ func (c Caller) Settle(ctx context.Context, r client.SettleRequest) error {
 		})
 		of[s.Partition] = settle
 	}
-	answers, err := each(ctx, t, slices.Sorted(maps.Keys(of)), func(at broker.At, done func(stream.Done, error)) {
+	results, err := each(ctx, t, slices.Sorted(maps.Keys(of)), func(at broker.At, done func(stream.Done, error)) {
 		t.Port.Settle(at, of[at.Partition], done)
 	})
-	if slices.ContainsFunc(answers, answer[stream.Done].missing) {
+	if slices.ContainsFunc(results, result[stream.Done].missing) {
 		return t.unknown()
 	}
-	return refusal(answers, err)
+	return firstError(results, err)
 }

@@ -23,45 +23,47 @@ const (
 	maxTakeRecords   = 10_000
 	maxTakeWait      = 5 * time.Minute
 
-	// turnTime is how long one partition is waited for before others are asked: one without a leader holds up nobody.
-	turnTime = 100 * time.Millisecond
-	// lookTime is how often a take that waits looks whether the topic has grown, which costs no message, and asks the
-	// partitions again that have refused it.
-	lookTime = time.Second
+	// turnTimeout is how long a take waits for one partition before it tries others, so that a partition without a leader blocks no
+	// worker.
+	turnTimeout = 100 * time.Millisecond
+	// recheckInterval is how often a waiting take checks whether the topic has grown, which needs no request, and retries the partitions
+	// that returned an error.
+	recheckInterval = time.Second
 )
 
-// taking is one take. At most one request is under way at each partition: a real one, or a watch, which takes nothing.
-type taking struct {
+// pendingTake is the state of one take. Each partition has at most one request in flight: a real take, or a watch, which takes no
+// records.
+type pendingTake struct {
 	target
 	ask   stream.Take
 	until time.Time
 	waits bool
 
-	seats   []seat
-	turn    int   // the partition whose real request is waited for; -1: none
-	ready   []int // partitions that have said that they have records, oldest first
-	trouble error // of the partition that has refused last
+	partitions []partitionState
+	turn       int   // the partition whose real take is awaited; -1: none
+	ready      []int // partitions that have reported records, oldest first
+	lastErr    error // the latest error of a partition
 
 	mu      sync.Mutex
 	over    bool
-	replies chan reply // has room for one of each partition
+	replies chan reply // has room for one reply per partition
 }
 
-// seat is what a take knows of a partition.
-type seat struct {
-	state  seatState
+// partitionState is a take's state for one partition.
+type partitionState struct {
+	state  phase
 	cancel func()
-	spread bool // the take has given it the queue
+	spread bool // this take has copied the queue to the partition
 }
 
-type seatState uint8
+type phase uint8
 
 const (
-	seatFree    seatState = iota // it is to be watched
-	seatAsked                    // a request is under way
-	seatReady                    // it waits for its turn
-	seatEmpty                    // it had nothing when the wait was over
-	seatRefused                  // it is left alone until the next look
+	phaseIdle     phase = iota // it is to be watched
+	phaseInFlight              // a request is in flight
+	phaseReady                 // it waits for its turn
+	phaseEmpty                 // it had nothing when the wait was over
+	phaseFailed                // it returned an error, and is skipped until the next check
 )
 
 type reply struct {
@@ -71,8 +73,8 @@ type reply struct {
 	err       error
 }
 
-// Take implements client.QueueTransport. It begins with a partition that chance picks, so each has its share whatever the others
-// hold. It may return none before the wait is over, when the topic has grown.
+// Take implements client.QueueTransport. It starts at a random partition, so that each gets its share regardless of the others'
+// backlog. If the topic has grown, it may return no records before the wait is over.
 func (c Caller) Take(ctx context.Context, r client.TakeRequest) ([]client.QueueDelivery, error) {
 	if r.MaxRecords < 0 || r.MaxBytes < 0 || r.MaxWait < 0 {
 		return nil, fault.New(fault.InvalidRequest, "a take of %d records and %d bytes cannot wait %s", r.MaxRecords, r.MaxBytes, r.MaxWait).
@@ -83,8 +85,9 @@ func (c Caller) Take(ctx context.Context, r client.TakeRequest) ([]client.QueueD
 		return nil, err
 	}
 	n := len(t.topic.Partitions)
-	k := &taking{
-		target: t, until: time.Now().Add(min(r.MaxWait, maxTakeWait)), seats: make([]seat, n), turn: -1, replies: make(chan reply, n),
+	k := &pendingTake{
+		target: t, until: time.Now().Add(min(r.MaxWait, maxTakeWait)), partitions: make([]partitionState, n),
+		turn: -1, replies: make(chan reply, n),
 		waits: r.MaxWait > 0, ask: stream.Take{
 			Name: t.name, Records: min(max(r.MaxRecords, 1), maxTakeRecords), Holder: holder(c.Who),
 			Bytes: min(cmp.Or(r.MaxBytes, defaultTakeBytes), broker.MaxAnswerBytes),
@@ -106,41 +109,41 @@ func holder(who broker.Who) string {
 	return strings.ToValidUTF8(strings.TrimSpace(who.ClientID+" "+who.Remote), "?")
 }
 
-func (k *taking) run(ctx context.Context) ([]client.QueueDelivery, error) {
-	look, late := time.NewTicker(lookTime), time.NewTimer(turnTime)
-	defer look.Stop()
+func (k *pendingTake) run(ctx context.Context) ([]client.QueueDelivery, error) {
+	recheck, late := time.NewTicker(recheckInterval), time.NewTimer(turnTimeout)
+	defer recheck.Stop()
 	defer late.Stop()
 	for {
 		if k.advance() {
-			late.Reset(turnTime)
+			late.Reset(turnTimeout)
 		}
-		if k.count(seatAsked) == 0 { // the wait is over, or all have refused
+		if k.count(phaseInFlight) == 0 { // the wait is over, or all have failed
 			return nil, k.outcome()
 		}
 		select {
 		case r := <-k.replies:
 			if len(r.taken.Deliveries) > 0 && r.err == nil {
-				return k.hand(ctx, r)
+				return k.deliver(ctx, r)
 			}
 			if err := k.note(ctx, r); err != nil {
 				return nil, err
 			}
 		case <-late.C:
 			k.turn = -1
-		case <-look.C:
-			if k.look() {
+		case <-recheck.C:
+			if k.recheck() {
 				return nil, k.outcome()
 			}
 		case <-k.Stop:
-			return nil, fault.New(fault.Closing, "the member is closing").WithHint("take again in a moment, or at another member")
+			return nil, fault.New(fault.Closing, "the node is closing").WithHint("take again in a moment, or at another node")
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
 }
 
-// advance asks the next partition that is ready for records, and reports that. Where none is, it watches all.
-func (k *taking) advance() (turned bool) {
+// advance requests records from the next ready partition, and reports whether there was one. If none is ready, it watches all.
+func (k *pendingTake) advance() (turned bool) {
 	if k.turn >= 0 {
 		return false
 	}
@@ -149,25 +152,26 @@ func (k *taking) advance() (turned bool) {
 		k.send(k.turn, false)
 		return true
 	}
-	for p := range k.seats {
-		if k.seats[p].state == seatFree {
-			k.send(p, len(k.seats) > 1)
+	for p := range k.partitions {
+		if k.partitions[p].state == phaseIdle {
+			k.send(p, len(k.partitions) > 1)
 		}
 	}
 	return false
 }
 
-// send asks a partition. With only one there is nothing to choose, so the real request waits, in turn with those of others.
-func (k *taking) send(p int, watch bool) {
+// send sends a take or a watch to a partition. With a single partition there is nothing to choose, so the real take waits, in
+// line with those of other workers.
+func (k *pendingTake) send(p int, watch bool) {
 	ask := k.ask
 	if watch {
 		ask.Records = 0
 	}
-	if watch || len(k.seats) == 1 {
+	if watch || len(k.partitions) == 1 {
 		ask.Wait = max(time.Until(k.until), 0)
 	}
-	k.seats[p].state = seatAsked
-	k.seats[p].cancel = k.Port.Take(k.at(record.Partition(p), ask.Wait+answerTime), ask, func(a broker.Taken, err error) {
+	k.partitions[p].state = phaseInFlight
+	k.partitions[p].cancel = k.Port.Take(k.at(record.Partition(p), ask.Wait+responseTimeout), ask, func(a broker.Taken, err error) {
 		r := reply{p, watch, a, err}
 		k.mu.Lock()
 		over := k.over
@@ -176,15 +180,15 @@ func (k *taking) send(p int, watch bool) {
 		}
 		k.mu.Unlock()
 		if over {
-			k.giveBack(r)
+			k.release(r)
 		}
 	})
 }
 
-// note takes a reply without records. The error ends the take.
-func (k *taking) note(ctx context.Context, r reply) error {
-	s := &k.seats[r.partition]
-	s.state = seatFree
+// note handles a reply without records. An error ends the take.
+func (k *pendingTake) note(ctx context.Context, r reply) error {
+	s := &k.partitions[r.partition]
+	s.state = phaseIdle
 	if k.turn == r.partition {
 		k.turn = -1
 	}
@@ -203,48 +207,48 @@ func (k *taking) note(ctx context.Context, r reply) error {
 	case code == fault.UnknownQueue, code == fault.UnknownTopicID && k.deleted(), code == fault.AuthenticationFailed:
 		return err
 	case err != nil:
-		s.state, k.trouble = seatRefused, err
+		s.state, k.lastErr = phaseFailed, err
 	case r.watch && r.taken.Ready:
-		s.state, k.ready = seatReady, append(k.ready, r.partition)
+		s.state, k.ready = phaseReady, append(k.ready, r.partition)
 	case !time.Now().Before(k.until):
-		s.state = seatEmpty
+		s.state = phaseEmpty
 	}
 	return nil
 }
 
-// outcome is the error of a take without records. Who waits hears nothing of trouble that passes while other partitions serve;
-// who does not wait must not take it for an empty queue.
-func (k *taking) outcome() error {
-	refused := k.count(seatRefused)
-	if refused == 0 || k.waits && refused < len(k.seats) && fault.CodeOf(k.trouble).Retryable() {
+// outcome returns the error of a take without records. A waiting take hides a transient error while other partitions work. A take
+// that does not wait reports it, so that it is not mistaken for an empty queue.
+func (k *pendingTake) outcome() error {
+	refused := k.count(phaseFailed)
+	if refused == 0 || k.waits && refused < len(k.partitions) && fault.CodeOf(k.lastErr).Retryable() {
 		return nil
 	}
-	return k.trouble
+	return k.lastErr
 }
 
-// look has the partitions that have refused asked again while there is time. It reports whether the caller had better ask anew:
-// the topic has grown, or the wait is over and some partitions are silent, while nobody watches the others.
-func (k *taking) look() (anew bool) {
+// recheck retries the failed partitions while there is time. It reports whether the caller should start a new take: either the topic
+// has grown, or the wait is over and some partitions have not responded, while the others are no longer watched.
+func (k *pendingTake) recheck() (anew bool) {
 	if !time.Now().Before(k.until) {
-		return k.waits && k.count(seatEmpty) > 0
+		return k.waits && k.count(phaseEmpty) > 0
 	}
-	for p := range k.seats {
-		if k.seats[p].state == seatRefused {
-			k.seats[p].state = seatFree
+	for p := range k.partitions {
+		if k.partitions[p].state == phaseFailed {
+			k.partitions[p].state = phaseIdle
 		}
 	}
 	t, err := k.Port.Topic(k.Who, broker.TopicRef{ID: k.topic.ID})
-	return err == nil && len(t.Partitions) > len(k.seats)
+	return err == nil && len(t.Partitions) > len(k.partitions)
 }
 
-// deleted tells a topic that is gone from one that a leader has not heard of yet.
-func (k *taking) deleted() bool {
+// deleted distinguishes a deleted topic from one that a leader does not know yet.
+func (k *pendingTake) deleted() bool {
 	_, err := k.Port.Topic(k.Who, broker.TopicRef{ID: k.topic.ID})
 	return err != nil
 }
 
-func (k *taking) count(state seatState) (n int) {
-	for _, s := range k.seats {
+func (k *pendingTake) count(state phase) (n int) {
+	for _, s := range k.partitions {
 		if s.state == state {
 			n++
 		}
@@ -252,12 +256,12 @@ func (k *taking) count(state seatState) (n int) {
 	return n
 }
 
-// hand gives the caller the records of a reply, with bytes of their own, unless it has gone.
-func (k *taking) hand(ctx context.Context, r reply) ([]client.QueueDelivery, error) {
-	k.seats[r.partition].state = seatFree
+// deliver returns copies of a reply's records, or releases them if the caller has gone.
+func (k *pendingTake) deliver(ctx context.Context, r reply) ([]client.QueueDelivery, error) {
+	k.partitions[r.partition].state = phaseIdle
 	waits := k.ackWaits(ctx, r)
 	if err := ctx.Err(); err != nil {
-		k.giveBack(r)
+		k.release(r)
 		return nil, err
 	}
 	out := make([]client.QueueDelivery, len(r.taken.Deliveries))
@@ -275,9 +279,9 @@ func (k *taking) hand(ctx context.Context, r reply) ([]client.QueueDelivery, err
 	return out, nil
 }
 
-// ackWaits is the ack wait by the number of the delivery. A reply tells only the first, so the partition is asked when there are
-// later ones.
-func (k *taking) ackWaits(ctx context.Context, r reply) []time.Duration {
+// ackWaits returns the ack waits, indexed by the number of the delivery. A reply has only the first, so the partition is queried
+// if there are redeliveries.
+func (k *pendingTake) ackWaits(ctx context.Context, r reply) []time.Duration {
 	if slices.ContainsFunc(r.taken.Deliveries, func(d queue.Delivery) bool { return d.Count > 1 }) {
 		has, err := k.describe(ctx, []record.Partition{record.Partition(r.partition)}, 0)
 		if err == nil && len(has[0].value.Config.Backoff) > 0 {
@@ -287,23 +291,23 @@ func (k *taking) ackWaits(ctx context.Context, r reply) []time.Duration {
 	return []time.Duration{r.taken.AckWait}
 }
 
-// end gives up what is under way. It waits for nothing: replies that come later give their records back themselves.
-func (k *taking) end() {
+// end cancels the requests in flight. It does not wait: later replies release their own records.
+func (k *pendingTake) end() {
 	k.mu.Lock()
 	k.over = true
 	k.mu.Unlock()
 	for len(k.replies) > 0 {
-		k.giveBack(<-k.replies)
+		k.release(<-k.replies)
 	}
-	for _, s := range k.seats {
-		if s.state == seatAsked {
+	for _, s := range k.partitions {
+		if s.state == phaseInFlight {
 			s.cancel()
 		}
 	}
 }
 
-// giveBack has records delivered again that reach nobody. Where that fails they come after their ack wait.
-func (t target) giveBack(r reply) {
+// release releases records that will reach no worker. If that fails, they are redelivered after their ack wait.
+func (t target) release(r reply) {
 	if len(r.taken.Deliveries) == 0 {
 		return
 	}
@@ -311,5 +315,5 @@ func (t target) giveBack(r reply) {
 	for _, d := range r.taken.Deliveries {
 		back.Settlements = append(back.Settlements, queue.Settlement{Offset: d.Offset, Outcome: queue.Unsent, Count: d.Count})
 	}
-	t.Port.Settle(t.at(record.Partition(r.partition), answerTime), back, func(stream.Done, error) {})
+	t.Port.Settle(t.at(record.Partition(r.partition), responseTimeout), back, func(stream.Done, error) {})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// fetched is the answer to a fetch with its buffers, which are given back when all of its records have been freed.
+// fetched is a fetch response with its buffers, which are released when all of its records have been freed.
 type fetched struct {
 	token     uint64
 	committed bool
@@ -19,7 +19,7 @@ type fetched struct {
 	left      atomic.Int64
 }
 
-// input is what the core learns of it.
+// input converts the response to an input of the core.
 func (f *fetched) input() member.Input {
 	f.parts = make([]member.Fetched, len(f.answer.Partitions))
 	for i, p := range f.answer.Partitions {
@@ -38,7 +38,7 @@ func (f *fetched) input() member.Input {
 	return member.Answered{Token: f.token, Answer: f.parts}
 }
 
-// expect counts the records that the client gets; without any the buffers go back now.
+// expect counts the records that the client will get. If there are none, the buffers are released now.
 func (f *fetched) expect(tells []member.Tell) {
 	n := int64(0)
 	for _, t := range tells {
@@ -52,7 +52,7 @@ func (f *fetched) expect(tells []member.Tell) {
 	}
 }
 
-// records makes what the client gets of one partition.
+// records builds the client's event for one partition.
 func (f *fetched) records(d member.Delivery) client.GroupRecords {
 	p := f.parts[d.Index]
 	return client.GroupRecords{
@@ -68,7 +68,7 @@ func (f *fetched) free() {
 	}
 }
 
-// offsetsOf reads the end of a run of batches. The bytes are those that the broker answered with.
+// offsetsOf returns the size and the end offset of a run of batches, which come unchanged from the broker.
 func offsetsOf(batches [][]byte) (bytes int, next record.Offset, err error) {
 	for _, raw := range batches {
 		bytes += len(raw)

@@ -11,15 +11,15 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Host lets memberships live as actors of a system. Safe for concurrent use.
+// Host runs group memberships as actors of a system. It is safe for concurrent use.
 type Host struct {
 	system *actors.System
 	now    func() time.Time
-	last   atomic.Uint64 // names memberships
+	last   atomic.Uint64 // the last membership ID
 	closed atomic.Bool
 }
 
-// NewHost makes the kind known to a system; now is the system's clock. Call it once for a system.
+// NewHost registers the actor kind with a system; now is the system's clock. Call it once per system.
 func NewHost(s *actors.System, now func() time.Time) *Host {
 	s.Register(kind)
 	return &Host{system: s, now: now}
@@ -28,20 +28,20 @@ func NewHost(s *actors.System, now func() time.Time) *Host {
 // forever is longer than a membership lasts.
 const forever = 100 * 365 * 24 * time.Hour
 
-// Open begins a membership of who, which asks port for all that it needs; it does not wait for it. It lasts until it is
-// closed, refused, or the host is closed. Errors: fault.InvalidRequest, fault.InvalidGroupID, fault.Closing,
-// fault.GroupDenied, fault.TopicDenied.
+// Open starts a group membership for the caller who, which sends all its requests to port. Open does not wait for the join. The
+// membership lasts until it is closed or rejected, or the host is closed. Errors: fault.InvalidRequest, fault.InvalidGroupID,
+// fault.Closing, fault.GroupDenied, fault.TopicDenied.
 func (h *Host) Open(r client.SubscribeRequest, port broker.Port, who broker.Who) (*Subscription, error) {
 	if err := fill(&r); err != nil {
 		return nil, err
 	}
-	may := rights{port: port, who: who, group: r.Group, topics: r.Topics}
+	may := aclCheck{port: port, who: who, group: r.Group, topics: r.Topics}
 	if err := may.lost(); err != nil {
 		return nil, err
 	}
 	ref, err := h.system.Activate(KindName, strconv.FormatUint(h.last.Add(1), 10), 1)
 	if err != nil {
-		return nil, fault.New(fault.Closing, "group %q: %w", r.Group, err).WithHint("join at another member")
+		return nil, fault.New(fault.Closing, "group %q: %w", r.Group, err).WithHint("join at another node")
 	}
 	s := &Subscription{
 		group: r.Group, ref: ref, never: h.now().Add(forever), out: newOutbox(), over: make(chan struct{}),
@@ -53,15 +53,15 @@ func (h *Host) Open(r client.SubscribeRequest, port broker.Port, who broker.Who)
 		}
 		s.finish(why.err)
 	})
-	if h.closed.Load() { // Close may have looked before the actor was there
+	if h.closed.Load() { // Close may have listed the actors before this one existed
 		ref.Tell(shut{})
-		return nil, fault.New(fault.Closing, "group %q: the member is closing", r.Group).WithHint("join at another member")
+		return nil, fault.New(fault.Closing, "group %q: the node is closing", r.Group).WithHint("join at another node")
 	}
 	return s, nil
 }
 
-// Close ends all memberships and begins no more: dynamic members leave their groups. It blocks until all are over, or
-// the time has passed. A nil Host has none.
+// Close ends all memberships and rejects new ones. Dynamic members leave their groups. It blocks until all have ended, or the
+// time has passed. A nil Host has no memberships.
 func (h *Host) Close(within time.Duration) {
 	if h == nil {
 		return
@@ -70,7 +70,7 @@ func (h *Host) Close(within time.Duration) {
 	all := h.system.Living(KindName)
 	over := make(chan struct{}, len(all))
 	for _, ref := range all {
-		// It is never answered, so it ends with the life.
+		// The request gets no response, so it completes when the actor stops.
 		ref.Ask(h.now().Add(within), shut{}, func(any, error) { over <- struct{}{} })
 	}
 	for range all {

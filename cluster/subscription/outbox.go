@@ -6,49 +6,49 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 )
 
-// outbox is what the actor has told and the client has not taken yet, in order. The actor alone adds and drops; any
-// goroutine takes. Neither side waits for the other: a letter belongs to who claims it first.
+// outbox is the ordered queue of events that the actor has emitted and the client has not taken yet. Only the actor adds and
+// drops events; any goroutine takes them. It is lock-free: an entry belongs to the side that claims it first.
 //
-// Invariant: from any letter the way along next leads to all letters behind it that are not claimed.
+// Invariant: following next from any entry reaches all later entries that are not claimed.
 type outbox struct {
-	taken  atomic.Pointer[letter] // it and all before it were taken
-	last   *letter                // of the actor
-	events atomic.Int64           // that wait and cost no credit
-	seeks  atomic.Uint64          // that the actor has carried out
-	bell   chan struct{}          // has a token while there may be something new
+	taken  atomic.Pointer[entry] // this entry and all before it were taken
+	last   *entry                // owned by the actor
+	events atomic.Int64          // waiting events that cost no credit
+	seeks  atomic.Uint64         // seeks that the actor has applied
+	bell   chan struct{}         // holds a token while there may be a new event
 }
 
-// letter is one event for the client.
-type letter struct {
-	event   client.GroupEvent // of who claims it
-	of      client.TopicPartition
-	loose   bool // goes when its partition is sought or taken back
-	bytes   int  // of records
-	claimed atomic.Bool
-	next    atomic.Pointer[letter]
+// entry is one event for the client.
+type entry struct {
+	event     client.GroupEvent // owned by the side that claims it
+	of        client.TopicPartition
+	droppable bool // dropped on a seek or revocation of its partition
+	bytes     int  // of records
+	claimed   atomic.Bool
+	next      atomic.Pointer[entry]
 }
 
 func newOutbox() *outbox {
-	o := &outbox{last: &letter{}, bell: make(chan struct{}, 1)}
+	o := &outbox{last: &entry{}, bell: make(chan struct{}, 1)}
 	o.last.claimed.Store(true)
 	o.taken.Store(o.last)
 	return o
 }
 
-func newLetter(e client.GroupEvent) *letter {
+func newEntry(e client.GroupEvent) *entry {
 	switch e := e.(type) {
 	case client.GroupRecords:
 		of := client.TopicPartition{Topic: e.Topic, Partition: e.Partition}
-		return &letter{event: e, of: of, loose: true, bytes: e.Bytes}
+		return &entry{event: e, of: of, droppable: true, bytes: e.Bytes}
 	case *client.PartitionError:
-		return &letter{event: e, of: client.TopicPartition{Topic: e.Topic, Partition: e.Partition}, loose: true}
+		return &entry{event: e, of: client.TopicPartition{Topic: e.Topic, Partition: e.Partition}, droppable: true}
 	}
-	return &letter{event: e}
+	return &entry{event: e}
 }
 
-// add puts an event behind all others.
+// add appends an event.
 func (o *outbox) add(e client.GroupEvent) {
-	l := newLetter(e)
+	l := newEntry(e)
 	if l.bytes == 0 {
 		o.events.Add(1)
 	}
@@ -56,7 +56,7 @@ func (o *outbox) add(e client.GroupEvent) {
 	o.last = l
 }
 
-// take returns the first event, nil where there is none.
+// take returns the first event, or nil if there is none.
 func (o *outbox) take() client.GroupEvent {
 	for {
 		was := o.taken.Load()
@@ -73,8 +73,8 @@ func (o *outbox) take() client.GroupEvent {
 	}
 }
 
-// claim returns the event of a letter to the first who asks for it, and nil to others.
-func (o *outbox) claim(l *letter) client.GroupEvent {
+// claim returns the event of an entry to the first caller, and nil to all others.
+func (o *outbox) claim(l *entry) client.GroupEvent {
 	if l.claimed.Swap(true) {
 		return nil
 	}
@@ -82,7 +82,7 @@ func (o *outbox) claim(l *letter) client.GroupEvent {
 		o.events.Add(-1)
 	}
 	e := l.event
-	l.event = nil // a letter that somebody still looks at must not keep the records
+	l.event = nil // an entry that is still referenced must not retain the records
 	return e
 }
 
@@ -90,13 +90,13 @@ func (o *outbox) claim(l *letter) client.GroupEvent {
 func (o *outbox) drop(gone func(client.TopicPartition) bool) (bytes int) {
 	before := o.taken.Load()
 	for l := before.next.Load(); l != nil; l = l.next.Load() {
-		if l.loose && gone(l.of) {
+		if l.droppable && gone(l.of) {
 			if r, ok := o.claim(l).(client.GroupRecords); ok {
 				bytes += r.Bytes
 				r.Free()
 			}
 		}
-		// The last one stays: the next is hung on it.
+		// The last entry stays, because the next one is linked to it.
 		if next := l.next.Load(); next != nil && l.claimed.Load() {
 			before.next.Store(next)
 		} else {
@@ -106,7 +106,7 @@ func (o *outbox) drop(gone func(client.TopicPartition) bool) (bytes int) {
 	return bytes
 }
 
-// ring wakes who waits for an event.
+// ring wakes the goroutine that waits for an event.
 func (o *outbox) ring() {
 	select {
 	case o.bell <- struct{}{}:

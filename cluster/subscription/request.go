@@ -20,7 +20,7 @@ const MaxTopics = 10_000
 // maxTimeout bounds the timeouts of a request.
 const maxTimeout = 24 * time.Hour
 
-// fill puts the defaults in and refuses what makes no sense.
+// fill applies the defaults and validates the request.
 func fill(r *client.SubscribeRequest) error {
 	if r.SessionTimeout == 0 {
 		r.SessionTimeout = DefaultSession

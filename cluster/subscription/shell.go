@@ -11,40 +11,40 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// KindName is the name of the kind, of which each membership is one actor. Its identities are numbers.
+// KindName is the name of the actor kind. Each membership is one actor, and its identity is a number.
 const KindName = "subscription"
 
-// kind has no second life: a membership that crashed can't know what its client holds.
+// kind is never restarted: after a crash, a membership cannot know which partitions its client holds.
 var kind = actors.Kind{Name: KindName, New: func(actors.Identity) actors.Actor { return &shell{} }}
 
 // MaxEvents is how many events may wait for a client that takes none, before its membership is ended.
 const MaxEvents = 10_000
 
-// The messages of a membership, beside those inputs of its core that need no answer.
+// The messages of a membership, besides the inputs of its core that need no response.
 type (
-	// begin is asked once and answered with ended when the membership is over.
+	// begin is sent once. Its response, ended, comes when the membership is over.
 	begin struct {
-		req    client.SubscribeRequest
-		port   broker.Port
-		who    broker.Who
-		rights rights
-		never  time.Time
-		out    *outbox
+		req      client.SubscribeRequest
+		port     broker.Port
+		who      broker.Who
+		aclCheck aclCheck
+		never    time.Time
+		out      *outbox
 	}
 	ended struct{ err error }
-	// commit is answered with []error, one for each offset.
+	// commit has the response []error, with one error for each offset.
 	commit struct{ offsets []client.GroupOffset }
 	// shut ends the membership because its host closes.
 	shut struct{}
 )
 
-// shell is the life of one membership.
+// shell is the actor of one membership.
 type shell struct {
 	begin
 	core    *member.Core
 	self    actors.Ref
 	post    func(any)
-	life    actors.Asker // hears of the end
+	life    actors.Asker // receives ended
 	cancels map[uint64]func()
 	commits map[uint64]actors.Asker
 	lastID  uint64
@@ -89,7 +89,7 @@ func (s *shell) start(c actors.Context, m begin) {
 	s.step(c, member.Tick{})
 }
 
-// shut closes the membership, or ends a life that has not begun one: begin is refused then.
+// shut closes the membership. An actor that has not begun one stops, and begin is then rejected.
 func (s *shell) shut(c actors.Context) {
 	if s.core == nil {
 		c.Stop(nil)
@@ -104,7 +104,7 @@ func (s *shell) commit(c actors.Context, m commit) {
 	s.step(c, member.Commit{ID: s.lastID, Offsets: m.offsets})
 }
 
-// seek drops what was read before it, also of partitions that the core leaves alone.
+// seek drops the records fetched before it, even for partitions that the core leaves unchanged.
 func (s *shell) seek(c actors.Context, m member.Seek) {
 	names := make([]client.TopicPartition, len(m.Positions))
 	for i, to := range m.Positions {
@@ -116,20 +116,20 @@ func (s *shell) seek(c actors.Context, m member.Seek) {
 	s.out.ring()
 }
 
-// fetched gives the answer to a fetch to the core, and its records to the client. From the reply on the buffers are
-// this life's to free.
+// fetched passes a fetch response to the core, and its records to the client. Once the response has arrived, this actor must free
+// its buffers.
 func (s *shell) fetched(c actors.Context, f *fetched) {
 	delete(s.cancels, f.token)
 	e := s.core.Step(c.Now(), f.input())
 	c.Reply(nil)
 	f.expect(e.Tell)
-	s.carryOut(c, e, f)
+	s.apply(c, e, f)
 }
 
-func (s *shell) step(c actors.Context, in member.Input) { s.carryOut(c, s.core.Step(c.Now(), in), nil) }
+func (s *shell) step(c actors.Context, in member.Input) { s.apply(c, s.core.Step(c.Now(), in), nil) }
 
-// carryOut does what the core has decided; f is what its records are of.
-func (s *shell) carryOut(c actors.Context, e member.Effects, f *fetched) {
+// apply executes the core's effects. f is the response that their records come from.
+func (s *shell) apply(c actors.Context, e member.Effects, f *fetched) {
 	s.drop(e.Drop)
 	for _, t := range e.Tell {
 		if t.Event != nil {
@@ -151,8 +151,8 @@ func (s *shell) carryOut(c actors.Context, e member.Effects, f *fetched) {
 		}
 	}
 	if len(e.Ask) > 0 {
-		if err := s.rights.lost(); err != nil {
-			s.self.Tell(member.Close{Err: err}) // it comes before the answers
+		if err := s.aclCheck.lost(); err != nil {
+			s.self.Tell(member.Close{Err: err}) // queued before the responses
 		}
 	}
 	for _, a := range e.Ask {
@@ -167,7 +167,7 @@ func (s *shell) carryOut(c actors.Context, e member.Effects, f *fetched) {
 	s.bound()
 }
 
-// drop takes back what the client has not taken of partitions, and their credit.
+// drop discards the records of partitions that the client has not taken yet, and returns their credit.
 func (s *shell) drop(parts []client.TopicPartition) {
 	if len(parts) == 0 {
 		return

@@ -43,11 +43,11 @@ func (a *alone) open() *Subscription {
 	return s
 }
 
-// over waits for the end of all that is under way, and checks that nothing is left.
+// over waits for the end of all that is in flight, and checks that nothing is left.
 func (a *alone) over(seed uint64) {
 	a.t.Helper()
 	a.system.Close()
-	<-time.After(patience) // answers that were under way
+	<-time.After(patience) // answers that were in flight
 	synctest.Wait()
 	a.port.change(func() {
 		if a.port.fetches != a.port.released {
@@ -56,9 +56,9 @@ func (a *alone) over(seed uint64) {
 	})
 }
 
-// Goal: however a membership ends, and whatever is under way then, every commit is answered once, every buffer is given
-// back, Receive says that it is over, no actor is left, and no record of before a seek comes after it. Method: random
-// clients in fake time, whose membership is ended at a random moment in one of five ways.
+// Goal: however a membership ends, and whatever is in flight then, every commit is answered once, every buffer is given back,
+// Receive says that it is over, no actor is left, and no record of before a seek comes after it. Method: random clients in fake
+// time, whose membership is ended at a random moment in one of five ways.
 func TestAnyEnd(t *testing.T) {
 	ends := []func(*alone, *Subscription){
 		func(a *alone, s *Subscription) { _ = s.Close(a.t.Context()) },
@@ -192,7 +192,7 @@ func TestRefused(t *testing.T) {
 	})
 }
 
-// Goal: a client that takes no events loses its membership, not the member's memory; its last events and the reason are
+// Goal: a client that takes no events loses its membership, not the node's memory; its last events and the reason are
 // there when it comes back. Method: more errors of a partition than may wait.
 func TestClientTakesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -6,21 +6,21 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// rights is what the user of a membership needs. The port refuses each question by itself; but a member that may not read would
-// keep its partitions from the others, and one that may not see its topic would wait for it for ever.
-type rights struct {
+// aclCheck checks the ACLs that a membership's user needs. The broker authorizes each request anyway, but a group member that may
+// not read would keep its partitions from the others, and one that may not describe its topic would wait for it forever.
+type aclCheck struct {
 	port   broker.Port
 	who    broker.Who
 	group  string
 	topics []string
 
 	checked bool   // the topics were allowed
-	version uint64 // by these metadata
+	version uint64 // the metadata version of that check
 	gone    bool
 }
 
-// lost says why the membership cannot go on, once. It is cheap while the rules stay as they are.
-func (r *rights) lost() error {
+// lost returns, once, the reason why the membership cannot continue. It is cheap while the ACLs are unchanged.
+func (r *aclCheck) lost() error {
 	if r.who.Principal == nil || r.gone {
 		return nil
 	}
@@ -33,8 +33,8 @@ func (r *rights) lost() error {
 	return err
 }
 
-// leaver is who for the one purpose of taking its own member out of the group, which needs neither a right nor a login that still
-// holds. Else all others would wait for its session to end, each time that a token expires.
+// leaver returns an identity for the sole purpose of removing the caller's own member from the group, which needs neither an ACL
+// nor valid credentials. Otherwise, each time a token expires, all other group members would wait for this one's session timeout.
 func leaver(who broker.Who) broker.Who {
 	if p := who.Principal; p != nil {
 		who.Principal = &caller.Principal{Name: p.Name, Host: p.Host, Door: p.Door, Method: p.Method, Super: true}
