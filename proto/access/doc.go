@@ -1,5 +1,5 @@
-// Package access has the words for who may do what: operations on resources, the rules that allow and deny them, users with
-// their credentials, and quotas. Numbers and meanings are Kafka's, so that its tools manage them.
+// Package access defines the types of authorization: operations on resources, the ACLs that allow and deny them (Rule), users
+// with their credentials, and quotas. Numbers and meanings are Kafka's, so that Kafka's tools can manage them.
 //
-// It must not decide: partition/permit does.
+// The package must not make authorization decisions: partition/permit does.
 package access

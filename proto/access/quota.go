@@ -1,19 +1,19 @@
 package access
 
-// The limits that a quota may have, by Kafka's names. Each counts on every member by itself.
+// The limits that a quota may have, under Kafka's names. Each node enforces a limit separately.
 const (
-	ProduceBytes = "producer_byte_rate" // bytes a second that are written
-	FetchBytes   = "consumer_byte_rate" // bytes a second that are read
-	RequestTime  = "request_percentage" // time that requests take, in percent of one processor
+	ProduceBytes = "producer_byte_rate" // bytes written per second
+	FetchBytes   = "consumer_byte_rate" // bytes read per second
+	RequestTime  = "request_percentage" // time that requests take, in percent of one CPU
 )
 
-// Party names users, or client ids, in a quota. The zero value says that the quota does not look at them.
+// Party is the user part or the client ID part of a quota entity. The zero value means that the entity lacks that part.
 type Party struct {
 	Name    string
-	Default bool // each one that has no quota of its own; Name is empty then
+	Default bool // applies to each one without its own quota; Name is empty then
 }
 
-// Entity is whom a quota is for. At least one of its parts is not zero.
+// Entity is the user, the client ID, or both, that a quota applies to. At least one of its parts is not zero.
 type Entity struct {
 	User     Party
 	ClientID Party
@@ -25,7 +25,7 @@ type Quota struct {
 	Limits map[string]float64
 }
 
-// QuotaChange changes the limits of one entity, all or none.
+// QuotaChange changes the limits of one entity atomically.
 type QuotaChange struct {
 	Entity Entity
 	Set    map[string]float64

@@ -2,22 +2,22 @@ package access
 
 import "fmt"
 
-// UserPrefix stands before the name of a user in the principal of a rule.
+// UserPrefix precedes the user name in the principal of an ACL.
 const UserPrefix = "User:"
 
-// Everybody is the principal of rules for all users.
+// Everybody is the principal of ACLs for all users.
 const Everybody = UserPrefix + "*"
 
-// Anonymous is the name of who has not logged in, on a member that asks nobody.
+// Anonymous is the user name of an unauthenticated client, on a node that requires no authentication.
 const Anonymous = "ANONYMOUS"
 
-// Resource is one thing that can be worked on. That of the kind Cluster has the name ClusterName.
+// Resource is the object of an operation. The resource of the kind Cluster has the name ClusterName.
 type Resource struct {
 	Kind Kind
 	Name string
 }
 
-// String says it as people do: topic "orders".
+// String formats the resource for people: topic "orders".
 func (r Resource) String() string {
 	if r.Kind == Cluster {
 		return "the cluster"
@@ -25,7 +25,7 @@ func (r Resource) String() string {
 	return fmt.Sprintf("%s %q", r.Kind, r.Name)
 }
 
-// Rule allows or denies an operation: one ACL of Kafka.
+// Rule is one ACL, as in Kafka: it allows or denies an operation.
 type Rule struct {
 	Principal  string // UserPrefix and a name, or Everybody
 	Host       string // the IP address that the client comes from, or "*"
@@ -36,7 +36,7 @@ type Rule struct {
 	Pattern    Pattern // Literal or Prefixed
 }
 
-// Filter selects rules. A zero field selects all; others must be equal, but for Name with the Pattern Matching.
+// Filter matches ACLs. A zero field matches all. Other fields must be equal, except for Name if the Pattern is Matching.
 type Filter struct {
 	Principal  string
 	Host       string
@@ -46,21 +46,21 @@ type Filter struct {
 	Name       string
 	Pattern    Pattern
 
-	NoSubjects bool // leaves out rules of the kind Subject, as Kafka's tools need it
+	NoSubjects bool // omits ACLs of the kind Subject, as Kafka's tools require
 }
 
-// Question asks whether a user may do something.
+// Question is an authorization request: whether a user may perform an operation.
 type Question struct {
 	User      string // without UserPrefix
-	Host      string // IP address; empty: only rules for all hosts count
+	Host      string // IP address; empty: only ACLs for all hosts apply
 	Operation Operation
 	Resource  Resource
 }
 
-// Explanation answers a Question.
+// Explanation is the decision on a Question, with its reason.
 type Explanation struct {
 	Allowed bool
-	Rule    *Rule  // the one that decides; nil where none does
+	Rule    *Rule  // the deciding ACL; nil if there is none
 	Reason  string // one sentence for people
-	Command string // the command line that would allow it, where it is not allowed
+	Command string // the command line that would allow it, if it is not allowed
 }

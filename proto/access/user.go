@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Mechanism is a kind of SCRAM. The numbers are Kafka's.
+// Mechanism is a SCRAM mechanism. The numbers are Kafka's.
 type Mechanism uint8
 
 // The mechanisms.
@@ -24,10 +24,10 @@ const (
 
 var mechanisms = map[Mechanism]string{ScramSHA256: "SCRAM-SHA-256", ScramSHA512: "SCRAM-SHA-512"}
 
-// String returns the name that SASL has for it.
+// String returns the mechanism's SASL name.
 func (m Mechanism) String() string { return wordOf(mechanisms, m) }
 
-// ParseMechanism reads the name that SASL has. Error: fault.InvalidRequest.
+// ParseMechanism parses a SASL mechanism name. Error: fault.InvalidRequest.
 func ParseMechanism(name string) (Mechanism, error) { return parse(mechanisms, "mechanism", name) }
 
 // Hash returns the mechanism's hash function, nil for one that is not known.
@@ -41,7 +41,7 @@ func (m Mechanism) Hash() func() hash.Hash {
 	return nil
 }
 
-// The iterations that a credential may have: those that Kafka's clients take.
+// The range of iteration counts for a credential, which is the range that Kafka's clients accept.
 const (
 	MinIterations     = 4096
 	MaxIterations     = 16384
@@ -51,8 +51,8 @@ const (
 // SaltBytes is the size of the salts that NewCredential makes.
 const SaltBytes = 24
 
-// Credential is what is kept of a password (RFC 5802). It is no password, but one can be guessed with it: it prints as its
-// mechanism alone.
+// Credential is what is stored for a password (RFC 5802). It is not the password, but allows offline guessing, so it prints only
+// as its mechanism.
 type Credential struct {
 	Mechanism  Mechanism
 	Iterations int
@@ -61,15 +61,16 @@ type Credential struct {
 	ServerKey  []byte
 }
 
-// NewCredential makes the credential of a password with a new salt. It computes for some milliseconds. Errors are those of Derive.
+// NewCredential derives the credential of a password with a new salt. It takes some milliseconds of CPU time. Errors are those of
+// Derive.
 func NewCredential(m Mechanism, password string, iterations int) (Credential, error) {
 	salt := make([]byte, SaltBytes)
 	_, _ = rand.Read(salt) // it never fails
 	return Derive(m, password, salt, iterations)
 }
 
-// Derive is NewCredential for a given salt. As in Kafka, the password counts byte by byte. Errors: fault.UnacceptableCredential,
-// and those of Salted.
+// Derive is NewCredential for a given salt. As in Kafka, the password's bytes are used without normalization. Errors:
+// fault.UnacceptableCredential, and those of Salted.
 func Derive(m Mechanism, password string, salt []byte, iterations int) (Credential, error) {
 	if err := usable(m, iterations); err != nil {
 		return Credential{}, err
@@ -84,7 +85,7 @@ func Derive(m Mechanism, password string, salt []byte, iterations int) (Credenti
 	return Salted(m, salted, salt, iterations)
 }
 
-// Salted makes the credential of a salted password, which is what Kafka's tools send. Errors: fault.UnsupportedSASLMechanism,
+// Salted derives the credential of a salted password, which is what Kafka's tools send. Errors: fault.UnsupportedSASLMechanism,
 // fault.UnacceptableCredential.
 func Salted(m Mechanism, salted, salt []byte, iterations int) (Credential, error) {
 	if err := usable(m, iterations); err != nil {
@@ -99,7 +100,7 @@ func Salted(m Mechanism, salted, salt []byte, iterations int) (Credential, error
 	return Credential{m, iterations, salt, stored.Sum(nil), m.Sign(salted, []byte("Server Key"))}, nil
 }
 
-// Sign is the HMAC of a mechanism that is known.
+// Sign returns the HMAC of text. The mechanism must be a known one.
 func (m Mechanism) Sign(key, text []byte) []byte {
 	mac := hmac.New(m.Hash(), key)
 	mac.Write(text)
@@ -124,7 +125,7 @@ func (c Credential) Format(f fmt.State, _ rune) {
 // LogValue implements slog.LogValuer, for the same reason.
 func (c Credential) LogValue() slog.Value { return slog.StringValue(fmt.Sprint(c)) }
 
-// User is what may be told of somebody who has a password.
+// User is the non-secret information about a user who has a password.
 type User struct {
 	Name      string
 	Passwords []Password // ascending by mechanism
@@ -136,7 +137,8 @@ type Password struct {
 	Iterations int
 }
 
-// UserChange changes the credentials of one user, all or none. The first makes the user, who is gone with the last.
+// UserChange changes the credentials of one user atomically. Adding the first credential creates the user, and removing the last
+// deletes the user.
 type UserChange struct {
 	Name   string
 	Set    []Credential

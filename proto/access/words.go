@@ -8,10 +8,10 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Operation is what somebody does to a resource. The numbers are Kafka's.
+// Operation is an action on a resource. The numbers are Kafka's.
 type Operation uint8
 
-// The operations. In a rule All stands for every one; Read, Write, Delete and Alter allow Describe too, and AlterConfigs
+// The operations. In an ACL, All stands for every operation; Read, Write, Delete and Alter also allow Describe, and AlterConfigs
 // allows DescribeConfigs.
 const (
 	All Operation = iota + 2
@@ -27,17 +27,17 @@ const (
 	IdempotentWrite
 )
 
-// Operations is a set of them: bit n for the operation with the number n, as Kafka's answers have it.
+// Operations is a set of operations, with bit n for the operation with the number n, as in Kafka's responses (KIP-430).
 type Operations uint32
 
 // Has reports whether the set has an operation.
 func (s Operations) Has(o Operation) bool { return s&(1<<o) != 0 }
 
-// Kind is a kind of resource. The numbers are Kafka's.
+// Kind is a resource type. The numbers are Kafka's.
 type Kind uint8
 
-// The kinds. A Subject is one of plain NATS messages: Write publishes, Read subscribes, and the name in a rule may have the
-// wildcards of NATS. Kafka has no such kind, and its tools are not told of such rules.
+// The kinds. A Subject is a core NATS subject: Write allows publishing, Read allows subscribing, and the name in an ACL may
+// contain NATS wildcards. Kafka has no such resource type, so its tools are not shown these ACLs.
 const (
 	Topic           Kind = 2
 	Group           Kind = 3
@@ -49,7 +49,7 @@ const (
 // ClusterName is the name of the one resource of the kind Cluster.
 const ClusterName = "kafka-cluster"
 
-// Operations returns what can be done to resources of a kind.
+// Operations returns the operations that apply to resources of a kind.
 func (k Kind) Operations() Operations {
 	switch k {
 	case Topic:
@@ -66,20 +66,21 @@ func (k Kind) Operations() Operations {
 	return 0
 }
 
-// Pattern says how the name in a rule is compared. The numbers are Kafka's.
+// Pattern says how the name in an ACL is matched. The numbers are Kafka's.
 type Pattern uint8
 
-// The patterns. The literal name "*" is every name. Matching is for filters: all rules that apply to the name.
+// The patterns. The literal name "*" matches every name. Matching is only for filters, and selects all ACLs that apply to the
+// name.
 const (
 	Matching Pattern = iota + 2
 	Literal
 	Prefixed
 )
 
-// Permission is what a rule says. The numbers are Kafka's.
+// Permission says whether an ACL allows or denies. The numbers are Kafka's.
 type Permission uint8
 
-// The permissions. A rule that denies wins over all that allow.
+// The permissions. Deny takes precedence over Allow.
 const (
 	Deny Permission = iota + 2
 	Allow

@@ -1,4 +1,4 @@
-// Package bom knows the byte-order marks with which text says how it is encoded.
+// Package bom detects the byte-order marks that identify the encoding of a text.
 //
-// It must not guess at text without a mark: how far that may go is for each reader to decide.
+// The package must not guess the encoding of text without a mark: each caller decides how far to go with that.
 package bom

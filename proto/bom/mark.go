@@ -11,7 +11,7 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// The names of what can be marked.
+// The names of the encodings that have a mark.
 const (
 	UTF8  = "UTF-8"
 	UTF16 = "UTF-16"
@@ -26,7 +26,7 @@ type Mark struct {
 	Encoding encoding.Encoding // of what follows the mark
 }
 
-// marks has the longer one first where two begin alike.
+// marks lists the longer mark first if one is a prefix of another.
 var marks = []Mark{
 	{"\xef\xbb\xbf", UTF8, nil, nil},
 	{"\xff\xfe\x00\x00", UTF32, binary.LittleEndian, utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM)},
@@ -35,7 +35,7 @@ var marks = []Mark{
 	{"\xfe\xff", UTF16, binary.BigEndian, unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)},
 }
 
-// Of is the mark that head begins with, if there is one.
+// Of returns the mark that head begins with, if there is one.
 func Of(head []byte) (Mark, bool) {
 	for _, m := range marks {
 		if bytes.HasPrefix(head, []byte(m.Bytes)) {
@@ -45,7 +45,7 @@ func Of(head []byte) (Mark, bool) {
 	return Mark{}, false
 }
 
-// Undecided reports whether more bytes behind head could change what Of says.
+// Undecided reports whether more bytes after head could change the result of Of.
 func Undecided(head []byte) bool {
 	return slices.ContainsFunc(marks, func(m Mark) bool { return len(m.Bytes) > len(head) && strings.HasPrefix(m.Bytes, string(head)) })
 }

@@ -8,31 +8,31 @@ const (
 	MaxTotalBytes   = 16 << 20 // of all of them, likewise
 )
 
-// Definition is something that a user has defined and that all members know: a stream of SQL, say. It never changes.
+// Definition is a user-defined object that all nodes know, such as a SQL stream. It is immutable.
 type Definition struct {
-	Kind    string // who reads Body, such as "sql"
+	Kind    string // the component that reads Body, such as "sql"
 	Name    string // unique within the kind
-	Version uint64 // given by the metadata: above that of every definition that was written before
+	Version uint64 // assigned by the metadata; higher than that of every earlier definition
 	Body    []byte
 	Owner   Owner
 }
 
-// Bytes is what a definition counts against the limits: at least what it takes when it is stored.
+// Bytes returns what a definition counts against the limits, which is at least its stored size.
 func (d Definition) Bytes() int {
 	const framing = 64
 	return framing + len(d.Kind) + len(d.Name) + len(d.Body) + len(d.Owner.Name) + len(d.Owner.Host)
 }
 
-// Owner is whose rights count for what a definition does. The zero Owner is nobody who has logged in: the program itself, or a client of
-// a member without logins.
+// Owner is the principal whose ACLs apply to what a definition does. The zero Owner is not an authenticated user: it is the
+// program itself, or a client of a node without authentication.
 type Owner struct {
 	Name  string
-	Host  string // the address that they asked from
-	Life  uint64 // of a user of the metadata; 0 for all others
+	Host  string // the address that the request came from
+	Life  uint64 // the incarnation of a user stored in the metadata; 0 for all others
 	Super bool
 }
 
-// Change writes or drops one definition. All changes of a request are made, or none.
+// Change writes or drops one definition. The changes of a request are atomic.
 type Change struct {
 	Definition
 	Drop bool

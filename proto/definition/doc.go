@@ -1,5 +1,5 @@
-// Package definition is what users define and the metadata keeps for all members: a body that the metadata does not read, under a kind
-// and a name, with its owner.
+// Package definition describes the user-defined objects that the metadata stores for all nodes: an opaque body under a kind and a
+// name, with its owner.
 //
 // It must not know what a body means.
 package definition

@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// maxText bounds the text of a refusal in bytes: it may quote a name as long as the client likes, and a status
-// travels in headers, which clients bound.
+// maxText bounds the text of an error in bytes. The text may quote an arbitrarily long name from the client, and a status travels
+// in headers, whose size clients limit.
 const maxText = 1500
 
-// Words are an error as it travels to another program: valid UTF-8 of a bounded length.
+// Words is the serializable form of an error, for another program: valid UTF-8 of a bounded length.
 type Words struct {
 	Reason  string // Code.Reason
 	Message string // without the hint
 	Hint    string
 }
 
-// WordsOf puts an error into words. It must not be nil.
+// WordsOf converts an error, which must not be nil.
 func WordsOf(err error) Words {
 	message, hint := err.Error(), ""
 	var f *Error
@@ -33,7 +33,7 @@ func cut(s string) string {
 	return strings.ToValidUTF8(s, "?")
 }
 
-// Err is the error that the words stand for. A reason of a newer build is Unknown, and so is that of no error.
+// Err converts back to an error. A reason from a newer build becomes Unknown, and so does the reason that means no error.
 func (w Words) Err() error {
 	code, ok := CodeOfReason(w.Reason)
 	if !ok || code == None {

@@ -6,10 +6,10 @@ import (
 	"strconv"
 )
 
-// AckPrefix begins the reply subject of every message that a consumer delivers.
+// AckPrefix is the prefix of the reply subject of every message that a consumer delivers.
 const AckPrefix = "$JS.ACK."
 
-// Ack is what the reply subject of a delivered message says. Its short form is
+// Ack is the parsed reply subject of a delivered message. Its short form is
 //
 //	$JS.ACK.<stream>.<consumer>.<deliveries>.<stream sequence>.<consumer sequence>.<time>.<pending>
 //
@@ -22,7 +22,7 @@ type Ack struct {
 	StreamSequence   uint64
 	ConsumerSequence uint64
 	TimeNs           int64  // of the message, in nanoseconds since 1970; earlier times are written as 0
-	Pending          uint64 // messages that wait behind this one
+	Pending          uint64 // messages pending after this one
 }
 
 // AppendAck appends the subject of a, in the long form if it has a domain or an account. Names must be single tokens.
@@ -43,8 +43,8 @@ func AppendAck(dst []byte, a *Ack) []byte {
 	return dst
 }
 
-// ParseAck reads a subject of either form into a, and reports whether it is one; every number then fits an int64. Names that
-// a has already are not allocated again, so an Ack that is used for subject after subject costs nothing.
+// ParseAck reads a subject of either form into a, and reports whether it is one; every number then fits an int64. Names that a
+// already holds are reused, so parsing many subjects into one Ack does not allocate.
 func ParseAck(subject []byte, a *Ack) bool {
 	rest, ok := bytes.CutPrefix(subject, []byte(AckPrefix))
 	if !ok {

@@ -2,7 +2,7 @@ package nats
 
 import "encoding/json"
 
-// Info is what a server tells of itself: first of all, and again when other servers come or go.
+// Info is a server's description of itself. It is sent first, and again when other servers join or leave.
 type Info struct {
 	ServerID    string   `json:"server_id"`
 	ServerName  string   `json:"server_name"`
@@ -22,7 +22,7 @@ type Info struct {
 
 	AuthRequired bool `json:"auth_required,omitempty"`
 	TLSRequired  bool `json:"tls_required,omitempty"` // the handshake follows this line
-	TLSVerify    bool `json:"tls_verify,omitempty"`   // it needs a certificate of the client
+	TLSVerify    bool `json:"tls_verify,omitempty"`   // a client certificate is required
 }
 
 // AppendInfo appends the line INFO.
@@ -31,18 +31,19 @@ func AppendInfo(dst []byte, info *Info) []byte {
 	return append(append(append(dst, "INFO "...), text...), LineEnd...)
 }
 
-// Connect is what a client asks for. Its credentials are apart, so that they get no further than the login.
+// Connect is the options of a client's CONNECT. Its credentials are in a separate type, so that they go no further than
+// authentication.
 type Connect struct {
 	Name         string `json:"name"`
-	Protocol     int    `json:"protocol"`      // 1: it takes INFO at any time
+	Protocol     int    `json:"protocol"`      // 1: it accepts INFO at any time
 	Verbose      bool   `json:"verbose"`       // operations are answered with +OK
-	Pedantic     bool   `json:"pedantic"`      // it hears of a publish to what is no subject
+	Pedantic     bool   `json:"pedantic"`      // it gets an error for a publish to an invalid subject
 	Echo         bool   `json:"echo"`          // its subscriptions get what it publishes
-	Headers      bool   `json:"headers"`       // it sends and takes headers
-	NoResponders bool   `json:"no_responders"` // a request that nobody gets is answered with status 503
+	Headers      bool   `json:"headers"`       // it supports headers
+	NoResponders bool   `json:"no_responders"` // a request without a subscriber gets status 503
 }
 
-// DefaultConnect holds for what a client does not say.
+// DefaultConnect returns the defaults for options that a client omits.
 func DefaultConnect() Connect { return Connect{Verbose: true, Pedantic: true, Echo: true} }
 
 // ParseConnect reads Operation.Options. An error is a Refusal, and quotes nothing.

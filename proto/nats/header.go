@@ -9,12 +9,12 @@ import (
 
 const headerVersion = "NATS/1.0"
 
-// ParseHeader appends the headers of a block to dst, in their order and with their repeats. Values alias block and are never
-// nil; blanks in front of them, a status in the first line and headers without a name are dropped. An empty block has no
-// headers. If block is not a header block, ok is false and dst comes back as it was.
+// ParseHeader appends the headers of a block to dst, in order and including repeats. Values alias block and are never nil; blanks
+// in front of them, a status in the first line and headers without a name are dropped. An empty block has no headers. If block is
+// not a header block, ok is false and dst is returned unchanged.
 //
-// A name is not allocated again where dst's spare room has it in the same place, so a dst[:0] that is used for message after
-// message costs nothing.
+// A name is reused if dst's spare capacity has it in the same place, so parsing many messages into the same dst[:0] does not
+// allocate.
 func ParseHeader(block []byte, dst []record.Header) (headers []record.Header, ok bool) {
 	if len(block) == 0 {
 		return dst, true
@@ -51,7 +51,7 @@ func ParseHeader(block []byte, dst []record.Header) (headers []record.Header, ok
 	}
 }
 
-// AppendHeader appends the block of headers, in their order and with their repeats; nothing where there are none.
+// AppendHeader appends the block of headers, in order and including repeats, or nothing if there are none.
 //
 // What a block cannot hold is written as % and two hexadecimal digits: in a name, the colon and every byte that is not
 // visible ASCII; in a value, CR, LF and a blank in front. An empty name is "%", and a null value is empty. A % is left as it

@@ -5,8 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// Subjects and record keys stand for each other one to one, so that both kinds of client get back what they wrote. Nearly
-// always the key is the subject without the stream's prefix. The others:
+// Subjects and record keys map to each other one to one, so that both kinds of client get back what they wrote. Nearly always the
+// key is the subject without the stream's prefix. The exceptions:
 //
 //	key                                  subject
 //	null                                 the prefix without its last dot; "%null" where there is no prefix
@@ -60,7 +60,7 @@ func begins(b []byte, prefix string) bool {
 	return len(b) >= len(prefix) && string(b[:len(prefix)]) == prefix
 }
 
-// standsOutside reports whether a key stands for a subject that does not begin with the prefix.
+// standsOutside reports whether a key maps to a subject that does not begin with the prefix.
 func standsOutside(prefix string, key []byte) bool {
 	if !begins(key, outsideKey) {
 		return false
@@ -69,7 +69,7 @@ func standsOutside(prefix string, key []byte) bool {
 	return !begins(subject, prefix) && string(subject) != prefix[:len(prefix)-1] && ValidSubject(subject)
 }
 
-// escaped returns the key that s is the escape of, whatever percent signs follow.
+// escaped returns the key whose escaped form is s, ignoring trailing percent signs.
 func escaped(prefix string, s []byte) (key []byte, ok bool) {
 	if len(s) > 0 && bytes.IndexByte(s, '%') < 0 {
 		return nil, false
@@ -81,7 +81,7 @@ func escaped(prefix string, s []byte) (key []byte, ok bool) {
 	for i := 0; i < len(s); i++ {
 		b := s[i]
 		if b == '%' && i+2 < len(s) {
-			b = digit(s[i+1])<<4 | digit(s[i+2]) // other letters than hex digits do not pass the way back
+			b = digit(s[i+1])<<4 | digit(s[i+2]) // characters other than hex digits fail the round-trip check
 			i += 2
 		}
 		key = append(key, b)
@@ -98,7 +98,7 @@ func digit(b byte) byte {
 	return b - '0'
 }
 
-// appendEscaped keeps the dots that stand between two tokens, so that wildcards still find the key.
+// appendEscaped keeps the dots between two tokens, so that wildcards still match the key.
 func appendEscaped(dst, key []byte) []byte {
 	begin := true // of a token
 	for i := 0; i < len(key); {

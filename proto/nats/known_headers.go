@@ -8,14 +8,14 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Headers of JetStream that stay with a record, and mean something whenever the log is read.
+// JetStream headers that are stored with a record, and take effect whenever the log is read.
 const (
 	HeaderMsgID       = "Nats-Msg-Id"
 	HeaderRollup      = "Nats-Rollup"
 	HeaderTTL         = "Nats-TTL"
 	HeaderKVOperation = "KV-Operation"
 
-	HeaderMarkerReason = "Nats-Marker-Reason" // the message tells that its subject has lost its last one
+	HeaderMarkerReason = "Nats-Marker-Reason" // marks that the last message of its subject was removed
 )
 
 // ParseTTL reads a time to live or a delay: a duration such as "1h30m", or whole seconds. It is never negative.

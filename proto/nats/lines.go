@@ -2,7 +2,7 @@ package nats
 
 import "strconv"
 
-// What a server says in fixed words.
+// The server's fixed protocol lines.
 const (
 	LineEnd = "\r\n"
 	OK      = "+OK\r\n"
@@ -13,7 +13,7 @@ const (
 // Refusal is the text of an -ERR. Clients compare these texts, so they are nats-server's.
 type Refusal string
 
-// The refusals that end a connection.
+// The errors that close a connection.
 const (
 	ErrUnknownOperation        Refusal = "Unknown Protocol Operation"
 	ErrLongLine                Refusal = "maximum control line exceeded"
@@ -29,24 +29,24 @@ const (
 	ErrLoginOver               Refusal = "User Authentication Expired"
 )
 
-// The refusals after which a connection goes on.
+// The errors after which a connection stays open.
 const (
 	ErrFilter            Refusal = "Invalid Subject"
 	ErrPublishSubject    Refusal = "Invalid Publish Subject"
 	ErrManySubscriptions Refusal = "maximum subscriptions exceeded"
 )
 
-// ReservedReply refuses a publish whose reply subject only the server may use. The connection goes on.
+// ReservedReply returns the error for a publish whose reply subject only the server may use. The connection stays open.
 func ReservedReply(reply []byte) Refusal {
 	return Refusal("Permissions Violation for Publish with Reply of " + strconv.Quote(string(reply)))
 }
 
-// DeniedPublish refuses a publish that no rule allows. The connection goes on.
+// DeniedPublish returns the error for a publish that no ACL allows. The connection stays open.
 func DeniedPublish(subject []byte) Refusal {
 	return Refusal("Permissions Violation for Publish to " + strconv.Quote(string(subject)))
 }
 
-// DeniedSubscription refuses or ends a subscription that no rule allows. The connection goes on.
+// DeniedSubscription returns the error that rejects or ends a subscription that no ACL allows. The connection stays open.
 func DeniedSubscription(filter, queue string) Refusal {
 	text := "Permissions Violation for Subscription to " + strconv.Quote(filter)
 	if queue != "" {
@@ -63,7 +63,7 @@ func AppendError(dst []byte, r Refusal) []byte {
 	return append(append(append(dst, "-ERR '"...), r...), "'"+LineEnd...)
 }
 
-// AppendMessageLine appends the line that announces m to the subscription id: HMSG where it has a header, else MSG. Header,
+// AppendMessageLine appends the line that announces m to the subscription id: HMSG if it has headers, otherwise MSG. Header,
 // payload and LineEnd have to follow.
 func AppendMessageLine(dst []byte, id string, m *Message) []byte {
 	if len(m.Header) > 0 {

@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 )
 
-// MaxLoginBytes bounds the line CONNECT where it is a login. Tokens have some KiB.
+// MaxLoginBytes bounds a CONNECT line with credentials. Tokens take a few KiB.
 const MaxLoginBytes = 16 << 10
 
-// Credentials are what a CONNECT logs in with. They print as a word, so that they get into no log by mistake.
+// Credentials are what a CONNECT authenticates with. They print as a fixed word, so that they cannot leak into a log.
 type Credentials struct {
 	User     string `json:"user"`
 	Password string `json:"pass"`
@@ -24,8 +24,8 @@ type Login struct {
 	Credentials Credentials
 }
 
-// ParseLogin reads the CONNECT that b has to begin with, and returns its size in bytes: 0 where b has only a part of it. An error
-// is a Refusal, and quotes nothing. Any other operation is ErrAuthorization, as soon as it can be told.
+// ParseLogin parses the CONNECT that b must start with, and returns its size in bytes, or 0 if b has only part of it. An error is
+// a Refusal, and quotes no input. Any other operation is ErrAuthorization, as soon as it is recognizable.
 func ParseLogin(b []byte) (l Login, size int, err error) {
 	const verb = "CONNECT"
 	if n := min(len(b), len(verb)); !isVerb(b[:n], verb[:n]) {

@@ -36,7 +36,7 @@ func TestParseLogin(t *testing.T) {
 	}
 }
 
-// Goal: what is no login is refused as soon as that can be told. Method: a table.
+// Goal: what is no login is rejected as soon as that can be told. Method: a table.
 func TestParseLoginRefuses(t *testing.T) {
 	for input, want := range map[string]error{
 		"P":                        ErrAuthorization,

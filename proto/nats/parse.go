@@ -2,7 +2,7 @@ package nats
 
 import "bytes"
 
-// The sizes that clients may count on, in bytes. They are nats-server's.
+// The size limits that clients may rely on, in bytes. They are nats-server's.
 const (
 	// MaxLineBytes bounds the arguments of an operation.
 	MaxLineBytes = 4096
@@ -27,19 +27,19 @@ const (
 	VerbPublish
 )
 
-// Operation is one thing that a client says. Its bytes alias what was parsed, and are never longer in capacity.
+// Operation is one protocol operation of a client. Its bytes alias the parsed input, and have no spare capacity.
 type Operation struct {
 	Verb Verb
 	// Message is that of a publish. A subscription has its filter in Subject.
 	Message
 	Queue   []byte // of a subscription; nil: it is in no group
 	ID      []byte // the client's name of a subscription
-	After   int64  // a subscription ends when it has got so many messages in all; 0: at once
+	After   int64  // a subscription ends after so many messages in total; 0: at once
 	Options []byte // of CONNECT, for ParseConnect. They may hold passwords.
 }
 
-// Parse reads the first operation of b into op, and returns its size in bytes. Where b has only a part of it, whole is false,
-// and size is the least that b must have for the next try. An error is a Refusal, after which nothing more can be read.
+// Parse reads the first operation of b into op, and returns its size in bytes. If b has only part of it, whole is false, and size
+// is the least that b must have for the next try. An error is a Refusal, after which nothing more can be read.
 func Parse(b []byte, op *Operation) (size int, whole bool, err error) {
 	line, rest, ok := cutLine(b[:min(len(b), maxWholeLine)])
 	if !ok {
@@ -128,7 +128,7 @@ func parseSubscribe(line []byte, op *Operation) bool {
 	return true
 }
 
-// parseUnsubscribe reads "id [count]". As for nats-server, what is no count means at once.
+// parseUnsubscribe reads "id [count]". As in nats-server, an invalid count means at once.
 func parseUnsubscribe(line []byte, op *Operation) bool {
 	var words [2][]byte
 	count := split(line, words[:])
@@ -162,7 +162,7 @@ func cutWord(line []byte) (word, rest []byte) {
 	return line[:len(line):len(line)], nil
 }
 
-// separates takes CR for a blank, so that no word has one that could end a line for whoever gets it.
+// separates treats CR as a blank, so that no word contains one that could end a line for its receiver.
 func separates(c byte) bool { return spaceOrTab(c) || c == '\r' }
 
 func isVerb(word []byte, verb string) bool {

@@ -11,8 +11,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// parsed describes the operations in input, which arrives in pieces of the sizes that piece gives. As a door does, it tries again
-// only when as much is there as Parse has asked for.
+// parsed describes the operations in input, which arrives in pieces of the sizes that piece gives. As a listener does, it tries
+// again only when as much is there as Parse has asked for.
 func parsed(input []byte, piece func() int) (all []string) {
 	var op Operation
 	for from, to, need := 0, 0, 0; to < len(input); {
@@ -51,7 +51,7 @@ var operations = map[string]string{
 	"HPUB a b 0 1\r\nx\r\n":                 "6 a|b||x|||0|",
 }
 
-// Goal: operations are read as nats-server reads them, and what it refuses is refused in its words. Method: tables.
+// Goal: operations are read as nats-server reads them, and what it refuses is rejected in its words. Method: tables.
 func TestParse(t *testing.T) {
 	for input, want := range operations {
 		if got := parsed([]byte(input), atOnce); !slices.Equal(got, []string{want}) {

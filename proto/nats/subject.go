@@ -42,22 +42,22 @@ func Literal(filter string) bool {
 	return true
 }
 
-// Match reports whether a subject passes a filter.
+// Match reports whether a subject matches a filter.
 func Match(filter, subject string) bool {
 	return compare(filter, subject, func(f, s string) (same, rest bool) { return f == "*" || f == s, f == ">" })
 }
 
-// Covers reports whether every subject that passes narrow passes wide too.
+// Covers reports whether every subject that matches narrow also matches wide.
 func Covers(wide, narrow string) bool {
 	return compare(wide, narrow, func(w, n string) (same, rest bool) { return w == "*" && n != ">" || w == n, w == ">" })
 }
 
-// Overlap reports whether some subject passes both filters.
+// Overlap reports whether some subject matches both filters.
 func Overlap(a, b string) bool {
 	return compare(a, b, func(a, b string) (same, rest bool) { return a == "*" || b == "*" || a == b, a == ">" || b == ">" })
 }
 
-// compare goes through both token by token. judge says whether two go together, and whether all that follows does.
+// compare walks both token by token. judge reports whether two tokens match, and whether everything after them does.
 func compare(a, b string, judge func(a, b string) (same, rest bool)) bool {
 	for {
 		x, restA, moreA := strings.Cut(a, ".")
@@ -70,7 +70,8 @@ func compare(a, b string, judge func(a, b string) (same, rest bool)) bool {
 	}
 }
 
-// Prefix is the literal tokens with which all subjects begin, with their last dot. Each subject has a token behind it.
+// Prefix returns the literal tokens that all subjects start with, including their last dot. Each subject has a token after the
+// prefix.
 func Prefix(subjects []string) string {
 	if len(subjects) == 0 {
 		return ""

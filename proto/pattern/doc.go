@@ -1,5 +1,5 @@
-// Package pattern tells how large a regular expression of a client is, before it is compiled: a thousand bytes with repetitions
-// may take hundreds of megabytes. Who has no tighter bound compiles within a Budget.
+// Package pattern estimates the size of a client's regular expression before it is compiled, since a thousand bytes with
+// repetitions may take hundreds of megabytes. Callers without a tighter bound compile within a Budget.
 //
 // It must not know what a pattern is for.
 package pattern

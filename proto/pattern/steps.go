@@ -2,7 +2,7 @@ package pattern
 
 import "regexp/syntax"
 
-// Steps is about the size of a pattern with its repetitions written out; 0 for what is none.
+// Steps estimates the size of a pattern with its repetitions expanded. It returns 0 for an invalid pattern.
 func Steps(pattern string) int {
 	tree, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {

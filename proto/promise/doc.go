@@ -3,10 +3,10 @@
 //
 //	what the build has → Keep ← testdata/*.txt (what was released, and what came since)
 //
-// A line that a list has and the build has not fails the test: a program of somebody stops working. A new line only asks
-// to be added, so that the next build keeps it too.
+// A line that is in a list but not in the build fails the test, because some user's program would stop working. A new line only
+// has to be added to the list, so that later builds keep it too.
 //
-// Invariant: no flag takes a line out of a list. Who breaks a promise edits the list by hand, and says why in
+// Invariant: no flag removes a line from a list. To break a promise, edit the list by hand and give the reason in
 // docs/compatibility.md.
 //
 // It is for tests only.

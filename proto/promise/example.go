@@ -19,7 +19,7 @@ var (
 	errorType = reflect.TypeFor[error]()
 )
 
-// example returns a value in which every field is set, each to a value of its own, so that a lost or swapped field shows. Values
+// example returns a value in which every field is set, each to a distinct value, so that a lost or swapped field shows. Values
 // are counted in the order of the fields and do not depend on their names.
 func example(t reflect.Type) any {
 	v := reflect.New(t).Elem()

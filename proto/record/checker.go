@@ -10,22 +10,22 @@ import (
 // NoTimestamp is the timestamp of a record that has none.
 const NoTimestamp = -1
 
-// Checker walks the records of batches that producers have sent, so that no batch gets into a log that its
-// readers cannot decode. It decodes and copies nothing; what is compressed is opened into a buffer that it
-// keeps for the next batch. The zero value is ready. One goroutine only.
+// Checker validates the records of batches that producers have sent, so that no batch that readers cannot decode gets into a log.
+// It decodes and copies nothing, and decompresses into a buffer that it reuses for the next batch. The zero value is ready. It is
+// not safe for concurrent use.
 type Checker struct{ opened []byte }
 
 // Contents is what a walk over all records of a batch has seen.
 type Contents struct {
-	OldestMs int64 // the lowest timestamp, NoTimestamp not counted; math.MaxInt64 where no record has any
+	OldestMs int64 // the lowest timestamp, NoTimestamp not counted; math.MaxInt64 if no record has any
 	NewestMs int64 // the highest timestamp
 	Keyless  bool  // a record has no key: null, not empty
 }
 
-// Check walks the records of b, which passed Batch.Check and has as many records as offsets, and may
-// decompress to limit bytes (0: MaxDecompressedBytes, which is also the most). Records must be numbered
-// without gaps, each as long as it says with key, value and headers, and nothing may stand behind the last.
-// Errors: fault.CorruptRecord, fault.RecordTooLarge beyond the limit, fault.UnsupportedCompression.
+// Check walks the records of b, which passed Batch.Check and has as many records as offsets, and may decompress to limit bytes
+// (0: MaxDecompressedBytes, which is also the most). Records must be numbered without gaps, each record's length must match its
+// key, value and headers, and nothing may follow the last. Errors: fault.CorruptRecord, fault.RecordTooLarge beyond the limit,
+// fault.UnsupportedCompression.
 func (c *Checker) Check(b Batch, limit int) (Contents, error) {
 	if limit <= 0 || limit > MaxDecompressedBytes {
 		limit = MaxDecompressedBytes
@@ -41,18 +41,18 @@ func (c *Checker) Check(b Batch, limit int) (Contents, error) {
 	return walk(records, b.Count(), b.BaseTimestampMs())
 }
 
-// mostHeaders is how many headers the records of a batch may have in all: more than that no Reader takes.
-const mostHeaders = MaxDecompressedBytes / int(unsafe.Sizeof(Header{}))
+// maxHeaders is how many headers the records of a batch may have in total. No Reader accepts more.
+const maxHeaders = MaxDecompressedBytes / int(unsafe.Sizeof(Header{}))
 
-// beyond is a position that is in no batch: varints and lengths that are cut short lead there.
+// beyond is a position outside every batch. Truncated varints and lengths yield it.
 const beyond = math.MaxInt
 
-// walk looks at count records. It is on the way of every record that is written, so it keeps to positions in
-// p and leaves what is rare to others.
+// walk validates count records. It is on the hot path of every produced record, so it works with positions in p and leaves rare
+// cases to other functions.
 func walk(p []byte, count int32, baseMs int64) (Contents, error) {
 	c := Contents{OldestMs: math.MaxInt64, NewestMs: math.MinInt64}
-	at, headerRoom := 0, int64(mostHeaders)
-	small, headed := plain{}, false // behind a record with headers the next has some too, mostly
+	at, headerRoom := 0, int64(maxHeaders)
+	small, headed := plain{}, false // a record with headers is usually followed by another
 	for n := int64(0); n < int64(count); n++ {
 		if !headed {
 			if end := small.find(p, at); end > 0 && int64(small.number) == n {
@@ -80,7 +80,7 @@ func walk(p []byte, count int32, baseMs int64) (Contents, error) {
 		if headed = headers != 0; headed {
 			i = skipHeaders(r, i, headers)
 			if headerRoom -= headers; headerRoom < 0 && i == end {
-				return c, fault.New(fault.RecordTooLarge, "the batch has more than %d headers", mostHeaders)
+				return c, fault.New(fault.RecordTooLarge, "the batch has more than %d headers", maxHeaders)
 			}
 		}
 		if i != end {
@@ -90,7 +90,7 @@ func walk(p []byte, count int32, baseMs int64) (Contents, error) {
 		at = end
 	}
 	if at != len(p) {
-		return c, fault.New(fault.CorruptRecord, "batch has %d bytes behind its %d records", len(p)-at, count)
+		return c, fault.New(fault.CorruptRecord, "batch has %d bytes after its %d records", len(p)-at, count)
 	}
 	return c, nil
 }
@@ -107,7 +107,7 @@ func damaged(n int64, how string) error {
 	return fault.New(fault.CorruptRecord, "record %d of the batch %s", n, how)
 }
 
-// skip is the position behind n bytes from i on; -1 is null. It is beyond p where they are not there.
+// skip returns the position after n bytes from i; n = -1 is null. The position is beyond p if those bytes are missing.
 func skip(p []byte, i int, n int64) int {
 	if uint64(n) <= uint64(len(p)-i) && i <= len(p) {
 		return i + int(n)
@@ -118,7 +118,7 @@ func skip(p []byte, i int, n int64) int {
 	return beyond
 }
 
-// skipHeaders is the position behind n headers. Their keys may not be null.
+// skipHeaders returns the position after n headers. Their keys may not be null.
 func skipHeaders(p []byte, i int, n int64) int {
 	if i > len(p) || n < 0 || n > int64(len(p)-i)/minHeaderBytes {
 		return beyond
@@ -134,7 +134,7 @@ func skipHeaders(p []byte, i int, n int64) int {
 	return i
 }
 
-// varintAt reads a zigzag varint at i and returns the position behind it, beyond p where it is cut short.
+// varintAt reads a zigzag varint at i and returns the position after it, which is beyond p if the varint is truncated.
 func varintAt(p []byte, i int) (int64, int) {
 	if i < len(p) && p[i] < 0x80 {
 		return int64(p[i]>>1) ^ -int64(p[i]&1), i + 1
@@ -143,7 +143,7 @@ func varintAt(p []byte, i int) (int64, int) {
 }
 
 func longVarintAt(p []byte, i int) (int64, int) {
-	if i < len(p)-1 && p[i+1] < 0x80 { // two bytes: nearly all that are long
+	if i < len(p)-1 && p[i+1] < 0x80 { // two bytes, as nearly all long varints are
 		u := uint64(p[i]&0x7f) | uint64(p[i+1])<<7
 		return int64(u>>1) ^ -int64(u&1), i + 2
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// raw is a record of the given fields behind its length, which is the right one.
+// raw is a record of the given fields after its length, which is the right one.
 func raw(fields ...[]byte) []byte {
 	var body []byte
 	for _, f := range fields {

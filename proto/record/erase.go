@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 )
 
-// Erasure says how much of a record goes.
+// Erasure says how much of a record is erased.
 type Erasure uint8
 
 // The erasures: nothing; value and headers, which leaves a tombstone; all of it.
@@ -15,8 +15,8 @@ const (
 	ErasedWhole
 )
 
-// AppendErased appends to dst what how leaves of b: b itself where nothing changes, its header where no record stays. All else is as
-// for Append.
+// AppendErased appends b to dst, with its records erased as how says: b itself if nothing changes, and only its header if no
+// record remains. Otherwise it behaves like Append.
 func (f *Filter) AppendErased(dst []byte, b Batch, limit int, how func(Record) Erasure) ([]byte, error) {
 	r := &f.reader
 	if err := r.OpenBare(b, limit); err != nil {
@@ -47,7 +47,7 @@ func (f *Filter) AppendErased(dst []byte, b Batch, limit int, how func(Record) E
 // appendTombstone appends a record that a Reader has accepted, up to the end of its key, with a null value and no headers.
 func appendTombstone(dst, raw []byte) []byte {
 	_, body, _ := varint(raw)
-	_, rest, _ := varint(body[1:]) // behind the attributes: the time
+	_, rest, _ := varint(body[1:]) // after the attributes: the timestamp
 	_, rest, _ = varint(rest)      // the offset
 	_, rest, _ = sized(rest)       // the key
 	head := body[:len(body)-len(rest)]

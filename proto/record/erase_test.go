@@ -6,7 +6,7 @@ import (
 )
 
 // Goal: an erased record is gone or a tombstone, all else stays, and to erase again changes no byte. Method: some patterns with
-// every codec, behind other bytes; compare with the records of the whole.
+// every codec, after other bytes; compare with the records of the whole.
 func TestAppendErased(t *testing.T) {
 	patterns := map[string]func(Record) Erasure{
 		"in turn":    func(r Record) Erasure { return Erasure(r.Offset % 3) },

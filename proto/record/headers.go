@@ -1,11 +1,12 @@
 package record
 
-// Headers that streams and queues obey, whatever door a record came through. Readers of the log get the record regardless.
+// Headers that streams and queues honour, whichever gateway a record came through. Consumers of the log get the record
+// regardless.
 const (
-	// HeaderDelay keeps a record from queues for a while after its timestamp: a duration such as "90s" or "1h30m", or a
+	// HeaderDelay delays a record's delivery by queues for a time after its timestamp: a duration such as "90s" or "1h30m", or a
 	// whole number of seconds.
 	HeaderDelay = "Millstream-Delay"
-	// HeaderTTL takes a record from queues and from its stream so long after its timestamp, written as for HeaderDelay.
+	// HeaderTTL removes a record from queues and from its stream at a time after its timestamp, written as for HeaderDelay.
 	HeaderTTL = "Millstream-TTL"
 )
 

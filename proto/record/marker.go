@@ -6,16 +6,16 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Marker ends the open transaction of a producer in one partition. It is the one record of a control batch, and takes an
-// offset.
+// Marker is a transaction marker (KIP-98), which ends the open transaction of a producer in one partition. It is the one record
+// of a control batch, and takes an offset.
 type Marker struct {
 	Producer         ProducerID
 	Epoch            ProducerEpoch
 	Commit           bool  // else the transaction is aborted
-	CoordinatorEpoch Epoch // of who decided; NoEpoch where that was done by hand
+	CoordinatorEpoch Epoch // of the deciding coordinator; NoEpoch for a manual abort
 
-	// Bumped says that Epoch is above that of the transaction which the marker ends. One that is open in Epoch itself is the
-	// next then: the marker comes late, and must be refused. It is not stored in the batch.
+	// Bumped means that Epoch is higher than that of the transaction that the marker ends (KIP-890). A transaction open in Epoch
+	// itself is then the next one, so the marker is late and must be rejected. Bumped is not stored in the batch.
 	Bumped bool
 }
 
@@ -33,7 +33,7 @@ const (
 	controlCommit   = 1
 )
 
-// Frame returns the marker's control batch behind room free bytes, in a new buffer.
+// Frame returns the marker's control batch after room free bytes, in a new buffer.
 func (m Marker) Frame(room int, timeMs int64) []byte {
 	key, value := make([]byte, controlKeySize), make([]byte, markerValueSize)
 	if m.Commit {

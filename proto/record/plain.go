@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// A plain record has no headers, and numbers that take three bytes at most: its length, its time and its offset within
-// the batch, the lengths of key and value. Nearly all small records are, and for these the numbers cost more than the
-// bytes. So they are written and read without a call for each number; all else, damage too, is left to the general way.
+// A plain record has no headers, and its varints take at most three bytes each: its length, its timestamp and offset deltas, and
+// the lengths of key and value. Nearly all small records are plain, and for them the varints cost more than the payload. So they
+// are encoded and decoded without a call per varint. Everything else, including corrupt data, takes the general path.
 
 // plainLimit is above every number of a plain record, zigzag encoded.
 const plainLimit = 1 << 21
 
-// appendPlain is Append for a record without headers, behind the first. It reports whether that was plain; if not,
-// nothing was added.
+// appendPlain is Append for a record without headers that is not the first of its batch. It reports whether the record was plain;
+// if not, nothing was added.
 func (b *Builder) appendPlain(r *Record) bool {
 	timeDelta := r.TimestampMs - b.firstMs
 	ms, number := uint64(timeDelta<<1^timeDelta>>63), uint64(b.count)<<1
@@ -59,7 +59,7 @@ func shortLen(u uint64) int {
 	return 3
 }
 
-// putShort writes that varint at i, and maybe a byte more, and returns the position behind it.
+// putShort writes that varint at i, and maybe a byte more, and returns the position after it.
 func putShort(p []byte, i int, u uint64) int {
 	switch {
 	case u < 1<<7:
@@ -73,14 +73,14 @@ func putShort(p []byte, i int, u uint64) int {
 	return i + 3
 }
 
-// plain is where the parts of a plain record are. A length of -1 is null.
+// plain is the positions of a plain record's parts. A length of -1 is null.
 type plain struct {
 	timeDelta, number int
 	key, keyLen       int
 	value, valueLen   int
 }
 
-// find looks at the record that begins at p[i], and returns the position behind it: 0 unless it is plain and sound.
+// find parses the record that starts at p[i], and returns the position after it, or 0 unless the record is plain and valid.
 func (r *plain) find(p []byte, i int) (end int) {
 	size, i := shortAt(p, i)
 	end = i + size
@@ -95,8 +95,8 @@ func (r *plain) find(p []byte, i int) (end int) {
 	return end
 }
 
-// shortAt reads a zigzag varint of at most three bytes at i and returns the position behind it. That is beyond p where
-// it is longer, or less than three bytes are left.
+// shortAt reads a zigzag varint of at most three bytes at i and returns the position after it. The position is beyond p if the
+// varint is longer, or fewer than three bytes are left.
 func shortAt(p []byte, i int) (v, next int) {
 	if i+2 >= len(p) {
 		return 0, len(p)

@@ -2,8 +2,8 @@ package record
 
 import "encoding/binary"
 
-// Settle takes a batch out of its transaction, in place: it is a plain one from then on, and needs no marker. Of a control batch
-// only the header must be left. The producer stays where the batch has sequences.
+// Settle clears the transactional flag of a batch, in place, so that it needs no marker from then on. A control batch must have
+// only its header left. The producer ID is kept if the batch has sequence numbers.
 func (b Batch) Settle() {
 	must(!b.Control() || b.Count() == 0, "settle a marker")
 	binary.BigEndian.PutUint16(b[atAttributes:], b.attributes()&^(bitTransactional|bitControl))

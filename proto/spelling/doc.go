@@ -1,4 +1,5 @@
-// Package spelling finds the word that somebody meant to write: a key of a topic, a command, a column, a keyword.
+// Package spelling finds the word that a user meant to write, for "did you mean" hints: a topic setting, a command, a column, a
+// keyword.
 //
 // The distance of two words is the number of bytes to insert, delete or change; a swap of two neighbours counts as one.
 //

@@ -2,7 +2,7 @@ package spelling
 
 import "math"
 
-// longest is how many bytes of a written word are looked at, so that a long one costs no more than a name.
+// longest is how many bytes of a written word are compared, so that a long one costs no more than a name.
 const longest = 256
 
 // Nearest returns the known word with the least distance to word, however far that is; the first of equals.

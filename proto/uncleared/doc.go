@@ -1,3 +1,3 @@
-// Package uncleared makes buffers that are about to be filled from a disk or a socket. To clear them first costs a tenth of a
-// warm read.
+// Package uncleared allocates buffers without zeroing them, for data that is about to be read from a disk or a socket. Zeroing
+// would cost a tenth of a read from the page cache.
 package uncleared

@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// Bytes returns n bytes that hold whatever stood there before. Each of them has to be overwritten before anybody looks at them.
+// Bytes returns n bytes with arbitrary old content. Each byte must be overwritten before it is read.
 func Bytes(n int) []byte {
 	if n == 0 {
 		return []byte{}

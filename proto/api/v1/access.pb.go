@@ -156,7 +156,7 @@ const (
 	// There is one, named "kafka-cluster".
 	ResourceKind_RESOURCE_KIND_CLUSTER          ResourceKind = 4
 	ResourceKind_RESOURCE_KIND_TRANSACTIONAL_ID ResourceKind = 5
-	// A subject of plain NATS messages.
+	// A subject of core NATS messages.
 	ResourceKind_RESOURCE_KIND_SUBJECT ResourceKind = 100
 )
 
@@ -211,7 +211,7 @@ type RulePattern int32
 
 const (
 	RulePattern_RULE_PATTERN_UNSPECIFIED RulePattern = 0
-	// In filters only: all rules that apply to the name.
+	// In filters only: all ACLs that apply to the name.
 	RulePattern_RULE_PATTERN_MATCHING RulePattern = 2
 	// The name itself; "*" is every name.
 	RulePattern_RULE_PATTERN_LITERAL  RulePattern = 3
@@ -265,7 +265,7 @@ type RulePermission int32
 
 const (
 	RulePermission_RULE_PERMISSION_UNSPECIFIED RulePermission = 0
-	// Wins over all rules that allow.
+	// Takes precedence over every ACL that allows.
 	RulePermission_RULE_PERMISSION_DENY  RulePermission = 2
 	RulePermission_RULE_PERMISSION_ALLOW RulePermission = 3
 )
@@ -311,7 +311,7 @@ func (RulePermission) EnumDescriptor() ([]byte, []int) {
 	return file_proto_api_v1_access_proto_rawDescGZIP(), []int{4}
 }
 
-// AccessResult answers one change.
+// AccessResult is the result of one change.
 type AccessResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -394,15 +394,15 @@ func (*WhoAmIRequest) Descriptor() ([]byte, []int) {
 
 type WhoAmIResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Without "User:"; ANONYMOUS on a member that asks nobody.
+	// Without "User:"; ANONYMOUS on a node without authentication.
 	User string `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
-	// "password", "token" or "certificate"; empty on a member that asks nobody.
+	// "password", "token" or "certificate"; empty on a node without authentication.
 	Method string `protobuf:"bytes,2,opt,name=method,proto3" json:"method,omitempty"`
-	// The IP address that rules see.
+	// The IP address that ACLs are matched against.
 	Host string `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
-	// The caller needs no rule.
+	// The caller needs no ACL.
 	SuperUser bool `protobuf:"varint,4,opt,name=super_user,json=superUser,proto3" json:"super_user,omitempty"`
-	// When the login ends, in milliseconds since 1970; 0: never.
+	// When the credentials expire, in milliseconds since 1970; 0: never.
 	ExpiresMs     int64 `protobuf:"varint,5,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -703,7 +703,7 @@ func (x *AlterUsersRequest) GetChanges() []*UserChange {
 	return nil
 }
 
-// UserChange changes the credentials of one user, all or none.
+// UserChange changes the credentials of one user atomically.
 type UserChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -764,7 +764,7 @@ func (x *UserChange) GetRemove() []ScramMechanism {
 	return nil
 }
 
-// ScramCredential is what is kept of a password, as RFC 5802 derives it. The password itself does not travel.
+// ScramCredential is what is stored for a password, as RFC 5802 derives it. The password itself is never sent.
 type ScramCredential struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Mechanism ScramMechanism         `protobuf:"varint,1,opt,name=mechanism,proto3,enum=millstream.api.v1.ScramMechanism" json:"mechanism,omitempty"`
@@ -887,7 +887,7 @@ func (x *AlterUsersResponse) GetResults() []*AccessResult {
 	return nil
 }
 
-// Rule allows or denies an operation: one ACL of Kafka.
+// Rule is one ACL, as in Kafka: it allows or denies an operation.
 type Rule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "User:" and a name, or "User:*".
@@ -982,7 +982,7 @@ func (x *Rule) GetPattern() RulePattern {
 	return RulePattern_RULE_PATTERN_UNSPECIFIED
 }
 
-// RuleFilter selects rules. A field that is not set selects all; others must be equal.
+// RuleFilter matches ACLs. A field that is not set matches all; others must be equal.
 type RuleFilter struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Principal  string                 `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
@@ -992,7 +992,7 @@ type RuleFilter struct {
 	Kind       ResourceKind           `protobuf:"varint,5,opt,name=kind,proto3,enum=millstream.api.v1.ResourceKind" json:"kind,omitempty"`
 	Name       string                 `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`
 	Pattern    RulePattern            `protobuf:"varint,7,opt,name=pattern,proto3,enum=millstream.api.v1.RulePattern" json:"pattern,omitempty"`
-	// Leaves out the rules for subjects.
+	// Leaves out the ACLs for subjects.
 	NoSubjects    bool `protobuf:"varint,8,opt,name=no_subjects,json=noSubjects,proto3" json:"no_subjects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1218,7 +1218,7 @@ func (x *CreateRulesRequest) GetRules() []*Rule {
 
 type CreateRulesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the rules.
+	// In the order of the ACLs.
 	Results       []*AccessResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1406,7 +1406,7 @@ type ExplainRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without "User:".
 	User string `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
-	// An IP address; empty: only rules for all hosts count.
+	// An IP address; empty: only ACLs for all hosts count.
 	Host          string          `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
 	Operation     AccessOperation `protobuf:"varint,3,opt,name=operation,proto3,enum=millstream.api.v1.AccessOperation" json:"operation,omitempty"`
 	Kind          ResourceKind    `protobuf:"varint,4,opt,name=kind,proto3,enum=millstream.api.v1.ResourceKind" json:"kind,omitempty"`
@@ -1483,11 +1483,11 @@ func (x *ExplainRequest) GetName() string {
 type ExplainResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Allowed bool                   `protobuf:"varint,1,opt,name=allowed,proto3" json:"allowed,omitempty"`
-	// The one that decides; absent where none does.
+	// The deciding ACL; absent if there is none.
 	Rule *Rule `protobuf:"bytes,2,opt,name=rule,proto3" json:"rule,omitempty"`
 	// One sentence for people.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// The command line that would allow it, where it is not allowed.
+	// The command line that would allow it, if it is not allowed.
 	Command       string `protobuf:"bytes,4,opt,name=command,proto3" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1551,7 +1551,7 @@ func (x *ExplainResponse) GetCommand() string {
 	return ""
 }
 
-// QuotaEntity is whom a quota is for: a user, a client id, or both. A part that has neither name nor default is not looked at.
+// QuotaEntity is what a quota applies to: a user, a client id, or both. A part that has neither name nor default is absent.
 type QuotaEntity struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	User  string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
@@ -1624,7 +1624,7 @@ func (x *QuotaEntity) GetDefaultClientId() bool {
 type Quota struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Entity *QuotaEntity           `protobuf:"bytes,1,opt,name=entity,proto3" json:"entity,omitempty"`
-	// "producer_byte_rate", "consumer_byte_rate" and "request_percentage". Each counts on every member by itself.
+	// "producer_byte_rate", "consumer_byte_rate" and "request_percentage". Each node enforces them separately.
 	Limits        map[string]float64 `protobuf:"bytes,2,rep,name=limits,proto3" json:"limits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1754,7 +1754,7 @@ func (x *DescribeQuotasResponse) GetQuotas() []*Quota {
 	return nil
 }
 
-// QuotaChange changes the limits of one entity, all or none.
+// QuotaChange changes the limits of one entity atomically.
 type QuotaChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Entity        *QuotaEntity           `protobuf:"bytes,1,opt,name=entity,proto3" json:"entity,omitempty"`
@@ -1818,7 +1818,7 @@ func (x *QuotaChange) GetRemove() []string {
 type AlterQuotasRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Changes []*QuotaChange         `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
-	// Only say what would be refused.
+	// Only validate the request.
 	ValidateOnly  bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

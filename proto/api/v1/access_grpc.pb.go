@@ -34,26 +34,27 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Access manages users, the rules that say what they may do, and their quotas. Reading them needs Describe on the cluster, and
-// changing them Alter; for quotas it is DescribeConfigs and AlterConfigs. A change is in force on the member that answers.
+// Access manages users, their ACLs (rules), and their quotas. Reading them needs Describe on the cluster, and changing them
+// Alter; for quotas it is DescribeConfigs and AlterConfigs. A change is in effect on the node that responds.
 //
-// Where a member asks for logins, every call of every service carries the metadata "authorization: Basic BASE64(USER:PASSWORD)"
-// or "authorization: Bearer TOKEN", or comes over a connection with a client's certificate. A call whose login ends while it is
-// open ends with UNAUTHENTICATED and the trailer "login-over": make it again, with a new token.
+// If a node requires authentication, every call of every service carries the metadata "authorization: Basic
+// BASE64(USER:PASSWORD)" or "authorization: Bearer TOKEN", or comes over a connection with a client certificate. A call whose
+// credentials expire or are revoked while it is open ends with UNAUTHENTICATED and the trailer "login-over": retry it with a
+// new token.
 type AccessClient interface {
-	// WhoAmI tells who the member takes the caller for. It needs no rule.
+	// WhoAmI returns the principal that the node has authenticated the caller as. It needs no ACL.
 	WhoAmI(ctx context.Context, in *WhoAmIRequest, opts ...grpc.CallOption) (*WhoAmIResponse, error)
-	// DescribeUsers lists those who have a password.
+	// DescribeUsers lists the users that have a password.
 	DescribeUsers(ctx context.Context, in *DescribeUsersRequest, opts ...grpc.CallOption) (*DescribeUsersResponse, error)
-	// AlterUsers sets and removes credentials. The first one makes a user, who is gone with the last.
+	// AlterUsers sets and removes credentials. Adding the first creates a user, and removing the last deletes the user.
 	AlterUsers(ctx context.Context, in *AlterUsersRequest, opts ...grpc.CallOption) (*AlterUsersResponse, error)
-	// DescribeRules lists the rules that a filter selects.
+	// DescribeRules lists the ACLs that match a filter.
 	DescribeRules(ctx context.Context, in *DescribeRulesRequest, opts ...grpc.CallOption) (*DescribeRulesResponse, error)
-	// CreateRules adds rules. One that is there already is no error.
+	// CreateRules creates ACLs. One that already exists is not an error.
 	CreateRules(ctx context.Context, in *CreateRulesRequest, opts ...grpc.CallOption) (*CreateRulesResponse, error)
-	// DeleteRules removes the rules that filters select.
+	// DeleteRules deletes the ACLs that match the filters.
 	DeleteRules(ctx context.Context, in *DeleteRulesRequest, opts ...grpc.CallOption) (*DeleteRulesResponse, error)
-	// Explain says whether the rules allow a user something, and why. Everybody may ask about themselves.
+	// Explain reports whether the ACLs allow a user an operation, and why. Everybody may ask about themselves.
 	Explain(ctx context.Context, in *ExplainRequest, opts ...grpc.CallOption) (*ExplainResponse, error)
 	// DescribeQuotas lists all quotas.
 	DescribeQuotas(ctx context.Context, in *DescribeQuotasRequest, opts ...grpc.CallOption) (*DescribeQuotasResponse, error)
@@ -163,26 +164,27 @@ func (c *accessClient) AlterQuotas(ctx context.Context, in *AlterQuotasRequest, 
 // All implementations must embed UnimplementedAccessServer
 // for forward compatibility.
 //
-// Access manages users, the rules that say what they may do, and their quotas. Reading them needs Describe on the cluster, and
-// changing them Alter; for quotas it is DescribeConfigs and AlterConfigs. A change is in force on the member that answers.
+// Access manages users, their ACLs (rules), and their quotas. Reading them needs Describe on the cluster, and changing them
+// Alter; for quotas it is DescribeConfigs and AlterConfigs. A change is in effect on the node that responds.
 //
-// Where a member asks for logins, every call of every service carries the metadata "authorization: Basic BASE64(USER:PASSWORD)"
-// or "authorization: Bearer TOKEN", or comes over a connection with a client's certificate. A call whose login ends while it is
-// open ends with UNAUTHENTICATED and the trailer "login-over": make it again, with a new token.
+// If a node requires authentication, every call of every service carries the metadata "authorization: Basic
+// BASE64(USER:PASSWORD)" or "authorization: Bearer TOKEN", or comes over a connection with a client certificate. A call whose
+// credentials expire or are revoked while it is open ends with UNAUTHENTICATED and the trailer "login-over": retry it with a
+// new token.
 type AccessServer interface {
-	// WhoAmI tells who the member takes the caller for. It needs no rule.
+	// WhoAmI returns the principal that the node has authenticated the caller as. It needs no ACL.
 	WhoAmI(context.Context, *WhoAmIRequest) (*WhoAmIResponse, error)
-	// DescribeUsers lists those who have a password.
+	// DescribeUsers lists the users that have a password.
 	DescribeUsers(context.Context, *DescribeUsersRequest) (*DescribeUsersResponse, error)
-	// AlterUsers sets and removes credentials. The first one makes a user, who is gone with the last.
+	// AlterUsers sets and removes credentials. Adding the first creates a user, and removing the last deletes the user.
 	AlterUsers(context.Context, *AlterUsersRequest) (*AlterUsersResponse, error)
-	// DescribeRules lists the rules that a filter selects.
+	// DescribeRules lists the ACLs that match a filter.
 	DescribeRules(context.Context, *DescribeRulesRequest) (*DescribeRulesResponse, error)
-	// CreateRules adds rules. One that is there already is no error.
+	// CreateRules creates ACLs. One that already exists is not an error.
 	CreateRules(context.Context, *CreateRulesRequest) (*CreateRulesResponse, error)
-	// DeleteRules removes the rules that filters select.
+	// DeleteRules deletes the ACLs that match the filters.
 	DeleteRules(context.Context, *DeleteRulesRequest) (*DeleteRulesResponse, error)
-	// Explain says whether the rules allow a user something, and why. Everybody may ask about themselves.
+	// Explain reports whether the ACLs allow a user an operation, and why. Everybody may ask about themselves.
 	Explain(context.Context, *ExplainRequest) (*ExplainResponse, error)
 	// DescribeQuotas lists all quotas.
 	DescribeQuotas(context.Context, *DescribeQuotasRequest) (*DescribeQuotasResponse, error)

@@ -60,23 +60,23 @@ func (*DescribeStateRequest) Descriptor() ([]byte, []int) {
 type DescribeStateResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// The member that answers.
+	// The node that responds.
 	MemberId uint64 `protobuf:"varint,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// The member that leads the metadata, 0 where none is known.
+	// The node that leads the metadata, 0 if none is known.
 	ControllerId uint64 `protobuf:"varint,3,opt,name=controller_id,json=controllerId,proto3" json:"controller_id,omitempty"`
 	// Ascending by id.
 	Members []*MemberState `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
-	// Partitions in all, those of internal topics too.
+	// The number of partitions, including those of internal topics.
 	Partitions int32 `protobuf:"varint,5,opt,name=partitions,proto3" json:"partitions,omitempty"`
-	// Those that are not as they should be, by topic and number, at most 1000.
+	// Those that are unhealthy or moving, by topic and number, at most 1000.
 	Troubled []*PartitionState `protobuf:"bytes,6,rep,name=troubled,proto3" json:"troubled,omitempty"`
 	// How many there are.
 	TroubledTotal int32 `protobuf:"varint,7,opt,name=troubled_total,json=troubledTotal,proto3" json:"troubled_total,omitempty"`
-	// Why the member that leads the metadata did not say what it has heard; then what `members` say of being away is old.
+	// Why the controller did not report node liveness; the `away` fields are stale then.
 	ControllerError *Error `protobuf:"bytes,8,opt,name=controller_error,json=controllerError,proto3" json:"controller_error,omitempty"`
 	// By kind and name, without details.
 	Degraded []*DegradedEntry `protobuf:"bytes,9,rep,name=degraded,proto3" json:"degraded,omitempty"`
-	// The verdict of `millstream cluster health`; empty from release 0.2.0.
+	// The checks of `millstream cluster health`; empty from release 0.2.0.
 	Checks        []*HealthCheck `protobuf:"bytes,10,rep,name=checks,proto3" json:"checks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -186,7 +186,7 @@ func (x *DescribeStateResponse) GetChecks() []*HealthCheck {
 type HealthCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// 0: well; 1: all works, but less may fail than usual; 2: something cannot be used.
+	// 0: well; 1: everything works, but fewer failures are tolerated than usual; 2: something is unavailable.
 	Level int32  `protobuf:"varint,2,opt,name=level,proto3" json:"level,omitempty"`
 	Says  string `protobuf:"bytes,3,opt,name=says,proto3" json:"says,omitempty"`
 	// What to do about it; may be empty.
@@ -253,10 +253,10 @@ func (x *HealthCheck) GetRemedy() string {
 	return ""
 }
 
-// DegradedEntry is an application or a connector that has lately dropped records.
+// DegradedEntry is an application or a connector that has recently dropped records.
 type DegradedEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// application, which a query is too, or connector.
+	// application (which includes queries) or connector.
 	Kind          string    `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Name          string    `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Degraded      *Degraded `protobuf:"bytes,3,opt,name=degraded,proto3" json:"degraded,omitempty"`
@@ -318,19 +318,19 @@ func (x *DegradedEntry) GetDegraded() *Degraded {
 type MemberState struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	MemberId uint64                 `protobuf:"varint,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// "host:port" of its doors, empty without one.
+	// "host:port" of its listeners, empty without one.
 	KafkaAddress string `protobuf:"bytes,2,opt,name=kafka_address,json=kafkaAddress,proto3" json:"kafka_address,omitempty"`
 	GrpcAddress  string `protobuf:"bytes,3,opt,name=grpc_address,json=grpcAddress,proto3" json:"grpc_address,omitempty"`
-	// Where other members reach it; empty where none can.
+	// Where other nodes reach it; empty if none can.
 	LinkAddress string `protobuf:"bytes,4,opt,name=link_address,json=linkAddress,proto3" json:"link_address,omitempty"`
 	Rack        string `protobuf:"bytes,5,opt,name=rack,proto3" json:"rack,omitempty"`
-	// Nobody has heard of it for a while.
+	// It has not been heard from for a while.
 	Away bool `protobuf:"varint,6,opt,name=away,proto3" json:"away,omitempty"`
-	// Since it was heard of last, in milliseconds; -1 where that is not known.
+	// Since it was last heard from, in milliseconds; -1 if that is not known.
 	SilentMs int64 `protobuf:"varint,7,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`
-	// What may still be written to its volume; -1 where that is not known.
+	// The writable space on its volume; -1 if that is not known.
 	FreeBytes int64 `protobuf:"varint,8,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
-	// Its clock before that of the member that leads the metadata.
+	// How far its clock is ahead of the controller's.
 	ClockAheadMs int64 `protobuf:"varint,9,opt,name=clock_ahead_ms,json=clockAheadMs,proto3" json:"clock_ahead_ms,omitempty"`
 	// Partitions that it leads, and that it has a replica of.
 	Leads    int32 `protobuf:"varint,10,opt,name=leads,proto3" json:"leads,omitempty"`
@@ -339,11 +339,11 @@ type MemberState struct {
 	State string `protobuf:"bytes,12,opt,name=state,proto3" json:"state,omitempty"`
 	// here, silent, away or unknown.
 	Presence string `protobuf:"bytes,13,opt,name=presence,proto3" json:"presence,omitempty"`
-	// It votes about the metadata.
+	// It is a voter of the metadata log.
 	Votes bool `protobuf:"varint,14,opt,name=votes,proto3" json:"votes,omitempty"`
 	// Tasks of applications, queries and connectors that run on it.
 	Tasks int32 `protobuf:"varint,15,opt,name=tasks,proto3" json:"tasks,omitempty"`
-	// Why it must not be stopped now; empty where all stays writable without it.
+	// Why it must not be stopped now; empty where everything stays writable without it.
 	Needed        []string `protobuf:"bytes,16,rep,name=needed,proto3" json:"needed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -491,8 +491,7 @@ func (x *MemberState) GetNeeded() []string {
 	return nil
 }
 
-// PartitionState is a partition without a leader, with replicas that do not keep up, or with replicas on their way to other
-// members.
+// PartitionState is a partition without a leader, with replicas that are out of sync, or with replicas moving to other nodes.
 type PartitionState struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Topic     string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -500,7 +499,7 @@ type PartitionState struct {
 	// 0: none is known.
 	Leader   uint64   `protobuf:"varint,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	Replicas []uint64 `protobuf:"varint,4,rep,packed,name=replicas,proto3" json:"replicas,omitempty"`
-	// Members whose replicas do not keep up with the leader.
+	// Nodes whose replicas are out of sync with the leader.
 	Behind        []uint64 `protobuf:"varint,5,rep,packed,name=behind,proto3" json:"behind,omitempty"`
 	Moving        bool     `protobuf:"varint,6,opt,name=moving,proto3" json:"moving,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -582,7 +581,7 @@ func (x *PartitionState) GetMoving() bool {
 type AlterReplicasRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Topics []*ReplicaCount        `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
-	// Only say what would be refused.
+	// Only validate the request.
 	ValidateOnly  bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -920,11 +919,11 @@ type ChangeMemberRequest struct {
 	MemberId uint64                 `protobuf:"varint,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	// active, draining or leaving.
 	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
-	// The member that takes the replicas of one that leaves; 0: all others.
+	// The node that takes the replicas of one that leaves; 0: all others.
 	Successor uint64 `protobuf:"varint,3,opt,name=successor,proto3" json:"successor,omitempty"`
 	// Let it leave although some of its replicas cannot move yet.
 	Replace bool `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`
-	// Only say what would move, or be refused.
+	// Only report what would move, or be rejected.
 	DryRun        bool `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1000,7 +999,7 @@ type ChangeMemberResponse struct {
 	// The first 1000 of `total` moves that follow.
 	Moves []*ReplicaMove `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
 	Total int32          `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
-	// That they copy.
+	// The bytes that they copy.
 	Bytes int64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// Replicas that cannot move.
 	Blocked       []*ReplicaMove `protobuf:"bytes,4,rep,name=blocked,proto3" json:"blocked,omitempty"`
@@ -1066,17 +1065,17 @@ func (x *ChangeMemberResponse) GetBlocked() []*ReplicaMove {
 	return nil
 }
 
-// ReplicaMove is a move of a partition's replicas: planned, under way or blocked.
+// ReplicaMove is a move of a partition's replicas: planned, running or blocked.
 type ReplicaMove struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Topic     string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Members, preferred leader first. A blocked move has only the member whose replica has to go.
+	// Nodes, preferred leader first. A blocked move has only the node whose replica has to move.
 	From []uint64 `protobuf:"varint,3,rep,packed,name=from,proto3" json:"from,omitempty"`
 	To   []uint64 `protobuf:"varint,4,rep,packed,name=to,proto3" json:"to,omitempty"`
-	// Why it moves; empty where somebody asked for it.
+	// Why it moves; empty if it was requested manually.
 	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Why it does not go on.
+	// Why it is not progressing.
 	Waits string `protobuf:"bytes,6,opt,name=waits,proto3" json:"waits,omitempty"`
 	// Of the log; 0 for a small one.
 	Bytes int64 `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`
@@ -1229,7 +1228,7 @@ type DescribeBalancerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// on, paused or leaders only.
 	Mode string `protobuf:"bytes,1,opt,name=mode,proto3" json:"mode,omitempty"`
-	// Bytes per second from a member, and to it; -1: no limit.
+	// Bytes per second from a node, and to it; -1: no limit.
 	MoveRate       int64 `protobuf:"varint,2,opt,name=move_rate,json=moveRate,proto3" json:"move_rate,omitempty"`
 	ReplaceAfterMs int64 `protobuf:"varint,3,opt,name=replace_after_ms,json=replaceAfterMs,proto3" json:"replace_after_ms,omitempty"`
 	// Why replicas and leaders are not evened out now.
@@ -1243,7 +1242,7 @@ type DescribeBalancerResponse struct {
 	BlockedTotal int32          `protobuf:"varint,10,opt,name=blocked_total,json=blockedTotal,proto3" json:"blocked_total,omitempty"`
 	// Leaders that are to go back to their preferred replica.
 	Transfers int32 `protobuf:"varint,11,opt,name=transfers,proto3" json:"transfers,omitempty"`
-	// Topics with something that was placed by hand.
+	// Topics with manually placed leaders or replicas.
 	Pinned        []string `protobuf:"bytes,12,rep,name=pinned,proto3" json:"pinned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1370,7 +1369,7 @@ type AlterBalancerRequest struct {
 	Mode           string `protobuf:"bytes,1,opt,name=mode,proto3" json:"mode,omitempty"`
 	MoveRate       int64  `protobuf:"varint,2,opt,name=move_rate,json=moveRate,proto3" json:"move_rate,omitempty"`
 	ReplaceAfterMs int64  `protobuf:"varint,3,opt,name=replace_after_ms,json=replaceAfterMs,proto3" json:"replace_after_ms,omitempty"`
-	// Topics that are left to the balancer from now on.
+	// Topics that are returned to the balancer's control.
 	Unpin         []string `protobuf:"bytes,4,rep,name=unpin,proto3" json:"unpin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1533,13 +1532,13 @@ func (x *RecoverPartitionRequest) GetExecute() bool {
 
 type RecoverPartitionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The member whose replica stays, and the offset behind its last record.
+	// The node whose replica stays, and the offset after its last record.
 	MemberId  uint64 `protobuf:"varint,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	EndOffset int64  `protobuf:"varint,2,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
-	// No replica is left: the partition begins anew on that member.
+	// No replica is left: the partition starts empty on that node.
 	Empty   bool `protobuf:"varint,3,opt,name=empty,proto3" json:"empty,omitempty"`
 	Damaged bool `protobuf:"varint,4,opt,name=damaged,proto3" json:"damaged,omitempty"`
-	// The members of all other replicas.
+	// The nodes of all other replicas.
 	Dropped       []uint64 `protobuf:"varint,5,rep,packed,name=dropped,proto3" json:"dropped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -29,17 +29,17 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Members tells how the members of the cluster are, and has them take over from each other.
+// Members describes the nodes of the cluster, and moves replicas and leaders between them.
 type MembersClient interface {
-	// DescribeState tells who is there, who leads and keeps how much, and which partitions are not as they should be. It also
-	// answers while no member leads the metadata.
+	// DescribeState returns the state of the nodes, how many partitions each leads and stores, and the partitions that are
+	// unhealthy or moving. It also works while the cluster has no controller.
 	DescribeState(ctx context.Context, in *DescribeStateRequest, opts ...grpc.CallOption) (*DescribeStateResponse, error)
-	// AlterReplicas changes how many replicas topics have. It returns when that is decided: the replicas follow.
+	// AlterReplicas changes how many replicas topics have. It returns when that is decided: the replicas move afterwards.
 	AlterReplicas(ctx context.Context, in *AlterReplicasRequest, opts ...grpc.CallOption) (*AlterReplicasResponse, error)
-	// ReplaceMember has others take the replicas of a member, which is dead or is to go. It returns when that is decided, and
-	// the member is removed once it has nothing left.
+	// ReplaceMember moves the replicas of a node, which is dead or being retired, to other nodes. It returns when that is
+	// decided, and the node is removed once it has nothing left.
 	ReplaceMember(ctx context.Context, in *ReplaceMemberRequest, opts ...grpc.CallOption) (*ReplaceMemberResponse, error)
-	// TransferLeader asks the leader of a partition to let another member lead. DescribeTopics tells whether it did.
+	// TransferLeader asks the leader of a partition to let another node lead. DescribeTopics shows whether it did.
 	TransferLeader(ctx context.Context, in *TransferLeaderRequest, opts ...grpc.CallOption) (*TransferLeaderResponse, error)
 }
 
@@ -95,17 +95,17 @@ func (c *membersClient) TransferLeader(ctx context.Context, in *TransferLeaderRe
 // All implementations must embed UnimplementedMembersServer
 // for forward compatibility.
 //
-// Members tells how the members of the cluster are, and has them take over from each other.
+// Members describes the nodes of the cluster, and moves replicas and leaders between them.
 type MembersServer interface {
-	// DescribeState tells who is there, who leads and keeps how much, and which partitions are not as they should be. It also
-	// answers while no member leads the metadata.
+	// DescribeState returns the state of the nodes, how many partitions each leads and stores, and the partitions that are
+	// unhealthy or moving. It also works while the cluster has no controller.
 	DescribeState(context.Context, *DescribeStateRequest) (*DescribeStateResponse, error)
-	// AlterReplicas changes how many replicas topics have. It returns when that is decided: the replicas follow.
+	// AlterReplicas changes how many replicas topics have. It returns when that is decided: the replicas move afterwards.
 	AlterReplicas(context.Context, *AlterReplicasRequest) (*AlterReplicasResponse, error)
-	// ReplaceMember has others take the replicas of a member, which is dead or is to go. It returns when that is decided, and
-	// the member is removed once it has nothing left.
+	// ReplaceMember moves the replicas of a node, which is dead or being retired, to other nodes. It returns when that is
+	// decided, and the node is removed once it has nothing left.
 	ReplaceMember(context.Context, *ReplaceMemberRequest) (*ReplaceMemberResponse, error)
-	// TransferLeader asks the leader of a partition to let another member lead. DescribeTopics tells whether it did.
+	// TransferLeader asks the leader of a partition to let another node lead. DescribeTopics shows whether it did.
 	TransferLeader(context.Context, *TransferLeaderRequest) (*TransferLeaderResponse, error)
 	mustEmbedUnimplementedMembersServer()
 }
@@ -261,15 +261,15 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Operations drains and removes members, steers the balancer and recovers partitions. Any member may be asked.
+// Operations drains and removes nodes, controls the balancer and recovers partitions. Any node accepts these calls.
 type OperationsClient interface {
-	// ChangeMember drains a member, has it leave the cluster, or makes it active again. It returns when that is decided.
+	// ChangeMember drains a node, removes it from the cluster, or makes it active again. It returns when that is decided.
 	ChangeMember(ctx context.Context, in *ChangeMemberRequest, opts ...grpc.CallOption) (*ChangeMemberResponse, error)
-	// DescribeBalancer tells the settings of the balancer, what moves, what would, and what cannot.
+	// DescribeBalancer returns the balancer's settings, and its running, planned and blocked moves.
 	DescribeBalancer(ctx context.Context, in *DescribeBalancerRequest, opts ...grpc.CallOption) (*DescribeBalancerResponse, error)
 	// AlterBalancer changes its settings, and unpins topics.
 	AlterBalancer(ctx context.Context, in *AlterBalancerRequest, opts ...grpc.CallOption) (*AlterBalancerResponse, error)
-	// RecoverPartition goes on with the best replica that is left of a partition without a majority. Records may be lost by it.
+	// RecoverPartition continues a partition without a majority with its best remaining replica. Records may be lost.
 	RecoverPartition(ctx context.Context, in *RecoverPartitionRequest, opts ...grpc.CallOption) (*RecoverPartitionResponse, error)
 }
 
@@ -325,15 +325,15 @@ func (c *operationsClient) RecoverPartition(ctx context.Context, in *RecoverPart
 // All implementations must embed UnimplementedOperationsServer
 // for forward compatibility.
 //
-// Operations drains and removes members, steers the balancer and recovers partitions. Any member may be asked.
+// Operations drains and removes nodes, controls the balancer and recovers partitions. Any node accepts these calls.
 type OperationsServer interface {
-	// ChangeMember drains a member, has it leave the cluster, or makes it active again. It returns when that is decided.
+	// ChangeMember drains a node, removes it from the cluster, or makes it active again. It returns when that is decided.
 	ChangeMember(context.Context, *ChangeMemberRequest) (*ChangeMemberResponse, error)
-	// DescribeBalancer tells the settings of the balancer, what moves, what would, and what cannot.
+	// DescribeBalancer returns the balancer's settings, and its running, planned and blocked moves.
 	DescribeBalancer(context.Context, *DescribeBalancerRequest) (*DescribeBalancerResponse, error)
 	// AlterBalancer changes its settings, and unpins topics.
 	AlterBalancer(context.Context, *AlterBalancerRequest) (*AlterBalancerResponse, error)
-	// RecoverPartition goes on with the best replica that is left of a partition without a majority. Records may be lost by it.
+	// RecoverPartition continues a partition without a majority with its best remaining replica. Records may be lost.
 	RecoverPartition(context.Context, *RecoverPartitionRequest) (*RecoverPartitionResponse, error)
 	mustEmbedUnimplementedOperationsServer()
 }

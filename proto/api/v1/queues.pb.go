@@ -27,9 +27,9 @@ type QueueStart int32
 const (
 	// At the oldest record.
 	QueueStart_QUEUE_START_FIRST QueueStart = 0
-	// Behind the newest record.
+	// After the newest record.
 	QueueStart_QUEUE_START_NEW QueueStart = 1
-	// At the newest record that passes the filters.
+	// At the newest record that matches the filters.
 	QueueStart_QUEUE_START_LAST QueueStart = 2
 	// With the newest record of each key, then all that follow.
 	QueueStart_QUEUE_START_LAST_PER_KEY QueueStart = 3
@@ -86,17 +86,17 @@ func (QueueStart) EnumDescriptor() ([]byte, []int) {
 	return file_proto_api_v1_queues_proto_rawDescGZIP(), []int{0}
 }
 
-// QueuePut says whether the queue of a PutQueue may be there.
+// QueuePut says whether PutQueue creates a queue, updates it, or either.
 type QueuePut int32
 
 const (
-	// Make it, or change it.
+	// Create it, or change it.
 	QueuePut_QUEUE_PUT_CREATE_OR_UPDATE QueuePut = 0
-	// Make it. One that is there with the same settings is no error.
+	// Create it. An existing queue with the same settings is not an error.
 	QueuePut_QUEUE_PUT_CREATE QueuePut = 1
 	// Change it.
 	QueuePut_QUEUE_PUT_UPDATE QueuePut = 2
-	// Make it where it is missing, else leave it as it is.
+	// Create it if it is missing, else leave it as it is.
 	QueuePut_QUEUE_PUT_ENSURE QueuePut = 3
 )
 
@@ -143,13 +143,13 @@ func (QueuePut) EnumDescriptor() ([]byte, []int) {
 	return file_proto_api_v1_queues_proto_rawDescGZIP(), []int{1}
 }
 
-// QueueAcks is what an acknowledgement means. Only a NATS client makes a queue with another than the first.
+// QueueAcks is JetStream's ack policy. Only a NATS client can create a queue with a policy other than the first.
 type QueueAcks int32
 
 const (
-	// It counts for its record.
+	// An ack covers its record.
 	QueueAcks_QUEUE_ACKS_EXPLICIT QueueAcks = 0
-	// It counts for all earlier records too.
+	// An ack covers all earlier records too.
 	QueueAcks_QUEUE_ACKS_ALL QueueAcks = 1
 	// None is needed: a record is done when it is taken.
 	QueueAcks_QUEUE_ACKS_NONE QueueAcks = 2
@@ -196,19 +196,19 @@ func (QueueAcks) EnumDescriptor() ([]byte, []int) {
 	return file_proto_api_v1_queues_proto_rawDescGZIP(), []int{2}
 }
 
-// QueueOutcome is what a worker says of a record.
+// QueueOutcome is a worker's result for a record.
 type QueueOutcome int32
 
 const (
-	// Refused, so that nothing is acknowledged by oversight.
+	// Rejected, so that nothing is acknowledged by accident.
 	QueueOutcome_QUEUE_OUTCOME_UNSPECIFIED QueueOutcome = 0
 	// It is done.
 	QueueOutcome_QUEUE_OUTCOME_ACK QueueOutcome = 1
 	// Deliver it again after delay_ms.
 	QueueOutcome_QUEUE_OUTCOME_LATER QueueOutcome = 2
-	// The work goes on: its ack wait begins again.
+	// Still in progress: its ack wait restarts.
 	QueueOutcome_QUEUE_OUTCOME_WORKING QueueOutcome = 3
-	// Give it up now: it goes to the dead-letter topic, where the queue has one.
+	// Give it up now: it goes to the dead-letter topic, if the queue has one.
 	QueueOutcome_QUEUE_OUTCOME_REJECT QueueOutcome = 4
 	// Deliver it again at once, and do not count this delivery.
 	QueueOutcome_QUEUE_OUTCOME_RELEASE QueueOutcome = 5
@@ -264,13 +264,13 @@ func (QueueOutcome) EnumDescriptor() ([]byte, []int) {
 // QueueConfig is the settings of a queue. Zero values are the defaults.
 type QueueConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Patterns of keys, which do not overlap, written as NATS subjects: "eu.*.paid", "us.>". None: all records.
+	// Key patterns, which must not overlap, written as NATS subjects: "eu.*.paid", "us.>". None: all records.
 	Filters []string `protobuf:"bytes,1,rep,name=filters,proto3" json:"filters,omitempty"`
-	// The start counts only when the queue is made.
+	// The start applies only when the queue is created.
 	Start       QueueStart `protobuf:"varint,2,opt,name=start,proto3,enum=millstream.api.v1.QueueStart" json:"start,omitempty"`
 	StartOffset int64      `protobuf:"varint,3,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
 	StartTimeMs int64      `protobuf:"varint,4,opt,name=start_time_ms,json=startTimeMs,proto3" json:"start_time_ms,omitempty"`
-	// After which a record that is out is delivered again; 0: 30 seconds.
+	// After which an unacknowledged record is redelivered; 0: 30 seconds.
 	AckWaitMs int64 `protobuf:"varint,5,opt,name=ack_wait_ms,json=ackWaitMs,proto3" json:"ack_wait_ms,omitempty"`
 	// Instead of ack_wait_ms, by the number of the delivery; the last one repeats.
 	BackoffMs []int64 `protobuf:"varint,6,rep,packed,name=backoff_ms,json=backoffMs,proto3" json:"backoff_ms,omitempty"`
@@ -278,7 +278,7 @@ type QueueConfig struct {
 	MaxDeliveries int64 `protobuf:"varint,7,opt,name=max_deliveries,json=maxDeliveries,proto3" json:"max_deliveries,omitempty"`
 	// The topic that gets a copy of what is given up; empty: none.
 	DeadLetterTopic string `protobuf:"bytes,8,opt,name=dead_letter_topic,json=deadLetterTopic,proto3" json:"dead_letter_topic,omitempty"`
-	// Records of one partition that may be out at one time; 0: 1000, -1: as many as the member allows.
+	// Unacknowledged records per partition at a time; 0: 1000, -1: as many as the node allows.
 	MaxOut        int64 `protobuf:"varint,9,opt,name=max_out,json=maxOut,proto3" json:"max_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -885,9 +885,9 @@ type QueueDescription struct {
 	Config        *QueueConfig `protobuf:"bytes,3,opt,name=config,proto3" json:"config,omitempty"`
 	CreatedMs     int64        `protobuf:"varint,4,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
 	PausedUntilMs int64        `protobuf:"varint,5,opt,name=paused_until_ms,json=pausedUntilMs,proto3" json:"paused_until_ms,omitempty"`
-	// Of all partitions that answered.
+	// Of all partitions that responded.
 	Counts *QueueCounts `protobuf:"bytes,6,opt,name=counts,proto3" json:"counts,omitempty"`
-	// Why it delivers nothing now, for people; empty where it does.
+	// Why it delivers nothing now, for people; empty if it does.
 	Hold string `protobuf:"bytes,7,opt,name=hold,proto3" json:"hold,omitempty"`
 	// All of the topic, in order.
 	Partitions    []*QueuePartition `protobuf:"bytes,8,rep,name=partitions,proto3" json:"partitions,omitempty"`
@@ -993,13 +993,13 @@ type QueueCounts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Records that were not delivered yet.
 	Waiting int64 `protobuf:"varint,1,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// Of those, held back by their header, as far as the queue has come.
+	// Of those, held back by their header, as far as the queue has scanned.
 	Delayed int64 `protobuf:"varint,2,opt,name=delayed,proto3" json:"delayed,omitempty"`
 	// Delivered and not done.
 	Out int64 `protobuf:"varint,3,opt,name=out,proto3" json:"out,omitempty"`
 	// Of those, delivered more than once.
 	Redelivered int64 `protobuf:"varint,4,opt,name=redelivered,proto3" json:"redelivered,omitempty"`
-	// Since the queue was made.
+	// Since the queue was created.
 	GivenUp int64 `protobuf:"varint,5,opt,name=given_up,json=givenUp,proto3" json:"given_up,omitempty"`
 	// Takes that wait for records.
 	Takers        int64 `protobuf:"varint,6,opt,name=takers,proto3" json:"takers,omitempty"`
@@ -1087,7 +1087,7 @@ type QueuePartition struct {
 	Counts *QueueCounts `protobuf:"bytes,3,opt,name=counts,proto3" json:"counts,omitempty"`
 	// All records before this offset are done.
 	Floor int64 `protobuf:"varint,4,opt,name=floor,proto3" json:"floor,omitempty"`
-	// The offset behind the newest record that was delivered.
+	// The offset after the newest record that was delivered.
 	Next int64  `protobuf:"varint,5,opt,name=next,proto3" json:"next,omitempty"`
 	Hold string `protobuf:"bytes,6,opt,name=hold,proto3" json:"hold,omitempty"`
 	// The first records that are not done, ascending.
@@ -1185,7 +1185,7 @@ type QueueRecord struct {
 	SinceMs int64 `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	// When it is delivered (again).
 	DueMs int64 `protobuf:"varint,4,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
-	// Who has it; empty while it waits for its next delivery, and where that is not known.
+	// The worker that has it; empty while it waits for its next delivery, and if that is not known.
 	Holder        string `protobuf:"bytes,5,opt,name=holder,proto3" json:"holder,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1469,7 +1469,7 @@ func (x *TakeRequest) GetMaxWaitMs() uint32 {
 
 type TakeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 16 bytes: the life of the topic that the records are of.
+	// 16 bytes: the incarnation of the topic that the records came from.
 	TopicId       []byte         `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	Partition     int32          `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	Records       []*TakenRecord `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
@@ -1594,7 +1594,7 @@ type SettleRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// As Take told it, so that nothing is settled in another topic that was made under the same name. May be left out.
+	// As Take returned it, so that nothing is settled in another topic that was created under the same name. May be left out.
 	TopicId       []byte             `protobuf:"bytes,3,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	Settlements   []*QueueSettlement `protobuf:"bytes,4,rep,name=settlements,proto3" json:"settlements,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1664,7 +1664,7 @@ type QueueSettlement struct {
 	Partition int32                  `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	Offset    int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	Outcome   QueueOutcome           `protobuf:"varint,3,opt,name=outcome,proto3,enum=millstream.api.v1.QueueOutcome" json:"outcome,omitempty"`
-	// As Take told it, or 0. LATER, WORKING and RELEASE of an earlier delivery than the newest change nothing.
+	// As Take returned it, or 0. LATER, WORKING and RELEASE of an earlier delivery than the newest change nothing.
 	Deliveries int64 `protobuf:"varint,4,opt,name=deliveries,proto3" json:"deliveries,omitempty"`
 	// For LATER.
 	DelayMs int64 `protobuf:"varint,5,opt,name=delay_ms,json=delayMs,proto3" json:"delay_ms,omitempty"`

@@ -33,28 +33,29 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Queue hands the records of a topic to any number of workers, one by one, and delivers each again until it is acknowledged.
+// Queue distributes the records of a topic to any number of workers, record by record, and redelivers each until it is
+// acknowledged.
 //
 // A queue of a topic is the queue of that name on each of its partitions; on a topic of one partition it is what NATS clients
 // know as a consumer. Partitions that are added later get it with the next Take, from their first record. A call that failed
-// may have been done on some partitions: every call may be repeated. Times are in milliseconds since 1970, and 0 is none.
+// may have taken effect on some partitions: every call may be repeated. Times are in milliseconds since 1970, and 0 is none.
 type QueueClient interface {
-	// PutQueue makes a queue or changes it. Errors: QUEUE_ALREADY_EXISTS, UNKNOWN_QUEUE, INVALID_CONFIG.
+	// PutQueue creates or updates a queue. Errors: QUEUE_ALREADY_EXISTS, UNKNOWN_QUEUE, INVALID_CONFIG.
 	PutQueue(ctx context.Context, in *PutQueueRequest, opts ...grpc.CallOption) (*PutQueueResponse, error)
 	// DeleteQueue deletes a queue. The records stay in the topic.
 	DeleteQueue(ctx context.Context, in *DeleteQueueRequest, opts ...grpc.CallOption) (*DeleteQueueResponse, error)
-	// PauseQueue has a queue deliver nothing until a time.
+	// PauseQueue stops deliveries until a time.
 	PauseQueue(ctx context.Context, in *PauseQueueRequest, opts ...grpc.CallOption) (*PauseQueueResponse, error)
-	// ResetQueue forgets what is out in partitions, and delivers from an offset on.
+	// ResetQueue discards the unacknowledged deliveries in partitions, and delivers again from an offset.
 	ResetQueue(ctx context.Context, in *ResetQueueRequest, opts ...grpc.CallOption) (*ResetQueueResponse, error)
-	// DescribeQueue tells what waits, what is out, and why nothing is delivered.
+	// DescribeQueue returns the waiting and unacknowledged records, and the reason if nothing is delivered.
 	DescribeQueue(ctx context.Context, in *DescribeQueueRequest, opts ...grpc.CallOption) (*QueueDescription, error)
 	// ListQueues names the queues of all topics, ascending by name and topic.
 	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
-	// Take answers as soon as a partition has records for the caller, with records of that partition, or with none after
-	// max_wait_ms. Give the call a deadline behind that: records of an answer that is lost come again only after the ack wait.
+	// Take responds as soon as a partition has records for the caller, with records of that partition, or with none after
+	// max_wait_ms. Give the call a deadline after that: the records of a lost response are redelivered only after the ack wait.
 	Take(ctx context.Context, in *TakeRequest, opts ...grpc.CallOption) (*TakeResponse, error)
-	// Settle says what became of records that were taken. It answers when that is durable, and at once where all are
+	// Settle reports the outcomes of records that were taken. It responds when that is durable, and at once if all are
 	// QUEUE_OUTCOME_WORKING. To settle a record that is done changes nothing.
 	Settle(ctx context.Context, in *SettleRequest, opts ...grpc.CallOption) (*SettleResponse, error)
 }
@@ -151,28 +152,29 @@ func (c *queueClient) Settle(ctx context.Context, in *SettleRequest, opts ...grp
 // All implementations must embed UnimplementedQueueServer
 // for forward compatibility.
 //
-// Queue hands the records of a topic to any number of workers, one by one, and delivers each again until it is acknowledged.
+// Queue distributes the records of a topic to any number of workers, record by record, and redelivers each until it is
+// acknowledged.
 //
 // A queue of a topic is the queue of that name on each of its partitions; on a topic of one partition it is what NATS clients
 // know as a consumer. Partitions that are added later get it with the next Take, from their first record. A call that failed
-// may have been done on some partitions: every call may be repeated. Times are in milliseconds since 1970, and 0 is none.
+// may have taken effect on some partitions: every call may be repeated. Times are in milliseconds since 1970, and 0 is none.
 type QueueServer interface {
-	// PutQueue makes a queue or changes it. Errors: QUEUE_ALREADY_EXISTS, UNKNOWN_QUEUE, INVALID_CONFIG.
+	// PutQueue creates or updates a queue. Errors: QUEUE_ALREADY_EXISTS, UNKNOWN_QUEUE, INVALID_CONFIG.
 	PutQueue(context.Context, *PutQueueRequest) (*PutQueueResponse, error)
 	// DeleteQueue deletes a queue. The records stay in the topic.
 	DeleteQueue(context.Context, *DeleteQueueRequest) (*DeleteQueueResponse, error)
-	// PauseQueue has a queue deliver nothing until a time.
+	// PauseQueue stops deliveries until a time.
 	PauseQueue(context.Context, *PauseQueueRequest) (*PauseQueueResponse, error)
-	// ResetQueue forgets what is out in partitions, and delivers from an offset on.
+	// ResetQueue discards the unacknowledged deliveries in partitions, and delivers again from an offset.
 	ResetQueue(context.Context, *ResetQueueRequest) (*ResetQueueResponse, error)
-	// DescribeQueue tells what waits, what is out, and why nothing is delivered.
+	// DescribeQueue returns the waiting and unacknowledged records, and the reason if nothing is delivered.
 	DescribeQueue(context.Context, *DescribeQueueRequest) (*QueueDescription, error)
 	// ListQueues names the queues of all topics, ascending by name and topic.
 	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)
-	// Take answers as soon as a partition has records for the caller, with records of that partition, or with none after
-	// max_wait_ms. Give the call a deadline behind that: records of an answer that is lost come again only after the ack wait.
+	// Take responds as soon as a partition has records for the caller, with records of that partition, or with none after
+	// max_wait_ms. Give the call a deadline after that: the records of a lost response are redelivered only after the ack wait.
 	Take(context.Context, *TakeRequest) (*TakeResponse, error)
-	// Settle says what became of records that were taken. It answers when that is durable, and at once where all are
+	// Settle reports the outcomes of records that were taken. It responds when that is durable, and at once if all are
 	// QUEUE_OUTCOME_WORKING. To settle a record that is done changes nothing.
 	Settle(context.Context, *SettleRequest) (*SettleResponse, error)
 	mustEmbedUnimplementedQueueServer()

@@ -26,10 +26,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Rows reads many rows of a store in one call.
+// Rows reads many rows of a state store in one call.
 type RowsClient interface {
-	// GetRows is Apps.GetRow for up to 1,000 keys. Each is answered once, in any order: a member that is slow holds up only
-	// the keys that it has. The rows are not of one moment.
+	// GetRows is Apps.GetRow for up to 1,000 keys. Each is answered once, in any order: a node that is slow holds up only the
+	// keys that it has. The rows are not a consistent snapshot.
 	GetRows(ctx context.Context, in *GetRowsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GetRowsResponse], error)
 }
 
@@ -64,10 +64,10 @@ type Rows_GetRowsClient = grpc.ServerStreamingClient[GetRowsResponse]
 // All implementations must embed UnimplementedRowsServer
 // for forward compatibility.
 //
-// Rows reads many rows of a store in one call.
+// Rows reads many rows of a state store in one call.
 type RowsServer interface {
-	// GetRows is Apps.GetRow for up to 1,000 keys. Each is answered once, in any order: a member that is slow holds up only
-	// the keys that it has. The rows are not of one moment.
+	// GetRows is Apps.GetRow for up to 1,000 keys. Each is answered once, in any order: a node that is slow holds up only the
+	// keys that it has. The rows are not a consistent snapshot.
 	GetRows(*GetRowsRequest, grpc.ServerStreamingServer[GetRowsResponse]) error
 	mustEmbedUnimplementedRowsServer()
 }

@@ -375,9 +375,9 @@ type TransactionDescription struct {
 	StartMs int64 `protobuf:"varint,4,opt,name=start_ms,json=startMs,proto3" json:"start_ms,omitempty"`
 	// Those that wait for its end.
 	Partitions []*TopicPartition `protobuf:"bytes,5,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// Of who began it; empty where that is not known.
+	// Of the producer that began it; empty if that is not known.
 	ClientId string `protobuf:"bytes,6,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	// The member that decides for the id.
+	// The node that coordinates the id.
 	Coordinator   uint64 `protobuf:"varint,7,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -590,7 +590,7 @@ func (x *ListOpenTransactionsRequest) GetPartitions() []*TopicPartition {
 type ListOpenTransactionsResponse struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Transactions []*OpenTransaction     `protobuf:"bytes,1,rep,name=transactions,proto3" json:"transactions,omitempty"`
-	// The partitions that did not tell.
+	// The partitions that returned an error.
 	Refused       []*PartitionError `protobuf:"bytes,2,rep,name=refused,proto3" json:"refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -646,7 +646,7 @@ type OpenTransaction struct {
 	Partition     *TopicPartition        `protobuf:"bytes,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	ProducerId    int64                  `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
 	ProducerEpoch int32                  `protobuf:"varint,3,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
-	// Of its first record: readers of committed records get no further.
+	// Of its first record, where read-committed consumers stop.
 	FirstOffset int64 `protobuf:"varint,4,opt,name=first_offset,json=firstOffset,proto3" json:"first_offset,omitempty"`
 	// When its producer wrote there last, in milliseconds since 1970.
 	LastWriteMs   int64 `protobuf:"varint,5,opt,name=last_write_ms,json=lastWriteMs,proto3" json:"last_write_ms,omitempty"`
@@ -722,7 +722,7 @@ func (x *OpenTransaction) GetLastWriteMs() int64 {
 type AbortInPartitionRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Partition *TopicPartition        `protobuf:"bytes,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// As ListOpenTransactions tells them.
+	// As ListOpenTransactions returns them.
 	ProducerId    int64 `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
 	ProducerEpoch int32 `protobuf:"varint,3,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields

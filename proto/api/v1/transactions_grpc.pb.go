@@ -34,31 +34,31 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Transactions makes records in several partitions, and offsets of groups, count together or not at all.
+// Transactions commits records in several partitions, and offsets of groups, atomically.
 //
-// A producer calls InitTransactions once. A transaction begins with the first Records.Produce that names its
-// transactional_id, or with CommitInTransaction, and lasts until EndTransaction. Each transaction has an epoch of its own,
-// and counts its sequences from 0. Any member takes every call.
+// A producer calls InitTransactions once. A transaction begins with the first Records.Produce that names its transactional_id,
+// or with CommitInTransaction, and lasts until EndTransaction. Each transaction has an epoch of its own, and counts its
+// sequences from 0. Any node accepts every call.
 type TransactionsClient interface {
-	// InitTransactions takes a transactional id. Whoever had it before is refused with PRODUCER_FENCED from then on. It is
-	// answered when what they left open has ended.
+	// InitTransactions claims a transactional id. Its previous owner gets PRODUCER_FENCED from then on. It responds when that
+	// owner's open transaction has ended.
 	InitTransactions(ctx context.Context, in *InitTransactionsRequest, opts ...grpc.CallOption) (*Transactor, error)
-	// CommitInTransaction is Groups.CommitOffsets for offsets that count when the transaction commits.
+	// CommitInTransaction is Groups.CommitOffsets for offsets that take effect when the transaction commits.
 	CommitInTransaction(ctx context.Context, in *CommitInTransactionRequest, opts ...grpc.CallOption) (*CommitOffsetsResponse, error)
-	// EndTransaction commits or aborts, and answers with who the producer is in its next transaction. Commit only when all
-	// records and offsets are acknowledged. It is answered when the decision is durable; readers see it a moment later.
-	// Where the answer is lost, ask the same again.
+	// EndTransaction commits or aborts, and returns the producer ID and epoch for the next transaction. Commit only when all
+	// records and offsets are acknowledged. It responds when the decision is durable; readers see it a moment later. If the
+	// response is lost, repeat the request.
 	EndTransaction(ctx context.Context, in *EndTransactionRequest, opts ...grpc.CallOption) (*Transactor, error)
-	// FetchStableOffsets is Groups.FetchOffsets, but refuses with UNSTABLE_OFFSET_COMMIT while a transaction is about to
-	// move one of the offsets: ask again.
+	// FetchStableOffsets is Groups.FetchOffsets, but fails with UNSTABLE_OFFSET_COMMIT while a transaction has a pending commit
+	// for one of the offsets: retry.
 	FetchStableOffsets(ctx context.Context, in *FetchOffsetsRequest, opts ...grpc.CallOption) (*FetchOffsetsResponse, error)
-	// ListTransactions tells of all transactional ids, ascending.
+	// ListTransactions describes all transactional ids, ascending.
 	ListTransactions(ctx context.Context, in *ListTransactionsRequest, opts ...grpc.CallOption) (*ListTransactionsResponse, error)
-	// DescribeTransaction tells of one transactional id.
+	// DescribeTransaction describes one transactional id.
 	DescribeTransaction(ctx context.Context, in *DescribeTransactionRequest, opts ...grpc.CallOption) (*TransactionDescription, error)
 	// AbortTransaction aborts the open transaction of an id and fences its producer, as its timeout would.
 	AbortTransaction(ctx context.Context, in *AbortTransactionRequest, opts ...grpc.CallOption) (*AbortTransactionResponse, error)
-	// ListOpenTransactions asks partitions, not coordinators, which transactions hold their readers up.
+	// ListOpenTransactions asks partitions, not coordinators, which transactions block their read-committed consumers.
 	ListOpenTransactions(ctx context.Context, in *ListOpenTransactionsRequest, opts ...grpc.CallOption) (*ListOpenTransactionsResponse, error)
 	// AbortInPartition aborts a transaction in one partition alone. It is for one that no coordinator knows of: any other
 	// may still commit in its other partitions.
@@ -167,31 +167,31 @@ func (c *transactionsClient) AbortInPartition(ctx context.Context, in *AbortInPa
 // All implementations must embed UnimplementedTransactionsServer
 // for forward compatibility.
 //
-// Transactions makes records in several partitions, and offsets of groups, count together or not at all.
+// Transactions commits records in several partitions, and offsets of groups, atomically.
 //
-// A producer calls InitTransactions once. A transaction begins with the first Records.Produce that names its
-// transactional_id, or with CommitInTransaction, and lasts until EndTransaction. Each transaction has an epoch of its own,
-// and counts its sequences from 0. Any member takes every call.
+// A producer calls InitTransactions once. A transaction begins with the first Records.Produce that names its transactional_id,
+// or with CommitInTransaction, and lasts until EndTransaction. Each transaction has an epoch of its own, and counts its
+// sequences from 0. Any node accepts every call.
 type TransactionsServer interface {
-	// InitTransactions takes a transactional id. Whoever had it before is refused with PRODUCER_FENCED from then on. It is
-	// answered when what they left open has ended.
+	// InitTransactions claims a transactional id. Its previous owner gets PRODUCER_FENCED from then on. It responds when that
+	// owner's open transaction has ended.
 	InitTransactions(context.Context, *InitTransactionsRequest) (*Transactor, error)
-	// CommitInTransaction is Groups.CommitOffsets for offsets that count when the transaction commits.
+	// CommitInTransaction is Groups.CommitOffsets for offsets that take effect when the transaction commits.
 	CommitInTransaction(context.Context, *CommitInTransactionRequest) (*CommitOffsetsResponse, error)
-	// EndTransaction commits or aborts, and answers with who the producer is in its next transaction. Commit only when all
-	// records and offsets are acknowledged. It is answered when the decision is durable; readers see it a moment later.
-	// Where the answer is lost, ask the same again.
+	// EndTransaction commits or aborts, and returns the producer ID and epoch for the next transaction. Commit only when all
+	// records and offsets are acknowledged. It responds when the decision is durable; readers see it a moment later. If the
+	// response is lost, repeat the request.
 	EndTransaction(context.Context, *EndTransactionRequest) (*Transactor, error)
-	// FetchStableOffsets is Groups.FetchOffsets, but refuses with UNSTABLE_OFFSET_COMMIT while a transaction is about to
-	// move one of the offsets: ask again.
+	// FetchStableOffsets is Groups.FetchOffsets, but fails with UNSTABLE_OFFSET_COMMIT while a transaction has a pending commit
+	// for one of the offsets: retry.
 	FetchStableOffsets(context.Context, *FetchOffsetsRequest) (*FetchOffsetsResponse, error)
-	// ListTransactions tells of all transactional ids, ascending.
+	// ListTransactions describes all transactional ids, ascending.
 	ListTransactions(context.Context, *ListTransactionsRequest) (*ListTransactionsResponse, error)
-	// DescribeTransaction tells of one transactional id.
+	// DescribeTransaction describes one transactional id.
 	DescribeTransaction(context.Context, *DescribeTransactionRequest) (*TransactionDescription, error)
 	// AbortTransaction aborts the open transaction of an id and fences its producer, as its timeout would.
 	AbortTransaction(context.Context, *AbortTransactionRequest) (*AbortTransactionResponse, error)
-	// ListOpenTransactions asks partitions, not coordinators, which transactions hold their readers up.
+	// ListOpenTransactions asks partitions, not coordinators, which transactions block their read-committed consumers.
 	ListOpenTransactions(context.Context, *ListOpenTransactionsRequest) (*ListOpenTransactionsResponse, error)
 	// AbortInPartition aborts a transaction in one partition alone. It is for one that no coordinator knows of: any other
 	// may still commit in its other partitions.

@@ -7,13 +7,14 @@ import (
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 )
 
-// Names in the metadata of a call.
+// Keys in the gRPC metadata of a call.
 const (
 	Authorization = "authorization" // "Basic …" or "Bearer …"
-	LoginOver     = "login-over"    // a trailer: the login was good when the call began
+	LoginOver     = "login-over"    // a trailer: the credentials were valid when the call began
 )
 
-// Word narrows the number of an enum. One that does not fit stays an unknown one: cut to a byte it could mean "all".
+// Word narrows the number of an enum to a byte. A number that does not fit becomes an unknown value, because truncated it could
+// mean "all".
 func Word[W ~uint8, N ~int32](n N) W {
 	if n < 0 || n > math.MaxUint8 {
 		return math.MaxUint8
@@ -21,7 +22,7 @@ func Word[W ~uint8, N ~int32](n N) W {
 	return W(n)
 }
 
-// RuleOf is a rule on the wire.
+// RuleOf converts an ACL to its message.
 func RuleOf(r access.Rule) *apiv1.Rule {
 	return &apiv1.Rule{
 		Principal: r.Principal, Host: r.Host, Permission: apiv1.RulePermission(r.Permission), Operation: apiv1.AccessOperation(r.Operation),
@@ -29,7 +30,7 @@ func RuleOf(r access.Rule) *apiv1.Rule {
 	}
 }
 
-// Rule is the rule that a message stands for.
+// Rule converts a message to an ACL.
 func Rule(r *apiv1.Rule) access.Rule {
 	return access.Rule{
 		Principal: r.GetPrincipal(), Host: r.GetHost(), Permission: Word[access.Permission](r.GetPermission()),
@@ -38,7 +39,7 @@ func Rule(r *apiv1.Rule) access.Rule {
 	}
 }
 
-// FilterOf is a filter on the wire.
+// FilterOf converts a filter to its message.
 func FilterOf(f access.Filter) *apiv1.RuleFilter {
 	return &apiv1.RuleFilter{
 		Principal: f.Principal, Host: f.Host, Permission: apiv1.RulePermission(f.Permission), Operation: apiv1.AccessOperation(f.Operation),
@@ -46,7 +47,7 @@ func FilterOf(f access.Filter) *apiv1.RuleFilter {
 	}
 }
 
-// Filter is the filter that a message stands for.
+// Filter converts a message to a filter.
 func Filter(f *apiv1.RuleFilter) access.Filter {
 	return access.Filter{
 		Principal: f.GetPrincipal(), Host: f.GetHost(), Permission: Word[access.Permission](f.GetPermission()),
@@ -55,12 +56,12 @@ func Filter(f *apiv1.RuleFilter) access.Filter {
 	}
 }
 
-// EntityOf is whom a quota is for, on the wire.
+// EntityOf converts a quota entity to its message.
 func EntityOf(e access.Entity) *apiv1.QuotaEntity {
 	return &apiv1.QuotaEntity{User: e.User.Name, DefaultUser: e.User.Default, ClientId: e.ClientID.Name, DefaultClientId: e.ClientID.Default}
 }
 
-// Entity is the entity that a message stands for.
+// Entity converts a message to a quota entity.
 func Entity(e *apiv1.QuotaEntity) access.Entity {
 	return access.Entity{
 		User:     access.Party{Name: e.GetUser(), Default: e.GetDefaultUser()},
@@ -68,7 +69,7 @@ func Entity(e *apiv1.QuotaEntity) access.Entity {
 	}
 }
 
-// UserChangeOf is a change of credentials on the wire. It shares their bytes.
+// UserChangeOf converts a change of credentials to its message, which shares their bytes.
 func UserChangeOf(c access.UserChange) *apiv1.UserChange {
 	out := &apiv1.UserChange{Name: c.Name}
 	for _, s := range c.Set {
@@ -83,7 +84,7 @@ func UserChangeOf(c access.UserChange) *apiv1.UserChange {
 	return out
 }
 
-// UserChange is the change that a message stands for. It shares its bytes.
+// UserChange converts a message to a change of credentials, which shares its bytes.
 func UserChange(c *apiv1.UserChange) access.UserChange {
 	out := access.UserChange{Name: c.GetName()}
 	for _, s := range c.GetSet() {

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Ms is a time in milliseconds since 1970, 0 for the zero time. The beginning of 1970 itself is told as the moment before it.
+// Ms returns a time in milliseconds since 1970, or 0 for the zero time. The epoch itself is therefore encoded as the millisecond
+// before it.
 func Ms(t time.Time) int64 {
 	switch {
 	case t.IsZero():
@@ -16,7 +17,7 @@ func Ms(t time.Time) int64 {
 	return t.UnixMilli()
 }
 
-// Time is the way back from Ms.
+// Time is the inverse of Ms.
 func Time(ms int64) time.Time {
 	if ms == 0 {
 		return time.Time{}
@@ -24,7 +25,7 @@ func Time(ms int64) time.Time {
 	return time.UnixMilli(ms)
 }
 
-// Duration is so many milliseconds, or as many as a duration holds.
+// Duration converts milliseconds to a duration, saturating on overflow.
 func Duration(ms int64) time.Duration {
 	const most = math.MaxInt64 / int64(time.Millisecond)
 	return time.Duration(min(max(ms, -most), most)) * time.Millisecond

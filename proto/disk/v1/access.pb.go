@@ -21,8 +21,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// StoredAccess is users, rules and quotas: all that there are in a snapshot, and those that change in a command. A command is
-// applied in the order of the fields. To add what is there, or to remove what is not, does nothing.
+// StoredAccess is users, ACLs and quotas: all that there are in a snapshot, and those that change in a command. A command is
+// applied in the order of the fields. Adding what exists, or removing what does not, does nothing.
 type StoredAccess struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In snapshots ascending by name.
@@ -95,14 +95,14 @@ func (x *StoredAccess) GetQuotas() []*StoredQuota {
 	return nil
 }
 
-// StoredUser is the credentials of a user. The first makes the user, who is gone with the last.
+// StoredUser is the credentials of a user. Adding the first creates the user, and removing the last deletes the user.
 type StoredUser struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Name        string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Credentials []*StoredCredential    `protobuf:"bytes,2,rep,name=credentials,proto3" json:"credentials,omitempty"`
 	// In commands only: the mechanisms whose credentials go.
 	Removed []uint32 `protobuf:"varint,3,rep,packed,name=removed,proto3" json:"removed,omitempty"`
-	// In snapshots only: raft index of the command that made the user.
+	// In snapshots only: raft index of the command that created the user.
 	Life          uint64 `protobuf:"varint,4,opt,name=life,proto3" json:"life,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -244,7 +244,7 @@ func (x *StoredCredential) GetServerKey() []byte {
 	return nil
 }
 
-// StoredRule is one rule. The numbers are Kafka's; the kind 100 is a subject.
+// StoredRule is one ACL. The numbers are Kafka's; the kind 100 is a subject.
 type StoredRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "User:" and a name, or "User:*".

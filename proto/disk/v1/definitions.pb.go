@@ -21,12 +21,13 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ChangeDefinitions writes and drops definitions: all of them, or none. It is refused unless each has the version that is expected.
+// ChangeDefinitions writes and drops definitions: all of them, or none. It is rejected unless each has the version that is
+// expected.
 type ChangeDefinitions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Random number of the request, never 0. A command does nothing if its request is among the last that were taken.
 	Request uint64 `protobuf:"fixed64,1,opt,name=request,proto3" json:"request,omitempty"`
-	// No definition stands in it twice. Those that are written get their versions in this order.
+	// No definition appears in it twice. Those that are written get their versions in this order.
 	Changes       []*DefinitionChange `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -211,12 +212,12 @@ type StoredDefinition struct {
 	// In snapshots only.
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	Body    []byte `protobuf:"bytes,4,opt,name=body,proto3" json:"body,omitempty"`
-	// Who had logged in, and from which IP address; empty for nobody.
+	// The authenticated user, and the client's IP address; empty without authentication.
 	Owner     string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
 	OwnerHost string `protobuf:"bytes,6,opt,name=owner_host,json=ownerHost,proto3" json:"owner_host,omitempty"`
-	// As in StoredUser; 0 for who is no user of the metadata.
+	// As in StoredUser; 0 for an owner who is not a user stored in the metadata.
 	OwnerLife uint64 `protobuf:"varint,7,opt,name=owner_life,json=ownerLife,proto3" json:"owner_life,omitempty"`
-	// The owner needed no rule then.
+	// The owner needed no ACL then.
 	OwnerSuper    bool `protobuf:"varint,8,opt,name=owner_super,json=ownerSuper,proto3" json:"owner_super,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -1,5 +1,5 @@
-// Package letterv1 is what actors of two members say to each other. It stands apart from proto/peer so that a program with actors
-// need not link gRPC.
+// Package letterv1 defines the remote messages between actors of two nodes. It is separate from proto/peer so that a program with
+// actors need not link gRPC.
 //
 // Invariant: a field number is never used for a second meaning.
 //

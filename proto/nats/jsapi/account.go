@@ -1,6 +1,6 @@
 package jsapi
 
-// AccountInfo answers INFO. Sizes are in bytes.
+// AccountInfo is the response to INFO. Sizes are in bytes.
 type AccountInfo struct {
 	Streams        int            `json:"streams"`
 	Consumers      int            `json:"consumers"`
@@ -14,7 +14,7 @@ type AccountInfo struct {
 	Tiers          map[string]any `json:"tiers"`
 }
 
-// AccountLimits are -1 for none.
+// AccountLimits holds an account's limits; -1 means no limit.
 type AccountLimits struct {
 	MaxStreams           int   `json:"max_streams"`
 	MaxConsumers         int   `json:"max_consumers"`

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// A choice is a number here and a word in JSON. The first of each kind is the default.
+// Each enum is a number in Go and a string in JSON. The first value of each is the default.
 type (
-	// RetentionPolicy says when a stream lets a message go.
+	// RetentionPolicy says when a stream removes a message.
 	RetentionPolicy uint8
-	// DiscardPolicy says which message a full stream gives up.
+	// DiscardPolicy says which message a full stream discards.
 	DiscardPolicy uint8
 	// StorageType says where a stream is kept.
 	StorageType uint8
-	// StoreCompression says how a stream is packed.
+	// StoreCompression says how a stream is compressed.
 	StoreCompression uint8
 	// PersistModeType says whether a publish waits for the disk.
 	PersistModeType uint8
@@ -103,7 +103,7 @@ var (
 	priorityWords    = words{"", "pinned_client", "overflow", "prioritized"}
 )
 
-// words are those of one kind of choice, by its numbers.
+// words are the JSON names of one enum, indexed by value.
 type words []string
 
 func (w words) write(choice uint8) ([]byte, error) {

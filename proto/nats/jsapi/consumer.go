@@ -2,7 +2,7 @@ package jsapi
 
 import "time"
 
-// ConsumerConfig is the settings of a consumer. With a DeliverSubject it pushes.
+// ConsumerConfig is the settings of a consumer. With a DeliverSubject it is a push consumer.
 type ConsumerConfig struct {
 	Name        string            `json:"name,omitempty"`
 	Durable     string            `json:"durable_name,omitempty"`
@@ -29,7 +29,7 @@ type ConsumerConfig struct {
 	MemoryStorage     bool          `json:"mem_storage,omitempty"`
 	InactiveThreshold time.Duration `json:"inactive_threshold,omitempty"`
 
-	// Of pulls.
+	// For pull consumers.
 	MaxWaiting         int            `json:"max_waiting,omitempty"`
 	MaxRequestBatch    int            `json:"max_batch,omitempty"`
 	MaxRequestMaxBytes int            `json:"max_bytes,omitempty"`
@@ -38,7 +38,7 @@ type ConsumerConfig struct {
 	PriorityGroups     []string       `json:"priority_groups,omitempty"`
 	PinnedTTL          time.Duration  `json:"priority_timeout,omitempty"`
 
-	// Of pushing.
+	// For push consumers.
 	DeliverSubject string        `json:"deliver_subject,omitempty"`
 	DeliverGroup   string        `json:"deliver_group,omitempty"`
 	IdleHeartbeat  time.Duration `json:"idle_heartbeat,omitempty"`
@@ -46,14 +46,14 @@ type ConsumerConfig struct {
 	RateLimit      uint64        `json:"rate_limit_bps,omitempty"`
 }
 
-// ConsumerInfo answers CONSUMER.CREATE and INFO.
+// ConsumerInfo is the response to CONSUMER.CREATE and INFO.
 type ConsumerInfo struct {
 	Stream    string         `json:"stream_name"`
 	Name      string         `json:"name"`
 	Config    ConsumerConfig `json:"config"`
 	Cluster   *ClusterInfo   `json:"cluster,omitempty"`
 	Created   time.Time      `json:"created"`
-	TimeStamp time.Time      `json:"ts"` // of the answer
+	TimeStamp time.Time      `json:"ts"` // of the response
 
 	Delivered      SequenceInfo `json:"delivered"`
 	AckFloor       SequenceInfo `json:"ack_floor"`

@@ -1,7 +1,8 @@
 // Package jsapi is the JSON of JetStream's API: the settings and states of streams, consumers and the account.
 //
-// Settings have every field that nats.go sends, since one that is not known is refused. States have those that a member can tell.
-// A test holds both against that client's types.
+// Settings have every field that nats.go sends, since an unknown field is rejected. States have the fields that a node can
+// report. A test compares both with that client's types.
 //
-// It must not check settings, nor import a client: nats.go would lengthen the build of every program that embeds a member.
+// The package must not validate settings, or import a client: nats.go would lengthen the build of every program that embeds a
+// node.
 package jsapi

@@ -83,7 +83,7 @@ func TestSettingsOfNATSGo(t *testing.T) {
 	}
 }
 
-// Goal: nats.go reads all that a member tells, and finds every field that it would always write. Method: ours go through its types.
+// Goal: nats.go reads all that a node tells, and finds every field that it would always write. Method: ours go through its types.
 func TestStatesForNATSGo(t *testing.T) {
 	type pair struct{ from, to any }
 	for n := range 2 {
@@ -93,7 +93,7 @@ func TestStatesForNATSGo(t *testing.T) {
 		} {
 			if n > 0 {
 				fill(reflect.ValueOf(p.from).Elem(), n)
-				stream.Config, account.Tiers = StreamConfig{}, nil // what a member has not is filled with nonsense
+				stream.Config, account.Tiers = StreamConfig{}, nil // what a node has not is filled with nonsense
 			}
 			if before, after := through(t, p.from, p.to); !reflect.DeepEqual(before, after) {
 				t.Errorf("%T:\n%v\n%v", p.from, before, after)
@@ -102,7 +102,7 @@ func TestStatesForNATSGo(t *testing.T) {
 	}
 }
 
-// Goal: a word that is no choice is refused with those that are. Method: examples.
+// Goal: a word that is no choice is rejected with those that are. Method: examples.
 func TestChoices(t *testing.T) {
 	var c ConsumerConfig
 	if err := json.Unmarshal([]byte(`{"ack_policy":"some"}`), &c); err == nil || !strings.Contains(err.Error(), "explicit, all, none") {

@@ -2,7 +2,7 @@ package jsapi
 
 import "time"
 
-// StreamConfig is the settings of a stream. A limit of -1 is none.
+// StreamConfig is the settings of a stream. A limit of -1 means no limit.
 type StreamConfig struct {
 	Name        string            `json:"name"`
 	Description string            `json:"description,omitempty"`
@@ -36,7 +36,7 @@ type StreamConfig struct {
 	AllowMsgTTL            bool          `json:"allow_msg_ttl,omitempty"`
 	SubjectDeleteMarkerTTL time.Duration `json:"subject_delete_marker_ttl,omitempty"`
 
-	// What a member has not. It reads them to say so.
+	// Unsupported features. They are parsed only to be rejected.
 	Mirror             map[string]any `json:"mirror,omitempty"`
 	Sources            []any          `json:"sources,omitempty"`
 	SubjectTransform   map[string]any `json:"subject_transform,omitempty"`
@@ -56,19 +56,19 @@ type StreamConsumerLimits struct {
 	MaxAckPending     int           `json:"max_ack_pending,omitempty"`
 }
 
-// Placement asks for the servers that keep a stream.
+// Placement selects the servers that store a stream.
 type Placement struct {
 	Cluster string   `json:"cluster"`
 	Tags    []string `json:"tags,omitempty"`
 }
 
-// StreamInfo answers STREAM.CREATE, UPDATE and INFO.
+// StreamInfo is the response to STREAM.CREATE, UPDATE and INFO.
 type StreamInfo struct {
 	Config    StreamConfig `json:"config"`
 	State     StreamState  `json:"state"`
 	Cluster   *ClusterInfo `json:"cluster,omitempty"`
 	Created   time.Time    `json:"created"`
-	TimeStamp time.Time    `json:"ts"` // of the answer
+	TimeStamp time.Time    `json:"ts"` // of the response
 }
 
 // StreamState is what a stream holds. Sequences begin at 1.
@@ -83,23 +83,23 @@ type StreamState struct {
 	NumDeleted  int       `json:"num_deleted"` // between first and last
 	NumSubjects uint64    `json:"num_subjects"`
 
-	// Null unless they were asked for.
+	// Null unless they were requested.
 	Deleted  []uint64          `json:"deleted"`
 	Subjects map[string]uint64 `json:"subjects"`
 }
 
-// ClusterInfo tells where a stream or a consumer lives.
+// ClusterInfo describes the leader and the replicas of a stream or a consumer.
 type ClusterInfo struct {
 	Name     string      `json:"name,omitempty"`
 	Leader   string      `json:"leader,omitempty"`
 	Replicas []*PeerInfo `json:"replicas,omitempty"` // without the leader
 }
 
-// PeerInfo is a server that follows.
+// PeerInfo describes a follower.
 type PeerInfo struct {
 	Name    string        `json:"name"`
 	Peer    string        `json:"peer"`
 	Current bool          `json:"current"`
 	Offline bool          `json:"offline,omitempty"`
-	Active  time.Duration `json:"active"` // since it was heard of
+	Active  time.Duration `json:"active"` // since it was last heard from
 }

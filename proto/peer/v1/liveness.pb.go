@@ -123,7 +123,7 @@ func (x *Heartbeat) GetAck() uint64 {
 	return 0
 }
 
-// Ended names a replica that has stopped leading a term, or whose life is over.
+// Ended names a replica that has stopped leading a term, or whose incarnation has ended.
 type Ended struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Topic         []byte                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
