@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// entry is a file of an archive, or a folder where its name ends in a slash.
+// entry is a file of an archive, or a folder if its name ends in a slash.
 type entry struct {
 	name    string
 	mode    int64
@@ -20,12 +20,12 @@ type entry struct {
 
 const noticesFile = "THIRD_PARTY_LICENSES"
 
-// licenses are the two files of them in a folder, which ends in a slash.
+// licenses returns the two licence files for a folder, whose name ends in a slash.
 func (p program) licenses(folder string) []entry {
 	return []entry{{name: folder + "LICENSE", mode: 0o644, content: p.license}, {name: folder + noticesFile, mode: 0o644, content: p.notices}}
 }
 
-// archived is what an archive has, in a folder of its own name.
+// archived returns the entries of an archive, inside a folder named like the archive.
 func (r *release) archived(p program, binary string) []entry {
 	folder := r.prefix() + p.os + "_" + p.arch + "/"
 	return append([]entry{{name: folder, mode: 0o755}, {name: folder + binary, mode: 0o755, content: p.binary}}, p.licenses(folder)...)

@@ -38,7 +38,7 @@ func (r *release) debian(w io.Writer, p program) error {
 	return deb.Default.Package(nfpm.WithDefaults(&nfpm.Info{
 		Name: "millstream", Arch: p.arch, Version: r.version, Section: "net", Priority: "optional", Maintainer: r.maintainer,
 		Homepage: home, MTime: r.at, DisableGlobbing: true,
-		Description: summary + "\nOne program serves Kafka's protocol, NATS, gRPC and HTTP, alone or as a member\nof a cluster.",
+		Description: summary + "\nOne program serves Kafka's protocol, NATS, gRPC and HTTP, alone or as a node\nof a cluster.",
 		Overridables: nfpm.Overridables{
 			Depends: []string{"passwd", "init-system-helpers"}, Recommends: []string{"ca-certificates", "tzdata"}, Contents: contents,
 			Scripts: nfpm.Scripts{PostInstall: own("postinst"), PreRemove: own("prerm"), PostRemove: own("postrm")},

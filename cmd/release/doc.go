@@ -1,9 +1,9 @@
-// Command release makes what users install: an archive for each platform, for Linux a Debian package and a container image, and the
-// checksums of all. It needs Go, and neither dpkg nor a container engine. It is a module of its own, so that its libraries are none of
-// the product's.
+// Command release builds the release artifacts: an archive for each platform, a Debian package and a container image for Linux,
+// and the checksums of all. It needs only Go, not dpkg or a container engine. It is a separate module, so that its dependencies
+// are not the product's.
 //
-// Invariants: the same commit and the same Go give the same bytes; each file has the version that its program tells. Nothing of the
-// machine that makes them goes in, not its certificate authorities either.
+// Invariants: builds are reproducible for the same commit and Go version, and each file is named for the version that its binary
+// reports. Nothing from the build machine is included, not even its CA certificates.
 //
 // It must not publish anything.
 package main

@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	// user is the one that `millstream gen k8s` and `gen compose` name.
+	// user is the UID that `millstream gen k8s` and `gen compose` run as.
 	user = 65532
 	data = "/var/lib/millstream"
 )
 
-// containerImage writes an image as `docker save` does. Without arguments its member asks for TLS and a login.
+// containerImage writes an image in the format of `docker save`. Run without arguments, its node requires TLS and authentication.
 func (r *release) containerImage(w io.Writer, p program) error {
 	base, err := r.base()
 	if err != nil {
@@ -80,21 +80,22 @@ func folders(names ...string) (all []entry) {
 	return all
 }
 
-// base is what the program needs of a system: its account, places to write, authorities for connectors and issuers of tokens, and
-// time zones for windows and SQL.
+// base returns the system files that the program needs: its account, writable directories, root CAs for connectors and token
+// issuers, and time zones for windows and SQL.
 func (r *release) base() ([]entry, error) {
 	all := append(folders("etc/", "etc/ssl/", "etc/ssl/certs/", "usr/", "usr/share/", "var/", "var/lib/"),
 		entry{name: "tmp/", mode: 0o1777},
 		entry{name: data[1:] + "/", mode: 0o700, owner: user},
 		entry{name: "etc/passwd", mode: 0o644, content: fmt.Appendf(nil, "root:x:0:0::/:\nmillstream:x:%d:%d::%s:\n", user, user, data)},
 		entry{name: "etc/group", mode: 0o644, content: fmt.Appendf(nil, "root:x:0:\nmillstream:x:%d:\n", user)},
-		entry{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, content: authorities()})
+		entry{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, content: rootCAs()})
 	zones, err := r.zones()
 	return append(all, zones...), err
 }
 
-// authorities are Mozilla's, as the Go team publishes them. Those that are trusted only in part are left out: a file cannot say that.
-func authorities() (all []byte) {
+// rootCAs returns Mozilla's root CAs, as the Go team publishes them. CAs with constrained trust are left out, because a PEM
+// file cannot express the constraints.
+func rootCAs() (all []byte) {
 	for root := range bundle.Roots() {
 		if root.Constraint == nil {
 			all = append(all, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
@@ -103,7 +104,7 @@ func authorities() (all []byte) {
 	return all
 }
 
-// zones are those that come with Go.
+// zones returns the time zone files that ship with Go.
 func (r *release) zones() (all []entry, err error) {
 	goRoot, err := r.output("go", "env", "GOROOT")
 	if err != nil {

@@ -22,24 +22,24 @@ const (
 	summary      = "event streaming engine: a log, the jobs that process it, and the tools for both"
 )
 
-// release is one run. Paths are whole.
+// release is the settings of one run. Paths are absolute.
 type release struct {
-	root, out, work string // the checkout, where the files go, and a folder that is removed
+	root, out, work string // the checkout, the output folder, and a temporary folder
 	version         string
 	platforms       []string // OS/ARCH
-	binary          string   // that is packed; empty builds one for each platform
+	binary          string   // the binary to pack; empty builds one for each platform
 	trim            bool
 	image           string // its name without a tag
 	maintainer      string
-	at              time.Time // of the commit, for every file
+	at              time.Time // the commit's time, used for every file
 }
 
 func main() {
 	var r release
-	flag.StringVar(&r.version, "version", "", "such as 1.2.3 or 1.2.3-rc.1; else the tag of this commit, or the version of the tree")
-	flag.StringVar(&r.out, "out", "dist", "`folder` for the files; a relative path begins at the top of the checkout")
+	flag.StringVar(&r.version, "version", "", "such as 1.2.3 or 1.2.3-rc.1; default: the tag of this commit, or the version of the tree")
+	flag.StringVar(&r.out, "out", "dist", "`folder` for the files; a relative path starts at the top of the checkout")
 	platforms := flag.String("platforms", "", "some of "+allPlatforms+"; else all")
-	flag.StringVar(&r.binary, "binary", "", "pack this `file` and build nothing; a relative path begins at the top of the checkout")
+	flag.StringVar(&r.binary, "binary", "", "pack this `file` and build nothing; a relative path starts at the top of the checkout")
 	flag.Bool("full", false, "deprecated, and without effect: every build has all connectors")
 	flag.BoolVar(&r.trim, "trimpath", true, "leave this machine's paths out; false uses what an ordinary build has compiled")
 	flag.StringVar(&r.image, "image", "millstream", "`name` of the image; its tag is the version")
@@ -52,7 +52,7 @@ func main() {
 }
 
 func (r *release) run(platforms string) (err error) {
-	if err := r.settle(platforms); err != nil {
+	if err := r.resolveFlags(platforms); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(r.out, 0o755); err != nil {
@@ -70,13 +70,13 @@ func (r *release) run(platforms string) (err error) {
 	return r.write("checksums.txt", r.checksums)
 }
 
-// versions are those that Debian, images and file names all take.
+// versions matches the versions that are valid for Debian, image tags and file names alike.
 var versions = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z]+(\.[0-9A-Za-z]+)*)?$`)
 
-// settle fills in what the options leave open, and refuses what is wrong before anything is built.
-func (r *release) settle(platforms string) (err error) {
+// resolveFlags fills in defaults, and rejects invalid flags before anything is built.
+func (r *release) resolveFlags(platforms string) (err error) {
 	if flag.NArg() > 0 {
-		return fmt.Errorf("%q is no option; see -help", flag.Arg(0))
+		return fmt.Errorf("%q is not an option; see -help", flag.Arg(0))
 	}
 	if r.root, err = filepath.Abs(filepath.Join("..", "..")); err != nil {
 		return err
@@ -87,22 +87,22 @@ func (r *release) settle(platforms string) (err error) {
 	r.out, r.version = r.path(r.out), strings.TrimPrefix(r.version, "v")
 	if r.binary != "" {
 		r.binary = r.path(r.binary)
-		err = r.askBinary(platforms)
+		err = r.inspectBinary(platforms)
 	} else {
-		err = r.askTree(platforms)
+		err = r.inspectTree(platforms)
 	}
 	switch {
 	case err != nil:
 		return err
 	case !versions.MatchString(r.version):
-		return fmt.Errorf("%q is no version such as 1.2.3 or 1.2.3-rc.1: give -version", r.version)
+		return fmt.Errorf("%q is not a version such as 1.2.3 or 1.2.3-rc.1: give -version", r.version)
 	case strings.ContainsAny(r.maintainer, "\r\n"):
 		return errors.New("-maintainer is not one line")
 	}
 	if _, err := name.NewTag(r.image + ":" + r.version); err != nil {
-		return fmt.Errorf("-image %q is no name of an image without a tag: %w", r.image, err)
+		return fmt.Errorf("-image %q is not an image name without a tag: %w", r.image, err)
 	}
-	r.at = time.Now() // outside of git nothing else is known
+	r.at = time.Now() // outside a git checkout there is no commit time
 	if out, err := r.output("git", "log", "-1", "--format=%ct"); err == nil {
 		if seconds, err := strconv.ParseInt(out, 10, 64); err == nil {
 			r.at = time.Unix(seconds, 0)
@@ -112,7 +112,7 @@ func (r *release) settle(platforms string) (err error) {
 	return nil
 }
 
-// path makes a path whole, from the top of the checkout.
+// path makes a path absolute, relative to the top of the checkout.
 func (r *release) path(p string) string {
 	if filepath.IsAbs(p) {
 		return p
@@ -120,7 +120,7 @@ func (r *release) path(p string) string {
 	return filepath.Join(r.root, p)
 }
 
-// pack makes the files of one platform.
+// pack writes the files of one platform.
 func (r *release) pack(platform string) error {
 	p, err := r.program(platform)
 	if err != nil {
@@ -139,10 +139,10 @@ func (r *release) pack(platform string) error {
 	return r.write(target+".image.tar", func(w io.Writer) error { return r.containerImage(w, p) })
 }
 
-// prefix begins the name of every file.
+// prefix returns the prefix of every file name.
 func (r *release) prefix() string { return "millstream_" + r.version + "_" }
 
-// write makes a file whole or not at all, and names it.
+// write writes a file atomically, and prints its name.
 func (r *release) write(ending string, fill func(io.Writer) error) error {
 	path, part := filepath.Join(r.out, r.prefix()+ending), filepath.Join(r.out, "."+r.prefix()+ending)
 	f, err := os.Create(part)
@@ -156,7 +156,7 @@ func (r *release) write(ending string, fill func(io.Writer) error) error {
 	return os.Rename(part, path)
 }
 
-// checksums lists the files of this version as sha256sum does, also those of earlier runs for other platforms.
+// checksums lists the files of this version as sha256sum does, including those of earlier runs for other platforms.
 func (r *release) checksums(w io.Writer) error {
 	all, err := os.ReadDir(r.out)
 	if err != nil {

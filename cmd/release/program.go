@@ -15,7 +15,7 @@ import (
 	"strings"
 )
 
-// stamp is the variable by which `millstream version` knows its release.
+// stamp is the variable that the linker sets to the release, for `millstream version`.
 const stamp = "github.com/millstream-io/millstream/cmd/millstream/cli.stamped"
 
 // program is the binary of one platform, and the licences that go with it.
@@ -38,13 +38,13 @@ func (r *release) output(words ...string) (string, error) {
 
 var treeVersion = regexp.MustCompile(`(?m)^const release = "(.+)"$`)
 
-// askTree settles platforms and version of what is to be built.
-func (r *release) askTree(platforms string) error {
+// inspectTree determines the platforms and the version for a build from source.
+func (r *release) inspectTree(platforms string) error {
 	if err := r.choose(cmp.Or(platforms, allPlatforms)); err != nil || r.version != "" {
 		return err
 	}
 	if tag, err := r.output("git", "describe", "--tags", "--exact-match", "--match", "v[0-9]*", "--dirty=+changed"); err == nil {
-		r.version = strings.TrimPrefix(tag, "v") // a changed tree is not what the tag names, and is refused by that ending
+		r.version = strings.TrimPrefix(tag, "v") // a modified tree is not what the tag names, and its suffix gets it rejected
 		return nil
 	}
 	source, err := os.ReadFile(r.path("cmd/millstream/cli/version.go"))
@@ -54,8 +54,9 @@ func (r *release) askTree(platforms string) error {
 	return err
 }
 
-// askBinary settles them by a binary that is there. One for another platform cannot be asked for its version.
-func (r *release) askBinary(platforms string) error {
+// inspectBinary determines the platform and the version from an existing binary. A binary for another platform cannot be run to get
+// its version.
+func (r *release) inspectBinary(platforms string) error {
 	if platforms != "" {
 		return errors.New("-binary is built already, and has its platform: leave -platforms out")
 	}
@@ -84,7 +85,7 @@ func (r *release) askBinary(platforms string) error {
 	}
 	told := strings.TrimSuffix(words[1], ",")
 	if r.version = cmp.Or(r.version, told); r.version != told {
-		return fmt.Errorf("%s tells the version %s: build it with -ldflags '-X %s=%s'", r.binary, told, stamp, r.version)
+		return fmt.Errorf("%s reports the version %s: build it with -ldflags '-X %s=%s'", r.binary, told, stamp, r.version)
 	}
 	return nil
 }
@@ -135,7 +136,7 @@ func (r *release) build(p program, to string) error {
 
 var licenseFile = regexp.MustCompile(`(?i)^((un)?licen[sc]e|copying|notice)([-.]|$)`)
 
-// notices are the licences of Go and of each module in a binary, which ask to go with it.
+// notices returns the licences of Go and of each module in a binary, which must be distributed with it.
 func (r *release) notices(binary string) ([]byte, error) {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {

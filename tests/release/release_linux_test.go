@@ -93,8 +93,8 @@ func TestRelease(t *testing.T) {
 	})
 	t.Run("wrong options", func(t *testing.T) {
 		for options, want := range map[string]string{
-			"-version 1.2": "no version", "-version 1.2.3/..": "no version", "-platforms linux": "none of", "-image A:b": "-image",
-			"-binary LICENSE": "-binary", "-version 2.0.0 -binary " + binary: "tells the version " + later, "linux": "no option",
+			"-version 1.2": "not a version", "-version 1.2.3/..": "not a version", "-platforms linux": "none of", "-image A:b": "-image",
+			"-binary LICENSE": "-binary", "-version 2.0.0 -binary " + binary: "reports the version " + later, "linux": "not an option",
 		} {
 			nowhere := filepath.Join(t.TempDir(), "dist")
 			said, err := in(exec.Command(tool, append([]string{"-out", nowhere}, strings.Fields(options)...)...)).CombinedOutput()

@@ -7,7 +7,7 @@ import (
 	"github.com/millstream-io/millstream/state/serde"
 )
 
-// avro is a serde of one's own: Avro's binary encoding of
+// avro is a custom serde: Avro's binary encoding of
 //
 //	{"type": "record", "name": "Login", "fields": [
 //		{"name": "number", "type": "long"}, {"name": "device", "type": "string"}, {"name": "worker", "type": "string"}]}

@@ -53,7 +53,7 @@ func run(ctx context.Context, v *venue.Venue, out io.Writer) error {
 	if err := t.until(ctx, "a second one is started", map[string]int{"first": 2, "second": 2}); err != nil {
 		return err
 	}
-	if err := t.send(ctx); err != nil { // so that it ends with work in its hands
+	if err := t.send(ctx); err != nil { // so that the worker ends with records in flight
 		return err
 	}
 	if err := stopSecond(); err != nil {
@@ -66,20 +66,20 @@ func run(ctx context.Context, v *venue.Venue, out io.Writer) error {
 	return stopFirst()
 }
 
-// work is all that a worker does. It ends with its standard input, and so with the program that started it.
+// work runs a worker. It ends when its standard input closes, and therefore with the program that started it.
 func work(ctx context.Context, v *venue.Venue, topo *topology.Topology) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin) // an error is an end too
+		_, _ = io.Copy(io.Discard, os.Stdin) // an error also ends the worker
 		stop()
 	}()
 	config := v.Config()
-	config.SessionTimeout = 6 * time.Second // the least that Kafka allows, unless it is told otherwise
+	config.SessionTimeout = 6 * time.Second // the minimum that Kafka allows by default
 	return host.Run(ctx, config, topo)
 }
 
-// start runs this program once more, as a worker.
+// start starts this program again, as a worker.
 func start(ctx context.Context, v *venue.Venue, name string, kill bool) (stop func() error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -88,13 +88,13 @@ func start(ctx context.Context, v *venue.Venue, name string, kill bool) (stop fu
 	return v.Process(ctx, "worker "+name, exec.Command(self, "-address", v.Address(), "-worker", name), kill)
 }
 
-// traffic is logins that come all the time, in rounds of one for each partition.
+// traffic is a steady stream of logins, in rounds of one for each partition.
 type traffic struct {
 	venue     *venue.Venue
 	converted *venue.Reader[string, Converted]
 	out       io.Writer
 	sent      int64             // rounds
-	seen      [partitions]int64 // logins that have come out
+	seen      [partitions]int64 // converted logins received
 }
 
 // users has one user for each partition.
@@ -116,7 +116,7 @@ func (t *traffic) send(ctx context.Context) error {
 	return venue.Send(ctx, t.venue, AsJSON, round...)
 }
 
-// receive waits for all that was sent, and returns how many partitions each worker was the last to convert.
+// receive waits for all logins sent so far, and returns for each worker how many partitions it converted last.
 func (t *traffic) receive(ctx context.Context) (map[string]int, error) {
 	var last [partitions]string
 	for slices.Min(t.seen[:]) < t.sent {
@@ -126,7 +126,7 @@ func (t *traffic) receive(ctx context.Context) (map[string]int, error) {
 		}
 		r := next[0]
 		if r.Value.Number != t.seen[r.Partition] {
-			return nil, fmt.Errorf("login %d of %s has come in the place of %d", r.Value.Number, r.Key, t.seen[r.Partition])
+			return nil, fmt.Errorf("login %d of %s arrived instead of %d", r.Value.Number, r.Key, t.seen[r.Partition])
 		}
 		t.seen[r.Partition]++
 		last[r.Partition] = r.Value.Worker
@@ -138,7 +138,7 @@ func (t *traffic) receive(ctx context.Context) (map[string]int, error) {
 	return tasks, nil
 }
 
-// until sends round after round until the tasks are shared like that, and says so.
+// until keeps sending rounds until the tasks are distributed as in want, and prints that.
 func (t *traffic) until(ctx context.Context, when string, want map[string]int) error {
 	err := venue.Until(ctx, fmt.Sprint("tasks that are shared as ", want), func(ctx context.Context) (bool, error) {
 		if err := t.send(ctx); err != nil {

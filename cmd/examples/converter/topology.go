@@ -5,7 +5,7 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Login is one login of the user who is its key.
+// Login is one login event. The record's key is the user.
 type Login struct {
 	Number int64  `json:"number"` // counts the user's logins from 0
 	Device string `json:"device"`
@@ -23,7 +23,7 @@ var (
 	AsAvro = topology.NewTopic[string, Converted]("converter-avro", serde.String, avro{})
 )
 
-// Converter is the topology, as one worker has it.
+// Converter builds the topology for one worker.
 func Converter(worker string) (*topology.Topology, error) {
 	b := topology.NewBuilder("converter", topology.ExactlyOnce())
 	topology.MapValues(topology.From(b, AsJSON), func(l Login) Converted { return Converted{l, worker} }).To(AsAvro)

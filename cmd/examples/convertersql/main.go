@@ -22,7 +22,7 @@ var converter string
 
 func main() { stage.Main("convertersql", run) }
 
-// run prints the bytes that come out: a zero, the id of the schema, and the fields.
+// run prints the bytes of the output: a zero byte, the schema ID, and the fields.
 func run(ctx context.Context, out io.Writer) (err error) {
 	m, err := cluster.Start(ctx, cluster.Config{Schemas: languages.All(), SQL: &statements.Config{Formats: schemaformat.All}})
 	if err != nil {

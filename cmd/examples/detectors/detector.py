@@ -35,6 +35,6 @@ while until_the_end.is_alive():
             alert = {"detector": "robots", "why": "logs in with " + agent, "points": 7}
             alerts.produce("detectors-alerts", key=record.key(), value=json.dumps(alert), on_delivery=delivered)
     if records:
-        alerts.flush()  # first the alerts, then the position: at least once
+        alerts.flush()  # first the alerts, then the offset commit: at least once
         logins.commit(asynchronous=False)
 logins.close()

@@ -26,7 +26,7 @@ var robots string
 
 func main() { venue.Main("detectors", run) }
 
-// act is a change of the detectors, the logins that follow it, and how many alerts that makes.
+// act is one step of the example: a change of the detectors, the logins that follow it, and the number of alerts expected.
 type act struct {
 	title  string
 	change func() error
@@ -76,7 +76,7 @@ func run(ctx context.Context, v *venue.Venue, out io.Writer) error {
 	return play(ctx, v, out, acts)
 }
 
-// changes is what `millstream app diff` would say.
+// changes returns what `millstream app diff` would report.
 func changes(old, next *topology.Topology) string {
 	d := plan.Compare(plan.Describe(old.Graph()), plan.Describe(next.Graph()))
 	text := fmt.Sprint("the rollout is ", d.Rollout)
@@ -86,7 +86,7 @@ func changes(old, next *topology.Topology) string {
 	return text
 }
 
-// play prints what comes out at the lower end of the diamond, act by act.
+// play runs the steps in turn, and prints the output of the downstream job.
 func play(ctx context.Context, v *venue.Venue, out io.Writer, acts []act) error {
 	reader, err := venue.Follow(v, Risks)
 	if err != nil {

@@ -23,7 +23,7 @@ type Alert struct {
 	Points   int    `json:"points"`
 }
 
-// Risk is the points of all alerts of a user, and the last of them.
+// Risk is the total points of a user's alerts, and the latest alert.
 type Risk struct {
 	Points int
 	Last   Alert
@@ -32,7 +32,7 @@ type Risk struct {
 // trip is the countries of a user's last two logins.
 type trip struct{ From, To string }
 
-// The topics and the stores. All but Raw have the user as their key.
+// The topics and the state stores. All but Raw have the user as their key.
 var (
 	Raw    = topology.NewTopic("detectors-raw", serde.String, serde.JSON[Login]())
 	Logins = topology.NewTopic("detectors-logins", serde.String, serde.JSON[Login]())
@@ -44,7 +44,7 @@ var (
 	perUser  = topology.KV("per-user", serde.String, serde.JSON[Risk]())
 )
 
-// Upstream does once what every detector needs: it drops logins without a user, and makes the user the key.
+// Upstream does the preprocessing that all detectors share: it drops logins without a user, and rekeys by user.
 func Upstream() (*topology.Topology, error) {
 	b := topology.NewBuilder("detectors-upstream")
 	named := topology.From(b, Raw).Filter(func(_ string, l Login) bool { return l.User != "" })
@@ -52,8 +52,8 @@ func Upstream() (*topology.Topology, error) {
 	return b.Build()
 }
 
-// Guessing finds users whose password is being guessed. Version 1 tells of the third failure; version 2 of every one from the third
-// on, with more points each time. Both count in the same store.
+// Guessing finds users whose password is being guessed. Version 1 alerts on the third failure; version 2 on every failure from
+// the third on, with more points each time. Both count in the same state store.
 func Guessing(version int) (*topology.Topology, error) {
 	b := topology.NewBuilder("detectors-guessing")
 	failed := topology.From(b, Logins).Filter(func(_ string, l Login) bool { return l.Failed })
@@ -76,7 +76,7 @@ func Travel() (*topology.Topology, error) {
 	return b.Build()
 }
 
-// Downstream sums the alerts of whichever detectors there are.
+// Downstream sums the alerts of all detectors.
 func Downstream() (*topology.Topology, error) {
 	b := topology.NewBuilder("detectors-downstream")
 	topology.Aggregate(topology.From(b, Alerts).GroupByKey(), func() Risk { return Risk{} },

@@ -15,7 +15,7 @@ import (
 
 func main() { stage.Main("evolution", run) }
 
-// run is the whole program, on a member with a registry.
+// run is the whole program, on a node with a schema registry.
 func run(ctx context.Context, out io.Writer) (err error) {
 	m, err := cluster.Start(ctx, cluster.Config{DefaultPartitions: 1, Schemas: languages.All()})
 	if err != nil {
@@ -51,7 +51,7 @@ func run(ctx context.Context, out io.Writer) (err error) {
 
 	_, err = client.Send(ctx, c, v3, "carol", third{"9.99"})
 	if schema.CodeOf(err) != schema.Incompatible {
-		return errors.Join(errors.New("version 3 was to be refused"), err)
+		return errors.Join(errors.New("version 3 should have been rejected"), err)
 	}
 	fmt.Fprintln(out, "version 3 is refused: it could not read the cents that are there")
 	return nil

@@ -13,7 +13,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// The program, on a member of its own.
+// The program, on a node of its own.
 func Example() {
 	if err := run(context.Background(), os.Stdout); err != nil {
 		fmt.Println(err)

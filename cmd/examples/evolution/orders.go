@@ -7,7 +7,7 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// The three versions. Each would be in a program of its own.
+// The three versions. In practice each would be in its own program.
 type (
 	first struct {
 		Cents int64 `avro:"cents"`
@@ -28,7 +28,7 @@ const (
 	thirdFields  = `{"name": "cents", "type": "string"}`
 )
 
-// orders is the topic as a program of one version sees it.
+// orders returns the topic as a program of one version sees it.
 func orders[T any](r registered.Registry, fields string) topology.Topic[string, T] {
 	return topology.NewTopic("orders", serde.String, avro.WithSchema[T](r, `{"type": "record", "name": "Order", "fields": [`+fields+`]}`))
 }

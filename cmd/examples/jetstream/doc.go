@@ -1,4 +1,4 @@
-// Command jetstream is a program for NATS, written with nats.go alone, whose server is a member with a topology on it.
+// Command jetstream is a NATS program, written only with nats.go, whose server is a node that also runs a topology.
 //
 //	nats.go publishes orders.<country> → stream and topic "orders" ─┬→ a worker pulls, and gives one order up → "orders-failed"
 //	                                                                └→ topology: count by key → bucket "totals" → nats.go reads

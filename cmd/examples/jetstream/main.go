@@ -17,7 +17,7 @@ import (
 
 func main() { stage.Main("jetstream", run) }
 
-// run starts a member with a NATS door on a free port. All else would work against `millstream server` too.
+// run starts a node with a NATS listener on a free port. Everything else would work against `millstream server` too.
 func run(ctx context.Context, out io.Writer) (err error) {
 	m, err := cluster.Start(ctx, cluster.Config{NATS: "127.0.0.1:0"})
 	if err != nil {
@@ -46,7 +46,7 @@ var orders = []struct{ id, country, item string }{
 	{"1", "de", "a lamp"}, {"2", "fr", "a unicorn"}, {"1", "de", "a lamp"}, {"3", "de", "a chair"},
 }
 
-// publish sends one order twice, as a client does that has missed the answer.
+// publish sends one order twice, like a client that missed the acknowledgement.
 func publish(ctx context.Context, js jetstream.JetStream, out io.Writer) error {
 	if _, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: "orders", Subjects: []string{"orders.>"}}); err != nil {
 		return err
@@ -61,7 +61,7 @@ func publish(ctx context.Context, js jetstream.JetStream, out io.Writer) error {
 	return nil
 }
 
-// work ships what it can. What it gives up becomes a dead letter, which JetStream itself does not have.
+// work ships the orders that it can. An order that it gives up becomes a dead letter, a feature that JetStream itself lacks.
 func work(ctx context.Context, js jetstream.JetStream, out io.Writer) error {
 	failed, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: "orders-failed", Subjects: []string{"failed.>"}})
 	if err != nil {
@@ -120,7 +120,7 @@ func count(ctx context.Context, m *cluster.Member, js jetstream.JetStream, out i
 	}
 	seen := map[string]string{}
 	for e := range watcher.Updates() {
-		if e != nil { // nil stands behind what was there at the beginning
+		if e != nil { // nil marks the end of the initial values
 			seen[e.Key()] = string(e.Value())
 		}
 		if seen["de"] == "2" && seen["fr"] == "1" {

@@ -13,7 +13,7 @@ var (
 	Totals = topology.NewTopic("KV_totals", serde.String, serde.String)
 )
 
-// Counts is the store of the topology.
+// Counts is the state store of the topology.
 var Counts = topology.KV("counts", serde.String, serde.Int64)
 
 // CountOrders keeps the number of orders of each country in the bucket.

@@ -4,8 +4,8 @@
 //	playback-moves    → capture (store sessions) ┐
 //	playback-requests ───────────────────────────┴→ join → player (store cues, a timer) → playback-rooms
 //
-// The moves that are still to be played lie in a store, so a playback goes on after a restart. To play a stretch of a topic once,
-// by hand, there is `millstream replay`.
+// The moves still to be played are kept in a state store, so a playback continues after a restart. To replay a range of a topic
+// once, manually, use `millstream replay`.
 //
 //	go run ./cmd/examples/playback -address localhost:9092 -speed 1
 package main

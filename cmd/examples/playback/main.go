@@ -18,7 +18,7 @@ var speed = flag.Float64("speed", 10, "how many times as fast as the user the se
 
 func main() { venue.Main("playback", run) }
 
-// past is made up: who did what, in which second. The last five moves of ada are one session.
+// past is sample data: the user, the move and the second at which it happened. Ada's last five moves are one session.
 var past = []struct {
 	user, what string
 	second     int
@@ -50,7 +50,7 @@ func run(ctx context.Context, v *venue.Venue, out io.Writer) error {
 		return err
 	}
 	request := topology.Record[string, Request]{Key: "ada", Value: Request{"R2", *speed}}
-	request.Time = time.Now().Add(time.Millisecond) // behind the moves: a task takes its inputs by time
+	request.Time = time.Now().Add(time.Millisecond) // after the moves: a task processes its inputs in timestamp order
 	if err := venue.Send(ctx, v, Requests, request); err != nil {
 		return err
 	}

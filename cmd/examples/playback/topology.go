@@ -14,7 +14,7 @@ type Move struct {
 	At   time.Time
 }
 
-// Request asks for the session of the user who is its key.
+// Request requests the session of the user in the record's key.
 type Request struct {
 	Room  string
 	Speed float64 // 1 is the user's own pace
@@ -26,7 +26,7 @@ type Cue struct {
 	Move // At is when it is due
 }
 
-// The topics and the stores. Rooms has the room as its key, the other topics the user.
+// The topics and the state stores. Rooms has the room as its key, the other topics the user.
 var (
 	Moves    = topology.NewTopic("playback-moves", serde.String, serde.JSON[Move]())
 	Requests = topology.NewTopic("playback-requests", serde.String, serde.JSON[Request]())
@@ -36,9 +36,9 @@ var (
 )
 
 const (
-	absence   = 30 * time.Minute      // after it a user begins a new session
-	mostMoves = 1000                  // that are kept of a session: the last ones
-	tick      = 10 * time.Millisecond // how often the player looks for what is due
+	sessionGap = 30 * time.Minute      // inactivity after which a new session begins
+	maxMoves   = 1000                  // only a session's latest moves are kept
+	tick       = 10 * time.Millisecond // how often the player checks for due cues
 )
 
 // Playback is the topology.
@@ -53,19 +53,19 @@ func Playback() (*topology.Topology, error) {
 
 // capture keeps the latest session of a user.
 func capture(_ string, m Move, session []Move) []Move {
-	if len(session) > 0 && m.At.Sub(session[len(session)-1].At) > absence {
+	if len(session) > 0 && m.At.Sub(session[len(session)-1].At) > sessionGap {
 		session = nil
 	}
-	return append(session[max(0, len(session)+1-mostMoves):], m)
+	return append(session[max(0, len(session)+1-maxMoves):], m)
 }
 
-// show is a request with the session that it asks for.
+// show is a request joined with its session.
 type show struct {
 	Request
 	moves []Move
 }
 
-// player turns shows into cues, and gives each cue out when it is due.
+// player turns shows into cues, and emits each cue when it is due.
 type player struct {
 	cues *topology.KeyValue[string, Cue]
 }
@@ -91,7 +91,7 @@ func (p *player) Init(ctx *topology.ProcessorContext[string, string]) (err error
 	return err
 }
 
-// Process makes the first move due now, and the others as long after it as they were.
+// Process makes the first move due now, and schedules the others with their original gaps.
 func (p *player) Process(ctx *topology.ProcessorContext[string, string], r topology.Record[string, show]) error {
 	s, now := r.Value, ctx.Now().Truncate(time.Millisecond)
 	for i, m := range s.moves {

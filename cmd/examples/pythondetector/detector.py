@@ -1,4 +1,4 @@
-"""Tells of a sensor that is far from its last five readings."""
+"""Reports a sensor whose reading is far from its last five readings."""
 
 import json
 import statistics

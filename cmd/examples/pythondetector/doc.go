@@ -1,5 +1,5 @@
-// Command pythondetector runs a Python program between two topics. The member starts it, and starts it again when it crashes: one
-// reading makes it crash, and goes to the dead letters. It needs python3.
+// Command pythondetector runs a Python program between two topics. The node starts it, and restarts it when it crashes: one
+// reading makes it crash, and goes to the dead-letter topic. It needs python3.
 //
 //	readings (JSON) → detector.py → alerts
 //

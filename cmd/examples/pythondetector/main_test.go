@@ -13,7 +13,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // Goal: the detector finds the outlier, and the reading that crashes it costs itself only.
-// Method: the program, on a member of its own.
+// Method: the program, on a node of its own.
 func TestRun(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("python3 is not installed")

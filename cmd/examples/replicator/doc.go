@@ -4,10 +4,10 @@
 //	replicator-events ┼→ replicator-billing  purchases, subscriptions
 //	                  └→ replicator-safety   chat, reports
 //
-// The large topic is read once, however many services there are. The kind of an event is the beginning of its key, so no value
-// is decoded. It is a job in a process of its own:
+// The large topic is read once, however many services there are. The kind of an event is the prefix of its key, so no value is
+// decoded. It is a job in its own process:
 //
 //	go run ./cmd/examples/replicator -address localhost:9092 -records 1000000
 //
-// How long it took goes to the standard error.
+// The elapsed time is printed to standard error.
 package main

@@ -21,7 +21,7 @@ var records = flag.Int("records", 50_000, "how many events the large topic gets"
 
 func main() { venue.Main("replicator", run) }
 
-// event makes up event number n. Nine of ten say that somebody is still watching, which no service wants.
+// event generates event number n. Nine out of ten say that a viewer is still watching, which no service wants.
 func event(n int) topology.Record[string, []byte] {
 	kind := "heartbeat"
 	if n%10 == 0 {
@@ -32,7 +32,7 @@ func event(n int) topology.Record[string, []byte] {
 	}
 }
 
-// run is the whole program: it fills the large topic, lets the job run, and looks at every service's topic.
+// run is the whole program: it fills the large topic, lets the job run, and checks every service's topic.
 func run(ctx context.Context, v *venue.Venue, out io.Writer) error {
 	topo, err := Replicator()
 	if err != nil {
@@ -66,7 +66,7 @@ func run(ctx context.Context, v *venue.Venue, out io.Writer) error {
 	return stop()
 }
 
-// check compares the topic of a service with the events that are for it, and returns how many those are.
+// check compares a service's topic with the events meant for it, and returns their number.
 func check(ctx context.Context, v *venue.Venue, s Service) (n int, err error) {
 	want := map[string][][]byte{}
 	for i := range *records {

@@ -11,13 +11,13 @@ import (
 // Events is the large topic. A key is "KIND/USER".
 var Events = eventsIn("replicator-events")
 
-// Service is somebody who wants some kinds of events in a topic of their own.
+// Service is a consumer that wants some kinds of events in its own topic.
 type Service struct {
 	Topic topology.Topic[string, []byte]
 	Kinds []string
 }
 
-// Services are those that the replicator works for.
+// Services are the services that the replicator feeds.
 var Services = []Service{
 	{eventsIn("replicator-chat"), []string{"chat"}},
 	{eventsIn("replicator-billing"), []string{"purchase", "subscription"}},

@@ -18,7 +18,7 @@ const (
 
 func main() { venue.Main("scoring", run) }
 
-// past is what the model learns from, and today what it has never seen.
+// past is the training data, and today the payments that the model has never seen.
 var past, today = generate(1, 2000), generate(2, 1000)
 
 // run is the whole program.
@@ -44,7 +44,7 @@ func run(ctx context.Context, v *venue.Venue, out io.Writer) error {
 	return stop()
 }
 
-// payments are those of today, each with its card.
+// payments returns today's payments, keyed by card.
 func payments() (all []topology.Record[string, Payment]) {
 	for _, e := range today {
 		all = append(all, topology.Record[string, Payment]{Key: fmt.Sprint("card-", e.Number%cards), Value: e.Payment})
@@ -52,7 +52,7 @@ func payments() (all []topology.Record[string, Payment]) {
 	return all
 }
 
-// report compares the scores with what is known of the payments.
+// report compares the scores with the payments' true labels.
 func report(out io.Writer, scores []topology.Record[string, Score]) {
 	last, overtaken := map[string]int{}, 0
 	var frauds, flagged, caught int

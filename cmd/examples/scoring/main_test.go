@@ -21,9 +21,9 @@ func TestScoring(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := topologytest.New(t, topo, topologytest.Partitions(partitions),
-		topologytest.CallTime(func(topologytest.Call) time.Duration { return thinking }))
+		topologytest.CallTime(func(topologytest.Call) time.Duration { return latency }))
 	topologytest.SendBatch(d, Payments, payments()...)
-	d.Advance(20 * thinking)
+	d.Advance(20 * latency)
 	var got strings.Builder
 	report(&got, topologytest.Read(d, Scores))
 	if want, err := os.ReadFile("testdata/output.txt"); err != nil || got.String() != string(want) {

@@ -5,13 +5,14 @@ import (
 	"math/rand/v2"
 )
 
-// example is a payment of which it is known whether it was fraud.
+// example is a payment labelled as fraud or not.
 type example struct {
 	Payment
 	fraud bool
 }
 
-// generate makes payments, the same for the same seed. One in ten is fraud: those tend to be larger, further away and at night.
+// generate generates payments, deterministically for a seed. One in ten is fraud; those tend to be larger, further from home and
+// at night.
 func generate(seed uint64, n int) []example {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	all := make([]example, n)
@@ -31,7 +32,7 @@ func generate(seed uint64, n int) []example {
 // model is a logistic regression: a weight for each feature.
 type model [4]float64
 
-// features are about as large as each other, which lets the fit come to its end soon.
+// features are scaled to similar magnitudes, so that the fit converges quickly.
 func features(p Payment) [4]float64 {
 	f := [4]float64{1, math.Log1p(p.Euros) - 3, math.Log1p(p.Km) - 2}
 	if p.Night {

@@ -13,10 +13,10 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// thinking is how long the service takes for an answer.
-const thinking = 20 * time.Millisecond
+// latency is the service's latency.
+const latency = 20 * time.Millisecond
 
-// service is a model behind HTTP, on the loopback address. A request is a Payment, and the answer a number.
+// service serves a model over HTTP, on the loopback address. A request is a Payment, and the response a number.
 type service struct{ *httptest.Server }
 
 func serve(m model) service {
@@ -26,15 +26,15 @@ func serve(m model) service {
 			http.Error(w, "that is no payment", http.StatusBadRequest)
 			return
 		}
-		time.Sleep(thinking)
-		_ = json.NewEncoder(w).Encode(m.risk(features(p))) // who asked notices
+		time.Sleep(latency)
+		_ = json.NewEncoder(w).Encode(m.risk(features(p))) // the client notices a failure
 	}))
-	// Go keeps two connections to a host unless it is told otherwise, and would open a new one for nearly every call.
+	// By default Go keeps only two idle connections per host, and would open a new one for nearly every call.
 	s.Client().Transport.(*http.Transport).MaxIdleConnsPerHost = partitions * atOnce
 	return service{s}
 }
 
-// risk asks the service. What that refuses is not asked again; all other errors may pass.
+// risk calls the service. A rejected request is not retried; all other errors may be transient.
 func (s service) risk(ctx context.Context, p Payment) (risk float64, err error) {
 	body, err := json.Marshal(p)
 	if err != nil {
@@ -52,9 +52,9 @@ func (s service) risk(ctx context.Context, p Payment) (risk float64, err error) 
 	case http.StatusOK:
 		err = json.NewDecoder(resp.Body).Decode(&risk)
 	case http.StatusBadRequest:
-		err = topology.Permanent(fmt.Errorf("the model refuses payment %d", p.Number))
+		err = topology.Permanent(fmt.Errorf("the model rejects payment %d", p.Number))
 	default:
-		err = fmt.Errorf("the model answers %s", resp.Status)
+		err = fmt.Errorf("the model responds with %s", resp.Status)
 	}
 	return risk, errors.Join(err, resp.Body.Close())
 }

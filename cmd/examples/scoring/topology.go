@@ -28,10 +28,10 @@ var (
 	Scores   = topology.NewTopic("scoring-scores", serde.String, serde.JSON[Score]())
 )
 
-// atOnce is how many payments of a task are with the model at the same time.
+// atOnce is how many requests one task has in flight.
 const atOnce = 32
 
-// Scoring is the topology. risk asks the model.
+// Scoring is the topology. risk calls the model.
 func Scoring(risk func(context.Context, Payment) (float64, error)) (*topology.Topology, error) {
 	b := topology.NewBuilder("scoring")
 	topology.Async(topology.From(b, Payments), "model", atOnce, func(ctx context.Context, r topology.Record[string, Payment]) (Score, error) {

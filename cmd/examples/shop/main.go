@@ -38,7 +38,7 @@ const (
 		INSERT INTO orders SELECT n, n %% (%[1]d * 10 + 10), n %% 997 / 20.0, timestamp '2026-01-01' + n * interval '1 minute'
 			FROM generate_series(%[1]d * 100, %[1]d * 100 + 99) n`
 	own = `SELECT country, count(*), sum(total), max(placed) FROM orders JOIN customers c ON c.id = customer GROUP BY 1 ORDER BY 1`
-	// copied fails until the sink has made the table.
+	// copied fails until the sink has created the table.
 	copied = `SELECT country, orders, total, latest FROM revenue ORDER BY 1`
 )
 
@@ -66,7 +66,7 @@ func run(ctx context.Context, out io.Writer, urls []string) (err error) {
 		return err
 	}
 	defer func() {
-		// With its slot and its publication.
+		// This also drops the replication slot and the publication.
 		if _, failed := m.Connect().Delete(afterwards, caller.Who{}, "shop-in", false); !errors.Is(failed, fault.ResourceNotFound) {
 			err = errors.Join(err, failed)
 		}
@@ -88,7 +88,7 @@ func run(ctx context.Context, out io.Writer, urls []string) (err error) {
 	return nil
 }
 
-// start makes the pipeline.
+// start creates the pipeline.
 func start(ctx context.Context, m *cluster.Member, from, to string) error {
 	server, err := pgconn.ParseConfig(from)
 	if err != nil {
@@ -115,7 +115,7 @@ func start(ctx context.Context, m *cluster.Member, from, to string) error {
 	return nil
 }
 
-// show prints the table once it equals PostgreSQL's own answer.
+// show prints the table once it equals PostgreSQL's own result.
 func show(ctx context.Context, out io.Writer, m *cluster.Member, db *pgconn.PgConn) error {
 	want, err := rows(ctx, db, own)
 	for err == nil {
@@ -127,7 +127,7 @@ func show(ctx context.Context, out io.Writer, m *cluster.Member, db *pgconn.PgCo
 		case <-ctx.Done():
 			err = ctx.Err()
 		case <-time.After(100 * time.Millisecond):
-			err = trouble(ctx, m)
+			err = taskError(ctx, m)
 		}
 	}
 	return err
@@ -141,8 +141,8 @@ func rows(ctx context.Context, db *pgconn.PgConn, query string) (text string, er
 	return text, result.Err
 }
 
-// trouble is why a task has failed for good or for a while. A server would leave it to try again.
-func trouble(ctx context.Context, m *cluster.Member) error {
+// taskError returns the error of a task that has failed, permanently or temporarily. A server would let the task retry.
+func taskError(ctx context.Context, m *cluster.Member) error {
 	all, err := m.Connect().List(ctx, caller.Who{}, false, true)
 	for _, connector := range all {
 		for _, task := range connector.Status.Tasks {

@@ -4,9 +4,9 @@
 //	                 ├→ keeper (store on-hand) → stock-answers
 //	stock-orders     ┘
 //
-// Both inputs have the article as their key, and a task takes them in the order of their times. With ExactlyOnce an order is
-// answered once and taken from the stock once, whatever crashes. The program asks the store while the job runs. On the second
-// day another host runs it, without the rows of the first: they come back from the changelog.
+// Both inputs are keyed by article, and a task processes them in timestamp order. With ExactlyOnce an order is answered once and
+// deducted from the stock once, whatever crashes. The program queries the state store while the job runs. On the second day
+// another host runs the job, without the first host's state, and restores it from the changelog.
 //
 //	go run ./cmd/examples/stock -address localhost:9092
 package main

@@ -20,13 +20,13 @@ const partitions = 2
 
 func main() { venue.Main("stock", run) }
 
-// entry is an order, or a delivery where it has no number.
+// entry is an order, or a delivery if it has no number.
 type entry struct {
 	article string
 	Order
 }
 
-// days are made up. On each, the last entry of an article is an order.
+// days are sample data. On each day, the last entry of an article is an order.
 var days = [][]entry{
 	{
 		{"kettle", Order{0, 5}}, {"teapot", Order{0, 2}}, {"kettle", Order{1, 3}}, {"teapot", Order{2, 3}},
@@ -77,7 +77,7 @@ func send(ctx context.Context, v *venue.Venue, morning time.Time, entries []entr
 	return len(orders), errors.Join(venue.Send(ctx, v, Deliveries, deliveries...), venue.Send(ctx, v, Orders, orders...))
 }
 
-// work runs the job on a new host until the orders are answered, and prints the answers and the store.
+// work runs the job on a new host until the orders are answered, and prints the answers and the state store.
 func work(
 	ctx context.Context, v *venue.Venue, out io.Writer, topo *topology.Topology, r *venue.Reader[string, Answer], orders int,
 ) (err error) {

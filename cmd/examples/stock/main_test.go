@@ -8,7 +8,8 @@ import (
 	"github.com/millstream-io/millstream/topology/topologytest"
 )
 
-// Goal: an order is accepted while there is enough, and one that is refused takes nothing, also when the rows were lost in between.
+// Goal: an order is accepted while there is enough, and one that is rejected takes nothing, also when the rows were lost in
+// between.
 // Method: the test driver.
 func TestStock(t *testing.T) {
 	topo, err := Stock()

@@ -18,7 +18,7 @@ type Answer struct {
 	Left     int64
 }
 
-// The topics and the store, all by article.
+// The topics and the state store, all keyed by article.
 var (
 	Deliveries = topology.NewTopic("stock-deliveries", serde.String, serde.Int64)
 	Orders     = topology.NewTopic("stock-orders", serde.String, serde.JSON[Order]())

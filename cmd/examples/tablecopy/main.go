@@ -65,7 +65,7 @@ type copier struct {
 	out        io.Writer
 }
 
-// start makes the two connectors.
+// start creates the two connectors.
 func (c copier) start(ctx context.Context, source connect.Config, topic string) error {
 	sink := connect.Config{"name": "out", "connector.class": "sql-sink", "connection.url": "sqlite:copy.db", "topics": topic,
 		"table.name.format": "copied"}
@@ -131,7 +131,7 @@ func (c copier) fromPostgres(ctx context.Context, args []string) (err error) {
 	return nil
 }
 
-// await prints the answer to a query of the copy, once there is one.
+// await prints the result of a query of the copy, once there is one.
 func (c copier) await(ctx context.Context, query string) error {
 	answer, err := c.next(ctx, query, "")
 	if err == nil {
@@ -140,10 +140,10 @@ func (c copier) await(ctx context.Context, query string) error {
 	return err
 }
 
-// next waits for another answer than the last, or for a connector to say what keeps it.
+// next waits for a result that differs from the last one, or for a connector to report an error.
 func (c copier) next(ctx context.Context, query, last string) (answer string, err error) {
 	for c.copied.QueryRowContext(ctx, query).Scan(&answer) != nil || answer == last { // an error: the table or its row is still to come
-		if err := c.trouble(ctx); err != nil {
+		if err := c.taskError(ctx); err != nil {
 			return "", err
 		}
 		select {
@@ -155,8 +155,8 @@ func (c copier) next(ctx context.Context, query, last string) (answer string, er
 	return answer, nil
 }
 
-// trouble is why a task has failed for good or for a while. A server would leave it to try again.
-func (c copier) trouble(ctx context.Context) error {
+// taskError returns the error of a task that has failed, permanently or temporarily. A server would let the task retry.
+func (c copier) taskError(ctx context.Context) error {
 	all, err := c.connectors.List(ctx, caller.Who{}, false, true)
 	for _, connector := range all {
 		for _, task := range connector.Status.Tasks {

@@ -17,7 +17,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// The program, on a member of its own.
+// The program, on a node of its own.
 func Example() {
 	if err := run(context.Background(), os.Stdout, nil); err != nil {
 		fmt.Println(err)

@@ -3,12 +3,12 @@
 //	taskqueue-tasks → Async(8): do the task, up to 4 attempts → taskqueue-done
 //	                                                          ↘ taskqueue-dead-letter
 //
-// The tasks of one customer are done one after the other, and those of different customers at once. A task that fails waits
-// and is tried again, which holds up only its customer. What cannot be done goes to the dead-letter topic, with the reason and
-// where it came from, and the customer's queue goes on. The job logs each failure to the standard error.
+// The tasks of one customer run in order, and those of different customers concurrently. A failed task is retried after a
+// backoff, which blocks only its customer. A task that cannot be done goes to the dead-letter topic, with the reason and its
+// origin, and the customer's queue continues. The job logs each failure to standard error.
 //
-// Use this where the order within a key matters, or the server is Kafka. Tasks that stand alone need no topology:
-// client.Queue hands them to any number of workers, with retries, delays and dead letters (docs/queues.md).
+// Use this where the order within a key matters, or the server is Kafka. Independent tasks need no topology: client.Queue
+// distributes them to any number of workers, with retries, delays and dead letters (docs/queues.md).
 //
 //	go run ./cmd/examples/taskqueue -address localhost:9092
 package main

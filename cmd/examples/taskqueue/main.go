@@ -14,7 +14,7 @@ import (
 
 func main() { venue.Main("taskqueue", run) }
 
-// tasks are made up. Two of them cannot be done.
+// tasks are sample data. Two of them cannot be done.
 var tasks = []topology.Record[string, Task]{
 	{Key: "ada", Value: Task{"open account", 2}},
 	{Key: "bob", Value: Task{"open account", 0}},
@@ -64,7 +64,7 @@ func run(ctx context.Context, v *venue.Venue, out io.Writer) error {
 	return stop()
 }
 
-// byCustomer keeps the order of each customer. That between them differs from run to run.
+// byCustomer sorts by customer and keeps each customer's order. The order between customers differs from run to run.
 func byCustomer[V any](records []topology.Record[string, V]) []topology.Record[string, V] {
 	slices.SortStableFunc(records, func(a, b topology.Record[string, V]) int { return cmp.Compare(a.Key, b.Key) })
 	return records

@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/topology/topologytest"
 )
 
-// Goal: a task that fails holds up only its customer, whose queue goes on behind a dead letter. Method: the test driver, whose
+// Goal: a task that fails holds up only its customer, whose queue goes on after a dead letter. Method: the test driver, whose
 // clock stands still until it is moved.
 func TestQueue(t *testing.T) {
 	topo, err := Queue()

@@ -16,7 +16,7 @@ type Task struct {
 	Busy int
 }
 
-// Done says that a task is, and at which attempt.
+// Done reports that a task is done, and at which attempt.
 type Done struct {
 	Do      string
 	Attempt int
@@ -39,8 +39,8 @@ func Queue() (*topology.Topology, error) {
 	return b.Build()
 }
 
-// work stands for a call to another service. After a crash it can be called again for a task that it has done: a real one gives
-// the service r.Topic, r.Partition and r.Offset, by which that knows a repeat.
+// work stands in for a call to another service. After a crash it may be called again for a finished task, so a real one would
+// pass r.Topic, r.Partition and r.Offset to the service as an idempotency key.
 func work(ctx context.Context, r topology.Record[string, Task]) (Done, error) {
 	switch r.Value.Do {
 	case "open account", "send invoice", "close account":

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// Process is Start for a job in another process, which has to end when its standard input does: then it does not outlive this one.
-// stop ends that input, or with kill the process. What the process prints goes to the standard error.
+// Process is Start for a job in another process. That process must exit when its standard input closes, so that it cannot outlive
+// this one. stop closes the input or, with kill, kills the process. The process's output goes to standard error.
 func (v *Venue) Process(ctx context.Context, name string, cmd *exec.Cmd, kill bool) (stop func() error) {
 	return v.Go(ctx, name, func(ctx context.Context) error {
 		cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
-		cmd.Env = append(cmd.Environ(), "TMPDIR="+v.dir) // one that is killed leaves nothing behind
+		cmd.Env = append(cmd.Environ(), "TMPDIR="+v.dir) // so that a killed process leaves no files
 		input, err := cmd.StdinPipe()
 		if err != nil {
 			return err
@@ -29,7 +29,7 @@ func (v *Venue) Process(ctx context.Context, name string, cmd *exec.Cmd, kill bo
 		case <-ctx.Done():
 		}
 		if !kill {
-			_ = input.Close() // it fails only where the process has ended
+			_ = input.Close() // it fails only if the process has exited
 			select {
 			case err := <-ended:
 				return err
@@ -37,7 +37,7 @@ func (v *Venue) Process(ctx context.Context, name string, cmd *exec.Cmd, kill bo
 				err = errors.New("it did not end with its input, and was killed")
 			}
 		}
-		_ = cmd.Process.Kill() // the same
+		_ = cmd.Process.Kill() // likewise
 		if killed := <-ended; err != nil {
 			return errors.Join(err, killed)
 		}

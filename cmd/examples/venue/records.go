@@ -34,8 +34,8 @@ func Send[K, V any](ctx context.Context, v *Venue, t topology.Topic[K, V], recor
 	return nil
 }
 
-// Read returns the first n committed records of a topic, and blocks until there are as many. Those of one partition are in
-// their order.
+// Read returns the first n committed records of a topic, and blocks until there are as many. Records of one partition are in
+// order.
 func Read[K, V any](ctx context.Context, v *Venue, t topology.Topic[K, V], n int) ([]topology.Record[K, V], error) {
 	r, err := Follow(v, t)
 	if err != nil {
@@ -45,7 +45,7 @@ func Read[K, V any](ctx context.Context, v *Venue, t topology.Topic[K, V], n int
 	return r.Next(ctx, n)
 }
 
-// Reader reads the committed records of a topic, some at a time. One goroutine uses it.
+// Reader reads the committed records of a topic, some at a time. It is not safe for concurrent use.
 type Reader[K, V any] struct {
 	topic  topology.Topic[K, V]
 	client *kgo.Client
@@ -53,7 +53,7 @@ type Reader[K, V any] struct {
 
 // Follow begins to read a topic at its oldest records. The caller closes the Reader.
 func Follow[K, V any](v *Venue, t topology.Topic[K, V]) (*Reader[K, V], error) {
-	cl, err := v.dial(kgo.ConsumeTopics(t.Name), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(10*pause))
+	cl, err := v.dial(kgo.ConsumeTopics(t.Name), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(10*pollInterval))
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +81,7 @@ func (r *Reader[K, V]) Next(ctx context.Context, n int) ([]topology.Record[K, V]
 	return records, nil
 }
 
-// Close ends the reading.
+// Close closes the Reader.
 func (r *Reader[K, V]) Close() { r.client.Close() }
 
 func (r *Reader[K, V]) decode(raw *kgo.Record) (rec topology.Record[K, V], err error) {

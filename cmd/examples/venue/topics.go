@@ -13,14 +13,14 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Topics makes the topics that a topology reads and writes, with that many partitions, but for those that an earlier call has
-// made. Its error names what is left of an earlier run; with -reset that is deleted instead. It blocks.
+// Topics creates the topics that a topology reads and writes, with the given number of partitions, except those that an earlier
+// call has created. Its error names any leftovers of an earlier run; with -reset they are deleted instead. It blocks.
 func (v *Venue) Topics(ctx context.Context, topo *topology.Topology, partitions int) error {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 	g := topo.Graph()
 	named := v.claim(slices.Concat(g.SourceTopics(), g.SinkTopics()))
-	own := []string{g.DeadLetter} // the job makes these
+	own := []string{g.DeadLetter} // the job creates these
 	for _, r := range g.Repartitions {
 		own = append(own, r.Topic)
 	}
@@ -56,7 +56,7 @@ func (v *Venue) claim(topics []string) (fresh []string) {
 	return fresh
 }
 
-// clear sees to it that none of the topics is there.
+// clear ensures that none of the topics exists.
 func (v *Venue) clear(ctx context.Context, app string, topics []string) error {
 	left, err := v.existing(ctx, topics)
 	switch {
@@ -71,11 +71,11 @@ func (v *Venue) clear(ctx context.Context, app string, topics []string) error {
 	admin := kadm.NewClient(v.client)
 	if !v.apps[app] {
 		v.apps[app] = true
-		err := Until(ctx, "the members of group "+app+" to leave", func(ctx context.Context) (bool, error) {
+		err := Until(ctx, "the consumers of group "+app+" to leave", func(ctx context.Context) (bool, error) {
 			_, err := admin.DeleteGroup(ctx, app)
 			if errors.Is(err, kerr.GroupIDNotFound) {
 				return true, nil
-			} else if errors.Is(err, kerr.NonEmptyGroup) { // a run that was killed counts until its session is over
+			} else if errors.Is(err, kerr.NonEmptyGroup) { // a killed run stays in the group until its session times out
 				return false, nil
 			}
 			return true, err
@@ -92,7 +92,7 @@ func (v *Venue) clear(ctx context.Context, app string, topics []string) error {
 	return v.await(ctx, left, false)
 }
 
-// await waits until a broker knows what the controller has done: all the topics are there, or none.
+// await waits until a broker's metadata has caught up with the controller: all the topics exist, or none.
 func (v *Venue) await(ctx context.Context, topics []string, there bool) error {
 	return Until(ctx, "news of the topics "+strings.Join(topics, ", "), func(ctx context.Context) (bool, error) {
 		known, err := v.existing(ctx, topics)

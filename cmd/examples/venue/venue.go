@@ -26,7 +26,7 @@ import (
 // Patience is how long an example waits for anything.
 const Patience = time.Minute
 
-// Venue is the server on which an example runs. Topics, Start and Go are called by one goroutine.
+// Venue is the connection to the server on which an example runs. Topics, Start and Go must be called from one goroutine.
 type Venue struct {
 	address string
 	reset   bool
@@ -43,7 +43,7 @@ type Venue struct {
 // example has declared. An error goes to the standard error, and the exit code is 1 then.
 func Main(name string, run func(ctx context.Context, v *Venue, out io.Writer) error) {
 	v := &Venue{claimed: map[string]bool{}, apps: map[string]bool{}}
-	flag.StringVar(&v.address, "address", "localhost:9092", "`host:port` of Millstream's Kafka door, or of a Kafka broker")
+	flag.StringVar(&v.address, "address", "localhost:9092", "`host:port` of Millstream's Kafka listener, or of a Kafka broker")
 	flag.BoolVar(&v.reset, "reset", false, "first delete the topics and groups that an earlier run of this example has left")
 	flag.Parse()
 	if flag.NArg() > 0 {
@@ -76,7 +76,7 @@ func (v *Venue) play(ctx context.Context, run func(context.Context, *Venue, io.W
 	ctx, v.fail = context.WithCancelCause(ctx)
 	defer v.fail(nil)
 	if err = run(ctx, v, os.Stdout); err != nil && ctx.Err() != nil {
-		err = context.Cause(ctx) // why it had to end
+		err = context.Cause(ctx) // the reason why it ended
 	}
 	for _, stop := range slices.Backward(v.stops) {
 		if failed := stop(); err == nil {
@@ -86,20 +86,21 @@ func (v *Venue) play(ctx context.Context, run func(context.Context, *Venue, io.W
 	return err
 }
 
-// dial makes a client that soon learns of topics which have just been made.
+// dial returns a client that quickly discovers newly created topics.
 func (v *Venue) dial(opts ...kgo.Opt) (*kgo.Client, error) {
 	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(strings.Split(v.address, ",")...), kgo.UnknownTopicRetries(-1),
-		kgo.MetadataMinAge(2*pause), kgo.RetryBackoffFn(func(int) time.Duration { return 2 * pause }))...)
+		kgo.MetadataMinAge(2*pollInterval), kgo.RetryBackoffFn(func(int) time.Duration { return 2 * pollInterval }))...)
 	if err != nil {
 		return nil, fmt.Errorf("-address %s: %w", v.address, err)
 	}
 	return cl, nil
 }
 
-// Address is where the server is.
+// Address returns the server's address.
 func (v *Venue) Address() string { return v.address }
 
-// Config is that of a new host, with an empty directory that goes when the example ends. It logs warnings and errors only.
+// Config returns the configuration of a new host, with an empty directory that is removed when the example ends. The host logs
+// only warnings and errors.
 func (v *Venue) Config() host.Config {
 	return host.Config{
 		Address: v.address, Dir: filepath.Join(v.dir, fmt.Sprint("host-", v.hosts.Add(1))),
@@ -113,7 +114,7 @@ func (v *Venue) Start(ctx context.Context, topo *topology.Topology) (stop func()
 	return v.Go(ctx, "job "+topo.App(), func(ctx context.Context) error { return host.Run(ctx, v.Config(), topo) })
 }
 
-// Go is Start for anything that runs until its context ends, such as a host that is also asked for rows, or another process.
+// Go is Start for anything that runs until its context ends, such as a host that also serves queries, or another process.
 func (v *Venue) Go(ctx context.Context, name string, run func(context.Context) error) (stop func() error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var job sync.WaitGroup
@@ -133,14 +134,14 @@ func (v *Venue) Go(ctx context.Context, name string, run func(context.Context) e
 	return stop
 }
 
-// pause is the time between two looks at what sends no word of itself.
-const pause = 10 * time.Millisecond
+// pollInterval is the polling interval.
+const pollInterval = 10 * time.Millisecond
 
-// Until asks again and again until the answer is yes or an error. what ends the sentence "waited in vain for".
+// Until polls so until it returns true or an error. what completes the sentence "waited in vain for".
 func Until(ctx context.Context, what string, so func(context.Context) (bool, error)) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, Patience, fmt.Errorf("waited %s in vain for %s", Patience, what))
 	defer cancel()
-	tick := time.NewTicker(pause)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
 		if ok, err := so(ctx); ctx.Err() == nil && (ok || err != nil) {

@@ -6,29 +6,29 @@ import (
 	"strings"
 )
 
-// Cluster is what Kubernetes and Compose are both told.
+// Cluster is the settings that Kubernetes and Compose share.
 type Cluster struct {
-	Name    string // of the cluster; its members and other objects are named after it
+	Name    string // of the cluster; its nodes and other objects are named after it
 	Image   string
-	Members int // one, or three and more
+	Members int // the number of nodes: one, or three and more
 }
 
-// founders is how many members are named to all. Later ones join those, so a cluster grows without a restart.
+// founders is how many nodes every node's join setting lists. Further nodes join those, so a cluster grows without a restart.
 const founders = 3
 
 func (c Cluster) check(most int) error {
-	var members error
+	var nodes error
 	switch {
 	case c.Members == 2:
-		members = errors.New("--members 2 makes nothing safer than 1, since both have to be there: take 1, or 3 and more")
+		nodes = errors.New("--members 2 is no safer than 1, since both have to be up: use 1, or 3 and more")
 	case c.Members < 1 || c.Members > most:
-		members = fmt.Errorf("--members %d is not from 1 to %d", c.Members, most)
+		nodes = fmt.Errorf("--members %d is not from 1 to %d", c.Members, most)
 	}
-	return errors.Join(clusterName.check("name", c.Name), imageName.check("image", c.Image), members)
+	return errors.Join(clusterName.check("name", c.Name), imageName.check("image", c.Image), nodes)
 }
 
-// join lists the links of the founders, given the host of each member from 0 on. A member alone is told none: it would
-// wait for others.
+// join returns the link addresses of the founding nodes, given each node's host by index. A single node gets none, because it
+// would wait for others.
 func (c Cluster) join(host func(index int) string) string {
 	if c.Members < founders {
 		return ""

@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// Where Kafka's clients run. A member tells them one address, which has to lead somewhere from there.
+// Where Kafka clients run. A node advertises one address, which must be reachable from there.
 const (
 	OnHost       = "host"
 	InContainers = "containers"
@@ -19,25 +19,25 @@ type Compose struct {
 	KafkaClients string // OnHost or InContainers
 }
 
-// mostContainers keeps the published ports of each door in a row of ten.
-const mostContainers = 9
+// maxContainers keeps the published ports of each listener within a range of ten.
+const maxContainers = 9
 
 //go:embed compose.yaml.tmpl
 var composeFile string
 
-// container is a member, with the ports that the host has for it.
+// container is one node, with its published ports on the host.
 type container struct {
 	Name, Advertised        string
-	Kafka, GRPC, NATS, HTTP int // Kafka is 0 where it is not published
+	Kafka, GRPC, NATS, HTTP int // Kafka is 0 if it is not published
 }
 
-// Text returns the file, with a new random secret. The error names each wrong value.
+// Text returns the file, with a new random secret. The error names each invalid value.
 func (c Compose) Text() (string, error) {
 	var clients error
 	if c.KafkaClients != OnHost && c.KafkaClients != InContainers {
 		clients = fmt.Errorf("--kafka-clients %.80q is neither %s nor %s", c.KafkaClients, OnHost, InContainers)
 	}
-	if err := errors.Join(c.check(mostContainers), clients); err != nil {
+	if err := errors.Join(c.check(maxContainers), clients); err != nil {
 		return "", err
 	}
 	host := func(i int) string { return fmt.Sprintf("%s-%d", c.Name, i+1) }

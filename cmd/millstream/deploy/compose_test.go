@@ -49,7 +49,7 @@ func services(t *testing.T, options string) (all []container, published map[stri
 	return all, published, check
 }
 
-// Goal: the file of Compose starts a member, or a cluster, that its health check finds well. Method: run the command and the
+// Goal: the file of Compose starts a node, or a cluster, that its health check finds well. Method: run the command and the
 // environment of each service, with ports of loopback for its addresses.
 func TestComposeStartsACluster(t *testing.T) {
 	t.Parallel()

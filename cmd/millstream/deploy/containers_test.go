@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// container is what a file says of one member.
+// container is what a file says of one node.
 type container struct {
 	host   string // its name in the network
 	args   []string
@@ -92,8 +92,8 @@ func (n *network) start(c container) *harness.Server {
 	return harness.LaunchProgram(n.t, cmd)
 }
 
-// oneCluster writes at the first member and reads at the last, of a topic that is on all. Kafka's clients have to be told
-// where each member is.
+// oneCluster writes at the first node and reads at the last, of a topic that is on all. Kafka's clients have to be told where
+// each node is.
 func (n *network) oneCluster(all []container) {
 	t := n.t
 	first, last := n.at(all[0], "0.0.0.0:7070"), n.at(all[len(all)-1], "0.0.0.0:7070")

@@ -91,8 +91,8 @@ func get(address, route string) (int, string) {
 	return r.StatusCode, string(body)
 }
 
-// Goal: no value of an option can add to a file, or mean something else there. Method: give each option what is special in YAML, in a
-// unit, to Compose or to Kubernetes; each is refused by the option's name.
+// Goal: no value of an option can add to a file, or mean something else there. Method: give each option what is special in YAML,
+// in a unit, to Compose or to Kubernetes; each is rejected by the option's name.
 func TestValuesStayText(t *testing.T) {
 	cluster := deploy.Cluster{Name: "a", Image: "a", Members: 3}
 	for _, bad := range []string{"a\nb: c", "a\n", `a"`, "a b", "a$HOME", "$(a)", "a%h", "a#", `a\`, "-a", "{{.Name}}", "ä", "a\x00"} {

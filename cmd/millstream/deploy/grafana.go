@@ -5,77 +5,77 @@ import (
 	"strings"
 )
 
-// panel is one chart. In its query {…} stands for the members that are chosen, and […] for a time that suits the zoom.
+// panel is one chart. In its query, {…} stands for the selected nodes, and […] for Grafana's rate interval.
 type panel struct {
 	title, unit, legend, query string
 }
 
-// section is a row of the dashboard. Panels without a legend are single figures.
+// section is a row of the dashboard. Panels without a legend show a single value.
 type section struct {
 	title  string
 	panels []panel
 }
 
-const perMember = "{{instance}}"
+const perNode = "{{instance}}"
 
 var sections = []section{
 	{"Cluster", []panel{
-		{"Members ready", "none", "", `sum(millstream_member_ready{…})`},
+		{"Nodes ready", "none", "", `sum(millstream_member_ready{…})`},
 		{"Topics", "none", "", `max(millstream_member_topics{…})`},
 		{"Partitions led", "none", "", `sum(millstream_member_leading_partitions{…})`},
-		{"Replicas not at work", trouble, "", `sum(millstream_member_partitions{…} - millstream_member_serving_partitions{…})`},
-		{"Damaged ranges", trouble, "", `sum(millstream_store_damaged_ranges{…})`},
-		{"Stopped by a disk error", trouble, "", `sum(millstream_store_fenced{…})`},
+		{"Replicas not serving", redAboveZero, "", `sum(millstream_member_partitions{…} - millstream_member_serving_partitions{…})`},
+		{"Damaged ranges", redAboveZero, "", `sum(millstream_store_damaged_ranges{…})`},
+		{"Stopped by a disk error", redAboveZero, "", `sum(millstream_store_fenced{…})`},
 	}},
 	{"Topics", []panel{
 		{"Records written", "cps", "{{topic}}",
 			`topk(20, sum by (topic) (max by (topic, partition) (rate(millstream_partition_high_watermark_offset{…}[…]))))`},
 		{"Bytes written", "Bps", "{{topic}}", `topk(20, sum by (topic) (rate(millstream_partition_proposed_bytes_total{…}[…])))`},
-		{"Changes of leaders", "cps", perMember, `sum by (instance) (rate(millstream_partition_leader_changes_total{…}[…]))`},
+		{"Leader changes", "cps", perNode, `sum by (instance) (rate(millstream_partition_leader_changes_total{…}[…]))`},
 	}},
 	{"Clients", []panel{
 		{"Kafka requests", "reqps", "{{api}}", `sum by (api) (rate(millstream_kafka_request_seconds_count{…}[…]))`},
-		{"Kafka produce, 99th percentile", "s", perMember,
+		{"Kafka produce, 99th percentile", "s", perNode,
 			`histogram_quantile(0.99, sum by (instance, le) (rate(millstream_kafka_request_seconds_bucket{api="produce", …}[…])))`},
-		{"Kafka connections", "none", perMember, `millstream_kafka_open_connections{…}`},
+		{"Kafka connections", "none", perNode, `millstream_kafka_open_connections{…}`},
 		{"gRPC calls", "reqps", "{{status}}", `sum by (status) (rate(millstream_grpc_ended_calls_total{…}[…]))`},
-		{"NATS messages received", "cps", perMember, `rate(millstream_nats_received_messages_total{…}[…])`},
-		{"HTTP answers", "reqps", "{{status}}", `sum by (status) (rate(millstream_http_answers_total{…}[…]))`},
+		{"NATS messages received", "cps", perNode, `rate(millstream_nats_received_messages_total{…}[…])`},
+		{"HTTP responses", "reqps", "{{status}}", `sum by (status) (rate(millstream_http_answers_total{…}[…]))`},
 	}},
 	{"Applications and connectors", []panel{
-		{"Records taken", "cps", "{{app}}", `sum by (app) (rate(millstream_task_taken_records_total{…}[…]))`},
+		{"Records processed", "cps", "{{app}}", `sum by (app) (rate(millstream_task_taken_records_total{…}[…]))`},
 		{"Records written by applications", "cps", "{{app}}", `sum by (app) (rate(millstream_task_written_records_total{…}[…]))`},
 		{"Late records", "cps", "{{app}}", `sum by (app) (rate(millstream_task_late_records_total{…}[…]))`},
 		{"Lag of applications", "s", "{{app}}", `max by (app) (millstream_app_lag_seconds{…})`},
 		{"Lag of groups", "s", "{{group}}", `max by (group) (millstream_group_lag_seconds{…})`},
-		{"Records that groups have not read", "none", "{{group}}", `max by (group) (millstream_group_lag_records{…})`},
-		{"Processors in use by applications", "none", "{{app}}", `sum by (app) (rate(millstream_app_cpu_seconds_total{…}[…]))`},
+		{"Lag of groups in records", "none", "{{group}}", `max by (group) (millstream_group_lag_records{…})`},
+		{"CPUs in use by applications", "none", "{{app}}", `sum by (app) (rate(millstream_app_cpu_seconds_total{…}[…]))`},
 		{"Memory of applications", "bytes", "{{app}}", `sum by (app) (millstream_app_memory_bytes{…})`},
-		{"Stores on disk", "bytes", "{{app}}", `sum by (app) (millstream_app_disk_bytes{…})`},
+		{"State stores on disk", "bytes", "{{app}}", `sum by (app) (millstream_app_disk_bytes{…})`},
 		{"Records of connectors", "cps", "{{connector}}", `sum by (connector) (rate(millstream_connect_records_total{…}[…]))`},
 		{"Dead letters of connectors", "cps", "{{connector}}", `sum by (connector) (rate(millstream_connect_dead_letters_total{…}[…]))`},
 		{"Connectors failing for", "s", "{{connector}}", `max by (connector) (millstream_connect_failing_seconds{…})`},
 	}},
-	{"Members", []panel{
-		{"Room for writes", "bytes", perMember, `millstream_store_free_bytes{…}`},
-		{"Disk write, 99th percentile", "s", perMember,
+	{"Nodes", []panel{
+		{"Free space for writes", "bytes", perNode, `millstream_store_free_bytes{…}`},
+		{"Disk write, 99th percentile", "s", perNode,
 			`histogram_quantile(0.99, sum by (instance, le) (rate(millstream_engine_group_seconds_bucket{…}[…])))`},
-		{"Oldest open transaction", "s", perMember, `millstream_txn_oldest_open_seconds{…}`},
-		{"Processors in use", "none", perMember, `rate(process_cpu_seconds_total{…}[…])`},
-		{"Memory", "bytes", perMember, `process_resident_memory_bytes{…}`},
-		{"Restarts of actors", "cps", "{{kind}}", `sum by (kind) (rate(millstream_actors_restarts_total{…}[…]))`},
+		{"Oldest open transaction", "s", perNode, `millstream_txn_oldest_open_seconds{…}`},
+		{"CPUs in use", "none", perNode, `rate(process_cpu_seconds_total{…}[…])`},
+		{"Memory", "bytes", perNode, `process_resident_memory_bytes{…}`},
+		{"Actor restarts", "cps", "{{kind}}", `sum by (kind) (rate(millstream_actors_restarts_total{…}[…]))`},
 	}},
 }
 
-// trouble stands in the place of a unit: a count that is red above 0.
-const trouble = "trouble"
+// redAboveZero is used instead of a unit, for a count that is red above 0.
+const redAboveZero = "trouble"
 
-// gridWidth is that of every dashboard.
+// gridWidth is the width of every Grafana dashboard.
 const gridWidth = 24
 
 type object = map[string]any
 
-// Grafana returns a dashboard as JSON. It asks for its source of data by a variable, so it can be imported or provisioned as it is.
+// Grafana returns a dashboard as JSON. Its data source is a variable, so it can be imported or provisioned as it is.
 func Grafana() (string, error) {
 	var panels []object
 	y := 0
@@ -98,15 +98,15 @@ func Grafana() (string, error) {
 			}
 		}
 	}
-	members := variable("instance", "Member", `label_values(millstream_member_ready{job="$job"}, instance)`)
-	members["multi"], members["includeAll"], members["allValue"] = true, true, ".*"
-	members["current"] = object{"text": "All", "value": "$__all"}
+	nodes := variable("instance", "Node", `label_values(millstream_member_ready{job="$job"}, instance)`)
+	nodes["multi"], nodes["includeAll"], nodes["allValue"] = true, true, ".*"
+	nodes["current"] = object{"text": "All", "value": "$__all"}
 	text, err := json.MarshalIndent(object{
 		"uid": "millstream", "title": "Millstream", "tags": []string{"millstream"}, "schemaVersion": 39, "graphTooltip": 1,
 		"refresh": "30s", "time": object{"from": "now-1h", "to": "now"}, "panels": panels,
 		"templating": object{"list": []object{
-			{"name": "source", "label": "Source", "type": "datasource", "query": "prometheus"},
-			variable("job", "Cluster", "label_values(millstream_member_ready, job)"), members,
+			{"name": "source", "label": "Data source", "type": "datasource", "query": "prometheus"},
+			variable("job", "Cluster", "label_values(millstream_member_ready, job)"), nodes,
 		}},
 	}, "", "  ")
 	return string(text) + "\n", err
@@ -114,7 +114,7 @@ func Grafana() (string, error) {
 
 func source() object { return object{"type": "prometheus", "uid": "${source}"} }
 
-// variable is a choice among what a query finds; it is asked again when the time changes.
+// variable returns a dashboard variable whose values come from a query, refreshed when the time range changes.
 func variable(name, label, query string) object {
 	return object{"name": name, "label": label, "type": "query", "datasource": source(), "query": query, "refresh": 2, "sort": 1}
 }
@@ -129,7 +129,7 @@ func (p panel) object() object {
 		return o
 	}
 	steps := []object{{"color": "text", "value": nil}}
-	if p.unit == trouble {
+	if p.unit == redAboveZero {
 		look["unit"], steps = "none", []object{{"color": "green", "value": nil}, {"color": "red", "value": 1}}
 	}
 	o["type"], target["instant"], look["thresholds"] = "stat", true, object{"mode": "absolute", "steps": steps}

@@ -12,30 +12,31 @@ import (
 type Kubernetes struct {
 	Cluster
 	Namespace      string // empty: the one that the objects are applied to
-	Storage        string // the volume of each member
+	Storage        string // the volume of each node
 	StorageClass   string // empty: the default one
-	Memory         string // of each member
+	Memory         string // of each node
 	Secret         string // an existing Secret with the key link.secret; empty: a new one is among the objects
-	Secure         bool   // TLS and logins, by a Secret that has the files of `secure init`; its name is Name-security unless Secret says
-	ExternalDomain string // each pod gets a load balancer for Kafka's clients, as its name in this domain; empty: none
+	Secure         bool   // TLS and authentication, from a Secret with the files of `secure init`: Name-security, unless Secret is set
+	ExternalDomain string // each pod gets a load balancer for Kafka clients, under its name in this domain; empty: none
 }
 
 const (
-	mostPods = 100
+	maxPods = 100
 
-	// Below those a member has no room for its caches, or for a log beside what it keeps free.
-	leastMemoryMiB  = 512
-	leastStorageMiB = 1024
+	// With less, a node has no room for its caches, or for a log besides the disk space that it reserves.
+	minMemoryMiB  = 512
+	minStorageMiB = 1024
 )
 
 //go:embed kubernetes.yaml.tmpl
 var kubernetesObjects string
 
-// Text returns the objects as YAML. Unless k names a Secret or is secure, it has a new random one. The error names each wrong value.
+// Text returns the objects as YAML. Unless k names a Secret or is secure, they include a Secret with a new random value. The
+// error names each invalid value.
 func (k Kubernetes) Text() (string, error) {
 	if err := errors.Join(
-		k.check(mostPods), namespace.checkGiven("namespace", k.Namespace), objectName.checkGiven("storage-class", k.StorageClass),
-		objectName.checkGiven("secret", k.Secret), atLeast("storage", k.Storage, leastStorageMiB), atLeast("memory", k.Memory, leastMemoryMiB),
+		k.check(maxPods), namespace.checkGiven("namespace", k.Namespace), objectName.checkGiven("storage-class", k.StorageClass),
+		objectName.checkGiven("secret", k.Secret), atLeast("storage", k.Storage, minStorageMiB), atLeast("memory", k.Memory, minMemoryMiB),
 		domainName.checkGiven("external-domain", k.ExternalDomain), k.checkExposed(),
 	); err != nil {
 		return "", err
@@ -70,7 +71,7 @@ func atLeast(option, value string, leastMiB int64) error {
 		return err
 	}
 	if mebibytes(value) < leastMiB {
-		return fmt.Errorf("--%s %s is less than the %dMi that a member needs", option, value, leastMiB)
+		return fmt.Errorf("--%s %s is less than the %dMi that a node needs", option, value, leastMiB)
 	}
 	return nil
 }

@@ -124,8 +124,8 @@ func pods(t *testing.T, all map[string]object, set object) (out []container) {
 	return out
 }
 
-// Goal: the StatefulSet founds a cluster, also with more members than it names to them, and its probes let that happen. Method: run the
-// arguments and the environment of each pod, with ports of loopback for its addresses; the last pod comes first.
+// Goal: the StatefulSet founds a cluster, also with more nodes than it names to them, and its probes let that happen. Method: run
+// the arguments and the environment of each pod, with ports of loopback for its addresses; the last pod comes first.
 func TestKubernetesStartsACluster(t *testing.T) {
 	t.Parallel()
 	all := objects(t, "--name log --namespace 007 --members 4")
@@ -175,9 +175,9 @@ func TestKubernetesStartsACluster(t *testing.T) {
 	}
 }
 
-// Goal: with --secure the pods found a cluster of the files of `secure init`, in which zones are racks, the commands of kubectl exec work,
-// and nobody gets in without a login; clients outside are told the names of --external-domain. Method: as above, with the Secret that the
-// printed comment says to make.
+// Goal: with --secure the pods found a cluster of the files of `secure init`, in which zones are racks, the commands of kubectl
+// exec work, and nobody gets in without authentication; clients outside are told the names of --external-domain. Method: as
+// above, with the Secret that the printed comment says to make.
 func TestKubernetesSecure(t *testing.T) {
 	t.Parallel()
 	all, dir := objects(t, "--namespace a --secure --external-domain kafka.example"), filepath.Join(t.TempDir(), "security")
@@ -185,7 +185,7 @@ func TestKubernetesSecure(t *testing.T) {
 	secret := object{StringData: map[string]string{}}
 	files, _ := os.ReadDir(dir)
 	for _, f := range files {
-		text, _ := os.ReadFile(filepath.Join(dir, f.Name())) // without it no member starts
+		text, _ := os.ReadFile(filepath.Join(dir, f.Name())) // without it no node starts
 		secret.StringData[f.Name()] = string(text)
 	}
 	all["Secret/millstream-security"] = secret
@@ -229,7 +229,8 @@ func TestKubernetesSecure(t *testing.T) {
 	}
 }
 
-// Goal: a member alone starts, and a later print makes a cluster of it. Method: leave its pod as it is, and add the other two of three.
+// Goal: a node alone starts, and a later print makes a cluster of it. Method: leave its pod as it is, and add the other two of
+// three.
 func TestKubernetesGrowsFromOne(t *testing.T) {
 	t.Parallel()
 	one, three := objects(t, "--namespace a --members 1"), objects(t, "--namespace a --secret millstream-link")

@@ -70,7 +70,7 @@ var (
 	labelNames = regexp.MustCompile(`(?:by|on) \(([\w, ]+)\)|(\w+)=~?"|\{\{(\w+)}}|\$labels\.(\w+)`)
 )
 
-// lacking lists the metrics of a query that a member does not tell, and the labels that none of them has.
+// lacking lists the metrics of a query that a node does not tell, and the labels that none of them has.
 func (q query) lacking(metrics string) (missing []string) {
 	var series string
 	for _, name := range metricName.FindAllString(q.expr, -1) {
@@ -92,8 +92,8 @@ func (q query) lacking(metrics string) (missing []string) {
 	return missing
 }
 
-// Goal: every metric and label that the dashboard and the alerts name is one that a member tells. Method: give a member a certificate,
-// connectors, a persistent query, a bad record and a client of Kafka, and read its metrics until all are there.
+// Goal: every metric and label that the dashboard and the alerts name is one that a node tells. Method: give a node a
+// certificate, connectors, a persistent query, a bad record and a client of Kafka, and read its metrics until all are there.
 func TestMetricsAreThere(t *testing.T) {
 	t.Parallel()
 	keys := harness.NewKeys(t)
@@ -136,7 +136,8 @@ func TestMetricsAreThere(t *testing.T) {
 	}
 }
 
-// Goal: Prometheus takes the alerts and the queries of the dashboard; alerts fire when they should, and none on a member that is well.
+// Goal: Prometheus takes the alerts and the queries of the dashboard; alerts fire when they should, and none on a node that is
+// well.
 // Method: promtool, with the queries as recording rules, and with made-up series.
 func TestPrometheusTakesThem(t *testing.T) {
 	t.Parallel()
@@ -150,8 +151,8 @@ func TestPrometheusTakesThem(t *testing.T) {
 	succeed(t, nil, "", promtool, "test", "rules", save(t, dir, "story.yaml", story))
 }
 
-// story has the disk of member a fail after ten minutes. Member b ends then, and c comes back at another address.
-// A query drops records from then on, and two groups are behind, of which one never had a consumer.
+// story has the disk of node a fail after ten minutes. Node b ends then, and c comes back at another address. A query drops
+// records from then on, and two groups are behind, of which one never had a consumer.
 const story = `
 rule_files: [rules.yaml]
 tests:
@@ -185,6 +186,6 @@ tests:
         exp_alerts:
           - exp_labels: {job: millstream, instance: a, severity: critical}
             exp_annotations:
-              summary: An error of the disk has stopped all writes of a.
-              description: Look at the disk, then start the member again.
+              summary: A disk error has stopped all writes on a.
+              description: Check the disk, then restart the node.
 `

@@ -5,5 +5,5 @@ import _ "embed"
 //go:embed rules.yaml
 var rules string
 
-// PrometheusRules returns a file of alerts for Prometheus.
+// PrometheusRules returns a Prometheus file of alerting rules.
 func PrometheusRules() string { return rules }

@@ -15,7 +15,8 @@ const (
 //go:embed millstream.service
 var unit string
 
-// Systemd returns the unit of a member, given the paths of the program and of its settings. The error names each wrong one.
+// Systemd returns the systemd unit of a node, given the paths of the program and of its configuration file. The error names each
+// invalid path.
 func Systemd(program, settings string) (string, error) {
 	if err := errors.Join(unitPath.check("program", program), unitPath.check("config", settings)); err != nil {
 		return "", err

@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// Goal: the unit starts a member, ends it well, and does not start it again and again on settings that do not hold. Method: run its
+// Goal: the unit starts a node, ends it well, and does not start it again and again on settings that do not hold. Method: run its
 // ExecStart, with a file of settings for free ports.
 func TestUnitStartsAMember(t *testing.T) {
 	t.Parallel()

@@ -79,8 +79,8 @@ func expect(t *testing.T, n int, read func(context.Context, func([]byte) error) 
 	}
 }
 
-// Goal: what the Kafka door writes, another client reads, and the door itself, with every codec and acknowledgement. Method: three
-// brokers of kfake, of today and of 2.4; more than a fetch brings of a partition, so that Kafka cuts batches off.
+// Goal: what the Kafka listener writes, another client reads, and the listener itself, with every codec and acknowledgement.
+// Method: three brokers of kfake, of today and of 2.4; more than a fetch brings of a partition, so that Kafka cuts batches off.
 func TestKafkaDoor(t *testing.T) {
 	t.Run("kfake", func(t *testing.T) { kafkaDoor(t, fakeKafka(t).ListenAddrs()...) })
 	t.Run("old", func(t *testing.T) { kafkaDoor(t, fakeKafka(t, kfake.MaxVersions(kversion.V2_4_0())).ListenAddrs()...) })

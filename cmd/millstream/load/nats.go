@@ -11,15 +11,15 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// mostPending is how many publishes the client may have unanswered; the driver bounds them itself, below.
-const mostPending = 100_000
+// maxPending is the client's limit on unacknowledged publishes. The driver applies its own, lower limit.
+const maxPending = 100_000
 
-// NATS is the NATS door of a member, or any server with JetStream, by nats.go. A topic is a stream.
+// NATS is the load driver for a node's NATS listener, or any JetStream server, using nats.go. A topic is a stream.
 type NATS struct {
-	Address  string        // several with commas between them
-	Replicas int           // of the streams that it makes; 0: as the server likes
-	Acks     bool          // readers are durable consumers that acknowledge each message, and not ordered ones
-	Timeout  time.Duration // after which a publish without an answer has failed; 0: Send waits for ever
+	Address  string        // may be a comma-separated list
+	Replicas int           // of the streams that it creates; 0: the server's default
+	Acks     bool          // readers are durable consumers that acknowledge each message, rather than ordered consumers
+	Timeout  time.Duration // after which an unacknowledged publish fails; 0: Send waits indefinitely
 	Connect  []nats.Option // of every connection
 }
 
@@ -36,7 +36,7 @@ func (d NATS) connect(opts ...jetstream.JetStreamOpt) (*nats.Conn, jetstream.Jet
 	return c, js, nil
 }
 
-// Ping reports whether a server answers.
+// Ping reports whether a server responds.
 func (d NATS) Ping() error {
 	c, _, err := d.connect()
 	if err == nil {
@@ -45,7 +45,7 @@ func (d NATS) Ping() error {
 	return err
 }
 
-// Create makes streams on files, each with its name as the subject. Partitions do not exist.
+// Create creates file-backed streams, each with its name as the subject. Streams have no partitions.
 func (d NATS) Create(ctx context.Context, _ int, topics ...string) error {
 	c, js, err := d.connect()
 	if err != nil {
@@ -100,7 +100,7 @@ func (d NATS) describe(ctx context.Context, stream string) (*jetstream.StreamInf
 	return s.CachedInfo(), nil
 }
 
-// subjectOf is a subject that passes a filter.
+// subjectOf returns a subject that matches a filter.
 func subjectOf(filter string) string {
 	tokens := strings.Split(filter, ".")
 	for i, t := range tokens {
@@ -121,7 +121,7 @@ func (d NATS) Writer(ctx context.Context, topic string) (Writer, error) {
 		return nil, fmt.Errorf("stream %s has no subjects to publish to: create the stream of that name, or leave the topic out", topic)
 	}
 	w := &natsWriter{subject: subjectOf(info.Config.Subjects[0]), waits: map[*nats.Msg]func(error){}}
-	w.c, w.js, err = d.connect(jetstream.WithPublishAsyncMaxPending(mostPending), jetstream.WithPublishAsyncTimeout(d.Timeout),
+	w.c, w.js, err = d.connect(jetstream.WithPublishAsyncMaxPending(maxPending), jetstream.WithPublishAsyncTimeout(d.Timeout),
 		jetstream.WithPublishAsyncAckHandler(func(_ jetstream.JetStream, m *nats.Msg, _ *jetstream.PubAck) {
 			w.answered(m, nil)
 		}),
@@ -170,13 +170,13 @@ func (w *natsWriter) Put(ctx context.Context, value []byte) error {
 // Close ends the connection.
 func (w *natsWriter) Close() { w.c.Close() }
 
-// pulled is how many messages a consumer asks for at once.
-const pulled = 5000
+// pullBatch is the batch size of a pull request.
+const pullBatch = 5000
 
-// consumer makes a pull consumer that begins with the oldest message, or behind the newest.
+// consumer creates a pull consumer that starts at the oldest message, or after the newest.
 func (d NATS) consumer(ctx context.Context, js jetstream.JetStream, stream string, fromEnd bool) (jetstream.Consumer, error) {
 	policy, start := jetstream.DeliverAllPolicy, uint64(0)
-	if fromEnd { // by its number: an ordered consumer may be made anew before it has got anything
+	if fromEnd { // by sequence number: an ordered consumer may be recreated before its first message
 		info, err := d.describe(ctx, stream)
 		if err != nil {
 			return nil, err
@@ -185,7 +185,7 @@ func (d NATS) consumer(ctx context.Context, js jetstream.JetStream, stream strin
 	}
 	if d.Acks {
 		return js.CreateConsumer(ctx, stream, jetstream.ConsumerConfig{
-			Durable: "reader", MaxAckPending: 4 * pulled, DeliverPolicy: policy, OptStartSeq: start,
+			Durable: "reader", MaxAckPending: 4 * pullBatch, DeliverPolicy: policy, OptStartSeq: start,
 		})
 	}
 	return js.OrderedConsumer(ctx, stream, jetstream.OrderedConsumerConfig{DeliverPolicy: policy, OptStartSeq: start})
@@ -211,7 +211,7 @@ func (d NATS) reader(ctx context.Context, fromEnd bool, topics []string) (Reader
 		k, err := d.consumer(ctx, js, name, fromEnd)
 		if err == nil {
 			var reading jetstream.ConsumeContext
-			if reading, err = k.Consume(r.take, jetstream.PullMaxMessages(pulled)); err == nil {
+			if reading, err = k.Consume(r.take, jetstream.PullMaxMessages(pullBatch)); err == nil {
 				r.readings = append(r.readings, reading)
 			}
 		}
@@ -223,7 +223,7 @@ func (d NATS) reader(ctx context.Context, fromEnd bool, topics []string) (Reader
 	return r, nil
 }
 
-// natsReader gathers what its consumers are given.
+// natsReader buffers the messages that its consumers receive.
 type natsReader struct {
 	c        *nats.Conn
 	acks     bool
@@ -231,13 +231,13 @@ type natsReader struct {
 
 	mu   sync.Mutex
 	got  [][]byte
-	free [][]byte // the last reading's, for its room
+	free [][]byte // the slice of the last read, reused
 	more chan struct{}
 }
 
 func (r *natsReader) take(m jetstream.Msg) {
 	if r.acks {
-		_ = m.Ack() // one that is lost brings its message again, and the tally finds it twice
+		_ = m.Ack() // a lost ack causes a redelivery, which the tally counts as a duplicate
 	}
 	r.mu.Lock()
 	r.got = append(r.got, m.Data())
