@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
-// Goal: `dev --nodes 3` says how to kill a member, starts it again, and leaves no process and no data behind when it is
+// Goal: `dev --nodes 3` says how to kill a node, starts it again, and leaves no process and no data behind when it is
 // interrupted; the others take over meanwhile. Method: do what it prints with the binary of this tree.
 func TestDevNodes(t *testing.T) {
 	integration.Only(t)
@@ -45,7 +45,7 @@ func TestDevNodes(t *testing.T) {
 		t.Fatalf("%q was not said", pattern)
 		return ""
 	}
-	env := []string{"PATH=" + filepath.Dir(binary) + ":" + os.Getenv("PATH"), "MILLSTREAM_ADDR=" + says(`member 1 .*gRPC (\S+)`)}
+	env := []string{"PATH=" + filepath.Dir(binary) + ":" + os.Getenv("PATH"), "MILLSTREAM_ADDR=" + says(`node 1 .*gRPC (\S+)`)}
 	var processes []int
 	for range 3 {
 		pid, err := strconv.Atoi(says(`kill -9 (\d+)`))
@@ -57,13 +57,13 @@ func TestDevNodes(t *testing.T) {
 	says(`(Ctrl-C) ends`)
 	contains("3 nodes, all there")(t, bash(t, env, "until millstream cluster health; do :; done"))
 	bash(t, env, "millstream topic create t") // with three replicas: else nobody could take over
-	contains("member 2 leads t/0")(t, bash(t, env, "millstream cluster transfer-leader t/0 2"))
+	contains("node 2 leads t/0")(t, bash(t, env, "millstream cluster transfer-leader t/0 2"))
 	if err := syscall.Kill(processes[1], syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	says(`member 2 has (gone)`)
+	says(`node 2 has (gone)`)
 	contains("not keep up")(t, bash(t, env, "until millstream cluster health | grep -F 't/0 (node 2)'; do :; done"))
-	again, err := strconv.Atoi(says(`member 2 is back after .*: kill -9 (\d+)`))
+	again, err := strconv.Atoi(says(`node 2 is back after .*: kill -9 (\d+)`))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,17 +15,17 @@ import (
 
 const ruleArguments = "USER OPERATION[,OPERATION] KIND NAME"
 
-const ruleHelp = "USER '*' is everybody, and NAME '*' every name. The kinds, and their operations beside `all`:\n" +
+const ruleHelp = "USER '*' matches all users, and NAME '*' all names. Resource kinds, and their operations besides `all`:\n" +
 	"  topic             read, write, create, delete, alter, describe, describe-configs, alter-configs\n" +
 	"  group             read, delete, describe\n" +
 	"  transactional-id  write, describe\n" +
-	"  subject           read, write: plain messages of NATS, with its wildcards\n" +
+	"  subject           read, write: core NATS messages; NATS wildcards apply\n" +
 	"  cluster           create, alter, describe, describe-configs, alter-configs; it has no NAME\n" +
-	"The word `producer` is write, describe and create on a topic; `consumer` is read and describe, and read on --group."
+	"`producer` stands for write, describe and create on a topic; `consumer` for read and describe, and read on --group."
 
 func ruleFlags(more ...urfave.Flag) []urfave.Flag {
 	return append(more,
-		&urfave.BoolFlag{Name: "prefix", Usage: "for all names that begin so"},
+		&urfave.BoolFlag{Name: "prefix", Usage: "match all names with this prefix"},
 		&urfave.StringFlag{Name: "host", Usage: "only for clients from this IP `ADDRESS`"},
 		&urfave.StringFlag{Name: "group", Usage: "group `NAME` of a consumer"},
 		&urfave.StringFlag{Name: "transactional-id", Usage: "transactional `ID` of a producer"},
@@ -34,22 +34,22 @@ func ruleFlags(more ...urfave.Flag) []urfave.Flag {
 
 func (s *shell) aclCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "acl", Usage: "say who may do what",
-		Description: "Without a rule a user may do nothing, and a rule that denies wins over all that allow. They are Kafka's ACLs:\n" +
-			"its tools see the same ones.",
+		Name: "acl", Usage: "manage ACLs: which user may do what",
+		Description: "Without an ACL a user may do nothing, and a deny takes precedence over any allow. These are Kafka's ACLs:\n" +
+			"Kafka's tools see the same ones.",
 		Subcommands: []*urfave.Command{
 			{
-				Name: "allow", Usage: "add rules that allow", ArgsUsage: ruleArguments, Description: ruleHelp, Flags: ruleFlags(),
+				Name: "allow", Usage: "add allow ACLs", ArgsUsage: ruleArguments, Description: ruleHelp, Flags: ruleFlags(),
 				Action: func(c *urfave.Context) error { return s.aclAdd(c, access.Allow) },
 			},
 			{
-				Name: "deny", Usage: "add rules that deny", ArgsUsage: ruleArguments, Description: ruleHelp, Flags: ruleFlags(),
+				Name: "deny", Usage: "add deny ACLs", ArgsUsage: ruleArguments, Description: ruleHelp, Flags: ruleFlags(),
 				Action: func(c *urfave.Context) error { return s.aclAdd(c, access.Deny) },
 			},
 			{
-				Name: "ls", Usage: "list rules: all, or those that name USER", ArgsUsage: "[USER]", Action: s.aclList,
+				Name: "ls", Usage: "list ACLs: all, or those of USER", ArgsUsage: "[USER]", Action: s.aclList,
 				Flags: []urfave.Flag{
-					&urfave.StringFlag{Name: "kind", Usage: "only those of a `KIND`"},
+					&urfave.StringFlag{Name: "kind", Usage: "only ACLs on resources of this `KIND`"},
 					&urfave.StringFlag{Name: "name", Usage: "only those that apply to `NAME`, also by a prefix or by '*'"},
 					&urfave.StringFlag{Name: "operation", Usage: "only those with this `OPERATION`"},
 					&urfave.StringFlag{Name: "host", Usage: "only those with this IP `ADDRESS`"},
@@ -58,14 +58,14 @@ func (s *shell) aclCommand() *urfave.Command {
 				},
 			},
 			{
-				Name: "rm", Usage: "remove rules, by the words that made them", ArgsUsage: ruleArguments, Action: s.aclRemove,
-				Flags: ruleFlags(&urfave.BoolFlag{Name: "deny", Usage: "the rules that deny, instead of those that allow"}),
+				Name: "rm", Usage: "remove ACLs; takes the arguments that created them", ArgsUsage: ruleArguments, Action: s.aclRemove,
+				Flags: ruleFlags(&urfave.BoolFlag{Name: "deny", Usage: "remove deny ACLs instead of allow ACLs"}),
 			},
 			{
-				Name: "why", Usage: "say whether a user may do something, and by which rule", ArgsUsage: "USER OPERATION [KIND] NAME",
-				Description: "Without a KIND it is a topic. Exit code: 0 allowed, 5 not allowed.", Action: s.aclWhy,
+				Name: "why", Usage: "explain whether a user may do something, and which ACL decides", ArgsUsage: "USER OPERATION [KIND] NAME",
+				Description: "Without a KIND the resource is a topic. Exit code: 0 allowed, 5 not allowed.", Action: s.aclWhy,
 				Flags: []urfave.Flag{
-					&urfave.StringFlag{Name: "host", Usage: "from this IP `ADDRESS`; else only rules for all hosts count"},
+					&urfave.StringFlag{Name: "host", Usage: "from this IP `ADDRESS`; otherwise only ACLs for all hosts apply"},
 					outputFlag(), addrFlag(), timeoutFlag(),
 				},
 			},
@@ -81,7 +81,7 @@ func (s *shell) aclAdd(c *urfave.Context, permission access.Permission) error {
 	}
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
 		if err := cl.CreateRules(ctx, rules...); err != nil {
-			return refused("not all rules were added", err)
+			return refused("not all ACLs were added", err)
 		}
 		var warned []string
 		for _, r := range rules {
@@ -116,22 +116,22 @@ func (s *shell) aclRemove(c *urfave.Context) error {
 			fmt.Fprintf(s.Stdout, "removed: %s %s\n", r.Permission, printable(permit.Words(r)))
 		}
 		if err != nil {
-			return refused("not all rules were removed", err)
+			return refused("not all ACLs were removed", err)
 		}
 		missing := slices.DeleteFunc(slices.Clone(rules), func(r access.Rule) bool { return slices.Contains(gone, r) })
 		if len(gone) == 0 {
 			return noSuchRule(ctx, cl, missing[0])
 		}
 		for _, r := range missing {
-			s.notef("there was no rule: %s %s", r.Permission, printable(permit.Words(r)))
+			s.notef("there was no ACL: %s %s", r.Permission, printable(permit.Words(r)))
 		}
 		return nil
 	})
 }
 
-// noSuchRule names a rule that differs in little, where there is one.
+// noSuchRule returns the error for an ACL that does not exist. It suggests a similar ACL if there is one.
 func noSuchRule(ctx context.Context, cl *client.Client, r access.Rule) error {
-	f := fail(exitNotFound, fmt.Sprintf("there is no rule: %s %s", r.Permission, permit.Words(r))).hint("`millstream acl ls`")
+	f := fail(exitNotFound, fmt.Sprintf("there is no ACL: %s %s", r.Permission, permit.Words(r))).hint("`millstream acl ls`")
 	like := access.Filter{Principal: r.Principal, Operation: r.Operation, Kind: r.Kind, Name: r.Name}
 	if near, err := cl.Rules(ctx, like); err == nil && len(near) > 0 {
 		f.try = permit.Removal(near[0])
@@ -139,7 +139,7 @@ func noSuchRule(ctx context.Context, cl *client.Client, r access.Rule) error {
 	return f
 }
 
-// ruleRow is one rule in JSON.
+// ruleRow is one ACL in JSON.
 type ruleRow struct {
 	User       string `json:"user"`
 	Permission string `json:"permission"`
@@ -177,7 +177,7 @@ func filterOf(c *urfave.Context) (f access.Filter, err error) {
 		f.Operation, err = access.ParseOperation(c.String("operation"))
 	}
 	if err != nil {
-		return f, misspelt(err)
+		return f, badArgument(err)
 	}
 	f.Host, err = hostOf(c)
 	return f, err
@@ -188,11 +188,11 @@ func (s *shell) aclList(c *urfave.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.showFromMember(c, func(ctx context.Context, cl *client.Client) (listing, error) {
+	return s.showListing(c, func(ctx context.Context, cl *client.Client) (listing, error) {
 		l, rows := listing{columns: []string{"user", "permission", "operation", "kind", "name", "pattern", "host"}}, []ruleRow{}
 		rules, err := cl.Rules(ctx, filter)
 		if err != nil {
-			return l, refused("the rules could not be listed", err)
+			return l, refused("the ACLs could not be listed", err)
 		}
 		for _, rule := range rules {
 			r := rowOf(rule)
@@ -205,7 +205,7 @@ func (s *shell) aclList(c *urfave.Context) error {
 }
 
 func questionOf(c *urfave.Context) (q access.Question, err error) {
-	said, err := parseSentence(c.Command.HelpName, c.Args().Slice())
+	said, err := parseACLArgs(c.Command.HelpName, c.Args().Slice())
 	if err != nil {
 		return q, err
 	}
@@ -234,9 +234,9 @@ func (s *shell) aclWhy(c *urfave.Context) error {
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
 		e, err := cl.Explain(ctx, q)
 		if err != nil {
-			f := refused("the member does not explain it", err)
+			f := refused("the node could not explain the decision", err)
 			if f.code == exitDenied {
-				f.code = exitFailure // that code is the answer no
+				f.code = exitFailure // that exit code means "not allowed"
 			}
 			return f
 		}
@@ -272,7 +272,7 @@ func (s *shell) showExplanation(form string, e access.Explanation) error {
 	return err
 }
 
-// ruleCompletions are what the next word of a rule may be.
+// ruleCompletions returns the shell completions for the next argument of an ACL.
 func (s *shell) ruleCompletions(ctx context.Context, addr string, command *urfave.Command, said []string) []string {
 	switch {
 	case len(said) == 0:

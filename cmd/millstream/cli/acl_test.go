@@ -8,8 +8,8 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// Goal: users, rules and quotas are made, shown and removed, in words that stay the same. Method: a session with a member that asks
-// nobody, against a golden file.
+// Goal: users, ACLs and quotas are made, shown and removed, in words that stay the same. Method: a session with a node without
+// authentication, against a golden file.
 func TestAccessCommands(t *testing.T) {
 	t.Parallel()
 	env := memberWith(t, 1, "orders")
@@ -63,7 +63,7 @@ quota rm client-id app`) {
 	commandLine(t, "\n", env, "user", "add", "dave").must(t, exitUsage).says(t, "no password")
 }
 
-// Goal and method: as TestUsage, for logins, users, rules and quotas.
+// Goal and method: as TestUsage, for logins, users, ACLs and quotas.
 func TestUsageOfAccess(t *testing.T) {
 	t.Parallel()
 	refusals(t, []refusal{
@@ -85,16 +85,16 @@ func TestUsageOfAccess(t *testing.T) {
 		{"acl allow alice alter cluster c", 2, []string{"has no name"}},
 		{"acl allow alice consumer topic t", 2, []string{"--group NAME"}},
 		{"acl allow alice read topic t --group g", 2, []string{"goes with the word consumer"}},
-		{"acl deny alice read topic t --host 192.0.2.0/24", 2, []string{"no IP address"}},
+		{"acl deny alice read topic t --host 192.0.2.0/24", 2, []string{"not an IP address"}},
 		{"acl why alice read,write t", 2, []string{"one operation"}},
 		{"acl ls --kind table", 2, []string{"no kind of resource"}},
-		{"quota set --user alice --produce 1MB", 2, []string{"`user NAME`", "who logs in"}},
+		{"quota set --user alice --produce 1MB", 2, []string{"`user NAME`", "is for authentication"}},
 		{"quota set user alice", 2, []string{"takes a limit"}},
 		{"quota set user alice --produce 0", 2, []string{"is no limit"}},
 		{"quota set user a user b --produce 1", 2, []string{"one user"}},
 		{"quota rm user", 2, []string{"is missing"}},
-		{"secure client dir ../alice", 2, []string{"no name"}},
-		{"dev --secure --nodes 3", 2, []string{"one member"}},
+		{"secure client dir ../alice", 2, []string{"not a valid name"}},
+		{"dev --secure --nodes 3", 2, []string{"one node"}},
 		{"server check-config --data d --secure-dir s", 2, []string{"secure is off"}},
 	})
 }

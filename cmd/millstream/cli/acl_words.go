@@ -1,6 +1,6 @@
 package cli
 
-// The words of a rule on the command line: USER OPERATION[,OPERATION] KIND NAME.
+// An ACL on the command line is written USER OPERATION[,OPERATION] KIND NAME.
 
 import (
 	"cmp"
@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// The words that stand for several operations, as the options of kafka-acls.sh do.
+// Shortcuts for several operations, like --producer and --consumer of kafka-acls.sh.
 const (
 	asProducer = "producer"
 	asConsumer = "consumer"
@@ -22,7 +22,7 @@ const (
 
 var kindWords = []string{"topic", "group", "transactional-id", "subject", "cluster"}
 
-// operationWords are the operations of a set.
+// operationWords returns the names of the operations in a set.
 func operationWords(set access.Operations) (words []string) {
 	for op := access.All; op <= access.IdempotentWrite; op++ {
 		if set.Has(op) {
@@ -32,19 +32,19 @@ func operationWords(set access.Operations) (words []string) {
 	return words
 }
 
-// sentence is what the words say.
-type sentence struct {
+// aclArgs is the parsed arguments of an ACL command.
+type aclArgs struct {
 	user       string
 	operations []string
 	resource   access.Resource
 }
 
-// parseSentence reads the words; a name without a kind is a topic's.
-func parseSentence(command string, words []string) (s sentence, err error) {
+// parseACLArgs parses the arguments. A name without a kind is a topic.
+func parseACLArgs(command string, words []string) (s aclArgs, err error) {
 	if len(words) < 3 || len(words) > 4 {
 		f := usage("%s takes USER OPERATION KIND NAME, %d given", command, len(words)).hint("%s alice read topic orders", command)
 		if len(words) > 4 {
-			f = f.because("a * needs quotes, and operations have commas between them")
+			f = f.because("a * needs quotes, and operations are separated by commas")
 		}
 		return s, f
 	}
@@ -57,7 +57,7 @@ func parseSentence(command string, words []string) (s sentence, err error) {
 	case len(words) == 3 && err != nil:
 		s.resource = access.Resource{Kind: access.Topic, Name: words[2]}
 	case err != nil:
-		return s, misspelt(err)
+		return s, badArgument(err)
 	case kind == access.Cluster && len(words) == 4 && words[3] != access.ClusterName:
 		return s, usage("the cluster has no name").hint("%s %s", command, permit.Arguments([]string{words[0], words[1], "cluster"}))
 	case kind == access.Cluster:
@@ -71,18 +71,18 @@ func parseSentence(command string, words []string) (s sentence, err error) {
 	return s, nil
 }
 
-// misspelt is a refusal of a word, as wrong usage.
-func misspelt(err error) *failure {
+// badArgument turns the error of parsing an argument into a usage error.
+func badArgument(err error) *failure {
 	f := refused("", err)
 	return &failure{code: exitUsage, what: f.why, try: f.try}
 }
 
-// operationOn reads an operation that a kind has. All is one of each.
+// operationOn parses an operation and checks that it applies to the resource kind. The operation all applies to every kind.
 func operationOn(kind access.Kind, word string) (access.Operation, error) {
 	op, err := access.ParseOperation(word)
 	known := strings.Join(operationWords(kind.Operations()), ", ")
 	if err != nil {
-		return op, misspelt(err).hint("for a %s: %s", kind, known)
+		return op, badArgument(err).hint("for a %s: %s", kind, known)
 	}
 	if op != access.All && !kind.Operations().Has(op) {
 		return op, usage("nobody can %s a %s", op, kind).hint("%s", known)
@@ -90,7 +90,7 @@ func operationOn(kind access.Kind, word string) (access.Operation, error) {
 	return op, nil
 }
 
-// hostOf reads --host; it is empty where that is not given.
+// hostOf parses --host. It returns "" if the flag is not set.
 func hostOf(c *urfave.Context) (string, error) {
 	host := c.String("host")
 	if host == "" || host == "*" {
@@ -98,14 +98,15 @@ func hostOf(c *urfave.Context) (string, error) {
 	}
 	ip, err := netip.ParseAddr(host)
 	if err != nil {
-		return "", usage("--host %q is no IP address", host).because("rules know neither names nor networks").hint("--host 192.0.2.7")
+		return "", usage("--host %q is not an IP address", host).because("ACLs support neither host names nor networks").hint("--host 192.0.2.7")
 	}
 	return ip.Unmap().WithZone("").String(), nil
 }
 
-// rulesOf makes the rules that a command line names. Those that are to go may have any operation, as Kafka's tools can make them.
+// rulesOf builds the ACLs that a command line names. ACLs to be removed may have any operation, because Kafka's tools can create
+// such ACLs.
 func rulesOf(c *urfave.Context, permission access.Permission, going bool) ([]access.Rule, error) {
-	said, err := parseSentence(c.Command.HelpName, c.Args().Slice())
+	said, err := parseACLArgs(c.Command.HelpName, c.Args().Slice())
 	if err != nil {
 		return nil, err
 	}
@@ -149,8 +150,8 @@ func rulesOf(c *urfave.Context, permission access.Permission, going bool) ([]acc
 	return rules, nil
 }
 
-// checkShortcuts refuses options and words that do not go together.
-func checkShortcuts(c *urfave.Context, said sentence) error {
+// checkShortcuts rejects flags and arguments that cannot be combined.
+func checkShortcuts(c *urfave.Context, said aclArgs) error {
 	producer, consumer := slices.Contains(said.operations, asProducer), slices.Contains(said.operations, asConsumer)
 	switch {
 	case (producer || consumer) && said.resource.Kind != access.Topic:

@@ -17,25 +17,25 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// mostDescription bounds the description of a topology, in bytes.
-const mostDescription = 16 << 20
+// maxDescriptionBytes bounds the description of a topology, in bytes.
+const maxDescriptionBytes = 16 << 20
 
 func (s *shell) appDiffCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "diff", Usage: "say what a new version of a topology would change, and how it can be rolled out",
+		Name: "diff", Usage: "show what a new version of a topology would change, and how to roll it out",
 		ArgsUsage: "NAME|OLD.json NEW.json",
-		Description: "A file has what Topology.JSON returns, or `app topology --format json` prints; - is standard input. The old\n" +
-			"version is a file if it ends in .json or has a slash, and else an application that a member runs. Two files need no\n" +
-			"member. The exit code is 0 if nothing is lost and the old version need not be stopped first, and else 4.",
+		Description: "A file contains the output of Topology.JSON or `app topology --format json`; - is standard input. The old\n" +
+			"version is a file if it ends in .json or has a slash, otherwise an application that a node runs. Two files need no\n" +
+			"node. The exit code is 0 if nothing is lost and the old version need not be stopped first, otherwise 4.",
 		Flags: []urfave.Flag{
-			&urfave.BoolFlag{Name: "allow-stop", Usage: "a change that loses nothing is safe also if all hosts have to stop for it"},
+			&urfave.BoolFlag{Name: "allow-stop", Usage: "treat a change that loses nothing as safe, even if all hosts must stop for it"},
 			outputFlag(), addrFlag(), timeoutFlag(),
 		},
 		Action: s.appDiff,
 	}
 }
 
-// verdict is a comparison, and what the exit code says of it.
+// verdict is the comparison of two topologies, and whether the exit code reports it as safe.
 type verdict struct {
 	Safe bool `json:"safe"`
 	plan.Diff
@@ -59,7 +59,7 @@ func (s *shell) appDiff(c *urfave.Context) error {
 	if first == "-" || strings.EqualFold(filepath.Ext(first), ".json") || strings.ContainsAny(first, `/\`) {
 		old, err = s.readDescription(first)
 	} else {
-		old, err = s.askDescription(c, first)
+		old, err = s.fetchDescription(c, first)
 	}
 	if err != nil {
 		return err
@@ -72,7 +72,8 @@ func (s *shell) appDiff(c *urfave.Context) error {
 	return fail(exitConflict, "")
 }
 
-// readDescription reads a file, or standard input, however an editor or a shell has encoded it.
+// readDescription reads a topology description from a file or standard input, in whichever encoding an editor or a shell wrote
+// it.
 func (s *shell) readDescription(name string) (plan.GraphJSON, error) {
 	in, what := s.Stdin, "standard input"
 	if name != "-" {
@@ -88,17 +89,17 @@ func (s *shell) readDescription(name string) (plan.GraphJSON, error) {
 		defer func() { _ = f.Close() }() // it was only read
 		in, what = f, name
 	}
-	bad := fail(exitFailure, what+" is no description of a topology")
+	bad := fail(exitFailure, what+" is not a topology description")
 	in, _, err := textEncoding{}.open(in)
 	if err != nil {
 		return plan.GraphJSON{}, bad.because("it looks like UTF-16 without a byte-order mark").hint("save it as UTF-8")
 	}
-	text, err := io.ReadAll(io.LimitReader(in, mostDescription+1))
+	text, err := io.ReadAll(io.LimitReader(in, maxDescriptionBytes+1))
 	if err != nil {
 		return plan.GraphJSON{}, bad.because("%v", err)
 	}
-	if len(text) > mostDescription {
-		return plan.GraphJSON{}, bad.because("it has more than %d MiB", mostDescription>>20)
+	if len(text) > maxDescriptionBytes {
+		return plan.GraphJSON{}, bad.because("it has more than %d MiB", maxDescriptionBytes>>20)
 	}
 	g, err := plan.ParseJSON(text)
 	if err != nil {
@@ -107,8 +108,8 @@ func (s *shell) readDescription(name string) (plan.GraphJSON, error) {
 	return g, nil
 }
 
-// askDescription asks a member for the topology that it runs.
-func (s *shell) askDescription(c *urfave.Context, name string) (g plan.GraphJSON, err error) {
+// fetchDescription requests the topology of a running application from a node.
+func (s *shell) fetchDescription(c *urfave.Context, name string) (g plan.GraphJSON, err error) {
 	err = s.member(c, func(ctx context.Context, cl *client.Client) error {
 		text, err := cl.DrawApp(ctx, name, "json")
 		if err == nil {
@@ -126,11 +127,11 @@ func (s *shell) askDescription(c *urfave.Context, name string) (g plan.GraphJSON
 	return g, err
 }
 
-// rollouts say what to do.
+// rollouts has the instructions for each kind of rollout.
 var rollouts = map[plan.Rollout]string{
 	plan.RolloutRolling:  "replace the hosts one after the other",
 	plan.RolloutStop:     "stop the old version on all hosts, then start the new one",
-	plan.RolloutReset:    "stop and reset the application, which then begins anew; or give the new version another name",
+	plan.RolloutReset:    "stop and reset the application, which then starts from scratch; or give the new version another name",
 	plan.RolloutSeparate: "it runs beside the old one, and takes nothing over",
 }
 
@@ -147,7 +148,7 @@ func (s *shell) showDiff(form string, v verdict) error {
 	}
 	safe := noOrYes(v.Safe)
 	if !v.Safe && !v.Loses {
-		safe += ", but nothing is lost: --allow-stop takes that for safe"
+		safe += ", but nothing is lost: --allow-stop treats that as safe"
 	}
 	fmt.Fprintf(s.Stdout, "application %s\nsafe        %s\nrollout     %s: %s\n", printable(v.App), safe, v.Rollout, rollouts[v.Rollout])
 	for _, why := range v.Reasons {

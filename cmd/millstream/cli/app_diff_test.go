@@ -36,7 +36,7 @@ func nextShop(t *testing.T, window time.Duration, counts bool) string {
 	return string(text)
 }
 
-// Goal: app diff compares with what a member runs, and its exit code tells what is safe. Method: new versions on standard input;
+// Goal: app diff compares with what a node runs, and its exit code tells what is safe. Method: new versions on standard input;
 // what is printed against a golden file.
 func TestAppDiff(t *testing.T) {
 	env, _, end := shopAt(t)
@@ -59,7 +59,7 @@ func TestAppDiff(t *testing.T) {
 	commandLine(t, nextShop(t, time.Hour, false), env, "app", "diff", "job", "-").must(t, exitNotFound).says(t, "OLD.json")
 }
 
-// Goal: two files are compared without a member, however they were saved; what is no description is refused with the reason.
+// Goal: two files are compared without a node, however they were saved; what is no description is rejected with the reason.
 // Method: one description in several encodings, and damaged in several ways.
 func TestAppDiffOfFiles(t *testing.T) {
 	text, file := nextShop(t, time.Hour, false), filepath.Join(t.TempDir(), "OLD.JSON")
@@ -92,7 +92,7 @@ func TestAppDiffOfFiles(t *testing.T) {
 		strings.Replace(text, `"version": 1,`, "", 1):            "an earlier build",
 		strings.Replace(text, `"form"`, `"from"`, 1):             "no form",
 	} {
-		diff(saved, exitFailure).says(t, "OLD.JSON is no description", says)
+		diff(saved, exitFailure).says(t, "OLD.JSON is not a topology description", says)
 	}
 	commandLine(t, "", nil, "app", "diff", file, file+".json").must(t, exitNotFound)
 	commandLine(t, "", nil, "app", "diff", file).must(t, exitUsage)

@@ -26,40 +26,40 @@ import (
 )
 
 const (
-	maxLogLines     = 10_000  // that a member gives
-	maxLogLineBytes = 1 << 20 // in JSON: far more than a member keeps of one
+	maxLogLines     = 10_000  // the most that a node returns
+	maxLogLineBytes = 1 << 20 // as JSON; far more than a node retains of one line
 )
 
 func (s *shell) appLogsCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "logs", Usage: "print what the tasks of an application have logged, on all members and in its jobs", ArgsUsage: "NAME",
-		Description: "Members keep the newest lines in memory, also of an application that has ended. They are asked at the\n" +
-			"HTTP door.",
+		Name: "logs", Usage: "print what the tasks of an application have logged, on all nodes and in its jobs", ArgsUsage: "NAME",
+		Description: "Nodes keep the newest lines in memory, even after an application has ended. They are queried at the\n" +
+			"HTTP listener.",
 		Flags: []urfave.Flag{
-			&urfave.BoolFlag{Name: "follow", Usage: "go on with new lines, until Ctrl-C"},
+			&urfave.BoolFlag{Name: "follow", Usage: "keep printing new lines, until Ctrl-C"},
 			&urfave.StringFlag{Name: "level", Usage: "only lines of `LEVEL` and above: debug, info, warn or error"},
 			&urfave.StringFlag{Name: "since", Usage: "only lines from `TIME` on: 10m, 2026-01-31T12:00:00Z"},
-			&urfave.StringFlag{Name: "contains", Usage: "only lines that have `TEXT`, whatever the case"},
-			&urfave.IntFlag{Name: "lines", Aliases: []string{"n"}, Value: 100, Usage: "the last `N` of the lines that are there"},
+			&urfave.StringFlag{Name: "contains", Usage: "only lines that contain `TEXT`, ignoring case"},
+			&urfave.IntFlag{Name: "lines", Aliases: []string{"n"}, Value: 100, Usage: "start with the last `N` lines"},
 			outputFlag(), httpFlag(), contextFlag(), timeoutFlag(),
 		},
 		Action: s.appLogs,
 	}
 }
 
-// logsQuery checks the options, and says them as the member takes them.
+// logsQuery validates the flags and converts them to the query parameters of the node's route.
 func logsQuery(c *urfave.Context, name string) (url.Values, error) {
 	if name == "" {
-		return nil, usage("app logs takes a NAME").hint("`millstream app ls` has those that run in members")
+		return nil, usage("app logs takes a NAME").hint("`millstream app ls` lists the applications that run in nodes")
 	}
 	n, level, since := c.Int("lines"), c.String("level"), c.String("since")
 	if n < 0 || n > maxLogLines {
-		return nil, usage("--lines %d is no number of lines", n).hint("0 to %d", maxLogLines)
+		return nil, usage("--lines %d is not a valid number of lines", n).hint("0 to %d", maxLogLines)
 	}
 	if level != "" && new(slog.Level).UnmarshalText([]byte(level)) != nil {
-		return nil, usage("--level %q is no level", level).hint("debug, info, warn or error")
+		return nil, usage("--level %q is not a log level", level).hint("debug, info, warn or error")
 	}
-	if _, err := time.ParseDuration(since); err != nil && since != "" { // an age is the member's to count back
+	if _, err := time.ParseDuration(since); err != nil && since != "" { // the node resolves a duration against its own clock
 		t, ok := seek.ParseTime(since, time.Now())
 		if !ok {
 			return nil, usage("--since %q is no time", since).hint("an age such as 10m, or 2026-01-31T12:00:00Z")
@@ -82,14 +82,14 @@ func (s *shell) appLogs(c *urfave.Context) error {
 		return err
 	}
 	what := fmt.Sprintf("the log of application %q could not be read", name)
-	return s.askHTTP(c, what, "no member with logs", func(ctx context.Context, w way) error {
+	return s.callHTTP(c, what, "no node with logs", func(ctx context.Context, w way) error {
 		o := httpway.Options{TLS: w.tls, User: w.user, Password: w.password}
 		if w.token != "" {
 			o.Token = w.tokens(time.Now)
 		}
 		door := httpway.New(w.addr, "application/json", o)
 		defer door.Close()
-		lasting, cancel := context.WithCancel(c.Context) // --timeout is for the head of the answer
+		lasting, cancel := context.WithCancel(c.Context) // --timeout applies only until the response headers arrive
 		defer cancel()
 		inTime := context.AfterFunc(ctx, cancel)
 		answer, err := door.SendOnce(lasting, http.MethodGet, "/api/v1/logs?"+query.Encode(), nil)
@@ -105,35 +105,36 @@ func (s *shell) appLogs(c *urfave.Context) error {
 	})
 }
 
-// logAnswer is a line of a log, or the error that ends them.
-type logAnswer struct {
+// logResponse is one line of the response: a log line, or the error that ends the stream.
+type logResponse struct {
 	logbuffer.Line
 	Error *struct{ Code, Message, Hint string } `json:"error"`
 }
 
-func (a logAnswer) refusal() error {
+func (a logResponse) refusal() error {
 	return fault.Words{Reason: a.Error.Code, Message: a.Error.Message, Hint: a.Error.Hint}.Err()
 }
 
 func (w way) logsRefused(what string, answer *http.Response) error {
-	var a logAnswer
+	var a logResponse
 	switch err := json.NewDecoder(io.LimitReader(answer.Body, maxLogLineBytes)).Decode(&a); {
 	case err != nil || a.Error == nil:
-		return fmt.Errorf("it answers %s, as a member of an older build does", answer.Status)
+		return fmt.Errorf("it responds with %s, as a node of an older build does", answer.Status)
 	case answer.StatusCode == http.StatusUnauthorized:
 		return w.loginRefused(a.Error.Message)
 	}
 	return refused(what, a.refusal())
 }
 
-// printLogs prints lines as they come. What is not the application's is the member's word that another one does not tell.
+// printLogs prints lines as they arrive. A line that is not the application's is the node's notice that another node did not
+// respond.
 func (s *shell) printLogs(c *urfave.Context, what string, body io.Reader) error {
 	in, printed, untold := bufio.NewScanner(body), false, false
 	in.Buffer(nil, maxLogLineBytes)
 	var bad error
 	for bad == nil && in.Scan() {
-		var a logAnswer
-		if len(in.Bytes()) == 0 { // it keeps the connection alive
+		var a logResponse
+		if len(in.Bytes()) == 0 { // a keep-alive
 			continue
 		}
 		switch bad = json.Unmarshal(in.Bytes(), &a); {
@@ -142,7 +143,7 @@ func (s *shell) printLogs(c *urfave.Context, what string, body io.Reader) error 
 			return refused(what, a.refusal())
 		case a.App == "":
 			untold = true
-			s.sayf("warning: the lines of member %d are missing: %s", a.Member, printable(oneLine(a.Attrs["err"])))
+			s.sayf("warning: the lines of node %d are missing: %s", a.Member, printable(oneLine(a.Attrs["err"])))
 		default:
 			printed = true
 			if err := s.printLogLine(c.String("output"), a.Line); err != nil {
@@ -154,12 +155,12 @@ func (s *shell) printLogs(c *urfave.Context, what string, body io.Reader) error 
 	case c.Err() != nil:
 		return c.Err()
 	case bad != nil || c.Bool("follow"):
-		return fail(exitUnreachable, what).because("the answer broke off: %v", cmp.Or(bad, errors.New("the member has ended it"))).
-			hint("ask again, or ask another member")
+		return fail(exitUnreachable, what).because("the response was cut off: %v", cmp.Or(bad, errors.New("the node has ended it"))).
+			hint("retry, or try another node")
 	case untold:
 		return fail(exitPartial, "")
 	case !printed:
-		s.notef("members keep no such lines of application %s: they keep the newest, until they stop", printable(c.Args().First()))
+		s.notef("no node has such lines of application %s: nodes keep only the newest, until they stop", printable(c.Args().First()))
 	}
 	return nil
 }
@@ -169,7 +170,7 @@ func (s *shell) printLogLine(form string, l logbuffer.Line) error {
 	case "table":
 		_, err := io.WriteString(s.Stdout, logText(l))
 		return err
-	case "json": // one to a line, since they may never end
+	case "json": // one object per line, since the stream may never end
 		text, err := json.Marshal(l)
 		if err == nil {
 			_, err = fmt.Fprintln(s.Stdout, printableJSON(string(text)))
@@ -179,10 +180,10 @@ func (s *shell) printLogLine(form string, l logbuffer.Line) error {
 	return s.show(form, listing{value: []logbuffer.Line{l}, names: []string{l.Message}})
 }
 
-// logText is a line for the eye. A value of several lines, which a stack is, stands below it, set in so that it is taken for no
-// line of its own.
+// logText formats a log line for people. A multi-line value, such as a stack trace, is indented below the line so that it cannot
+// be mistaken for another log line.
 func logText(l logbuffer.Line) string {
-	where := fmt.Sprintf("member %d", l.Member)
+	where := fmt.Sprintf("node %d", l.Member)
 	if l.Instance != "" {
 		where = "job " + l.Instance
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // Goal: `app logs` prints an application's lines in every form, lets nothing steer the terminal, and follows until it is
-// interrupted. Method: a member with lines of a fixed time.
+// interrupted. Method: a node with lines of a fixed time.
 func TestAppLogs(t *testing.T) {
 	m, err := cluster.Start(t.Context(), cluster.Config{HTTP: "127.0.0.1:0"})
 	if err != nil {
@@ -44,7 +44,7 @@ func TestAppLogs(t *testing.T) {
 	if strings.ContainsAny(all, "\x1b\u009b\u202e") {
 		t.Errorf("%q steers", all)
 	}
-	cmd("shop --since 1ms").must(t, 0).says(t, "no such lines")
+	cmd("shop --since 1ms").must(t, 0).says(t, "no node has such lines")
 	cmd("").must(t, exitUsage)
 	cmd("shop --level loud").must(t, exitUsage).says(t, "debug, info")
 	cmd("shop --since yesterday").must(t, exitUsage).says(t, "10m")
@@ -69,16 +69,16 @@ func TestAppLogs(t *testing.T) {
 	}
 }
 
-// Goal: what goes wrong on the other side is told with its exit code. Method: a door that plays each answer.
+// Goal: what goes wrong on the other side is told with its exit code. Method: a listener that plays each response.
 func TestAppLogsRefused(t *testing.T) {
 	for _, c := range []struct {
 		status     int
 		body, says string
 		code       int
 	}{
-		{200, `{"member":3,"level":"WARN","attrs":{"err":"it is away"}}`, "member 3 are missing: it is away", exitPartial},
-		{200, `{"message":"cut`, "broke off", exitUnreachable},
-		{401, `{"error":{"code":"SASL_AUTHENTICATION_FAILED","message":"who"}}`, "asks for a login", exitDenied},
+		{200, `{"member":3,"level":"WARN","attrs":{"err":"it is away"}}`, "node 3 are missing: it is away", exitPartial},
+		{200, `{"message":"cut`, "was cut off", exitUnreachable},
+		{401, `{"error":{"code":"SASL_AUTHENTICATION_FAILED","message":"who"}}`, "requires authentication", exitDenied},
 		{403, `{"error":{"code":"TOPIC_AUTHORIZATION_FAILED","message":"no rule","hint":"ask"}}`, "no rule", exitDenied},
 		{404, "404 page not found", "older build", exitUnreachable},
 	} {

@@ -15,11 +15,11 @@ import (
 
 func (s *shell) appSkipCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "skip", Usage: "have an application pass a record that it cannot get over; shows which unless --execute",
+		Name: "skip", Usage: "skip a record that an application cannot process; a dry run unless --execute",
 		ArgsUsage: "NAME TOPIC/PARTITION@OFFSET",
-		Description: "The error of the task names the record. It goes to the application's dead-letter topic, and what\n" +
-			"follows is processed. The application may run, be stopped by the record, or crash again and again. If its\n" +
-			"program has ended and the member was inside, --data names the member's directory.",
+		Description: "The task's error names the record. The record goes to the application's dead-letter topic, and processing\n" +
+			"continues after it. The application may be running, stopped by the record, or in a crash loop. If its\n" +
+			"program has ended and embedded the node, --data names the node's data directory.",
 		Flags: []urfave.Flag{
 			&urfave.BoolFlag{Name: "execute", Usage: "do it"}, outputFlag(), dataFlag(), addrFlag(), timeoutFlag(),
 		},
@@ -27,7 +27,7 @@ func (s *shell) appSkipCommand() *urfave.Command {
 	}
 }
 
-// recordPlace reads TOPIC/PARTITION@OFFSET, as errors of tasks name a record.
+// recordPlace parses TOPIC/PARTITION@OFFSET, the form in which task errors name a record.
 func recordPlace(text string) (topic string, p record.Partition, at record.Offset, ok bool) {
 	place, offset, hasOffset := strings.Cut(text, "@")
 	topic, partition, hasPartition := strings.Cut(place, "/")
@@ -40,7 +40,7 @@ func recordPlace(text string) (topic string, p record.Partition, at record.Offse
 func (s *shell) appSkip(c *urfave.Context) error {
 	const example = "millstream app skip NAME lines/0@17, as the error of the task says"
 	if c.NArg() != 2 {
-		return usage("app skip takes a NAME and the record that is meant").hint(example)
+		return usage("app skip takes a NAME and the record to skip").hint(example)
 	}
 	name := c.Args().Get(0)
 	topic, partition, at, ok := recordPlace(c.Args().Get(1))
@@ -54,7 +54,7 @@ func (s *shell) appSkip(c *urfave.Context) error {
 	return s.memberOrData(c, func(ctx context.Context, cl *client.Client) error {
 		k, err := cl.SkipRecord(ctx, name, topic, partition, at, c.Bool("execute"))
 		if err != nil {
-			return refused(fmt.Sprintf("application %q was not told to skip %s/%d@%d", name, topic, partition, at), err)
+			return refused(fmt.Sprintf("application %q could not be made to skip %s/%d@%d", name, topic, partition, at), err)
 		}
 		if err := s.show(form, skipListing(k)); err != nil {
 			return err
@@ -63,7 +63,7 @@ func (s *shell) appSkip(c *urfave.Context) error {
 		case !k.Done:
 			s.notef("nothing was changed: --execute does it")
 		case !k.Running:
-			s.notef("application %s does not run now: its next run skips the record", name)
+			s.notef("application %s is not running: its next run skips the record", name)
 		}
 		return nil
 	})

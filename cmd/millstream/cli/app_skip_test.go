@@ -11,9 +11,9 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: the command that the error of a failed application names mends it; `group reset`, which cannot, says so before it
-// promises anything. Method: a record that is no number; the command is cut out of Run's error, typed as it stands and
-// then with --execute, and the application runs again.
+// Goal: the command that the error of a failed application names fixes it; `group reset`, which cannot, says so before it
+// promises anything. Method: a record that is no number; the command is cut out of Run's error, typed as it stands and then with
+// --execute, and the application runs again.
 func TestAppSkip(t *testing.T) {
 	m, err := cluster.Start(t.Context(), cluster.Config{GRPC: "127.0.0.1:0"})
 	if err != nil {

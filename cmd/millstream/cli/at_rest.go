@@ -11,13 +11,13 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// dataFlag is for commands on an application whose program has ended, and with it the member inside: nobody answers at
-// an address then.
+// dataFlag is for commands on an application whose program has ended. Its embedded node has ended too, so no address responds.
 func dataFlag() urfave.Flag {
-	return &urfave.StringFlag{Name: "data", Usage: "data directory `DIR` of a member that does not run, instead of an address"}
+	return &urfave.StringFlag{Name: "data", Usage: "data directory `DIR` of a stopped node, instead of an address"}
 }
 
-// memberOrData is member, or with --data runs a member without doors on a directory for as long as the command takes.
+// memberOrData is like shell.member, but with --data it runs a node without listeners on that directory for the duration of the
+// command.
 func (s *shell) memberOrData(c *urfave.Context, do func(context.Context, *client.Client) error) (err error) {
 	dir := c.String("data")
 	if dir == "" {
@@ -28,20 +28,20 @@ func (s *shell) memberOrData(c *urfave.Context, do func(context.Context, *client
 		return err
 	}
 	if c.IsSet(grpcDoor.flag) {
-		return usage("--data and --%s exclude each other", grpcDoor.flag).hint("--data is for a member that does not run")
+		return usage("--data and --%s exclude each other", grpcDoor.flag).hint("--data is for a stopped node")
 	}
-	if _, _, err := cluster.Identify(dir); err != nil { // Start would make a new member
-		return refused("there is no member to ask", err)
+	if _, _, err := cluster.Identify(dir); err != nil { // Start would create a new node
+		return refused("there is no node to connect to", err)
 	}
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
 	m, err := cluster.Start(ctx, cluster.Config{DataDir: dir, OnlyKnownTopics: true})
 	if errors.Is(err, fault.PolicyViolation) {
-		return fail(exitConflict, "a member runs on this directory").because("%s is in use", dir).
-			hint("leave out --data, or name the member with --%s; if it has no gRPC door, stop it first", grpcDoor.flag)
+		return fail(exitConflict, "a node is running on this directory").because("%s is in use", dir).
+			hint("leave out --data, or name the node with --%s; if it has no gRPC listener, stop it first", grpcDoor.flag)
 	}
 	if err != nil {
-		return refused("the member in "+dir+" does not start", err)
+		return refused("the node in "+dir+" does not start", err)
 	}
 	defer func() { err = errors.Join(err, m.Close()) }()
 	return do(ctx, m.Client())

@@ -11,8 +11,8 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: an application whose program has ended at its very first record, with the member inside, is mended from the
-// member's directory; one that is in use or none is refused. Method: the command of the error, with --data behind it.
+// Goal: an application whose program has ended at its very first record, with the node inside, is repaired from the node's
+// directory; one that is in use or none is rejected. Method: the command of the error, with --data after it.
 func TestAppSkipAtRest(t *testing.T) {
 	dir := t.TempDir()
 	begin := func() *cluster.Member {
@@ -44,7 +44,7 @@ func TestAppSkipAtRest(t *testing.T) {
 		t.Fatalf("Run names no command: %v", why)
 	}
 	cmd := func(line string) outcome { return commandLine(t, "", nil, strings.Fields(line)...) }
-	cmd(named[1]+" --data "+dir).must(t, exitConflict).says(t, "a member runs", "leave out --data")
+	cmd(named[1]+" --data "+dir).must(t, exitConflict).says(t, "a node is running", "leave out --data")
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}

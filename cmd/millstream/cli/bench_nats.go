@@ -11,16 +11,16 @@ import (
 	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
-// natsFlag names the NATS door of a bench.
+// natsFlag is the flag with the NATS address of a benchmark.
 const natsFlag = "nats"
 
-// nats makes the NATS door of a bench: it measures any server with JetStream. It blocks until the server answers, at most a few
-// seconds.
+// nats creates the NATS driver of a benchmark, which works with any JetStream server. It blocks until the server responds, for a
+// few seconds at most.
 func (b *bench) nats(writes bool) (benchDoor, error) {
 	c := b.c
 	if writes {
 		if c.Int("partitions") != 1 || c.String("acks") != "all" || c.String("compression") != "none" {
-			return nil, usage("--partitions, --acks and --compression do not go with the NATS door").
+			return nil, usage("--partitions, --acks and --compression do not apply to NATS").
 				because("a stream has one partition, and takes messages one by one").hint("leave them out")
 		}
 		b.Acks, b.Compression = c.String("acks"), c.String("compression")
@@ -35,16 +35,16 @@ func (b *bench) nats(writes bool) (benchDoor, error) {
 	}
 	d := load.NATS{Address: where, Timeout: c.Duration("timeout"), Connect: w.nats()}
 	if err := d.Ping(); err != nil {
-		return nil, w.natsUnanswered(err)
+		return nil, w.natsUnreachable(err)
 	}
 	return d, nil
 }
 
-// nats is the way in at a NATS door.
+// nats returns the TLS and authentication options for a NATS listener.
 func (w way) nats() (opts []nats.Option) {
 	if w.tls != nil {
 		opts = append(opts, nats.Secure(w.tls))
-	} else if w.user != "" || w.token != "" { // a password in plain text goes to no server that this one names
+	} else if w.user != "" || w.token != "" { // never send a plaintext password to other servers that this one advertises
 		opts = append(opts, nats.IgnoreDiscoveredServers())
 	}
 	if w.token != "" {
@@ -56,10 +56,10 @@ func (w way) nats() (opts []nats.Option) {
 	return opts
 }
 
-// natsUnanswered says why no connection to a NATS door was made. That door says by itself that it speaks TLS.
-func (w way) natsUnanswered(err error) *failure {
+// natsUnreachable explains why connecting to a NATS listener failed. A NATS server announces by itself that it requires TLS.
+func (w way) natsUnreachable(err error) *failure {
 	why := oneLine(err.Error())
-	switch untrusted := w.distrusted(err); {
+	switch untrusted := w.untrustedCertificate(err); {
 	case untrusted != nil:
 		return untrusted
 	case errors.Is(err, nats.ErrSecureConnWanted):
@@ -69,11 +69,12 @@ func (w way) natsUnanswered(err error) *failure {
 	case strings.Contains(why, "remote error: tls"):
 		return w.certificateRefused(why)
 	}
-	return fail(exitUnreachable, "no member answers at "+w.addr).because("%s", why).
+	return fail(exitUnreachable, "no node answers at "+w.addr).because("%s", why).
 		hint("start one with `millstream dev`, or name another with --%s", natsFlag)
 }
 
-// natsAddress is the option, the context's, or the usual address where nothing names a cluster: nobody measures another one by accident.
+// natsAddress returns the address of the flag or the context. It falls back to the default address only if nothing names a
+// cluster, so that the wrong cluster is not benchmarked by accident.
 func (s *shell) natsAddress(option string) (string, error) {
 	if option != "" {
 		return option, checkAddresses(natsFlag, option)
@@ -87,13 +88,13 @@ func (s *shell) natsAddress(option string) (string, error) {
 		return known, nil
 	}
 	if s.named(c) != "" || elsewhere {
-		return "", usage("the address of the NATS door is missing").because("a context or a variable names a cluster, but not that door").
+		return "", usage("the address of the NATS listener is missing").because("a context or a variable names a cluster, but not that listener").
 			hint("--%s ADDRESS", natsFlag)
 	}
 	return defaultNATS, nil
 }
 
-// natsRefused is refused for an error that came through the NATS door.
+// natsRefused is like refused, for an error from the NATS listener.
 func natsRefused(what string, err error) *failure {
 	f := refused(what, err)
 	switch {

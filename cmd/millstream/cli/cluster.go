@@ -14,7 +14,7 @@ import (
 
 func (s *shell) clusterCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "cluster", Usage: "list and check nodes; drain, replace and remove them; steer the balancer",
+		Name: "cluster", Usage: "list and check nodes; drain, replace and remove them; control the balancer",
 		Subcommands: []*urfave.Command{
 			s.clusterListCommand(), s.clusterHealthCommand(), s.clusterOKToStopCommand(), s.clusterDrainCommand(), s.clusterUndrainCommand(),
 			s.clusterRemoveCommand(), s.clusterReplaceCommand(), s.clusterBalanceCommand(), s.clusterTransferCommand(),
@@ -23,13 +23,13 @@ func (s *shell) clusterCommand() *urfave.Command {
 	}
 }
 
-// memberRow is one member of `cluster ls`. State is here, silent, away or unknown. silent_ms is the time since it was heard of, free
-// what may still be written to its volume in bytes: -1 where nobody says.
-type memberRow struct {
+// nodeRow is one node of `cluster ls`. State is here, silent, away or unknown. silent_ms is the time since the node was last
+// heard from. free is the writable space on its volume in bytes, or -1 if unknown.
+type nodeRow struct {
 	ID         record.MemberID `json:"id"`
 	State      string          `json:"state"`
 	SilentMs   int64           `json:"silent_ms"`
-	Controller bool            `json:"controller"` // it leads the metadata
+	Controller bool            `json:"controller"` // it is the leader of the metadata log
 	Kafka      string          `json:"kafka"`
 	GRPC       string          `json:"grpc"`
 	Link       string          `json:"link"`
@@ -39,13 +39,13 @@ type memberRow struct {
 	Leads      int             `json:"leads"`
 	Replicas   int             `json:"replicas"`
 	Lifecycle  string          `json:"lifecycle"` // active, draining or leaving
-	Votes      bool            `json:"votes"`     // about the metadata
+	Votes      bool            `json:"votes"`     // it is a voter of the metadata log
 	Tasks      int             `json:"tasks"`
 }
 
 func (s *shell) clusterListCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "ls", Usage: "list members: where and how they are, and how many partitions they lead and keep",
+		Name: "ls", Usage: "list nodes: their addresses and states, and how many partitions they lead and store",
 		Flags:  []urfave.Flag{outputFlag(), addrFlag(), timeoutFlag()},
 		Action: s.clusterList,
 	}
@@ -62,15 +62,15 @@ func (s *shell) clusterList(c *urfave.Context) error {
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
 		state, err := cl.ClusterState(ctx)
 		if err != nil {
-			return refused("the members could not be listed", err)
+			return refused("the nodes could not be listed", err)
 		}
-		state = judged(state)
-		rows := make([]memberRow, len(state.Members))
+		state = withHealthChecks(state)
+		rows := make([]nodeRow, len(state.Members))
 		l := listing{columns: []string{
 			"id", "state", "metadata", "kafka", "grpc", "link", "rack", "free", "clock", "leads", "replicas",
 		}, value: rows}
 		for i, m := range state.Members {
-			rows[i] = memberRow{
+			rows[i] = nodeRow{
 				ID: m.ID, State: m.Presence, SilentMs: -1, Controller: m.ID == state.Controller, Kafka: m.Kafka, GRPC: m.GRPC,
 				Link: m.Link, Rack: m.Rack, Free: m.FreeBytes, AheadMs: m.ClockAhead.Milliseconds(), Leads: m.Leads, Replicas: m.Replicas,
 				Lifecycle: m.State, Votes: m.Votes, Tasks: m.Tasks,
@@ -82,13 +82,13 @@ func (s *shell) clusterList(c *urfave.Context) error {
 			l.rows = append(l.rows, rows[i].cells())
 		}
 		if state.ControllerErr != nil {
-			s.notef("no member leads the metadata at the moment: nobody knows which members are there")
+			s.notef("the cluster has no controller at the moment, so it is unknown which nodes are up")
 		}
 		return s.show(form, l)
 	})
 }
 
-func (r memberRow) cells() []string {
+func (r nodeRow) cells() []string {
 	state, leads, free, clock := r.State, "-", "-", "-"
 	if state != "here" && r.SilentMs >= 0 {
 		state += " " + (time.Duration(r.SilentMs) * time.Millisecond).Round(time.Second).String()
@@ -113,7 +113,7 @@ func (r memberRow) cells() []string {
 	}
 }
 
-// volume writes bytes as people compare disks.
+// volume formats a number of bytes as a disk size.
 func volume(n int64) string {
 	if n >= 10<<30 {
 		return fmt.Sprintf("%dGiB", n>>30)

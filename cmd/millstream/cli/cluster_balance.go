@@ -13,43 +13,43 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// How much of a list of moves is shown.
+// How many moves of a list are shown.
 const (
-	mostNamed = 5  // in notes
-	mostShown = 20 // in a table
+	maxMovesInNote  = 5  // in notes
+	maxMovesInTable = 20 // in a table
 )
 
 func (s *shell) clusterBalanceCommand() *urfave.Command {
 	flags := func(more ...urfave.Flag) []urfave.Flag { return append(more, addrFlag(), timeoutFlag()) }
 	return &urfave.Command{
-		Name: "balance", Usage: "show and steer the balancer, which repairs, spreads and evens out replicas and leaders",
+		Name: "balance", Usage: "show and control the balancer, which repairs, spreads and evens out replicas and leaders",
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 		Subcommands: []*urfave.Command{
 			{
-				Name: "status", Usage: "show its settings, what moves, what is still to move, and what blocks a move",
+				Name: "status", Usage: "show the balancer's settings, and running, planned and blocked moves",
 				Flags: flags(outputFlag()), Action: s.balanceStatus,
 			},
 			{
-				Name: "pause", Usage: "begin no more moves, but those that empty a node or renew a damaged replica", Flags: flags(),
+				Name: "pause", Usage: "start no more moves, except those that empty a node or rebuild a damaged replica", Flags: flags(),
 				Action: func(c *urfave.Context) error {
 					return s.alterBalancer(c, client.BalancerChange{Mode: client.BalancerPaused}, "the balancer is paused")
 				},
 			},
 			{
 				Name: "resume", Usage: "turn it on", Action: s.balanceResume,
-				Flags: flags(&urfave.BoolFlag{Name: "dry-run", Usage: "only say what it would move", DisableDefaultText: true}),
+				Flags: flags(&urfave.BoolFlag{Name: "dry-run", Usage: "only show what it would move", DisableDefaultText: true}),
 			},
 			{
-				Name: "set", Usage: "change its settings, for the whole cluster", Action: s.balanceSet,
+				Name: "set", Usage: "change the balancer's settings, for the whole cluster", Action: s.balanceSet,
 				Flags: flags(
-					&urfave.StringFlag{Name: "move-rate", Usage: "`SIZE` that moves copy from a node, and to it, each second: 64MiB, or unlimited"},
+					&urfave.StringFlag{Name: "move-rate", Usage: "`SIZE` per second that moves may copy from or to a node: 64MiB, or unlimited"},
 					&urfave.DurationFlag{
 						Name: "replace-after", Usage: "`DURATION` that a node may be away before its replicas are copied to others",
 						DefaultText: "unchanged",
 					}),
 			},
 			{
-				Name: "unpin", Usage: "leave to it what was placed by hand", ArgsUsage: "TOPIC…", Flags: flags(),
+				Name: "unpin", Usage: "return manually placed leaders and replicas to the balancer", ArgsUsage: "TOPIC…", Flags: flags(),
 				Action: func(c *urfave.Context) error {
 					if c.NArg() == 0 {
 						return usage("%s takes one or more topics", c.Command.HelpName).hint("`millstream cluster balance status` lists them")
@@ -87,7 +87,7 @@ func (s *shell) balanceSet(c *urfave.Context) error {
 	case c.IsSet("move-rate"):
 		rate, err := humanize.ParseBytes(strings.TrimSuffix(word, "/s"))
 		if change.MoveRate = int64(rate); err != nil || change.MoveRate <= 0 {
-			return usage("--move-rate %q is no size above 0", word).hint("64MiB, 100MB or unlimited")
+			return usage("--move-rate %q is not a size above 0", word).hint("64MiB, 100MB or unlimited")
 		}
 	}
 	if c.IsSet("replace-after") && change.ReplaceAfter <= 0 {
@@ -119,7 +119,7 @@ func (s *shell) withBalancer(c *urfave.Context, show func(client.BalancerStatus)
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
 		b, err := cl.Balancer(ctx)
 		if err != nil {
-			return refused("the balancer could not be asked", err)
+			return refused("the balancer's status could not be read", err)
 		}
 		return show(b)
 	})
@@ -142,7 +142,7 @@ type balancerRow struct {
 	Pinned         []string  `json:"pinned"`
 }
 
-// moveRow is a move in it. done and total are entries.
+// moveRow is one move of a balancerRow. done and total count log entries.
 type moveRow struct {
 	Topic     string            `json:"topic"`
 	Partition record.Partition  `json:"partition"`
@@ -209,7 +209,7 @@ func (s *shell) balanceStatus(c *urfave.Context) error {
 	})
 }
 
-// showMoves prints the first of so many.
+// showMoves prints the first moves out of total.
 func (s *shell) showMoves(moves []client.ReplicaMove, total int) error {
 	if len(moves) == 0 {
 		return nil
@@ -218,7 +218,7 @@ func (s *shell) showMoves(moves []client.ReplicaMove, total int) error {
 		return orDash(strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ","))
 	}
 	l := listing{columns: []string{"partition", "from", "to", "size", "why", "progress"}}
-	for _, m := range moves[:min(len(moves), mostShown)] {
+	for _, m := range moves[:min(len(moves), maxMovesInTable)] {
 		size := "-"
 		if m.Bytes > 0 {
 			size = volume(m.Bytes)

@@ -15,8 +15,8 @@ import (
 
 func (s *shell) clusterHealthCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "health", Usage: "say whether everything works, and any one node may fail now",
-		Description: "The exit code is 0 (well), 1 (it works, but less may fail than usual) or 2 (something cannot be used).",
+		Name: "health", Usage: "check that everything works, and that any one node may fail now",
+		Description: "The exit code is 0 (well), 1 (it works, but tolerates fewer failures than usual) or 2 (something is unavailable).",
 		Flags:       []urfave.Flag{outputFlag(), addrFlag(), timeoutFlag()},
 		Action:      s.clusterHealth,
 	}
@@ -33,20 +33,20 @@ func (s *shell) clusterHealth(c *urfave.Context) error {
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
 		state, err := cl.ClusterState(ctx)
 		if err != nil {
-			return refused("the cluster could not be asked", err)
+			return refused("the cluster's state could not be read", err)
 		}
 		return s.showChecks(form, healthOf(state))
 	})
 }
 
-// healthOf lists the verdict on a cluster, and what has lately dropped records.
+// healthOf lists the cluster's health checks, and everything that has recently dropped records.
 func healthOf(s client.ClusterState) []check {
 	e := &examination{}
-	for _, k := range judged(s).Checks {
+	for _, k := range withHealthChecks(s).Checks {
 		level := health.Level(min(max(k.Level, int(health.Well)), int(health.Bad)))
 		e.checks = append(e.checks, check{Check: printable(k.Name), State: level.String(), Says: printable(k.Says), Mend: printable(k.Remedy)})
 	}
-	for _, d := range s.Degraded { // the cluster itself is well, so the exit code stays
+	for _, d := range s.Degraded { // the cluster itself is healthy, so the exit code does not change
 		has := "has lately dropped"
 		if d.Degraded.Warnings > 0 {
 			has = "has"
@@ -56,8 +56,9 @@ func healthOf(s client.ClusterState) []check {
 	return e.checks
 }
 
-// judged adds the verdict to what a node of release 0.2.0 tells, as far as that goes. Later ones bring it along.
-func judged(s client.ClusterState) client.ClusterState {
+// withHealthChecks adds health checks to the state that a node of release 0.2.0 reports, as far as that state allows. Later releases
+// include the checks.
+func withHealthChecks(s client.ClusterState) client.ClusterState {
 	if len(s.Checks) > 0 {
 		return s
 	}
@@ -86,8 +87,8 @@ func judged(s client.ClusterState) client.ClusterState {
 
 func (s *shell) clusterOKToStopCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "ok-to-stop", Usage: "say whether everything stays writable without a node", ArgsUsage: "NODE",
-		Description: "The exit code is 0 where it does, and 1 where it does not.",
+		Name: "ok-to-stop", Usage: "check that every partition stays writable without a node", ArgsUsage: "NODE",
+		Description: "The exit code is 0 if it does, and 1 if it does not.",
 		Flags:       []urfave.Flag{waitFlag("it does"), addrFlag(), timeoutFlag()},
 		Action:      s.clusterOKToStop,
 	}
@@ -109,9 +110,9 @@ func (s *shell) clusterOKToStop(c *urfave.Context) error {
 		}
 		return progress{done: m.Needed == "", says: printable(m.Needed)}, nil
 	}
-	patience := noPatience
+	patience := noTimeout
 	if c.Bool("wait") {
-		patience = stallPatience
+		patience = stallTimeout
 	}
 	left, err := s.await(c, patience, ask)
 	if err != nil {
@@ -136,10 +137,10 @@ func noSuchNode(id record.MemberID) error {
 	return fail(exitNotFound, fmt.Sprintf("the cluster has no node %d", id)).hint("millstream cluster ls")
 }
 
-// oneNode reads the only argument of a command.
+// oneNode parses the node ID that is a command's only argument.
 func oneNode(c *urfave.Context) (record.MemberID, error) {
 	if c.NArg() != 1 || c.Args().First() == "" {
 		return 0, usage("%s takes the number of a node", c.Command.HelpName).hint("millstream cluster ls")
 	}
-	return memberNumber(c.Args().First())
+	return parseNodeID(c.Args().First())
 }

@@ -16,7 +16,7 @@ import (
 func (s *shell) clusterDrainCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "drain", Usage: "move leaders and tasks off a node, for maintenance; its replicas stay", ArgsUsage: "NODE",
-		Description: "It stays drained over restarts, until `cluster undrain`.",
+		Description: "The node stays drained across restarts, until `cluster undrain`.",
 		Flags:       []urfave.Flag{waitFlag("it leads and runs nothing"), addrFlag(), timeoutFlag()},
 		Action:      s.clusterDrain,
 	}
@@ -36,7 +36,7 @@ func (s *shell) clusterUndrainCommand() *urfave.Command {
 	}
 }
 
-// setState puts the node of the only argument into a state.
+// setState sets the lifecycle state of the node that the only argument names.
 func (s *shell) setState(c *urfave.Context, state, verb string) (record.MemberID, error) {
 	id, err := oneNode(c)
 	if err != nil {
@@ -59,7 +59,7 @@ func (s *shell) clusterDrain(c *urfave.Context) error {
 		fmt.Fprintf(s.Stdout, "node %d is being drained; `millstream cluster health` shows what it still has\n", id)
 		return nil
 	}
-	left, err := s.await(c, drainPatience, func(state client.ClusterState) (progress, error) {
+	left, err := s.await(c, drainStallTimeout, func(state client.ClusterState) (progress, error) {
 		m, ok := nodeIn(state, id)
 		if !ok {
 			return progress{}, noSuchNode(id)
@@ -79,7 +79,7 @@ func (s *shell) clusterDrain(c *urfave.Context) error {
 
 func leaveFlags() []urfave.Flag {
 	return []urfave.Flag{
-		&urfave.BoolFlag{Name: "dry-run", Usage: "only say what would move", DisableDefaultText: true}, waitFlag("it is removed"),
+		&urfave.BoolFlag{Name: "dry-run", Usage: "only show what would move", DisableDefaultText: true}, waitFlag("it is removed"),
 		addrFlag(), timeoutFlag(),
 	}
 }
@@ -87,7 +87,7 @@ func leaveFlags() []urfave.Flag {
 func (s *shell) clusterRemoveCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "remove", Usage: "move everything off a node, dead or alive, and remove it from the cluster for good", ArgsUsage: "NODE",
-		Description: "It is refused where the other nodes cannot hold all that it has. The node ends when it is removed.",
+		Description: "The command is rejected if the other nodes cannot hold all of its replicas. The node shuts down when it is removed.",
 		Flags:       leaveFlags(),
 		Action: func(c *urfave.Context) error {
 			id, err := oneNode(c)
@@ -101,8 +101,8 @@ func (s *shell) clusterRemoveCommand() *urfave.Command {
 
 func (s *shell) clusterReplaceCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "replace", Usage: "have another node take the replicas and the vote of one, which is removed then", ArgsUsage: "OLD [NEW]",
-		Description: "Without NEW all other nodes share them. What cannot move yet stays, and OLD is removed when that has gone too.",
+		Name: "replace", Usage: "move the replicas and the vote of a node to another one, and then remove it", ArgsUsage: "OLD [NEW]",
+		Description: "Without NEW, all other nodes share the replicas. Those that cannot move yet stay, and OLD is removed once they have moved.",
 		Flags:       leaveFlags(),
 		Action:      s.clusterReplace,
 	}
@@ -110,13 +110,13 @@ func (s *shell) clusterReplaceCommand() *urfave.Command {
 
 func (s *shell) clusterReplace(c *urfave.Context) error {
 	if c.NArg() < 1 || c.NArg() > 2 {
-		return usage("%s takes the number of a member, and perhaps that of another", c.Command.HelpName).hint("millstream cluster ls")
+		return usage("%s takes the number of a node, and optionally that of another", c.Command.HelpName).hint("millstream cluster ls")
 	}
-	old, err := memberNumber(c.Args().First())
+	old, err := parseNodeID(c.Args().First())
 	if err != nil {
 		return err
 	}
-	to, err := memberNumber(c.Args().Get(1))
+	to, err := parseNodeID(c.Args().Get(1))
 	if err != nil {
 		return err
 	}
@@ -129,13 +129,13 @@ func (s *shell) leave(c *urfave.Context, change client.MemberChange, verb string
 	var plan client.MemberPlan
 	var removes bool
 	err := s.member(c, func(ctx context.Context, cl *client.Client) (err error) {
-		plan, removes, err = beginToLeave(ctx, cl, change, verb)
+		plan, removes, err = startRemoval(ctx, cl, change, verb)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	for _, m := range plan.Blocked[:min(len(plan.Blocked), mostNamed)] {
+	for _, m := range plan.Blocked[:min(len(plan.Blocked), maxMovesInNote)] {
 		s.notef("%s/%d cannot move: %s", printable(m.Topic), m.Partition, printable(m.Waits))
 	}
 	moves := count(int64(plan.Total), "partition") + inBrackets(plan.Bytes)
@@ -150,19 +150,19 @@ func (s *shell) leave(c *urfave.Context, change client.MemberChange, verb string
 		s.notef("the cluster is being upgraded, so only the replicas move; afterwards: millstream cluster remove %d", id)
 	}
 	if !c.Bool("wait") {
-		fmt.Fprintf(s.Stdout, "%s on the way to other nodes; `millstream cluster balance status` shows how far that is\n", moves)
+		fmt.Fprintf(s.Stdout, "%s on the way to other nodes; `millstream cluster balance status` shows the progress\n", moves)
 		return nil
 	}
 	return s.awaitLeaving(c, id, removes)
 }
 
-// beginToLeave reports whether the node will be removed in the end: release 0.2.0 only moves its replicas.
-func beginToLeave(
+// startRemoval starts the removal and reports whether the node will eventually be removed: release 0.2.0 only moves its replicas.
+func startRemoval(
 	ctx context.Context, cl *client.Client, change client.MemberChange, verb string,
 ) (plan client.MemberPlan, removes bool, err error) {
 	before, err := cl.ClusterState(ctx)
 	if err != nil {
-		return plan, false, refused("the cluster could not be asked", err)
+		return plan, false, refused("the cluster's state could not be read", err)
 	}
 	m, known := nodeIn(before, change.Member)
 	if len(before.Checks) == 0 && change.Replace && !change.DryRun {
@@ -179,20 +179,20 @@ func beginToLeave(
 	}
 	after, err := cl.ClusterState(ctx)
 	m, stays := nodeIn(after, change.Member)
-	return plan, err != nil || !stays || m.State == client.MemberLeaving, nil // without an answer it may be the one that has left
+	return plan, err != nil || !stays || m.State == client.MemberLeaving, nil // a node that does not respond may be the one that has left
 }
 
 func (s *shell) awaitLeaving(c *urfave.Context, id record.MemberID, removes bool) error {
-	left, err := s.awaitWith(c, stallPatience, func(ctx context.Context, cl *client.Client, state client.ClusterState) (progress, error) {
+	left, err := s.awaitWith(c, stallTimeout, func(ctx context.Context, cl *client.Client, state client.ClusterState) (progress, error) {
 		m, stays := nodeIn(state, id)
 		switch {
 		case !stays || !removes && m.Replicas == 0:
 			return progress{done: true}, nil
 		case removes && m.State != client.MemberLeaving:
-			return progress{}, fail(exitConflict, fmt.Sprintf("node %d is %s again", id, m.State)).because("somebody has undrained it")
+			return progress{}, fail(exitConflict, fmt.Sprintf("node %d is %s again", id, m.State)).because("it has been undrained")
 		}
 		says := fmt.Sprintf("node %d still has %s and %s", id, count(int64(m.Replicas), "replica"), count(int64(m.Tasks), "task"))
-		if status, err := cl.Balancer(ctx); err == nil { // else the counts have to do
+		if status, err := cl.Balancer(ctx); err == nil { // otherwise only the counts are shown
 			says += movesOff(status, id)
 		}
 		return progress{says: says}, nil
@@ -201,8 +201,8 @@ func (s *shell) awaitLeaving(c *urfave.Context, id record.MemberID, removes bool
 	case err != nil:
 		return err
 	case !left.done:
-		return fail(exitPartial, left.says).because("nothing has changed for %s", stallPatience).
-			hint("millstream cluster balance status; the removal goes on")
+		return fail(exitPartial, left.says).because("nothing has changed for %s", stallTimeout).
+			hint("millstream cluster balance status; the removal continues")
 	case removes:
 		fmt.Fprintf(s.Stdout, "node %d is removed\n", id)
 	default:
@@ -211,7 +211,7 @@ func (s *shell) awaitLeaving(c *urfave.Context, id record.MemberID, removes bool
 	return nil
 }
 
-// movesOff tells of the first moves that take replicas from a node, behind a semicolon.
+// movesOff describes the first moves that take replicas off a node, after a semicolon.
 func movesOff(status client.BalancerStatus, id record.MemberID) string {
 	var first []string
 	for _, m := range slices.Concat(status.Moving, status.Blocked) {
@@ -222,7 +222,7 @@ func movesOff(status client.BalancerStatus, id record.MemberID) string {
 	return strings.Join(first, "")
 }
 
-// inBrackets is a size for the end of a phrase; nothing for a small one.
+// inBrackets formats a size in parentheses for the end of a phrase. It returns "" for a small size.
 func inBrackets(bytes int64) string {
 	if bytes == 0 {
 		return ""

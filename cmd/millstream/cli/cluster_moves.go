@@ -17,8 +17,8 @@ import (
 
 func (s *shell) clusterTransferCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "transfer-leader", Usage: "have another member lead a partition", ArgsUsage: "TOPIC/N [MEMBER]",
-		Description: "Without MEMBER the leader chooses one that keeps up. The balancer leaves it there, until `cluster balance unpin`.",
+		Name: "transfer-leader", Usage: "transfer the leadership of a partition to another node", ArgsUsage: "TOPIC/N [NODE]",
+		Description: "Without NODE the leader chooses an in-sync replica. The balancer leaves it there, until `cluster balance unpin`.",
 		Flags:       []urfave.Flag{addrFlag(), timeoutFlag()},
 		Action:      s.clusterTransfer,
 	}
@@ -27,9 +27,9 @@ func (s *shell) clusterTransferCommand() *urfave.Command {
 func (s *shell) clusterTransfer(c *urfave.Context) error {
 	topic, n, ok := partitionNamed(c.Args().First())
 	if c.NArg() < 1 || c.NArg() > 2 || !ok {
-		return usage("%s takes TOPIC/N, and perhaps a MEMBER", c.Command.HelpName).hint("%s orders/0 2", c.Command.HelpName)
+		return usage("%s takes TOPIC/N, and optionally a NODE", c.Command.HelpName).hint("%s orders/0 2", c.Command.HelpName)
 	}
-	to, err := memberNumber(c.Args().Get(1))
+	to, err := parseNodeID(c.Args().Get(1))
 	if err != nil {
 		return err
 	}
@@ -45,16 +45,16 @@ func (s *shell) clusterTransfer(c *urfave.Context) error {
 						s.notef("the balancer may move the leader back: %v", err)
 					}
 				}
-				fmt.Fprintf(s.Stdout, "member %d leads %s/%d\n", now, topic, n)
+				fmt.Fprintf(s.Stdout, "node %d leads %s/%d\n", now, topic, n)
 				return nil
 			}
 			if err := cl.TransferLeader(ctx, topic, record.Partition(n), to); err != nil {
 				return refused(fmt.Sprintf("the leader of %s/%d was not asked", topic, n), err)
 			}
-			for range 10 { // an election takes about as long; the leader gives up by itself then
+			for range 10 { // about as long as an election; by then the leader has abandoned the transfer
 				if backoff.Sleep(ctx, 100*time.Millisecond) != nil {
-					return fail(exitUnreachable, fmt.Sprintf("member %d still leads %s/%d", before, topic, n)).
-						because("no other member took over within the time limit").hint("`millstream cluster health` tells who keeps up")
+					return fail(exitUnreachable, fmt.Sprintf("node %d still leads %s/%d", before, topic, n)).
+						because("no other node took over within the time limit").hint("`millstream cluster health` shows which replicas are in sync")
 				}
 				if now, err = leaderOf(ctx, cl, topic, int(n)); err != nil {
 					return err
@@ -67,14 +67,14 @@ func (s *shell) clusterTransfer(c *urfave.Context) error {
 	})
 }
 
-// partitionNamed reads TOPIC/N.
+// partitionNamed parses TOPIC/N.
 func partitionNamed(word string) (topic string, n int64, ok bool) {
 	topic, number, ok := strings.Cut(word, "/")
 	n, err := strconv.ParseInt(number, 10, 32)
 	return topic, n, ok && err == nil && n >= 0
 }
 
-// leaderOf is the member that leads a partition, 0 where none is known.
+// leaderOf returns the leader of a partition, or 0 if none is known.
 func leaderOf(ctx context.Context, cl *client.Client, topic string, n int) (record.MemberID, error) {
 	t, err := topicOf(ctx, cl, access.Describe, topic)
 	if err != nil {
@@ -90,13 +90,13 @@ func leaderOf(ctx context.Context, cl *client.Client, topic string, n int) (reco
 	return 0, nil
 }
 
-func memberNumber(word string) (record.MemberID, error) {
+func parseNodeID(word string) (record.MemberID, error) {
 	if word == "" {
 		return 0, nil
 	}
 	id, err := strconv.ParseUint(word, 10, 64)
 	if err != nil || id == 0 {
-		return 0, usage("%q is no number of a member", word).hint("millstream cluster ls")
+		return 0, usage("%q is not the number of a node", word).hint("millstream cluster ls")
 	}
 	return record.MemberID(id), nil
 }

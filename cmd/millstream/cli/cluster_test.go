@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: a member alone is a cluster of one, and its topics get one replica. Method: every command of the cluster at one; what
+// Goal: a node alone is a cluster of one, and its topics get one replica. Method: every command of the cluster at one; what
 // changes with each run is masked in the golden files.
 func TestClusterOfOne(t *testing.T) {
 	env := memberWith(t, 2)
@@ -41,9 +41,9 @@ func TestClusterOfOne(t *testing.T) {
 	cmd("topic alter orders --replicas 1").must(t, 0)
 	refusals(t, []refusal{
 		{"cluster transfer-leader orders", 2, []string{"TOPIC/N"}},
-		{"cluster transfer-leader orders/0 two", 2, []string{`"two" is no number of a member`}},
-		{"cluster replace", 2, []string{"number of a member"}},
-		{"cluster remove one", 2, []string{`"one" is no number`}},
+		{"cluster transfer-leader orders/0 two", 2, []string{`"two" is not the number of a node`}},
+		{"cluster replace", 2, []string{"number of a node"}},
+		{"cluster remove one", 2, []string{`"one" is not the number`}},
 		{"cluster balance set", 2, []string{"--move-rate"}},
 		{"cluster balance set --move-rate fast", 2, []string{"64MiB"}},
 		{"cluster balance unpin", 2, []string{"one or more topics"}},
@@ -55,8 +55,8 @@ func TestClusterOfOne(t *testing.T) {
 	})
 }
 
-// Goal: what is wrong with a cluster is named with what mends it, and the exit code tells how bad it is. Method: states that a
-// member might tell.
+// Goal: what is wrong with a cluster is named with what fixes it, and the exit code tells how bad it is. Method: states that a
+// node might tell.
 func TestClusterHealth(t *testing.T) {
 	members := func(change func(*client.ClusterState)) client.ClusterState {
 		s := client.ClusterState{Member: 1, Controller: 3, Partitions: 12}

@@ -11,39 +11,41 @@ import (
 	"github.com/millstream-io/millstream/proto/backoff"
 )
 
-// How a long operation is waited for.
+// Intervals and timeouts for waiting on a long operation.
 const (
-	noPatience time.Duration = 0
-	// drainPatience and stallPatience are how long nothing may change before the wait is given up. The operation goes on.
-	drainPatience = 30 * time.Second
-	stallPatience = 5 * time.Minute
+	noTimeout time.Duration = 0
+	// drainStallTimeout and stallTimeout are how long the command waits without progress before it gives up. The operation itself
+	// continues.
+	drainStallTimeout = 30 * time.Second
+	stallTimeout      = 5 * time.Minute
 
-	lookEvery = 300 * time.Millisecond
-	tellEvery = 2 * time.Second
+	pollInterval     = 300 * time.Millisecond
+	progressInterval = 2 * time.Second
 )
 
 func waitFlag(until string) urfave.Flag {
 	return &urfave.BoolFlag{Name: "wait", Usage: "wait until " + until + ", and show the progress", DisableDefaultText: true}
 }
 
-// progress is how far a long operation is, in words that change whenever it comes further.
+// progress is the state of a long operation, as text that changes whenever the operation advances.
 type progress struct {
 	done bool
 	says string
 }
 
-// await looks at the cluster until an operation is done, or has said the same for longer than patience. It notes each change.
+// await polls the cluster until an operation is done, or its progress has not changed for longer than patience. It prints each
+// change.
 func (s *shell) await(c *urfave.Context, patience time.Duration, look func(client.ClusterState) (progress, error)) (progress, error) {
 	return s.awaitWith(c, patience, func(_ context.Context, _ *client.Client, state client.ClusterState) (progress, error) {
 		return look(state)
 	})
 }
 
-// awaitWith is await for who has more to ask.
+// awaitWith is await for callers that make further requests in each poll.
 func (s *shell) awaitWith(
 	c *urfave.Context, patience time.Duration, look func(context.Context, *client.Client, client.ClusterState) (progress, error),
 ) (now progress, err error) {
-	cl, err := s.connectToAll(c, patience != noPatience)
+	cl, err := s.connectToAll(c, patience != noTimeout)
 	if err != nil {
 		return now, err
 	}
@@ -53,7 +55,7 @@ func (s *shell) awaitWith(
 		ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 		state, err := cl.ClusterState(ctx)
 		if err != nil {
-			err = refused("the cluster could not be asked", err)
+			err = refused("the cluster's state could not be read", err)
 		} else {
 			now, err = look(ctx, cl, state)
 		}
@@ -64,17 +66,18 @@ func (s *shell) awaitWith(
 		if err != nil || now.done || time.Since(changed) >= patience {
 			return now, err
 		}
-		if now.says != told && time.Since(toldAt) >= tellEvery {
+		if now.says != told && time.Since(toldAt) >= progressInterval {
 			told, toldAt = now.says, time.Now()
 			s.notef("%s", told)
 		}
-		if backoff.Sleep(c.Context, lookEvery) != nil {
+		if backoff.Sleep(c.Context, pollInterval) != nil {
 			return now, c.Err()
 		}
 	}
 }
 
-// connectToAll is connect with the other nodes to fall back on, if all is set: the one that was named may be the one that leaves.
+// connectToAll is like connect, but if all is set it adds the other nodes as fallbacks: the named node may be the one that is
+// leaving.
 func (s *shell) connectToAll(c *urfave.Context, all bool) (*client.Client, error) {
 	cl, err := s.connect(c.Context, c)
 	if err != nil || !all {
@@ -85,7 +88,7 @@ func (s *shell) connectToAll(c *urfave.Context, all bool) (*client.Client, error
 	state, err := cl.ClusterState(ctx)
 	w, noWay := s.wayTo(c.String(grpcDoor.flag), grpcDoor)
 	if err != nil || noWay != nil {
-		return cl, nil // the first look says why
+		return cl, nil // the first poll reports the error
 	}
 	for _, m := range state.Members {
 		if m.GRPC != "" && !m.Away && m.State != client.MemberLeaving && !strings.Contains(w.addr, m.GRPC) {
@@ -96,6 +99,6 @@ func (s *shell) connectToAll(c *urfave.Context, all bool) (*client.Client, error
 	if err != nil {
 		return cl, nil
 	}
-	_ = cl.Close() // it has only read
+	_ = cl.Close() // it was only used for reading
 	return wider, nil
 }

@@ -18,9 +18,9 @@ import (
 )
 
 func (s *shell) connectCommand() *urfave.Command {
-	const files = "FILE is JSON, YAML or properties, or - for standard input. It has the settings themselves, or name and config."
+	const files = "FILE is JSON, YAML or properties, or - for standard input. It contains the settings themselves, or name and config."
 	command := func(name, words, about, description string, action urfave.ActionFunc, flags ...urfave.Flag) *urfave.Command {
-		timeout := &urfave.DurationFlag{Name: "timeout", Value: time.Minute, Usage: "wait at most `DURATION` for the answer"}
+		timeout := &urfave.DurationFlag{Name: "timeout", Value: time.Minute, Usage: "wait at most `DURATION` for the response"}
 		return &urfave.Command{
 			Name: name, ArgsUsage: words, Usage: about, Description: description, Action: action,
 			Flags: append(flags, httpFlag(), contextFlag(), timeout),
@@ -28,39 +28,41 @@ func (s *shell) connectCommand() *urfave.Command {
 	}
 	on := func(name, about string) urfave.Flag { return &urfave.BoolFlag{Name: name, Usage: about} }
 	named := func() urfave.Flag {
-		return &urfave.StringFlag{Name: "name", Usage: "`NAME` of the connector, in the place of the file's"}
+		return &urfave.StringFlag{Name: "name", Usage: "`NAME` of the connector, overriding the file's"}
 	}
-	const unasked = "do not ask; needed without a terminal"
+	const unasked = "do not ask for confirmation; required without a terminal"
 	return &urfave.Command{
-		Name: "connect", Usage: "bring records in from other systems and out to them, without code",
+		Name: "connect", Usage: "manage connectors, which import records from other systems and export them, without code",
 		Subcommands: []*urfave.Command{
-			command("plugins", "[PLUGIN]", "list the sources and sinks that a member has, or the settings of one", "", s.connectPlugins,
+			command("plugins", "[PLUGIN]", "list the source and sink plugins of a node, or the settings of one", "", s.connectPlugins,
 				on("all", "also converters and transforms"), outputFlag()),
-			command("ls", "", "list the connectors, and how they are doing", "", s.connectList, outputFlag()),
-			command("create", "FILE", "make a connector, and tell whether it runs",
-				files+"\nThe exit code is 7 if it is made and its tasks do not come up.", s.connectCreate, named(),
-				on("replace", "change the settings of one that exists; it keeps its positions"),
-				on("no-check", "do not try the other side first"), outputFlag()),
+			command("ls", "", "list the connectors and their status", "", s.connectList, outputFlag()),
+			command("create", "FILE", "create a connector, and report whether it runs",
+				files+"\nThe exit code is 7 if it is created but its tasks do not start.", s.connectCreate, named(),
+				on("replace", "replace the settings of an existing connector; it keeps its offsets"),
+				on("no-check", "do not test the connection to the external system first"), outputFlag()),
 			command("describe", "NAME", "show the tasks, topics and settings of a connector", "", s.connectDescribe, outputFlag()),
-			command("pause", "NAME...", "have connectors wait", "", s.connectWish("paused", (*connectors.Client).Pause)),
-			command("resume", "NAME...", "have paused or stopped connectors go on", "", s.connectWish("resumed", (*connectors.Client).Resume)),
-			command("stop", "NAME...", "end the tasks of connectors, so that their offsets can be changed", "",
+			command("pause", "NAME...", "pause connectors", "", s.connectWish("paused", (*connectors.Client).Pause)),
+			command("resume", "NAME...", "resume paused or stopped connectors", "", s.connectWish("resumed", (*connectors.Client).Resume)),
+			command("stop", "NAME...", "stop the tasks of connectors, so that their offsets can be changed", "",
 				s.connectWish("stopped", (*connectors.Client).Stop)),
-			command("restart", "NAME", "have the tasks of a connector begin anew, where their positions are", "", s.connectRestart,
+			command("restart", "NAME", "restart the tasks of a connector from their committed offsets", "", s.connectRestart,
 				on("only-failed", "only those that have failed"), &urfave.IntFlag{Name: "task", Usage: "only task `N`", DefaultText: "all"}),
-			command("snapshot", "NAME TABLE", "have change capture read a table again", "TABLE is SCHEMA.TABLE. Its rows come once more.",
-				s.connectSnapshot, on("truncate", "a truncation comes first, also where no row is known to be gone"),
+			command("snapshot", "NAME TABLE", "make change data capture take a new snapshot of a table",
+				"TABLE is SCHEMA.TABLE. Its rows are emitted again.",
+				s.connectSnapshot, on("truncate", "emit a truncation first, even if no row is known to be deleted"),
 				on("dismiss", "read nothing: only clear the warning about the table")),
-			command("delete", "NAME...", "remove connectors and their positions; their topics stay", "", s.connectDelete,
-				on("keep-positions", "a new connector of the same name goes on where this one is"), on("yes", unasked),
-				on("dry-run", "only say what would go")),
-			command("validate", "FILE", "say what is wrong with settings, and try the other side", files, s.connectValidate, named(), outputFlag()),
+			command("delete", "NAME...", "delete connectors and their offsets; their topics stay", "", s.connectDelete,
+				on("keep-positions", "keep the offsets: a new connector of the same name resumes from them"), on("yes", unasked),
+				on("dry-run", "only show what would be deleted")),
+			command("validate", "FILE", "validate a connector's settings, and test the connection to the external system", files,
+				s.connectValidate, named(), outputFlag()),
 			command("preview", "FILE", "print the first records of a connector after its transforms, and write nothing", files,
 				s.connectPreview, named(), outputFlag(),
 				&urfave.IntFlag{Name: "records", Aliases: []string{"n"}, Value: 5, Usage: "at most `N` records"}),
-			command("offsets", "NAME", "show the positions of a connector, or change those of one that is stopped", "", s.connectOffsets,
-				&urfave.StringFlag{Name: "set", Usage: "set those in `FILE`, which is like what --output json prints"},
-				on("reset", "forget all: it begins at the beginning"), on("yes", unasked), outputFlag()),
+			command("offsets", "NAME", "show the offsets of a connector, or change those of a stopped one", "", s.connectOffsets,
+				&urfave.StringFlag{Name: "set", Usage: "set the offsets in `FILE`, in the format that --output json prints"},
+				on("reset", "delete all offsets: the connector starts from the beginning"), on("yes", unasked), outputFlag()),
 		},
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 	}
@@ -74,9 +76,10 @@ func (w way) connectors() *connectors.Client {
 	return connectors.New(w.addr, o)
 }
 
-// askConnect asks a member for one command. what says what did not work, if do returns an error that is no failure yet.
-func (s *shell) askConnect(c *urfave.Context, what string, do func(context.Context, *connectors.Client) error) error {
-	return s.askHTTP(c, what, "no member with connectors", func(ctx context.Context, w way) error {
+// callConnect runs one command against a node's Connect routes. If do returns an error that is not a *failure, what is its
+// headline.
+func (s *shell) callConnect(c *urfave.Context, what string, do func(context.Context, *connectors.Client) error) error {
+	return s.callHTTP(c, what, "no node with connectors", func(ctx context.Context, w way) error {
 		cl := w.connectors()
 		defer cl.Close()
 		err := do(ctx, cl)
@@ -87,7 +90,7 @@ func (s *shell) askConnect(c *urfave.Context, what string, do func(context.Conte
 	})
 }
 
-// connectExits are by the status of HTTP.
+// connectExits maps HTTP status codes to exit codes.
 var connectExits = map[int]int{
 	http.StatusForbidden: exitDenied, http.StatusNotFound: exitNotFound, http.StatusConflict: exitConflict,
 	http.StatusServiceUnavailable: exitUnreachable, http.StatusGatewayTimeout: exitUnreachable,
@@ -98,30 +101,30 @@ func (w way) connectRefused(what string, e *connectors.Error) *failure {
 		return w.loginRefused(e.Message)
 	}
 	f := fail(cmp.Or(connectExits[e.Status], exitFailure), what)
-	if e.Reason == fault.PolicyViolation.Reason() { // a limit, and no matter of rights
+	if e.Reason == fault.PolicyViolation.Reason() { // a limit, not a missing permission
 		f.code = exitFailure
 	}
-	// The advice stands last, but a list of problems has none.
+	// The hint is the last part of a message, but a list of validation problems has none.
 	if at := strings.LastIndex(e.Message, "; "); at >= 0 && e.Reason != fault.InvalidConfig.Reason() {
 		return f.because("%s", e.Message[:at]).hint("%s", e.Message[at+2:])
 	}
 	return f.because("%s", e.Message)
 }
 
-// connectorNames refuses no name, and an empty one.
+// connectorNames rejects a missing or empty name.
 func connectorNames(c *urfave.Context) error {
 	if c.NArg() == 0 || slices.Contains(c.Args().Slice(), "") {
-		return usage("%s takes %s", c.Command.HelpName, c.Command.ArgsUsage).hint("`millstream connect ls` has the names")
+		return usage("%s takes %s", c.Command.HelpName, c.Command.ArgsUsage).hint("`millstream connect ls` lists the names")
 	}
 	return nil
 }
 
-// knownConnectors finds a wrong name before anything is done to the others.
+// knownConnectors checks all names first, so that a wrong name is found before any connector is changed.
 func (s *shell) knownConnectors(c *urfave.Context, done string) error {
 	if err := connectorNames(c); err != nil {
 		return err
 	}
-	return s.askConnect(c, "nothing was "+done, func(ctx context.Context, cl *connectors.Client) error {
+	return s.callConnect(c, "nothing was "+done, func(ctx context.Context, cl *connectors.Client) error {
 		for _, name := range c.Args().Slice() {
 			if _, err := cl.Get(ctx, name); err != nil {
 				return err
@@ -138,7 +141,7 @@ func (s *shell) connectWish(done string, wish func(*connectors.Client, context.C
 		}
 		for _, name := range c.Args().Slice() {
 			what := fmt.Sprintf("connector %q was not %s", name, done)
-			if err := s.askConnect(c, what, func(ctx context.Context, cl *connectors.Client) error { return wish(cl, ctx, name) }); err != nil {
+			if err := s.callConnect(c, what, func(ctx context.Context, cl *connectors.Client) error { return wish(cl, ctx, name) }); err != nil {
 				return err
 			}
 			fmt.Fprintf(s.Stdout, "%s connector %s\n", done, printable(name))
@@ -152,16 +155,16 @@ func (s *shell) connectRestart(c *urfave.Context) error {
 		return err
 	}
 	if c.IsSet("task") && c.Bool("only-failed") {
-		return usage("--task and --only-failed do not go together").hint("one of them")
+		return usage("--task and --only-failed exclude each other").hint("one of them")
 	}
 	name := c.Args().First()
-	return s.askConnect(c, fmt.Sprintf("connector %q was not restarted", name), func(ctx context.Context, cl *connectors.Client) (err error) {
+	return s.callConnect(c, fmt.Sprintf("connector %q was not restarted", name), func(ctx context.Context, cl *connectors.Client) (err error) {
 		var status report.Status
 		n := 1
 		switch {
 		case c.IsSet("task"):
 			err = cl.RestartTask(ctx, name, c.Int("task"))
-		case c.Bool("only-failed"): // counted before, since the answer also has those that an earlier restart is still at
+		case c.Bool("only-failed"): // counted beforehand, since the response also includes tasks that an earlier restart has not finished
 			if status, err = cl.Status(ctx, name); err == nil {
 				n = tasksIn(status, report.Failed)
 				_, err = cl.Restart(ctx, name, true)
@@ -183,7 +186,7 @@ func (s *shell) connectSnapshot(c *urfave.Context) error {
 		return err
 	}
 	name, asked := c.Args().First(), report.Snapshot{Table: c.Args().Get(1), Truncate: c.Bool("truncate"), Dismiss: c.Bool("dismiss")}
-	return s.askConnect(c, fmt.Sprintf("connector %q has refused", name), func(ctx context.Context, cl *connectors.Client) error {
+	return s.callConnect(c, fmt.Sprintf("connector %q rejected the request", name), func(ctx context.Context, cl *connectors.Client) error {
 		if err := cl.Snapshot(ctx, name, asked); err != nil {
 			return err
 		}
@@ -196,8 +199,8 @@ func (s *shell) connectSnapshot(c *urfave.Context) error {
 	})
 }
 
-// sure asks before what cannot be undone, unless --yes is given.
-func (s *shell) sure(c *urfave.Context, question string) error {
+// confirmUnlessYes asks for confirmation of an irreversible action, unless --yes is given.
+func (s *shell) confirmUnlessYes(c *urfave.Context, question string) error {
 	switch {
 	case c.Bool("yes"):
 	case !isTerminal(s.Stdin):
@@ -215,16 +218,16 @@ func (s *shell) connectDelete(c *urfave.Context) error {
 	for _, name := range c.Args().Slice() {
 		what := "connector " + printable(name)
 		if !c.Bool("keep-positions") {
-			what += " and its positions"
+			what += " and its offsets"
 		}
 		if c.Bool("dry-run") {
 			fmt.Fprintln(s.Stdout, "would delete", what)
 			continue
 		}
-		if err := s.sure(c, "delete "+what); err != nil {
+		if err := s.confirmUnlessYes(c, "delete "+what); err != nil {
 			return err
 		}
-		err := s.askConnect(c, fmt.Sprintf("connector %q was not deleted", name), func(ctx context.Context, cl *connectors.Client) error {
+		err := s.callConnect(c, fmt.Sprintf("connector %q was not deleted", name), func(ctx context.Context, cl *connectors.Client) error {
 			left, err := cl.Delete(ctx, name, c.Bool("keep-positions"))
 			for _, w := range left.Warnings {
 				s.sayf("warning: %s", printable(w))
@@ -239,7 +242,7 @@ func (s *shell) connectDelete(c *urfave.Context) error {
 	return nil
 }
 
-// connectNames asks a member, quickly, for what a command takes; no answer is no names.
+// connectNames fetches shell completions from a node, with a short timeout. Without a response it returns none.
 func (s *shell) connectNames(ctx context.Context, option, words string) (names []string) {
 	w, err := s.wayTo(option, httpDoor)
 	if err != nil {

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	statusPause = 50 * time.Millisecond
-	// quietRun is how long tasks are open without an error before they count as having come up: their first read may fail.
-	quietRun = 500 * time.Millisecond
+	statusPollInterval = 50 * time.Millisecond
+	// minHealthyRun is how long tasks must run without an error before they count as started, because their first read may fail.
+	minHealthyRun = 500 * time.Millisecond
 )
 
 func (s *shell) connectCreate(c *urfave.Context) error {
@@ -32,7 +32,7 @@ func (s *shell) connectCreate(c *urfave.Context) error {
 		return usage("the connector has no name").hint("name in the file, or --name NAME")
 	}
 	done := "created"
-	err = s.askConnect(c, fmt.Sprintf("connector %q was not made", asked.Name), func(ctx context.Context, cl *connectors.Client) error {
+	err = s.callConnect(c, fmt.Sprintf("connector %q was not created", asked.Name), func(ctx context.Context, cl *connectors.Client) error {
 		_, err := cl.Get(ctx, asked.Name)
 		switch refusal, _ := errors.AsType[*connectors.Error](err); {
 		case err == nil && !c.Bool("replace"):
@@ -55,7 +55,7 @@ func (s *shell) connectCreate(c *urfave.Context) error {
 			info, err = cl.Create(ctx, asked)
 		}
 		if c.Bool("no-check") {
-			s.tellOfSettings(info.Warnings, info.Notes)
+			s.noteSettings(info.Warnings, info.Notes)
 		}
 		return err
 	})
@@ -65,23 +65,23 @@ func (s *shell) connectCreate(c *urfave.Context) error {
 	if c.String("output") == "table" {
 		fmt.Fprintf(s.Stdout, "%s connector %s\n", done, printable(asked.Name))
 	}
-	return s.tellStart(c, asked.Name, done)
+	return s.reportStart(c, asked.Name, done)
 }
 
 func (s *shell) checkConnector(ctx context.Context, cl *connectors.Client, asked report.Create) error {
 	v, err := cl.Validate(ctx, asked.Config)
-	if s.tellOfSettings(v.Warnings, v.Notes); err != nil || v.ErrorCount == 0 {
+	if s.noteSettings(v.Warnings, v.Notes); err != nil || v.ErrorCount == 0 {
 		return err
 	}
 	for _, row := range problemListing(v).rows {
 		s.sayf("%s: %s", printable(row[0]), printable(row[1]))
 	}
-	return fail(exitFailure, fmt.Sprintf("the settings of connector %q were not taken", asked.Name)).
+	return fail(exitFailure, fmt.Sprintf("the settings of connector %q were not accepted", asked.Name)).
 		because("%s, see above", count(int64(v.ErrorCount), "problem")).
-		hint("`millstream connect plugins %s` has the settings; --no-check if the other side is only away for now", v.Name)
+		hint("`millstream connect plugins %s` lists the settings; --no-check if the external system is only down for now", v.Name)
 }
 
-func (s *shell) tellOfSettings(warnings, notes []string) {
+func (s *shell) noteSettings(warnings, notes []string) {
 	for _, note := range notes {
 		s.notef("note: %s", printable(note))
 	}
@@ -90,11 +90,11 @@ func (s *shell) tellOfSettings(warnings, notes []string) {
 	}
 }
 
-// tellStart waits for the tasks of a connector that was just made or changed.
-func (s *shell) tellStart(c *urfave.Context, name, done string) error {
+// reportStart waits for the tasks of a connector that was just created or changed, and prints the outcome.
+func (s *shell) reportStart(c *urfave.Context, name, done string) error {
 	var status report.Status
 	what := fmt.Sprintf("connector %q is %s, but its tasks have not come up", name, done)
-	err := s.askConnect(c, what, func(ctx context.Context, cl *connectors.Client) error {
+	err := s.callConnect(c, what, func(ctx context.Context, cl *connectors.Client) error {
 		for since := time.Now(); ; {
 			now, err := cl.Status(ctx, name)
 			if err == nil {
@@ -102,11 +102,11 @@ func (s *shell) tellStart(c *urfave.Context, name, done string) error {
 					since = time.Now()
 				}
 			}
-			if err == nil && time.Since(since) < quietRun && backoff.Sleep(ctx, statusPause) == nil {
+			if err == nil && time.Since(since) < minHealthyRun && backoff.Sleep(ctx, statusPollInterval) == nil {
 				continue
 			}
 			if ctx.Err() != nil && status.Name != "" {
-				return c.Err() // the last status says why
+				return c.Err() // the last status has the reason
 			}
 			return err
 		}
@@ -127,12 +127,13 @@ func (s *shell) tellStart(c *urfave.Context, name, done string) error {
 		why = cmp.Or(why, "not within --timeout")
 	}
 	if why != "" {
-		return fail(exitPartial, what).because("%s", why).hint("`millstream connect describe %s`; what may pass is tried again by itself", name)
+		return fail(exitPartial, what).because("%s", why).
+			hint("`millstream connect describe %s`; transient errors are retried automatically", name)
 	}
 	return err
 }
 
-// settled reports whether no task is on its way.
+// settled reports whether no task is still starting.
 func settled(st report.Status) bool {
 	moving := func(state report.State) bool { return state == report.Unassigned || state == report.Restarting }
 	return !moving(st.Connector.State) && !slices.ContainsFunc(st.Tasks, func(t report.TaskState) bool {
@@ -158,9 +159,9 @@ func (s *shell) connectValidate(c *urfave.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.askConnect(c, "the settings could not be checked", func(ctx context.Context, cl *connectors.Client) error {
+	return s.callConnect(c, "the settings could not be checked", func(ctx context.Context, cl *connectors.Client) error {
 		v, err := cl.Validate(ctx, asked.Config)
-		s.tellOfSettings(v.Warnings, v.Notes)
+		s.noteSettings(v.Warnings, v.Notes)
 		switch form := c.String("output"); {
 		case err != nil:
 		case form == "table" && v.ErrorCount == 0:
@@ -183,7 +184,7 @@ func (s *shell) connectPreview(c *urfave.Context) error {
 		return usage("--records %d is too few", c.Int("records")).hint("1 or more")
 	}
 	asked.Config["name"] = cmp.Or(asked.Name, "preview")
-	return s.askConnect(c, "there is no preview", func(ctx context.Context, cl *connectors.Client) error {
+	return s.callConnect(c, "there is no preview", func(ctx context.Context, cl *connectors.Client) error {
 		p, err := cl.Preview(ctx, asked.Config, c.Int("records"))
 		if err != nil {
 			return err

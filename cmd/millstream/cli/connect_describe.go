@@ -42,7 +42,7 @@ func (s *shell) connectPlugins(c *urfave.Context) error {
 	if err := cmp.Or(schemaWords(c, 0, 1), checkOutput(c.String("output"))); err != nil {
 		return err
 	}
-	return s.askConnect(c, "the plugins could not be read", func(ctx context.Context, cl *connectors.Client) error {
+	return s.callConnect(c, "the plugins could not be read", func(ctx context.Context, cl *connectors.Client) error {
 		if c.NArg() == 1 {
 			keys, err := cl.Keys(ctx, c.Args().First())
 			if err != nil {
@@ -67,7 +67,7 @@ func tasksIn(st report.Status, state report.State) (n int) {
 	return n
 }
 
-// trouble is the first reason for which a connector does not do its work, or empty.
+// trouble returns the first reason why a connector is not working, or "".
 func trouble(st report.Status) string {
 	why := cmp.Or(st.Connector.Trace, st.Connector.Reason)
 	for _, t := range st.Tasks {
@@ -90,8 +90,8 @@ func taskTrouble(t report.TaskState) string {
 	return ""
 }
 
-// taskFigures are the records, the dead letters and the lag of some tasks together.
-func taskFigures(tasks ...report.TaskState) []string {
+// taskTotals returns the total records, dead letters and lag of some tasks.
+func taskTotals(tasks ...report.TaskState) []string {
 	var records, dead, lagRecords, lagBytes int64
 	var inRecords, inBytes bool
 	for _, t := range tasks {
@@ -116,7 +116,7 @@ func (s *shell) connectList(c *urfave.Context) error {
 	if err := cmp.Or(noArguments(c), checkOutput(c.String("output"))); err != nil {
 		return err
 	}
-	return s.askConnect(c, "the connectors could not be listed", func(ctx context.Context, cl *connectors.Client) error {
+	return s.callConnect(c, "the connectors could not be listed", func(ctx context.Context, cl *connectors.Client) error {
 		all, err := cl.Statuses(ctx)
 		if err != nil {
 			return err
@@ -124,7 +124,7 @@ func (s *shell) connectList(c *urfave.Context) error {
 		l := listing{columns: []string{"name", "plugin", "state", "tasks", "records", "dead", "lag", "trouble", "degraded"}, value: all}
 		for _, st := range all {
 			row := []string{st.Name, st.Plugin, string(st.Connector.State), fmt.Sprintf("%d/%d", tasksIn(st, report.Running), len(st.Tasks))}
-			row = append(append(row, taskFigures(st.Tasks...)...), fmt.Sprintf("%.120s", cmp.Or(trouble(st), "-")))
+			row = append(append(row, taskTotals(st.Tasks...)...), fmt.Sprintf("%.120s", cmp.Or(trouble(st), "-")))
 			row = append(row, orDash(st.Degraded.Public().String()))
 			l.rows, l.names = append(l.rows, row), append(l.names, st.Name)
 		}
@@ -132,7 +132,7 @@ func (s *shell) connectList(c *urfave.Context) error {
 	})
 }
 
-// describedConnector is also a file that create takes.
+// describedConnector is the output of `connect describe`, which `connect create` also accepts as its file.
 type describedConnector struct {
 	report.Info
 	Status report.Status `json:"status"`
@@ -151,7 +151,7 @@ func (s *shell) connectDescribe(c *urfave.Context) error {
 	}
 	name := c.Args().First()
 	what := fmt.Sprintf("connector %q could not be described", name)
-	return s.askConnect(c, what, func(ctx context.Context, cl *connectors.Client) (err error) {
+	return s.callConnect(c, what, func(ctx context.Context, cl *connectors.Client) (err error) {
 		var d describedConnector
 		if d.Info, err = cl.Get(ctx, name); err == nil {
 			d.Status, err = cl.Status(ctx, name)
@@ -187,13 +187,13 @@ func (s *shell) printConnector(d describedConnector) error {
 	for _, w := range warnings {
 		fmt.Fprintf(s.Stdout, "%-10s %s\n", "warning", printable(oneLine(w)))
 	}
-	tasks := listing{columns: []string{"task", "state", "member", "records", "dead", "lag", "records/s", "last record", "note"}}
+	tasks := listing{columns: []string{"task", "state", "node", "records", "dead", "lag", "records/s", "last record", "note"}}
 	for _, t := range st.Tasks {
 		last := "-"
 		if !t.LastRecord.IsZero() {
 			last = t.LastRecord.Format(time.RFC3339)
 		}
-		row := append([]string{fmt.Sprint(t.ID), string(t.State), cmp.Or(t.WorkerID, "-")}, taskFigures(t)...)
+		row := append([]string{fmt.Sprint(t.ID), string(t.State), cmp.Or(t.WorkerID, "-")}, taskTotals(t)...)
 		tasks.rows = append(tasks.rows, append(row, fmt.Sprintf("%.0f", t.Rate), last, taskNote(t)))
 	}
 	config := listing{columns: []string{"setting", "value"}}

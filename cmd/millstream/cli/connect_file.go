@@ -20,13 +20,13 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker/report"
 )
 
-// readConnector reads the FILE of a command, and its options. No error shows a value, which may be a password.
+// readConnector reads a command's FILE and applies its flags. Errors never include a value, which may be a password.
 func (s *shell) readConnector(c *urfave.Context) (report.Create, error) {
 	if err := cmp.Or(schemaWords(c, 1, 1), checkOutput(c.String("output"))); err != nil {
 		return report.Create{}, err
 	}
 	file := c.Args().First()
-	text, err := s.readWhole(file, "a connector", "${file:NAME} for what is long")
+	text, err := s.readWhole(file, "a connector", "${file:NAME} for long values")
 	if err != nil {
 		return report.Create{}, err
 	}
@@ -41,10 +41,10 @@ func (s *shell) readConnector(c *urfave.Context) (report.Create, error) {
 	return asked, nil
 }
 
-// firstProperty is text whose first line, behind comments, is like key=value.
+// firstProperty matches text whose first line after any comments looks like key=value.
 var firstProperty = regexp.MustCompile(`\A(\s*[#!].*\n)*\s*[^\s:=#!]+[ \t]*=`)
 
-// parseConnector tells the form by the ending of the file, or else by the text.
+// parseConnector detects the format from the file extension, or else from the text.
 func parseConnector(text, ending string) (report.Create, error) {
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
 	var tree any
@@ -71,7 +71,8 @@ func parseConnector(text, ending string) (report.Create, error) {
 	return connectorOf(top)
 }
 
-// besideConfig may stand beside the settings: the first two count, and the others are what describe and a member's routes add.
+// besideConfig lists the keys allowed next to config. The first two are used; the others are added by `connect describe` and the
+// REST routes.
 var besideConfig = []string{"name", "initial_state", "config", "tasks", "type", "owner", "status", "topics"}
 
 func connectorOf(top map[string]any) (report.Create, error) {
@@ -81,9 +82,9 @@ func connectorOf(top map[string]any) (report.Create, error) {
 		config, top = top, nil
 	}
 	for _, key := range slices.Sorted(maps.Keys(top)) {
-		// An answer has lists and objects there. A text is a setting that has slipped out.
+		// A response has lists and objects under these keys. A string is a misplaced setting.
 		if _, isText := top[key].(string); !slices.Contains(besideConfig, key) || key == "topics" && isText {
-			return asked, fmt.Errorf("%.80q stands beside config, and belongs into it", key)
+			return asked, fmt.Errorf("%.80q is next to config, but belongs inside it", key)
 		}
 	}
 	if err := flattenSettings(asked.Config, "", config); err != nil {
@@ -103,7 +104,7 @@ func connectorOf(top map[string]any) (report.Create, error) {
 	return asked, nil
 }
 
-// flattenSettings makes keys with dots of nested ones, and a text with commas of a list.
+// flattenSettings turns nested keys into dotted keys, and lists into comma-separated strings.
 func flattenSettings(into map[string]string, above string, from map[string]any) error {
 	for _, name := range slices.Sorted(maps.Keys(from)) {
 		key := above + name
@@ -127,7 +128,7 @@ func flattenSettings(into map[string]string, above string, from map[string]any) 
 			}
 		}
 		if _, twice := into[key]; twice {
-			return fmt.Errorf("%.80q stands twice, nested and with dots", key)
+			return fmt.Errorf("%.80q appears twice, nested and with dots", key)
 		}
 		into[key] = strings.Join(texts, ",")
 	}
@@ -160,7 +161,7 @@ func decodeJSON(text string, into any) error {
 		return errors.New("it is JSON of another shape")
 	}
 	line := strings.LastIndexByte(text[:at], '\n') + 1
-	return fmt.Errorf("it is no JSON at line %d, column %d: one value, straight double quotes, no comments, no comma before a bracket",
+	return fmt.Errorf("it is not valid JSON at line %d, column %d: one value, straight double quotes, no comments, no comma before a bracket",
 		strings.Count(text[:at], "\n")+1, len([]rune(text[line:at]))+1)
 }
 
@@ -172,7 +173,8 @@ func yamlTree(text string) (any, error) {
 		if at, ok := errors.AsType[yaml.Error](err); ok && at.GetToken() != nil {
 			where = fmt.Sprintf(" at line %d, column %d", at.GetToken().Position.Line, at.GetToken().Position.Column)
 		}
-		return nil, fmt.Errorf("it is no YAML%s: a value with signs such as * @ : # or { needs quotes, and each key stands once", where)
+		return nil, fmt.Errorf("it is not valid YAML%s: a value with characters such as * @ : # or { needs quotes, and keys must be unique",
+			where)
 	}
 	documents := slices.DeleteFunc(file.Docs, func(d *ast.DocumentNode) bool { return d.Body == nil || d.Body.Type() == ast.DirectiveType })
 	if len(documents) != 1 {

@@ -33,14 +33,14 @@ func TestConnectorFiles(t *testing.T) {
 	}
 }
 
-// Goal: a file that is no connector is refused with the place or the key, and never with a value. Method: a table.
+// Goal: a file that is no connector is rejected with the place or the key, and never with a value. Method: a table.
 func TestConnectorFilesRefused(t *testing.T) {
 	for text, want := range map[string]string{
-		" \n": "empty", "{\n\"a\": \"hush\",\n}": "line 3, column 1", `{"a": “hush”}`: "line 1, column 7", `{"a": "hush"`: "no JSON",
+		" \n": "empty", "{\n\"a\": \"hush\",\n}": "line 3, column 1", `{"a": “hush”}`: "line 1, column 7", `{"a": "hush"`: "not valid JSON",
 		"{}\n {}": "line 2, column 2", "[hush]": "not one object", "a: hush": "no connector.class", "a: *hush": "line 1 has an anchor",
-		"a: @hush": "no YAML at line 1", "a: hush\n---\nb: hush": "2 documents", "a=hush\nb=C:\\users": `line 2 has \u`,
-		"a.b: hush\na: {b: hush}": `"a.b" stands twice`, `{"a": [{"b": "hush"}]}`: `list in "a"`,
-		`{"config": {}, "topics": "hush"}`: `"topics" stands beside`, `{"name": "a", "config": {"name": "b"}}`: "two names",
+		"a: @hush": "not valid YAML at line 1", "a: hush\n---\nb: hush": "2 documents", "a=hush\nb=C:\\users": `line 2 has \u`,
+		"a.b: hush\na: {b: hush}": `"a.b" appears twice`, `{"a": [{"b": "hush"}]}`: `list in "a"`,
+		`{"config": {}, "topics": "hush"}`: `"topics" is next to`, `{"name": "a", "config": {"name": "b"}}`: "two names",
 	} {
 		if _, err := parseConnector(text, ""); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {
 			t.Errorf("%q: %v; want %q", text, err, want)

@@ -21,7 +21,7 @@ func (s *shell) connectOffsets(c *urfave.Context) error {
 	if c.Bool("reset") || c.IsSet("set") {
 		return s.changeOffsets(c, c.Args().First())
 	}
-	return s.askConnect(c, "the offsets could not be read", func(ctx context.Context, cl *connectors.Client) error {
+	return s.callConnect(c, "the offsets could not be read", func(ctx context.Context, cl *connectors.Client) error {
 		all, err := cl.Offsets(ctx, c.Args().First())
 		if err != nil {
 			return err
@@ -46,16 +46,16 @@ func (s *shell) changeOffsets(c *urfave.Context, name string) (err error) {
 	var to report.Offsets
 	switch {
 	case c.Bool("reset") && c.IsSet("set"):
-		err = usage("--set and --reset do not go together").hint("one of them")
+		err = usage("--set and --reset exclude each other").hint("one of them")
 	case c.Bool("reset"):
-		err = s.sure(c, "forget the positions of connector "+name)
+		err = s.confirmUnlessYes(c, "delete the offsets of connector "+name)
 	default:
 		to, err = s.readOffsets(c.String("set"))
 	}
 	if err != nil {
 		return err
 	}
-	return s.askConnect(c, "the offsets were not changed", func(ctx context.Context, cl *connectors.Client) (err error) {
+	return s.callConnect(c, "the offsets were not changed", func(ctx context.Context, cl *connectors.Client) (err error) {
 		var said string
 		if c.Bool("reset") {
 			said, err = cl.ResetOffsets(ctx, name)

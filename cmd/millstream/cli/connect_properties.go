@@ -9,8 +9,8 @@ import (
 
 const propertySpaces = " \t\f"
 
-// propertyTree reads the properties of Java, as Kafka Connect's files have them. Lines end in \n. Spaces at the end of a value are
-// dropped, as Kafka drops them.
+// propertyTree parses Java properties, the format of Kafka Connect's files. Lines end in \n. Trailing spaces of a value are
+// dropped, as in Kafka.
 func propertyTree(text string) (any, error) {
 	all := map[string]any{}
 	var entry strings.Builder
@@ -40,10 +40,10 @@ func propertyTree(text string) (any, error) {
 	return all, nil
 }
 
-// unescapeProperty reads up to the first of some signs that has no backslash.
+// unescapeProperty reads up to the first unescaped character that is in ends.
 func unescapeProperty(text, ends string) (read, rest string, ok bool) {
 	var units []uint16
-	kept := 0 // without the plain spaces at the end
+	kept := 0 // the length without trailing unescaped spaces
 	escaped, skip := false, 0
 	for i, r := range text {
 		switch {

@@ -19,13 +19,13 @@ import (
 type unreachable struct{ connect.Source }
 
 func (unreachable) Open(ctx context.Context, _ connect.Resume) error {
-	_ = backoff.Sleep(ctx, 2*quietRun)
+	_ = backoff.Sleep(ctx, 2*minHealthyRun)
 	return errors.New("it is \x1b[2J away")
 }
 
 func (unreachable) Close() error { return nil }
 
-// connectUser returns what runs `millstream connect` against a new member, wants an exit code, and gives the standard input.
+// connectUser returns what runs `millstream connect` against a new node, wants an exit code, and gives the standard input.
 func connectUser(t *testing.T) func(code int, stdin, words string) outcome {
 	away := connect.Plugin{
 		Name: "away", Keys: []connect.Key{{Name: "password", Type: connect.Secret}},
@@ -93,7 +93,7 @@ func TestConnectLife(t *testing.T) {
 		{exitUsage, "", "offsets n.1 --reset", "--yes"},
 		{0, "", "offsets n.1 --reset --yes", "reset"},
 		{exitUsage, "", "delete n.1", "--yes"},
-		{0, "", "delete n.1 --dry-run", "would delete connector n.1 and its positions"},
+		{0, "", "delete n.1 --dry-run", "would delete connector n.1 and its offsets"},
 		{0, "", "rm n.1 --yes --keep-positions", "^deleted connector n.1\n$"},
 		{exitNotFound, "", "describe n.1", "not found"},
 	} {
@@ -125,7 +125,7 @@ func TestConnectOtherSideIsAway(t *testing.T) {
 	integration.Only(t)
 	do := connectUser(t)
 	const file = "name=a\nconnector.class=away\npassword=hush"
-	do(exitFailure, file, "create -").says(t, "not taken", "--no-check")
+	do(exitFailure, file, "create -").says(t, "not accepted", "--no-check")
 	do(exitPartial, file, "create - --no-check").says(t, "its tasks have not come up", " away")
 	do(0, "", "ls")
 	do(0, "", "describe a")

@@ -12,11 +12,12 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// queueRecords is how many records are taken at one time: few enough for others to get some, and for a slow pipe to take them
+// queueRecords is how many records are taken at a time: few enough that other workers get some, and that a slow pipe accepts them
 // within the ack wait.
 const queueRecords = 256
 
-// consumeQueue prints records as a worker of a queue, which it makes where it is missing, and acknowledges what it has printed.
+// consumeQueue prints records as a worker of a queue, and acknowledges those that it has printed. It creates the queue if it is
+// missing.
 func (s *shell) consumeQueue(c *urfave.Context, where seek.Position, r *reading) error {
 	settings, err := queueToConsume(c, where)
 	if err != nil {
@@ -85,12 +86,12 @@ func queueToConsume(c *urfave.Context, where seek.Position) (settings client.Que
 		settings.Start, settings.StartTime = client.QueueFromTime, time.UnixMilli(where.N)
 	default:
 		return settings, usage("-o %s and --queue exclude each other", c.String("offset")).
-			because("a queue goes on where it is; -o says where a new one begins").hint("start, end, an offset or a time")
+			because("an existing queue resumes where it is; -o sets the start of a new one").hint("start, end, an offset or a time")
 	}
 	return settings, nil
 }
 
-// printTaken prints records and acknowledges them, also when the command is being interrupted.
+// printTaken prints records and acknowledges them, even while the command is being interrupted.
 func (s *shell) printTaken(c *urfave.Context, q *client.Queue, r *reading, taken []*client.Taken) error {
 	records := make([]client.Record, len(taken))
 	for i, t := range taken {
@@ -100,11 +101,11 @@ func (s *shell) printTaken(c *urfave.Context, q *client.Queue, r *reading, taken
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), c.Duration("timeout"))
 	defer cancel()
 	if err != nil {
-		_ = q.Release(ctx, taken...) // else they come again after their ack wait
+		_ = q.Release(ctx, taken...) // if this fails, they are redelivered after their ack wait
 		return err
 	}
 	if err := q.Ack(ctx, taken...); err != nil {
-		return queueRefused(q.Name(), "has not heard that what was printed is done", err)
+		return queueRefused(q.Name(), "did not confirm the acks of the printed records", err)
 	}
 	return nil
 }

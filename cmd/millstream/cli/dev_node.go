@@ -23,25 +23,25 @@ import (
 )
 
 const (
-	// nodeCommand is how dev calls its own program for one member.
+	// nodeCommand is the hidden command with which dev starts its own binary as one node.
 	nodeCommand = "__node"
-	// restartPause is how long a member that was killed is away: long enough to see the others go on.
-	restartPause = 5 * time.Second
-	// nodePatience is how long a member may take to end in good order.
-	nodePatience = 30 * time.Second
-	// nodeReady is what a member says on its standard output when it is there.
+	// restartDelay is how long a killed node stays down: long enough to watch the others continue.
+	restartDelay = 5 * time.Second
+	// nodeStopTimeout is how long a node may take to shut down gracefully.
+	nodeStopTimeout = 30 * time.Second
+	// nodeReady is the line that a node prints on its standard output when it is ready.
 	nodeReady = "ready"
 )
 
-// node is one member of `dev --nodes`, a process of its own.
+// node is one node of `dev --nodes`, which runs in its own process.
 type node struct {
 	s                       *shell
 	program                 string
 	number                  int
 	dir                     string
 	link, kafka, grpc, http string // addresses
-	nats                    string // empty: no such door
-	join                    string // links of those that it joins; a directory that knows its cluster does not need them
+	nats                    string // empty: no NATS listener
+	join                    string // link addresses of the nodes to join; not needed once the directory belongs to a cluster
 	known                   bool   // the directory belongs to a cluster
 	sqlFile                 string // empty: none
 	insecure, verbose       bool
@@ -49,13 +49,13 @@ type node struct {
 	shared map[string]string // further settings, by their keys
 
 	process atomic.Int64
-	ready   chan struct{} // closed when it was there for the first time
+	ready   chan struct{} // closed when the node is ready for the first time
 	first   sync.Once
-	ended   chan struct{} // closed when it is not started again
+	ended   chan struct{} // closed when the node will not be restarted
 }
 
-// keep runs the member until ctx ends, and starts it again when it was killed. One that ends with an error stays away: it
-// would do so again.
+// keep runs the node until ctx ends, and restarts it if it is killed. A node that exits with an error is not restarted, because
+// it would fail again.
 func (n *node) keep(ctx context.Context) {
 	defer close(n.ended)
 	for {
@@ -65,20 +65,20 @@ func (n *node) keep(ctx context.Context) {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			n.s.sayf("member %d was not started: %v", n.number, err)
+			n.s.sayf("node %d was not started: %v", n.number, err)
 			return
 		case state.Exited() && state.ExitCode() != 0:
-			n.s.sayf("member %d has ended with an error, and is not started again: see above", n.number)
+			n.s.sayf("node %d has ended with an error, and is not started again: see above", n.number)
 			return
 		}
-		n.s.sayf("member %d has gone (%v). The others go on; it is started again in %s", n.number, state, restartPause)
-		if backoff.Sleep(ctx, restartPause) != nil {
+		n.s.sayf("node %d has gone (%v). The others continue; it is started again in %s", n.number, state, restartDelay)
+		if backoff.Sleep(ctx, restartDelay) != nil {
 			return
 		}
 	}
 }
 
-// back says that the member is there.
+// back reports that the node is ready.
 func (n *node) back(took time.Duration) {
 	again := true
 	n.first.Do(func() {
@@ -86,12 +86,12 @@ func (n *node) back(took time.Duration) {
 		again = false
 	})
 	if again {
-		n.s.sayf("member %d is back after %s: %s", n.number, (restartPause + took).Round(100*time.Millisecond), n.killLine())
+		n.s.sayf("node %d is back after %s: %s", n.number, (restartDelay + took).Round(100*time.Millisecond), n.killLine())
 	}
 }
 
-// run is one life of the process. It ends in good order when ctx does, because its input ends then; that also happens when
-// this process has gone, whatever way.
+// run runs the process once. When ctx ends, the process's standard input is closed, which shuts it down gracefully. The same
+// happens if this process dies in any way.
 func (n *node) run(ctx context.Context, ready func()) (*os.ProcessState, error) {
 	cmd := exec.CommandContext(ctx, n.program, nodeCommand, strconv.Itoa(n.number))
 	cmd.Env = n.environment()
@@ -100,28 +100,28 @@ func (n *node) run(ctx context.Context, ready func()) (*os.ProcessState, error) 
 			ready()
 		}
 	})
-	cmd.Stderr = lineWriter(func(line string) { n.s.sayf("member %d: %s", n.number, line) })
+	cmd.Stderr = lineWriter(func(line string) { n.s.sayf("node %d: %s", n.number, line) })
 	input, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, fmt.Errorf("make a pipe: %w", err)
 	}
-	cmd.Cancel, cmd.WaitDelay = input.Close, nodePatience
+	cmd.Cancel, cmd.WaitDelay = input.Close, nodeStopTimeout
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", n.program, err)
 	}
 	n.process.Store(int64(cmd.Process.Pid))
-	_ = cmd.Wait() // the state says all
+	_ = cmd.Wait() // the process state has the outcome
 	return cmd.ProcessState, nil
 }
 
-// environment has the member's settings. Those of this process are for other commands.
+// environment returns the node's settings as variables. The MILLSTREAM_ variables of this process are meant for other commands.
 func (n *node) environment() (env []string) {
 	for _, pair := range n.s.Environ {
 		if !strings.HasPrefix(pair, "MILLSTREAM_") {
 			env = append(env, pair)
 		}
 	}
-	level := "error" // that others are not reached is no news while one is killed
+	level := "error" // warnings about unreachable peers are expected while a node is killed
 	if n.verbose {
 		level = "debug"
 	}
@@ -137,13 +137,13 @@ func (n *node) environment() (env []string) {
 	return env
 }
 
-// awaitReady blocks until the member is there for the first time.
+// awaitReady blocks until the node is ready for the first time.
 func (n *node) awaitReady(ctx context.Context) error {
 	select {
 	case <-n.ready:
 		return nil
 	case <-n.ended:
-		return fail(exitFailure, fmt.Sprintf("member %d did not start", n.number)).because("see above")
+		return fail(exitFailure, fmt.Sprintf("node %d did not start", n.number)).because("see above")
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -160,7 +160,7 @@ func (n *node) doors() string {
 }
 
 func (n *node) killLine() string {
-	return fmt.Sprintf("kill -9 %-8d # member %d", n.process.Load(), n.number)
+	return fmt.Sprintf("kill -9 %-8d # node %d", n.process.Load(), n.number)
 }
 
 // lineWriter calls a function for each line that is written to it.
@@ -171,7 +171,7 @@ type lines struct {
 	rest []byte
 }
 
-// Write is as io.Writer's.
+// Write implements io.Writer.
 func (l *lines) Write(p []byte) (int, error) {
 	l.rest = append(l.rest, p...)
 	for {
@@ -184,13 +184,13 @@ func (l *lines) Write(p []byte) (int, error) {
 	}
 }
 
-// nodeCommand is the process of one member of `dev --nodes`. Its settings are in the environment.
+// nodeCommand runs one node of `dev --nodes`. Its settings are in the environment.
 func (s *shell) nodeCommand() *urfave.Command {
 	return &urfave.Command{Name: nodeCommand, Hidden: true, Action: s.node}
 }
 
 func (s *shell) node(c *urfave.Context) error {
-	signal.Ignore(os.Interrupt, syscall.SIGHUP) // a terminal sends them to all its processes: dev ends the members in order
+	signal.Ignore(os.Interrupt, syscall.SIGHUP) // a terminal signals all its processes, but dev must stop the nodes in order
 	all, err := s.loadSettings(c)
 	if err != nil {
 		return err
@@ -201,7 +201,7 @@ func (s *shell) node(c *urfave.Context) error {
 	}
 	ctx, end := context.WithCancel(c.Context)
 	defer end()
-	go func() { // until the process ends: nothing else can end a read of its input
+	go func() { // runs until the process exits: nothing else can interrupt a read of its input
 		_, _ = io.Copy(io.Discard, s.Stdin)
 		end()
 	}()

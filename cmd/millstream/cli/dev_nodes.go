@@ -20,28 +20,28 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 )
 
-// mostNodes is how many members dev starts at most: all of them share one machine.
-const mostNodes = 9
+// maxDevNodes is how many nodes dev starts at most: all of them share one machine.
+const maxDevNodes = 9
 
-// linksFile is where dev keeps the addresses at which its members find each other. They need the same ones after a start.
+// linksFile is where dev stores the link addresses of its nodes, which must stay the same across restarts.
 const linksFile = "links"
 
-// checkNodes refuses numbers of members with which nobody can learn anything.
+// checkNodes rejects node counts and flag combinations that make no useful cluster.
 func checkNodes(c *urfave.Context) error {
 	switch n := c.Int("nodes"); {
-	case n < 1 || n > mostNodes:
-		return usage("--nodes %d is out of range", n).hint("1, or 3 to %d", mostNodes)
+	case n < 1 || n > maxDevNodes:
+		return usage("--nodes %d is out of range", n).hint("1, or 3 to %d", maxDevNodes)
 	case n == 2:
 		return usage("--nodes 2 makes no cluster that survives anything").
-			because("members decide by majority, and the majority of two is both: when either is away, the other one stands still").
-			hint("--nodes 3 goes on without any one of them")
+			because("nodes decide by majority, and the majority of two is both: when either is down, the other is unavailable").
+			hint("--nodes 3 keeps working without any one of them")
 	case n > 1 && c.Bool("demo"):
-		return usage("--demo runs inside of one member, and --nodes %d starts processes of their own", n).
+		return usage("--demo runs inside one node, and --nodes %d starts separate processes", n).
 			hint("`millstream dev --demo`, or --nodes %d without it", n)
 	case n > 1 && c.Bool("secure"):
-		return usage("--secure is for one member").hint("`millstream secure init DIR`, and servers with --secure and --join")
+		return usage("--secure is for one node").hint("`millstream secure init DIR`, and servers with --secure and --join")
 	case n == 1 && hasLinks(c.String("data")):
-		return usage("%s has the data of several members", c.String("data")).hint("--nodes 3, or another directory")
+		return usage("%s has the data of several nodes", c.String("data")).hint("--nodes 3, or another directory")
 	}
 	return nil
 }
@@ -51,7 +51,7 @@ func hasLinks(dir string) bool {
 	return dir != "" && err == nil
 }
 
-// devNodes runs members as processes of their own, so that one can be killed, until the command is interrupted. All of them get the
+// devNodes runs each node in its own process, so that one can be killed, until the command is interrupted. All nodes get the
 // settings in shared.
 func (s *shell) devNodes(c *urfave.Context, shared map[string]string) error {
 	begin := time.Now()
@@ -76,11 +76,11 @@ func (s *shell) devNodes(c *urfave.Context, shared map[string]string) error {
 	defer end(nil)
 	if err := s.startNodes(ctx, nodes, &running, end); err != nil {
 		if c.Err() != nil {
-			return nil // interrupted before all were there
+			return nil // interrupted before all were ready
 		}
 		return err
 	}
-	s.greetNodes(nodes, dir, c.String("data") != "", time.Since(begin))
+	s.printNodes(nodes, dir, c.String("data") != "", time.Since(begin))
 	<-ctx.Done()
 	s.notef("\nstopping …")
 	end(nil)
@@ -91,8 +91,8 @@ func (s *shell) devNodes(c *urfave.Context, shared map[string]string) error {
 	return context.Cause(ctx)
 }
 
-// startNodes starts members and returns when all of them are ready. Those that know their cluster need each other; new ones
-// come one after the other, so that their numbers are in order.
+// startNodes starts nodes and returns when all are ready. Nodes of an existing cluster start together, because they need a
+// quorum. New nodes start one at a time, so that their IDs are in order.
 func (s *shell) startNodes(ctx context.Context, nodes []*node, running *sync.WaitGroup, end context.CancelCauseFunc) error {
 	var left atomic.Int64
 	left.Store(int64(len(nodes)))
@@ -105,7 +105,7 @@ func (s *shell) startNodes(ctx context.Context, nodes []*node, running *sync.Wai
 		running.Go(func() {
 			n.keep(ctx)
 			if left.Add(-1) == 0 {
-				end(fail(exitFailure, "no member is left").because("each has ended with an error: see above"))
+				end(fail(exitFailure, "no node is left").because("each has ended with an error: see above"))
 			}
 		})
 		if i+1 < len(nodes) && nodes[i+1].known {
@@ -120,10 +120,10 @@ func (s *shell) startNodes(ctx context.Context, nodes []*node, running *sync.Wai
 	return nil
 }
 
-// planNodes gives each member its directory and its addresses.
+// planNodes gives each node its directory and its addresses.
 func (s *shell) planNodes(c *urfave.Context, dir string) ([]*node, error) {
 	if _, _, err := cluster.Identify(dir); err == nil {
-		return nil, usage("%s has the data of one member", dir).hint("--nodes 1, or another directory")
+		return nil, usage("%s has the data of one node", dir).hint("--nodes 1, or another directory")
 	}
 	count := c.Int("nodes")
 	links, err := s.links(dir, count)
@@ -141,7 +141,7 @@ func (s *shell) planNodes(c *urfave.Context, dir string) ([]*node, error) {
 	}
 	program, err := os.Executable()
 	if err != nil {
-		return nil, fail(exitFailure, "this program does not know where it is").because("%v", err)
+		return nil, fail(exitFailure, "the path of this program is unknown").because("%v", err)
 	}
 	nodes := make([]*node, count)
 	for i := range nodes {
@@ -158,7 +158,7 @@ func (s *shell) planNodes(c *urfave.Context, dir string) ([]*node, error) {
 	return nodes, nil
 }
 
-// links are the addresses at which members find each other: those of the last time, where there was one.
+// links returns the link addresses of the nodes: those of the previous run, if there was one.
 func (s *shell) links(dir string, count int) ([]string, error) {
 	name := filepath.Join(dir, linksFile)
 	text, err := os.ReadFile(name)
@@ -167,15 +167,15 @@ func (s *shell) links(dir string, count int) ([]string, error) {
 	}
 	links := strings.Fields(string(text))
 	if len(links) > count {
-		return nil, usage("%s has the data of %d members", dir, len(links)).hint("--nodes %d, or another directory", len(links))
+		return nil, usage("%s has the data of %d nodes", dir, len(links)).hint("--nodes %d, or another directory", len(links))
 	}
 	for _, l := range links {
 		probe, err := net.Listen("tcp", l)
 		if err != nil {
-			return nil, fail(exitConflict, "the members of "+dir+" find each other at "+strings.Join(links, ", ")).
+			return nil, fail(exitConflict, "the nodes of "+dir+" find each other at "+strings.Join(links, ", ")).
 				because("%v", err).hint("free the port, or name another directory")
 		}
-		defer probe.Close() // until new members have other ones
+		defer probe.Close() // held until the new nodes have been given other ports
 	}
 	if len(links) == count {
 		return links, nil
@@ -190,7 +190,7 @@ func (s *shell) links(dir string, count int) ([]string, error) {
 	}
 	links = append(links, more...)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fail(exitFailure, "the data directory cannot be made").because("%v", err)
+		return nil, fail(exitFailure, "the data directory cannot be created").because("%v", err)
 	}
 	if err := os.WriteFile(name, []byte(strings.Join(links, "\n")+"\n"), 0o644); err != nil {
 		return nil, fail(exitFailure, "the data directory cannot be written").because("%v", err)
@@ -198,8 +198,8 @@ func (s *shell) links(dir string, count int) ([]string, error) {
 	return links, nil
 }
 
-// spread gives each member an address: base, and the ports that follow it. One that is in use becomes a free one, unless the
-// user asked for it.
+// spread gives each node an address: base and the ports after it. A port in use is replaced by a free one, unless the user chose
+// it.
 func (s *shell) spread(base string, count int, asked bool) ([]string, error) {
 	out := make([]string, count)
 	if base == "" {
@@ -222,7 +222,7 @@ func (s *shell) spread(base string, count int, asked bool) ([]string, error) {
 		if err != nil {
 			return nil, notStarted(context.Background(), err)
 		}
-		defer l.Close() // until all have one, so that none is given twice
+		defer l.Close() // held until all have a port, so that none is assigned twice
 		out[i] = l.Addr().String()
 	}
 	return out, nil
@@ -240,7 +240,8 @@ func listenBelowEphemeral(host string) (net.Listener, error) {
 	return net.Listen("tcp", net.JoinHostPort(host, "0"))
 }
 
-// spreadNATS is spread for the NATS door. Where somebody else has the usual port, clients find that one and no member gets a door.
+// spreadNATS is spread for the NATS listener. If another process has the default port, clients would reach that process, so no
+// node gets a listener.
 func (s *shell) spreadNATS(base string, count int, asked bool) ([]string, error) {
 	if !asked {
 		if l, err := net.Listen("tcp", base); err == nil {
@@ -253,26 +254,26 @@ func (s *shell) spreadNATS(base string, count int, asked bool) ([]string, error)
 	return s.spread(base, count, asked)
 }
 
-// greetNodes says where the members are, and what can be tried with them.
-func (s *shell) greetNodes(nodes []*node, dir string, keeps bool, took time.Duration) {
+// printNodes prints the nodes' addresses and some commands to try.
+func (s *shell) printNodes(nodes []*node, dir string, keeps bool, took time.Duration) {
 	kept := "gone when this ends; --data DIR keeps it"
 	if keeps {
 		kept = "kept"
 	}
-	s.notef("Millstream: %d members that are one cluster, ready in %s", len(nodes), took.Round(time.Millisecond))
+	s.notef("Millstream: a cluster of %d nodes, ready in %s", len(nodes), took.Round(time.Millisecond))
 	for _, n := range nodes {
-		s.notef("  member %d  %s", n.number, n.doors())
+		s.notef("  node %d  %s", n.number, n.doors())
 	}
 	s.noteConnectFiles("files     ", nodes[0].shared[connectFilesKey])
 	s.notef("  data      %s (%s)\n", dir, kept)
 	s.noteConsole(nodes[0].http, false)
-	s.notef("Kill any one of them. Nothing is lost, the others go on, and it is started again after %s:", restartPause)
+	s.notef("Kill any one of them. Nothing is lost, the others continue, and it is started again after %s:", restartDelay)
 	for _, n := range nodes {
 		s.notef("  %s", n.killLine())
 	}
 	program := programName(s.Args[0])
 	if nodes[0].grpc == "" {
-		s.notef("\nThe commands of %s need the gRPC door, which --grpc \"\" has closed.", program)
+		s.notef("\nThe commands of %s need the gRPC listener, which --grpc \"\" has disabled.", program)
 	} else {
 		var all []string
 		for _, n := range nodes {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Goal: the members of a data directory find each other again: their addresses stay, and a port that is taken, or too few
-// members, is told before anything starts. Method: ask for the addresses as dev does, again and again.
+// Goal: the nodes of a data directory find each other again: their addresses stay, and a port that is taken, or too few nodes, is
+// told before anything starts. Method: ask for the addresses as dev does, again and again.
 func TestLinksOfNodesStay(t *testing.T) {
 	s, dir := &shell{Process: Process{Stderr: io.Discard}}, t.TempDir()
 	first, err := s.links(dir, 3)

@@ -51,7 +51,7 @@ func TestDoctorOverAConnection(t *testing.T) {
 			want: "warn  certificates  it expires", mend: "while it runs"},
 		"other note": {change: map[string]string{"/healthz": "ok\nnote: something new"}, code: 1, want: "something new"},
 		"no login": {codes: map[string]int{"/metrics": 401}, change: map[string]string{"/healthz": "ok\nnote: damaged: lines/0"}, code: 2,
-			want: "asks for a login", mend: "--user"},
+			want: "requires authentication", mend: "--user"},
 		"no metrics": {codes: map[string]int{"/metrics": 404}, code: 1, want: "tells no metrics"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -18,11 +18,12 @@ func scheme(secure bool) string {
 	return "http://"
 }
 
-// enter finds the way in at the address.
+// enter works out the TLS settings and credentials for the address.
 func (e *examination) enter() error { return e.enterUnnamed(true, false) }
 
-// enterUnnamed is enter for an address that doctor has thought of. Only one that the user knows, or that the data directory
-// names, gets the user's login. Without one the directory's own is taken, which nobody gets who lacks a certificate of its authority.
+// enterUnnamed is enter for an address that doctor has guessed. The user's credentials go only to an address that the user knows
+// or that the data directory names. Without them, the directory's own credentials are used, which go only to a server with a
+// certificate of the directory's CA.
 func (e *examination) enterUnnamed(known, noted bool) (err error) {
 	addr := strings.TrimPrefix(e.addr, "http://")
 	var l loginSource
@@ -31,14 +32,14 @@ func (e *examination) enterUnnamed(known, noted bool) (err error) {
 			return err
 		}
 	}
-	addr = fromHere(addr) // the variable may be a server's, which listens everywhere
+	addr = fromHere(addr) // the variable may be a server's, which listens on all interfaces
 	d := &secured{dir: filepath.Join(e.dir, secureFolder)}
 	if e.dir != "" && l == (loginSource{}) && !d.lacks(memberFile) {
 		own := loginSource{CA: d.path(caFile)}
 		if !d.lacks(adminFile) {
 			own.User, own.PasswordFile = adminUser, d.path(adminFile)
 		}
-		if w, err := e.s.open(addr, httpDoor, own); err == nil && w.atOdds(e.ctx) == nil { // the member may run without --secure now
+		if w, err := e.s.open(addr, httpDoor, own); err == nil && w.atOdds(e.ctx) == nil { // the node may run without --secure now
 			e.way = w
 			return nil
 		}
@@ -47,7 +48,7 @@ func (e *examination) enterUnnamed(known, noted bool) (err error) {
 	return err
 }
 
-// note tells one of the notes of the member's health.
+// note reports one of the notes of the node's health as a finding.
 func (e *examination) note(text string) {
 	switch about, says, _ := strings.Cut(text, ": "); {
 	case about == "relaxed":
@@ -55,7 +56,7 @@ func (e *examination) note(text string) {
 	case about == "insecure":
 		e.warn("doors", "millstream server --secure, or let it listen on loopback", "%s", says)
 	case about == "certificate":
-		e.warn("certificates", "put a good one into the file: the member takes it while it runs", "%s", says)
+		e.warn("certificates", "put a valid one into the file: the node reloads it while it runs", "%s", says)
 	case about == "damaged", strings.HasSuffix(text, "see /damage"):
 		e.damageNotes = append(e.damageNotes, text)
 	default:
@@ -63,7 +64,7 @@ func (e *examination) note(text string) {
 	}
 }
 
-// keptOut reports whether the member tells no more than its health, and says why.
+// keptOut reports whether the node denied everything but its health, and adds a finding with the reason.
 func (e *examination) keptOut(m counts) bool {
 	switch m.code {
 	case http.StatusUnauthorized:
@@ -81,10 +82,10 @@ func (e *examination) keptOut(m counts) bool {
 	return true
 }
 
-// keptCertificates looks at those of --secure, in a directory that no member uses.
+// keptCertificates checks the certificates of --secure in a directory that no node is using.
 func (e *examination) keptCertificates() {
 	for _, kept := range []struct{ file, mend string }{
-		{caFile, "a new one by `millstream secure init DIR`, for all members and clients"},
+		{caFile, "a new one by `millstream secure init DIR`, for all nodes and clients"},
 		{memberFile, "millstream server --data " + e.dir + " --secure   (it renews it)"},
 	} {
 		name := filepath.Join(e.dir, secureFolder, kept.file)

@@ -16,25 +16,25 @@ import (
 	"github.com/millstream-io/millstream/proto/bom"
 )
 
-// textEncoding is how the bytes of text input are read. Text that is marked says it itself; the option
-// --encoding is for text that is not.
+// textEncoding is how the bytes of text input are decoded. A byte-order mark decides if there is one; --encoding is for text
+// without one.
 type textEncoding struct {
-	name    string            // "" is none that was named: bytes are taken as they are, without the mark
-	asIs    bool              // every byte stays, marks and carriage returns too
-	strict  bool              // lines that are no UTF-8 are refused
+	name    string            // "": none was named, and bytes are taken as they are, except for the byte-order mark
+	asIs    bool              // keep every byte, including byte-order marks and carriage returns
+	strict  bool              // reject lines that are not UTF-8
 	decoder encoding.Encoding // nil: nothing to decode
 }
 
-// asItIs is the name of no encoding at all.
-const asItIs = "none"
+// noEncoding is the value of --encoding that disables decoding.
+const noEncoding = "none"
 
 // parseEncoding reads the option --encoding.
 func parseEncoding(name string) (textEncoding, error) {
 	switch strings.ToLower(name) {
 	case "":
 		return textEncoding{}, nil
-	case asItIs:
-		return textEncoding{name: asItIs, asIs: true}, nil
+	case noEncoding:
+		return textEncoding{name: noEncoding, asIs: true}, nil
 	case "utf-8", "utf8":
 		return textEncoding{name: "UTF-8", strict: true}, nil
 	}
@@ -46,14 +46,14 @@ func parseEncoding(name string) (textEncoding, error) {
 	return textEncoding{name: name, decoder: e}, nil
 }
 
-// open begins to read text: it takes the mark away and returns what is behind it in UTF-8, and how it was
-// encoded. It blocks until there is something to read, and never for more than a mark has.
+// open starts reading text. It strips the byte-order mark, and returns the rest as UTF-8 together with the detected encoding. It
+// blocks until there is input, but never waits for more bytes than a mark has.
 func (e textEncoding) open(in io.Reader) (io.Reader, textEncoding, error) {
 	if e.asIs {
 		return in, e, nil
 	}
 	b := bufio.NewReaderSize(in, 64<<10)
-	if m, ok := bom.Of(beginning(b)); ok && (m.Name != bom.UTF16 || !halfACharacter(b)) {
+	if m, ok := bom.Of(beginning(b)); ok && (m.Name != bom.UTF16 || !oneByteAfterMark(b)) {
 		e = textEncoding{name: m.Name, decoder: m.Encoding}
 		if _, err := b.Discard(len(m.Bytes)); err != nil {
 			return nil, e, fmt.Errorf("read the mark: %w", err)
@@ -69,8 +69,8 @@ func (e textEncoding) open(in io.Reader) (io.Reader, textEncoding, error) {
 	return transform.NewReader(b, e.decoder.NewDecoder()), e, nil
 }
 
-// readText reads a file of settings, in whichever encoding its mark names: an editor or PowerShell's `>`
-// may have chosen.
+// readText reads a settings file in the encoding that its byte-order mark names, which an editor or PowerShell's `>` may have
+// chosen.
 func readText(name string) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -84,14 +84,14 @@ func readText(name string) ([]byte, error) {
 	return io.ReadAll(in)
 }
 
-// halfACharacter reports whether all that stands behind the mark of UTF-16 is one byte: then it is none.
-func halfACharacter(b *bufio.Reader) bool {
+// oneByteAfterMark reports whether only one byte follows a UTF-16 byte-order mark, in which case it is not a mark.
+func oneByteAfterMark(b *bufio.Reader) bool {
 	head, _ := b.Peek(4) // fewer at the end
 	return len(head) == 3
 }
 
-// beginning reads as much as is needed to tell which mark stands at the beginning, so that a line that
-// somebody has just typed does not wait for the next one.
+// beginning peeks only as far as needed to identify a byte-order mark, so that a line typed at a terminal does not wait for the
+// next one.
 func beginning(b *bufio.Reader) (head []byte) {
 	for err := error(nil); err == nil && bom.Undecided(head); {
 		head, err = b.Peek(len(head) + 1)
@@ -99,13 +99,13 @@ func beginning(b *bufio.Reader) (head []byte) {
 	return head
 }
 
-// looksLikeUTF16 reports whether what has come so far is plain letters with a zero beside each.
+// looksLikeUTF16 reports whether the input so far is ASCII characters alternating with zero bytes.
 func looksLikeUTF16(b *bufio.Reader) bool {
 	head, err := b.Peek(min(b.Buffered(), 64) &^ 1)
 	if err != nil || len(head) < 4 {
 		return false
 	}
-	zeros := 0 // at which place of a pair
+	zeros := 0 // which byte of a pair is zero
 	if head[1] == 0 {
 		zeros = 1
 	}
@@ -118,8 +118,8 @@ func looksLikeUTF16(b *bufio.Reader) bool {
 	return true
 }
 
-// check refuses a line that is not what the encoding says. A decoder puts a sign of its own in the place of
-// what it cannot read: a line with one would be stored garbled.
+// check rejects a line that is not valid in the encoding. A decoder substitutes U+FFFD for bytes that it cannot read, so such a
+// line would be stored garbled.
 func (e textEncoding) check(line []byte, n int64) error {
 	switch {
 	case e.decoder != nil && bytes.ContainsRune(line, utf8.RuneError):

@@ -8,8 +8,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Goal: where time is over, people hear what kept a member from answering as they wished, if that is known. Method:
-// refusals as the client gives them, with and without one below.
+// Goal: where time is over, people hear what kept a node from answering as they wished, if that is known. Method: errors as the
+// client gives them, with and without one below.
 func TestReasonBehindTimeout(t *testing.T) {
 	t.Parallel()
 	full := fault.New(fault.DiskFull, "the disk is full").WithHint("make room")

@@ -15,13 +15,14 @@ func (s *shell) genCommand() *urfave.Command {
 		return &urfave.StringFlag{Name: name, Value: value, Usage: usage}
 	}
 	return &urfave.Command{
-		Name: "gen", Usage: "print files to run and watch members with: systemd, Kubernetes, Compose, Prometheus, Grafana",
+		Name: "gen", Usage: "print files to deploy and monitor nodes: systemd, Kubernetes, Compose, Prometheus, Grafana",
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 		Subcommands: []*urfave.Command{
-			s.printing("systemd", "print the unit of a member", func(c *urfave.Context) (string, error) {
+			s.printing("systemd", "print a systemd unit for a node", func(c *urfave.Context) (string, error) {
 				return deploy.Systemd(c.String("program"), c.String("config"))
 			},
-				text("program", deploy.DefaultProgram, "`PATH` of millstream"), text("config", deploy.DefaultSettings, "`PATH` of its settings")),
+				text("program", deploy.DefaultProgram, "`PATH` of millstream"),
+				text("config", deploy.DefaultSettings, "`PATH` of the configuration file")),
 			s.printing("k8s", "print a cluster for Kubernetes: a StatefulSet and what it needs", func(c *urfave.Context) (string, error) {
 				return deploy.Kubernetes{
 					Cluster: deployed(c), Namespace: c.String("namespace"), Storage: c.String("storage"),
@@ -29,17 +30,18 @@ func (s *shell) genCommand() *urfave.Command {
 					Secure: c.Bool("secure"), ExternalDomain: c.String("external-domain"),
 				}.Text()
 			}, deployedFlags(
-				text("namespace", "", "`NAME` of the namespace; else the one that kubectl is told"),
-				text("storage", "20Gi", "`SIZE` of each member's volume"),
-				text("storage-class", "", "`NAME` of its class; else the default one"),
-				text("memory", "2Gi", "`SIZE` of each member's memory"),
-				text("secret", "", "`NAME` of a Secret that is there, with the key link.secret; else a new one is printed"),
-				&urfave.BoolFlag{Name: "secure", Usage: "require TLS and logins; the Secret has the files of secure init", DisableDefaultText: true},
-				text("external-domain", "", "give each pod a load balancer for Kafka's clients, as its name in `DOMAIN`; needs --secure"))...),
+				text("namespace", "", "`NAME` of the namespace; default: the one that kubectl uses"),
+				text("storage", "20Gi", "`SIZE` of each node's volume"),
+				text("storage-class", "", "`NAME` of the storage class; default: the cluster's"),
+				text("memory", "2Gi", "`SIZE` of each node's memory"),
+				text("secret", "", "`NAME` of an existing Secret with the key link.secret; default: a new one is printed"),
+				&urfave.BoolFlag{Name: "secure", DisableDefaultText: true,
+					Usage: "require TLS and authentication; the Secret has the files of secure init"},
+				text("external-domain", "", "give each pod a load balancer for Kafka clients, under the pod's name in `DOMAIN`; needs --secure"))...),
 			s.printing("compose", "print a cluster for Docker Compose", func(c *urfave.Context) (string, error) {
 				return deploy.Compose{Cluster: deployed(c), KafkaClients: c.String("kafka-clients")}.Text()
 			}, deployedFlags(
-				text("kafka-clients", deploy.OnHost, "`WHERE` Kafka's clients run: "+deploy.OnHost+" or "+deploy.InContainers))...),
+				text("kafka-clients", deploy.OnHost, "`WHERE` Kafka clients run: "+deploy.OnHost+" or "+deploy.InContainers))...),
 			s.printing("prometheus-rules", "print alerts for Prometheus", func(*urfave.Context) (string, error) {
 				return deploy.PrometheusRules(), nil
 			}),
@@ -48,7 +50,7 @@ func (s *shell) genCommand() *urfave.Command {
 	}
 }
 
-// printing is a command that prints one file, or says what is wrong with its options.
+// printing returns a command that prints one file, or a usage error if its flags are invalid.
 func (s *shell) printing(name, does string, file func(*urfave.Context) (string, error), flags ...urfave.Flag) *urfave.Command {
 	return &urfave.Command{Name: name, Usage: does, Flags: flags, Action: func(c *urfave.Context) error {
 		if err := noArguments(c); err != nil {
@@ -56,7 +58,7 @@ func (s *shell) printing(name, does string, file func(*urfave.Context) (string, 
 		}
 		text, err := file(c)
 		if err != nil {
-			return usage("the options do not hold").because("%s", strings.ReplaceAll(err.Error(), "\n", "; ")).
+			return usage("the options are invalid").because("%s", strings.ReplaceAll(err.Error(), "\n", "; ")).
 				hint("millstream gen %s --help", name)
 		}
 		_, err = fmt.Fprint(s.Stdout, text)
@@ -64,12 +66,12 @@ func (s *shell) printing(name, does string, file func(*urfave.Context) (string, 
 	}}
 }
 
-// deployedFlags are the options of every cluster, and more.
+// deployedFlags returns the flags that all generated clusters share, followed by more.
 func deployedFlags(more ...urfave.Flag) []urfave.Flag {
 	return append([]urfave.Flag{
-		&urfave.IntFlag{Name: "members", Value: 3, Usage: "`N` members: 1, or 3 and more"},
+		&urfave.IntFlag{Name: "members", Value: 3, Usage: "`N` nodes: 1, or 3 and more"},
 		&urfave.StringFlag{Name: "name", Value: "millstream", Usage: "`NAME` of the cluster, after which its parts are named"},
-		&urfave.StringFlag{Name: "image", Usage: "`NAME` of the container image; else millstream, with this version as its tag"},
+		&urfave.StringFlag{Name: "image", Usage: "`NAME` of the container image; default: millstream, with this version as its tag"},
 	}, more...)
 }
 

@@ -22,7 +22,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/security/certs"
 )
 
-// The variables of a login. MILLSTREAM_TLS_CERT and MILLSTREAM_TLS_KEY are a server's own.
+// The environment variables for TLS and authentication. MILLSTREAM_TLS_CERT and MILLSTREAM_TLS_KEY belong to the server.
 const (
 	tlsVariable          = "MILLSTREAM_TLS"
 	caVariable           = "MILLSTREAM_TLS_CA"
@@ -42,22 +42,23 @@ var loginVariables = []string{
 
 const passwordFileFlag = "password-file"
 
-// loginFlags are the options of every command that talks to a member.
+// loginFlags returns the TLS and authentication flags of every command that connects to a node.
 func loginFlags() []urfave.Flag {
 	return []urfave.Flag{
-		&urfave.BoolFlag{Name: "tls", Usage: "speak TLS, and trust whom this machine trusts (" + tlsVariable + ")"},
-		&urfave.StringFlag{Name: "tls-ca", Usage: "speak TLS, and trust the authority in `FILE` (" + caVariable + ")"},
-		&urfave.StringFlag{Name: "tls-cert", Usage: "log in with the certificate in `FILE` (" + certVariable + ")"},
-		&urfave.StringFlag{Name: "tls-key", Usage: "`FILE` with its key, if that is another one (" + keyVariable + ")"},
-		&urfave.StringFlag{Name: "user", Usage: "log in as `NAME` (" + userVariable + ")"},
+		&urfave.BoolFlag{Name: "tls", Usage: "use TLS, and trust this machine's root CAs (" + tlsVariable + ")"},
+		&urfave.StringFlag{Name: "tls-ca", Usage: "use TLS, and trust the CA in `FILE` (" + caVariable + ")"},
+		&urfave.StringFlag{Name: "tls-cert", Usage: "authenticate with the client certificate in `FILE` (mTLS; " + certVariable + ")"},
+		&urfave.StringFlag{Name: "tls-key", Usage: "`FILE` with the certificate's key, if separate (" + keyVariable + ")"},
+		&urfave.StringFlag{Name: "user", Usage: "authenticate as `NAME` (" + userVariable + ")"},
 		&urfave.StringFlag{Name: passwordFileFlag,
-			Usage: "`FILE` with that user's password (" + passwordFileVariable + ", or " + passwordVariable + "; else it is asked for)"},
-		&urfave.StringFlag{Name: "token-file", Usage: "log in with the token in `FILE` (" + tokenFileVariable + ", or " + tokenVariable + ")"},
+			Usage: "`FILE` with that user's password (" + passwordFileVariable + ", or " + passwordVariable + "; otherwise it is prompted for)"},
+		&urfave.StringFlag{Name: "token-file",
+			Usage: "authenticate with the token in `FILE` (" + tokenFileVariable + ", or " + tokenVariable + ")"},
 	}
 }
 
-// loginSource is what one source says about TLS and who logs in: the options, the environment or a context. A context keeps the
-// exported fields, so it holds no secret.
+// loginSource is the TLS settings and credentials from one source: the flags, the environment or a context. A context stores only
+// the exported fields, so it holds no secret.
 type loginSource struct {
 	TLS          bool   `yaml:"tls,omitempty" json:"tls,omitempty"`
 	CA           string `yaml:"tls_ca,omitempty" json:"tls_ca,omitempty"`
@@ -67,11 +68,11 @@ type loginSource struct {
 	PasswordFile string `yaml:"password_file,omitempty" json:"password_file,omitempty"`
 	TokenFile    string `yaml:"token_file,omitempty" json:"token_file,omitempty"`
 
-	plain           bool // TLS is turned off in so many words
+	plain           bool // TLS is explicitly turned off
 	password, token string
 }
 
-// loginOptions reads the options, by a function that gives "" for one that is not there.
+// loginOptions reads the flags through option, which returns "" for a flag that is not set.
 func loginOptions(option func(name string) string) loginSource {
 	return loginSource{
 		TLS: option("tls") == "true", plain: option("tls") == "false", CA: option("tls-ca"), Cert: option("tls-cert"), Key: option("tls-key"),
@@ -108,7 +109,7 @@ func (l loginSource) speaksTLS() bool   { return l.TLS || l.CA != "" || l.Cert !
 func (l loginSource) hasPassword() bool { return l.password != "" || l.PasswordFile != "" }
 func (l loginSource) hasToken() bool    { return l.token != "" || l.TokenFile != "" }
 
-// words say in short how it gets in.
+// words summarizes the TLS settings and credentials.
 func (l loginSource) words() string {
 	var words []string
 	if l.speaksTLS() {
@@ -125,11 +126,11 @@ func (l loginSource) words() string {
 	return strings.Join(words, ", ")
 }
 
-// check refuses what one source cannot mean.
+// check rejects contradictions within one source.
 func (l loginSource) check() error {
 	switch {
 	case l.hasToken() && l.User != "":
-		return usage("a token and a user exclude each other").because("a token says who its bearer is").hint("one of them")
+		return usage("a token and a user exclude each other").because("a token already identifies its user").hint("one of them")
 	case l.Key != "" && l.Cert == "":
 		return usage("a key is given without its certificate").hint("--tls-cert FILE")
 	case l.plain && l.speaksTLS():
@@ -138,7 +139,8 @@ func (l loginSource) check() error {
 	return nil
 }
 
-// under lays a source that goes first over l. Who that names replaces who l names, so nobody logs in with another's password.
+// under merges l with a source of higher precedence. An identity in first replaces that of l entirely, so that no user is
+// combined with another user's password.
 func (l loginSource) under(first loginSource) loginSource {
 	if first.plain {
 		l.TLS, l.CA, l.Cert, l.Key = false, "", "", ""
@@ -159,15 +161,15 @@ func (l loginSource) under(first loginSource) loginSource {
 	return l
 }
 
-// loginAt merges the sources in the order that addresses have: options, --context, the environment, the current context. A
-// context counts only for its own addresses of the door.
+// loginAt merges the sources with the same precedence as addresses: flags, --context, the environment, the current context. A
+// context applies only to its own addresses for that listener.
 func (s *shell) loginAt(addr string, d door) (loginSource, error) {
 	env, err := s.loginEnvironment()
 	if err != nil {
 		return env, err
 	}
 	var kept loginSource
-	all, _ := s.readContexts() // who takes the address from there has heard why it cannot be read
+	all, _ := s.readContexts() // if the address came from a context, a read error has been reported already
 	if p := all.Contexts[s.named(all)]; within(addr, d.of(p)) {
 		kept = p.Login
 	}
@@ -182,28 +184,28 @@ func (s *shell) loginAt(addr string, d door) (loginSource, error) {
 		}
 		l = l.under(source)
 	}
-	if env.User == "" && l.User != "" && !l.hasPassword() { // a password without a name is of whoever logs in
+	if env.User == "" && l.User != "" && !l.hasPassword() { // a password without a user name belongs to the user of the other sources
 		l.PasswordFile, l.password = env.PasswordFile, env.password
 	}
 	return l, nil
 }
 
-// within reports whether all of some addresses are among others; both have commas.
+// within reports whether every address in some is also in others. Both are comma-separated lists.
 func within(some, others string) bool {
 	return others != "" && !slices.ContainsFunc(strings.Split(some, ","), func(a string) bool {
 		return !slices.Contains(strings.Split(others, ","), a)
 	})
 }
 
-// way is how a command gets in at a door: the files of its login are read.
+// way is the connection settings for one listener: its address, TLS and credentials, with their files already read.
 type way struct {
 	addr                  string
-	tls                   *tls.Config // nil: plain text
+	tls                   *tls.Config // nil: plaintext
 	user, password, token string
-	tokenFile             string // where the next token will be
+	tokenFile             string // re-read for a renewed token
 }
 
-// wayTo finds a door and the way in. It may block, to ask for a password.
+// wayTo resolves the address and the connection settings of a listener. It may block to prompt for a password.
 func (s *shell) wayTo(option string, d door) (way, error) {
 	addr, err := s.address(option, d)
 	if err != nil {
@@ -216,15 +218,15 @@ func (s *shell) wayTo(option string, d door) (way, error) {
 	return s.open(addr, d, l)
 }
 
-// open reads the files of a login, and asks for a password that is missing.
+// open reads the files that the credentials name, and prompts for a missing password.
 func (s *shell) open(addr string, d door, l loginSource) (w way, err error) {
 	w = way{addr: addr, user: l.User, tokenFile: l.TokenFile}
 	if w.tls, err = l.tlsConfig(); err != nil {
 		return w, err
 	}
-	scram := d.flag == kafkaDoor.flag && l.User != "" && s.mechanism != plainMechanism // it tells no password
+	scram := d.flag == kafkaDoor.flag && l.User != "" && s.mechanism != plainMechanism // SCRAM does not reveal the password
 	if w.tls == nil && (l.User != "" || l.hasToken()) && !scram && !onLoopback(addr) {
-		return w, usage("no password or token is sent to %s without TLS", addr).because("others could read it on the way").
+		return w, usage("no password or token is sent to %s without TLS", addr).because("others could read it in transit").
 			hint("--tls, or --tls-ca FILE")
 	}
 	switch {
@@ -240,15 +242,15 @@ func (s *shell) open(addr string, d door, l loginSource) (w way, err error) {
 	return w, err
 }
 
-// secret is the one in a file, or else the given one. A file is read once, since it may be a pipe.
+// secret returns the secret in file, or else the given one. A file is read only once, since it may be a pipe.
 func (s *shell) secret(noun, given, file string) (string, error) {
 	if file == "" {
 		return given, nil
 	}
 	if s.secrets[inFile+file] == "" {
 		secret, err := readSecret(file)
-		if errors.Is(err, fs.ErrNotExist) { // the name is not told: it may be the secret itself
-			return "", fail(exitNotFound, fmt.Sprintf("the file with the %s is not there", noun)).
+		if errors.Is(err, fs.ErrNotExist) { // the name is not printed: it may be the secret itself
+			return "", fail(exitNotFound, fmt.Sprintf("the file with the %s does not exist", noun)).
 				hint("the name of a file, not the %s itself; `millstream context ls --output yaml` shows those of contexts", noun)
 		}
 		if err != nil {
@@ -267,10 +269,10 @@ func unreadable(noun string, err error) *failure {
 	return f
 }
 
-// passwordOf asks on the terminal, once for a command.
+// passwordOf prompts on the terminal, once per command.
 func (s *shell) passwordOf(user string) (string, error) {
 	if s.secrets[user] == "" {
-		password, asked, err := s.askSecret(fmt.Sprintf("password of %s: ", printable(user)))
+		password, asked, err := s.promptSecret(fmt.Sprintf("password of %s: ", printable(user)))
 		if err != nil {
 			return "", err
 		}
@@ -283,7 +285,7 @@ func (s *shell) passwordOf(user string) (string, error) {
 	return s.secrets[user], nil
 }
 
-// tlsConfig is nil for plain text.
+// tlsConfig returns nil for plaintext.
 func (l loginSource) tlsConfig() (*tls.Config, error) {
 	if !l.speaksTLS() {
 		return nil, nil
@@ -292,14 +294,14 @@ func (l loginSource) tlsConfig() (*tls.Config, error) {
 	if err == nil {
 		return c, nil
 	}
-	f := misspelt(err)
+	f := badArgument(err)
 	if errors.Is(err, fs.ErrNotExist) {
 		f.code = exitNotFound
 	}
 	return nil, f
 }
 
-// forKeeping is the login with paths that hold from any directory. It refuses files that cannot be used.
+// forKeeping returns the credentials with absolute paths, for storing in a context. It rejects files that cannot be used.
 func (s *shell) forKeeping(l loginSource) (loginSource, error) {
 	if err := l.check(); err != nil {
 		return l, err
@@ -318,7 +320,7 @@ func (s *shell) forKeeping(l loginSource) (loginSource, error) {
 			continue
 		}
 		if is, err := os.Stat(*name); err != nil || !is.Mode().IsRegular() {
-			return l, usage("%s is no file that stays", *name).because("a context keeps the names of files, and no secret").hint("a plain file")
+			return l, usage("%s is not a regular file", *name).because("a context keeps the names of files, and no secret").hint("a plain file")
 		}
 		whole, err := filepath.Abs(*name)
 		if err != nil {
@@ -330,7 +332,7 @@ func (s *shell) forKeeping(l loginSource) (loginSource, error) {
 	return l, nil
 }
 
-// onLoopback reports whether all of some addresses, with commas, are of this machine's loopback.
+// onLoopback reports whether every address of a comma-separated list is a loopback address.
 func onLoopback(addresses string) bool {
 	return !slices.ContainsFunc(strings.Split(addresses, ","), func(a string) bool {
 		host, _, err := net.SplitHostPort(a)
@@ -338,10 +340,10 @@ func onLoopback(addresses string) bool {
 	})
 }
 
-// tokenAge is how long a token is taken without a look at its file.
+// tokenAge is how long a token is used before its file is read again.
 const tokenAge = 5 * time.Second
 
-// tokens follows the file of the token, so that a command may outlast the one that it began with.
+// tokens returns a function that re-reads the token file, so that a command can outlast its first token.
 func (w way) tokens(now func() time.Time) func(context.Context) (string, error) {
 	var mu sync.Mutex
 	token, read := w.token, now()
@@ -353,7 +355,7 @@ func (w way) tokens(now func() time.Time) func(context.Context) (string, error) 
 		}
 		read = now()
 		if is, err := os.Stat(w.tokenFile); err == nil && is.Mode().IsRegular() {
-			if next, err := readSecret(w.tokenFile); err == nil { // else it is being written
+			if next, err := readSecret(w.tokenFile); err == nil { // on an error the file is being rewritten
 				token = next
 			}
 		}
@@ -361,7 +363,7 @@ func (w way) tokens(now func() time.Time) func(context.Context) (string, error) 
 	}
 }
 
-// remote is the way in at a gRPC door.
+// remote returns the TLS and authentication options for a gRPC listener.
 func (w way) remote() (opts []remote.Option) {
 	if w.tls != nil {
 		opts = append(opts, remote.WithTLS(w.tls))

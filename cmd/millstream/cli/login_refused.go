@@ -1,7 +1,7 @@
 package cli
 
-// Why a door did not let a command in. The libraries of the doors tell little of a handshake, so one more is tried, without a
-// password or a token.
+// This file explains why a listener rejected a connection. The client libraries report little about a failed handshake, so
+// another handshake is tried, without a password or a token.
 
 import (
 	"context"
@@ -16,15 +16,15 @@ import (
 	"time"
 )
 
-const trustHint = "--tls-ca FILE with the authority that has signed it; `millstream server --secure` keeps its own in security/" + caFile
+const trustHint = "--tls-ca FILE with the CA that signed it; `millstream server --secure` keeps its own in security/" + caFile
 
-// loginRefused tells a login that is wrong from one that is missing. why is what the door has said.
+// loginRefused distinguishes wrong credentials from missing ones. why is the listener's error message.
 func (w way) loginRefused(why string) *failure {
-	f := fail(exitDenied, w.addr+" asks for a login").because("%s", why)
+	f := fail(exitDenied, w.addr+" requires authentication").because("%s", why)
 	switch {
 	case w.token != "":
-		f.what = w.addr + " does not take the token"
-		return f.hint("a new one, of the issuer and for the audience that the member knows")
+		f.what = w.addr + " rejects the token"
+		return f.hint("a new one, of the issuer and for the audience that the node knows")
 	case w.user != "":
 		f.what = fmt.Sprintf("%s does not let %q in", w.addr, w.user)
 		return f.hint("check name and password; admin gives a user a new one with `millstream user passwd`")
@@ -35,8 +35,8 @@ func (w way) loginRefused(why string) *failure {
 }
 
 func (w way) certificateRefused(why string) *failure {
-	return fail(exitDenied, w.addr+" does not take the certificate").because("%s", why).
-		hint("one that has not expired, and is signed by the member's tls.client_ca")
+	return fail(exitDenied, w.addr+" rejects the certificate").because("%s", why).
+		hint("one that has not expired, and is signed by the node's tls.client_ca")
 }
 
 func (w way) lacksTLS() *failure {
@@ -44,8 +44,8 @@ func (w way) lacksTLS() *failure {
 		hint("--tls=false, or leave the options of TLS out")
 }
 
-// distrusted explains a certificate of a door that does not verify; nil for any other error.
-func (w way) distrusted(err error) *failure {
+// untrustedCertificate explains why a listener's certificate does not verify. It returns nil for any other error.
+func (w way) untrustedCertificate(err error) *failure {
 	bad, ok := errors.AsType[*tls.CertificateVerificationError](err)
 	if !ok {
 		return nil
@@ -55,12 +55,13 @@ func (w way) distrusted(err error) *failure {
 		return f.hint("an address with one of the names that it has")
 	}
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
-		return f.hint("give the member a new one, or look at the clock here")
+		return f.hint("give the node a new one, or check this machine's clock")
 	}
 	return f.hint("%s", trustHint)
 }
 
-// atOdds finds out whether TLS is why a door that begins with it did not answer; nil where it is not. It blocks for one handshake.
+// atOdds checks whether a TLS mismatch is why a listener that starts with the handshake did not respond, and returns nil if not.
+// It blocks for one handshake.
 func (w way) atOdds(ctx context.Context) *failure {
 	ctx, cancel := context.WithTimeout(ctx, probePatience)
 	defer cancel()
@@ -71,25 +72,25 @@ func (w way) atOdds(ctx context.Context) *failure {
 		}
 		w.addr = addr
 		f := w.shake(ctx, conn)
-		_ = conn.Close() // nothing of it is needed
+		_ = conn.Close() // only the handshake matters
 		return f
 	}
 	return nil
 }
 
-// alertPatience is how long a door may take to refuse a client's certificate, which TLS 1.3 does after the handshake.
-const alertPatience = time.Second
+// tlsAlertTimeout is how long a listener may take to reject a client certificate, which in TLS 1.3 happens after the handshake.
+const tlsAlertTimeout = time.Second
 
 func (w way) shake(ctx context.Context, conn net.Conn) *failure {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if w.tls != nil {
 		config = w.tls.Clone()
 	}
-	config.ServerName, _, _ = net.SplitHostPort(w.addr) // it was dialled
+	config.ServerName, _, _ = net.SplitHostPort(w.addr) // the address was dialled, so it parses
 	config.NextProtos = []string{"h2", "http/1.1"}
 	secure := tls.Client(conn, config)
 	err := secure.HandshakeContext(ctx)
-	untrusted := w.distrusted(err)
+	untrusted := w.untrustedCertificate(err)
 	_, garbled := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case w.tls == nil && err == nil:
@@ -106,7 +107,7 @@ func (w way) shake(ctx context.Context, conn net.Conn) *failure {
 	case len(config.Certificates) == 0:
 		return nil
 	}
-	if err == nil && secure.SetReadDeadline(time.Now().Add(alertPatience)) == nil {
+	if err == nil && secure.SetReadDeadline(time.Now().Add(tlsAlertTimeout)) == nil {
 		_, err = secure.Read(make([]byte, 1))
 	}
 	if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" {

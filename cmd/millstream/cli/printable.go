@@ -1,7 +1,7 @@
 package cli
 
-// Clients choose the names of groups and transactions, and their own, of any bytes. Printed as they are, those could forge a line
-// or a column, or steer the terminal of who looks.
+// Clients choose group names, transactional IDs and client IDs, which may contain any bytes. Printed unescaped, these could forge
+// a line or a column, or inject escape sequences into the operator's terminal.
 
 import (
 	"fmt"
@@ -14,24 +14,25 @@ import (
 	"github.com/goccy/go-yaml/token"
 )
 
-// steering reports whether a character acts on the text around it.
-func steering(r rune) bool {
+// isControl reports whether a character is a control character, which affects the text around it.
+func isControl(r rune) bool {
 	return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
 }
 
-// printable is text as it is, or in quotes and with escapes where it could do more than be read.
+// printable returns text unchanged, or quoted and escaped if it contains control characters.
 func printable(text string) string {
-	if utf8.ValidString(text) && !strings.ContainsFunc(text, steering) {
+	if utf8.ValidString(text) && !strings.ContainsFunc(text, isControl) {
 		return text
 	}
 	return strconv.Quote(text)
 }
 
-// printableJSON escapes what the encoder leaves as it is. Beyond ASCII there is nothing outside of strings.
+// printableJSON escapes the control characters that the encoder leaves alone. In JSON, non-ASCII characters occur only inside
+// strings.
 func printableJSON(text string) string {
 	var b strings.Builder
 	for _, r := range text {
-		if r >= unicode.MaxASCII && steering(r) {
+		if r >= unicode.MaxASCII && isControl(r) {
 			fmt.Fprintf(&b, `\u%04x`, r)
 		} else {
 			b.WriteRune(r)
@@ -40,12 +41,12 @@ func printableJSON(text string) string {
 	return b.String()
 }
 
-// printableYAML has the strings quoted that the encoder would leave bare, which is no YAML either.
+// printableYAML quotes strings with control characters, which the encoder would leave bare and thereby invalid as YAML.
 type printableYAML struct{}
 
 // Visit implements ast.Visitor.
 func (v printableYAML) Visit(n ast.Node) ast.Visitor {
-	if s, ok := n.(*ast.StringNode); ok && strings.ContainsFunc(s.Value, func(r rune) bool { return r != '\n' && steering(r) }) {
+	if s, ok := n.(*ast.StringNode); ok && strings.ContainsFunc(s.Value, func(r rune) bool { return r != '\n' && isControl(r) }) {
 		s.Token.Type = token.DoubleQuoteType
 	}
 	return v

@@ -21,22 +21,22 @@ import (
 // maxLine bounds the memory that one line of input may take.
 const maxLine = 64 << 20
 
-// returnWindow is how many bytes without a line feed, after the first carriage return, show that carriage returns end
-// the lines.
+// returnWindow is how many bytes without a line feed must follow the first carriage return before carriage returns count as line
+// ends.
 const returnWindow = 64 << 10
 
-// cutGrace is how long the end of a pipe is waited on for an interrupt. Ctrl-C ends the program that writes
-// into the pipe too, and its end may be seen here before the signal is.
+// cutGrace is how long to wait for an interrupt after a pipe has ended. Ctrl-C also ends the program that writes into the pipe,
+// and the end of input may arrive before the signal.
 const cutGrace = 250 * time.Millisecond
 
-// The forms of input.
+// The input formats.
 const (
 	inputLines  = "lines"
 	inputJSON   = "json"
 	inputBinary = "binary"
 )
 
-// inputForm reads the options that say what the input is.
+// inputForm returns the input format that the flags select.
 func inputForm(c *urfave.Context) (string, error) {
 	form := c.String("input")
 	switch {
@@ -54,27 +54,27 @@ func inputForm(c *urfave.Context) (string, error) {
 	return form, nil
 }
 
-// input gives out what produce reads, piece by piece: lines, or all of it at once. What has no line end
-// when the input is cut off, by an interrupt or a fault, is not given out.
+// input splits what produce reads into pieces: lines, or the whole input as one. If an interrupt or an error cuts the input off,
+// the unterminated last line is not returned.
 type input struct {
 	ctx   context.Context
 	in    io.Reader
-	file  *os.File // to close, if it is ours
-	live  bool     // what wrote it may have been interrupted together with us
-	whole bool     // all of it is one piece
+	file  *os.File // closed by the command, if the command opened it
+	live  bool     // the writer may have been interrupted together with this process
+	whole bool     // the whole input is one piece
 	text  textEncoding
-	doubt func(format string, args ...any) // is told of the first line that is no text; nil: nobody
+	doubt func(format string, args ...any) // called for the first line that is not text; may be nil
 	meter *meter
 
 	scan *bufio.Scanner
-	n    int64 // pieces given out
-	err  error // that ended reading
+	n    int64 // pieces returned
+	err  error // the error that ended reading
 
 	returns     bool // a carriage return ends a line too
-	afterReturn bool // one has ended the last line, so a line feed may belong to it
+	afterReturn bool // a carriage return ended the last line, so a line feed may belong to it
 }
 
-// openInput finds what is to be read. The caller closes it.
+// openInput opens the input that the flags name. The caller closes it.
 func (s *shell) openInput(c *urfave.Context, form string) (i *input, err error) {
 	i = &input{ctx: c.Context, in: s.Stdin, whole: form == inputBinary}
 	if i.text, err = parseEncoding(c.String("encoding")); err != nil {
@@ -113,7 +113,7 @@ func (i *input) close() {
 	}
 }
 
-// next reads one piece, which is valid until the next call. It blocks until there is one; false is the end.
+// next reads one piece, which is valid until the next call. It blocks until there is one, and returns false at the end.
 func (i *input) next() ([]byte, bool, error) {
 	if i.scan == nil {
 		r, text, err := i.text.open(i)
@@ -133,13 +133,13 @@ func (i *input) next() ([]byte, bool, error) {
 		return piece, true, nil
 	}
 	if i.doubt != nil && i.text.decoder == nil && !i.text.strict && !utf8.Valid(piece) {
-		i.doubt("line %d is not UTF-8 and goes byte for byte; --encoding latin1, say, would convert it", i.n)
+		i.doubt("line %d is not UTF-8 and is sent byte for byte; --encoding latin1, say, would convert it", i.n)
 		i.doubt = nil
 	}
 	return piece, true, i.text.check(piece, i.n)
 }
 
-// ended tells why there is no more.
+// ended explains why the input ended.
 func (i *input) ended(err error) error {
 	switch {
 	case i.ctx.Err() != nil:
@@ -182,7 +182,7 @@ func (i *input) split(data []byte, atEnd bool) (advance int, piece []byte, err e
 	return advance + len(data), i.trim(data), nil
 }
 
-// endsInReturns reports whether the beginning of the input shows that its lines end as on the old Macintosh. Where
+// endsInReturns reports whether the start of the input shows that its lines end in carriage returns, as on classic Mac OS. If
 // lines end in line feeds, a carriage return within a line is data.
 func endsInReturns(data []byte, atEnd bool) bool {
 	first := bytes.IndexByte(data, '\r')
@@ -193,7 +193,7 @@ func endsInReturns(data []byte, atEnd bool) bool {
 	return (atEnd || len(data) >= window) && bytes.IndexByte(data[:min(len(data), window)], '\n') < 0
 }
 
-// trim takes off what a line end has before the line feed.
+// trim removes the carriage return of a CRLF line end.
 func (i *input) trim(line []byte) []byte {
 	if i.text.asIs {
 		return line
@@ -201,7 +201,7 @@ func (i *input) trim(line []byte) []byte {
 	return bytes.TrimSuffix(line, []byte("\r"))
 }
 
-// cutOff reports whether more was to come when the input ended.
+// cutOff reports whether the input was interrupted before its real end.
 func (i *input) cutOff() bool {
 	if i.err == io.EOF && i.live {
 		_ = backoff.Sleep(i.ctx, cutGrace)
@@ -209,9 +209,8 @@ func (i *input) cutOff() bool {
 	return i.err != io.EOF || i.ctx.Err() != nil
 }
 
-// Read is as io.Reader's, for the decoder: it ends when the context ends, since a terminal would otherwise
-// hold the command until the next line. The reading goroutine is left behind in a blocked read then; the
-// process is about to exit.
+// Read implements io.Reader for the decoder. It returns when the context ends, since a terminal would otherwise block the command
+// until the next line. The reading goroutine then stays blocked, but the process is about to exit.
 func (i *input) Read(p []byte) (int, error) {
 	type result struct {
 		n   int
@@ -220,7 +219,7 @@ func (i *input) Read(p []byte) (int, error) {
 	if i.err == nil {
 		i.err = i.ctx.Err()
 	}
-	if i.err != nil { // a terminal would go on behind its end
+	if i.err != nil { // a terminal would deliver more input after EOF
 		return 0, i.err
 	}
 	done := make(chan result, 1)

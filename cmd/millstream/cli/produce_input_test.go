@@ -38,9 +38,8 @@ func pieces(in *input) (got []string, err error) {
 	}
 }
 
-// Goal: text gives the same records however it is saved, what is not marked stays as it is or is refused
-// with an option that helps, and nothing is garbled in silence. Method: the same orders in many encodings,
-// read in small pieces.
+// Goal: text gives the same records however it is saved, what is not marked stays as it is or is rejected with an option that
+// helps, and nothing is garbled in silence. Method: the same orders in many encodings, read in small pieces.
 func TestTextAsPeopleSaveIt(t *testing.T) {
 	windows := strings.ReplaceAll(orders, "\n", "\r\n")
 	want := strings.Split(strings.TrimSuffix(orders, "\n"), "\n")
@@ -106,7 +105,7 @@ type inBits struct {
 func (r *inBits) Read(p []byte) (int, error) { return r.in.Read(p[:min(len(p), r.n)]) }
 
 // Goal: a line that has just been typed is a record at once, also where it is shorter than a mark may be.
-// Method: a pipe that stays open behind one line.
+// Method: a pipe that stays open after one line.
 func TestLineDoesNotWaitForTheNext(t *testing.T) {
 	r, w := io.Pipe()
 	t.Cleanup(func() { _ = w.Close() })
@@ -177,8 +176,8 @@ func TestHalfALine(t *testing.T) {
 	}
 }
 
-// Goal: binary input, deletions, and lines as large as the topic takes them arrive as they are; a line that
-// is too large is refused with the setting that refuses it. Method: through a member and back.
+// Goal: binary input, deletions, and lines as large as the topic takes them arrive as they are; a line that is too large is
+// rejected with the setting that refuses it. Method: through a node and back.
 func TestInputForms(t *testing.T) {
 	env := memberWith(t, 1, "t")
 	file := filepath.Join(t.TempDir(), "in")

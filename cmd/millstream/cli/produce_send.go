@@ -19,14 +19,14 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// sending is one run of produce: what every record has in common, and what became of them.
+// sending is one run of produce: the settings that all records share, and the delivery results.
 type sending struct {
 	topic         string
 	key           []byte
 	headers       []record.Header
-	times         []record.Header  // delay and time to live: they replace those of the input
-	partition     record.Partition // negative: the partitioner's
-	keepPartition bool             // the one that the record names
+	times         []record.Header  // delay and TTL headers; they replace those of the input
+	partition     record.Partition // negative: chosen by the partitioner
+	keepPartition bool             // use the partition that each record names
 	form          string           // of the input
 	reader        *reader          // of a line
 	emptyAsNull   bool
@@ -92,15 +92,15 @@ func timesOf(c *urfave.Context) ([]record.Header, error) {
 		r, err = r.Expiring(c.Duration("ttl"))
 	}
 	if err != nil {
-		f := refused("--delay and --ttl cannot be these", err)
+		f := refused("--delay or --ttl is invalid", err)
 		f.code = exitUsage
 		return nil, f
 	}
 	return r.Headers, nil
 }
 
-// sendAll hands every piece of the input to the client. It blocks for as long as the input lasts; a failed
-// record ends it, since more of them would fail too.
+// sendAll passes every piece of the input to the client. It blocks until the input ends or a record fails, since further records
+// would fail too.
 func (p *sending) sendAll(ctx context.Context, cl *client.Client, in *input) error {
 	begin := time.Now()
 	for !p.stopped() {
@@ -123,7 +123,7 @@ func (p *sending) sendAll(ctx context.Context, cl *client.Client, in *input) err
 	return ctx.Err()
 }
 
-// told adds to a fault of the input what became of what stood before it.
+// told adds to an input error how many records were sent before it.
 func (p *sending) told(err error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,7 +134,7 @@ func (p *sending) told(err error) error {
 	return err
 }
 
-// send hands a record over. What was read is sent, also after an interrupt.
+// send passes a record to the client. A record that was read is sent even after an interrupt.
 func (p *sending) send(ctx context.Context, cl *client.Client, r client.Record) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.timeout)
 	defer cancel()
@@ -148,7 +148,7 @@ func (p *sending) record(line []byte, n int64) (client.Record, error) {
 	case inputJSON:
 		var err error
 		if r, err = readJSON(line); err != nil {
-			return r, fail(exitFailure, fmt.Sprintf("line %d is no record in JSON", n)).because("%v", err).
+			return r, fail(exitFailure, fmt.Sprintf("line %d is not a JSON record", n)).because("%v", err).
 				hint(`{"key":"k","value":"v"}, as consume prints it; without --input json each line is a value`)
 		}
 		if p.keepPartition && r.Partition == noPartition {
@@ -197,7 +197,7 @@ func (p *sending) pace(ctx context.Context, begin time.Time, n int64) error {
 	return backoff.Sleep(ctx, time.Until(due))
 }
 
-// done notes what became of a record; the client calls it on its own goroutine.
+// done records the result of a delivery. The client calls it on its own goroutine.
 func (p *sending) done(d client.Delivery) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -217,7 +217,7 @@ func (p *sending) stopped() bool {
 	return p.failed > 0
 }
 
-// outcome says what failed: part of the records, or all. It may ask the member whether the topic is there.
+// outcome returns the error if some or all records failed. It may ask the node whether the topic exists.
 func (p *sending) outcome(ctx context.Context, cl *client.Client) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -247,7 +247,7 @@ func (p *sending) outcome(ctx context.Context, cl *client.Client) error {
 	return f
 }
 
-// exists reports whether the topic is there; no answer is no.
+// exists reports whether the topic exists. Without a response it returns false.
 func (p *sending) exists(ctx context.Context, cl *client.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()

@@ -1,7 +1,7 @@
 package cli
 
-// Queues stand beside groups in the commands of `group`. A name means the group of that name where there is one, as it always
-// has; else the queue, where only one topic has such a queue.
+// The `group` commands also cover queues. A name means the group of that name if there is one, as in earlier releases. Otherwise
+// it means the queue, provided that only one topic has a queue of that name.
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// queueType is the type of a queue where groups have theirs.
+// queueType is shown for a queue where a group shows its protocol type.
 const queueType = "queue"
 
 // queuesAtOnce is how many queues a listing describes at one time.
@@ -28,7 +28,7 @@ func queueOfFlag() urfave.Flag {
 	return &urfave.StringFlag{Name: "queue-of", Usage: "NAME is a queue of `TOPIC`; needed where a group or another queue has that name"}
 }
 
-// queuesOf lists the queues. A member of an earlier build has none.
+// queuesOf lists the queues. A node of an earlier build has none.
 func queuesOf(ctx context.Context, cl *client.Client) ([]client.QueueName, error) {
 	all, err := cl.Queues(ctx)
 	if errors.Is(err, fault.UnsupportedVersion) {
@@ -37,18 +37,18 @@ func queuesOf(ctx context.Context, cl *client.Client) ([]client.QueueName, error
 	return all, err
 }
 
-// queueMeant returns the queue that a name on the command line means, nil where it means a group or nothing. With among, only
-// queues of those topics count.
+// queueMeant returns the queue that a name on the command line refers to, or nil if it refers to a group or to nothing. With
+// among, only queues of those topics are considered.
 func (s *shell) queueMeant(ctx context.Context, c *urfave.Context, cl *client.Client, name string, among ...string) (*client.Queue, error) {
 	if c.IsSet("queue-of") {
 		return cl.Queue(c.String("queue-of"), name), nil
 	}
 	_, err := cl.DescribeGroup(ctx, name)
 	group := err == nil
-	if !group && !errors.Is(err, fault.GroupIDNotFound) { // asking again would only find the time used up
+	if !group && !errors.Is(err, fault.GroupIDNotFound) { // another request would only time out too
 		return nil, refused(fmt.Sprintf("group %q could not be looked up", name), err)
 	}
-	if group { // only for the note, which the group does not wait for
+	if group { // the list is needed only for the note, so its failure does not affect the group
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, min(c.Duration("timeout")/4, time.Second))
 		defer cancel()
@@ -81,7 +81,7 @@ func queueText(q client.QueueName) string {
 	return fmt.Sprintf("queue %q of topic %q", q.Name, q.Topic)
 }
 
-// queueRefused is refused with what is special about queues; did is what did not happen to it.
+// queueRefused is like refused, with hints specific to queues. did says what did not happen to the queue.
 func queueRefused(q client.QueueName, did string, err error) *failure {
 	if errors.Is(err, fault.UnknownQueue) {
 		return fail(exitNotFound, "there is no "+queueText(q)).hint("`millstream group ls`")
@@ -89,7 +89,7 @@ func queueRefused(q client.QueueName, did string, err error) *failure {
 	return refused(queueText(q)+" "+did, err)
 }
 
-// queueOf returns what a queue is, or the failure that there is none.
+// queueOf describes a queue, or returns the error that it does not exist.
 func queueOf(ctx context.Context, q *client.Queue, oldest int) (client.QueueDescription, error) {
 	d, err := q.Describe(ctx, oldest)
 	if err != nil {
@@ -98,7 +98,7 @@ func queueOf(ctx context.Context, q *client.Queue, oldest int) (client.QueueDesc
 	return d, nil
 }
 
-// queueState says in a word whether a queue is in use; Unknown where a partition did not answer.
+// queueState says in one word whether a queue is in use, or Unknown if a partition did not respond.
 func queueState(d client.QueueDescription) string {
 	silent := func(p client.QueuePartition) bool { return p.Err != nil && !errors.Is(p.Err, fault.UnknownQueue) }
 	switch {
@@ -112,7 +112,7 @@ func queueState(d client.QueueDescription) string {
 	return "Idle"
 }
 
-// queueRows are the queues of `group ls`. Without describe they are not woken, and only named.
+// queueRows returns the queues of `group ls`. Without describe, only their names are listed, and idle queues are not activated.
 func queueRows(ctx context.Context, cl *client.Client, describe bool) ([]groupRow, error) {
 	all, err := queuesOf(ctx, cl)
 	rows, turns := make([]groupRow, len(all)), make(chan struct{}, queuesAtOnce)

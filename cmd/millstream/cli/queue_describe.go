@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// queueDetail is a queue of `group describe`. Hold is why it delivers nothing, empty where it does.
+// queueDetail is a queue in `group describe`. Hold is the reason why it delivers nothing, or empty.
 type queueDetail struct {
 	Name        string           `json:"name"`
 	State       string           `json:"state"`
@@ -45,7 +45,7 @@ type queueSettings struct {
 	MaxOut        int      `json:"max_out"`
 }
 
-// queuePartition is a queue in one partition. All before floor is done. With an error the numbers are -1.
+// queuePartition is the state of a queue in one partition. All records before floor are done. With an error, the numbers are -1.
 type queuePartition struct {
 	Partition record.Partition `json:"partition"`
 	Floor     record.Offset    `json:"floor"`
@@ -56,7 +56,7 @@ type queuePartition struct {
 	Error     string           `json:"error"`
 }
 
-// queueRecord is a record that is not done. One that is delayed has no deliveries, and no time since which it is out.
+// queueRecord is a record that is not done. A delayed record has no deliveries and no delivery time.
 type queueRecord struct {
 	Partition  record.Partition `json:"partition"`
 	Offset     record.Offset    `json:"offset"`
@@ -136,7 +136,7 @@ func queueDetailOf(q client.QueueDescription) queueDetail {
 	return d
 }
 
-// startText is the start of a queue, as -o writes it where it can.
+// startText formats the start of a queue, in the syntax of -o where possible.
 func startText(c client.QueueConfig) string {
 	switch c.Start {
 	case client.QueueFromFirst:
@@ -155,7 +155,7 @@ func startText(c client.QueueConfig) string {
 	return "unknown"
 }
 
-// acksText is an ack policy in JetStream's word.
+// acksText returns JetStream's name for an ack policy.
 func acksText(a client.QueueAcks) string {
 	switch a {
 	case client.QueueAcksExplicit:
@@ -168,7 +168,7 @@ func acksText(a client.QueueAcks) string {
 	return "unknown"
 }
 
-// queueLines is the head of a description: a word and its value on each line.
+// queueLines returns the header of a description: one label and value per line.
 func queueLines(d queueDetail) [][2]string {
 	c := d.Settings
 	waits := c.BackoffMs

@@ -1,6 +1,6 @@
 package cli
 
-// What `group lag` and `group reset` call the committed offset is, in a queue, its floor: all before it is done.
+// For a queue, the committed offset of `group lag` and `group reset` is the ack floor: all records before it are done.
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// queueAndTopic describes a queue of which every partition has answered, and its topic.
+// queueAndTopic describes a queue and its topic. It fails unless every partition has responded.
 func queueAndTopic(ctx context.Context, cl *client.Client, q *client.Queue) (client.QueueDescription, client.TopicMetadata, error) {
 	d, err := queueOf(ctx, q, 0)
 	if err != nil {
@@ -30,7 +30,8 @@ func queueAndTopic(ctx context.Context, cl *client.Client, q *client.Queue) (cli
 	return d, t, err
 }
 
-// queueLag measures a queue: its lag is what waits and what is out. In a partition that it has not come to, that is all.
+// queueLag returns the lag of a queue: its waiting and its unacknowledged records. In a partition that the queue does not cover
+// yet, all records count.
 func queueLag(ctx context.Context, cl *client.Client, q *client.Queue) ([]lagRow, error) {
 	d, t, err := queueAndTopic(ctx, cl, q)
 	if err != nil {
@@ -52,7 +53,7 @@ func queueLag(ctx context.Context, cl *client.Client, q *client.Queue) ([]lagRow
 	return rows, nil
 }
 
-// queueReset finds out what a reset changes, and with execute does it. Workers may go on meanwhile.
+// queueReset computes what a reset would change, and applies it if execute is set. Workers may keep running.
 func queueReset(ctx context.Context, cl *client.Client, q *client.Queue, to target, only map[string][]record.Partition, execute bool) (
 	[]resetRow, error,
 ) {
@@ -71,7 +72,7 @@ func queueReset(ctx context.Context, cl *client.Client, q *client.Queue, to targ
 			floors[client.TopicPartition{Topic: t.Name, Partition: p.Partition}] = client.GroupOffset{Offset: p.Floor}
 		}
 	}
-	if len(only) == 0 && d.Partitions[0].Err == nil { // also the partitions that were added
+	if len(only) == 0 && d.Partitions[0].Err == nil { // include partitions that were added later
 		only = map[string][]record.Partition{t.Name: nil}
 	}
 	rows, err := to.place(ctx, cl, []client.TopicMetadata{t}, floors, only)

@@ -22,7 +22,7 @@ import (
 var timesAndPorts = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+Z?|127\.0\.0\.1:\d+`)
 
 // Goal: a queue's whole life at the command line: work on it, list, describe, lag, reset, delete, with stable output. Method: the
-// commands against a member in this process, while a program holds one record and has put off another; what they print is golden.
+// commands against a node in this process, while a program holds one record and has put off another; what they print is golden.
 func TestQueueLife(t *testing.T) {
 	t.Parallel()
 	env := memberWith(t, 2, "jobs")
@@ -93,14 +93,14 @@ func TestQueueNames(t *testing.T) {
 		{"consume a b --queue q", exitUsage, []string{"one TOPIC"}},
 		{"consume a --queue q -g g", exitUsage, []string{"exclude each other"}},
 		{"consume a --queue q --partition 0", exitUsage, []string{"exclude each other"}},
-		{"consume a --queue q -o -5", exitUsage, []string{"where a new one begins"}},
+		{"consume a --queue q -o -5", exitUsage, []string{"the start of a new one"}},
 		{"produce a --delay -1s", exitUsage, []string{"negative"}},
 		{"produce a --ttl 0s", exitUsage, []string{"not positive"}},
 		{"produce a --delay 1m --ttl 1m", exitUsage, []string{"never delivered"}},
 	})
 }
 
-// earlier is a member from before queues, with one group.
+// earlier is a node from before queues, with one group.
 type earlier struct {
 	apiv1.UnimplementedTopicsServer
 	apiv1.UnimplementedGroupsServer
@@ -126,7 +126,7 @@ func (e earlier) DescribeGroups(_ context.Context, r *apiv1.DescribeGroupsReques
 	return &apiv1.DescribeGroupsResponse{Groups: []*apiv1.GroupDescription{d}}, nil
 }
 
-// Goal: the commands of groups work as before against a member that knows no queues. Method: a server without that service.
+// Goal: the commands of groups work as before against a node that knows no queues. Method: a server without that service.
 func TestGroupsOfAnEarlierMember(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -146,7 +146,7 @@ func TestGroupsOfAnEarlierMember(t *testing.T) {
 	}
 	cmd("group describe old").must(t, 0)
 	cmd("group describe new").must(t, exitNotFound).says(t, `there is no group "new"`)
-	cmd("group describe new --queue-of t").must(t, exitFailure).says(t, "knows no queues", "upgrade")
+	cmd("group describe new --queue-of t").must(t, exitFailure).says(t, "does not support queues", "upgrade")
 	cmd("group describe odd").must(t, exitFailure).says(t, "refusal 1") // after a timeout only the first attempt knows why
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// The words that say whom a quota is for.
+// The keywords that name the entity of a quota.
 const (
 	forUser       = "user"
 	forClient     = "client-id"
@@ -24,28 +24,28 @@ const (
 	forEachClient = "default-client-id"
 )
 
-var partyWords = []string{forUser, forClient, forEachUser, forEachClient}
+var entityKeywords = []string{forUser, forClient, forEachUser, forEachClient}
 
 // limits are the options of a quota, in the order of the columns.
 var limits = []struct{ flag, key, help string }{
-	{"produce", access.ProduceBytes, "`BYTES` a second that may be written, such as 10MB or 512KiB"},
-	{"consume", access.FetchBytes, "`BYTES` a second that may be read"},
-	{"request-time", access.RequestTime, "`PERCENT` of one processor that requests may take"},
+	{"produce", access.ProduceBytes, "`BYTES` per second that may be written, such as 10MB or 512KiB"},
+	{"consume", access.FetchBytes, "`BYTES` per second that may be read"},
+	{"request-time", access.RequestTime, "`PERCENT` of one CPU that requests may take"},
 }
 
 func (s *shell) quotaCommand() *urfave.Command {
 	const whom = "WHOM is `user NAME`, `client-id NAME`, or both. `default-user` and `default-client-id` stand for each one that has\n" +
-		"no quota of its own. A limit counts on every member by itself."
+		"no quota of its own. Each node enforces a limit separately."
 	var set, remove []urfave.Flag
 	for _, l := range limits {
 		set = append(set, &urfave.StringFlag{Name: l.flag, Usage: l.help})
 		remove = append(remove, &urfave.BoolFlag{Name: l.flag, Usage: "only this limit"})
 	}
 	return &urfave.Command{
-		Name: "quota", Usage: "hold users and clients to a share", Description: whom,
+		Name: "quota", Usage: "limit the throughput and request time of users and clients", Description: whom,
 		Subcommands: []*urfave.Command{
 			{
-				Name: "set", Usage: "set limits, and keep the others", ArgsUsage: "WHOM", Description: whom, Action: s.quotaSet,
+				Name: "set", Usage: "set some limits of a quota, and keep the others", ArgsUsage: "WHOM", Description: whom, Action: s.quotaSet,
 				Flags: append(set, addrFlag(), timeoutFlag()),
 			},
 			{Name: "ls", Usage: "list quotas", Action: s.quotaList, Flags: []urfave.Flag{outputFlag(), addrFlag(), timeoutFlag()}},
@@ -58,11 +58,11 @@ func (s *shell) quotaCommand() *urfave.Command {
 	}
 }
 
-// parseEntity reads whom a quota is for.
+// parseEntity parses the entity that a quota applies to.
 func parseEntity(words []string) (e access.Entity, err error) {
-	const how = "`user NAME`, `client-id NAME`, `default-user` or `default-client-id`; --user says who logs in"
+	const how = "`user NAME`, `client-id NAME`, `default-user` or `default-client-id`; --user is for authentication"
 	if len(words) == 0 {
-		return e, usage("it is not said whom the quota is for").hint(how)
+		return e, usage("the user or client id of the quota is missing").hint(how)
 	}
 	for len(words) > 0 {
 		word, party := words[0], &e.User
@@ -70,14 +70,14 @@ func parseEntity(words []string) (e access.Entity, err error) {
 			party = &e.ClientID
 		}
 		switch {
-		case !slices.Contains(partyWords, word):
+		case !slices.Contains(entityKeywords, word):
 			return e, usage("%q does not say whom the quota is for", word).hint(how)
 		case *party != access.Party{}:
 			return e, usage("a quota is for one user and one client id at most").hint("a command for each")
 		case word == forEachUser || word == forEachClient:
 			party.Default = true
 		case len(words) == 0 || words[0] == "":
-			return e, usage("the name behind %q is missing", word).hint(how)
+			return e, usage("the name after %q is missing", word).hint(how)
 		case words[0] == "*":
 			return e, usage("quotas know no *").hint("default-%s", word)
 		default:
@@ -87,20 +87,20 @@ func parseEntity(words []string) (e access.Entity, err error) {
 	return e, nil
 }
 
-// entityWords is what parseEntity reads.
+// entityWords formats an entity in the syntax of parseEntity.
 func entityWords(e access.Entity) string {
 	var words []string
 	for i, p := range []access.Party{e.User, e.ClientID} {
 		if p.Default {
-			words = append(words, "default-"+partyWords[i])
+			words = append(words, "default-"+entityKeywords[i])
 		} else if p.Name != "" {
-			words = append(words, partyWords[i], p.Name)
+			words = append(words, entityKeywords[i], p.Name)
 		}
 	}
 	return permit.Arguments(words)
 }
 
-// byteUnits descend.
+// byteUnits is in descending order.
 var byteUnits = []struct {
 	name  string
 	bytes float64
@@ -120,7 +120,7 @@ func parseLimit(key, text string) (float64, bool) {
 		return n, err == nil && n > 0 && (unit == "" || unit == "%")
 	}
 	for _, u := range byteUnits {
-		bits := len(unit) > 1 && unit != strings.ToLower(unit) && strings.HasSuffix(unit, "b") // 10Mb is an eighth of 10MB to some
+		bits := len(unit) > 1 && unit != strings.ToLower(unit) && strings.HasSuffix(unit, "b") // 10Mb could mean megabits
 		if !bits && (strings.EqualFold(unit, u.name) || strings.EqualFold(unit+"B", u.name)) {
 			n = math.Round(n * u.bytes)
 			return n, err == nil && n >= 1 && n <= 1<<53
@@ -129,7 +129,7 @@ func parseLimit(key, text string) (float64, bool) {
 	return 0, false
 }
 
-// limitWords is what parseLimit reads, in the largest unit that leaves nothing over.
+// limitWords formats a limit in the syntax of parseLimit, with the largest unit that divides it evenly.
 func limitWords(key string, n float64) string {
 	if key == access.RequestTime {
 		return strconv.FormatFloat(n, 'f', -1, 64) + "%"
@@ -181,7 +181,7 @@ func (s *shell) quotaRemove(c *urfave.Context) error {
 	some := c.Bool(limits[0].flag) || c.Bool(limits[1].flag) || c.Bool(limits[2].flag)
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
 		all, err := cl.Quotas(ctx)
-		unseen := exitOf(err) == exitDenied // who may change quotas need not see them
+		unseen := exitOf(err) == exitDenied // permission to alter quotas does not imply permission to describe them
 		if err != nil && !unseen {
 			return refused("the quotas could not be listed", err)
 		}
@@ -217,7 +217,7 @@ func (s *shell) quotaList(c *urfave.Context) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
-	return s.showFromMember(c, func(ctx context.Context, cl *client.Client) (listing, error) {
+	return s.showListing(c, func(ctx context.Context, cl *client.Client) (listing, error) {
 		l, rows := listing{columns: []string{"for", limits[0].flag, limits[1].flag, limits[2].flag}}, []quotaRow{}
 		all, err := cl.Quotas(ctx)
 		if err != nil {
@@ -239,7 +239,7 @@ func (s *shell) quotaList(c *urfave.Context) error {
 	})
 }
 
-// quotaCompletions are what the next word of a quota may be.
+// quotaCompletions returns the shell completions for the next argument of a quota.
 func (s *shell) quotaCompletions(ctx context.Context, addr string, command *urfave.Command, said []string) []string {
 	switch {
 	case command.Name == "ls", len(said) > 0 && said[len(said)-1] == forClient:
@@ -247,5 +247,5 @@ func (s *shell) quotaCompletions(ctx context.Context, addr string, command *urfa
 	case len(said) > 0 && said[len(said)-1] == forUser:
 		return s.userNames(ctx, addr)
 	}
-	return partyWords
+	return entityKeywords
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// jsonRecord is one line of `consume --output json` and of `produce --input json`: any record goes through
-// it whole. Keys and values are strings, null, or {"base64": "…"} where they are not UTF-8.
+// jsonRecord is one line of `consume --output json` and of `produce --input json`: it represents any record without loss. Keys
+// and values are strings, null, or {"base64": "…"} where they are not UTF-8.
 type jsonRecord struct {
 	Topic     string           `json:"topic"`
 	Partition record.Partition `json:"partition"`
@@ -60,7 +60,7 @@ func appendJSON(dst []byte, r *client.Record) []byte {
 	return append(dst, b.String()...)
 }
 
-// What a line does not say.
+// The values of fields that a line omits.
 const (
 	noPartition = record.Partition(-1)
 	noTime      = math.MinInt64
@@ -68,8 +68,8 @@ const (
 
 type notSaid struct{}
 
-// readJSON reads what appendJSON writes. Only the value has to be there. Without a timestamp the record is
-// of now, and without a partition that is noPartition.
+// readJSON parses what appendJSON writes. Only the value is required. A missing timestamp means now, and a missing partition is
+// noPartition.
 func readJSON(line []byte) (client.Record, error) {
 	j := jsonRecord{Partition: noPartition, Timestamp: noTime, Value: notSaid{}}
 	d := json.NewDecoder(bytes.NewReader(line))
@@ -84,7 +84,7 @@ func readJSON(line []byte) (client.Record, error) {
 		return client.Record{}, errors.New("it is not UTF-8")
 	}
 	if len(bytes.TrimSpace(line[d.InputOffset():])) > 0 {
-		return client.Record{}, errors.New("there is more behind the object")
+		return client.Record{}, errors.New("there is more after the object")
 	}
 	r := client.Record{Partition: j.Partition}
 	if j.Timestamp != noTime {
@@ -114,7 +114,7 @@ func readJSON(line []byte) (client.Record, error) {
 	return r, nil
 }
 
-// bytesOf is jsonBytes backwards.
+// bytesOf is the inverse of jsonBytes.
 func bytesOf(what string, v any) ([]byte, error) {
 	switch v := v.(type) {
 	case nil:
@@ -127,7 +127,7 @@ func bytesOf(what string, v any) ([]byte, error) {
 		if text, ok := v["base64"].(string); ok && len(v) == 1 {
 			b, err := base64.StdEncoding.DecodeString(text)
 			if err != nil {
-				return nil, fmt.Errorf("the %s is no base64: %w", what, err)
+				return nil, fmt.Errorf("the %s is not base64: %w", what, err)
 			}
 			return b, nil
 		}

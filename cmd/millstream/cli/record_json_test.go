@@ -92,16 +92,16 @@ func TestCopyOfATopic(t *testing.T) {
 	}
 }
 
-// Goal: a line that is no record is refused with what is wrong about it; nobody deletes a key by a slip.
+// Goal: a line that is no record is rejected with what is wrong about it; nobody deletes a key by a slip.
 // Method: a table.
 func TestNoRecordInJSON(t *testing.T) {
 	for line, want := range map[string]string{
 		`{"key":"a"}`:                       "it has no value; null deletes the key",
 		`{"key":"a","payload":"b"}`:         `unknown field "payload"`,
 		`{"value":{"id":1}}`:                "the value is no string, null or",
-		`{"value":{"base64":"?"}}`:          "the value is no base64",
+		`{"value":{"base64":"?"}}`:          "the value is not base64",
 		`{"value":"a","headers":[{}]}`:      "a header has no key",
-		`{"value":"a"} {"value":"b"}`:       "more behind the object",
+		`{"value":"a"} {"value":"b"}`:       "more after the object",
 		`{"value":"a","timestamp":"today"}`: "timestamp cannot be a string",
 		`7`:                                 "a record cannot be a number",
 		`null`:                              "it has no value",

@@ -14,16 +14,16 @@ import (
 )
 
 func executeFlag() urfave.Flag {
-	return &urfave.BoolFlag{Name: "execute", Usage: "do it; without this nothing changes", DisableDefaultText: true}
+	return &urfave.BoolFlag{Name: "execute", Usage: "apply the change; without this it is a dry run", DisableDefaultText: true}
 }
 
 func (s *shell) recoverCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "recover", Usage: "make a new cluster of the stopped survivors of one that has lost its majority for good",
-		Description: "Each partition goes on with the replica that has come furthest. What only the lost nodes had is given up,\n" +
-			"and they cannot come back.",
+		Name: "recover", Usage: "form a new cluster from the stopped survivors of one that has permanently lost its majority",
+		Description: "Each partition continues with its most advanced replica. Records that only the lost nodes had are lost,\n" +
+			"and those nodes cannot rejoin.",
 		Flags: []urfave.Flag{
-			&urfave.StringSliceFlag{Name: "data", Usage: "data directory `DIR` of a survivor; give it for each of them"}, executeFlag(),
+			&urfave.StringSliceFlag{Name: "data", Usage: "data directory `DIR` of a survivor; repeat it for each"}, executeFlag(),
 		},
 		Action: s.recoverCluster,
 	}
@@ -60,7 +60,7 @@ func (s *shell) recoverCluster(c *urfave.Context) error {
 		s.sayRewound(o.Group, client.TopicPartition{Topic: o.Topic, Partition: o.Partition}, o.From, o.To)
 	}
 	if r.ClusterID == "" {
-		fmt.Fprintf(s.Stdout, "would go on with %s and remove %s; records behind these ends are lost, and %s completely\n",
+		fmt.Fprintf(s.Stdout, "would continue with %s and remove %s; records after these ends are lost, and %s completely\n",
 			nodeList(r.Members), nodeList(r.Removed), count(int64(empty), "partition"))
 		s.notef("nothing has changed; --execute does it")
 		return nil
@@ -85,8 +85,8 @@ func (s *shell) sayRewound(group string, p client.TopicPartition, from, to recor
 
 func (s *shell) topicRecoverCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "recover", Usage: "go on with the best replica of a partition that has lost its majority for good", ArgsUsage: "TOPIC/N",
-		Description: "What only the other replicas had is given up. Stop the topic's writers first: its groups are moved back to its end.",
+		Name: "recover", Usage: "continue with the best replica of a partition that has permanently lost its majority", ArgsUsage: "TOPIC/N",
+		Description: "Records that only other replicas had are lost. Stop the topic's writers first: its groups are moved back to its end.",
 		Flags:       []urfave.Flag{executeFlag(), addrFlag(), timeoutFlag()},
 		Action:      s.topicRecover,
 	}
@@ -115,7 +115,7 @@ func (s *shell) topicRecover(c *urfave.Context) error {
 		with = fmt.Sprintf("with the damaged replica on node %d", r.Member)
 	}
 	if !c.Bool("execute") {
-		fmt.Fprintf(s.Stdout, "%s would go on %s; what only %s had is lost\n", name, with, nodeList(r.Dropped))
+		fmt.Fprintf(s.Stdout, "%s would continue %s; what only %s had is lost\n", name, with, nodeList(r.Dropped))
 		s.notef("nothing has changed; --execute does it")
 		return nil
 	}
@@ -126,7 +126,7 @@ func (s *shell) topicRecover(c *urfave.Context) error {
 	return s.member(c, func(ctx context.Context, cl *client.Client) error { return s.reconcile(ctx, cl, p, r.End) })
 }
 
-// reconcile makes groups and transactions fit a partition that has lost its end.
+// reconcile adjusts committed offsets and open transactions to a partition that has lost the end of its log.
 func (s *shell) reconcile(ctx context.Context, cl *client.Client, p client.TopicPartition, end record.Offset) error {
 	unfinished := func(what string, err error) error {
 		f := refused("the partition is recovered, but "+what, err)

@@ -19,33 +19,34 @@ import (
 )
 
 const (
-	// replayBytes is about what a replay reads ahead, shared by its partitions; each gets between the least and the most.
-	replayBytes, leastShare, mostShare = 32 << 20, 16 << 10, 4 << 20
+	// replayBytes is roughly how much a replay reads ahead, shared among its partitions. Each gets between minShare and
+	// maxShare.
+	replayBytes, minShare, maxShare = 32 << 20, 16 << 10, 4 << 20
 
-	// settleBefore is the wait before which a replay makes sure that what it has sent was taken.
-	settleBefore = 100 * time.Millisecond
+	// flushBefore is the shortest wait before which a replay flushes, to learn whether its records were accepted.
+	flushBefore = 100 * time.Millisecond
 
-	// longGap is the wait of which a replay tells.
+	// longGap is the shortest wait that a replay announces.
 	longGap = 10 * time.Second
 )
 
 func (s *shell) replayCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "replay", Usage: "play a stretch of a topic into a topic, at its own pace", ArgsUsage: "TOPIC",
-		Description: "Committed records of all partitions are sent in the order of their timestamps, as far apart as those are.\n" +
-			"It ends where the topic ended when it began. What one user did in the last hour, ten times as fast:\n" +
+		Name: "replay", Usage: "replay a range of a topic into a topic, at its original pace", ArgsUsage: "TOPIC",
+		Description: "Committed records of all partitions are sent in timestamp order, with their original gaps.\n" +
+			"The replay stops at the end offsets that it found at its start. One user's last hour, ten times as fast:\n" +
 			"  millstream replay events --to rehearsal --from @-1h --key alice --speed 10x",
 		Flags: []urfave.Flag{
-			&urfave.StringFlag{Name: "to", Usage: "the `TOPIC` that takes the records; it may be the same"},
+			&urfave.StringFlag{Name: "to", Usage: "the destination `TOPIC`; it may be the source"},
 			&urfave.StringFlag{Name: "from", Aliases: []string{"offset", "o"}, Value: "start",
 				Usage: "`WHERE` to begin in each partition: start, 42, -10 (the last ten), @-1h, @TIMESTAMP, 5:10 (up to 10)"},
-			&urfave.StringFlag{Name: "until", Value: "end", Usage: "in front of `WHAT` to stop: end, 42, -10, @-5m, @TIMESTAMP"},
+			&urfave.StringFlag{Name: "until", Value: "end", Usage: "stop before `WHAT`: end, 42, -10, @-5m, @TIMESTAMP"},
 			&urfave.StringFlag{Name: "speed", Value: "1x", Usage: "`SPEED`: 1x, 10x, 0.5x, or max, which never waits"},
 			&urfave.DurationFlag{Name: "max-gap", DefaultText: "no bound", Usage: "wait at most `DURATION` between two records"},
 			&urfave.StringFlag{Name: "key", Aliases: []string{"k"}, Usage: "only the records with `KEY`"},
 			&urfave.StringFlag{Name: "as-key", Usage: "send the records under `KEY` instead of their own"},
 			&urfave.IntSliceFlag{Name: "partition", Usage: "only partition `P`; may be repeated"},
-			&urfave.BoolFlag{Name: "keep-partition", Usage: "send each record to the partition with the number of its own, not by key"},
+			&urfave.BoolFlag{Name: "keep-partition", Usage: "send each record to its original partition number, not by key"},
 			&urfave.BoolFlag{Name: "keep-timestamps", Usage: "records keep their timestamps instead of getting the time of sending"},
 			addrFlag(), timeoutFlag(),
 		},
@@ -53,11 +54,11 @@ func (s *shell) replayCommand() *urfave.Command {
 	}
 }
 
-// replaying is one run of replay.
-type replaying struct {
+// replayRun is one run of replay.
+type replayRun struct {
 	topic          string
 	from, until    seek.Position
-	only           []byte // the key; nil: all
+	only           []byte // the key to replay; nil: all
 	keepTimestamps bool
 	pace           pace
 	out            *sending
@@ -65,10 +66,10 @@ type replaying struct {
 	merge  *merge
 	reader *client.Consumer
 	meter  *meter
-	lastMs int64 // the latest timestamp among what was sent
+	lastMs int64 // the latest timestamp sent so far
 }
 
-func newReplaying(c *urfave.Context, now time.Time) (*replaying, error) {
+func newReplayRun(c *urfave.Context, now time.Time) (*replayRun, error) {
 	topic, err := oneArgument(c, "TOPIC")
 	if err != nil {
 		return nil, err
@@ -76,7 +77,7 @@ func newReplaying(c *urfave.Context, now time.Time) (*replaying, error) {
 	if c.String("to") == "" {
 		return nil, usage("replay needs the topic that takes the records").hint("millstream replay %s --to TOPIC", topic)
 	}
-	r := &replaying{
+	r := &replayRun{
 		topic: topic, keepTimestamps: c.Bool("keep-timestamps"), pace: pace{maxGap: c.Duration("max-gap")},
 		out: &sending{topic: c.String("to"), partition: -1, keepPartition: c.Bool("keep-partition"), timeout: c.Duration("timeout")},
 	}
@@ -94,10 +95,10 @@ func newReplaying(c *urfave.Context, now time.Time) (*replaying, error) {
 	}
 	const forms = "start, end, an offset, -10 (ten before the end), @-1h or @2026-01-31T12:00:00Z"
 	if r.from, err = parsePosition(c.String("from"), now); err != nil {
-		return nil, usage("--from %q is no position", c.String("from")).hint(forms)
+		return nil, usage("--from %q is not an offset or a time", c.String("from")).hint(forms)
 	}
 	if r.until, err = parsePosition(c.String("until"), now); err != nil || r.until.Kind == seek.Range {
-		return nil, usage("--until %q is no position", c.String("until")).hint(forms)
+		return nil, usage("--until %q is not an offset or a time", c.String("until")).hint(forms)
 	}
 	switch {
 	case r.from.Kind == seek.Range && c.IsSet("until"):
@@ -109,7 +110,7 @@ func newReplaying(c *urfave.Context, now time.Time) (*replaying, error) {
 }
 
 func (s *shell) replay(c *urfave.Context) error {
-	r, err := newReplaying(c, time.Now())
+	r, err := newReplayRun(c, time.Now())
 	if err != nil {
 		return err
 	}
@@ -119,12 +120,12 @@ func (s *shell) replay(c *urfave.Context) error {
 		return err
 	}
 	defer cl.Close()
-	if err := s.cue(c, cl, r); err != nil {
+	if err := s.openRanges(c, cl, r); err != nil {
 		return err
 	}
 	defer r.reader.Close()
 	playErr := s.play(c.Context, cl, r)
-	flushErr := cl.Flush(context.WithoutCancel(c.Context)) // bounded by --timeout of each record
+	flushErr := cl.Flush(context.WithoutCancel(c.Context)) // bounded by each record's --timeout
 	r.meter.end()
 	if err := r.out.outcome(c.Context, cl); err != nil {
 		return err
@@ -134,27 +135,27 @@ func (s *shell) replay(c *urfave.Context) error {
 	}
 	fmt.Fprintf(s.Stdout, "replayed %s from %s to %s\n", count(r.out.sent, "record"), r.topic, r.out.topic)
 	if playErr != nil {
-		r.tellRest(s)
+		r.printRemaining(s)
 	} else if r.out.sent == 0 {
-		s.notef("the stretch has no such record: `millstream consume %s --exit-at-end -f '%%p %%o %%T %%k\\n'` shows what there is", r.topic)
+		s.notef("the range has no such record: `millstream consume %s --exit-at-end -f '%%p %%o %%T %%k\\n'` shows what there is", r.topic)
 	}
 	return playErr
 }
 
-// cue finds the stretch of every partition, and makes the reader of those.
-func (s *shell) cue(c *urfave.Context, cl *client.Client, r *replaying) error {
+// openRanges resolves the offset range of every partition, and creates the consumer for them.
+func (s *shell) openRanges(c *urfave.Context, cl *client.Client, r *replayRun) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
 	topics, err := topicsOf(ctx, cl, access.Read, []string{r.topic})
 	if err != nil {
 		return err
 	}
-	stretches, err := r.stretches(ctx, cl, topics, c.IntSlice("partition"))
+	offsetRanges, err := r.offsetRanges(ctx, cl, topics, c.IntSlice("partition"))
 	if err != nil {
 		return err
 	}
-	share := min(max(replayBytes/max(len(stretches), 1), leastShare), mostShare)
-	r.merge = newMerge(stretches, len(topics[0].Partitions), share)
+	share := min(max(replayBytes/max(len(offsetRanges), 1), minShare), maxShare)
+	r.merge = newMerge(offsetRanges, len(topics[0].Partitions), share)
 	r.reader = cl.Consumer(client.ReadCommitted, client.WithMaxPartitionBytes(share/4))
 	total := int64(0)
 	for _, t := range r.merge.tracks {
@@ -167,14 +168,14 @@ func (s *shell) cue(c *urfave.Context, cl *client.Client, r *replaying) error {
 		}
 		total += int64(t.until - t.read)
 	}
-	if r.only == nil { // else nobody knows how many there are
+	if r.only == nil { // with a key filter the total is unknown
 		r.meter = s.meter("replaying", total, false)
 	}
 	return nil
 }
 
-// stretches places --from and --until in the partitions that are played: those named, or else all.
-func (r *replaying) stretches(ctx context.Context, cl *client.Client, topics []client.TopicMetadata, named []int) (
+// offsetRanges resolves --from and --until to offset ranges in the named partitions, or else in all.
+func (r *replayRun) offsetRanges(ctx context.Context, cl *client.Client, topics []client.TopicMetadata, named []int) (
 	map[record.Partition]span, error,
 ) {
 	for _, p := range named {
@@ -199,8 +200,8 @@ func (r *replaying) stretches(ctx context.Context, cl *client.Client, topics []c
 	return all, nil
 }
 
-// play sends every record when it is due. It blocks until all are on their way, one was refused, or the context ends.
-func (s *shell) play(ctx context.Context, cl *client.Client, r *replaying) error {
+// play sends every record when it is due. It blocks until all are sent, one is rejected, or the context ends.
+func (s *shell) play(ctx context.Context, cl *client.Client, r *replayRun) error {
 	for ctx.Err() == nil && !r.out.stopped() {
 		if r.merge.starved > 0 {
 			if err := r.fill(ctx); err != nil {
@@ -227,8 +228,8 @@ func (s *shell) play(ctx context.Context, cl *client.Client, r *replaying) error
 	return ctx.Err()
 }
 
-// fill reads once from the partitions that have room.
-func (r *replaying) fill(ctx context.Context) error {
+// fill fetches once from the partitions whose buffers have room.
+func (r *replayRun) fill(ctx context.Context) error {
 	for _, t := range r.merge.tracks {
 		if t == nil {
 			continue
@@ -256,10 +257,10 @@ func (r *replaying) fill(ctx context.Context) error {
 	return nil
 }
 
-// rest waits, and reports whether the replay is to go on.
-func (r *replaying) rest(ctx context.Context, cl *client.Client, wait time.Duration) bool {
+// rest waits for the next record's turn, and reports whether the replay should continue.
+func (r *replayRun) rest(ctx context.Context, cl *client.Client, wait time.Duration) bool {
 	due := time.Now().Add(wait)
-	if wait >= settleBefore { // a refusal is told now, and not behind a gap of hours
+	if wait >= flushBefore { // report a rejected record now, not after a gap of hours
 		flush, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
 		if cl.Flush(flush) == nil && r.out.stopped() {
@@ -269,8 +270,8 @@ func (r *replaying) rest(ctx context.Context, cl *client.Client, wait time.Durat
 	return backoff.Sleep(ctx, time.Until(due)) == nil
 }
 
-// again is a record as it is sent.
-func (r *replaying) again(was *client.Record) client.Record {
+// again returns the record to produce for a record that was read.
+func (r *replayRun) again(was *client.Record) client.Record {
 	rec := client.Record{Topic: r.out.topic, Key: was.Key, Value: was.Value, Headers: was.Headers}
 	if r.out.key != nil {
 		rec.Key = r.out.key
@@ -284,8 +285,8 @@ func (r *replaying) again(was *client.Record) client.Record {
 	return rec
 }
 
-// tellRest says how far a replay has come that did not reach its end.
-func (r *replaying) tellRest(s *shell) {
+// printRemaining prints the ranges that an unfinished replay has not sent.
+func (r *replayRun) printRemaining(s *shell) {
 	if r.out.sent > 0 {
 		fmt.Fprintf(s.Stdout, "stopped at @%s\n", time.UnixMilli(r.lastMs).UTC().Format(time.RFC3339Nano))
 	}

@@ -7,18 +7,18 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// merge puts the records of the partitions of a topic in the order of their timestamps, and keeps the order within each
-// partition. It does no I/O: it says which partitions want records, and is given them.
+// merge orders the records of a topic's partitions by timestamp, and preserves the order within each partition. It does no I/O:
+// it reports which partitions need records, and the caller adds them.
 //
-// Invariant: a track takes no more once it holds its share, so it holds at most that and what one fetch brings.
+// Invariant: a track accepts no more once it holds its share, so it holds at most its share plus one fetch.
 type merge struct {
-	tracks  []*track // by partition; nil: it is not played
+	tracks  []*track // by partition; nil if the partition is not replayed
 	ready   byHead   // the tracks that hold records
-	starved int      // tracks that hold none, and have more to come: any of them may have the next
+	starved int      // empty tracks with more to come: any of them may have the next record
 	share   int      // bytes
 }
 
-// track is the stretch of one partition.
+// track is the offset range and the buffered records of one partition.
 type track struct {
 	partition   record.Partition
 	read, until record.Offset // [read, until) is still to come
@@ -26,10 +26,10 @@ type track struct {
 	bytes       int // of held
 }
 
-// newMerge begins with the stretches of the partitions, each of which has an end.
-func newMerge(stretches map[record.Partition]span, partitions, share int) *merge {
+// newMerge takes the offset ranges of the partitions, all of which must be bounded.
+func newMerge(offsetRanges map[record.Partition]span, partitions, share int) *merge {
 	m := &merge{tracks: make([]*track, partitions), share: share}
-	for p, s := range stretches {
+	for p, s := range offsetRanges {
 		if s.from < s.until {
 			m.tracks[p] = &track{partition: p, read: s.from, until: s.until}
 			m.starved++
@@ -41,7 +41,7 @@ func newMerge(stretches map[record.Partition]span, partitions, share int) *merge
 // wants reports whether a track has room, and more to come.
 func (m *merge) wants(t *track) bool { return t.read < t.until && t.bytes < m.share }
 
-// add takes a copy of a record, unless it lies behind its stretch.
+// add buffers a copy of a record, unless the record is past the end of its range.
 func (m *merge) add(r *client.Record) {
 	t := m.tracks[r.Partition]
 	if r.Offset >= t.until {
@@ -54,7 +54,7 @@ func (m *merge) add(r *client.Record) {
 	}
 }
 
-// reached notes that all records of a partition before an offset have been added, or left out.
+// reached records that all records of a partition before an offset have been added, or filtered out.
 func (m *merge) reached(p record.Partition, offset record.Offset) {
 	t := m.tracks[p]
 	if len(t.held) == 0 && t.read < t.until && offset >= t.until {
@@ -63,7 +63,7 @@ func (m *merge) reached(p record.Partition, offset record.Offset) {
 	t.read = min(offset, t.until)
 }
 
-// head is the next record, valid until pop; nil when all have been given out. No track may be starved.
+// head returns the next record, valid until pop, or nil when none is left. No track may be starved.
 func (m *merge) head() *client.Record {
 	if len(m.ready) == 0 {
 		return nil
@@ -71,7 +71,7 @@ func (m *merge) head() *client.Record {
 	return &m.ready[0].held[0]
 }
 
-// pop gives the head up.
+// pop removes the head.
 func (m *merge) pop() {
 	t := m.ready[0]
 	t.bytes -= heldBytes(&t.held[0])
@@ -86,7 +86,7 @@ func (m *merge) pop() {
 	}
 }
 
-// next is the first offset that has not been given out.
+// next returns the first offset that has not been popped.
 func (t *track) next() record.Offset {
 	if len(t.held) > 0 {
 		return t.held[0].Offset
@@ -94,7 +94,7 @@ func (t *track) next() record.Offset {
 	return t.read
 }
 
-// heldBytes is about what a record takes in memory.
+// heldBytes estimates the memory that a record takes.
 func heldBytes(r *client.Record) int {
 	n := 128 + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {

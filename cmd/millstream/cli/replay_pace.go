@@ -7,20 +7,20 @@ import (
 	"time"
 )
 
-// pace says when the records of a replay are due. It reads no clock.
+// pace computes when the records of a replay are due. It reads no clock.
 //
-// Every record has its place on a schedule that begins with the first one, so a wait that took too long is made up for, and
-// errors do not add up. A record that is older than one before it, or has no time, is due with the one before.
+// The schedule is relative to the first record, so a wait that took too long is made up for, and errors do not accumulate. A
+// record that is older than an earlier one, or has no timestamp, is due together with its predecessor.
 type pace struct {
-	speed  float64       // +Inf: nothing waits
-	maxGap time.Duration // the longest wait; 0: any
+	speed  float64       // +Inf: no waiting
+	maxGap time.Duration // the longest wait; 0: no limit
 
-	began    time.Time // zero: no record with a time has come
+	began    time.Time // zero until the first record with a timestamp
 	latestMs int64
-	elapsed  float64 // seconds from began to the place of the latest record
+	elapsed  float64 // seconds from began to the due time of the latest record
 }
 
-// longestReplay keeps timestamps that are ages apart from overflowing a Duration.
+// longestReplay keeps timestamps that are very far apart from overflowing a Duration.
 const longestReplay = 100 * 365 * 24 * time.Hour
 
 // wait takes the timestamp of the next record, and returns how long from now it has to wait.
@@ -48,7 +48,7 @@ func parseSpeed(text string) (float64, error) {
 	}
 	speed, err := strconv.ParseFloat(strings.TrimRight(word, "x×"), 64)
 	if err != nil || math.IsNaN(speed) || speed <= 0 {
-		return 0, usage("--speed %q is no speed", text).hint("1x, 10x, 0.5x or max")
+		return 0, usage("--speed %q is not a valid speed", text).hint("1x, 10x, 0.5x or max")
 	}
 	return speed, nil
 }

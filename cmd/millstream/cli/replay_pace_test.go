@@ -44,7 +44,7 @@ func TestPace(t *testing.T) {
 	}
 }
 
-// Goal: speeds are read as people write them. Method: a table; 0 stands for a refusal.
+// Goal: speeds are read as people write them. Method: a table; 0 stands for an error.
 func TestParseSpeed(t *testing.T) {
 	for text, want := range map[string]float64{
 		"1x": 1, "10X": 10, "0.5x": 0.5, ".5": 0.5, "2×": 2, "MAX": math.Inf(1), "0x": 0, "-1x": 0, "x": 0, "nan": 0, "0,5x": 0, "fast": 0,
@@ -61,11 +61,11 @@ func TestMerge(t *testing.T) {
 	const partitions, share, piece = 5, 4 * 128, 3
 	for seed := range uint64(200) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		logs, stretches := make([][]client.Record, partitions), map[record.Partition]span{}
+		logs, offsetRanges := make([][]client.Record, partitions), map[record.Partition]span{}
 		var want, got []client.Record
 		for p := range record.Partition(partitions) {
 			s := span{record.Offset(rng.IntN(20)), record.Offset(rng.IntN(100))}
-			stretches[p] = s
+			offsetRanges[p] = s
 			for o, at := s.from, rng.Int64N(3)*100; o < 100; o, at = o+1+record.Offset(rng.IntN(3)), at+rng.Int64N(4) {
 				if logs[p] = append(logs[p], client.Record{Partition: p, Offset: o, TimestampMs: at}); o < s.until {
 					want = append(want, logs[p][len(logs[p])-1])
@@ -73,7 +73,7 @@ func TestMerge(t *testing.T) {
 			}
 		}
 		slices.SortStableFunc(want, func(a, b client.Record) int { return cmp.Compare(a.TimestampMs, b.TimestampMs) })
-		m := newMerge(stretches, partitions, share)
+		m := newMerge(offsetRanges, partitions, share)
 		for m.starved > 0 || m.head() != nil {
 			if m.starved == 0 {
 				got = append(got, *m.head())

@@ -19,7 +19,7 @@ const session = `{"partition":0,"timestamp":1767225600000,"key":"a","value":"ent
 {"partition":0,"timestamp":1767229200000,"key":"a","value":null}
 `
 
-// recorded starts a member whose topic t has the session, and returns its environment and what runs a command line there.
+// recorded starts a node whose topic t has the session, and returns its environment and what runs a command line there.
 func recorded(t *testing.T) (env []string, do func(line string) outcome) {
 	env = memberWith(t, 2, "t")
 	commandLine(t, session, env, "produce", "t", "--input", "json", "--keep-partition").must(t, 0)
@@ -101,7 +101,7 @@ func TestReplayInterrupted(t *testing.T) {
 }
 
 // Goal: what was aborted is not played, and an open transaction ends the stretch. Method: a replay from within a transaction,
-// behind a committed and an aborted one.
+// after a committed and an aborted one.
 func TestReplayCommitted(t *testing.T) {
 	env := memberWith(t, 1, "t", "to")
 	cl, err := dialMember(t.Context(), way{addr: strings.TrimPrefix(env[0], "MILLSTREAM_ADDR=")})
@@ -129,7 +129,7 @@ func TestReplayCommitted(t *testing.T) {
 	}
 }
 
-// Goal: wrong options of replay are refused before anything is dialled. Method: a table of command lines without a member.
+// Goal: wrong options of replay are rejected before anything is dialled. Method: a table of command lines without a node.
 func TestUsageOfReplay(t *testing.T) {
 	refusals(t, []refusal{
 		{"replay t", exitUsage, []string{"--to TOPIC"}},

@@ -19,32 +19,32 @@ import (
 
 func (s *shell) schemaCommand() *urfave.Command {
 	const subjects = "The subjects of a topic are TOPIC-key and TOPIC-value. A VERSION is a number from 1, or latest."
-	const files = subjects + "\nFILE may be - for standard input. Its type is told by its ending or its text, or by --type."
+	const files = subjects + "\nFILE may be - for standard input. Its type is detected from its extension or content, or set by --type."
 	command := func(name, words, about, description string, action urfave.ActionFunc, flags ...urfave.Flag) *urfave.Command {
 		return &urfave.Command{
 			Name: name, ArgsUsage: words, Usage: about, Description: description, Action: action,
 			Flags: append(flags, httpFlag(), contextFlag(), timeoutFlag()),
 		}
 	}
-	deleted := func() urfave.Flag { return &urfave.BoolFlag{Name: "deleted", Usage: "also what is soft-deleted"} }
+	deleted := func() urfave.Flag { return &urfave.BoolFlag{Name: "deleted", Usage: "include soft-deleted versions"} }
 	return &urfave.Command{
 		Name: "schema", Usage: "register, check and list the schemas of records", Description: subjects,
 		Subcommands: []*urfave.Command{
-			command("ls", "[PREFIX]", "list the versions of all subjects, or of those that begin so", "", s.schemaList, deleted(), outputFlag()),
+			command("ls", "[PREFIX]", "list the versions of all subjects, or of those with a prefix", "", s.schemaList, deleted(), outputFlag()),
 			command("get", "SUBJECT [VERSION]", "print a schema", subjects, s.schemaGet, deleted(), outputFlag(),
-				&urfave.IntFlag{Name: "id", Usage: "that of the `ID` in a record, in the place of a subject"}),
-			command("register", "SUBJECT FILE", "make a schema the next version of a subject", files, s.schemaRegister,
+				&urfave.IntFlag{Name: "id", Usage: "get the schema with this `ID`, as found in a record, instead of a subject's"}),
+			command("register", "SUBJECT FILE", "register a schema as the next version of a subject", files, s.schemaRegister,
 				append(schemaFileFlags(), outputFlag())...),
-			command("check", "SUBJECT FILE", "say whether a schema would be taken", files+"\nThe exit code is 4 if it would not.",
+			command("check", "SUBJECT FILE", "check whether a schema would be accepted", files+"\nThe exit code is 4 if it would not.",
 				s.schemaCheck, schemaFileFlags()...),
-			command("diff", "SUBJECT [OLD [NEW]]", "show what differs between two versions, and who can read whom",
+			command("diff", "SUBJECT [OLD [NEW]]", "show how two versions differ, and which can read the other's records",
 				subjects+"\nNEW is the latest unless it is named, and OLD the one before it.", s.schemaDiff),
 			command("delete", "SUBJECT [VERSION]", "soft-delete a subject or one version: its records can still be read", subjects,
-				s.schemaDelete, &urfave.BoolFlag{Name: "permanent", Usage: "remove what is soft-deleted: its records cannot be read any more"}),
-			command("compat", "[SUBJECT]", "show or set the level of compatibility, of a subject or of all",
+				s.schemaDelete, &urfave.BoolFlag{Name: "permanent", Usage: "purge what is soft-deleted: its records cannot be read any more"}),
+			command("compat", "[SUBJECT]", "show or set the compatibility level, of a subject or globally",
 				"The levels are none, backward, forward, full, and the last three with -transitive.", s.schemaCompat,
-				&urfave.StringFlag{Name: "set", Usage: "set this `LEVEL`; default takes the one that was set away"}),
-			command("adopt", "", "write to a topic _schemas that another registry has written", "Stop that registry first.", s.schemaAdopt),
+				&urfave.StringFlag{Name: "set", Usage: "set this `LEVEL`; the word default removes the setting"}),
+			command("adopt", "", "take over a topic _schemas that another registry has written", "Stop that registry first.", s.schemaAdopt),
 		},
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 	}
@@ -52,7 +52,7 @@ func (s *shell) schemaCommand() *urfave.Command {
 
 func httpFlag() urfave.Flag {
 	return &urfave.StringFlag{
-		Name: httpDoor.flag, Usage: "`ADDRESS` of a running member's HTTP door (" + httpDoor.variable + ", or else the " +
+		Name: httpDoor.flag, Usage: "`ADDRESS` of a running node's HTTP listener (" + httpDoor.variable + ", or else the " +
 			"current context, or " + defaultHTTP + ")",
 	}
 }
@@ -65,9 +65,9 @@ func (w way) schemas() *schemas.Client {
 	return schemas.New(w.addr, o)
 }
 
-// registry asks the registry for one command. what says what did not work, if do returns an error that is no failure yet.
+// registry runs one command against the schema registry. If do returns an error that is not a *failure, what is its headline.
 func (s *shell) registry(c *urfave.Context, what string, do func(context.Context, *schemas.Client) error) error {
-	return s.askHTTP(c, what, "no registry", func(ctx context.Context, w way) error {
+	return s.callHTTP(c, what, "no registry", func(ctx context.Context, w way) error {
 		r := w.schemas()
 		defer r.Close()
 		err := do(ctx, r)
@@ -78,8 +78,9 @@ func (s *shell) registry(c *urfave.Context, what string, do func(context.Context
 	})
 }
 
-// askHTTP asks the HTTP door within --timeout. An error of do that is no failure says that there was no answer: of nobody, it is told.
-func (s *shell) askHTTP(c *urfave.Context, what, nobody string, do func(context.Context, way) error) error {
+// callHTTP runs do against the HTTP listener within --timeout. An error of do that is not a *failure means that there was no
+// response, which is reported with the text in nobody.
+func (s *shell) callHTTP(c *urfave.Context, what, nobody string, do func(context.Context, way) error) error {
 	w, err := s.wayTo(strings.TrimSuffix(strings.TrimPrefix(c.String(httpDoor.flag), "http://"), "/"), httpDoor)
 	if err != nil {
 		return err
@@ -97,15 +98,15 @@ func (s *shell) askHTTP(c *urfave.Context, what, nobody string, do func(context.
 		return f
 	}
 	if noun := doorAt(c.Context, w.addr); noun != "" && noun != httpDoor.noun {
-		err = errors.New("it is " + article(noun) + " door")
+		err = errors.New("it is " + article(noun) + " listener")
 	} else if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err
 	}
 	return fail(exitUnreachable, nobody+" answers at "+w.addr).because("%.300v", err).
-		hint("start a member with `millstream dev`, or name its HTTP door with --%s", httpDoor.flag)
+		hint("start a node with `millstream dev`, or name its HTTP listener with --%s", httpDoor.flag)
 }
 
-// inOptions turns what a refusal says of HTTP into the words of the command line.
+// inOptions rewrites the HTTP routes and parameters in an error message as commands and flags.
 var inOptions = strings.NewReplacer(
 	"deleted=true", "--deleted", "permanent=true", "--permanent", "list its versions", "`millstream schema ls`")
 
@@ -126,14 +127,14 @@ func (w way) schemaRefused(what string, e *schema.Error) *failure {
 	case e.Code == schema.TimedOut, e.Code == schema.Starting:
 		f.code = exitUnreachable
 	}
-	// The advice stands last, but what a parser says has none.
+	// The hint is the last part of a message, but a parser's message has none.
 	if at := strings.LastIndex(e.Message, "; "); at >= 0 && e.Code != schema.InvalidSchema {
 		return f.because("%s", e.Message[:at]).hint("%s", inOptions.Replace(e.Message[at+2:]))
 	}
 	return f.because("%s", e.Message)
 }
 
-// schemaWords refuses too few or too many of them, and an empty one.
+// schemaWords rejects too few or too many arguments, and empty ones.
 func schemaWords(c *urfave.Context, least, most int) error {
 	if n := c.NArg(); n < least || n > most || n > 0 && c.Args().First() == "" {
 		return usage("%s takes %s", c.Command.HelpName, c.Command.ArgsUsage).hint("%s --help", c.Command.HelpName)
@@ -141,7 +142,7 @@ func schemaWords(c *urfave.Context, least, most int) error {
 	return nil
 }
 
-// versionAt is the word at a place, the latest where there is none.
+// versionAt parses argument i as a version. A missing argument means the latest.
 func versionAt(c *urfave.Context, i int) (schema.Number, error) {
 	if i >= c.NArg() {
 		return schema.Latest, nil
@@ -291,7 +292,7 @@ func (s *shell) schemaCompat(c *urfave.Context) error {
 	}
 	to := schema.Level(strings.ToUpper(strings.ReplaceAll(c.String("set"), "-", "_")))
 	if word := strings.ToLower(c.Args().First()); levelWord.MatchString(word) && to == "" {
-		return usage("%q is a level, and stands in the place of a subject", c.Args().First()).hint("--set %s", word)
+		return usage("%q is a level, but a subject is expected there", c.Args().First()).hint("--set %s", word)
 	}
 	return s.registry(c, "the level could not be read or set", func(ctx context.Context, r *schemas.Client) (err error) {
 		switch {
@@ -323,7 +324,7 @@ func (s *shell) schemaAdopt(c *urfave.Context) error {
 	})
 }
 
-// subjectNames asks a member, quickly; no answer is no names.
+// subjectNames fetches subjects for shell completion, with a short timeout. Without a response it returns none.
 func (s *shell) subjectNames(ctx context.Context, option string) []string {
 	w, err := s.wayTo(option, httpDoor)
 	if err != nil {

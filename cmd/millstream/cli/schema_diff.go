@@ -64,7 +64,7 @@ func comparedLines(v schema.Version) (lines []string) {
 	return append(lines, schemaLines(v.Schema)...)
 }
 
-// printReaders says of both versions whether they read the other's records.
+// printReaders prints for each of two versions whether it can read the other's records.
 func (s *shell) printReaders(ctx context.Context, r *schemas.Client, both ...schema.Version) error {
 	language := languages.All()[both[0].Type]
 	if language == nil || both[0].Type != both[1].Type {
@@ -93,10 +93,10 @@ func (s *shell) printReaders(ctx context.Context, r *schemas.Client, both ...sch
 	return nil
 }
 
-// mostCompared bounds the table of lineDiff. Beyond it all between the first and the last change counts as changed.
-const mostCompared = 1 << 24
+// maxDiffCells bounds the table of lineDiff. Beyond it, everything between the first and the last change counts as changed.
+const maxDiffCells = 1 << 24
 
-// lineDiff returns all lines behind two characters: "- " for one that only a has, "+ " for one of b, else blanks.
+// lineDiff returns all lines, each with a two-character prefix: "- " if only a has it, "+ " if only b has it, otherwise blanks.
 func lineDiff(a, b []string) (lines []string) {
 	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
 		lines, a, b = append(lines, "  "+a[0]), a[1:], b[1:]
@@ -106,7 +106,7 @@ func lineDiff(a, b []string) (lines []string) {
 		n, m = n-1, m-1
 	}
 	common := func(int, int) int32 { return 0 } // how many lines a[i:n] and b[j:m] share
-	if n*m <= mostCompared {
+	if n*m <= maxDiffCells {
 		table := make([]int32, (n+1)*(m+1))
 		common = func(i, j int) int32 { return table[i*(m+1)+j] }
 		for i := n - 1; i >= 0; i-- {

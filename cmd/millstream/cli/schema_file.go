@@ -19,12 +19,12 @@ func schemaFileFlags() []urfave.Flag {
 	return []urfave.Flag{
 		&urfave.StringFlag{Name: "type", Usage: "`TYPE` of the schema: avro, protobuf or json"},
 		&urfave.StringSliceFlag{
-			Name: "ref", Usage: "`NAME=SUBJECT[:VERSION]` of a schema that this one names, as a type, an import or a $ref; may be repeated",
+			Name: "ref", Usage: "`NAME=SUBJECT[:VERSION]` of a schema that this one references, as a type, an import or a $ref; may be repeated",
 		},
 	}
 }
 
-// schemaTypes are by the words of --type, and by the endings of files.
+// schemaTypes maps the values of --type, and file extensions, to schema types.
 var schemaTypes = map[string]schema.Type{
 	"avro": schema.Avro, "protobuf": schema.Protobuf, "proto": schema.Protobuf, "json": schema.JSON, "json-schema": schema.JSON,
 	".avsc": schema.Avro, ".proto": schema.Protobuf,
@@ -47,7 +47,7 @@ func (s *shell) readSchema(c *urfave.Context) (offered schema.Schema, err error)
 			}
 		}
 		if ref.Name == "" || ref.Subject == "" {
-			return offered, usage("--ref %q is no reference", word).hint("--ref NAME=SUBJECT, or --ref NAME=SUBJECT:VERSION")
+			return offered, usage("--ref %q is not a valid reference", word).hint("--ref NAME=SUBJECT, or --ref NAME=SUBJECT:VERSION")
 		}
 		offered.References = append(offered.References, ref)
 	}
@@ -57,7 +57,7 @@ func (s *shell) readSchema(c *urfave.Context) (offered schema.Schema, err error)
 	}
 	offered.Type = cmp.Or(offered.Type, schemaTypes[strings.ToLower(filepath.Ext(name))], typeOfText(offered.Text))
 	if offered.Type == "" {
-		return offered, usage("the type of the schema is not known").because("neither the name of the file nor its text tells it").
+		return offered, usage("the type of the schema is not known").because("it cannot be detected from the file's name or content").
 			hint("--type avro, protobuf or json")
 	}
 	return offered, nil
@@ -73,7 +73,7 @@ func (s *shell) schemaText(name string) (string, error) {
 
 var protobufLine = regexp.MustCompile(`(?m)^\s*(syntax|edition|package|import|message|enum)\b`)
 
-// typeOfText is empty where the text does not tell.
+// typeOfText detects the type of a schema from its text. It returns "" if it cannot.
 func typeOfText(text string) schema.Type {
 	switch strings.TrimSpace(text)[0] {
 	case '[', '"':
@@ -87,7 +87,7 @@ func typeOfText(text string) schema.Type {
 	}
 	var top map[string]any
 	if json.Unmarshal([]byte(text), &top) != nil {
-		return schema.Avro // whichever it was meant to be, the registry says where it is no JSON
+		return schema.Avro // whichever type was meant, the registry reports where the JSON is invalid
 	}
 	kind, _ := top["type"].(string)
 	switch {
@@ -99,7 +99,7 @@ func typeOfText(text string) schema.Type {
 	return ""
 }
 
-// schemaLines is a schema as people read it.
+// schemaLines formats a schema for people.
 func schemaLines(s schema.Schema) []string {
 	var indented bytes.Buffer
 	if s.Type != schema.Protobuf && json.Indent(&indented, []byte(s.Text), "", "  ") == nil {
@@ -108,7 +108,8 @@ func schemaLines(s schema.Schema) []string {
 	return strings.Split(strings.TrimSpace(strings.ReplaceAll(s.Text, "\r\n", "\n")), "\n")
 }
 
-// printSchema prints lines behind a mark. What goes to a file stays a schema: only a terminal is kept from characters that steer it.
+// printSchema prints lines after a prefix. Control characters are escaped only on a terminal, so that output to a file remains a
+// valid schema.
 func (s *shell) printSchema(mark string, lines ...string) {
 	for _, line := range lines {
 		if isTerminal(s.Stdout) || mark != "" {

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/state/schema/languages"
 )
 
-// schemaUser returns what runs `millstream schema` against a new member, wants an exit code, and gives the standard input.
+// schemaUser returns what runs `millstream schema` against a new node, wants an exit code, and gives the standard input.
 func schemaUser(t *testing.T) func(code int, stdin string, args ...string) outcome {
 	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0", Schemas: languages.All()})
 	if err != nil {
@@ -69,7 +69,7 @@ func TestSchemaLife(t *testing.T) {
 	golden(t, "schema_life.txt", said.String())
 }
 
-// Goal: files as people save them are the same schema, of the right type, or are refused with the cause. Method: one of each.
+// Goal: files as people save them are the same schema, of the right type, or are rejected with the cause. Method: one of each.
 func TestSchemaFiles(t *testing.T) {
 	do, dir := schemaUser(t), t.TempDir()
 	file := func(name, text string) string {

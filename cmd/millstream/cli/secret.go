@@ -1,6 +1,6 @@
 package cli
 
-// Secrets come from files, the environment or the terminal. Errors about them name the place, and never what stands there.
+// Secrets come from files, the environment or the terminal. Errors about them name the source, never the content.
 
 import (
 	"bytes"
@@ -17,8 +17,8 @@ import (
 	"golang.org/x/term"
 )
 
-// mostSecretBytes bounds a password or a token; the largest tokens have a few KiB.
-const mostSecretBytes = 64 << 10
+// maxSecretBytes bounds a password or a token; the largest tokens have a few KiB.
+const maxSecretBytes = 64 << 10
 
 // readSecret reads a file with one password or token.
 func readSecret(name string) (string, error) {
@@ -34,14 +34,14 @@ func readSecret(name string) (string, error) {
 	return secret, nil
 }
 
-// secretFrom reads one line as editors and shells save it: the mark of its encoding and the space around it are no part of it.
+// secretFrom reads one line as editors and shells save it, without its byte-order mark and surrounding white space.
 func secretFrom(in io.Reader) (string, error) {
-	raw, err := io.ReadAll(io.LimitReader(in, mostSecretBytes+1))
+	raw, err := io.ReadAll(io.LimitReader(in, maxSecretBytes+1))
 	if err != nil {
 		return "", err
 	}
-	if len(raw) > mostSecretBytes {
-		return "", fmt.Errorf("it has more than %d bytes", mostSecretBytes)
+	if len(raw) > maxSecretBytes {
+		return "", fmt.Errorf("it has more than %d bytes", maxSecretBytes)
 	}
 	decoded, _, err := textEncoding{}.open(bytes.NewReader(raw))
 	if err == nil {
@@ -63,22 +63,22 @@ func secretFrom(in io.Reader) (string, error) {
 
 var nearSecret = regexp.MustCompile(`(?i)secret|admin|password|token`)
 
-// yamlFault says what is wrong with a text. The parser quotes what it stumbles over, so of a text that may hold a secret it
-// tells the place alone.
+// yamlFault describes a YAML syntax error. The parser quotes the offending text, so for a file that may hold a secret only the
+// line and column are reported.
 func yamlFault(text []byte, err error) string {
 	if !nearSecret.Match(text) {
 		return yaml.FormatError(err, false, false)
 	}
-	const advice = "a value with signs such as * @ : # or { needs quotes, and each key stands once"
+	const advice = "a value with characters such as * @ : # or { needs quotes, and keys must be unique"
 	if at, ok := errors.AsType[yaml.Error](err); ok && at.GetToken() != nil {
 		return fmt.Sprintf("see line %d, column %d: %s", at.GetToken().Position.Line, at.GetToken().Position.Column, advice)
 	}
 	return advice
 }
 
-// askSecret asks on the terminal, which shows nothing of the answer; asked is false where there is none, or nobody waits for a
-// question. Standard input may be the records of produce meanwhile.
-func (s *shell) askSecret(question string) (answer string, asked bool, err error) {
+// promptSecret prompts on the terminal without echo. asked is false if there is no terminal, or during shell completion. If
+// standard input is not a terminal, it may carry the records of produce, and /dev/tty is read instead.
+func (s *shell) promptSecret(question string) (answer string, asked bool, err error) {
 	in := s.Stdin
 	if _, isFile := s.Stderr.(*os.File); isFile && !isTerminal(in) && isTerminal(s.Stderr) {
 		if tty, err := os.Open("/dev/tty"); err == nil {
@@ -89,7 +89,7 @@ func (s *shell) askSecret(question string) (answer string, asked bool, err error
 	if s.completing || !isTerminal(in) {
 		return "", false, nil
 	}
-	if f, ok := in.(*os.File); ok { // raw, so that Ctrl-C ends the question and leaves the terminal as it was
+	if f, ok := in.(*os.File); ok { // raw mode, so that Ctrl-C ends the prompt and the terminal is restored
 		before, err := term.MakeRaw(int(f.Fd()))
 		if err != nil {
 			return "", true, unreadable("terminal", err)
@@ -104,11 +104,11 @@ func (s *shell) askSecret(question string) (answer string, asked bool, err error
 	return answer, true, nil
 }
 
-// byteWise is a terminal that is read byte by byte: what is typed behind an answer belongs to the next who reads.
+// byteWise reads a terminal one byte at a time, so that input typed after the secret is left for the next reader.
 type byteWise struct {
 	in io.Reader
 	io.Writer
 }
 
-// Read is as io.Reader's.
+// Read implements io.Reader.
 func (k byteWise) Read(p []byte) (int, error) { return k.in.Read(p[:min(len(p), 1)]) }

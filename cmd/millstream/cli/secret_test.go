@@ -30,7 +30,7 @@ func fileWith(t *testing.T, text string) string {
 
 func (o outcome) tells(secret string) bool { return strings.Contains(o.stdout+o.stderr, secret) }
 
-// Goal: a password is the same however its file was saved, and what is no password is refused without being told. Method: seeded
+// Goal: a password is the same however its file was saved, and what is no password is rejected without being told. Method: seeded
 // passwords in every form; a table of other files.
 func TestSecretsAsPeopleSaveThem(t *testing.T) {
 	t.Parallel()
@@ -70,7 +70,7 @@ func FuzzAccessWords(f *testing.F) {
 		if secret, err := secretFrom(strings.NewReader(text)); err == nil && (secret == "" || strings.ContainsAny(secret, "\r\n\x00")) {
 			t.Errorf("the secret %q", secret)
 		}
-		if s, err := parseSentence("acl", strings.Split(text, " ")); err == nil && (s.user == "" || s.resource.Name == "") {
+		if s, err := parseACLArgs("acl", strings.Split(text, " ")); err == nil && (s.user == "" || s.resource.Name == "") {
 			t.Errorf("the sentence %+v", s)
 		}
 		if e, err := parseEntity(strings.Split(text, " ")); err == nil && entityWords(e) == "" {
@@ -126,7 +126,7 @@ func TestSecretsAreNeverPrinted(t *testing.T) {
 		}
 	}
 	printed := commandLine(t, "", env, "server", "print-config", "--data", "d").must(t, 0).stdout
-	commandLine(t, "", nil, "server", "check-config", "--config", fileWith(t, printed)).must(t, exitUsage).says(t, "in the place of a secret")
+	commandLine(t, "", nil, "server", "check-config", "--config", fileWith(t, printed)).must(t, exitUsage).says(t, "instead of a secret")
 	number := fileWith(t, "security:\n  admin: 007\n")
 	commandLine(t, "", nil, "server", "check-config", "--config", number).must(t, exitUsage).says(t, "quotes")
 }
@@ -166,8 +166,8 @@ func TestSecuritySettings(t *testing.T) {
 	}
 }
 
-// Goal: listen moves the doors that have no host of their own, and Kafka's clients are told a name that leads somewhere, but for
-// command lines of before. Method: the configuration that files give; nothing listens.
+// Goal: listen moves the listeners that have no host of their own, and Kafka's clients are told a name that leads somewhere, but
+// for command lines of before. Method: the configuration that files give; nothing listens.
 func TestListen(t *testing.T) {
 	t.Parallel()
 	named := ""

@@ -1,7 +1,7 @@
 package cli
 
-// The directory of `server --secure`: an authority of its own, the member's certificate, the password of admin, and files for clients.
-// What is there is kept, and what is missing is made.
+// The directory of `server --secure` holds a private CA, the node's certificate, the password of admin, and configuration files
+// for clients. Existing files are kept, and missing ones are created.
 
 import (
 	"bytes"
@@ -41,21 +41,21 @@ const (
 const (
 	adminUser = "admin"
 
-	// renewBefore is ahead of the two weeks in which health warns of an expiry.
+	// renewBefore is longer than the two weeks before expiry in which the health check warns.
 	renewBefore = 30 * 24 * time.Hour
 	renewEvery  = time.Hour
 
-	// commonName has a certificate of `secure client NAME` log in as NAME.
+	// commonName maps a certificate of `secure client NAME` to the user NAME.
 	commonName = "RULE:^CN=([^,]+)$/$1/"
 )
 
-// secured is what --secure adds to the settings of one member.
+// secured is what --secure adds to the settings of one node.
 type secured struct {
 	dir      string
-	hosts    []string // that the member's certificate names; none where the settings give a certificate
+	hosts    []string // the names in the node's certificate; nil if the settings supply a certificate
 	password string   // of admin
-	ownAdmin bool     // the password is the directory's
-	fresh    bool     // and was made for this start
+	ownAdmin bool     // the password comes from the directory
+	fresh    bool     // the password was generated at this start
 }
 
 func (d *secured) path(name string) string { return filepath.Join(d.dir, name) }
@@ -65,7 +65,8 @@ func (d *secured) lacks(name string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// planSecure fills in what the settings leave open, and writes nothing. An empty dir is the one in the data directory.
+// planSecure fills in the security settings that are unset, and writes nothing. An empty dir means the folder in the data
+// directory.
 func planSecure(m *cluster.Config, dir string) (*secured, error) {
 	dir, err := filepath.Abs(cmp.Or(dir, filepath.Join(m.DataDir, secureFolder)))
 	if err != nil {
@@ -92,30 +93,30 @@ func planSecure(m *cluster.Config, dir string) (*secured, error) {
 		m.ClusterSecretFile = d.path(linkSecretFile)
 	}
 	if len(m.Join) > 0 && (d.fresh || d.hosts != nil && d.lacks(caFile) && d.lacks(caKeyFile) || links && d.lacks(linkSecretFile)) {
-		return nil, usage("--secure makes no authority and no password for a member that joins others").
-			because("all members need the same ones, and %s does not have them", dir).
-			hint("`millstream secure init DIR` once, or take the folder of a member that runs; then copy it to %s on each", dir)
+		return nil, usage("--secure creates no CA and no password for a node that joins a cluster").
+			because("all nodes need the same ones, and %s does not have them", dir).
+			hint("`millstream secure init DIR` once, or take the folder of a running node; then copy it to %s on each", dir)
 	}
 	return d, err
 }
 
-// findPassword reads the password of admin, or thinks of one.
+// findPassword reads the password of admin, or generates one.
 func (d *secured) findPassword() (err error) {
 	if d.fresh = d.lacks(adminFile); d.fresh {
 		d.password = rand.Text()
 		return nil
 	}
 	if d.password, err = readSecret(d.path(adminFile)); err != nil {
-		return unreadable("password of admin", err).hint("put a password there, or remove the file: the next start makes one")
+		return unreadable("password of admin", err).hint("put a password there, or remove the file: the next start generates one")
 	}
 	return nil
 }
 
-// hostsOf are the names under which clients may come to a member.
+// hostsOf returns the host names and addresses by which clients may reach a node.
 func hostsOf(m *cluster.Config) []string {
 	hosts := []string{"localhost", "127.0.0.1", "::1"}
 	hosts = append(append(hosts, machineName()), m.HTTPHosts...)
-	own, _ := net.InterfaceAddrs() // a machine that does not tell them has its name
+	own, _ := net.InterfaceAddrs() // on an error the host name still remains
 	for _, a := range own {
 		if n, ok := a.(*net.IPNet); ok && n.IP.IsGlobalUnicast() {
 			hosts = append(hosts, n.IP.String())
@@ -140,13 +141,13 @@ func hostsOf(m *cluster.Config) []string {
 	return slices.Compact(hosts)
 }
 
-// makeShared makes what all members of a cluster have in common, as far as it is missing.
+// makeShared creates whichever files that all nodes of a cluster share are missing.
 func (d *secured) makeShared(authority bool) error {
 	if err := os.MkdirAll(d.dir, 0o700); err != nil {
 		return err
 	}
 	if authority && d.lacks(caFile) {
-		if err := d.makeAuthority(); err != nil {
+		if err := d.createCA(); err != nil {
 			return err
 		}
 	}
@@ -161,8 +162,8 @@ func (d *secured) makeShared(authority bool) error {
 	return nil
 }
 
-// makeAuthority writes the key first: the certificate alone can always be taken from that file.
-func (d *secured) makeAuthority() error {
+// createCA creates the CA. It writes the key file first, because the certificate can always be recovered from that file.
+func (d *secured) createCA() error {
 	if d.lacks(caKeyFile) {
 		a, err := certs.NewAuthority("Millstream " + rand.Text()[:8])
 		if err != nil {
@@ -183,7 +184,7 @@ func (d *secured) makeAuthority() error {
 	return d.write(caFile, cert)
 }
 
-// blocksOf is the parts of a text in PEM whose type ends in a word.
+// blocksOf returns the PEM blocks of text whose type ends in word.
 func blocksOf(text []byte, word string) (found []byte) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if strings.HasSuffix(block.Type, word) {
@@ -206,7 +207,7 @@ func (d *secured) authority() (*certs.Authority, error) {
 	return a, nil
 }
 
-// renew gives the member a certificate, unless it has one of this authority that has all its names and will last.
+// renew issues the node a certificate, unless it has one from this CA that covers all its names and is not about to expire.
 func (d *secured) renew(now time.Time) error {
 	if d == nil || d.hosts == nil || d.lasts(now.Add(renewBefore)) {
 		return nil
@@ -234,7 +235,7 @@ func (d *secured) lasts(until time.Time) bool {
 	return err == nil && !slices.ContainsFunc(d.hosts, func(host string) bool { return pair.Leaf.VerifyHostname(host) != nil })
 }
 
-// prepare writes what a member needs to start. Nil has nothing to write.
+// prepare writes the files that a node needs to start. It does nothing if d is nil.
 func (d *secured) prepare() error {
 	if d == nil {
 		return nil
@@ -249,7 +250,8 @@ func (d *secured) prepare() error {
 	return nil
 }
 
-// tend blocks until ctx or the member ends. Meanwhile it renews the certificate in time, unless d is nil; the member follows the file.
+// tend blocks until ctx ends or the node stops. Meanwhile it renews the certificate before it expires, unless d is nil. The node
+// reloads the file.
 func (d *secured) tend(ctx context.Context, m *cluster.Member, log *slog.Logger) {
 	tick := time.NewTicker(renewEvery)
 	defer tick.Stop()
@@ -269,10 +271,10 @@ func (d *secured) tend(ctx context.Context, m *cluster.Member, log *slog.Logger)
 
 func (d *secured) unusable(err error) *failure {
 	return fail(exitFailure, d.dir+" cannot be used for --secure").because("%v", err).
-		hint("mend that, or name another directory with --secure-dir; in an empty one all is made anew, and clients need the new %s", caFile)
+		hint("fix that, or name another directory with --secure-dir; in an empty one all is created anew, and clients need the new %s", caFile)
 }
 
-// write replaces a file at once, where it has something else.
+// write replaces a file atomically if its content differs.
 func (d *secured) write(name string, text []byte) error {
 	if old, err := os.ReadFile(d.path(name)); err == nil && bytes.Equal(old, text) {
 		return nil

@@ -1,6 +1,6 @@
 package cli
 
-// What `server --secure` gives to those who want to get in: files for Kafka's clients, and the lines to type.
+// This file has what `server --secure` provides for clients: configuration files for Kafka clients, and commands to try.
 
 import (
 	"cmp"
@@ -15,9 +15,9 @@ import (
 	"github.com/millstream-io/millstream/partition/permit"
 )
 
-const clientHead = "# Logs in as admin. Each start with --secure writes this file anew: copy it to change it.\n"
+const clientHead = "# Authenticates as admin. Each start with --secure writes this file anew: copy it to change it.\n"
 
-// writeClients writes the settings of Kafka's tools and of librdkafka for the Kafka door at addr.
+// writeClients writes the settings of Kafka's tools and of librdkafka for the Kafka listener at addr.
 func (d *secured) writeClients(addr string, own cluster.TLS) error {
 	protocol := "SASL_SSL"
 	if own.Off {
@@ -40,10 +40,10 @@ func (d *secured) writeClients(addr string, own cluster.TLS) error {
 	return cmp.Or(d.write(javaFile, []byte(java)), d.write(kcatFile, []byte(kcat)))
 }
 
-// signs reports whether a door with these settings of its own shows the certificate of the directory.
+// signs reports whether a listener with these TLS settings of its own presents the directory's certificate.
 func (d *secured) signs(own cluster.TLS) bool { return d.hosts != nil && own.Cert == "" && !own.Off }
 
-// javaValue escapes for a file of properties, which Java reads as Latin-1.
+// javaValue escapes a value for a properties file, which Java reads as Latin-1.
 func javaValue(v string) string {
 	var b strings.Builder
 	for _, unit := range utf16.Encode([]rune(v)) {
@@ -59,11 +59,11 @@ func javaValue(v string) string {
 	return b.String()
 }
 
-// welcome writes the files of clients and tells how to get in. The password is shown once, and only on a terminal: whatever
-// else takes the output of a server is a log.
+// welcome writes the client files and prints how to connect. The password is shown once, and only on a terminal, since any other
+// output of a server ends up in a log.
 func (s *shell) welcome(out io.Writer, d *secured, m *cluster.Member, sec cluster.Security) {
 	say := func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
-	say("Millstream asks for a login. Its files are in %s", d.dir)
+	say("Millstream requires authentication. Its files are in %s", d.dir)
 	switch {
 	case d.fresh && isTerminal(out):
 		say("  %-18s the password of admin, shown this once: %s", adminFile, d.password)
@@ -71,12 +71,12 @@ func (s *shell) welcome(out io.Writer, d *secured, m *cluster.Member, sec cluste
 		say("  %-18s the password of admin", adminFile)
 	}
 	if d.hosts != nil {
-		say("  %-18s the authority that clients have to trust", caFile)
+		say("  %-18s the CA certificate that clients have to trust", caFile)
 	}
 	kafka := fromHere(m.KafkaAddr())
 	if kafka != "" {
 		if err := d.writeClients(kafka, sec.KafkaTLS); err != nil {
-			say("  the files for Kafka's clients cannot be written: %v", err)
+			say("  the files for Kafka clients cannot be written: %v", err)
 			kafka = ""
 		} else {
 			say("  %-18s for Kafka's tools, as admin\n  %-18s for kcat and librdkafka, as admin", javaFile, kcatFile)
@@ -94,7 +94,7 @@ func (s *shell) welcome(out io.Writer, d *secured, m *cluster.Member, sec cluste
 	}
 }
 
-// contextOptions are those of `context add` that lead to the member as admin.
+// contextOptions returns the flags of `context add` that connect to the node as admin.
 func (d *secured) contextOptions(m *cluster.Member, sec cluster.Security) string {
 	var words []string
 	for _, door := range []struct {
@@ -104,7 +104,7 @@ func (d *secured) contextOptions(m *cluster.Member, sec cluster.Security) string
 		{"--grpc", m.GRPCAddr(), sec.GRPCTLS}, {"--kafka", m.KafkaAddr(), sec.KafkaTLS},
 		{"--nats", m.NATSAddr(), sec.NATSTLS}, {"--http", m.HTTPAddr(), sec.HTTPTLS},
 	} {
-		if door.addr != "" && door.own.Off == sec.GRPCTLS.Off { // a context speaks TLS at all doors, or at none
+		if door.addr != "" && door.own.Off == sec.GRPCTLS.Off { // a context uses TLS on all listeners, or on none
 			words = append(words, door.flag, shellWord(fromHere(door.addr)))
 		}
 	}
@@ -120,7 +120,7 @@ func (d *secured) contextOptions(m *cluster.Member, sec cluster.Security) string
 	return strings.Join(words, " ")
 }
 
-// fromHere is where this machine finds a door, also one that listens on every address.
+// fromHere returns the address at which this machine reaches a listener, including one that binds all interfaces.
 func fromHere(addr string) string {
 	if host, port, err := net.SplitHostPort(addr); err == nil && net.ParseIP(host).IsUnspecified() {
 		return net.JoinHostPort("127.0.0.1", port)

@@ -13,17 +13,17 @@ import (
 
 func (s *shell) secureCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "secure", Usage: "make the authority and the password that members share, and certificates for clients",
-		Description: "A member alone needs none of it: `millstream server --secure` makes its own.",
+		Name: "secure", Usage: "create the CA and the password that nodes share, and certificates for clients",
+		Description: "A single node needs none of this: `millstream server --secure` creates its own.",
 		Subcommands: []*urfave.Command{
 			{
-				Name: "init", Usage: "make what all members of a cluster need for --secure", ArgsUsage: "DIR", Action: s.secureInit,
-				Description: "Give each member a copy of DIR: as the folder security of its data directory, or named by --secure-dir.\n" +
-					"What DIR has already is kept.",
+				Name: "init", Usage: "create the files that all nodes of a cluster need for --secure", ArgsUsage: "DIR", Action: s.secureInit,
+				Description: "Give each node a copy of DIR: as the folder security of its data directory, or named by --secure-dir.\n" +
+					"Existing files in DIR are kept.",
 			},
 			{
-				Name: "client", Usage: "make a certificate that logs in as USER", ArgsUsage: "DIR USER", Action: s.secureClient,
-				Description: "DIR is that of --secure. The file has the certificate and its key. It cannot be called back, but rules can.",
+				Name: "client", Usage: "create a client certificate that authenticates as USER (mTLS)", ArgsUsage: "DIR USER", Action: s.secureClient,
+				Description: "DIR is that of --secure. The file has the certificate and its key. It cannot be revoked, but the user's ACLs can.",
 				Flags:       []urfave.Flag{&urfave.StringFlag{Name: "file", Usage: "write to `FILE` instead of USER.pem"}},
 			},
 		},
@@ -46,9 +46,9 @@ func (s *shell) secureInit(c *urfave.Context) error {
 	if err != nil {
 		return fail(exitFailure, dir+" was not made ready").because("%v", err)
 	}
-	fmt.Fprintf(s.Stdout, "%s has an authority (%s, %s), the password of admin (%s) and the secret of links (%s)\n",
+	fmt.Fprintf(s.Stdout, "%s has a CA (%s, %s), the password of admin (%s) and the link secret (%s)\n",
 		dir, caFile, caKeyFile, adminFile, linkSecretFile)
-	s.notef("Copy it to each member as DATA/%s, and start them with --secure. Clients need %s alone.", secureFolder, caFile)
+	s.notef("Copy it to each node as DATA/%s, and start them with --secure. Clients need %s alone.", secureFolder, caFile)
 	return nil
 }
 
@@ -57,19 +57,19 @@ func (s *shell) secureClient(c *urfave.Context) error {
 		return usage("secure client takes a DIR and a USER").hint("millstream secure client DATA/%s alice", secureFolder)
 	}
 	d, user := &secured{dir: c.Args().Get(0)}, c.Args().Get(1)
-	if user == "" || strings.ContainsFunc(user, steering) || strings.ContainsAny(user, ` ,+"\<>;#/=*`) {
-		return usage("%q is no name for a certificate", user).hint("letters, digits and . - _ @")
+	if user == "" || strings.ContainsFunc(user, isControl) || strings.ContainsAny(user, ` ,+"\<>;#/=*`) {
+		return usage("%q is not a valid name for a certificate", user).hint("letters, digits and . - _ @")
 	}
 	if inner := d.path(secureFolder); d.lacks(caFile) && !d.lacks(filepath.Join(secureFolder, caFile)) {
 		d.dir = inner // the data directory was named
 	}
 	a, err := d.authority()
 	if err != nil {
-		return unreadable("authority", err).hint("the directory of --secure, or one that `millstream secure init` has made")
+		return unreadable("authority", err).hint("the directory of --secure, or one that `millstream secure init` has created")
 	}
 	pair, err := a.Client(user)
 	if err != nil {
-		return fail(exitFailure, "no certificate was made").because("%v", err)
+		return fail(exitFailure, "no certificate was created").because("%v", err)
 	}
 	file := cmp.Or(c.String("file"), user+".pem")
 	if _, err := os.Lstat(file); err == nil {
@@ -78,7 +78,7 @@ func (s *shell) secureClient(c *urfave.Context) error {
 	if err := replaceFile(file, slices.Concat(pair.Cert, pair.Key)); err != nil {
 		return fail(exitFailure, "the certificate was not written").because("%v", err)
 	}
-	fmt.Fprintf(s.Stdout, "%s logs in as %s\n", file, user)
+	fmt.Fprintf(s.Stdout, "%s authenticates as %s\n", file, user)
 	s.notef("try: millstream user whoami --tls-ca %s --tls-cert %s", shellWord(d.path(caFile)), shellWord(file))
 	return nil
 }

@@ -13,8 +13,8 @@ type seat struct{ bytes.Buffer }
 // IsTerminal is true.
 func (*seat) IsTerminal() bool { return true }
 
-// Goal: the lines that a server with --secure prints let a new user in at every door, every way to fail says what it is, and the
-// password is in no log. Method: one real server in this process, and a table of command lines.
+// Goal: the lines that a server with --secure prints let a new user in at every listener, every way to fail says what it is, and
+// the password is in no log. Method: one real server in this process, and a table of command lines.
 func TestSecureServer(t *testing.T) {
 	t.Parallel()
 	const free = "127.0.0.1:0"
@@ -83,7 +83,7 @@ var secureLines = []struct {
 	{"user whoami --tls-cert CERT", 0, "bob\tcertificate"},
 	{"secure client OTHER bob --file CERT", exitConflict, "there already"},
 	{"secure client OTHER bob --file CERT2", 0, ""},
-	{"user whoami --tls-cert CERT2", exitDenied, "does not take the certificate"},
+	{"user whoami --tls-cert CERT2", exitDenied, "rejects the certificate"},
 	{"bench produce SHORT", 0, "kafka"},
 	{"bench produce SHORT --door grpc", 0, "grpc"},
 	{"bench produce SHORT --door nats", 0, "nats"},
@@ -94,9 +94,9 @@ var secureLines = []struct {
 	{"doctor ALICE", -1, "warn  login"},
 	{"context use --none", 0, ""},
 	{"topic ls --addr GRPC", exitDenied, "speaks TLS"},
-	{"topic ls --addr GRPC --tls-ca CA", exitDenied, "asks for a login"},
+	{"topic ls --addr GRPC --tls-ca CA", exitDenied, "requires authentication"},
 	{"bench produce SHORT --brokers KAFKA", exitDenied, "speaks TLS"},
-	{"bench produce SHORT --brokers KAFKA --tls-ca CA", exitDenied, "asks for a login"},
+	{"bench produce SHORT --brokers KAFKA --tls-ca CA", exitDenied, "requires authentication"},
 	{"bench produce SHORT --nats NATS", exitDenied, "--tls-ca"},
 	{"doctor --http HTTP", doctorBad, "speaks TLS"},
 	{"doctor --data DATA", -1, "ok    records"},

@@ -78,7 +78,7 @@ func TestSecureKeepsAndRenews(t *testing.T) {
 	changes("", start(""))
 }
 
-// Goal: a member that joins makes nothing that all have to share, settings win, and check-config writes nothing. Method: command
+// Goal: a node that joins makes nothing that all have to share, settings win, and check-config writes nothing. Method: command
 // lines and plans on empty directories; nothing listens.
 func TestSecureLeavesAlone(t *testing.T) {
 	t.Parallel()

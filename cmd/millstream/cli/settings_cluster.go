@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 )
 
-// eachListener calls take for each NAME=HOST:PORT of a list. Kafka's NAME://HOST:PORT is read too.
+// eachListener calls take for each NAME=HOST:PORT of a list. Kafka's NAME://HOST:PORT is accepted too.
 func eachListener(list string, take func(name, address string) error) error {
 	for _, pair := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' }) {
 		name, address, ok := strings.Cut(strings.Replace(pair, "://", "=", 1), "=")
@@ -33,7 +33,7 @@ func takeAdvertisedListeners(c *serverConfig, list string) error {
 	return eachListener(list, func(name, address string) error {
 		at := slices.IndexFunc(c.member.KafkaListeners, func(l cluster.NamedListener) bool { return l.Name == name })
 		if at < 0 {
-			return fmt.Errorf("kafka.listeners has none of the name %q", name)
+			return fmt.Errorf("kafka.listeners has no listener named %q", name)
 		}
 		c.member.KafkaListeners[at].Advertised = address
 		return nil
@@ -43,7 +43,7 @@ func takeAdvertisedListeners(c *serverConfig, list string) error {
 func takeScrubInterval(c *serverConfig, v string) error {
 	err := takeDuration(&c.member.ScrubInterval, v)
 	if err == nil && c.member.ScrubInterval == 0 {
-		c.member.ScrubInterval = -1 // in the Config zero is the default
+		c.member.ScrubInterval = -1 // in the Config, zero means the default
 	}
 	return err
 }

@@ -23,27 +23,27 @@ const (
 	programsKey     = "connect.programs"
 )
 
-// connectSettings say what connectors may reach.
+// connectSettings control what connectors may access.
 var connectSettings = []setting{
-	textSetting(connectFilesKey, "folder below which connectors read and write files, made at its first use; empty allows none",
+	textSetting(connectFilesKey, "folder below which connectors read and write files, created at first use; empty allows none",
 		func(c *serverConfig) *string { return &c.connect.files }),
 	textSetting("connect.secrets", "folder with the files that ${file:NAME} in the settings of a connector reads",
 		func(c *serverConfig) *string { return &c.connect.secrets }),
-	{connectEnvKey, "CONNECT_*", "variables that ${env:NAME} in the settings of a connector reads: patterns, with commas", takeVariables},
+	{connectEnvKey, "CONNECT_*", "variables that ${env:NAME} in the settings of a connector reads: comma-separated patterns", takeVariables},
 	{programsKey, "", "a program that connectors may start, as `NAME=COMMAND`; may be repeated", takePrograms},
-	{"connect.max_connectors", fmt.Sprint(worker.DefaultConnectors), "connectors in the cluster",
+	{"connect.max_connectors", fmt.Sprint(worker.DefaultConnectors), "maximum number of connectors in the cluster",
 		func(c *serverConfig, v string) error { return takeInt(&c.connect.limits.Connectors, v) }},
-	{"connect.max_tasks", fmt.Sprint(worker.DefaultTasks), "tasks of one connector",
+	{"connect.max_tasks", fmt.Sprint(worker.DefaultTasks), "maximum number of tasks per connector",
 		func(c *serverConfig, v string) error { return takeInt(&c.connect.limits.Tasks, v) }},
 }
 
-// devConnect are the defaults that dev has in the place of a server's.
+// devConnect holds the defaults that dev uses instead of a server's.
 var devConnect = map[string]string{connectFilesKey: "connect-files", connectEnvKey: "*"}
 
-// programVariables are those that every program gets.
+// programVariables are the environment variables that every program inherits.
 var programVariables = []string{"PATH", "HOME", "LANG", "TMPDIR", "PYTHON*", "VIRTUAL_ENV"}
 
-// connectConfig is what connectSettings say.
+// connectConfig is the parsed connectSettings.
 type connectConfig struct {
 	files, secrets string
 	variables      []string // patterns
@@ -63,7 +63,7 @@ func takeVariables(c *serverConfig, v string) error {
 
 var programWord = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.-]*$`)
 
-// takePrograms reads one a line. Its errors show no command, which may hold a password.
+// takePrograms parses one program per line. Its errors never include a command, which may hold a password.
 func takePrograms(c *serverConfig, v string) error {
 	c.connect.programs = map[string][]string{}
 	for line := range strings.Lines(v) {
@@ -113,7 +113,8 @@ func commandWords(command string) (words []string, closed bool) {
 	return words, quote == 0
 }
 
-// programLines makes the text of programsKey of the list or the map that a file may have. Anything else stays as it is.
+// programLines converts the list or map that a configuration file may have under programsKey to that setting's text. Any other
+// value is returned unchanged.
 func programLines(v any) any {
 	var lines []string
 	switch all := v.(type) {
@@ -123,7 +124,7 @@ func programLines(v any) any {
 		}
 	case map[string]any:
 		for _, name := range slices.Sorted(maps.Keys(all)) {
-			command, _ := all[name].(string) // of another type there is no command, which is told
+			command, _ := all[name].(string) // another type gives an empty command, which is reported later
 			lines = append(lines, name+"="+command)
 		}
 	default:
@@ -132,7 +133,7 @@ func programLines(v any) any {
 	return strings.Join(lines, "\n")
 }
 
-// connectors is what the program has linked, with what the settings allow. It is nil where it has linked nothing.
+// connectors returns the linked plugins with the access that the settings allow, or nil if the program has linked none.
 func (s *shell) connectors(c connectConfig) *worker.Config {
 	if s.Connect == nil {
 		return nil
@@ -147,7 +148,7 @@ func (s *shell) connectors(c connectConfig) *worker.Config {
 		v, ok := allowed[name]
 		return v, ok
 	}
-	env := []string{} // nil would be all of this process
+	env := []string{} // nil would inherit this process's whole environment
 	for name, v := range s.variables(slices.Concat(programVariables, c.variables)) {
 		env = append(env, name+"="+v)
 	}
@@ -159,13 +160,13 @@ func (s *shell) connectors(c connectConfig) *worker.Config {
 	return &config
 }
 
-// variables are those that fit a pattern. The member's own hold its passwords, and fit none.
+// variables returns the environment variables that match a pattern. The node's own variables hold its passwords and never match.
 func (s *shell) variables(patterns []string) map[string]string {
 	found := map[string]string{}
 	for _, pair := range s.Environ {
 		name, v, _ := strings.Cut(pair, "=")
 		fits := func(pattern string) bool {
-			ok, _ := path.Match(pattern, name) // takeVariables has looked at it
+			ok, _ := path.Match(pattern, name) // takeVariables has validated the pattern
 			return ok
 		}
 		if !strings.HasPrefix(name, "MILLSTREAM_") && slices.ContainsFunc(patterns, fits) {
@@ -185,13 +186,13 @@ func devConnectFlags() (flags []urfave.Flag) {
 	return flags
 }
 
-// devConnectSettings reads the options of dev, as texts by their keys and in types.
+// devConnectSettings reads the flags of dev, and returns them both as strings by key and parsed.
 func devConnectSettings(c *urfave.Context) (map[string]string, connectConfig, error) {
 	given, config := map[string]string{}, &serverConfig{}
 	for _, k := range connectSettings {
 		given[k.key] = k.optionValue(c)
 		if k.key == connectEnvKey && c.Bool("insecure") && !c.IsSet(k.flag()) {
-			given[k.key] = k.value // anybody on the network can make a connector
+			given[k.key] = k.value // anybody on the network can create a connector
 		}
 		if err := k.take(config, given[k.key]); err != nil {
 			return nil, connectConfig{}, usage("--%s does not hold", k.flag()).because("%v", err)
@@ -200,9 +201,9 @@ func devConnectSettings(c *urfave.Context) (map[string]string, connectConfig, er
 	return given, config.connect, nil
 }
 
-// noteConnectFiles is a line of dev's greeting, in the columns of a label.
+// noteConnectFiles prints one line of dev's start-up message, aligned by label.
 func (s *shell) noteConnectFiles(label, folder string) {
 	if s.Connect != nil && folder != "" {
-		s.notef("  %s%s (what connectors may read and write; made at its first use)", label, printable(folder))
+		s.notef("  %s%s (what connectors may read and write; created at first use)", label, printable(folder))
 	}
 }

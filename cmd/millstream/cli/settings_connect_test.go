@@ -49,7 +49,7 @@ func TestConnectPrograms(t *testing.T) {
 	}
 }
 
-// Goal: connectors and their programs see the variables that are allowed, and never the member's own. Method: each default.
+// Goal: connectors and their programs see the variables that are allowed, and never the node's own. Method: each default.
 func TestConnectVariables(t *testing.T) {
 	s := &shell{Process: Process{
 		Connect: &worker.Config{}, Environ: []string{"CONNECT_A=0", "CONNECT_A=1", "OTHER=2", "MILLSTREAM_LINK_SECRET=3", "PYTHONPATH=4"},

@@ -19,48 +19,49 @@ const (
 	adminKey  = "security.admin"
 	listenKey = "listen"
 
-	// inFile stands before the name of a file that has a password.
+	// inFile is the prefix of a value that names a file with a password.
 	inFile = "file:"
 
-	// redacted is printed in the place of a secret, and refused as one.
+	// redacted is printed instead of a secret, and is rejected as a secret.
 	redacted = "REDACTED"
 )
 
-// securitySettings are about who may come in.
+// securitySettings configure TLS, authentication and authorization.
 var securitySettings = []setting{
-	{"secure", "false", "ask for TLS and a login, and make what that needs: an authority, a certificate, the password of admin",
+	{"secure", "false", "require TLS and authentication, and create what they need: a CA, a certificate, the password of admin",
 		func(c *serverConfig, v string) error { return takeBool(&c.secure, v) }},
-	textSetting("secure_dir", "directory of those; empty is the folder "+secureFolder+" of the data directory",
+	textSetting("secure_dir", "directory of the files of --secure; empty is the folder "+secureFolder+" of the data directory",
 		func(c *serverConfig) *string { return &c.secureDir }),
-	textSetting("tls.cert", "PEM file with the certificate of all doors, and those of its issuers",
+	textSetting("tls.cert", "PEM file with the certificate chain of all listeners",
 		func(c *serverConfig) *string { return &c.member.Security.TLS.Cert }),
 	textSetting("tls.key", "PEM file with its key", func(c *serverConfig) *string { return &c.member.Security.TLS.Key }),
-	textSetting("tls.client_ca", "PEM file with those who sign the certificates that clients may log in with",
+	textSetting("tls.client_ca", "PEM file with the CAs of the client certificates that may authenticate (mTLS)",
 		func(c *serverConfig) *string { return &c.member.Security.TLS.ClientCA }),
-	{adminKey, "", "file:PATH with the password of the user admin; it turns logins on", takeAdmin},
-	{"security.super_users", "", "users who need no rule, with semicolons", func(c *serverConfig, v string) error {
+	{adminKey, "", "file:PATH with the password of the user admin; it turns authentication on", takeAdmin},
+	{"security.super_users", "", "users who need no ACL, separated by semicolons", func(c *serverConfig, v string) error {
 		c.member.Security.SuperUsers = splitUsers(v)
 		return nil
 	}},
-	{"security.certificate_names", "", "which user a certificate names: rules as Kafka's ssl.principal.mapping.rules; empty is its subject",
+	{"security.certificate_names", "", "maps a certificate to a user, like Kafka's ssl.principal.mapping.rules; empty is its subject",
 		func(c *serverConfig, v string) error {
 			c.member.Security.CertificateNames = login.SplitCertificateNames(v)
 			return nil
 		}},
-	textSetting("oauth.issuer", "URL of who issues the tokens that clients may log in with",
+	textSetting("oauth.issuer", "URL of the OIDC issuer whose tokens clients may authenticate with",
 		func(c *serverConfig) *string { return &c.member.Security.OAuth.Issuer }),
-	textSetting("oauth.audience", "what tokens must be meant for", func(c *serverConfig) *string { return &c.member.Security.OAuth.Audience }),
-	textSetting("oauth.keys", "URL or file of the issuer's keys; empty asks the issuer",
+	textSetting("oauth.audience", "audience that tokens must have",
+		func(c *serverConfig) *string { return &c.member.Security.OAuth.Audience }),
+	textSetting("oauth.keys", "URL or file of the issuer's keys (JWKS); empty discovers them from the issuer",
 		func(c *serverConfig) *string { return &c.member.Security.OAuth.Keys }),
 	textSetting("oauth.claim", "claim of a token that names the user; empty is sub",
 		func(c *serverConfig) *string { return &c.member.Security.OAuth.Claim }),
-	{"oauth.allow_no_audience", "false", "also take tokens without the claim aud",
+	{"oauth.allow_no_audience", "false", "also accept tokens without the claim aud",
 		func(c *serverConfig, v string) error { return takeBool(&c.member.Security.OAuth.AllowNoAudience, v) }},
-	textSetting("oauth.ca", "PEM file with those who sign the issuer's certificate; empty is whom the system trusts",
+	textSetting("oauth.ca", "PEM file with the CAs of the issuer's certificate; empty is the system's root CAs",
 		func(c *serverConfig) *string { return &c.member.Security.OAuth.CA }),
 }
 
-// proxyKeys has the keys of tokens fetched through the proxy that the environment names.
+// proxyKeys makes the node fetch the issuer's keys through the HTTP proxy that the environment names.
 func (s *shell) proxyKeys(o *cluster.OAuth) {
 	if o.Issuer != "" {
 		o.Proxy, o.NoProxy = cmp.Or(s.env("HTTPS_PROXY"), s.env("https_proxy")), cmp.Or(s.env("NO_PROXY"), s.env("no_proxy"))
@@ -75,8 +76,8 @@ func textSetting(key, help string, to func(*serverConfig) *string) setting {
 	}}
 }
 
-// doorTLS are the settings of one door's own TLS.
-func doorTLS(door string, of func(*cluster.Security) *cluster.TLS) []setting {
+// listenerTLS returns the TLS settings of one listener.
+func listenerTLS(door string, of func(*cluster.Security) *cluster.TLS) []setting {
 	own := func(c *serverConfig) *cluster.TLS { return of(&c.member.Security) }
 	return []setting{
 		textSetting(door+".tls.cert", "", func(c *serverConfig) *string { return &own(c).Cert }),
@@ -86,13 +87,13 @@ func doorTLS(door string, of func(*cluster.Security) *cluster.TLS) []setting {
 	}
 }
 
-// withDoorTLS puts the settings of each door's own TLS behind the door's address.
+// withDoorTLS inserts each listener's TLS settings after its address.
 func withDoorTLS(all []setting) []setting {
 	for _, own := range [][]setting{
-		doorTLS("kafka", func(s *cluster.Security) *cluster.TLS { return &s.KafkaTLS }),
-		doorTLS("grpc", func(s *cluster.Security) *cluster.TLS { return &s.GRPCTLS }),
-		doorTLS("nats", func(s *cluster.Security) *cluster.TLS { return &s.NATSTLS }),
-		doorTLS("http", func(s *cluster.Security) *cluster.TLS { return &s.HTTPTLS }),
+		listenerTLS("kafka", func(s *cluster.Security) *cluster.TLS { return &s.KafkaTLS }),
+		listenerTLS("grpc", func(s *cluster.Security) *cluster.TLS { return &s.GRPCTLS }),
+		listenerTLS("nats", func(s *cluster.Security) *cluster.TLS { return &s.NATSTLS }),
+		listenerTLS("http", func(s *cluster.Security) *cluster.TLS { return &s.HTTPTLS }),
 	} {
 		door, _, _ := strings.Cut(own[0].key, ".")
 		at := slices.IndexFunc(all, func(k setting) bool { return k.key == door+".listen" })
@@ -101,20 +102,20 @@ func withDoorTLS(all []setting) []setting {
 	return all
 }
 
-// rare reports whether help and print-config leave a setting out until it is given: one sentence tells all sixteen.
+// rare reports whether help and print-config omit a setting unless it is set. One sentence of the help covers all sixteen.
 func (k setting) rare() bool { return k.help == "" }
 
-// secret reports whether nobody may see the value.
+// secret reports whether the value must not be printed.
 func (o origin) secret() bool {
 	return o.given != "" && (o.key == secretKey || o.key == adminKey && !strings.HasPrefix(o.given, inFile))
 }
 
-// checkSecret refuses a secret that is none any more, or that others could see.
+// checkSecret rejects a secret that is the redaction placeholder, or that other users could see.
 func (o origin) checkSecret() error {
 	switch {
 	case !o.secret():
 	case o.given == redacted:
-		return errors.New("it is the word that print-config prints in the place of a secret: put the secret there")
+		return errors.New("it is the word that print-config prints instead of a secret: put the secret there")
 	case o.key == adminKey && strings.HasPrefix(o.from, "option"):
 		return fmt.Errorf("everybody on this machine sees a command line: give %sPATH, or set %s", inFile, o.env())
 	}
@@ -124,10 +125,10 @@ func (o origin) checkSecret() error {
 func takeAdmin(c *serverConfig, v string) (err error) {
 	name, ok := strings.CutPrefix(v, inFile)
 	if !ok {
-		if strings.HasPrefix(v, "env:") { // else the name of the variable would be the password
+		if strings.HasPrefix(v, "env:") { // otherwise the variable's name would become the password
 			return fmt.Errorf("env: names nothing here: give %sPATH, or set %s", inFile, setting{key: adminKey}.env())
 		}
-		c.member.Security.AdminPassword = strings.TrimRight(v, "\r\n") // a block of YAML ends with one
+		c.member.Security.AdminPassword = strings.TrimRight(v, "\r\n") // a YAML block scalar ends with a newline
 		if v != "" && strings.TrimSpace(v) == "" {
 			return errors.New("the password is blank")
 		}
@@ -139,7 +140,8 @@ func takeAdmin(c *serverConfig, v string) (err error) {
 	return err
 }
 
-// splitUsers takes names as Kafka's super.users has them, and by commas where those are no part of a certificate's subject.
+// splitUsers splits names at semicolons, like Kafka's super.users, and at commas unless those are part of a certificate's
+// subject.
 func splitUsers(v string) (users []string) {
 	for part := range strings.SplitSeq(v, ";") {
 		names := []string{part}
@@ -155,7 +157,7 @@ func splitUsers(v string) (users []string) {
 	return users
 }
 
-// spreadListen gives the host of the setting listen to the open doors for which nobody has named one.
+// spreadListen applies the host of the setting listen to every enabled listener that has no host of its own.
 func spreadListen(all []origin) error {
 	listen := all[slices.IndexFunc(all, func(o origin) bool { return o.key == listenKey })]
 	if listen.given == "" {
@@ -163,8 +165,8 @@ func spreadListen(all []origin) error {
 	}
 	host := strings.Trim(listen.given, "[]")
 	if strings.ContainsAny(host, ":/, ") && net.ParseIP(host) == nil {
-		return usage("listen %q is no host", listen.given).because("each door keeps its port").
-			hint("--listen 0.0.0.0; --kafka-listen HOST:PORT gives a door another port")
+		return usage("listen %q is no host", listen.given).because("each listener keeps its port").
+			hint("--listen 0.0.0.0; --kafka-listen HOST:PORT gives a listener another port")
 	}
 	used := false
 	for i, o := range all {
@@ -178,15 +180,15 @@ func spreadListen(all []origin) error {
 		used = used || own == host
 	}
 	if !used {
-		return usage("listen %q changes nothing", listen.given).because("each door is closed, or has a host of its own").
-			hint("leave the hosts of the doors out, as in kafka.listen :9092")
+		return usage("listen %q changes nothing", listen.given).because("each listener is disabled, or has a host of its own").
+			hint("leave the hosts of the listeners out, as in kafka.listen :9092")
 	}
 	return nil
 }
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$`)
 
-// machineName is empty where the machine has none that could stand in an address.
+// machineName returns the host name, or "" if it is not usable in an address.
 func machineName() string {
 	if name, err := os.Hostname(); err == nil && hostName.MatchString(name) {
 		return name
@@ -194,9 +196,9 @@ func machineName() string {
 	return ""
 }
 
-// advertise names the member to Kafka's clients where the address that it listens on would not do: that of all interfaces leads
-// nowhere, and a certificate has the name rather than its address. Members that are insecure and have no listen go on telling
-// the address, which works on their own machine.
+// advertise sets the address advertised to Kafka clients if the listen address would not work: a wildcard address is unreachable,
+// and a certificate has the host name rather than the IP address. Insecure nodes without the setting listen still advertise the
+// address, which works on their own machine.
 func (c *serverConfig) advertise() {
 	m := &c.member
 	host, port, err := net.SplitHostPort(m.Kafka)

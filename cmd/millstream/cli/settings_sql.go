@@ -11,32 +11,33 @@ import (
 
 const (
 	sqlFileKey  = "sql.file"
-	sqlFileHelp = "file of SQL that is all that runs; the doors then refuse to change streams, tables and queries"
+	sqlFileHelp = "file with all the SQL that runs (headless mode); clients then cannot change streams, tables and queries"
 )
 
 // sqlSettings are about streaming SQL.
 var sqlSettings = []setting{
 	textSetting(sqlFileKey, sqlFileHelp, func(c *serverConfig) *string { return &c.sqlFile }),
-	{"sql.max_queries", fmt.Sprint(statements.DefaultQueries), "persistent queries in the cluster",
+	{"sql.max_queries", fmt.Sprint(statements.DefaultQueries), "maximum number of persistent queries in the cluster",
 		func(c *serverConfig, v string) error { return takeInt(&c.member.SQL.Limits.Queries, v) }},
-	{"sql.query_tasks", fmt.Sprint(statements.DefaultTasks), "tasks of one persistent query",
+	{"sql.query_tasks", fmt.Sprint(statements.DefaultTasks), "maximum number of tasks per persistent query",
 		func(c *serverConfig, v string) error { return takeInt(&c.member.SQL.Limits.Tasks, v) }},
 	{"sql.query_state_bytes", fmt.Sprint(int64(statements.DefaultStateBytes)), "state on disk above which a persistent query is paused",
 		func(c *serverConfig, v string) error { return takeInt64(&c.member.SQL.Limits.StateBytes, v) }},
-	{"sql.max_sessions", fmt.Sprint(transient.DefaultSessions), "queries of clients that a member runs at the same time",
+	{"sql.max_sessions", fmt.Sprint(transient.DefaultSessions), "maximum number of client queries that a node runs at the same time",
 		func(c *serverConfig, v string) error { return takeInt(&c.member.SQL.Limits.Sessions, v) }},
 	{"sql.session_bytes", fmt.Sprint(transient.DefaultSessionBytes), "memory for the state of one such query, in bytes",
 		func(c *serverConfig, v string) error { return takeInt64(&c.member.SQL.Limits.SessionBytes, v) }},
 	{"sql.session_time", "24h", "how long one such query may last",
 		func(c *serverConfig, v string) error { return takeDuration(&c.member.SQL.Limits.SessionTime, v) }},
-	{"sql.scan_rows", fmt.Sprint(transient.DefaultScanRows), "rows that a query of a table gives with neither a key nor LIMIT",
+	{"sql.scan_rows", fmt.Sprint(transient.DefaultScanRows), "maximum rows that a table query returns with neither a key nor LIMIT",
 		func(c *serverConfig, v string) error { return takeInt(&c.member.SQL.Limits.ScanRows, v) }},
 }
 
-// allSQL is SQL with every format.
+// allSQL returns a SQL configuration with every format.
 func allSQL() *statements.Config { return &statements.Config{Formats: schemaformat.All} }
 
-// headless gives a member the statements of a file, if one is named. One without any would end all queries, and is more likely a slip.
+// headless configures a node with the statements of a file, if one is named. An empty file is rejected: it would end all queries,
+// and is probably a mistake.
 func (s *shell) headless(c *statements.Config, file string) (err error) {
 	if file == "" {
 		return nil

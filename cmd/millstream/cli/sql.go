@@ -16,21 +16,21 @@ import (
 
 func (s *shell) sqlCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "sql", Usage: "run statements of streaming SQL: from a prompt, a file or standard input", Action: s.sql,
+		Name: "sql", Usage: "run streaming SQL statements: from a prompt, a file or standard input", Action: s.sql,
 		Description: "Without -e and -f it is a prompt on a terminal, and reads standard input elsewhere. Nothing runs unless all parses.\n" +
-			"SELECT … EMIT CHANGES goes on until Ctrl-C, or until its LIMIT.",
+			"SELECT … EMIT CHANGES runs until Ctrl-C, or until its LIMIT.",
 		Flags: []urfave.Flag{
 			&urfave.StringFlag{Name: "execute", Aliases: []string{"e"}, Usage: "run these `STATEMENTS`"},
 			&urfave.StringFlag{Name: "file", Aliases: []string{"f"}, Usage: "run the statements in `FILE`; - is standard input"},
 			&urfave.StringFlag{Name: "output", Aliases: []string{"format"}, Value: "table",
 				Usage: "`FORM` of the results: table, or json for one object a line"},
-			&urfave.DurationFlag{Name: "timeout", Value: time.Minute, Usage: "wait at most `DURATION` for statements that are no queries"},
+			&urfave.DurationFlag{Name: "timeout", Value: time.Minute, Usage: "wait at most `DURATION` for statements other than queries"},
 			httpFlag(), contextFlag(),
 		},
 	}
 }
 
-// sqlSession is statements of one user, with what SET has said.
+// sqlSession runs one user's statements, with the properties that SET has set.
 type sqlSession struct {
 	*shell
 	way        way
@@ -44,9 +44,9 @@ func (s *shell) sql(c *urfave.Context) error {
 	form := c.String("output")
 	switch {
 	case c.NArg() > 0:
-		return usage("millstream sql takes no words of its own").hint("-e 'STATEMENTS' in quotes, or -f FILE")
+		return usage("millstream sql takes no arguments").hint("-e 'STATEMENTS' in quotes, or -f FILE")
 	case c.IsSet("execute") && c.IsSet("file"):
-		return usage("-e and -f do not go together").hint("one of them")
+		return usage("-e and -f exclude each other").hint("one of them")
 	case form != "table" && form != "json":
 		return usage("unknown form %q for --output", form).hint("table or json")
 	}
@@ -83,8 +83,8 @@ func (s *shell) readSQL(name string) (string, error) {
 	return s.readWhole(name, "SQL", "several files, or `millstream produce` for many records")
 }
 
-// run runs statements until one fails. Those that are no queries go in one request as far as they stand together, so that all of
-// them bind or none runs.
+// run runs statements until one fails. Consecutive statements other than queries go in one request, so that none runs unless all
+// of them bind.
 func (q *sqlSession) run(ctx context.Context, text string) error {
 	all, err := syntax.Parse(text)
 	switch {
@@ -98,7 +98,7 @@ func (q *sqlSession) run(ctx context.Context, text string) error {
 		for !givesRows(all[0]) && n < len(all) && !givesRows(all[n]) {
 			n++
 		}
-		if part := inItsPlace(text, all[0].Span(), all[n-1].Span()); givesRows(all[0]) {
+		if part := atOriginalPosition(text, all[0].Span(), all[n-1].Span()); givesRows(all[0]) {
 			err = q.query(ctx, part)
 		} else {
 			err = q.execute(ctx, part, all[:n])
@@ -116,8 +116,8 @@ func givesRows(s syntax.Statement) bool {
 	return false
 }
 
-// inItsPlace is a part of a text at the line and column that it has there: errors then name the user's positions.
-func inItsPlace(text string, first, last syntax.Written) string {
+// atOriginalPosition returns a part of text, padded to its original line and column, so that errors refer to the user's input.
+func atOriginalPosition(text string, first, last syntax.Written) string {
 	return strings.Repeat("\n", first.Pos.Line-1) + strings.Repeat(" ", first.Pos.Column-1) +
 		text[first.Pos.Offset:last.Pos.Offset+len(last.Text)] + ";"
 }
@@ -192,21 +192,21 @@ func (q *sqlSession) failed(ctx context.Context, err error) error {
 	case told:
 		return q.marked(exitOf(refusal), refusal.Message)
 	case errors.Is(err, context.DeadlineExceeded):
-		return refused("the statements may or may not have been done", err)
+		return refused("the statements may or may not have been executed", err)
 	}
 	e, unanswered := errors.AsType[*url.Error](err)
 	if !unanswered {
-		return fail(exitUnreachable, "there is no whole answer from "+q.way.addr).because("%.300v", err).
-			hint("look whether the member runs, and whether --%s names its HTTP door", httpDoor.flag)
+		return fail(exitUnreachable, "there is no complete response from "+q.way.addr).because("%.300v", err).
+			hint("check whether the node runs, and whether --%s names its HTTP listener", httpDoor.flag)
 	}
 	if f := q.way.atOdds(ctx); f != nil {
 		return f
 	}
 	if noun := doorAt(ctx, q.way.addr); noun != "" && noun != httpDoor.noun {
-		e.Err = errors.New("it is " + article(noun) + " door")
+		e.Err = errors.New("it is " + article(noun) + " listener")
 	}
-	return fail(exitUnreachable, "no member answers at "+q.way.addr).because("%.300v", e.Err).
-		hint("start one with `millstream dev`, or name its HTTP door with --%s", httpDoor.flag)
+	return fail(exitUnreachable, "no node answers at "+q.way.addr).because("%.300v", e.Err).
+		hint("start one with `millstream dev`, or name its HTTP listener with --%s", httpDoor.flag)
 }
 
 // printableLines is printable for a text that may have several lines.

@@ -12,10 +12,10 @@ import (
 // historyLines is how many statements are remembered.
 const historyLines = 1000
 
-// sqlHistory is statements that were typed, the oldest first. They may hold values, so their file is the user's alone.
+// sqlHistory is the typed statements, oldest first. They may contain data, so only the user can read their file.
 type sqlHistory struct {
 	s     *shell
-	file  string // "": they are not kept
+	file  string // "": the history is not saved
 	lines []string
 }
 
@@ -28,14 +28,14 @@ func (s *shell) openHistory() *sqlHistory {
 	return h
 }
 
-// read takes what other prompts have added too.
+// read loads the file, including what other prompts have added.
 func (h *sqlHistory) read() {
-	if text, err := os.ReadFile(h.file); err == nil { // else there is none yet
+	if text, err := os.ReadFile(h.file); err == nil { // on an error there is no history yet
 		h.lines = slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return line == "" || printable(line) != line })
 	}
 }
 
-// keep remembers a statement as one line, or line by line where it would mean something else so.
+// keep saves a statement as one line, or line by line if joining the lines would change its meaning.
 func (h *sqlHistory) keep(text string) {
 	h.read()
 	lines := strings.Split(strings.TrimSpace(text), "\n")
@@ -63,7 +63,7 @@ func breaksInQuotes(lines []string) bool {
 	return slices.ContainsFunc(lines, func(line string) bool { return !syntax.Complete(line + ";") })
 }
 
-// Add implements term.History. It takes no single line: keep takes whole statements.
+// Add implements term.History. It ignores single lines, because keep saves whole statements.
 func (h *sqlHistory) Add(string) {}
 
 // Len implements term.History.

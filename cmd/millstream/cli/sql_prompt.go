@@ -16,9 +16,9 @@ import (
 const promptHelp = `A statement ends with a semicolon, and may have several lines.
   SHOW TOPICS;   SHOW STREAMS;   SHOW TABLES;   SHOW QUERIES;   SHOW FUNCTIONS;
   PRINT topic FROM BEGINNING LIMIT 5;
-  SELECT * FROM name LIMIT 5;        what is there now
-  SELECT * FROM name EMIT CHANGES;   what comes, until Ctrl-C
-  CREATE STREAM name AS SELECT …;    goes on after this prompt has ended
+  SELECT * FROM name LIMIT 5;        the current rows
+  SELECT * FROM name EMIT CHANGES;   new rows, until Ctrl-C
+  CREATE STREAM name AS SELECT …;    keeps running after this prompt has ended
   DESCRIBE name;   EXPLAIN query;   TERMINATE query;   SET 'auto.offset.reset' = 'earliest';
 Up and down go through the history. Ctrl-C ends a query or drops what was typed; exit or Ctrl-D ends the prompt.`
 
@@ -27,22 +27,22 @@ const (
 	ctrlE = 0x05 // to the end of the line
 )
 
-// typing is what is typed. It ends with its context, and makes Ctrl-C end a line and not the input.
-type typing struct {
+// terminalInput reads the terminal's input. It ends with its context, and makes Ctrl-C cancel the line rather than end the input.
+type terminalInput struct {
 	in          io.Reader
 	done        <-chan struct{}
 	left        []byte
 	interrupted bool
 }
 
-// Read hands on one byte at a time, so that the editor holds nothing of a later line when Ctrl-C comes.
-func (k *typing) Read(b []byte) (int, error) {
+// Read returns one byte at a time, so that the editor holds nothing of a later line when Ctrl-C comes.
+func (k *terminalInput) Read(b []byte) (int, error) {
 	if len(k.left) == 0 {
-		// A read of a terminal cannot be cut short. It is left behind only when the process ends.
+		// A read of a terminal cannot be interrupted. Its goroutine is abandoned only when the process exits.
 		typed := make(chan []byte, 1)
 		go func() {
 			buffer := make([]byte, 4096)
-			n, _ := k.in.Read(buffer) // nothing is the end, whatever the reason
+			n, _ := k.in.Read(buffer) // zero bytes mean the end, whatever the error
 			typed <- buffer[:n]
 		}()
 		select {
@@ -64,11 +64,11 @@ func (k *typing) Read(b []byte) (int, error) {
 // prompt runs what is typed, until exit. A statement that fails does not end it.
 func (q *sqlSession) prompt(ctx context.Context) error {
 	first, cancel := context.WithTimeout(ctx, q.timeout)
-	_, err := q.client.Execute(first, "SHOW PROPERTIES;", nil) // a wrong address is told before anybody types
+	_, err := q.client.Execute(first, "SHOW PROPERTIES;", nil) // report a wrong address before the user types
 	if cancel(); err != nil {
 		return q.failed(ctx, err)
 	}
-	keys, history := &typing{in: q.Stdin, done: ctx.Done()}, q.openHistory()
+	keys, history := &terminalInput{in: q.Stdin, done: ctx.Done()}, q.openHistory()
 	editor := term.NewTerminal(struct {
 		io.Reader
 		io.Writer
@@ -101,12 +101,12 @@ func (q *sqlSession) prompt(ctx context.Context) error {
 	}
 }
 
-// readLine has the terminal raw only while it waits for a line: during a query Ctrl-C is a signal.
+// readLine keeps the terminal in raw mode only while it waits for a line, so that Ctrl-C is a signal during a query.
 func (q *sqlSession) readLine(editor *term.Terminal, goesOn bool) (string, error) {
 	if f, ok := q.Stdin.(*os.File); ok {
 		was, err := term.MakeRaw(int(f.Fd()))
 		if err != nil {
-			return "", fmt.Errorf("take the keys one by one: %w", err)
+			return "", fmt.Errorf("set the terminal to raw mode: %w", err)
 		}
 		defer func() { _ = term.Restore(int(f.Fd()), was) }() // the terminal has gone
 		if width, height, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
@@ -120,7 +120,7 @@ func (q *sqlSession) readLine(editor *term.Terminal, goesOn bool) (string, error
 	return editor.ReadLine()
 }
 
-// runTyped takes Ctrl-C for the statements alone.
+// runTyped runs statements so that Ctrl-C cancels only them, not the prompt.
 func (q *sqlSession) runTyped(ctx context.Context, text string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

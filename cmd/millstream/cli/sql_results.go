@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client/ksql"
 )
 
-// showEntity prints the answer to a statement that is no query.
+// showEntity prints the response to a statement that is not a query.
 func (q *sqlSession) showEntity(e ksql.Entity) error {
 	q.warn(e.Warnings)
 	var b strings.Builder
@@ -72,7 +72,7 @@ func listingOfEntity(e ksql.Entity) (l listing) {
 	return l
 }
 
-// facts writes names and values in turn, without those that are empty.
+// facts writes pairs of name and value, omitting those that are empty.
 func facts(b *strings.Builder, pairs ...string) {
 	for pair := range slices.Chunk(pairs, 2) {
 		if pair[1] != "" && pair[1] != "0" {

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// heldRows is how many rows of a query that ends are looked at for the widths of its columns.
+	// heldRows is how many rows of a finite query are buffered to compute the column widths.
 	heldRows = 1000
 	// widestPadding keeps one long value from pushing all other rows apart.
 	widestPadding = 60
-	// deletedKey marks a row that is gone, in JSON.
+	// deletedKey marks a deleted row, in JSON.
 	deletedKey = `"@deleted":true`
 )
 
@@ -25,7 +25,7 @@ type rowPrinter struct {
 	q      *sqlSession
 	header ksql.Header
 	count  int64
-	held   [][]string // cells; in JSON one, the line
+	held   [][]string // rows of cells; with JSON each row is one cell, the whole line
 	widths []int
 	err    error // of standard output
 }
@@ -99,7 +99,7 @@ func (p *rowPrinter) Flush() error {
 	return p.err
 }
 
-// print writes what is held: in columns on a terminal, which only ever grow, and parted by tabs elsewhere.
+// print writes the buffered rows: on a terminal in columns that only grow wider, elsewhere separated by tabs.
 func (p *rowPrinter) print() {
 	if len(p.held) == 0 || p.err != nil {
 		return
@@ -115,7 +115,7 @@ func (p *rowPrinter) print() {
 	_, p.err = io.WriteString(p.q.Stdout, b.String())
 }
 
-// pad makes one cell of each row that is held.
+// pad joins each buffered row into one cell of aligned columns.
 func (p *rowPrinter) pad() {
 	for _, cells := range p.held {
 		for i, cell := range cells {

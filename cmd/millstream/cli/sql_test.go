@@ -14,7 +14,7 @@ import (
 	"unicode/utf16"
 )
 
-// sqlEcho is a door that tells what it was sent: as the message of a statement, or as the first value of a query.
+// sqlEcho is a listener that tells what it was sent: as the message of a statement, or as the first value of a query.
 func sqlEcho(t *testing.T) []string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var sent struct {
@@ -41,8 +41,8 @@ func sqlEcho(t *testing.T) []string {
 	return []string{httpDoor.variable + "=" + server.Listener.Addr().String(), "XDG_CONFIG_HOME=" + t.TempDir()}
 }
 
-// Goal: statements are sent at their places and with what SET has said, results cannot steer a terminal, and what is wrong is told
-// with an exit code. Method: texts on standard input, to a door that tells what it got.
+// Goal: statements are sent at their places and with what SET has said, results cannot steer a terminal, and what is wrong is
+// told with an exit code. Method: texts on standard input, to a listener that tells what it got.
 func TestSQLSends(t *testing.T) {
 	env := sqlEcho(t)
 	wide := "\xff\xfe"
@@ -59,7 +59,7 @@ func TestSQLSends(t *testing.T) {
 		{"DROP STREAM a;\nDROP STREAM \xe4;", "line 2 is not text in UTF-8", exitFailure},
 		{"DROP STREAM a;\nCREATE STREM b;", "error: 2:8: ", exitFailure},
 		{"PRINT secret; PRINT t;", "error: not yours\n  try: ask\n", exitDenied},
-		{"PRINT cut", "there is no whole answer", exitUnreachable},
+		{"PRINT cut", "there is no complete response", exitUnreachable},
 		{"-- nothing", "there is no statement", exitUsage},
 	} {
 		got := commandLine(t, c.text, env, "sql")

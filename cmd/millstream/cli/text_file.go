@@ -19,12 +19,13 @@ func cannotRead(name, what string) *failure {
 	return fail(exitFailure, name+" cannot be read as "+what)
 }
 
-// readWhole reads a file of text, or with "-" standard input. what says what it should be, and ifLarge what to try for one too large.
+// readWhole reads a text file, or standard input for "-". For errors, what describes the expected content, and ifLarge is the
+// hint for input that is too large.
 func (s *shell) readWhole(name, what, ifLarge string) (string, error) {
 	return s.readAtMost(maxTextBytes, name, what, ifLarge)
 }
 
-// readAtMost is readWhole for a text of at most so many bytes, which are whole MiB.
+// readAtMost is readWhole with a size limit, which must be a whole number of MiB.
 func (s *shell) readAtMost(most int, name, what, ifLarge string) (string, error) {
 	in, bad := s.Stdin, cannotRead(name, what)
 	if name != "-" {

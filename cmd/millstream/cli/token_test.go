@@ -10,8 +10,9 @@ import (
 	"github.com/millstream-io/millstream/cluster/security/login/logintest"
 )
 
-// Goal: a token logs in from each of its sources, a bad one is refused with its reason, and no part of one is ever shown. Method: a
-// real member that believes an issuer on loopback; each token from each source, then a look at the output and the member's log.
+// Goal: a token logs in from each of its sources, a bad one is rejected with its reason, and no part of one is ever shown.
+// Method: a real node that believes an issuer on loopback; each token from each source, then a look at the output and the node's
+// log.
 func TestTokenLogsIn(t *testing.T) {
 	t.Parallel()
 	issuer, foreign, log := logintest.NewIssuer(t), logintest.NewIssuer(t), &console{}
@@ -24,7 +25,7 @@ func TestTokenLogsIn(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = m.Close() })
 	addr, whoami := "MILLSTREAM_ADDR="+m.GRPCAddr(), []string{"user", "whoami"}
-	commandLine(t, "", []string{addr}, whoami...).must(t, exitDenied).says(t, "asks for a login", "--token-file")
+	commandLine(t, "", []string{addr}, whoami...).must(t, exitDenied).says(t, "requires authentication", "--token-file")
 	for name, c := range map[string]struct{ token, why string }{
 		"good":             {issuer.Token("alice", time.Hour), ""},
 		"expired":          {issuer.Token("alice", -time.Hour), "has expired"},
@@ -39,9 +40,9 @@ func TestTokenLogsIn(t *testing.T) {
 			tokenFileVariable: commandLine(t, "", []string{addr, tokenFileVariable + "=" + file}, whoami...),
 		} {
 			switch {
-			case c.why == "" && (o.code != 0 || !strings.Contains(o.stdout, "alice\ttoken\twhat rules allow")):
+			case c.why == "" && (o.code != 0 || !strings.Contains(o.stdout, "alice\ttoken\twhat ACLs allow")):
 				t.Errorf("%s by %s: %+v, want alice", name, source, o)
-			case c.why != "" && (o.code != 5 || o.stdout != "" || !o.tells("does not take the token") || !o.tells(c.why)):
+			case c.why != "" && (o.code != 5 || o.stdout != "" || !o.tells("rejects the token") || !o.tells(c.why)):
 				t.Errorf("%s by %s: %+v, want exit code 5 and %q", name, source, o, c.why)
 			}
 			for part := range strings.SplitSeq(c.token, ".") {

@@ -12,7 +12,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// topicOf returns one topic, or the failure that there is none. work is what the command is about to do with it.
+// topicOf returns one topic, or the error that it does not exist. work is the operation that the command is about to perform on
+// it.
 func topicOf(ctx context.Context, cl *client.Client, work access.Operation, name string) (client.TopicMetadata, error) {
 	topics, err := topicsOf(ctx, cl, work, []string{name})
 	if err != nil {
@@ -21,7 +22,7 @@ func topicOf(ctx context.Context, cl *client.Client, work access.Operation, name
 	return topics[0], nil
 }
 
-// topicsOf returns topics, each once and sorted by name, or the failure that one is not there.
+// topicsOf returns topics, deduplicated and sorted by name, or the error that one does not exist.
 func topicsOf(ctx context.Context, cl *client.Client, work access.Operation, names []string) ([]client.TopicMetadata, error) {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	topics, err := cl.Topics(ctx, names...)
@@ -46,8 +47,8 @@ func topicsOf(ctx context.Context, cl *client.Client, work access.Operation, nam
 	return topics, nil
 }
 
-// ruleFor is the command that allows the work on a topic and with it the look-up, so that nobody is sent to an administrator twice.
-// It is empty where one more rule would not help.
+// ruleFor returns the command that allows the operation on a topic, and thereby its lookup, so that the user needs an
+// administrator only once. It returns "" if another ACL would not help.
 func ruleFor(ctx context.Context, cl *client.Client, work access.Operation, topic string) (command string) {
 	me, err := cl.WhoAmI(ctx)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 
 func (s *shell) txnCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "txn", Usage: "list, describe and abort transactions that hold readers up",
+		Name: "txn", Usage: "list, describe and abort transactions that block read-committed consumers",
 		Subcommands: []*urfave.Command{s.txnListCommand(), s.txnDescribeCommand(), s.txnAbortCommand()},
 		Action:      func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 	}
@@ -28,8 +28,8 @@ func (s *shell) txnCommand() *urfave.Command {
 // stateHanging is the state of a transaction that is open in a partition, and that no coordinator knows of.
 const stateHanging = "Hanging"
 
-// txnRow is one transaction. Age is of one that is open, else -1. One that hangs has no id, client, timeout or coordinator, and
-// its age counts from its last write.
+// txnRow is one transaction. Age is -1 unless it is open. A hanging transaction (KIP-664) has no id, client, timeout or
+// coordinator, and its age counts from its last write.
 type txnRow struct {
 	ID          string                        `json:"id"`
 	State       string                        `json:"state"`
@@ -118,7 +118,7 @@ func (s *shell) txnList(c *urfave.Context) error {
 			return f
 		}
 		if len(hanging) > 0 {
-			s.notef("no timeout ends what hangs: `millstream txn abort --producer %d`", hanging[0].Producer)
+			s.notef("no timeout ends a hanging transaction: `millstream txn abort --producer %d`", hanging[0].Producer)
 		}
 		return nil
 	})
@@ -144,7 +144,7 @@ type txnDetail struct {
 	Holds  []txnHold `json:"holds"`
 }
 
-// txnHold is a partition in which readers of committed records get no further than to an offset.
+// txnHold is a partition in which an open transaction holds back read-committed consumers at an offset.
 type txnHold struct {
 	Topic     string           `json:"topic"`
 	Partition record.Partition `json:"partition"`
@@ -153,7 +153,7 @@ type txnHold struct {
 
 func (s *shell) txnDescribeCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "describe", Usage: "show the producer of a transactional id, and where its transaction holds readers up", ArgsUsage: "ID",
+		Name: "describe", Usage: "show the producer of a transactional id, and where its transaction blocks consumers", ArgsUsage: "ID",
 		Flags:  []urfave.Flag{outputFlag(), addrFlag(), timeoutFlag()},
 		Action: s.txnDescribe,
 	}
@@ -174,7 +174,8 @@ func (s *shell) txnDescribe(c *urfave.Context) error {
 	})
 }
 
-// describeTxn shows what the coordinator has said also where a topic does not answer: that may be why the transaction does not end.
+// describeTxn shows the coordinator's response even if a topic does not respond, since that may be why the transaction does not
+// end.
 func (s *shell) describeTxn(ctx context.Context, cl *client.Client, form string, t client.TransactionDescription) error {
 	d := txnDetail{txnRow: txnRowOf(t, time.Now())}
 	var unasked error
@@ -200,7 +201,7 @@ func (s *shell) showTxn(form string, d txnDetail) error {
 	return s.show(form, l)
 }
 
-// transactionOf returns one transactional id, or the failure that there is none.
+// transactionOf returns one transactional id, or the error that it does not exist.
 func transactionOf(ctx context.Context, cl *client.Client, id string) (client.TransactionDescription, error) {
 	d, err := cl.DescribeTransaction(ctx, id)
 	switch {
@@ -212,13 +213,13 @@ func transactionOf(ctx context.Context, cl *client.Client, id string) (client.Tr
 	return d, nil
 }
 
-// holdsOf asks the topics of a transaction where it begins in them. With an error it returns what it has heard until then.
+// holdsOf requests the first offset of a transaction in each of its topics. On an error it also returns the results so far.
 func holdsOf(ctx context.Context, cl *client.Client, r txnRow) ([]txnHold, error) {
 	holds := []txnHold{} // an empty list is [] in JSON
 	for _, topic := range slices.Sorted(maps.Keys(r.Partitions)) {
 		open, err := cl.OpenTransactions(ctx, topic)
 		if err != nil && !errors.Is(err, fault.UnknownTopicOrPartition) { // a deleted topic has no readers
-			f := refused(fmt.Sprintf("topic %q does not tell its transactions", topic), err)
+			f := refused(fmt.Sprintf("the open transactions of topic %q could not be read", topic), err)
 			f.code = exitPartial
 			return holds, f
 		}

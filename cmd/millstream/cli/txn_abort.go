@@ -14,20 +14,20 @@ import (
 
 func (s *shell) txnAbortCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "abort", Usage: "abort an open transaction, so that readers go on", ArgsUsage: "[ID]",
-		Description: "Its producer is fenced, as by a timeout. A transaction that hangs has no ID: name its producer.",
+		Name: "abort", Usage: "abort an open transaction, so that consumers can continue", ArgsUsage: "[ID]",
+		Description: "Its producer is fenced, as by a timeout. A hanging transaction has no ID: name its producer.",
 		Flags: []urfave.Flag{
-			&urfave.Int64Flag{Name: "producer", DefaultText: "none", Usage: "abort what hangs of producer `N`, as `txn ls` shows it"},
-			&urfave.BoolFlag{Name: "yes", Usage: "do not ask; needed without a terminal"},
-			&urfave.BoolFlag{Name: "dry-run", Usage: "only say what would be aborted"},
+			&urfave.Int64Flag{Name: "producer", DefaultText: "none", Usage: "abort the hanging transaction of producer `N`, as `txn ls` shows it"},
+			&urfave.BoolFlag{Name: "yes", Usage: "do not ask for confirmation; required without a terminal"},
+			&urfave.BoolFlag{Name: "dry-run", Usage: "only show what would be aborted"},
 			addrFlag(), timeoutFlag(),
 		},
 		Action: s.txnAbort,
 	}
 }
 
-// abortion is what `txn abort` is about to do.
-type abortion struct {
+// abortPlan is the action that `txn abort` is about to take.
+type abortPlan struct {
 	what string
 	do   func(context.Context, *client.Client) error
 }
@@ -43,12 +43,12 @@ func (s *shell) txnAbort(c *urfave.Context) error {
 		return usage("there is no terminal to ask on").because("an abort cannot be undone").
 			hint("--yes to do it, --dry-run to see what would be aborted")
 	}
-	var a abortion
+	var a abortPlan
 	err := s.member(c, func(ctx context.Context, cl *client.Client) (err error) {
 		if byProducer {
-			a, err = hangingAbortion(ctx, cl, record.ProducerID(c.Int64("producer")))
+			a, err = planHangingAbort(ctx, cl, record.ProducerID(c.Int64("producer")))
 		} else {
-			a, err = openAbortion(ctx, cl, c.Args().First())
+			a, err = planOpenAbort(ctx, cl, c.Args().First())
 		}
 		return err
 	})
@@ -61,25 +61,25 @@ func (s *shell) txnAbort(c *urfave.Context) error {
 	case ask && !s.confirm("abort "+a.what+"?"):
 		return fail(exitFailure, "the transaction was kept")
 	}
-	if err := s.member(c, a.do); err != nil { // the time that a person took does not count for --timeout
+	if err := s.member(c, a.do); err != nil { // the time spent at the prompt does not count toward --timeout
 		return err
 	}
 	fmt.Fprintf(s.Stdout, "aborted %s\n", a.what)
 	return nil
 }
 
-// openAbortion aborts the transaction that an id has open now, and no later one.
-func openAbortion(ctx context.Context, cl *client.Client, id string) (abortion, error) {
+// planOpenAbort plans to abort the transaction that an id has open now, and never a later one.
+func planOpenAbort(ctx context.Context, cl *client.Client, id string) (abortPlan, error) {
 	d, err := transactionOf(ctx, cl, id)
 	if err != nil {
-		return abortion{}, err
+		return abortPlan{}, err
 	}
 	not := fmt.Sprintf("the transaction of %q was not aborted", id)
 	if d.State != "Ongoing" {
-		return abortion{}, fail(exitConflict, not).because("it is %s: only one that is Ongoing can be", d.State).hint("`millstream txn ls`")
+		return abortPlan{}, fail(exitConflict, not).because("it is %s: only one that is Ongoing can be", d.State).hint("`millstream txn ls`")
 	}
 	what := fmt.Sprintf("the transaction of %s in %s", printable(id), partitionsText(txnRowOf(d, time.Now()).Partitions))
-	return abortion{what, func(ctx context.Context, cl *client.Client) error {
+	return abortPlan{what, func(ctx context.Context, cl *client.Client) error {
 		now, err := transactionOf(ctx, cl, id)
 		if err != nil {
 			return err
@@ -94,16 +94,16 @@ func openAbortion(ctx context.Context, cl *client.Client, id string) (abortion, 
 	}}, nil
 }
 
-// hangingAbortion aborts in each partition what a producer has left there. What a coordinator knows of it does not touch: that
-// would tear a transaction.
-func hangingAbortion(ctx context.Context, cl *client.Client, producer record.ProducerID) (abortion, error) {
+// planHangingAbort plans to abort a producer's hanging transactions in each partition (KIP-664). It leaves alone those that a
+// coordinator knows, because aborting one in some partitions would break its atomicity.
+func planHangingAbort(ctx context.Context, cl *client.Client, producer record.ProducerID) (abortPlan, error) {
 	hanging, err := cl.HangingTransactions(ctx)
 	if err != nil {
-		return abortion{}, refused("the transactions that hang could not be found", err)
+		return abortPlan{}, refused("the hanging transactions could not be found", err)
 	}
 	hanging = slices.DeleteFunc(hanging, func(o client.OpenTransaction) bool { return o.Producer != producer })
 	if len(hanging) == 0 {
-		return abortion{}, fail(exitNotFound, fmt.Sprintf("no transaction of producer %d hangs", producer)).
+		return abortPlan{}, fail(exitNotFound, fmt.Sprintf("no transaction of producer %d hangs", producer)).
 			hint("`millstream txn ls`; one that has an ID is aborted by that")
 	}
 	where := map[string][]record.Partition{}
@@ -111,15 +111,16 @@ func hangingAbortion(ctx context.Context, cl *client.Client, producer record.Pro
 		where[o.Topic] = append(where[o.Topic], o.Partition)
 	}
 	what := fmt.Sprintf("the transaction of producer %d in %s", producer, partitionsText(where))
-	return abortion{what, func(ctx context.Context, cl *client.Client) error {
-		// A producer that keeps its epoch may have taken a partition into a transaction of its coordinator while a person was asked.
+	return abortPlan{what, func(ctx context.Context, cl *client.Client) error {
+		// While the prompt waited, a producer that keeps its epoch may have added a partition to a transaction that its
+		// coordinator knows.
 		still, err := cl.HangingTransactions(ctx)
 		if err != nil {
-			return refused("the transactions that hang could not be found", err)
+			return refused("the hanging transactions could not be found", err)
 		}
 		if slices.ContainsFunc(hanging, func(o client.OpenTransaction) bool { return !slices.Contains(still, o) }) {
 			return fail(exitConflict, fmt.Sprintf("the transaction of producer %d was not aborted", producer)).
-				because("it has gone on or ended meanwhile").hint("`millstream txn ls`")
+				because("it has continued or ended meanwhile").hint("`millstream txn ls`")
 		}
 		for i, o := range hanging {
 			if err := cl.AbortInPartition(ctx, o); err != nil {

@@ -132,7 +132,7 @@ func TestTxnHanging(t *testing.T) {
 	}
 	cl := client.New(f)
 	defer func() { _ = cl.Close() }()
-	a, err := hangingAbortion(t.Context(), cl, 7)
+	a, err := planHangingAbort(t.Context(), cl, 7)
 	if err == nil {
 		err = a.do(t.Context(), cl)
 	}
@@ -147,7 +147,7 @@ func TestTxnHangingEndsMeanwhile(t *testing.T) {
 	f := &forgetful{open: []client.OpenTransaction{{TopicPartition: client.TopicPartition{Topic: "t"}, Producer: 7, First: 5}}}
 	cl := client.New(f)
 	defer func() { _ = cl.Close() }()
-	a, err := hangingAbortion(t.Context(), cl, 7)
+	a, err := planHangingAbort(t.Context(), cl, 7)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,31 +24,31 @@ func (s *shell) userCommand() *urfave.Command {
 	setting := func(name, does string, action urfave.ActionFunc) *urfave.Command {
 		return &urfave.Command{
 			Name: name, Usage: does, ArgsUsage: "NAME", Action: action,
-			Description: "The password is asked for on a terminal, or else read from standard input. Where that gives none, one is made up\n" +
-				"and printed, this once. --" + passwordFileFlag + " says the same as --" + newPasswordFlag + " where your own login\n" +
+			Description: "The password is prompted for on a terminal, or else read from standard input. If that gives none, one is generated\n" +
+				"and printed, this once. --" + passwordFileFlag + " says the same as --" + newPasswordFlag + " if your own authentication\n" +
 				"needs none, as with a context.",
 			Flags: []urfave.Flag{
 				&urfave.StringFlag{Name: newPasswordFlag, Usage: "`FILE` with the password; - is standard input"},
-				&urfave.BoolFlag{Name: "generate", Usage: "make a password up, and print it"},
+				&urfave.BoolFlag{Name: "generate", Usage: "generate a password, and print it"},
 				addrFlag(), timeoutFlag(),
 			},
 		}
 	}
-	add := setting("add", "make a user with a password", func(c *urfave.Context) error { return s.setPassword(c, true) })
+	add := setting("add", "create a user with a password", func(c *urfave.Context) error { return s.setPassword(c, true) })
 	add.Aliases = []string{"create"}
 	return &urfave.Command{
-		Name: "user", Usage: "manage who may log in with a password",
-		Description: "A new user may do nothing until `millstream acl allow` says so. Who comes with a certificate or a token needs\n" +
-			"rules only. The password of admin is a setting of the members, security.admin.",
+		Name: "user", Usage: "manage the users who authenticate with a password",
+		Description: "A new user may do nothing until `millstream acl allow` permits it. Users with a certificate or a token need\n" +
+			"only ACLs. The password of admin is a setting of the nodes, security.admin.",
 		Subcommands: []*urfave.Command{
-			add, setting("passwd", "give a user another password", func(c *urfave.Context) error { return s.setPassword(c, false) }),
+			add, setting("passwd", "change a user's password", func(c *urfave.Context) error { return s.setPassword(c, false) }),
 			{Name: "ls", Usage: "list users", Action: s.userList, Flags: []urfave.Flag{outputFlag(), addrFlag(), timeoutFlag()}},
 			{
-				Name: "rm", Usage: "remove a user, and end that user's connections", ArgsUsage: "NAME", Action: s.userRemove,
+				Name: "rm", Usage: "remove a user, and close that user's connections", ArgsUsage: "NAME", Action: s.userRemove,
 				Flags: []urfave.Flag{addrFlag(), timeoutFlag()},
 			},
 			{
-				Name: "whoami", Usage: "say who the member takes you for", Action: s.whoAmI,
+				Name: "whoami", Usage: "show which user the node authenticates you as", Action: s.whoAmI,
 				Flags: []urfave.Flag{outputFlag(), addrFlag(), timeoutFlag()},
 			},
 		},
@@ -56,7 +56,7 @@ func (s *shell) userCommand() *urfave.Command {
 	}
 }
 
-// userName is a name with or without what Kafka puts before it.
+// userName accepts a name with or without Kafka's prefix "User:".
 func userName(word string) (string, error) {
 	name := strings.TrimPrefix(word, access.UserPrefix)
 	if name == "" {
@@ -66,7 +66,7 @@ func userName(word string) (string, error) {
 }
 
 func oneUser(c *urfave.Context) (string, error) {
-	if c.NArg() != 1 { // what is too much may be a password, so it is not told
+	if c.NArg() != 1 { // an extra argument may be a password, so it is not echoed
 		return "", usage("%s takes one NAME, %d given", c.Command.HelpName, c.NArg()).
 			because("no password is taken from a command line, which everybody on this machine sees").hint("%s --help", c.Command.HelpName)
 	}
@@ -85,7 +85,7 @@ func (s *shell) setPassword(c *urfave.Context, isNew bool) error {
 	if c.Bool("generate") && file != "" {
 		return usage("--generate and a file with the password exclude each other").hint("one of them")
 	}
-	// Before anybody types a password.
+	// Check before prompting for a password.
 	if err := s.member(c, func(ctx context.Context, cl *client.Client) error { return checkUser(ctx, cl, name, isNew) }); err != nil {
 		return err
 	}
@@ -107,20 +107,21 @@ func (s *shell) setPassword(c *urfave.Context, isNew bool) error {
 		if isNew {
 			said = "created user " + printable(name)
 		}
-		if made { // alone on standard output, for who keeps it in a file
+		if made { // alone on standard output, so that it can be redirected to a file
 			s.notef("%s; the password is shown this once:", said)
 			said = password
 		}
 		_, err := fmt.Fprintln(s.Stdout, said)
 		if isNew {
 			rule := permit.Arguments([]string{name, asProducer, "topic", "NAME"})
-			s.notef("rules say what a user may do: millstream acl allow %s", printable(rule))
+			s.notef("ACLs say what a user may do: millstream acl allow %s", printable(rule))
 		}
 		return err
 	})
 }
 
-// newPasswordFile is the file with the password to set. --password-file means that one where it cannot be meant for the login.
+// newPasswordFile returns the file with the password to set. --password-file names that file if the command's own authentication
+// cannot need it.
 func (s *shell) newPasswordFile(c *urfave.Context) (string, error) {
 	given := s.login.PasswordFile
 	if c.IsSet(newPasswordFlag) || c.Bool("generate") || given == "" || s.login.User != "" {
@@ -142,17 +143,19 @@ func (s *shell) newPasswordFile(c *urfave.Context) (string, error) {
 	mine, err1 := s.secret("password", own.password, own.PasswordFile)
 	theirs, err2 := s.secret("password", "", given)
 	if err1 == nil && err2 == nil && mine == theirs {
-		return "", usage("--%s has your own password", passwordFileFlag).because("your login does not need it, so it would be the user's").
+		return "", usage("--%s has your own password", passwordFileFlag).
+			because("you do not need it to authenticate, so it would be the user's").
 			hint("leave it out, or --%s FILE", newPasswordFlag)
 	}
 	return given, nil
 }
 
-// checkUser refuses to make a user who is there, and to change one who is not. Who may not list them is left to the member.
+// checkUser rejects creating a user that exists, and changing one that does not. If the caller may not list users, the check is
+// left to the node.
 func checkUser(ctx context.Context, cl *client.Client, name string, isNew bool) error {
 	if name == adminUser {
-		return usage("admin is no stored user").because("that password is a setting of each member").
-			hint("security.admin, or with --secure the file %s/%s; then start the member again", secureFolder, adminFile)
+		return usage("admin is not a stored user").because("that password is a setting of each node").
+			hint("security.admin, or with --secure the file %s/%s; then start the node again", secureFolder, adminFile)
 	}
 	users, err := cl.Users(ctx)
 	there := slices.ContainsFunc(users, func(u access.User) bool { return u.Name == name })
@@ -169,7 +172,7 @@ func checkUser(ctx context.Context, cl *client.Client, name string, isNew bool) 
 	return nil
 }
 
-// newPassword is empty where none is given.
+// newPassword returns "" if no password is given.
 func (s *shell) newPassword(name, file string) (string, error) {
 	if file != "" && file != "-" {
 		return s.secret("password", "", file)
@@ -185,11 +188,11 @@ func (s *shell) newPassword(name, file string) (string, error) {
 		}
 		return password, nil
 	}
-	first, _, err := s.askSecret(fmt.Sprintf("new password of %s (none makes one up): ", printable(name)))
+	first, _, err := s.promptSecret(fmt.Sprintf("new password of %s (empty generates one): ", printable(name)))
 	if err != nil || first == "" {
 		return "", err
 	}
-	second, _, err := s.askSecret("once more: ")
+	second, _, err := s.promptSecret("once more: ")
 	if err == nil && first != second {
 		err = fail(exitFailure, "the two passwords differ").because("nothing was changed")
 	}
@@ -202,8 +205,8 @@ type userRow struct {
 	Mechanisms []string `json:"mechanisms"`
 }
 
-// showFromMember is a command without arguments that prints one listing.
-func (s *shell) showFromMember(c *urfave.Context, ask func(context.Context, *client.Client) (listing, error)) error {
+// showListing runs a command without arguments that prints one listing.
+func (s *shell) showListing(c *urfave.Context, ask func(context.Context, *client.Client) (listing, error)) error {
 	if err := checkOutput(c.String("output")); err != nil {
 		return err
 	}
@@ -220,7 +223,7 @@ func (s *shell) userList(c *urfave.Context) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
-	return s.showFromMember(c, func(ctx context.Context, cl *client.Client) (listing, error) {
+	return s.showListing(c, func(ctx context.Context, cl *client.Client) (listing, error) {
 		l, rows := listing{columns: []string{"name", "mechanisms"}}, []userRow{}
 		users, err := cl.Users(ctx)
 		if err != nil {
@@ -250,16 +253,16 @@ func (s *shell) userRemove(c *urfave.Context) error {
 		if err := checkUser(ctx, cl, name, false); err != nil {
 			return err
 		}
-		// First, since who removes their own user cannot ask afterwards.
+		// List the ACLs first, since a caller who removes their own user cannot do so afterwards.
 		rules, unknown := cl.Rules(ctx, access.Filter{Principal: access.UserPrefix + name})
 		if err := cl.DeleteUser(ctx, name); err != nil {
 			return refused(fmt.Sprintf("user %q was not removed", name), err)
 		}
 		fmt.Fprintf(s.Stdout, "removed user %s\n", printable(name))
 		if unknown != nil {
-			s.notef("rules of that name remain, if there are any: `millstream acl ls` shows them")
+			s.notef("ACLs of that name remain, if there are any: `millstream acl ls` shows them")
 		} else if len(rules) > 0 {
-			s.notef("rules remain for whoever logs in under that name; these lines remove them:")
+			s.notef("ACLs remain for whoever authenticates under that name; these lines remove them:")
 		}
 		for _, r := range rules {
 			s.notef("  %s", printable(permit.Removal(r)))
@@ -272,12 +275,12 @@ func (s *shell) whoAmI(c *urfave.Context) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
-	return s.showFromMember(c, func(ctx context.Context, cl *client.Client) (listing, error) {
+	return s.showListing(c, func(ctx context.Context, cl *client.Client) (listing, error) {
 		me, err := cl.WhoAmI(ctx)
 		if err != nil {
-			return listing{}, refused("the member does not say who you are", err)
+			return listing{}, refused("the node did not report who you are", err)
 		}
-		may := "what rules allow"
+		may := "what ACLs allow"
 		if me.Super || me.Method == "" {
 			may = "everything"
 		}
@@ -292,7 +295,7 @@ func (s *shell) whoAmI(c *urfave.Context) error {
 	})
 }
 
-// userNames asks a member like topicNames.
+// userNames fetches users for shell completion, like topicNames.
 func (s *shell) userNames(ctx context.Context, addr string) (names []string) {
 	s.quickly(ctx, addr, func(ctx context.Context, cl *client.Client) {
 		users, _ := cl.Users(ctx)
