@@ -60,13 +60,13 @@ func benchFlags() []urfave.Flag {
 	return []urfave.Flag{
 		&urfave.IntFlag{Name: "clients", Value: 1, Usage: "how many, each on a connection of its own"},
 		&urfave.DurationFlag{Name: "for", Value: 10 * time.Second, Usage: "measure for `DURATION`"},
-		&urfave.StringFlag{Name: "door", Value: "kafka", Usage: "kafka, grpc or nats"},
+		&urfave.StringFlag{Name: "protocol", Aliases: []string{"door"}, Value: "kafka", Usage: "kafka, grpc or nats"},
 		&urfave.StringFlag{Name: kafkaDoor.flag, Usage: "Kafka `ADDRESS` of one or more members, by commas (" +
 			kafkaDoor.variable + ", or else the current context, or " + defaultBrokers + ")"},
-		&urfave.StringFlag{Name: grpcDoor.flag, Usage: "gRPC `ADDRESS` of a member, which says --door grpc too (" +
+		&urfave.StringFlag{Name: grpcDoor.flag, Usage: "gRPC `ADDRESS` of a member, which says --protocol grpc too (" +
 			grpcDoor.variable + ", or else the current context, or " + defaultGRPC + ")"},
-		&urfave.StringFlag{Name: natsFlag, Usage: "NATS `ADDRESS` of one or more members, which says --door nats too (or else the context, or " +
-			defaultNATS + ")"},
+		&urfave.StringFlag{Name: natsFlag, Usage: "NATS `ADDRESS` of one or more members, which says --protocol nats too (" +
+			"or else the context, or " + defaultNATS + ")"},
 		&urfave.StringFlag{Name: "mechanism", Value: mechanisms[0],
 			Usage: "how a password is shown to the Kafka door: " + strings.Join(mechanisms, ", ")},
 		timeoutFlag(), outputFlag(),
@@ -157,11 +157,11 @@ func (b *bench) check(writes bool) error {
 // open makes the door. It blocks until a member answers.
 func (b *bench) open(writes bool) (benchDoor, error) {
 	c := b.c
-	b.Door = c.String("door")
-	if c.String(grpcDoor.flag) != "" && !c.IsSet("door") {
+	b.Door = c.String("protocol")
+	if c.String(grpcDoor.flag) != "" && !c.IsSet("protocol") {
 		b.Door = "grpc"
 	}
-	if c.String(natsFlag) != "" && !c.IsSet("door") {
+	if c.String(natsFlag) != "" && !c.IsSet("protocol") {
 		b.Door = "nats"
 	}
 	switch b.Door {
@@ -172,7 +172,7 @@ func (b *bench) open(writes bool) (benchDoor, error) {
 	case "nats":
 		return b.nats(writes)
 	}
-	return nil, usage("--door %q is unknown", b.Door).hint("kafka, grpc or nats")
+	return nil, usage("--protocol %q is unknown", b.Door).hint("kafka, grpc or nats")
 }
 
 func (b *bench) grpc(writes bool) (benchDoor, error) {

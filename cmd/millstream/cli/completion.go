@@ -75,7 +75,7 @@ var fixedValues = map[string][]string{
 	"output": {"table", "json", "yaml", "name"}, "acks": {"0", "1", "all"},
 	"compression": {"none", "gzip", "snappy", "lz4", "zstd"}, "offset": {"start", "end"}, "o": {"start", "end"},
 	"input": {"lines", "json", "binary"}, "encoding": {"utf-8", "utf-16le", "utf-16be", "latin1", "none"},
-	"to": {"end"}, "door": {"kafka", "grpc"}, "speed": {"0.5x", "1x", "10x", "max"},
+	"to": {"end"}, "door": {"kafka", "grpc"}, "protocol": {"kafka", "grpc", "nats"}, "speed": {"0.5x", "1x", "10x", "max"},
 	"type": {"avro", "protobuf", "json"},
 	"kind": kindWords, "operation": operationWords(^access.Operations(0)), "mechanism": mechanisms,
 }

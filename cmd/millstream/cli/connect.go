@@ -53,8 +53,9 @@ func (s *shell) connectCommand() *urfave.Command {
 				s.connectSnapshot, on("truncate", "emit a truncation first, even if no row is known to be deleted"),
 				on("dismiss", "read nothing: only clear the warning about the table")),
 			command("delete", "NAME...", "delete connectors and their offsets; their topics stay", "", s.connectDelete,
-				on("keep-positions", "keep the offsets: a new connector of the same name resumes from them"), on("yes", unasked),
-				on("dry-run", "only show what would be deleted")),
+				&urfave.BoolFlag{Name: "keep-offsets", Aliases: []string{"keep-positions"},
+					Usage: "keep the offsets: a new connector of the same name resumes from them"},
+				on("yes", unasked), on("dry-run", "only show what would be deleted")),
 			command("validate", "FILE", "validate a connector's settings, and test the connection to the external system", files,
 				s.connectValidate, named(), outputFlag()),
 			command("preview", "FILE", "print the first records of a connector after its transforms, and write nothing", files,
@@ -217,7 +218,7 @@ func (s *shell) connectDelete(c *urfave.Context) error {
 	}
 	for _, name := range c.Args().Slice() {
 		what := "connector " + printable(name)
-		if !c.Bool("keep-positions") {
+		if !c.Bool("keep-offsets") {
 			what += " and its offsets"
 		}
 		if c.Bool("dry-run") {
@@ -228,7 +229,7 @@ func (s *shell) connectDelete(c *urfave.Context) error {
 			return err
 		}
 		err := s.callConnect(c, fmt.Sprintf("connector %q was not deleted", name), func(ctx context.Context, cl *connectors.Client) error {
-			left, err := cl.Delete(ctx, name, c.Bool("keep-positions"))
+			left, err := cl.Delete(ctx, name, c.Bool("keep-offsets"))
 			for _, w := range left.Warnings {
 				s.sayf("warning: %s", printable(w))
 			}

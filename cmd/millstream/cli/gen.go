@@ -69,7 +69,7 @@ func (s *shell) printing(name, does string, file func(*urfave.Context) (string, 
 // deployedFlags returns the flags that all generated clusters share, followed by more.
 func deployedFlags(more ...urfave.Flag) []urfave.Flag {
 	return append([]urfave.Flag{
-		&urfave.IntFlag{Name: "members", Value: 3, Usage: "`N` nodes: 1, or 3 and more"},
+		&urfave.IntFlag{Name: "nodes", Aliases: []string{"members"}, Value: 3, Usage: "`N` nodes: 1, or 3 and more"},
 		&urfave.StringFlag{Name: "name", Value: "millstream", Usage: "`NAME` of the cluster, after which its parts are named"},
 		&urfave.StringFlag{Name: "image", Usage: "`NAME` of the container image; default: millstream, with this version as its tag"},
 	}, more...)
@@ -82,5 +82,5 @@ func deployed(c *urfave.Context) deploy.Cluster {
 		version, _, _ := strings.Cut(versionOf(info), " ")
 		image = "millstream:" + version
 	}
-	return deploy.Cluster{Name: c.String("name"), Image: image, Members: c.Int("members")}
+	return deploy.Cluster{Name: c.String("name"), Image: image, Members: c.Int("nodes")}
 }

@@ -85,7 +85,7 @@ var secureLines = []struct {
 	{"secure client OTHER bob --file CERT2", 0, ""},
 	{"user whoami --tls-cert CERT2", exitDenied, "rejects the certificate"},
 	{"bench produce SHORT", 0, "kafka"},
-	{"bench produce SHORT --door grpc", 0, "grpc"},
+	{"bench produce SHORT --protocol grpc", 0, "grpc"},
 	{"bench produce SHORT --door nats", 0, "nats"},
 	{"bench produce SHORT ALICE", exitDenied, "authorization"},
 	{"bench produce SHORT WRONG", exitDenied, "does not let"},

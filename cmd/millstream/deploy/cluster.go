@@ -20,9 +20,9 @@ func (c Cluster) check(most int) error {
 	var nodes error
 	switch {
 	case c.Members == 2:
-		nodes = errors.New("--members 2 is no safer than 1, since both have to be up: use 1, or 3 and more")
+		nodes = errors.New("--nodes 2 is no safer than 1, since both have to be up: use 1, or 3 and more")
 	case c.Members < 1 || c.Members > most:
-		nodes = fmt.Errorf("--members %d is not from 1 to %d", c.Members, most)
+		nodes = fmt.Errorf("--nodes %d is not from 1 to %d", c.Members, most)
 	}
 	return errors.Join(clusterName.check("name", c.Name), imageName.check("image", c.Image), nodes)
 }

@@ -85,7 +85,7 @@ func TestComposeTakesTheFile(t *testing.T) {
 			t.Skip("docker-compose is older than version 2")
 		}
 	}
-	for options, members := range map[string]int{"": 3, "--members 1": 1, "--members 9 --kafka-clients containers": 9} {
+	for options, members := range map[string]int{"": 3, "--members 1": 1, "--nodes 9 --kafka-clients containers": 9} {
 		file := save(t, t.TempDir(), "compose.yaml", gen(t, "compose --name null --image example.com/a/b:1 "+options))
 		var read struct {
 			Name     string

@@ -109,7 +109,7 @@ func TestValuesStayText(t *testing.T) {
 	refuses(t, text, err, "storage", "memory")
 	for _, cluster.Members = range []int{-1, 0, 2, 10} {
 		text, err = deploy.Compose{Cluster: cluster, KafkaClients: deploy.OnHost}.Text()
-		refuses(t, text, err, "members")
+		refuses(t, text, err, "nodes")
 	}
 }
 
@@ -125,7 +125,7 @@ func refuses(t *testing.T, text string, err error, options ...string) {
 // Goal: a wrong option is wrong usage, and leaves nothing for a pipe to apply. Method: two at once.
 func TestWrongUsage(t *testing.T) {
 	out, errs, err := try(t, bare, "", harness.Binary(t), "gen", "k8s", "--members", "2", "--storage", "20G")
-	if err == nil || err.Error() != "exit status 2" || out != "" || !strings.Contains(errs, "--members 2") || !strings.Contains(errs, "20Gi") {
+	if err == nil || err.Error() != "exit status 2" || out != "" || !strings.Contains(errs, "--nodes 2") || !strings.Contains(errs, "20Gi") {
 		t.Errorf("%v\n%s%s", err, out, errs)
 	}
 }
