@@ -75,7 +75,8 @@ func Read[K, V any](ctx context.Context, c *Client, t topology.Topic[K, V], from
 			return read, fmt.Errorf("read topic %s: %d of %d records: %w", t.Name, len(read), n, err)
 		}
 		r.Record = r.Record.Clone() // its bytes are valid only until the next record
-		if read = append(read, r); len(read) == n {
+		read = append(read, r)
+		if len(read) == n {
 			break
 		}
 	}

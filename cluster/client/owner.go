@@ -171,7 +171,8 @@ func (o *owner) commit(ctx context.Context) error {
 	case asked > 0 && !wasAborted(err):
 		return fmt.Errorf("commit the transaction of %q: %w: %w", o.id, ErrOutcomeUnknown, err)
 	}
-	if o.abort(ctx); o.fenced != nil {
+	o.abort(ctx)
+	if o.fenced != nil {
 		return o.fenced
 	}
 	return fmt.Errorf("the transaction of %q is aborted: %w", o.id, err)

@@ -159,7 +159,8 @@ func (tx *Tx) seal(ctx context.Context) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if l.fail(err); l.failed != nil {
+	l.fail(err)
+	if l.failed != nil {
 		return fmt.Errorf("the transaction of %q is aborted: %w", l.by.ID, l.failed)
 	}
 	return nil

@@ -40,7 +40,8 @@ func (r *release) tar(w io.Writer, entries []entry) error {
 	t := tar.NewWriter(w)
 	for _, e := range entries {
 		h := &tar.Header{Name: e.name, Mode: e.mode, Uid: e.owner, Gid: e.owner, Size: int64(len(e.content)), ModTime: r.at}
-		if h.Typeflag = tar.TypeReg; strings.HasSuffix(e.name, "/") {
+		h.Typeflag = tar.TypeReg
+		if strings.HasSuffix(e.name, "/") {
 			h.Typeflag = tar.TypeDir
 		}
 		if err := t.WriteHeader(h); err != nil {

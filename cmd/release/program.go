@@ -84,7 +84,8 @@ func (r *release) inspectBinary(platforms string) error {
 		return fmt.Errorf("%s is not millstream: its version is %.80q", r.binary, out)
 	}
 	told := strings.TrimSuffix(words[1], ",")
-	if r.version = cmp.Or(r.version, told); r.version != told {
+	r.version = cmp.Or(r.version, told)
+	if r.version != told {
 		return fmt.Errorf("%s reports the version %s: build it with -ldflags '-X %s=%s'", r.binary, told, stamp, r.version)
 	}
 	return nil

@@ -53,7 +53,8 @@ func ParseAck(subject []byte, a *Ack) bool {
 	var all [9][]byte
 	count := 0
 	for ; ok && count < len(all); count++ {
-		if all[count], rest, ok = bytes.Cut(rest, []byte(".")); len(all[count]) == 0 {
+		all[count], rest, ok = bytes.Cut(rest, []byte("."))
+		if len(all[count]) == 0 {
 			return false
 		}
 	}

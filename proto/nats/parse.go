@@ -98,7 +98,8 @@ func parsePublish(b []byte, from int, line []byte, headed bool, op *Operation) (
 		return 0, false, ErrLargePayload
 	}
 	body, end := from+int(header), from+int(total)
-	if size = end + len(LineEnd); len(b) < size {
+	size = end + len(LineEnd)
+	if len(b) < size {
 		return size, false, nil
 	}
 	if b[end] != '\r' || b[end+1] != '\n' {

@@ -17,7 +17,8 @@ type Budget struct{ spent int }
 
 // Compile is regexp.Compile. Errors: also ErrTooLarge.
 func (b *Budget) Compile(pattern string) (*regexp.Regexp, error) {
-	if b.spent += Steps(pattern); b.spent > MaxSteps {
+	b.spent += Steps(pattern)
+	if b.spent > MaxSteps {
 		return nil, ErrTooLarge
 	}
 	return regexp.Compile(pattern)

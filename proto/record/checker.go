@@ -77,9 +77,11 @@ func walk(p []byte, count int32, baseMs int64) (Contents, error) {
 		value, i := varintAt(r, i)
 		i = skip(r, i, value)
 		headers, i := varintAt(r, i)
-		if headed = headers != 0; headed {
+		headed = headers != 0
+		if headed {
 			i = skipHeaders(r, i, headers)
-			if headerRoom -= headers; headerRoom < 0 && i == end {
+			headerRoom -= headers
+			if headerRoom < 0 && i == end {
 				return c, fault.New(fault.RecordTooLarge, "the batch has more than %d headers", maxHeaders)
 			}
 		}

@@ -104,9 +104,11 @@ func shortAt(p []byte, i int) (v, next int) {
 	u := int(p[i])
 	if u >= 0x80 {
 		i++
-		if u += int(p[i])<<7 - 0x80; u >= 1<<14 {
+		u += int(p[i])<<7 - 0x80
+		if u >= 1<<14 {
 			i++
-			if u += int(p[i])<<14 - 1<<14; u >= plainLimit {
+			u += int(p[i])<<14 - 1<<14
+			if u >= plainLimit {
 				i = len(p)
 			}
 		}

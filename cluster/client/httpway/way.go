@@ -48,7 +48,8 @@ func New(addresses, contentType string, o Options) *Way {
 		scheme = "https://"
 	}
 	for root := range strings.SplitSeq(addresses, ",") {
-		if root = strings.TrimRight(strings.TrimSpace(root), "/"); !strings.Contains(root, "://") {
+		root = strings.TrimRight(strings.TrimSpace(root), "/")
+		if !strings.Contains(root, "://") {
 			root = scheme + root
 		}
 		w.Roots = append(w.Roots, root)

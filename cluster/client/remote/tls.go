@@ -59,7 +59,8 @@ func (h handshake) ClientHandshake(ctx context.Context, authority string, c net.
 	config := h.t.o.tls.Clone()
 	config.NextProtos = []string{"h2"}
 	if config.ServerName == "" {
-		if config.ServerName, _, _ = net.SplitHostPort(addr); config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(addr)
+		if config.ServerName == "" {
 			config.ServerName = "localhost"
 		}
 	}

@@ -25,7 +25,8 @@ func (c *conn) endTxn(k *call, body []byte) error {
 		Who: k.who, Transactor: transactor(req.TransactionalID, req.ProducerID, req.ProducerEpoch),
 		Commit: req.Commit, Bump: k.version >= endTxnBumps, Deadline: c.after(coordinatorTimeoutMs),
 	}, func(e broker.EndedTransaction) {
-		if r.ErrorCode = k.code(e.Err); e.Err == nil {
+		r.ErrorCode = k.code(e.Err)
+		if e.Err == nil {
 			r.ProducerID, r.ProducerEpoch = int64(e.Producer), int16(e.Epoch)
 		}
 		k.done()

@@ -42,7 +42,8 @@ func (c *conn) txnOffsetCommit(k *call, body []byte) error {
 		name, err := c.committedTopic(k, &t)
 		for j, p := range t.Partitions {
 			rp := &rt.Partitions[j]
-			if rp.Partition, rp.ErrorCode = p.Partition, k.code(err); err != nil {
+			rp.Partition, rp.ErrorCode = p.Partition, k.code(err)
+			if err != nil {
 				continue
 			}
 			codes = append(codes, &rp.ErrorCode)

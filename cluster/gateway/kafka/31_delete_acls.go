@@ -22,7 +22,8 @@ func (c *conn) deleteACLs(k *call, body []byte) error {
 	var places []int
 	for i := range req.Filters {
 		var f *access.Filter
-		if f, results[i].Err = k.ruleFilter(access.Alter, &req.Filters[i]); f != nil {
+		f, results[i].Err = k.ruleFilter(access.Alter, &req.Filters[i])
+		if f != nil {
 			filters, places = append(filters, *f), append(places, i)
 		}
 	}

@@ -61,7 +61,8 @@ func (c *conn) electLeaders(k *call, body []byte) error {
 	k.owe()
 	c.s.port.ElectLeaders(k.who, asked, c.after(req.TimeoutMillis), func(errs []error) {
 		for i, err := range errs {
-			if answers[i].ErrorCode, answers[i].ErrorMessage = k.code(err), kafkaMessage(err); fault.CodeOf(err) == fault.LeaderNotAvailable {
+			answers[i].ErrorCode, answers[i].ErrorMessage = k.code(err), kafkaMessage(err)
+			if fault.CodeOf(err) == fault.LeaderNotAvailable {
 				answers[i].ErrorCode = wirePreferredNotAvailable
 			}
 		}

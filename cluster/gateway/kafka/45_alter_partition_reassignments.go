@@ -35,7 +35,8 @@ func (c *conn) alterPartitionReassignments(k *call, body []byte) error {
 		for i, p := range t.Partitions {
 			rp := &rt.Partitions[i]
 			rp.Partition = p.Partition
-			if rp.ErrorCode, rp.ErrorMessage = checkReassignment(k, req, topic, err, p); rp.ErrorCode != 0 {
+			rp.ErrorCode, rp.ErrorMessage = checkReassignment(k, req, topic, err, p)
+			if rp.ErrorCode != 0 {
 				continue
 			}
 			one := broker.Reassignment{Topic: t.Topic, Partition: record.Partition(p.Partition)}

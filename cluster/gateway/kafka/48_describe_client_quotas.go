@@ -41,7 +41,8 @@ func (c *conn) describeClientQuotas(k *call, body []byte) error {
 			quotas, err = c.s.port.DescribeQuotas(k.who)
 		}
 		r := kmsg.NewPtrDescribeClientQuotasResponse()
-		if r.ErrorCode, r.ErrorMessage = k.code(err), kafkaMessage(err); err == nil {
+		r.ErrorCode, r.ErrorMessage = k.code(err), kafkaMessage(err)
+		if err == nil {
 			r.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
 		}
 		for _, q := range quotas {

@@ -20,7 +20,8 @@ func (c *conn) describeUserCredentials(k *call, body []byte) error {
 	k.answer = func(o *output) {
 		users, err := c.s.port.DescribeUsers(k.who)
 		r := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
-		if r.ErrorCode, r.ErrorMessage = k.code(err), kafkaMessage(err); err == nil {
+		r.ErrorCode, r.ErrorMessage = k.code(err), kafkaMessage(err)
+		if err == nil {
 			r.Results = describedUsers(req, users)
 		}
 		o.message(r)
@@ -37,7 +38,8 @@ func describedUsers(req *kmsg.DescribeUserSCRAMCredentialsRequest, users []acces
 		times[u.Name]++
 	}
 	for _, u := range users {
-		if passwords[u.Name] = u.Passwords; len(req.Users) == 0 {
+		passwords[u.Name] = u.Passwords
+		if len(req.Users) == 0 {
 			names = append(names, u.Name)
 		}
 	}

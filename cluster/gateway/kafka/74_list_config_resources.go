@@ -38,7 +38,8 @@ func (c *conn) listConfigResources(k *call, body []byte) error {
 		wants := func(kind int8) bool {
 			return k.version > 0 && (len(req.ResourceTypes) == 0 || slices.Contains(req.ResourceTypes, kind))
 		}
-		if r.ErrorCode = k.code(k.onCluster(access.DescribeConfigs)); r.ErrorCode == 0 && slices.ContainsFunc(req.ResourceTypes, unknown) {
+		r.ErrorCode = k.code(k.onCluster(access.DescribeConfigs))
+		if r.ErrorCode == 0 && slices.ContainsFunc(req.ResourceTypes, unknown) {
 			r.ErrorCode = fault.UnsupportedVersion.Kafka()
 		}
 		if r.ErrorCode != 0 {

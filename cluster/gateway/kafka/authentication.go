@@ -105,7 +105,8 @@ func (c *conn) mayAsk(key int16) error {
 	if l.admitted && c.s.o.Security.Authenticator == nil {
 		return nil
 	}
-	if l.requests++; l.requests > maxAuthRequests {
+	l.requests++
+	if l.requests > maxAuthRequests {
 		return turnedAway{listener.NoLogin, fmt.Errorf("%d requests without authentication", l.requests)}
 	}
 	switch {

@@ -232,13 +232,15 @@ func (s *fetchSession) answered(all []broker.FetchedPartition, committed bool) (
 		if now == unreported || now != p.told || len(a.Batches) > 0 {
 			topics, news = withPartition(topics, &p.asked), append(news, *a)
 		}
-		if p.told, p.place = now, a.Resting; p.place != nil {
+		p.told, p.place = now, a.Resting
+		if p.place != nil {
 			p.place.Tag = i
 		} else {
 			active = append(active, i)
 		}
 	}
-	if s.active = active; starved > 0 {
+	s.active = active
+	if starved > 0 {
 		s.active = slices.Concat(active[starved:], active[:starved])
 	}
 	return topics, news

@@ -163,7 +163,8 @@ func (r *reader) onDeadline(now time.Time) {
 	if !r.connected && !now.Before(r.connectBy) {
 		r.c.end(CauseTimeout, nats.ErrNoConnect)
 	}
-	if r.in.trim(); r.in.filled == 0 || !r.in.charged() {
+	r.in.trim()
+	if r.in.filled == 0 || !r.in.charged() {
 		r.stuck = time.Time{}
 	} else if r.stuck.IsZero() {
 		r.stuck = now

@@ -29,7 +29,8 @@ func (avro) Append(dst []byte, _ serde.Info, c Converted) ([]byte, error) {
 // Decode implements serde.Serde.
 func (avro) Decode(b []byte, _ serde.Info) (c Converted, err error) {
 	var n int
-	if c.Number, n = binary.Varint(b); n <= 0 {
+	c.Number, n = binary.Varint(b)
+	if n <= 0 {
 		return c, errNoLogin
 	}
 	b = b[n:]

@@ -32,7 +32,8 @@ func run(ctx context.Context, out io.Writer) (err error) {
 		if err != nil {
 			return err
 		}
-		if fmt.Fprintf(out, "version 1 reads %s %+v\n", order.Key, order.Value); order.Key == "bob" {
+		fmt.Fprintf(out, "version 1 reads %s %+v\n", order.Key, order.Value)
+		if order.Key == "bob" {
 			break
 		}
 		fmt.Fprintln(out, "the producer moves to version 2")

@@ -66,7 +66,8 @@ func report(out io.Writer, scores []topology.Record[string, Score]) {
 			frauds++
 		}
 		if r.Value.Risk > 0.5 {
-			if flagged++; fraud {
+			flagged++
+			if fraud {
 				caught++
 			}
 		}

@@ -216,7 +216,8 @@ func questionOf(c *urfave.Context) (q access.Question, err error) {
 	if q.Operation, err = operationOn(q.Resource.Kind, said.operations[0]); err != nil {
 		return q, err
 	}
-	if q.Host, err = hostOf(c); q.Host == "*" {
+	q.Host, err = hostOf(c)
+	if q.Host == "*" {
 		q.Host = ""
 	}
 	return q, err

@@ -125,7 +125,8 @@ func rulesOf(c *urfave.Context, permission access.Permission, going bool) ([]acc
 	add := func(kind access.Kind, name string, ops ...access.Operation) {
 		for _, op := range ops {
 			r := base
-			if r.Kind, r.Name, r.Operation = kind, name, op; name != "" && !slices.Contains(rules, r) {
+			r.Kind, r.Name, r.Operation = kind, name, op
+			if name != "" && !slices.Contains(rules, r) {
 				rules = append(rules, r)
 			}
 		}

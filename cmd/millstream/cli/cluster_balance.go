@@ -86,7 +86,8 @@ func (s *shell) balanceSet(c *urfave.Context) error {
 		change.MoveRate = -1
 	case c.IsSet("move-rate"):
 		rate, err := humanize.ParseBytes(strings.TrimSuffix(word, "/s"))
-		if change.MoveRate = int64(rate); err != nil || change.MoveRate <= 0 {
+		change.MoveRate = int64(rate)
+		if err != nil || change.MoveRate <= 0 {
 			return usage("--move-rate %q is not a size above 0", word).hint("64MiB, 100MB or unlimited")
 		}
 	}

@@ -70,7 +70,8 @@ func (s *shell) connectCreate(c *urfave.Context) error {
 
 func (s *shell) checkConnector(ctx context.Context, cl *connectors.Client, asked report.Create) error {
 	v, err := cl.Validate(ctx, asked.Config)
-	if s.noteSettings(v.Warnings, v.Notes); err != nil || v.ErrorCount == 0 {
+	s.noteSettings(v.Warnings, v.Notes)
+	if err != nil || v.ErrorCount == 0 {
 		return err
 	}
 	for _, row := range problemListing(v).rows {
@@ -98,7 +99,8 @@ func (s *shell) reportStart(c *urfave.Context, name, done string) error {
 		for since := time.Now(); ; {
 			now, err := cl.Status(ctx, name)
 			if err == nil {
-				if status = now; !settled(status) {
+				status = now
+				if !settled(status) {
 					since = time.Now()
 				}
 			}

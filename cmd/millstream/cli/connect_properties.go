@@ -27,7 +27,8 @@ func propertyTree(text string) (any, error) {
 		}
 		entry.WriteString(line)
 		key, rest, keyOK := unescapeProperty(entry.String(), "=:"+propertySpaces)
-		if rest = strings.TrimLeft(rest, propertySpaces); rest != "" && (rest[0] == '=' || rest[0] == ':') {
+		rest = strings.TrimLeft(rest, propertySpaces)
+		if rest != "" && (rest[0] == '=' || rest[0] == ':') {
 			rest = strings.TrimLeft(rest[1:], propertySpaces)
 		}
 		value, _, valueOK := unescapeProperty(rest, "")

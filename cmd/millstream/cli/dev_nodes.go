@@ -136,7 +136,8 @@ func (s *shell) planNodes(c *urfave.Context, dir string) ([]*node, error) {
 			return nil, err
 		}
 	}
-	if doors["nats"], err = s.spreadNATS(c.String("nats"), count, c.IsSet("nats")); err != nil {
+	doors["nats"], err = s.spreadNATS(c.String("nats"), count, c.IsSet("nats"))
+	if err != nil {
 		return nil, err
 	}
 	program, err := os.Executable()

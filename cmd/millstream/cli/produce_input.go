@@ -100,7 +100,8 @@ func (s *shell) openInput(c *urfave.Context, form string) (i *input, err error) 
 		return i, nil
 	}
 	fi, err := f.Stat()
-	if i.live = err != nil || !fi.Mode().IsRegular(); !i.live && i.file != nil {
+	i.live = err != nil || !fi.Mode().IsRegular()
+	if !i.live && i.file != nil {
 		i.meter = s.meter("sending "+filepath.Base(f.Name()), fi.Size(), true)
 	}
 	return i, nil

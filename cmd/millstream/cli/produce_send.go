@@ -160,7 +160,8 @@ func (p *sending) record(line []byte, n int64) (client.Record, error) {
 			return r, fail(exitFailure, fmt.Sprintf("line %d does not look like the format", n)).
 				hint("look at line %d, or change --format", n)
 		}
-		if r.Value = []byte(value); p.reader.key {
+		r.Value = []byte(value)
+		if p.reader.key {
 			r.Key = []byte(key)
 		}
 	}

@@ -118,7 +118,8 @@ func queueRows(ctx context.Context, cl *client.Client, describe bool) ([]groupRo
 	rows, turns := make([]groupRow, len(all)), make(chan struct{}, queuesAtOnce)
 	var wg sync.WaitGroup
 	for i, q := range all {
-		if rows[i] = (groupRow{Name: q.Name, Type: queueType, Topic: q.Topic}); !describe {
+		rows[i] = (groupRow{Name: q.Name, Type: queueType, Topic: q.Topic})
+		if !describe {
 			continue
 		}
 		turns <- struct{}{}

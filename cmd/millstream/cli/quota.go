@@ -66,7 +66,8 @@ func parseEntity(words []string) (e access.Entity, err error) {
 	}
 	for len(words) > 0 {
 		word, party := words[0], &e.User
-		if words = words[1:]; word == forClient || word == forEachClient {
+		words = words[1:]
+		if word == forClient || word == forEachClient {
 			party = &e.ClientID
 		}
 		switch {

@@ -111,7 +111,8 @@ func lineDiff(a, b []string) (lines []string) {
 		common = func(i, j int) int32 { return table[i*(m+1)+j] }
 		for i := n - 1; i >= 0; i-- {
 			for j := m - 1; j >= 0; j-- {
-				if table[i*(m+1)+j] = max(common(i+1, j), common(i, j+1)); a[i] == b[j] {
+				table[i*(m+1)+j] = max(common(i+1, j), common(i, j+1))
+				if a[i] == b[j] {
 					table[i*(m+1)+j] = common(i+1, j+1) + 1
 				}
 			}

@@ -35,7 +35,8 @@ func (s *shell) readSchema(c *urfave.Context) (offered schema.Schema, err error)
 	if err := schemaWords(c, 2, 2); err != nil {
 		return offered, err
 	}
-	if offered.Type = schemaTypes[strings.ToLower(c.String("type"))]; offered.Type == "" && c.IsSet("type") {
+	offered.Type = schemaTypes[strings.ToLower(c.String("type"))]
+	if offered.Type == "" && c.IsSet("type") {
 		return offered, usage("unknown type %q for --type", c.String("type")).hint("avro, protobuf or json")
 	}
 	for _, word := range c.StringSlice("ref") {

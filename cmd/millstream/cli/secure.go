@@ -83,7 +83,8 @@ func planSecure(m *cluster.Config, dir string) (*secured, error) {
 			}
 		}
 	}
-	if d.ownAdmin = sec.AdminPassword == ""; d.ownAdmin {
+	d.ownAdmin = sec.AdminPassword == ""
+	if d.ownAdmin {
 		err = d.findPassword()
 		sec.AdminPassword = d.password
 	}
@@ -102,7 +103,8 @@ func planSecure(m *cluster.Config, dir string) (*secured, error) {
 
 // findPassword reads the password of admin, or generates one.
 func (d *secured) findPassword() (err error) {
-	if d.fresh = d.lacks(adminFile); d.fresh {
+	d.fresh = d.lacks(adminFile)
+	if d.fresh {
 		d.password = rand.Text()
 		return nil
 	}

@@ -114,7 +114,8 @@ func (d *secured) contextOptions(m *cluster.Member, sec cluster.Security) string
 	} else if !sec.GRPCTLS.Off {
 		words = append(words, "--tls")
 	}
-	if words = append(words, "--user", adminUser); d.ownAdmin {
+	words = append(words, "--user", adminUser)
+	if d.ownAdmin {
 		words = append(words, "--"+passwordFileFlag, shellWord(d.path(adminFile)))
 	}
 	return strings.Join(words, " ")

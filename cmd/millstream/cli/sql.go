@@ -142,7 +142,8 @@ func (q *sqlSession) execute(ctx context.Context, text string, parsed []syntax.S
 
 func (q *sqlSession) remember(set *syntax.Set) {
 	name := strings.TrimPrefix(strings.ToLower(set.Key), "ksql.streams.")
-	if q.properties[name] = set.Value; set.Unset {
+	q.properties[name] = set.Value
+	if set.Unset {
 		delete(q.properties, name)
 		q.notef("%s has its default again", printable(name))
 	} else {
@@ -153,7 +154,8 @@ func (q *sqlSession) remember(set *syntax.Set) {
 func (q *sqlSession) query(ctx context.Context, text string) error {
 	rows := &rowPrinter{q: q}
 	ending, err := q.client.Query(ctx, text, q.properties, rows)
-	if rows.print(); rows.err != nil {
+	rows.print()
+	if rows.err != nil {
 		return rows.err
 	}
 	if err != nil {

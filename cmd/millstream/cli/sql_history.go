@@ -46,7 +46,8 @@ func (h *sqlHistory) keep(text string) {
 		lines = []string{strings.Join(lines, " ")}
 	}
 	h.lines = slices.Compact(append(h.lines, lines...))
-	if h.lines = h.lines[max(0, len(h.lines)-historyLines):]; h.file == "" {
+	h.lines = h.lines[max(0, len(h.lines)-historyLines):]
+	if h.file == "" {
 		return
 	}
 	err := os.MkdirAll(filepath.Dir(h.file), 0o700)

@@ -53,7 +53,8 @@ func (k *terminalInput) Read(b []byte) (int, error) {
 	if len(k.left) == 0 {
 		return 0, io.EOF
 	}
-	if b[0] = k.left[0]; b[0] == ctrlC {
+	b[0] = k.left[0]
+	if b[0] == ctrlC {
 		k.interrupted, b[0], k.left[0] = true, ctrlE, '\r'
 		return 1, nil
 	}
@@ -65,7 +66,8 @@ func (k *terminalInput) Read(b []byte) (int, error) {
 func (q *sqlSession) prompt(ctx context.Context) error {
 	first, cancel := context.WithTimeout(ctx, q.timeout)
 	_, err := q.client.Execute(first, "SHOW PROPERTIES;", nil) // report a wrong address before the user types
-	if cancel(); err != nil {
+	cancel()
+	if err != nil {
 		return q.failed(ctx, err)
 	}
 	keys, history := &terminalInput{in: q.Stdin, done: ctx.Done()}, q.openHistory()
@@ -92,7 +94,8 @@ func (q *sqlSession) prompt(ctx context.Context) error {
 			q.sayf("%s", promptHelp)
 		case text == "" && (word == "" || strings.HasPrefix(word, "--")):
 		default:
-			if text += line + "\n"; syntax.Complete(text) {
+			text += line + "\n"
+			if syntax.Complete(text) {
 				history.keep(text)
 				q.runTyped(ctx, text)
 				text = ""

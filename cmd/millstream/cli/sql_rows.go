@@ -74,7 +74,8 @@ func (p *rowPrinter) Row(r ksql.Row) error {
 		cells = []string{"{" + strings.Join(cells, ",") + "}"}
 	}
 	p.count++
-	if p.held = append(p.held, cells); len(p.held) >= heldRows {
+	p.held = append(p.held, cells)
+	if len(p.held) >= heldRows {
 		p.print()
 	}
 	return p.err

@@ -52,7 +52,8 @@ func (s *shell) readAtMost(most int, name, what, ifLarge string) (string, error)
 	}
 	number := int64(0)
 	for line := range strings.Lines(string(b)) {
-		if number++; !utf8.ValidString(line) || strings.ContainsRune(line, 0) || encoded.check([]byte(line), number) != nil {
+		number++
+		if !utf8.ValidString(line) || strings.ContainsRune(line, 0) || encoded.check([]byte(line), number) != nil {
 			return "", bad.because("line %d is not text in UTF-8 or UTF-16", number).hint("save it as UTF-8")
 		}
 	}

@@ -140,7 +140,8 @@ func (s *Service) current() *catalog {
 		st := old.byName[streamName(t.Name)]
 		if st == nil || st.topic.Config != t.Config { // a changed topic is copied together with its configuration
 			before := st
-			if st = newView(t); before != nil {
+			st = newView(t)
+			if before != nil {
 				st.conditionMs = before.conditionMs
 			}
 		}

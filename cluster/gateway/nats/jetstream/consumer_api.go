@@ -195,7 +195,8 @@ func (cs *consumers) page(r *request, streamName string, whole bool) (any, error
 	}
 	items := make([]any, len(found.Queues))
 	for i := range found.Queues {
-		if items[i] = found.Queues[i].Name; whole {
+		items[i] = found.Queues[i].Name
+		if whole {
 			items[i] = cs.info(r, st, &found.Queues[i])
 		}
 	}

@@ -92,7 +92,8 @@ func consumerDefaults(c *js.ConsumerConfig, limits js.StreamConsumerLimits) {
 	}
 	// Unlike in JetStream, a consumer without acknowledgements does not get the stream's limit: it would be rejected for having
 	// it.
-	if c.MaxAckPending = max(c.MaxAckPending, -1); c.AckPolicy != js.AckNonePolicy {
+	c.MaxAckPending = max(c.MaxAckPending, -1)
+	if c.AckPolicy != js.AckNonePolicy {
 		c.AckWait = cmp.Or(c.AckWait, queue.DefaultAckWait)
 		c.MaxAckPending = cmp.Or(c.MaxAckPending, max(limits.MaxAckPending, -1), queue.DefaultMaxOut)
 	}

@@ -50,7 +50,8 @@ func settingsOf(client json.RawMessage) (s consumerSettings) {
 	if len(client) == 0 || json.Unmarshal(client, &s) != nil || s.DeliverSubject != "" && !validDeliverSubject(s.DeliverSubject) {
 		return consumerSettings{}
 	}
-	if s.Heartbeat = max(s.Heartbeat, 0); s.Heartbeat > 0 {
+	s.Heartbeat = max(s.Heartbeat, 0)
+	if s.Heartbeat > 0 {
 		s.Heartbeat = max(s.Heartbeat, minHeartbeat)
 	}
 	return s
@@ -123,7 +124,8 @@ func queueConfigFor(c *js.ConsumerConfig, inboxOf string) queue.Config {
 		q.StartOffset = offsetOfSequence(c.OptStartSeq)
 	}
 	if c.OptStartTime != nil {
-		if q.StartTime = c.OptStartTime.UTC(); q.StartTime.IsZero() {
+		q.StartTime = c.OptStartTime.UTC()
+		if q.StartTime.IsZero() {
 			q.StartTime = earliest
 		}
 	}
@@ -165,19 +167,22 @@ func (c *consumer) config() js.ConsumerConfig {
 	if !c.Ephemeral {
 		out.Durable = c.name
 	}
-	if out.FilterSubjects = q.Filters; len(q.Filters) == 1 && !c.FilterList {
+	out.FilterSubjects = q.Filters
+	if len(q.Filters) == 1 && !c.FilterList {
 		out.FilterSubject, out.FilterSubjects = q.Filters[0], nil
 	}
 	switch q.Start {
 	case queue.StartOffset:
 		out.OptStartSeq = sequenceOf(q.StartOffset)
 	case queue.StartTime:
-		if out.OptStartTime = utcOrNil(q.StartTime); q.StartTime.Equal(earliest) {
+		out.OptStartTime = utcOrNil(q.StartTime)
+		if q.StartTime.Equal(earliest) {
 			out.OptStartTime = new(time.Time)
 		}
 	default:
 	}
-	if out.PauseUntil = utcOrNil(q.PausedUntil); out.MaxDeliver == 0 {
+	out.PauseUntil = utcOrNil(q.PausedUntil)
+	if out.MaxDeliver == 0 {
 		out.MaxDeliver = -1
 	}
 	if q.Acks == queue.AckNone {

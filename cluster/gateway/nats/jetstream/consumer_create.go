@@ -106,7 +106,8 @@ func (q *consumerRequest) name(path string, durable bool) error {
 		{c.Direct || c.Sourcing, 500, 10012, "direct consumers, which feed mirrors and sources, are not supported by Millstream"},
 	})
 	const randomNameLength = 12
-	if c.Name = name; name == "" {
+	c.Name = name
+	if name == "" {
 		c.Name = rand.Text()[:randomNameLength]
 	}
 	return err

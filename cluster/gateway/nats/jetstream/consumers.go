@@ -44,7 +44,8 @@ func (cs *consumers) close() {
 func (cs *consumers) pumpOf(key consumerKey) *pump {
 	p := cs.pumps[key]
 	if p == nil {
-		if p = newPump(cs, key); !cs.s.spawn(p.run) {
+		p = newPump(cs, key)
+		if !cs.s.spawn(p.run) {
 			return nil
 		}
 		cs.pumps[key] = p

@@ -44,7 +44,8 @@ func (st *streamView) message(buf []byte, r *record.Record, more ...record.Heade
 // appears in the shortened form that the index uses.
 func (st *streamView) appendSubject(dst, key []byte) []byte {
 	start := len(dst)
-	if dst = nats.AppendSubject(dst, st.prefix, key); len(dst)-start > nats.MaxLineBytes {
+	dst = nats.AppendSubject(dst, st.prefix, key)
+	if len(dst)-start > nats.MaxLineBytes {
 		dst = dst[:start+len(nats.Shorten(dst[start:]))]
 	}
 	return dst

@@ -108,7 +108,8 @@ func (p *proposal) applyHeader(st *streamView, h record.Header) *apiError {
 	case headerExpectedSubjectSequence:
 		p.SubjectSequence = expectedSequence(h.Value)
 	case headerExpectedSubject:
-		if p.Subject = string(h.Value); !nats.ValidFilter(p.Subject) {
+		p.Subject = string(h.Value)
+		if !nats.ValidFilter(p.Subject) {
 			return errBadRequest.withText("invalid subject %.200q in %s", h.Value, h.Key)
 		}
 	case headerExpectedID:

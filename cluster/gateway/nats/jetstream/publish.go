@@ -80,7 +80,8 @@ func (p *publisher) publish(m *nats.Message) bool {
 	var refusal *apiError
 	if p.s.guarded {
 		right := p.permissionFor(st, c.version)
-		if refusal = right.denied; refusal != nil && !right.visible {
+		refusal = right.denied
+		if refusal != nil && !right.visible {
 			return false // for this user there is no such stream
 		}
 	}

@@ -109,7 +109,8 @@ type pullRequest struct {
 // parsePull reads a body: JSON, the number of messages, or anything else for one message.
 func parsePull(body []byte, now time.Time) (*pull, error) {
 	var q pullRequest
-	if body = bytes.TrimSpace(body); !hasPrefix(body, "{") {
+	body = bytes.TrimSpace(body)
+	if !hasPrefix(body, "{") {
 		if n, err := strconv.Atoi(string(body)); err == nil {
 			q.Batch = n
 		}

@@ -106,7 +106,8 @@ func (p *pump) run() {
 	timer := time.NewTimer(pumpLinger)
 	defer timer.Stop()
 	for p.round() {
-		if timer.Stop(); !p.alarm.IsZero() {
+		timer.Stop()
+		if !p.alarm.IsZero() {
 			timer.Reset(p.alarm.Sub(p.now))
 		}
 		select {

@@ -84,7 +84,8 @@ func (p *pump) describe(then func()) {
 		}
 		p.adopt(st, &found.Queues[0])
 	})
-	if f = p.flight; missing != nil {
+	f = p.flight
+	if missing != nil {
 		done(stream.Queues{}, missing)
 		return
 	}
@@ -176,14 +177,16 @@ func (p *pump) take(t stream.Take, tightest *pull) {
 		}
 		p.seen, p.failingSince, p.used = true, time.Time{}, p.now
 		finish := func() {
-			if p.deliver(c, &taken); t.Records > 0 {
+			p.deliver(c, &taken)
+			if t.Records > 0 {
 				p.took(number, &taken, tightest)
 			}
 		}
 		// Binding a topic changes its subjects, and adding partitions changes its stream name.
 		st, missing := p.cs.s.lookup(p.key.stream)
 		changed := c.version != 0 && c.version != taken.Version || missing != nil || st.prefix != c.st.prefix
-		if c.version = taken.Version; changed {
+		c.version = taken.Version
+		if changed {
 			p.current = false
 		}
 		if changed && len(taken.Records) > 0 && !p.cs.s.closed() {

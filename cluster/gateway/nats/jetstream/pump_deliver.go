@@ -30,7 +30,8 @@ var outBatches = sync.Pool{New: func() any { return new(outBatch) }}
 
 // deliver distributes the records taken from c among the waiting pulls, round-robin, and releases those that reach no client.
 func (p *pump) deliver(c *consumer, taken *broker.Taken) {
-	if p.position = taken.Delivered; len(taken.Records) == 0 {
+	p.position = taken.Delivered
+	if len(taken.Records) == 0 {
 		return
 	}
 	p.pending = taken.Deliveries[len(taken.Deliveries)-1].Pending
@@ -147,7 +148,8 @@ func (p *pump) charge(w *pull, size int) {
 		}
 		return
 	}
-	if w.bytesLeft -= size; w.bytesLeft == 0 {
+	w.bytesLeft -= size
+	if w.bytesLeft == 0 {
 		p.end(w, silence)
 	} else if w.left == 0 {
 		p.end(w, batchCompleted) // clients count the bytes that they have requested

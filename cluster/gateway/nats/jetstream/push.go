@@ -77,7 +77,8 @@ func (p *pump) tendPush() {
 		p.pulls = append(p.pulls, p.push)
 		p.applyBackpressure(p.push)
 		p.flow.unanswered.Store(nil)
-		if p.flow.window, p.flow.ahead, p.flow.asked = 0, 0, 0; c.FlowControl {
+		p.flow.window, p.flow.ahead, p.flow.asked = 0, 0, 0
+		if c.FlowControl {
 			p.flow.window = firstWindow
 		}
 	}
@@ -93,7 +94,8 @@ func (p *pump) chargePush(size int) {
 	if f.window == 0 {
 		return
 	}
-	if f.ahead += size; f.asked > 0 || f.ahead <= f.window/2 {
+	f.ahead += size
+	if f.asked > 0 || f.ahead <= f.window/2 {
 		return
 	}
 	reply := flowPrefix + p.key.stream + "." + p.key.name + "." + strconv.FormatUint(rand.Uint64(), 36)

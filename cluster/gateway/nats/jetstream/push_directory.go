@@ -127,7 +127,8 @@ func (cs *consumers) learn(n consumerNote, news bool) {
 		return
 	}
 	var e *pushed
-	if delete(cs.pushes, key); n.Subject != "" && len(cs.pushes) < maxPushed && !cs.s.closed() {
+	delete(cs.pushes, key)
+	if n.Subject != "" && len(cs.pushes) < maxPushed && !cs.s.closed() {
 		e = &pushed{subject: n.Subject, group: n.Group, learnt: cs.s.now(), pause: maxCheckInterval}
 		if n.Idle > 0 {
 			e.pause = min(n.Idle, maxCheckInterval) + minCheckInterval
@@ -198,7 +199,8 @@ func (cs *consumers) roomForPush(key consumerKey) bool {
 func (cs *consumers) discover() {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if cs.listMore = true; !cs.listing {
+	cs.listMore = true
+	if !cs.listing {
 		cs.listing = cs.s.spawn(cs.list)
 	}
 }

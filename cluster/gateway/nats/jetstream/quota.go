@@ -18,7 +18,8 @@ func (p *pump) held(w *pull) bool {
 // bill charges what a pull has received to its client's quota. Pushed messages are charged to one of the subscribers.
 func (p *pump) bill(w *pull) {
 	s, bytes := p.cs.s, w.unbilled
-	if w.unbilled = 0; bytes == 0 || !s.metered() {
+	w.unbilled = 0
+	if bytes == 0 || !s.metered() {
 		return
 	}
 	if w.session != nil {

@@ -158,7 +158,8 @@ func (s *Service) listStreams(r *request, _ string) (any, error) {
 	for i, st := range streams {
 		for ; asked < min(i+describedAtOnce, len(streams)); asked++ {
 			next := streams[asked]
-			if waits[asked] = estimate[next]; next.bound() {
+			waits[asked] = estimate[next]
+			if next.bound() {
 				waits[asked] = launch(s, func(done func(stream.Description, error)) {
 					s.port.DescribeStream(next.at(r.who, deadline), stream.Describe{}, done)
 				})

@@ -85,7 +85,8 @@ func (r *Router) insert(s *subscription, in interest) {
 	list, count := g.side(s)
 	s.group, s.index = g, len(*list)
 	*list = append(*list, s)
-	if *count++; len(*list) == 1 || s.authenticated() {
+	*count++
+	if len(*list) == 1 || s.authenticated() {
 		r.notifyWatches(a.filter)
 	}
 	r.notifyPeers(g, before)
@@ -100,7 +101,8 @@ func (r *Router) remove(s *subscription) {
 	(*list)[s.index] = (*list)[last]
 	(*list)[s.index].index = s.index
 	(*list)[last], *list, s.group = nil, (*list)[:last], nil
-	if *count--; len(*list) == 0 || s.authenticated() {
+	*count--
+	if len(*list) == 0 || s.authenticated() {
 		r.notifyWatches(a.filter)
 	}
 	r.notifyPeers(g, before)

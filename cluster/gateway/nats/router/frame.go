@@ -70,7 +70,8 @@ func cutItem(b []byte) (it item, rest []byte, err error) {
 	it.kind, rest = b[0], b[1+max(n, 0):]
 	for i := uint64(0); ok && i < count; i++ {
 		var field []byte
-		if field, rest, ok = cutField(rest); i < uint64(len(it.fields)) {
+		field, rest, ok = cutField(rest)
+		if i < uint64(len(it.fields)) {
 			it.fields[i] = field
 		}
 	}

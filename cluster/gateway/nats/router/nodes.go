@@ -122,7 +122,8 @@ func (r *Router) learn(from record.MemberID, flags byte, items []byte) (p *peer,
 		r.mu.RLock()
 		defer r.mu.RUnlock()
 	}
-	if p = r.peers[from]; p == nil || !first && p.interest == nil {
+	p = r.peers[from]
+	if p == nil || !first && p.interest == nil {
 		return nil, nil, fault.New(fault.Unreachable, "the initial state of node %d has not been received", from).WithHint("begin again")
 	}
 	if first {

@@ -104,7 +104,8 @@ func (p *peer) change(in interest, before, now int) {
 	if !waits {
 		c.told = before
 	}
-	if c.now = now; c.now == c.told {
+	c.now = now
+	if c.now == c.told {
 		delete(p.changes, in)
 		return
 	}
@@ -176,7 +177,8 @@ func (p *peer) post() bool {
 func (p *peer) compose() (head []byte, body part) {
 	head = []byte{0}
 	if p.first {
-		if head[0] = flagFirst; !p.known {
+		head[0] = flagFirst
+		if !p.known {
 			head[0] |= flagMissing
 		}
 	}
@@ -216,7 +218,8 @@ func (p *peer) onResponse(begun, messages int, err error) {
 		p.mu.Unlock()
 		return
 	}
-	if p.inFlight = false; err != nil && p.open {
+	p.inFlight = false
+	if err != nil && p.open {
 		p.rest()
 		if code := fault.CodeOf(err); code != fault.NotLeader && code != fault.UnsupportedVersion {
 			p.retry = time.AfterFunc(retryBackoff, func() { p.r.callbacks.call(p.resync) })

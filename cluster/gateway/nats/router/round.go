@@ -47,7 +47,8 @@ type origin struct {
 // route delivers one message, and reports whether it had a receiver.
 func (d *round) route(to []byte, m *nats.Message, from origin) (heard bool) {
 	d.r.mu.RLock()
-	if d.found = d.r.filters.match(d.found[:0], to); len(d.found) == 0 {
+	d.found = d.r.filters.match(d.found[:0], to)
+	if len(d.found) == 0 {
 		d.r.mu.RUnlock()
 		return false
 	}
@@ -147,7 +148,8 @@ func draw(groups []*group, remote bool) *subscription {
 	var drawn *subscription
 	total := 0
 	for _, g := range groups {
-		if total += len(g.here); len(g.here) > 0 {
+		total += len(g.here)
+		if len(g.here) > 0 {
 			if i := rand.IntN(total); i < len(g.here) {
 				drawn = g.here[i]
 			}
@@ -156,7 +158,8 @@ func draw(groups []*group, remote bool) *subscription {
 			continue
 		}
 		for _, s := range g.remote {
-			if total += s.weight; rand.IntN(total) < s.weight {
+			total += s.weight
+			if rand.IntN(total) < s.weight {
 				drawn = s
 			}
 		}

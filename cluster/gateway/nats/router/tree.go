@@ -56,7 +56,8 @@ func (n *node[T]) clearValue() {
 func (n *node[T]) match(dst []*T, subject []byte) []*T {
 	rest := subject
 	if IsSealed(subject) {
-		if n, rest = n.next[SealedPrefix[:len(SealedPrefix)-1]], subject[len(SealedPrefix):]; n == nil {
+		n, rest = n.next[SealedPrefix[:len(SealedPrefix)-1]], subject[len(SealedPrefix):]
+		if n == nil {
 			return dst
 		}
 	}

@@ -24,7 +24,8 @@ const watchedTokens = 16
 func watchedPart(s string) string {
 	for i, dots := 0, 0; i < len(s); i++ {
 		if s[i] == '.' {
-			if dots++; dots == watchedTokens {
+			dots++
+			if dots == watchedTokens {
 				return s[:i]
 			}
 		}
@@ -48,7 +49,8 @@ func (r *Router) Watch(subject string, changed func()) (stop func()) {
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if delete(*n.value, w); len(*n.value) == 0 {
+		delete(*n.value, w)
+		if len(*n.value) == 0 {
 			n.clearValue()
 		}
 	}
@@ -88,7 +90,8 @@ func (c *callbacks) notify(w *watch) {
 		return
 	}
 	c.call(func() {
-		if w.due.Store(false); !w.stopped.Load() {
+		w.due.Store(false)
+		if !w.stopped.Load() {
 			w.changed()
 		}
 	})
