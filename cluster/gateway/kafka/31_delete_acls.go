@@ -1,9 +1,9 @@
 package kafka
 
-// DeleteAcls, versions 0 to 3.
+// DeleteAcls, versions 0 to 3 (KIP-140).
 //
-// One result for each filter, with the rules that it has removed. Filters and versions are those of DescribeAcls: no filter
-// removes a rule for subjects of NATS.
+// There is one result for each filter, with the ACLs that it deleted. Filters and versions are those of DescribeAcls, so no
+// filter deletes an ACL on NATS subjects.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,7 +22,8 @@ func (c *conn) deleteACLs(k *call, body []byte) error {
 	var places []int
 	for i := range req.Filters {
 		var f *access.Filter
-		if f, results[i].Err = k.ruleFilter(access.Alter, &req.Filters[i]); f != nil {
+		f, results[i].Err = k.ruleFilter(access.Alter, &req.Filters[i])
+		if f != nil {
 			filters, places = append(filters, *f), append(places, i)
 		}
 	}

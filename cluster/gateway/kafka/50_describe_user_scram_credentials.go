@@ -1,9 +1,9 @@
 package kafka
 
-// DescribeUserScramCredentials, version 0, flexible.
+// DescribeUserScramCredentials, version 0, flexible (KIP-554).
 //
-// Mechanisms and iterations of the users that are named, or of all where none is. A user who has no password is
-// RESOURCE_NOT_FOUND. One who stands twice is answered once, with DUPLICATE_RESOURCE.
+// It returns the mechanisms and iteration counts of the named users, or of all users if none is named. A user without a password
+// gets RESOURCE_NOT_FOUND. A user that appears twice gets one result, DUPLICATE_RESOURCE.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,7 +20,8 @@ func (c *conn) describeUserCredentials(k *call, body []byte) error {
 	k.answer = func(o *output) {
 		users, err := c.s.port.DescribeUsers(k.who)
 		r := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
-		if r.ErrorCode, r.ErrorMessage = k.code(err), kafkaMessage(err); err == nil {
+		r.ErrorCode, r.ErrorMessage = k.code(err), kafkaMessage(err)
+		if err == nil {
 			r.Results = describedUsers(req, users)
 		}
 		o.message(r)
@@ -37,7 +38,8 @@ func describedUsers(req *kmsg.DescribeUserSCRAMCredentialsRequest, users []acces
 		times[u.Name]++
 	}
 	for _, u := range users {
-		if passwords[u.Name] = u.Passwords; len(req.Users) == 0 {
+		passwords[u.Name] = u.Passwords
+		if len(req.Users) == 0 {
 			names = append(names, u.Name)
 		}
 	}
@@ -46,7 +48,7 @@ func describedUsers(req *kmsg.DescribeUserSCRAMCredentialsRequest, users []acces
 		var err error
 		switch {
 		case times[name] > 1:
-			err = fault.New(fault.DuplicateResource, "the user stands %d times in the request", times[name])
+			err = fault.New(fault.DuplicateResource, "the user appears %d times in the request", times[name])
 		case len(passwords[name]) == 0:
 			err = fault.New(fault.ResourceNotFound, "no password is stored for the user")
 		default:

@@ -7,7 +7,7 @@ import (
 	"github.com/millstream-io/millstream/state/serde"
 )
 
-// avro is a serde of one's own: Avro's binary encoding of
+// avro is a custom serde: Avro's binary encoding of
 //
 //	{"type": "record", "name": "Login", "fields": [
 //		{"name": "number", "type": "long"}, {"name": "device", "type": "string"}, {"name": "worker", "type": "string"}]}
@@ -29,7 +29,8 @@ func (avro) Append(dst []byte, _ serde.Info, c Converted) ([]byte, error) {
 // Decode implements serde.Serde.
 func (avro) Decode(b []byte, _ serde.Info) (c Converted, err error) {
 	var n int
-	if c.Number, n = binary.Varint(b); n <= 0 {
+	c.Number, n = binary.Varint(b)
+	if n <= 0 {
 		return c, errNoLogin
 	}
 	b = b[n:]

@@ -9,8 +9,8 @@ import (
 
 const propertySpaces = " \t\f"
 
-// propertyTree reads the properties of Java, as Kafka Connect's files have them. Lines end in \n. Spaces at the end of a value are
-// dropped, as Kafka drops them.
+// propertyTree parses Java properties, the format of Kafka Connect's files. Lines end in \n. Trailing spaces of a value are
+// dropped, as in Kafka.
 func propertyTree(text string) (any, error) {
 	all := map[string]any{}
 	var entry strings.Builder
@@ -27,7 +27,8 @@ func propertyTree(text string) (any, error) {
 		}
 		entry.WriteString(line)
 		key, rest, keyOK := unescapeProperty(entry.String(), "=:"+propertySpaces)
-		if rest = strings.TrimLeft(rest, propertySpaces); rest != "" && (rest[0] == '=' || rest[0] == ':') {
+		rest = strings.TrimLeft(rest, propertySpaces)
+		if rest != "" && (rest[0] == '=' || rest[0] == ':') {
 			rest = strings.TrimLeft(rest[1:], propertySpaces)
 		}
 		value, _, valueOK := unescapeProperty(rest, "")
@@ -40,10 +41,10 @@ func propertyTree(text string) (any, error) {
 	return all, nil
 }
 
-// unescapeProperty reads up to the first of some signs that has no backslash.
+// unescapeProperty reads up to the first unescaped character that is in ends.
 func unescapeProperty(text, ends string) (read, rest string, ok bool) {
 	var units []uint16
-	kept := 0 // without the plain spaces at the end
+	kept := 0 // the length without trailing unescaped spaces
 	escaped, skip := false, 0
 	for i, r := range text {
 		switch {

@@ -49,7 +49,7 @@ func services(t *testing.T, options string) (all []container, published map[stri
 	return all, published, check
 }
 
-// Goal: the file of Compose starts a member, or a cluster, that its health check finds well. Method: run the command and the
+// Goal: the file of Compose starts a node, or a cluster, that its health check finds well. Method: run the command and the
 // environment of each service, with ports of loopback for its addresses.
 func TestComposeStartsACluster(t *testing.T) {
 	t.Parallel()
@@ -85,7 +85,7 @@ func TestComposeTakesTheFile(t *testing.T) {
 			t.Skip("docker-compose is older than version 2")
 		}
 	}
-	for options, members := range map[string]int{"": 3, "--members 1": 1, "--members 9 --kafka-clients containers": 9} {
+	for options, members := range map[string]int{"": 3, "--members 1": 1, "--nodes 9 --kafka-clients containers": 9} {
 		file := save(t, t.TempDir(), "compose.yaml", gen(t, "compose --name null --image example.com/a/b:1 "+options))
 		var read struct {
 			Name     string
