@@ -171,7 +171,7 @@ func TestNothingIsToldOfHiddenTopics(t *testing.T) {
 			for _, text := range []string{
 				"INSERT INTO events VALUES (1)", "INSERT INTO events SELECT * FROM open", "DROP STREAM events DELETE TOPIC",
 			} {
-				anybody.refused(text, fault.TopicDenied, "make, write and delete topic")
+				anybody.refused(text, fault.TopicDenied, "write and delete topic")
 			}
 		}
 	})
