@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -58,7 +59,8 @@ func (f *firstColumn) Row(r row.Row, _ bool) error { f.sum += r[0].Int(); return
 // soon is until for a fact that takes work to find out.
 func (w *sqlTrio) soon(what string, fact func() bool) {
 	w.t.Helper()
-	for d := 20 * time.Millisecond; !fact(); d = min(2*d, time.Second) {
+	poll := backoff.Policy{Min: 20 * time.Millisecond, Max: time.Second}
+	for d := poll.Min; !fact(); d = poll.Next(d) {
 		if <-time.After(d); w.ctx.Err() != nil {
 			w.t.Fatalf("%s did not come", what)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 // joinLatency writes a customer, then its order, and waits for the order's result. The pauses fall anywhere in a commit interval.
@@ -24,7 +25,7 @@ func (c settings) joinLatency(ctx context.Context, repetition int) error {
 			var took []time.Duration
 			for i := 0; i < c.orders && err == nil; i++ {
 				customer := &kgo.Record{Topic: "customers", Key: fmt.Append(nil, i), Value: []byte(`{"name":"n"}`)}
-				err = errors.Join(pause(ctx, rand.N(100*time.Millisecond)), n.kafka.ProduceSync(ctx, customer).FirstErr())
+				err = errors.Join(backoff.Sleep(ctx, rand.N(100*time.Millisecond)), n.kafka.ProduceSync(ctx, customer).FirstErr())
 				began := time.Now()
 				order := &kgo.Record{Topic: "orders", Value: fmt.Appendf(nil, `{"customer":"%d"}`, i)}
 				for err = errors.Join(err, n.kafka.ProduceSync(ctx, order).FirstErr()); err == nil && n.kafka.PollFetches(ctx).NumRecords() == 0; {
@@ -57,7 +58,8 @@ func (c settings) replay(ctx context.Context, repetition, times int) error {
 	}, func(n node) error {
 		began, most := time.Now(), int64(0)
 		err := n.execute(ctx, "CREATE TABLE hourly"+hourly)
-		for done := 0; done < 2 && err == nil; err = errors.Join(err, pause(ctx, 100*time.Millisecond)) { // one look is not of one moment
+		// One description is not a consistent snapshot, so two in a row must show no lag.
+		for done := 0; done < 2 && err == nil; err = errors.Join(err, backoff.Sleep(ctx, 100*time.Millisecond)) {
 			anon, memoryErr := measure.AnonymousMemory(n.Pid())
 			e, explainErr := n.sql.Execute(ctx, "EXPLAIN hourly", nil)
 			if most, err = max(most, anon), errors.Join(memoryErr, explainErr); err != nil {
@@ -81,9 +83,9 @@ func (c settings) replay(ctx context.Context, repetition, times int) error {
 func (c settings) idleTasks(ctx context.Context, repetition int) error {
 	return c.withNode(func(n node) error {
 		percent := func() (float64, error) {
-			err1 := pause(ctx, c.idle) // until the inputs are idle, and the state databases closed
+			err1 := backoff.Sleep(ctx, c.idle) // until the inputs are idle, and the state databases closed
 			before, err2 := measure.CPU(n.Pid())
-			err3 := pause(ctx, c.idle)
+			err3 := backoff.Sleep(ctx, c.idle)
 			after, err4 := measure.CPU(n.Pid())
 			return 100 * (after - before).Seconds() / c.idle.Seconds(), errors.Join(err1, err2, err3, err4)
 		}

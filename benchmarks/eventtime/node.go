@@ -73,12 +73,3 @@ func writeVisits(ctx context.Context, to *kgo.Client, topic string, visits int) 
 	}
 	return nil
 }
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/jobs/rounds"
 	"github.com/millstream-io/millstream/cluster/host"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/tests/kafkaserver"
 	"github.com/millstream-io/millstream/topology"
@@ -105,7 +106,7 @@ func (c settings) count(
 	ended := make(chan error, 1)
 	go func() { ended <- wait() }()
 	for !caughtUp(ctx, admin, app) && len(ended) == 0 && err == nil {
-		err = pause(ctx, 100*time.Millisecond)
+		err = backoff.Sleep(ctx, 100*time.Millisecond)
 	}
 	if stop(); errors.Join(err, <-ended) != nil {
 		return fmt.Errorf("%s has not run to its end", app)

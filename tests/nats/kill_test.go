@@ -17,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
@@ -162,18 +163,14 @@ func (l *load) awaitProgress() {
 	}, "more publishes, acknowledgements and updates than %v", from)
 }
 
-// rest keeps a client from spinning while its member is away, and the stream from outgrowing the workers.
-func rest(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(10 * time.Millisecond):
-	}
-}
+// pace is the delay between requests. It keeps a client from spinning while its node is down, and the stream from outgrowing
+// the workers.
+const pace = 10 * time.Millisecond
 
 // publish sends messages, many at a time. One with an id is sent until it is acknowledged; the others only once.
 func (l *load) publish(ctx context.Context, js jetstream.JetStream, publisher int, ids bool) {
 	var next []string
-	for n := 0; ctx.Err() == nil; rest(ctx) {
+	for n := 0; ctx.Err() == nil; _ = backoff.Sleep(ctx, pace) {
 		for ; len(next) < 40; n++ {
 			next = append(next, fmt.Sprintf("%d-%d", publisher, n))
 		}
@@ -212,7 +209,7 @@ func await(ctx context.Context, f jetstream.PubAckFuture) (*jetstream.PubAck, er
 
 // work acknowledges most of what it gets, so that something is always out.
 func (l *load) work(ctx context.Context, c jetstream.Consumer) {
-	for ; ctx.Err() == nil; rest(ctx) {
+	for ; ctx.Err() == nil; _ = backoff.Sleep(ctx, pace) {
 		pulled := l.now()
 		batch, err := c.Fetch(200, jetstream.FetchMaxWait(patience/10))
 		if err != nil {
@@ -242,7 +239,7 @@ func (l *load) work(ctx context.Context, c jetstream.Consumer) {
 
 // count adds one to a key, on the condition that nobody else has.
 func (l *load) count(running context.Context, kv jetstream.KeyValue) {
-	for ; running.Err() == nil; rest(running) {
+	for ; running.Err() == nil; _ = backoff.Sleep(running, pace) {
 		ctx, cancel := context.WithTimeout(running, patience)
 		if n, revision, err := readCounter(ctx, kv); err == nil {
 			_, err = kv.Update(ctx, "n", []byte(strconv.Itoa(n+1)), revision)

@@ -5,7 +5,6 @@ package real
 import (
 	"context"
 	"flag"
-	"math/rand/v2"
 	"net"
 	"strings"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
@@ -32,17 +32,15 @@ type storm struct {
 func (s *storm) insist(ctx context.Context, t *testing.T, v visitor) {
 	together := sync.OnceFunc(func() { s.dialling.Done(); s.dialling.Wait() })
 	v.watch = func(c net.Conn) net.Conn { s.sockets.Add(1); together(); return c }
-	for pause := 50 * time.Millisecond; ctx.Err() == nil; pause = min(2*pause, time.Second) {
+	policy := backoff.Policy{Min: 60 * time.Millisecond, Max: 1200 * time.Millisecond, Jitter: 1.0 / 3}
+	for attempt := 0; ctx.Err() == nil; attempt++ {
 		if c, err := v.connectNATS(s.address); err == nil {
 			s.in.Add(1)
 			t.Cleanup(c.Close)
 			return
 		}
 		together()
-		select {
-		case <-time.After(pause*4/5 + rand.N(pause*2/5)):
-		case <-ctx.Done():
-		}
+		_ = policy.Wait(ctx, attempt) // the loop checks ctx
 	}
 }
 
