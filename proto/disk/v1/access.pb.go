@@ -21,8 +21,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// StoredAccess is users, rules and quotas: all that there are in a snapshot, and those that change in a command. A command is
-// applied in the order of the fields. To add what is there, or to remove what is not, does nothing.
+// StoredAccess is users, ACLs and quotas: all of them in a snapshot, and the changed ones in a command. A command is applied
+// in field order. Adding an existing entry, or removing a missing one, does nothing.
 type StoredAccess struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In snapshots ascending by name.
@@ -95,14 +95,14 @@ func (x *StoredAccess) GetQuotas() []*StoredQuota {
 	return nil
 }
 
-// StoredUser is the credentials of a user. The first makes the user, who is gone with the last.
+// StoredUser is the credentials of a user. Adding the first creates the user, and removing the last deletes it.
 type StoredUser struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Name        string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Credentials []*StoredCredential    `protobuf:"bytes,2,rep,name=credentials,proto3" json:"credentials,omitempty"`
-	// In commands only: the mechanisms whose credentials go.
+	// In commands only: the mechanisms whose credentials are removed.
 	Removed []uint32 `protobuf:"varint,3,rep,packed,name=removed,proto3" json:"removed,omitempty"`
-	// In snapshots only: raft index of the command that made the user.
+	// In snapshots only: the user's incarnation, which is the raft index of the command that created it.
 	Life          uint64 `protobuf:"varint,4,opt,name=life,proto3" json:"life,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -166,7 +166,7 @@ func (x *StoredUser) GetLife() uint64 {
 	return 0
 }
 
-// StoredCredential is what RFC 5802 keeps of a password.
+// StoredCredential is the SCRAM credential of a password (RFC 5802).
 type StoredCredential struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 for SCRAM-SHA-256, 2 for SCRAM-SHA-512.
@@ -244,7 +244,7 @@ func (x *StoredCredential) GetServerKey() []byte {
 	return nil
 }
 
-// StoredRule is one rule. The numbers are Kafka's; the kind 100 is a subject.
+// StoredRule is one ACL. The numbers are Kafka's; the kind 100 is a NATS subject.
 type StoredRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "User:" and a name, or "User:*".
@@ -339,7 +339,8 @@ func (x *StoredRule) GetPattern() uint32 {
 	return 0
 }
 
-// StoredQuota is the limits of an entity. Of user and client it has a name, the default, or neither; but something of one.
+// StoredQuota is the limits of a quota entity. Its user and its client id are each a name, the default, or unset. At least one
+// of them is set.
 type StoredQuota struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	User            string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
@@ -348,7 +349,7 @@ type StoredQuota struct {
 	DefaultClientId bool                   `protobuf:"varint,4,opt,name=default_client_id,json=defaultClientId,proto3" json:"default_client_id,omitempty"`
 	// Ascending by key.
 	Limits []*StoredLimit `protobuf:"bytes,5,rep,name=limits,proto3" json:"limits,omitempty"`
-	// In commands only: the keys that go.
+	// In commands only: the keys that are removed.
 	Removed       []string `protobuf:"bytes,6,rep,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

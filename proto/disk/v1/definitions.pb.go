@@ -21,12 +21,12 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ChangeDefinitions writes and drops definitions: all of them, or none. It is refused unless each has the version that is expected.
+// ChangeDefinitions writes and drops definitions atomically. It is rejected unless each has the expected version.
 type ChangeDefinitions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Random number of the request, never 0. A command does nothing if its request is among the last that were taken.
+	// Random number of the request, never 0. A command does nothing if its request is among the last that were applied.
 	Request uint64 `protobuf:"fixed64,1,opt,name=request,proto3" json:"request,omitempty"`
-	// No definition stands in it twice. Those that are written get their versions in this order.
+	// No definition appears twice. Those that are written get their versions in this order.
 	Changes       []*DefinitionChange `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -82,7 +82,7 @@ type DefinitionChange struct {
 	// Without a version. One that is dropped has only kind and name.
 	Definition *StoredDefinition `protobuf:"bytes,1,opt,name=definition,proto3" json:"definition,omitempty"`
 	Drop       bool              `protobuf:"varint,2,opt,name=drop,proto3" json:"drop,omitempty"`
-	// The version that it has to have; 0: there is none.
+	// The expected current version; 0: the definition must not exist.
 	Expect        uint64 `protobuf:"varint,3,opt,name=expect,proto3" json:"expect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -144,9 +144,9 @@ type StoredDefinitions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Ascending by kind and name.
 	Definitions []*StoredDefinition `protobuf:"bytes,1,rep,name=definitions,proto3" json:"definitions,omitempty"`
-	// The last version that was given.
+	// The last version that was assigned.
 	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	// The last requests that were taken, the oldest first; never empty.
+	// The last requests that were applied, the oldest first; never empty.
 	Requests      []uint64 `protobuf:"fixed64,3,rep,packed,name=requests,proto3" json:"requests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -203,7 +203,7 @@ func (x *StoredDefinitions) GetRequests() []uint64 {
 	return nil
 }
 
-// StoredDefinition is a body that the metadata does not read, with its owner.
+// StoredDefinition is a body that is opaque to the metadata, with its owner.
 type StoredDefinition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -211,12 +211,12 @@ type StoredDefinition struct {
 	// In snapshots only.
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	Body    []byte `protobuf:"bytes,4,opt,name=body,proto3" json:"body,omitempty"`
-	// Who had logged in, and from which IP address; empty for nobody.
+	// The authenticated principal and its IP address; empty without authentication.
 	Owner     string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
 	OwnerHost string `protobuf:"bytes,6,opt,name=owner_host,json=ownerHost,proto3" json:"owner_host,omitempty"`
-	// As in StoredUser; 0 for who is no user of the metadata.
+	// The owner's incarnation, as in StoredUser; 0 for a principal that is not a stored user.
 	OwnerLife uint64 `protobuf:"varint,7,opt,name=owner_life,json=ownerLife,proto3" json:"owner_life,omitempty"`
-	// The owner needed no rule then.
+	// The owner was a super user at that time.
 	OwnerSuper    bool `protobuf:"varint,8,opt,name=owner_super,json=ownerSuper,proto3" json:"owner_super,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

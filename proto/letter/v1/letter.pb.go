@@ -25,13 +25,13 @@ type Letter_Kind int32
 
 const (
 	Letter_KIND_UNSPECIFIED Letter_Kind = 0
-	// A message that nobody waits for.
+	// A one-way message.
 	Letter_KIND_TELL Letter_Kind = 1
-	// A question: an answer or a refusal with the same id comes back.
+	// A request: a response or an error with the same id comes back.
 	Letter_KIND_ASK    Letter_Kind = 2
 	Letter_KIND_ANSWER Letter_Kind = 3
 	Letter_KIND_REFUSE Letter_Kind = 4
-	// Asks to be told when an activation ends, and takes that back.
+	// Subscribes to the end of an activation, and cancels that subscription.
 	Letter_KIND_WATCH   Letter_Kind = 5
 	Letter_KIND_UNWATCH Letter_Kind = 6
 	// The activation that was watched under this id has ended.
@@ -89,20 +89,20 @@ func (Letter_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_proto_letter_v1_letter_proto_rawDescGZIP(), []int{0, 0}
 }
 
-// Letter is one message between actors of two members.
+// Letter is a remote message between actors on two nodes.
 type Letter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  Letter_Kind            `protobuf:"varint,1,opt,name=kind,proto3,enum=millstream.letter.v1.Letter_Kind" json:"kind,omitempty"`
-	// Chosen by the member that asks or watches.
+	// Chosen by the node that sends the request or the watch.
 	Id uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
-	// The activation that it is for: kind/name@epoch.
+	// The target activation: kind/name@epoch.
 	Actor string `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
-	// What is left until the deadline of a question: clocks of members differ.
+	// The time left until the deadline of a request. It is relative because the clocks of nodes differ.
 	LeftUs uint64 `protobuf:"varint,4,opt,name=left_us,json=leftUs,proto3" json:"left_us,omitempty"`
 	// The number of the message's type, 0 for none, and the message.
 	Type uint32 `protobuf:"varint,5,opt,name=type,proto3" json:"type,omitempty"`
 	Body []byte `protobuf:"bytes,6,opt,name=body,proto3" json:"body,omitempty"`
-	// Why a question was refused.
+	// The error of a failed request.
 	Error         *Refusal `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -21,23 +21,23 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Introduction says who speaks.
+// Introduction identifies the sender.
 type Introduction struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Version of this contract.
+	// Version of this protocol.
 	Protocol uint32 `protobuf:"varint,1,opt,name=protocol,proto3" json:"protocol,omitempty"`
-	// The build, for people, and the versions of what members store and send that it can work with.
+	// The build, for display, and the range of storage and wire versions that it supports.
 	Build  string `protobuf:"bytes,2,opt,name=build,proto3" json:"build,omitempty"`
 	Oldest uint32 `protobuf:"varint,3,opt,name=oldest,proto3" json:"oldest,omitempty"`
 	Newest uint32 `protobuf:"varint,4,opt,name=newest,proto3" json:"newest,omitempty"`
-	// The number that the data directory keeps for good.
+	// The permanent id of the data directory.
 	Directory uint64 `protobuf:"fixed64,5,opt,name=directory,proto3" json:"directory,omitempty"`
-	// The cluster that the directory belongs to, and its member there; empty while it is new.
+	// The cluster that the directory belongs to, and its node id there; empty while it is new.
 	Cluster string `protobuf:"bytes,6,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Member  uint64 `protobuf:"varint,7,opt,name=member,proto3" json:"member,omitempty"`
-	// The addresses that a new member was told to join, in order.
+	// The addresses that a new node is configured to join, in order.
 	Join []string `protobuf:"bytes,8,rep,name=join,proto3" json:"join,omitempty"`
-	// The directories that answered at these addresses when it last asked; 0 for one that did not.
+	// The directories that responded at these addresses in the last attempt; 0 for one that did not.
 	Sees          []uint64 `protobuf:"fixed64,9,rep,packed,name=sees,proto3" json:"sees,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -136,13 +136,13 @@ func (x *Introduction) GetSees() []uint64 {
 	return nil
 }
 
-// Application asks to be let in.
+// Application is a join request.
 type Application struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Who   *Introduction          `protobuf:"bytes,1,opt,name=who,proto3" json:"who,omitempty"`
-	// The cluster that it is meant for.
+	// The cluster to join.
 	Cluster string `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	// Where the link of the new member is reached, "host:port".
+	// The link address of the new node, "host:port".
 	Address       string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -199,14 +199,14 @@ func (x *Application) GetAddress() string {
 	return ""
 }
 
-// Admission is the answer: who the new member is from now on, or whom to ask instead.
+// Admission is the response to a join request: the identity of the new node, or a redirect to another node.
 type Admission struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Cluster         string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Member          uint64                 `protobuf:"varint,2,opt,name=member,proto3" json:"member,omitempty"`
 	MetadataReplica uint64                 `protobuf:"varint,3,opt,name=metadata_replica,json=metadataReplica,proto3" json:"metadata_replica,omitempty"`
 	Neighbours      []*Admission_Neighbour `protobuf:"bytes,4,rep,name=neighbours,proto3" json:"neighbours,omitempty"`
-	// The link address of the member that can answer now; everything else is empty then.
+	// The link address of the node that can handle the request now; all other fields are then empty.
 	Ask           string `protobuf:"bytes,5,opt,name=ask,proto3" json:"ask,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -277,7 +277,7 @@ func (x *Admission) GetAsk() string {
 	return ""
 }
 
-// Neighbour is a member of the cluster and the address of its link.
+// Neighbour is a node of the cluster and the address of its link.
 type Admission_Neighbour struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Member        uint64                 `protobuf:"varint,1,opt,name=member,proto3" json:"member,omitempty"`

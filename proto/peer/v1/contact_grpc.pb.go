@@ -27,12 +27,12 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Contact is how somebody who belongs to no cluster yet finds one. It is served on the port of Link, under the same
-// secret.
+// Contact is the discovery service for a node that belongs to no cluster yet. It is served on the port of Link, under the
+// same secret.
 type ContactClient interface {
-	// Meet exchanges who both sides are.
+	// Meet exchanges the identities of both sides.
 	Meet(ctx context.Context, in *Introduction, opts ...grpc.CallOption) (*Introduction, error)
-	// Join asks to be let into the cluster of whoever is asked. Asked again by the same directory, it gives the same answer.
+	// Join requests admission to the server's cluster. A repeated request for the same directory gets the same response.
 	Join(ctx context.Context, in *Application, opts ...grpc.CallOption) (*Admission, error)
 }
 
@@ -68,12 +68,12 @@ func (c *contactClient) Join(ctx context.Context, in *Application, opts ...grpc.
 // All implementations must embed UnimplementedContactServer
 // for forward compatibility.
 //
-// Contact is how somebody who belongs to no cluster yet finds one. It is served on the port of Link, under the same
-// secret.
+// Contact is the discovery service for a node that belongs to no cluster yet. It is served on the port of Link, under the
+// same secret.
 type ContactServer interface {
-	// Meet exchanges who both sides are.
+	// Meet exchanges the identities of both sides.
 	Meet(context.Context, *Introduction) (*Introduction, error)
-	// Join asks to be let into the cluster of whoever is asked. Asked again by the same directory, it gives the same answer.
+	// Join requests admission to the server's cluster. A repeated request for the same directory gets the same response.
 	Join(context.Context, *Application) (*Admission, error)
 	mustEmbedUnimplementedContactServer()
 }

@@ -21,19 +21,19 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Greeting says who speaks. Both sides check it before anything else is sent.
+// Greeting is the handshake that identifies the sender. Both sides check it before anything else is sent.
 type Greeting struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Version of this contract.
+	// Version of this protocol.
 	Protocol uint32 `protobuf:"varint,1,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	Cluster  string `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	// The member that speaks, and the one that it wants to reach.
+	// The sending node, and the node that it wants to reach.
 	Member uint64 `protobuf:"varint,3,opt,name=member,proto3" json:"member,omitempty"`
 	To     uint64 `protobuf:"varint,4,opt,name=to,proto3" json:"to,omitempty"`
-	// How often the member has been started, and which life of its data this is.
+	// How often the node has been started, and the incarnation of its data.
 	Start uint64 `protobuf:"varint,5,opt,name=start,proto3" json:"start,omitempty"`
 	Life  uint64 `protobuf:"varint,6,opt,name=life,proto3" json:"life,omitempty"`
-	// The build, for people, and the versions of what members store and send that it can work with.
+	// The build, for display, and the range of storage and wire versions that it supports.
 	Build  string `protobuf:"bytes,7,opt,name=build,proto3" json:"build,omitempty"`
 	Oldest uint32 `protobuf:"varint,8,opt,name=oldest,proto3" json:"oldest,omitempty"`
 	Newest uint32 `protobuf:"varint,9,opt,name=newest,proto3" json:"newest,omitempty"`
@@ -42,9 +42,9 @@ type Greeting struct {
 	// One connection is one session; a later one has a higher number.
 	Session uint64 `protobuf:"varint,11,opt,name=session,proto3" json:"session,omitempty"`
 	Lane    uint32 `protobuf:"varint,12,opt,name=lane,proto3" json:"lane,omitempty"`
-	// Only in Carry. From the member that dials: the newest version of framed TCP that it speaks. In the answer: the version
-	// to use. Such an answer has only this field and the clock, and ends the call; each lane is then a TCP connection of its own
-	// to the same port, and greets there (docs/design/link.md). 0: the lanes are streams of gRPC.
+	// Only in Carry. From the node that dials: the newest version of framed TCP that it speaks. In the response: the version
+	// to use. Such a response has only this field and the clock, and ends the call; each lane is then a TCP connection of its own
+	// to the same port, with its own handshake (docs/design/link.md). 0: the lanes are streams of gRPC.
 	Framing       uint32 `protobuf:"varint,13,opt,name=framing,proto3" json:"framing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -171,7 +171,7 @@ func (x *Greeting) GetFraming() uint32 {
 	return 0
 }
 
-// Batch is everything that waited for a lane: a message of Carry, or the content of a frame.
+// Batch is everything that was queued for a lane: a message of Carry, or the content of a frame.
 type Batch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The first message of a lane has a greeting and nothing else.
@@ -180,7 +180,7 @@ type Batch struct {
 	Raft [][]byte `protobuf:"bytes,2,rep,name=raft,proto3" json:"raft,omitempty"`
 	// The data of entries. On the wire, those of a message follow that message.
 	Frames [][]byte `protobuf:"bytes,3,rep,name=frames,proto3" json:"frames,omitempty"`
-	// What actors say to each other: a millstream.letter.v1.Letter each.
+	// Remote messages between actors: a millstream.letter.v1.Letter each.
 	Letters       [][]byte `protobuf:"bytes,4,rep,name=letters,proto3" json:"letters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

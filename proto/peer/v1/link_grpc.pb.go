@@ -26,10 +26,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Link is how members of one cluster reach each other. The member that dials sends, the other one only receives: it
-// dials back for what it has to say.
+// Link is the transport between the nodes of a cluster. The node that dials sends, and the other one only receives: it
+// dials back to send its own messages.
 type LinkClient interface {
-	// Carry is one lane. Both sides greet; then the member that dialled sends batches until the lane ends.
+	// Carry is one lane. Both sides send a Greeting; then the node that dialled sends batches until the lane ends.
 	Carry(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[Batch, Greeting], error)
 }
 
@@ -58,10 +58,10 @@ type Link_CarryClient = grpc.BidiStreamingClient[Batch, Greeting]
 // All implementations must embed UnimplementedLinkServer
 // for forward compatibility.
 //
-// Link is how members of one cluster reach each other. The member that dials sends, the other one only receives: it
-// dials back for what it has to say.
+// Link is the transport between the nodes of a cluster. The node that dials sends, and the other one only receives: it
+// dials back to send its own messages.
 type LinkServer interface {
-	// Carry is one lane. Both sides greet; then the member that dialled sends batches until the lane ends.
+	// Carry is one lane. Both sides send a Greeting; then the node that dialled sends batches until the lane ends.
 	Carry(grpc.BidiStreamingServer[Batch, Greeting]) error
 	mustEmbedUnimplementedLinkServer()
 }

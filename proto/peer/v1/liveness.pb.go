@@ -21,7 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Heartbeat is what a node tells each other one five times a second, for all raft groups that they share. Package partition/liveness
+// Heartbeat is sent by a node to every other node five times a second, for all raft groups that they share. Package partition/liveness
 // explains the fields.
 type Heartbeat struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -123,7 +123,7 @@ func (x *Heartbeat) GetAck() uint64 {
 	return 0
 }
 
-// Ended names a replica that has stopped leading a term, or whose life is over.
+// Ended names a replica that has stopped leading a term, or whose incarnation has ended.
 type Ended struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Topic         []byte                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
