@@ -12,8 +12,8 @@ import (
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
-// copyOf times something that brings the table into an empty database, and compares the two.
-func (c settings) copyOf(t *outside, from *servers.Database, start func(to *servers.Database) (stop func() error, err error)) (
+// copyOf times one method of copying the table into an empty database, and compares the copy with the source.
+func (c settings) copyOf(t *standaloneTB, from *servers.Database, start func(to *servers.Database) (stop func() error, err error)) (
 	time.Duration, error) {
 	to := servers.Postgres(t)
 	to.Exec(t, table)
@@ -24,7 +24,7 @@ func (c settings) copyOf(t *outside, from *servers.Database, start func(to *serv
 	}
 	// With one partition, rows arrive in their order.
 	last := fmt.Sprint("SELECT FROM orders WHERE id = ", c.rows)
-	for tick := time.Tick(lookEvery); len(s.Rows(t, last)) == 0 && time.Since(begin) < limit; {
+	for tick := time.Tick(pollEvery); len(s.Rows(t, last)) == 0 && time.Since(begin) < limit; {
 		<-tick
 	}
 	took := time.Since(begin)
@@ -37,19 +37,19 @@ func (c settings) copyOf(t *outside, from *servers.Database, start func(to *serv
 	return took, err
 }
 
-// copies measures the ways from the slots into another table, and from the topic of the log's changes alone.
-func (c settings) copies(t *outside, out *measure.Results, n int, member *server.Process, db *servers.Database) error {
+// copies measures the methods that copy from a replication slot into another table, and sql-sink alone from the change topic.
+func (c settings) copies(t *standaloneTB, out *measure.Results, n int, node *server.Process, db *servers.Database) error {
 	connectors := func(prefix string, more map[string]map[string]string) func(*servers.Database) (func() error, error) {
 		return func(to *servers.Database) (stop func() error, err error) {
 			more[prefix+"-out"] = map[string]string{
 				"connector.class": sink, "connection.url": to.URL(), "topics": prefix + ".public.orders", "table.name.format": "orders",
 			}
 			for name, config := range more {
-				err = errors.Join(err, connectworker.Create(member.HTTP, name, config))
+				err = errors.Join(err, connectworker.Create(node.HTTP, name, config))
 			}
 			return func() (err error) {
 				for name := range more {
-					_, failed := connectworker.Call(member.HTTP, http.MethodDelete, "/connectors/"+name, nil)
+					_, failed := connectworker.Call(node.HTTP, http.MethodDelete, "/connectors/"+name, nil)
 					err = errors.Join(err, failed)
 				}
 				return err

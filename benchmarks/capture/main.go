@@ -53,9 +53,9 @@ func run(c settings, w io.Writer) error {
 	}
 	defer remove()
 	defer servers.StopAll()
-	out := measure.NewResults(w, "the changes of a table into a topic, beside pg_recvlogical", c.Dir)
+	out := measure.NewResults(w, "change data capture into a topic, compared with pg_recvlogical", c.Dir)
 	for n := range c.Repetitions {
-		if err := outsideTests(func(t *outside) error { return c.repetition(t, out, n, dir) }); errors.Is(err, errMissing) {
+		if err := withStandaloneTB(func(t *standaloneTB) error { return c.repetition(t, out, n, dir) }); errors.Is(err, errMissing) {
 			out.Note("left out: %v", err)
 			return nil
 		} else if err != nil {

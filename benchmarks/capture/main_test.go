@@ -17,7 +17,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// TestMain lets the test's own binary be the member: nothing needs to be built.
+// TestMain lets the test binary act as the node: nothing needs to be built.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "server" {
 		connectors := &worker.Config{Plugins: []connect.Plugin{postgres.Source(), sql.Sink(postgresql.Dialect())}}
@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// Goal: the program runs through. Method: tiny sizes, where PostgreSQL is installed.
+// Goal: the program runs to completion. Method: tiny sizes, where PostgreSQL is installed.
 func TestQuick(t *testing.T) {
 	servers.PostgresProgram(t, "initdb")
 	servers.PostgresProgram(t, "pg_recvlogical")

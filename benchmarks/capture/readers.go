@@ -21,20 +21,20 @@ import (
 
 const (
 	perTransaction = 100
-	lookEvery      = 20 * time.Millisecond
+	pollEvery      = 20 * time.Millisecond
 	limit          = 10 * time.Minute // of one reader
 )
 
 const table = "CREATE TABLE orders (id bigint PRIMARY KEY, customer int, total numeric(10,2), placed timestamptz, note text)"
 
-// fill makes rows of about 100 bytes.
+// fill inserts rows of about 100 bytes.
 const fill = `DO $$ BEGIN FOR i IN 0..%d LOOP
 	INSERT INTO orders SELECT n, n %% 9973, n %% 1000 / 10.0, now(), md5(n::text) || ' was ordered'
 		FROM generate_series(i * %[2]d + 1, i * %[2]d + %[2]d) n;
 	COMMIT;
 END LOOP; END $$`
 
-func (c settings) repetition(t *outside, out *measure.Results, n int, dir string) error {
+func (c settings) repetition(t *standaloneTB, out *measure.Results, n int, dir string) error {
 	program, db := servers.PostgresProgram(t, "pg_recvlogical"), servers.Postgres(t)
 	db.Exec(t, table+"; CREATE PUBLICATION orders FOR TABLE orders")
 	db.Exec(t, "SELECT pg_create_logical_replication_slot(db || n, 'pgoutput') FROM current_database() db, "+
@@ -55,31 +55,31 @@ func (c settings) repetition(t *outside, out *measure.Results, n int, dir string
 	}
 
 	data := filepath.Join(dir, "data")
-	member, err := server.Start(server.Member(c.binary, data))
+	node, err := server.Start(server.Member(c.binary, data))
 	if err != nil {
 		return err
 	}
 	defer func() {
-		member.Kill()
-		_, _ = os.RemoveAll(data), os.Remove(file) // what stays makes the next repetition fail
+		node.Kill()
+		_, _ = os.RemoveAll(data), os.Remove(file) // leftovers make the next repetition fail
 	}()
 	for _, way := range [][3]string{{ours, "log", "no_data"}, {snapshot, "snapshot", "initial"}} {
-		figures, err := c.capture(member, db, way[1], way[2])
+		figures, err := c.capture(node, db, way[1], way[2])
 		if err != nil {
 			return fmt.Errorf("%s: %w", way[0], err)
 		}
 		out.Add(way[0], n, figures)
 	}
-	if err := c.copies(t, out, n, member, db); err != nil {
+	if err := c.copies(t, out, n, node, db); err != nil {
 		return err
 	}
 	db.Exec(t, "DROP TABLE orders; SELECT pg_drop_replication_slot(current_database() || '_alone')")
 	return nil
 }
 
-// capture has a connector run until its topic has all rows, and deletes it with its slot.
-func (c settings) capture(member *server.Process, db *servers.Database, name, mode string) (map[string]float64, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(member.Kafka), kgo.MetadataMinAge(lookEvery))
+// capture runs a connector until its topic has all rows, then deletes the connector and its slot.
+func (c settings) capture(node *server.Process, db *servers.Database, name, mode string) (map[string]float64, error) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(node.Kafka), kgo.MetadataMinAge(pollEvery))
 	if err != nil {
 		return nil, err
 	}
@@ -88,13 +88,13 @@ func (c settings) capture(member *server.Process, db *servers.Database, name, mo
 	defer cancel()
 	admin, topic := kadm.NewClient(client), name+".public.orders"
 	_, err = admin.CreateTopic(ctx, 1, 1, nil, topic)
-	before, again := measure.CPU(member.Pid())
+	before, again := measure.CPU(node.Pid())
 	begin := time.Now()
-	if err = errors.Join(err, again, connectworker.Create(member.HTTP, name, source(db, name, mode))); err != nil {
+	if err = errors.Join(err, again, connectworker.Create(node.HTTP, name, source(db, name, mode))); err != nil {
 		return nil, err
 	}
 	var arrived int64
-	for tick := time.Tick(lookEvery); arrived < int64(c.rows); {
+	for tick := time.Tick(pollEvery); arrived < int64(c.rows); {
 		if <-tick; ctx.Err() != nil {
 			return nil, fmt.Errorf("%d rows have arrived within %s", arrived, limit)
 		}
@@ -103,16 +103,16 @@ func (c settings) capture(member *server.Process, db *servers.Database, name, mo
 		arrived = end.Offset
 	}
 	took := time.Since(begin)
-	after, err := measure.CPU(member.Pid())
+	after, err := measure.CPU(node.Pid())
 	if arrived > int64(c.rows) {
 		err = errors.Join(err, fmt.Errorf("INVALID: %d records for %d rows", arrived, c.rows))
 	}
-	_, again = connectworker.Call(member.HTTP, http.MethodDelete, "/connectors/"+name, nil)
+	_, again = connectworker.Call(node.HTTP, http.MethodDelete, "/connectors/"+name, nil)
 	return c.figures(took, after-before), errors.Join(err, again)
 }
 
 func (c settings) figures(took, cpu time.Duration) map[string]float64 {
-	cpu = max(cpu, 10*time.Millisecond) // the kernel counts no finer
+	cpu = max(cpu, 10*time.Millisecond) // the resolution of the kernel's counter
 	return map[string]float64{"rows_per_s": float64(c.rows) / took.Seconds(), "rows_per_cpu_s": float64(c.rows) / cpu.Seconds()}
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/tests/kafkaserver"
 )
 
-// The subjects, and the ways that each is measured on.
+// The subjects, and the directions in which each is measured.
 const (
 	ours       = "millstream"
 	worker     = "apache worker"
@@ -25,7 +25,7 @@ const (
 	outward = "topic to file"
 )
 
-// lineBytes is the size of a line with its end.
+// lineBytes is the size of a line including its newline.
 const lineBytes = 100
 
 type settings struct {
@@ -63,7 +63,7 @@ func run(c settings, w io.Writer) error {
 	if err := writeLines(filepath.Join(files, inputName), c.records); err != nil {
 		return err
 	}
-	out := measure.NewResults(w, "a file to a topic and back, beside Apache Kafka Connect", c.Dir)
+	out := measure.NewResults(w, "a file to a topic and back, compared with Apache Kafka Connect", c.Dir)
 	starts := []func(dir, files string) (*system, error){c.startOurs, startApache}
 	for n := range c.Repetitions {
 		for _, start := range starts {
@@ -109,7 +109,7 @@ func writeLines(path string, n int) error {
 		for line = fmt.Appendf(line[:0], "%d ", i); len(line) < lineBytes-1; {
 			line = append(line, byte('a'+random.IntN(26)))
 		}
-		_, _ = w.Write(append(line, '\n')) // Flush tells
+		_, _ = w.Write(append(line, '\n')) // Flush returns the error
 	}
 	return errors.Join(w.Flush(), f.Close())
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cmd/millstream/plugins"
 )
 
-// TestMain lets the test's own binary be the member, with its connectors: nothing needs to be built.
+// TestMain lets the test binary act as the node, with its connectors: nothing needs to be built.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "server" {
 		os.Exit(cli.Main(cli.Process{Args: os.Args, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Connect: plugins.All()}))
@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// Goal: the program runs through. Method: tiny sizes; Apache's side takes part where it can be had.
+// Goal: the program runs to completion. Method: tiny sizes; Apache Kafka Connect takes part if it is installed.
 func TestQuick(t *testing.T) {
 	self, err := os.Executable()
 	if err != nil {

@@ -9,13 +9,13 @@ import (
 	"github.com/millstream-io/millstream/tests/kafkaserver"
 )
 
-// system is a log with what runs connectors for it.
+// system is a broker and its connector runtime.
 type system struct {
 	kafka, http  string
 	source, sink string           // the classes of connectors
 	files        string           // the folder of the files
-	prefix       string           // what the settings have before the name of a file
-	subjects     map[string][]int // the processes that each counts
+	prefix       string           // the prefix of file names in connector settings
+	subjects     map[string][]int // the process ids of each subject
 	stop         func()
 }
 
@@ -30,7 +30,7 @@ func (c settings) startOurs(dir, files string) (*system, error) {
 		subjects: map[string][]int{ours: {member.Pid()}},
 		stop: func() {
 			member.Kill()
-			_ = os.RemoveAll(data) // what stays makes the next repetition fail
+			_ = os.RemoveAll(data) // leftovers make the next repetition fail
 		},
 	}, nil
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/millstream-io/millstream/proto/backoff"
 )
 
-// joinLatency writes a customer, then its order, and waits for the order's result. The pauses fall anywhere in a commit interval.
+// joinLatency writes a customer, then its order, and waits for the order's result. Random delays spread the writes over the
+// commit interval.
 func (c settings) joinLatency(ctx context.Context, repetition int) error {
 	for _, q := range [][2]string{
 		{"copy", "SELECT * FROM orders"}, {"join", "SELECT c.name FROM orders o JOIN customers c ON o.customer = c.id"},
@@ -79,7 +80,7 @@ func (c settings) replay(ctx context.Context, repetition, times int) error {
 	})
 }
 
-// idleTasks has five queries of 20 tasks each, whose last windows stay open.
+// idleTasks measures the idle CPU use of five queries of 20 tasks each, whose last windows stay open.
 func (c settings) idleTasks(ctx context.Context, repetition int) error {
 	return c.withNode(func(n node) error {
 		percent := func() (float64, error) {

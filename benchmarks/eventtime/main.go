@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/server"
 )
 
-const patience = 30 * time.Minute // of the whole program
+const timeLimit = 30 * time.Minute // of the whole program
 
 type settings struct {
 	measure.Settings
@@ -20,7 +20,7 @@ type settings struct {
 	history int           // records of the shorter replay
 	orders  int           // live records of a join
 	idle    time.Duration // how long an idle node is watched
-	stored  int           // records beside Kafka Streams
+	stored  int           // records for the comparison with Kafka Streams
 
 	dir string // of this run
 	out *measure.Results
@@ -48,7 +48,7 @@ func run(c settings, w io.Writer) error {
 		return err
 	}
 	defer remove()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeLimit)
 	defer cancel()
 	c.dir, c.out = dir, measure.NewResults(w, "event time", c.Dir)
 	for n := range c.Repetitions {

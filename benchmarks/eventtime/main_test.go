@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/measure"
 )
 
-// Goal: the program runs through, and the job counts every record. Method: tiny sizes.
+// Goal: the program runs to completion, and the job counts every record. Method: tiny sizes.
 func TestQuick(t *testing.T) {
 	if _, err := measure.AnonymousMemory(os.Getpid()); err != nil {
 		t.Skip(err)

@@ -20,7 +20,7 @@ type node struct {
 	sql   *ksql.Client
 }
 
-// withNode starts one server after the other on the same new directory, one for each step.
+// withNode runs each step on a newly started server. All steps share one new data directory.
 func (c settings) withNode(steps ...func(n node) error) error {
 	data, err := os.MkdirTemp(c.dir, "data-")
 	if err != nil {
@@ -57,7 +57,7 @@ func (n node) execute(ctx context.Context, text string) error {
 // visitPause is the event time between two visits: 30,000 take six days.
 const visitPause = 17_280 * time.Millisecond
 
-// writeVisits writes so many records, up to now, that each name one of 100 pages. Each partition is in time order.
+// writeVisits writes records with timestamps up to now. Each names one of 100 pages. Each partition is in time order.
 func writeVisits(ctx context.Context, to *kgo.Client, topic string, visits int) error {
 	const batch = 10_000
 	begin := time.Now().Add(-time.Duration(visits) * visitPause)

@@ -83,7 +83,7 @@ func hours(app string) (*topology.Topology, error) {
 	return b.Build()
 }
 
-// count runs an application until it has committed both its inputs to their ends, and adds its last counts up.
+// count runs an application until it has committed both its inputs to their ends, and sums its final counts.
 func (c settings) count(
 	ctx context.Context, address, subject string, repetition int, start func(context.Context, string) (func() error, error),
 ) error {
@@ -113,12 +113,12 @@ func (c settings) count(
 	}
 	reader.AddConsumeTopics(app + "-counts")
 	counts, sum := map[string]int{}, 0
-	for more := true; more; { // nobody writes any more
+	for more := true; more; { // all writers have stopped
 		poll, cancel := context.WithTimeout(ctx, 2*time.Second)
 		records := reader.PollFetches(poll).Records()
 		cancel()
 		for _, r := range records {
-			n, _ := strconv.Atoi(string(r.Value)) // anything else is missing from the sum
+			n, _ := strconv.Atoi(string(r.Value)) // an invalid value is missing from the sum
 			sum, counts[string(r.Key)] = sum+n-counts[string(r.Key)], n
 		}
 		more = len(records) > 0

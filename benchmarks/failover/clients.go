@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
-// writer is what a round needs of a client.
+// writer is the client interface that a round uses.
 type writer interface {
 	Put(ctx context.Context, value []byte) error
 	Close()
@@ -25,8 +25,8 @@ type writer interface {
 // subject is a client with its settings.
 type subject struct {
 	name    string
-	slow    bool // it waits for many seconds at a frozen leader
-	tuned   bool // it has the settings that docs/cluster.md gives for a frozen leader
+	slow    bool // the client waits many seconds for a frozen leader
+	tuned   bool // the client has the settings that docs/cluster.md gives for a frozen leader
 	connect func(context.Context) (writer, error)
 }
 

@@ -16,14 +16,14 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/server"
 )
 
-// patience is how long the cluster may take for anything.
-const patience = 2 * time.Minute
+// timeLimit bounds every wait for the cluster.
+const timeLimit = 2 * time.Minute
 
-// trio is three members, each a process on its ports and its directory for good.
+// trio is three node processes, each with fixed ports and a fixed data directory.
 type trio struct {
 	binary, dir       string
 	link, kafka, grpc []string
-	members           []*server.Process
+	nodes             []*server.Process
 	admin             *kadm.Client
 }
 
@@ -32,10 +32,10 @@ func startTrio(binary, dir string) (*trio, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &trio{binary: binary, dir: dir, link: ports[:3], kafka: ports[3:6], grpc: ports[6:], members: make([]*server.Process, 3)}
+	t := &trio{binary: binary, dir: dir, link: ports[:3], kafka: ports[3:6], grpc: ports[6:], nodes: make([]*server.Process, 3)}
 	errs := make([]error, 3)
 	var starting sync.WaitGroup
-	for i := range t.members {
+	for i := range t.nodes {
 		starting.Go(func() { errs[i] = t.start(i) })
 	}
 	starting.Wait()
@@ -55,7 +55,7 @@ func startTrio(binary, dir string) (*trio, error) {
 }
 
 func (t *trio) start(i int) (err error) {
-	t.members[i], err = server.Start(append([]string{
+	t.nodes[i], err = server.Start(append([]string{
 		t.binary, "server", "--join", strings.Join(t.link, ","), "--link-listen", t.link[i], "--kafka-listen", t.kafka[i],
 		"--grpc-listen", t.grpc[i], "--http-listen", "127.0.0.1:0", "--data", filepath.Join(t.dir, fmt.Sprint(i)),
 	}, server.FreeNATS(t.binary)...))
@@ -66,16 +66,16 @@ func (t *trio) kill() {
 	if t.admin != nil {
 		t.admin.Close()
 	}
-	for _, m := range t.members {
+	for _, m := range t.nodes {
 		if m != nil {
 			m.Kill()
 		}
 	}
 }
 
-// leader waits until the topic has three replicas in sync, and returns which member leads its partition.
+// leader waits until the topic has three replicas in sync, and returns which node leads its partition.
 func (t *trio) leader(ctx context.Context, topic string) (int, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeLimit)
 	defer cancel()
 	for {
 		found, err := t.admin.Metadata(ctx, topic)
@@ -92,14 +92,14 @@ func (t *trio) leader(ctx context.Context, topic string) (int, error) {
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
-			return 0, fmt.Errorf("%s has not three replicas in sync after %s: %w", topic, patience, ctx.Err())
+			return 0, fmt.Errorf("%s does not have three replicas in sync after %s: %w", topic, timeLimit, ctx.Err())
 		}
 	}
 }
 
-// cpu is the processor time of all members.
+// cpu is the CPU time of all nodes.
 func (t *trio) cpu() (all time.Duration, err error) {
-	for _, m := range t.members {
+	for _, m := range t.nodes {
 		one, err := measure.CPU(m.Pid())
 		if err != nil {
 			return 0, err

@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
-// The names of what is measured about copies.
+// The names of the replication measurements.
 const (
 	catchUpName = "a follower catches up"
 	restName    = "writer, no move"
@@ -36,8 +36,8 @@ func (c settings) copies(ctx context.Context, out *measure.Results, t *trio) err
 	if err != nil {
 		return err
 	}
-	follower := (leader + 1) % len(t.members)
-	if err := errors.Join(t.members[follower].Stop(), t.fill(ctx, "behind", c.megabytes)); err != nil {
+	follower := (leader + 1) % len(t.nodes)
+	if err := errors.Join(t.nodes[follower].Stop(), t.fill(ctx, "behind", c.megabytes)); err != nil {
 		return err
 	}
 	began := time.Now()
@@ -51,7 +51,7 @@ func (c settings) copies(ctx context.Context, out *measure.Results, t *trio) err
 	return c.move(ctx, out, t, cl)
 }
 
-// move gives a topic of one replica two more, and has a writer of another topic go on before and meanwhile.
+// move adds two replicas to a topic that has one, and measures a writer of another topic before and during the move.
 func (c settings) move(ctx context.Context, out *measure.Results, t *trio, cl *client.Client) error {
 	if _, err := cl.CreateTopic(ctx, client.NewTopic{Name: "moves", Partitions: 1, Replicas: 1}); err != nil {
 		return err
@@ -81,7 +81,7 @@ func (c settings) move(ctx context.Context, out *measure.Results, t *trio, cl *c
 		out.Add(name, 0, figures(took))
 		return err
 	}
-	<-time.After(c.idle / 3) // for the disk to finish with what was filled in
+	<-time.After(c.idle / 3) // let the disk finish writing the filled topic
 	if err := latencies(restName, func() error { <-time.After(c.idle); return nil }); err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (c settings) move(ctx context.Context, out *measure.Results, t *trio, cl *c
 	})
 }
 
-// fill writes so many MB to a topic.
+// fill writes the given number of MB to a topic.
 func (t *trio) fill(ctx context.Context, topic string, megabytes int) error {
 	to, err := load.Kafka{Brokers: t.kafka, Options: []kgo.Opt{kgo.MaxBufferedRecords(5000)}}.Writer(ctx, topic)
 	if err != nil {
@@ -105,7 +105,7 @@ func (t *trio) fill(ctx context.Context, topic string, megabytes int) error {
 	value := make([]byte, 1000)
 	for range megabytes * 1000 {
 		to.Send(ctx, value, func(err error) {
-			if err != nil && len(failed) == 0 { // one goroutine runs these
+			if err != nil && len(failed) == 0 { // the callbacks run on one goroutine
 				failed <- err
 			}
 		})

@@ -1,8 +1,8 @@
-// Failover measures how long writers stand still when the leader of their partition goes, in a cluster of three members on
-// one machine, how fast replicas are copied, and what the members cost while nothing happens.
+// Failover measures how long producers stall when the leader of their partition fails, in a cluster of three nodes on one
+// machine. It also measures how fast replicas are copied, and the CPU use of idle nodes.
 //
-//	a writer, one record at a time ─▶ leader ✕ killed | stopped | frozen | told to hand on ─▶ the longest time between two answers
+//	a producer, one record at a time ─▶ leader ✕ killed | stopped | frozen | transferred ─▶ the longest gap between two acks
 //
-// Each round begins with all three members in sync. The longest time between two answers around the moment is what the
-// client's user sees, with all pauses that the client makes by itself.
+// Each round begins with all three nodes in sync. The longest gap between two acknowledgements around the failure is what an
+// application sees, including the client's own backoff.
 package main

@@ -15,12 +15,12 @@ import (
 
 type settings struct {
 	measure.Settings
-	rounds    int           // of each client and blow; a part of them where a blow is slow
-	idle      time.Duration // how long the members are left alone
+	rounds    int           // for each client and failure; fewer for a slow failure
+	idle      time.Duration // how long the idle nodes are measured
 	rest      time.Duration // between two rounds
 	megabytes int           // that a follower has to catch up with
 	python    string        // a folder of Python packages with confluent-kafka; empty leaves librdkafka out
-	only      string        // the name of a blow; empty for everything
+	only      string        // the name of a failure; empty for all
 
 	binary string
 }
@@ -29,9 +29,9 @@ func main() {
 	var c settings
 	c.Register(flag.CommandLine)
 	flag.IntVar(&c.rounds, "rounds", 20, "how often each client loses its leader in each way; a fifth as often to a freeze")
-	flag.DurationVar(&c.idle, "idle", 30*time.Second, "how long the members are left alone")
+	flag.DurationVar(&c.idle, "idle", 30*time.Second, "how long the idle nodes are measured")
 	flag.DurationVar(&c.rest, "rest", 11*time.Second, "time before each round: franz-go asks for metadata at most every 5 s, and twice")
-	flag.StringVar(&c.only, "only", "", "measure the pauses of one `blow` only, such as killed")
+	flag.StringVar(&c.only, "only", "", "measure the pauses of one `failure` only, such as killed")
 	flag.IntVar(&c.megabytes, "megabytes", 1000, "how far a follower is behind; half as much is moved")
 	flag.StringVar(&c.python, "librdkafka", "", "`folder` of Python packages with confluent-kafka, such as $FOREIGN_CLIENTS/python")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
@@ -51,7 +51,7 @@ func run(c settings, w io.Writer) error {
 		return err
 	}
 	defer remove()
-	out := measure.NewResults(w, "three members, one of which goes", c.Dir)
+	out := measure.NewResults(w, "three nodes, one of which fails", c.Dir)
 	t, err := startTrio(c.binary, dir)
 	if err != nil {
 		return err
@@ -89,12 +89,12 @@ func (c settings) measure(ctx context.Context, out *measure.Results, t *trio) er
 	if err := kafka.Create(ctx, 1, topic); err != nil {
 		return err
 	}
-	for _, b := range blows {
+	for _, b := range failures {
 		if b.name == c.only {
 			return c.pauses(ctx, out, t, b)
 		}
 	}
-	for _, b := range blows {
+	for _, b := range failures {
 		if err := c.pauses(ctx, out, t, b); err != nil {
 			return err
 		}
@@ -102,8 +102,8 @@ func (c settings) measure(ctx context.Context, out *measure.Results, t *trio) er
 	return c.copies(ctx, out, t)
 }
 
-// pauses measures how long each client stands still at one kind of blow.
-func (c settings) pauses(ctx context.Context, out *measure.Results, t *trio, b blow) error {
+// pauses measures how long each client stalls on one kind of failure.
+func (c settings) pauses(ctx context.Context, out *measure.Results, t *trio, b failure) error {
 	rounds, frozen := c.rounds, b.name == "frozen"
 	if frozen {
 		rounds = (rounds + 4) / 5
@@ -111,7 +111,7 @@ func (c settings) pauses(ctx context.Context, out *measure.Results, t *trio, b b
 	subjects := slices.DeleteFunc(c.subjects(t), func(s subject) bool { return !frozen && s.tuned || frozen && s.slow && c.Quick })
 	clients, took := make([]writer, len(subjects)), make([][]time.Duration, len(subjects))
 	for i, s := range subjects {
-		to, err := s.connect(ctx) // it stays: a new one pauses for longer
+		to, err := s.connect(ctx) // reused across rounds: a new client stalls for longer
 		if err != nil {
 			return err
 		}

@@ -11,13 +11,13 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/server/servertest"
 )
 
-// TestMain lets the test's own binary be the members: nothing needs to be built.
+// TestMain lets the test binary act as the nodes: nothing needs to be built.
 func TestMain(m *testing.M) {
 	servertest.Member()
 	os.Exit(m.Run())
 }
 
-// Goal: the program runs through and prints every figure that it is there for. Method: one round of each.
+// Goal: the program runs to completion and prints all of its metrics. Method: one round of each.
 func TestQuick(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three processes, killed in turns")

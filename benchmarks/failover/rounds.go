@@ -15,22 +15,22 @@ import (
 
 const topic = "failover"
 
-// blow is what happens to the leader. It returns how to make that good.
-type blow struct {
+// failure is a fault that is injected into the leader. Injecting it returns a function that undoes it.
+type failure struct {
 	name string
 	hit  func(context.Context, *trio, int) (mend func() error, err error)
 }
 
-var blows = []blow{
+var failures = []failure{
 	{"killed", func(_ context.Context, t *trio, i int) (func() error, error) {
-		t.members[i].Kill()
+		t.nodes[i].Kill()
 		return func() error { return t.start(i) }, nil
 	}},
 	{"stopped", func(_ context.Context, t *trio, i int) (func() error, error) {
-		return func() error { return t.start(i) }, t.members[i].Stop()
+		return func() error { return t.start(i) }, t.nodes[i].Stop()
 	}},
 	{"frozen", func(_ context.Context, t *trio, i int) (func() error, error) {
-		pid := t.members[i].Pid()
+		pid := t.nodes[i].Pid()
 		return func() error { return syscall.Kill(pid, syscall.SIGCONT) }, syscall.Kill(pid, syscall.SIGSTOP)
 	}},
 	{"handed on", func(ctx context.Context, t *trio, _ int) (func() error, error) {
@@ -43,11 +43,11 @@ var blows = []blow{
 	}},
 }
 
-// writing has one record after the other written, and watches the time between answers.
+// writing produces one record at a time, and tracks the gaps between acknowledgements.
 type writing struct {
 	to      writer
-	answers atomic.Int64
-	longest atomic.Int64 // ns between two answers
+	acks    atomic.Int64
+	longest atomic.Int64 // ns between two acknowledgements
 	stop    context.CancelFunc
 	done    chan struct{}
 }
@@ -61,7 +61,7 @@ func write(ctx context.Context, to writer) *writing {
 			if w.to.Put(ctx, make([]byte, 100)) != nil {
 				continue
 			}
-			w.answers.Add(1)
+			w.acks.Add(1)
 			if now := time.Now(); now.Sub(last) > time.Duration(w.longest.Load()) {
 				w.longest.Store(int64(now.Sub(last)))
 			}
@@ -71,14 +71,14 @@ func write(ctx context.Context, to writer) *writing {
 	return w
 }
 
-// more waits for so many answers.
+// more waits for n more acknowledgements.
 func (w *writing) more(n int64) error {
-	limit := time.After(patience)
-	for from := w.answers.Load(); w.answers.Load() < from+n; {
+	limit := time.After(timeLimit)
+	for from := w.acks.Load(); w.acks.Load() < from+n; {
 		select {
 		case <-time.After(time.Millisecond):
 		case <-limit:
-			return fmt.Errorf("no %d records were acknowledged within %s", n, patience)
+			return fmt.Errorf("no %d records were acknowledged within %s", n, timeLimit)
 		}
 	}
 	return nil
@@ -89,11 +89,11 @@ func (w *writing) close() {
 	<-w.done
 }
 
-// after is how long writers must stand still before it counts: that much passes between a blow and the look at its effect.
+// after is the delay between injecting a failure and checking its effect.
 const after = 300 * time.Millisecond
 
-// round lets a blow fall on the leader while clients write, and returns how long each stood still.
-func (t *trio) round(ctx context.Context, b blow, clients []writer) (stood []time.Duration, err error) {
+// round injects a failure into the leader while clients write, and returns how long each client stalled.
+func (t *trio) round(ctx context.Context, b failure, clients []writer) (stood []time.Duration, err error) {
 	at, err := t.leader(ctx, topic)
 	if err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func (t *trio) round(ctx context.Context, b blow, clients []writer) (stood []tim
 	if err != nil {
 		return nil, err
 	}
-	<-time.After(after) // what was acknowledged before is on its way
+	<-time.After(after) // earlier acknowledgements may still be in flight
 	for _, w := range all {
 		err = errors.Join(err, w.more(50))
 		stood = append(stood, time.Duration(w.longest.Load()))
@@ -121,7 +121,7 @@ func (t *trio) round(ctx context.Context, b blow, clients []writer) (stood []tim
 	return stood, errors.Join(err, mend())
 }
 
-// idle is what share of a processor all members take while nothing happens.
+// idle returns the share of one CPU that all nodes together use without load.
 func (t *trio) idle(long time.Duration) (map[string]float64, error) {
 	<-time.After(long / 4)
 	from, err1 := t.cpu()
@@ -130,7 +130,7 @@ func (t *trio) idle(long time.Duration) (map[string]float64, error) {
 	return map[string]float64{"cpu_percent": 100 * (to - from).Seconds() / long.Seconds()}, errors.Join(err1, err2)
 }
 
-// figures are those of one subject; one repetition is all rounds.
+// figures returns the metrics of one subject; all rounds form one repetition.
 func figures(took []time.Duration) map[string]float64 {
 	f := map[string]float64{"rounds": float64(len(took))}
 	measure.Latencies(f, took)

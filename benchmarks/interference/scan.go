@@ -17,8 +17,8 @@ import (
 // scanFlag makes this program the reader of a cold scan.
 const scanFlag = "scan"
 
-// scanCold reads a topic from the disk, again for as long as a window lasts. Where the member has its files
-// mapped they stay in memory; a round that did not come from the disk is none, and the last.
+// scanCold reads a topic from disk repeatedly, for the length of a window. Files that the node has mapped stay in memory, so a
+// round that did not read from disk is discarded and ends the scan.
 func (m *member) scanCold() error {
 	w := window{name: scanName, from: time.Now()}
 	var read, fromDisk int64
@@ -40,8 +40,7 @@ func (m *member) scanCold() error {
 	return nil
 }
 
-// scanOnce reads the topic once. It returns the bytes read, and those that the member got from the disk for
-// it.
+// scanOnce reads the topic once. It returns the bytes read, and those that the node got from the disk for it.
 func (m *member) scanOnce() (n, disk int64, err error) {
 	if err := measure.Forget(m.data); err != nil {
 		return 0, 0, err
@@ -52,7 +51,7 @@ func (m *member) scanOnce() (n, disk int64, err error) {
 	return n, after.Since(before).Read, errors.Join(err, err1, err2)
 }
 
-// scanApart reads the topic in a process of its own. In this one, its goroutines and its garbage would hold up the load.
+// scanApart reads the topic in a separate process. In this process, its goroutines and its garbage would delay the load.
 func scanApart(address string) (bytes int64, err error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -70,12 +69,13 @@ func scanApart(address string) (bytes int64, err error) {
 	return strconv.ParseInt(string(out), 10, 64)
 }
 
-// scan is that process. It prints the bytes that it has read, and gives up when its input ends: then nobody waits for it.
+// scan is the main function of that process. It prints the number of bytes read, and exits when its standard input closes, which
+// means that the parent has gone.
 func scan(address string, out io.Writer) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		defer cancel()
-		_, _ = io.Copy(io.Discard, os.Stdin) // an error is an end too
+		_, _ = io.Copy(io.Discard, os.Stdin) // an error also ends the input
 	}()
 	n, err := kafkaload.ReadAll(ctx, address, scanTopic, scanPartitions)
 	if err == nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/server"
 )
 
-// What is measured.
+// The subjects.
 const (
 	onKafka        = "Kafka/job"
 	onKafkaExact   = "Kafka/job, exactly once"
@@ -21,7 +21,7 @@ const (
 	streamsNoCache = "Kafka/Kafka Streams, every update"
 	streamsExact   = "Kafka/Kafka Streams, exactly once"
 	onServer       = "Millstream/job"
-	inMember       = "Millstream/inside the member"
+	inNode         = "Millstream/inside the member"
 )
 
 const (
@@ -29,12 +29,12 @@ const (
 	allParts = "kafka,millstream"
 )
 
-// settings say how much is measured.
+// settings are the sizes of a run.
 type settings struct {
 	measure.Settings
 	lines int // of a round
-	words int // different ones
-	warm  int // rounds that are not told
+	words int // distinct words
+	warm  int // warm-up rounds, which are not reported
 	parts string
 
 	dir string // of this run
@@ -80,7 +80,7 @@ func run(c settings, w io.Writer) (err error) {
 		}
 	}
 	if slices.Contains(parts, "millstream") {
-		if err := errors.Join(c.onServer(out), c.inMember(out)); err != nil {
+		if err := errors.Join(c.onServer(out), c.inNode(out)); err != nil {
 			return err
 		}
 	}
@@ -90,6 +90,6 @@ func run(c settings, w io.Writer) (err error) {
 		out.Ratio("resident_mb", pair[0], pair[1], "≤ 0.2")
 		out.Ratio("lines_per_s", pair[0], pair[1], "")
 	}
-	out.Ratio("lines_per_s", onServer, inMember, "≥ 0.6")
+	out.Ratio("lines_per_s", onServer, inNode, "≥ 0.6")
 	return nil
 }

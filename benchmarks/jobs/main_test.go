@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/measure"
 )
 
-// The program runs through with tiny sizes and prints its ratios: those to Kafka Streams where that can be had.
+// The program runs to completion with tiny sizes and prints its ratios: those to Kafka Streams if it is installed.
 func TestQuick(t *testing.T) {
 	if _, err := measure.ResidentMemory(os.Getpid()); err != nil {
 		t.Skip(err)
@@ -22,7 +22,7 @@ func TestQuick(t *testing.T) {
 	if err := run(settings{Settings: measure.Settings{Dir: t.TempDir(), Quick: true}, parts: allParts}, &out); err != nil {
 		t.Fatalf("%v\n%s", err, &out)
 	}
-	wanted := []string{"# ratio lines_per_s " + onServer + " / " + inMember + " = "}
+	wanted := []string{"# ratio lines_per_s " + onServer + " / " + inNode + " = "}
 	if !strings.Contains(out.String(), "# left out: ") {
 		wanted = append(wanted, "# ratio lines_per_cpu_s "+onKafka+" / "+streams+" = ",
 			"# ratio resident_mb "+onKafkaExact+" / "+streamsExact+" = ")

@@ -90,13 +90,13 @@ func (c settings) onServer(out *measure.Results) error {
 	return errors.Join(c.measure(c.program(onServer, p.Kafka), out), p.Stop())
 }
 
-// inMember has its member in this process, whose processor time and memory are then those of log, job and measuring together.
-func (c settings) inMember(out *measure.Results) error {
+// inNode runs the node in this process, so CPU time and memory cover the log, the job and the benchmark together.
+func (c settings) inNode(out *measure.Results) error {
 	m, err := cluster.Start(context.Background(), cluster.Config{DataDir: filepath.Join(c.dir, "member"), Kafka: "127.0.0.1:0"})
 	if err != nil {
 		return err
 	}
-	s := subject{inMember, m.KafkaAddr(), func(ctx context.Context, app string) (int, func() error, error) {
+	s := subject{inNode, m.KafkaAddr(), func(ctx context.Context, app string) (int, func() error, error) {
 		topo, err := words.Count(app, false)
 		return os.Getpid(), func() error { return m.Run(ctx, topo) }, err
 	}}

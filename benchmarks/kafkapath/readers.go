@@ -18,10 +18,10 @@ const (
 	tailRate   = 2000 // records a second
 )
 
-// crowd is a number of readers, each with a connection of its own, of which each reads all of one partition.
+// crowd is a set of concurrent consumers. Each has its own connection, and reads all of the same partition.
 type crowd struct {
 	readers int
-	stored  int64 // records that are there before they begin; 0: they follow a producer
+	stored  int64 // records written before the consumers start; 0: they follow a producer
 	grpc    bool
 }
 
@@ -42,7 +42,7 @@ func (k crowd) name() string {
 	return fmt.Sprintf("readers/%s/x%d/1KB", what, k.readers)
 }
 
-// gather runs a crowd on a member of its own. Its figures count each record once for each reader that got it.
+// gather runs a set of consumers on a fresh node. The metrics count each record once per consumer that received it.
 func (c settings) gather(out *measure.Results, k crowd, n int) error {
 	return c.serve(c.subjects[0], func(p *server.Process) error {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute+c.seconds)
@@ -73,7 +73,7 @@ func (c settings) gather(out *measure.Results, k crowd, n int) error {
 	})
 }
 
-// run connects the readers and measures until each has all that w wrote, or writes meanwhile.
+// run connects the readers and measures until each has every record that w wrote or is writing.
 func (k crowd) run(ctx context.Context, door load.Door, w *load.Writing, pid int) (map[string]float64, error) {
 	begin := time.Now()
 	before, err := measure.CPU(pid) // clients fetch as soon as they are connected
@@ -113,8 +113,8 @@ func (k crowd) run(ctx context.Context, door load.Door, w *load.Writing, pid int
 	return figures, errors.Join(err, errCPU, errors.Join(errs...))
 }
 
-// read reads and verifies all records. Of a tail it returns how late they came, but for the first quarter, during which
-// the readers find their partition.
+// read reads and verifies all records. For a tail it returns their latencies, except for the first quarter, during which the
+// readers find their partition.
 func (k crowd) read(ctx context.Context, r load.Reader, w *load.Writing) (*load.Latencies, error) {
 	t, waits := w.Tally(), load.NewLatencies()
 	_, err := load.ReadBack(ctx, r, t, w.Records, func(m load.Mark) {

@@ -22,7 +22,7 @@ const (
 
 func apachePeers() []peer {
 	return []peer{
-		{name: kafkaDefault, what: "Apache Kafka, one KRaft node, as it comes, driven by franz-go", durability: pageCache, missing: noApache()},
+		{name: kafkaDefault, what: "Apache Kafka, one KRaft node, defaults, driven by franz-go", durability: pageCache, missing: noApache()},
 		{name: kafkaFlush, what: "Apache Kafka's topics with flush.messages=1, driven by franz-go", durability: fsync, missing: noApache()},
 	}
 }
@@ -40,7 +40,7 @@ func noApache() string {
 	return ""
 }
 
-// scriptJVM are the options that Kafka's own scripts give a JVM, but for the heap.
+// scriptJVM are the options that Kafka's own scripts give a JVM, except for the heap size.
 var scriptJVM = []string{
 	"-XX:-UseSerialGC", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
 	"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15",
@@ -75,7 +75,7 @@ func (c settings) launchApache() (brokers []*kafkaserver.Server, end func(), err
 	return brokers, end, nil
 }
 
-// startApache starts a broker only for started to see how that went.
+// startApache starts a broker only to measure its startup, which it passes to started.
 func (c settings) startApache(started func(pid int, ready time.Duration) error) error {
 	brokers, end, err := c.launchApache()
 	if err != nil {
@@ -85,12 +85,12 @@ func (c settings) startApache(started func(pid int, ready time.Duration) error) 
 	return started(brokers[0].Pid(), brokers[0].Ready)
 }
 
-// apache is the one Kafka of a run. A JVM is fast only once it has compiled what it does, so it is not started anew for each
-// turn as the others are: its topics are.
+// apache is the single Kafka instance of a run. A JVM is fast only after JIT compilation, so unlike the other servers it is not
+// restarted for each turn. Its topics are recreated instead.
 type apache struct {
 	settings settings
 	brokers  []*kafkaserver.Server
-	failed   error // to start or to warm up: that is not tried again
+	failed   error // the start or the warm-up failed; it is not retried
 }
 
 type warmUpStep struct {
@@ -137,7 +137,7 @@ func (a *apache) warmUp() error {
 	return nil
 }
 
-// processes are those of the brokers, which have been started.
+// processes returns the processes of the brokers, which must have been started.
 func (a *apache) processes() drive.Server {
 	s := drive.Server{Pid: a.brokers[0].Pid()}
 	for _, k := range a.brokers[1:] {
@@ -146,7 +146,7 @@ func (a *apache) processes() drive.Server {
 	return s
 }
 
-// serve has the warm brokers at hand for use, and leaves them without topics and at rest.
+// serve calls use with the warm brokers. Afterwards it deletes the topics and waits until the brokers are idle.
 func (a *apache) serve(s peer, use func(drive.Server) error) error {
 	if _, err := a.warm(); err != nil {
 		return err
@@ -163,7 +163,7 @@ func (a *apache) serve(s peer, use func(drive.Server) error) error {
 	if a.settings.set == replicatedSet {
 		driven.Door, driven.Ordered = spreadDoor{door.Brokers, door.Create}, false
 	}
-	return errors.Join(use(driven), door.clear(a.brokers), rest(driven))
+	return errors.Join(use(driven), door.clear(a.brokers), awaitIdle(driven))
 }
 
 // idle runs another server's turn, and adds how many cores the idle brokers have used meanwhile.
@@ -181,14 +181,14 @@ func (a *apache) idle(turn func() (map[string]float64, error)) (map[string]float
 	return figures, err
 }
 
-// apacheDoor is the same client as that of Millstream's Kafka door. It remembers its topics.
+// apacheDoor is the Kafka client that also drives Millstream's Kafka listener. It records the topics that it creates.
 type apacheDoor struct {
 	load.Kafka
 	topics []string
 }
 
-// Create returns when the topics serve, which is later than Kafka says that they are made. A client that comes between is
-// refused, and waits for seconds before it asks again.
+// Create returns when the topics serve requests, which is later than Kafka reports them as created. A client that arrives in
+// between gets an error, and backs off for seconds.
 func (d *apacheDoor) Create(ctx context.Context, partitions int, topics ...string) error {
 	if err := d.Kafka.Create(ctx, partitions, topics...); err != nil {
 		return err
@@ -206,7 +206,8 @@ func (d *apacheDoor) Create(ctx context.Context, partitions int, topics ...strin
 	})
 }
 
-// clear deletes the topics and waits until their files are gone: else the kernel would write them in somebody else's turn.
+// clear deletes the topics and waits until their files are gone: otherwise the kernel would write them back during another
+// subject's turn.
 func (d *apacheDoor) clear(brokers []*kafkaserver.Server) error {
 	if len(d.topics) == 0 {
 		return nil
@@ -232,8 +233,8 @@ func (d *apacheDoor) clear(brokers []*kafkaserver.Server) error {
 	})
 }
 
-// rest waits until the JVMs have done compiling and collecting, for three seconds at most.
-func rest(s drive.Server) error {
+// awaitIdle waits until the JVMs have finished JIT compilation and garbage collection, for at most three seconds.
+func awaitIdle(s drive.Server) error {
 	const look, tick = 100 * time.Millisecond, 10 * time.Millisecond
 	before, err := s.CPU()
 	for n := 0; n < 30 && err == nil; n++ {
@@ -247,7 +248,7 @@ func rest(s drive.Server) error {
 	return err
 }
 
-// eventually tries until there is no error, or returns the last one after limit.
+// eventually retries until try succeeds, or returns the last error after limit.
 func eventually(limit, pause time.Duration, try func() error) error {
 	for end := time.Now().Add(limit); ; time.Sleep(pause) {
 		if err := try(); err == nil || time.Now().After(end) {

@@ -14,7 +14,7 @@ type children struct {
 	ends []func()
 }
 
-// begin makes a child and notes what ends it, with no interrupt between. end may be called early; it is done once.
+// begin starts a child and registers its cleanup, atomically with respect to an interrupt. end may be called early; it runs once.
 func (c *children) begin(start func() (end func(), err error)) (end func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -35,7 +35,7 @@ func (c *children) directory(parent string) (dir string, end func(), err error) 
 	return dir, end, err
 }
 
-// endAll ends those that are left, the youngest first.
+// endAll ends the remaining children, newest first.
 func (c *children) endAll() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -48,15 +48,15 @@ func (c *children) end() {
 	}
 }
 
-// endOnSignal has an interrupt end the children and then the program, until stop is called. Trials are not asked to
-// give up: a client may wait for ever for a server that got the same interrupt.
+// endOnSignal makes an interrupt end the children and then the program, until stop is called. Trials are not cancelled, because a
+// client may wait forever for a server that got the same interrupt.
 func (c *children) endOnSignal() (stop func()) {
 	interrupted := make(chan os.Signal, 1)
 	signal.Notify(interrupted, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		if _, ok := <-interrupted; ok {
-			c.mu.Lock() // for good: no trial gets further than its next child
+			c.mu.Lock() // never unlocked: every trial blocks at its next child
 			c.end()
 			os.Exit(1)
 		}

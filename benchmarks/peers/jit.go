@@ -10,8 +10,9 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/measure"
 )
 
-// watchCompilers has the measured part of a turn tell which share of the JVMs' CPU went to their compilers. That shows how warm they
-// are. add puts it among the figures, and takes it out of the CPU figure: a broker that has run for hours compiles nothing.
+// watchCompilers records which share of the JVMs' CPU time goes to JIT compilation during the measured part of a turn. That shows
+// how warm they are. add reports the share, and subtracts it from the CPU metric: a broker that has run for hours compiles
+// nothing.
 func watchCompilers(s *drive.Server) (add func(figures map[string]float64)) {
 	var compiling, all time.Duration
 	read := func(sign time.Duration) error {
@@ -40,7 +41,7 @@ func withoutCompilers(figures map[string]float64, share float64) {
 	figures["jit_share"] = share
 }
 
-// compilersCPU is the processor time of the compiler threads that a JVM has now.
+// compilersCPU is the CPU time of the compiler threads that a JVM has now.
 func compilersCPU(pid int) (time.Duration, error) {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 	var all time.Duration

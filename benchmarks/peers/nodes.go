@@ -29,7 +29,7 @@ const nodeCount = 3
 // nodes are the processes of a Millstream cluster.
 type nodes []*server.Process
 
-// startNodes founds a cluster below dir. The nodes share a secret, so they speak TLS with each other.
+// startNodes bootstraps a cluster below dir. The nodes share a secret, so they speak TLS with each other.
 func startNodes(binary, dir string) (nodes, error) {
 	links, err := server.FreeAddresses(nodeCount)
 	if err != nil {
@@ -59,7 +59,7 @@ func (all nodes) kill() {
 	}
 }
 
-// serveNodes has a new cluster at hand for use.
+// serveNodes calls use with a new cluster.
 func (c settings) serveNodes(use func(drive.Server) error) error {
 	dir, remove, err := c.children.directory(c.Dir)
 	if err != nil {

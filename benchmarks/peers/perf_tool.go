@@ -37,7 +37,7 @@ func noPerfTool() string {
 	return ""
 }
 
-// perfTool runs kafka-producer-perf-test again and again in one JVM. In a new JVM a run of seconds would measure the compiler.
+// perfTool runs kafka-producer-perf-test repeatedly in one JVM. In a new JVM a run of seconds would measure the JIT compiler.
 type perfTool struct {
 	settings settings
 	pid      int // 0 while it does not run
@@ -129,7 +129,7 @@ func (p *perfTool) digest(records int64, valueBytes int) (uint64, error) {
 	return sum, err
 }
 
-// produce has the tool write l.Records records after a shorter run that is not measured, and reads all of them back.
+// produce makes the tool write l.Records records after a shorter run that is not measured, and reads all of them back.
 func (p *perfTool) produce(ctx context.Context, s drive.Server, l drive.Load) (map[string]float64, error) {
 	door, runs := s.Door.(spreadDoor), []int64{max(l.Records/8, 1)}
 	if p.pid == 0 {

@@ -17,7 +17,8 @@ func replicatedPeers() []peer {
 	}
 }
 
-// besideKafka holds durable Millstream against Kafka that is not durable. The ratios to Kafka that syncs are only told.
+// besideKafka sets targets for Millstream with fsync against Kafka without fsync. The ratios to Kafka with fsync are only
+// reported.
 func besideKafka(bars ...bar) (all []bar) {
 	for _, b := range bars {
 		b.of, b.to = millKafka, kafkaDefault
@@ -26,7 +27,7 @@ func besideKafka(bars ...bar) (all []bar) {
 	return all
 }
 
-// replicatedProduce is franz-go as fast as it goes. With values of 1,000 bytes a million records are a GB.
+// replicatedProduce is franz-go at full speed. With values of 1,000 bytes a million records are a GB.
 func replicatedProduce(size string, valueBytes, partitions int, mostCPU float64) trial {
 	return trial{
 		name: fmt.Sprintf("replicated/produce/%s/%dp", size, partitions), how: drive.Produce,

@@ -44,7 +44,7 @@ func TestQuickReplicated(t *testing.T) {
 	}
 }
 
-// Goal: the same beside three brokers, with both clients. Method: tiny sizes; skipped without Java or the jars.
+// Goal: the same compared with three brokers, with both clients. Method: tiny sizes; skipped without Java or the jars.
 func TestQuickReplicatedKafka(t *testing.T) {
 	if why := cmp.Or(noApache(), noPerfTool()); why != "" {
 		t.Skip(why)
@@ -61,8 +61,8 @@ func TestQuickReplicatedKafka(t *testing.T) {
 	}
 }
 
-// Goal: the check of what kafka-producer-perf-test wrote finds other values and another count. Method: after a valid run, it is told of
-// runs that did not take place.
+// Goal: the check of what kafka-producer-perf-test wrote finds other values and another count. Method: after a valid run, it is
+// given runs that did not take place.
 func TestPerfToolFindsFaults(t *testing.T) {
 	if why := noPerfTool(); why != "" {
 		t.Skip(why)

@@ -11,8 +11,9 @@ import (
 	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
-// spreadDoor is franz-go at a cluster of three, for topics of several partitions. Each record goes to the next partition, as records
-// with many keys do. A producer's order then holds only within a partition, so the door's reader checks it.
+// spreadDoor is a franz-go client of a three-node cluster, for topics with several partitions. Records go to the partitions
+// round-robin, as records with many keys do. A producer's order then holds only within a partition, so this client's reader
+// checks it.
 type spreadDoor struct {
 	brokers []string
 	create  func(ctx context.Context, partitions int, topics ...string) error
@@ -105,7 +106,7 @@ func (r spreadReader) Read(ctx context.Context, each func([]byte) error) error {
 // Close implements load.Reader.
 func (r spreadReader) Close() { r.client.Close() }
 
-// partitionOrder has the least sequence that may come next, by producer and partition.
+// partitionOrder holds the lowest sequence number that may come next, by producer and partition.
 type partitionOrder map[[2]int]int64
 
 func (o partitionOrder) take(partition int32, m load.Mark) error {

@@ -19,7 +19,7 @@ import (
 	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
-// Three servers that are one cluster run in one process, so that their processor time is counted together.
+// Three servers that are one cluster run in one process, so that their CPU time is counted together.
 const (
 	millThree = "millstream-kafka-3"
 	jsThree   = "jetstream-r3-sync-always"
@@ -31,14 +31,14 @@ func (c settings) threes() []peer {
 		return nil
 	}
 	return []peer{
-		{millThree, "three members, topics with three replicas, driven by franz-go", fsync, true, "", c.role("three"),
+		{millThree, "three nodes, topics with three replicas, driven by franz-go", fsync, true, "", c.role("three"),
 			func(p *server.Process) load.Door { return load.Kafka{Brokers: strings.Split(p.Kafka, ",")} }},
 		{jsThree, "three JetStream servers, R3 on files, sync always, asynchronous publishes", fsync, true, "", c.role("jetstream3"),
 			func(p *server.Process) load.Door { return load.NATS{Address: p.Kafka, Replicas: 3} }},
 	}
 }
 
-// serveThree runs three members until it is killed.
+// serveThree runs three nodes until it is killed.
 func serveThree(dir string) error {
 	links, err := server.FreeAddresses(3)
 	if err != nil {
@@ -102,14 +102,14 @@ func serveJetStreamThree(dir string) error {
 	}
 	for limit := time.Now().Add(30 * time.Second); !led(servers); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(limit) {
-			return fmt.Errorf("nobody leads JetStream after 30 s")
+			return fmt.Errorf("JetStream has no leader after 30 s")
 		}
 	}
 	fmt.Println(strings.Join(doors, ","))
 	select {}
 }
 
-// led reports whether all three are there for one that leads.
+// led reports whether one server is the leader and sees all three.
 func led(servers []*natsserver.Server) bool {
 	for _, s := range servers {
 		if s.JetStreamIsLeader() && len(s.JetStreamClusterPeers()) == len(servers) {

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// kafkaStreams counts words on Apache Kafka, beside the topology and the loop on a member.
+// kafkaStreams counts words on Apache Kafka, for comparison with the topology and the loop on a node.
 const kafkaStreams = "kafka-streams"
 
 const wordsApp = "words"
@@ -28,7 +28,7 @@ func noStreams() string {
 	return noApache()
 }
 
-// countWords has a subject count for one round. At first it starts it and warms it up; it stays until the run ends.
+// countWords runs one round of a subject. The first call starts the subject and warms it up; it keeps running until the run ends.
 func (c settings) countWords(s peer) (map[string]float64, error) {
 	if job := c.counting[s.name]; job != nil {
 		return job.Round()
@@ -47,7 +47,7 @@ func (c settings) countWords(s peer) (map[string]float64, error) {
 	var job *rounds.Job
 	if _, err := c.children.begin(func() (_ func(), err error) {
 		job, err = rounds.Begin(subject, lines, different)
-		return func() { _ = job.Stop() }, err // what it has counted is checked by then
+		return func() { _ = job.Stop() }, err // its counts have been checked by then
 	}); err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (c settings) countWords(s peer) (map[string]float64, error) {
 	return job.Round()
 }
 
-// counter starts the server of a subject. Its processor time and memory count with those of the job.
+// counter starts the server of a subject. Its CPU time and memory count with those of the job.
 func (c settings) counter(s peer) (rounds.Subject, error) {
 	if s.name == kafkaStreams {
 		return c.streams()
@@ -100,10 +100,10 @@ func (c settings) streams() (rounds.Subject, error) {
 	return rounds.Subject{Address: k.Address, Start: java.On(k.Address), Server: k.Pid()}, nil
 }
 
-// loopOverWords counts by hand until the standard input closes.
+// loopOverWords runs the hand-written loop until the standard input closes.
 func loopOverWords(address string) error {
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin) // an error is an end too
+		_, _ = io.Copy(io.Discard, os.Stdin) // an error also ends the input
 		os.Exit(0)
 	}()
 	return rounds.ByHand(context.Background(), address, wordsApp, wordsApp+"-lines", wordsApp+"-counts", math.MaxInt)

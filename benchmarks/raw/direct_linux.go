@@ -13,8 +13,8 @@ import (
 
 const hugePage = 2 << 20
 
-// Direct is Append at its fastest: past the page cache, from huge pages, into blocks that were taken before. size is a multiple
-// of 4,096. Where the file system writes nothing past the page cache, it is Append.
+// Direct is the fastest form of Append: direct I/O, from huge pages, into preallocated blocks. size is a multiple of 4,096. On a
+// file system without direct I/O it falls back to Append.
 func Direct(path string, size, groups int, seed uint64) ([]time.Duration, error) {
 	took, err := direct(path, size, groups, seed)
 	if errors.Is(err, unix.EINVAL) { // of the open or, with some file systems, of the first write
@@ -34,8 +34,8 @@ func direct(path string, size, groups int, seed uint64) (took []time.Duration, e
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, unix.Munmap(memory)) }()
-	_ = unix.Madvise(memory, unix.MADV_HUGEPAGE) // advice
-	// A file system that cannot take blocks ahead finds them with each write.
+	_ = unix.Madvise(memory, unix.MADV_HUGEPAGE) // only a hint
+	// A file system that cannot preallocate blocks allocates them with each write.
 	_ = interrupt.Repeat(func() error { return unix.Fallocate(int(f.Fd()), 0, 0, int64(size)*int64(groups)) })
 	return appendTo(f, memory[-uintptr(unsafe.Pointer(&memory[0]))%hugePage:][:size], groups, seed)
 }

@@ -6,17 +6,17 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
 )
 
-// manyClients has each connection write single records, waiting for each. Then as many connections all read the tail of one
-// partition, to which a record is written whenever all have the one before.
+// manyClients makes each connection write single records synchronously. Then as many connections read the tail of one partition.
+// Each record is written there when all readers have the previous one.
 func (t *trial) manyClients(ctx context.Context) error {
-	const partitions, tail = 11, 10 // nobody writes to the last one before it is read
+	const partitions, tail = 11, 10 // the last partition stays empty until it is read
 	if err := t.start(); err != nil {
 		return err
 	}
-	if err := kafkaload.Create(ctx, t.member.Kafka, topic, partitions, nil); err != nil {
+	if err := kafkaload.Create(ctx, t.node.Kafka, topic, partitions, nil); err != nil {
 		return err
 	}
-	wires, hangUp, err := dial(ctx, t.member.Kafka, t.size)
+	wires, hangUp, err := dial(ctx, t.node.Kafka, t.size)
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (t *trial) manyClients(ctx context.Context) error {
 				if i == t.size {
 					return wires[0].produce(ctx, tail, tail+1, batch)
 				}
-				return wires[i].scan(ctx, tail, tail+1, place{next: n, end: n + 1})
+				return wires[i].scan(ctx, tail, tail+1, cursor{next: n, end: n + 1})
 			})
 		}
 		return err

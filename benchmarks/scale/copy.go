@@ -22,20 +22,20 @@ const (
 	copyStep       = "filtered copy"
 	copyPartitions = 4
 	copyBatch      = 1000 // records
-	copySenders    = 32   // batches that may be on their way
+	copySenders    = 32   // batches in flight
 	keepsOneOf     = 10
 
-	// mostBehind is how long after the last record was due a copy may end that keeps up.
+	// mostBehind is how long after the last record was due the copy may finish, and still count as keeping up.
 	mostBehind = 250 * time.Millisecond
 )
 
-// copier is a member in this process, and what it has acknowledged.
+// copier is a node in this process, and what it has acknowledged.
 type copier struct {
-	member *cluster.Member
-	acked  atomic.Int64
+	node  *cluster.Member
+	acked atomic.Int64
 }
 
-// filteredCopy runs the topology while t.size records a second come in through the Kafka door.
+// filteredCopy runs the topology while t.size records a second come in through the Kafka listener.
 func (t *trial) filteredCopy(ctx context.Context) (err error) {
 	m, err := cluster.Start(ctx, cluster.Config{DataDir: t.data, Kafka: "127.0.0.1:0"})
 	if err != nil {
@@ -62,13 +62,13 @@ func (t *trial) filteredCopy(ctx context.Context) (err error) {
 			return m.Run(running, topo)
 		}
 		defer stop()
-		return t.feed(ctx, &copier{member: m})
+		return t.feed(ctx, &copier{node: m})
 	})
 }
 
-// feed sends at the rate, and looks beside it how far the copy is behind the records that are due.
+// feed sends at the rate, and meanwhile samples how far the copy lags the records that are due.
 func (t *trial) feed(ctx context.Context, c *copier) error {
-	wires, hangUp, err := dial(ctx, c.member.KafkaAddr(), copyPartitions)
+	wires, hangUp, err := dial(ctx, c.node.KafkaAddr(), copyPartitions)
 	if err != nil {
 		return err
 	}
@@ -111,8 +111,8 @@ func (t *trial) feed(ctx context.Context, c *copier) error {
 	return nil
 }
 
-// send is one of the senders, which take the batches in turn: each when it is due, or at once where that is over.
-func (c *copier) send(ctx context.Context, w wire, first, batches int64, begin time.Time, every time.Duration, batch []byte) error {
+// send is one of the senders, which take the batches in turn: each when it is due, or at once if it is overdue.
+func (c *copier) send(ctx context.Context, w rawClient, first, batches int64, begin time.Time, every time.Duration, batch []byte) error {
 	for n := first; n < batches; n += copySenders {
 		<-time.After(time.Until(begin.Add(time.Duration(n) * every)))
 		p := int(n % copyPartitions)
@@ -124,13 +124,13 @@ func (c *copier) send(ctx context.Context, w wire, first, batches int64, begin t
 	return nil
 }
 
-// passed is how many records the copy has been made of.
+// passed returns how many input records the copy has processed.
 func (c *copier) passed(ctx context.Context) (n int64, err error) {
 	queries := make([]client.OffsetQuery, copyPartitions)
 	for p := range queries {
 		queries[p] = client.OffsetQuery{Topic: copyTopic, Partition: record.Partition(p), TimestampMs: client.TimestampLatest}
 	}
-	ends, err := c.member.Client().Offsets(ctx, queries...)
+	ends, err := c.node.Client().Offsets(ctx, queries...)
 	for _, end := range ends {
 		n, err = n+int64(end.Offset)*keepsOneOf, errors.Join(err, end.Err)
 	}

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// times is how much larger the larger size is.
+	// times is the ratio of the two sizes.
 	times = 10
-	// tolerated is how much faster than the work a cost may seem to grow before it is named: repetitions differ as much.
+	// tolerated is how much faster than the work a cost may seem to grow before it is reported: repetitions vary by that much.
 	tolerated = 1.25
 )
 
@@ -43,7 +43,7 @@ func (g *growth) know(k cost) {
 	}
 }
 
-// conclude holds the growth of each cost against that of its work.
+// conclude compares the growth of each cost with that of its work.
 func (g *growth) conclude(c settings) {
 	var faster []string
 	for _, k := range g.costs {

@@ -23,13 +23,13 @@ type settings struct {
 	records    int           // stored, of the part bytes
 	large      int           // the same of the part large
 	rate       int           // records a second that come in for the copy
-	flow       time.Duration // how long they do
+	flow       time.Duration // how long they come in
 	rounds     int           // how often each partition or client is written to
 	tail       time.Duration // how long single records are sent to a reader that waits
-	binary     string        // of the member
+	binary     string        // of the node
 }
 
-// part is one question. run measures one size, once.
+// part is one experiment. run measures one size, once.
 type part struct {
 	size func(settings) int
 	run  func(*trial, context.Context) error
@@ -44,22 +44,22 @@ var parts = map[string]part{
 	"large":      {size: func(c settings) int { return c.large }, run: (*trial).stored, once: true},
 }
 
-// patience bounds each trial.
-const patience = 30 * time.Minute
+// timeLimit bounds each trial.
+const timeLimit = 30 * time.Minute
 
 func main() {
 	var c settings
 	c.Register(flag.CommandLine)
 	flag.StringVar(&c.parts, "parts", "partitions,clients,bytes,copy", "which parts run; large is one more, and needs 35 GB")
-	flag.IntVar(&c.partitions, "partitions", 10_000, "partitions, beside a tenth of them")
-	flag.IntVar(&c.clients, "clients", 1000, "connections, beside a tenth of them")
-	flag.IntVar(&c.records, "records", 10_000_000, "stored records of 200 B, beside a tenth of them")
+	flag.IntVar(&c.partitions, "partitions", 10_000, "partitions, compared with a tenth of them")
+	flag.IntVar(&c.clients, "clients", 1000, "connections, compared with a tenth of them")
+	flag.IntVar(&c.records, "records", 10_000_000, "stored records of 200 B, compared with a tenth of them")
 	flag.IntVar(&c.large, "large", 150_000_000, "stored records of the part large, which runs once")
-	flag.IntVar(&c.rate, "rate", 1_000_000, "records of 100 B a second that come in for the copy, beside a tenth of them")
+	flag.IntVar(&c.rate, "rate", 1_000_000, "records of 100 B a second to copy, compared with a tenth of them")
 	flag.DurationVar(&c.flow, "flow", 3*time.Second, "how long they come in")
 	flag.IntVar(&c.rounds, "rounds", 10, "how often each partition and each client is written to")
 	flag.DurationVar(&c.tail, "tail", time.Second, "how long single records are sent to a reader that waits")
-	flag.StringVar(&c.binary, "binary", "", "the member to measure; empty builds it")
+	flag.StringVar(&c.binary, "binary", "", "the binary to measure; empty builds it")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
 }
 
@@ -97,7 +97,7 @@ func run(c settings, w io.Writer) error {
 	return nil
 }
 
-// repeat runs a part at its sizes, which take turns in coming first.
+// repeat runs a part at its sizes, in alternating order.
 func (c settings) repeat(g *growth, dir, name string) error {
 	p := parts[name]
 	sizes, repetitions := []int{p.size(c) / times, p.size(c)}, c.Repetitions

@@ -12,13 +12,13 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/server/servertest"
 )
 
-// TestMain lets the test's own binary be the member: nothing needs to be built.
+// TestMain lets the test binary act as the node: nothing needs to be built.
 func TestMain(m *testing.M) {
 	servertest.Member()
 	os.Exit(m.Run())
 }
 
-// Every part runs through with tiny sizes, loses nothing and prints what it is there for.
+// Every part runs to completion with tiny sizes, loses nothing and prints its metrics.
 func TestQuick(t *testing.T) {
 	if _, err := measure.ProcessIO(os.Getpid()); err != nil {
 		t.Skip(err)

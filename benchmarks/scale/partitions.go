@@ -14,16 +14,16 @@ import (
 // partitionsAtOnce is how many partitions one request writes to.
 const partitionsAtOnce = 500
 
-// manyPartitions gives each partition the same: in every round one batch of 1 KB.
+// manyPartitions writes one batch of 1 KB to each partition in every round.
 func (t *trial) manyPartitions(ctx context.Context) error {
 	const records = 10
 	if err := t.start(); err != nil {
 		return err
 	}
-	if err := t.step("make the topic", func() error { return kafkaload.Create(ctx, t.member.Kafka, topic, t.size, nil) }); err != nil {
+	if err := t.step("make the topic", func() error { return kafkaload.Create(ctx, t.node.Kafka, topic, t.size, nil) }); err != nil {
 		return err
 	}
-	wires, hangUp, err := dial(ctx, t.member.Kafka, 2)
+	wires, hangUp, err := dial(ctx, t.node.Kafka, 2)
 	if err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func (t *trial) manyPartitions(ctx context.Context) error {
 	if err := t.step("produce", func() error { return t.spread(ctx, wires, t.size, t.rounds, batch, partitionsAtOnce) }); err != nil {
 		return err
 	}
-	if err := t.step("fetch", func() error { return wires[0].scan(ctx, 0, t.size, place{end: end}) }); err != nil {
+	if err := t.step("fetch", func() error { return wires[0].scan(ctx, 0, t.size, cursor{end: end}) }); err != nil {
 		return err
 	}
 	sent, err := t.toWaitingReader(ctx, wires[0], end)
@@ -45,8 +45,9 @@ func (t *trial) manyPartitions(ctx context.Context) error {
 	return t.oneMoreTopic(ctx)
 }
 
-// spread writes a batch to each partition in every round. Each wire has its share of them, and so many in a request.
-func (t *trial) spread(ctx context.Context, wires []wire, partitions, rounds int, batch []byte, atOnce int) error {
+// spread writes a batch to each partition in every round. Each client has its share of the partitions, and writes to atOnce of
+// them per request.
+func (t *trial) spread(ctx context.Context, wires []rawClient, partitions, rounds int, batch []byte, atOnce int) error {
 	return together(ctx, len(wires), func(ctx context.Context, i int) error {
 		from, to := i*partitions/len(wires), (i+1)*partitions/len(wires)
 		for range rounds {
@@ -60,10 +61,10 @@ func (t *trial) spread(ctx context.Context, wires []wire, partitions, rounds int
 	})
 }
 
-// toWaitingReader sends one record after the other, each when franz-go has got the one before. That reads all partitions, which
-// end at end.
-func (t *trial) toWaitingReader(ctx context.Context, w wire, end int64) (sent int64, err error) {
-	reader, err := kgo.NewClient(kgo.SeedBrokers(t.member.Kafka), kgo.ConsumeTopics(topic),
+// toWaitingReader sends one record at a time, each when a franz-go consumer has received the previous one. The consumer reads all
+// partitions, whose end offset is end.
+func (t *trial) toWaitingReader(ctx context.Context, w rawClient, end int64) (sent int64, err error) {
+	reader, err := kgo.NewClient(kgo.SeedBrokers(t.node.Kafka), kgo.ConsumeTopics(topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().At(end)), kgo.FetchMaxWait(200*time.Millisecond))
 	if err != nil {
 		return 0, err
@@ -95,7 +96,7 @@ func (t *trial) toWaitingReader(ctx context.Context, w wire, end int64) (sent in
 }
 
 func (t *trial) oneMoreTopic(ctx context.Context) error {
-	c, err := kgo.NewClient(kgo.SeedBrokers(t.member.Kafka))
+	c, err := kgo.NewClient(kgo.SeedBrokers(t.node.Kafka))
 	if err != nil {
 		return err
 	}

@@ -19,11 +19,11 @@ const (
 	storedBatch      = 250 // records
 	storedWires      = 4
 
-	// keptBytes may stay when all records have gone: the bucket that is being written, and the index.
+	// keptBytes may remain after all records have expired: the bucket that is being written, and the index.
 	keptBytes = 1<<30 + 256<<20
 )
 
-// stored fills a log with t.size records, starts the member on it, reads all of it from the disk, and has it expire.
+// stored fills a log with t.size records, starts the node on it, reads all of it from the disk, and lets it expire.
 func (t *trial) stored(ctx context.Context) error {
 	partitions := storedPartitions
 	if t.Quick {
@@ -34,10 +34,10 @@ func (t *trial) stored(ctx context.Context) error {
 	if err := t.start(); err != nil {
 		return err
 	}
-	if err := kafkaload.Create(ctx, t.member.Kafka, topic, partitions, nil); err != nil {
+	if err := kafkaload.Create(ctx, t.node.Kafka, topic, partitions, nil); err != nil {
 		return err
 	}
-	err := t.wired(ctx, "produce", func(wires []wire) error {
+	err := t.withClients(ctx, "produce", func(wires []rawClient) error {
 		return t.spread(ctx, wires, partitions, rounds, batchOf(records, storedValueBytes), partitions)
 	})
 	if err != nil {
@@ -46,9 +46,9 @@ func (t *trial) stored(ctx context.Context) error {
 	if err := t.starts(ctx, int64(partitions*rounds*records)); err != nil {
 		return err
 	}
-	err = t.wired(ctx, "cold scan", func(wires []wire) error {
+	err = t.withClients(ctx, "cold scan", func(wires []rawClient) error {
 		return together(ctx, len(wires), func(ctx context.Context, i int) error {
-			return wires[i].scan(ctx, i*partitions/len(wires), (i+1)*partitions/len(wires), place{end: int64(rounds * records)})
+			return wires[i].scan(ctx, i*partitions/len(wires), (i+1)*partitions/len(wires), cursor{end: int64(rounds * records)})
 		})
 	})
 	if err != nil {
@@ -57,9 +57,9 @@ func (t *trial) stored(ctx context.Context) error {
 	return t.step("retention", func() error { return t.expire(ctx) })
 }
 
-// wired is a step with connections of its own.
-func (t *trial) wired(ctx context.Context, name string, do func([]wire) error) error {
-	wires, hangUp, err := dial(ctx, t.member.Kafka, storedWires)
+// withClients is a step with connections of its own.
+func (t *trial) withClients(ctx context.Context, name string, do func([]rawClient) error) error {
+	wires, hangUp, err := dial(ctx, t.node.Kafka, storedWires)
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (t *trial) wired(ctx context.Context, name string, do func([]wire) error) e
 
 // expire shortens the retention, and waits until no record is left and the disk has its space back.
 func (t *trial) expire(ctx context.Context) error {
-	c, err := kgo.NewClient(kgo.SeedBrokers(t.member.Kafka))
+	c, err := kgo.NewClient(kgo.SeedBrokers(t.node.Kafka))
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (t *trial) expire(ctx context.Context) error {
 		if n, err := bytesIn(t.data); err != nil || n > keptBytes {
 			return false, err
 		}
-		left, err := load.Kafka{Brokers: []string{t.member.Kafka}}.Length(ctx, topic)
+		left, err := load.Kafka{Brokers: []string{t.node.Kafka}}.Length(ctx, topic)
 		return left == 0, err
 	})
 }
@@ -100,7 +100,7 @@ func bytesIn(data string) (n int64, err error) {
 		if err == nil {
 			n += about.Size()
 		}
-		if errors.Is(err, fs.ErrNotExist) { // it went in this moment
+		if errors.Is(err, fs.ErrNotExist) { // it was just deleted
 			return nil
 		}
 		return err

@@ -24,16 +24,16 @@ type trial struct {
 	part             string
 	size, repetition int
 
-	data   string
-	member *server.Process // nil while none runs
+	data string
+	node *server.Process // nil while none runs
 }
 
-// within runs a part and leaves nothing of it.
+// within runs a part and cleans up after it.
 func (t *trial) within(dir string, run func(*trial, context.Context) error) (err error) {
 	if t.data, err = os.MkdirTemp(dir, "data-"); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeLimit)
 	defer cancel()
 	err = run(t, ctx)
 	t.kill()
@@ -41,18 +41,18 @@ func (t *trial) within(dir string, run func(*trial, context.Context) error) (err
 }
 
 func (t *trial) start() (err error) {
-	t.member, err = server.Start(server.Member(t.binary, t.data))
+	t.node, err = server.Start(server.Member(t.binary, t.data))
 	return err
 }
 
 func (t *trial) kill() {
-	if t.member != nil {
-		t.member.Kill()
-		t.member = nil
+	if t.node != nil {
+		t.node.Kill()
+		t.node = nil
 	}
 }
 
-// add records the figures of a step: costs, which are held against the work, and others.
+// add records the figures of a step: costs, which are compared with the work, and others.
 func (t *trial) add(step string, w work, costs, others map[string]float64) {
 	k := cost{part: t.part, step: step, work: w}
 	for _, k.figure = range slices.Sorted(maps.Keys(costs)) {
@@ -62,7 +62,7 @@ func (t *trial) add(step string, w work, costs, others map[string]float64) {
 	t.growth.out.Add(k.subject(t.size), t.repetition, costs)
 }
 
-// spent runs do, and tells how long it took and how much processor time a process used meanwhile.
+// spent runs do, and returns how long it took and how much CPU time a process used meanwhile.
 func spent(pid int, do func() error) (map[string]float64, error) {
 	before, err1 := measure.CPU(pid)
 	begin := time.Now()
@@ -74,8 +74,8 @@ func spent(pid int, do func() error) (map[string]float64, error) {
 
 // step measures work that grows with the size.
 func (t *trial) step(name string, do func() error) error {
-	costs, err := spent(t.member.Pid(), do)
-	anonymous, err1 := measure.AnonymousMemory(t.member.Pid())
+	costs, err := spent(t.node.Pid(), do)
+	anonymous, err1 := measure.AnonymousMemory(t.node.Pid())
 	if err = errors.Join(err, err1); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -84,10 +84,10 @@ func (t *trial) step(name string, do func() error) error {
 	return nil
 }
 
-// each measures work that is the same at every size: it does one after the other, as long as t.tail says.
+// each measures work that is the same at every size: it calls one repeatedly for the duration t.tail.
 func (t *trial) each(name string, one func(i int) error) error {
 	var took []time.Duration
-	all, err := spent(t.member.Pid(), func() error {
+	all, err := spent(t.node.Pid(), func() error {
 		for begin := time.Now(); len(took) == 0 || time.Since(begin) < t.tail; {
 			at := time.Now()
 			if err := one(len(took)); err != nil {
@@ -106,13 +106,13 @@ func (t *trial) each(name string, one func(i int) error) error {
 	return nil
 }
 
-// starts kills the member and starts it, then stops it in good order and starts it, both with a cold page cache.
+// starts measures a restart after a kill and a restart after a clean stop, both with a cold page cache.
 func (t *trial) starts(ctx context.Context, acked int64) error {
 	t.kill()
 	if err := t.startCold(ctx, "start after kill -9", acked); err != nil {
 		return err
 	}
-	if err := t.member.Stop(); err != nil {
+	if err := t.node.Stop(); err != nil {
 		return err
 	}
 	return t.startCold(ctx, "start after a clean stop", acked)
@@ -125,10 +125,10 @@ func (t *trial) startCold(ctx context.Context, name string, acked int64) error {
 	if err := t.start(); err != nil {
 		return err
 	}
-	cpu, err1 := measure.CPU(t.member.Pid())
-	io, err2 := measure.ProcessIO(t.member.Pid())
-	anonymous, err3 := measure.AnonymousMemory(t.member.Pid())
-	there, err4 := kafkaload.Ends(ctx, t.member.Kafka, topic)
+	cpu, err1 := measure.CPU(t.node.Pid())
+	io, err2 := measure.ProcessIO(t.node.Pid())
+	anonymous, err3 := measure.AnonymousMemory(t.node.Pid())
+	there, err4 := kafkaload.Ends(ctx, t.node.Kafka, topic)
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return err
 	}
@@ -136,12 +136,12 @@ func (t *trial) startCold(ctx context.Context, name string, acked int64) error {
 		return fmt.Errorf("INVALID %s: %d records were acknowledged, %d are there", name, acked, there)
 	}
 	t.add(name, moreWork, map[string]float64{
-		"ready_ms": ms(t.member.Ready), "server_cpu_ms": ms(cpu), "read_mb": megabytes(io.Read), "anon_mb": megabytes(anonymous),
+		"ready_ms": ms(t.node.Ready), "server_cpu_ms": ms(cpu), "read_mb": megabytes(io.Read), "anon_mb": megabytes(anonymous),
 	}, nil)
 	return nil
 }
 
-// together runs n at once, and waits for all. The first that fails ends the context of the others.
+// together runs n calls concurrently, and waits for all. The first failure cancels the context of the others.
 func together(ctx context.Context, n int, one func(ctx context.Context, i int) error) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -157,7 +157,7 @@ func together(ctx context.Context, n int, one func(ctx context.Context, i int) e
 	return context.Cause(ctx)
 }
 
-// await looks again and again until there is what is waited for.
+// await polls until there reports true.
 func await(ctx context.Context, there func() (bool, error)) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()

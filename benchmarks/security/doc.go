@@ -1,11 +1,12 @@
-// Security measures what TLS, rules and logins cost at the Kafka door: in turns, each on a fresh member and directory.
+// Security measures the cost of TLS, ACLs and authentication on the Kafka listener. The subjects take turns, each on a fresh node
+// and directory.
 //
-// produce writes as much as goes with franz-go. "open" is a member without settings. "rules" asks for a login, and has 1,000 users
-// of 50 rules each; the writer is one of them. "tls" asks nobody, and "tls+rules" is both. Everything is read back; a run that lost
-// a record prints INVALID.
+// produce writes at full speed with franz-go. "open" is a node without security settings. "rules" requires authentication, and
+// has 1,000 users with 50 ACLs each; the producer is one of them. "tls" has TLS without authentication, and "tls+rules" has both.
+// Everything is read back; a run that lost a record prints INVALID.
 //
-// login has clients connect over TLS, log in, ask for the cluster's name and leave, as often as goes, on a member with those
-// users. Client and member share the processors, and a client of SCRAM computes far more than the member: so server_cpu_ms, for
-// one login with its handshake, says more than logins_per_s. With PLAIN the member computes instead, unless it has just checked that
-// password: "PLAIN" is always the same user, "PLAIN/first" each user once.
+// login makes clients connect over TLS, authenticate, request the cluster id and disconnect, as fast as possible, on a node with
+// those users. Client and node share the CPUs, and a SCRAM client computes far more than the node. So server_cpu_ms, for one
+// authentication with its handshake, says more than logins_per_s. With PLAIN the node computes the hash instead, unless it has
+// just verified that password: "PLAIN" is always the same user, "PLAIN/first" each user once.
 package main

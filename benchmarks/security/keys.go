@@ -17,13 +17,13 @@ import (
 	"github.com/millstream-io/millstream/cluster/security/certs"
 )
 
-// password is that of the admin and of all users. The members listen on loopback, for some seconds.
+// password is that of the admin and of all users. The nodes listen on loopback, for some seconds.
 const password = "of a benchmark"
 
-// keys is the files of the members, and what their clients need.
+// keys holds the key files of the nodes, and the TLS settings of their clients.
 type keys struct {
 	dir          string
-	trust, shown *tls.Config // without a certificate of the client, and with one
+	trust, shown *tls.Config // without and with a client certificate
 	token        string
 }
 
@@ -60,7 +60,7 @@ func newKeys(dir string) (*keys, error) {
 	return k, errors.Join(err1, err2, err3)
 }
 
-// options are those of a member. The issuer of tokens is never asked: its key is in a file.
+// options returns the command-line options of a node. The token issuer is never contacted: its key is in a file.
 func (k *keys) options(s subject) (options []string) {
 	if s.tls {
 		options = append(options, "--tls-cert", k.path("member"), "--tls-key", k.path("member"))

@@ -17,10 +17,10 @@ import (
 	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
-// patience is that of a run, beyond what is measured.
-const patience = 3 * time.Minute
+// timeLimit bounds a run, in addition to the measured time.
+const timeLimit = 3 * time.Minute
 
-// settings say how long each load lasts, and how much the member has to know.
+// settings say how long each load lasts, and how many users the node has.
 type settings struct {
 	measure.Settings
 	warmUp, seconds time.Duration
@@ -31,7 +31,7 @@ type settings struct {
 	keys   *keys
 }
 
-// subject is a way to run a member.
+// subject is a way to run a node.
 type subject struct {
 	name       string
 	tls, rules bool
@@ -44,8 +44,8 @@ var subjects = []subject{{open, false, false}, {withRules, false, true}, {withTL
 func main() {
 	c := settings{warmUp: time.Second}
 	c.Register(flag.CommandLine)
-	flag.DurationVar(&c.seconds, "for", 5*time.Second, "how long each load is measured; each way to log in gets half of it")
-	flag.IntVar(&c.users, "users", 1000, "users, of 50 rules each")
+	flag.DurationVar(&c.seconds, "for", 5*time.Second, "how long each load is measured; each authentication method gets half of it")
+	flag.IntVar(&c.users, "users", 1000, "users, with 50 ACLs each")
 	flag.IntVar(&c.valueBytes, "size", 1000, "bytes of a record")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
 }
@@ -67,7 +67,8 @@ func run(c settings, w io.Writer) error {
 	if c.keys, err = newKeys(dir); err != nil {
 		return err
 	}
-	out := measure.NewResults(w, fmt.Sprintf("TLS, logins and rules of %d users at the Kafka door, fsync before acknowledge", c.users), c.Dir)
+	title := fmt.Sprintf("TLS, authentication and ACLs of %d users on Kafka's protocol, fsync before acknowledge", c.users)
+	out := measure.NewResults(w, title, c.Dir)
 	for n := range c.Repetitions {
 		for i := range subjects {
 			s := subjects[(i+n)%len(subjects)]
@@ -83,13 +84,13 @@ func run(c settings, w io.Writer) error {
 		out.Ratio(figure, withTLS, open, "")
 		out.Ratio(figure, withBoth, withTLS, "")
 	}
-	for _, way := range c.ways() {
-		out.Bar("logins_per_s", "login/"+way.name, "")
+	for _, authMethod := range c.authMethods() {
+		out.Bar("logins_per_s", "login/"+authMethod.name, "")
 	}
 	return nil
 }
 
-// measure runs the load on a member of its own, and then the logins where that has TLS and users.
+// measure runs the load on a fresh node, and then the authentication methods if that node has TLS and users.
 func (c settings) measure(out *measure.Results, s subject, n int) error {
 	data, err := os.MkdirTemp(c.Dir, "security-")
 	if err != nil {
@@ -101,7 +102,7 @@ func (c settings) measure(out *measure.Results, s subject, n int) error {
 		return err
 	}
 	defer p.Kill() // its directory goes with it
-	ctx, cancel := context.WithTimeout(context.Background(), c.warmUp+5*c.seconds+patience)
+	ctx, cancel := context.WithTimeout(context.Background(), c.warmUp+5*c.seconds+timeLimit)
 	defer cancel()
 	var connect []kgo.Opt
 	if s.tls {
@@ -125,11 +126,11 @@ func (c settings) measure(out *measure.Results, s subject, n int) error {
 	if out.Add(s.name, n, figures); !s.tls || !s.rules {
 		return nil
 	}
-	for _, way := range c.ways() {
-		if figures, err = c.logIn(ctx, p, way); err != nil {
-			return fmt.Errorf("%s: %w", way.name, err)
+	for _, authMethod := range c.authMethods() {
+		if figures, err = c.logIn(ctx, p, authMethod); err != nil {
+			return fmt.Errorf("%s: %w", authMethod.name, err)
 		}
-		out.Add("login/"+way.name, n, figures)
+		out.Add("login/"+authMethod.name, n, figures)
 	}
 	return nil
 }

@@ -11,16 +11,16 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/server/servertest"
 )
 
-// TestMain lets the test's own binary be the member: nothing needs to be built.
+// TestMain lets the test binary act as the node: nothing needs to be built.
 func TestMain(m *testing.M) {
 	servertest.Member()
 	os.Exit(m.Run())
 }
 
-// Goal: the program runs through, and prints its last lines. Method: tiny sizes.
+// Goal: the program runs to completion, and prints its last lines. Method: tiny sizes.
 func TestQuick(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it starts four members")
+		t.Skip("it starts four nodes")
 	}
 	c, out := settings{Settings: measure.Settings{Dir: t.TempDir(), Quick: true}}, &strings.Builder{}
 	var err error

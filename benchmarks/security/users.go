@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	rulesEach = 50
-	atOnce    = 20 // users of one request
+	aclsEach = 50
+	atOnce   = 20 // users of one request
 )
 
 func userName(i int) string { return fmt.Sprint("user-", i) }
@@ -28,9 +28,10 @@ func scram256(user string) sasl.Mechanism {
 	return scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
 }
 
-// rulesOf are a user's: three for the topics of the load, which all users have, and others for names and prefixes, of which some deny.
-func rulesOf(user int) (rules []kmsg.CreateACLsRequestCreation) {
-	for i := range rulesEach {
+// aclsOf returns a user's ACLs: three for the topics of the load, which all users have, and others for names and prefixes, some
+// of which deny.
+func aclsOf(user int) (rules []kmsg.CreateACLsRequestCreation) {
+	for i := range aclsEach {
 		r := kmsg.CreateACLsRequestCreation{
 			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: fmt.Sprintf("load-of-%d-%d", user, i),
 			ResourcePatternType: []kmsg.ACLResourcePatternType{kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypePrefixed}[i%2],
@@ -48,7 +49,7 @@ func rulesOf(user int) (rules []kmsg.CreateACLsRequestCreation) {
 	return rules
 }
 
-// populate makes the users and their rules.
+// populate creates the users and their ACLs.
 func (c settings) populate(ctx context.Context, address string, connect []kgo.Opt) error {
 	admin, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(address), kgo.SASL(scram256("admin"))}, connect...)...)
 	if err != nil {
@@ -63,7 +64,7 @@ func (c settings) populate(ctx context.Context, address string, connect []kgo.Op
 	for first := 0; first < c.users; first += atOnce {
 		q := kmsg.NewPtrCreateACLsRequest()
 		for user := first; user < min(first+atOnce, c.users); user++ {
-			q.Creations = append(q.Creations, rulesOf(user)...)
+			q.Creations = append(q.Creations, aclsOf(user)...)
 		}
 		a, err := q.RequestWith(ctx, admin)
 		for i := 0; err == nil && i < len(a.Results); i++ {

@@ -1,11 +1,11 @@
-// Sendfile measures what it costs to bring a file to a socket on loopback, a megabyte at a time, without any server
-// around it. It runs on Linux.
+// Sendfile measures the cost of sending a file to a socket on loopback, a megabyte at a time, without any server around it. It
+// runs on Linux.
 //
-//	sendfile           the kernel hands pages of its cache to the socket; nobody looks at them
+//	sendfile           the kernel hands pages of its cache to the socket; the program never reads them
 //	sendfile-verified  the same, after a checksum over a mapping of these pages
-//	blocks             as the engine does it: read past the page cache into huge pages, a checksum, a write
-//	blocks-shared      a further reader of blocks that are there and verified: a write
+//	blocks             as the engine does it: direct I/O into huge pages, a checksum, a write
+//	blocks-shared      another reader of blocks that are cached and verified: only a write
 //
-// A warm file is in the page cache, a cold one is not. The receiver's time is told too, since it is the first to touch
-// what the sender has not.
+// A warm file is in the page cache, a cold one is not. The receiver's time is reported too, because the receiver is the first to
+// touch pages that the sender has not read.
 package main

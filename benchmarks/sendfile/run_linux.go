@@ -30,12 +30,12 @@ func run(c settings, w io.Writer) error {
 	defer s.remove()
 	out := measure.NewResults(w, fmt.Sprintf("%d MB from a file to a socket", s.size>>20), c.Dir)
 	for n := range c.Repetitions {
-		for _, way := range s.ways() {
-			figures, err := s.measure(way)
+		for _, method := range s.methods() {
+			figures, err := s.measure(method)
 			if err != nil {
-				return fmt.Errorf("%s: %w", way.name, err)
+				return fmt.Errorf("%s: %w", method.name, err)
 			}
-			out.Add(way.name, n, figures)
+			out.Add(method.name, n, figures)
 		}
 	}
 	out.Table()
@@ -47,8 +47,8 @@ func run(c settings, w io.Writer) error {
 	return nil
 }
 
-// measure sends the file one way, on a thread of its own.
-func (s *source) measure(w way) (map[string]float64, error) {
+// measure sends the file with one method, on a thread of its own.
+func (s *source) measure(w method) (map[string]float64, error) {
 	if w.cold {
 		if _, err := measure.Cool(s.name, false); err != nil {
 			return nil, err
@@ -100,14 +100,14 @@ func receive(from net.Conn, size int) error {
 	return nil
 }
 
-// used is the processor time of the calling thread or of the process.
+// used is the CPU time of the calling thread or of the process.
 func used(who int) time.Duration {
 	var u unix.Rusage
-	_ = unix.Getrusage(who, &u) // fails for a wrong who only
+	_ = unix.Getrusage(who, &u) // fails only for an invalid argument
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// newSource writes a file of so many bytes, and notes the checksums of its pieces.
+// newSource writes a file of the given number of bytes, and notes the checksums of its pieces.
 func newSource(dir string, size int) (*source, error) {
 	f, err := os.CreateTemp(dir, "sendfile-")
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/measure"
 )
 
-// The program runs through with a tiny file and prints the ratio that it is there for.
+// The program runs to completion with a tiny file and prints its ratio.
 func TestQuick(t *testing.T) {
 	var out strings.Builder
 	err := run(settings{Settings: measure.Settings{Dir: t.TempDir(), Quick: true}}, &out)

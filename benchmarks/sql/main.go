@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	patience = 10 * time.Minute // of the whole program
-	pushes   = 5                // push queries in a repetition
+	timeLimit = 10 * time.Minute // of the whole program
+	pushes    = 5                // push queries in a repetition
 )
 
 type settings struct {
@@ -50,14 +50,14 @@ func run(c settings, w io.Writer) (err error) {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeLimit)
 	defer cancel()
 	m, err := cluster.Start(ctx, cluster.Config{DataDir: dir, SQL: &statements.Config{}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, m.Close()) }()
-	b := &bench{Member: m, records: c.records, out: measure.NewResults(w, "statements beside topologies in Go", c.Dir)}
+	b := &bench{Member: m, records: c.records, out: measure.NewResults(w, "SQL statements compared with topologies in Go", c.Dir)}
 	if err := b.fill(ctx); err != nil {
 		return fmt.Errorf("fill the topic: %w", err)
 	}
@@ -85,7 +85,7 @@ func run(c settings, w io.Writer) (err error) {
 	return nil
 }
 
-// repeat runs everything once. Who goes first changes each time.
+// repeat runs everything once. The two sides alternate in going first.
 func (b *bench) repeat(ctx context.Context, n int) error {
 	for _, q := range queries {
 		var sums [2]uint64

@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/measure"
 )
 
-// Goal: the program runs through, and statements and topologies have the same results. Method: tiny sizes.
+// Goal: the program runs to completion, and statements and topologies have the same results. Method: tiny sizes.
 func TestQuick(t *testing.T) {
 	var out strings.Builder
 	if err := run(settings{Settings: measure.Settings{Dir: t.TempDir(), Quick: true}}, &out); err != nil {

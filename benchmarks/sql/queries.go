@@ -25,7 +25,7 @@ const (
 	often  = 3
 )
 
-// query is a statement and its equal in Go.
+// query is a statement and its equivalent in Go.
 type query struct {
 	name, bar string
 	text      string

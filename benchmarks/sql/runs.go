@@ -20,7 +20,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// bench is the member with its topic.
+// bench is the node with its topic.
 type bench struct {
 	*cluster.Member
 	out     *measure.Results
@@ -28,7 +28,7 @@ type bench struct {
 	results map[string]int // how many each query has
 }
 
-// side is a way to run a query into a topic, which it makes. A run that fails tells failed.
+// side is a way to run a query into a topic, which it creates. A run that fails reports its error to failed.
 type side struct {
 	name  string
 	start func(b *bench, ctx context.Context, q query, topic string, failed func(error)) (stop func() error, err error)
@@ -94,7 +94,7 @@ func (b *bench) measure(ctx context.Context, q query, s side, topic string) (fig
 	return map[string]float64{"records_per_s": n / took.Seconds(), "cpu_us_per_record": (after - before).Seconds() * 1e6 / n}, err
 }
 
-// await returns when a topic has so many records.
+// await returns when a topic has the given number of records.
 func (b *bench) await(ctx context.Context, topic string, want int) error {
 	var ask []client.OffsetQuery
 	for p := range record.Partition(partitions) {
@@ -127,7 +127,7 @@ func (b *bench) checksum(ctx context.Context, topic string, n int) (sum uint64, 
 			return 0, err
 		}
 		h := fnv.New64a()
-		_, _ = fmt.Fprint(h, r.Key, fields) // a hash takes all; maps are printed by key
+		_, _ = fmt.Fprint(h, r.Key, fields) // a hash never fails; maps are printed in key order
 		sum += h.Sum64()
 	}
 	return sum, err
@@ -136,19 +136,19 @@ func (b *bench) checksum(ctx context.Context, topic string, n int) (sum uint64, 
 // errFlushed ends a push query at its first row.
 var errFlushed = errors.New("the first row is there")
 
-// impatient is a client that goes away when it has a row.
-type impatient struct{ at time.Time }
+// firstRowSink is a client that disconnects after its first row.
+type firstRowSink struct{ at time.Time }
 
-func (*impatient) Begin(statements.Header) error { return nil }
-func (*impatient) Row(row.Row, bool) error       { return nil }
+func (*firstRowSink) Begin(statements.Header) error { return nil }
+func (*firstRowSink) Row(row.Row, bool) error       { return nil }
 
-func (c *impatient) Flush() error {
+func (c *firstRowSink) Flush() error {
 	c.at = time.Now()
 	return errFlushed
 }
 
 func (b *bench) firstRow(ctx context.Context) (time.Duration, error) {
-	var c impatient
+	var c firstRowSink
 	begin := time.Now()
 	_, err := b.SQL().Query(ctx, statements.Request{
 		Who: caller.Local("benchmark"), Text: queries[0].text + " EMIT CHANGES", Properties: map[string]string{"auto.offset.reset": "earliest"},

@@ -15,10 +15,10 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// restore has one task come back from a changelog of one replica, on the member that has it and on another.
+// restore measures the restore of one task from a changelog with one replica, on the node that has the replica and on another.
 func (c settings) restore(ctx context.Context, out *measure.Results) error {
 	const near, far = "restore/here", "restore/over the link"
-	return c.withCrew(ctx, 3, Setup{Partitions: 1, Replicas: 1}, func(w crew) error {
+	return c.withNodes(ctx, 3, Setup{Partitions: 1, Replicas: 1}, func(w nodeSet) error {
 		if err := errors.Join(w[:1].run(ctx, counting), w[0].fill(ctx, counting, c.keys), w[:1].order("Stop", counting)); err != nil {
 			return err
 		}
@@ -26,9 +26,9 @@ func (c settings) restore(ctx context.Context, out *measure.Results) error {
 		if err != nil {
 			return err
 		}
-		at := slices.IndexFunc(w, func(m *member) bool { return m.id == topics[0].Partitions[0].Leader })
+		at := slices.IndexFunc(w, func(m *node) bool { return m.id == topics[0].Partitions[0].Leader })
 		for n := range c.Repetitions {
-			for subject, one := range map[string]crew{near: {w[at]}, far: {w[(at+1)%3]}} {
+			for subject, one := range map[string]nodeSet{near: {w[at]}, far: {w[(at+1)%3]}} {
 				rows := filepath.Join(one[0].Dir, "state")
 				if err := errors.Join(os.RemoveAll(rows), os.Mkdir(rows, 0o700)); err != nil {
 					return err
@@ -46,13 +46,13 @@ func (c settings) restore(ctx context.Context, out *measure.Results) error {
 	})
 }
 
-// askedKeys is how many rows the store has that is asked.
+// askedKeys is the number of rows in the queried state store.
 const askedKeys = 10_000
 
-// queries asks for rows over one gRPC connection, 1, 128 and 512 at a time: at the member that has them, and at another.
+// queries looks up rows over one gRPC connection, 1, 128 and 512 at a time: on the node that has them, and on another.
 func (c settings) queries(ctx context.Context, out *measure.Results) error {
 	subjects := []string{"query/here", "query/through another"}
-	return c.withCrew(ctx, 3, Setup{Partitions: 1}, func(w crew) error {
+	return c.withNodes(ctx, 3, Setup{Partitions: 1}, func(w nodeSet) error {
 		if err := errors.Join(w[:1].run(ctx, counting), w[0].fill(ctx, counting, askedKeys)); err != nil {
 			return err
 		}
@@ -78,11 +78,11 @@ func (c settings) queries(ctx context.Context, out *measure.Results) error {
 	})
 }
 
-// ask has so many ask at a time, and returns what each question took.
-func (m *member) ask(ctx context.Context, askers int, long time.Duration) ([]time.Duration, error) {
-	took, errs, end := make([][]time.Duration, askers), make([]error, askers), time.Now().Add(long)
+// ask runs concurrent lookups, and returns the latency of each.
+func (m *node) ask(ctx context.Context, callers int, long time.Duration) ([]time.Duration, error) {
+	took, errs, end := make([][]time.Duration, callers), make([]error, callers), time.Now().Add(long)
 	var asking sync.WaitGroup
-	for i := range askers {
+	for i := range callers {
 		asking.Go(func() {
 			for errs[i] == nil && (took[i] == nil || time.Now().Before(end)) {
 				key, began := fmt.Sprint("key", rand.IntN(askedKeys)), time.Now()

@@ -1,7 +1,7 @@
-// Taskmoves measures applications on three members of one machine: how long tasks stand still when they move, what it costs to
-// restore and to ask through another member, and what three members with a part of a core each reach beside one.
+// Taskmoves measures applications on three nodes of one machine: how long tasks stall when they move, the cost of restoring and
+// querying through another node, and the throughput of three nodes against one, each limited to part of a core.
 //
 //	a record for each task, every 10 ms ─▶ host ✕ killed | ends its run | comes back ─▶ the longest time between two outputs
 //
-// The members are this program, started again: each runs what it is told over a port on loopback.
+// The nodes are child processes of this program, controlled by RPC on loopback.
 package main

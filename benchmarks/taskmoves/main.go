@@ -27,7 +27,7 @@ var parts = map[string]func(settings, context.Context, *measure.Results) error{
 }
 
 func main() {
-	beMember()
+	runAsNode()
 	c := settings{keys: 1_000_000, lines: 1_000_000, many: 100, asking: 2 * time.Second}
 	c.Register(flag.CommandLine)
 	flag.StringVar(&c.parts, "parts", "moves,restore,queries,scale", "which parts run; scale needs root, for control groups")
@@ -45,7 +45,7 @@ func run(c settings, w io.Writer) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(c.Repetitions)*5*time.Minute)
 	defer cancel()
-	out := measure.NewResults(w, "tasks on three members", c.Dir)
+	out := measure.NewResults(w, "tasks on three nodes", c.Dir)
 	for name := range strings.SplitSeq(c.parts, ",") {
 		if parts[name] == nil {
 			return fmt.Errorf("-parts: %q is none of %v", name, slices.Sorted(maps.Keys(parts)))

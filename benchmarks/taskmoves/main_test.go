@@ -11,11 +11,11 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	beMember()
+	runAsNode()
 	os.Exit(m.Run())
 }
 
-// Goal: the program runs through and prints the figures of each part. Method: all of them, small.
+// Goal: the program runs to completion and prints the figures of each part. Method: all of them, small.
 func TestQuick(t *testing.T) {
 	if testing.Short() {
 		t.Skip("several clusters of three processes")

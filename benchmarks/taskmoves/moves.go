@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// moves measures how long the slowest task gives no output around the death of a host, its return, and the end of its run.
+// moves measures how long the slowest task produces no output when a host is killed, rejoins, or stops the application.
 func (c settings) moves(ctx context.Context, out *measure.Results) error {
 	for _, s := range []struct {
 		subject, app string
@@ -26,12 +26,12 @@ func (c settings) moves(ctx context.Context, out *measure.Results) error {
 		{"many tasks, standbys", counting, c.many, c.many, "≤ 6000"},
 	} {
 		for n := range c.Repetitions {
-			err := c.withCrew(ctx, 3, Setup{Partitions: s.tasks}, func(w crew) error {
-				w = slices.Concat(w[n%3:], w[:n%3]) // the controller is hit in its turn
+			err := c.withNodes(ctx, 3, Setup{Partitions: s.tasks}, func(w nodeSet) error {
+				w = slices.Concat(w[n%3:], w[:n%3]) // rotate, so that the controller is killed too
 				if err := errors.Join(w[:2].run(ctx, s.app), w[0].fill(ctx, s.app, s.keys)); err != nil {
 					return err
 				}
-				figures, err := w.blows(ctx, s.app)
+				figures, err := w.disrupt(ctx, s.app)
 				out.Add(s.subject, n, figures)
 				return err
 			})
@@ -46,8 +46,8 @@ func (c settings) moves(ctx context.Context, out *measure.Results) error {
 	return nil
 }
 
-// blows has the third member join two that run an application, the second be killed, and the third end its run.
-func (w crew) blows(ctx context.Context, name string) (map[string]float64, error) {
+// disrupt adds a third node to two that run an application, kills the second, and stops the application on the third.
+func (w nodeSet) disrupt(ctx context.Context, name string) (map[string]float64, error) {
 	figures := map[string]float64{}
 	for _, b := range []struct {
 		figure string
@@ -68,9 +68,9 @@ func (w crew) blows(ctx context.Context, name string) (map[string]float64, error
 	return figures, nil
 }
 
-// longestGap is the longest time between two outputs of one task, from before something happens until each has given one after it.
-// An output counts only if its input is newer than all before: what is repeated does not.
-func (m *member) longestGap(ctx context.Context, happen func() error) (longest time.Duration, err error) {
+// longestGap returns the longest time between two outputs of one task, from before an event until each task has produced an
+// output after it. An output counts only if its input is newer than all earlier ones, so duplicates do not count.
+func (m *node) longestGap(ctx context.Context, happen func() error) (longest time.Duration, err error) {
 	k := m.Consumer()
 	defer k.Close()
 	if err := k.Assign(ctx, output.Name, client.FromLatest()); err != nil {
@@ -114,7 +114,7 @@ func (m *member) longestGap(ctx context.Context, happen func() error) (longest t
 }
 
 // probe gives each task a record every 10 ms, or a thousand a second to all of them if that is less.
-func (m *member) probe(ctx context.Context) error {
+func (m *node) probe(ctx context.Context) error {
 	keys := map[record.Partition]string{}
 	for n := 0; len(keys) < m.Partitions; n++ {
 		keys[record.PartitionFor(fmt.Append(nil, n), m.Partitions)] = fmt.Sprint(n)

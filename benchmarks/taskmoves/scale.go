@@ -15,16 +15,16 @@ import (
 
 const wordsPerLine = 8
 
-// scale counts words on one member and on three, each held to 0.4 of a core. Three with one replica do the work of one; with the
-// defaults each of them also stores every record, and stands by.
+// scale counts words on one node and on three, each limited to 0.4 of a core. Three with one replica do the work of one; with the
+// defaults each of them also stores every record, and runs standby tasks.
 func (c settings) scale(ctx context.Context, out *measure.Results) error {
 	subjects := []struct {
-		name              string
-		members, replicas int
+		name            string
+		nodes, replicas int
 	}{{"words/one", 1, 1}, {"words/three, one replica", 3, 1}, {"words/three, defaults", 3, 0}}
 	for n := range c.Repetitions {
 		for _, s := range subjects {
-			err := c.withCrew(ctx, s.members, Setup{Partitions: 6, Replicas: s.replicas}, func(w crew) error {
+			err := c.withNodes(ctx, s.nodes, Setup{Partitions: 6, Replicas: s.replicas}, func(w nodeSet) error {
 				if err := errors.Join(w.run(ctx, words), w[0].PauseApp(ctx, words), w[0].writeLines(ctx, c.lines)); err != nil {
 					return err
 				}
@@ -43,7 +43,7 @@ func (c settings) scale(ctx context.Context, out *measure.Results) error {
 	return nil
 }
 
-func (m *member) writeLines(ctx context.Context, lines int) error {
+func (m *node) writeLines(ctx context.Context, lines int) error {
 	next := rand.NewZipf(rand.New(rand.NewPCG(1, 1)), 1.1, 1, 9_999).Uint64
 	return client.SendAll(ctx, m.Client, input, func(yield func(string, string) bool) {
 		for n := range lines {
@@ -58,18 +58,18 @@ func (m *member) writeLines(ctx context.Context, lines int) error {
 	})
 }
 
-// countWords lets a paused count go, and waits until every update is out. The members are dead afterwards.
-func (c settings) countWords(ctx context.Context, w crew) (map[string]float64, error) {
+// countWords resumes a paused count, and waits until every update is written. It kills the nodes afterwards.
+func (c settings) countWords(ctx context.Context, w nodeSet) (map[string]float64, error) {
 	before := make([]time.Duration, len(w))
 	for i, m := range w {
 		if !c.Quick {
 			group, err := throttle(m.process.Pid())
-			defer func() { m.kill(); _ = os.Remove(group) }() // only an empty one can go
+			defer func() { m.kill(); _ = os.Remove(group) }() // only an empty control group can be removed
 			if err != nil {
-				return nil, fmt.Errorf("hold a member to a part of a core: %w", err)
+				return nil, fmt.Errorf("limit a node to a part of a core: %w", err)
 			}
 		}
-		before[i], _ = measure.CPU(m.process.Pid()) // 0 where the system does not tell
+		before[i], _ = measure.CPU(m.process.Pid()) // 0 if the system does not report it
 	}
 	began := time.Now()
 	err := w[0].ResumeApp(ctx, words)

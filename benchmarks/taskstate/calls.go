@@ -28,7 +28,7 @@ const (
 	serviceTime = 20 * time.Millisecond
 )
 
-// slowCalls has one task ask an HTTP service about each record: by Async, and by TryMapValues with fewer records, so that both
+// slowCalls makes one task call an HTTP service for each record: by Async, and by TryMapValues with fewer records, so that both
 // take about as long. The time is from the first call until the last result can be read.
 func (c settings) slowCalls(dir string, out *measure.Results, n int) error {
 	m, err := startMember(dir)
@@ -38,7 +38,7 @@ func (c settings) slowCalls(dir string, out *measure.Results, n int) error {
 	for i := 0; i < 2 && err == nil; i++ {
 		var figures map[string]float64
 		name, records := callsAtOnce, c.calls
-		if (i+n)%2 == 1 { // who is first changes
+		if (i+n)%2 == 1 { // alternate the order
 			name, records = callsInTurn, c.calls/atOnce
 		}
 		if figures, err = m.callOnce(fmt.Sprint("calls-", i), records, name == callsAtOnce); err == nil {
@@ -115,11 +115,11 @@ func (o keyOrder) next(key, number string) error {
 	return nil
 }
 
-// slowService answers each request with its number, after serviceTime. It sees to it that a key is asked about only when the
-// request before has its answer.
+// slowService responds to each request with its number, after serviceTime. It checks that a request for a key arrives only after
+// the previous one got its response.
 type slowService struct {
 	server *httptest.Server
-	spent  atomic.Int64 // in calls, as those who ask see them: nanoseconds
+	spent  atomic.Int64 // nanoseconds in calls, as the callers see them
 
 	mu       sync.Mutex
 	answered keyOrder
@@ -149,7 +149,7 @@ func (s *slowService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	s.answered[key]++
 	s.mu.Unlock()
-	_, _ = io.WriteString(w, number) // who asked notices
+	_, _ = io.WriteString(w, number) // the caller sees the error
 }
 
 func (s *slowService) ask(ctx context.Context, r topology.Record[string, string]) (string, error) {

@@ -15,11 +15,12 @@ import (
 const (
 	killedName = "exactly once/after kill -9"
 
-	// untilKilled is what -hold says to a process that is to die at its work.
+	// untilKilled is the value of -hold for a process that is killed while it works.
 	untilKilled = "until-killed"
 )
 
-// killed has a process fill a store exactly once and die in a transaction, and measures up to the first committed output.
+// killed makes a process fill a state store with exactly-once processing and die in a transaction. It then measures the time to
+// the first committed output.
 func (c settings) killed(dir string, out *measure.Results, n int) error {
 	cmd := exec.Command(c.self, "-dir", dir, "-value", fmt.Sprint(c.valueBytes), "-keys", fmt.Sprint(c.keys), "-hold", untilKilled)
 	cmd.Stderr = os.Stderr
@@ -29,7 +30,7 @@ func (c settings) killed(dir string, out *measure.Results, n int) error {
 	return c.restart(dir, newModifier("killed", true, topology.ExactlyOnce()), killedName, out, n)
 }
 
-// workUntilKilled is what that process does: all keys, and then changes of a tenth, in the middle of which it dies.
+// workUntilKilled runs in that process: it writes all keys, then updates a tenth of them, and dies halfway through.
 func (c settings) workUntilKilled() error {
 	m, err := startMember(c.Dir)
 	if err != nil {

@@ -26,12 +26,12 @@ const (
 	name = "bench" // of the transactional id, and of the group
 )
 
-// load is one way to drive a member.
+// load is one way to drive a node.
 type load struct {
 	name       string
 	valueBytes int
 	transacts  bool
-	round      func(*driver, context.Context) error // nil: as much as goes
+	round      func(*driver, context.Context) error // nil: produce at full speed
 }
 
 var loads = []load{
@@ -41,13 +41,13 @@ var loads = []load{
 	{roundWithin, 100, true, func(d *driver, ctx context.Context) error {
 		written := make(chan error, 1)
 		go func() { written <- d.one(ctx) }()
-		return errors.Join(d.commitPositions(ctx), <-written)
+		return errors.Join(d.commitOffsets(ctx), <-written)
 	}},
 	{roundInTurn, 100, true, func(d *driver, ctx context.Context) error {
 		if err := d.one(ctx); err != nil {
 			return err
 		}
-		return d.commitPositions(ctx)
+		return d.commitOffsets(ctx)
 	}},
 }
 
@@ -59,7 +59,7 @@ type driver struct {
 }
 
 func connect(ctx context.Context, address string, l load) (*driver, error) {
-	opts := []kgo.Opt{kgo.RecordRetries(5)} // the first transaction of a member waits for topics to be made
+	opts := []kgo.Opt{kgo.RecordRetries(5)} // the first transaction on a node waits for topics to be created
 	if l.transacts {
 		opts = append(opts, kgo.TransactionalID(name))
 	}
@@ -97,7 +97,7 @@ func (l load) run(ctx context.Context, d *driver, span, every time.Duration) (ma
 	return figures, nil
 }
 
-// step is one round, or as much as goes for a time; in a transaction, if the load has them.
+// step runs one round, or produces at full speed for a time; in a transaction, if the load uses them.
 func (l load) step(ctx context.Context, d *driver, span time.Duration) (err error) {
 	if l.transacts {
 		if err := d.Client.BeginTransaction(); err != nil {
@@ -120,8 +120,8 @@ func (l load) step(ctx context.Context, d *driver, span time.Duration) (err erro
 // one writes a record to each partition.
 func (d *driver) one(ctx context.Context) error { return d.Write(ctx, partitions) }
 
-// commitPositions adds the next position of each partition to the open transaction, as one without a member.
-func (d *driver) commitPositions(ctx context.Context) (err error) {
+// commitOffsets adds the next offset of each partition to the open transaction, without a group member id.
+func (d *driver) commitOffsets(ctx context.Context) (err error) {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.Group, req.Generation = name, name, -1
 	if req.ProducerID, req.ProducerEpoch, err = d.Client.ProducerID(ctx); err != nil {
@@ -140,15 +140,15 @@ func (d *driver) commitPositions(ctx context.Context) (err error) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				return fmt.Errorf("commit the position of partition %d: %w", p.Partition, err)
+				return fmt.Errorf("commit the offset of partition %d: %w", p.Partition, err)
 			}
 		}
 	}
 	return nil
 }
 
-// checkPositions sees that the group is where the last transaction has put it.
-func (d *driver) checkPositions(ctx context.Context) error {
+// checkOffsets checks that the group's committed offsets are those of the last transaction.
+func (d *driver) checkOffsets(ctx context.Context) error {
 	if d.position == 0 {
 		return nil
 	}

@@ -19,7 +19,7 @@ import (
 const (
 	topic      = "load"
 	partitions = 3
-	patience   = 2 * time.Minute // of a run, beyond what is measured
+	timeLimit  = 2 * time.Minute // of a run, beyond what is measured
 )
 
 // settings say how long each load lasts.
@@ -54,7 +54,7 @@ func run(c settings, w io.Writer) error {
 		return err
 	}
 	defer remove()
-	out := measure.NewResults(w, "transactions at the Kafka door beside none, fsync before acknowledge", c.Dir)
+	out := measure.NewResults(w, "Kafka's protocol with and without transactions, fsync before acknowledge", c.Dir)
 	for n := range c.Repetitions {
 		for i := range loads {
 			l := loads[(i+n)%len(loads)]
@@ -70,7 +70,7 @@ func run(c settings, w io.Writer) error {
 	return nil
 }
 
-// measure runs one load on a member of its own.
+// measure runs one load on a node of its own.
 func (c settings) measure(out *measure.Results, l load, n int) error {
 	data, err := os.MkdirTemp(c.Dir, "transactions-")
 	if err != nil {
@@ -82,7 +82,7 @@ func (c settings) measure(out *measure.Results, l load, n int) error {
 		return err
 	}
 	defer p.Kill() // its directory goes with it
-	ctx, cancel := context.WithTimeout(context.Background(), c.warmUp+c.seconds+patience)
+	ctx, cancel := context.WithTimeout(context.Background(), c.warmUp+c.seconds+timeLimit)
 	defer cancel()
 	if err := kafkaload.Create(ctx, p.Kafka, topic, partitions, nil); err != nil {
 		return err
@@ -99,7 +99,7 @@ func (c settings) measure(out *measure.Results, l load, n int) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(readBack(ctx, p.Kafka, d.Produced()), d.checkPositions(ctx)); err != nil {
+	if err := errors.Join(readBack(ctx, p.Kafka, d.Produced()), d.checkOffsets(ctx)); err != nil {
 		figures["INVALID"] = 1
 		out.Note("%s: INVALID: %v", l.name, err)
 	}
@@ -107,7 +107,7 @@ func (c settings) measure(out *measure.Results, l load, n int) error {
 	return nil
 }
 
-// readBack reads until it has so many committed records.
+// readBack reads until it has the given number of committed records.
 func readBack(ctx context.Context, address string, want int64) error {
 	c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	if err != nil {

@@ -11,16 +11,16 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/server/servertest"
 )
 
-// TestMain lets the test's own binary be the member: nothing needs to be built.
+// TestMain lets the test binary act as the node: nothing needs to be built.
 func TestMain(m *testing.M) {
 	servertest.Member()
 	os.Exit(m.Run())
 }
 
-// Goal: the program runs through, finds every record and position again, and prints its ratios. Method: tiny sizes.
+// Goal: the program runs to completion, finds every record and offset again, and prints its ratios. Method: tiny sizes.
 func TestQuick(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it starts five members")
+		t.Skip("it starts five nodes")
 	}
 	self, err := os.Executable()
 	if err != nil {

@@ -14,13 +14,13 @@ import (
 func main() {
 	var c host.Config
 	flag.StringVar(&c.Address, "address", "", "of the server")
-	flag.StringVar(&c.Dir, "dir", "", "for the rows of stores")
+	flag.StringVar(&c.Dir, "dir", "", "directory for state stores")
 	app := flag.String("app", "", "name of the application")
 	exact := flag.Bool("exact", false, "work exactly once")
 	flag.Parse()
 	ctx, stop := context.WithCancel(context.Background())
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin) // an error is an end too
+		_, _ = io.Copy(io.Discard, os.Stdin) // an error also ends the input
 		stop()
 	}()
 	topo, err := words.Count(*app, *exact)

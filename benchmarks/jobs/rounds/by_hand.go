@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// ByHand is the loop that people write: poll, count in a map, produce every update, wait for the acknowledgements, commit.
-// It keeps nothing. It blocks until it has counted so many lines of the topic from. Errors: ctx's and the server's.
+// ByHand is a hand-written consumer loop: poll, count in a map, produce every update, wait for the acknowledgements, commit. It
+// persists no state. It blocks until it has counted the given number of lines of the topic from. Errors: ctx's and the server's.
 func ByHand(ctx context.Context, address, group, from, to string, lines int) error {
 	k, err := kgo.NewClient(
 		kgo.SeedBrokers(address), kgo.ConsumerGroup(group), kgo.ConsumeTopics(from), kgo.DisableAutoCommit(),

@@ -20,41 +20,42 @@ import (
 const (
 	perLine    = 8
 	partitions = 2
-	patience   = 5 * time.Minute       // for a round
-	lookEvery  = 20 * time.Millisecond // at what a job has committed
+	timeLimit  = 5 * time.Minute       // for a round
+	pollEvery  = 20 * time.Millisecond // for the job's committed offsets
 )
 
-// Start runs the application app until ctx ends. It returns its process, and what waits for its end.
+// Start runs the application app until ctx ends. It returns the process id, and a function that waits for the application to end.
 type Start func(ctx context.Context, app string) (pid int, wait func() error, err error)
 
 // Subject is one way to count the words of the topic APP-lines into APP-counts, as the group APP.
 type Subject struct {
 	Address string // of the server
 	Start   Start
-	App     string // a name that is new to the server; one is made up where it is empty
-	Direct  bool   // it counts where it reads, without the topic APP-words-repartition
-	Server  int    // a process whose processor time and memory are added to the job's; 0 for none
+	App     string // a name that is new to the server; generated if empty
+	Direct  bool   // it counts without repartitioning, so has no topic APP-words-repartition
+	Server  int    // a process whose CPU time and memory are added to the job's; 0 for none
 }
 
-// Job is a subject at work.
+// Job is a running subject.
 type Job struct {
 	Subject
 	lines  int
 	pids   []int
 	client *kgo.Client
-	next   func() uint64 // word; the same ones for every subject
+	next   func() uint64 // the next word; every subject gets the same sequence
 	counts counts
 	ended  chan struct{}
 	stop   func() error
 }
 
-// Begin makes the topics and starts a subject, for rounds of so many lines, with so many different words. The caller stops it.
+// Begin creates the topics and starts a subject. lines is the size of a round, and words the number of distinct words. The caller
+// stops the job.
 func Begin(s Subject, lines, words int) (_ *Job, err error) {
 	s.App = cmp.Or(s.App, fmt.Sprintf("words%08x", rand.Uint32()))
 	j := &Job{Subject: s, lines: lines, counts: counts{map[string]int64{}, map[string]int64{}}, ended: make(chan struct{})}
 	j.next = rand.NewZipf(rand.New(rand.NewPCG(1, 1)), 1.1, 1, uint64(words-1)).Uint64
 	j.client, err = kgo.NewClient(kgo.SeedBrokers(s.Address), kgo.TransactionalID(j.App+"-input"), kgo.TransactionTimeout(time.Minute),
-		kgo.DefaultProduceTopic(j.App+"-lines"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(lookEvery),
+		kgo.DefaultProduceTopic(j.App+"-lines"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(pollEvery),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	if err != nil {
 		return nil, err
@@ -95,10 +96,9 @@ func Begin(s Subject, lines, words int) (_ *Job, err error) {
 // Stop ends the job and waits for that. It is idempotent. Error: why the job failed.
 func (j *Job) Stop() error { return j.stop() }
 
-// Round has the job count once more, and returns its figures. Error: also where a count is wrong, or the job has failed.
-// The job is stopped then.
+// Round runs one more round, and returns its metrics. A wrong count or a failed job is an error, and stops the job.
 func (j *Job) Round() (map[string]float64, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeLimit)
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		select {
@@ -116,7 +116,7 @@ func (j *Job) Round() (map[string]float64, error) {
 	return figures, nil
 }
 
-// sum adds up what the processes have of something.
+// sum adds up one measurement over the processes.
 func sum[N time.Duration | int64](pids []int, of func(pid int) (N, error)) (all N, err error) {
 	for _, pid := range pids {
 		n, err := of(pid)
@@ -168,9 +168,9 @@ func (j *Job) write(ctx context.Context) error {
 	return errors.Join(j.client.Flush(ctx), refused.Err())
 }
 
-// awaitCommitted waits until the job has committed all lines and then all words, and returns the most memory that it had meanwhile.
+// awaitCommitted waits until the job has committed all lines and then all words, and returns its peak memory meanwhile.
 func (j *Job) awaitCommitted(ctx context.Context) (resident int64, err error) {
-	tick := time.NewTicker(lookEvery)
+	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	topics := []string{j.App + "-lines"}
 	if !j.Direct {
@@ -193,7 +193,8 @@ func (j *Job) awaitCommitted(ctx context.Context) (resident int64, err error) {
 	return resident, nil
 }
 
-// committed reports whether that is known of a topic. Its last offset may be the marker of a transaction, which need not be committed.
+// committed reports whether the job is known to have committed all of a topic. The last offset may be a transaction marker, which
+// need not be committed.
 func (j *Job) committed(ctx context.Context, topic string) bool {
 	admin := kadm.NewClient(j.client)
 	at, err1 := admin.FetchOffsets(ctx, j.App)
@@ -218,23 +219,23 @@ func (j *Job) check(ctx context.Context) (updates int, err error) {
 		if err := f.Err(); err != nil {
 			return 0, fmt.Errorf("INVALID: %w: %w", j.counts.differ(), err)
 		}
-		f.EachRecord(func(r *kgo.Record) { j.counts.told[string(r.Key)] = int64(binary.BigEndian.Uint64(r.Value)) })
+		f.EachRecord(func(r *kgo.Record) { j.counts.reported[string(r.Key)] = int64(binary.BigEndian.Uint64(r.Value)) })
 		updates += f.NumRecords()
 	}
 	return updates, nil
 }
 
-// counts are how often each word was sent, and what the job has last told of it.
-type counts struct{ sent, told map[string]int64 }
+// counts are how often each word was sent, and the last count that the job has written for it.
+type counts struct{ sent, reported map[string]int64 }
 
 func (c counts) differ() error {
 	for word, n := range c.sent {
-		if c.told[word] != n {
-			return fmt.Errorf("%s was sent %d times and counted %d times", word, n, c.told[word])
+		if c.reported[word] != n {
+			return fmt.Errorf("%s was sent %d times and counted %d times", word, n, c.reported[word])
 		}
 	}
-	if len(c.told) != len(c.sent) {
-		return fmt.Errorf("%d words were sent and %d counted", len(c.sent), len(c.told))
+	if len(c.reported) != len(c.sent) {
+		return fmt.Errorf("%d words were sent and %d counted", len(c.sent), len(c.reported))
 	}
 	return nil
 }

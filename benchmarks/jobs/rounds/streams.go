@@ -18,7 +18,7 @@ var javaSource []byte
 // Streams is the word count in Kafka Streams, compiled.
 type Streams struct{ jars, dir string }
 
-// CompileStreams compiles it with the class path jars into dir, where its stores will be too.
+// CompileStreams compiles the job with the class path jars into dir, which will also hold its state stores.
 func CompileStreams(jars, dir string) (Streams, error) {
 	source := filepath.Join(dir, "Words.java")
 	if err := os.WriteFile(source, javaSource, 0o600); err != nil {
@@ -30,7 +30,7 @@ func CompileStreams(jars, dir string) (Streams, error) {
 	return Streams{jars, dir}, nil
 }
 
-// On starts it against the server at address, with more properties KEY=VALUE.
+// On starts the job against the server at address, with more properties KEY=VALUE.
 func (s Streams) On(address string, properties ...string) Start {
 	return func(ctx context.Context, app string) (int, func() error, error) {
 		return Child(ctx, "java", append([]string{

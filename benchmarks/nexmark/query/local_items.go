@@ -9,7 +9,7 @@ import (
 // OutQ3 has the id of the auction as key.
 var OutQ3 = topology.NewTopic("q3-local-items", serde.Int64, localItem)
 
-// The stores of q3: the seller of each auction, the persons, and the result.
+// The state stores of q3: the seller of each auction, the persons, and the result.
 var (
 	SellerOf = topology.KV("seller-of", serde.Int64, serde.Int64)
 	Locals   = topology.KV("locals", serde.Int64, localItem)
@@ -18,7 +18,7 @@ var (
 
 var localItem = event.Serde[LocalItem]()
 
-// LocalItem is who sells an item, and where.
+// LocalItem is the name and location of an item's seller.
 type LocalItem struct{ Name, City, State string }
 
 // AppendTo implements event.Row.
@@ -29,8 +29,8 @@ func (v *LocalItem) AppendTo(dst []byte) []byte {
 // ReadFrom implements event.Row.
 func (v *LocalItem) ReadFrom(r *event.Reader) { r.Texts(&v.Name, &v.City, &v.State) }
 
-// LocalItems is q3: auctions find their sellers by a foreign key, whichever of both comes first. Neither ever changes, so they
-// are chosen before they are kept.
+// LocalItems is q3: a foreign-key join of auctions with their sellers, in either arrival order. Neither side ever changes, so
+// both are filtered before they are stored.
 func LocalItems(Settings) (*topology.Topology, error) {
 	b := topology.NewBuilder("nexmark-q3")
 	auctions := topology.From(b, Auctions).Filter(func(_ int64, a event.Auction) bool { return a.Category == category })

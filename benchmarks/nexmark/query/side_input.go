@@ -8,14 +8,14 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// What q13 reads beside the bids, keeps and writes.
+// The side input, state store and output of q13.
 var (
 	Side      = topology.NewTopic("side-input", serde.Int64, serde.String)
 	SideStore = topology.KV("side", serde.Int64, serde.String, topology.InMemory())
 	OutQ13    = topology.NewTopic("q13-enriched", serde.Int64, event.Serde[Enriched]())
 )
 
-// SideInput is what has to be in Side before q13 begins: each number below Settings.SideRows, with its digits.
+// SideInput returns the records that Side must hold before q13 begins: each number below Settings.SideRows, with its digits.
 func SideInput(s Settings) []topology.Record[int64, string] {
 	rows := make([]topology.Record[int64, string], s.SideRows)
 	for key := range s.SideRows {
@@ -24,7 +24,7 @@ func SideInput(s Settings) []topology.Record[int64, string] {
 	return rows
 }
 
-// Enrich is q13: every bid with the row of the side input that its auction leads to.
+// Enrich is q13: every bid with the row of the side input that its auction id maps to.
 func Enrich(s Settings) (*topology.Topology, error) {
 	b := topology.NewBuilder("nexmark-q13")
 	row := func(auction int64, _ event.Bid) int64 { return auction % s.SideRows }

@@ -10,14 +10,14 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// What q8, q11 and q19 write. The keys are the person, the bidder and the auction.
+// The outputs of q8, q11 and q19. The keys are the person, the bidder and the auction.
 var (
 	OutQ8  = topology.NewTopic("q8-new-sellers", serde.Int64, event.Serde[NewSeller]())
 	OutQ11 = topology.NewTopic("q11-sessions", serde.Int64, event.Serde[Visit]())
 	OutQ19 = topology.NewTopic("q19-top-bids", serde.Int64, event.Serde[TopBids]())
 )
 
-// Their stores.
+// Their state stores.
 var (
 	Sellers = topology.WindowKV("sellers", serde.Int64, event.Serde[NewSeller]())
 	Visits  = topology.SessionKV("visits", serde.Int64, serde.Int64)
@@ -27,8 +27,8 @@ var (
 // backlog is how far auctions, which go through a repartition topic, may fall behind the persons, which do not.
 const backlog = 24 * time.Hour
 
-// NewSellers is q8: persons and the auctions that they open go into the same windows. Who has both in one is written at once,
-// and again with each further auction there.
+// NewSellers is q8: persons and the auctions that they open go into the same windows. A person who registers and opens an auction
+// in one window is emitted at once, and again with each further auction in that window.
 func NewSellers(s Settings) (*topology.Topology, error) {
 	b := topology.NewBuilder("nexmark-q8")
 	bySeller := topology.GroupBy(topology.From(b, Auctions), serde.Int64, func(_ int64, a event.Auction) int64 { return a.Seller })
@@ -50,7 +50,7 @@ func NewSellers(s Settings) (*topology.Topology, error) {
 	return b.Build()
 }
 
-// UserSessions is q11. As in SQL, a session ends a gap behind its last bid.
+// UserSessions is q11. As in SQL, a session ends one gap after its last bid.
 func UserSessions(s Settings) (*topology.Topology, error) {
 	b := topology.NewBuilder("nexmark-q11")
 	byBidder := topology.GroupBy(topology.From(b, Bids), serde.Int64, func(_ int64, b event.Bid) int64 { return b.Bidder })
@@ -82,7 +82,7 @@ func TopTen(Settings) (*topology.Topology, error) {
 	return b.Build()
 }
 
-// NewSeller is somebody who has registered and opened auctions in the window that begins at StartMs.
+// NewSeller is a person who has registered and opened auctions in the window that begins at StartMs.
 type NewSeller struct {
 	Name     string
 	Auctions int64

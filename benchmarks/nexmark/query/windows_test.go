@@ -57,7 +57,7 @@ func topTens(events []event.Event, _ Settings) (lines []line) {
 	return lines
 }
 
-// closeRepartitioned ends all windows behind repartition topics, with records that operators skip.
+// closeRepartitioned ends all windows after repartition topics, with records that operators skip.
 func (w world) closeRepartitioned(d *topologytest.Driver, topo *topology.Topology) {
 	d.Advance(time.Second)
 	over := make([]record.Record, w.partitions)

@@ -1,2 +1,2 @@
-// Package servertest lets the binary of a benchmark's test be the member that it measures: nothing needs to be built.
+// Package servertest lets a benchmark's test binary act as the node under test, so that no other binary must be built.
 package servertest

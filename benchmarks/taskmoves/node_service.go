@@ -25,7 +25,7 @@ var (
 const (
 	copying  = "copying"  // no state
 	counting = "counting" // the records of each key
-	words    = "words"    // the words of lines, behind a repartition topic
+	words    = "words"    // the words of lines, after a repartition topic
 )
 
 func build(name string, opts ...topology.BuilderOption) (*topology.Topology, error) {
@@ -42,13 +42,13 @@ func build(name string, opts ...topology.BuilderOption) (*topology.Topology, err
 	return b.Build()
 }
 
-// beMember does not return where this process was started as a member. It says where it takes orders, and ends by being killed.
-func beMember() {
+// runAsNode does not return if this process was started as a node. It prints its RPC address, and runs until it is killed.
+func runAsNode() {
 	if len(os.Args) != 2 || os.Args[1] != "member" {
 		return
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err = errors.Join(err, rpc.Register(&Member{})); err == nil {
+	if err = errors.Join(err, rpc.Register(&NodeService{})); err == nil {
 		fmt.Println(l.Addr())
 		var orders net.Conn
 		if orders, err = l.Accept(); err == nil {
@@ -59,22 +59,22 @@ func beMember() {
 	os.Exit(1)
 }
 
-// Member is what takes orders in the process of a member, one at a time.
-type Member struct {
+// NodeService is the RPC service of a node process. It handles one call at a time.
+type NodeService struct {
 	m    *cluster.Member
 	opts []topology.BuilderOption
 	stop func() error
 }
 
-// Setup is what a member begins with. With one replica there are no standbys either.
+// Setup is the configuration of a node. With one replica there are no standbys either.
 type Setup struct {
 	Dir, GRPC, Link      string
 	Join                 []string
 	Partitions, Replicas int
 }
 
-// Start begins the member.
-func (p *Member) Start(s Setup, id *record.MemberID) (err error) {
+// Start starts the node.
+func (p *NodeService) Start(s Setup, id *record.MemberID) (err error) {
 	if s.Replicas == 1 {
 		p.opts = append(p.opts, topology.Standbys(0))
 	}
@@ -87,8 +87,8 @@ func (p *Member) Start(s Setup, id *record.MemberID) (err error) {
 	return err
 }
 
-// Run begins to run an application.
-func (p *Member) Run(name string, _ *bool) error {
+// Run starts an application.
+func (p *NodeService) Run(name string, _ *bool) error {
 	topo, err := build(name, p.opts...)
 	if err != nil {
 		return err
@@ -100,5 +100,5 @@ func (p *Member) Run(name string, _ *bool) error {
 	return nil
 }
 
-// Stop ends that, and waits.
-func (p *Member) Stop(_ string, _ *bool) error { return p.stop() }
+// Stop stops the application, and waits for it.
+func (p *NodeService) Stop(_ string, _ *bool) error { return p.stop() }

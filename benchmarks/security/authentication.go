@@ -18,20 +18,22 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/server"
 )
 
-// clients log in at the same time.
+// clients is the number of clients that authenticate concurrently.
 const clients = 8
 
-// way is one to log in.
-type way struct {
+// authMethod is one way to authenticate.
+type authMethod struct {
 	name string
-	most int                 // logins
-	as   func(n int) kgo.Opt // for the nth
+	most int                 // limit on the number of authentications
+	as   func(n int) kgo.Opt // credentials for the nth authentication
 }
 
-func (c settings) ways() []way {
-	same := func(name string, as kgo.Opt) way { return way{name, math.MaxInt, func(int) kgo.Opt { return as }} }
+func (c settings) authMethods() []authMethod {
+	same := func(name string, as kgo.Opt) authMethod {
+		return authMethod{name, math.MaxInt, func(int) kgo.Opt { return as }}
+	}
 	byPlain := func(n int) kgo.Opt { return kgo.SASL(plain.Auth{User: userName(n), Pass: password}.AsMechanism()) }
-	return []way{
+	return []authMethod{
 		same("certificate", kgo.DialTLSConfig(c.keys.shown)),
 		same("SCRAM-SHA-256", kgo.SASL(scram256(userName(0)))),
 		same("SCRAM-SHA-512", kgo.SASL(scram.Auth{User: userName(0), Pass: password}.AsSha512Mechanism())),
@@ -41,8 +43,8 @@ func (c settings) ways() []way {
 	}
 }
 
-// logIn has each client log in for a time, and at least once as far as the way has logins.
-func (c settings) logIn(ctx context.Context, p *server.Process, w way) (map[string]float64, error) {
+// logIn makes each client authenticate repeatedly for a time, and at least once unless the method's limit is reached.
+func (c settings) logIn(ctx context.Context, p *server.Process, w authMethod) (map[string]float64, error) {
 	before, err := measure.CPU(p.Pid())
 	if err != nil {
 		return nil, err
@@ -67,7 +69,7 @@ func (c settings) logIn(ctx context.Context, p *server.Process, w way) (map[stri
 		errors.Join(append(errs, err)...)
 }
 
-// once is one connection: its request is answered only after a login.
+// once opens one connection and sends a request that requires authentication.
 func (c settings) once(ctx context.Context, address string, as kgo.Opt) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.DisableClientMetrics(), kgo.DialTLSConfig(c.keys.trust), as)
 	if err != nil {

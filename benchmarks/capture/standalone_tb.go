@@ -11,17 +11,17 @@ import (
 
 var errMissing = errors.New("a program is missing")
 
-// outside is as much of a test as package servers needs, so that it starts PostgreSQL here as it does for tests.
-type outside struct {
+// standaloneTB implements the part of testing.TB that package servers needs to start PostgreSQL outside a test.
+type standaloneTB struct {
 	testing.TB
 
 	err      error
 	cleanups []func()
 }
 
-// outsideTests runs a function in a goroutine that Fatal and Skipf may end.
-func outsideTests(run func(*outside) error) error {
-	t := &outside{}
+// withStandaloneTB runs a function in a goroutine that Fatal and Skipf may end.
+func withStandaloneTB(run func(*standaloneTB) error) error {
+	t := &standaloneTB{}
 	var running sync.WaitGroup
 	running.Go(func() { t.err = run(t) })
 	running.Wait()
@@ -31,28 +31,28 @@ func outsideTests(run func(*outside) error) error {
 	return t.err
 }
 
-// Helper has no lines to count.
-func (t *outside) Helper() {}
+// Helper does nothing.
+func (t *standaloneTB) Helper() {}
 
-// Cleanup runs behind the function.
-func (t *outside) Cleanup(f func()) { t.cleanups = append(t.cleanups, f) }
+// Cleanup registers f to run after the function.
+func (t *standaloneTB) Cleanup(f func()) { t.cleanups = append(t.cleanups, f) }
 
 // Fatal ends the function.
-func (t *outside) Fatal(args ...any) { t.Fatalf("%s", fmt.Sprint(args...)) }
+func (t *standaloneTB) Fatal(args ...any) { t.Fatalf("%s", fmt.Sprint(args...)) }
 
 // Fatalf ends the function.
-func (t *outside) Fatalf(format string, args ...any) {
+func (t *standaloneTB) Fatalf(format string, args ...any) {
 	t.err = fmt.Errorf(format, args...)
 	runtime.Goexit()
 }
 
 // Skip is called by package servers where the build tag is missing.
-func (t *outside) Skip(...any) {
+func (t *standaloneTB) Skip(...any) {
 	t.Fatal("it starts PostgreSQL as the suites do: go run -tags integration ./benchmarks/capture")
 }
 
 // Skipf ends the function with errMissing.
-func (t *outside) Skipf(format string, args ...any) {
+func (t *standaloneTB) Skipf(format string, args ...any) {
 	t.err = fmt.Errorf("%w: %s", errMissing, fmt.Sprintf(format, args...))
 	runtime.Goexit()
 }

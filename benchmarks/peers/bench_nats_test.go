@@ -13,8 +13,8 @@ import (
 	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
-// Goal: the NATS door of `millstream bench` works at nats-server too. Method: that server in this process, with a password; more
-// messages than two pulls bring, read beside the writer and again from the start.
+// Goal: the NATS client of `millstream bench` works against nats-server too. Method: that server in this process, with a
+// password; more messages than two pulls bring, read concurrently with the writer and again from the start.
 func TestBenchDoorAtNATSServer(t *testing.T) {
 	must := func(err error) {
 		t.Helper()

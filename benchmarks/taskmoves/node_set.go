@@ -17,8 +17,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// member is the process of one, with a client of its gRPC door.
-type member struct {
+// node is a node process, with a client of its gRPC listener.
+type node struct {
 	Setup
 	*client.Client
 	id      record.MemberID
@@ -26,34 +26,34 @@ type member struct {
 	orders  *rpc.Client
 }
 
-func (m *member) start(ctx context.Context) (err error) {
+func (m *node) start(ctx context.Context) (err error) {
 	if m.process, err = server.Start([]string{os.Args[0], "member"}); err != nil {
 		return err
 	}
 	if m.orders, err = rpc.Dial("tcp", m.process.Kafka); err != nil {
 		return err
 	}
-	if err = m.orders.Call("Member.Start", m.Setup, &m.id); err == nil {
+	if err = m.orders.Call("NodeService.Start", m.Setup, &m.id); err == nil {
 		m.Client, err = remote.Dial(ctx, m.GRPC)
 	}
 	return err
 }
 
-func (m *member) kill() {
+func (m *node) kill() {
 	if m.process != nil {
 		m.process.Kill()
 	}
 	if m.Client != nil {
 		_ = errors.Join(m.Close(), m.orders.Close()) // the other side is gone
 	}
-	*m = member{Setup: m.Setup}
+	*m = node{Setup: m.Setup}
 }
 
-// crew is the members of a cluster, or some of them.
-type crew []*member
+// nodeSet is the nodes of a cluster, or some of them.
+type nodeSet []*node
 
-// withCrew starts members for as long as f takes. One member is alone: nobody can join it.
-func (c settings) withCrew(ctx context.Context, size int, s Setup, f func(crew) error) error {
+// withNodes starts nodes for the duration of f. A single node runs standalone: no other can join it.
+func (c settings) withNodes(ctx context.Context, size int, s Setup, f func(nodeSet) error) error {
 	free, err := server.FreeAddresses(2 * size)
 	if err != nil {
 		return err
@@ -63,13 +63,13 @@ func (c settings) withCrew(ctx context.Context, size int, s Setup, f func(crew) 
 		return err
 	}
 	defer os.RemoveAll(dir)
-	all, errs := make(crew, size), make([]error, size)
+	all, errs := make(nodeSet, size), make([]error, size)
 	var starting sync.WaitGroup
 	for i := range all {
 		if s.Dir, s.GRPC = filepath.Join(dir, fmt.Sprint(i)), free[size+i]; size > 1 {
 			s.Link, s.Join = free[i], free[:size]
 		}
-		all[i] = &member{Setup: s}
+		all[i] = &node{Setup: s}
 		defer all[i].kill()
 		starting.Go(func() { errs[i] = all[i].start(ctx) })
 	}
@@ -80,24 +80,24 @@ func (c settings) withCrew(ctx context.Context, size int, s Setup, f func(crew) 
 	return f(all)
 }
 
-// order has each member Run or Stop an application.
-func (w crew) order(verb, name string) (err error) {
+// order calls Run or Stop for an application on each node.
+func (w nodeSet) order(verb, name string) (err error) {
 	for _, m := range w {
-		err = errors.Join(err, m.orders.Call("Member."+verb, name, nil))
+		err = errors.Join(err, m.orders.Call("NodeService."+verb, name, nil))
 	}
 	return err
 }
 
-// run has these members run an application, and waits until it has settled.
-func (w crew) run(ctx context.Context, name string) error {
+// run starts an application on these nodes, and waits until it has settled.
+func (w nodeSet) run(ctx context.Context, name string) error {
 	if err := w.order("Run", name); err != nil {
 		return err
 	}
 	return w[0].settled(ctx, name, len(w))
 }
 
-// await waits for a fact about an application.
-func (m *member) await(ctx context.Context, name string, every time.Duration, fact func(app.Description) bool) error {
+// await waits until a condition holds for an application.
+func (m *node) await(ctx context.Context, name string, every time.Duration, fact func(app.Description) bool) error {
 	for {
 		d, err := m.DescribeApp(ctx, name, false)
 		if err == nil && fact(d) {
@@ -111,12 +111,12 @@ func (m *member) await(ctx context.Context, name string, every time.Duration, fa
 	}
 }
 
-// settled waits until all tasks run, evenly on so many members, and their standbys have caught up.
-func (m *member) settled(ctx context.Context, name string, members int) error {
+// settled waits until all tasks run, evenly on the given number of nodes, and their standbys have caught up.
+func (m *node) settled(ctx context.Context, name string, nodes int) error {
 	return m.await(ctx, name, 20*time.Millisecond, func(d app.Description) bool {
 		has, standbys := map[record.MemberID]int{}, 0
 		for _, t := range d.Tasks {
-			if has[t.Member]++; t.State != app.TaskRunning || t.MovesTo != 0 || (has[t.Member]-1)*members >= len(d.Tasks) {
+			if has[t.Member]++; t.State != app.TaskRunning || t.MovesTo != 0 || (has[t.Member]-1)*nodes >= len(d.Tasks) {
 				return false
 			}
 			standbys += len(t.Standbys)
@@ -124,12 +124,12 @@ func (m *member) settled(ctx context.Context, name string, members int) error {
 		for _, h := range d.Hosts {
 			standbys -= len(h.CaughtUp)
 		}
-		return len(has) == members && standbys == 0
+		return len(has) == nodes && standbys == 0
 	})
 }
 
-// fill writes so many keys, and waits until an application has committed them.
-func (m *member) fill(ctx context.Context, name string, keys int) error {
+// fill writes the given number of keys, and waits until an application has committed them.
+func (m *node) fill(ctx context.Context, name string, keys int) error {
 	err := client.SendAll(ctx, m.Client, input, func(yield func(string, string) bool) {
 		for k := 0; k < keys && yield(fmt.Sprint("key", k), "x"); k++ {
 		}

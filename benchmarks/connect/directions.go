@@ -23,7 +23,7 @@ import (
 
 const (
 	inputName = "in.txt"
-	lookEvery = 50 * time.Millisecond
+	pollEvery = 50 * time.Millisecond
 	limit     = 10 * time.Minute // of one connector
 	converter = "org.apache.kafka.connect.storage.StringConverter"
 )
@@ -31,7 +31,7 @@ const (
 // rounds name the topics and the files. The last one counts.
 var rounds = []string{"warm", "measured"}
 
-// repetition measures both ways, and stops the system.
+// repetition measures both directions, and stops the system.
 func (s *system) repetition(out *measure.Results, n, records int) error {
 	defer s.stop()
 	client, err := kgo.NewClient(kgo.SeedBrokers(s.kafka))
@@ -100,23 +100,23 @@ func digest(path string) ([]byte, error) {
 	return h.Sum(nil), errors.Join(err, f.Close())
 }
 
-// watch has a connector run until it is done, and tells what that has cost each subject.
+// watch runs a connector until it is done, and returns the cost for each subject.
 func (s *system) watch(name string, config map[string]string, done func() bool) (map[string]*cost, error) {
 	config["key.converter"], config["value.converter"] = converter, converter
 	costs := map[string]*cost{}
-	look := func() (err error) {
+	sample := func() (err error) {
 		for subject, pids := range s.subjects {
 			if costs[subject] == nil {
 				costs[subject] = &cost{}
 			}
-			err = errors.Join(err, costs[subject].look(pids))
+			err = errors.Join(err, costs[subject].sample(pids))
 		}
 		return err
 	}
-	if err := errors.Join(look(), connectworker.Create(s.http, name, config)); err != nil {
+	if err := errors.Join(sample(), connectworker.Create(s.http, name, config)); err != nil {
 		return nil, err
 	}
-	tick, deadline := time.NewTicker(lookEvery), time.Now().Add(limit)
+	tick, deadline := time.NewTicker(pollEvery), time.Now().Add(limit)
 	defer tick.Stop()
 	for over := false; !over; {
 		if (<-tick.C).After(deadline) {
@@ -124,7 +124,7 @@ func (s *system) watch(name string, config map[string]string, done func() bool) 
 			return nil, fmt.Errorf("it was not done within %s: %s", limit, status)
 		}
 		over = done()
-		if err := look(); err != nil {
+		if err := sample(); err != nil {
 			return nil, err
 		}
 	}
@@ -132,14 +132,14 @@ func (s *system) watch(name string, config map[string]string, done func() bool) 
 	return costs, err
 }
 
-// cost is what some processes have used between the first look and the last.
+// cost is the resource use of some processes between the first sample and the last.
 type cost struct {
 	begin, end     time.Time
 	before, cpu    time.Duration
-	resident, anon int64 // the most, in bytes
+	resident, anon int64 // peak, in bytes
 }
 
-func (c *cost) look(pids []int) error {
+func (c *cost) sample(pids []int) error {
 	var resident, anon int64
 	c.end, c.cpu = time.Now(), 0
 	for _, pid := range pids {
@@ -159,7 +159,7 @@ func (c *cost) look(pids []int) error {
 }
 
 func (c *cost) figures(records int) map[string]float64 {
-	cpu := max(c.cpu-c.before, 10*time.Millisecond) // the kernel counts no finer
+	cpu := max(c.cpu-c.before, 10*time.Millisecond) // the resolution of the kernel's counter
 	return map[string]float64{
 		"records_per_cpu_s": float64(records) / cpu.Seconds(), "records_per_s": float64(records) / c.end.Sub(c.begin).Seconds(),
 		"resident_mb": float64(c.resident) / 1e6, "anon_mb": float64(c.anon) / 1e6,

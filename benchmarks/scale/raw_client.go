@@ -15,15 +15,15 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// wire speaks about the topic in bare requests, with one connection for writing and one for reading, each made when it is
-// first needed. It is safe for concurrent use.
-type wire struct {
+// rawClient sends raw Kafka requests for the topic. It has one connection for produce and one for fetch, each opened on first
+// use. It is safe for concurrent use.
+type rawClient struct {
 	client *kgo.Client
 	id     [16]byte
 }
 
-// dial makes n wires. hangUp ends them.
-func dial(ctx context.Context, address string, n int) (wires []wire, hangUp func(), err error) {
+// dial creates n clients. hangUp closes them.
+func dial(ctx context.Context, address string, n int) (wires []rawClient, hangUp func(), err error) {
 	hangUp = func() {
 		for _, w := range wires {
 			w.client.Close()
@@ -44,7 +44,7 @@ func dial(ctx context.Context, address string, n int) (wires []wire, hangUp func
 			hangUp()
 			return nil, nil, err
 		}
-		wires = append(wires, wire{c, topics[topic].ID})
+		wires = append(wires, rawClient{c, topics[topic].ID})
 	}
 	return wires, hangUp, nil
 }
@@ -56,13 +56,13 @@ func batchOf(records, valueBytes int) []byte {
 	for i := range records {
 		measure.Fill(r.Value, uint64(i))
 		r.Value[0] = byte(i % 10)
-		_ = b.Append(&r) // it refuses only what is too large
+		_ = b.Append(&r) // it fails only for an oversized record
 	}
 	return b.Frame()
 }
 
 // produce writes a batch to each of the partitions [from, to), and waits until that is acknowledged.
-func (w wire) produce(ctx context.Context, from, to int, batch []byte) error {
+func (w rawClient) produce(ctx context.Context, from, to int, batch []byte) error {
 	t := kmsg.ProduceRequestTopic{Topic: topic, TopicID: w.id}
 	for p := from; p < to; p++ {
 		t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: int32(p), Records: batch})
@@ -83,14 +83,14 @@ func (w wire) produce(ctx context.Context, from, to int, batch []byte) error {
 	return nil
 }
 
-// place is how far a partition has been read, and where it ends.
-type place struct{ next, end int64 }
+// cursor is how far a partition has been read, and where it ends.
+type cursor struct{ next, end int64 }
 
-// fetch asks once for the partitions that are not read to their ends, and moves their places on. The first of them has the
-// number first. It reports whether all are read.
-func (w wire) fetch(ctx context.Context, first int, places []place) (read bool, err error) {
+// fetch sends one request for the partitions that are not read to their ends, and advances their cursors. places[0] belongs to
+// partition first. It reports whether all are read.
+func (w rawClient) fetch(ctx context.Context, first int, cursors []cursor) (read bool, err error) {
 	t := kmsg.FetchRequestTopic{Topic: topic, TopicID: w.id}
-	for i, at := range places {
+	for i, at := range cursors {
 		if at.next < at.end {
 			p := kmsg.NewFetchRequestTopicPartition()
 			p.Partition, p.FetchOffset, p.PartitionMaxBytes = int32(first+i), at.next, 1<<20
@@ -108,7 +108,7 @@ func (w wire) fetch(ctx context.Context, first int, places []place) (read bool, 
 	}
 	for _, t := range answer.Topics {
 		for _, p := range t.Partitions {
-			if err := errors.Join(kerr.ErrorForCode(p.ErrorCode), places[int(p.Partition)-first].pass(p.RecordBatches)); err != nil {
+			if err := errors.Join(kerr.ErrorForCode(p.ErrorCode), cursors[int(p.Partition)-first].pass(p.RecordBatches)); err != nil {
 				return false, fmt.Errorf("read partition %d: %w", p.Partition, err)
 			}
 		}
@@ -116,8 +116,8 @@ func (w wire) fetch(ctx context.Context, first int, places []place) (read bool, 
 	return false, kerr.ErrorForCode(answer.ErrorCode)
 }
 
-// pass moves the place behind batches, which have to follow it without a gap.
-func (at *place) pass(batches []byte) error {
+// pass advances the cursor past batches, which must follow it without a gap.
+func (at *cursor) pass(batches []byte) error {
 	for len(batches) > 0 {
 		b, rest, err := record.Next(batches)
 		if err != nil {
@@ -132,13 +132,13 @@ func (at *place) pass(batches []byte) error {
 }
 
 // scan reads the partitions [from, to), each from the offset at.next to at.end. It waits for what is not there yet.
-func (w wire) scan(ctx context.Context, from, to int, at place) error {
-	places := make([]place, to-from)
-	for i := range places {
-		places[i] = at
+func (w rawClient) scan(ctx context.Context, from, to int, at cursor) error {
+	cursors := make([]cursor, to-from)
+	for i := range cursors {
+		cursors[i] = at
 	}
 	for {
-		if read, err := w.fetch(ctx, from, places); read || err != nil {
+		if read, err := w.fetch(ctx, from, cursors); read || err != nil {
 			return err
 		}
 	}

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	piece      = 1 << 20  // of one answer
-	readBytes  = 4 << 20  // of one read past the page cache
+	piece      = 1 << 20  // of one response
+	readBytes  = 4 << 20  // of one direct read
 	blockBytes = 64 << 20 // of all blocks
 )
 
@@ -28,18 +28,18 @@ type source struct {
 	blocks []byte
 }
 
-// way is one way to send all of it.
-type way struct {
+// method is one way to send the whole file.
+type method struct {
 	name string
 	cold bool
 	send func(to net.Conn) error
 }
 
-// ways are in an order in which the warm ones find the file in the page cache.
-func (s *source) ways() []way {
+// methods are ordered so that the warm ones find the file in the page cache.
+func (s *source) methods() []method {
 	plain := func(to net.Conn) error { return s.sendfile(to, false) }
 	verified := func(to net.Conn) error { return s.sendfile(to, true) }
-	return []way{
+	return []method{
 		{"cold/blocks", true, s.throughBlocks},
 		{"warm/blocks-shared", false, s.fromBlocks},
 		{"cold/sendfile-verified", true, verified},
@@ -54,7 +54,7 @@ func (s *source) fill(f *os.File) (err error) {
 	if s.blocks, err = unix.Mmap(-1, 0, blockBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE); err != nil {
 		return err
 	}
-	_ = unix.Madvise(s.blocks, unix.MADV_HUGEPAGE) // advice
+	_ = unix.Madvise(s.blocks, unix.MADV_HUGEPAGE) // only a hint
 	for at := 0; at < s.size && err == nil; at += piece {
 		b := s.blocks[at%blockBytes:][:piece]
 		measure.Fill(b, uint64(at))
@@ -82,7 +82,7 @@ func (s *source) sendfile(to net.Conn, verify bool) error {
 		return err
 	}
 	defer func() { _ = unix.Munmap(mapped) }()
-	_ = unix.Madvise(mapped, unix.MADV_SEQUENTIAL) // advice
+	_ = unix.Madvise(mapped, unix.MADV_SEQUENTIAL) // only a hint
 	for at := 0; at < s.size && err == nil; at += piece {
 		if verify {
 			err = s.verify(mapped[at:at+piece], at)
@@ -94,7 +94,7 @@ func (s *source) sendfile(to net.Conn, verify bool) error {
 	return err
 }
 
-// throughBlocks does not read ahead, as the engine does: its rate is too low, its processor time is not.
+// throughBlocks does not read ahead, unlike the engine: it understates the engine's rate, but not its CPU time.
 func (s *source) throughBlocks(to net.Conn) error {
 	f, err := os.OpenFile(s.name, os.O_RDONLY|unix.O_DIRECT, 0)
 	if err != nil {
