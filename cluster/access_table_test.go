@@ -19,7 +19,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// accessOf asks a member's port about users, rules and quotas, and waits for the answers.
+// accessOf sends requests about users, ACLs and quotas to a node's port, and waits for the responses.
 type accessOf struct{ m *Member }
 
 func waitedFor[A any](ask func(deadline time.Time, done func(A))) A {
@@ -50,7 +50,7 @@ func (a accessOf) all() []any {
 	return []any{a.table().Users(), a.table().Rules(access.Filter{}), a.table().Quotas()}
 }
 
-// readingRules let a user read so many topics, whose names have so many bytes and more.
+// readingRules returns ACLs that let a user read count topics, whose names have at least the given length.
 func readingRules(user string, count, bytes int) (rules []access.Rule) {
 	for i := range count {
 		rules = append(rules, access.Rule{
@@ -75,7 +75,7 @@ func codesAre(t *testing.T, what string, errs []error, want ...fault.Code) {
 	}
 }
 
-// changesAt makes and removes something of each kind, and looks at the member's own table as soon as it has an answer.
+// changesAt makes and removes something of each kind, and looks at the node's own table as soon as it has a response.
 func changesAt(t *testing.T, a accessOf) {
 	name, ok := fmt.Sprint("user-", a.m.ID()), fault.None
 	nobody := access.UserChange{Name: "nobody", Remove: []access.Mechanism{access.ScramSHA256}}
@@ -116,8 +116,8 @@ func changesAt(t *testing.T, a accessOf) {
 	codesAre(t, "a rule that stays", a.create(readingRules(name, 1, 1)...), ok)
 }
 
-// Goal: each member of three changes users, rules and quotas, and has the change when it answers; they wait for an upgrade, outlive
-// the first member, and reach one that starts again and a new one. Method: a cluster in fake time.
+// Goal: each node of three changes users, ACLs and quotas, and has the change when it answers; the changes wait for an upgrade,
+// outlive the first node, and reach one that restarts and a new one. Method: a cluster in fake time.
 func TestAccessInThree(t *testing.T) {
 	t.Parallel()
 	together(t, func(ctx context.Context, w *trio) {
@@ -130,7 +130,7 @@ func TestAccessInThree(t *testing.T) {
 		}
 		w.start(4)
 		w.stop(1)
-		w.until("a change without the first member", func() bool { return accessOf{w.member(2)}.users(passwordFor("late"))[0] == nil })
+		w.until("a change without the first node", func() bool { return accessOf{w.member(2)}.users(passwordFor("late"))[0] == nil })
 		w.start(1)
 		want := accessOf{w.member(2)}.all()
 		for _, n := range []int{1, 3, 4} {
@@ -139,8 +139,8 @@ func TestAccessInThree(t *testing.T) {
 	})
 }
 
-// Goal: a member that begins with a snapshot has all users with their lives, rules and quotas. Method: so many bytes of rules that
-// the log takes a snapshot, and a user behind it.
+// Goal: a node that begins with a snapshot has all users with their incarnations, ACLs and quotas. Method: enough bytes of ACLs
+// that the log takes a snapshot, and a user after it.
 func TestAccessInSnapshot(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -170,6 +170,6 @@ func TestAccessInSnapshot(t *testing.T) {
 		t.Fatalf("there is no snapshot with the rules: %v", err)
 	}
 	if got := life(func(accessOf) []error { return nil }); !reflect.DeepEqual(got, want) {
-		t.Errorf("the member has other rules, or users %v and quotas %v", got[0], got[2])
+		t.Errorf("the node has other rules, or users %v and quotas %v", got[0], got[2])
 	}
 }

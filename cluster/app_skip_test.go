@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// joined keeps all values of a key, one behind the other, and panics at "panic!"; its input is read by values.
+// joined concatenates all values of a key, and panics at "panic!"; values decodes its input.
 func joined(t *testing.T, values serde.Serde[string], opts ...topology.BuilderOption) *topology.Topology {
 	t.Helper()
 	b := topology.NewBuilder("skips", opts...)
@@ -53,9 +53,9 @@ func skipAt(t *testing.T, m *cluster.Member, at record.Offset, execute bool) app
 	return s
 }
 
-// Goal: an application that ended at a record, its first one or another, goes on behind it after the command that its
-// error names; only asking changes nothing; the record is in the dead-letter topic, and the rows have everything else
-// once. Method: records that cannot be decoded, under the policy Fail, a member that starts again in between.
+// Goal: an application that ended at a record, its first one or another, resumes after it after the command that its error names;
+// a dry run changes nothing; the record is in the dead-letter topic, and the rows have everything else once. Method: records that
+// cannot be decoded, under the policy Fail, a node that restarts in between.
 func TestSkipWhereTheApplicationEnded(t *testing.T) {
 	dir := t.TempDir()
 	m := start(t, cluster.Config{DataDir: dir})
@@ -96,8 +96,8 @@ func TestSkipWhereTheApplicationEnded(t *testing.T) {
 	}
 }
 
-// Goal: a record that is passed while the application runs costs nothing but itself, whatever its task is doing: it has
-// panicked and waits for its next life, is stopped because it panicked too often, or waits to try the record again.
+// Goal: a record that is skipped while the application runs costs nothing but itself, whatever its task is doing: it has panicked
+// and waits for its next attempt, is stopped because it panicked too often, or waits to try the record again.
 // Method: fake time; one task that is poisoned, beside another that keeps the application running.
 func TestSkipWhileTheApplicationRuns(t *testing.T) {
 	for name, state := range map[string]app.TaskState{
@@ -135,7 +135,7 @@ func skipInState(t *testing.T, state app.TaskState) {
 	}
 	skipAt(t, m, 1, true)
 	await(t, m, "out", "ab")
-	synctest.Wait() // the task has told its host, too
+	synctest.Wait() // the task has also reported to its host
 	if a, err := m.AppReport("skips"); err != nil || a.Tasks[0].State != app.TaskRunning {
 		t.Errorf("behind the record: %+v, %v", a, err)
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: an application that kept its windows for a short time goes on with a longer retention: its rows stay, its
-// changelog keeps them as long as the store does now, and the result of a window that is over can still be read when
-// newer records have come. Method: run with the least retention, then with the default, on one member.
+// Goal: an application that kept its windows for a short time continues with a longer retention: its rows stay, its changelog
+// keeps them as long as the store does now, and the result of a window that is over can still be read when newer records have
+// come. Method: run with the least retention, then with the default, on one node.
 func TestRetentionGrows(t *testing.T) {
 	visits := topology.NewTopic("visits", serde.String, serde.String)
 	counts := topology.NewTopic("counts", serde.String, serde.String)

@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// disturb lets things happen for a while, and then makes everything well.
+// disturb injects faults for a while, and then removes all of them.
 func (c *chaos) disturb(long time.Duration) {
 	for end := time.Now().Add(long); time.Now().Before(end); {
 		one := record.MemberID(c.rng.IntN(c.size) + 1)
@@ -25,7 +25,7 @@ func (c *chaos) disturb(long time.Duration) {
 			c.between(one, bad, bad)
 		case 3:
 			c.restart(int(one), lasts)
-		case 4: // the connections stay, so only heartbeats tell
+		case 4: // the connections stay, so only heartbeats detect it
 			c.between(one, mem.Faults{Drop: 1}, mem.Faults{})
 		case 5:
 			c.between(one, mem.Faults{}, mem.Faults{Drop: 1})
@@ -37,7 +37,7 @@ func (c *chaos) disturb(long time.Duration) {
 	}
 }
 
-// between sets what messages from a node to the others meet, and back.
+// between sets the faults of messages from a node to the others, and back.
 func (c *chaos) between(one record.MemberID, out, in mem.Faults) {
 	for other := record.MemberID(1); other <= record.MemberID(c.size); other++ {
 		if other != one {
@@ -47,7 +47,7 @@ func (c *chaos) between(one record.MemberID, out, in mem.Faults) {
 	}
 }
 
-// stopReplicas ends the replicas of the topic on a node that goes on, and starts them again.
+// stopReplicas ends the replicas of the topic on a node that keeps running, and starts them again.
 func (c *chaos) stopReplicas(m *Member, after time.Duration) {
 	var stopped []*placed
 	for _, p := range m.directory.here.Load().byID {

@@ -12,7 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// readInGroup has readers of one group come, leave, crash and stand still until all is calm, and returns who is left.
+// readInGroup makes consumers of one group join, leave, crash and stall until the faults end, and returns the remaining
+// consumers.
 func (c *chaos) readInGroup(calm <-chan struct{}) (readers []*reader) {
 	rng := rand.New(rand.NewPCG(c.seed, 2))
 	strategies := []kgo.GroupBalancer{kgo.RangeBalancer(), kgo.StickyBalancer(), kgo.CooperativeStickyBalancer()}
@@ -48,8 +49,8 @@ func (c *chaos) readInGroup(calm <-chan struct{}) (readers []*reader) {
 	}
 }
 
-// watchPositions asks all the time what the group has committed.
-func (c *chaos) watchPositions(calm <-chan struct{}) {
+// watchOffsets keeps polling the group's committed offsets.
+func (c *chaos) watchOffsets(calm <-chan struct{}) {
 	cl := c.wire().client(c.t)
 	defer cl.Close()
 	for {

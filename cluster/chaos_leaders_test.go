@@ -12,13 +12,13 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// reigns knows who led which partition in which epoch, and who said so first. One goroutine uses it.
-type reigns struct {
-	led    map[reign]claim
+// leaderHistory records the leader of each partition in each epoch, and the first source that reported it. One goroutine uses it.
+type leaderHistory struct {
+	led    map[partitionEpoch]claim
 	faults []error
 }
 
-type reign struct {
+type partitionEpoch struct {
 	tp    record.TopicPartition
 	epoch record.Epoch
 }
@@ -28,20 +28,20 @@ type claim struct {
 	by     string
 }
 
-func newReigns() *reigns { return &reigns{led: map[reign]claim{}} }
+func newLeaderHistory() *leaderHistory { return &leaderHistory{led: map[partitionEpoch]claim{}} }
 
-// says notes what somebody says of a reign.
-func (r *reigns) says(by string, tp record.TopicPartition, epoch record.Epoch, leader record.MemberID) {
-	was, known := r.led[reign{tp, epoch}]
+// says records one source's report of the leader of an epoch.
+func (r *leaderHistory) says(by string, tp record.TopicPartition, epoch record.Epoch, leader record.MemberID) {
+	was, known := r.led[partitionEpoch{tp, epoch}]
 	if !known {
-		r.led[reign{tp, epoch}] = claim{leader, by}
+		r.led[partitionEpoch{tp, epoch}] = claim{leader, by}
 	} else if was.leader != leader {
-		r.faults = append(r.faults, fmt.Errorf("member %d leads %v in epoch %d by %s, and member %d by %s",
+		r.faults = append(r.faults, fmt.Errorf("node %d leads %v in epoch %d by %s, and node %d by %s",
 			leader, tp, epoch, by, was.leader, was.by))
 	}
 }
 
-func (r *reigns) check(t *testing.T) {
+func (r *leaderHistory) check(t *testing.T) {
 	t.Helper()
 	for _, err := range r.faults {
 		t.Error(err)
@@ -51,7 +51,7 @@ func (r *reigns) check(t *testing.T) {
 	}
 }
 
-// watchLeaders asks all nodes all the time who leads: their replicas every few milliseconds, their listeners now and then.
+// watchLeaders keeps polling all nodes for the leaders: their replicas every few milliseconds, their listeners now and then.
 func (c *chaos) watchLeaders(calm <-chan struct{}) {
 	listeners := make([]*kgo.Client, c.size+1)
 	for n := 1; n <= c.size; n++ {
@@ -67,29 +67,30 @@ func (c *chaos) watchLeaders(calm <-chan struct{}) {
 		n := round%c.size + 1
 		c.askReplicas(n)
 		if round%20 == 0 {
-			c.askDoor(round/20%c.size+1, listeners)
+			c.askListener(round/20%c.size+1, listeners)
 		}
 	}
 }
 
-// askReplicas takes what the replicas of a node believe: that they lead, or who does.
+// askReplicas records the leader that each replica of a node assumes.
 func (c *chaos) askReplicas(n int) {
-	m, by := c.member(n), fmt.Sprintf("a replica of member %d", n)
+	m, by := c.member(n), fmt.Sprintf("a replica of node %d", n)
 	for _, r := range m.directory.here.Load().byID {
 		v := r.view.Load()
 		switch {
 		case v == nil || v.LeaderReplica == 0 && !v.Leader:
 		case v.Leader:
-			c.reigns.says(by, r.tp, v.Epoch, m.id.member)
+			c.leaderHistory.says(by, r.tp, v.Epoch, m.id.member)
 		default:
 			if on, ok := m.peers.on(r.tp, v.LeaderReplica); ok {
-				c.reigns.says(by, r.tp, v.Epoch, on)
+				c.leaderHistory.says(by, r.tp, v.Epoch, on)
 			}
 		}
 	}
 }
 
-// settled reports whether all replicas are in the epoch of a leader that can answer. Before that an old one may tell old ends.
+// settled reports whether all replicas are in the epoch of a leader that can answer. Before that, an old leader may report stale
+// end offsets.
 func (c *chaos) settled() bool {
 	epochs, led := map[record.TopicPartition]record.Epoch{}, map[record.TopicPartition]bool{}
 	for n := 1; n <= c.size; n++ {
@@ -113,8 +114,8 @@ func (c *chaos) settled() bool {
 	return true
 }
 
-// askDoor takes what a client is told that asks one node.
-func (c *chaos) askDoor(n int, listeners []*kgo.Client) {
+// askListener records the leaders that one node reports to a client.
+func (c *chaos) askListener(n int, listeners []*kgo.Client) {
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 	defer cancel()
 	answer, err := listeners[n].SeedBrokers()[0].Request(ctx, kmsg.NewPtrMetadataRequest())
@@ -125,15 +126,15 @@ func (c *chaos) askDoor(n int, listeners []*kgo.Client) {
 		for _, p := range t.Partitions {
 			if p.Leader >= 0 && p.LeaderEpoch >= 0 {
 				tp := record.TopicPartition{Topic: t.TopicID, Partition: record.Partition(p.Partition)}
-				c.reigns.says(fmt.Sprintf("the door of member %d", n), tp, record.Epoch(p.LeaderEpoch), record.MemberID(p.Leader))
+				c.leaderHistory.says(fmt.Sprintf("the listener of node %d", n), tp, record.Epoch(p.LeaderEpoch), record.MemberID(p.Leader))
 			}
 		}
 	}
 }
 
-// Goal: two leaders of one epoch are found, and nothing else is. Method: say so.
+// Goal: two leaders of one epoch are found, and nothing else is. Method: synthetic reports.
 func TestReignsFind(t *testing.T) {
-	r, tp := newReigns(), record.TopicPartition{Partition: 1}
+	r, tp := newLeaderHistory(), record.TopicPartition{Partition: 1}
 	r.says("a", tp, 1, 1)
 	r.says("b", tp, 1, 1)
 	r.says("b", tp, 2, 2)

@@ -22,8 +22,8 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 )
 
-// Two things are promised to be linearisable: changes that were done, and questions that the leader of the metadata log answers
-// through that log (meta.Read). What a node says from its own table may be old, and so may a refusal.
+// Two things are guaranteed to be linearisable: completed changes, and reads that the leader of the metadata log serves through
+// that log (meta.Read). A response from a node's own table may be stale, and so may an error.
 
 // verb is what a client does with a topic.
 type verb int
@@ -35,14 +35,14 @@ const (
 	look
 )
 
-// act is one of them. Every create and alter sets a value that nobody else sets.
+// act is one operation. Every create and alter sets a unique value.
 type act struct {
 	verb  verb
 	topic string
 	value string
 }
 
-// end is how an act ended: with the value that was seen, or without an answer.
+// end is how an act ended: with the value that was seen, or without a response.
 type end struct {
 	value string
 	open  bool
@@ -70,16 +70,16 @@ var metadataModel = porcupine.Model{
 			return has == e.value, has
 		}
 		if fits := (has == "") == (a.verb == create); !fits {
-			return e.open, has // refused, and nobody heard of that
+			return e.open, has // rejected, but the response was lost
 		}
-		return true, a.value // "" of who removes
+		return true, a.value // "" for a removal
 	},
 }
 
 // history is what clients did with topics. The zero value is an empty one.
 type history struct {
 	mu   sync.Mutex
-	time int64 // counts calls and returns: fake time stands still while nodes work
+	time int64 // counts calls and returns: fake time stalls while nodes work
 	all  []porcupine.Operation
 }
 
@@ -90,7 +90,7 @@ func (h *history) now() int64 {
 	return h.time
 }
 
-// add notes what ended now, or, where there was no answer, may take effect whenever it likes.
+// add records an operation that ended now. One without a response may take effect at any later time.
 func (h *history) add(client int, a act, called int64, e end) {
 	at := h.now()
 	if e.open {
@@ -101,7 +101,7 @@ func (h *history) add(client int, a act, called int64, e end) {
 	h.all = append(h.all, porcupine.Operation{ClientId: client, Input: a, Call: called, Output: e, Return: at})
 }
 
-// verdictWithin is how long the judge may think. It needs milliseconds, unless very many acts have no answer.
+// verdictWithin is the time limit of the linearisability checker. It needs milliseconds, unless very many acts have no response.
 const verdictWithin = time.Minute
 
 // checkTried demands that every verb has succeeded in one of several histories. In a single one chance may leave a verb out.
@@ -125,7 +125,7 @@ func (h *history) check(t *testing.T) {
 	if result := porcupine.CheckOperationsTimeout(metadataModel, h.all, verdictWithin); result != porcupine.Ok {
 		t.Errorf("whether the metadata is linearisable: %s", result)
 		for _, o := range h.all {
-			t.Logf("%d to %d, member %d: %+v, %+v", o.Call, o.Return, o.ClientId, o.Input, o.Output)
+			t.Logf("%d to %d, node %d: %+v, %+v", o.Call, o.Return, o.ClientId, o.Input, o.Output)
 		}
 	}
 }
@@ -133,8 +133,8 @@ func (h *history) check(t *testing.T) {
 // change makes, changes, removes and reads a few topics at one node until all is calm.
 func (c *chaos) change(n int, calm <-chan struct{}) {
 	rng := rand.New(rand.NewPCG(c.seed, uint64(10+n)))
-	door := c.wire(n).client(c.t)
-	defer door.Close()
+	client := c.wire(n).client(c.t)
+	defer client.Close()
 	topics := []string{"a", "b"}
 	for i := 1; ; i++ {
 		select {
@@ -149,12 +149,12 @@ func (c *chaos) change(n int, calm <-chan struct{}) {
 				a.value = strconv.Itoa(n*1_000_000_000 + i)
 			}
 			called := c.changes.now()
-			e, refused := a.send(door)
+			e, refused := a.send(client)
 			if !refused {
 				c.changes.add(n, a, called, e)
 			}
 			if e.open && !refused {
-				<-time.After(time.Second) // each doubles the work of the judge
+				<-time.After(time.Second) // each doubles the work of the checker
 			}
 		}
 	}
@@ -184,12 +184,12 @@ func (c *chaos) look(n int, topics []string) {
 }
 
 // send sends a change once. Refused: it has not taken effect, and never will.
-func (a act) send(door *kgo.Client) (e end, refused bool) {
+func (a act) send(client *kgo.Client) (e end, refused bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	answer, err := door.SeedBrokers()[0].Request(ctx, a.request())
+	answer, err := client.SeedBrokers()[0].Request(ctx, a.request())
 	if err != nil {
-		return end{open: true}, errors.Is(err, net.ErrClosed) // nobody accepted the connection
+		return end{open: true}, errors.Is(err, net.ErrClosed) // the connection was never accepted
 	}
 	code := int16(0)
 	switch r := answer.(type) {
@@ -203,7 +203,7 @@ func (a act) send(door *kgo.Client) (e end, refused bool) {
 	switch err := kerr.ErrorForCode(code); {
 	case err == nil:
 		return end{}, false
-	case a.verb == create: // one that was made and at once removed by somebody else is unknown, too
+	case a.verb == create: // one that was made and at once removed by another client is unknown, too
 		return end{open: true}, err == kerr.TopicAlreadyExists
 	default:
 		return end{open: true}, err == kerr.UnknownTopicOrPartition || err == kerr.UnknownTopicID
@@ -230,12 +230,12 @@ func (a act) request() kmsg.Request {
 	}
 }
 
-// Goal: the judge of histories finds what is not linearisable, and nothing else. Method: short histories of one topic.
+// Goal: the checker of histories finds what is not linearisable, and nothing else. Method: short histories of one topic.
 func TestHistoryFinds(t *testing.T) {
 	type op struct {
 		verb         verb
 		value        string
-		called, done int64 // 0: without an answer
+		called, done int64 // 0: without a response
 	}
 	for name, c := range map[string]struct {
 		ops  []op

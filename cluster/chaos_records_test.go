@@ -13,34 +13,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// annals are what was acknowledged, and what a group has read.
-type annals struct {
+// recordHistory is the records that were acknowledged, and those that a group has read.
+type recordHistory struct {
 	mu     sync.Mutex
-	acked  map[string]spot // by value
-	shared map[spot]string // the values that the group has read
+	acked  map[string]location // by value
+	shared map[location]string // the values that the group has read
 }
 
-// spot is where a record lies.
-type spot struct {
+// location is the partition and offset of a record.
+type location struct {
 	partition int32
 	offset    int64
 }
 
-func newAnnals() *annals { return &annals{acked: map[string]spot{}, shared: map[spot]string{}} }
-
-func (b *annals) ack(r *kgo.Record) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.acked[string(r.Value)] = spot{r.Partition, r.Offset}
+func newRecordHistory() *recordHistory {
+	return &recordHistory{acked: map[string]location{}, shared: map[location]string{}}
 }
 
-func (b *annals) read(r *kgo.Record) {
+func (b *recordHistory) ack(r *kgo.Record) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.shared[spot{r.Partition, r.Offset}] = string(r.Value)
+	b.acked[string(r.Value)] = location{r.Partition, r.Offset}
 }
 
-// produce writes values that say who wrote them and in which order, one after the other to each partition.
+func (b *recordHistory) read(r *kgo.Record) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.shared[location{r.Partition, r.Offset}] = string(r.Value)
+}
+
+// produce writes values that identify their producer and sequence, one after the other to each partition.
 func (c *chaos) produce(n, values int, begun chan<- struct{}) {
 	cl := c.wire().client(c.t, kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RetryTimeout(5*time.Minute))
 	defer cl.Close()
@@ -87,7 +89,7 @@ func (c *chaos) readAll(admin *kgo.Client) map[int32][]*kgo.Record {
 	return all
 }
 
-func (b *annals) check(t *testing.T, all map[int32][]*kgo.Record) {
+func (b *recordHistory) check(t *testing.T, all map[int32][]*kgo.Record) {
 	t.Helper()
 	for _, err := range b.compare(all) {
 		t.Error(err)
@@ -95,14 +97,14 @@ func (b *annals) check(t *testing.T, all map[int32][]*kgo.Record) {
 }
 
 // compare says what is wrong with what the topic has, in the order in which it was read.
-func (b *annals) compare(all map[int32][]*kgo.Record) (wrong []error) {
+func (b *recordHistory) compare(all map[int32][]*kgo.Record) (wrong []error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	seen := map[string]spot{}
+	seen := map[string]location{}
 	for p, records := range all {
 		last := map[string]int{}
 		for _, r := range records {
-			value, at := string(r.Value), spot{p, r.Offset}
+			value, at := string(r.Value), location{p, r.Offset}
 			if _, twice := seen[value]; twice {
 				wrong = append(wrong, fmt.Errorf("%s is there twice", value))
 			}
@@ -130,10 +132,10 @@ func (b *annals) compare(all map[int32][]*kgo.Record) (wrong []error) {
 	return wrong
 }
 
-// Goal: the annals find what must never be. Method: three records that are as they should be, then one fault at a time.
+// Goal: the record checker finds each violation. Method: three records that are as they should be, then one fault at a time.
 func TestLogbookFinds(t *testing.T) {
-	try := func(fault func(b *annals, all map[int32][]*kgo.Record)) error {
-		b, all := newAnnals(), map[int32][]*kgo.Record{}
+	try := func(fault func(b *recordHistory, all map[int32][]*kgo.Record)) error {
+		b, all := newRecordHistory(), map[int32][]*kgo.Record{}
 		for i := range 3 {
 			r := &kgo.Record{Value: fmt.Appendf(nil, "0/0/%d", i), Offset: int64(i)}
 			b.ack(r)
@@ -143,18 +145,18 @@ func TestLogbookFinds(t *testing.T) {
 		fault(b, all)
 		return errors.Join(b.compare(all)...)
 	}
-	if err := try(func(*annals, map[int32][]*kgo.Record) {}); err != nil {
+	if err := try(func(*recordHistory, map[int32][]*kgo.Record) {}); err != nil {
 		t.Errorf("found: %v", err)
 	}
-	for name, fault := range map[string]func(b *annals, all map[int32][]*kgo.Record){
-		"a lost record":  func(_ *annals, all map[int32][]*kgo.Record) { all[0] = all[0][:2] },
-		"a record twice": func(_ *annals, all map[int32][]*kgo.Record) { all[0] = append(all[0], all[0][2]) },
-		"another order":  func(_ *annals, all map[int32][]*kgo.Record) { all[0][0], all[0][1] = all[0][1], all[0][0] },
-		"a changed record": func(_ *annals, all map[int32][]*kgo.Record) {
+	for name, fault := range map[string]func(b *recordHistory, all map[int32][]*kgo.Record){
+		"a lost record":  func(_ *recordHistory, all map[int32][]*kgo.Record) { all[0] = all[0][:2] },
+		"a record twice": func(_ *recordHistory, all map[int32][]*kgo.Record) { all[0] = append(all[0], all[0][2]) },
+		"another order":  func(_ *recordHistory, all map[int32][]*kgo.Record) { all[0][0], all[0][1] = all[0][1], all[0][0] },
+		"a changed record": func(_ *recordHistory, all map[int32][]*kgo.Record) {
 			all[0][2] = &kgo.Record{Value: []byte("0/0/7"), Offset: 2}
 		},
-		"one nobody read":   func(b *annals, _ map[int32][]*kgo.Record) { delete(b.shared, spot{0, 1}) },
-		"one read as other": func(b *annals, _ map[int32][]*kgo.Record) { b.shared[spot{0, 1}] = "0/0/2" },
+		"one nobody read":   func(b *recordHistory, _ map[int32][]*kgo.Record) { delete(b.shared, location{0, 1}) },
+		"one read as other": func(b *recordHistory, _ map[int32][]*kgo.Record) { b.shared[location{0, 1}] = "0/0/2" },
 	} {
 		if try(fault) == nil {
 			t.Errorf("%s was not found", name)

@@ -29,8 +29,8 @@ const (
 // Goal: whatever happens between the nodes of a cluster, no acknowledged record is lost, none is there twice, and each producer's
 // stay in order; a group reads all of them, and each partition has one owner in it; an epoch has one leader; the metadata is
 // linearisable. Method: franz-go over the Kafka listeners of three or five nodes, in fake time; nodes are cut off, one way too,
-// closed and started again, replicas are stopped, and links lose, double and reorder messages. One checker for each promise, each
-// with a test of its own that it finds what must never be.
+// closed and restarted, replicas are stopped, and links lose, duplicate and reorder messages. One checker for each guarantee,
+// each with its own negative control.
 func TestChaos(t *testing.T) {
 	integration.Only(t)
 	first, last := uint64(*firstSeed+1), uint64(*firstSeed+*chaosSeeds)
@@ -58,15 +58,15 @@ func TestChaos(t *testing.T) {
 	}
 }
 
-// chaos is a cluster to which things happen, and what everybody saw meanwhile.
+// chaos is a cluster under fault injection, and what its clients observed.
 type chaos struct {
 	*trio
-	seed    uint64
-	rng     *rand.Rand // of disturb
-	records *annals
-	group   *ledger
-	reigns  *reigns
-	changes *history
+	seed          uint64
+	rng           *rand.Rand // of disturb
+	records       *recordHistory
+	group         *ledger
+	leaderHistory *leaderHistory
+	changes       *history
 }
 
 // newChaos makes the cluster of a seed: every fifth has five nodes.
@@ -76,16 +76,16 @@ func newChaos(t *testing.T, seed uint64, changes *history) *chaos {
 		size = 5
 	}
 	c := &chaos{
-		trio: newMembers(t, size, seed, func(_ int, c *Config) { c.network.crashes = seed%4 != 3 }), seed: seed,
+		trio: newNodes(t, size, seed, func(_ int, c *Config) { c.network.crashes = seed%4 != 3 }), seed: seed,
 		rng:     rand.New(rand.NewPCG(seed, 1)),
-		records: newAnnals(), group: newLedger(), reigns: newReigns(), changes: changes,
+		records: newRecordHistory(), group: newLedger(), leaderHistory: newLeaderHistory(), changes: changes,
 	}
 	c.group.saw, c.group.several = c.records.read, true
 	return c
 }
 
 func (c *chaos) run() {
-	defer func() { <-time.After(time.Second) }() // for answers that are on their way to clients that have gone
+	defer func() { <-time.After(time.Second) }() // for responses in flight to clients that have closed
 	defer c.close()
 	c.until("the vote of all", func() bool { return c.voters() == c.size })
 	admin := c.wire().client(c.t)
@@ -101,7 +101,7 @@ func (c *chaos) run() {
 	<-begun
 	<-begun
 	watching.Go(func() { c.watchLeaders(calm) })
-	watching.Go(func() { c.watchPositions(calm) })
+	watching.Go(func() { c.watchOffsets(calm) })
 	for n := 1; n <= 3; n++ {
 		watching.Go(func() { c.change(n, calm) })
 	}
@@ -115,15 +115,15 @@ func (c *chaos) run() {
 	for _, r := range readers {
 		defer r.leave()
 	}
-	c.until("the same leaders at all members", c.settled)
+	c.until("the same leaders at all nodes", c.settled)
 	c.wire().caughtUp(c.t, "g", chaosPartitions, 5*time.Minute)
 	c.records.check(c.t, c.readAll(admin))
 	c.group.check(c.t)
-	c.reigns.check(c.t)
+	c.leaderHistory.check(c.t)
 }
 
-// wire is how one client reaches nodes, all of them if none are named. Answers take a moment: a client that is told at once to
-// come again would do so for ever before fake time goes on.
+// wire is how one client reaches nodes, all of them if none are named. Responses are delayed: a client that gets a retryable
+// error at once would retry forever, and fake time would never advance.
 func (c *chaos) wire(members ...int) *wire {
 	seeds := c.addresses()
 	if len(members) > 0 {

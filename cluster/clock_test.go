@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: one wrong clock of three is outvoted, wherever it is, and of two the earlier counts. Method: what each of them thinks.
+// Goal: one wrong clock of three is outvoted, wherever it is, and of two the earlier counts. Method: the result on each of them.
 func TestClocks(t *testing.T) {
 	now := time.Now()
 	for name, c := range map[string]struct {
@@ -34,13 +34,15 @@ func TestClocks(t *testing.T) {
 	}
 }
 
-// Goal: a clock that is set while nodes run counts from the next beat on, and small differences between beats are no news.
-// Method: what the controller hears of three nodes, the first of which is this one; its clock is set a day ahead, then back.
+// Goal: a clock that is set while nodes run counts from the next heartbeat on, and small differences between heartbeats are
+// ignored.
+// Method: the clock readings that the controller receives from three nodes, the first of which is this one; its clock is set a
+// day ahead, then back.
 func TestClockIsSet(t *testing.T) {
 	now := time.Now()
 	var k clocks
 	for i, beat := range []struct {
-		ours, second, third time.Duration // as the controller hears them
+		ours, second, third time.Duration // as the controller receives them
 		news                bool
 		ahead               time.Duration
 	}{
@@ -62,8 +64,8 @@ func TestClockIsSet(t *testing.T) {
 	}
 }
 
-// Goal: our clock is not believed from the moment at which it is set, until most others are set too. Method: set it, and
-// hear the others one by one, first as they were and then set.
+// Goal: our clock is not trusted from the moment at which it is set, until most others are set too. Method: set it, and receive
+// the others' readings one by one, first as they were and then set.
 func TestOwnClockIsSet(t *testing.T) {
 	for _, by := range []time.Duration{day, -day} {
 		var k clocks
@@ -76,7 +78,7 @@ func TestOwnClockIsSet(t *testing.T) {
 		}
 		expect("before a beat", by)
 		k.heard(now, map[record.MemberID]time.Duration{2: -by})
-		expect("with the third member away", by)
+		expect("with the third node away", by)
 		k.heard(now, map[record.MemberID]time.Duration{2: 0})
 		expect("with the second set too", 0)
 	}

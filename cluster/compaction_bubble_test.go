@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 )
 
-// rewrites counts the buckets that a member has rewritten, by what it logs.
+// rewrites counts the buckets that a node has rewritten, by what it logs.
 type rewrites struct {
 	slog.Handler
 	n atomic.Int64
@@ -30,9 +30,9 @@ func (r *rewrites) Enabled(context.Context, slog.Level) bool { return true }
 func (r *rewrites) WithAttrs([]slog.Attr) slog.Handler       { return r }
 func (r *rewrites) WithGroup(string) slog.Handler            { return r }
 
-// Goal: a small changelog is compacted soon after it was written, with a member's defaults, and what trickles in later
-// makes no storm of rewrites. Method: 11,000 records over 1,000 keys in fake time, read after two minutes; then one
-// key every half a minute, and count the rewrites.
+// Goal: a small changelog is compacted soon after it was written, with a node's defaults, and what trickles in later makes no
+// storm of rewrites. Method: 11,000 records over 1,000 keys in fake time, read after two minutes; then one key every half a
+// minute, and count the rewrites.
 func TestSmallChangelogIsCompacted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, seen := context.Background(), &rewrites{}

@@ -22,7 +22,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// lanes is a source of three sequences, which its tasks share. Each goes on by one at every Read, up to last.
+// lanes is a source of three sequences, which its tasks share. Each continues by one at every Read, up to last.
 type lanes struct {
 	task connect.Task
 	last *atomic.Uint64
@@ -78,10 +78,10 @@ func (w *connectTrio) put(n int, name string, tasks int) {
 	}
 }
 
-// spreadOver waits until node n finds that all tasks run, on so many nodes.
+// spreadOver waits until node n finds that all tasks run, on the given number of nodes.
 func (w *connectTrio) spreadOver(n, members int) {
 	w.t.Helper()
-	w.soon(fmt.Sprint("tasks on ", members, " members"), func() bool {
+	w.soon(fmt.Sprint("tasks on ", members, " nodes"), func() bool {
 		all, err := w.member(n).Connect().List(w.ctx, caller.Who{}, false, true)
 		on := map[string]bool{}
 		for _, c := range all {
@@ -127,7 +127,7 @@ func TestConnectorsMoveWithTheirMembers(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 		defer cancel()
 		w := &connectTrio{sqlTrio: sqlTrio{ctx: ctx}}
-		w.trio = newMembers(t, 3, 1, func(_ int, c *Config) { c.Connect = lanesUpTo(&w.last) })
+		w.trio = newNodes(t, 3, 1, func(_ int, c *Config) { c.Connect = lanesUpTo(&w.last) })
 		defer w.close()
 		w.until("the vote of all", func() bool { return w.voters() == 3 })
 		w.put(2, "a", 3)
@@ -148,7 +148,7 @@ func TestConnectorsMoveWithTheirMembers(t *testing.T) {
 			change.do()
 			w.spreadOver(2, change.members)
 		}
-		w.last.Add(1) // behind whatever might be repeated
+		w.last.Add(1) // after any duplicates
 		w.hasEachOnce(2, "a")
 		if _, err := w.member(1).Connect().Restart(ctx, caller.Who{}, "a", report.Restart{}); err != nil {
 			t.Error(err)
@@ -164,7 +164,7 @@ func TestConnectorsMoveWithTheirMembers(t *testing.T) {
 	})
 }
 
-// Goal: a connector that gets nowhere is in the metrics and a note of a node that stays healthy; one whose owner is deleted
+// Goal: a connector that makes no progress is in the metrics and a note of a node that stays healthy; one whose owner is deleted
 // pauses.
 // Method: a source that cannot open, in fake time.
 func TestTroubleOfAConnectorIsTold(t *testing.T) {

@@ -28,7 +28,7 @@ type copyNode struct {
 	*Member
 	t     *testing.T
 	dir   string
-	stuck atomic.Bool // neither gets over a record
+	stuck atomic.Bool // both block on a record
 }
 
 func (n *copyNode) ok(errs ...error) {
@@ -113,8 +113,9 @@ func (n *copyNode) states() string {
 	return fmt.Sprintf("%s %s; %s; %s", q.State, c.Tasks[0].State, q.Why, c.Tasks[0].Reason)
 }
 
-// Goal: a query and a connector whose node dies three times without their progress start paused, say why, and go on by themselves.
-// Deaths with progress between them, or without input, never count. Method: the node starts again from copies of its directory.
+// Goal: a query and a connector whose node dies three times without their progress start paused, say why, and continue by
+// themselves. Deaths with progress between them, or without input, never count. Method: the node restarts from copies of its
+// directory.
 func TestCrashLoopPauses(t *testing.T) {
 	withCopyNode(t, func(n *copyNode) {
 		running := func(when string) {
@@ -126,7 +127,7 @@ func TestCrashLoopPauses(t *testing.T) {
 			n.die(func() {})
 			running("without input")
 		}
-		for range 4 { // each life begins with a record waiting, commits it, and hangs at the next
+		for range 4 { // each incarnation begins with a record waiting, commits it, and hangs at the next
 			n.stuck.Store(true)
 			n.write(`{"v":1}`)
 			n.die(func() { n.stuck.Store(false) })
@@ -134,7 +135,7 @@ func TestCrashLoopPauses(t *testing.T) {
 		}
 		n.stuck.Store(true)
 		n.write(`{"v":2}`)
-		for range 3 { // the life that ends first has made progress
+		for range 3 { // the incarnation that ends first has made progress
 			n.die(func() {})
 			running("before the third death without progress")
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Goal: a member that makes no topics makes none for dead letters, and says so: when the queue is made, and in its description.
+// Goal: a node that makes no topics makes none for dead letters, and says so: when the queue is made, and in its description.
 // Method: the topic is missing at first, and again when a record is rejected.
 func TestDeadLettersOfKnownTopics(t *testing.T) {
 	t.Parallel()

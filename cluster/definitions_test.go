@@ -18,7 +18,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// notesNamed are so many new definitions of the kind "note", with bodies that are no text.
+// notesNamed are the given number of new definitions of the kind "note", with bodies that are no text.
 func notesNamed(prefix string, count, bytes int) (changes []definition.Change) {
 	for i := range count {
 		changes = append(changes, definition.Change{Definition: definition.Definition{
@@ -34,7 +34,7 @@ func notesOf(m *Member) []definition.Definition {
 	return all
 }
 
-// definesAt writes a definition, fails to write it again, and looks at the node's own table as soon as it has an answer.
+// definesAt writes a definition, fails to write it again, and looks at the node's own table as soon as it has a response.
 func definesAt(ctx context.Context, t *testing.T, m *Member) {
 	prefix := fmt.Sprint("of-", m.ID())
 	before, news := m.definitions("note")
@@ -42,7 +42,7 @@ func definesAt(ctx context.Context, t *testing.T, m *Member) {
 	want, after := notesNamed(prefix, 1, 3)[0].Definition, notesOf(m)
 	want.Version = uint64(m.ID())
 	if err != nil || len(after) != int(m.ID()) || len(before) >= len(after) || !reflect.DeepEqual(after[len(after)-1], want) {
-		t.Fatalf("member %d has %+v: %v", m.ID(), after, err)
+		t.Fatalf("node %d has %+v: %v", m.ID(), after, err)
 	}
 	<-news
 	codesAre(t, "refusals", []error{
@@ -55,7 +55,7 @@ func definesAt(ctx context.Context, t *testing.T, m *Member) {
 }
 
 // Goal: each node of three defines, and has the change when it answers; definitions wait for an upgrade, come by the hundred,
-// outlive the first node, and reach one that starts again. Method: a cluster in fake time.
+// outlive the first node, and reach one that restarts. Method: a cluster in fake time.
 func TestDefinitionsInThree(t *testing.T) {
 	t.Parallel()
 	together(t, func(ctx context.Context, w *trio) {
@@ -76,20 +76,20 @@ func TestDefinitionsInThree(t *testing.T) {
 		for n := 1; n <= 2; n++ {
 			w.until("the same table", func() bool { return len(notesOf(w.member(n))) == 504 })
 			if !reflect.DeepEqual(notesOf(w.member(n)), want) {
-				t.Errorf("member %d has other definitions", n)
+				t.Errorf("node %d has other definitions", n)
 			}
 		}
 	})
 }
 
-// Goal: a request whose answer is lost is made once, and not taken for that of somebody else. Method: fake time; nothing gets
+// Goal: a request whose response is lost is applied once, and not mistaken for another caller's. Method: fake time; nothing gets
 // from the controller to the node that asks, until that has given up its first attempt.
 func TestDefinitionWithoutAnswer(t *testing.T) {
 	t.Parallel()
 	together(t, func(ctx context.Context, w *trio) {
-		for n := 1; n <= 3; n++ { // who has been answered knows the controller, and has a link to it
+		for n := 1; n <= 3; n++ { // a node that has received a response knows the controller, and has a link to it
 			if m := w.member(n); m.patiently(ctx, func() error { return m.awaitTable(ctx) }) != nil {
-				w.t.Fatalf("member %d does not reach the controller", n)
+				w.t.Fatalf("node %d does not reach the controller", n)
 			}
 		}
 		leads := 1
@@ -114,8 +114,8 @@ func TestDefinitionWithoutAnswer(t *testing.T) {
 	})
 }
 
-// Goal: an owner may do what the rules, the users and the configuration of now allow, and definitions are there after a start.
-// Method: three lives of one node: with a super user, without, and without logins.
+// Goal: an owner may do what the current ACLs, users and configuration allow, and definitions are there after a start.
+// Method: three incarnations of one node: with a super user, without, and without authentication.
 func TestOwnersRights(t *testing.T) {
 	t.Parallel()
 	dir, rule := t.TempDir(), readingRules("ann", 1, 1)[0]

@@ -8,9 +8,9 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: a program that embeds a node has to make no topics: who reads may come first, then who writes, and a topology gives an
+// Goal: a program that embeds a node need not create topics: a consumer may come first, then a producer, and a topology gives an
 // input that is missing as many partitions as the one that it is joined with has. Method: a zero configuration, and a join of a
-// topic with four partitions and one that nobody has made.
+// topic with four partitions and one that does not exist.
 func TestEmbeddedMemberMakesTopics(t *testing.T) {
 	m := start(t, cluster.Config{})
 	ctx, c := testContext(t), m.Client()

@@ -20,7 +20,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: an erased record leaves the files of every node, also of one that is away, and when the log start passes it; readers of
+// Goal: an erased record leaves the files of every node, also of one that is down, and when the log start passes it; readers of
 // the topic get all others. Method: a cluster in fake time, whose files are searched. The control is a record that is only
 // removed.
 func TestErasure(t *testing.T) {
@@ -40,7 +40,7 @@ func TestErasure(t *testing.T) {
 
 		away := 6 - w.leaderOf("t") - int(u.m.ID())
 		w.stop(away)
-		insisted(u, u.m.cluster.RemoveRecord, stream.Remove{Offset: 1})
+		retried(u, u.m.cluster.RemoveRecord, stream.Remove{Offset: 1})
 		refusedWith(t, "one that was removed", u.erase(1), fault.RecordNotFound)
 		for _, offset := range []record.Offset{2, 0, 4} {
 			refusedWith(t, "the erasure", u.erase(offset), fault.None)
@@ -61,7 +61,8 @@ func TestErasure(t *testing.T) {
 }
 
 // Goal: in a compacted topic an erased record leaves a tombstone, so that no older value comes back; a topic that is acknowledged
-// early is erased too; a restart forgets no order, and a stream that denies deletes keeps its records. Method: a node alone.
+// early is erased too; a restart forgets no erase request, and a stream that denies deletes keeps its records. Method: a node
+// alone.
 func TestErasureInOtherTopics(t *testing.T) {
 	streaming(t, func(u streamUser) {
 		table, early := u.of("table"), u.of("early")
@@ -105,7 +106,7 @@ func (u streamUser) shows() (p observe.Partition) {
 	return p
 }
 
-// awaitErased waits until the node's replica has no order left.
+// awaitErased waits until the node's replica has no pending erase request.
 func (u streamUser) awaitErased() {
 	u.t.Helper()
 	for range 600 {

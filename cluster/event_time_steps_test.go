@@ -273,7 +273,7 @@ func (p *pipeline) finish(kind eventWindows, final bool) (want []windowSum) {
 	if final {
 		opts, emit = append(opts, topology.EmitFinal()), " EMIT FINAL"
 	}
-	// The key tells b and the start.
+	// The key holds b and the start.
 	result := topology.NewTopic("result", serde.String, serde.Int64)
 	if kind.name == "sessions" {
 		w, add := topology.Sessions(gapMs*time.Millisecond).Grace(eventGrace), func(_ string, a, b int64) int64 { return a + b }

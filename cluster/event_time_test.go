@@ -42,8 +42,8 @@ func TestEventTime(t *testing.T) {
 	}
 }
 
-// Goal: the comparison finds records that were dropped as late, and the status tells of them. Method: the negative control; a run whose
-// last records come first, and have closed all windows before the others come.
+// Goal: the comparison finds records that were dropped as late, and the status reports them. Method: the negative control; a run
+// whose last records come first, and have closed all windows before the others come.
 func TestEventTimeFindsLateRecords(t *testing.T) {
 	integration.Only(t)
 	run := newEventRun(1)

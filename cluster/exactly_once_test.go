@@ -20,7 +20,7 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// committedOutputs fails unless a reader of committed records sees the counts of each key go 1, 2, 3, … up to its records.
+// committedOutputs fails unless a read_committed consumer sees the counts of each key go 1, 2, 3, … up to its records.
 func (w *hosts) committedOutputs() {
 	w.t.Helper()
 	k, last := w.member(1).Client().Consumer(client.ReadCommitted), map[string]int64{}
@@ -40,9 +40,9 @@ func (w *hosts) committedOutputs() {
 	}
 }
 
-// Goal: with ExactlyOnce nothing counts twice and no output comes twice when tasks are taken from a member in the middle of their
-// work, together with the leaders and coordinators that it has. Method: a member is cut off beyond its lease a few milliseconds
-// after records have come, and then comes back with its former lives.
+// Goal: with ExactlyOnce nothing counts twice and no output comes twice when tasks are taken from a node in the middle of their
+// work, together with the leaders and coordinators that it has. Method: a node is cut off beyond its lease a few milliseconds
+// after records have come, and then comes back with its stale task attempts.
 func TestExactlyOnceWhenMembersAreCutOff(t *testing.T) {
 	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
@@ -64,8 +64,8 @@ func TestExactlyOnceWhenMembersAreCutOff(t *testing.T) {
 	})
 }
 
-// Goal: a panic, and a record that takes longer than the transaction may, cost a life of their task and repeat nothing; a stop
-// leaves no transaction open. Method: both happen once, in the middle of a batch.
+// Goal: a panic, and a record that takes longer than the transaction may, end one task attempt and repeat nothing; a stop leaves
+// no transaction open. Method: both happen once, in the middle of a batch.
 func TestExactlyOnceOverPanicAndTimeout(t *testing.T) {
 	withHosts(t, 2, func(w *hosts) {
 		var calls atomic.Int64
@@ -123,7 +123,7 @@ func TestSlowRecordsFitTheirTransactions(t *testing.T) {
 }
 
 // Goal: a task that fails aborts what it cannot commit, so that readers do not wait for the timeout. Method: a record that the
-// output topic refuses, behind one that it has taken.
+// output topic rejects, after one that it has accepted.
 func TestFailedTaskAbortsItsTransaction(t *testing.T) {
 	withHosts(t, 3, func(w *hosts) {
 		b := topology.NewBuilder("app", topology.ExactlyOnce(), topology.TransactionTimeout(10*time.Minute))
@@ -152,14 +152,14 @@ func (w *hosts) transactionsEnded() {
 	})
 }
 
-// Goal: what a task of an earlier topology has left open holds nobody up, and other transactions are left alone. Method: open ones
-// under the name of a sub-topology that is gone, and of another application.
+// Goal: what a task of an earlier topology has left open blocks no reader, and other transactions are left alone. Method: open
+// ones under the name of a sub-topology that is gone, and of another application.
 func TestOrphanedTransactionsAreAborted(t *testing.T) {
 	withHosts(t, 4, func(w *hosts) {
 		w.sell(1, "x")
 		for _, id := range []string{"app/1_0", "other/1_0"} {
 			x := newTransactor(w.t, w.member(2), id, 15*time.Minute, true)
-			w.ok(insist(func() error { return x.add("", broker.PartitionName{Topic: salesIn.Name}) }))
+			w.ok(retryRequest(func() error { return x.add("", broker.PartitionName{Topic: salesIn.Name}) }))
 		}
 		w.run(1)
 		w.until("the abort", func() bool { return describeTransaction(w.t, w.member(2), "app/1_0").State == "CompleteAbort" })
@@ -170,7 +170,7 @@ func TestOrphanedTransactionsAreAborted(t *testing.T) {
 }
 
 // Goal: a skip does not wait for the timeout of what a dead task has left open, and leaves other transactions alone. Method: one
-// under the name of a task is about to move a position, as after a kill; the application has not run here. Others are open under
+// under the name of a task is about to move an offset, as after a kill; the application has not run here. Others are open under
 // the names of another partition and another application.
 func TestSkipAbortsWhatADeadTaskLeft(t *testing.T) {
 	alone(t, Config{}, func(t *testing.T, m *Member) {
@@ -194,7 +194,7 @@ func TestSkipAbortsWhatADeadTaskLeft(t *testing.T) {
 			t.Fatal(err)
 		}
 		refusedWith(t, "a late commit of the dead task", dead.tryEnd(true), fault.ProducerFenced)
-		if at := stablePosition(t, m, "app"); at != 1 {
+		if at := stableOffset(t, m, "app"); at != 1 {
 			t.Errorf("the application is at %d", at)
 		}
 		newTransactor(t, m, "stranger", 15*time.Minute, true).position("app", 2)

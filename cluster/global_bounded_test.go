@@ -36,10 +36,10 @@ func (w *hosts) name(n int, value string, fail error) {
 	}
 }
 
-// named waits until the copy of a member has so many rows, all with one value.
+// named waits until the copy of a node has the given number of rows, all with one value.
 func (w *hosts) named(member, n int, value string) {
 	w.t.Helper()
-	w.until(fmt.Sprint(n, " rows ", value, " on member ", member), func() bool {
+	w.until(fmt.Sprint(n, " rows ", value, " on node ", member), func() bool {
 		rows := 0
 		for r, err := range topology.Scan(w.ctx, w.member(member), "app", nameStore, topology.WaitRunning(), topology.PageBytes(300)) {
 			if rows++; r.Value == "aborted" {
@@ -54,7 +54,7 @@ func (w *hosts) named(member, n int, value string) {
 }
 
 // Goal: every host has the whole of a global table, with committed records only, before its tasks take a record; it follows new
-// partitions and a topic that is made anew, answers on any member, is described once, and goes with a reset.
+// partitions and a topic that is recreated, answers on any node, is described once, and goes with a reset.
 func TestGlobalTableOnHosts(t *testing.T) {
 	withHosts(t, 1, func(w *hosts) {
 		b := topology.NewBuilder("app")
@@ -104,9 +104,9 @@ func TestGlobalTableOnHosts(t *testing.T) {
 	})
 }
 
-// Goal: a bounded run ends by itself on every host, with all that waited given out once; a host that leaves
-// in the middle changes neither that nor the end. Method: a foreign-key join, which is a circle, with Suppress behind it;
-// its first records are tried again while more come.
+// Goal: a bounded run ends by itself on every host, and emits all buffered results once; a host that leaves in the middle changes
+// neither that nor the end. Method: a foreign-key join, which is a cycle, followed by Suppress; its first records are tried again
+// while more come.
 func TestBoundedRunOnHosts(t *testing.T) {
 	integration.Only(t)
 	withHosts(t, 2, func(w *hosts) {
@@ -179,7 +179,7 @@ func (w *hosts) gaveOut(want []int64) {
 func TestBoundedRunByTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := &hosts{ctx: t.Context(), trio: newMembers(t, 1, 3, func(_ int, c *Config) { c.DefaultPartitions = 2 })}
+		w := &hosts{ctx: t.Context(), trio: newNodes(t, 1, 3, func(_ int, c *Config) { c.DefaultPartitions = 2 })}
 		defer func() {
 			w.close()
 			<-time.After(3 * time.Second) // for what waits to try again

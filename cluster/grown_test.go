@@ -11,9 +11,9 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: more partitions of an input end neither the Run of an application that keeps state nor the program around it:
-// it is paused, says why, cannot be resumed, and its store can be read. The next Run is refused. Method: grow the input
-// of a table that runs.
+// Goal: more partitions of an input end neither the Run of an application that keeps state nor the program around it: it is
+// paused, says why, cannot be resumed, and its store can be read. The next Run is rejected. Method: grow the input of a table
+// that runs.
 func TestGrownInputPauses(t *testing.T) {
 	m := start(t, cluster.Config{})
 	makeTopics(t, m, 1, "in")

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Goal: gRPC's health service says of the member and of each service that reflection lists what /readyz says, tells
-// changes to who watches, and knows no other names. Method: ask for all names before and after the store is fenced; watch
-// one of them over it.
+// Goal: gRPC's health service reports the state of /readyz for the node and for each service that reflection lists, sends changes
+// to watchers, and knows no other names. Method: ask for all names before and after the storage engine is fenced; watch one of
+// them over it.
 func TestHealthOverGRPC(t *testing.T) {
 	m := startWatched(t, Config{HTTP: ":0", GRPC: ":0"})
 	ctx, cancel := context.WithTimeout(t.Context(), watchLimit)

@@ -156,7 +156,8 @@ func TestPoisonIsNotSentRound(t *testing.T) {
 	})
 }
 
-// Goal: a version with other operators is rolled out node by node; one with another store is refused, says so, and stops no task.
+// Goal: a version with other operators is rolled out node by node; one with another store is rejected, says so, and stops no
+// task.
 // Method: both, while records come.
 func TestRollingDeployment(t *testing.T) {
 	integration.Only(t)
@@ -242,8 +243,8 @@ func TestQuestionsToAnyMember(t *testing.T) {
 	})
 }
 
-// Goal: a task waits for records at the replica of its own node. Method: a follower's broker, which asks nobody, is asked before
-// the record is written; a reader that is not near is the control.
+// Goal: a task waits for records at the replica of its own node. Method: a follower's broker, which forwards nothing, is asked
+// before the record is written; a reader that is not near is the control.
 func TestNearReaders(t *testing.T) {
 	withHosts(t, 1, func(w *hosts) {
 		w.spread(w.ctx, salesIn.Name, []record.MemberID{1, 2, 3})

@@ -70,7 +70,7 @@ func withHosts(t *testing.T, seed uint64, f func(w *hosts), adjust ...func(int, 
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := &hosts{ctx: t.Context(), runs: map[int]func() error{}}
-		w.trio = newMembers(t, 3, seed, slices.Insert(adjust, 0, func(n int, c *Config) {
+		w.trio = newNodes(t, 3, seed, slices.Insert(adjust, 0, func(n int, c *Config) {
 			c.Logger, c.DefaultPartitions, c.TaskWorkers = slog.New(slog.NewTextHandler(&w.log, nil)).With("at", n), salesTasks, salesTasks
 		})...)
 		defer func() {
@@ -122,7 +122,7 @@ func (w *hosts) run(members ...int) {
 func (w *hosts) stop(members ...int) {
 	for _, n := range members {
 		if err := w.runs[n](); err != nil {
-			w.t.Errorf("member %d: %v", n, err)
+			w.t.Errorf("node %d: %v", n, err)
 		}
 	}
 }
@@ -144,7 +144,7 @@ func (w *hosts) working(n int) (tasks int) {
 	return tasks
 }
 
-// shared waits until the nodes run so many tasks each.
+// shared waits until the nodes run the given number of tasks each.
 func (w *hosts) shared(tasks ...int) {
 	w.t.Helper()
 	w.until(fmt.Sprint("tasks shared as ", tasks), func() bool {

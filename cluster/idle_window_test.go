@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: on a member, too, the last window gives out its final result though nothing newer comes. Method: one record, and
-// the shortest wait that there is.
+// Goal: on a node, too, the last window emits its final result though nothing newer comes. Method: one record, and the shortest
+// wait that there is.
 func TestLastWindowCloses(t *testing.T) {
 	visits := topology.NewTopic("visits", serde.String, serde.String)
 	final := topology.NewTopic("final", serde.String, serde.String)

@@ -33,7 +33,7 @@ func (w *trio) awaitReplicas(want ...int32) {
 }
 
 // Goal: a reassignment keeps its order and its throttle, is listed, can be cancelled, and stays; a preferred election follows its order.
-// Method: kadm and four members in fake time, with a partition of 16 MB, of which the newest 4 come from memory.
+// Method: kadm and four nodes in fake time, with a partition of 16 MB, of which the newest 4 come from memory.
 func TestReassignment(t *testing.T) {
 	operate(t, 4, func(w *trio) {
 		ctx, cl := w.t.Context(), w.kafka(kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -81,7 +81,7 @@ func TestReassignment(t *testing.T) {
 		for _, want := range []error{nil, kerr.ElectionNotNeeded} {
 			elected, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{"t": {0: {}}})
 			if err != nil || !errors.Is(elected["t"][0].Err, want) || w.leaderOf("t") != int(order[0]) {
-				w.t.Errorf("%+v, %v; member %d leads", elected, err, w.leaderOf("t"))
+				w.t.Errorf("%+v, %v; node %d leads", elected, err, w.leaderOf("t"))
 			}
 		}
 		if got := readAll(ctx, w.t, w.member(1).Client(), "t", 1, 160); len(got) != 160 || w.placed(0).Pin != placement.Pinned {
@@ -90,8 +90,8 @@ func TestReassignment(t *testing.T) {
 	})
 }
 
-// Goal: a topic that MirrorMaker would ask for is made: two replicas become three, and a large max.message.bytes refuses only a batch above
-// our limit. Every replica tells of producers. Method: kadm and three members in fake time.
+// Goal: a topic that MirrorMaker would ask for is made: two replicas become three, and a large max.message.bytes refuses only a
+// batch above our limit. Every replica describes its producers. Method: kadm and three nodes in fake time.
 func TestTopicAsInKafka(t *testing.T) {
 	operate(t, 3, func(w *trio) {
 		ctx := w.t.Context()
@@ -116,7 +116,7 @@ func TestTopicAsInKafka(t *testing.T) {
 	})
 }
 
-// fetchedFrom counts the records that a client has read from each member.
+// fetchedFrom counts the records that a client has read from each node.
 type fetchedFrom [4]atomic.Int64
 
 func (f *fetchedFrom) OnFetchBatchRead(b kgo.BrokerMetadata, _ string, _ int32, m kgo.FetchBatchMetrics) {
@@ -158,8 +158,8 @@ func TestFetchFromFollower(t *testing.T) {
 	}, func(n int, c *Config) { c.Rack = fmt.Sprintf("r%d", n) })
 }
 
-// Goal: a client is told the addresses of the listener that it has asked, for brokers and coordinators; a listener that cannot work is
-// refused. Method: one member with a second listener.
+// Goal: a client gets the addresses of the listener that it has connected to, for brokers and coordinators; a listener that
+// cannot work is rejected. Method: one node with a second listener.
 func TestNamedListeners(t *testing.T) {
 	outside := NamedListener{Name: "outside", Address: "127.0.0.1:0", Advertised: "outside.example:19092"}
 	c := Config{DataDir: t.TempDir(), Kafka: "127.0.0.1:0", Link: "127.0.0.1:0", KafkaListeners: []NamedListener{outside}}

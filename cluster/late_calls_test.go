@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// latePorts keep writes, commits or trims back, as a network may.
+// latePorts delay writes, commits or trims, as a network may.
 type latePorts struct {
 	task.Ports
 	holds func(what string) bool
@@ -48,8 +48,8 @@ func withLateCalls(t *testing.T, what string, f func(w *hosts, holds *atomic.Boo
 	})
 }
 
-// Goal: what a node sent before it was cut off, and what arrives after its tasks have moved, is refused and counted.
-// Method: each kind of call is kept back until then. But for outputs the new owner is paused: they are refused before it has
+// Goal: what a node sent before it was cut off, and what arrives after its tasks have moved, is rejected and counted.
+// Method: each kind of call is kept back until then. But for outputs the new owner is paused: they are rejected before it has
 // written anything.
 func TestLateCallsAreFenced(t *testing.T) {
 	integration.Only(t)
@@ -90,7 +90,7 @@ func TestLateCallsAreFenced(t *testing.T) {
 				w.cut(3, false)
 				w.until("its return", func() bool { return w.member(2).ListApps()[0].Tasks == tasks/2 })
 				refused := func() float64 { return w.metric(3, `millstream_task_fenced_total{app="app",call="`+c.call) }
-				before := refused() // what else the former lives had under way
+				before := refused() // the other calls that the earlier task attempts had in flight
 				for range 3 {
 					(<-held)()
 				}

@@ -30,7 +30,7 @@ func TestLateRecordsAreTold(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for life, want := range []int64{2, 1} { // what is counted begins anew with each run
+	for life, want := range []int64{2, 1} { // what is counted begins again with each run
 		b := topology.NewBuilder("shop")
 		counts := topology.CountWindowed(topology.From(b, visits).GroupByKey(), topology.Tumbling(time.Minute),
 			topology.WindowKV("per-minute", serde.String, serde.Int64))

@@ -44,8 +44,8 @@ func (p blindPorts) Fetch(id task.ID, f task.Fetch, done func(task.Fetched)) {
 	})
 }
 
-// Goal: a key that was deleted while its rows were away, or their standby stood still, stays deleted although compaction has
-// taken its tombstone. Method: just that; the control hides from tasks how far tombstones have gone, and the key is back.
+// Goal: a key that was deleted while its rows were away, or their standby stalled, stays deleted although compaction has taken
+// its tombstone. Method: just that; the control hides from tasks how far tombstones have gone, and the key is back.
 func TestDeletedKeysStayDeleted(t *testing.T) {
 	integration.Only(t)
 	for _, tt := range []struct{ standby, blind bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
@@ -143,8 +143,8 @@ func TestRowsLeftBehind(t *testing.T) {
 	}, func(_ int, c *Config) { c.StateCleanupDelay = 10 * time.Second })
 }
 
-// Goal: a reset is refused while anybody runs the application, and then leaves no row: not on other nodes, and not on one that
-// was away. Method: that one gets the tasks when the new changelogs have grown beyond its marks.
+// Goal: a reset is rejected while anybody runs the application, and then leaves no row: not on other nodes, and not on one that
+// was down. Method: that one gets the tasks when the new changelogs have grown beyond its marks.
 func TestResetEverywhere(t *testing.T) {
 	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
@@ -156,7 +156,7 @@ func TestResetEverywhere(t *testing.T) {
 		w.stop(2)
 		w.shared(0, 0, 6)
 		if _, err := w.member(2).ResetApp(w.ctx, "app", true); !errors.Is(err, fault.NonEmptyGroup) {
-			w.t.Errorf("reset while another member runs it: %v", err)
+			w.t.Errorf("reset while another node runs it: %v", err)
 		}
 		w.stop(3)
 		w.ok(w.member(3).Close())

@@ -23,35 +23,35 @@ import (
 
 const oldSecret, newSecret = "old-marker-0123456789", "new-marker-0123456789"
 
-// sayings is a log that tests can search while it is written.
-type sayings struct {
+// searchableLog is a log that tests can search while it is written.
+type searchableLog struct {
 	mu   sync.Mutex
 	text strings.Builder
 }
 
-func (s *sayings) Write(b []byte) (int, error) {
+func (s *searchableLog) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.text.Write(b)
 }
 
-func (s *sayings) count(text string) int {
+func (s *searchableLog) count(text string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return strings.Count(s.text.String(), text)
 }
 
-func (s *sayings) logger() *slog.Logger { return slog.New(slog.NewTextHandler(s, nil)) }
+func (s *searchableLog) logger() *slog.Logger { return slog.New(slog.NewTextHandler(s, nil)) }
 
-// secretKeepers are nodes on real sockets, each with a file of secrets and a log of its own.
-type secretKeepers struct {
+// secretNodes are nodes on real sockets, each with a file of secrets and a log of its own.
+type secretNodes struct {
 	t       *testing.T
 	ctx     context.Context
 	members []*Member
-	logs    []*sayings
+	logs    []*searchableLog
 }
 
-func (k *secretKeepers) until(what string, fact func() bool) {
+func (k *secretNodes) until(what string, fact func() bool) {
 	k.t.Helper()
 	for !fact() {
 		select {
@@ -69,8 +69,8 @@ func writeSecrets(t *testing.T, file string, secrets ...string) {
 	}
 }
 
-func (k *secretKeepers) add() {
-	log, file := &sayings{}, filepath.Join(k.t.TempDir(), "secrets")
+func (k *secretNodes) add() {
+	log, file := &searchableLog{}, filepath.Join(k.t.TempDir(), "secrets")
 	writeSecrets(k.t, file, oldSecret)
 	c := Config{Link: "127.0.0.1:0", ClusterSecretFile: file, Logger: log.logger(), network: network{secretFileEvery: 10 * time.Millisecond}}
 	if len(k.members) > 0 {
@@ -84,21 +84,21 @@ func (k *secretKeepers) add() {
 	k.members, k.logs = append(k.members, m), append(k.logs, log)
 }
 
-// tell returns when a node has taken the secrets.
-func (k *secretKeepers) tell(n int, secrets ...string) {
+// setSecrets returns when a node has taken the secrets.
+func (k *secretNodes) setSecrets(n int, secrets ...string) {
 	before := k.logs[n].count("cluster secrets changed")
 	writeSecrets(k.t, k.members[n].config.ClusterSecretFile, secrets...)
 	k.until("the change of secrets", func() bool { return k.logs[n].count("cluster secrets changed") > before })
 }
 
 // Goal: the cluster secret is changed in three steps without a failed write; then the connections of the old one have ended, and
-// a node that has only that one is refused. Method: three nodes over TCP, which all produce meanwhile and take each step one
+// a node that has only that one is rejected. Method: three nodes over TCP, which all produce meanwhile and take each step one
 // after the other.
 func TestClusterSecretChanges(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	k := &secretKeepers{t: t, ctx: ctx}
+	k := &secretNodes{t: t, ctx: ctx}
 	for range 3 {
 		k.add()
 	}
@@ -117,7 +117,7 @@ func TestClusterSecretChanges(t *testing.T) {
 			for ; !over.Load(); written[n].Add(1) {
 				name := fmt.Append(nil, n, "-", written[n].Load())
 				if _, err := m.Client().Produce(ctx, client.Record{Topic: "t", Key: name, Value: name}); err != nil {
-					t.Errorf("a write at member %d: %v", m.ID(), err)
+					t.Errorf("a write at node %d: %v", m.ID(), err)
 					cancel()
 					return
 				}
@@ -126,7 +126,7 @@ func TestClusterSecretChanges(t *testing.T) {
 	}
 	for _, step := range [][]string{{oldSecret, newSecret}, {newSecret, oldSecret}, {newSecret}} {
 		for n := range k.members {
-			k.tell(n, step...)
+			k.setSecrets(n, step...)
 			for i := range written {
 				before := written[i].Load()
 				k.until("more writes", func() bool { return written[i].Load() > before+1 })
@@ -142,7 +142,7 @@ func TestClusterSecretChanges(t *testing.T) {
 		t.Error("the removal of the old secret has ended no connection, or another step has")
 	}
 
-	k.tell(2, oldSecret)
+	k.setSecrets(2, oldSecret)
 	k.until("the refusal", func() bool { return k.logs[2].count("cluster secret: give all members the same") > 0 })
 	for _, log := range k.logs {
 		if log.count("-marker-") > 0 {
@@ -153,7 +153,7 @@ func TestClusterSecretChanges(t *testing.T) {
 
 // Goal: a file that is broken, gone or half written leaves the secrets as they were, and says so once. Method: look by hand.
 func TestSecretFileBreaks(t *testing.T) {
-	log, file := &sayings{}, filepath.Join(t.TempDir(), "secrets")
+	log, file := &searchableLog{}, filepath.Join(t.TempDir(), "secrets")
 	c := Config{Link: "127.0.0.1:0", ClusterSecretFile: file}
 	if _, err := Start(t.Context(), c); fault.CodeOf(err) != fault.InvalidConfig {
 		t.Errorf("a start without the file: %v", err)
@@ -184,7 +184,7 @@ func TestSecretFileBreaks(t *testing.T) {
 	}
 }
 
-// Goal: the secrets of a file are the same whichever editor wrote it, and what could be taken wrongly is refused without being
+// Goal: the secrets of a file are the same whichever editor wrote it, and what could be taken wrongly is rejected without being
 // shown. Method: seeded ways to write two secrets, and examples.
 func TestParseSecrets(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Goal: a listener beyond loopback needs TLS and logins or Insecure, and half a setting is refused with what is missing. Method:
-// validate configurations; nothing is opened.
+// Goal: a listener beyond loopback needs TLS and authentication or Insecure, and half a setting is rejected with what is missing.
+// Method: validate configurations; nothing is opened.
 func TestDoorsNeedProtection(t *testing.T) {
 	pair := TLS{Cert: "cert.pem", Key: "key.pem"}
 	for _, c := range []struct {

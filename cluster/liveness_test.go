@@ -35,7 +35,8 @@ func (w *trio) awaitOtherLeader(old int, limit time.Duration) {
 	w.within(limit, "another leader", func() (any, bool) { return old, w.leads(old%3+1) || w.leads((old+1)%3+1) })
 }
 
-// Goal: idle partitions get no message at all, also while a node is away. Method: count what all replicas receive in a minute of fake time.
+// Goal: idle partitions get no message at all, also while a node is down. Method: count what all replicas receive in a minute of
+// fake time.
 func TestIdlePartitionsCostNothing(t *testing.T) {
 	operate(t, 3, func(w *trio) {
 		w.quietTopic(60)
@@ -89,7 +90,7 @@ func TestQuietLeaderIsCutOff(t *testing.T) {
 	}
 }
 
-// Goal: a node that goes on loses the partition whose replica has stopped. Method: stop the leader's actor.
+// Goal: a node that continues loses the partition whose replica has stopped. Method: stop the leader's actor.
 func TestStoppedReplicaLosesPartition(t *testing.T) {
 	operate(t, 3, func(w *trio) {
 		old := w.quietTopic(3)
@@ -98,7 +99,8 @@ func TestStoppedReplicaLosesPartition(t *testing.T) {
 	})
 }
 
-// Goal: so does one whose replica hangs; other partitions go on meanwhile, and the replica comes back. Method: an observer blocks it.
+// Goal: so does one whose replica hangs; other partitions continue meanwhile, and the replica comes back. Method: an observer
+// blocks it.
 func TestHungReplicaLosesPartition(t *testing.T) {
 	var hang atomic.Pointer[chan struct{}]
 	observer := &partition.Observer{Proposed: func(int, int) {

@@ -11,8 +11,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// BenchmarkSubscribe is what a subscriber inside the process takes of a backlog, record by record: in whole answers, and
-// in answers of one small batch each, where the way of an event is all of the cost.
+// BenchmarkSubscribe measures an in-process subscriber that reads a backlog record by record: in full responses, and in responses
+// of one small batch each, where event delivery is the whole cost.
 func BenchmarkSubscribe(b *testing.B) {
 	m, err := Start(context.Background(), Config{DataDir: b.TempDir(), GroupRebalanceDelay: time.Millisecond})
 	if err != nil {

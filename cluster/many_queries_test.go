@@ -15,9 +15,9 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: questions that are asked at the same time travel together, and each gets its own row or error, from whichever member has
-// it; a member that stands still holds up only its own keys. Method: 300 askers on one connection, with rows of which few fill an
-// answer; then again while nothing reaches member 3.
+// Goal: concurrent queries are batched, and each gets its own row or error, from whichever node has it; a node that stalls delays
+// only its own keys. Method: 300 callers on one connection, with rows of which few fill a response; then again while nothing
+// reaches node 3.
 func TestManyQueries(t *testing.T) {
 	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {

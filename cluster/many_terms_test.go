@@ -16,8 +16,8 @@ import (
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
-// crowd is clients that go on through the terms of one node, and what they have heard.
-type crowd struct {
+// clientSet is clients that keep running across the terms of one node, and the responses that they have received.
+type clientSet struct {
 	groupMember
 	done    chan struct{} // closed when they shall end
 	clients sync.WaitGroup
@@ -26,26 +26,26 @@ type crowd struct {
 	faults  []string
 	refused map[fault.Code]int
 	answers int
-	acked   map[string]record.Offset // positions by group and partition that are committed for sure
+	acked   map[string]record.Offset // offsets by group and partition that are committed for sure
 	made    []string                 // topics that are there for sure
 }
 
-func newCrowd(m groupMember) *crowd {
-	return &crowd{groupMember: m, done: make(chan struct{}), refused: map[fault.Code]int{}, acked: map[string]record.Offset{}}
+func newClientSet(m groupMember) *clientSet {
+	return &clientSet{groupMember: m, done: make(chan struct{}), refused: map[fault.Code]int{}, acked: map[string]record.Offset{}}
 }
 
-// followed are the refusals, beside those that may be retried, that tell a client of a group what to do.
+// followed are the non-retryable errors that a group member knows how to handle.
 var followed = []fault.Code{fault.None, fault.UnknownMember, fault.IllegalGeneration, fault.RebalanceInProgress, fault.TopicAlreadyExists}
 
-// patience is the longest time that any request may take: members hear of a rebalance at their next heartbeat.
+// patience is the longest time that any request may take: group members learn of a rebalance at their next heartbeat.
 const patience = 2 * time.Second
 
-// heard judges an answer: it must come soon, and be one that a client can go on with.
-func (k *crowd) heard(what string, began time.Time, err error) fault.Code {
+// heard checks a response: it must arrive soon, and be one that a client can handle.
+func (k *clientSet) heard(what string, began time.Time, err error) fault.Code {
 	took, code := time.Since(began), fault.CodeOf(err)
 	select {
 	case <-k.done:
-		return code // others have gone without a word, and are waited for
+		return code // others have left silently, and the group waits for them
 	default:
 	}
 	k.mu.Lock()
@@ -58,16 +58,16 @@ func (k *crowd) heard(what string, began time.Time, err error) fault.Code {
 	return code
 }
 
-// asks waits for one answer, and judges it.
-func asks[A any](k *crowd, what string, call func(done func(A, error))) (A, fault.Code) {
+// asks waits for one response, and checks it.
+func asks[A any](k *clientSet, what string, call func(done func(A, error))) (A, fault.Code) {
 	began, answer := time.Now(), make(chan reply[A], 1)
 	call(func(a A, err error) { answer <- reply[A]{a, err} })
 	a := <-answer
 	return a.answer, k.heard(what, began, a.err)
 }
 
-// goes reports whether a client goes on, after a pause.
-func (k *crowd) goes(pause time.Duration) bool {
+// goes reports whether a client continues, after a pause.
+func (k *clientSet) goes(pause time.Duration) bool {
 	select {
 	case <-k.done:
 		return false
@@ -76,9 +76,9 @@ func (k *crowd) goes(pause time.Duration) bool {
 	}
 }
 
-// member is in a group until the end. One that is restless joins again and again, with other metadata, so that the group has to
-// share out anew. It never leaves: where a term ends before the log has that, others wait for its session.
-func (k *crowd) member(name string, number int, restless bool) {
+// member is a group member until the end. A restless one keeps rejoining with other metadata, which forces a rebalance. It never
+// leaves: if a term ends before the log has the leave, the others wait for its session timeout.
+func (k *clientSet) member(name string, number int, restless bool) {
 	var a group.Joined
 	for k.goes(10 * time.Millisecond) {
 		var code fault.Code
@@ -105,7 +105,7 @@ func (k *crowd) member(name string, number int, restless bool) {
 	}
 }
 
-func (k *crowd) join(name, id, metadata string) (group.Joined, fault.Code) {
+func (k *clientSet) join(name, id, metadata string) (group.Joined, fault.Code) {
 	a, code := asks(k, "join "+name, func(done func(group.Joined, error)) {
 		k.broker.JoinGroup(broker.JoinGroup{Group: name, Join: group.Join{
 			Who: group.Identity{ID: id}, ClientID: "c", SessionMs: 10_000, RebalanceMs: 60_000, ProtocolType: "consumer",
@@ -125,7 +125,7 @@ func (k *crowd) join(name, id, metadata string) (group.Joined, fault.Code) {
 	return a, code
 }
 
-func (k *crowd) beats(name string, a group.Joined) fault.Code {
+func (k *clientSet) beats(name string, a group.Joined) fault.Code {
 	_, code := asks(k, "heartbeat "+name, func(done func(struct{}, error)) {
 		k.broker.Heartbeat(broker.Heartbeat{Group: name, Deadline: k.soon(), Heartbeat: group.Heartbeat{
 			Who: group.Identity{ID: a.Member}, Generation: a.Generation,
@@ -134,8 +134,8 @@ func (k *crowd) beats(name string, a group.Joined) fault.Code {
 	return code
 }
 
-// commits moves the position of one partition on by one.
-func (k *crowd) commits(name string, a group.Joined, p int) fault.Code {
+// commits moves the offset of one partition on by one.
+func (k *clientSet) commits(name string, a group.Joined, p int) fault.Code {
 	key := fmt.Sprint(name, "/", p)
 	k.mu.Lock()
 	next := k.acked[key] + 1
@@ -155,7 +155,7 @@ func (k *crowd) commits(name string, a group.Joined, p int) fault.Code {
 }
 
 // makeTopics makes one topic after the other.
-func (k *crowd) makeTopics() {
+func (k *clientSet) makeTopics() {
 	for n := 0; k.goes(100 * time.Millisecond); {
 		name := fmt.Sprint("made-", n)
 		_, code := asks(k, "make "+name, func(done func(struct{}, error)) {
@@ -171,8 +171,8 @@ func (k *crowd) makeTopics() {
 	}
 }
 
-// settled waits until nobody lives in an old term, and names who does after all.
-func (k *crowd) settled() []string {
+// settled waits until no actor runs in an old term, and returns those that still do.
+func (k *clientSet) settled() []string {
 	for end := time.Now().Add(prompt); ; <-time.After(time.Millisecond) {
 		if old := k.stale(); len(old) == 0 || time.Now().After(end) {
 			return old
@@ -180,14 +180,14 @@ func (k *crowd) settled() []string {
 	}
 }
 
-// Goal: through many terms in a row every request of clients ends soon, with an answer or a refusal that they can follow;
-// no actor of an old term stays; a group at rest keeps its generation, every group its positions, and topics can be made.
+// Goal: through many terms in a row every request of clients ends soon, with a response or an error that they can handle; no
+// actor of an old term stays; a group at rest keeps its generation, every group its offsets, and topics can be made.
 // Method: fake time; restarts and crashes of the replicas that keep the metadata and two groups, of which one is never at
 // rest.
 func TestManyTerms(t *testing.T) {
 	integration.Only(t)
 	synctest.Test(t, func(t *testing.T) {
-		k := newCrowd(startGroups(t, Config{}))
+		k := newClientSet(startGroups(t, Config{}))
 		defer func() { _ = k.Close() }()
 		for n := range 2 {
 			k.clients.Go(func() { k.member("calm", n, false) })
@@ -231,7 +231,7 @@ func TestManyTerms(t *testing.T) {
 }
 
 // check ends the clients and looks at what is left.
-func (k *crowd) check(calm group.Description, terms record.Epoch) {
+func (k *clientSet) check(calm group.Description, terms record.Epoch) {
 	k.t.Helper()
 	<-time.After(patience) // all replicas are up again
 	if now := k.describe("calm"); now.Generation != calm.Generation || now.State != group.Stable || len(now.Members) != 2 {
@@ -247,7 +247,7 @@ func (k *crowd) check(calm group.Description, terms record.Epoch) {
 		k.broker.Committed(broker.CommittedQuery{Group: name, Deadline: k.soon()}, func(c broker.Committed) { answer <- c })
 		c := get(k.t, answer)
 		for _, o := range c.Offsets {
-			// One more where the answer of the last commit was lost.
+			// One more where the response of the last commit was lost.
 			if acked := k.acked[fmt.Sprint(name, "/", o.Partition)]; o.Offset != acked && o.Offset != acked+1 || acked < 20 {
 				k.t.Errorf("%s/%d is at %d, %d was acknowledged", name, o.Partition, o.Offset, acked)
 			}
@@ -270,11 +270,11 @@ func (k *crowd) check(calm group.Description, terms record.Epoch) {
 	}
 }
 
-// Goal: the checks of these tests find what must never be. Method: a slow answer, a refusal that no client can follow, and
-// a log whose term has gone on without anybody.
+// Goal: the checks of these tests find violations. Method: a slow response, an error that no client can handle, and a log whose
+// term has advanced without its actors.
 func TestCrowdFinds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := newCrowd(startGroups(t, Config{}))
+		k := newClientSet(startGroups(t, Config{}))
 		defer func() { _ = k.Close() }()
 		_ = k.heard("soon", time.Now(), nil)
 		_ = k.heard("followed", time.Now(), fault.New(fault.NotCoordinator, "over"))

@@ -55,7 +55,7 @@ func (w *hosts) play(s batchtest.Scenario, rng *rand.Rand) {
 		w.produce(in)
 		if rng.IntN(len(inputs)) < 5 {
 			<-time.After(time.Duration(rng.IntN(15)) * time.Millisecond)
-			w.upset(1+rng.IntN(3), cuts && rng.IntN(2) == 0)
+			w.disrupt(1+rng.IntN(3), cuts && rng.IntN(2) == 0)
 		}
 		w.quiet() // the evaluator takes the records in this order
 	}
@@ -77,8 +77,8 @@ func (w *hosts) produce(in batchtest.Input) {
 	w.ok(err)
 }
 
-// upset cuts a node off for longer than its lease, or has it begin or end its run.
-func (w *hosts) upset(n int, cut bool) {
+// disrupt cuts a node off for longer than its lease, or has it begin or end its run.
+func (w *hosts) disrupt(n int, cut bool) {
 	if cut {
 		w.cut(record.MemberID(n), true)
 		<-time.After(placement.HostLease + 2*time.Second)
@@ -88,7 +88,7 @@ func (w *hosts) upset(n int, cut bool) {
 	}
 }
 
-// quiet waits until all tasks run and have committed all there is: twice the same, since one look is not of one moment.
+// quiet waits until all tasks run and have committed all there is: two polls must agree, since one is not a consistent snapshot.
 func (w *hosts) quiet() {
 	w.t.Helper()
 	var before []app.Input

@@ -35,13 +35,14 @@ func (p natsPipes) connect(t *testing.T) *natsgo.Conn {
 	return c
 }
 
-// Goal: clients of different nodes publish, share work, ask and answer as if they had one; they learn of the other listeners; a
-// node without that listener is no obstacle; and what a node listens to goes and comes with it. Method: nats.go on four nodes in
-// fake time, the last without a NATS listener. Only calls with a context are used: the timers of the others outlive a bubble.
+// Goal: clients of different nodes publish, share work, and send requests and replies as if they shared one node; they learn of
+// the other listeners; a node without that listener is no obstacle; and a node's subscriptions disappear and return with it.
+// Method: nats.go on four nodes in fake time, the last without a NATS listener. Only calls with a context are used: the timers of
+// the others outlive a bubble.
 func TestNATSAcrossMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		listeners := map[int]natsPipes{}
-		w := newMembers(t, 4, 1, func(n int, c *Config) {
+		w := newNodes(t, 4, 1, func(n int, c *Config) {
 			if n < 4 {
 				listeners[n] = natsPipes{newPipes(), 4220 + n}
 				c.NATSListener = listeners[n]
@@ -77,15 +78,15 @@ func TestNATSAcrossMembers(t *testing.T) {
 		if a, b, c := worked[1].Load(), worked[2].Load(), worked[3].Load(); a+b+c != 90 || a*b*c == 0 {
 			t.Errorf("the workers got %d, %d and %d of 90", a, b, c)
 		}
-		w.until("the other doors are known", func() bool { return len(one.DiscoveredServers()) == 2 })
+		w.until("the other listeners are known", func() bool { return len(one.DiscoveredServers()) == 2 })
 
 		if err := w.member(3).Close(); err != nil {
 			t.Fatal(err)
 		}
-		w.until("the door is forgotten", func() bool { return fmt.Sprint(one.DiscoveredServers()) == "[nats://m2:4222]" })
+		w.until("the listener is forgotten", func() bool { return fmt.Sprint(one.DiscoveredServers()) == "[nats://m2:4222]" })
 		w.until("its subscriptions are forgotten", func() bool { anywhere, _ := w.member(1).router.Listening("at.3"); return !anywhere })
 		if _, err := one.RequestWithContext(ctx, "at.3", nil); !errors.Is(err, natsgo.ErrNoResponders) {
-			t.Errorf("a request to a member that has gone: %v", err)
+			t.Errorf("a request to a node that has gone: %v", err)
 		}
 		w.start(3)
 		again := listeners[3].connect(t)
@@ -106,7 +107,7 @@ func TestNATSAddressInUse(t *testing.T) {
 	defer func() { _ = taken.Close() }()
 	c := Config{NATS: taken.Addr().String()}
 	if _, err := Start(t.Context(), c); err == nil || !strings.Contains(err.Error(), "open the NATS door on "+c.NATS) {
-		t.Errorf("a door that was asked for: %v", err)
+		t.Errorf("a listener that was asked for: %v", err)
 	}
 	var log strings.Builder
 	c.NATSOptional, c.Logger = true, slog.New(slog.NewTextHandler(&log, nil))
@@ -119,13 +120,13 @@ func TestNATSAddressInUse(t *testing.T) {
 	}
 }
 
-// Goal: clients of other nodes are told only of a listener that they can reach. Method: a table.
+// Goal: clients of other nodes learn only of a listener that they can reach. Method: a table.
 func TestReachableDoors(t *testing.T) {
-	for _, c := range []struct{ door, link, want string }{
+	for _, c := range []struct{ listener, link, want string }{
 		{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:1"}, {"127.0.0.1:1", "localhost:2", "127.0.0.1:1"}, {"127.0.0.1:1", "m1:2", ""},
 		{"[::]:1", "m1:2", "m1:1"}, {"192.0.2.1:1", "m1:2", "192.0.2.1:1"}, {"pipe", "m1:2", ""},
 	} {
-		if got := reachable(c.door, c.link); got != c.want {
+		if got := reachable(c.listener, c.link); got != c.want {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}

@@ -17,17 +17,17 @@ import (
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
-// surely insists, and fails the test where that does not help.
-func surely(t *testing.T, ask func() error) {
+// mustRetry retries a request, and fails the test if it never succeeds.
+func mustRetry(t *testing.T, ask func() error) {
 	t.Helper()
-	if err := insist(ask); err != nil {
+	if err := retryRequest(ask); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// asMember commits a position in the transaction through the group's coordinator, and asTask past it.
+// asMember commits an offset in the transaction through the group's coordinator, and asTask without the coordinator.
 func (x *transactor) asMember(name string, a group.Joined, offset record.Offset) error {
-	return answerOf(x.t, func(deadline time.Time, done func([]error)) {
+	return responseOf(x.t, func(deadline time.Time, done func([]error)) {
 		x.at.cluster.CommitGroup(broker.CommitGroup{
 			Group: name, Member: group.Identity{ID: a.Member}, Generation: a.Generation, Deadline: deadline,
 			Offsets: []broker.CommitOffset{{Topic: "t", Offset: offset}}, Within: &broker.Within{Transactor: x.Transactor, Enlist: true},
@@ -36,7 +36,7 @@ func (x *transactor) asMember(name string, a group.Joined, offset record.Offset)
 }
 
 func (x *transactor) asTask(name string, generation int32, offset record.Offset) error {
-	return answerOf(x.t, func(deadline time.Time, done func(error)) {
+	return responseOf(x.t, func(deadline time.Time, done func(error)) {
 		x.at.cluster.Commit(broker.Commit{
 			Group: name, Generation: generation, Deadline: deadline,
 			Offsets: []broker.CommitOffset{{Topic: "t", Offset: offset}}, Within: &broker.Within{Transactor: x.Transactor, Enlist: true},
@@ -55,24 +55,24 @@ func (x *transactor) put(topic, key, value string) {
 	if err := b.Append(&r); err != nil {
 		x.t.Fatal(err)
 	}
-	surely(x.t, func() error {
+	mustRetry(x.t, func() error {
 		frame, err := b.Build(broker.FrameRoom, record.CodecNone)
 		if err != nil {
 			return err
 		}
 		record.Batch(frame[broker.FrameRoom:]).StampTransactional(x.Producer, x.Epoch, x.next[0])
-		return answerOf(x.t, func(deadline time.Time, done func(broker.Produced)) {
+		return responseOf(x.t, func(deadline time.Time, done func(broker.Produced)) {
 			x.at.cluster.Produce(broker.Produce{Topic: topic, Acks: -1, Frame: frame, Deadline: deadline, TransactionalID: x.ID, Enlist: true}, done)
 		}).Err
 	})
 	x.next[0]++
 }
 
-// standsAt waits until a group's position is stable, unless it is to be unstable, and checks it.
+// standsAt waits until a group's offset is stable, unless it is to be unstable, and checks it.
 func standsAt(t *testing.T, m *Member, name string, want record.Offset, unstable bool) {
 	t.Helper()
-	surely(t, func() error {
-		a := answerOf(t, func(deadline time.Time, done func(broker.Committed)) {
+	mustRetry(t, func() error {
+		a := responseOf(t, func(deadline time.Time, done func(broker.Committed)) {
 			q := broker.CommittedQuery{Group: name, Partitions: []broker.CommitOffset{{Topic: "t"}}, Stable: true, Deadline: deadline}
 			m.cluster.Committed(q, done)
 		})
@@ -88,8 +88,8 @@ func standsAt(t *testing.T, m *Member, name string, want record.Offset, unstable
 	})
 }
 
-// Goal: positions in a transaction count with its commit and not with its abort, through whichever member they come. Method: three
-// members; at each a transaction of either end, with positions of a group without members and of a task, watched from the next.
+// Goal: offsets in a transaction count with its commit and not with its abort, through whichever node they come. Method: three
+// nodes; at each a transaction of either end, with offsets of a group with no group members and of a task, watched from the next.
 func TestPositionsInTransactions(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		w.spread(ctx, "t", []record.MemberID{1, 2, 3})
@@ -97,8 +97,8 @@ func TestPositionsInTransactions(t *testing.T) {
 		for n := 1; n <= 3; n++ {
 			p, other := newTransactor(t, w.member(n), "x", time.Minute, true), w.member(n%3+1)
 			for _, commit := range []bool{true, false} {
-				surely(t, func() error { return p.asMember("g", group.Joined{Generation: -1}, at+10) })
-				surely(t, func() error { return p.asTask("app", int32(n), at+10) })
+				mustRetry(t, func() error { return p.asMember("g", group.Joined{Generation: -1}, at+10) })
+				mustRetry(t, func() error { return p.asTask("app", int32(n), at+10) })
 				if err := p.asTask("app", int32(n-1), 0); fault.CodeOf(err) != fault.IllegalGeneration {
 					t.Errorf("an older task: %v", err)
 				}
@@ -114,8 +114,8 @@ func TestPositionsInTransactions(t *testing.T) {
 	})
 }
 
-// Goal: a producer that was fenced moves no position and does the group no harm; what its successor has staged outlives a restart.
-// Method: a group of one member, two producers of one id; Close and Start between the positions and the commit.
+// Goal: a producer that was fenced moves no offset and does the group no harm; what its successor has staged outlives a restart.
+// Method: one group member, two producers of one id; Close and Start between the offsets and the commit.
 func TestStagedPositionsSurviveRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := Config{DataDir: t.TempDir()}
@@ -139,14 +139,14 @@ func TestStagedPositionsSurviveRestart(t *testing.T) {
 	})
 }
 
-// shown is what a partition holds for a reader of everything: key=value, or "marker".
+// shown is what a partition holds for a read_uncommitted consumer: key=value, or "marker".
 func (m groupMember) shown(topic string, p record.Partition) (words []string) {
 	m.t.Helper()
 	for from := record.Offset(0); ; {
 		q := broker.Fetch{MaxBytes: 1 << 20, Deadline: time.Now(), Partitions: []broker.FetchPartition{
 			{Topic: topic, Partition: p, From: from, Epoch: record.NoEpoch, LastEpoch: record.NoEpoch, MaxBytes: 1 << 20},
 		}}
-		got := answerOf(m.t, func(_ time.Time, done func(broker.Fetched)) { m.cluster.Fetch(q, done) }).Partitions[0]
+		got := responseOf(m.t, func(_ time.Time, done func(broker.Fetched)) { m.cluster.Fetch(q, done) }).Partitions[0]
 		if got.Err != nil {
 			m.t.Fatal(got.Err)
 		}
@@ -173,9 +173,9 @@ func (m groupMember) shown(topic string, p record.Partition) (words []string) {
 
 func isMarker(word string) bool { return word == "marker" }
 
-// Goal: of many transactions a compacted log keeps the newest committed record of each key, and after delete.retention.ms no marker; an
-// open one stops it; the same holds for positions. Method: a member in fake time; commits and aborts in turns, one transaction left
-// open for a while; a restart at the end.
+// Goal: of many transactions a compacted log keeps the newest committed record of each key, and after delete.retention.ms no
+// marker; an open one stops it; the same holds for offsets. Method: a node in fake time; commits and aborts in turns, one
+// transaction left open for a while; a restart at the end.
 func TestCompactionOfTransactions(t *testing.T) {
 	integration.Only(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -190,8 +190,8 @@ func TestCompactionOfTransactions(t *testing.T) {
 		p, slow := newTransactor(t, m.Member, "x", 15*time.Minute, true), newTransactor(t, m.Member, "slow", 15*time.Minute, true)
 		for i := range record.Offset(20) {
 			p.put("changelog", "a", fmt.Sprint(i))
-			for range 10 { // enough rows to pay for a pass
-				surely(t, func() error { return p.asTask("app", 1, i) })
+			for range 10 { // enough rows to justify a compaction pass
+				mustRetry(t, func() error { return p.asTask("app", 1, i) })
 			}
 			p.end(i%2 == 0)
 		}
@@ -210,7 +210,7 @@ func TestCompactionOfTransactions(t *testing.T) {
 		slow.end(false)
 		after(2*time.Minute, 11, "a=18") // those that abort
 		after(9*time.Minute, 0, "a=18")
-		// The store decides when a pass is worth it: after three hours at the latest.
+		// The storage engine decides when a pass is worth it: after three hours at the latest.
 		for end := time.Now().Add(4 * time.Hour); ; <-time.After(10 * time.Minute) {
 			rows := m.shown(config.OffsetsTopic, group.PartitionOf("app", config.OffsetsPartitions))
 			if rows = slices.DeleteFunc(rows, isMarker); len(rows) == 1 {
@@ -237,8 +237,8 @@ func TestCompactionOfTransactions(t *testing.T) {
 	})
 }
 
-// Goal: under the default settings commit markers go with a next pass, from a changelog and from the positions, while a tombstone and
-// an abort marker stay; then the logs rest. Method: a member in fake time commits ten times a second, and is restarted at once.
+// Goal: under the default settings commit markers go with a next pass, from a changelog and from the offsets, while a tombstone
+// and an abort marker stay; then the logs rest. Method: a node in fake time commits ten times a second, and is restarted at once.
 func TestCommitMarkersGoBeforeTombstones(t *testing.T) {
 	integration.Only(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -254,7 +254,7 @@ func TestCommitMarkersGoBeforeTombstones(t *testing.T) {
 		p.put("changelog", "gone", "")
 		for i := range record.Offset(200) {
 			p.put("changelog", "a", fmt.Sprint(i))
-			surely(t, func() error { return p.asTask("app", 1, i) })
+			mustRetry(t, func() error { return p.asTask("app", 1, i) })
 			p.end(true)
 			<-time.After(100 * time.Millisecond)
 		}

@@ -21,17 +21,17 @@ import (
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
-// operate runs a test in fake time on so many nodes, which hand their leaders on when they stop.
+// operate runs a test in fake time on the given number of nodes, which transfer their leaderships when they stop.
 func operate(t *testing.T, size int, test func(w *trio), adjust ...func(int, *Config)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newMembers(t, size, 1, append(adjust, func(_ int, c *Config) { c.network.crashes = false })...)
+		w := newNodes(t, size, 1, append(adjust, func(_ int, c *Config) { c.network.crashes = false })...)
 		defer w.close()
 		w.awaitHealth(1, 0, "")
 		test(w)
 	})
 }
 
-// within waits for a fact that may take minutes of fake time.
+// within waits for a condition that may take minutes of fake time.
 func (w *trio) within(limit time.Duration, what string, fact func() (seen any, ok bool)) {
 	w.t.Helper()
 	for began := time.Now(); ; <-time.After(200 * time.Millisecond) {
@@ -52,7 +52,7 @@ func (w *trio) state(n int) client.ClusterState {
 	return s
 }
 
-// awaitHealth waits until a node tells a level of health, and says something.
+// awaitHealth waits until a node reports a health level with a given text.
 func (w *trio) awaitHealth(n, level int, says string) {
 	w.t.Helper()
 	w.within(time.Minute, fmt.Sprintf("health %d with %q", level, says), func() (any, bool) {
@@ -62,10 +62,11 @@ func (w *trio) awaitHealth(n, level int, says string) {
 	})
 }
 
-// awaitEven waits until so many nodes have replicas and leaders within one of each other, and nothing is left to move.
+// awaitEven waits until the given number of nodes have replicas and leaders within one of each other, and nothing is left to
+// move.
 func (w *trio) awaitEven(members int) {
 	w.t.Helper()
-	w.within(5*time.Minute, fmt.Sprintf("%d even members", members), func() (any, bool) {
+	w.within(5*time.Minute, fmt.Sprintf("%d even nodes", members), func() (any, bool) {
 		var replicas, leaders []int
 		for _, m := range w.state(1).Members {
 			replicas, leaders = append(replicas, m.Replicas), append(leaders, m.Leads)
@@ -160,8 +161,8 @@ func TestQuietHour(t *testing.T) {
 	})
 }
 
-// Goal: the replicas of a node that stays away go to a spare one by themselves, and health is green again. Method: four nodes in
-// fake time, with the shortest patience.
+// Goal: the replicas of a node that stays down go to a spare one by themselves, and health is green again. Method: four nodes in
+// fake time, with the shortest repair delay.
 func TestAwayMemberIsRepaired(t *testing.T) {
 	operate(t, 4, func(w *trio) {
 		w.create(4)
@@ -178,9 +179,9 @@ func TestAwayMemberIsRepaired(t *testing.T) {
 	})
 }
 
-// Goal: a node that stops has handed on its leaders, so that a writer hardly pauses; after its start it is ready only when it has
-// caught up. Method: fake time; franz-go with its defaults writes through a rolling restart, and then a node starts behind a slow
-// link.
+// Goal: a node that stops has transferred its leaderships, so that a writer hardly pauses; after its start it is ready only when
+// it has caught up. Method: fake time; franz-go with its defaults writes through a rolling restart, and then a node starts behind
+// a slow link.
 func TestRollingRestart(t *testing.T) {
 	operate(t, 3, func(w *trio) {
 		w.create(6)
@@ -224,7 +225,7 @@ func TestRollingRestart(t *testing.T) {
 	})
 }
 
-// Goal: a partition that has lost two of three replicas for good goes on with the third when it is told to, and gets its copies back.
+// Goal: a partition that has lost two of three replicas for good continues with the third on request, and regains its replicas.
 // Method: five nodes in fake time, two of which stop.
 func TestRecoverPartition(t *testing.T) {
 	operate(t, 5, func(w *trio) {
@@ -260,8 +261,8 @@ func TestRecoverPartition(t *testing.T) {
 	})
 }
 
-// Goal: an operation that the cluster cannot afford is refused, and one that it can tells beforehand what it moves. Method: three
-// nodes, then four.
+// Goal: an operation that the cluster cannot afford is rejected, and one that it can reports beforehand what it moves. Method:
+// three nodes, then four.
 func TestMemberChangesAreChecked(t *testing.T) {
 	operate(t, 3, func(w *trio) {
 		ctx, c := w.t.Context(), w.member(1).Client()
@@ -275,7 +276,7 @@ func TestMemberChangesAreChecked(t *testing.T) {
 		if tooFew == nil || unknown == nil || last == nil || errors.Join(first, second) != nil {
 			w.t.Fatal(tooFew, unknown, first, second, last)
 		}
-		w.within(time.Minute, "all leaders at member 1", func() (any, bool) {
+		w.within(time.Minute, "all leaders at node 1", func() (any, bool) {
 			s := w.state(1)
 			return s, s.Controller == 1 && s.Members[0].Leads == s.Partitions
 		})

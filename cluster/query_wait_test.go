@@ -11,9 +11,9 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: who asks a store right after a start gets the row and no error, if he says that he waits: the application is not
-// there yet, then its task starts. Without that he is told at once, and in any case when his time is over. Method: ask the
-// member and a client of it before the second Run begins.
+// Goal: a caller that queries a state store right after a start, and asks to wait, gets the row and no error: the application
+// does not exist yet, then its task starts. Without waiting it gets an error at once, and in any case at its deadline. Method:
+// query the node and a client of it before the second Run begins.
 func TestQueriesThatWait(t *testing.T) {
 	m := start(t, cluster.Config{})
 	latest := topology.KV("latest", serde.String, serde.String)

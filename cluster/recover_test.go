@@ -18,9 +18,9 @@ import (
 )
 
 // Goal: a recovery takes each partition from the survivor that has come furthest, aborts a transaction whose coordinator is lost,
-// moves a group back that is beyond the end of its partition, and changes nothing without execute; a majority is refused. Method:
-// two of five nodes survive in fake time. One of them had stopped early, and the other has no replica of the transaction's
-// coordinator or of partition 2.
+// moves a group back that is beyond the end of its partition, and changes nothing without execute; a majority is rejected.
+// Method: two of five nodes survive in fake time. One of them had stopped early, and the other has no replica of the
+// transaction's coordinator or of partition 2.
 func TestRecoverFromSurvivors(t *testing.T) {
 	operate(t, 5, func(w *trio) {
 		ctx, c := w.t.Context(), w.member(1).Client()

@@ -48,10 +48,10 @@ func (w *trio) cut(id record.MemberID, off bool) {
 
 // connect opens a gRPC listener at a node, and a client to it.
 func (w *trio) connect(ctx context.Context, m *Member) *client.Client {
-	door := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
+	listener := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	name := fmt.Sprintf("grpc%d", m.ID())
-	w.listeners[name] = door
-	m.openGRPC(door)
+	w.listeners[name] = listener
+	m.openGRPC(listener)
 	c, err := remote.Dial(ctx, name, remote.With(client.WithPartitioner(client.Explicit)),
 		remote.WithDialer(func(ctx context.Context, _ string) (net.Conn, error) { return w.dial(ctx, "", name) }))
 	if err != nil {
@@ -82,7 +82,7 @@ func (w *trio) spread(ctx context.Context, name string, replicas ...[]record.Mem
 	})
 }
 
-// readAll reads partitions until it has so many records, by their values.
+// readAll reads partitions until it has the given number of records, by their values.
 func readAll(ctx context.Context, t *testing.T, c *client.Client, topic string, partitions, n int) map[string]int {
 	t.Helper()
 	k := c.Consumer()
@@ -106,8 +106,8 @@ func readAll(ctx context.Context, t *testing.T, c *client.Client, topic string, 
 	return got
 }
 
-// Goal: a node alone costs its clients nothing more than before. Method: what they get is the broker itself, and nobody serves
-// other nodes.
+// Goal: a node alone costs its clients nothing more than before. Method: what they get is the broker itself, and no handler
+// serves other nodes.
 func TestNoRelayAlone(t *testing.T) {
 	m, err := Start(t.Context(), Config{})
 	if err != nil {
@@ -135,23 +135,23 @@ func TestRelayRecords(t *testing.T) {
 				for p := range partitions {
 					r := client.Record{Topic: topic, Value: fmt.Appendf(nil, "%d/%d", m.ID(), p)}
 					if _, err := c.Produce(ctx, r.At(record.Partition(p))); err != nil {
-						t.Fatalf("member %d, %s/%d: %v", m.ID(), topic, p, err)
+						t.Fatalf("node %d, %s/%d: %v", m.ID(), topic, p, err)
 					}
 					want++
 				}
 			}
 			for _, m := range w.members {
 				if got := readAll(ctx, t, m.Client(), topic, partitions, want); len(got) != want {
-					t.Errorf("member %d reads of %s: %v, want %d", m.ID(), topic, got, want)
+					t.Errorf("node %d reads of %s: %v, want %d", m.ID(), topic, got, want)
 				}
 			}
 		}
 	})
 }
 
-// Goal: members of a group may be anywhere, and so may who asks for it. Method: a client at every node reads one partition and
-// commits, so that two of them have their coordinator elsewhere; then all nodes tell of the group, and it is deleted. So it goes
-// with several groups.
+// Goal: members of a group may be on any node, and so may a caller that describes it. Method: a client on every node reads one
+// partition and commits, so that two of them have a remote coordinator; then all nodes describe the group, and it is deleted.
+// This repeats for several groups.
 func TestRelayGroups(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		all := []record.MemberID{1, 2, 3}
@@ -182,7 +182,7 @@ func (w *trio) useGroup(ctx context.Context, name string) {
 			}
 			defer func() {
 				if err := g.Close(); err != nil {
-					t.Errorf("leave %s at member %d: %v", name, m.ID(), err)
+					t.Errorf("leave %s at node %d: %v", name, m.ID(), err)
 				}
 			}()
 			for shared := false; !shared; {
@@ -190,7 +190,7 @@ func (w *trio) useGroup(ctx context.Context, name string) {
 				_, err := g.Poll(soon)
 				cancel()
 				if err != nil && soon.Err() == nil || ctx.Err() != nil {
-					t.Errorf("poll %s at member %d: %v, positions %v", name, m.ID(), err, g.Positions())
+					t.Errorf("poll %s at node %d: %v, positions %v", name, m.ID(), err, g.Positions())
 					return
 				}
 				at := g.Positions()
@@ -198,7 +198,7 @@ func (w *trio) useGroup(ctx context.Context, name string) {
 				shared = has[1].Load() && has[2].Load() && has[3].Load()
 			}
 			if err := g.Commit(ctx); err != nil {
-				t.Errorf("commit %s at member %d: %v", name, m.ID(), err)
+				t.Errorf("commit %s at node %d: %v", name, m.ID(), err)
 			}
 		})
 	}
@@ -208,16 +208,16 @@ func (w *trio) useGroup(ctx context.Context, name string) {
 		d, err := m.Client().DescribeGroup(ctx, name)
 		coordinator = cmp.Or(coordinator, d.Coordinator)
 		if err != nil || d.Coordinator == 0 || d.Coordinator != coordinator || d.State != "Empty" {
-			t.Errorf("member %d describes %s: %+v, %v", m.ID(), name, d, err)
+			t.Errorf("node %d describes %s: %+v, %v", m.ID(), name, d, err)
 		}
 		if at, err := m.Client().GroupOffsets(ctx, name); err != nil || len(at) != 3 {
-			t.Errorf("member %d has offsets of %s: %v, %v", m.ID(), name, at, err)
+			t.Errorf("node %d has offsets of %s: %v, %v", m.ID(), name, at, err)
 		}
 		if l, err := m.Client().Groups(ctx); err != nil || len(l) != 1 || l[0].Name != name {
-			t.Errorf("member %d lists groups: %v, %v", m.ID(), l, err)
+			t.Errorf("node %d lists groups: %v, %v", m.ID(), l, err)
 		}
 		if r, err := m.GroupReport(ctx, name); err != nil || r.Positions != 3 {
-			t.Errorf("member %d inspects %s: %+v, %v", m.ID(), name, r, err)
+			t.Errorf("node %d inspects %s: %+v, %v", m.ID(), name, r, err)
 		}
 	}
 	if err := w.members[1].Client().DeleteGroup(ctx, name); err != nil {
@@ -237,18 +237,18 @@ func TestRelayRemote(t *testing.T) {
 			n++
 			for p := range record.Partition(3) {
 				if _, err := c.Produce(ctx, client.Record{Topic: "t", Value: fmt.Append(nil, m.ID(), p)}.At(p)); err != nil {
-					t.Errorf("through member %d to t/%d: %v", m.ID(), p, err)
+					t.Errorf("through node %d to t/%d: %v", m.ID(), p, err)
 				}
 			}
 			if got := readAll(ctx, t, c, "t", 3, 3*n); len(got) != 3*n {
-				t.Errorf("through member %d: %v", m.ID(), got)
+				t.Errorf("through node %d: %v", m.ID(), got)
 			}
 			g, err := c.Group(ctx, "g", []string{"t"}, client.WithStart(client.FromEarliest()))
 			if err != nil {
 				t.Fatal(err)
 			}
 			if rs, err := g.Poll(ctx); err != nil || len(rs) == 0 {
-				t.Errorf("group through member %d: %v, %v", m.ID(), rs, err)
+				t.Errorf("group through node %d: %v, %v", m.ID(), rs, err)
 			}
 			if err := errors.Join(g.Commit(ctx), g.Close(), c.Close()); err != nil {
 				t.Error(err)
@@ -257,9 +257,9 @@ func TestRelayRemote(t *testing.T) {
 	})
 }
 
-// Goal: when the node that leads is cut off while clients write, nothing that was acknowledged is lost, doubled or in another
-// order. Method: clients at the two other nodes write one record after the other to one partition; its leader goes and comes
-// back; then each node reads all.
+// Goal: when the node that leads is cut off while clients write, nothing that was acknowledged is lost, duplicated or reordered.
+// Method: clients at the two other nodes write one record after the other to one partition; its leader goes and comes back; then
+// each node reads all.
 func TestRelayCutOff(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		w.spread(ctx, "t", []record.MemberID{1, 2, 3})
@@ -278,7 +278,7 @@ func TestRelayCutOff(t *testing.T) {
 				for i := range n {
 					c.ProduceAsync(ctx, client.Record{Topic: "t", Value: fmt.Appendf(nil, "%d/%d", m.ID(), i)}, func(d client.Delivery) {
 						if d.Err != nil {
-							t.Errorf("record %d of member %d: %v", i, m.ID(), d.Err)
+							t.Errorf("record %d of node %d: %v", i, m.ID(), d.Err)
 						}
 					})
 					<-time.After(10 * time.Millisecond)
@@ -302,12 +302,12 @@ func TestRelayCutOff(t *testing.T) {
 			for next[1]+next[2]+next[3] < 2*n {
 				rs, err := k.Poll(ctx)
 				if err != nil {
-					t.Fatalf("member %d has %v: %v", m.ID(), next, err)
+					t.Fatalf("node %d has %v: %v", m.ID(), next, err)
 				}
 				for _, r := range rs {
 					var from, i int
 					if _, err := fmt.Sscanf(string(r.Value), "%d/%d", &from, &i); err != nil || i != next[from] {
-						t.Fatalf("member %d reads %s at %d, %v, where %d was due", m.ID(), r.Value, r.Offset, err, next[from])
+						t.Fatalf("node %d reads %s at %d, %v, where %d was due", m.ID(), r.Value, r.Offset, err, next[from])
 					}
 					next[from]++
 				}
@@ -318,7 +318,7 @@ func TestRelayCutOff(t *testing.T) {
 }
 
 // Goal: an application reads, keeps and writes what other nodes lead. Method: one that counts words, at a node that leads none of
-// its topics; it is stopped after half of them and goes on at that node.
+// its topics; it is stopped after half of them and continues at that node.
 func TestRelayApplication(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		w.spread(ctx, "words", []record.MemberID{2}, []record.MemberID{3})
@@ -346,22 +346,22 @@ func TestRelayApplication(t *testing.T) {
 			if len(all) != read/4 { // of each of four keys
 				t.Errorf("%d words gave the counts %v", read, all)
 			}
-			for id, m := range w.members { // who asks for its rows may be anywhere, too
+			for id, m := range w.members { // its rows can be queried from any node too
 				w.until("the count to be committed", func() bool {
 					v, _, err := topology.Get(ctx, m.Client(), "counting", n, "3")
 					if err != nil {
-						t.Fatalf("member %d reads %v", id, err)
+						t.Fatalf("node %d reads %v", id, err)
 					}
 					return v == int64(read/4)
 				})
 				if d, err := m.Client().DescribeApp(ctx, "counting", true); err != nil || len(d.Tasks) != 2 {
-					t.Errorf("member %d describes %+v, %v", id, d, err)
+					t.Errorf("node %d describes %+v, %v", id, d, err)
 				}
 				if _, err := m.Client().ResetApp(ctx, "counting", true); fault.CodeOf(err) != fault.NonEmptyGroup {
-					t.Errorf("member %d resets an application that runs: %v", id, err)
+					t.Errorf("node %d resets an application that runs: %v", id, err)
 				}
 				if err := errors.Join(m.Client().PauseApp(ctx, "counting"), m.Client().ResumeApp(ctx, "counting")); err != nil {
-					t.Errorf("member %d: %v", id, err)
+					t.Errorf("node %d: %v", id, err)
 				}
 			}
 			stop()
@@ -380,7 +380,7 @@ func TestRelayAdministration(t *testing.T) {
 			c, name := m.Client(), fmt.Sprintf("of-%d", id)
 			must := func(what string, err error) {
 				if err != nil {
-					t.Errorf("member %d: %s: %v", id, what, err)
+					t.Errorf("node %d: %s: %v", id, what, err)
 				}
 			}
 			made, err := c.CreateTopic(ctx, client.NewTopic{Name: name, Partitions: 2, Replicas: 1})
@@ -395,27 +395,27 @@ func TestRelayAdministration(t *testing.T) {
 			entries, err := c.DescribeConfigs(ctx, name)
 			must("describe", err)
 			if !slices.ContainsFunc(entries, func(e client.ConfigEntry) bool { return e.Value == "12345678" }) {
-				t.Errorf("member %d does not know its change", id)
+				t.Errorf("node %d does not know its change", id)
 			}
 			must("add partitions", c.AddPartitions(ctx, name, 3))
 			logs, err := c.DescribeLogs(ctx, name)
 			must("describe logs", err)
 			if len(logs) != 3 || logs[0].End != 1 || logs[1].End != 1 || logs[2].End != 0 {
-				t.Errorf("member %d tells of logs %+v", id, logs)
+				t.Errorf("node %d tells of logs %+v", id, logs)
 			}
 			if slices.ContainsFunc(logs, func(l client.PartitionLog) bool { return l.Bytes < 0 }) {
-				t.Errorf("member %d does not know the sizes of logs %+v", id, logs)
+				t.Errorf("node %d does not know the sizes of logs %+v", id, logs)
 			}
 			start, err := c.DeleteRecords(ctx, name, 1, 1)
 			must("delete records", err)
 			if start != 1 {
-				t.Errorf("member %d: the log starts at %d", id, start)
+				t.Errorf("node %d: the log starts at %d", id, start)
 			}
 			must("delete", c.DeleteTopic(ctx, name))
 			again, err := c.CreateTopic(ctx, client.NewTopic{Name: name, Partitions: 1})
 			must("create again", err)
 			if again.ID == made.ID {
-				t.Errorf("member %d: it is the old topic", id)
+				t.Errorf("node %d: it is the old topic", id)
 			}
 		}
 	})

@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: the more partitions a member has, the less of each a start reads again. Method: the same records to one of 2 partitions and
+// Goal: the more partitions a node has, the less of each a start reads again. Method: the same records to one of 2 partitions and
 // to one of 200; then what the store would give to a start.
 func TestManyPartitionsReplayLess(t *testing.T) {
 	const records = 6

@@ -27,7 +27,7 @@ func namedSchema(name string) schema.Schema {
 	return schema.Schema{Text: `{"type":"int","doc":"` + name + `"}`}
 }
 
-// between gives all that a node sends and gets some faults.
+// between injects faults into all messages that a node sends and receives.
 func (w *trio) between(n int, f mem.Faults) {
 	for other := 1; other <= w.size; other++ {
 		if other != n {
@@ -37,13 +37,13 @@ func (w *trio) between(n int, f mem.Faults) {
 	}
 }
 
-// Goal: all nodes register at once, while leaders are cut off and started again: each answered id is there for good, none is
-// given twice or left out, and every node knows of an answer at once. Method: fake time; one writer at each node.
+// Goal: all nodes register at once, while leaders are cut off and restarted: each returned id is permanent, none is assigned
+// twice or skipped, and every node knows a returned id at once. Method: fake time; one writer at each node.
 func TestSchemasOfThree(t *testing.T) {
 	integration.Only(t)
 	for seed := range uint64(2) {
 		synctest.Test(t, func(t *testing.T) {
-			w := newMembers(t, 3, seed, withAvro)
+			w := newNodes(t, 3, seed, withAvro)
 			defer w.close()
 			w.until("the vote of all", func() bool { return w.voters() == 3 })
 			var answers sync.Map
@@ -65,7 +65,7 @@ func TestSchemasOfThree(t *testing.T) {
 						i++
 						_, err = w.member(n%3+1).Schemas().Version(ctx, name, 1, schema.NotDeleted)
 						if schema.CodeOf(err).Status() == 404 {
-							t.Errorf("another member does not know of %s: %v", name, err)
+							t.Errorf("another node does not know of %s: %v", name, err)
 						}
 					}
 				})
@@ -116,12 +116,11 @@ func schemasAreAll(t *testing.T, m *Member, answers *sync.Map) {
 	}
 }
 
-// Goal: a node with a queue of registrations does not shut out the others, and one that is cut off still tells the schemas of
-// ids.
+// Goal: a node with a queue of registrations does not starve the others, and one that is cut off still returns schemas by id.
 // Method: fake time and a network that takes some; four writers at the leader never pause.
 func TestSchemasAwayFromTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newMembers(t, 3, 1, withAvro)
+		w := newNodes(t, 3, 1, withAvro)
 		defer w.close()
 		w.until("the vote of all", func() bool { return w.voters() == 3 })
 		first, err := w.member(1).Schemas().Register(t.Context(), "first", namedSchema("first"))
@@ -157,7 +156,7 @@ func TestSchemasAwayFromTheLeader(t *testing.T) {
 	})
 }
 
-// Goal: a program that has not asked for a registry has none, and hears how to get one. Method: the zero Config.
+// Goal: a program that has not asked for a registry has none, and the error says how to enable it. Method: the zero Config.
 func TestNoSchemas(t *testing.T) {
 	m, err := Start(t.Context(), Config{})
 	if err != nil {

@@ -29,7 +29,7 @@ func withSQL(t *testing.T, f func(w *sqlTrio)) {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 		defer cancel()
 		w := &sqlTrio{ctx: ctx}
-		w.trio = newMembers(t, 3, 1, func(_ int, c *Config) { own := w.config; c.SQL = &own })
+		w.trio = newNodes(t, 3, 1, func(_ int, c *Config) { own := w.config; c.SQL = &own })
 		defer w.close()
 		w.until("the vote of all", func() bool { return w.voters() == 3 })
 		f(w)
@@ -49,14 +49,14 @@ func (w *sqlTrio) do(n int, text string) statements.Result {
 	return results[len(results)-1]
 }
 
-// firstColumn is the sum of the first column of an answer.
+// firstColumn is the sum of the first column of a response.
 type firstColumn struct{ sum int64 }
 
 func (*firstColumn) Begin(statements.Header) error { return nil }
 func (*firstColumn) Flush() error                  { return nil }
 func (f *firstColumn) Row(r row.Row, _ bool) error { f.sum += r[0].Int(); return nil }
 
-// soon is until for a fact that takes work to find out.
+// soon is until for a condition that is expensive to evaluate.
 func (w *sqlTrio) soon(what string, fact func() bool) {
 	w.t.Helper()
 	poll := backoff.Policy{Min: 20 * time.Millisecond, Max: time.Second}
@@ -93,7 +93,7 @@ func TestSQLMovesWithItsMembers(t *testing.T) {
 		}
 		w.do(3, sqlSold)
 		w.sums(1, 6)
-		w.soon("a task on the first member", func() bool {
+		w.soon("a task on the first node", func() bool {
 			r, _ := w.member(1).AppReport("sql-totals-1")
 			return len(r.Tasks) > 0 && r.Tasks[0].State == TaskRunning
 		})
@@ -116,7 +116,7 @@ func TestSQLMovesWithItsMembers(t *testing.T) {
 	})
 }
 
-// Goal: pull queries have the whole answer while tasks move, by key and by scan. Method: one node asks again and again, while
+// Goal: pull queries have the whole response while tasks move, by key and by scan. Method: one node asks again and again, while
 // another that has a task stops, and starts again and takes one back.
 func TestSQLPullsWhileTasksMove(t *testing.T) {
 	integration.Only(t)
@@ -127,7 +127,7 @@ func TestSQLPullsWhileTasksMove(t *testing.T) {
 			r, _ := w.member(1).AppReport("sql-totals-1")
 			return len(r.Tasks) > 0 && r.Tasks[0].State == TaskRunning
 		}
-		w.soon("a task on the first member", hasTask)
+		w.soon("a task on the first node", hasTask)
 		var asking sync.WaitGroup
 		ctx, enough := context.WithCancel(w.ctx)
 		defer asking.Wait()
@@ -147,7 +147,7 @@ func TestSQLPullsWhileTasksMove(t *testing.T) {
 		w.stop(1)
 		w.sums(3, 6)
 		w.start(1)
-		w.soon("a task on the first member again", hasTask)
+		w.soon("a task on the first node again", hasTask)
 	})
 }
 
@@ -187,7 +187,7 @@ func TestSQLHeadlessInThree(t *testing.T) {
 			if n == 1 {
 				first = fmt.Sprint(all)
 			} else if fmt.Sprint(all) != first {
-				w.t.Errorf("member %d has changed the definitions", n)
+				w.t.Errorf("node %d has changed the definitions", n)
 			}
 		}
 		w.config.Headless = sqlSales

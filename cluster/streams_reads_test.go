@@ -27,7 +27,8 @@ func (u streamUser) trimBeside(to record.Offset, ask func()) {
 	synctest.Wait()
 }
 
-// Goal: where all records of an answer have left the log before they are read, the client gets the next ones, not an empty answer.
+// Goal: where all records of a response have left the log before they are read, the client gets the next ones, not an empty
+// response.
 // Method: trim the log under a find, and under a take.
 func TestRecordsVanishBeforeTheRead(t *testing.T) {
 	streaming(t, func(u streamUser) {
@@ -50,8 +51,8 @@ func TestRecordsVanishBeforeTheRead(t *testing.T) {
 	})
 }
 
-// Goal: the dead letter of a damaged record says where that was, and holds up neither its neighbours nor the queue. Method: a bit
-// flips on the disk while three records are out.
+// Goal: the dead letter of a damaged record says where that was, and blocks neither its neighbours nor the queue. Method: a bit
+// flips on the disk while three records are in flight.
 func TestDeadLetterOfADamagedRecord(t *testing.T) {
 	streaming(t, func(u streamUser) {
 		const size = 100_000

@@ -86,7 +86,8 @@ func TestStreamsWake(t *testing.T) {
 	})
 }
 
-// Goal: a request that meets a stream as it falls asleep is answered by the next life. Method: end the actor, and ask at once.
+// Goal: a request that reaches a stream actor as it stops for idleness is answered by the next incarnation. Method: end the
+// actor, and ask at once.
 func TestStreamFallsAsleep(t *testing.T) {
 	streaming(t, func(u streamUser) {
 		u.queue("q", queue.Config{})
@@ -149,7 +150,7 @@ func TestStreamsGoWithTheirTopic(t *testing.T) {
 func (u streamUser) streamsWithRows() (n int) {
 	for p := range record.Partition(config.QueuesPartitions) {
 		r, _ := u.m.directory.Replica(record.TopicPartition{Topic: broker.QueuesTopic(u.m.table.Load()).ID, Partition: p})
-		n += answerOf(u.t, func(deadline time.Time, done func(int)) {
+		n += responseOf(u.t, func(deadline time.Time, done func(int)) {
 			broker.QueryMachine(r.Ref, queuestate.Streams{}, deadline, func(s []queuestate.Stream, _ error) { done(len(s)) })
 		})
 	}
@@ -172,7 +173,7 @@ func TestQueuesAndTransactions(t *testing.T) {
 		x.end(true)
 		synctest.Wait()
 		u.is("pending", u.describe("q").Pending, "3")
-		u.is("records", insisted(u, u.m.cluster.DescribeStream, stream.Describe{}).Records, "3")
+		u.is("records", retried(u, u.m.cluster.DescribeStream, stream.Describe{}).Records, "3")
 		u.is("taken", u.take("q", 9), "first×1 second×1 third×1")
 		u.settle("q", queue.Ack, 0, 4, 5)
 		waiting, _ := u.wait("q")
@@ -217,7 +218,7 @@ func TestDeadLetters(t *testing.T) {
 		mixed := proposals("a0", "b"+strings.Repeat(".", 1024), "c2", "d3", "e4")
 		mixed.Records[2].Record.Key, mixed.Records[3].Record.TimestampMs = nil, time.Now().Add(48*time.Hour).UnixMilli()
 		var told []string
-		for _, r := range insisted(dead, u.m.cluster.Publish, mixed).Receipts {
+		for _, r := range retried(dead, u.m.cluster.Publish, mixed).Receipts {
 			told = append(told, fmt.Sprint(r.Sequence, " ", fault.CodeOf(r.Err)))
 		}
 		u.is("a publish has the checks of a produce", told, fmt.Sprintf("[4 %v 0 %v 0 %v 0 %v 5 %[1]v]",
@@ -236,7 +237,7 @@ func TestTakeOfHugeKeys(t *testing.T) {
 		u.queue("q", queue.Config{})
 		take := func(at broker.At, t stream.Take, done func(broker.Taken, error)) { u.m.cluster.Take(at, t, done) }
 		for range 10 {
-			u.is("taken", insisted(u, take, stream.Take{Name: "q", Records: 10, Bytes: 40_000}), "v×1")
+			u.is("taken", retried(u, take, stream.Take{Name: "q", Records: 10, Bytes: 40_000}), "v×1")
 		}
 	})
 }

@@ -15,26 +15,26 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// streamUser uses partition 0 of a topic as a stream, at the port of a node that leads to all.
+// streamUser uses partition 0 of a topic as a stream, at the port of a node that forwards to all others.
 type streamUser struct {
 	t     *testing.T
 	m     *Member
 	topic string
 }
 
-// tried asks once.
+// tried sends a request once.
 func tried[Q, A any](u streamUser, call func(broker.At, Q, func(A, error)), q Q) (A, error) {
 	u.t.Helper()
-	a := answerOf(u.t, func(deadline time.Time, done func(reply[A])) {
+	a := responseOf(u.t, func(deadline time.Time, done func(reply[A])) {
 		call(broker.At{Topic: u.topic, Deadline: deadline}, q, func(a A, err error) { done(reply[A]{a, err}) })
 	})
 	return a.answer, a.err
 }
 
-// insisted asks until it is answered, as clients do.
-func insisted[Q, A any](u streamUser, call func(broker.At, Q, func(A, error)), q Q) (a A) {
+// retried retries a request until it succeeds, as clients do.
+func retried[Q, A any](u streamUser, call func(broker.At, Q, func(A, error)), q Q) (a A) {
 	u.t.Helper()
-	if err := insist(func() (err error) { a, err = tried(u, call, q); return err }); err != nil {
+	if err := retryRequest(func() (err error) { a, err = tried(u, call, q); return err }); err != nil {
 		u.t.Fatalf("%T: %v", q, err)
 	}
 	return a
@@ -46,7 +46,7 @@ func (u streamUser) configure(settings ...string) error {
 	for i := 0; i < len(settings); i += 2 {
 		alter.Ops = append(alter.Ops, config.Op{Key: settings[i], Value: &settings[i+1]})
 	}
-	return answerOf(u.t, func(deadline time.Time, done func([]broker.AlteredConfig)) {
+	return responseOf(u.t, func(deadline time.Time, done func([]broker.AlteredConfig)) {
 		u.m.cluster.AlterConfigs(localWho, []broker.AlterConfig{alter}, false, deadline, done)
 	})[0].Err
 }
@@ -63,7 +63,7 @@ func (u streamUser) bind(more string) {
 func (u streamUser) create(partitions int32, settings map[string]*string) {
 	u.t.Helper()
 	topic := broker.NewTopic{Name: u.topic, Partitions: partitions, Replicas: -1, Configs: settings}
-	if err := answerOf(u.t, func(deadline time.Time, done func([]broker.CreatedTopic)) {
+	if err := responseOf(u.t, func(deadline time.Time, done func([]broker.CreatedTopic)) {
 		u.m.cluster.CreateTopics(localWho, []broker.NewTopic{topic}, false, deadline, done)
 	})[0].Err; err != nil {
 		u.t.Fatal(err)
@@ -72,7 +72,7 @@ func (u streamUser) create(partitions int32, settings map[string]*string) {
 
 func (u streamUser) delete() {
 	u.t.Helper()
-	if err := answerOf(u.t, func(deadline time.Time, done func([]broker.DeletedTopic)) {
+	if err := responseOf(u.t, func(deadline time.Time, done func([]broker.DeletedTopic)) {
 		u.m.cluster.DeleteTopics(localWho, []broker.TopicRef{{Name: u.topic}}, deadline, done)
 	})[0].Err; err != nil {
 		u.t.Fatal(err)
@@ -92,7 +92,7 @@ func proposals(values ...string) (p stream.Publish) {
 
 func (u streamUser) publish(values ...string) []stream.Receipt {
 	u.t.Helper()
-	return insisted(u, u.m.cluster.Publish, proposals(values...)).Receipts
+	return retried(u, u.m.cluster.Publish, proposals(values...)).Receipts
 }
 
 // produce appends one batch, as other listeners do.
@@ -108,27 +108,27 @@ func (u streamUser) produce(codec record.Codec, expect *record.Offset, records .
 	if err != nil {
 		u.t.Fatal(err)
 	}
-	return answerOf(u.t, func(deadline time.Time, done func(broker.Produced)) {
+	return responseOf(u.t, func(deadline time.Time, done func(broker.Produced)) {
 		u.m.cluster.Produce(broker.Produce{Topic: u.topic, Acks: -1, Frame: frame, ExpectEnd: expect, Deadline: deadline}, done)
 	}).Err
 }
 
 func (u streamUser) queue(name string, c queue.Config) {
 	u.t.Helper()
-	if put := insisted(u, u.m.cluster.PutQueue, stream.PutQueue{Name: name, Config: c}); put.Objection != stream.NoObjection {
+	if put := retried(u, u.m.cluster.PutQueue, stream.PutQueue{Name: name, Config: c}); put.Objection != stream.NoObjection {
 		u.t.Fatal(put.Why)
 	}
 }
 
 func (u streamUser) describe(name string) queue.Description {
 	u.t.Helper()
-	return insisted(u, u.m.cluster.DescribeQueues, stream.DescribeQueues{Name: name}).Queues[0]
+	return retried(u, u.m.cluster.DescribeQueues, stream.DescribeQueues{Name: name}).Queues[0]
 }
 
 // take takes what there is at once.
 func (u streamUser) take(name string, most int) broker.Taken {
 	u.t.Helper()
-	return insisted(u, func(at broker.At, t stream.Take, done func(broker.Taken, error)) { u.m.cluster.Take(at, t, done) },
+	return retried(u, func(at broker.At, t stream.Take, done func(broker.Taken, error)) { u.m.cluster.Take(at, t, done) },
 		stream.Take{Name: name, Records: most})
 }
 
@@ -145,19 +145,19 @@ func (u streamUser) settle(name string, outcome queue.Outcome, offsets ...record
 	for _, o := range offsets {
 		s.Settlements = append(s.Settlements, queue.Settlement{Offset: o, Outcome: outcome, Reason: "no good"})
 	}
-	insisted(u, u.m.cluster.Settle, s)
+	retried(u, u.m.cluster.Settle, s)
 }
 
 // all reads the whole stream.
 func (u streamUser) all() []record.Record {
 	u.t.Helper()
-	return insisted(u, u.m.cluster.FindRecords, stream.Find{By: stream.FindNext, Limit: 1000}).Records
+	return retried(u, u.m.cluster.FindRecords, stream.Find{By: stream.FindNext, Limit: 1000}).Records
 }
 
 func (u streamUser) queues() string {
 	u.t.Helper()
 	var names []string
-	for _, q := range insisted(u, func(at broker.At, _ struct{}, done func([]stream.Listed, error)) {
+	for _, q := range retried(u, func(at broker.At, _ struct{}, done func([]stream.Listed, error)) {
 		u.m.cluster.ListQueues(localWho, at.Deadline, done)
 	}, struct{}{}) {
 		names = append(names, fmt.Sprintf("%s/%s%s", q.Topic, q.Name, q.Client))

@@ -47,7 +47,7 @@ func (l *callsLog) has(words string) bool {
 	return strings.Contains(l.text.String(), words)
 }
 
-// withCalls runs f in fake time, with a member that has the topics "in" and "out".
+// withCalls runs f in fake time, with a node that has the topics "in" and "out".
 func withCalls(t *testing.T, f func(t *testing.T, m *cluster.Member, log *callsLog)) {
 	synctest.Test(t, func(t *testing.T) {
 		log := new(callsLog)
@@ -65,8 +65,8 @@ func withCalls(t *testing.T, f func(t *testing.T, m *cluster.Member, log *callsL
 	})
 }
 
-// Goal: a stop does not hang on calls. One that minds its context has returned when Run does, and one that does not is
-// told of; both count as lag, and are made again. Method: fake time; calls that never end in the first run.
+// Goal: a stop does not hang on calls. One that honours its context has returned when Run does, and one that does not is
+// reported; both count as lag, and are made again. Method: fake time; calls that never end in the first run.
 func TestStopWithSlowCalls(t *testing.T) {
 	withCalls(t, func(t *testing.T, m *cluster.Member, log *callsLog) {
 		var returned atomic.Bool
@@ -99,8 +99,8 @@ func TestStopWithSlowCalls(t *testing.T) {
 	})
 }
 
-// Goal: a call ends at its timeout, and a panic in one costs lives of the task until the record is skipped, though the position
-// is behind it. Method: fake time; a record whose first attempt hangs and whose others panic.
+// Goal: a call ends at its timeout, and a panic in one ends task attempts until the record is skipped, though the committed
+// offset is past it. Method: fake time; a record whose first attempt hangs and whose others panic.
 func TestPanicInACall(t *testing.T) {
 	withCalls(t, func(t *testing.T, m *cluster.Member, _ *callsLog) {
 		feedKey(t, m, "a", "panic!", "b")
@@ -131,7 +131,7 @@ func TestPanicInACall(t *testing.T) {
 	})
 }
 
-// Goal: a bounded run returns when its last call has, long after its position is at the end. Method: fake time, calls of seconds.
+// Goal: a bounded run returns when its last call has, long after its offset is at the end. Method: fake time, calls of seconds.
 func TestBoundedRunWaitsForCalls(t *testing.T) {
 	withCalls(t, func(t *testing.T, m *cluster.Member, _ *callsLog) {
 		put(t, m, "in", 0, "a", "b")

@@ -20,8 +20,8 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// prompt is how long somebody may wait for a coordinator or a controller that is over: nearly nothing beside the minute
-// that a rebalance may take.
+// prompt is how long a caller may wait for a coordinator or a controller whose term has ended. It is small compared with the
+// minute that a rebalance may take.
 const prompt = time.Second
 
 // restart ends the activation of a replica and begins another, which leads in a new term.
@@ -49,7 +49,7 @@ func (m *Member) EndTerm(group string) error {
 	return m.directory.restart(p)
 }
 
-// crash lets the next write of a replica end its life; another one follows.
+// crash makes the next write of a replica end its incarnation; another one follows.
 func crash(p *placed) {
 	p.ref.Load().Tell(partition.Configure{Settings: partition.Settings{Class: state.ClassCount}})
 }
@@ -98,9 +98,9 @@ func (m groupMember) stale() (old []string) {
 	return old
 }
 
-// Goal: a Join that waits for other members is refused when the coordinator's term is over, not when its time is, and
-// the members of the log are missed in the new term although nobody asks for their group. Method: fake time; a restart
-// and a crash of the replica; then silence.
+// Goal: a Join that waits for other group members is rejected when the coordinator's term ends, not at its timeout, and the group
+// members in the log expire in the new term although no request names their group. Method: fake time; a restart and a crash of
+// the replica; then silence.
 func TestWaitingJoinsHearOfNewTerms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startGroups(t, Config{})
@@ -134,8 +134,8 @@ func TestWaitingJoinsHearOfNewTerms(t *testing.T) {
 	})
 }
 
-// Goal: a first member, of whom the log knows nothing, hears of the end of a term too, also where no other follows.
-// Method: fake time; a group that waits for more members; a restart, a crash, and a replica that stops for good.
+// Goal: a first group member, which is not in the log yet, also learns of the end of a term, even if no other term follows.
+// Method: fake time; a group that waits for more group members; a restart, a crash, and a replica that stops for good.
 func TestFirstJoinsHearOfEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startGroups(t, Config{GroupRebalanceDelay: time.Minute})
@@ -170,8 +170,8 @@ func TestFirstJoinsHearOfEnds(t *testing.T) {
 	})
 }
 
-// Goal: what waits at the controller is refused when its term is over, and the next one makes topics. Method: fake
-// time; a restart of the metadata replica right behind the request.
+// Goal: what waits at the controller is rejected when its term is over, and the next one makes topics. Method: fake time; a
+// restart of the metadata replica right after the request.
 func TestWaitingTopicsHearOfNewTerms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startGroups(t, Config{})
@@ -204,12 +204,11 @@ func (m groupMember) makes(name string) <-chan error {
 	return answer
 }
 
-// Goal: groups that have members live again in each term, also where there may be no more actors than these, and
-// where one is between two lives. Method: a member that takes three groups; a logger that makes a coordinator panic;
-// restarts.
+// Goal: groups that have group members are reactivated in each term, also if the actor limit allows no others, and if one is
+// between two incarnations. Method: a node that allows three groups; a logger that makes a coordinator panic; restarts.
 func TestEveryGroupLivesInEveryTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		bomb := &bombLog{Handler: slog.DiscardHandler}
+		bomb := &panicLog{Handler: slog.DiscardHandler}
 		m := startGroups(t, Config{maxGroups: 3, Logger: slog.New(bomb)})
 		defer func() { _ = m.Close() }()
 		names := []string{"a", "b", "c"}
@@ -239,17 +238,17 @@ func TestEveryGroupLivesInEveryTerm(t *testing.T) {
 	})
 }
 
-// bombLog panics at the next line about members of a group, once it is armed.
-type bombLog struct {
+// panicLog panics at the next line about members of a group, once it is armed.
+type panicLog struct {
 	slog.Handler
 	armed atomic.Bool
 }
 
 // Enabled implements slog.Handler.
-func (b *bombLog) Enabled(context.Context, slog.Level) bool { return true }
+func (b *panicLog) Enabled(context.Context, slog.Level) bool { return true }
 
 // Handle implements slog.Handler.
-func (b *bombLog) Handle(_ context.Context, r slog.Record) error {
+func (b *panicLog) Handle(_ context.Context, r slog.Record) error {
 	if r.Message == "group membership" && b.armed.Swap(false) {
 		panic("bomb")
 	}
@@ -257,4 +256,4 @@ func (b *bombLog) Handle(_ context.Context, r slog.Record) error {
 }
 
 // WithAttrs implements slog.Handler.
-func (b *bombLog) WithAttrs([]slog.Attr) slog.Handler { return b }
+func (b *panicLog) WithAttrs([]slog.Attr) slog.Handler { return b }

@@ -32,7 +32,7 @@ func newPipes() *pipeListener {
 	return &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 }
 
-// dial connects as soon as somebody accepts.
+// dial connects as soon as Accept is called.
 func (p *pipeListener) dial(ctx context.Context) (net.Conn, error) {
 	ours, theirs := net.Pipe()
 	select {
@@ -69,10 +69,11 @@ type trio struct {
 	adjust    []func(n int, c *Config)
 }
 
-func newTrio(t *testing.T) *trio { return newMembers(t, 3, 1) }
+func newTrio(t *testing.T) *trio { return newNodes(t, 3, 1) }
 
-// newMembers starts so many nodes; the seed decides what the faults of the network do. adjust may change what each is told.
-func newMembers(t *testing.T, size int, seed uint64, adjust ...func(n int, c *Config)) *trio {
+// newNodes starts the given number of nodes; the seed decides what the faults of the network do. adjust may change the
+// configuration of each.
+func newNodes(t *testing.T, size int, seed uint64, adjust ...func(n int, c *Config)) *trio {
 	w := &trio{
 		t: t, size: size, net: mem.New(seed), listeners: map[string]*pipeListener{}, members: map[int]*Member{}, dirs: map[int]string{},
 		adjust: adjust,
@@ -83,7 +84,7 @@ func newMembers(t *testing.T, size int, seed uint64, adjust ...func(n int, c *Co
 	return w
 }
 
-// node is the newest life of a node.
+// member returns the newest incarnation of node n.
 func (w *trio) member(n int) *Member {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -98,7 +99,8 @@ func (w *trio) addresses() (all []string) {
 	return all
 }
 
-// settle founds a cluster, or lets the first node let this one in: there is no port in memory for strangers.
+// settle bootstraps a cluster, or makes the first node admit this one: the in-memory network has no port for nodes that have not
+// joined.
 func (w *trio) settle(ctx context.Context, o membership.Options) (membership.Standing, error) {
 	if o.Directory.Identity().Cluster != "" {
 		return membership.Standing{Identity: o.Directory.Identity(), Neighbours: o.Directory.Neighbours()}, nil
@@ -123,13 +125,13 @@ func (w *trio) start(n int) {
 	if w.dirs[n] == "" {
 		w.dirs[n] = w.t.TempDir()
 	}
-	door := newPipes()
+	listener := newPipes()
 	address := fmt.Sprintf("m%d:9092", n)
 	w.mu.Lock()
-	w.listeners[address] = door
+	w.listeners[address] = listener
 	w.mu.Unlock()
 	c := Config{
-		DataDir: w.dirs[n], KafkaListener: door, AdvertisedKafka: address, AdvertisedLink: fmt.Sprintf("m%d:7080", n),
+		DataDir: w.dirs[n], KafkaListener: listener, AdvertisedKafka: address, AdvertisedLink: fmt.Sprintf("m%d:7080", n),
 		network: network{
 			settle: w.settle, crashes: true,
 			open: func(o link.Options) (link.Link, error) {
@@ -160,12 +162,12 @@ func (w *trio) close() {
 
 func (w *trio) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	w.mu.Lock()
-	door := w.listeners[address]
+	listener := w.listeners[address]
 	w.mu.Unlock()
-	return door.dial(ctx)
+	return listener.dial(ctx)
 }
 
-// until waits for a fact, in fake time.
+// until waits for a condition, in fake time.
 func (w *trio) until(what string, fact func() bool) {
 	w.t.Helper()
 	for range 60_000 {
@@ -178,7 +180,7 @@ func (w *trio) until(what string, fact func() bool) {
 	w.t.Fatalf("%s did not come", what)
 }
 
-// voters is who votes about the metadata.
+// voters returns the number of voters of the metadata log.
 func (w *trio) voters() int {
 	for _, m := range w.members {
 		if p := m.directory.here.Load().byID[m.id.metadata]; p != nil {
@@ -191,7 +193,7 @@ func (w *trio) voters() int {
 }
 
 // Goal: three nodes become one cluster by themselves, topics get three replicas, and when the node that leads is cut off the
-// others go on within a second. Method: real nodes and the Kafka listener in fake time, franz-go as the client.
+// others continue within a second. Method: real nodes and the Kafka listener in fake time, franz-go as the client.
 func TestThree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTrio(t)
@@ -243,7 +245,7 @@ func TestThree(t *testing.T) {
 	})
 }
 
-// Goal: a topic that is made while a node is away has its three replicas, and outlives another node once that one is back.
+// Goal: a topic that is made while a node is down has its three replicas, and outlives another node once that one is back.
 // Method: fake time; the third node is stopped until its lease is over, then started, and the first one stopped.
 func TestTopicMadeWhileOneIsAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// alone runs f in fake time with a member whose topic "t" has two partitions.
+// alone runs f in fake time with a node whose topic "t" has two partitions.
 func alone(t *testing.T, c Config, f func(t *testing.T, m *Member)) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startGroups(t, c)
@@ -33,8 +33,8 @@ func refusedWith(t *testing.T, what string, err error, want fault.Code) {
 	}
 }
 
-// Goal: records and positions of a transaction count when it commits, and never when it aborts, in both versions of the
-// protocol; a new producer fences the one before. Method: fake time; a reader of uncommitted records is the control.
+// Goal: records and offsets of a transaction count when it commits, and never when it aborts, in both versions of the protocol; a
+// new producer fences the one before. Method: fake time; a reader of uncommitted records is the control.
 func TestTransactionsEnd(t *testing.T) {
 	for _, bump := range []bool{false, true} {
 		t.Run(fmt.Sprint("bump=", bump), func(t *testing.T) {
@@ -58,14 +58,14 @@ func TestTransactionsEnd(t *testing.T) {
 				y.write(2, "c")
 				y.end(true)
 				settles(t, m, 2, "a", "b", "c")
-				if at := stablePosition(t, m, "g"); at != 1 {
+				if at := stableOffset(t, m, "g"); at != 1 {
 					t.Errorf("the group is at %d", at)
 				}
 				if got, _, _ := valuesOf(t, m, 1, false); !slices.Equal(got, []string{"a", "aborted", "b", "fenced", "c"}) {
 					t.Errorf("uncommitted: %q", got)
 				}
 				synctest.Wait()
-				tells(t, m, `ended_transactions_total{cause="commit"} 3`, `ended_transactions_total{cause="abort"} 2`,
+				expectMetrics(t, m, `ended_transactions_total{cause="commit"} 3`, `ended_transactions_total{cause="abort"} 2`,
 					"open_transactions 0", "oldest_open_seconds 0")
 			})
 		})
@@ -77,7 +77,7 @@ func TestTransactionsEnd(t *testing.T) {
 func TestTransactionsOfPartitionsAreMeasured(t *testing.T) {
 	alone(t, Config{}, func(t *testing.T, m *Member) {
 		x, y := newTransactor(t, m, "x", time.Minute, true), newTransactor(t, m, "y", time.Minute, true)
-		tells(t, m, "partition_max_open_transactions 0", "partition_max_aborted_transactions 0")
+		expectMetrics(t, m, "partition_max_open_transactions 0", "partition_max_aborted_transactions 0")
 		for _, partitions := range []record.Partition{2, 1, 1} {
 			x.write(partitions, "aborted")
 			x.end(false)
@@ -85,22 +85,22 @@ func TestTransactionsOfPartitionsAreMeasured(t *testing.T) {
 		x.write(2, "open")
 		y.write(1, "open")
 		synctest.Wait()
-		tells(t, m, "partition_max_open_transactions 2", "partition_max_aborted_transactions 3")
+		expectMetrics(t, m, "partition_max_open_transactions 2", "partition_max_aborted_transactions 3")
 		y.end(true)
 		synctest.Wait()
-		tells(t, m, "partition_max_open_transactions 1", "partition_max_aborted_transactions 3")
+		expectMetrics(t, m, "partition_max_open_transactions 1", "partition_max_aborted_transactions 3")
 	})
 }
 
-// Goal: a producer that vanishes holds readers up until its timeout and no longer, also where its coordinator fails and a
-// term ends meanwhile; it can be seen, and aborted by hand before. Method: fake time; nobody asks the coordinator.
+// Goal: a producer that vanishes blocks readers until its timeout and no longer, also where its coordinator fails and a term ends
+// meanwhile; it can be seen, and aborted by hand before. Method: fake time; no request reaches the coordinator.
 func TestAbandonedTransactions(t *testing.T) {
 	alone(t, Config{}, func(t *testing.T, m *Member) {
 		x := newTransactor(t, m, "x", 40*time.Second, true)
 		begin := time.Now()
 		x.write(2, "abandoned")
 		<-time.After(5 * time.Second)
-		tells(t, m, "open_transactions 1", "oldest_open_seconds 5")
+		expectMetrics(t, m, "open_transactions 1", "oldest_open_seconds 5")
 		if l := listTransactions(t, m); len(l) != 1 || l[0].Transactor != x.Transactor || l[0].State != "Ongoing" ||
 			l[0].ClientID != "teller" || l[0].StartMs != begin.UnixMilli() || len(l[0].Partitions) != 2 {
 			t.Errorf("listed: %+v", l)
@@ -122,7 +122,7 @@ func TestAbandonedTransactions(t *testing.T) {
 			t.Errorf("readers waited for %v", took)
 		}
 		refusedWith(t, "a commit after the timeout", x.tryEnd(true), fault.ProducerFenced)
-		tells(t, m, "open_transactions 0", `ended_transactions_total{cause="timeout"} 1`, `ended_transactions_total{cause="abort"} 0`)
+		expectMetrics(t, m, "open_transactions 0", `ended_transactions_total{cause="timeout"} 1`, `ended_transactions_total{cause="abort"} 0`)
 
 		y := newTransactor(t, m, "y", 10*time.Minute, true)
 		y.write(2, "by hand")
@@ -136,8 +136,8 @@ func TestAbandonedTransactions(t *testing.T) {
 	})
 }
 
-// Goal: a commit that was acknowledged reaches every partition although the member ended between its markers, and a
-// transaction that was open goes on. Method: fake time; one partition is stopped before the commit, then a restart.
+// Goal: a commit that was acknowledged reaches every partition although the node ended between its markers, and a transaction
+// that was open continues. Method: fake time; one partition is stopped before the commit, then a restart.
 func TestTransactionsSurviveRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := Config{DataDir: t.TempDir()}
@@ -163,7 +163,7 @@ func TestTransactionsSurviveRestarts(t *testing.T) {
 		y.write(2, "goes on")
 		y.end(true)
 		settles(t, m, 2, "decided", "open", "goes on")
-		if at := stablePosition(t, m, "g"); at != 7 {
+		if at := stableOffset(t, m, "g"); at != 7 {
 			t.Errorf("the group is at %d", at)
 		}
 	})
@@ -182,8 +182,8 @@ func TestTransactionOutlivesItsTopic(t *testing.T) {
 	})
 }
 
-// Goal: what cannot be is refused, and looking does not begin anything: without transactions a member has neither their topic
-// nor their actors. Method: one call for each.
+// Goal: what cannot be is rejected, and looking does not begin anything: without transactions a node has neither their topic nor
+// their actors. Method: one call for each.
 func TestTransactionsRefused(t *testing.T) {
 	alone(t, Config{MaxTransactionTimeout: time.Minute}, func(t *testing.T, m *Member) {
 		refusedWith(t, "describe", describeTransaction(t, m, "x").Err, fault.TransactionalIDNotFound)
@@ -205,8 +205,8 @@ func TestTransactionsRefused(t *testing.T) {
 	})
 }
 
-// Goal: ids cost nothing for ever: idle ones lose their actor and go on later, there are no more than a partition may keep,
-// and unused ones make room. Method: fake time; two ids of one partition, which keeps one.
+// Goal: ids cost nothing forever: idle ones lose their actor and continue later, there are no more than a partition may keep, and
+// unused ones make room. Method: fake time; two ids of one partition, which keeps one.
 func TestTransactionalIDsAreBounded(t *testing.T) {
 	alone(t, Config{TransactionalIDExpiration: time.Minute, maxStoredIDs: 1}, func(t *testing.T, m *Member) {
 		other := "y"

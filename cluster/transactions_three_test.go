@@ -29,7 +29,7 @@ func transacting(t *testing.T, f func(w *trio)) {
 	})
 }
 
-// coordinatorOf waits until a node decides for an id.
+// coordinatorOf waits until a node coordinates a transactional id.
 func (w *trio) coordinatorOf(id string) (n int) {
 	w.until("a coordinator", func() bool {
 		for n = 1; n <= w.size; n++ {
@@ -48,9 +48,9 @@ func (w *trio) stop(n int) {
 	}
 }
 
-// Goal: when a coordinator dies the others finish what it has left: an open transaction goes on, one that was committed gets its
-// last marker, and an abandoned one ends by its timeout; every node shows the same. Method: fake time; the coordinator is closed,
-// at first in an open transaction, then while a partition that only another node has cannot take its marker.
+// Goal: when a coordinator dies the others finish what it has left: an open transaction continues, one that was committed gets
+// its last marker, and an abandoned one ends by its timeout; every node shows the same. Method: fake time; the coordinator is
+// closed, at first in an open transaction, then while a partition that only another node has cannot take its marker.
 func TestTransactionsOutliveTheirCoordinator(t *testing.T) {
 	transacting(t, func(w *trio) {
 		t := w.t
@@ -81,7 +81,7 @@ func TestTransactionsOutliveTheirCoordinator(t *testing.T) {
 		w.cut(away, false)
 		x.at = w.member(int(away))
 		w.until("the last marker", func() bool {
-			a := answerOf(t, func(deadline time.Time, done func([]broker.OffsetAnswer)) {
+			a := responseOf(t, func(deadline time.Time, done func([]broker.OffsetAnswer)) {
 				end := broker.OffsetQuery{Topic: "lonely", TimestampMs: -1, Epoch: record.NoEpoch}
 				x.at.cluster.ListOffsets(broker.Who{}, []broker.OffsetQuery{end}, deadline, done)
 			})
@@ -97,16 +97,16 @@ func TestTransactionsOutliveTheirCoordinator(t *testing.T) {
 		w.start(dead)
 		for n := 1; n <= 3; n++ {
 			settles(t, w.member(n), 3, "a", "b", "c")
-			if l, at := listTransactions(t, w.member(n)), stablePosition(t, w.member(n), "g"); len(l) != 2 || l[0].ID != "x" || at != 2 {
-				t.Errorf("member %d lists %+v, and the group is at %d", n, l, at)
+			if l, at := listTransactions(t, w.member(n)), stableOffset(t, w.member(n), "g"); len(l) != 2 || l[0].ID != "x" || at != 2 {
+				t.Errorf("node %d lists %+v, and the group is at %d", n, l, at)
 			}
 		}
 	})
 }
 
-// Goal: whichever node is cut off or started again at whichever step, each partition shows exactly the transactions that were
-// committed, and the position is that of the last one. Method: fake time, faults from a seed; the producer changes its node and
-// repeats each step until it has an answer.
+// Goal: whichever node is cut off or restarted at whichever step, each partition shows exactly the transactions that were
+// committed, and the offset is that of the last one. Method: fake time, faults from a seed; the producer changes its node and
+// repeats each step until it has a response.
 func TestTransactionsUnderFaults(t *testing.T) {
 	for seed := uint64(*firstSeed); seed < uint64(*firstSeed+*transactionSeeds); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -148,7 +148,7 @@ func transactUnderFaults(w *trio, rng *rand.Rand, bump bool) {
 	for n := 1; n <= 3; n++ {
 		settles(w.t, w.member(n), 3, want...)
 	}
-	if at := stablePosition(w.t, x.at, "g"); at != last {
+	if at := stableOffset(w.t, x.at, "g"); at != last {
 		w.t.Errorf("the group is at %d, want %d", at, last)
 	}
 }
@@ -157,7 +157,7 @@ func transactUnderFaults(w *trio, rng *rand.Rand, bump bool) {
 // one is committed by the others. Method: fake time; two nodes join, and the first is closed once all has three replicas.
 func TestTransactionsGoFromOneMemberToThree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newMembers(t, 1, 1)
+		w := newNodes(t, 1, 1)
 		defer w.close()
 		w.spread(t.Context(), "t", []record.MemberID{1}, []record.MemberID{1})
 		x := newTransactor(t, w.member(1), "x", 10*time.Minute, true)
@@ -173,7 +173,7 @@ func TestTransactionsGoFromOneMemberToThree(t *testing.T) {
 			w.start(w.size)
 		}
 		w.until("the vote of all", func() bool { return w.voters() == 3 })
-		refusedWith(t, "more replicas", answerOf(t, func(deadline time.Time, done func([]broker.TopicResult)) {
+		refusedWith(t, "more replicas", responseOf(t, func(deadline time.Time, done func([]broker.TopicResult)) {
 			x.at.cluster.AlterReplicas(broker.Who{}, []broker.ReplicaCount{{Topic: "t", Replicas: 3}}, false, deadline, done)
 		})[0].Err, fault.None)
 		w.until("three replicas of all", func() bool {
@@ -187,7 +187,7 @@ func TestTransactionsGoFromOneMemberToThree(t *testing.T) {
 		x.write(2, "c")
 		x.end(true)
 		settles(t, w.member(3), 2, "a", "b", "c")
-		if at := stablePosition(t, w.member(3), "g"); at != 7 {
+		if at := stableOffset(t, w.member(3), "g"); at != 7 {
 			t.Errorf("the group is at %d", at)
 		}
 	})
@@ -229,8 +229,8 @@ func TestHostsWaitForAnUpgrade(t *testing.T) {
 	})
 }
 
-// Goal: in the middle of an upgrade transactions are refused at once, with a reason and so that clients try again, and nothing is
-// written that the earlier build cannot read; afterwards they work. Method: a node registers as of the build before.
+// Goal: in the middle of an upgrade transactions are rejected at once, with a reason and so that clients try again, and nothing
+// is written that the earlier build cannot read; afterwards they work. Method: a node registers as of the build before.
 func TestTransactionsWaitForAnUpgrade(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		t := w.t

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// transactor is a transactional producer at the port of a member that leads to all. It writes to topic "t".
+// transactor is a transactional producer at the port of a node that forwards to all others. It writes to topic "t".
 type transactor struct {
 	t  *testing.T
 	at *Member
@@ -23,16 +23,16 @@ type transactor struct {
 	next map[record.Partition]record.Sequence
 }
 
-// answerOf waits for what a call of the port says.
-func answerOf[A any](t *testing.T, call func(deadline time.Time, done func(A))) A {
+// responseOf waits for the response to a call of the port.
+func responseOf[A any](t *testing.T, call func(deadline time.Time, done func(A))) A {
 	t.Helper()
 	answer := make(chan A, 1)
 	call(time.Now().Add(groupLimit/2), func(a A) { answer <- a })
 	return get(t, answer)
 }
 
-// insist asks again while the refusal is one that passes, as clients do.
-func insist(ask func() error) error {
+// retryRequest repeats a request while its error is retryable, as clients do.
+func retryRequest(ask func() error) error {
 	return retried(func() error {
 		err := ask()
 		if err != nil && fault.CodeOf(err).Retryable() {
@@ -44,7 +44,7 @@ func insist(ask func() error) error {
 
 func tryInit(t *testing.T, m *Member, id string, timeout time.Duration) broker.InitedProducer {
 	t.Helper()
-	return answerOf(t, func(deadline time.Time, done func(broker.InitedProducer)) {
+	return responseOf(t, func(deadline time.Time, done func(broker.InitedProducer)) {
 		m.cluster.InitProducer(broker.InitProducer{
 			Who: broker.Who{ClientID: "teller"}, TransactionalID: &id, Timeout: timeout, ID: record.NoProducer, Epoch: -1, Deadline: deadline,
 		}, done)
@@ -54,24 +54,24 @@ func tryInit(t *testing.T, m *Member, id string, timeout time.Duration) broker.I
 func newTransactor(t *testing.T, m *Member, id string, timeout time.Duration, bump bool) *transactor {
 	t.Helper()
 	var a broker.InitedProducer
-	if err := insist(func() error { a = tryInit(t, m, id, timeout); return a.Err }); err != nil {
+	if err := retryRequest(func() error { a = tryInit(t, m, id, timeout); return a.Err }); err != nil {
 		t.Fatal(err)
 	}
 	return &transactor{t, m, broker.Transactor{ID: id, Producer: a.ID, Epoch: a.Epoch}, bump, map[record.Partition]record.Sequence{}}
 }
 
 func (x *transactor) add(group string, partitions ...broker.PartitionName) error {
-	return answerOf(x.t, func(deadline time.Time, done func(error)) {
+	return responseOf(x.t, func(deadline time.Time, done func(error)) {
 		x.at.cluster.AddToTransaction(broker.AddToTransaction{
 			Transactor: x.Transactor, Partitions: partitions, Group: group, Bump: x.bump, Deadline: deadline,
 		}, done)
 	})
 }
 
-// send writes one record, without telling the coordinator first.
+// send writes one record, without first adding its partition at the coordinator.
 func (x *transactor) send(p record.Partition, value string) error {
 	x.t.Helper()
-	err := insist(func() error {
+	err := retryRequest(func() error {
 		var b record.Builder
 		if err := b.Append(&record.Record{TimestampMs: time.Now().UnixMilli(), Value: []byte(value)}); err != nil {
 			return err
@@ -81,7 +81,7 @@ func (x *transactor) send(p record.Partition, value string) error {
 			return err
 		}
 		record.Batch(frame[broker.FrameRoom:]).StampTransactional(x.Producer, x.Epoch, x.next[p])
-		return answerOf(x.t, func(deadline time.Time, done func(broker.Produced)) {
+		return responseOf(x.t, func(deadline time.Time, done func(broker.Produced)) {
 			x.at.cluster.Produce(broker.Produce{
 				Who: broker.Who{ClientID: "teller"}, Topic: "t", Partition: p, Acks: -1, Frame: frame, Deadline: deadline,
 				TransactionalID: x.ID, Enlist: x.bump,
@@ -99,7 +99,7 @@ func (x *transactor) write(n record.Partition, value string) {
 	x.t.Helper()
 	for p := range n {
 		if !x.bump {
-			if err := insist(func() error { return x.add("", broker.PartitionName{Topic: "t", Partition: p}) }); err != nil {
+			if err := retryRequest(func() error { return x.add("", broker.PartitionName{Topic: "t", Partition: p}) }); err != nil {
 				x.t.Fatal(err)
 			}
 		}
@@ -109,16 +109,16 @@ func (x *transactor) write(n record.Partition, value string) {
 	}
 }
 
-// position commits one in the transaction.
+// position commits a consumer offset in the transaction.
 func (x *transactor) position(group string, offset record.Offset) {
 	x.t.Helper()
-	err := insist(func() error {
+	err := retryRequest(func() error {
 		if !x.bump {
 			if err := x.add(group); err != nil {
 				return err
 			}
 		}
-		return answerOf(x.t, func(deadline time.Time, done func(error)) {
+		return responseOf(x.t, func(deadline time.Time, done func(error)) {
 			x.at.cluster.Commit(broker.Commit{
 				Group: group, Generation: -1, Offsets: []broker.CommitOffset{{Topic: "t", Offset: offset}}, Deadline: deadline,
 				Within: &broker.Within{Transactor: x.Transactor, Enlist: x.bump},
@@ -131,8 +131,8 @@ func (x *transactor) position(group string, offset record.Offset) {
 }
 
 func (x *transactor) tryEnd(commit bool) error {
-	return insist(func() error {
-		a := answerOf(x.t, func(deadline time.Time, done func(broker.EndedTransaction)) {
+	return retryRequest(func() error {
+		a := responseOf(x.t, func(deadline time.Time, done func(broker.EndedTransaction)) {
 			x.at.cluster.EndTransaction(broker.EndTransaction{Transactor: x.Transactor, Commit: commit, Bump: x.bump, Deadline: deadline}, done)
 		})
 		if a.Err == nil && (a.Producer != x.Producer || a.Epoch != x.Epoch) {
@@ -152,14 +152,14 @@ func (x *transactor) end(commit bool) {
 
 func describeTransaction(t *testing.T, m *Member, id string) broker.DescribedTransaction {
 	t.Helper()
-	return answerOf(t, func(deadline time.Time, done func([]broker.DescribedTransaction)) {
+	return responseOf(t, func(deadline time.Time, done func([]broker.DescribedTransaction)) {
 		m.cluster.DescribeTransactions(broker.Who{}, []string{id}, deadline, done)
 	})[0]
 }
 
 func listTransactions(t *testing.T, m *Member) []broker.DescribedTransaction {
 	t.Helper()
-	a := answerOf(t, func(deadline time.Time, done func(reply[[]broker.DescribedTransaction])) {
+	a := responseOf(t, func(deadline time.Time, done func(reply[[]broker.DescribedTransaction])) {
 		m.cluster.ListTransactions(broker.Who{}, deadline, func(l []broker.DescribedTransaction, err error) {
 			done(reply[[]broker.DescribedTransaction]{l, err})
 		})
@@ -171,16 +171,16 @@ func listTransactions(t *testing.T, m *Member) []broker.DescribedTransaction {
 }
 
 func abortTransaction(t *testing.T, m *Member, id string) error {
-	return answerOf(t, func(deadline time.Time, done func(error)) {
+	return responseOf(t, func(deadline time.Time, done func(error)) {
 		m.cluster.AbortTransaction(broker.Who{}, id, deadline, done)
 	})
 }
 
-// valuesOf reads a partition of "t" as far as it may be read, and tells whether an open transaction holds it up.
+// valuesOf reads a partition of "t" as far as it may be read, and reports whether an open transaction blocks it.
 func valuesOf(t *testing.T, m *Member, p record.Partition, committed bool) (values []string, open bool, err error) {
 	t.Helper()
 	for from := record.Offset(0); ; {
-		f := answerOf(t, func(deadline time.Time, done func(broker.Fetched)) {
+		f := responseOf(t, func(deadline time.Time, done func(broker.Fetched)) {
 			m.cluster.Fetch(broker.Fetch{
 				MaxBytes: 1 << 20, Deadline: deadline, ReadCommitted: committed,
 				Partitions: []broker.FetchPartition{
@@ -225,17 +225,17 @@ func settles(t *testing.T, m *Member, n record.Partition, want ...string) {
 				break
 			}
 			if len(got) > len(want) || !slices.Equal(got, want[:len(got)]) || time.Now().After(end) {
-				t.Fatalf("member %d shows %q in partition %d, want %q; open: %v, %v", m.ID(), got, p, want, open, err)
+				t.Fatalf("node %d shows %q in partition %d, want %q; open: %v, %v", m.ID(), got, p, want, open, err)
 			}
 		}
 	}
 }
 
-// stablePosition waits in fake time until no transaction is about to move the position of a group.
-func stablePosition(t *testing.T, m *Member, group string) record.Offset {
+// stableOffset waits in fake time until no transaction is about to move the offset of a group.
+func stableOffset(t *testing.T, m *Member, group string) record.Offset {
 	t.Helper()
 	for end := time.Now().Add(groupLimit); ; <-time.After(10 * time.Millisecond) {
-		a := answerOf(t, func(deadline time.Time, done func(broker.Committed)) {
+		a := responseOf(t, func(deadline time.Time, done func(broker.Committed)) {
 			m.cluster.Committed(broker.CommittedQuery{
 				Group: group, Partitions: []broker.CommitOffset{{Topic: "t"}}, Stable: true, Deadline: deadline,
 			}, done)
@@ -249,8 +249,8 @@ func stablePosition(t *testing.T, m *Member, group string) record.Offset {
 	}
 }
 
-// tells fails the test unless the metrics of transactions have these lines.
-func tells(t *testing.T, m *Member, lines ...string) {
+// expectMetrics fails the test unless the metrics of transactions have these lines.
+func expectMetrics(t *testing.T, m *Member, lines ...string) {
 	t.Helper()
 	w := httptest.NewRecorder()
 	m.MetricsHandler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))

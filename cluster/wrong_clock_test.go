@@ -32,7 +32,7 @@ func setBy(t testing.TB, now time.Time, by time.Duration) time.Time {
 }
 
 // clocked is three nodes, the first of which has a clock of its own, and a client whose clock is right. Its topic "t" keeps
-// records, and groups keep their positions, for clockedKeeps.
+// records, and groups keep their offsets, for clockedKeeps.
 type clocked struct {
 	*trio
 	client *kgo.Client
@@ -42,7 +42,7 @@ type clocked struct {
 const clockedKeeps = sweepEvery + sweepEvery/2
 
 func newClocked(t *testing.T, stamps string, first func() time.Time) *clocked {
-	w := &clocked{trio: newMembers(t, 3, 1, func(n int, c *Config) {
+	w := &clocked{trio: newNodes(t, 3, 1, func(n int, c *Config) {
 		if c.OffsetsRetention = clockedKeeps; n == 1 {
 			c.Now = first
 		}
@@ -86,7 +86,7 @@ func (w *clocked) write() {
 	}
 }
 
-// kept counts the partitions that have their first record, and the groups that have a position.
+// kept counts the partitions that have their first record, and the groups that have an offset.
 func (w *clocked) kept(groups ...string) (partitions, positions int) {
 	w.t.Helper()
 	starts, err := w.admin.ListStartOffsets(context.Background(), "t")
@@ -108,7 +108,7 @@ func (w *clocked) kept(groups ...string) (partitions, positions int) {
 	return partitions, positions
 }
 
-// Goal: a node whose clock is a day ahead or behind takes records of the right time, and lets neither records nor positions of
+// Goal: a node whose clock is a day ahead or behind takes records of the right time, and lets neither records nor offsets of
 // groups go early or late. Method: in fake time, write and commit at each of three nodes, hand each log on to the next node, and
 // look before and after the retention is over.
 func TestWrongClock(t *testing.T) {
@@ -138,7 +138,7 @@ func TestWrongClock(t *testing.T) {
 	}
 }
 
-// commit stores a position of a group at one coordinator, and hands the group to the next.
+// commit stores an offset of a group at one coordinator, and hands the group to the next.
 func (w *clocked) commit(name string, first, next record.MemberID) {
 	w.t.Helper()
 	var at kadm.Offsets
@@ -155,7 +155,7 @@ func (w *clocked) commit(name string, first, next record.MemberID) {
 	w.hand(config.OffsetsTopic, p, next)
 }
 
-// Goal: a clock that is set while its node leads never reaches a log, also not before anybody has heard of it, nor by way of the
+// Goal: a clock that is set while its node leads never reaches a log, also not before another node has noticed, nor by way of the
 // controller: the time of a log does not go back, so retention would take a day of records. Method: in real time, set the
 // controller's clock, write at all nodes until it is known, and read when the records were appended.
 func TestClockIsSetUnderLoad(t *testing.T) {
@@ -167,7 +167,7 @@ func TestClockIsSetUnderLoad(t *testing.T) {
 	written := 3
 	off.Store(int64(day))
 	set := time.Now()
-	w.until("a beat of each member", func() bool {
+	w.until("a beat of each node", func() bool {
 		w.write()
 		written += 3
 		for n := 1; n <= 3; n++ {

@@ -1,5 +1,5 @@
-// Package capturing tries the sources that capture databases: Load changes a table by transactions that overlap, Faults says whether
-// a topic tells its story once, and Topics stands in for a member that crashes.
+// Package capturing tests change data capture sources. Load changes a table with overlapping transactions, Faults checks that a
+// topic has each change exactly once, and Topics simulates a node that crashes.
 //
-// It must not know which database it is, nor a connector.
+// It must not depend on a particular database or connector.
 package capturing

@@ -34,7 +34,7 @@ type writer struct {
 // NumberKey makes keys of whole numbers, half of them negative.
 func NumberKey(n int) string { return strconv.Itoa(n - keySpace/2) }
 
-// TextKey makes keys that a collation for people sorts in another way than their bytes.
+// TextKey makes keys whose linguistic collation order differs from their byte order.
 func TextKey(n int) string { return fmt.Sprintf("'%c %d'", []rune("aBäZéc")[n%6], n) }
 
 // NewLoad puts rows into the table. key writes a number as SQL.
@@ -60,7 +60,7 @@ func (l *Load) fresh() int {
 	return l.used * 618_033_989 % keySpace
 }
 
-// Step has one writer change eight rows, and perhaps end its transaction.
+// Step makes one writer change eight rows, and perhaps end its transaction.
 func (l *Load) Step() error {
 	w := l.writers[l.random.IntN(len(l.writers))]
 	var sql []string
@@ -127,16 +127,16 @@ func (l *Load) End(t testing.TB) map[string]int {
 // Last is the version of the last row.
 const Last = -1
 
-// Told is a record of a Load's table. A tombstone has no Op.
-type Told struct {
+// Change is a record of a Load's table. A tombstone has no Op.
+type Change struct {
 	Key, Op string
 	Version int
 }
 
-// Faults is empty where the records, in the order of each key, tell of each row from one moment on, each change once, and end with the
-// table. lacking counts the rows that are not as the table has them, which may still come.
-func Faults(records []Told, table map[string]int) (faults []string, lacking int) {
-	last := map[string]Told{}
+// Faults returns no faults if the records of each key, in order, describe the row from some point on, have each change once, and
+// end in the table's state. lacking counts the rows that differ from the table; their records may still arrive.
+func Faults(records []Change, table map[string]int) (faults []string, lacking int) {
+	last := map[string]Change{}
 	for _, r := range records {
 		before, known := last[r.Key]
 		alive := known && before.Op != "d" && before.Op != ""

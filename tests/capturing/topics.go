@@ -18,33 +18,33 @@ import (
 )
 
 const (
-	patience   = 2 * time.Minute
+	timeLimit  = 2 * time.Minute
 	partitions = 3
 )
 
-// Topics is what a member keeps of a source over its lives.
+// Topics is the state that a node keeps for a source across task attempts.
 type Topics struct {
 	Plugin    connect.Plugin
 	Task      connect.Task
 	Records   []connect.Record // durable
 	Positions map[string]connect.Position
-	Source    connect.Source // the current life; nil: none
+	Source    connect.Source // the current task attempt; nil: none
 
 	t       testing.TB
-	written map[connect.Position]bool // of records behind Positions
+	written map[connect.Position]bool // of records after Positions
 	taken   []connect.Record          // and not durable yet
 	waiting []connect.Record
 	shown   int
 }
 
-// NewTopics has nothing yet. Its last life ends with the test.
+// NewTopics returns an empty state. Its last task attempt ends with the test.
 func NewTopics(t testing.TB, p connect.Plugin, task connect.Task) *Topics {
 	k := &Topics{Plugin: p, Task: task, Positions: map[string]connect.Position{}, t: t, written: map[connect.Position]bool{}}
 	t.Cleanup(k.Stop)
 	return k
 }
 
-// Stop ends the current life, if there is one. What is not durable is lost.
+// Stop ends the current task attempt, if there is one. Records that are not durable are lost.
 func (k *Topics) Stop() {
 	if k.Source != nil {
 		_ = k.Source.Close() // it writes nothing
@@ -52,7 +52,7 @@ func (k *Topics) Stop() {
 	k.Source, k.taken, k.waiting = nil, nil, nil
 }
 
-// step takes the next record, if one comes soon. It begins a life where there is none, and acknowledges whenever it has to wait.
+// step takes the next record, if one comes soon. It starts a task attempt if none runs, and acknowledges whenever it has to wait.
 func (k *Topics) step(ctx context.Context) (err error) {
 	if k.Source == nil {
 		from := connect.Resume{Positions: maps.Clone(k.Positions)}
@@ -73,14 +73,14 @@ func (k *Topics) step(ctx context.Context) (err error) {
 	return nil
 }
 
-// Until reads until a fact holds, and returns the source's error if that comes first. The life is then over.
+// Until reads until a condition holds, and returns the source's error if that comes first. An error ends the task attempt.
 func (k *Topics) Until(fact func() bool) error {
 	k.t.Helper()
-	ctx, cancel := context.WithTimeout(k.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(k.t.Context(), timeLimit)
 	defer cancel()
 	for !fact() {
 		if err := k.step(ctx); ctx.Err() != nil {
-			k.t.Fatalf("waited in vain, behind %d records", len(k.Records))
+			k.t.Fatalf("timed out after %d records", len(k.Records))
 		} else if err != nil {
 			k.Stop()
 			return err
@@ -100,7 +100,7 @@ func (k *Topics) Must(fact func() bool) {
 // Fails reads until the source's error.
 func (k *Topics) Fails() error { return k.Until(func() bool { return false }) }
 
-// Next waits for n more durable records, and for the position behind them.
+// Next waits for n more durable records, and for the source offset after them.
 func (k *Topics) Next(n int) []connect.Record {
 	k.t.Helper()
 	k.Must(func() bool { return len(k.Records) >= k.shown+n })
@@ -118,7 +118,7 @@ func (k *Topics) Expect(want ...string) {
 	}
 }
 
-// Show is the table, the key, and the operation with the row behind it; or the value where that is no envelope.
+// Show is the table, the key, and the operation followed by the row; or the value where that is no envelope.
 func Show(r connect.Record) string {
 	front := r.Topic[strings.LastIndexByte(r.Topic, '.')+1:] + " " + string(data.AppendJSON(nil, r.Key)) + " "
 	if r.Bad != nil {
@@ -137,7 +137,7 @@ func (k *Topics) store(r connect.Record) {
 	}
 }
 
-// Ack makes all that is taken durable, with its positions.
+// Ack makes all records that were taken durable, with their source offsets.
 func (k *Topics) Ack() {
 	k.t.Helper()
 	if moved := k.flush(-1); k.Source.Acked(k.t.Context(), moved) != nil {
@@ -145,7 +145,7 @@ func (k *Topics) Ack() {
 	}
 }
 
-// flush stores all records, and so many of their positions, in the order of a member; -1: all.
+// flush stores all records, and the given number of source offsets, in the order that a node uses; -1: all.
 func (k *Topics) flush(rows int) (moved []connect.Position) {
 	k.t.Helper()
 	at, gone := map[string]connect.Position{}, map[string]connect.Position{}
@@ -179,8 +179,8 @@ func (k *Topics) flush(rows int) (moved []connect.Position) {
 	return moved
 }
 
-// Crash ends the life. Of what was not acknowledged each partition keeps a first part of its own, or all keep everything and the
-// positions are cut off.
+// Crash ends the task attempt. Of the unacknowledged records, either each partition keeps a random prefix, or all are kept and
+// the source offsets are truncated.
 func (k *Topics) Crash(random *rand.Rand) {
 	if random.IntN(4) == 0 {
 		k.flush(random.IntN(3))
@@ -213,22 +213,22 @@ func (k *Topics) Take(n int, kind func(connect.Record) bool) {
 // Any takes records of all kinds.
 func Any(connect.Record) bool { return true }
 
-func isRead(r connect.Record) bool { return tell(r).Op == change.OpRead }
+func isRead(r connect.Record) bool { return toChange(r).Op == change.OpRead }
 
-func tell(r connect.Record) Told {
+func toChange(r connect.Record) Change {
 	c, _ := change.Of(r.Value)
 	id, _ := r.Key.Field("id")
 	version, _ := c.After.Field("version")
 	n, _ := version.Tree.(int32)
-	return Told{Key: fmt.Sprint(id.Tree), Op: c.Op, Version: int(n)}
+	return Change{Key: fmt.Sprint(id.Tree), Op: c.Op, Version: int(n)}
 }
 
-// Storm has lives crash under a load on a table of at least 2,000 rows, and fails the test unless the records tell its story once.
-// Most lives end within the snapshot, or while they catch up with the log in order to go on with it.
+// Storm crashes task attempts under load on a table of at least 2,000 rows, and fails the test unless the records have each
+// change exactly once. Most attempts end within the snapshot, or while they catch up with the log to resume the snapshot.
 func (k *Topics) Storm(load *Load, seed uint64) {
 	k.t.Helper()
 	random := rand.New(rand.NewPCG(seed, 2))
-	// The load comes in bursts, so that a slow machine does not fall behind for ever.
+	// The load comes in bursts, so that a slow machine does not fall behind forever.
 	during := func(steps int, read func()) {
 		var writing sync.WaitGroup
 		defer writing.Wait()
@@ -258,7 +258,7 @@ func (k *Topics) Storm(load *Load, seed uint64) {
 			k.Crash(random)
 		}
 	})
-	k.expectStory(load.End(k.t), seed)
+	k.expectHistory(load.End(k.t), seed)
 }
 
 // reading reports whether a snapshot is under way.
@@ -271,16 +271,16 @@ func (k *Topics) reading() bool {
 	return false
 }
 
-func (k *Topics) expectStory(table map[string]int, seed uint64) {
+func (k *Topics) expectHistory(table map[string]int, seed uint64) {
 	k.t.Helper()
-	var story []Told
+	var history []Change
 	k.Must(func() bool {
-		for _, r := range k.Records[len(story):] {
-			story = append(story, tell(r))
+		for _, r := range k.Records[len(history):] {
+			history = append(history, toChange(r))
 		}
-		return len(story) > 0 && story[len(story)-1].Version == Last
+		return len(history) > 0 && history[len(history)-1].Version == Last
 	})
-	if faults, lacking := Faults(story, table); len(faults)+lacking > 0 {
-		k.t.Fatalf("seed %d: of %d records, %d rows are not as in the table, and: %q", seed, len(story), lacking, faults)
+	if faults, lacking := Faults(history, table); len(faults)+lacking > 0 {
+		k.t.Fatalf("seed %d: of %d records, %d rows are not as in the table, and: %q", seed, len(history), lacking, faults)
 	}
 }

@@ -86,9 +86,8 @@ func stableOffset(t *testing.T, a *kadm.Client, topic string) int64 {
 	return listed[topic][0].Offset
 }
 
-// Goal: a reader of committed records gets what was committed, and stands at an open transaction; markers take offsets as
-// Kafka's do. Method: commit, abort, commit, and one that stays open in front of a plain record; only in version 2 does
-// the epoch grow.
+// Goal: a read_committed consumer gets what was committed, and stops at an open transaction; markers take offsets as Kafka's do.
+// Method: commit, abort, commit, and one that stays open in front of a plain record; only in version 2 does the epoch grow.
 func TestTransactionsCommitAndAbort(t *testing.T) {
 	onEach(t, func(t *testing.T, address string) {
 		inEachProtocol(t, address, func(t *testing.T, name string, producer func(...kgo.Opt) *kgo.Client) {
@@ -137,8 +136,8 @@ func TestTransactionsFence(t *testing.T) {
 	})
 }
 
-// Goal: who repeats a commit from a checkpoint hears that it is done, also in the older protocol, which is what Flink's
-// resumed producer speaks; it cannot undo it, or end the next transaction. Method: each request behind a commit in version 2.
+// Goal: a client that repeats a commit from a checkpoint gets success, also in the older protocol, which Flink's resumed producer
+// uses; it cannot undo the commit, or end the next transaction. Method: each request after a commit in version 2.
 func TestTransactionsCommitAgain(t *testing.T) {
 	address, first := startMember(t), kgo.StringRecord("first")
 	p := newClient(t, address, kgo.TransactionalID("sink"), kgo.TransactionTimeout(2*limit), kgo.DefaultProduceTopic("out"))
@@ -160,8 +159,8 @@ func TestTransactionsCommitAgain(t *testing.T) {
 	end(t, p, kgo.TryAbort)
 }
 
-// Goal: a producer that falls silent holds readers up no longer than its timeout, and cannot commit afterwards. Method: a
-// plain record stands behind its transaction.
+// Goal: a producer that goes silent blocks readers no longer than its timeout, and cannot commit afterwards. Method: a plain
+// record follows its transaction.
 func TestTransactionsTimeOut(t *testing.T) {
 	address := startMember(t)
 	inEachProtocol(t, address, func(t *testing.T, name string, producer func(...kgo.Opt) *kgo.Client) {
@@ -182,8 +181,8 @@ func TestTransactionsTimeOut(t *testing.T) {
 	})
 }
 
-// Goal: a position counts when its transaction commits, and who asks for stable ones is told to wait until then. Method: the
-// requests of the older protocol by hand; a position of an aborted transaction must not stay.
+// Goal: an offset takes effect when its transaction commits, and a request for stable offsets (KIP-447) must wait until then.
+// Method: raw requests of the older protocol; an offset of an aborted transaction must not remain.
 func TestTransactionsMovePositions(t *testing.T) {
 	onEach(t, func(t *testing.T, address string) {
 		createTopic(t, address, "in", 1)
@@ -228,8 +227,8 @@ func TestTransactionsMovePositions(t *testing.T) {
 	})
 }
 
-// Goal: a member of a group copies every record once, also where it aborts. Method: franz-go's GroupTransactSession takes
-// one record at a time and aborts every second transaction, after which it reads from the committed position.
+// Goal: a member of a group copies every record once, also where it aborts. Method: franz-go's GroupTransactSession takes one
+// record at a time and aborts every second transaction, after which it reads from the committed offset.
 func TestTransactionsCopyOnce(t *testing.T) {
 	address := startMember(t)
 	for name, versions := range protocols() {

@@ -22,8 +22,9 @@ import (
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
-// captureUnderKills has two connectors capture a table whose writers' transactions overlap, and are open when they are made. One has
-// soon read its snapshot, and is killed in the log. The other hears the server through a narrow pipe, and is killed in its snapshot.
+// captureUnderKills has two connectors capture a table whose writers' transactions overlap, and are open when the connectors are
+// created. One has soon read its snapshot, and is killed in the log. The other reads through a throttling proxy, and is killed in
+// its snapshot.
 func captureUnderKills(t *testing.T, w *world, db *servers.Database, name, space string, own settings) {
 	db.Exec(t, "CREATE TABLE items (id bigint PRIMARY KEY, version int, filler varchar(200) DEFAULT '"+strings.Repeat("x", 200)+"')")
 	seed := rand.Uint64()
@@ -55,7 +56,7 @@ func captureUnderKills(t *testing.T, w *world, db *servers.Database, name, space
 		var lacking int
 		await(t, func() bool {
 			records = w.records(t, c["name"]+"."+space+".items", len(table))
-			faults, lacking = capturing.Faults(story(t, records), table)
+			faults, lacking = capturing.Faults(changesOf(t, records), table)
 			return len(faults) > 0 || lacking == 0
 		}, "%s to have all rows", c["name"])
 		if t.Logf("%s: %d records, the rows of the snapshot from %d views", c["name"], len(records), views(records)); len(faults) > 0 {
@@ -64,7 +65,7 @@ func captureUnderKills(t *testing.T, w *world, db *servers.Database, name, space
 	}
 }
 
-func story(t *testing.T, records []*kgo.Record) (told []capturing.Told) {
+func changesOf(t *testing.T, records []*kgo.Record) (changes []capturing.Change) {
 	t.Helper()
 	for _, r := range records {
 		var key struct{ ID int64 }
@@ -75,9 +76,9 @@ func story(t *testing.T, records []*kgo.Record) (told []capturing.Told) {
 		if json.Unmarshal(r.Key, &key) != nil || r.Value != nil && json.Unmarshal(r.Value, &value) != nil {
 			t.Fatalf("%s has the record %s %s", r.Topic, r.Key, r.Value)
 		}
-		told = append(told, capturing.Told{Key: fmt.Sprint(key.ID), Op: value.Op, Version: value.After.Version})
+		changes = append(changes, capturing.Change{Key: fmt.Sprint(key.ID), Op: value.Op, Version: value.After.Version})
 	}
-	return told
+	return changes
 }
 
 // views counts the sequences, other than the log, that records say they are from.
@@ -93,7 +94,8 @@ func views(records []*kgo.Record) int {
 	return len(seen)
 }
 
-// narrowPipe leads to a server on loopback. Until it is widened, each connection gets less than a megabyte a second from there.
+// narrowPipe is a throttling proxy for a server on loopback. Until widen is called, each connection receives less than a megabyte
+// a second.
 func narrowPipe(t *testing.T, to string) (port string, widen func()) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

@@ -186,7 +186,7 @@ func (c copyCase) run(p *pipeline) {
 		p.snapshot(report.Snapshot{Table: "t"})
 	}
 	p.awaitEqual(table)
-	// A later table has its snapshot behind the comparison of the catalog, so no warning is still to come by then.
+	// A later table is snapshotted after the catalog comparison, so all warnings have arrived by then.
 	if p.source["table.include.list"] == "" {
 		for _, name := range []string{"later", "last"} {
 			p.from.Exec(t, fmt.Sprintf("CREATE TABLE %s (id int PRIMARY KEY); INSERT INTO %[1]s VALUES (1)", name))
@@ -196,7 +196,8 @@ func (c copyCase) run(p *pipeline) {
 	p.awaitNoTrouble()
 }
 
-// Goal: a truncation that the log tells gives no warning, also where the catalog is read or a snapshot begins while it is under way.
+// Goal: a truncation that appears in the log gives no warning, also where the catalog is read or a snapshot begins while it is
+// under way.
 // Method: it takes several polls to commit. A later warning about another table shows that the catalog was compared since.
 func TestCopiesOfSlowTruncation(t *testing.T) {
 	w := newWorld(t)

@@ -1,4 +1,4 @@
-// Package connect tests connectors in the real binary, against real systems, while the member is killed.
+// Package connect tests connectors in the real binary, against real systems, while the node is killed.
 //
 //	go test -tags integration ./tests/connect -args -kills 50
 //

@@ -29,7 +29,7 @@ func programs(t *testing.T) (options []string) {
 
 const counted = 20_000
 
-// play counts from its position, or copies values and crashes now and then.
+// play counts from its offset, or copies values and crashes now and then.
 func play(role string) (code int) {
 	if role == "count" {
 		from, _ := strconv.Atoi(os.Getenv("MILLSTREAM_POSITION"))

@@ -33,7 +33,7 @@ var _ = scenario("file", func(t *testing.T, w *world) {
 		})
 	exactlyOnce(t, n, func() []int { return w.numbers(t, "file-lines", n) })
 	var last []int
-	exactlyOnce(t, n, func() []int { // files that are rolled while they are read may be seen twice: two looks have to agree
+	exactlyOnce(t, n, func() []int { // files that are rolled while they are read may be seen twice: two reads have to agree
 		before := len(last)
 		if last = numbersIn(filepath.Join(w.files, "out", "file-*.txt")); len(last) != before {
 			return nil
@@ -42,7 +42,7 @@ var _ = scenario("file", func(t *testing.T, w *world) {
 	})
 })
 
-// Goal: a row that no topic takes holds up its own file only, the status names it, and the file goes on when the row is gone.
+// Goal: a row that no topic accepts blocks its own file only, the status names it, and the file continues when the row is gone.
 // Method: a real node and two files; the one with the row is replaced by a copy without it.
 func TestFileWithALongRow(t *testing.T) {
 	w := newWorld(t)

@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-// A list that grows behind a cursor becomes a topic, and that is posted to a server which is sometimes busy.
+// A list that grows and is paged by a cursor becomes a topic, and that is posted to a server which is sometimes busy.
 var _ = scenario("http", func(t *testing.T, w *world) {
 	var n, posts atomic.Int64
 	var mu sync.Mutex
@@ -58,10 +58,10 @@ var _ = scenario("http", func(t *testing.T, w *world) {
 	})
 })
 
-// What a webhook has answered with 200 is in its topic. The sender sends again what was not.
+// A request that the webhook answered with 200 is in its topic. The sender retries the others.
 var _ = scenario("webhook", func(t *testing.T, w *world) {
 	n := 0
-	client := http.Client{Timeout: patience}
+	client := http.Client{Timeout: timeLimit}
 	send := func() bool {
 		body := fmt.Sprintf("[%d,%d,%d]", n, n+1, n+2)
 		r, _ := http.NewRequest("POST", "http://"+w.http+"/connectors/webhook/webhook", strings.NewReader(body))

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// A second member, which is not killed, is mirrored with a group's position, and is written to.
+// A second node, which is not killed, is mirrored with a group's offset, and is written to.
 var _ = scenario("kafka", func(t *testing.T, w *world) {
 	other := newWorld(t)
 	sendThere, flushThere := other.feed(t, "there")
@@ -30,7 +30,7 @@ var _ = scenario("kafka", func(t *testing.T, w *world) {
 		"name": "kafka-source", "connector.class": "kafka-source", "bootstrap.servers": other.kafka, "source.topics": "there",
 		"topic.prefix": "kafka-", "groups.regex": "kafka-readers", "refresh.interval.ms": "300", "tasks.max": "2",
 	}, settings{"name": "kafka-sink", "connector.class": "kafka-sink", "bootstrap.servers": other.kafka, "topics": "kafka-here"})
-	for range 17 { // the last life learns where each partition ends
+	for range 17 { // the last task attempt learns where each partition ends
 		sendThere(fmt.Append(nil, "k", sent%17), []byte(strconv.Itoa(sent)))
 		sent++
 	}
@@ -53,9 +53,9 @@ var _ = scenario("kafka", func(t *testing.T, w *world) {
 	}, "the group to have read all here too")
 })
 
-// Goal: two clusters that mirror one topic of each other have each record once, and the settings of a topic are copied;
-// listening to the other's NATS door promises no more than it keeps.
-// Method: two members. A second record follows the first on each way, so an echo of the first would be there before it.
+// Goal: two clusters that mirror one topic of each other have each record once, and the settings of a topic are copied; a source
+// on the other's NATS listener claims no stronger guarantee than it gives.
+// Method: two nodes. A second record follows the first in each direction, so an echo of the first would be there before it.
 func TestClustersMirrorEachOther(t *testing.T) {
 	east, west := newWorld(t), newWorld(t)
 	_, err := east.admin.CreateTopic(t.Context(), 5, -1, map[string]*string{"cleanup.policy": new("compact")}, "table")
@@ -77,7 +77,7 @@ func TestClustersMirrorEachOther(t *testing.T) {
 		}
 	}
 	east.create(t, settings{
-		"name": "listen", "connector.class": "nats-source", "url": "nats://" + west.member.NATS(), "subjects": "a", "topic": "heard",
+		"name": "listen", "connector.class": "nats-source", "url": "nats://" + west.node.NATS(), "subjects": "a", "topic": "heard",
 	})
 	if _, status := east.call("GET", "/connectors/listen/status", nil); !bytes.Contains(status, []byte("at most once")) {
 		t.Errorf("%s", status)

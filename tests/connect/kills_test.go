@@ -13,9 +13,9 @@ import (
 	"time"
 )
 
-var kills = flag.Int("kills", 2, "how often the member is killed")
+var kills = flag.Int("kills", 2, "how often the node is killed")
 
-// scenarios run side by side on one member. Each prepares its system, calls underKills, and checks what has arrived. Its connectors
+// scenarios run concurrently on one node. Each prepares its system, calls underKills, and checks what has arrived. Its connectors
 // and topics begin with its name.
 var scenarios = map[string]func(*testing.T, *world){}
 
@@ -25,14 +25,14 @@ func scenario(name string, run func(*testing.T, *world)) bool {
 	return true
 }
 
-// storm has the scenarios meet.
+// storm synchronizes the scenarios.
 type storm struct {
 	prepared, created sync.WaitGroup
 	over              chan struct{}
 	arrived           sync.Map // of names of tests
 }
 
-// Goal: connectors keep their guarantees when the member is killed under load.
+// Goal: connectors keep their guarantees when the node is killed under load.
 // Method: all scenarios at once on the real binary, which gets kill -9 at random moments of its work. One alone: -run Kills/redis.
 func TestKills(t *testing.T) {
 	w := newWorld(t, programs(t)...)
@@ -55,13 +55,13 @@ func TestKills(t *testing.T) {
 	s.created.Wait()
 	for range *kills {
 		<-time.After(rand.N(1500 * time.Millisecond)) // any moment will do: that of starting, of catching up, or of steady work
-		w.member.Kill()
+		w.node.Kill()
 		w.start()
 	}
 }
 
-// underKills creates connectors when all scenarios are prepared, and calls load, which may be nil, fifty times a second until the member
-// has been killed for the last time and is back. load should add some tens of records; it counts its calls from 0.
+// underKills creates connectors when all scenarios are prepared, and calls load, which may be nil, fifty times a second until the
+// node has been killed for the last time and is back. load should add some tens of records; it counts its calls from 0.
 func (w *world) underKills(t *testing.T, load func(step int), connectors ...settings) {
 	t.Helper()
 	s := w.storm
@@ -128,7 +128,7 @@ func exactlyOnce(t *testing.T, n int, arrived func() []int) {
 	}
 }
 
-// Goal: the checker finds what it is there for.
+// Goal: the checker finds each kind of fault.
 // Method: a negative control with one fault of each kind.
 func TestTallyFindsFaults(t *testing.T) {
 	if got := tallyOf([]int{0, 1, 1, 3, 9}, 4); got != (tally{1, 1, 1}) {

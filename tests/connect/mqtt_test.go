@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/connecttest"
 )
 
-// A topic goes through the broker and into a topic again, with two tasks on each way.
+// A topic goes through the broker and into a topic again, with two tasks in each direction.
 var _ = scenario("mqtt", func(t *testing.T, w *world) {
 	url := "mqtt://" + servers.SharedMosquitto(t).Address
 	in := plugin.Config{"url": url, "client.id": "in", "mqtt.topics": "numbers/#", "topic": "mqtt-out"}

@@ -42,7 +42,7 @@ func startNATS(t *testing.T, options natsd.Options) *natsd.Server {
 	succeed(t, err)
 	s.Start()
 	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-	if !s.ReadyForConnections(patience) {
+	if !s.ReadyForConnections(timeLimit) {
 		t.Fatal("nats-server is not ready")
 	}
 	return s
@@ -50,10 +50,10 @@ func startNATS(t *testing.T, options natsd.Options) *natsd.Server {
 
 func newNATS(t *testing.T) natsWorld {
 	n := natsWorld{t: t, url: startNATS(t, natsd.Options{JetStream: true, StoreDir: t.TempDir()}).ClientURL()}
-	conn, err := natsgo.Connect(n.url, natsgo.Timeout(patience))
+	conn, err := natsgo.Connect(n.url, natsgo.Timeout(timeLimit))
 	succeed(t, err)
 	t.Cleanup(conn.Close)
-	n.JetStream, err = jetstream.New(conn, jetstream.WithDefaultTimeout(patience))
+	n.JetStream, err = jetstream.New(conn, jetstream.WithDefaultTimeout(timeLimit))
 	succeed(t, err)
 	return n
 }
@@ -71,9 +71,9 @@ func (n natsWorld) task(p plugin.Plugin, c plugin.Config) plugin.Task {
 	return connecttest.Task(n.t, p, c)
 }
 
-// Goal: a stream has each record once though it is written twice, and one that is too large costs only itself; the source goes on
-// behind its position, counts what the limits took, and reads a stream that is made again from its beginning.
-// Method: the source reads what the sink wrote, in several lives.
+// Goal: a stream has each record once though it is written twice, and one that is too large costs only itself; the source resumes
+// after its source offset, counts the messages lost to limits, and reads a stream that is recreated from its beginning.
+// Method: the source reads what the sink wrote, in several task attempts.
 func TestNATSStream(t *testing.T) {
 	n := newNATS(t)
 	config := jetstream.StreamConfig{Name: "s", MaxMsgSize: 1000}
@@ -123,7 +123,7 @@ func TestNATSStream(t *testing.T) {
 }
 
 // Goal: a stream drops the repeats of one reading, and not what another connector or a topic made again has at the same offsets.
-// Method: three lives write offset 0; two of them have the same reading.
+// Method: three task attempts write offset 0; two of them have the same reading.
 func TestNATSReadings(t *testing.T) {
 	n := newNATS(t)
 	stream := n.stream(jetstream.StreamConfig{Name: "s"})
@@ -152,7 +152,8 @@ func TestNATSManyPulls(t *testing.T) {
 	connecttest.Pairs(t, in.Next(len(pairs)), pairs...)
 }
 
-// Goal: core subjects work over TLS with a login, a preview takes nothing from the task, and Check names the setting to look at.
+// Goal: core subjects work over TLS with authentication, a preview takes nothing from the task, and Check names the setting to
+// look at.
 // Method: a server without JetStream; one fault at a time.
 func TestNATSCore(t *testing.T) {
 	keys := harness.NewKeys(t)
@@ -187,7 +188,8 @@ func TestNATSCore(t *testing.T) {
 	}
 }
 
-// A topic goes through a stream and into a topic again: ids keep the first way free of repeats, positions the second.
+// A topic goes through a stream and into a topic again: message ids prevent duplicates in the first direction, source offsets in
+// the second.
 var _ = scenario("nats", func(t *testing.T, w *world) {
 	n := newNATS(t)
 	n.stream(jetstream.StreamConfig{Name: "s"})

@@ -84,7 +84,7 @@ func (s settings) with(text string) settings {
 
 func (w *world) status(name string) (s report.Status) {
 	_, answer := w.call("GET", "/connectors/"+name+"/status", nil)
-	_ = json.Unmarshal(answer, &s) // a node that is away says nothing
+	_ = json.Unmarshal(answer, &s) // a node that is down returns nothing
 	return s
 }
 
@@ -131,7 +131,7 @@ func (p *pipeline) snapshot(r report.Snapshot) {
 	}
 }
 
-// rowsDiffer tells of the first row that only one side has; "" where both have the same.
+// rowsDiffer describes the first row that only one side has; "" where both have the same.
 func rowsDiffer(want, got [][]string) string {
 	counts := map[string]int{}
 	for sign, rows := range map[int][][]string{1: want, -1: got} {
@@ -158,7 +158,7 @@ func rowsDiffer(want, got [][]string) string {
 	return fmt.Sprintf("%d rows for %d; it lacks %.40q, and has %.40q", len(got), len(want), lacking, extra)
 }
 
-// differs compares a table, or the rest of a query behind SELECT, as the server writes it on both sides.
+// differs compares a table, or the rest of a query after SELECT, as the server writes it on both sides.
 func (p *pipeline) differs(table string) string {
 	p.t.Helper()
 	query := "SELECT " + table
@@ -181,12 +181,12 @@ func (p *pipeline) awaitEqual(tables ...string) {
 		var failed time.Time
 		await(p.t, func() bool {
 			why.text = p.differs(table)
-			// What the status has said for long will not pass.
+			// A problem that the status has reported for long will not clear by itself.
 			if trouble := p.trouble(p.source, p.sink); why.text == "" || trouble == nil {
 				failed = time.Time{}
 			} else if failed.IsZero() {
 				failed = time.Now()
-			} else if time.Since(failed) > patience/3 {
+			} else if time.Since(failed) > timeLimit/3 {
 				p.t.Fatalf("%s: %s; the status says %q", table, why.text, trouble)
 			}
 			if why.text == "" {
@@ -200,7 +200,7 @@ func (p *pipeline) awaitEqual(tables ...string) {
 	}
 }
 
-// Goal: the comparison finds what it is there for. Method: a negative control with a changed value, a lost row and a repeated one.
+// Goal: the comparison finds each kind of fault. Method: a negative control with a changed value, a lost row and a repeated one.
 func TestRowsDifferFindsFaults(t *testing.T) {
 	want := [][]string{{"1", "a"}, {"2", "b"}}
 	for _, got := range [][][]string{{{"1", "a"}, {"2", "c"}}, want[:1], append(want[:2:2], want[0])} {

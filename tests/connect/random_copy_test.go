@@ -204,7 +204,7 @@ func (w *world) killAtWork(t *testing.T, pipelines []*pipeline, after time.Durat
 		load()
 		<-time.After(after / 20) // the pace of the load
 	}
-	w.member.Kill()
+	w.node.Kill()
 	w.start()
 }
 

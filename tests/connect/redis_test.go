@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
-// A topic goes through a stream and into a topic again, with two tasks on each way.
+// A topic goes through a stream and into a topic again, with two tasks in each direction.
 var _ = scenario("redis", func(t *testing.T, w *world) {
 	url := "redis://" + servers.SharedRedis(t).Address
 	w.topic(t, "redis-out")

@@ -41,8 +41,9 @@ func contains(t *testing.T, text string, parts ...string) {
 	}
 }
 
-// Goal: Debezium's settings that shape records do so in the snapshot and in the log, and the others are noted or refused.
-// Method: one file with all of them under Debezium's class names, on each system; a row from before it, and one from behind.
+// Goal: Debezium's settings that shape records do so in the snapshot and in the log, and the others are noted or rejected.
+// Method: one file with all of them under Debezium's class names, on each system; one row from before the connector starts, and
+// one from after.
 func TestDebeziumSettings(t *testing.T) {
 	w := newWorld(t)
 	for _, s := range onBoth {
@@ -153,7 +154,8 @@ func TestConfluentDefaults(t *testing.T) {
 	}
 }
 
-// Goal: the results of SQL go into tables with their keys and types, and a compacted topic without a key that names columns is refused.
+// Goal: the results of SQL go into tables with their keys and types, and a compacted topic without a key that names columns is
+// rejected.
 // Method: a stream, a table by one key, and a windowed one by two, beside what PostgreSQL computes of the stream's copy.
 func TestResultsOfSQL(t *testing.T) {
 	w, db := newWorld(t), servers.Postgres(t)

@@ -12,7 +12,8 @@ import (
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
-// Goal: connectors that release 0.2.0 has stored go on from their offsets, and that release can go on from those of this one.
+// Goal: connectors that release 0.2.0 has stored continue from their offsets, and that release can continue from those of this
+// one.
 // Method: the release copies tables and a compacted topic, and is killed; this build takes its directory, and hands it back.
 func TestStoredByRelease(t *testing.T) {
 	release := harness.EarlierProgram(t, "4b05a995", "./cmd/millstream-full")
@@ -34,7 +35,7 @@ func TestStoredByRelease(t *testing.T) {
 	session := db.Session(t)
 	for i, binary := range []string{release, harness.Binary(t), release, harness.Binary(t)} {
 		if i > 0 {
-			w.member.Kill()
+			w.node.Kill()
 			w.binary = binary
 			w.start()
 		}
@@ -61,7 +62,7 @@ func TestStoredByRelease(t *testing.T) {
 	for _, p := range pipelines {
 		p.from.Exec(t, "ALTER TABLE t ADD n int DEFAULT 1")
 		p.awaitTrouble("added with a default")
-		w.member.Kill()
+		w.node.Kill()
 		w.start()
 		p.awaitTrouble("added with a default")
 		p.snapshot(report.Snapshot{Table: "t", Dismiss: true})

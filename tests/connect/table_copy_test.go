@@ -88,7 +88,7 @@ func asDocument(s string) string {
 	return fmt.Sprintf("%#v", tree)
 }
 
-// difference tells the first; "" where both have the same rows.
+// difference describes the first difference; "" where both have the same rows.
 func difference(want, got [][]string) string {
 	for i := range min(len(want), len(got)) {
 		for j, c := range copiedColumns {
@@ -160,7 +160,7 @@ func TestTableBecomesTopicAndTable(t *testing.T) {
 		equals(to, "avro_public_t")
 	}
 
-	// The offsets that a deleted connector has left in the target keep nothing from the next of its name.
+	// The offsets that a deleted connector has left in the target do not make the next connector of that name skip records.
 	to := targets[0]
 	if status, answer := w.call("DELETE", "/connectors/"+to.kind, nil); status/100 != 2 {
 		t.Fatalf("%d %s", status, answer)

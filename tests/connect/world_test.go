@@ -23,8 +23,8 @@ import (
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
-// patience bounds every wait; the machine may be busy.
-const patience = 3 * time.Minute
+// timeLimit bounds every wait; the machine may be busy.
+const timeLimit = 3 * time.Minute
 
 func TestMain(m *testing.M) {
 	if role := os.Getenv(roleVariable); role != "" {
@@ -48,11 +48,11 @@ type world struct {
 	binary string
 	words  []string
 	admin  *kadm.Client
-	member *harness.Server
+	node   *harness.Server
 	storm  *storm // nil where nothing is killed
 }
 
-// newWorld starts the member.
+// newWorld starts the node.
 func newWorld(t *testing.T, options ...string) *world {
 	t.Helper()
 	if *otherBinary != "" {
@@ -82,12 +82,12 @@ func newWorldOf(t *testing.T, binary string, options ...string) *world {
 func (w *world) start() {
 	w.t.Helper()
 	var err error
-	if w.member, err = harness.TryProgram(w.t, exec.Command(w.binary, w.words...)); err != nil {
+	if w.node, err = harness.TryProgram(w.t, exec.Command(w.binary, w.words...)); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// client is a Kafka client of the member that gets over its restarts. It is closed with the test.
+// client is a Kafka client of the node that survives its restarts. It is closed with the test.
 func (w *world) client(t *testing.T, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	c, err := kgo.NewClient(append([]kgo.Opt{
@@ -101,7 +101,7 @@ func (w *world) client(t *testing.T, options ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-// call asks the HTTP door, with a body as JSON unless it is nil. The status is 0 where the member is away.
+// call sends a request to the HTTP listener, with a body as JSON unless it is nil. The status is 0 where the node is down.
 func (w *world) call(method, path string, body any) (status int, answer []byte) {
 	var text []byte
 	if body != nil {
@@ -109,7 +109,7 @@ func (w *world) call(method, path string, body any) (status int, answer []byte) 
 	}
 	request, _ := http.NewRequest(method, "http://"+w.http+path, bytes.NewReader(text))
 	request.Header.Set("Content-Type", "application/json")
-	response, err := (&http.Client{Timeout: patience}).Do(request)
+	response, err := (&http.Client{Timeout: timeLimit}).Do(request)
 	if err != nil {
 		return 0, []byte(err.Error())
 	}
@@ -158,7 +158,7 @@ func (w *world) feed(t *testing.T, topic string) (send func(key, value []byte), 
 	}
 	return send, func() {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), timeLimit)
 		defer cancel()
 		if err := c.Flush(ctx); err != nil || why != nil {
 			t.Fatalf("writing to %s: %v, %v", topic, err, why)
@@ -166,9 +166,9 @@ func (w *world) feed(t *testing.T, topic string) (send func(key, value []byte), 
 	}
 }
 
-// count is how many records a topic has; 0 where there is none, or the member is away.
+// count is how many records a topic has; 0 where there is none, or the node is down.
 func (w *world) count(topic string) (n int) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeLimit)
 	defer cancel()
 	ends, _ := w.admin.ListEndOffsets(ctx, topic)
 	ends.Each(func(o kadm.ListedOffset) { n += int(max(0, o.Offset)) })
@@ -180,7 +180,7 @@ func (w *world) records(t *testing.T, topic string, n int) (all []*kgo.Record) {
 	t.Helper()
 	c := w.client(t, kgo.ConsumeTopics(topic), kgo.FetchMaxWait(100*time.Millisecond))
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeLimit)
 	defer cancel()
 	for len(all) < n || len(all) < w.count(topic) {
 		if all = append(all, c.PollFetches(ctx).Records()...); ctx.Err() != nil {
@@ -190,12 +190,12 @@ func (w *world) records(t *testing.T, topic string, n int) (all []*kgo.Record) {
 	return all
 }
 
-// await waits for a fact, which it looks at ten times a second.
+// await waits for a condition, which it polls ten times a second.
 func await(t *testing.T, fact func() bool, what string, args ...any) {
 	t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(patience); !fact(); <-tick.C {
+	for deadline := time.Now().Add(timeLimit); !fact(); <-tick.C {
 		if time.Now().After(deadline) {
 			t.Fatalf("waited in vain for "+what, args...)
 		}

@@ -29,7 +29,8 @@ const limit = 3 * time.Minute
 //go:embed Worker.java
 var launcher []byte
 
-// properties takes the address of the log, that of the worker, and the folder of plugins. These are found without a scan of all classes.
+// properties takes the address of the broker, that of the worker, and the folder of plugins. Plugins are found without scanning
+// all classes.
 const properties = `bootstrap.servers=%s
 listeners=http://%s
 plugin.path=%s
@@ -65,8 +66,8 @@ func Installed() (jars, plugins string, err error) {
 	return jars, filepath.Dir(filepath.Dir(file)), err
 }
 
-// Launch starts a worker on a log of one server and waits until it is healthy; the caller stops it. The Version of the options does
-// not count. Errors: kafkaserver.ErrMissing, or one that holds the log.
+// Launch starts a worker against a single broker and waits until it is healthy; the caller stops it. The Version of the options
+// is ignored. Errors: kafkaserver.ErrMissing, or one that includes the worker's log.
 func Launch(kafka string, o kafkaserver.Options) (*Worker, error) {
 	jars, plugins, err := Installed()
 	if err != nil {
@@ -77,7 +78,7 @@ func Launch(kafka string, o kafkaserver.Options) (*Worker, error) {
 		return nil, err
 	}
 	w := &Worker{HTTP: free.Addr().String()}
-	_ = free.Close() // nobody has connected
+	_ = free.Close() // no client has connected
 	if w.dir, err = os.MkdirTemp(o.Dir, "millstream-connect-"); err != nil {
 		return nil, err
 	}
@@ -120,17 +121,17 @@ func (w *Worker) Stop() {
 
 // Log is the last warnings and errors that the worker has logged.
 func (w *Worker) Log() string {
-	text, _ := os.ReadFile(filepath.Join(w.dir, "log")) // none is an empty one
+	text, _ := os.ReadFile(filepath.Join(w.dir, "log")) // a missing log reads as empty
 	return string(text[max(0, len(text)-16<<10):])
 }
 
-// Create makes a connector through the REST API at an address: that of a Worker, or the HTTP door of a member.
+// Create makes a connector through the REST API at an address: that of a Worker, or the HTTP listener of a node.
 func Create(address, name string, config map[string]string) error {
 	_, err := Call(address, http.MethodPut, "/connectors/"+name+"/config", config)
 	return err
 }
 
-// Call asks the REST API at an address, with settings as the body unless they are nil. An answer that is no success is an error.
+// Call calls the REST API at an address, with settings as the body unless they are nil. An unsuccessful response is an error.
 func Call(address, method, path string, settings map[string]string) ([]byte, error) {
 	var body []byte
 	if settings != nil {

@@ -14,9 +14,9 @@ import (
 const fileCalls = syncCalls + ",fallocate,ftruncate,pread64,preadv2,pwrite64,read,write,openat,flock,statfs,fadvise64," +
 	"newfstatat,getdents64,unlinkat,renameat,mkdirat"
 
-// Goal: a signal that interrupts a system call costs nothing: Go's scheduler sends them all the time, and some file
-// systems answer with EINTR. Method: strace interrupts every seventh call of each thread of a running member that writes,
-// rolls and reads; the store is not fenced, and all that was acknowledged is there, then and after a start.
+// Goal: a signal that interrupts a system call costs nothing: Go's scheduler sends them all the time, and some file systems
+// return EINTR. Method: strace interrupts every seventh call of each thread of a running node that writes, rolls and reads; the
+// storage engine is not fenced, and all that was acknowledged is there, then and after a start.
 func TestInterrupted(t *testing.T) {
 	t.Parallel()
 	needRoot(t, "strace")

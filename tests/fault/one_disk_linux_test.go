@@ -17,9 +17,9 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// Goal: what the disk of one member does costs a cluster of three nothing: the member hands on what it leads, the others go on
-// in all partitions, and it catches up when its disk is sound again; nothing that was acknowledged is lost. Method: fill its
-// volume to the last byte, or have its syncs fail, under load; at the end another member is killed, so that it is needed.
+// Goal: a disk failure on one node does not affect a cluster of three: the node transfers its leaderships, the others continue in
+// all partitions, and it catches up when its disk is healthy again; nothing that was acknowledged is lost. Method: fill its
+// volume to the last byte, or have its syncs fail, under load; at the end another node is killed, so that it is needed.
 func TestOneDiskOfCluster(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
@@ -31,7 +31,7 @@ func TestOneDiskOfCluster(t *testing.T) {
 			w.Dirs[i] = volumes[i].data()
 		}
 		oneDisk(t, w, func(hit int) (mend func()) {
-			volumes[hit].fill(40 << 20)           // less than the member keeps free
+			volumes[hit].fill(40 << 20)           // less than the node keeps free
 			harness.Await(t, limit, func() bool { // it goes on to write, which takes room from the filler
 				volumes[hit].fill(0)
 				return volumes[hit].free() == 0
@@ -64,7 +64,7 @@ func oneDisk(t *testing.T, w *harness.Cluster, spoil func(hit int) (mend func())
 	l := startLoadOf(t, w.Brokers(), rand.New(rand.NewPCG(*seed, 17)), &acked, topic)
 	acked.awaitMore(t, 300)
 	hit := 0
-	awaitPlaces(t, w, "leaders, and copies on all members", func(leads [3]int, lag int) bool {
+	awaitPlaces(t, w, "leaders, and copies on all nodes", func(leads [3]int, lag int) bool {
 		hit = slices.Index(leads[:], slices.Max(leads[:]))
 		return leads[0]+leads[1]+leads[2] == partitions && lag == 0
 	})
@@ -77,22 +77,22 @@ func oneDisk(t *testing.T, w *harness.Cluster, spoil func(hit int) (mend func())
 	acked.awaitMore(t, 1000)
 	mustAgreeCluster(t, w, &acked, "with one bad disk")
 	mend()
-	awaitPlaces(t, w, "copies on all members", func(_ [3]int, lag int) bool { return lag == 0 })
+	awaitPlaces(t, w, "copies on all nodes", func(_ [3]int, lag int) bool { return lag == 0 })
 	w.Servers[(hit+1)%3].Kill()
 	acked.awaitMore(t, 1000)
 	if err := l.failure(); err != nil {
 		t.Fatalf("the producer that tries again was told %v", err)
 	}
 	l.stop()
-	mustAgreeCluster(t, w, &acked, "with one member killed")
+	mustAgreeCluster(t, w, &acked, "with one node killed")
 	t.Logf("seed %d: the others led everything after %s; %d acknowledged records, all there", *seed, took.Round(time.Millisecond),
 		acked.len())
 }
 
-// awaitPlaces waits for a fact about how many partitions each member leads, and how many copies are missing or behind.
+// awaitPlaces waits for a condition on how many partitions each node leads, and how many replicas are missing or lagging.
 func awaitPlaces(t *testing.T, w *harness.Cluster, what string, fact func(leads [3]int, lag int) bool) {
 	t.Helper()
-	c := connect(t, w.Brokers(), kgo.MetadataMinAge(50*time.Millisecond)) // how old an answer may be
+	c := connect(t, w.Brokers(), kgo.MetadataMinAge(50*time.Millisecond)) // how old a response may be
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()

@@ -9,8 +9,9 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// Goal: a power cut loses nothing that was acknowledged while so much waits that groups are written beside the sync of the one
-// before. Method: megabytes of large records in flight; cut, start, read everything back, and go on in the same log.
+// Goal: a power cut loses nothing that was acknowledged under a backlog so large that a group commit is written during the sync
+// of the previous one. Method: megabytes of large records in flight; cut, start, read everything back, and continue in the same
+// log.
 func TestPowerCutAtFullSpeed(t *testing.T) {
 	t.Parallel()
 	v := newExt4(t, 4<<30)
@@ -31,9 +32,9 @@ func TestPowerCutAtFullSpeed(t *testing.T) {
 	inspect(t, v.data())
 }
 
-// Goal: of a topic that is acknowledged from the page cache a kill takes nothing, and a power cut only the newest records, 32 MB at
-// most; what is left is whole, without holes, and stays. Method: more than that at full speed, long before flush.ms is over; kills
-// and power cuts in turns.
+// Goal: a topic that is acknowledged from the page cache loses nothing to a kill, and to a power cut only the newest records, 32
+// MB at most; what is left is whole, without holes, and stays. Method: more than that at full speed, long before flush.ms is
+// over; kills and power cuts in turns.
 func TestPowerCutOfIntervalTopic(t *testing.T) {
 	t.Parallel()
 	const written, mostLost = 1100, 900 // records of 40 KB on average

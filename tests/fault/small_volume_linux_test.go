@@ -15,8 +15,8 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// Goal: a member with its defaults is of use on a volume of 96 MB: when it is full, writes are refused with the reason,
-// and go on soon after a topic was deleted. Method: fill a tmpfs through one topic, delete that, and write to another.
+// Goal: a node with its defaults is of use on a volume of 96 MB: when it is full, writes are rejected with the reason, and
+// continue soon after a topic was deleted. Method: fill a tmpfs through one topic, delete that, and write to another.
 func TestSmallVolume(t *testing.T) {
 	t.Parallel()
 	v := newTmpfs(t, "96m")

@@ -17,7 +17,7 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// pauses is how long the scripts had nothing to say of a partition, the longest time for each word.
+// pauses tracks the longest gap in the scripts' output for a partition, for each kind of line.
 type pauses struct {
 	mu      sync.Mutex
 	since   time.Time
@@ -50,7 +50,7 @@ func (p *pauses) note(now time.Time, line string) {
 	p.lines[at]++
 }
 
-// goneOn reports whether so many records of every partition were written and read.
+// goneOn reports whether the given number of records of every partition were written and read.
 func (p *pauses) goneOn(n int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -70,13 +70,13 @@ func (p *pauses) of(word string) time.Duration {
 	return p.longest[word].Round(10 * time.Millisecond)
 }
 
-// notIdempotent is the client whose producer may write a record again when the answer was lost.
+// notIdempotent is the client whose producer may write a record again when the response was lost.
 const notIdempotent = "kafka-python-2.0.2"
 
-// Goal: with its defaults, a client of a cluster goes on when the leader of a partition and the coordinator of its group die.
-// It meets no error that it would have to handle, nothing acknowledged is lost, and an idempotent producer writes nothing
-// twice. Method: a writer and a member of a group, which end with any error; kill -9 of either member of the cluster, often
-// the same, which is started again when both have gone on; then everything is read and committed.
+// Goal: with its defaults, a client of a cluster continues when the leader of a partition and the coordinator of its group die.
+// It meets no error that it would have to handle, nothing acknowledged is lost, and an idempotent producer writes nothing twice.
+// Method: a writer and a member of a group, which end with any error; kill -9 of the node with either role, often the same, which
+// is restarted when both clients have resumed; then everything is read and committed.
 func TestMembersOfClusterDie(t *testing.T) {
 	onEach(t, func(t *testing.T, c *client, run func(args ...string) *exec.Cmd) {
 		if len(c.balancer) == 0 {
@@ -117,7 +117,7 @@ func TestMembersOfClusterDie(t *testing.T) {
 	})
 }
 
-// leader returns which member leads partition 0.
+// leader returns which node leads partition 0.
 func leader(t *testing.T, w *harness.Cluster, a *kadm.Client) int {
 	t.Helper()
 	m, err := a.Metadata(withLimit(t), "shared")
@@ -132,7 +132,7 @@ func leader(t *testing.T, w *harness.Cluster, a *kadm.Client) int {
 	return member(t, w, m.Brokers[at].Host, m.Brokers[at].Port)
 }
 
-// coordinator returns which member coordinates the group.
+// coordinator returns which node coordinates the group.
 func coordinator(t *testing.T, w *harness.Cluster, a *kadm.Client) int {
 	t.Helper()
 	c := a.FindGroupCoordinators(withLimit(t), "readers")["readers"]
@@ -146,7 +146,7 @@ func member(t *testing.T, w *harness.Cluster, host string, port int32) int {
 	t.Helper()
 	i := slices.Index(w.Kafka[:], net.JoinHostPort(host, strconv.Itoa(int(port))))
 	if i < 0 {
-		t.Fatalf("%s:%d is no member", host, port)
+		t.Fatalf("%s:%d is no node", host, port)
 	}
 	return i
 }

@@ -25,9 +25,10 @@ type pipeline struct {
 	out         string
 }
 
-// Goal: Apache Kafka Connect, unmodified and in distributed mode, keeps its state on a member and loses no record when that is killed.
-// Method: numbers go from a file, and with Debezium from a table where PostgreSQL is installed, through topics into files. The member is
-// killed while they flow, more come while it is away and afterwards. Each has to arrive; Kafka Connect may repeat some.
+// Goal: Apache Kafka Connect, unmodified and in distributed mode, keeps its state on a node and loses no record when that is
+// killed.
+// Method: numbers go from a file, and with Debezium from a table where PostgreSQL is installed, through topics into files. The
+// node is killed while they flow, more come while it is down and afterwards. Each has to arrive; Kafka Connect may repeat some.
 func TestApacheKafkaConnect(t *testing.T) {
 	if _, _, err := connectworker.Installed(); err != nil {
 		t.Skip(err)
@@ -70,7 +71,7 @@ func TestApacheKafkaConnect(t *testing.T) {
 	feed(1)
 	pipelines[len(pipelines)-1].await(t, each+1)
 	member.Kill()
-	t.Logf("the member is killed after %s", time.Since(begin))
+	t.Logf("the node is killed after %s", time.Since(begin))
 	feed(2)
 	start()
 	feed(3)

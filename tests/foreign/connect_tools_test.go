@@ -19,7 +19,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// connectURL starts a member with a source and a sink.
+// connectURL starts a node with a source and a sink.
 func connectURL(t *testing.T) string {
 	m, err := cluster.Start(t.Context(), cluster.Config{
 		DataDir: t.TempDir(), HTTP: "127.0.0.1:0",
@@ -43,8 +43,8 @@ func TestKafkaConnectPy(t *testing.T) {
 	}
 }
 
-// The shapes that consoles read answers into. A string is a pattern for a string, 0 is any whole number, a list has the shape of all
-// of its elements, the key * stands for every key, and a key that ends in ? may be null. Fields beyond these are passed over.
+// The shapes that consoles decode responses into. A string is a pattern for a string, 0 is any whole number, a list has the shape
+// of all of its elements, the key * stands forevery key, and a key that ends in ? may be null. Fields beyond these are ignored.
 const (
 	stateShape  = `"state":"RUNNING|PAUSED|STOPPED|FAILED|RESTARTING|UNASSIGNED","worker_id":".*"`
 	taskShape   = `{"id":0,` + stateShape + `}`
@@ -62,7 +62,7 @@ const (
 	numbers = `{"connector.class":"generator","topic":"numbers","rate":"100"}`
 )
 
-// consoleCall is repeated, where it is a GET, until its answer has the text in has.
+// consoleCall is repeated, where it is a GET, until its response has the text in has.
 type consoleCall struct {
 	request, body string
 	status        int
@@ -117,8 +117,8 @@ var consoleCalls = map[string][]consoleCall{
 	},
 }
 
-// Goal: Kafka UI, AKHQ and Redpanda Console get Kafka Connect's statuses, and answers that their types can hold. Method: their calls
-// are made, and each answer is compared with a shape.
+// Goal: Kafka UI, AKHQ and Redpanda Console get Kafka Connect's statuses, and responses that their types can hold. Method: their
+// calls are made, and each response is compared with a shape.
 func TestConsolesManageConnectors(t *testing.T) {
 	url := connectURL(t)
 	tick := time.NewTicker(20 * time.Millisecond)
@@ -156,7 +156,7 @@ func (c consoleCall) make(t *testing.T, url string) (int, string) {
 	return a.StatusCode, string(body)
 }
 
-// unlike says how JSON differs from a shape; no shape is no answer.
+// unlike says how JSON differs from a shape; no shape is no response.
 func unlike(answer, shape string) string {
 	var got, want any
 	if answer == "" && shape == "" {

@@ -15,7 +15,7 @@ import (
 )
 
 // Goal: the NATS clients of Python and Node work unmodified. Method: a script for each goes through the same steps, and says ok
-// where the member has answered as JetStream does.
+// where the node has answered as JetStream does.
 func TestNATSClients(t *testing.T) {
 	const want = "ok request\nok publish\nok pull\nok redelivery\nok push\nok ordered\nok kv\nok manage\n"
 	for name, command := range map[string]func(*testing.T, *client) func(...string) *exec.Cmd{
@@ -31,9 +31,11 @@ func TestNATSClients(t *testing.T) {
 	}
 }
 
-// Goal: both get in over TLS by a password and by a certificate, and work with the least rules; a wrong password is told as that.
-// Method: a script gets the arguments of those for Kafka's secured door. For each way it makes the stream USER-WAY, publishes the word
-// WAY to USER.WAY, and says ok with what the consumer USER-WAY reads. Then it says what it is told with another password.
+// Goal: both clients authenticate over TLS with a password and with a certificate, and work with minimal ACLs; a wrong password
+// is reported as such.
+// Method: a script gets the arguments of those for Kafka's secured listener. For each mechanism it makes the stream USER-WAY,
+// publishes the word WAY to USER.WAY, and says ok with what the consumer USER-WAY reads. Then it prints the error for a wrong
+// password.
 func TestSecuredNATSClients(t *testing.T) {
 	library(t)
 	t.Parallel()

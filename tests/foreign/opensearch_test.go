@@ -23,7 +23,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// startOpenSearch returns the address of a new server, and what asks it.
+// startOpenSearch returns the address of a new server, and a function that sends it requests.
 func startOpenSearch(t *testing.T) (string, func(method, path, body string) string) {
 	java, jars := program(t, "java"), library(t, "opensearch", "2.19.1")
 	program(t, "javac")
@@ -121,7 +121,8 @@ func TestOpenSearch(t *testing.T) {
 	newestValueWins(t, base, ask)
 }
 
-// newestValueWins writes a topic, the same again, and a topic of the same name whose offsets begin anew, each in a life of its own.
+// newestValueWins writes a topic, the same again, and a topic of the same name whose offsets begin again, each in its own task
+// attempt.
 func newestValueWins(t *testing.T, base string, ask func(method, path, body string) string) {
 	old := []string{`1`, `{"n":1}`, `2`, `{"n":2}`, `3`, `{"n":3}`, `1`, `{"n":4}`, `2`, `{"n":5}`, `3`, `{"n":6}`}
 	anew := []string{`1`, `{"n":11}`, `2`, ``, `1`, `{"n":12}`, `4`, `{"n":13}`, `4`, `{"n":14}`, `3`, `{"n":15}`}

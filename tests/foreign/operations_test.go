@@ -36,7 +36,7 @@ func TestAdminTools(t *testing.T) {
 	}
 	k, admin := &tools{child: play(t, "tools", java(), nil), address: w.Brokers(), settings: file("settings", "")}, adminOf(t, w.Brokers())
 	placed := func(topic string) (leader int32, replicas []int32) {
-		topics, _ := admin.ListTopics(withLimit(t), topic) // without an answer nobody leads
+		topics, _ := admin.ListTopics(withLimit(t), topic) // an error reads as no leader
 		return topics[topic].Partitions[0].Leader, topics[topic].Partitions[0].Replicas
 	}
 	awaitDone := func(plan string) {

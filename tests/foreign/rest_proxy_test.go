@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 )
 
-// Goal: a Python client of Confluent's REST proxy, unmodified, produces and consumes, and its group goes on where it was.
+// Goal: a Python client of Confluent's REST proxy, unmodified, produces and consumes, and its group continues where it was.
 // Method: a script; it says what it got.
 func TestRESTProxyClient(t *testing.T) {
 	run := python("python", "rest_proxy.py")(t, nil)

@@ -35,8 +35,8 @@ func exchange[T any](t *testing.T, m *cluster.Member, language string, s serde.S
 	}
 }
 
-// Goal: Confluent's serializers for Python register, write and read in all three languages, exchange records with the serdes of Go,
-// and hear which field is not compatible. Method: a script; it says what it has read and what was refused.
+// Goal: Confluent's serializers for Python register, write and read in all three languages, exchange records with the serdes of
+// Go, and learn which field is not compatible. Method: a script; it says what it has read and what was rejected.
 func TestConfluentSerializers(t *testing.T) {
 	run := python("python", "confluent_schemas.py")(t, nil)
 	m, err := cluster.Start(t.Context(), cluster.Config{

@@ -17,8 +17,9 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// A script for a secured door gets the address, the files of the authority, of a certificate and of its key, a user and a password.
-// For each of the ways it makes the topic USER.WAY, writes the word WAY, reads that in the group USER.WAY and commits. Its lines:
+// A script for a secured listener gets the address, the files of the CA, of a certificate and of its key, a user and a password.
+// For each of the mechanisms it makes the topic USER.WAY, writes the word WAY, reads that in the group USER.WAY and commits. Its
+// lines:
 //
 //	ok <what was read>
 //	wrong <way> <error>   with another password
@@ -26,14 +27,14 @@ import (
 //	plaintext <error>     without TLS
 var ways = []string{"SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN", "certificate"}
 
-// secured is a member with TLS and logins.
+// secured is a node with TLS and authentication.
 type secured struct {
 	*harness.Server
 	keys  *harness.Keys
 	admin *kgo.Client
 }
 
-// securedClient plays that piece, and has words of its own for what is refused.
+// securedClient runs that script, and has its own error texts.
 type securedClient struct {
 	name, wrong, denied string
 	play                func(t *testing.T) func(args ...string) (lines []string)
@@ -51,8 +52,9 @@ func securedClients() []securedClient {
 	}
 }
 
-// Goal: each client gets in by each way and works with the least rules; a wrong password and a missing rule are told as that; without
-// TLS it fails, and the member says why. Method: one member for all, a user for each client; the admin looks at the groups' positions.
+// Goal: each client authenticates with each mechanism and works with minimal ACLs; a wrong password and a missing ACL are
+// reported as such; without TLS it fails, and the node logs why. Method: one node for all, a user for each client; the admin
+// checks the groups' committed offsets.
 func TestSecuredClients(t *testing.T) {
 	library(t)
 	s := secured{keys: harness.NewKeys(t)}
@@ -94,10 +96,10 @@ func (s secured) try(t *testing.T, c securedClient) {
 	if end, ok := ends.Lookup("vault", 0); err != nil || !ok || end.Offset != 0 {
 		t.Errorf("the denied topic ends at %+v: %v", end, err)
 	}
-	harness.Await(t, limit, s.namesPlainText, "the member to name a client without TLS")
+	harness.Await(t, limit, s.namesPlainText, "the node to name a client without TLS")
 }
 
-// namesPlainText reports whether the log tells of any such client: it does not repeat itself for each.
+// namesPlainText reports whether the log mentions any such client: it does not repeat itself for each.
 func (s secured) namesPlainText() bool { return strings.Contains(s.Log(), "without TLS") }
 
 // lacks lists what a client should have said.
@@ -116,7 +118,7 @@ func (c securedClient) lacks(lines []string) (lacks []string) {
 	return lacks
 }
 
-// Goal: a refusal for another reason is not taken for the right one. Method: lines of which one is a timeout and one is missing.
+// Goal: an error for another reason is not taken for the right one. Method: lines of which one is a timeout and one is missing.
 func TestLacksFindsFaults(t *testing.T) {
 	lines := []string{"denied no rule", "ok SCRAM-SHA-256", "ok SCRAM-SHA-512", "ok PLAIN", "ok certificate",
 		"wrong SCRAM-SHA-256 password", "wrong SCRAM-SHA-512 password", "wrong PLAIN timeout"}
@@ -149,7 +151,7 @@ func javaSource(part, version, file string) func(*testing.T, *client) func(...st
 	}
 }
 
-// securedKcat plays the piece with one process for each step. Its topics are made by the first write.
+// securedKcat runs that script with one process for each step. Its topics are made by the first write.
 func securedKcat(t *testing.T) func(...string) []string {
 	path := harness.Kcat(t)
 	return func(args ...string) (lines []string) {

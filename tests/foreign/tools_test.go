@@ -46,8 +46,8 @@ func (k *tools) run(status int, command string, says ...string) string {
 	return out
 }
 
-// Goal: Kafka's own tools manage users, rules and quotas, with the file that --secure writes, and what they do counts. Method: the
-// life of one user; between the commands she tries to write.
+// Goal: Kafka's own tools manage users, ACLs and quotas, with the file that --secure writes, and their changes take effect.
+// Method: the life cycle of one user; between the commands she tries to write.
 func TestKafkaTools(t *testing.T) {
 	t.Parallel()
 	java, dir := javaSource("kafka", "3.9.1", "Tools.java")(t, nil), t.TempDir()
@@ -105,7 +105,7 @@ func annWrites(t *testing.T, address, ca string) func(want error) {
 	return func(want error) {
 		t.Helper()
 		c := kafkaClient(t, address, kgo.DialTLSConfig(trust), kgo.SASL(scram.Auth{User: "ann", Pass: "hers"}.AsSha256Mechanism()),
-			kgo.AllowAutoTopicCreation(), kgo.DisableIdempotentWrite()) // who may write nowhere is refused a producer id first
+			kgo.AllowAutoTopicCreation(), kgo.DisableIdempotentWrite()) // a user without write permission is denied a producer id first
 		err := c.Ping(withLimit(t))
 		if err == nil {
 			err = c.ProduceSync(withLimit(t), &kgo.Record{Topic: "orders"}).FirstErr()
@@ -116,7 +116,7 @@ func annWrites(t *testing.T, address, ca string) func(want error) {
 	}
 }
 
-// settingsOfAnn is a copy of the admin's file with her login; the last line of a key counts.
+// settingsOfAnn is a copy of the admin's file with her credentials; the last line of a key counts.
 func settingsOfAnn(t *testing.T, admins string) string {
 	text, err := os.ReadFile(admins)
 	path := filepath.Join(t.TempDir(), "ann.properties")

@@ -21,9 +21,9 @@ import (
 // transacting are the clients whose scripts have the role, by how their names begin.
 var transacting = []string{"java-", "confluent-kafka-", "kafkajs-", "aiokafka-"}
 
-// Goal: a client commits and aborts records together with the position of a group, is fenced by its successor, and reads
-// only what was committed. Method: five transactions over three partitions: first, aborted, second and fenced move the
-// position to 1, 2, 3 and 4; the successor writes third. A reader of everything is the control: it finds all five.
+// Goal: a client commits and aborts records together with the offset of a group, is fenced by its successor, and reads only what
+// was committed. Method: five transactions over three partitions: first, aborted, second and fenced move the offset to 1, 2, 3
+// and 4; the successor writes third. A read_uncommitted consumer is the control: it finds all five.
 func TestTransactions(t *testing.T) {
 	for _, c := range clients() {
 		if !slices.ContainsFunc(transacting, func(name string) bool { return strings.HasPrefix(c.name, name) }) {
@@ -53,8 +53,8 @@ func TestAbandonedTransactions(t *testing.T) {
 	})
 }
 
-// Goal: kcat writes its input as one transaction, and reads committed records only, also after kill -9 and restart. Method:
-// an aborted transaction of franz-go stands between two of kcat; a reader of everything must find it.
+// Goal: kcat writes its input as one transaction, and reads committed records only, also after kill -9 and restart. Method: an
+// aborted transaction of franz-go stands between two of kcat; a read_uncommitted consumer must find it.
 func TestKcatTransactions(t *testing.T) {
 	library(t) // kcat needs none, but runs with the other clients
 	t.Parallel()
@@ -87,8 +87,8 @@ func TestKcatTransactions(t *testing.T) {
 	s.Stop()
 }
 
-// playOnOut has a script play a role against a new member. In each partition of the topic "out" it must have read the values
-// of committed, and those of written must stand there.
+// playOnOut has a script play a role against a new node. In each partition of the topic "out" it must have read the values of
+// committed, and those of written must stand there.
 func playOnOut(t *testing.T, run func(args ...string) *exec.Cmd, role, committed, written string) *child {
 	t.Helper()
 	const outs = 3
@@ -130,9 +130,9 @@ func kafkaClient(t *testing.T, addresses string, opts ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-// Goal: Kafka Streams with exactly_once_v2 counts every word once, although it dies and the coordinator of its transactions
-// does. Method: words keep coming while first the application is killed and then that member; then one word that ends the
-// input of each partition. Counts that a reader of committed records sees only grow, and end at the number written.
+// Goal: Kafka Streams with exactly_once_v2 counts every word once, although it dies and the coordinator of its transactions does.
+// Method: words keep coming while first the application is killed and then that node; then one word that ends the input of each
+// partition. Counts that a read_committed consumer sees only grow, and end at the number written.
 func TestStreamsExactlyOnce(t *testing.T) {
 	onJava(t, func(t *testing.T, run func(args ...string) *exec.Cmd) {
 		t.Parallel()

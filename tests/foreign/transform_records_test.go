@@ -130,7 +130,7 @@ func (s sampler) order() column {
 	return order
 }
 
-// changed is an envelope of Debezium, or the tombstone behind one.
+// changed is an envelope of Debezium, or the tombstone after one.
 func (s sampler) changed() doc {
 	row := func(name string) column {
 		c := structOf(name, "db.public.items.Value", column{"id", typed("int64"), oneOf(s, 1, 2, 3)},

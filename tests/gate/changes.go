@@ -46,7 +46,8 @@ func changedFiles(repository, base string) (changes, error) {
 	return all, nil
 }
 
-// firstSeed is the beginning of the commit's hash as a number, unless CI_SEED has one. It is never 0, which means no seed to tests.
+// firstSeed is the beginning of the commit's hash as a number, unless CI_SEED has one. It is never 0, which tests read as no
+// seed.
 func firstSeed(repository string) (int, error) {
 	if text := os.Getenv("CI_SEED"); text != "" {
 		seed, err := strconv.Atoi(text)

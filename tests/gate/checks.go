@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// The commits of the releases, whose promises every build keeps (docs/compatibility.md).
+// The commits of the releases, whose compatibility guarantees every build keeps (docs/compatibility.md).
 const (
 	release1 = "bf5240a"  // 0.1.0
 	release2 = "4b05a995" // 0.2.0
@@ -26,7 +26,7 @@ var compilerMemory = []string{"GOGC=400"}
 // modules are the folders with a go.mod whose code is linted.
 var modules = []string{".", "tests/foreign/golang", "tests/browser", "benchmarks/peers", "cmd/release"}
 
-// allChecks are the steps of every run, the quickest findings first, and the steps of a full run that are no suites.
+// allChecks returns the steps of every run, fastest feedback first, and those steps of a full run that are not suites.
 func allChecks(z *sizes) []step {
 	seed := strconv.Itoa(z.seed)
 	return []step{
@@ -129,7 +129,7 @@ func (g *gate) lintModule(dir string) error {
 	return g.command(dir, []string{"GOGC=200"}, append([]string{linter, "run", "--new-from-rev=" + release1}, targets...)...)
 }
 
-// measureFirstBuild prints what the README's first command costs from an empty build cache. It judges nothing.
+// measureFirstBuild prints what the README's first command costs from an empty build cache. It enforces no limit.
 func measureFirstBuild(g *gate) error {
 	cmd := exec.Command("go", "run", "./cmd/millstream", "version")
 	cmd.Env = append(os.Environ(), "GOCACHE="+filepath.Join(g.work, "cold"), "GOFLAGS=", "CGO_ENABLED=")

@@ -38,7 +38,7 @@ type gate struct {
 	passed, failures, skipped         int // tests
 }
 
-// runChanged runs the checks, then what the changes call for, then one other suite.
+// runChanged runs the checks, then the steps that the changes select, then one other suite.
 func (g *gate) runChanged(checks, suites []step) (err error) {
 	if g.changed, err = changedFiles(".", os.Getenv("CI_BASE")); err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
-// flakyInstaller is an installer whose tool is there after so many tries; never for 0.
+// flakyInstaller is an installer whose tool is there after the given number of tries; never for 0.
 type flakyInstaller struct{ works, tried int }
 
 func (f *flakyInstaller) has(string) bool { return f.works > 0 && f.tried >= f.works }

@@ -92,7 +92,8 @@ func newGate(size *sizes) (*gate, error) {
 	return g, err
 }
 
-// toolsFolder keeps installed tools from one run to the next. Servers that root starts run as nobody, who cannot enter root's home.
+// toolsFolder keeps installed tools from one run to the next. Servers that root starts run as the user nobody, which cannot enter
+// root's home directory.
 func toolsFolder() (dir string, err error) {
 	if dir = os.Getenv("CI_TOOLS"); dir == "" {
 		cache := "/var/cache"
@@ -109,7 +110,7 @@ func toolsFolder() (dir string, err error) {
 	return filepath.Abs(dir)
 }
 
-// sizes says how much the steps try.
+// sizes holds the counts and durations of the steps.
 type sizes struct {
 	full bool
 	seed int // the first one of every simulation

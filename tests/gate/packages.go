@@ -12,7 +12,7 @@ import (
 	"sync"
 )
 
-// The race detector and the fuzzer each have everything compiled once more. No debugger reads that.
+// The race detector and the fuzzer each compile everything again. Those builds need no debug information.
 var lean = []string{"-gcflags=all=-dwarf=false", "-ldflags=-w"}
 
 // racedTogether is how many packages share one step of the race detector, so that the CPUs are busy.
@@ -70,8 +70,8 @@ func raceStep(name string, dirs ...string) step {
 func underRace(t goTest) goTest {
 	t.flags = slices.Concat(t.flags, lean, []string{"-race", "-short"})
 	t.env = append(t.env, "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=100") // else each process waits a second before it ends
-	t.testEnv = append(t.testEnv, "CGO_ENABLED=0")                       // what a test builds is in the build cache that way
-	// A simulated world is one goroutine, and takes minutes under the detector.
+	t.testEnv = append(t.testEnv, "CGO_ENABLED=0")                       // so that binaries built by tests hit the build cache
+	// A simulation is one goroutine, and takes minutes under the detector.
 	t.skip = "^Test(Seeds|TransactionSeeds|ErasureSeeds|CheckersSee|TransactionCheckersSee|FaultsReach)$"
 	return t
 }

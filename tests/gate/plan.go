@@ -8,11 +8,12 @@ import (
 	"time"
 )
 
-// step is one thing that passes or fails.
+// step is one unit of the gate that passes or fails.
 type step struct {
 	name string
 	when occasion
-	// needs are the tools that it cannot run without, as .ci/install names them. Without one of uses some of its tests skip.
+	// needs are the tools that it cannot run without, as .ci/install names them. If a tool in uses is missing, only some of its
+	// tests skip.
 	needs, uses []string
 	// folders are those whose change selects a suite. One that ends in /... has all below it.
 	folders []string
@@ -63,8 +64,8 @@ func inFolder(dir, pattern string) bool {
 	return dir == top || below && (top == "." || strings.HasPrefix(dir, top+"/"))
 }
 
-// selectSuites divides the suites of the gate into those of the changes, the most recently changed first, and the others. The seed
-// orders equals, so that runs on large changes do not always leave out the same suites.
+// selectSuites divides the suites of the gate into those of the changes, the most recently changed first, and the others. The
+// seed breaks ties, so that runs on large changes do not always leave out the same suites.
 func selectSuites(suites []step, changed changes, seed int) (selected, others []step) {
 	others = slices.DeleteFunc(slices.Clone(suites), func(s step) bool { return s.when == inFull })
 	first := seed % len(others)

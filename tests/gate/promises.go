@@ -13,7 +13,8 @@ import (
 	"github.com/millstream-io/millstream/tests/compatibility"
 )
 
-// checkAPI compares the exported API and the lists of promises with those of the releases: what is public only grows.
+// checkAPI compares the exported API and the lists of compatibility guarantees with those of the releases: the public surface may
+// only grow.
 func checkAPI(g *gate) error {
 	apidiff, current := filepath.Join(os.Getenv("CI_TOOLS"), "bin", "apidiff"), filepath.Join(g.work, "current.api")
 	if err := controlAPIDiff(apidiff, filepath.Join(g.work, "control")); err != nil {

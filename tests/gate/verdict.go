@@ -26,7 +26,7 @@ type goTest struct {
 	testEnv    []string // of the test binary alone
 }
 
-// test runs go test and judges it. A test whose set-up has timed out runs again, alone; nothing else does.
+// test runs go test and checks its results. A test whose set-up has timed out runs again, alone; nothing else does.
 func (g *gate) test(step string, t goTest) (err error) {
 	if t.onlyMarked {
 		if t.run, err = markedPattern(".", t); err != nil {

@@ -13,22 +13,22 @@ import (
 	"testing"
 )
 
-// Cluster is three members that are one cluster, each on its directory and its ports for good.
+// Cluster is a cluster of three nodes, each with a fixed data directory and fixed ports.
 type Cluster struct {
 	t       testing.TB
 	Dirs    [3]string
 	Link    [3]string // where each listens for the others
 	Kafka   [3]string
 	NATS    [3]string   // empty unless the test names addresses
-	Options []string    // that all members get beside those
-	Through [3][]string // the program that runs a member, with its words before those of the member; none: it runs by itself
+	Options []string    // additional options for all nodes
+	Through [3][]string // a wrapper command that precedes the node's command line; empty: none
 	Servers [3]*Server
 
-	// Program embeds the numbered member, as TryProgram wants it; nil: it is `millstream server`.
+	// Program returns a program that embeds node i, as TryProgram expects it; nil: `millstream server`.
 	Program func(i int, dir string) *exec.Cmd
 }
 
-// StartCluster starts three members and waits until all of them keep the metadata. They are killed when the test ends.
+// StartCluster starts three nodes and waits until all of them have a metadata replica. They are killed when the test ends.
 func StartCluster(t testing.TB) *Cluster {
 	t.Helper()
 	c := NewCluster(t)
@@ -36,7 +36,7 @@ func StartCluster(t testing.TB) *Cluster {
 	return c
 }
 
-// NewCluster finds directories and ports for three members, and starts none: the test may change what it says.
+// NewCluster allocates directories and ports for three nodes, and starts none: the test may change its fields first.
 func NewCluster(t testing.TB) *Cluster {
 	t.Helper()
 	c, dir := &Cluster{t: t}, t.TempDir()
@@ -46,13 +46,13 @@ func NewCluster(t testing.TB) *Cluster {
 	return c
 }
 
-// Found is the first start of all members. They are ready when all of them keep the metadata.
+// Found bootstraps the cluster. The nodes are ready when all of them have a metadata replica.
 func (c *Cluster) Found() {
 	c.t.Helper()
 	c.Start(0, 1, 2)
 }
 
-// Start starts members side by side, also those that were killed or stopped: a cluster is founded when all of them are there.
+// Start starts nodes concurrently, including those that were killed or stopped: a cluster bootstraps only when all are up.
 func (c *Cluster) Start(which ...int) {
 	c.t.Helper()
 	var starting sync.WaitGroup
@@ -61,12 +61,12 @@ func (c *Cluster) Start(which ...int) {
 		starting.Go(func() { c.Servers[i], errs[n] = c.TryMember(i, c.Dirs[i]) })
 	}
 	starting.Wait()
-	if err := errors.Join(errs...); err != nil { // the first may only have waited for the one that tells why
+	if err := errors.Join(errs...); err != nil { // the first error may only be a consequence of another
 		c.t.Fatal(err)
 	}
 }
 
-// TryMember runs a member with the addresses of the numbered one on any directory.
+// TryMember runs a node with the addresses of the numbered one on any directory.
 func (c *Cluster) TryMember(i int, dir string) (*Server, error) {
 	if c.Program != nil {
 		return TryProgram(c.t, c.Program(i, dir))
@@ -80,17 +80,17 @@ func (c *Cluster) TryMember(i int, dir string) (*Server, error) {
 	return TryProgram(c.t, command(c.t, c.Through[i], dir, options))
 }
 
-// Stop asks each member to end in good order, one after the other.
+// Stop shuts the nodes down cleanly, one after the other.
 func (c *Cluster) Stop() {
 	for _, s := range c.Servers {
 		s.Stop()
 	}
 }
 
-// Brokers are the addresses of the Kafka doors, with commas between them.
+// Brokers are the addresses of the Kafka listeners, with commas between them.
 func (c *Cluster) Brokers() string { return strings.Join(c.Kafka[:], ",") }
 
-// Ports are tried in turn, from one that differs between processes: one that was given out is free until its member listens.
+// Ports are tried in sequence, from a start that differs between processes: an allocated port stays free until its node listens.
 const lowestPort, ports = 20_000, 12_000
 
 var (
@@ -98,8 +98,8 @@ var (
 	portsTried atomic.Int64
 )
 
-// FreeAddress is one that nobody listens on. Its port is below those that systems give to outgoing connections: one of these
-// could have it while a member is down.
+// FreeAddress returns an unused address. Its port is below the ephemeral range, so that no outgoing connection takes it while a
+// node is down.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
 	var err error

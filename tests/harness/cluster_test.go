@@ -2,7 +2,7 @@ package harness
 
 import "testing"
 
-// Goal: two members never get one port. Method: ask for so many that chance would repeat one.
+// Goal: two nodes never get one port. Method: ask for so many that chance would repeat one.
 func TestFreeAddressesDiffer(t *testing.T) {
 	given := map[string]bool{}
 	for range 500 {

@@ -11,8 +11,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Produce asks one member to append a record to partition 0 of a topic, acks=all, and returns its offset or what the member
-// answered: nothing is translated or tried again. The client may speak no version above those of Kafka 2.8, which name topics.
+// Produce asks one node to append a record to partition 0 of a topic, acks=all, and returns its offset or the node's error,
+// without translation or retry. The client may speak no version above those of Kafka 2.8, which name topics.
 func Produce(ctx context.Context, to *kgo.Broker, topic string, value []byte) (offset int64, err error) {
 	var one record.Builder
 	if err := one.Append(&record.Record{Value: value, TimestampMs: time.Now().UnixMilli()}); err != nil {

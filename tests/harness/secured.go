@@ -25,19 +25,20 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 )
 
-// What the tokens of Keys say of themselves. Nobody is asked at that address: the issuer's keys are in a file.
+// The claims of the tokens of Keys. The issuer's address is never contacted: its keys are in a file.
 const (
 	Issuer   = "https://issuer.invalid"
 	Audience = "millstream"
 )
 
-// CommonName is the rule by which a certificate's common name is the name of its user.
+// CommonName is the principal mapping rule that takes a certificate's common name as the user name.
 const CommonName = "RULE:^CN=(.*)$/$1/"
 
-// Keys is what secures the members of one test, and lets its clients in. The names of files stay when their contents change.
+// Keys holds the certificates and credentials of one test's nodes and clients. File names stay the same when their contents
+// change.
 type Keys struct {
-	CA        string // file of the authority, for members and clients
-	Cert, Key string // files of the members' pair
+	CA        string // file of the CA certificate, for nodes and clients
+	Cert, Key string // files of the nodes' certificate and key
 	JWKS      string // file with the key of the issuer of tokens
 	Admin     string // the password of the user admin
 
@@ -47,7 +48,7 @@ type Keys struct {
 	signer    *ecdsa.PrivateKey
 }
 
-// NewKeys makes an authority, a pair for members on loopback, an issuer of tokens and a password.
+// NewKeys creates a CA, a key pair for nodes on loopback, a token issuer and a password.
 func NewKeys(t testing.TB) *Keys {
 	t.Helper()
 	k := &Keys{t: t, dir: t.TempDir(), Admin: rand.Text()}
@@ -71,7 +72,7 @@ func (k *Keys) must(err error) {
 	}
 }
 
-// Write puts a file beside the others, whole or not at all, and returns its path.
+// Write atomically writes a file next to the others, and returns its path.
 func (k *Keys) Write(name string, text []byte) string {
 	k.t.Helper()
 	path := filepath.Join(k.dir, name)
@@ -80,7 +81,7 @@ func (k *Keys) Write(name string, text []byte) string {
 	return path
 }
 
-// NewPair makes another pair for members.
+// NewPair creates another key pair for nodes.
 func (k *Keys) NewPair() certs.Pair {
 	k.t.Helper()
 	pair, err := k.authority.Server("127.0.0.1", "localhost")
@@ -88,13 +89,13 @@ func (k *Keys) NewPair() certs.Pair {
 	return pair
 }
 
-// Install puts a pair where members read theirs.
+// Install writes a key pair to the files that the nodes read.
 func (k *Keys) Install(p certs.Pair) {
 	k.t.Helper()
 	k.Cert, k.Key = k.Write("member.pem", p.Cert), k.Write("member.key", p.Key)
 }
 
-// Client makes the files that a user logs in with.
+// Client creates the certificate and key files with which a user authenticates.
 func (k *Keys) Client(user string) (cert, key string) {
 	k.t.Helper()
 	pair, err := k.authority.Client(user)
@@ -102,7 +103,7 @@ func (k *Keys) Client(user string) (cert, key string) {
 	return k.Write("client-"+user+".pem", pair.Cert), k.Write("client-"+user+".key", pair.Key)
 }
 
-// Token signs one for a user that lasts so long.
+// Token signs a token for a user, with the given lifetime.
 func (k *Keys) Token(user string, lasts time.Duration) string {
 	k.t.Helper()
 	text := inToken([]byte(`{"alg":"ES256","typ":"JWT","kid":"k"}`)) + "." +
@@ -115,7 +116,7 @@ func (k *Keys) Token(user string, lasts time.Duration) string {
 
 func inToken(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }
 
-// Options are those of a server whose doors all have TLS, and take passwords, certificates and tokens.
+// Options returns the options of a server whose listeners all use TLS, and accept passwords, certificates and tokens.
 func (k *Keys) Options() []string {
 	k.t.Helper()
 	return []string{
@@ -125,7 +126,7 @@ func (k *Keys) Options() []string {
 	}
 }
 
-// TLS trusts the members, and shows no certificate.
+// TLS returns a client configuration that trusts the nodes and presents no certificate.
 func (k *Keys) TLS() *tls.Config {
 	k.t.Helper()
 	c, err := certs.Client(certs.ClientFiles{CA: k.CA, ServerName: "127.0.0.1"})
@@ -133,7 +134,7 @@ func (k *Keys) TLS() *tls.Config {
 	return c
 }
 
-// As has franz-go log in with a password.
+// As returns the franz-go options to authenticate with a password.
 func (k *Keys) As(user, password string) []kgo.Opt {
 	return []kgo.Opt{kgo.DialTLSConfig(k.TLS()), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism())}
 }
@@ -150,7 +151,7 @@ func AddUser(ctx context.Context, admin *kgo.Client, user, password string) erro
 	return nil
 }
 
-// Rules allows a user operations on what has a name; one that ends in * after other characters is a prefix.
+// Rules returns ACLs that allow a user operations on a named resource. A name that ends in * after other characters is a prefix.
 func Rules(user string, kind access.Kind, name string, operations ...access.Operation) (rules []access.Rule) {
 	pattern := access.Literal
 	if last := len(name) - 1; last > 0 && name[last] == '*' {
@@ -164,7 +165,7 @@ func Rules(user string, kind access.Kind, name string, operations ...access.Oper
 	return rules
 }
 
-// AddRules makes rules through the Kafka door.
+// AddRules creates ACLs through the Kafka listener.
 func AddRules(ctx context.Context, admin *kgo.Client, rules []access.Rule) error {
 	q := kmsg.NewPtrCreateACLsRequest()
 	for _, r := range rules {

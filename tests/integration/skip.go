@@ -14,7 +14,7 @@ func Only(t testing.TB) {
 	}
 }
 
-// A node refuses unknown variables that begin with MILLSTREAM_, and inherits these.
+// A node rejects unknown variables that begin with MILLSTREAM_, and inherits these.
 const (
 	// BinaryVariable names a millstream binary of this checkout. The gate builds one for all suites.
 	BinaryVariable = "TEST_MILLSTREAM_BINARY"

@@ -21,7 +21,7 @@ import (
 // history is visits of six days in three partitions, each in time order, and a job that counts them by site and hour. A table has the
 // section of each page, and a global table the site of each section.
 type history struct {
-	*onlooker
+	*observer
 	app    string
 	begin  time.Time
 	sent   int
@@ -32,7 +32,7 @@ const historyPages, historySections = 300, 40
 
 func newHistory(t *testing.T, address string) *history {
 	h := &history{
-		onlooker: look(t, address, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchMaxBytes(8<<10)),
+		observer: look(t, address, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchMaxBytes(8<<10)),
 		app:      fmt.Sprintf("history%08x", rand.Uint32()), begin: time.Now().Add(-6 * 24 * time.Hour), counts: map[string]string{},
 	}
 	h.create(partitions, h.app+"-visits", h.app+"-pages", h.app+"-sections", h.app+"-counts")
@@ -111,7 +111,8 @@ func (h *history) check() {
 	}
 }
 
-// Goal: a job counts every stored record behind a join and a re-keying, on both servers. Method: 30,000 visits, with a grace of a minute.
+// Goal: a job counts every stored record after a join and a re-keying, on both servers. Method: 30,000 visits, with a grace of a
+// minute.
 func TestStoredRecordsAreCounted(t *testing.T) {
 	onBoth(t, func(t *testing.T, address string) {
 		h := newHistory(t, address)
@@ -121,8 +122,9 @@ func TestStoredRecordsAreCounted(t *testing.T) {
 	})
 }
 
-// Goal: no legal fetch response changes a result: not of an input, a repartition topic, a changelog or a global table. Method: a proxy
-// that empties, shortens and delays responses. The second run restores the last windows and goes on in them; a bounded job does the same.
+// Goal: no legal fetch response changes a result: not of an input, a repartition topic, a changelog or a global table. Method: a
+// proxy that empties, shortens and delays responses. The second run restores the last windows and continues in them; a bounded
+// job does the same.
 func TestAnyFetchResponse(t *testing.T) {
 	onBoth(t, func(t *testing.T, address string) {
 		proxy := startFetchProxy(t, address)

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fetchProxy stands before one broker, and changes its fetch responses in the ways that the protocol allows.
+// fetchProxy is a proxy for one broker, and changes its fetch responses in the ways that the protocol allows.
 type fetchProxy struct {
 	listener net.Listener
 	broker   string

@@ -11,9 +11,9 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-var loseMembers = flag.Bool("lose-members", false, "run a job against three members that are killed and frozen in turn")
+var loseMembers = flag.Bool("lose-members", false, "run a job against three nodes that are killed and frozen in turn")
 
-// Goal: a job gets over a server that dies and starts again, and loses and doubles nothing. Method: kill -9 under steady input.
+// Goal: a job survives a server that dies and starts again, and loses and duplicates nothing. Method: kill -9 under steady input.
 func TestServerStartsAgain(t *testing.T) {
 	t.Parallel()
 	data, address := t.TempDir(), harness.FreeAddress(t)
@@ -24,8 +24,8 @@ func TestServerStartsAgain(t *testing.T) {
 	})
 }
 
-// Goal: a job goes on with two of three members, whether the third refuses connections or takes them and says nothing. Method: one is
-// killed or frozen under steady input, each of the three in turn, so that every coordinator is hit.
+// Goal: a job continues with two of three nodes, whether the third refuses connections or accepts them and never responds.
+// Method: one is killed or frozen under steady input, each of the three in turn, so that every coordinator is hit.
 func TestMemberIsLost(t *testing.T) {
 	if !*loseMembers {
 		t.Skip("it takes two minutes: give -lose-members")
@@ -43,7 +43,7 @@ func TestMemberIsLost(t *testing.T) {
 					}
 					begin := time.Now()
 					r.awaitProgress()
-					t.Logf("all tasks committed again %s after the loss of member %d", time.Since(begin).Round(100*time.Millisecond), i)
+					t.Logf("all tasks committed again %s after the loss of node %d", time.Since(begin).Round(100*time.Millisecond), i)
 					member.Kill()
 					c.Start(i)
 					r.awaitProgress()
@@ -53,7 +53,7 @@ func TestMemberIsLost(t *testing.T) {
 	}
 }
 
-// outlive has a job work exactly once before, during and after some trouble, and judges what it leaves.
+// outlive runs an exactly-once job before, during and after a fault, and verifies its results.
 func outlive(t *testing.T, address string, trouble func(*run)) {
 	r, dir := newRun(t, address, true), t.TempDir()
 	_, stop := runHere(t, host.Config{Address: address, Dir: dir, SessionTimeout: session}, r.topo)
@@ -64,5 +64,5 @@ func outlive(t *testing.T, address string, trouble func(*run)) {
 	stopFeeding()
 	r.awaitDone()
 	stop()
-	verdict(t, "in the end", r.judge(r.gather(dir), true))
+	verdict(t, "in the end", r.verify(r.gather(dir), true))
 }

@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// Goal: a program that stands still for longer than its session, and then goes on with what it was doing, changes no store and
-// with ExactlyOnce no output, and gets tasks again. Method: SIGSTOP under steady input, SIGCONT once the other one has its tasks;
-// each of the two in turn, so that the leader of the group is hit too.
+// Goal: a program that stalls for longer than its session, and then continues with what it was doing, changes no store and with
+// ExactlyOnce no output, and gets tasks again. Method: SIGSTOP under steady input, SIGCONT once the other one has its tasks; each
+// of the two in turn, so that the leader of the group is hit too.
 func TestZombie(t *testing.T) {
 	takesLong(t)
 	t.Parallel()

@@ -30,7 +30,7 @@ const (
 
 // run is one application of tests/jobs/tally with its input.
 type run struct {
-	*onlooker
+	*observer
 	app    string
 	exact  bool
 	topo   *topology.Topology
@@ -43,7 +43,7 @@ type run struct {
 // newRun makes the topics of an application with a new name, and its customers.
 func newRun(t *testing.T, address string, exact bool) *run {
 	t.Helper()
-	r := &run{onlooker: look(t, address), app: fmt.Sprintf("tally%08x", rand.Uint32()), exact: exact}
+	r := &run{observer: look(t, address), app: fmt.Sprintf("tally%08x", rand.Uint32()), exact: exact}
 	r.begin = time.Now().Add(-time.Minute).Truncate(tally.Window)
 	var err error
 	r.topo, err = tally.Build(r.app, exact, func() {})
@@ -109,7 +109,7 @@ func (r *run) feed() (stop func()) {
 	return stop
 }
 
-// awaitProgress waits until every task has committed something that is not in its input yet. Somebody has to feed.
+// awaitProgress waits until every task has committed something that is not in its input yet. The feed must be running.
 func (r *run) awaitProgress() {
 	r.t.Helper()
 	want := r.ends(r.app+tally.Orders, r.topo.Graph().Repartitions[0].Topic)
@@ -119,13 +119,13 @@ func (r *run) awaitProgress() {
 	r.awaitCommitted(r.app, want)
 }
 
-// awaitDone waits until all input is committed. Nobody may feed.
+// awaitDone waits until all input is committed. The feed must be stopped.
 func (r *run) awaitDone() {
 	r.t.Helper()
 	r.awaitQuiet(r.app, r.inputs...)
 }
 
-// awaitMembers waits until the group is stable with so many members.
+// awaitMembers waits until the group is stable with n group members.
 func (r *run) awaitMembers(n int) {
 	r.t.Helper()
 	harness.Await(r.t, limit, func() bool {
@@ -135,7 +135,7 @@ func (r *run) awaitMembers(n int) {
 	}, "%d members of %s", n, r.app)
 }
 
-// awaitRows waits until queries tell every order. Rows reach their databases a moment after their commit.
+// awaitRows waits until queries return every order. Rows reach their databases a moment after their commit.
 func (r *run) awaitRows(q topology.Querier) {
 	r.t.Helper()
 	harness.Await(r.t, limit, func() bool {
@@ -189,7 +189,7 @@ func (j job) awaitWork(times int) {
 	}
 }
 
-// stop ends it in good order.
+// stop ends it cleanly.
 func (j job) stop() {
 	j.t.Helper()
 	if j.Stop(); j.End() != 0 {

@@ -55,7 +55,7 @@ func scenarioSeeds() (seeds []int) {
 // hasKnown reports whether its global table, if it has one, has records.
 func hasKnown(s batchtest.Scenario) bool {
 	topo, err := s.Build(0)
-	return err != nil || len(topo.Graph().Globals) == 0 || len(s.Known()) > 0 // an error is for play to tell
+	return err != nil || len(topo.Graph().Globals) == 0 || len(s.Known()) > 0 // play reports the error
 }
 
 func play(t *testing.T, address string, s batchtest.Scenario, seed uint64) {
@@ -114,7 +114,7 @@ func finalTable(t *testing.T, address string) batchtest.Result {
 	return table
 }
 
-func (o *onlooker) produce(in batchtest.Input) {
+func (o *observer) produce(in batchtest.Input) {
 	r, err := client.Encode(in.To, in.Key, in.Value)
 	if ok(o.t, err); in.NullValue {
 		r.Value = nil
@@ -133,7 +133,7 @@ func closeWindows(t *testing.T, address string, partitions offsets) {
 }
 
 // remove deletes the topics and the group of a scenario: the next one has the same names.
-func (o *onlooker) remove(topo *topology.Topology, topics []string) {
+func (o *observer) remove(topo *topology.Topology, topics []string) {
 	g := topo.Graph()
 	for _, r := range g.Repartitions {
 		topics = append(topics, r.Topic)

@@ -113,8 +113,8 @@ func ok(t testing.TB, errs ...error) {
 	}
 }
 
-// onlooker is a client that shares nothing with the jobs.
-type onlooker struct {
+// observer is a client that shares nothing with the jobs.
+type observer struct {
 	t       *testing.T
 	ctx     context.Context
 	address string
@@ -122,7 +122,7 @@ type onlooker struct {
 	admin   *kadm.Client
 }
 
-func look(t *testing.T, address string, opts ...kgo.Opt) *onlooker {
+func look(t *testing.T, address string, opts ...kgo.Opt) *observer {
 	t.Helper()
 	seeds := kgo.SeedBrokers(strings.Split(address, ",")...)
 	c, err := kgo.NewClient(append(opts, seeds, kgo.ProducerLinger(0), kgo.MetadataMinAge(10*time.Millisecond),
@@ -130,11 +130,11 @@ func look(t *testing.T, address string, opts ...kgo.Opt) *onlooker {
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 	t.Cleanup(func() { cancel(); c.Close() })
-	return &onlooker{t: t, ctx: ctx, address: address, client: c, admin: kadm.NewClient(c)}
+	return &observer{t: t, ctx: ctx, address: address, client: c, admin: kadm.NewClient(c)}
 }
 
 // create makes topics that keep records of any age, and waits until they are served.
-func (o *onlooker) create(partitions int, topics ...string) {
+func (o *observer) create(partitions int, topics ...string) {
 	o.t.Helper()
 	made, err := o.admin.CreateTopics(o.ctx, int32(partitions), -1, map[string]*string{"retention.ms": new("-1")}, topics...)
 	ok(o.t, err, made.Error())
@@ -149,7 +149,7 @@ type partition struct {
 type offsets map[partition]int64
 
 // ends waits until the topics are there, and returns their high watermarks.
-func (o *onlooker) ends(topics ...string) offsets {
+func (o *observer) ends(topics ...string) offsets {
 	o.t.Helper()
 	ends := offsets{}
 	harness.Await(o.t, limit, func() bool {
@@ -164,13 +164,13 @@ func (o *onlooker) ends(topics ...string) offsets {
 }
 
 // awaitCommitted waits until a group has committed everything before these offsets, and no call of an Async is noted as unfinished.
-func (o *onlooker) awaitCommitted(group string, want offsets) {
+func (o *observer) awaitCommitted(group string, want offsets) {
 	o.t.Helper()
 	behind, pause := maps.Clone(want), time.Duration(0)
 	harness.Await(o.t, limit, func() bool {
 		<-time.After(pause) // a long wait costs the server few requests
 		pause = min(pause+time.Millisecond, 50*time.Millisecond)
-		committed, err := o.admin.FetchOffsets(o.ctx, group) // none where it cannot be asked now
+		committed, err := o.admin.FetchOffsets(o.ctx, group) // empty if the request fails
 		if err != nil {
 			o.client.ForceMetadataRefresh() // else it keeps to a coordinator that is gone
 		}
@@ -183,7 +183,7 @@ func (o *onlooker) awaitCommitted(group string, want offsets) {
 }
 
 // awaitQuiet waits until a group has committed all of these topics, and has written nothing more to them by that.
-func (o *onlooker) awaitQuiet(group string, topics ...string) {
+func (o *observer) awaitQuiet(group string, topics ...string) {
 	o.t.Helper()
 	for before, now := offsets(nil), o.ends(topics...); !maps.Equal(before, now); before, now = now, o.ends(topics...) {
 		o.awaitCommitted(group, now)

@@ -29,9 +29,9 @@ var (
 		"how long after the session time-out all tasks commit again, in the median: for a heartbeat, the restore, and a busy machine")
 )
 
-// Goal: a program gives the results that follow from its input, goes on where it was stopped with or without its rows, and
-// repeats nothing after a stop in good order. Method: three lives with input for each, the last on an empty folder, and then
-// a host in this process that is asked for its rows. The judge is shown spoiled evidence too.
+// Goal: a program gives the results that follow from its input, continues where it was stopped with or without its rows, and
+// repeats nothing after a clean stop. Method: three incarnations with input for each, the last on an empty folder, and then a
+// host in this process that is asked for its rows. The verifier also gets corrupted evidence.
 func TestStopAndGoOn(t *testing.T) {
 	onBothBothWays(t, func(t *testing.T, address string, exact bool) {
 		r, kept := newRun(t, address, exact), t.TempDir()
@@ -42,9 +42,9 @@ func TestStopAndGoOn(t *testing.T) {
 			r.awaitDone()
 			j.stop()
 			e = r.gather(dir)
-			verdict(t, "after a stop", r.judge(e, true))
+			verdict(t, "after a stop", r.verify(e, true))
 		}
-		r.controlJudge(e)
+		r.checkVerifier(e)
 
 		h, stop := runHere(t, host.Config{Address: address, Dir: t.TempDir()}, r.topo)
 		ok(t, r.send(1))
@@ -54,9 +54,10 @@ func TestStopAndGoOn(t *testing.T) {
 	})
 }
 
-// Goal: when one of two programs is killed the other one goes on with its tasks within the session time-out and a margin, no
+// Goal: when one of two programs is killed the other one continues with its tasks within the session time-out and a margin, no
 // input is lost or counted twice, and rows are the replay of changelogs. Method: steady input; the programs are killed in turn at
-// random times and started again, every third time without their rows. What each kill left is compared with the changelogs up to its marks.
+// random times and restarted, every third time without their rows. What each kill left is compared with the changelogs up to its
+// marks.
 func TestKillOneOfTwo(t *testing.T) {
 	takesLong(t)
 	t.Parallel()
@@ -88,7 +89,7 @@ func TestKillOneOfTwo(t *testing.T) {
 	})
 }
 
-// awaitShared waits until the group has just these members, each of them works, and all tasks commit.
+// awaitShared waits until just these jobs are group members, each of them works, and all tasks commit.
 func (r *run) awaitShared(jobs ...job) {
 	r.t.Helper()
 	r.awaitMembers(len(jobs))
@@ -110,8 +111,8 @@ func (r *run) awaitTakeOver() time.Duration {
 // transactionTimeout is that of an application with ExactlyOnce: the next longer wait after the session.
 const transactionTimeout = 30 * time.Second
 
-// timely judges how long tasks stood still. A single pause may be the machine's, a JVM that is cold for example. But most have to
-// be the session's, and none may be a wait for the transaction that the lost program has left open.
+// timely checks how long tasks stalled. A single pause may be the machine's, a JVM that is cold for example. But most have to be
+// the session's, and none may be a wait for the transaction that the lost program has left open.
 func timely(pauses []time.Duration) error {
 	sorted := slices.Sorted(slices.Values(pauses))
 	if median, longest := sorted[(len(sorted)-1)/2], sorted[len(sorted)-1]; median > session+*margin || longest >= transactionTimeout {
@@ -120,7 +121,7 @@ func timely(pauses []time.Duration) error {
 	return nil
 }
 
-// Goal: the judge of pauses finds a slow take-over. Method: one of each kind, and one that is only the machine's.
+// Goal: the check of pauses finds a slow take-over. Method: one of each kind, and one that is only the machine's.
 func TestTimelyControl(t *testing.T) {
 	slow := session + *margin + time.Millisecond
 	for _, pauses := range [][]time.Duration{{session, slow, slow}, {session, session, transactionTimeout}} {
@@ -131,7 +132,7 @@ func TestTimelyControl(t *testing.T) {
 	ok(t, timely([]time.Duration{session + time.Second, session, transactionTimeout - time.Second}))
 }
 
-// finish lets one of two programs leave in good order and the other do the rest, and judges all of it.
+// finish lets one of two programs leave cleanly and the other do the rest, and verifies all of it.
 func (r *run) finish(stopFeeding func(), leaves, stays job) evidence {
 	r.t.Helper()
 	r.awaitShared(leaves, stays)
@@ -141,13 +142,13 @@ func (r *run) finish(stopFeeding func(), leaves, stays job) evidence {
 	r.awaitDone()
 	stays.stop()
 	e := r.gather(stays.dir)
-	verdict(r.t, "in the end", r.judge(e, r.exact))
+	verdict(r.t, "in the end", r.verify(e, r.exact))
 	r.t.Logf("%d orders, %d outputs of them", r.sent*customers, len(e.records(r.app+tally.Seen)))
 	return e
 }
 
-// Goal: an application moves out of a member into a process and back with its topics, positions and stores, and never runs in both.
-// Method: input for each of three lives; each life is joined by one of the other kind, which has to be refused.
+// Goal: an application moves out of a node into a process and back with its topics, offsets and stores, and never runs in both.
+// Method: input for each of three incarnations; during each, an instance of the other kind starts and must be rejected.
 func TestMoveOutOfAMember(t *testing.T) {
 	takesLong(t) // a program asks for some seconds before it gives up
 	t.Parallel()
@@ -164,7 +165,7 @@ func TestMoveOutOfAMember(t *testing.T) {
 			stop := background(t, func(ctx context.Context) error { return m.Run(ctx, r.topo) })
 			life()
 			if j := r.start(t.TempDir()); j.End() != 1 || j.worked() > 0 || !strings.Contains(j.Log(), "a member of the cluster runs") {
-				t.Fatalf("a program beside the member has ended with status %d", j.End())
+				t.Fatalf("a program beside the node has ended with status %d", j.End())
 			}
 			life()
 			stop()
@@ -175,18 +176,18 @@ func TestMoveOutOfAMember(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			defer cancel()
 			if err := m.Run(ctx, r.topo); !strings.Contains(fmt.Sprint(err), "runs in processes of its own") {
-				t.Fatalf("the member beside a program: %v", err)
+				t.Fatalf("the node beside a program: %v", err)
 			}
 			life()
 			j.stop()
-			verdict(t, "moved out", r.judge(r.gather(j.dir), true))
+			verdict(t, "moved out", r.verify(r.gather(j.dir), true))
 
 			stop = background(t, func(ctx context.Context) error { return m.Run(ctx, r.topo) })
 			life()
 			r.awaitRows(m)
 			stop()
 			e := r.gather(j.dir)
-			verdict(t, "moved back", slices.Concat(r.judgeResults(e), r.judgeOutputs(e, true)))
+			verdict(t, "moved back", slices.Concat(r.verifyResults(e), r.verifyOutputs(e, true)))
 			if now := r.topics(); !maps.Equal(now, topics) {
 				t.Errorf("the topics were %v and are %v", topics, now)
 			}

@@ -20,7 +20,7 @@ type Java struct {
 }
 
 // StartJava runs the source of a class in dir, with a file of these properties as its argument. The class has to halt when its
-// standard input closes. What it prints goes to the file "log". Of the options, Fast and JVM count.
+// standard input closes. What it prints goes to the file "log". Of the options, only Fast and JVM apply.
 func StartJava(dir, class string, source, properties []byte, jars string, o Options) (*Java, error) {
 	file := class + ".java"
 	err := errors.Join(os.WriteFile(filepath.Join(dir, "server.properties"), properties, 0o600),

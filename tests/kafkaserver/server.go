@@ -32,8 +32,7 @@ var ErrSlowStart = errors.New("it was not ready in time")
 //go:embed Server.java
 var launcher []byte
 
-// properties takes the broker's address and the controller's. Nothing waits longer than it must, and topics are
-// made only by those who ask for it.
+// properties takes the broker's address and the controller's. Delays are minimal, and topics are created only on request.
 const properties = `process.roles=broker,controller
 node.id=1
 listeners=PLAINTEXT://%[1]s,CONTROLLER://%[2]s
@@ -66,7 +65,7 @@ type Options struct {
 	Fast bool
 	// Dir is where its folder is made. The default is the place for temporary files.
 	Dir string
-	// JVM are options of the JVM, and Properties lines KEY=VALUE of the broker. They win over this package's own.
+	// JVM are options of the JVM, and Properties lines KEY=VALUE of the broker. They override this package's own.
 	JVM, Properties []string
 }
 
@@ -74,16 +73,16 @@ type Options struct {
 type Server struct {
 	// Address is where clients reach it.
 	Address string
-	// Ready is how long it took from the start of the process, on an empty folder, to its first answer. Without Fast that
+	// Ready is how long it took from the start of the process, on an empty folder, to its first response. Without Fast that
 	// includes compiling its launcher.
 	Ready time.Duration
 
 	dir  string
-	java *Java // nil where it is somebody else's
+	java *Java // nil for an external server
 	run  func() (*Java, error)
 }
 
-// Start returns the address of a Kafka that ends with the test. It skips the test, with the reason, where none can be had.
+// Start returns the address of a Kafka that ends with the test. It skips the test, with the reason, if no Kafka is available.
 func Start(t testing.TB) (address string) {
 	t.Helper()
 	integration.Only(t)
@@ -106,8 +105,8 @@ func Require(t testing.TB, err error) {
 	}
 }
 
-// Launch starts a Kafka on a new folder and waits until it serves; the caller stops it. Errors: ErrMissing, or one that
-// holds the log.
+// Launch starts a Kafka on a new folder and waits until it serves; the caller stops it. Errors: ErrMissing, or one that includes
+// the broker's log.
 func Launch(o Options) (*Server, error) {
 	if address := os.Getenv("KAFKA_ADDRESS"); address != "" {
 		return &Server{Address: address}, nil
@@ -160,7 +159,7 @@ func (s *Server) Stop() {
 	}
 }
 
-// Pid is the id of its process; 0 where it is somebody else's.
+// Pid is the id of its process; 0 for an external server.
 func (s *Server) Pid() int {
 	if s.java == nil {
 		return 0
@@ -176,7 +175,7 @@ func (s *Server) Log() string {
 	if s.dir == "" {
 		return ""
 	}
-	text, _ := os.ReadFile(filepath.Join(s.dir, "log")) // none is an empty one
+	text, _ := os.ReadFile(filepath.Join(s.dir, "log")) // a missing log reads as empty
 	return string(text)
 }
 
@@ -207,8 +206,8 @@ func (s *Server) Restart() (err error) {
 	return s.await()
 }
 
-// await waits until the broker names coordinators of groups and of transactions. Their topics are made when somebody first asks,
-// which no test should have to wait for.
+// await waits until the broker reports group and transaction coordinators. Their topics are created on the first request, which
+// no test should have to wait for.
 func (s *Server) await() error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(s.Address), kgo.RequestRetries(0))
 	if err != nil {

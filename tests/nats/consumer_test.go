@@ -130,10 +130,10 @@ func (r *reader) delivered(m *nats.Msg, want ...uint64) {
 }
 
 // Goal: consumers do what JetStream's do where nats.go's own tests do not look. Method: each case has a stream of its own on one
-// member, and reads the messages and statuses of the protocol.
+// node, and reads the messages and statuses of the protocol.
 func TestConsumers(t *testing.T) {
 	t.Parallel()
-	m := newMembers(t, 1)
+	m := newNodes(t, 1)
 	if err := m.found(); err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +163,7 @@ func pullsTakeTurns(r *reader) {
 	r.expect(c, "3", "5", "7", "8")
 }
 
-// Without acknowledgements, what went to nobody would be lost.
+// Without acknowledgements, a message sent to an inbox with no subscriber would be lost.
 func droppedInbox(r *reader) {
 	r.make(jetstream.ConsumerConfig{AckPolicy: jetstream.AckNonePolicy})
 	gone := r.pull("5")
@@ -333,7 +333,7 @@ func pacedDelivery(r *reader) {
 	}
 }
 
-// Who listens with a wildcard, or outside of the deliver group, must not use a consumer's messages up.
+// A subscriber with a wildcard, or outside of the deliver group, must not use a consumer's messages up.
 func bystanders(r *reader) {
 	r.subscribe("watched.>", "workers")
 	r.subscribe("watched.here", "")
@@ -345,12 +345,12 @@ func bystanders(r *reader) {
 	r.delivered(r.expect(r.subscribe("watched.here", "team"), "1"), 1, 1, 1)
 }
 
-// Goal: a member that starts again delivers to a subscriber who says nothing but its subject, and has kept its last
-// acknowledgement. Method: the member of a push consumer is stopped right after one, while a pull waits too, and started; the client
-// only connects again.
+// Goal: a node that restarts delivers to a client that only resubscribes to its subject, and has kept its last acknowledgement.
+// Method: the node of a push consumer is stopped right after one, while a pull waits too, and started; the client only connects
+// again.
 func TestPushAfterRestart(t *testing.T) {
 	t.Parallel()
-	m := newMembers(t, 1)
+	m := newNodes(t, 1)
 	if err := m.found(); err != nil {
 		t.Fatal(err)
 	}
@@ -369,11 +369,11 @@ func TestPushAfterRestart(t *testing.T) {
 	r.delivered(r.expect(sub, "2"), 2, 2, 1)
 }
 
-// Goal: a consumer is served by whatever member its client is at, through the death of its leader. Method: a push consumer is made
-// at the leader and has a subscriber of its group at each other member, where a pull waits too; then the leader is killed.
+// Goal: a consumer is served by whichever node its client connects to, through the death of its leader. Method: a push consumer
+// is made at the leader and has a subscriber of its group at each other node, where a pull waits too; then the leader is killed.
 func TestConsumersInACluster(t *testing.T) {
 	t.Parallel()
-	m := newMembers(t, 3)
+	m := newNodes(t, 3)
 	if err := m.found(); err != nil {
 		t.Fatal(err)
 	}

@@ -22,20 +22,20 @@ import (
 
 var erase = flag.Bool("erase", false, "wait for a cluster to erase messages, which takes half a minute")
 
-// Goal: what SecureDeleteMsg names leaves every file of every member, though one is killed behind the answer. Method: three real
-// members, a small and a large message, and a search of their directories. The control is a message that is only deleted.
+// Goal: what SecureDeleteMsg names leaves every file of every node, though one is killed right after the response. Method: three
+// real nodes, a small and a large message, and a search of their directories. The control is a message that is only deleted.
 func TestErasedMessagesLeaveTheDisk(t *testing.T) {
 	if !*erase {
 		t.Skip("it needs -erase")
 	}
 	t.Parallel()
-	m := newMembers(t, 3)
+	m := newNodes(t, 3)
 	if err := m.found(); err != nil {
 		t.Fatal(err)
 	}
 	l := newLoad(t, m)
 	for _, payload := range []string{"a small secret", "only deleted", strings.Repeat("a large secret", 20_000), "kept"} {
-		l.insist("the publish", func(ctx context.Context) error {
+		l.retry("the publish", func(ctx context.Context) error {
 			_, err := l.js.Publish(ctx, "load.x", []byte(payload), jetstream.WithMsgID(payload[:3]))
 			return err
 		})
@@ -56,10 +56,10 @@ func TestErasedMessagesLeaveTheDisk(t *testing.T) {
 	}
 	for i, server := range m.servers {
 		harness.Await(t, limit, func() bool {
-			return strings.Contains(server.Log(), "records erased") && tells(server, "millstream_store_unerased_records 0")
-		}, "member %d to erase", i+1)
+			return strings.Contains(server.Log(), "records erased") && hasMetric(server, "millstream_store_unerased_records 0")
+		}, "node %d to erase", i+1)
 	}
-	l.insist("the message that stays", func(ctx context.Context) error {
+	l.retry("the message that stays", func(ctx context.Context) error {
 		_, err := s.GetMsg(ctx, 4)
 		return err
 	})
@@ -67,13 +67,13 @@ func TestErasedMessagesLeaveTheDisk(t *testing.T) {
 		server.Stop()
 		server.End()
 		if files := holding(t, m.dirs[i], "secret"); len(files) > 0 || len(holding(t, m.dirs[i], "only deleted")) == 0 {
-			t.Errorf("member %d has erased messages in %q, or the search finds nothing", i+1, files)
+			t.Errorf("node %d has erased messages in %q, or the search finds nothing", i+1, files)
 		}
 	}
 }
 
-// tells reports whether the metrics of a member have a line.
-func tells(s *harness.Server, line string) bool {
+// hasMetric reports whether the metrics of a node have a line.
+func hasMetric(s *harness.Server, line string) bool {
 	r, err := http.Get("http://" + s.HTTP() + "/metrics")
 	if err != nil {
 		return false

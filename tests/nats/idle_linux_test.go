@@ -20,15 +20,15 @@ import (
 
 var idle = flag.Int("idle", 0, "connections, and as many consumers, that TestIdleCostsNothing leaves alone; a merge is tested with 10000")
 
-// Goal: idle connections and idle consumers cost the member no processor time. Method: each connection has a consumer that has
-// acknowledged a message and now waits with a pull; then the process must take no more than a fiftieth of a processor for three seconds.
-// The control is the time that it took to set this up.
+// Goal: idle connections and idle consumers cost the node no CPU time. Method: each connection has a consumer that has
+// acknowledged a message and now waits with a pull; then the process must take no more than a fiftieth of a CPU for three
+// seconds. The control is the time that it took to set this up.
 func TestIdleCostsNothing(t *testing.T) {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil || *idle == 0 || files.Max < uint64(*idle)*3/2 {
 		t.Skipf("only with -idle N, and half as many open files more; %d are allowed", files.Max)
 	}
-	m := newMembers(t, 1)
+	m := newNodes(t, 1)
 	if err := m.found(); err != nil {
 		t.Fatal(err)
 	}
@@ -49,16 +49,16 @@ func TestIdleCostsNothing(t *testing.T) {
 	}
 	clients.Wait()
 	pid := m.servers[0].Pid()
-	if took := processorTime(t, pid); took <= most || t.Failed() {
-		t.Fatalf("the member took %v to set them up", took)
+	if took := cpuTime(t, pid); took <= most || t.Failed() {
+		t.Fatalf("the node took %v to set them up", took)
 	}
 	harness.Await(t, limit, func() bool {
-		before := processorTime(t, pid)
+		before := cpuTime(t, pid)
 		<-time.After(window)
-		took := processorTime(t, pid) - before
+		took := cpuTime(t, pid) - before
 		t.Logf("%d idle connections and consumers: %v in %v", *idle, took, window)
 		return took <= most
-	}, "a member that rests")
+	}, "a node that rests")
 }
 
 func leaveIdle(t *testing.T, address, name string) error {
@@ -92,8 +92,8 @@ func leaveIdle(t *testing.T, address, name string) error {
 	return nc.FlushTimeout(limit)
 }
 
-// processorTime is what a process has taken so far. The kernel counts it in hundredths of a second.
-func processorTime(t *testing.T, pid int) time.Duration {
+// cpuTime is what a process has taken so far. The kernel counts it in hundredths of a second.
+func cpuTime(t *testing.T, pid int) time.Duration {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		t.Fatal(err)

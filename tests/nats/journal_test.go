@@ -11,16 +11,16 @@ import (
 	"testing"
 )
 
-// journal is what clients were told. Messages are known by their payload.
+// journal records the responses that clients received. Messages are identified by their payload.
 type journal struct {
 	mu        sync.Mutex
 	clock     int               // counts answered acknowledgements
 	published map[string]uint64 // the sequence that each was acknowledged with
 	delivered map[uint64]string
 	done      map[uint64]int // the clock at the first answered acknowledgement
-	again     []uint64       // delivered to a pull that began behind that
+	again     []uint64       // delivered to a pull that began after that
 	counted   int            // updates of the counter that were acknowledged
-	unknown   int            // and those that got no answer
+	unknown   int            // and those that got no response
 }
 
 func newJournal() *journal {

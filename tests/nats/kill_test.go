@@ -21,30 +21,31 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-var kills = flag.Int("kills", 2, "how often a member is killed under load, alone and in a cluster")
+var kills = flag.Int("kills", 2, "how often a node is killed under load, alone and in a cluster")
 
 // limit bounds the waits of one round; it is generous, because the machine may be busy. patience is that of one request.
 const (
-	limit    = 2 * time.Minute
-	patience = time.Second
+	limit          = 2 * time.Minute
+	requestTimeout = time.Second
 )
 
-// Goal: kill -9 loses no acknowledged publish, doubles none that is repeated with its message id, brings nothing back whose
-// acknowledgement was answered, and lets no conditional update through twice. Method: publishers, workers and two who count in
-// a bucket go on while the member is killed at random times and started again; then their journal is compared with the stream.
+// Goal: kill -9 loses no acknowledged publish, duplicates none that is repeated with its message id, brings nothing back whose
+// acknowledgement was answered, and lets no conditional update through twice. Method: publishers, workers and two clients that
+// increment a counter in a bucket keep running while the node is killed at random times and restarted; then their journal is
+// compared with the stream.
 func TestKillsUnderLoad(t *testing.T) {
 	t.Parallel()
 	killUnderLoad(t, 1)
 }
 
-// Goal: the same holds in a cluster of three, at whatever member a client is. Method: the same, and the members die in turn.
+// Goal: the same holds in a cluster of three, whichever node a client connects to. Method: the same, and the nodes die in turn.
 func TestKillsInACluster(t *testing.T) {
 	t.Parallel()
 	killUnderLoad(t, 3)
 }
 
 func killUnderLoad(t *testing.T, size int) {
-	m := newMembers(t, size)
+	m := newNodes(t, size)
 	if err := m.found(); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +66,7 @@ func killUnderLoad(t *testing.T, size int) {
 		victim := m.servers[round%size]
 		time.AfterFunc(time.Duration(rng.IntN(200))*time.Millisecond, victim.Kill)
 		victim.End()
-		if size > 1 && round%2 == 0 { // the others go on without it
+		if size > 1 && round%2 == 0 { // the others continue without it
 			l.awaitProgress()
 		}
 		if err := m.start(round % size); err != nil {
@@ -88,14 +89,14 @@ func killUnderLoad(t *testing.T, size int) {
 type load struct {
 	*journal
 	t  *testing.T
-	m  *members
+	m  *nodes
 	js jetstream.JetStream
 }
 
-func newLoad(t *testing.T, m *members) *load {
+func newLoad(t *testing.T, m *nodes) *load {
 	l := &load{journal: newJournal(), t: t, m: m}
 	l.js = l.connect()
-	l.insist("the stream", func(ctx context.Context) error {
+	l.retry("the stream", func(ctx context.Context) error {
 		_, err := l.js.CreateStream(ctx, jetstream.StreamConfig{
 			Name: "load", Subjects: []string{"load.>"}, Duplicates: 12 * time.Hour, Replicas: len(m.servers),
 		})
@@ -111,19 +112,19 @@ func (l *load) connect() jetstream.JetStream {
 		l.t.Fatal(err)
 	}
 	l.t.Cleanup(nc.Close)
-	js, err := jetstream.New(nc, jetstream.WithPublishAsyncTimeout(patience))
+	js, err := jetstream.New(nc, jetstream.WithPublishAsyncTimeout(requestTimeout))
 	if err != nil {
 		l.t.Fatal(err)
 	}
 	return js
 }
 
-// insist asks until it is answered.
-func (l *load) insist(what string, try func(context.Context) error) {
+// retry repeats a request until it gets a response.
+func (l *load) retry(what string, try func(context.Context) error) {
 	l.t.Helper()
 	last := new(lastError)
 	harness.Await(l.t, limit, func() bool {
-		ctx, cancel := context.WithTimeout(l.t.Context(), 10*patience)
+		ctx, cancel := context.WithTimeout(l.t.Context(), 10*requestTimeout)
 		defer cancel()
 		last.err = try(ctx)
 		return last.err == nil
@@ -136,8 +137,8 @@ func (e *lastError) String() string { return fmt.Sprint(e.err) }
 
 func (l *load) consumer() (c jetstream.Consumer) {
 	js := l.connect()
-	l.insist("the consumer", func(ctx context.Context) (err error) {
-		c, err = js.CreateConsumer(ctx, "load", jetstream.ConsumerConfig{Durable: "workers", AckWait: patience / 2, MaxAckPending: 5000})
+	l.retry("the consumer", func(ctx context.Context) (err error) {
+		c, err = js.CreateConsumer(ctx, "load", jetstream.ConsumerConfig{Durable: "workers", AckWait: requestTimeout / 2, MaxAckPending: 5000})
 		return err
 	})
 	return c
@@ -145,7 +146,7 @@ func (l *load) consumer() (c jetstream.Consumer) {
 
 func (l *load) bucket() (kv jetstream.KeyValue) {
 	js := l.connect()
-	l.insist("the bucket", func(ctx context.Context) (err error) {
+	l.retry("the bucket", func(ctx context.Context) (err error) {
 		if kv, err = js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "count", Replicas: len(l.m.servers)}); err == nil {
 			_, err = kv.PutString(ctx, "other", "key")
 		}
@@ -211,7 +212,7 @@ func await(ctx context.Context, f jetstream.PubAckFuture) (*jetstream.PubAck, er
 func (l *load) work(ctx context.Context, c jetstream.Consumer) {
 	for ; ctx.Err() == nil; _ = backoff.Sleep(ctx, pace) {
 		pulled := l.now()
-		batch, err := c.Fetch(200, jetstream.FetchMaxWait(patience/10))
+		batch, err := c.Fetch(200, jetstream.FetchMaxWait(requestTimeout/10))
 		if err != nil {
 			continue
 		}
@@ -226,7 +227,7 @@ func (l *load) work(ctx context.Context, c jetstream.Consumer) {
 				continue
 			}
 			acks.Go(func() {
-				ctx, cancel := context.WithTimeout(ctx, patience)
+				ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 				defer cancel()
 				if m.DoubleAck(ctx) == nil {
 					l.acknowledged(meta.Sequence.Stream)
@@ -237,10 +238,10 @@ func (l *load) work(ctx context.Context, c jetstream.Consumer) {
 	}
 }
 
-// count adds one to a key, on the condition that nobody else has.
+// count adds one to a key, on the condition that no other client has changed it.
 func (l *load) count(running context.Context, kv jetstream.KeyValue) {
 	for ; running.Err() == nil; _ = backoff.Sleep(running, pace) {
-		ctx, cancel := context.WithTimeout(running, patience)
+		ctx, cancel := context.WithTimeout(running, requestTimeout)
 		if n, revision, err := readCounter(ctx, kv); err == nil {
 			_, err = kv.Update(ctx, "n", []byte(strconv.Itoa(n+1)), revision)
 			l.with(func() {
@@ -270,7 +271,7 @@ func readCounter(ctx context.Context, kv jetstream.KeyValue) (n int, revision ui
 // readBack waits until the workers have left nothing, and reads the stream as far as they have come, and the counter.
 func (l *load) readBack() (stored map[uint64]string, counter int) {
 	workers, kv, end := l.consumer(), l.bucket(), uint64(0)
-	l.insist("the end of the work", func(ctx context.Context) error {
+	l.retry("the end of the work", func(ctx context.Context) error {
 		i, err := workers.Info(ctx)
 		if err == nil && (i.NumPending > 0 || i.NumAckPending > 0) {
 			err = fmt.Errorf("%d wait, %d are out", i.NumPending, i.NumAckPending)
@@ -282,7 +283,7 @@ func (l *load) readBack() (stored map[uint64]string, counter int) {
 		return err
 	})
 	stored = map[uint64]string{}
-	l.insist("the whole stream", func(ctx context.Context) error {
+	l.retry("the whole stream", func(ctx context.Context) error {
 		next := uint64(len(stored) + 1)
 		c, err := l.js.CreateConsumer(ctx, "load", jetstream.ConsumerConfig{
 			AckPolicy: jetstream.AckNonePolicy, DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: next,

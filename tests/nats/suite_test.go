@@ -19,12 +19,13 @@ import (
 )
 
 var (
-	runSuite    = flag.Bool("suite", false, "run the JetStream tests of nats.go against members; their modules are fetched")
+	runSuite    = flag.Bool("suite", false, "run the JetStream tests of nats.go against nodes; their modules are fetched")
 	suiteBinary = flag.String("suite-binary", "", "those tests, where they are built already")
 )
 
-// Goal: nats.go's tests of JetStream pass against members, but for those that testdata/left_out.txt names. Method: they are built
-// from the module cache as they are. Each runs in a process of its own, and gets its servers from a tester that starts members.
+// Goal: nats.go's tests of JetStream pass against nodes, except for those that testdata/left_out.txt names. Method: they are
+// built from the module cache as they are. Each runs in a process of its own, and gets its servers from a tester that starts
+// nodes.
 func TestSuite(t *testing.T) {
 	folder, binary := buildSuite(t)
 	listed, err := exec.Command(binary, "-test.list", "^Test").Output()
@@ -62,7 +63,7 @@ func TestSuite(t *testing.T) {
 type suite struct{ folder, binary, skip string }
 
 func (s suite) run(t *testing.T, name string) error {
-	home := newMembers(t, 1)
+	home := newNodes(t, 1)
 	if err := home.found(); err != nil {
 		return err
 	}
@@ -73,7 +74,7 @@ func (s suite) run(t *testing.T, name string) error {
 	case err == nil && bytes.Contains(out, []byte("--- SKIP: "+name+" ")):
 		t.Skipf("it skips itself:\n%s", out)
 	case err != nil || !bytes.Contains(out, []byte("--- PASS: "+name+" ")):
-		return fmt.Errorf("%v:\n%s\nthe last members logged:\n%s", err, tail(passed.ReplaceAllString(string(out), ""), 6000),
+		return fmt.Errorf("%v:\n%s\nthe last nodes logged:\n%s", err, tail(passed.ReplaceAllString(string(out), ""), 6000),
 			tail(tester.logs(), 2000))
 	}
 	return nil

@@ -15,12 +15,12 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// tester is the service that nats.go's tests ask for servers. It starts real members, and really stops them.
+// tester is the service that nats.go's tests ask for servers. It starts real nodes, and really stops them.
 type tester struct {
 	t *testing.T
 
 	mu        sync.Mutex
-	instances []*members
+	instances []*nodes
 }
 
 // order is all that the tests' requests say.
@@ -38,7 +38,7 @@ type server struct {
 	Running bool   `json:"running"`
 }
 
-// serveTester answers under a member's plain subjects until the test ends.
+// serveTester answers under a node's plain subjects until the test ends.
 func serveTester(t *testing.T, address string) *tester {
 	s := &tester{t: t}
 	nc, err := nats.Connect(address)
@@ -69,7 +69,7 @@ func (s *tester) answer(m *nats.Msg) {
 		reply.Header.Set("Nats-Service-Error", strconv.Quote(err.Error()))
 	}
 	reply.Data, _ = json.Marshal(answer)
-	_ = m.RespondMsg(reply) // who gets no answer fails
+	_ = m.RespondMsg(reply) // a test that gets no response fails
 }
 
 func (s *tester) do(subject string, o order) (any, error) {
@@ -101,9 +101,9 @@ func (s *tester) do(subject string, o order) (any, error) {
 func (s *tester) create(o order) (any, error) {
 	n := max(o.Servers, 1)
 	if !o.JetStream || len(o.Snippets) > 0 || n != 1 && n != 3 {
-		return nil, errors.New("a member is not configured as a nats-server is")
+		return nil, errors.New("a node is not configured as a nats-server is")
 	}
-	m := newMembers(s.t, n)
+	m := newNodes(s.t, n)
 	if err := m.found(); err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (s *tester) create(o order) (any, error) {
 	return map[string]any{"id": strconv.Itoa(len(s.instances) - 1), "servers": servers}, nil
 }
 
-// logs is what the members of the newest instance have logged.
+// logs is what the nodes of the newest instance have logged.
 func (s *tester) logs() (all string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// tellerVariable makes this test binary a teller. It holds its name and the address of a Kafka door.
+// tellerVariable makes this test binary a teller. It holds its name and the address of a Kafka listener.
 const tellerVariable = "MILLSTREAM_TEST_TELLER"
 
 const (
@@ -56,7 +56,8 @@ func runTeller(name, address string) error {
 		return err
 	}
 	ctx := context.Background()
-	// Else the id is taken with the first record, and the group waits for the timeout of what the last life has left open.
+	// Else the id is taken with the first record, and the group waits for the timeout of what the previous incarnation has left
+	// open.
 	if _, _, err := s.Client().ProducerID(ctx); err != nil {
 		return err
 	}

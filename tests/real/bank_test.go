@@ -28,7 +28,7 @@ type ledger struct {
 	mu      sync.Mutex
 	waiting [queues][partitions][]booking
 	booked  [queues]int64     // the number of the next transfer
-	acked   [queues]int64     // behind the last that was acknowledged
+	acked   [queues]int64     // after the last that was acknowledged
 	told    map[transfer]bool // that were acknowledged
 	read    [partitions]int64
 	faults  []string
@@ -82,7 +82,7 @@ func (l *ledger) ack(t transfer) {
 	l.told[t], l.acked[t.queue] = true, max(l.acked[t.queue], t.number+1)
 }
 
-// close compares a ledger that has seen everything with where the tellers would go on, and returns all faults.
+// close compares a ledger that has seen everything with where the tellers would continue, and returns all faults.
 func (l *ledger) close(next [queues]int64) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,7 +124,7 @@ func (l *ledger) follow(t *testing.T, address string, sees kgo.IsolationLevel) (
 	}
 }
 
-// bank is tellers at work, and the ledger of a reader of committed records.
+// bank is tellers at work, and the ledger of a read_committed consumer.
 type bank struct {
 	ledger
 	t       *testing.T
@@ -150,7 +150,7 @@ func (b *bank) order() {
 	}
 }
 
-// work waits until each teller has made n more transfers. One that has ended is started again, as its supervisor would.
+// work waits until each teller has made n more transfers. One that has ended is restarted, as its supervisor would.
 func (b *bank) work(n int64) {
 	var from [queues]int64
 	for i, p := range b.tellers {
@@ -173,7 +173,8 @@ func (b *bank) work(n int64) {
 	}, "the tellers to work")
 }
 
-// shut kills the tellers, takes their ids so that what they left open ends, and says where the accounts end and the queues go on.
+// shut kills the tellers, takes their ids so that what they left open ends, and says where the accounts end and the queues
+// continue.
 func (b *bank) shut(admin *kadm.Client) (ends kadm.ListedOffsets, next [queues]int64) {
 	ctx, cancel := context.WithTimeout(b.t.Context(), limit)
 	defer cancel()
@@ -196,10 +197,10 @@ func (b *bank) shut(admin *kadm.Client) (ends kadm.ListedOffsets, next [queues]i
 	return ends, next
 }
 
-// Goal: through kill -9 of the member and of its clients, the sum of all accounts never changes for a reader of committed
-// records, no transfer is there twice, and none that was acknowledged is lost. Method: two processes with franz-go take orders as
-// a group and book them in transactions, over three partitions. Each round kills one of them and the member, in either order,
-// while one reader follows. The negative control reads the same log uncommitted.
+// Goal: through kill -9 of the node and of its clients, the sum of all accounts never changes for a read_committed consumer, no
+// transfer is there twice, and none that was acknowledged is lost. Method: two processes with franz-go take orders as a group and
+// book them in transactions, over three partitions. Each round kills one of them and the node, in either order, while one reader
+// follows. The negative control reads the same log uncommitted.
 func TestBank(t *testing.T) {
 	dir, address := t.TempDir(), harness.FreeAddress(t)
 	rng := rand.New(rand.NewPCG(17, uint64(*kills)))
@@ -218,7 +219,7 @@ func TestBank(t *testing.T) {
 		b.order()
 		b.work(12 + rng.Int64N(30))
 		b.tellers[rng.IntN(queues)].kill()
-		if round%2 == 0 { // else its transaction is open when the member comes back
+		if round%2 == 0 { // else its transaction is open when the node comes back
 			b.work(1 + rng.Int64N(12))
 		}
 		s.Kill()
@@ -230,7 +231,7 @@ func TestBank(t *testing.T) {
 	if faults := b.close(next); len(faults) > 0 {
 		t.Fatalf("%d faults, the first ones %q", len(faults), faults[:min(5, len(faults))])
 	}
-	t.Logf("%v transfers through %d kills of the member and as many of tellers", b.booked, *kills)
+	t.Logf("%v transfers through %d kills of the node and as many of tellers", b.booked, *kills)
 
 	var control ledger
 	control.follow(t, address, kgo.ReadUncommitted())(ends)
@@ -240,7 +241,7 @@ func TestBank(t *testing.T) {
 	s.Stop()
 }
 
-// Goal: the ledger also finds what no reader's isolation brings about. Method: tell it so.
+// Goal: the ledger also finds what no reader's isolation brings about. Method: feed it such bookings directly.
 func TestLedgerFindsFaults(t *testing.T) {
 	book := func(l *ledger, number int, in ...int32) {
 		for _, p := range in {

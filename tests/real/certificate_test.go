@@ -18,9 +18,9 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// steady is a client that works at one door without a break. Clients connect again in silence, so its sockets are watched.
+// steady is a client that works on one listener without a break. Clients reconnect silently, so its sockets are watched.
 type steady struct {
-	door
+	listener
 	done, closed atomic.Int64
 	failed       atomic.Pointer[error]
 }
@@ -35,8 +35,8 @@ func (w watched) Close() error {
 	return w.Conn.Close()
 }
 
-func keepWorking(t *testing.T, d door, v visitor, s *harness.Server) *steady {
-	w := &steady{door: d}
+func keepWorking(t *testing.T, d listener, v testUser, s *harness.Server) *steady {
+	w := &steady{listener: d}
 	v.watch = func(c net.Conn) net.Conn { return watched{c, &w.closed} }
 	ctx, stop := context.WithTimeout(t.Context(), 4*limit)
 	in, err := d.enter(ctx, v, d.at(s))
@@ -74,8 +74,8 @@ func (w *steady) goesOn(t *testing.T, when string) {
 	}
 }
 
-// shows reports whether a new connection to a door is shown a certificate, and can work.
-func shows(t *testing.T, d door, v visitor, s *harness.Server, cert []byte) bool {
+// shows reports whether a new connection to a listener is shown a certificate, and can work.
+func shows(t *testing.T, d listener, v testUser, s *harness.Server, cert []byte) bool {
 	want, _ := pem.Decode(cert)
 	var other atomic.Bool
 	v.tls = v.tls.Clone()
@@ -89,9 +89,9 @@ func shows(t *testing.T, d door, v visitor, s *harness.Server, cert []byte) bool
 	return !other.Load()
 }
 
-// Goal: a certificate is exchanged under load: no connection breaks, new ones see the new one, and a pair that does not fit changes
-// nothing. Method: a client works at each door while the files get a certificate with the wrong key, and then the right one.
-// The control: the end of the member is seen by each watch.
+// Goal: a certificate is rotated under load: no connection breaks, new ones see the new one, and a mismatched key pair changes
+// nothing. Method: a client works at each listener while the files get a certificate with the wrong key, and then the right one.
+// The control: the end of the node is seen by each watch.
 func TestCertificateIsExchanged(t *testing.T) {
 	onlyLong(t)
 	t.Parallel()
@@ -101,7 +101,7 @@ func TestCertificateIsExchanged(t *testing.T) {
 		t.Fatal(err)
 	}
 	var load []*steady
-	for _, d := range doors {
+	for _, d := range listeners {
 		load = append(load, keepWorking(t, d, v, s))
 	}
 	next := k.NewPair()
@@ -116,15 +116,15 @@ func TestCertificateIsExchanged(t *testing.T) {
 		k.Install(step.install)
 		harness.Await(t, limit, func() bool { return strings.Contains(s.Log(), step.logged) }, "%q in the log", step.logged)
 		for _, w := range load {
-			if !shows(t, w.door, v, s, step.shown) || shows(t, w.door, v, s, step.gone) {
-				t.Errorf("after %q the %s door shows the wrong certificate", step.logged, w.name)
+			if !shows(t, w.listener, v, s, step.shown) || shows(t, w.listener, v, s, step.gone) {
+				t.Errorf("after %q the %s listener shows the wrong certificate", step.logged, w.name)
 			}
 			w.goesOn(t, "after "+step.logged)
 		}
 	}
 	s.Kill()
 	for _, w := range load {
-		harness.Await(t, limit, func() bool { return w.closed.Load() > 0 }, "the watch at %s to see the member's end", w.name)
+		harness.Await(t, limit, func() bool { return w.closed.Load() > 0 }, "the watch at %s to see the node's end", w.name)
 		t.Logf("%s: %d requests", w.name, w.done.Load())
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// startTrio starts three members as one cluster.
+// startTrio starts three nodes as one cluster.
 func startTrio(t *testing.T) *harness.Cluster {
 	if testing.Short() {
 		t.Skip("three processes, killed in turns")
@@ -17,9 +17,9 @@ func startTrio(t *testing.T) *harness.Cluster {
 	return harness.StartCluster(t)
 }
 
-// Goal: a cluster of three loses nothing that was acknowledged when any of its members are killed, and goes on with the other
-// two meanwhile. Method: an idempotent producer and a member of a group; one member, two, and all three are killed in turns,
-// and started again on their directories; then everything is read back.
+// Goal: a cluster of three loses nothing that was acknowledged when any of its nodes are killed, and continues with the other two
+// meanwhile. Method: an idempotent producer and a member of a group; one node, two, and all three are killed in turns, and
+// restarted on their directories; then everything is read back.
 func TestKillMembersOfCluster(t *testing.T) {
 	rng := rand.New(rand.NewPCG(13, uint64(*kills)))
 	w := startTrio(t)
@@ -44,7 +44,7 @@ func TestKillMembersOfCluster(t *testing.T) {
 			continue
 		}
 		if faults := check(t, w.Brokers(), &acked); len(faults) > 0 {
-			t.Fatalf("round %d, members %v killed: %d faults, the first ones %v", round, victims, len(faults), faults[:min(5, len(faults))])
+			t.Fatalf("round %d, nodes %v killed: %d faults, the first ones %v", round, victims, len(faults), faults[:min(5, len(faults))])
 		}
 	}
 	harness.Await(t, limit, func() bool { return group.caughtUp(&acked) }, "the group to read everything")

@@ -11,8 +11,8 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// Goal: a member that comes back with an older copy of its directory is refused, and says so; so is it the next time, and the
-// cluster goes on; with an empty directory it is a member again. Method: copy a directory between two starts.
+// Goal: a node that returns with an older copy of its directory is rejected, and says so; it is rejected again the next time, and
+// the cluster keeps working; with an empty directory it rejoins. Method: copy a directory between two starts.
 func TestOlderCopyIsRefused(t *testing.T) {
 	onlyLong(t)
 	w := startTrio(t)

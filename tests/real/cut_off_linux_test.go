@@ -17,9 +17,9 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// Goal: a leader that is cut off from the other members acknowledges nothing, the others go on in all partitions, and when it
-// is back all is there, in order and once. Method: packets between it and the others vanish, in both directions and in one,
-// while clients reach all three; an idempotent producer and a group go on through all of it.
+// Goal: a leader that is cut off from the other nodes acknowledges nothing, the others continue in all partitions, and when it is
+// back all is there, in order and once. Method: packets between it and the others vanish, in both directions and in one, while
+// clients reach all three; an idempotent producer and a group continue through all of it.
 func TestCutOffLeaders(t *testing.T) {
 	onlyLong(t)
 	n := newNetwork(t)
@@ -33,7 +33,7 @@ func TestCutOffLeaders(t *testing.T) {
 		name    string
 		out, in bool // what of the leader is lost
 	}{{"both ways", true, true}, {"out", true, false}, {"in", false, true}} {
-		stop := load(t, w.Brokers(), round, &acked, append(patience, through)...)
+		stop := load(t, w.Brokers(), round, &acked, append(shortRequests, through)...)
 		acked.awaitAll(t, 200)
 		read := group.count()
 		harness.Await(t, limit, func() bool { return group.count() > read }, "the group to read")
@@ -49,7 +49,7 @@ func TestCutOffLeaders(t *testing.T) {
 		acked.awaitAll(t, 500)
 		took := time.Since(began)
 		read = group.count()
-		harness.Await(t, limit, func() bool { return group.count() > read+500 }, "the group to go on without member %d", leader)
+		harness.Await(t, limit, func() bool { return group.count() > read+500 }, "the group to go on without node %d", leader)
 		readers := time.Since(began)
 		for i := range w.Servers {
 			if i != leader {
@@ -75,10 +75,10 @@ func TestCutOffLeaders(t *testing.T) {
 	w.Stop()
 }
 
-// patience is how long a producer waits for an answer of a member that cannot give one.
-var patience = []kgo.Opt{kgo.ProduceRequestTimeout(time.Second), kgo.RequestTimeoutOverhead(time.Second)}
+// shortRequests limits how long a producer waits for a node that cannot respond.
+var shortRequests = []kgo.Opt{kgo.ProduceRequestTimeout(time.Second), kgo.RequestTimeoutOverhead(time.Second)}
 
-// mustRefuse writes one record to partition 0 at a member that has led it until it was cut off.
+// mustRefuse writes one record to partition 0 at a node that has led it until it was cut off.
 func (n *network) mustRefuse(w *harness.Cluster, member, round int) {
 	n.t.Helper()
 	c := connect(n.t, w.Kafka[member], kgo.Dialer(n.dial), kgo.MaxVersions(kversion.V2_8_0()))
@@ -87,11 +87,11 @@ func (n *network) mustRefuse(w *harness.Cluster, member, round int) {
 	defer cancel()
 	_, err := harness.Produce(ctx, c.SeedBrokers()[0], topic, valueOf(round, 0))
 	if refusal := new(kerr.Error); !errors.As(err, &refusal) {
-		n.t.Errorf("a write to the member that is cut off ends with %v", err)
+		n.t.Errorf("a write to the node that is cut off ends with %v", err)
 	}
 }
 
-// leader is the member that leads partition 0.
+// leader is the node that leads partition 0.
 func (n *network) leader(w *harness.Cluster) int {
 	n.t.Helper()
 	found := -1
@@ -108,10 +108,10 @@ func (n *network) leader(w *harness.Cluster) int {
 	return found
 }
 
-// awaitInSync waits until all members have all partitions up to their ends.
+// awaitInSync waits until all nodes have all partitions up to their ends.
 func (n *network) awaitInSync(w *harness.Cluster) {
 	n.t.Helper()
-	n.await(w, "three members in sync", func(m kadm.Metadata) bool {
+	n.await(w, "three nodes in sync", func(m kadm.Metadata) bool {
 		for _, p := range m.Topics[topic].Partitions {
 			if len(p.ISR) < len(w.Servers) {
 				return false

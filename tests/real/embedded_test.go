@@ -21,10 +21,10 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// embeddedVariable makes this test binary a program with a member inside. It holds an embedded as JSON.
+// embeddedVariable makes this test binary a program with a node inside. It holds an embedded as JSON.
 const embeddedVariable = "MILLSTREAM_TEST_EMBEDDED"
 
-// embedded is what such a program is told. It counts up in a topic, under its name, by the client in its process.
+// embedded is the configuration of such a program. It counts up in a topic, under its name, by the client in its process.
 type embedded struct {
 	Name, Dir, Link, Kafka string
 	Join                   []string
@@ -85,9 +85,9 @@ func awaitCounting(t *testing.T, s *harness.Server) {
 	}
 }
 
-// Goal: three programs that embed a member each are a cluster from their first write on: when one is killed, the clients in
-// the others see no error, and nothing is lost or doubled. Method: each writes as soon as Start returns, to a topic that
-// nobody has made; each is killed in turn and started again; then all is read back.
+// Goal: three programs that embed a node each are a cluster from their first write on: when one is killed, the clients in the
+// others see no error, and nothing is lost or duplicated. Method: each writes as soon as Start returns, to a topic that does not
+// exist yet; each is killed in turn and restarted; then all is read back.
 func TestEmbeddedMembers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three processes, killed in turns")
@@ -129,8 +129,8 @@ func TestEmbeddedMembers(t *testing.T) {
 	}
 }
 
-// Goal: a member that is told no address has no socket. Method: the open files of a program that writes; one with a Kafka
-// door is the control.
+// Goal: a node without a configured address has no socket. Method: the open files of a program that writes; one with a Kafka
+// listener is the control.
 func TestEmbeddedOpensNoPort(t *testing.T) {
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
 		t.Skip("open files cannot be seen here:", err)
@@ -149,7 +149,7 @@ func TestEmbeddedOpensNoPort(t *testing.T) {
 			}
 		}
 		if s.Kill(); sockets != want {
-			t.Errorf("with the Kafka door at %q: %d sockets", kafka, sockets)
+			t.Errorf("with the Kafka listener at %q: %d sockets", kafka, sockets)
 		}
 	}
 }

@@ -25,10 +25,10 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// summingVariable makes this test binary a member that sums up. It holds a summing as JSON.
+// summingVariable makes this test binary a node that sums up. It holds a summing as JSON.
 const summingVariable = "MILLSTREAM_TEST_SUMMING"
 
-// What such a member reads, keeps and writes. An entry is words, each of which adds to its sum: "river" adds 1, "a7=-25" takes 25
+// What such a node reads, keeps and writes. An entry is words, each of which adds to its sum: "river" adds 1, "a7=-25" takes 25
 // from a7. So a line of text is counted, and a transfer is booked.
 var (
 	entries = topology.NewTopic("entries", serde.String, serde.String)
@@ -36,13 +36,14 @@ var (
 	updates = topology.NewTopic("updates", serde.String, serde.Int64)
 )
 
-// summing is what such a member is told.
+// summing is the configuration of such a node.
 type summing struct {
 	Dir         string
 	Idle        bool // it runs no topology
 	ExactlyOnce bool
 
-	// It kills itself so long after it has summed so many words: wherever the machine has got to, that is in the middle.
+	// It kills itself so long after it has summed the given number of words: wherever the machine has got to, that is in the
+	// middle.
 	KillAfter int64
 	KillDelay time.Duration
 }
@@ -62,7 +63,7 @@ func (s summing) start(t *testing.T) *harness.Server {
 	return server
 }
 
-// summingChild does not return where this process is such a member.
+// summingChild does not return where this process is such a node.
 func summingChild() {
 	told := os.Getenv(summingVariable)
 	if told == "" {

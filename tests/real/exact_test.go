@@ -18,9 +18,9 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// Goal: kill -9 in the middle of a word count with ExactlyOnce changes no count, repeats no output for a reader of committed
-// records, and wipes no rows. Method: 50,000 lines for each kill, which is a million for a merge; the updates of each word are
-// compared with a batch count.
+// Goal: kill -9 in the middle of a word count with ExactlyOnce changes no count, repeats no output for a read_committed consumer,
+// and wipes no rows. Method: 50,000 lines for each kill, which is a million for a merge; the updates of each word are compared
+// with a batch count.
 func TestWordCountExactlyOnce(t *testing.T) {
 	rng := rand.New(rand.NewPCG(21, uint64(*kills)))
 	word := rand.NewZipf(rng, 1.1, 1, 9999).Uint64
@@ -31,7 +31,7 @@ func TestWordCountExactlyOnce(t *testing.T) {
 }
 
 // Goal: kill -9 neither makes nor loses money in a topology with ExactlyOnce, and books no transfer twice. Method: transfers
-// between accounts in several partitions; every balance that a reader of committed records sees is the one before and one of the
+// between accounts in several partitions; every balance that a read_committed consumer sees is the one before and one of the
 // account's amounts, each of which comes once.
 func TestBankExactlyOnce(t *testing.T) {
 	rng := rand.New(rand.NewPCG(22, uint64(*kills)))
@@ -59,7 +59,7 @@ func transfers(rng *rand.Rand) []string {
 	})
 }
 
-// entriesOf makes so many entries for each kill.
+// entriesOf makes the given number of entries for each kill.
 func entriesOf(each int, next func() string) []string {
 	if testing.Short() {
 		each /= 10
@@ -71,8 +71,8 @@ func entriesOf(each int, next func() string) []string {
 	return all
 }
 
-// sumUnderKills has entries summed up by members that kill themselves, and by a last one that does not. A wrong last sum fails the
-// test; what else is wrong with the updates is returned. The entries come in parts, so that no life runs out of them
+// sumUnderKills has entries summed up by nodes that kill themselves, and by a last one that does not. A wrong last sum fails the
+// test; what else is wrong with the updates is returned. The entries come in parts, so that no incarnation runs out of them
 // before its kill.
 func sumUnderKills(t *testing.T, s summing, all []string, rng *rand.Rand) (faults []string) {
 	t.Helper()
@@ -91,7 +91,7 @@ func sumUnderKills(t *testing.T, s summing, all []string, rng *rand.Rand) (fault
 	s.KillAfter = 0
 	last := s.start(t)
 	defer last.Stop()
-	return judgeUpdates(t, all, readUpdates(t, last))
+	return verifyUpdates(t, all, readUpdates(t, last))
 }
 
 func writeEntries(t *testing.T, address string, part []string) {
@@ -111,7 +111,7 @@ func writeEntries(t *testing.T, address string, part []string) {
 	}
 }
 
-// readUpdates waits until all is summed up, and returns the sums that a reader of committed records sees, by key.
+// readUpdates waits until all is summed up, and returns the sums that a read_committed consumer sees, by key.
 func readUpdates(t *testing.T, s *harness.Server) map[string][]int64 {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -161,8 +161,8 @@ func allCommitted(ctx context.Context, admin *kadm.Client, topic string) bool {
 	return done
 }
 
-// judgeUpdates compares the steps between the sums of each key with its amounts. Their order depends on the partitions.
-func judgeUpdates(t *testing.T, all []string, seen map[string][]int64) (faults []string) {
+// verifyUpdates compares the steps between the sums of each key with its amounts. Their order depends on the partitions.
+func verifyUpdates(t *testing.T, all []string, seen map[string][]int64) (faults []string) {
 	t.Helper()
 	want := map[string][]int64{}
 	for _, entry := range all {

@@ -9,14 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Goal: a leader that was frozen, and does not know that others lead since, acknowledges nothing that is lost. Method: each
-// member in turn is stopped for longer than an election takes while an idempotent producer writes, and goes on afterwards.
+// Goal: a leader that was frozen, and does not know that others lead since, acknowledges nothing that is lost. Method: each node
+// in turn is stopped for longer than an election takes while an idempotent producer writes, and continues afterwards.
 func TestFrozenLeaders(t *testing.T) {
 	w := startTrio(t)
 	createWith(t, w.Brokers(), 3)
 	var acked journal
 	for i, s := range w.Servers {
-		// The client waits for an answer of the frozen member so long.
+		// This is how long the client waits for a response from the frozen node.
 		stop := load(t, w.Brokers(), i, &acked, kgo.ProduceRequestTimeout(time.Second), kgo.RequestTimeoutOverhead(time.Second))
 		acked.awaitMore(t, 200)
 		s.Pause()
@@ -25,7 +25,7 @@ func TestFrozenLeaders(t *testing.T) {
 		acked.awaitMore(t, 200)
 		stop()
 		if faults := check(t, w.Brokers(), &acked); len(faults) > 0 {
-			t.Fatalf("member %d frozen: %d faults, the first ones %v", i, len(faults), faults[:min(5, len(faults))])
+			t.Fatalf("node %d frozen: %d faults, the first ones %v", i, len(faults), faults[:min(5, len(faults))])
 		}
 	}
 	w.Stop()

@@ -106,7 +106,7 @@ func (o *operated) leaderOf(name string) (leader *node) {
 	return o.node(int(id))
 }
 
-// awaitWhole waits until a node has stored a value anew, and health is green.
+// awaitWhole waits until a node has stored a value again, and health is green.
 func (o *operated) awaitWhole(n *node, value []byte) {
 	o.t.Helper()
 	o.await("a whole copy", func() (string, bool) {
@@ -116,7 +116,7 @@ func (o *operated) awaitWhole(n *node, value []byte) {
 	o.awaitHealth(0, "")
 }
 
-// Goal: a wrong byte on one node or two costs no reader an error, and the replicas become whole again; on all three nothing is deleted.
+// Goal: a wrong byte on one node or two costs no reader an error, and the replicas are repaired; on all three nothing is deleted.
 // Method: bytes of old and of the newest records are changed in the files of nodes that run, for a reader and for the scrubber
 // to find, and of nodes that are stopped.
 func TestOperatorSeesDamageHeal(t *testing.T) {
@@ -132,7 +132,7 @@ func TestOperatorSeesDamageHeal(t *testing.T) {
 	o.stop(scrubs)
 	scrubs.options = []string{"--storage-scrub-interval", "2s"}
 	o.start(scrubs)
-	o.corrupt(scrubs, values[5]) // which nobody reads
+	o.corrupt(scrubs, values[5]) // never read
 	o.awaitWhole(scrubs, values[5])
 	scrubs.options = nil
 
@@ -227,8 +227,8 @@ var shortTimeouts = []kgo.Opt{
 	kgo.RetryTimeout(4 * time.Second), kgo.MetadataMinAge(time.Second),
 }
 
-// Goal: old and new writers go on while the disk of a leader hangs, and health says so. Method: fsfreeze of a loop device; first the node
-// leads partitions only, then the metadata too.
+// Goal: old and new writers continue while the disk of a leader hangs, and health says so. Method: fsfreeze of a loop device;
+// first the node leads partitions only, then the metadata too.
 func TestOperatorSeesHungDisk(t *testing.T) {
 	onlyLong(t)
 	o := newOperated(t, 3)
@@ -258,8 +258,8 @@ func TestOperatorSeesHungDisk(t *testing.T) {
 	o.verify()
 }
 
-// Goal: old and new writers go on while one link is cut, whichever node they ask, and health says so. Method: packets between the
-// controller and a leader vanish, and then those between the two others.
+// Goal: old and new writers continue while one link is cut, whichever node they ask, and health says so. Method: packets between
+// the controller and a leader vanish, and then those between the two others.
 func TestOperatorSeesCutLink(t *testing.T) {
 	onlyLong(t)
 	net, o := newNetwork(t), newOperated(t, 3)

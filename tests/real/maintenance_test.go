@@ -23,7 +23,7 @@ func startOperated(t *testing.T, places int) *operated {
 	return o
 }
 
-// awaitRemoved waits until a node has ended by itself, and sees its directory refused.
+// awaitRemoved waits until a node has ended by itself, and sees its directory rejected.
 func (o *operated) awaitRemoved(n *node) {
 	o.t.Helper()
 	harness.Await(o.t, limit, func() bool { return !n.Running() }, "the end of a node that was removed")
@@ -33,7 +33,7 @@ func (o *operated) awaitRemoved(n *node) {
 func (o *operated) mustBeRefused(n *node, says string) {
 	o.t.Helper()
 	s := harness.LaunchProgram(o.t, o.server(n, nil))
-	o.lives = append(o.lives, s)
+	o.incarnations = append(o.incarnations, s)
 	harness.Await(o.t, limit, func() bool { return strings.Contains(s.Log(), says) }, "a refusal that says %q", says)
 	if s.Kill(); strings.Contains(s.Log(), "member ready") {
 		o.t.Error("a node that is refused has been ready")
@@ -160,7 +160,7 @@ func TestOperatorUpgradesAfterReplacing(t *testing.T) {
 	o.start(o.nodes[3])
 	o.run("cluster replace 3 4 --wait")
 	for _, n := range o.running() {
-		o.awaitHealth(0, "") // as far as 0.2.0 tells, or until this build has passed the vote on
+		o.awaitHealth(0, "") // as far as 0.2.0 reports, or until this build has passed the vote on
 		o.stop(n)
 		n.build = o.this
 		o.start(n)
@@ -181,8 +181,8 @@ func TestOperatorUpgradesAfterReplacing(t *testing.T) {
 	o.verify()
 }
 
-// Goal: with two of three nodes erased, the manual's commands make a whole cluster of the third, and the old nodes are refused. Method: the
-// survivor has everything when the others go, so nothing may be missing; a copy of one of them comes back.
+// Goal: with two of three nodes erased, the manual's commands make a whole cluster of the third, and the old nodes are rejected.
+// Method: the survivor has everything when the others go, so nothing may be missing; a copy of one of them comes back.
 func TestOperatorRecovers(t *testing.T) {
 	o := startOperated(t, 5)
 	o.verify()
@@ -208,7 +208,7 @@ func TestOperatorRecovers(t *testing.T) {
 	o.verify()
 }
 
-// Goal: a copy of all stopped nodes restores at other addresses. Method: the steps of the manual; the load goes on at the copy.
+// Goal: a copy of all stopped nodes restores at other addresses. Method: the steps of the manual; the load continues at the copy.
 func TestOperatorRestores(t *testing.T) {
 	o := startOperated(t, 6)
 	o.verify()

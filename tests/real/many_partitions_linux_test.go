@@ -43,8 +43,8 @@ type many struct {
 }
 
 // Goal: thousands of replicated partitions come back by themselves from whatever wakes all of them at once, and overload costs no
-// leader. Method: three nodes with TLS between them. Create, flood, pause all, kill one, freeze one, stop one, kill all; write to every
-// partition after each step, and read everything back. The times are logged, not judged.
+// leader. Method: three nodes with TLS between them. Create, flood, pause all, kill one, freeze one, stop one, kill all; write to
+// every partition after each step, and read everything back. The times are logged, not checked.
 func TestManyPartitions(t *testing.T) {
 	onlyLong(t)
 	m := &many{Cluster: harness.NewCluster(t), t: t}
@@ -76,7 +76,7 @@ func TestManyPartitions(t *testing.T) {
 	m.verify()
 }
 
-// expectNoElection fails where leaders have changed, unless the disk has stood still: then nodes are to hand them over.
+// expectNoElection fails where leaders have changed, unless the disk has stalled: then nodes are to hand them over.
 func (m *many) expectNoElection(elections int, metadata int32) {
 	m.t.Helper()
 	var logs string
@@ -183,8 +183,8 @@ func (m *many) flood() {
 	m.t.Logf("%d records in the flood", written.Load())
 }
 
-// awaitLeaders waits until each partition has a leader and so many replicas in sync, by what each of the nodes says. It returns the sum
-// of their epochs.
+// awaitLeaders waits until each partition has a leader and the given number of replicas in sync, by what each of the nodes says.
+// It returns the sum of their epochs.
 func (m *many) awaitLeaders(inSync int, nodes ...int) (epochs int) {
 	m.t.Helper()
 	c := m.client(nodes)

@@ -11,10 +11,10 @@ import (
 	"github.com/millstream-io/millstream/tests/stateful"
 )
 
-// Goal: the tasks of a process that is killed, frozen beyond its lease or stopped go on elsewhere and say why; no acknowledged
-// input is lost or counted twice, none that was committed is done again, and the rows of every task and standby are the
-// replay of the changelogs. Method: three programs under load; after each move the disks of all are read while they stand still.
-// The control takes everything as written after the last commit.
+// Goal: the tasks of a process that is killed, frozen beyond its lease or stopped continue elsewhere and say why; no acknowledged
+// input is lost or counted twice, none that was committed is done again, and the rows of every task and standby are the replay of
+// the changelogs. Method: three programs under load; after each move the disks of all are read while they stand still. The
+// control takes everything as written after the last commit.
 func TestTasksMoveUnderFaults(t *testing.T) {
 	onlyLong(t)
 	blows := []struct {

@@ -21,8 +21,8 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// network is three members, each in a network namespace of its own, and the test's clients in a fourth, which has the
-// bridge between them. Nothing of the machine's own network is touched.
+// network is three nodes, each in a network namespace of its own, and the test's clients in a fourth, which has the bridge
+// between them. Nothing of the machine's own network is touched.
 type network struct {
 	t    *testing.T
 	name string
@@ -31,8 +31,8 @@ type network struct {
 
 const (
 	networkPrefix = "millstream-real-" // the id of the test process follows
-	clientsSeat   = 3                  // members have 0, 1 and 2
-	nobodysSeat   = 4
+	clientsIndex  = 3                  // nodes have 0, 1 and 2
+	unusedIndex   = 4
 )
 
 func address(seat int) string { return fmt.Sprintf("10.77.0.%d", seat+1) }
@@ -60,8 +60,8 @@ func newNetwork(t *testing.T) *network {
 	if out, err := ip("-n " + n.name + " link add bridge type bridge"); err != nil {
 		t.Skipf("no bridge can be made: %v %s", err, out)
 	}
-	n.run("-n %s link set bridge address %s up", n.name, card(clientsSeat))
-	n.run("-n %s address add %s/24 dev bridge", n.name, address(clientsSeat))
+	n.run("-n %s link set bridge address %s up", n.name, card(clientsIndex))
+	n.run("-n %s address add %s/24 dev bridge", n.name, address(clientsIndex))
 	for i := range 3 {
 		n.run("netns add %s", n.of(i))
 		n.run("-n %s link add m%d type veth peer name card address %s netns %s", n.name, i, card(i), n.of(i))
@@ -79,7 +79,7 @@ func newNetwork(t *testing.T) *network {
 	return n
 }
 
-// of is the namespace of a member.
+// of is the namespace of a node.
 func (n *network) of(i int) string { return fmt.Sprintf("%s-%d", n.name, i) }
 
 func ip(words string) ([]byte, error) {
@@ -110,7 +110,7 @@ func removeNetwork(name string) {
 	}
 }
 
-// cluster starts three members on the network.
+// cluster starts three nodes on the network.
 func (n *network) cluster() *harness.Cluster {
 	n.t.Helper()
 	w := harness.NewCluster(n.t)
@@ -127,7 +127,7 @@ func (n *network) cluster() *harness.Cluster {
 func (n *network) dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
 	var dialing sync.WaitGroup
 	dialing.Go(func() {
-		runtime.LockOSThread() // for good: the thread ends with the goroutine, and nobody else gets it
+		runtime.LockOSThread() // never unlocked: the thread ends with the goroutine, and is not reused
 		if err = unix.Setns(int(n.home.Fd()), unix.CLONE_NEWNET); err == nil {
 			conn, err = new(net.Dialer).DialContext(ctx, network, address)
 		}
@@ -136,13 +136,13 @@ func (n *network) dial(ctx context.Context, network, address string) (conn net.C
 	return conn, err
 }
 
-// lose has all packets from one member to another vanish on their way, or arrive again: they go to a card that nobody has.
-// Clients still reach both.
+// lose drops all packets from one node to another, or restores them. It sends them to an unused MAC address. Clients still reach
+// both nodes.
 func (n *network) lose(from, to int, lost bool) {
 	n.t.Helper()
 	seat := to
 	if lost {
-		seat = nobodysSeat
+		seat = unusedIndex
 	}
 	n.run("-n %s neighbour replace %s lladdr %s dev card nud permanent", n.of(from), address(to), card(seat))
 }

@@ -24,10 +24,10 @@ import (
 // operated is a cluster of any size that a test runs as an operator would, under an idempotent producer, a transactional one, a group
 // and a SQL sum.
 type operated struct {
-	t     *testing.T
-	this  string  // the binary of this build
-	nodes []*node // also those that were removed, and those that have not started yet
-	lives []*harness.Server
+	t            *testing.T
+	this         string  // the binary of this build
+	nodes        []*node // also those that were removed, and those that have not started yet
+	incarnations []*harness.Server
 
 	through []string  // the program that runs the command line, if any
 	opts    []kgo.Opt // of all Kafka clients
@@ -46,7 +46,7 @@ type node struct {
 	dir, link, kafka, grpc, http string
 	build                        string
 	through, options             []string
-	hangs                        bool // so that nobody asks it
+	hangs                        bool // so that no request is sent to it
 }
 
 func (n *node) up() bool { return n.Server != nil && n.Running() && !n.hangs }
@@ -68,7 +68,7 @@ func newOperated(t *testing.T, places int) *operated {
 }
 
 func (o *operated) showLogs() {
-	for _, s := range o.lives {
+	for _, s := range o.incarnations {
 		if log := s.Log(); o.t.Failed() {
 			o.t.Logf("the log of process %d ends with:\n%s", s.Pid(), log[max(0, len(log)-6000):])
 		}
@@ -91,7 +91,7 @@ func (o *operated) brokers() string {
 	return addresses(o.running(), func(n *node) string { return n.kafka })
 }
 
-// server is the command line of a node that joins those that run, or else founds a cluster with the others.
+// server is the command line of a node that joins those that run, or else bootstraps a cluster with the others.
 func (o *operated) server(n *node, with []*node) *exec.Cmd {
 	if len(o.running()) > 0 {
 		with = o.running()
@@ -106,7 +106,7 @@ func (o *operated) server(n *node, with []*node) *exec.Cmd {
 	return exec.Command(words[0], words[1:]...)
 }
 
-// start starts nodes side by side, and waits until they are ready.
+// start starts nodes concurrently, and waits until they are ready.
 func (o *operated) start(nodes ...*node) {
 	o.t.Helper()
 	var starting sync.WaitGroup
@@ -116,7 +116,7 @@ func (o *operated) start(nodes ...*node) {
 		starting.Go(func() { servers[i], errs[i] = harness.TryProgram(o.t, cmd) })
 	}
 	starting.Wait()
-	o.lives = append(o.lives, servers...)
+	o.incarnations = append(o.incarnations, servers...)
 	for i, n := range nodes {
 		if n.Server = servers[i]; errs[i] != nil {
 			o.t.Fatal(errs[i])
@@ -153,7 +153,7 @@ func (o *operated) try(words ...string) (string, int) {
 	cmd.Env = []string{
 		"XDG_CONFIG_HOME=" + filepath.Dir(o.nodes[0].dir), "MILLSTREAM_ADDR=" + addresses(o.running(), func(n *node) string { return n.grpc }),
 	}
-	out, _ := cmd.CombinedOutput() // the exit code tells
+	out, _ := cmd.CombinedOutput() // the exit code reports the error
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
@@ -202,7 +202,7 @@ type listed struct {
 
 func (o *operated) list() (rows []listed) {
 	out, _ := o.try("cluster", "ls", "--output", "json", "--quiet")
-	_ = json.Unmarshal([]byte(out), &rows) // no rows while nobody answers
+	_ = json.Unmarshal([]byte(out), &rows) // no rows while no node responds
 	return rows
 }
 
@@ -239,7 +239,7 @@ func even(rows []listed, of func(listed) int) bool {
 	return most-least <= 1 || 10*least*len(rows) >= 9*sum && 10*most*len(rows) <= 11*sum
 }
 
-// awaitEven waits until so many nodes share replicas and leaders evenly, and the balancer has nothing left to do.
+// awaitEven waits until the given number of nodes share replicas and leaders evenly, and the balancer has nothing left to do.
 func (o *operated) awaitEven(nodes int) {
 	o.t.Helper()
 	began := time.Now()
@@ -351,7 +351,8 @@ func (o *operated) checkReserveIfGreen() {
 	}
 }
 
-// verify stops the load, and compares the log, the group and the sum with what the clients were told. Its control lacks one sale.
+// verify stops the load, and compares the log, the group and the sum with the clients' acknowledgements. Its control lacks one
+// sale.
 func (o *operated) verify() {
 	o.t.Helper()
 	o.stopLoad()

@@ -20,9 +20,9 @@ import (
 const release = "4b05a995"
 
 // Goal: a cluster of 0.2.0 becomes one of this build node by node, and a node can go back. Meanwhile producers, a group,
-// transactions, two SQL aggregates and a connector go on, and nothing is lost or counted twice. Method: the two real binaries under
-// load; after each step everything must make progress, and every node must answer queries that other builds serve. At the end the
-// table and the sink's files are compared with a batch computation over the topic; the control lacks one sale.
+// transactions, two SQL aggregates and a connector continue, and nothing is lost or counted twice. Method: the two real binaries
+// under load; after each step everything must make progress, and every node must answer queries that other builds serve. At the
+// end the table and the sink's files are compared with a batch computation over the topic; the control lacks one sale.
 func TestUpgradeFromRelease(t *testing.T) {
 	earlier, this := harness.EarlierBinary(t, release), harness.Binary(t)
 	u := startReleaseUpgrade(t, earlier)
@@ -39,7 +39,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	}{{0, this}, {0, earlier}, {0, this}, {1, this}, {2, this}} {
 		u.stop(step.node)
 		u.awaitLog()
-		u.lives, u.builds[step.node] = append(u.lives, u.Servers[step.node]), step.build
+		u.incarnations, u.builds[step.node] = append(u.incarnations, u.Servers[step.node]), step.build
 		u.Start(step.node)
 		u.awaitProgress()
 	}
@@ -98,7 +98,7 @@ func startReleaseUpgrade(t *testing.T, build string) *releaseUpgrade {
 	return u
 }
 
-// awaitProgress waits until more sales are committed, the sink has them, and every node tells a table that has counted them.
+// awaitProgress waits until more sales are committed, the sink has them, and every node returns a table that has counted them.
 func (u *releaseUpgrade) awaitProgress() {
 	u.t.Helper()
 	u.awaitLog()
@@ -117,7 +117,7 @@ func (u *releaseUpgrade) awaitProgress() {
 	}
 }
 
-// totals are the sorted rows of the table as one node tells them; none while its tasks move.
+// totals are the sorted rows of the table as one node returns them; none while its tasks move.
 func (u *releaseUpgrade) totals(node int) []string {
 	out, _ := sqlUser{u.Servers[node], u.t}.command("sql", "--output", "json", "-e", "SELECT * FROM totals").Output()
 	return slices.Sorted(strings.FieldsSeq(string(out)))

@@ -17,11 +17,11 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// asked is the subject that is answered at a member.
+// asked is the subject that is answered at a node.
 func asked(member int) string { return fmt.Sprint("asked.", member) }
 
-// requestAcross has each member of a secured cluster answer the requests of the two others. Who asks has only Write on the subject,
-// and who answers only Read: nobody has a rule for an inbox. The control: neither can take the part of the other.
+// requestAcross has each node of a secured cluster answer the requests of the two others. The requester has only Write on the
+// subject, and the responder only Read: neither has an ACL for an inbox. The control: neither can take the part of the other.
 func requestAcross(t *testing.T, k *harness.Keys, w *harness.Cluster) {
 	const password = "of both"
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -29,25 +29,25 @@ func requestAcross(t *testing.T, k *harness.Keys, w *harness.Cluster) {
 	admin := dialAdmin(ctx, t, k, w.Servers[0])
 	rules := slices.Concat(harness.Rules("asker", access.Subject, "asked.>", access.Write),
 		harness.Rules("answerer", access.Subject, "asked.>", access.Read))
-	// The rules go first: a member that knows a user has them too.
+	// The ACLs are created first: a node that knows a user has them too.
 	if err := cmp.Or(admin.CreateRules(ctx, rules...),
 		admin.SetPassword(ctx, "asker", password), admin.SetPassword(ctx, "answerer", password), admin.Close()); err != nil {
 		t.Fatal(err)
 	}
 	as := func(user string, member int) (c *nats.Conn) {
 		harness.Await(t, limit, func() bool {
-			c, _ = visitor{tls: k.TLS(), user: user, password: password}.connectNATS(w.Servers[member].NATS())
+			c, _ = testUser{tls: k.TLS(), user: user, password: password}.connectNATS(w.Servers[member].NATS())
 			return c != nil
-		}, "%s to log in at member %d", user, member)
+		}, "%s to log in at node %d", user, member)
 		t.Cleanup(c.Close)
 		return c
 	}
 	for at := range w.Servers {
 		if _, err := as("answerer", at).Subscribe(asked(at), func(m *nats.Msg) {
 			if string(m.Data) == "denied" {
-				t.Errorf("member %d has got the request of a user without Write", at)
+				t.Errorf("node %d has got the request of a user without Write", at)
 			}
-			_ = m.Respond(append([]byte("to "), m.Data...)) // who asks misses it
+			_ = m.Respond(append([]byte("to "), m.Data...)) // the requester times out
 		}); err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +65,7 @@ func requestAcross(t *testing.T, k *harness.Keys, w *harness.Cluster) {
 	}
 }
 
-// awaitReply asks again only while the member has not heard of the responder. A reply that is lost is a fault.
+// awaitReply retries only while the node does not know of the responder. A reply that is lost is a fault.
 func awaitReply(t *testing.T, asker *nats.Conn, from, at int) {
 	t.Helper()
 	harness.Await(t, limit, func() bool {
@@ -74,13 +74,13 @@ func awaitReply(t *testing.T, asker *nats.Conn, from, at int) {
 			return false
 		}
 		if err != nil || string(reply.Data) != "to you" {
-			t.Fatalf("from member %d to %d: %+v, %v", from, at, reply, err)
+			t.Fatalf("from node %d to %d: %+v, %v", from, at, reply, err)
 		}
 		return true
-	}, "member %d to hear of the responder at %d", from, at)
+	}, "node %d to hear of the responder at %d", from, at)
 }
 
-// wantViolation checks that the member refuses what c has just sent.
+// wantViolation checks that the node refuses what c has just sent.
 func wantViolation(t *testing.T, c *nats.Conn, sent error, of string) {
 	t.Helper()
 	err := cmp.Or(sent, c.FlushTimeout(limit), c.LastError())

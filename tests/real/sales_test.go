@@ -18,7 +18,7 @@ import (
 // saleKeys is how many keys the sales are spread over.
 const saleKeys = 10
 
-// seller is a transactional producer, and what it was told.
+// seller is a transactional producer, and the outcomes of its transactions.
 type seller struct {
 	t       *testing.T
 	brokers func() string
@@ -70,7 +70,8 @@ func (s *seller) sell() (stop func()) {
 	return func() { stopping.Store(true); running.Wait() }
 }
 
-// committed reads the topic as a read_committed consumer, compares it with what the producer was told, and returns it sorted.
+// committed reads the topic as a read_committed consumer, compares it with the outcomes that the producer saw, and returns it
+// sorted.
 func (s *seller) committed() (sales []string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), limit)

@@ -14,18 +14,18 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// Goal: a member that is killed in the middle of 1,000 registrations has each id that it answered, and gives none twice. Method: four
-// writers and three kills; what had no answer is sent again.
+// Goal: a node that is killed in the middle of 1,000 registrations has each id that it returned, and assigns none twice.
+// Method: four writers and three kills; a request without a response is retried.
 func TestKillWhileSchemasAreRegistered(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a thousand writes, each with its fsync")
 	}
-	const total, writers, lives = 1000, 4, 4
+	const total, writers, incarnations = 1000, 4, 4
 	dir := t.TempDir()
 	var answered [total]schema.ID
 	var count atomic.Int64
 	var all []schema.Version
-	for life := 1; life <= lives; life++ {
+	for life := 1; life <= incarnations; life++ {
 		s := harness.StartServer(t, dir)
 		r := schemas.New(s.HTTP(), schemas.Options{})
 		var working sync.WaitGroup
@@ -39,14 +39,14 @@ func TestKillWhileSchemasAreRegistered(t *testing.T) {
 					if err != nil {
 						return
 					}
-					if answered[i] = v.ID; count.Add(1) == int64(life*total/lives) && life < lives {
+					if answered[i] = v.ID; count.Add(1) == int64(life*total/incarnations) && life < incarnations {
 						working.Go(s.Kill)
 					}
 				}
 			})
 		}
 		working.Wait()
-		if life == lives {
+		if life == incarnations {
 			all, _ = r.Versions(t.Context(), "", schema.AlsoDeleted)
 		}
 		r.Close()

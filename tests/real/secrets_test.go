@@ -41,7 +41,7 @@ func has(text, secret []byte) bool {
 	return slices.ContainsFunc(forms, func(form string) bool { return bytes.Contains(text, []byte(form)) })
 }
 
-// Goal: the search finds a secret in each of its forms. Method: they are hidden behind 0 to 2 other bytes.
+// Goal: the search finds a secret in each of its forms. Method: they are hidden after 0 to 2 other bytes.
 func TestHasFindsSecrets(t *testing.T) {
 	for _, before := range []string{"", "a", "a:"} {
 		b := []byte(before + marker + "!")
@@ -53,7 +53,7 @@ func TestHasFindsSecrets(t *testing.T) {
 	}
 }
 
-// search is a member that was given secrets, and all that it has said since.
+// search is a node that was given secrets, and all that it has said since.
 type search struct {
 	*testing.T
 	keys    *harness.Keys
@@ -102,16 +102,16 @@ func startSearch(t *testing.T) *search {
 	return x
 }
 
-// makeUsers makes them in each way that there is, and tries some that are refused.
+// makeUsers makes them in each way that there is, and tries some that are rejected.
 func (x *search) makeUsers() {
 	ctx, cancel := context.WithTimeout(x.Context(), limit)
 	defer cancel()
 	admin := asAdmin(x.T, x.keys, x.s)
-	invite(x.T, x.keys, x.s, public, marker+"-user")
+	createUser(x.T, x.keys, x.s, public, marker+"-user")
 	salt := []byte("of the test, and no secret")
 	salted, err := pbkdf2.Key(sha512.New, marker+"-salted", salt, 4096, sha512.Size)
 	x.must(err)
-	x.secrets["a salted password"] = salted // who has it can log in
+	x.secrets["a salted password"] = salted // it is enough to authenticate
 	for _, iterations := range []int32{4096, 1} {
 		answers, err := kadm.NewClient(admin).AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{
 			{User: "salted", Mechanism: kadm.ScramSha512, Iterations: iterations, Salt: salt, SaltedPassword: salted},
@@ -126,25 +126,25 @@ func (x *search) makeUsers() {
 	x.note("answers", users)
 }
 
-// logIn comes to each door rightly, and with each mistake.
+// logIn authenticates on each listener correctly, and with each mistake.
 func (x *search) logIn() {
 	tokens := map[string]string{
 		"a token": x.keys.Token(public, time.Hour), "an old token": x.keys.Token(public, -time.Hour),
 		"a token of another issuer": harness.NewKeys(x).Token(public, time.Hour), "a token without rules": x.keys.Token(public+"2", time.Hour),
 	}
-	right := []visitor{{user: public, password: marker + "-user"}, {token: tokens["a token"]}}
-	wrong := []visitor{
+	right := []testUser{{user: public, password: marker + "-user"}, {token: tokens["a token"]}}
+	wrong := []testUser{
 		{user: public, password: marker + "-wrong"}, {user: "admin", password: marker + "-wrong"}, {user: "nobody", password: marker},
 		{user: marker + "-user", password: public}, {user: "typed", password: marker + "-typed"}, {token: marker}, {token: marker + ".a.b"},
 	}
 	for name, token := range tokens {
 		if x.secrets[name] = []byte(token[strings.LastIndexByte(token, '.')+1:]); name != "a token" {
-			wrong = append(wrong, visitor{token: token})
+			wrong = append(wrong, testUser{token: token})
 		}
 	}
 	for i, v := range slices.Concat(right, wrong) {
 		v.tls = x.keys.TLS()
-		for n, d := range append([]door{doors[0]}, doors...) {
+		for n, d := range append([]listener{listeners[0]}, listeners...) {
 			v.plain = n == 0
 			err := d.once(v, x.s)
 			if x.note("errors", err); (err == nil) != (i < len(right)) {
@@ -154,9 +154,9 @@ func (x *search) logIn() {
 	}
 }
 
-// ask notes what an admin can have from a member that runs.
+// ask records everything that an admin can request from a running node.
 func (x *search) ask() {
-	admin := visitor{tls: x.keys.TLS(), user: "admin", password: x.keys.Admin}
+	admin := testUser{tls: x.keys.TLS(), user: "admin", password: x.keys.Admin}
 	web := admin.web()
 	defer web.CloseIdleConnections()
 	for place, paths := range map[string][]string{
@@ -188,8 +188,8 @@ func (x *search) ask() {
 	}, "the audit to have everything")
 }
 
-// Goal: no secret gets out of a member, or onto its disk. Method: each has a marker, or is known. They are used rightly and wrongly at
-// every door; then all that the member has said or written is searched. The control: each place has what is no secret.
+// Goal: no secret gets out of a node, or onto its disk. Method: each has a marker, or is known. They are used rightly and wrongly
+// at every listener; then all that the node has said or written is searched. The control: each place has what is no secret.
 func TestSecretsStayIn(t *testing.T) {
 	onlyLong(t)
 	t.Parallel()

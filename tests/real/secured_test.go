@@ -29,8 +29,8 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// visitor is somebody at a door with TLS: with a token, or else with a password.
-type visitor struct {
+// testUser is a client of a TLS listener, with a token or else a password.
+type testUser struct {
 	tls                   *tls.Config
 	user, password, token string
 	plain                 bool                    // Kafka's PLAIN in the place of SCRAM
@@ -38,7 +38,7 @@ type visitor struct {
 }
 
 // DialContext opens a socket, without TLS.
-func (v visitor) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+func (v testUser) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	c, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err == nil && v.watch != nil {
 		c = v.watch(c)
@@ -47,30 +47,30 @@ func (v visitor) DialContext(ctx context.Context, network, address string) (net.
 }
 
 // Dial is the same for nats.go.
-func (v visitor) Dial(network, address string) (net.Conn, error) {
+func (v testUser) Dial(network, address string) (net.Conn, error) {
 	return v.DialContext(context.Background(), network, address)
 }
 
-// visit is a client that is connected. work does one thing that needs a rule of visitorRules.
-type visit struct {
+// clientConn is a connected client. work performs one operation that needs an ACL of userACLs.
+type clientConn struct {
 	work  func(context.Context) error
 	leave func()
 }
 
-// door is one of the four, with a usual client.
-type door struct {
+// listener is one of the four listeners, with its usual client.
+type listener struct {
 	name  string
 	at    func(*harness.Server) string
-	enter func(ctx context.Context, v visitor, address string) (visit, error)
+	enter func(ctx context.Context, v testUser, address string) (clientConn, error)
 }
 
-var doors = []door{
+var listeners = []listener{
 	{"kafka", (*harness.Server).Kafka, enterKafka}, {"grpc", (*harness.Server).GRPC, enterGRPC},
 	{"nats", (*harness.Server).NATS, enterNATS}, {"http", (*harness.Server).HTTP, enterHTTP},
 }
 
-// once logs in, works and leaves.
-func (d door) once(v visitor, s *harness.Server) error {
+// once authenticates, works and disconnects.
+func (d listener) once(v testUser, s *harness.Server) error {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	in, err := d.enter(ctx, v, d.at(s))
@@ -81,22 +81,22 @@ func (d door) once(v visitor, s *harness.Server) error {
 	return in.work(ctx)
 }
 
-const visited = "visited" // a topic, and a subject
+const workTopic = "visited" // a topic, and a subject
 
-func visitorRules(user string) []access.Rule {
-	return slices.Concat(harness.Rules(user, access.Topic, visited, access.Write),
-		harness.Rules(user, access.Subject, visited, access.Read, access.Write),
+func userACLs(user string) []access.Rule {
+	return slices.Concat(harness.Rules(user, access.Topic, workTopic, access.Write),
+		harness.Rules(user, access.Subject, workTopic, access.Read, access.Write),
 		harness.Rules(user, access.Cluster, access.ClusterName, access.Describe))
 }
 
-// invite makes the topic, and a user who may work at every door.
-func invite(t *testing.T, k *harness.Keys, s *harness.Server, user, password string) {
+// createUser creates the topic, and a user with permission to work on every listener.
+func createUser(t *testing.T, k *harness.Keys, s *harness.Server, user, password string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	admin := dialAdmin(ctx, t, k, s)
-	_, err := admin.CreateTopic(ctx, client.NewTopic{Name: visited, Partitions: 1})
-	if err = cmp.Or(err, admin.SetPassword(ctx, user, password), admin.CreateRules(ctx, visitorRules(user)...), admin.Close()); err != nil {
+	_, err := admin.CreateTopic(ctx, client.NewTopic{Name: workTopic, Partitions: 1})
+	if err = cmp.Or(err, admin.SetPassword(ctx, user, password), admin.CreateRules(ctx, userACLs(user)...), admin.Close()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -116,15 +116,15 @@ func asAdmin(t *testing.T, k *harness.Keys, s *harness.Server) *kgo.Client {
 	return c
 }
 
-// startSecured starts a member where the visitor may work.
-func startSecured(t *testing.T) (*harness.Keys, *harness.Server, visitor) {
+// startSecured starts a node where the test user may work.
+func startSecured(t *testing.T) (*harness.Keys, *harness.Server, testUser) {
 	k := harness.NewKeys(t)
-	s, v := harness.StartServer(t, t.TempDir(), k.Options()...), visitor{tls: k.TLS(), user: "ann", password: "of ann"}
-	invite(t, k, s, v.user, v.password)
+	s, v := harness.StartServer(t, t.TempDir(), k.Options()...), testUser{tls: k.TLS(), user: "ann", password: "of ann"}
+	createUser(t, k, s, v.user, v.password)
 	return k, s, v
 }
 
-func (v visitor) mechanism() sasl.Mechanism {
+func (v testUser) mechanism() sasl.Mechanism {
 	switch {
 	case v.token != "":
 		return oauth.Auth{Token: v.token}.AsMechanism()
@@ -134,7 +134,7 @@ func (v visitor) mechanism() sasl.Mechanism {
 	return scram.Auth{User: v.user, Pass: v.password}.AsSha512Mechanism()
 }
 
-func enterKafka(ctx context.Context, v visitor, address string) (visit, error) {
+func enterKafka(ctx context.Context, v testUser, address string) (clientConn, error) {
 	c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.SASL(v.mechanism()), kgo.ProducerLinger(0), kgo.ConnIdleTimeout(5*limit),
 		kgo.MetadataMinAge(100*time.Millisecond), kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 			c, err := v.DialContext(ctx, network, address)
@@ -144,16 +144,16 @@ func enterKafka(ctx context.Context, v visitor, address string) (visit, error) {
 			return tls.Client(c, v.tls), nil
 		}))
 	if err != nil {
-		return visit{}, err
+		return clientConn{}, err
 	}
 	if _, err := kadm.NewClient(c).ListBrokers(ctx); err != nil { // a write would try again after a wrong password
 		c.Close()
-		return visit{}, err
+		return clientConn{}, err
 	}
-	return visit{func(ctx context.Context) error { return c.ProduceSync(ctx, &kgo.Record{Topic: visited}).FirstErr() }, c.Close}, nil
+	return clientConn{func(ctx context.Context) error { return c.ProduceSync(ctx, &kgo.Record{Topic: workTopic}).FirstErr() }, c.Close}, nil
 }
 
-func enterGRPC(ctx context.Context, v visitor, address string) (visit, error) {
+func enterGRPC(ctx context.Context, v testUser, address string) (clientConn, error) {
 	login := remote.WithPassword(v.user, v.password)
 	if v.token != "" {
 		login = remote.WithToken(func(context.Context) (string, error) { return v.token, nil })
@@ -161,15 +161,15 @@ func enterGRPC(ctx context.Context, v visitor, address string) (visit, error) {
 	c, err := remote.Dial(ctx, address, remote.WithTLS(v.tls), login,
 		remote.WithDialer(func(ctx context.Context, address string) (net.Conn, error) { return v.DialContext(ctx, "tcp", address) }))
 	if err != nil {
-		return visit{}, err
+		return clientConn{}, err
 	}
-	return visit{func(ctx context.Context) error {
-		_, err := c.Produce(ctx, client.Record{Topic: visited})
+	return clientConn{func(ctx context.Context) error {
+		_, err := c.Produce(ctx, client.Record{Topic: workTopic})
 		return err
 	}, func() { _ = c.Close() }}, nil
 }
 
-func (v visitor) connectNATS(address string) (*nats.Conn, error) {
+func (v testUser) connectNATS(address string) (*nats.Conn, error) {
 	login := nats.UserInfo(v.user, v.password)
 	if v.token != "" {
 		login = nats.Token(v.token)
@@ -178,18 +178,18 @@ func (v visitor) connectNATS(address string) (*nats.Conn, error) {
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 }
 
-func enterNATS(_ context.Context, v visitor, address string) (visit, error) {
+func enterNATS(_ context.Context, v testUser, address string) (clientConn, error) {
 	c, err := v.connectNATS(address)
 	if err != nil {
-		return visit{}, err
+		return clientConn{}, err
 	}
-	own, err := c.SubscribeSync(visited)
+	own, err := c.SubscribeSync(workTopic)
 	if err != nil {
 		c.Close()
-		return visit{}, err
+		return clientConn{}, err
 	}
-	return visit{func(ctx context.Context) error {
-		if err := cmp.Or(c.Publish(visited, nil), c.FlushWithContext(ctx), c.LastError()); err != nil {
+	return clientConn{func(ctx context.Context) error {
+		if err := cmp.Or(c.Publish(workTopic, nil), c.FlushWithContext(ctx), c.LastError()); err != nil {
 			return err
 		}
 		_, err := own.NextMsgWithContext(ctx)
@@ -197,20 +197,20 @@ func enterNATS(_ context.Context, v visitor, address string) (visit, error) {
 	}, c.Close}, nil
 }
 
-func enterHTTP(_ context.Context, v visitor, address string) (visit, error) {
+func enterHTTP(_ context.Context, v testUser, address string) (clientConn, error) {
 	web := v.web()
-	return visit{func(ctx context.Context) error {
+	return clientConn{func(ctx context.Context) error {
 		_, err := v.get(ctx, web, address, "/metrics")
 		return err
 	}, web.CloseIdleConnections}, nil
 }
 
-func (v visitor) web() *http.Transport {
+func (v testUser) web() *http.Transport {
 	return &http.Transport{TLSClientConfig: v.tls, DialContext: v.DialContext}
 }
 
-// get returns a page; the error of a refusal has its headers and text.
-func (v visitor) get(ctx context.Context, web *http.Transport, address, path string) ([]byte, error) {
+// get returns a page; the error of an error has its headers and text.
+func (v testUser) get(ctx context.Context, web *http.Transport, address, path string) ([]byte, error) {
 	q, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+path, nil)
 	if err != nil {
 		return nil, err
@@ -229,27 +229,27 @@ func (v visitor) get(ctx context.Context, web *http.Transport, address, path str
 	return page, err
 }
 
-// Goal: a user and rules that are made at one member of three work at every door of all, and after all were killed; what is not given
-// does not. Method: each door of each member as that user, with a wrong password, and as a user without rules. Then requests
-// of NATS go from member to member.
+// Goal: a user and ACLs that are created on one node of three work on every listener of all nodes, also after all were killed;
+// what is not granted is denied. Method: each listener of each node as that user, with a wrong password, and as a user without
+// ACLs. Then NATS requests go from node to node.
 func TestSecuredCluster(t *testing.T) {
 	onlyLong(t)
 	t.Parallel()
 	k, w := harness.NewKeys(t), harness.NewCluster(t)
 	w.Options = append(k.Options(), "--link-secret", "of the members of this test")
 	w.Found()
-	admin, ann := asAdmin(t, k, w.Servers[1]), visitor{tls: k.TLS(), user: "ann", password: "of ann"}
+	admin, ann := asAdmin(t, k, w.Servers[1]), testUser{tls: k.TLS(), user: "ann", password: "of ann"}
 	if err := harness.AddUser(t.Context(), admin, "bob", "of bob"); err != nil {
 		t.Fatal(err)
 	}
-	invite(t, k, w.Servers[1], ann.user, ann.password)
+	createUser(t, k, w.Servers[1], ann.user, ann.password)
 	everywhere := func() {
 		for i, s := range w.Servers {
-			for _, d := range doors {
-				harness.Await(t, limit, func() bool { return d.once(ann, s) == nil }, "ann to work at the %s door of member %d", d.name, i)
-				for _, v := range []visitor{{tls: ann.tls, user: "ann", password: "of bob"}, {tls: ann.tls, user: "bob", password: "of bob"}} {
+			for _, d := range listeners {
+				harness.Await(t, limit, func() bool { return d.once(ann, s) == nil }, "ann to work at the %s listener of node %d", d.name, i)
+				for _, v := range []testUser{{tls: ann.tls, user: "ann", password: "of bob"}, {tls: ann.tls, user: "bob", password: "of bob"}} {
 					if err := d.once(v, s); err == nil || errors.Is(err, context.DeadlineExceeded) {
-						t.Errorf("%s with the password %s at the %s door of member %d: %v", v.user, v.password, d.name, i, err)
+						t.Errorf("%s with the password %s at the %s listener of node %d: %v", v.user, v.password, d.name, i, err)
 					}
 				}
 			}

@@ -25,11 +25,11 @@ type sqlUser struct {
 }
 
 func (u sqlUser) command(words ...string) *exec.Cmd {
-	door := []string{"--addr", u.GRPC()}
+	listener := []string{"--addr", u.GRPC()}
 	if words[0] == "sql" {
-		door = []string{"--http", u.HTTP()}
+		listener = []string{"--http", u.HTTP()}
 	}
-	cmd := exec.CommandContext(u.t.Context(), harness.Binary(u.t), append(words, door...)...)
+	cmd := exec.CommandContext(u.t.Context(), harness.Binary(u.t), append(words, listener...)...)
 	cmd.Env = []string{"XDG_CONFIG_HOME=" + u.t.TempDir()}
 	return cmd
 }
@@ -60,7 +60,7 @@ func (u sqlUser) post(text string) io.ReadCloser {
 	return resp.Body
 }
 
-// Goal: the fraud statement runs as it stands on a topic that nobody declared: from -e, a file, POST /query and a server's own file.
+// Goal: the fraud statement runs as it stands on a topic that was never declared: from -e, a file, POST /query and a server's own file.
 // Method: a server each, with five attempts of one card at one time and three of another.
 func TestSQLFraudAsItStands(t *testing.T) {
 	file := filepath.Join(harness.Root(), "cmd/examples/fraudsql/fraud.sql")
@@ -98,8 +98,8 @@ func TestSQLFraudAsItStands(t *testing.T) {
 	}
 }
 
-// Goal: a slip is told with its position and the word to write; a session is gone with its connection; a server stops while a query
-// runs. Method: the command line, and a push query whose body is closed.
+// Goal: a typo is reported with its location and the correct word; a session is gone with its connection; a server stops while a
+// query runs. Method: the command line, and a push query whose body is closed.
 func TestSQLSlipsAndSessions(t *testing.T) {
 	u := sqlUser{harness.StartServer(t, t.TempDir()), t}
 	u.sql("CREATE STREAM s (amount INT) WITH (PARTITIONS = 1)")

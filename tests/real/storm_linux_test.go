@@ -19,7 +19,7 @@ import (
 
 var stormSize = flag.Int("storm", 2000, "clients that log in at the same time")
 
-// storm is clients of one address who all want in at a door of NATS, whose clients are the cheapest.
+// storm is many clients of one address that all connect to a NATS listener, whose clients are the cheapest.
 type storm struct {
 	address string
 
@@ -27,9 +27,9 @@ type storm struct {
 	in, sockets atomic.Int64
 }
 
-// insist logs in, and stays until the test ends. Between its tries it pauses as Kafka's Java client does, the most eager of the
-// usual ones: 50 ms, then twice as long up to a second, give or take a fifth.
-func (s *storm) insist(ctx context.Context, t *testing.T, v visitor) {
+// insist authenticates, and stays connected until the test ends. It backs off as Kafka's Java client does, the most eager of the
+// common clients: from 50 ms, doubling up to a second, plus or minus 20 %.
+func (s *storm) insist(ctx context.Context, t *testing.T, v testUser) {
 	together := sync.OnceFunc(func() { s.dialling.Done(); s.dialling.Wait() })
 	v.watch = func(c net.Conn) net.Conn { s.sockets.Add(1); together(); return c }
 	policy := backoff.Policy{Min: 60 * time.Millisecond, Max: 1200 * time.Millisecond, Jitter: 1.0 / 3}
@@ -44,9 +44,9 @@ func (s *storm) insist(ctx context.Context, t *testing.T, v visitor) {
 	}
 }
 
-// Goal: honest clients all get in, also when more come at once than the lobby holds, as after a restart. Method: all open their
-// sockets, and then begin TLS and a login by password at the same time; who is thrown out tries again. A lobby that
-// undoes logins faster than they finish shows with -storm 5000 on two busy cores, and always in the tests of entrance.
+// Goal: all legitimate clients get in, also when more connect at once than the limit on pending connections, as after a restart.
+// Method: all open their sockets, and then begin TLS and password authentication at the same time; an evicted client retries.
+// Eviction that outpaces authentication shows with -storm 5000 on two busy cores, and always in the tests of package listener.
 func TestStormOfLogins(t *testing.T) {
 	onlyLong(t)
 	var files syscall.Rlimit
@@ -67,5 +67,5 @@ func TestStormOfLogins(t *testing.T) {
 	if s.in.Load() != int64(*stormSize) {
 		t.Error("the others starve")
 	}
-	harness.Await(t, limit, func() bool { return strings.Contains(member.Log(), "too many wait") }, "the lobby to have been full")
+	harness.Await(t, limit, func() bool { return strings.Contains(member.Log(), "too many wait") }, "the pending connection limit")
 }

@@ -22,11 +22,11 @@ import (
 
 var upgradeFrom = flag.String("upgrade-from", "", "upgrade a cluster from this commit, which has no transactions; the last such is 8434e65")
 
-// Goal: a cluster of a build without transactions becomes one of this build member by member, and a member can go back until the
-// last one has come. Meanwhile producers and groups go on, the earlier members keep the tasks, and whoever needs a transaction is
-// told to wait and why. Nothing is lost or counted twice. Method: three programs with a stateful topology, under load; each is stopped
-// in good order and started on its directory as the other build. At the end the store is compared with a batch; the control lacks
-// an order.
+// Goal: a cluster of a build without transactions becomes one of this build node by node, and a node can go back until the last
+// one has come. Meanwhile producers and groups continue, the earlier nodes keep the tasks, and a client that needs a transaction
+// gets a retryable error with the reason. Nothing is lost or counted twice. Method: three programs with a stateful topology,
+// under load; each is stopped cleanly and started on its directory as the other build. At the end the store is compared with a
+// batch; the control lacks an order.
 func TestRollingUpgrade(t *testing.T) {
 	if *upgradeFrom == "" || testing.Short() {
 		t.Skip("only with -upgrade-from COMMIT and without -short: it builds that commit")
@@ -66,12 +66,12 @@ func TestRollingUpgrade(t *testing.T) {
 	t.Logf("%d records and %d orders acknowledged", u.acked.len(), u.ledger.Acked())
 }
 
-// upgrade is a cluster whose members change their builds, and what its clients were told.
+// upgrade is a cluster whose nodes change their builds, and its clients' acknowledgements.
 type upgrade struct {
 	*harness.Cluster
-	t      *testing.T
-	builds [3]string
-	lives  []*harness.Server // that have ended
+	t            *testing.T
+	builds       [3]string
+	incarnations []*harness.Server // that have ended
 
 	acked  journal
 	group  *reading
@@ -89,23 +89,23 @@ func startUpgrade(t *testing.T, build string) *upgrade {
 
 // showLogs prints the end of the log of every process, if the test has failed.
 func (u *upgrade) showLogs() {
-	for _, s := range slices.Concat(u.lives, u.Servers[:]) {
+	for _, s := range slices.Concat(u.incarnations, u.Servers[:]) {
 		if log := s.Log(); u.t.Failed() {
 			u.t.Logf("the log of process %d ends with:\n%s", s.Pid(), log[max(0, len(log)-8000):])
 		}
 	}
 }
 
-// replace stops a member, sees the others go on, and starts it as a build.
+// replace stops a node, sees the others continue, and starts it as a build.
 func (u *upgrade) replace(i int, build string) {
 	u.t.Helper()
 	u.stop(i)
 	u.awaitTraffic()
-	u.lives, u.builds[i] = append(u.lives, u.Servers[i]), build
+	u.incarnations, u.builds[i] = append(u.incarnations, u.Servers[i]), build
 	u.Start(i)
 }
 
-// stop fails the test for a member that has ended by itself, has met a bug, or does not end well.
+// stop fails the test for a node that has ended by itself, has met a bug, or does not end well.
 func (u *upgrade) stop(i int) {
 	u.t.Helper()
 	s := u.Servers[i]
@@ -130,13 +130,13 @@ func (u *upgrade) awaitLog() {
 	u.group.awaitCommits(u.t, 100)
 }
 
-// earlierBuild is what refusals say of a build without transactions.
+// earlierBuild is what errors say of a build without transactions.
 const earlierBuild = "reads up to 6"
 
-// awaitWaiting waits until a member of this build says why it takes no tasks, and sees a producer told the same.
+// awaitWaiting waits until a node of this build says why it takes no tasks, and checks that a producer gets the same reason.
 func (u *upgrade) awaitWaiting(i int) {
 	u.t.Helper()
-	harness.Await(u.t, limit, func() bool { return strings.Contains(u.Servers[i].Log(), earlierBuild) }, "a member to say why it waits")
+	harness.Await(u.t, limit, func() bool { return strings.Contains(u.Servers[i].Log(), earlierBuild) }, "a node to say why it waits")
 	c := connect(u.t, u.Kafka[i])
 	defer c.Close()
 	find, begin := kmsg.NewPtrFindCoordinatorRequest(), kmsg.NewPtrInitProducerIDRequest()
@@ -152,11 +152,11 @@ func (u *upgrade) awaitWaiting(i int) {
 		u.t.Fatalf("a transactional producer hears the codes %d and %d", answer.ErrorCode, begun.ErrorCode)
 	}
 	if why := answer.ErrorMessage; why == nil || !strings.Contains(*why, earlierBuild) {
-		u.t.Fatal("a transactional producer is not told which member it waits for")
+		u.t.Fatal("a transactional producer is not told which node it waits for")
 	}
 }
 
-// checkTransactions aborts one transaction and commits the next; a reader of committed records sees the second.
+// checkTransactions aborts one transaction and commits the next; a read_committed consumer sees the second.
 func (u *upgrade) checkTransactions() {
 	u.t.Helper()
 	ctx, cancel := context.WithTimeout(u.t.Context(), limit)
@@ -180,7 +180,7 @@ func (u *upgrade) checkTransactions() {
 	}
 }
 
-// checkCounts compares the changelog of the counts with a batch, stops a member, and compares its rows with the changelogs.
+// checkCounts compares the changelog of the counts with a batch, stops a node, and compares its rows with the changelogs.
 func (u *upgrade) checkCounts() {
 	u.t.Helper()
 	u.ledger.AwaitCounted(u.t, u.Kafka[0])
@@ -192,7 +192,7 @@ func (u *upgrade) checkCounts() {
 			u.t.Errorf("%d faults, the first ones %v", len(faults), faults[:min(5, len(faults))])
 		}
 	}()
-	// What is written out may be ahead of its commit, and an order that nobody acknowledged may come late.
+	// What is written out may be ahead of its commit, and an order that was not acknowledged may come late.
 	harness.Await(u.t, limit, func() bool {
 		batch, logs = stateful.Batch(u.t, u.Kafka[0]), stateful.Changelogs(u.t, u.Kafka[0])
 		faults = append(u.ledger.Judge(batch), stateful.CompareCounts(batch, logs)...)
@@ -204,16 +204,16 @@ func (u *upgrade) checkCounts() {
 	u.stop(2)
 	left := stateful.Left(u.t, u.Dirs[2])
 	if faults = stateful.Compare(left, stateful.Changelogs(u.t, u.Kafka[0]), false); len(left) == 0 {
-		u.t.Error("the member has left no rows")
+		u.t.Error("the node has left no rows")
 	}
 }
 
-// checkNoWayBack has the earlier build refuse the directory of the member that is stopped, and this build take it again.
+// checkNoWayBack has the earlier build refuse the directory of the node that is stopped, and this build take it again.
 func (u *upgrade) checkNoWayBack(earlier, this string) {
 	u.t.Helper()
 	u.builds[2] = earlier
 	s, err := u.TryMember(2, u.Dirs[2])
-	u.lives = append(u.lives, u.Servers[2], s)
+	u.incarnations = append(u.incarnations, u.Servers[2], s)
 	if err == nil || s.End() != 1 || !strings.Contains(s.Log(), earlierBuild) {
 		u.t.Fatalf("the earlier build does not refuse the directory: %v", err)
 	}

@@ -1,9 +1,10 @@
-// Package release tests what cmd/release makes, as users install it: the archive, the Debian package with dpkg, and the image. That
-// takes some time and wants root, so it needs an option:
+// Package release tests what cmd/release makes, as users install it: the archive, the Debian package with dpkg, and the image.
+// That takes some time and needs root, so it needs an option:
 //
 //	go test -tags integration ./tests/release -args -release
 //
-// Invariant: the machine stays as it is. What is installed and run has mounts, processes and a network of its own, and writes to memory.
+// Invariant: the machine is not changed. Installed programs run in their own mount, PID and network namespaces, and write only to
+// memory.
 //
-// It must not have anything but tests.
+// It contains only tests.
 package release

@@ -19,7 +19,7 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// imageConfig is what an engine goes by.
+// imageConfig is the part of an image's configuration that a container engine uses.
 type imageConfig struct {
 	Architecture string
 	Config       struct {
@@ -57,8 +57,8 @@ func unpack(t *testing.T, image, dir, root string) (c imageConfig) {
 	return c
 }
 
-// Goal: the image has all that its member needs, which is not root, writes to its volume alone, and lets nobody in without a login.
-// Method: unpack it, make it the root, read-only but for the volume, and run entrypoint and command as its user.
+// Goal: the image has all that its node needs, which is not root, writes to its volume alone, and requires authentication.
+// Method: unpack it, make it the root, read-only except for the volume, and run entrypoint and command as its user.
 func TestImage(t *testing.T) {
 	dir := enter(t)
 	root := dir + "/root"

@@ -65,8 +65,8 @@ func startAsTheUnitSays(t *testing.T) *harness.Server {
 	return member
 }
 
-// Goal: the package installs a member that runs as its unit says; an upgrade restarts it and keeps its settings and records; removing
-// it stops it, and nothing takes its data. Method: real dpkg on an overlay of this machine.
+// Goal: the package installs a node that runs as its unit says; an upgrade restarts it and keeps its settings and records;
+// removing it stops it, and nothing takes its data. Method: real dpkg on an overlay of this machine.
 func TestPackage(t *testing.T) {
 	overlaidMachine(t)
 	said, asked := dpkg(t, "--install", file("/run/dist", earlier, "ARCH.deb"))
@@ -79,8 +79,8 @@ func TestPackage(t *testing.T) {
 	has(t, sh(t, "stat -c '%U %G %a' /etc/millstream /var/lib/millstream"), "root millstream 750\nmillstream millstream 700\n")
 	member := startAsTheUnitSays(t)
 	has(t, sh(t, `stat -c %U "/proc/$1"`, fmt.Sprint(member.Pid())), "millstream")
-	for _, door := range []string{member.Kafka(), member.GRPC(), member.NATS(), member.HTTP()} {
-		has(t, door, "127.0.0.1:")
+	for _, listener := range []string{member.Kafka(), member.GRPC(), member.NATS(), member.HTTP()} {
+		has(t, listener, "127.0.0.1:")
 	}
 	const read = "millstream consume lines -o start --exit-at-end"
 	has(t, sh(t, "millstream topic create lines && echo hello | millstream produce lines && "+read), "hello\n")

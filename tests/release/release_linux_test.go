@@ -49,7 +49,7 @@ func has(t *testing.T, got, want string) {
 	}
 }
 
-// Goal: a release has files that install and run, and that tell their version. Method: make two versions for this platform from
+// Goal: a release has files that install and run, and that report their version. Method: make two versions for this platform from
 // what the ordinary build has compiled, and use each file as the documents say.
 func TestRelease(t *testing.T) {
 	if !*wanted {

@@ -13,7 +13,7 @@ func SharedCarbon(t testing.TB) *Server {
 	return Shared("carbon", func() *Server {
 		s := New(t)
 		s.Write(t, "storage-schemas.conf", "[all]\npattern = .*\nretentions = 60s:1d\n")
-		// ENABLE_TAGS would only have it tell a graphite-web of new series.
+		// ENABLE_TAGS would only make it notify graphite-web of new series.
 		s.Start(t, nil, program, "--debug", "--config", s.Write(t, "carbon.conf", fmt.Sprintf(`[cache]
 STORAGE_DIR = %[1]s
 LOCAL_DATA_DIR = %[1]s/whisper

@@ -19,12 +19,12 @@ type Database struct {
 	*Server
 
 	Name string
-	User string // has all rights
+	User string // has all privileges
 
 	scheme  string
 	connect func(database string) (*Session, error)
 	start   func(t testing.TB, more ...string)
-	secured []string // the options that have it offer TLS
+	secured []string // the options that enable TLS
 }
 
 // fresh makes a database on the server of d.
@@ -37,7 +37,7 @@ func (d Database) fresh(t testing.TB, options string) *Database {
 	return &d
 }
 
-// Again starts the server after Stop, with its data and on its port. Tests that stop it must not be parallel.
+// Again restarts the server after Stop, with its data and on its port. Tests that stop it must not be parallel.
 func (d *Database) Again(t testing.TB) {
 	t.Helper()
 	d.starting.Lock()
@@ -47,8 +47,8 @@ func (d *Database) Again(t testing.TB) {
 	}
 }
 
-// WithTLS starts the server anew so that it offers TLS until the end of the test, which must not be parallel. It returns the
-// certificate, in PEM, of who has signed the server's, which is for 127.0.0.1.
+// WithTLS restarts the server with TLS until the end of the test, which must not be parallel. It returns, in PEM, the CA
+// certificate that signed the server's certificate for 127.0.0.1.
 func (d *Database) WithTLS(t testing.TB) (ca string) {
 	t.Helper()
 	ca = d.secure(t).CA

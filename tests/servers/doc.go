@@ -3,5 +3,5 @@
 //
 // A server is started once for all tests of a package, whose TestMain calls StopAll.
 //
-// It must not know a connector.
+// It must not depend on a connector.
 package servers

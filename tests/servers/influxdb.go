@@ -7,8 +7,8 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// SharedInfluxDB starts InfluxDB 1, or returns the one that runs. It has no database and no user, and asks for a login: the first
-// query, which needs none, has to make an administrator.
+// SharedInfluxDB starts InfluxDB 1, or returns the one that runs. It has no database and no user, and requires authentication:
+// the first query, which needs none, must create an administrator.
 func SharedInfluxDB(t testing.TB) *Server {
 	t.Helper()
 	program := Find(t, "influxd")

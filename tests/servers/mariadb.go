@@ -69,7 +69,7 @@ innodb-use-native-aio=0
 	return d.likeMySQL(t, mysqld, options)
 }
 
-// likeMySQL sets how a server whose data directory is made is started and reached.
+// likeMySQL sets how to start and connect to a server whose data directory is initialized.
 func (d *Database) likeMySQL(t testing.TB, server, options string) *Database {
 	t.Helper()
 	users := d.Write(t, "users.sql", "SET sql_log_bin=0;\nCREATE USER IF NOT EXISTS admin IDENTIFIED BY '"+DatabasePassword+"';\n"+

@@ -10,7 +10,8 @@ import (
 // MosquittoPacketBytes is the largest packet that Mosquitto takes.
 const MosquittoPacketBytes = 100_000
 
-// Mosquitto is an MQTT broker that queues without a limit for sessions that are away. Its plain door asks for no login.
+// Mosquitto is an MQTT broker that queues without a limit for disconnected sessions. Its plain listener requires no
+// authentication.
 type Mosquitto struct {
 	*Server
 	Secured Secured

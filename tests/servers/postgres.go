@@ -32,7 +32,7 @@ func NewestPostgres(t testing.TB) *Database {
 		fresh(t, "")
 }
 
-// resolved follows the link by which a program is on PATH, since it finds its files by its own place.
+// resolved follows a program's symbolic link on PATH, because the program finds its files relative to its own location.
 func resolved(t testing.TB, link string) string {
 	t.Helper()
 	path, err := filepath.EvalSymlinks(link)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Redis is a redis-server that keeps nothing on disk. Its plain door asks for no login.
+// Redis is a redis-server that keeps nothing on disk. Its plain listener requires no authentication.
 type Redis struct {
 	*Server
 	Secured Secured

@@ -7,7 +7,7 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// Secured is the second door of a server, which has TLS and asks for a login.
+// Secured is the second listener of a server, which has TLS and requires authentication.
 type Secured struct {
 	Address        string // 127.0.0.1:port
 	CA             string // PEM
@@ -25,9 +25,9 @@ func (s *Server) secure(t testing.TB) Secured {
 	if err != nil {
 		t.Fatal(err)
 	}
-	door := Secured{Address: harness.FreeAddress(t), CA: string(authority.Pair().Cert), User: "ada", Password: "no-secret-of-anybody"}
-	s.Write(t, "ca.pem", door.CA)
+	listener := Secured{Address: harness.FreeAddress(t), CA: string(authority.Pair().Cert), User: "ada", Password: "no-secret-of-anybody"}
+	s.Write(t, "ca.pem", listener.CA)
 	s.Write(t, "server.pem", string(pair.Cert))
 	s.Write(t, "server.key", string(pair.Key))
-	return door
+	return listener
 }

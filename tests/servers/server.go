@@ -59,7 +59,7 @@ func Shared[T any](name string, start func() T) T {
 	return *s.value
 }
 
-// Server is a program with a folder and a port of its own. Where tests run as root it runs as nobody.
+// Server is a program with a folder and a port of its own. Where tests run as root it runs as the user nobody.
 type Server struct {
 	Dir     string
 	Address string // 127.0.0.1:Port
@@ -67,7 +67,7 @@ type Server struct {
 	// StopWith ends it quickly and with its children. nil: it is killed.
 	StopWith os.Signal
 
-	starting sync.Mutex // tests that run side by side may all find it stopped
+	starting sync.Mutex // tests that run concurrently may all find it stopped
 	cmd      *exec.Cmd
 	ended    chan struct{}
 }
@@ -122,7 +122,7 @@ func (s *Server) Run(t testing.TB, program string, args ...string) string {
 	return string(out)
 }
 
-// Start starts the server, also again after Stop, and waits until ready says so. nil: until its port takes connections.
+// Start starts the server, also again after Stop, and waits until ready returns true. nil: until its port takes connections.
 func (s *Server) Start(t testing.TB, ready func() bool, program string, args ...string) {
 	t.Helper()
 	log, err := os.OpenFile(filepath.Join(s.Dir, "output"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
@@ -138,7 +138,7 @@ func (s *Server) Start(t testing.TB, ready func() bool, program string, args ...
 	}
 	s.cmd, s.ended = cmd, ended
 	go func() {
-		_ = cmd.Wait() // its output tells more
+		_ = cmd.Wait() // its output has the details
 		close(ended)
 	}()
 	if ready == nil {

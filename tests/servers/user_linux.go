@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// nobody is who servers run as where tests run as root: PostgreSQL refuses root.
+// nobody is the uid of servers if the tests run as root: PostgreSQL refuses to run as root.
 const nobody = 65534
 
 func handOver(path string) error {
@@ -16,7 +16,7 @@ func handOver(path string) error {
 	return os.Chown(path, nobody, nobody)
 }
 
-// confine also has a server end with a test that crashes.
+// confine also makes a server exit if the test process crashes.
 func confine(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if os.Geteuid() == 0 {

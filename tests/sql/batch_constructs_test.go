@@ -207,7 +207,7 @@ func joinConstructs() (all []construct) {
 	return all
 }
 
-// chainConstructs have something behind a join.
+// chainConstructs have an operator after a join.
 func chainConstructs() []construct {
 	return []construct{
 		{"left_join_where", asStream + "e.k, e.id FROM e LEFT JOIN t ON e.k = t.k WHERE t.a IS NULL", "k", false, func(in batchInput) []fields {

@@ -109,7 +109,7 @@ func grouped(rows []fields, aggregate func([]fields) fields, by ...string) (out 
 	return out
 }
 
-// windowed repeats each row for every window that it is in, with the window's bounds as "ws" and "we".
+// windowed repeats each row forevery window that it is in, with the window's bounds as "ws" and "we".
 func windowed(rows []fields, sizeMs, advanceMs float64) (out []fields) {
 	for _, r := range rows {
 		at := r["at"].(float64)

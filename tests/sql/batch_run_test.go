@@ -151,7 +151,7 @@ func (b batchRun) feed(rows batchInput) {
 	b.driver.Advance(time.Second)
 }
 
-// closeWindows moves the time of every partition on by an hour, with rows that meet nobody and whose own windows stay open.
+// closeWindows moves the time of every partition on by an hour, with rows that join with nothing and whose own windows stay open.
 func (b batchRun) closeWindows(sources []sql.Source) {
 	for _, s := range sources {
 		var rows []fields
@@ -233,7 +233,7 @@ func rowText(r fields) string {
 	return strings.Join(parts, " ")
 }
 
-// differences tells of the rows that got has more or less often than want.
+// differences lists the rows that got has more or less often than want.
 func differences(got, want []fields) (found []string) {
 	surplus := map[string]int{}
 	for _, r := range got {

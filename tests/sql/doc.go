@@ -1,7 +1,8 @@
 // Package sql tests streaming SQL from the outside.
 //
-// The files batch_*_test.go hold each construct against a batch evaluator: a compiled plan runs in the test driver, on random JSON in
-// several partitions, out of order within the grace and with crashes, and plain Go computes the same from all of the input at once.
+// The files batch_*_test.go compare each construct with a batch evaluator: a compiled plan runs in the test driver, on random
+// JSON in several partitions, out of order within the grace period and with crashes, and plain Go computes the same from all of
+// the input at once.
 //
 //	go test ./tests/sql -run Batch -args -seeds 200
 //

@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Batch counts all orders that are in their topic in one go, by the keys of the store.
+// Batch counts all orders that are in their topic in one pass, by the keys of the state store.
 func Batch(t testing.TB, address string) map[string]Progress {
 	t.Helper()
 	counted := map[string]Progress{}
@@ -26,7 +26,7 @@ func Batch(t testing.TB, address string) map[string]Progress {
 	return counted
 }
 
-// CompareCounts returns where the counts that the changelogs end with are not those of a batch.
+// CompareCounts returns the differences between the final counts in the changelogs and those of a batch.
 func CompareCounts(batch map[string]Progress, logs map[string]*Changelog) (faults []error) {
 	last := map[string][]byte{}
 	for p := range int32(Partitions) {

@@ -9,13 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// Checkpoint is how far the application of a cluster was at one time, by partition.
+// Checkpoint is the progress of a cluster's application at one time, by partition.
 type Checkpoint struct {
 	Committed [Partitions]int64 // of the orders
 	Seen      [Partitions]int64 // how many it had written out, a moment later
 }
 
-// TakeCheckpoint asks for one.
+// TakeCheckpoint reads the current progress.
 func TakeCheckpoint(t testing.TB, address string) (k Checkpoint) {
 	t.Helper()
 	c := connect(t, address)

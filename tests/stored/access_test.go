@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// holds compares users, rules and quotas with what was noted. Without any it wants none.
+// holds compares users, ACLs and quotas with what was noted. Without any it wants none.
 func (x *Permitted) holds(t *testing.T, ctx context.Context, m *cluster.Member) {
 	t.Helper()
 	if x == nil {
@@ -40,8 +40,8 @@ func asNoted[T any](t *testing.T, got []T, noted []byte) {
 	}
 }
 
-// Goal: users who were stored by an earlier build log in with their passwords. Method: the directory is opened with logins. The
-// controls are a password that was replaced and a user who was deleted.
+// Goal: users who were stored by an earlier build authenticate with their passwords. Method: the directory is opened with
+// authentication. The controls are a password that was replaced and a user who was deleted.
 func TestStoredUsersLogIn(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	w, err := Unpack("testdata/af2ea76-access.tar.zst", dir)

@@ -13,7 +13,7 @@ import (
 // AppName is the id of the application.
 const AppName = "reader"
 
-// The topics of the application: words come in, a mark meets the words of its key within an hour.
+// The topics of the application: words come in, and a mark joins the words of its key within an hour.
 var (
 	Words    = topology.NewTopic("words", serde.String, serde.String)
 	Marks    = topology.NewTopic("marks", serde.String, serde.String)
@@ -21,7 +21,7 @@ var (
 	Meetings = topology.NewTopic("meetings", serde.String, serde.String)
 )
 
-// The stores that are queried. The join has two of its own.
+// The state stores that are queried. The join has two of its own.
 var (
 	PerWord = topology.KV("per-word", serde.String, serde.Int64)
 	PerHour = topology.WindowKV("per-hour", serde.String, serde.Int64)
@@ -40,8 +40,8 @@ func Application() (*topology.Topology, error) {
 	return b.Build()
 }
 
-// Run runs the application on a member. The context that it returns ends when the application does, with the reason as its
-// cause; stop ends the application in good order.
+// Run runs the application on a node. The context that it returns ends when the application does, with the reason as its cause;
+// stop ends the application cleanly.
 func Run(ctx context.Context, m *cluster.Member) (running context.Context, stop func() error, err error) {
 	topo, err := Application()
 	if err != nil {

@@ -14,11 +14,11 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// writtenName is the file of an archive that says what the data directory beside it holds.
+// writtenName is the file of an archive that lists the contents of the archive's data directory.
 const writtenName = "written.json"
 
-// Pack writes a data directory and what it holds as one file. A member's files are mostly zeros, of which zstd leaves next to
-// nothing, and gzip a thousandth.
+// Pack writes a data directory and what it holds as one file. A node's files are mostly zeros, which zstd reduces to almost
+// nothing, and gzip only to a thousandth.
 func Pack(file, dir string, w Written) error {
 	f, err := os.Create(file)
 	if err != nil {
@@ -116,7 +116,7 @@ func Unpack(file, dir string) (w Written, err error) {
 	}
 }
 
-// unpackFile writes a file and leaves holes where it is zero, so that 64 MiB of reserve cost no time.
+// unpackFile writes a file and leaves holes where it is zero, so that 64 MiB of preallocated space cost no time.
 func unpackFile(name string, from io.Reader, size int64) error {
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {

@@ -17,7 +17,7 @@ var (
 
 // Shop is a capture.Database whose tables, items and tags, each have the same two rows, and whose log has no changes.
 type Shop struct {
-	// Attached makes the log tell, once, that tags has changed without rows.
+	// Attached makes the log report once that tags has changed without rows.
 	Attached atomic.Bool
 	at       atomic.Uint64
 }
@@ -29,37 +29,37 @@ func (s *Shop) Plugin() connect.Plugin {
 		Name: "shop-cdc", Doc: "Reads two tables.", Guarantee: connect.ExactlyOnce, Keys: capture.Keys("1"), Changes: true, Snapshots: true,
 		Source: func(t connect.Task) connect.Source {
 			settings, _ := capture.ReadSettings(t.Config, "schema")
-			return capture.NewSource(t, settings, shopLife{s})
+			return capture.NewSource(t, settings, shopSession{s})
 		},
 	}
 }
 
-// shopLife is the capture.Database, and its capture.View.
-type shopLife struct{ *Shop }
+// shopSession is the capture.Database, and its capture.View.
+type shopSession struct{ *Shop }
 
-func (s shopLife) Connect(_ context.Context, from *capture.Point) error {
+func (s shopSession) Connect(_ context.Context, from *capture.Point) error {
 	if from != nil {
 		s.at.Store(max(s.at.Load(), from.At))
 	}
 	return nil
 }
 
-func (s shopLife) Start(context.Context) (capture.Point, error) { return s.Point(), nil }
+func (s shopSession) Start(context.Context) (capture.Point, error) { return s.Point(), nil }
 
-func (shopLife) Tables(context.Context) (map[capture.Name]string, error) {
+func (shopSession) Tables(context.Context) (map[capture.Name]string, error) {
 	return map[capture.Name]string{items: "1", tags: "2"}, nil
 }
 
-func (s shopLife) Inspect(context.Context, []capture.Name) (*capture.Catalog, error) {
+func (s shopSession) Inspect(context.Context, []capture.Name) (*capture.Catalog, error) {
 	facts := capture.Facts{"columns": "id price"}
 	return &capture.Catalog{At: s.at.Load(), Tables: map[capture.Name]capture.Facts{items: facts, tags: facts}}, nil
 }
 
-func (shopLife) Compare(context.Context, capture.Name, capture.Facts, capture.Facts) (capture.Gap, error) {
+func (shopSession) Compare(context.Context, capture.Name, capture.Facts, capture.Facts) (capture.Gap, error) {
 	return capture.Gap{Why: "its stored facts were read wrongly", Removed: true}, nil
 }
 
-func (s shopLife) Follow(ctx context.Context, _ capture.Point, to *capture.Log) error {
+func (s shopSession) Follow(ctx context.Context, _ capture.Point, to *capture.Log) error {
 	for {
 		if s.Attached.Swap(false) {
 			if err := to.Begin(s.Point()); err != nil {
@@ -81,18 +81,18 @@ func (s shopLife) Follow(ctx context.Context, _ capture.Point, to *capture.Log) 
 	}
 }
 
-func (s shopLife) View(context.Context, []capture.Name) (capture.View, error) {
+func (s shopSession) View(context.Context, []capture.Name) (capture.View, error) {
 	s.at.Add(1)
 	return s, nil
 }
 
-func (shopLife) Table(_ context.Context, name capture.Name) (*capture.Table, error) {
+func (shopSession) Table(_ context.Context, name capture.Name) (*capture.Table, error) {
 	id, price := capture.Integer[int32](data.TypeInt32), capture.Decimal(5, 2)
 	id.Name, price.Name = "id", "price"
 	return &capture.Table{Name: name, Columns: []capture.Column{id, price}, Order: []int{0}, Connector: "shop"}, nil
 }
 
-func (shopLife) Scan(_ context.Context, _ *capture.Table, after capture.Row, each func(capture.Row) error) error {
+func (shopSession) Scan(_ context.Context, _ *capture.Table, after capture.Row, each func(capture.Row) error) error {
 	for _, row := range []capture.Row{{[]byte("1"), []byte("1.50")}, {[]byte("2"), []byte("NaN")}} {
 		if after == nil || capture.CompareIntegers(row[0], after[0]) > 0 {
 			if err := each(row); err != nil {
@@ -103,15 +103,15 @@ func (shopLife) Scan(_ context.Context, _ *capture.Table, after capture.Row, eac
 	return nil
 }
 
-func (shopLife) Within(_ context.Context, _ *capture.Table, key, last capture.Row) (bool, error) {
+func (shopSession) Within(_ context.Context, _ *capture.Table, key, last capture.Row) (bool, error) {
 	return capture.CompareIntegers(key[0], last[0]) <= 0, nil
 }
 
-func (shopLife) Parents(context.Context) (map[capture.Name][]capture.Name, error) { return nil, nil }
+func (shopSession) Parents(context.Context) (map[capture.Name][]capture.Name, error) { return nil, nil }
 
-func (s shopLife) Point() capture.Point      { return capture.Point{At: s.at.Load()} }
-func (shopLife) Origin(*capture.Table) []any { return nil }
-func (shopLife) Durable(uint64)              {}
-func (shopLife) Figures() map[string]int64   { return nil }
-func (shopLife) Warnings() []string          { return nil }
-func (shopLife) Close()                      {}
+func (s shopSession) Point() capture.Point      { return capture.Point{At: s.at.Load()} }
+func (shopSession) Origin(*capture.Table) []any { return nil }
+func (shopSession) Durable(uint64)              {}
+func (shopSession) Figures() map[string]int64   { return nil }
+func (shopSession) Warnings() []string          { return nil }
+func (shopSession) Close()                      {}

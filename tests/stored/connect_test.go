@@ -16,8 +16,8 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Goal: connectors that an earlier build stored go on where they were, and a pause holds. Method: both archives; the source's file
-// has one more line, which alone must come to the topic and to the sink's file.
+// Goal: connectors that an earlier build stored continue where they were, and a pause holds. Method: both archives; the source's
+// file has one more line, which alone must come to the topic and to the sink's file.
 func TestStoredConnectors(t *testing.T) {
 	for _, archive := range []string{"0579802-connect", "0579802-connect-killed"} {
 		t.Run(archive, func(t *testing.T) {

@@ -9,7 +9,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 )
 
-// Thinned is a topic of one partition that has lost records, or is about to: the values that stay of it, the last record among them.
+// Thinned is a topic of one partition from which records were, or are about to be, compacted or erased. It lists the remaining
+// values, which include the last record.
 type Thinned struct {
 	Topic  string
 	Values []string

@@ -25,13 +25,13 @@ type Written struct {
 	Streamed   *Streamed   // nil: there was no stream
 	Marked     *Marked     // nil: no stream wrote subject delete markers
 	Thinned    []Thinned
-	Permitted  *Permitted // nil: there was no user, rule or quota
+	Permitted  *Permitted // nil: there was no user, ACL or quota
 	Registered []byte     // what the schema registry has listed, in JSON; nil: there was none
 
 	Files map[string][]byte // those of connectors, by name
 }
 
-// Permitted is users, rules and quotas: the lists of package proto/access in JSON, and the passwords by user.
+// Permitted is users, ACLs and quotas: the lists of package proto/access in JSON, and the passwords by user.
 type Permitted struct {
 	Users, Rules, Quotas []byte
 	Passwords            map[string]string
@@ -42,12 +42,12 @@ type Streamed struct {
 	Stream, Queue string
 	Subject       string            // one of the stream's
 	Values        map[uint64]string // of the records that it has, by sequence
-	Removed       map[uint64]string // of those that it has no longer
+	Removed       map[uint64]string // of the records that were removed
 	Floor         uint64            // of the queue
-	Open          map[uint64]uint64 // what the queue has not done, by sequence: how often each was delivered
+	Open          map[uint64]uint64 // the queue's unacknowledged records, by sequence: how often each was delivered
 }
 
-// Transacted is what transactions have written: each the same value to all partitions of Topic, and a position of Group.
+// Transacted is what transactions have written: each the same value to all partitions of Topic, and an offset of Group.
 type Transacted struct {
 	Topic, Group   string
 	All, Committed []string      // values, in the order of the log
@@ -65,13 +65,13 @@ type Topic struct {
 	Records []client.Record
 }
 
-// Group is a consumer group that has committed a position in each partition of the first topic.
+// Group is a consumer group that has committed an offset in each partition of the first topic.
 const Group = "readers"
 
 // Partitions is how many each topic has.
 const Partitions = 2
 
-// topics are one for each codec, with the policies of cleaning and flushing spread over them. Nothing ages out.
+// topics are one for each codec, with the cleanup and flush policies spread over them. Nothing ages out.
 func topics() []Topic {
 	all := []Topic{
 		{Codec: record.CodecNone, NewTopic: client.NewTopic{Name: "plain", Configs: map[string]string{}}},
@@ -87,7 +87,7 @@ func topics() []Topic {
 	return all
 }
 
-// Fill writes everything into an empty member and returns what was acknowledged.
+// Fill writes everything into an empty node and returns what was acknowledged.
 func Fill(ctx context.Context, m *cluster.Member) (w Written, err error) {
 	for _, t := range topics() {
 		if err := t.fill(ctx, m); err != nil {
@@ -108,8 +108,8 @@ func Fill(ctx context.Context, m *cluster.Member) (w Written, err error) {
 	return w, err
 }
 
-// fill makes the topic and writes to it: batches of several records, with every kind of key, value and header. One value
-// is long, and in the topic that does not compress several are, so that the log goes on in other buckets.
+// fill makes the topic and writes to it: batches of several records, with every kind of key, value and header. One value is long,
+// and in the topic that does not compress several are, so that the log spans several buckets.
 func (t *Topic) fill(ctx context.Context, m *cluster.Member) error {
 	c := m.NewClient(client.WithCompression(t.Codec), client.WithPartitioner(client.Explicit))
 	defer c.Close()
@@ -153,7 +153,7 @@ func (t *Topic) fill(ctx context.Context, m *cluster.Member) error {
 	return nil
 }
 
-// count runs the application until it has counted some words, and ends it in good order.
+// count runs the application until it has counted some words, and ends it cleanly.
 func count(ctx context.Context, m *cluster.Member) (map[string]int64, error) {
 	c := m.Client()
 	for _, name := range []string{Words.Name, Marks.Name, Counts.Name, Meetings.Name} {

@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 )
 
-// Goal: a data directory of a single member becomes part of a cluster of three while it serves, and all of it is there for the
-// clients of each member. Method: two new members join the member of an archive.
+// Goal: a data directory of a single node becomes part of a cluster of three while it serves, and all of it is there for the
+// clients of each node. Method: two new nodes join the node of an archive.
 func TestStoredGrows(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	w, err := Unpack("testdata/bf5240a.tar.zst", dir)
@@ -38,7 +38,7 @@ func TestStoredGrows(t *testing.T) {
 	for range 2 {
 		m := start(t.TempDir(), one.LinkAddr().String())
 		if m.ClusterID() != one.ClusterID() || m.ID() == one.ID() {
-			t.Fatalf("member %d of cluster %s joined member %d of %s", m.ID(), m.ClusterID(), one.ID(), one.ClusterID())
+			t.Fatalf("node %d of cluster %s joined node %d of %s", m.ID(), m.ClusterID(), one.ID(), one.ClusterID())
 		}
 		holds(t, ctx, m, w)
 		for i := range w.Topics {

@@ -15,7 +15,8 @@ type Marked struct {
 	Pairs int
 }
 
-// Expire writes a record whose time is over, and waits for its marker. That is not the next record if an earlier one is doubled.
+// Expire writes a record that has already expired, and waits for its marker. That is not the next record if an earlier one is
+// duplicated.
 func (x *Marked) Expire(ctx context.Context, m *cluster.Member) error {
 	key := fmt.Sprint("key", x.Pairs)
 	_, err := m.Client().Produce(ctx, client.Record{

@@ -17,8 +17,8 @@ import (
 // release is the commit of 0.2.0. Its archives have every feature at once.
 const release = "4b05a995"
 
-// Goal: all that users stored with 0.2.0 opens and goes on. Method: the checks of every format on one directory with all features,
-// closed in good order and killed. Then the node starts again, with authentication.
+// Goal: all that users stored with 0.2.0 opens and continues. Method: the checks of every format on one directory with all
+// features, closed cleanly and killed. Then the node restarts, with authentication.
 func TestStoredRelease(t *testing.T) {
 	t.Parallel()
 	checkArchives(t, release+"-node")

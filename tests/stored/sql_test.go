@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// rowsAsText is the answer to a query.
+// rowsAsText is the response to a query.
 type rowsAsText struct {
 	columns []row.Column
 	rows    []string
@@ -50,8 +50,9 @@ func gives(ctx context.Context, t *testing.T, m *cluster.Member, text, want stri
 	}
 }
 
-// Goal: statements that an earlier build stored compile to what they did then: a window goes on counting, joins find what they have
-// kept, a pause holds, and no number of a query is given again. Method: the archives of each revision; one more click and one more reply.
+// Goal: statements that an earlier build stored compile to what they did then: a window continues counting, joins find what they
+// have kept, a pause holds, and no number of a query is given again. Method: the archives of each revision; one more click and
+// one more reply.
 func TestStoredSQL(t *testing.T) {
 	for _, archive := range []string{"c01b47b-sql", "c01b47b-sql-killed", "4555d588-sql", "4555d588-sql-killed"} {
 		t.Run(archive, func(t *testing.T) {

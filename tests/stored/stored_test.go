@@ -17,9 +17,9 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: what users stored with an earlier build opens in this one, whole, and goes on. Method: the directory of each format
-// is opened, compared with what was acknowledged then, written to, closed, opened again and compared again. The control
-// is a record that differs in one byte.
+// Goal: what users stored with an earlier build opens in this one, whole, and continues. Method: the directory of each format is
+// opened, compared with what was acknowledged then, written to, closed, opened again and compared again. The control is a record
+// that differs in one byte.
 func TestStoredOpens(t *testing.T) {
 	archives, err := filepath.Glob("testdata/*.tar.zst")
 	if err != nil || len(archives) == 0 {
@@ -73,7 +73,7 @@ func longRetention(dir string) cluster.Config {
 	}
 }
 
-// open starts a member on the directory, has f look at it, and closes it in good order.
+// open starts a node on the directory, has f look at it, and closes it cleanly.
 func open(t *testing.T, dir string, f func(context.Context, *cluster.Member)) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -88,7 +88,7 @@ func open(t *testing.T, dir string, f func(context.Context, *cluster.Member)) {
 	}
 }
 
-// holds fails the test unless the member has what was written.
+// holds fails the test unless the node has what was written.
 func holds(t *testing.T, ctx context.Context, m *cluster.Member, w Written) {
 	t.Helper()
 	if d := m.Damage(); len(d.Lost)+len(d.ReadOnly)+len(d.Ranges) > 0 {
@@ -191,7 +191,7 @@ func same(a, b client.Record) bool {
 		slices.EqualFunc(a.Headers, b.Headers, func(a, b record.Header) bool { return a.Key == b.Key && equal(a.Value, b.Value) })
 }
 
-// writeOn adds a record to each partition, at the offset behind the last one.
+// writeOn adds a record to each partition, at the offset after the last one.
 func (t *Topic) writeOn(tb testing.TB, ctx context.Context, m *cluster.Member) {
 	tb.Helper()
 	c := m.NewClient(client.WithCompression(t.Codec), client.WithPartitioner(client.Explicit))
@@ -213,7 +213,7 @@ func (t *Topic) writeOn(tb testing.TB, ctx context.Context, m *cluster.Member) {
 	}
 }
 
-// goOn runs the application: it has its rows, counts on, and a mark meets the words that came before.
+// goOn runs the application: it has its rows, counts on, and a mark joins the words that came before.
 func goOn(t *testing.T, ctx context.Context, m *cluster.Member, w *Written) {
 	t.Helper()
 	if w.Transacted != nil {

@@ -60,7 +60,7 @@ func (x *Streamed) works(t *testing.T, ctx context.Context, s jetstream.Stream) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The floor may stand anywhere among the removed records before the first that is open.
+	// The ack floor may be anywhere among the removed records before the first that is open.
 	first := slices.Min(slices.Collect(maps.Keys(x.Open)))
 	is := q.CachedInfo()
 	if is.AckFloor.Stream < x.Floor || is.AckFloor.Stream >= first || is.NumAckPending+int(is.NumPending) != len(x.Open) {

@@ -10,8 +10,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// goesOn takes the id whose transaction was open, which aborts that if its timeout has not, and commits one more. Readers of
-// committed records see what was committed then, and all others see more.
+// goesOn takes the id whose transaction was open, which aborts that if its timeout has not, and commits one more. Consumers with
+// read_committed see what was committed then, and all others see more.
 func (x *Transacted) goesOn(t *testing.T, ctx context.Context, m *cluster.Member) {
 	t.Helper()
 	c := m.NewClient(client.WithPartitioner(client.Explicit))

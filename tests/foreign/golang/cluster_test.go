@@ -16,7 +16,7 @@ import (
 	"github.com/segmentio/kafka-go"
 )
 
-// trio is three members that are one cluster.
+// trio is three nodes that are one cluster.
 type trio [3]*member
 
 // startTrio starts a cluster and waits until all of it is ready.
@@ -38,11 +38,10 @@ func startTrio(t *testing.T) (c trio) {
 	return c
 }
 
-// given are the addresses that freeAddress has returned: each is free until its member listens.
+// given are the addresses that freeAddress has returned: each is free until its node listens.
 var given sync.Map
 
-// freeAddress has a port below those that systems give to outgoing connections: one of these could have it while a member is
-// down.
+// freeAddress returns a port below the ephemeral range, so that no outgoing connection takes it while a node is down.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	for range 1000 {
@@ -62,7 +61,7 @@ func (c trio) addresses() string {
 }
 
 // survive writes record after record, while the leader of a partition dies, then the coordinator of the group, and each is
-// started again. Nothing may tell the program an error, and everything is read.
+// restarted. The program must see no error, and everything is read.
 func (c trio) survive(t *testing.T, l *ledger, topic, group string, once bool, write func(e entry) error) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -106,7 +105,7 @@ func (c trio) survive(t *testing.T, l *ledger, topic, group string, once bool, w
 	}
 }
 
-// leader is the member that leads partition 0.
+// leader is the node that leads partition 0.
 func (c trio) leader(t *testing.T, topic string) *member {
 	t.Helper()
 	return c.find(t, func(k sarama.Client) (*sarama.Broker, error) { return k.Leader(topic, 0) })
@@ -130,13 +129,13 @@ func (c trio) find(t *testing.T, ask func(sarama.Client) (*sarama.Broker, error)
 	}
 	i := slices.IndexFunc(c[:], func(m *member) bool { return m.address == broker.Addr() })
 	if i < 0 {
-		t.Fatalf("%s is no member", broker.Addr())
+		t.Fatalf("%s is no node", broker.Addr())
 	}
 	return c[i]
 }
 
-// Goal: with an idempotent producer, and its defaults where they last long enough, sarama goes on when members of a cluster
-// die, and tells its program no error; everything is there once. Method: see survive.
+// Goal: with an idempotent producer, and its defaults where they last long enough, sarama continues when nodes of a cluster die,
+// and returns no error to its program; everything is there once. Method: see survive.
 func TestSaramaMembersOfClusterDie(t *testing.T) {
 	t.Parallel()
 	c, l, config := startTrio(t), newLedger(), sarama.NewConfig()
@@ -163,8 +162,8 @@ func TestSaramaMembersOfClusterDie(t *testing.T) {
 	stop()
 }
 
-// Goal: with all acknowledgements, and its defaults where they last long enough, kafka-go goes on when members of a cluster
-// die, and tells its program no error. Method: see survive.
+// Goal: with all acknowledgements, and its defaults where they last long enough, kafka-go continues when nodes of a cluster die,
+// and returns no error to its program. Method: see survive.
 func TestKafkaGoMembersOfClusterDie(t *testing.T) {
 	t.Parallel()
 	c, l := startTrio(t), newLedger()
@@ -176,7 +175,7 @@ func TestKafkaGoMembersOfClusterDie(t *testing.T) {
 	w := &kafka.Writer{
 		Addr: kafka.TCP(brokers...), Topic: "shared", Balancer: &kafka.Hash{}, RequiredAcks: kafka.RequireAll,
 		BatchTimeout: time.Millisecond, // how long a record waits for others
-		MaxAttempts:  20,               // 10 last for 7 s, and it asks who leads every 6 s
+		MaxAttempts:  20,               // 10 attempts last 7 s, and it refreshes metadata every 6 s
 	}
 	defer w.Close()
 	stop := goConsume(t, l, kafka.NewReader(kafka.ReaderConfig{

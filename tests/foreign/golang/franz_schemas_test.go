@@ -17,8 +17,8 @@ func sure[T any](v T, err error) T {
 	return v
 }
 
-// Goal: franz-go's client of a registry works unchanged: it registers, finds the schema of a record after a crash, hears which field
-// is not compatible, and administers. Method: its calls, one after the other; sarama carries the record.
+// Goal: franz-go's client of a registry works unchanged: it registers, finds the schema of a record after a crash, learns which
+// field is not compatible, and administers. Method: its calls, one after the other; sarama carries the record.
 func TestFranzGoRegistry(t *testing.T) {
 	t.Parallel()
 	http := freeAddress(t)

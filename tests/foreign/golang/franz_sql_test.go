@@ -14,11 +14,11 @@ import (
 // query doubles one field; the bytes of Avro are written out here.
 func TestFranzGoRecordThroughSQL(t *testing.T) {
 	t.Parallel()
-	door := freeAddress(t)
-	m := &member{t: t, dir: t.TempDir(), address: freeAddress(t), options: []string{"--http-listen", door, "--topics-auto-create"}}
+	httpAddress := freeAddress(t)
+	m := &member{t: t, dir: t.TempDir(), address: freeAddress(t), options: []string{"--http-listen", httpAddress, "--topics-auto-create"}}
 	m.start()
 	t.Cleanup(m.kill)
-	ctx, r := testContext(t), sure(sr.NewClient(sr.URLs("http://"+door)))
+	ctx, r := testContext(t), sure(sr.NewClient(sr.URLs("http://"+httpAddress)))
 	made := sure(r.CreateSchema(ctx, "s-value", sr.Schema{Schema: `{"type":"record","name":"o","fields":[{"name":"amount","type":"long"}]}`}))
 
 	config := sarama.NewConfig()
@@ -30,7 +30,7 @@ func TestFranzGoRecordThroughSQL(t *testing.T) {
 	if _, _, err := producer.SendMessage(&sarama.ProducerMessage{Topic: "s", Value: sarama.ByteEncoder(seven)}); err != nil {
 		t.Fatal(err)
 	}
-	resp := sure(http.Post("http://"+door+"/ksql", "text/plain", strings.NewReader(`CREATE STREAM s WITH (VALUE_FORMAT='AVRO');
+	resp := sure(http.Post("http://"+httpAddress+"/ksql", "text/plain", strings.NewReader(`CREATE STREAM s WITH (VALUE_FORMAT='AVRO');
 		CREATE STREAM doubled WITH (VALUE_FORMAT='AVRO') AS SELECT amount * 2 AS twice FROM s;`)))
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {

@@ -20,7 +20,7 @@ import (
 	"github.com/xdg-go/scram"
 )
 
-// secured is a member with TLS and logins. The member's certificate and that of the user ann sign themselves.
+// secured is a node with TLS and authentication. The node's certificate and that of the user ann are self-signed.
 type secured struct {
 	*member
 	trusted *x509.CertPool
@@ -59,7 +59,7 @@ func selfSigned(t *testing.T, name string) (pair tls.Certificate, certFile, keyF
 	return pair, certFile, keyFile
 }
 
-// startSecured also has sarama make the topic vault, the user ann, and the least rules for her topics and groups.
+// startSecured also has sarama make the topic vault, the user ann, and minimal ACLs for her topics and groups.
 func startSecured(t *testing.T) secured {
 	own, cert, key := selfSigned(t, "member")
 	ann, annCert, _ := selfSigned(t, "ann")
@@ -112,7 +112,7 @@ const byCertificate = "certificate"
 
 func (s secured) config(v sarama.KafkaVersion, way sarama.SASLMechanism, user, password string) *sarama.Config {
 	c := saramaConfig(v)
-	c.Metadata.Retry.Max = 1 // it takes any refusal for a broker that is away
+	c.Metadata.Retry.Max = 1 // it treats any error as an unavailable broker
 	c.Net.TLS.Enable, c.Net.TLS.Config = true, &tls.Config{RootCAs: s.trusted}
 	if way == byCertificate {
 		c.Net.TLS.Config.Certificates = []tls.Certificate{s.ann}
@@ -145,8 +145,9 @@ func (s secured) write(c *sarama.Config) error {
 	return errors.Join(err, p.Close())
 }
 
-// Goal: sarama gets in by each way and works with the least rules; a wrong password and a missing rule are told as that; without TLS it
-// fails, and the member says why. Method: one member for all ways, in an old version of the protocol and in the newest.
+// Goal: sarama authenticates with each mechanism and works with minimal ACLs; a wrong password and a missing ACL are reported as
+// such; without TLS it fails, and the node logs why. Method: one node for all mechanisms, with an old protocol version and the
+// newest.
 func TestSaramaSecured(t *testing.T) {
 	t.Parallel()
 	s := startSecured(t)
@@ -178,5 +179,5 @@ func TestSaramaSecured(t *testing.T) {
 	if c.Net.TLS.Enable = false; !errors.Is(s.write(c), sarama.ErrOutOfBrokers) {
 		t.Error("a client without TLS finds a broker")
 	}
-	await(t, func() bool { return strings.Contains(s.said(), "without TLS") }, "the member to name a client without TLS")
+	await(t, func() bool { return strings.Contains(s.said(), "without TLS") }, "the node to name a client without TLS")
 }

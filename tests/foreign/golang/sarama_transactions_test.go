@@ -9,9 +9,9 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// Goal: sarama commits and aborts records together with a position, is fenced by its successor, and reads only what was
-// committed. Method: five transactions in each version, the fourth of which is open when the successor begins; a reader
-// of everything finds all five.
+// Goal: sarama commits and aborts records together with an offset, is fenced by its successor, and reads only what was committed.
+// Method: five transactions in each version, the fourth of which is open when the successor begins; a read_uncommitted consumer
+// finds all five.
 func TestSaramaTransactions(t *testing.T) {
 	for name, version := range saramaVersions() {
 		t.Run(name, func(t *testing.T) {

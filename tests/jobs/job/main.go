@@ -19,14 +19,14 @@ import (
 func main() {
 	c := host.Config{Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))}
 	flag.StringVar(&c.Address, "address", "", "of the server")
-	flag.StringVar(&c.Dir, "dir", "", "for the rows of stores")
-	flag.StringVar(&c.Listen, "listen", "", "address for queries of other copies")
+	flag.StringVar(&c.Dir, "dir", "", "directory for state stores")
+	flag.StringVar(&c.Listen, "listen", "", "address for queries from other instances")
 	flag.DurationVar(&c.SessionTimeout, "session", 0, "session time-out")
 	app := flag.String("app", "tally", "name of the application")
 	exact := flag.Bool("exact", false, "work exactly once")
 	flag.Parse()
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin) // an error is an end too
+		_, _ = io.Copy(io.Discard, os.Stdin) // an error also ends the input
 		os.Exit(2)
 	}()
 	if err := run(c, *app, *exact); err != nil {
@@ -38,7 +38,7 @@ func main() {
 func run(c host.Config, app string, exact bool) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	var said atomic.Int64 // in which quarter of a second last
+	var said atomic.Int64 // the quarter of a second in which it last printed
 	topo, err := tally.Build(app, exact, func() {
 		if now := time.Now().UnixMilli() / 250; said.Swap(now) != now {
 			fmt.Fprintln(os.Stderr, "working")

@@ -1,4 +1,4 @@
-// Package tally is the topology of tests/jobs: a table, two joins, windows, and an aggregate behind a repartition topic, with
+// Package tally is the topology of tests/jobs: a table, two joins, windows, and an aggregate after a repartition topic, with
 // results that follow from the input alone, however the tasks are timed.
 //
 //	orders → seen
@@ -6,5 +6,5 @@
 //	orders + payments → count
 //	orders + customers → repartition → progress → totals
 //
-// It must link no member, and is for tests only.
+// It must not link package cluster, and is for tests only.
 package tally

@@ -10,7 +10,7 @@ import (
 // Window is the size of the windows. None closes while a test runs.
 const Window = time.Second
 
-// The ends of the names of topics; each begins with the name of the application.
+// The suffixes of topic names. Each name begins with the name of the application.
 const (
 	Orders    = "-orders"    // by customer, numbered from 0 for each
 	Payments  = "-payments"  // one for each order, with its key and time
@@ -19,21 +19,21 @@ const (
 	Totals    = "-totals"    // every change of Counted
 )
 
-// Progress is what has come of the orders of one customer.
+// Progress is the aggregate of the orders of one customer.
 type Progress struct {
 	Orders    int64 // how many
 	Misplaced int64 // those whose number was not the next one
-	Nameless  int64 // those that did not meet their customer
+	Nameless  int64 // those that the join matched with no customer
 }
 
-// The stores that have results.
+// The state stores that hold results.
 var (
 	Counted = topology.KV("counted", serde.String, serde.JSON[Progress]()) // by Counter
 	Paid    = topology.KV("paid", serde.String, serde.Int64)
 	Windows = topology.WindowKV("windows", serde.String, serde.Int64)
 )
 
-// Counter is a customer's key behind the repartition topic.
+// Counter is a customer's key after the repartition topic.
 func Counter(customer string) string { return "counter of " + customer }
 
 type namedOrder struct {

@@ -10,8 +10,8 @@ import (
 	"github.com/millstream-io/millstream/tests/stored"
 )
 
-// permit adds users, rules and quotas, and takes some of each away again.
-func permit(ctx context.Context, m *cluster.Member, w *stored.Written) error {
+// addACLs adds users, ACLs and quotas, and then removes some of each.
+func addACLs(ctx context.Context, m *cluster.Member, w *stored.Written) error {
 	c, everyOne := m.Client(), access.Party{Default: true}
 	rule := func(user, host string, p access.Permission, op access.Operation, k access.Kind, name string, how access.Pattern) access.Rule {
 		return access.Rule{Principal: access.UserPrefix + user, Host: host, Permission: p, Operation: op, Kind: k, Name: name, Pattern: how}

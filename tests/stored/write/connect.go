@@ -22,7 +22,7 @@ var connectors = []report.Create{
 	},
 }
 
-// copyLines leaves a source and a sink that have carried two lines from one file to another, and a paused source.
+// copyLines leaves a source and a sink that have copied two lines from one file to another, and a paused source.
 func copyLines(ctx context.Context, m *cluster.Member, files string, w *stored.Written) error {
 	if err := os.WriteFile(filepath.Join(files, "in.txt"), []byte("one\ntwo\n"), 0o600); err != nil {
 		return err
@@ -38,7 +38,7 @@ func copyLines(ctx context.Context, m *cluster.Member, files string, w *stored.W
 			return err
 		}
 	}
-	if err := awaitPositions(ctx, m); err != nil {
+	if err := awaitOffsets(ctx, m); err != nil {
 		return err
 	}
 	entries, err := os.ReadDir(files)
@@ -51,8 +51,8 @@ func copyLines(ctx context.Context, m *cluster.Member, files string, w *stored.W
 	return err
 }
 
-// awaitPositions waits until source and sink have stored theirs.
-func awaitPositions(ctx context.Context, m *cluster.Member) error {
+// awaitOffsets waits until source and sink have stored their offsets.
+func awaitOffsets(ctx context.Context, m *cluster.Member) error {
 	for {
 		source, err := m.Connect().Offsets(ctx, caller.Who{}, "in")
 		if err != nil {

@@ -1,18 +1,17 @@
 // Command write makes the archives of a new format of the data directory. It has to be built in the tree of the commit that
-// begins the format:
+// introduces the format:
 //
 //	git worktree add ../released bf5240a
 //	cp -r tests/stored ../released/tests/
 //	cd ../released && go run ./tests/stored/write bf5240a
 //
-// With the word linked behind the commit, other members can reach the one that writes: its metadata is newer then. With the
-// word transactions some are committed, one is aborted, and one is open; that waits half a minute for a pass of compaction.
-// With the word streams there is one with removed records, and a queue that has some out. The word markers adds a stream
-// with a subject delete marker to that. The word erasure adds erased records, and a topic that keeps two records of a key.
-// With the word access there are users, rules and quotas. With the word schemas the registry has some of each language.
-// With the word sql there are declarations and persistent queries that have state. With the word connect a source and a sink
-// have copied a file. With the word operations the node was recovered from a cluster of three, and its balancer has settings.
-// With the word capture a source warns of one table, and is asked for a snapshot of another.
+// Further arguments after the commit add features. linked: other nodes can reach the writing node, which gives it newer metadata.
+// transactions: some are committed, one is aborted, and one is open; this waits half a minute for a compaction pass. streams: a
+// stream with removed records, and a queue with unacknowledged deliveries. markers: also a stream with a subject delete marker.
+// erasure: erased records, and a topic that keeps two records per key. access: users, ACLs and quotas. schemas: registered
+// schemas of each language. sql: declarations, and persistent queries with state. connect: a source and a sink that have copied a
+// file. operations: a node that was recovered from a cluster of three, with balancer settings. capture: a source with a warning
+// for one table, and a snapshot request for another.
 //
-// A release gets all of that at once: with the word node on one node, and with the word cluster on three.
+// A release gets all features at once: the argument node writes them on one node, and cluster on three.
 package main

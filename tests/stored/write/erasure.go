@@ -12,8 +12,9 @@ import (
 	"github.com/millstream-io/millstream/tests/stored"
 )
 
-// thin adds a topic that was compacted to two records of a key, and a stream with one record that was erased and one that waits for it.
-func thin(ctx context.Context, m *cluster.Member, w *stored.Written) error {
+// compactAndErase adds a topic that was compacted to two records of a key, and a stream with one record that was erased and
+// one that waits for it.
+func compactAndErase(ctx context.Context, m *cluster.Member, w *stored.Written) error {
 	c := m.Client()
 	configs := map[string]string{"cleanup.policy": "compact", "compaction.keep.per.key": "2", "max.compaction.lag.ms": "1"}
 	if _, err := c.CreateTopic(ctx, client.NewTopic{Name: "history", Partitions: 1, Configs: configs}); err != nil {

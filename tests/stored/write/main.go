@@ -22,7 +22,7 @@ import (
 
 const everything = "markers erasure access schemas sql connect streams transactions"
 
-// features has, by the word on the command line, what an archive holds beside the records and the application of stored.Fill.
+// features maps a command-line argument to what an archive holds in addition to the records and the application of stored.Fill.
 var features = map[string]string{
 	"linked": "linked", "transactions": "transactions", "streams": "streams", "markers": "markers streams", "erasure": "erasure streams",
 	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect", "node": everything, "cluster": everything + " three",
@@ -59,7 +59,7 @@ func write(name string, what contents) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	if what.has("operations") {
-		if err := survive(ctx, dir); err != nil {
+		if err := recoverSurvivor(ctx, dir); err != nil {
 			return err
 		}
 	}
@@ -121,9 +121,9 @@ func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (st
 		case "markers":
 			err = mark(ctx, m, &w)
 		case "erasure":
-			err = thin(ctx, m, &w)
+			err = compactAndErase(ctx, m, &w)
 		case "access":
-			err = permit(ctx, m, &w)
+			err = addACLs(ctx, m, &w)
 		case "schemas":
 			err = register(ctx, m, &w)
 		case "sql":
@@ -131,7 +131,7 @@ func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (st
 		case "connect":
 			err = copyLines(ctx, m, files, &w)
 		case "operations":
-			err = steer(ctx, m)
+			err = configureBalancer(ctx, m)
 		case "capture":
 			err = captureShop(ctx, m)
 		}

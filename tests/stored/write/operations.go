@@ -12,8 +12,8 @@ import (
 	"github.com/millstream-io/millstream/tests/stored"
 )
 
-// survive makes dir the data directory of the one node that is left of three, and recovered.
-func survive(ctx context.Context, dir string) error {
+// recoverSurvivor makes dir the data directory of the only surviving node of three, after recovery.
+func recoverSurvivor(ctx context.Context, dir string) error {
 	three := dir + "-of-three"
 	nodes, err := stored.StartNodes(ctx, cluster.Config{DataDir: three, BucketBytes: 1 << 20}, true)
 	if err != nil {
@@ -27,7 +27,7 @@ func survive(ctx context.Context, dir string) error {
 	return err
 }
 
-// steer changes each setting of the balancer.
-func steer(ctx context.Context, m *cluster.Member) error {
+// configureBalancer changes each setting of the balancer.
+func configureBalancer(ctx context.Context, m *cluster.Member) error {
 	return m.Client().AlterBalancer(ctx, client.BalancerChange{Mode: client.BalancerPaused, MoveRate: 12345, ReplaceAfter: time.Hour})
 }

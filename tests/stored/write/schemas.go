@@ -10,8 +10,8 @@ import (
 	"github.com/millstream-io/millstream/tests/stored"
 )
 
-// register leaves five ids given: one soft-deleted, one with a reference, and the last one gone for good. The subject a has the level
-// FULL, and j the mode READONLY.
+// register allocates five schema ids: one soft-deleted, one with a reference, and the last one permanently deleted. The subject a
+// has the level FULL, and j the mode READONLY.
 func register(ctx context.Context, m *cluster.Member, w *stored.Written) error {
 	r := m.Schemas()
 	of := func(_ any, err error) error { return err }

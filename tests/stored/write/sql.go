@@ -48,7 +48,7 @@ func define(ctx context.Context, m *cluster.Member) error {
 	return nil
 }
 
-// awaitQueries waits until no query is behind at several looks in a row: the files of a member are copied while it runs.
+// awaitQueries waits until no query lags in several consecutive polls: the files of a node are copied while it runs.
 func awaitQueries(ctx context.Context, m *cluster.Member) error {
 	for quiet := 0; quiet < 10; quiet++ {
 		results, err := m.SQL().Execute(ctx, statements.Request{Text: "SHOW QUERIES EXTENDED"})

@@ -14,8 +14,8 @@ import (
 	"github.com/millstream-io/millstream/tests/stored"
 )
 
-// stream writes a stream that has lost records to a limit, a purge and a deletion, and a queue with a floor, a record that is done
-// behind it, and some that are out.
+// stream writes a stream that has lost records to a limit, a purge and a deletion, and a queue with an ack floor, an acknowledged
+// record after the floor, and some unacknowledged deliveries.
 func stream(ctx context.Context, m *cluster.Member, w stored.Written, pack func(stored.Written) error) error {
 	nc, err := nats.Connect(m.NATSAddr())
 	if err != nil {
@@ -66,7 +66,7 @@ func work(ctx context.Context, s jetstream.Stream) error {
 			return err
 		}
 	}
-	_, err = s.UpdateConsumer(ctx, q.CachedInfo().Config) // it is answered when all before it is stored
+	_, err = s.UpdateConsumer(ctx, q.CachedInfo().Config) // the response comes when all earlier changes are stored
 	return err
 }
 

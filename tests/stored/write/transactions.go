@@ -16,7 +16,7 @@ import (
 var errAbort = errors.New("this transaction is to be aborted")
 
 // transact writes transactions that are committed, one that is aborted, and one that is open while pack runs. Its client is
-// outside of the member, which would abort what its own have open when it closes.
+// outside of the node, which would abort the open transactions of its own clients on close.
 func transact(ctx context.Context, m *cluster.Member, w stored.Written, pack func(stored.Written) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -32,7 +32,7 @@ func transact(ctx context.Context, m *cluster.Member, w stored.Written, pack fun
 		return err
 	}
 	x.Compacted = "settled"
-	if err := settle(ctx, c, x.Compacted); err != nil {
+	if err := compactTransactions(ctx, c, x.Compacted); err != nil {
 		return fmt.Errorf("compact transactions: %w", err)
 	}
 	run := func(id, value string, then func() error) error {
@@ -78,8 +78,8 @@ func transact(ctx context.Context, m *cluster.Member, w stored.Written, pack fun
 	return err
 }
 
-// settle commits two values of one key to a new compacted topic, and waits for the pass that takes the first.
-func settle(ctx context.Context, c *client.Client, topic string) error {
+// compactTransactions commits two values of one key to a new compacted topic, and waits for the compaction pass that removes the first.
+func compactTransactions(ctx context.Context, c *client.Client, topic string) error {
 	configs := map[string]string{"cleanup.policy": "compact", "max.compaction.lag.ms": "1"}
 	if _, err := c.CreateTopic(ctx, client.NewTopic{Name: topic, Partitions: 1, Configs: configs}); err != nil {
 		return err

@@ -71,7 +71,7 @@ func newRestingSession(t *testing.T) *restingSession {
 	return s
 }
 
-// poll waits for so many bytes, for longer than the test does, and returns the records and the refusals of the answer.
+// poll waits for so many bytes, for longer than the test does, and returns the records and the errors of the response.
 func (s *restingSession) poll(t *testing.T, minBytes int32, forgotten ...int32) (records, refusals int) {
 	t.Helper()
 	req := kmsg.NewPtrFetchRequest()
@@ -123,8 +123,8 @@ func (s *restingSession) put(t *testing.T, p int, bytes int) {
 	}
 }
 
-// Goal: a record to a reader with a session costs a look at a few partitions, not at all; MinBytes holds over partitions that
-// rest; and those that stay rest again when one is forgotten. Method: count what the listener asks the port for.
+// Goal: a record to a reader with a session makes the node check a few partitions, not all (KIP-227); MinBytes holds across idle
+// partitions; and the remaining ones become idle again when one is forgotten. Method: count what the listener asks the port for.
 func TestSessionLooksAtWhatHasChanged(t *testing.T) {
 	s := newRestingSession(t)
 	var writer sync.WaitGroup
@@ -157,8 +157,8 @@ func TestSessionLooksAtWhatHasChanged(t *testing.T) {
 	few()
 }
 
-// Goal: no record is overlooked while partitions fall asleep and wake. Method: writers at chance beside a reader whose polls never
-// time out.
+// Goal: no record is missed while partitions become idle and active. Method: random writers, and a reader whose polls never time
+// out.
 func TestSessionMissesNothing(t *testing.T) {
 	const writers, each = 8, 60
 	s := newRestingSession(t)

@@ -68,13 +68,13 @@ func verdict(t *testing.T, when string, faults []error) {
 	}
 }
 
-// judge returns where the evidence is not what follows from the input. Once says that no output may be there twice.
-func (r *run) judge(e evidence, once bool) []error {
-	return slices.Concat(r.judgeRows(e), r.judgeResults(e), r.judgeOutputs(e, once))
+// verify returns the differences between the evidence and what follows from the input. once forbids duplicate outputs.
+func (r *run) verify(e evidence, once bool) []error {
+	return slices.Concat(r.verifyRows(e), r.verifyResults(e), r.verifyOutputs(e, once))
 }
 
-// judgeRows wants a database of each task, which is the replay of its whole changelogs.
-func (r *run) judgeRows(e evidence) []error {
+// verifyRows wants a database of each task, which is the replay of its whole changelogs.
+func (r *run) verifyRows(e evidence) []error {
 	faults := stateful.Compare(e.dbs, e.logs, false)
 	marked := 0
 	for _, db := range e.dbs {
@@ -92,8 +92,8 @@ func (r *run) judgeRows(e evidence) []error {
 	return faults
 }
 
-// judgeResults wants each order counted once in each changelog that has results.
-func (r *run) judgeResults(e evidence) (faults []error) {
+// verifyResults wants each order counted once in each changelog that has results.
+func (r *run) verifyResults(e evidence) (faults []error) {
 	want := map[string]map[string][]byte{"counted": {}, "paid": {}, "windows": {}}
 	for c := range customers {
 		want["counted"][tally.Counter(customer(c))], _ = json.Marshal(tally.Progress{Orders: r.sent}) // numbers cannot fail
@@ -118,8 +118,8 @@ func (r *run) judgeResults(e evidence) (faults []error) {
 	return faults
 }
 
-// judgeOutputs wants every order and every total in its topic, the first time in order.
-func (r *run) judgeOutputs(e evidence, once bool) (faults []error) {
+// verifyOutputs wants every order and every total in its topic, the first time in order.
+func (r *run) verifyOutputs(e evidence, once bool) (faults []error) {
 	for topic, numberOf := range map[string]func([]byte) int64{
 		tally.Seen: func(value []byte) int64 { return int64(binary.BigEndian.Uint64(value)) },
 		tally.Totals: func(value []byte) int64 {
@@ -155,10 +155,10 @@ func (e evidence) copied() evidence {
 	return c
 }
 
-// controlJudge spoils sound evidence in one way after the other, and wants the judge of that part to find it.
-func (r *run) controlJudge(sound evidence) {
+// checkVerifier is the negative control: it corrupts valid evidence in one way at a time, and expects the matching check to fail.
+func (r *run) checkVerifier(sound evidence) {
 	outputs := func(once bool) func(evidence) []error {
-		return func(e evidence) []error { return r.judgeOutputs(e, once) }
+		return func(e evidence) []error { return r.verifyOutputs(e, once) }
 	}
 	edit := func(topic string, f func([]*kgo.Record) []*kgo.Record) func(*evidence) {
 		return func(e *evidence) { l := e.logs[r.app+topic+"/0"]; l.Records = f(l.Records) }
@@ -170,22 +170,22 @@ func (r *run) controlJudge(sound evidence) {
 		return append(l, &kgo.Record{Key: l[0].Key, Value: make([]byte, 2*timeBytes), Offset: 1 << 40})
 	}
 	for name, c := range map[string]struct {
-		spoil func(*evidence)
-		judge func(evidence) []error
+		spoil  func(*evidence)
+		verify func(evidence) []error
 	}{
-		"a task without rows":           {func(e *evidence) { e.dbs = e.dbs[1:] }, r.judgeRows},
-		"rows that are lost":            {func(e *evidence) { clear(e.dbs[0].Rows) }, r.judgeRows},
-		"a change that is not logged":   {edit("-paid-changelog", last), r.judgeRows},
-		"a change that is not in a row": {edit("-paid-changelog", later), r.judgeRows},
-		"a wrong count":                 {edit("-counted-changelog", later), r.judgeResults},
-		"a wrong join":                  {edit("-paid-changelog", later), r.judgeResults},
-		"a wrong window":                {edit("-windows-changelog", later), r.judgeResults},
+		"a task without rows":           {func(e *evidence) { e.dbs = e.dbs[1:] }, r.verifyRows},
+		"rows that are lost":            {func(e *evidence) { clear(e.dbs[0].Rows) }, r.verifyRows},
+		"a change that is not logged":   {edit("-paid-changelog", last), r.verifyRows},
+		"a change that is not in a row": {edit("-paid-changelog", later), r.verifyRows},
+		"a wrong count":                 {edit("-counted-changelog", later), r.verifyResults},
+		"a wrong join":                  {edit("-paid-changelog", later), r.verifyResults},
+		"a wrong window":                {edit("-windows-changelog", later), r.verifyResults},
 		"a first output that is lost":   {edit(tally.Seen, first), outputs(false)},
 		"a last output that is lost":    {edit(tally.Totals, last), outputs(false)},
 		"an output twice":               {edit(tally.Seen, twice), outputs(true)},
 	} {
 		e := sound.copied()
-		if c.spoil(&e); len(c.judge(e)) == 0 {
+		if c.spoil(&e); len(c.verify(e)) == 0 {
 			r.t.Errorf("%s: not found", name)
 		}
 	}

@@ -24,8 +24,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// recordDoor writes records to partition 0 of a topic, and reads them. Errors have a number of the Kafka protocol.
-type recordDoor interface {
+// recordClient writes records to partition 0 of a topic, and reads them. Errors have a Kafka error code.
+type recordClient interface {
 	write(ctx context.Context, topic string, r record.Record) (record.Offset, error)
 	read(ctx context.Context, topic string, n int) ([]record.Record, error)
 }
@@ -73,7 +73,8 @@ func (f foreign) read(ctx context.Context, topic string, count int) (all []recor
 	return all, err
 }
 
-// subjects is nats.go. A stream has the subjects that begin with its name; spelled are the rests that differ from their keys.
+// subjects is nats.go. A stream has the subjects that begin with its name; spelled lists the subject suffixes that differ from
+// their keys.
 type subjects struct{ js jetstream.JetStream }
 
 var spelled = map[string]string{"a b": "a%20b", "*": "%2A", "\x00\xff..>": "%00%FF.%2E%3E", "": "%"}
@@ -130,15 +131,15 @@ func (s subjects) read(ctx context.Context, topic string, count int) (all []reco
 	return all, batch.Error()
 }
 
-// told is all of a record in one line. nats.go keeps the order of a header's values, and not that of names.
-func told(r record.Record) string {
+// formatRecord prints a whole record on one line. nats.go keeps the order of a header's values, and not that of names.
+func formatRecord(r record.Record) string {
 	headers := slices.Clone(r.Headers)
 	slices.SortStableFunc(headers, func(a, b record.Header) int { return strings.Compare(a.Key, b.Key) })
 	return fmt.Sprintf("%d at %d: key %q, %d bytes with sum %x, headers %q", r.Offset, r.TimestampMs, r.Key, len(r.Value),
 		crc32.ChecksumIEEE(r.Value), headers)
 }
 
-// crossing are the records that go through every door.
+// crossing are the records that go through every listener.
 func crossing() []record.Record {
 	all := []record.Record{
 		{Key: []byte("eu.17"), Value: []byte("a lamp")},
@@ -155,7 +156,7 @@ func crossing() []record.Record {
 	return all
 }
 
-func recordDoors(t *testing.T) (map[string]recordDoor, jetstream.JetStream, *client.Client) {
+func recordClients(t *testing.T) (map[string]recordClient, jetstream.JetStream, *client.Client) {
 	ctx := testContext(t)
 	m, err := cluster.Start(ctx, cluster.Config{
 		DataDir: t.TempDir(), Kafka: "127.0.0.1:0", GRPC: "127.0.0.1:0", NATS: "127.0.0.1:0", OnlyKnownTopics: true,
@@ -180,15 +181,15 @@ func recordDoors(t *testing.T) (map[string]recordDoor, jetstream.JetStream, *cli
 	}
 	k := newClient(t, m.KafkaAddr(), kgo.ProducerBatchMaxBytes(2<<20), kgo.UnknownTopicRetries(0), kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(10*time.Millisecond))
-	return map[string]recordDoor{"nats": subjects{js}, "kafka": foreign{c: k}, "grpc": native{over}, "in-process": native{m.Client()}},
+	return map[string]recordClient{"nats": subjects{js}, "kafka": foreign{c: k}, "grpc": native{over}, "in-process": native{m.Client()}},
 		js, m.Client()
 }
 
 // Goal: a record is the same through NATS, Kafka, gRPC and in the process, with offset, time, key, value and headers, and so is
-// a refusal. Method: each door writes one table of records to one stream, and each reads all of them.
+// an error. Method: a client of each protocol writes one table of records to one stream, and each reads all of them.
 func TestRecordsCrossAllDoors(t *testing.T) {
 	ctx := testContext(t)
-	doors, js, admin := recordDoors(t)
+	doors, js, admin := recordClients(t)
 	for _, name := range []string{"all", "small"} {
 		if _, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: name, Subjects: []string{name + ".>"}}); err != nil {
 			t.Fatal(err)
@@ -220,10 +221,10 @@ func TestRecordsCrossAllDoors(t *testing.T) {
 		}
 		for i, r := range got {
 			if written[i].TimestampMs == 0 && r.TimestampMs >= began && r.TimestampMs <= time.Now().UnixMilli() {
-				written[i].TimestampMs = r.TimestampMs // the first reader tells what all must see
+				written[i].TimestampMs = r.TimestampMs // the first reader sets the expected value
 			}
-			if told(r) != told(written[i]) {
-				t.Errorf("%s reads\n%s, want\n%s", name, told(r), told(written[i]))
+			if formatRecord(r) != formatRecord(written[i]) {
+				t.Errorf("%s reads\n%s, want\n%s", name, formatRecord(r), formatRecord(written[i]))
 			}
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/membership"
 )
 
-// Goal: a founder whose fellows have answered and never come does not serve alone, and says for whom it waits. Method: a
-// start that has met three, in fake time.
+// Goal: a bootstrapping node whose peers have responded but never start does not serve alone, and reports which nodes it waits
+// for. Method: a start that has discovered three nodes, in fake time.
 func TestFounderWaitsForTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

@@ -26,12 +26,12 @@ import (
 const (
 	crowd = 10_000
 
-	// crowdBytes is what this crowd may cost at all four doors together, beyond the member's memory before: with the garbage
-	// that Go lets grow beside what is in use, 160 KiB for each place.
+	// crowdBytes is the additional memory that these connections may cost on all four listeners together: 160 KiB for each
+	// pending connection, including the garbage that Go's collector allows.
 	crowdBytes = 640 << 20
 )
 
-// unfinished is the beginning of the first message of each door, as long as a client may hope to get through without a login.
+// unfinished is an incomplete first message for each listener, as long as the node accepts before authentication.
 var unfinished = map[string][]byte{
 	"kafka": slices.Concat(binary.BigEndian.AppendUint32(nil, 60_000), []byte{0, 36, 0, 1, 0, 0, 0, 1, 0, 0}, make([]byte, 59_000)),
 	"grpc":  slices.Concat([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), []byte{0, 0x3f, 0xfc, 4, 0, 0, 0, 0, 0}, make([]byte, 16_000)),
@@ -42,9 +42,9 @@ var unfinished = map[string][]byte{
 // halfHello is records of TLS with most of a first message: nearly all that a handshake may have.
 var halfHello = bytes.Repeat(append([]byte{22, 3, 1, 0x3f, 0, 1, 0, 0xff, 0xf0}, make([]byte, 0x3f00-4)...), listener.HandshakeBytes>>14)
 
-// loiter has a connection stay silent, send noise, or begin and not go on; before TLS and after.
-// The member may end it at any time: errors are no news.
-func loiter(c net.Conn, d door, n int, trust *tls.Config) {
+// stall makes a connection stay silent, send noise, or send an incomplete message, before or after TLS. The node may close it at
+// any time, so errors are ignored.
+func stall(c net.Conn, d listener, n int, trust *tls.Config) {
 	_ = c.SetDeadline(time.Now().Add(limit))
 	if d.name == "nats" {
 		_, _ = bufio.NewReader(c).ReadString('\n')
@@ -79,8 +79,9 @@ func memory(t *testing.T, s *harness.Server, name string) (kB int) {
 	return kB << 10
 }
 
-// keepLoggingIn logs in at a door again and again until ctx ends. A client that needs more connections than in peace has lost one.
-func keepLoggingIn(ctx context.Context, t *testing.T, d door, v visitor, s *harness.Server) (logins int) {
+// keepLoggingIn authenticates on a listener repeatedly until ctx ends. A client that needs more connections than usual has had
+// one closed.
+func keepLoggingIn(ctx context.Context, t *testing.T, d listener, v testUser, s *harness.Server) (logins int) {
 	var dialled atomic.Int64
 	v.watch = func(c net.Conn) net.Conn { dialled.Add(1); return c }
 	for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; logins++ {
@@ -94,9 +95,9 @@ func keepLoggingIn(ctx context.Context, t *testing.T, d door, v visitor, s *harn
 	return logins
 }
 
-// Goal: ten thousand connections that never log in cost bounded memory and files, and nobody else a login. Method: they come to all
-// four doors, from the same address as the others, and stay; meanwhile a user logs in at each door all the time. The control: the
-// member has held thousands at a time, and they have cost memory.
+// Goal: ten thousand connections that never authenticate cost bounded memory and file descriptors, and lock no other client out.
+// Method: they connect to all four listeners, from the same address as the other clients, and stay open; meanwhile a user keeps
+// authenticating on each listener. The control: the node has held thousands at a time, and they have cost memory.
 func TestCrowdBeforeLogin(t *testing.T) {
 	onlyLong(t)
 	var files syscall.Rlimit
@@ -108,17 +109,17 @@ func TestCrowdBeforeLogin(t *testing.T) {
 	before := memory(t, s, "VmRSS")
 	ctx, over := context.WithCancel(t.Context())
 	var coming, others sync.WaitGroup
-	for _, d := range doors {
+	for _, d := range listeners {
 		others.Go(func() { t.Logf("%s: %d logins beside", d.name, keepLoggingIn(ctx, t, d, v, s)) })
 		coming.Go(func() {
-			for n := range crowd / len(doors) {
+			for n := range crowd / len(listeners) {
 				c, err := net.Dial("tcp", d.at(s))
 				if err != nil {
 					t.Errorf("connection %d to %s: %v", n, d.name, err)
 					return
 				}
 				t.Cleanup(func() { _ = c.Close() })
-				loiter(c, d, n, v.tls)
+				stall(c, d, n, v.tls)
 			}
 		})
 	}
@@ -132,14 +133,14 @@ func TestCrowdBeforeLogin(t *testing.T) {
 	coming.Wait()
 	over()
 	others.Wait()
-	for _, d := range doors {
+	for _, d := range listeners {
 		if err := d.once(v, s); err != nil {
 			t.Errorf("%s, behind the crowd: %v", d.name, err)
 		}
 	}
 	more := memory(t, s, "VmHWM") - before
 	t.Logf("at most %d files and %d MiB more than %d MiB; %d lines of log", most, more>>20, before>>20, strings.Count(s.Log(), "\n"))
-	if most > len(doors)*listener.MaxPending+500 || more > crowdBytes || most < listener.MaxPending || more < 10<<20 {
+	if most > len(listeners)*listener.MaxPending+500 || more > crowdBytes || most < listener.MaxPending || more < 10<<20 {
 		t.Error("that is beyond the bounds, or too little for a crowd")
 	}
 	if strings.Count(s.Log(), "\n") > crowd/5 {

@@ -22,11 +22,11 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// Goal: the tasks of a member that dies go on at the others, and each record arrives once.
-// Method: on three real members, files that grow become a topic and that files again. A member whose source and sink tasks are both at
-// work gets kill -9 and stays away; the files grow until those tasks have moved.
+// Goal: the tasks of a node that dies continue at the others, and each record arrives once.
+// Method: on three real nodes, files that grow become a topic and that files again. A node whose source and sink tasks are both
+// running gets kill -9 and stays down; the files grow until those tasks have moved.
 func TestMemberDies(t *testing.T) {
-	w, members := newTrio(t)
+	w, nodes := newTrio(t)
 	w.topic(t, "lines")
 	w.create(t,
 		settings{
@@ -44,10 +44,10 @@ func TestMemberDies(t *testing.T) {
 			}
 		}
 		return victim != ""
-	}, "a member with a source and a sink at work")
-	members[victim].Kill()
-	delete(members, victim)
-	for _, m := range members {
+	}, "a node with a source and a sink at work")
+	nodes[victim].Kill()
+	delete(nodes, victim)
+	for _, m := range nodes {
 		w.kafka, w.http = m.Kafka(), m.HTTP()
 	}
 	w.admin = kadm.NewClient(w.client(t))
@@ -61,7 +61,7 @@ func TestMemberDies(t *testing.T) {
 	exactlyOnce(t, n, func() []int { return numbersIn(filepath.Join(w.files, "out", "lines-*.txt")) })
 }
 
-// newTrio starts three members that share their folder of files, and returns them by the names that a status has for them.
+// newTrio starts three nodes that share their folder of files, and returns them by the names that a status has for them.
 func newTrio(t *testing.T) (*world, map[string]*harness.Server) {
 	t.Helper()
 	w, binary := &world{t: t, files: t.TempDir()}, harness.Binary(t)
@@ -74,31 +74,31 @@ func newTrio(t *testing.T) (*world, map[string]*harness.Server) {
 	c.Found()
 	w.kafka, w.http = c.Kafka[0], c.Servers[0].HTTP()
 	w.admin = kadm.NewClient(w.client(t))
-	members := map[string]*harness.Server{}
+	nodes := map[string]*harness.Server{}
 	await(t, func() bool {
 		brokers, _ := w.admin.ListBrokers(t.Context())
 		for _, b := range brokers {
-			members[fmt.Sprint("member-", b.NodeID)] = c.Servers[slices.Index(c.Kafka[:], net.JoinHostPort(b.Host, fmt.Sprint(b.Port)))]
+			nodes[fmt.Sprint("member-", b.NodeID)] = c.Servers[slices.Index(c.Kafka[:], net.JoinHostPort(b.Host, fmt.Sprint(b.Port)))]
 		}
-		return len(members) == len(c.Servers)
-	}, "three members")
-	return w, members
+		return len(nodes) == len(c.Servers)
+	}, "three nodes")
+	return w, nodes
 }
 
-// atWork names the member of each task of a connector that runs, and has passed records on there.
-func (w *world) atWork(connector string) (members []string) {
+// atWork names the node of each task of a connector that runs, and has passed records on there.
+func (w *world) atWork(connector string) (nodes []string) {
 	var status report.Status
 	_, answer := w.call("GET", "/connectors/"+connector+"/status", nil)
-	_ = json.Unmarshal(answer, &status) // a refusal has no tasks
+	_ = json.Unmarshal(answer, &status) // an error has no tasks
 	for _, task := range status.Tasks {
 		if task.State == report.Running && task.Records > 0 {
-			members = append(members, task.WorkerID)
+			nodes = append(nodes, task.WorkerID)
 		}
 	}
-	return members
+	return nodes
 }
 
-// growFiles adds numbers to so many files in turn, until stop, which tells how many.
+// growFiles adds numbers to the given number of files in turn, until stop, which returns the count.
 func (w *world) growFiles(t *testing.T, files int) (stop func() int) {
 	over, total := make(chan struct{}), make(chan int)
 	go func() {

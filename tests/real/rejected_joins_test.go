@@ -13,14 +13,14 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// Goal: who does not belong to a cluster is refused, and told why in one line; the cluster takes records all the time. Method:
-// one mistake at a time, each with the binary, beside a cluster that is written to.
+// Goal: a node or client that does not belong to a cluster is rejected with a one-line reason; the cluster accepts records all
+// the time. Method: one mistake at a time, each with the binary, beside a cluster that is written to.
 func TestStrangersAreRefused(t *testing.T) {
 	onlyLong(t)
 	secret := []string{"--link-secret", "of the members of this test"}
 	w := harness.NewCluster(t)
 	w.Options = secret
-	foreign := foreigner(t, w.Link[2], secret)
+	foreign := foreignNode(t, w.Link[2], secret)
 	w.Found()
 	createWith(t, w.Brokers(), 3)
 	var acked journal
@@ -32,22 +32,22 @@ func TestStrangersAreRefused(t *testing.T) {
 		}
 	}
 	for name, test := range map[string]struct {
-		come func(*testing.T) *harness.Server // the member whose log says why
+		come func(*testing.T) *harness.Server // the node whose log says why
 		says string
 	}{
 		"another secret":  {join("--link-secret", "of somebody else altogether"), "the other side has another cluster secret"},
 		"no secret":       {join(), "the other side has a cluster secret and this member has none"},
 		"another cluster": {foreign, "look at the addresses: they lead to another cluster"},
-		"another member's address": {join(append(secret, "--link-advertise", w.Link[1])...),
+		"another node's address": {join(append(secret, "--link-advertise", w.Link[1])...),
 			w.Link[1] + " is the address of member "},
-		"a copy of a member": {func(t *testing.T) *harness.Server { return startCopy(t, w, secret) }, "or used twice"},
+		"a copy of a node": {func(t *testing.T) *harness.Server { return startCopy(t, w, secret) }, "or used twice"},
 		"a client of Kafka": {func(t *testing.T) *harness.Server {
 			c := connect(t, w.Link[0])
 			defer c.Close()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			if c.Ping(ctx) == nil {
-				t.Error("the port for members answers a client")
+				t.Error("the port for nodes answers a client")
 			}
 			return w.Servers[0]
 		}, "it speaks the protocol of Kafka, and this port is for members"},
@@ -70,9 +70,9 @@ func TestStrangersAreRefused(t *testing.T) {
 	w.Stop()
 }
 
-// foreigner makes a member of a cluster that has another one at an address, and ends both. It comes back when that leads
-// elsewhere.
-func foreigner(t *testing.T, other string, secret []string) (comeBack func(*testing.T) *harness.Server) {
+// foreignNode creates a node of another cluster, whose peer is at the given address, and stops both. comeBack restarts the node
+// when that address belongs to a different cluster.
+func foreignNode(t *testing.T, other string, secret []string) (comeBack func(*testing.T) *harness.Server) {
 	t.Helper()
 	dir, link := t.TempDir(), harness.FreeAddress(t)
 	options := append(secret, "--link-listen", link)
@@ -82,7 +82,7 @@ func foreigner(t *testing.T, other string, secret []string) (comeBack func(*test
 	return func(t *testing.T) *harness.Server { return harness.LaunchServer(t, dir, options...) }
 }
 
-// startCopy runs a second process with what a member has on its disk.
+// startCopy runs a second process with what a node has on its disk.
 func startCopy(t *testing.T, w *harness.Cluster, secret []string) *harness.Server {
 	t.Helper()
 	w.Servers[2].Stop()

@@ -16,21 +16,21 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: no node tells a reader to go back because it has heard less than others: neither that the log ends earlier, nor that its
-// group has no position. Method: a follower, and a node that was cut off before the first commit, are asked directly.
+// Goal: a node with stale state never makes a consumer rewind: it reports neither an earlier log end, nor that the group has no
+// committed offset. Method: direct requests to a follower, and to a node that was cut off before the first commit.
 func TestBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTrio(t)
 		defer w.close()
 		w.writeOne()
 		ctx, behind := context.Background(), w.leaderOf("t")%3+1
-		door := newWire(w.dial, fmt.Sprintf("m%d:9092", behind)).client(t)
-		defer door.Close()
+		client := newWire(w.dial, fmt.Sprintf("m%d:9092", behind)).client(t)
+		defer client.Close()
 		q := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		q.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{
 			Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: -1, LeaderEpoch: 2}},
 		}}
-		a, err := door.SeedBrokers()[0].Request(ctx, q)
+		a, err := client.SeedBrokers()[0].Request(ctx, q)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -40,17 +40,18 @@ func TestBehind(t *testing.T) {
 		w.cut(record.MemberID(behind), true)
 		f := kmsg.NewPtrOffsetFetchRequest()
 		f.Groups = []kmsg.OffsetFetchRequestGroup{{Group: "g"}}
-		if a, err = door.SeedBrokers()[0].Request(ctx, f); err != nil {
+		if a, err = client.SeedBrokers()[0].Request(ctx, f); err != nil {
 			t.Fatal(err)
 		}
 		if g := a.(*kmsg.OffsetFetchResponse).Groups[0]; g.ErrorCode == 0 {
-			t.Error("a member that knows nothing of groups says that one has no position")
+			t.Error("a node that knows nothing of groups says that one has no position")
 		}
 	})
 }
 
 // Goal: a leader that may have been replaced does not call an offset beyond its end out of range: the reader may have it from the
-// next one, and would begin anew. Method: it is asked with its followers in reach, and in the moment in which it has lost them.
+// next leader, and would reset its offset. Method: it is asked with its followers in reach, and in the moment in which it has
+// lost them.
 func TestBeyondTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTrio(t)

@@ -11,8 +11,8 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: the positions of an application belong to its tasks on a node or to the members of its group, never to both, and go from
-// the one to the other and back. Method: each of them asks while the other has them, and when that has gone.
+// Goal: the offsets of an application belong either to its tasks on a node or to the members of its group, never to both, and
+// pass from one to the other and back. Method: each side requests them while the other owns them, and after the other has gone.
 func TestApplicationAndGroupTakeTurns(t *testing.T) {
 	m, ctx := startGroups(t, Config{}), t.Context()
 	in, seen := topology.NewTopic("t", serde.String, serde.String), make(chan string, 10)
@@ -43,7 +43,7 @@ func TestApplicationAndGroupTakeTurns(t *testing.T) {
 
 	process("first", func() {
 		if answer, _ := m.joins("app", ""); !errors.Is(get(t, answer).err, fault.InconsistentGroupProtocol) {
-			t.Error("the group is joined while a member runs its application")
+			t.Error("the group is joined while a node runs its application")
 		}
 	})
 	heir := m.form("app")

@@ -18,16 +18,16 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// members is one member or a cluster of three, each on its directory and with its NATS address for good.
-type members struct {
+// nodes is one node or a cluster of three, each with a fixed data directory and NATS address.
+type nodes struct {
 	addresses []string
 	dirs      []string
 	servers   []*harness.Server
 	try       func(i int) (*harness.Server, error)
 }
 
-func newMembers(t *testing.T, n int) *members {
-	m := &members{servers: make([]*harness.Server, n)}
+func newNodes(t *testing.T, n int) *nodes {
+	m := &nodes{servers: make([]*harness.Server, n)}
 	for range n {
 		m.addresses = append(m.addresses, harness.FreeAddress(t))
 	}
@@ -44,7 +44,7 @@ func newMembers(t *testing.T, n int) *members {
 	return m
 }
 
-var dataIn = flag.String("data-in", "", "the folder for the data of single members; some tests of the suite need an fsync under 1 ms")
+var dataIn = flag.String("data-in", "", "the folder for the data of single nodes; some tests of the suite need an fsync under 1 ms")
 
 func dataDir(t *testing.T) string {
 	dir, err := os.MkdirTemp(*dataIn, "millstream-nats-")
@@ -55,13 +55,13 @@ func dataDir(t *testing.T) string {
 	return dir
 }
 
-func (m *members) start(i int) (err error) {
+func (m *nodes) start(i int) (err error) {
 	m.servers[i], err = m.try(i)
 	return err
 }
 
-// found starts all side by side: none of a cluster is ready alone.
-func (m *members) found() error {
+// found starts all nodes concurrently: no node of a cluster becomes ready alone.
+func (m *nodes) found() error {
 	var starting sync.WaitGroup
 	errs := make([]error, len(m.servers))
 	for i := range errs {
