@@ -124,7 +124,8 @@ func (p *pipeline) lookUp() {
 	p.says = append(p.says, fmt.Sprint("look up, joined tables: ", joined))
 	var found []event
 	for _, e := range p.rows {
-		if e.B = p.in.t[e.A]; e.B != "" && (!joined || p.in.u[e.A] != "") {
+		e.B = p.in.t[e.A]
+		if e.B != "" && (!joined || p.in.u[e.A] != "") {
 			if joined {
 				e.B += p.in.u[e.A]
 			}

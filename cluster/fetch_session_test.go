@@ -174,7 +174,8 @@ func TestSessionMissesNothing(t *testing.T) {
 	}
 	for got := 0; got < writers*each; {
 		n, refusals := s.poll(t, 1)
-		if got += n; n == 0 || refusals > 0 {
+		got += n
+		if n == 0 || refusals > 0 {
 			t.Fatalf("after %d records: %d more and %d refusals", got, n, refusals)
 		}
 	}

@@ -42,7 +42,8 @@ func (w *hosts) named(member, n int, value string) {
 	w.until(fmt.Sprint(n, " rows ", value, " on node ", member), func() bool {
 		rows := 0
 		for r, err := range topology.Scan(w.ctx, w.member(member), "app", nameStore, topology.WaitRunning(), topology.PageBytes(300)) {
-			if rows++; r.Value == "aborted" {
+			rows++
+			if r.Value == "aborted" {
 				w.t.Fatal("an aborted record is in the table")
 			}
 			if err != nil || r.Value != value {

@@ -140,7 +140,8 @@ func TestFetchFromFollower(t *testing.T) {
 		read := func(cl *kgo.Client, n int) {
 			for began := time.Now(); n > 0; {
 				f := cl.PollFetches(w.t.Context())
-				if n -= f.NumRecords(); f.Err() != nil || time.Since(began) > 15*time.Second {
+				n -= f.NumRecords()
+				if f.Err() != nil || time.Since(began) > 15*time.Second {
 					w.t.Fatalf("after %s: %v", time.Since(began), f.Err())
 				}
 			}
@@ -190,7 +191,8 @@ func TestNamedListeners(t *testing.T) {
 		"stands twice": {outside, outside}, "that a client can dial": {{Name: "a", Address: "127.0.0.1:0", Advertised: "0.0.0.0:1"}},
 		"Insecure": {{Name: "a", Address: "0.0.0.0:0", Advertised: "a:1"}},
 	} {
-		if c.KafkaListeners = listeners; !strings.Contains(fmt.Sprint(c.Validate()), says) {
+		c.KafkaListeners = listeners
+		if !strings.Contains(fmt.Sprint(c.Validate()), says) {
 			t.Errorf("%+v: %v", listeners, c.Validate())
 		}
 	}

@@ -158,7 +158,8 @@ func TestSecretFileBreaks(t *testing.T) {
 	if _, err := Start(t.Context(), c); fault.CodeOf(err) != fault.InvalidConfig {
 		t.Errorf("a start without the file: %v", err)
 	}
-	if c.ClusterSecret = oldSecret; c.Validate() == nil {
+	c.ClusterSecret = oldSecret
+	if c.Validate() == nil {
 		t.Error("a secret beside the file is taken")
 	}
 	ring, err := link.NewSecrets([]byte(oldSecret))

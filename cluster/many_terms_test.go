@@ -95,7 +95,8 @@ func (k *clientSet) member(name string, number int, restless bool) {
 			if restless {
 				break
 			}
-			if code = k.beats(name, a); code == fault.None {
+			code = k.beats(name, a)
+			if code == fault.None {
 				code = k.commits(name, a, number)
 			}
 		}

@@ -70,7 +70,8 @@ func (w *hosts) play(s batchtest.Scenario, rng *rand.Rand) {
 func (w *hosts) produce(in batchtest.Input) {
 	r, err := client.Encode(in.To, in.Key, in.Value)
 	w.ok(err)
-	if r.TimestampMs = in.Time.UnixMilli(); in.NullValue {
+	r.TimestampMs = in.Time.UnixMilli()
+	if in.NullValue {
 		r.Value = nil
 	}
 	_, err = w.member(1).Client().Produce(w.ctx, r)

@@ -162,7 +162,8 @@ func (m groupMember) shown(topic string, p record.Partition) (words []string) {
 				if err != nil {
 					m.t.Fatal(err)
 				}
-				if words = append(words, fmt.Sprintf("%s=%s", r.Key, r.Value)); b.Control() {
+				words = append(words, fmt.Sprintf("%s=%s", r.Key, r.Value))
+				if b.Control() {
 					words[len(words)-1] = "marker"
 				}
 			}
@@ -213,7 +214,8 @@ func TestCompactionOfTransactions(t *testing.T) {
 		// The storage engine decides when a pass is worth it: after three hours at the latest.
 		for end := time.Now().Add(4 * time.Hour); ; <-time.After(10 * time.Minute) {
 			rows := m.shown(config.OffsetsTopic, group.PartitionOf("app", config.OffsetsPartitions))
-			if rows = slices.DeleteFunc(rows, isMarker); len(rows) == 1 {
+			rows = slices.DeleteFunc(rows, isMarker)
+			if len(rows) == 1 {
 				break
 			}
 			if time.Now().After(end) {
@@ -275,7 +277,8 @@ func TestCommitMarkersGoBeforeTombstones(t *testing.T) {
 		entries := func() (sum uint64) {
 			for _, r := range m.directory.here.Load().byID {
 				if v := r.view.Load(); r.topic != nil && r.topic.Name == n.Name {
-					if sum += v.LastIndex(); v.Tombstones > 0 || v.Aborts.Len() != 1 {
+					sum += v.LastIndex()
+					if v.Tombstones > 0 || v.Aborts.Len() != 1 {
 						t.Errorf("tombstones may go through %d, %d transactions are aborted", v.Tombstones, v.Aborts.Len())
 					}
 				}

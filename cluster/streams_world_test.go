@@ -100,7 +100,8 @@ func (u streamUser) produce(codec record.Codec, expect *record.Offset, records .
 	u.t.Helper()
 	var b record.Builder
 	for _, r := range records {
-		if r.TimestampMs = cmp.Or(r.TimestampMs, time.Now().UnixMilli()); b.Append(&r) != nil {
+		r.TimestampMs = cmp.Or(r.TimestampMs, time.Now().UnixMilli())
+		if b.Append(&r) != nil {
 			u.t.Fatal("too large")
 		}
 	}

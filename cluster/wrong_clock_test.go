@@ -43,7 +43,8 @@ const clockedKeeps = sweepEvery + sweepEvery/2
 
 func newClocked(t *testing.T, stamps string, first func() time.Time) *clocked {
 	w := &clocked{trio: newNodes(t, 3, 1, func(n int, c *Config) {
-		if c.OffsetsRetention = clockedKeeps; n == 1 {
+		c.OffsetsRetention = clockedKeeps
+		if n == 1 {
 			c.Now = first
 		}
 	})}
@@ -188,7 +189,8 @@ func TestClockIsSetUnderLoad(t *testing.T) {
 			t.Fatalf("%d records are missing: %v", written, got.Err())
 		}
 		for _, r := range got.Records() {
-			if written--; time.Since(r.Timestamp).Abs() > time.Hour {
+			written--
+			if time.Since(r.Timestamp).Abs() > time.Hour {
 				t.Fatalf("offset %d of partition %d was appended at %v", r.Offset, r.Partition, r.Timestamp)
 			}
 		}

@@ -66,7 +66,8 @@ func (c settings) replay(ctx context.Context, repetition, times int) error {
 			if most, err = max(most, anon), errors.Join(memoryErr, explainErr); err != nil {
 				break
 			}
-			if done++; e[0].Query.LagRecords > 0 {
+			done++
+			if e[0].Query.LagRecords > 0 {
 				done = 0
 			}
 			if d := e[0].Query.Degraded; d.Records > 0 {

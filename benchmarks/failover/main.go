@@ -116,7 +116,8 @@ func (c settings) pauses(ctx context.Context, out *measure.Results, t *trio, b f
 			return err
 		}
 		defer to.Close()
-		if clients[i] = to; to.Put(ctx, make([]byte, 100)) != nil {
+		clients[i] = to
+		if to.Put(ctx, make([]byte, 100)) != nil {
 			return fmt.Errorf("%s cannot write", s.name)
 		}
 	}

@@ -87,7 +87,8 @@ func (p *perfTool) ask(command string) (last string, err error) {
 			if p.lines.Text() == "done" {
 				return last, nil
 			}
-			if last = p.lines.Text(); len(said) < 20 {
+			last = p.lines.Text()
+			if len(said) < 20 {
 				said = append(said, last)
 			}
 		}
@@ -182,7 +183,8 @@ func (p *perfTool) readBack(ctx context.Context, door spreadDoor, l drive.Load, 
 	if err != nil {
 		return err
 	}
-	if held -= int64(l.Partitions); held != sent { // Create has written one record to each
+	held -= int64(l.Partitions)
+	if held != sent { // Create has written one record to each
 		return &drive.Invalid{Err: fmt.Errorf("%d records were acknowledged, and the topic has %d", sent, held)}
 	}
 	r, err := door.reader(perfTopic)

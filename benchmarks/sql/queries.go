@@ -82,7 +82,8 @@ func (b *bench) fill(ctx context.Context) error {
 			b.results["filter"]++
 		}
 		in := [2]int64{int64(card), ms / window.Milliseconds()}
-		if seen[in]++; seen[in] > often {
+		seen[in]++
+		if seen[in] > often {
 			b.results["fraud"]++
 		}
 		value := fmt.Appendf(nil, attemptFormat, i, card, amount, random.IntN(100_000), random.IntN(250))

@@ -131,7 +131,8 @@ func Show(r connect.Record) string {
 
 func (k *Topics) store(r connect.Record) {
 	if at := (connect.Position{Where: r.Position.Where, At: r.Position.At}); r.Topic != "" && !k.written[at] {
-		if k.Records = append(k.Records, r); at.Where != "" {
+		k.Records = append(k.Records, r)
+		if at.Where != "" {
 			k.written[at] = true
 		}
 	}
@@ -165,7 +166,8 @@ func (k *Topics) flush(rows int) (moved []connect.Position) {
 	}
 	byWhere := func(a, b connect.Position) int { return strings.Compare(a.Where, b.Where) }
 	moved = append(slices.SortedFunc(maps.Values(at), byWhere), slices.SortedFunc(maps.Values(gone), byWhere)...)
-	if k.taken = nil; rows >= 0 {
+	k.taken = nil
+	if rows >= 0 {
 		moved = moved[:min(rows, len(moved))]
 	}
 	for _, p := range moved {

@@ -220,7 +220,8 @@ func TestTransactionsMovePositions(t *testing.T) {
 			}
 			ask(&kmsg.EndTxnRequest{TransactionalID: "mover", ProducerID: id, ProducerEpoch: epoch, Commit: i != 1})
 			harness.Await(t, limit, func() bool { return position(true) != "-1 88" }, "the end of transaction %d", i)
-			if before = position(true); before != after {
+			before = position(true)
+			if before != after {
 				t.Fatalf("behind transaction %d: position and code are %s", i, before)
 			}
 		}

@@ -35,7 +35,8 @@ var _ = scenario("file", func(t *testing.T, w *world) {
 	var last []int
 	exactlyOnce(t, n, func() []int { // files that are rolled while they are read may be seen twice: two reads have to agree
 		before := len(last)
-		if last = numbersIn(filepath.Join(w.files, "out", "file-*.txt")); len(last) != before {
+		last = numbersIn(filepath.Join(w.files, "out", "file-*.txt"))
+		if len(last) != before {
 			return nil
 		}
 		return last

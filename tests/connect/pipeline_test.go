@@ -92,7 +92,8 @@ func (w *world) status(name string) (s report.Status) {
 func (w *world) trouble(connectors ...settings) (all []string) {
 	for _, c := range connectors {
 		for _, task := range w.status(c["name"]).Tasks {
-			if all = append(all, task.Warnings...); task.State == report.Failed || !task.FailingSince.IsZero() || task.DeadLetters > 0 {
+			all = append(all, task.Warnings...)
+			if task.State == report.Failed || !task.FailingSince.IsZero() || task.DeadLetters > 0 {
 				all = append(all, task.LastError)
 			}
 		}

@@ -113,7 +113,8 @@ func TestTableBecomesTopicAndTable(t *testing.T) {
 	targets, session := w.targets(t, "copy.db"), from.Session(t)
 	var names, declared, values []string
 	for _, c := range copiedColumns {
-		if names = append(names, c.name); c.value != "" {
+		names = append(names, c.name)
+		if c.value != "" {
 			declared, values = append(declared, c.name+" "+c.kind), append(values, c.value)
 		}
 	}

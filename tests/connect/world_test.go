@@ -183,7 +183,8 @@ func (w *world) records(t *testing.T, topic string, n int) (all []*kgo.Record) {
 	ctx, cancel := context.WithTimeout(t.Context(), timeLimit)
 	defer cancel()
 	for len(all) < n || len(all) < w.count(topic) {
-		if all = append(all, c.PollFetches(ctx).Records()...); ctx.Err() != nil {
+		all = append(all, c.PollFetches(ctx).Records()...)
+		if ctx.Err() != nil {
 			t.Fatalf("%s has %d records, not %d", topic, len(all), n)
 		}
 	}

@@ -133,7 +133,8 @@ func falseDataLoss(t *testing.T, address string, restart func()) {
 			f := c.PollFetches(ctx)
 			f.EachError(func(_ string, _ int32, err error) { _, is := errors.AsType[*kgo.ErrDataLoss](err); lost = lost || is })
 			for _, r := range slices.DeleteFunc(f.Records(), func(r *kgo.Record) bool { return r.Attrs.IsControl() }) {
-				if got = string(r.Value); got != want {
+				got = string(r.Value)
+				if got != want {
 					t.Fatalf("%q came, want %q", got, want)
 				}
 			}

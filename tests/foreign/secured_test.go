@@ -187,7 +187,8 @@ func securedKcat(t *testing.T) func(...string) []string {
 			if err != nil {
 				out = fmt.Sprintf("not: %v: %s", err, out)
 			}
-			if lines = append(lines, "ok "+out); way != "certificate" {
+			lines = append(lines, "ok "+out)
+			if way != "certificate" {
 				refused("wrong "+way, as(way, "not-"+password))
 			}
 		}

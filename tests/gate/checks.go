@@ -118,7 +118,8 @@ func (g *gate) lintModule(dir string) error {
 	targets := []string{"./..."}
 	if dir == "." && g.changed != nil && !slices.Contains(slices.Concat(g.changed...), ".golangci.yml") {
 		packages, err := packagesOf(dir)
-		if targets = changedPackages(packages, g.changed); err != nil || len(targets) == 0 {
+		targets = changedPackages(packages, g.changed)
+		if err != nil || len(targets) == 0 {
 			return err
 		}
 		for i := range targets {

@@ -20,7 +20,8 @@ type flakyInstaller struct{ works, tried int }
 func (f *flakyInstaller) has(string) bool { return f.works > 0 && f.tried >= f.works }
 
 func (f *flakyInstaller) install(tool string) error {
-	if f.tried++; !f.has(tool) {
+	f.tried++
+	if !f.has(tool) {
 		return errors.New("the mirror is away")
 	}
 	return nil

@@ -95,7 +95,8 @@ func newGate(size *sizes) (*gate, error) {
 // toolsFolder keeps installed tools from one run to the next. Servers that root starts run as the user nobody, which cannot enter
 // root's home directory.
 func toolsFolder() (dir string, err error) {
-	if dir = os.Getenv("CI_TOOLS"); dir == "" {
+	dir = os.Getenv("CI_TOOLS")
+	if dir == "" {
 		cache := "/var/cache"
 		if os.Getuid() != 0 {
 			if cache, err = os.UserCacheDir(); err != nil {

@@ -84,7 +84,8 @@ func checkLists(repository, release string) error {
 		text, unread := output(repository, "git", "show", release+":"+file)
 		err = errors.Join(err, unread)
 		for line := range strings.Lines(text) {
-			if line = strings.TrimSpace(line); line != "" && line[0] != '#' && !kept[[2]string{path.Base(file), line}] {
+			line = strings.TrimSpace(line)
+			if line != "" && line[0] != '#' && !kept[[2]string{path.Base(file), line}] {
 				err = errors.Join(err, fmt.Errorf("%s has lost a line of the release %s: %s", file, release, line))
 			}
 		}

@@ -43,7 +43,8 @@ func (g *gate) test(step string, t goTest) (err error) {
 func (g *gate) retry(step string, t goTest, s skip) error {
 	t.packages = s.pkg
 	_, subtests, narrowed := strings.Cut(t.run, "/")
-	if t.run = "^" + regexp.QuoteMeta(s.root().test) + "$"; narrowed {
+	t.run = "^" + regexp.QuoteMeta(s.root().test) + "$"
+	if narrowed {
 		t.run += "/" + subtests
 	}
 	for range tries - 1 {

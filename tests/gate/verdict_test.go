@@ -184,7 +184,8 @@ func TestUnlistedSkipFails(t *testing.T) {
 		s := newSample(t, `
 func TestMoon(t *testing.T) { t.Skip("kcat is not installed") }
 func TestSun(t *testing.T) { t.Run("a", func(t *testing.T) { t.Skip("the moon is not full") }) }`)
-		if s.offline = offline; s.passes(goTest{}) != offline {
+		s.offline = offline
+		if s.passes(goTest{}) != offline {
 			t.Errorf("offline %v: the run ends the other way", offline)
 		}
 		s.expect(t, nil, "sample TestMoon", "kcat is not installed", "sample TestSun/a")

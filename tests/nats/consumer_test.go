@@ -66,7 +66,8 @@ func (r *reader) publish(payloads ...string) {
 func (r *reader) make(c jetstream.ConsumerConfig) {
 	r.Helper()
 	var err error
-	if c.Durable = "c"; c.DeliverSubject == "" {
+	c.Durable = "c"
+	if c.DeliverSubject == "" {
 		_, err = r.js.CreateOrUpdateConsumer(r.Context(), r.stream, c)
 	} else {
 		_, err = r.js.CreateOrUpdatePushConsumer(r.Context(), r.stream, c)

@@ -58,7 +58,8 @@ func (l *ledger) take(r *kgo.Record) {
 	sum, want := int64(0), l.booked[queue]
 	for p := range of {
 		b, of[p] = of[p][0], of[p][1:]
-		if sum += b.amount; b.number < want {
+		sum += b.amount
+		if b.number < want {
 			l.fault("transfer %d/%d is twice in partition %d", queue, b.number, p)
 		} else if b.number > want {
 			l.fault("transfer %d/%d is lost in partition %d", queue, want, p)

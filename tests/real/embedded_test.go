@@ -122,7 +122,8 @@ func TestEmbeddedMembers(t *testing.T) {
 			if string(r.Value) != fmt.Sprint(read[name]) {
 				t.Fatalf("record %d of %q is %s", read[name], name, r.Value)
 			}
-			if read[name]++; read[name] == acked[name] {
+			read[name]++
+			if read[name] == acked[name] {
 				delete(acked, name)
 			}
 		}

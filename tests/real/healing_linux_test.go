@@ -85,7 +85,8 @@ func (o *operated) mustRead(name string, values [][]byte) {
 			o.t.Fatalf("after %d records of %s: %v\n%s", read, name, err, health)
 		}
 		for _, r := range f.Records() {
-			if read++; !bytes.HasPrefix(r.Value, values[read-1]) {
+			read++
+			if !bytes.HasPrefix(r.Value, values[read-1]) {
 				o.t.Fatalf("record %d of %s is not the one that was written", r.Offset, name)
 			}
 		}

@@ -118,7 +118,8 @@ func (o *operated) start(nodes ...*node) {
 	starting.Wait()
 	o.incarnations = append(o.incarnations, servers...)
 	for i, n := range nodes {
-		if n.Server = servers[i]; errs[i] != nil {
+		n.Server = servers[i]
+		if errs[i] != nil {
 			o.t.Fatal(errs[i])
 		}
 	}

@@ -50,7 +50,8 @@ func stall(c net.Conn, d listener, n int, trust *tls.Config) {
 		_, _ = bufio.NewReader(c).ReadString('\n')
 	}
 	trust = trust.Clone()
-	if trust.CurvePreferences = []tls.CurveID{tls.X25519}; d.name == "grpc" {
+	trust.CurvePreferences = []tls.CurveID{tls.X25519}
+	if d.name == "grpc" {
 		trust.NextProtos = []string{"h2"}
 	}
 	noise := bytes.Repeat([]byte{byte(n), 0xff, '\n'}, 100)

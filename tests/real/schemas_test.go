@@ -39,7 +39,8 @@ func TestKillWhileSchemasAreRegistered(t *testing.T) {
 					if err != nil {
 						return
 					}
-					if answered[i] = v.ID; count.Add(1) == int64(life*total/incarnations) && life < incarnations {
+					answered[i] = v.ID
+					if count.Add(1) == int64(life*total/incarnations) && life < incarnations {
 						working.Go(s.Kill)
 					}
 				}

@@ -138,7 +138,8 @@ func (x *search) logIn() {
 		{user: marker + "-user", password: public}, {user: "typed", password: marker + "-typed"}, {token: marker}, {token: marker + ".a.b"},
 	}
 	for name, token := range tokens {
-		if x.secrets[name] = []byte(token[strings.LastIndexByte(token, '.')+1:]); name != "a token" {
+		x.secrets[name] = []byte(token[strings.LastIndexByte(token, '.')+1:])
+		if name != "a token" {
 			wrong = append(wrong, testUser{token: token})
 		}
 	}

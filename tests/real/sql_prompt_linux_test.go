@@ -50,7 +50,8 @@ func TestSQLPromptOnATerminal(t *testing.T) {
 	} {
 		for !strings.Contains(screen, step[0]) {
 			n, err := keys.Read(b)
-			if screen += string(b[:n]); err != nil {
+			screen += string(b[:n])
+			if err != nil {
 				t.Fatalf("no %q in %q: %v", step[0], screen, err)
 			}
 		}

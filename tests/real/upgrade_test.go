@@ -203,7 +203,8 @@ func (u *upgrade) checkCounts() {
 	}
 	u.stop(2)
 	left := stateful.Left(u.t, u.Dirs[2])
-	if faults = stateful.Compare(left, stateful.Changelogs(u.t, u.Kafka[0]), false); len(left) == 0 {
+	faults = stateful.Compare(left, stateful.Changelogs(u.t, u.Kafka[0]), false)
+	if len(left) == 0 {
 		u.t.Error("the node has left no rows")
 	}
 }

@@ -120,7 +120,8 @@ func (s *Session) Rows(t testing.TB, sql string) [][]string {
 func texts[T ~[]byte](values []T) []string {
 	row := make([]string, len(values))
 	for i, v := range values {
-		if row[i] = string(v); v == nil {
+		row[i] = string(v)
+		if v == nil {
 			row[i] = Null
 		}
 	}

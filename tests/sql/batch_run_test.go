@@ -134,7 +134,8 @@ func (b batchRun) feed(rows batchInput) {
 		topic := slices.Sorted(maps.Keys(rows))[b.random.IntN(len(rows))]
 		n := min(len(rows[topic]), 1+b.random.IntN(8))
 		b.send(topic, rows[topic][:n])
-		if rows[topic] = rows[topic][n:]; len(rows[topic]) == 0 {
+		rows[topic] = rows[topic][n:]
+		if len(rows[topic]) == 0 {
 			delete(rows, topic)
 		}
 		switch b.random.IntN(12) {
@@ -273,7 +274,8 @@ func TestBatch(t *testing.T) {
 			for seed := first; seed <= last; seed++ {
 				if !t.Run(fmt.Sprint(seed), func(t *testing.T) {
 					found, rows := compareBatch(t, c, seed)
-					if compared += rows; len(found) > 0 {
+					compared += rows
+					if len(found) > 0 {
 						t.Errorf("%s\n%d differences from %d rows:\n%s", c.statement, len(found), rows, strings.Join(found[:min(6, len(found))], "\n"))
 					}
 				}) {

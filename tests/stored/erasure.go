@@ -24,7 +24,8 @@ func (x Thinned) Await(ctx context.Context, c *client.Client) error {
 		if err != nil {
 			return fmt.Errorf("%s had %q and then %q, want %q: %w", x.Topic, last, values, x.Values, err)
 		}
-		if last = values; slices.Equal(values, x.Values) {
+		last = values
+		if slices.Equal(values, x.Values) {
 			return nil
 		}
 		<-time.After(50 * time.Millisecond)

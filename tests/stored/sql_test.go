@@ -41,7 +41,8 @@ func gives(ctx context.Context, t *testing.T, m *cluster.Member, text, want stri
 			t.Fatalf("%s gives %s, want %s: %v", text, got, want, err)
 		}
 		slices.Sort(a.rows)
-		if got = fmt.Sprint(a.rows); err != nil {
+		got = fmt.Sprint(a.rows)
+		if err != nil {
 			got = err.Error()
 		}
 		if got != want {

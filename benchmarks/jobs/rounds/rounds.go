@@ -76,7 +76,8 @@ func Begin(s Subject, lines, words int) (_ *Job, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if j.pids = []int{pid}; s.Server != 0 {
+	j.pids = []int{pid}
+	if s.Server != 0 {
 		j.pids = append(j.pids, s.Server)
 	}
 	var failed error

@@ -176,7 +176,8 @@ func TestSaramaSecured(t *testing.T) {
 		}
 	}
 	c := s.config(sarama.DefaultVersion, sarama.SASLTypeSCRAMSHA256, "ann", annPassword)
-	if c.Net.TLS.Enable = false; !errors.Is(s.write(c), sarama.ErrOutOfBrokers) {
+	c.Net.TLS.Enable = false
+	if !errors.Is(s.write(c), sarama.ErrOutOfBrokers) {
 		t.Error("a client without TLS finds a broker")
 	}
 	await(t, func() bool { return strings.Contains(s.said(), "without TLS") }, "the node to name a client without TLS")
