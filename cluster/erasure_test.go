@@ -40,7 +40,7 @@ func TestErasure(t *testing.T) {
 
 		away := 6 - w.leaderOf("t") - int(u.m.ID())
 		w.stop(away)
-		retried(u, u.m.cluster.RemoveRecord, stream.Remove{Offset: 1})
+		mustCall(u, u.m.cluster.RemoveRecord, stream.Remove{Offset: 1})
 		refusedWith(t, "one that was removed", u.erase(1), fault.RecordNotFound)
 		for _, offset := range []record.Offset{2, 0, 4} {
 			refusedWith(t, "the erasure", u.erase(offset), fault.None)

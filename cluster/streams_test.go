@@ -173,7 +173,7 @@ func TestQueuesAndTransactions(t *testing.T) {
 		x.end(true)
 		synctest.Wait()
 		u.is("pending", u.describe("q").Pending, "3")
-		u.is("records", retried(u, u.m.cluster.DescribeStream, stream.Describe{}).Records, "3")
+		u.is("records", mustCall(u, u.m.cluster.DescribeStream, stream.Describe{}).Records, "3")
 		u.is("taken", u.take("q", 9), "first×1 second×1 third×1")
 		u.settle("q", queue.Ack, 0, 4, 5)
 		waiting, _ := u.wait("q")
@@ -218,7 +218,7 @@ func TestDeadLetters(t *testing.T) {
 		mixed := proposals("a0", "b"+strings.Repeat(".", 1024), "c2", "d3", "e4")
 		mixed.Records[2].Record.Key, mixed.Records[3].Record.TimestampMs = nil, time.Now().Add(48*time.Hour).UnixMilli()
 		var told []string
-		for _, r := range retried(dead, u.m.cluster.Publish, mixed).Receipts {
+		for _, r := range mustCall(dead, u.m.cluster.Publish, mixed).Receipts {
 			told = append(told, fmt.Sprint(r.Sequence, " ", fault.CodeOf(r.Err)))
 		}
 		u.is("a publish has the checks of a produce", told, fmt.Sprintf("[4 %v 0 %v 0 %v 0 %v 5 %[1]v]",
@@ -237,7 +237,7 @@ func TestTakeOfHugeKeys(t *testing.T) {
 		u.queue("q", queue.Config{})
 		take := func(at broker.At, t stream.Take, done func(broker.Taken, error)) { u.m.cluster.Take(at, t, done) }
 		for range 10 {
-			u.is("taken", retried(u, take, stream.Take{Name: "q", Records: 10, Bytes: 40_000}), "v×1")
+			u.is("taken", mustCall(u, take, stream.Take{Name: "q", Records: 10, Bytes: 40_000}), "v×1")
 		}
 	})
 }

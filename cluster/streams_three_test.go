@@ -56,8 +56,7 @@ func (w *trio) streamsWaitForAnUpgrade(ctx context.Context) {
 func (w *trio) streamsOfAnyTime() {
 	u := streamUser{w.t, w.member(1), "far"}
 	produce := func() error { return u.produce(record.CodecNone, nil, record.Record{TimestampMs: -1 << 60}) }
-	refusedWith(w.t, "the record", retryRequest(produce),
-		fault.None)
+	refusedWith(w.t, "the record", retryRequest(produce), fault.None)
 	if d, err := tried(u, u.m.cluster.DescribeStream, stream.Describe{}); err != nil || d.Records != 1 {
 		w.t.Errorf("with a record of an ancient time: %+v, %v", d, err)
 	}
@@ -72,24 +71,24 @@ func (w *trio) streamsAtAnyMember() {
 	u.is("a duplicate", u.publish("a2"), "[{1 3  <nil>}]")
 	stale := proposals("a4")
 	stale.Records[0].LastSequence = new(uint64(0))
-	u.is("a condition", retried(u, port.Publish, stale).Receipts, "[{2 4  <nil>}]")
+	u.is("a condition", mustCall(u, port.Publish, stale).Receipts, "[{2 4  <nil>}]")
 	b4 := record.Record{Key: []byte("b"), Value: []byte("b4")}
 	refusedWith(w.t, "an append that expects another end", u.produce(record.CodecNone, new(record.Offset(0)), b4), fault.ConditionFailed)
 	refusedWith(w.t, "one that expects this", u.produce(record.CodecNone, new(record.Offset(4)), b4), fault.None)
-	u.is("purged", retried(u, port.PurgeStream, stream.Purge{Filter: "t.b"}), "{2}")
-	u.is("removed", retried(u, port.RemoveRecord, stream.Remove{Offset: 3}), "{1}")
+	u.is("purged", mustCall(u, port.PurgeStream, stream.Purge{Filter: "t.b"}), "{2}")
+	u.is("removed", mustCall(u, port.RemoveRecord, stream.Remove{Offset: 3}), "{1}")
 	u.is("the rest", u.all(), "a0 a2")
-	u.is("counted", retried(u, port.DescribeStream, stream.Describe{Subjects: ">"}).Counts, "[{t.a 2}]")
+	u.is("counted", mustCall(u, port.DescribeStream, stream.Describe{Subjects: ">"}).Counts, "[{t.a 2}]")
 
 	u.queue("q", queue.Config{AckWait: 20 * time.Second, Client: json.RawMessage(`{"x":">"}`)})
 	u.queue("brief", queue.Config{Start: queue.StartNew})
 	u.is("queues", u.queues(), `t/brief t/q{"x":">"}`)
 	until := time.Now().Add(time.Hour)
-	u.is("paused", retried(u, port.PauseQueue, stream.PauseQueue{Name: "q", Until: until}).Config.PausedUntil.Equal(until), "true")
+	u.is("paused", mustCall(u, port.PauseQueue, stream.PauseQueue{Name: "q", Until: until}).Config.PausedUntil.Equal(until), "true")
 	u.is("meanwhile", u.take("q", 1).Hold, string(queue.HeldPaused))
-	retried(u, port.PauseQueue, stream.PauseQueue{Name: "q"})
+	mustCall(u, port.PauseQueue, stream.PauseQueue{Name: "q"})
 	u.is("taken", u.take("q", 9), "a0×1 a2×1")
-	retried(u, port.ResetQueue, stream.ResetQueue{Name: "q", To: new(record.Offset(0))})
+	mustCall(u, port.ResetQueue, stream.ResetQueue{Name: "q", To: new(record.Offset(0))})
 	u.is("after a reset", u.take("q", 9), "a0×1 a2×1")
 	u.settle("q", queue.Ack, 0)
 
@@ -101,7 +100,7 @@ func (w *trio) streamsAtAnyMember() {
 	u.is("a take that has waited", get(w.t, waiting).answer, "a5×1")
 	u.take("brief", 9)
 	waiting, _ = u.wait("brief")
-	retried(u, port.DeleteQueue, stream.DeleteQueue{Name: "brief"})
+	mustCall(u, port.DeleteQueue, stream.DeleteQueue{Name: "brief"})
 	refusedWith(w.t, "a take at a deleted queue", get(w.t, waiting).err, fault.UnknownQueue)
 }
 

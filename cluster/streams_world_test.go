@@ -31,8 +31,8 @@ func tried[Q, A any](u streamUser, call func(broker.At, Q, func(A, error)), q Q)
 	return a.answer, a.err
 }
 
-// retried retries a request until it succeeds, as clients do.
-func retried[Q, A any](u streamUser, call func(broker.At, Q, func(A, error)), q Q) (a A) {
+// mustCall retries a request until it succeeds, as clients do.
+func mustCall[Q, A any](u streamUser, call func(broker.At, Q, func(A, error)), q Q) (a A) {
 	u.t.Helper()
 	if err := retryRequest(func() (err error) { a, err = tried(u, call, q); return err }); err != nil {
 		u.t.Fatalf("%T: %v", q, err)
@@ -92,7 +92,7 @@ func proposals(values ...string) (p stream.Publish) {
 
 func (u streamUser) publish(values ...string) []stream.Receipt {
 	u.t.Helper()
-	return retried(u, u.m.cluster.Publish, proposals(values...)).Receipts
+	return mustCall(u, u.m.cluster.Publish, proposals(values...)).Receipts
 }
 
 // produce appends one batch, as other listeners do.
@@ -116,20 +116,20 @@ func (u streamUser) produce(codec record.Codec, expect *record.Offset, records .
 
 func (u streamUser) queue(name string, c queue.Config) {
 	u.t.Helper()
-	if put := retried(u, u.m.cluster.PutQueue, stream.PutQueue{Name: name, Config: c}); put.Objection != stream.NoObjection {
+	if put := mustCall(u, u.m.cluster.PutQueue, stream.PutQueue{Name: name, Config: c}); put.Objection != stream.NoObjection {
 		u.t.Fatal(put.Why)
 	}
 }
 
 func (u streamUser) describe(name string) queue.Description {
 	u.t.Helper()
-	return retried(u, u.m.cluster.DescribeQueues, stream.DescribeQueues{Name: name}).Queues[0]
+	return mustCall(u, u.m.cluster.DescribeQueues, stream.DescribeQueues{Name: name}).Queues[0]
 }
 
 // take takes what there is at once.
 func (u streamUser) take(name string, most int) broker.Taken {
 	u.t.Helper()
-	return retried(u, func(at broker.At, t stream.Take, done func(broker.Taken, error)) { u.m.cluster.Take(at, t, done) },
+	return mustCall(u, func(at broker.At, t stream.Take, done func(broker.Taken, error)) { u.m.cluster.Take(at, t, done) },
 		stream.Take{Name: name, Records: most})
 }
 
@@ -146,19 +146,19 @@ func (u streamUser) settle(name string, outcome queue.Outcome, offsets ...record
 	for _, o := range offsets {
 		s.Settlements = append(s.Settlements, queue.Settlement{Offset: o, Outcome: outcome, Reason: "no good"})
 	}
-	retried(u, u.m.cluster.Settle, s)
+	mustCall(u, u.m.cluster.Settle, s)
 }
 
 // all reads the whole stream.
 func (u streamUser) all() []record.Record {
 	u.t.Helper()
-	return retried(u, u.m.cluster.FindRecords, stream.Find{By: stream.FindNext, Limit: 1000}).Records
+	return mustCall(u, u.m.cluster.FindRecords, stream.Find{By: stream.FindNext, Limit: 1000}).Records
 }
 
 func (u streamUser) queues() string {
 	u.t.Helper()
 	var names []string
-	for _, q := range retried(u, func(at broker.At, _ struct{}, done func([]stream.Listed, error)) {
+	for _, q := range mustCall(u, func(at broker.At, _ struct{}, done func([]stream.Listed, error)) {
 		u.m.cluster.ListQueues(localWho, at.Deadline, done)
 	}, struct{}{}) {
 		names = append(names, fmt.Sprintf("%s/%s%s", q.Topic, q.Name, q.Client))

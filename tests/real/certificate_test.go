@@ -20,7 +20,7 @@ import (
 
 // steady is a client that works on one listener without a break. Clients reconnect silently, so its sockets are watched.
 type steady struct {
-	listener
+	endpoint
 	done, closed atomic.Int64
 	failed       atomic.Pointer[error]
 }
@@ -35,8 +35,8 @@ func (w watched) Close() error {
 	return w.Conn.Close()
 }
 
-func keepWorking(t *testing.T, d listener, v testUser, s *harness.Server) *steady {
-	w := &steady{listener: d}
+func keepWorking(t *testing.T, d endpoint, v testUser, s *harness.Server) *steady {
+	w := &steady{endpoint: d}
 	v.watch = func(c net.Conn) net.Conn { return watched{c, &w.closed} }
 	ctx, stop := context.WithTimeout(t.Context(), 4*limit)
 	in, err := d.enter(ctx, v, d.at(s))
@@ -75,7 +75,7 @@ func (w *steady) goesOn(t *testing.T, when string) {
 }
 
 // shows reports whether a new connection to a listener is shown a certificate, and can work.
-func shows(t *testing.T, d listener, v testUser, s *harness.Server, cert []byte) bool {
+func shows(t *testing.T, d endpoint, v testUser, s *harness.Server, cert []byte) bool {
 	want, _ := pem.Decode(cert)
 	var other atomic.Bool
 	v.tls = v.tls.Clone()
@@ -101,7 +101,7 @@ func TestCertificateIsExchanged(t *testing.T) {
 		t.Fatal(err)
 	}
 	var load []*steady
-	for _, d := range listeners {
+	for _, d := range endpoints {
 		load = append(load, keepWorking(t, d, v, s))
 	}
 	next := k.NewPair()
@@ -116,7 +116,7 @@ func TestCertificateIsExchanged(t *testing.T) {
 		k.Install(step.install)
 		harness.Await(t, limit, func() bool { return strings.Contains(s.Log(), step.logged) }, "%q in the log", step.logged)
 		for _, w := range load {
-			if !shows(t, w.listener, v, s, step.shown) || shows(t, w.listener, v, s, step.gone) {
+			if !shows(t, w.endpoint, v, s, step.shown) || shows(t, w.endpoint, v, s, step.gone) {
 				t.Errorf("after %q the %s listener shows the wrong certificate", step.logged, w.name)
 			}
 			w.goesOn(t, "after "+step.logged)

@@ -44,7 +44,7 @@ var halfHello = bytes.Repeat(append([]byte{22, 3, 1, 0x3f, 0, 1, 0, 0xff, 0xf0},
 
 // stall makes a connection stay silent, send noise, or send an incomplete message, before or after TLS. The node may close it at
 // any time, so errors are ignored.
-func stall(c net.Conn, d listener, n int, trust *tls.Config) {
+func stall(c net.Conn, d endpoint, n int, trust *tls.Config) {
 	_ = c.SetDeadline(time.Now().Add(limit))
 	if d.name == "nats" {
 		_, _ = bufio.NewReader(c).ReadString('\n')
@@ -82,7 +82,7 @@ func memory(t *testing.T, s *harness.Server, name string) (kB int) {
 
 // keepLoggingIn authenticates on a listener repeatedly until ctx ends. A client that needs more connections than usual has had
 // one closed.
-func keepLoggingIn(ctx context.Context, t *testing.T, d listener, v testUser, s *harness.Server) (logins int) {
+func keepLoggingIn(ctx context.Context, t *testing.T, d endpoint, v testUser, s *harness.Server) (logins int) {
 	var dialled atomic.Int64
 	v.watch = func(c net.Conn) net.Conn { dialled.Add(1); return c }
 	for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; logins++ {
@@ -110,10 +110,10 @@ func TestCrowdBeforeLogin(t *testing.T) {
 	before := memory(t, s, "VmRSS")
 	ctx, over := context.WithCancel(t.Context())
 	var coming, others sync.WaitGroup
-	for _, d := range listeners {
+	for _, d := range endpoints {
 		others.Go(func() { t.Logf("%s: %d logins beside", d.name, keepLoggingIn(ctx, t, d, v, s)) })
 		coming.Go(func() {
-			for n := range crowd / len(listeners) {
+			for n := range crowd / len(endpoints) {
 				c, err := net.Dial("tcp", d.at(s))
 				if err != nil {
 					t.Errorf("connection %d to %s: %v", n, d.name, err)
@@ -134,14 +134,14 @@ func TestCrowdBeforeLogin(t *testing.T) {
 	coming.Wait()
 	over()
 	others.Wait()
-	for _, d := range listeners {
+	for _, d := range endpoints {
 		if err := d.once(v, s); err != nil {
 			t.Errorf("%s, behind the crowd: %v", d.name, err)
 		}
 	}
 	more := memory(t, s, "VmHWM") - before
 	t.Logf("at most %d files and %d MiB more than %d MiB; %d lines of log", most, more>>20, before>>20, strings.Count(s.Log(), "\n"))
-	if most > len(listeners)*listener.MaxPending+500 || more > crowdBytes || most < listener.MaxPending || more < 10<<20 {
+	if most > len(endpoints)*listener.MaxPending+500 || more > crowdBytes || most < listener.MaxPending || more < 10<<20 {
 		t.Error("that is beyond the bounds, or too little for a crowd")
 	}
 	if strings.Count(s.Log(), "\n") > crowd/5 {

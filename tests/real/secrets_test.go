@@ -145,7 +145,7 @@ func (x *search) logIn() {
 	}
 	for i, v := range slices.Concat(right, wrong) {
 		v.tls = x.keys.TLS()
-		for n, d := range append([]listener{listeners[0]}, listeners...) {
+		for n, d := range append([]endpoint{endpoints[0]}, endpoints...) {
 			v.plain = n == 0
 			err := d.once(v, x.s)
 			if x.note("errors", err); (err == nil) != (i < len(right)) {

@@ -57,20 +57,20 @@ type clientConn struct {
 	leave func()
 }
 
-// listener is one of the four listeners, with its usual client.
-type listener struct {
+// endpoint is one of the four listeners, with its usual client.
+type endpoint struct {
 	name  string
 	at    func(*harness.Server) string
 	enter func(ctx context.Context, v testUser, address string) (clientConn, error)
 }
 
-var listeners = []listener{
+var endpoints = []endpoint{
 	{"kafka", (*harness.Server).Kafka, enterKafka}, {"grpc", (*harness.Server).GRPC, enterGRPC},
 	{"nats", (*harness.Server).NATS, enterNATS}, {"http", (*harness.Server).HTTP, enterHTTP},
 }
 
 // once authenticates, works and disconnects.
-func (d listener) once(v testUser, s *harness.Server) error {
+func (d endpoint) once(v testUser, s *harness.Server) error {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	in, err := d.enter(ctx, v, d.at(s))
@@ -245,7 +245,7 @@ func TestSecuredCluster(t *testing.T) {
 	createUser(t, k, w.Servers[1], ann.user, ann.password)
 	everywhere := func() {
 		for i, s := range w.Servers {
-			for _, d := range listeners {
+			for _, d := range endpoints {
 				harness.Await(t, limit, func() bool { return d.once(ann, s) == nil }, "ann to work at the %s listener of node %d", d.name, i)
 				for _, v := range []testUser{{tls: ann.tls, user: "ann", password: "of bob"}, {tls: ann.tls, user: "bob", password: "of bob"}} {
 					if err := d.once(v, s); err == nil || errors.Is(err, context.DeadlineExceeded) {

@@ -25,11 +25,11 @@ type sqlUser struct {
 }
 
 func (u sqlUser) command(words ...string) *exec.Cmd {
-	listener := []string{"--addr", u.GRPC()}
+	endpoint := []string{"--addr", u.GRPC()}
 	if words[0] == "sql" {
-		listener = []string{"--http", u.HTTP()}
+		endpoint = []string{"--http", u.HTTP()}
 	}
-	cmd := exec.CommandContext(u.t.Context(), harness.Binary(u.t), append(words, listener...)...)
+	cmd := exec.CommandContext(u.t.Context(), harness.Binary(u.t), append(words, endpoint...)...)
 	cmd.Env = []string{"XDG_CONFIG_HOME=" + u.t.TempDir()}
 	return cmd
 }
