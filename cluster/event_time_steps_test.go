@@ -124,7 +124,8 @@ func (p *pipeline) lookUp() {
 	p.says = append(p.says, fmt.Sprint("look up, joined tables: ", joined))
 	var found []event
 	for _, e := range p.rows {
-		if e.B = p.in.t[e.A]; e.B != "" && (!joined || p.in.u[e.A] != "") {
+		e.B = p.in.t[e.A]
+		if e.B != "" && (!joined || p.in.u[e.A] != "") {
 			if joined {
 				e.B += p.in.u[e.A]
 			}
@@ -273,7 +274,7 @@ func (p *pipeline) finish(kind eventWindows, final bool) (want []windowSum) {
 	if final {
 		opts, emit = append(opts, topology.EmitFinal()), " EMIT FINAL"
 	}
-	// The key tells b and the start.
+	// The key holds b and the start.
 	result := topology.NewTopic("result", serde.String, serde.Int64)
 	if kind.name == "sessions" {
 		w, add := topology.Sessions(gapMs*time.Millisecond).Grace(eventGrace), func(_ string, a, b int64) int64 { return a + b }

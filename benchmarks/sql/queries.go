@@ -25,7 +25,7 @@ const (
 	often  = 3
 )
 
-// query is a statement and its equal in Go.
+// query is a statement and its equivalent in Go.
 type query struct {
 	name, bar string
 	text      string
@@ -82,7 +82,8 @@ func (b *bench) fill(ctx context.Context) error {
 			b.results["filter"]++
 		}
 		in := [2]int64{int64(card), ms / window.Milliseconds()}
-		if seen[in]++; seen[in] > often {
+		seen[in]++
+		if seen[in] > often {
 			b.results["fraud"]++
 		}
 		value := fmt.Appendf(nil, attemptFormat, i, card, amount, random.IntN(100_000), random.IntN(250))

@@ -36,7 +36,7 @@ func TestAdminTools(t *testing.T) {
 	}
 	k, admin := &tools{child: play(t, "tools", java(), nil), address: w.Brokers(), settings: file("settings", "")}, adminOf(t, w.Brokers())
 	placed := func(topic string) (leader int32, replicas []int32) {
-		topics, _ := admin.ListTopics(withLimit(t), topic) // without an answer nobody leads
+		topics, _ := admin.ListTopics(withLimit(t), topic) // an error reads as no leader
 		return topics[topic].Partitions[0].Leader, topics[topic].Partitions[0].Replicas
 	}
 	awaitDone := func(plan string) {
@@ -133,7 +133,8 @@ func falseDataLoss(t *testing.T, address string, restart func()) {
 			f := c.PollFetches(ctx)
 			f.EachError(func(_ string, _ int32, err error) { _, is := errors.AsType[*kgo.ErrDataLoss](err); lost = lost || is })
 			for _, r := range slices.DeleteFunc(f.Records(), func(r *kgo.Record) bool { return r.Attrs.IsControl() }) {
-				if got = string(r.Value); got != want {
+				got = string(r.Value)
+				if got != want {
 					t.Fatalf("%q came, want %q", got, want)
 				}
 			}

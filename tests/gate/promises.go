@@ -13,7 +13,8 @@ import (
 	"github.com/millstream-io/millstream/tests/compatibility"
 )
 
-// checkAPI compares the exported API and the lists of promises with those of the releases: what is public only grows.
+// checkAPI compares the exported API and the lists of compatibility guarantees with those of the releases: the public surface may
+// only grow.
 func checkAPI(g *gate) error {
 	apidiff, current := filepath.Join(os.Getenv("CI_TOOLS"), "bin", "apidiff"), filepath.Join(g.work, "current.api")
 	if err := controlAPIDiff(apidiff, filepath.Join(g.work, "control")); err != nil {
@@ -83,7 +84,8 @@ func checkLists(repository, release string) error {
 		text, unread := output(repository, "git", "show", release+":"+file)
 		err = errors.Join(err, unread)
 		for line := range strings.Lines(text) {
-			if line = strings.TrimSpace(line); line != "" && line[0] != '#' && !kept[[2]string{path.Base(file), line}] {
+			line = strings.TrimSpace(line)
+			if line != "" && line[0] != '#' && !kept[[2]string{path.Base(file), line}] {
 				err = errors.Join(err, fmt.Errorf("%s has lost a line of the release %s: %s", file, release, line))
 			}
 		}

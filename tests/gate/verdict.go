@@ -26,7 +26,7 @@ type goTest struct {
 	testEnv    []string // of the test binary alone
 }
 
-// test runs go test and judges it. A test whose set-up has timed out runs again, alone; nothing else does.
+// test runs go test and checks its results. A test whose set-up has timed out runs again, alone; nothing else does.
 func (g *gate) test(step string, t goTest) (err error) {
 	if t.onlyMarked {
 		if t.run, err = markedPattern(".", t); err != nil {
@@ -43,7 +43,8 @@ func (g *gate) test(step string, t goTest) (err error) {
 func (g *gate) retry(step string, t goTest, s skip) error {
 	t.packages = s.pkg
 	_, subtests, narrowed := strings.Cut(t.run, "/")
-	if t.run = "^" + regexp.QuoteMeta(s.root().test) + "$"; narrowed {
+	t.run = "^" + regexp.QuoteMeta(s.root().test) + "$"
+	if narrowed {
 		t.run += "/" + subtests
 	}
 	for range tries - 1 {

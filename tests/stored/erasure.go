@@ -9,7 +9,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 )
 
-// Thinned is a topic of one partition that has lost records, or is about to: the values that stay of it, the last record among them.
+// Thinned is a topic of one partition from which records were, or are about to be, compacted or erased. It lists the remaining
+// values, which include the last record.
 type Thinned struct {
 	Topic  string
 	Values []string
@@ -23,7 +24,8 @@ func (x Thinned) Await(ctx context.Context, c *client.Client) error {
 		if err != nil {
 			return fmt.Errorf("%s had %q and then %q, want %q: %w", x.Topic, last, values, x.Values, err)
 		}
-		if last = values; slices.Equal(values, x.Values) {
+		last = values
+		if slices.Equal(values, x.Values) {
 			return nil
 		}
 		<-time.After(50 * time.Millisecond)

@@ -21,7 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Heartbeat is what a node tells each other one five times a second, for all raft groups that they share. Package partition/liveness
+// Heartbeat is sent by a node to every other node five times a second, for all raft groups that they share. Package partition/liveness
 // explains the fields.
 type Heartbeat struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
