@@ -44,7 +44,7 @@ func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() br
 	} else {
 		connect.Mount(x, connect.Options{
 			Worker: func() worker.API { return m.Connect() }, ClusterID: clusterID, Healthy: healthy,
-			Authenticates: m.config.asksLogins(), Root: page.Front,
+			Authenticates: m.config.requiresAuthentication(), Root: page.Front,
 		})
 	}
 	restproxy.Mount(x, restproxy.Options{
@@ -56,7 +56,7 @@ func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() br
 	})
 	api.Mount(x, api.Options{
 		Registry: schemas, Filter: m.config.Filter, Now: m.config.Now, Source: m.sampler,
-		Logs: requestAll(m.inquiry, logsReport), Traces: requestAll(m.inquiry, traceReport), Metrics: clusterMetrics(m.inquiry, m.metrics),
+		Logs: requestAll(m.fanout, logsReport), Traces: requestAll(m.fanout, traceReport), Metrics: clusterMetrics(m.fanout, m.metrics),
 		AuditTopic: audit.Topic,
 	})
 }

@@ -85,7 +85,7 @@ func (m *Member) openKafka(l net.Listener) {
 func (m *Member) serveKafka(d *door, l net.Listener, name string) {
 	o := kafka.Options{
 		Logger: m.config.Logger, Advertised: d.advertised, Listener: name, Now: m.config.Now,
-		MemberBytes: m.inFlight, DrainTimeout: closeTimeout, Bulletins: m.bulletins,
+		MemberBytes: m.inFlight, DrainTimeout: closeTimeout, Bulletins: m.jobReports,
 		Observer: m.config.doorObserver, Security: m.protection.forListener("kafka"),
 	}
 	if o.Observer == nil {

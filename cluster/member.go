@@ -76,7 +76,7 @@ type Member struct {
 	news          tableNews
 	broker        *broker.Broker
 	cluster       broker.Inner     // leads to all members; the broker where there is one
-	inquiry       *fanout.Registry // Offer a report at any time; AskAll members for theirs once the member is ready
+	fanout        *fanout.Registry // Offer a report at any time; AskAll members for theirs once the member is ready
 	client        *client.Client
 	clients       clients
 	registry      *registry.Registry  // of schemas; nil: there is none
@@ -92,8 +92,8 @@ type Member struct {
 	metrics       *observe.Metrics
 	traffic       *traffic.Table    // who writes and reads what here
 	sampler       *sampler.Sampler  // of the live feed
-	logbook       *logbuffer.Buffer // has what config.Logger was told
-	bulletins     *jobreport.Store  // of jobs in processes of their own
+	logs          *logbuffer.Buffer // has what config.Logger was told
+	jobReports    *jobreport.Store  // of jobs in processes of their own
 	protection    protection
 
 	stage       atomic.Pointer[string] // of the start
@@ -128,18 +128,18 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 		return nil, err
 	}
 	m := &Member{config: c.withDefaults(), closed: make(chan struct{}), over: make(chan struct{})}
-	m.logbook = logbuffer.New()
-	m.bulletins = jobreport.NewStore(m.logbook)
-	m.config.Logger = slog.New(m.logbook.Handler(m.config.Logger.Handler()))
+	m.logs = logbuffer.New()
+	m.jobReports = jobreport.NewStore(m.logs)
+	m.config.Logger = slog.New(m.logs.Handler(m.config.Logger.Handler()))
 	m.inFlight, m.traffic = budget.New(m.config.RequestBytes), traffic.New()
 	m.metrics = observe.New(observe.Options{Snapshot: m.snapshot, Logger: m.config.Logger})
 	m.protection = protection{config: &m.config, meter: m.metrics.Security(), table: m.table.Load, caughtUp: &m.caughtUp}
 	m.disk = newDiskWatch(m.metrics, m.config.Logger, m.config.Now)
 	m.damage = newDamageLog(m.config.Logger, m.replicaName)
 	m.damage.tell = m.tellReplica
-	m.inquiry = fanout.New(fanout.Options{Now: m.config.Now, Logger: m.config.Logger})
-	offerLogs(m.inquiry, m.logbook, &m.id.member, m.config.Now)
-	offerMetrics(m.inquiry, m.metrics, m.bulletins, m.config.Now)
+	m.fanout = fanout.New(fanout.Options{Now: m.config.Now, Logger: m.config.Logger})
+	offerLogs(m.fanout, m.logs, &m.id.member, m.config.Now)
+	offerMetrics(m.fanout, m.metrics, m.jobReports, m.config.Now)
 	m.sampler = sampler.New()
 	starting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -344,7 +344,7 @@ func (m *Member) shutdown() error {
 	faults := []error{m.closeDoors()}
 	m.protection.close()
 	m.sampler.Close()
-	m.inquiry.Close()
+	m.fanout.Close()
 	if m.router != nil {
 		m.router.Close()
 	}

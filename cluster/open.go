@@ -114,7 +114,7 @@ func (m *Member) openActors(ctx context.Context) error {
 	})
 	port := &hostlocal.Port{Shared: m.config.linked()}
 	m.apps = m.newApps(port)
-	offerTraces(m.inquiry, m.apps.Traces)
+	offerTraces(m.fanout, m.apps.Traces)
 	groups, err := newGroupHost(m)
 	if err != nil {
 		return err

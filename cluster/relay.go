@@ -14,9 +14,9 @@ import (
 func (m *Member) openRelay() (err error) {
 	m.cluster = m.broker
 	if !m.config.linked() {
-		return m.inquiry.Open(m.id.member, m.table.Load, nil)
+		return m.fanout.Open(m.id.member, m.table.Load, nil)
 	}
-	if err := m.inquiry.Open(m.id.member, m.table.Load, m.system); err != nil {
+	if err := m.fanout.Open(m.id.member, m.table.Load, m.system); err != nil {
 		return err
 	}
 	r, err := relay.New(relay.Options{Self: m.id.member, Port: m.broker, System: m.system, Now: m.config.Now})

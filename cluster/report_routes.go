@@ -41,9 +41,9 @@ func offerMetrics(reports *fanout.Registry, metrics *observe.Metrics, jobs *jobr
 }
 
 // offerTraces serves the traces of this node's tasks to all nodes.
-func offerTraces(reports *fanout.Registry, traces func(trace.Question) []trace.Told) {
+func offerTraces(reports *fanout.Registry, traces func(trace.Request) []trace.Response) {
 	reports.Offer(traceReport, func(_ context.Context, request []byte) ([]byte, error) {
-		var q trace.Question
+		var q trace.Request
 		if err := json.Unmarshal(request, &q); err != nil {
 			return nil, fmt.Errorf("decode a request for traces: %w", err)
 		}

@@ -16,7 +16,7 @@ import (
 func TestWireFormatStays(t *testing.T) {
 	messages := []promise.Message{
 		promise.JSON[live.Part](sampler.LiveReport), promise.JSON[live.Actors](sampler.ActorsReport),
-		promise.JSON[trace.Question](traceReport + "-request"), promise.JSON[[]trace.Told](traceReport),
+		promise.JSON[trace.Request](traceReport + "-request"), promise.JSON[[]trace.Response](traceReport),
 	}
 	for _, c := range codecs(promise.Now) {
 		m := promise.Message{Name: fmt.Sprint(c.Number), Type: c.Type, Encode: c.Encode, Decode: c.Decode}

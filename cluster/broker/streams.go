@@ -16,8 +16,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// ErrFallingAsleep means that the actor of an idle stream is stopping, so its next incarnation cannot start yet.
-var ErrFallingAsleep = errors.New("its stream is stopping")
+// ErrStreamStopping means that the actor of an idle stream is stopping, so its next incarnation cannot start yet.
+var ErrStreamStopping = errors.New("its stream is stopping")
 
 // stoppingDelay is the delay between two checks for a stopping actor. An actor does nothing slow while it stops.
 const stoppingDelay = 2 * time.Millisecond
@@ -49,7 +49,7 @@ func (b *Broker) stream(at At) (streamAt, error) {
 // awake is like stream, for a request that may be reordered: if the actor is stopping, it waits for the next one.
 func (b *Broker) awake(at At, then func(streamAt, error)) {
 	s, err := b.stream(at)
-	if !errors.Is(err, ErrFallingAsleep) || s.deadline.Sub(b.c.Now()) <= stoppingDelay {
+	if !errors.Is(err, ErrStreamStopping) || s.deadline.Sub(b.c.Now()) <= stoppingDelay {
 		then(s, err)
 		return
 	}

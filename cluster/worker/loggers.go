@@ -165,7 +165,7 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 		return true
 	})
 	if _, own := h.levels.of(h.name); own {
-		ctx = logbuffer.Insist(ctx)
+		ctx = logbuffer.ForceLevel(ctx)
 	}
 	return h.next.Handle(ctx, clean)
 }

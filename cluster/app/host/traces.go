@@ -4,7 +4,7 @@ import "github.com/millstream-io/millstream/cluster/app/trace"
 
 // Traces responds for those of the requested applications that run here. If it switches tracing on, every record written after it
 // returns is traced. It does not block.
-func (h *Host) Traces(q trace.Question) (all []trace.Told) {
+func (h *Host) Traces(q trace.Request) (all []trace.Response) {
 	for _, name := range q.Apps {
 		if v := h.find(name); v != nil {
 			t := v.traces.Answer(h.c.Now(), q)

@@ -9,7 +9,7 @@ import (
 )
 
 func stateOf(b *Book, now time.Time, at record.Offset) string {
-	if r := b.Answer(now, Question{Topic: "t", Record: &Place{Offset: at}}).Record; r != nil {
+	if r := b.Answer(now, Request{Topic: "t", Record: &Place{Offset: at}}).Record; r != nil {
 		return r.State
 	}
 	return "none"

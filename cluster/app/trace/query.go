@@ -8,8 +8,8 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// Question is a request to a node for the traces of some applications. Like Told, it is sent as JSON.
-type Question struct {
+// Request is a request to a node for the traces of some applications. Like Told, it is sent as JSON.
+type Request struct {
 	Apps     []string `json:"apps"`
 	SwitchOn bool     `json:"switch_on,omitempty"`
 	Topic    string   `json:"topic,omitempty"`
@@ -22,8 +22,8 @@ type Place struct {
 	Offset    record.Offset    `json:"offset"`
 }
 
-// Told is a node's response for one application that it runs.
-type Told struct {
+// Response is a node's response for one application that it runs.
+type Response struct {
 	App    string   `json:"app"`
 	LeftMs int64    `json:"left_ms"`          // how long tracing stays on; 0: it is off
 	Kept   bool     `json:"kept"`             // tracing was on, and its traces are still buffered
@@ -88,7 +88,7 @@ type Output struct {
 }
 
 // Answer returns the response for the Book's application. It leaves the application's name empty.
-func (b *Book) Answer(now time.Time, q Question) (t Told) {
+func (b *Book) Answer(now time.Time, q Request) (t Response) {
 	if q.SwitchOn {
 		b.SwitchOn(now)
 	}

@@ -149,7 +149,7 @@ var withTokens = Options{Security: listener.Security{Authenticator: tokens{}}, M
 func TestLittleIsReadBeforeTheLogin(t *testing.T) {
 	enterAt(t, withTokens, func(e *entered) {
 		_, err := apiv1.NewRecordsClient(e.dial()).Publish(e.bearing("wrong"), publishing(900_000))
-		if <-time.After(listener.LoginTimeout); status.Code(err) != codes.Unauthenticated || e.l.read.Swap(0) > preAuthBytes {
+		if <-time.After(listener.AuthTimeout); status.Code(err) != codes.Unauthenticated || e.l.read.Swap(0) > preAuthBytes {
 			e.Errorf("with a wrong token: %v", err)
 		}
 		records, ended := apiv1.NewRecordsClient(e.dial()), make(chan error)
@@ -191,7 +191,7 @@ func TestStrangersGetHealth(t *testing.T) {
 		begun := time.Now()
 		_, err := apiv1.NewRecordsClient(e.dial()).Publish(e.bearing("good"), publishing(1))
 		e.must(err)
-		if _, err := last.Recv(); err == nil || time.Since(begun) > listener.LoginTimeout {
+		if _, err := last.Recv(); err == nil || time.Since(begun) > listener.AuthTimeout {
 			e.Errorf("a stranger's watch ends after %s: %v", time.Since(begun), err)
 		}
 	})
@@ -245,7 +245,7 @@ func (q *thousand) Charge(_ caller.Who, use listener.Use) time.Duration {
 	}
 	now := time.Now().UnixNano()
 	q.paidAt.Store(max(q.paidAt.Load(), now) + int64(use.Produced+use.Fetched)*int64(time.Millisecond))
-	return min(time.Duration(q.paidAt.Load()-now), listener.MaxPause)
+	return min(time.Duration(q.paidAt.Load()-now), listener.MaxThrottleTime)
 }
 
 // Goal: every way of writing and reading is held to a quota, also where the debt is more than one pause, and whatever commands

@@ -39,9 +39,9 @@ func (d *door) owed(who broker.Who, least listener.Use) time.Duration {
 	return d.o.Security.Quotas.Charge(who, least)
 }
 
-// pay is listener.Pay for this gateway.
+// pay is listener.Throttle for this gateway.
 func (d *door) pay(stop <-chan struct{}, who broker.Who, least listener.Use, owed time.Duration) bool {
-	return listener.Pay(stop, d.draining, owed, func() time.Duration { return d.owed(who, least) })
+	return listener.Throttle(stop, d.draining, owed, func() time.Duration { return d.owed(who, least) })
 }
 
 // payUp blocks until who is within its quota, or ctx ends.

@@ -107,7 +107,7 @@ func (c *conn) mayAsk(key int16) error {
 	}
 	l.requests++
 	if l.requests > maxAuthRequests {
-		return turnedAway{listener.NoLogin, fmt.Errorf("%d requests without authentication", l.requests)}
+		return turnedAway{listener.Unauthenticated, fmt.Errorf("%d requests without authentication", l.requests)}
 	}
 	switch {
 	case sasl || key == keyApiVersions:
@@ -116,9 +116,9 @@ func (c *conn) mayAsk(key int16) error {
 		}
 		return nil
 	case l.certErr != nil:
-		return turnedAway{listener.NoLogin, fmt.Errorf("api key %d before authentication; its certificate: %w", key, l.certErr)}
+		return turnedAway{listener.Unauthenticated, fmt.Errorf("api key %d before authentication; its certificate: %w", key, l.certErr)}
 	}
-	return turnedAway{listener.NoLogin, fmt.Errorf("api key %d before authentication: set security.protocol and sasl.mechanism", key)}
+	return turnedAway{listener.Unauthenticated, fmt.Errorf("api key %d before authentication: set security.protocol and sasl.mechanism", key)}
 }
 
 // checkCredentials returns an error if the connection's credentials have expired or were revoked. Any goroutine may call it.
@@ -168,7 +168,7 @@ func (c *conn) authImpossible() error {
 // step passes a client message to the SASL exchange in progress, and admits the connection when the exchange completes. It blocks
 // the reader, so that no request is served meanwhile.
 func (c *conn) step(k *call, message []byte) (answer []byte, p *caller.Principal, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), listener.LoginTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), listener.AuthTimeout)
 	defer cancel()
 	c.watch(k, cancel)
 	l := &c.login

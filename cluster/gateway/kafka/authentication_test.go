@@ -221,7 +221,7 @@ func TestBeforeLogin(t *testing.T) {
 			if a.key != keyApiVersions && !ofSASL(a.key) {
 				r := dial()
 				r.send(refusable(a.key, a.min, [16]byte{}))
-				ends(r, listener.NoLogin)
+				ends(r, listener.Unauthenticated)
 			}
 		}
 		large, tagged, talker, secure := dial(), dial(), dial(), dial()
@@ -237,11 +237,11 @@ func TestBeforeLogin(t *testing.T) {
 			talker.ask(&kmsg.ApiVersionsRequest{})
 		}
 		talker.send(&kmsg.ApiVersionsRequest{})
-		ends(talker, listener.NoLogin)
+		ends(talker, listener.Unauthenticated)
 		secure.write([]byte("\x16\x03\x01\x02\x00"))
 		ends(secure, listener.SpeaksTLS)
 		began := time.Now()
-		if ends(dial(), listener.Late); time.Since(began) != listener.LoginTimeout {
+		if ends(dial(), listener.Late); time.Since(began) != listener.AuthTimeout {
 			t.Errorf("silent for %v", time.Since(began))
 		}
 		if a := dial().logIn(strings.Repeat("a", 2*inputBytes)); a.ErrorCode != 0 || !port.takenAre(0, 0) || member.Used() != 1<<20 {

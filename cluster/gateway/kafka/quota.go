@@ -118,9 +118,9 @@ func (k *call) overdrawn() bool {
 		return false
 	}
 	k.meter.use.Fetched = 1 // the smallest use that checks the fetch quota
-	if k.spend() < listener.MaxPause {
+	if k.spend() < listener.MaxThrottleTime {
 		return false
 	}
-	k.meter.pause = listener.MaxPause
+	k.meter.pause = listener.MaxThrottleTime
 	return true
 }

@@ -98,7 +98,7 @@ func TestThrottleWithoutAnswers(t *testing.T) {
 // Goal: a consumer that owes more than a pause gets no records, and without quotas nothing is charged. Method: the longest pause,
 // and none.
 func TestOverdrawnAndFree(t *testing.T) {
-	for pause, topics := range map[time.Duration]int{listener.MaxPause: 0, 0: 1} {
+	for pause, topics := range map[time.Duration]int{listener.MaxThrottleTime: 0, 0: 1} {
 		withPause(t, pause, func(t *testing.T, dial func() *raw, _ *memPort, q *fixedPause) {
 			dial().ask(produceRequest(9, "t", [16]byte{}, 0, testBatch("v", 1)))
 			a := dial().ask(fetchRequest(12, "t", [16]byte{}, 0)).(*kmsg.FetchResponse)

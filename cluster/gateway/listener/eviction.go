@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// LoginTimeout is how long the TLS handshake and authentication may take together.
-const LoginTimeout = 10 * time.Second
+// AuthTimeout is how long the TLS handshake and authentication may take together.
+const AuthTimeout = 10 * time.Second
 
 // MaxPending is how many connections of a listener may be pending (unauthenticated), if there is memory for them.
 const MaxPending = 1024
@@ -64,7 +64,7 @@ func (l *limiter) addPending(c *conn) (evicted *conn) {
 	c.state, c.queue = pending, &l.addresses[c.address].idle
 	c.element, c.accepted = c.queue.PushBack(c), time.Now()
 	l.pending++
-	c.timeout = time.AfterFunc(LoginTimeout, func() { l.expire(c) })
+	c.timeout = time.AfterFunc(AuthTimeout, func() { l.expire(c) })
 	return evicted
 }
 

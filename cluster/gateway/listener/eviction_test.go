@@ -93,7 +93,7 @@ func TestPlacesAndDeadline(t *testing.T) {
 		if err := Admit(second); !errors.Is(err, ErrFull) || <-h.turned != Full {
 			t.Fatalf("the second: %v", err)
 		}
-		<-time.After(LoginTimeout)
+		<-time.After(AuthTimeout)
 		synctest.Wait()
 		if why := <-h.turned; why != Late || in.closed || !out.closed || !errors.Is(Admit(second), net.ErrClosed) {
 			t.Fatalf("%s; closed: the admitted one %v, the other %v", why, in.closed, out.closed)

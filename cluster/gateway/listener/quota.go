@@ -18,16 +18,16 @@ type Quotas interface {
 	// Any reports whether any quota exists. A gateway need not measure while there is none.
 	Any() bool
 	// Charge counts a use, and returns the throttle time, for which the gateway takes nothing more from that client: at most
-	// MaxPause, and 0 for a deferred use. An empty use is allowed.
+	// MaxThrottleTime, and 0 for a deferred use. An empty use is allowed.
 	Charge(who caller.Who, use Use) time.Duration
 }
 
-// MaxPause bounds one throttle time, so that clients do not mistake it for a dead node. The remainder comes with the next.
-const MaxPause = 10 * time.Second
+// MaxThrottleTime bounds one throttle time, so that clients do not mistake it for a dead node. The remainder comes with the next.
+const MaxThrottleTime = 10 * time.Second
 
-// Pay waits for the throttle time owed, and after a full MaxPause for what rest returns. It reports false if stop is closed
+// Throttle waits for the throttle time owed, and after a full MaxThrottleTime for what rest returns. It reports false if stop is closed
 // first. It returns at once when the gateway is closing.
-func Pay(stop, closing <-chan struct{}, owed time.Duration, rest func() time.Duration) bool {
+func Throttle(stop, closing <-chan struct{}, owed time.Duration, rest func() time.Duration) bool {
 	for owed > 0 {
 		select {
 		case <-time.After(owed):
@@ -36,7 +36,7 @@ func Pay(stop, closing <-chan struct{}, owed time.Duration, rest func() time.Dur
 		case <-stop:
 			return false
 		}
-		if owed < MaxPause {
+		if owed < MaxThrottleTime {
 			break
 		}
 		owed = rest()

@@ -11,28 +11,28 @@ type Reason string
 
 // The reasons.
 const (
-	Crowded    Reason = "crowded"    // too many connections were pending
-	Late       Reason = "late"       // the client did not authenticate within LoginTimeout
-	Full       Reason = "full"       // the listener has reached its connection limit
-	PlainText  Reason = "plain_text" // a plaintext client at a TLS listener
-	SpeaksTLS  Reason = "speaks_tls" // a TLS client at a plaintext listener
-	Handshake  Reason = "handshake"  // the TLS handshake failed in another way
-	NoLogin    Reason = "no_login"   // the client sent a request before it had authenticated
-	Unreadable Reason = "unreadable" // the client does not speak the listener's protocol
+	Crowded         Reason = "crowded"    // too many connections were pending
+	Late            Reason = "late"       // the client did not authenticate within AuthTimeout
+	Full            Reason = "full"       // the listener has reached its connection limit
+	PlainText       Reason = "plain_text" // a plaintext client at a TLS listener
+	SpeaksTLS       Reason = "speaks_tls" // a TLS client at a plaintext listener
+	Handshake       Reason = "handshake"  // the TLS handshake failed in another way
+	Unauthenticated Reason = "no_login"   // the client sent a request before it had authenticated
+	Unreadable      Reason = "unreadable" // the client does not speak the listener's protocol
 )
 
 // reportsPerMinute bounds the log lines of each reason. Any client that reaches a listener can cause them.
 const reportsPerMinute = 20
 
 var reports = map[Reason]string{
-	Crowded:    "connection closed before authentication: too many are pending",
-	Late:       "connection closed: not authenticated in time",
-	Full:       "connection closed: the listener has reached its connection limit",
-	PlainText:  "a client without TLS: this listener speaks TLS only",
-	SpeaksTLS:  "a client with TLS: this listener has none",
-	Handshake:  "TLS handshake failed",
-	NoLogin:    "a client sent a request without authentication",
-	Unreadable: "connection closed before authentication: it does not speak the listener's protocol",
+	Crowded:         "connection closed before authentication: too many are pending",
+	Late:            "connection closed: not authenticated in time",
+	Full:            "connection closed: the listener has reached its connection limit",
+	PlainText:       "a client without TLS: this listener speaks TLS only",
+	SpeaksTLS:       "a client with TLS: this listener has none",
+	Handshake:       "TLS handshake failed",
+	Unauthenticated: "a client sent a request without authentication",
+	Unreadable:      "connection closed before authentication: it does not speak the listener's protocol",
 }
 
 // Report returns a function for Security.Rejected that logs each reason at most reportsPerMinute times a minute.

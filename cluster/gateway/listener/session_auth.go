@@ -36,12 +36,12 @@ func (v *Session) HasCredentials(authorization []string) bool {
 }
 
 // Login authenticates a request: by its header "Authorization", and without one by the connection's certificate. It may block, at
-// most for LoginTimeout. Errors: fault.AuthenticationFailed, fault.LoginUnavailable, that of ctx.
+// most for AuthTimeout. Errors: fault.AuthenticationFailed, fault.LoginUnavailable, that of ctx.
 func (v *Session) Login(ctx context.Context, authorization []string) (*caller.Principal, error) {
 	switch {
 	case !v.HasCredentials(authorization):
 		if !v.reported.Swap(true) {
-			v.limits.Security.Reject(v.origin.Remote, NoLogin, nil)
+			v.limits.Security.Reject(v.origin.Remote, Unauthenticated, nil)
 		}
 		return nil, noCredentials()
 	case len(authorization) > 1:
@@ -91,7 +91,7 @@ func (v *Session) anyValid() bool {
 
 // check verifies credentials, one set at a time, unless another request has verified them meanwhile.
 func (v *Session) check(ctx context.Context, key digest, header string) authResult {
-	within, cancel := context.WithTimeout(ctx, LoginTimeout)
+	within, cancel := context.WithTimeout(ctx, AuthTimeout)
 	defer cancel()
 	var l authResult
 	select {
@@ -110,7 +110,7 @@ func (v *Session) check(ctx context.Context, key digest, header string) authResu
 	case ctx.Err() != nil:
 		l.failure = ctx.Err()
 	case within.Err() != nil:
-		l.failure = fault.New(fault.LoginUnavailable, "the credentials were not checked within %s", LoginTimeout).
+		l.failure = fault.New(fault.LoginUnavailable, "the credentials were not checked within %s", AuthTimeout).
 			WithHint("try again in a moment")
 	}
 	return l

@@ -151,7 +151,7 @@ func TestEndsWithItsLogins(t *testing.T) {
 		if _, err := second.Login(t.Context(), basic("alice", "right")); !errors.Is(err, fault.LoginUnavailable) {
 			t.Errorf("one too many: %v", err)
 		}
-		if _, err := second.Login(second.Context(), basic("alice", "slow")); err == nil || time.Since(begun) != LoginTimeout {
+		if _, err := second.Login(second.Context(), basic("alice", "slow")); err == nil || time.Since(begun) != AuthTimeout {
 			t.Errorf("a slow check ends after %s: %v", time.Since(begun), err)
 		}
 		if <-v.Context().Done(); time.Since(begun) != 20*time.Second+graceChecks*RecheckInterval {

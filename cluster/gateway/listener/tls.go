@@ -11,10 +11,10 @@ import (
 // send an error in its own protocol.
 var ErrPlainText = errors.New("a client without TLS: this listener speaks TLS only")
 
-// Secure does the server's side of the TLS handshake on c, within LoginTimeout, and reports a failure to Rejected. protocols are
+// Secure does the server's side of the TLS handshake on c, within AuthTimeout, and reports a failure to Rejected. protocols are
 // offered by ALPN. With ErrPlainText it returns the first bytes that the client sent, at least 5; later bytes may be lost.
 func (e Security) Secure(ctx context.Context, c net.Conn, protocols ...string) (secure *tls.Conn, head []byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, LoginTimeout)
+	ctx, cancel := context.WithTimeout(ctx, AuthTimeout)
 	defer cancel()
 	first := &firstBytes{Conn: c}
 	secure = tls.Server(first, WithProtocols(e.TLS, protocols...))

@@ -31,7 +31,7 @@ type authResult struct {
 // enter performs the TLS handshake and authentication, before the connection's writer runs. If that fails, the connection is
 // closed. It returns nil then, and on a listener without authentication.
 func (c *conn) enter() *authResult {
-	until := time.Now().Add(min(c.s.o.ConnectTimeout, listener.LoginTimeout-authDeadlineMargin))
+	until := time.Now().Add(min(c.s.o.ConnectTimeout, listener.AuthTimeout-authDeadlineMargin))
 	ctx, cancel := context.WithDeadline(c.s.life, until)
 	defer cancel()
 	_ = c.socket.SetDeadline(until)
@@ -115,7 +115,7 @@ func (c *conn) authenticate(ctx context.Context, origin listener.Origin) *authRe
 	case err != nil: // may be transient, and clients give up on a server that has rejected them twice
 		c.end(CauseLogin, nil)
 	case p == nil:
-		c.s.o.Security.Reject(c.remote, listener.NoLogin, nil)
+		c.s.o.Security.Reject(c.remote, listener.Unauthenticated, nil)
 		c.end(CauseLogin, nats.ErrAuthorization)
 	default:
 		own := *p // the router distinguishes connections by this pointer
@@ -141,7 +141,7 @@ func (c *conn) readConnect(origin listener.Origin) (login nats.Login, early []by
 			e.Reject(c.remote, listener.SpeaksTLS, nil)
 			c.end(CauseLogin, nil)
 		case errors.Is(err, nats.ErrAuthorization):
-			e.Reject(c.remote, listener.NoLogin, nil)
+			e.Reject(c.remote, listener.Unauthenticated, nil)
 			c.end(CauseLogin, err)
 		case err != nil:
 			e.Reject(c.remote, listener.Unreadable, err)

@@ -100,7 +100,7 @@ func (h *Host) activate(p broker.LocalReplica, term uint64) (actors.Ref, error) 
 		err = fault.New(fault.ThrottlingQuotaExceeded, "%s: too many streams are in use on this node: %w", p.Name(), err).
 			WithHint("add nodes, or delete unused queues")
 	case fault.LeaderNotAvailable:
-		err = fault.New(fault.LeaderNotAvailable, "%s: %w", p.Name(), broker.ErrFallingAsleep).WithHint("retry in a moment")
+		err = fault.New(fault.LeaderNotAvailable, "%s: %w", p.Name(), broker.ErrStreamStopping).WithHint("retry in a moment")
 	case fault.FencedLeaderEpoch:
 		err = fault.New(fault.NotLeader, "%s is changing its term: %w", p.Name(), err).WithHint("retry")
 	}

@@ -22,8 +22,8 @@ const (
 	// MaxRequestBytes and MaxReportBytes bound the messages. A larger one fails with fault.RecordTooLarge, even on a single node.
 	MaxRequestBytes = 1 << 20
 	MaxReportBytes  = 16 << 20
-	// UsualTime is how long nodes may take if the context has no deadline.
-	UsualTime = 2 * time.Second
+	// DefaultTimeout is how long nodes may take if the context has no deadline.
+	DefaultTimeout = 2 * time.Second
 
 	maxWorking = 8   // reports that a node builds concurrently for other nodes
 	maxWaiting = 256 // requests queued after those
@@ -91,7 +91,7 @@ func (d *Registry) Close() {
 }
 
 // AskAll queries all nodes concurrently, and returns their responses sorted by node. It blocks until all have responded or ctx
-// ends; if ctx has no deadline, for UsualTime at most. The request must not be modified afterwards.
+// ends; if ctx has no deadline, for DefaultTimeout at most. The request must not be modified afterwards.
 func (d *Registry) AskAll(ctx context.Context, name string, request []byte) []Response {
 	all := []record.MemberID{d.self}
 	for id := range d.table().Members {
@@ -105,7 +105,7 @@ func (d *Registry) AskAll(ctx context.Context, name string, request []byte) []Re
 func (d *Registry) Ask(ctx context.Context, members []record.MemberID, name string, request []byte) []Response {
 	if _, bounded := ctx.Deadline(); !bounded {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, UsualTime)
+		ctx, cancel = context.WithTimeout(ctx, DefaultTimeout)
 		defer cancel()
 	}
 	deadline, _ := ctx.Deadline()

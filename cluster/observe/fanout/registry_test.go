@@ -63,7 +63,7 @@ func TestAskAll(t *testing.T) {
 		}
 		began := time.Now()
 		answers := desks[here].AskAll(t.Context(), "r", []byte("hi"))
-		if len(answers) != dead || time.Since(began) != UsualTime {
+		if len(answers) != dead || time.Since(began) != DefaultTimeout {
 			t.Fatalf("%d answers after %v", len(answers), time.Since(began))
 		}
 		want := map[record.MemberID]fault.Code{

@@ -20,7 +20,7 @@ type Sample struct {
 	AtMs             int64
 	Cluster          string
 	Self, Controller record.MemberID
-	Seats            []Seat // ascending by id
+	Seats            []NodeSample // ascending by id
 	Topics           []Shape
 	Apps             map[string]Placed // in a cluster: includes those whose hosts report nothing
 	Warnings         []string          // see Health
@@ -29,9 +29,9 @@ type Sample struct {
 	Leader func(topic string, p record.Partition) record.MemberID
 }
 
-// Seat is the sample of one node in the metadata: what has arrived from it since the last Sample. At most one of Part, Mute and
+// NodeSample is the sample of one node in the metadata: what has arrived from it since the last Sample. At most one of Part, Mute and
 // Lost is set.
-type Seat struct {
+type NodeSample struct {
 	ID       record.MemberID
 	Address  string
 	Replicas int
@@ -101,7 +101,7 @@ func (c *Core) watch(s Sample) (reporting, leaving []*rates) {
 	return reporting, leaving
 }
 
-func (w *watched) update(s Seat, nowMs int64) {
+func (w *watched) update(s NodeSample, nowMs int64) {
 	switch {
 	case s.Part != nil:
 		w.take(s.Part)

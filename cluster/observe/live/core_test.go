@@ -23,7 +23,7 @@ func newWorld() *world {
 }
 
 // step has a sample for each node, from 1 on. A part without an uptime gets the time.
-func (w *world) step(seats ...Seat) *State {
+func (w *world) step(seats ...NodeSample) *State {
 	w.nowMs += 1000
 	for i := range seats {
 		if seats[i].ID = record.MemberID(i + 1); seats[i].Part != nil && seats[i].Part.Uptime == 0 {
@@ -36,14 +36,14 @@ func (w *world) step(seats ...Seat) *State {
 }
 
 // leading is a node whose partitions of "t" end at ends; -1 is one that it does not lead.
-func leading(life uint64, ends ...int64) Seat {
+func leading(life uint64, ends ...int64) NodeSample {
 	log := Log{Topic: "t", Life: life}
 	for p, end := range ends {
 		if end >= 0 {
 			log.Bounds = append(log.Bounds, [3]int64{int64(p), 0, end})
 		}
 	}
-	return Seat{Part: &Part{Logs: []Log{log}}}
+	return NodeSample{Part: &Part{Logs: []Log{log}}}
 }
 
 // Goal: the rate of a topic is never negative or absurd. Method: it grows, a leader moves, a response is late, a node starts
@@ -60,14 +60,14 @@ func TestRateOfATopic(t *testing.T) {
 	want("grown", w.step(leading(1, 1010, 5020), leading(1)), 6030, 30)
 	want("moved", w.step(leading(1, 1020, -1), leading(1, -1, 5040)), 6060, 10)
 	want("settled", w.step(leading(1, 1030, -1), leading(1, -1, 5060)), 6090, 30)
-	want("late", w.step(leading(1, 1040, -1), Seat{}), 6100, 30)
+	want("late", w.step(leading(1, 1040, -1), NodeSample{}), 6100, 30)
 	want("two seconds at once", w.step(leading(1, 1050, -1), leading(1, -1, 5100)), 6150, 30)
 	again := leading(1, -1, 9000)
 	again.Part.Uptime = time.Millisecond
 	want("started again", w.step(leading(1, 1000, -1), again), 10_000, 0)
 	w.topics[0].Life = 2
 	want("made again", w.step(leading(2, 5000, -1), leading(1, -1, 9500)), 5000, 0)
-	if w.topics = nil; len(w.step(leading(2, 5010, -1), Seat{}).Topics) != 0 {
+	if w.topics = nil; len(w.step(leading(2, 5010, -1), NodeSample{}).Topics) != 0 {
 		t.Error("a deleted topic stays")
 	}
 }
@@ -79,20 +79,20 @@ func TestMembers(t *testing.T) {
 	w.leader = 2
 	heard := w.step(leading(1, 1, -1), leading(1, -1, 1)).AtMs
 	for range 3 {
-		if s := w.step(leading(1, 1, -1), Seat{}); !s.Members["2"].Up || !s.Health.OK {
+		if s := w.step(leading(1, 1, -1), NodeSample{}); !s.Members["2"].Up || !s.Health.OK {
 			t.Fatalf("slow: %s", s.JSON())
 		}
 	}
-	if s := w.step(leading(1, 1, -1), Seat{}); s.Members["2"].Up || s.Members["2"].GoneSinceMs != heard || s.Topics["t"].Offline != 1 {
+	if s := w.step(leading(1, 1, -1), NodeSample{}); s.Members["2"].Up || s.Members["2"].GoneSinceMs != heard || s.Topics["t"].Offline != 1 {
 		t.Errorf("silent: %s", s.JSON())
 	}
-	s := w.step(leading(1, 1, -1), Seat{Mute: "old build"})
+	s := w.step(leading(1, 1, -1), NodeSample{Mute: "old build"})
 	if m := s.Members["2"]; !m.Up || m.Error == "" || m.Leads != 1 || !s.Health.OK || s.Topics["t"].Offline != 0 {
 		t.Errorf("mute: %s", s.JSON())
 	}
 	w = newWorld()
-	w.step(leading(1, 1, 1), Seat{Lost: true})
-	if s := w.step(leading(1, 1, 1), Seat{Lost: true, HeardMs: 7}); s.Members["2"].GoneSinceMs != 7 || s.Health.OK {
+	w.step(leading(1, 1, 1), NodeSample{Lost: true})
+	if s := w.step(leading(1, 1, 1), NodeSample{Lost: true, HeardMs: 7}); s.Members["2"].GoneSinceMs != 7 || s.Health.OK {
 		t.Errorf("gone before anybody watched: %s", s.JSON())
 	}
 }
@@ -128,7 +128,7 @@ func TestRateOfAGroup(t *testing.T) {
 // begins anew.
 func TestSumsOverMembers(t *testing.T) {
 	w := newWorld()
-	counted := func(s Seat, serial uint64, n int64) Seat {
+	counted := func(s NodeSample, serial uint64, n int64) NodeSample {
 		s.Part.Apps = []AppPart{{
 			Name: "a", Tasks: 1, Running: 1, CPUSeconds: float64(n) / 1000, Operators: []OperatorPart{{"map", n, n}},
 			Inputs: []TopicPart{{Topic: "t", Records: n}, {Topic: "a-repartition", Records: n, Internal: true}},
@@ -171,7 +171,7 @@ func TestIdlePatchIsSmall(t *testing.T) {
 	w := newWorld()
 	var part Part
 	w.topics, part = large(100)
-	if patch := Diff(w.step(Seat{Part: new(part)}), w.step(Seat{Part: new(part)})); string(patch) != `{"at_ms":1002000}` {
+	if patch := Diff(w.step(NodeSample{Part: new(part)}), w.step(NodeSample{Part: new(part)})); string(patch) != `{"at_ms":1002000}` {
 		t.Errorf("%.200s", patch)
 	}
 }
@@ -184,11 +184,11 @@ func BenchmarkSample(b *testing.B) {
 			var parts [2]Part
 			w.topics, parts[0] = large(100)
 			_, parts[1] = large(100 + more)
-			was, n := w.step(Seat{Part: new(parts[0])}), 0
+			was, n := w.step(NodeSample{Part: new(parts[0])}), 0
 			b.ReportAllocs()
 			for b.Loop() {
 				n++
-				is := w.step(Seat{Part: new(parts[n%2])})
+				is := w.step(NodeSample{Part: new(parts[n%2])})
 				b.ReportMetric(float64(len(Diff(was, is))), "patch-B")
 				was = is
 			}

@@ -110,7 +110,7 @@ func FuzzPart(f *testing.F) {
 			return
 		}
 		w, h := newWorld(), History{}
-		if was, is := w.step(Seat{Part: &a}), w.step(Seat{Part: &b}); !leadsTo(t, was, Diff(was, is), is) {
+		if was, is := w.step(NodeSample{Part: &a}), w.step(NodeSample{Part: &b}); !leadsTo(t, was, Diff(was, is), is) {
 			t.Errorf("from %s\nby %s\nnot %s", was.JSON(), Diff(was, is), is.JSON())
 		}
 		h.Note(w.nowMs, w.topics, []*Part{&a, &b})

@@ -69,7 +69,7 @@ func TestProgramKeepsItsLevel(t *testing.T) {
 	log := slog.New(New().Handler(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelWarn}))).With("k", "v")
 	log.Info("quiet")
 	log.Warn("loud")
-	log.InfoContext(Insist(t.Context()), "insists")
+	log.InfoContext(ForceLevel(t.Context()), "insists")
 	if s := out.String(); strings.Contains(s, "quiet") || !strings.Contains(s, "loud k=v") || !strings.Contains(s, "insists") ||
 		Behind(log.Handler()).Enabled(t.Context(), slog.LevelInfo) {
 		t.Error(s)

@@ -24,8 +24,8 @@ type handler struct {
 // forceKey marks the context of a line whose level was configured separately from the program's.
 type forceKey struct{}
 
-// Insist returns a context whose lines are forwarded whatever their level. It is for a wrapping handler that has its own levels.
-func Insist(ctx context.Context) context.Context { return context.WithValue(ctx, forceKey{}, true) }
+// ForceLevel returns a context whose lines are forwarded whatever their level. It is for a wrapping handler that has its own levels.
+func ForceLevel(ctx context.Context) context.Context { return context.WithValue(ctx, forceKey{}, true) }
 
 // Behind returns the program's own handler that h wraps, or h if h is not the handler of a Buffer.
 func Behind(h slog.Handler) slog.Handler {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/millstream-io/millstream/actors/connector"
 	"github.com/millstream-io/millstream/actors/replica"
 	taskactor "github.com/millstream-io/millstream/actors/task"
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -42,10 +43,17 @@ func (l *Sampler) askActors(ctx context.Context, into *[]live.Actors) {
 // ownActors lists this node's actors under the names that users know.
 func (l *Sampler) ownActors() live.Actors {
 	here := l.c.Replicas()
-	restarts := map[string]int{} // of tasks: each attempt is a separate activation
+	restarts := map[[2]string]int{} // of tasks, by kind and name: each attempt is a separate activation
 	for _, r := range l.c.Apps() {
 		for _, t := range r.Tasks {
-			restarts[r.Name+"/"+t.Task] = t.Restarts
+			restarts[[2]string{taskactor.KindName, r.Name + "/" + t.Task}] = t.Restarts
+		}
+	}
+	if l.c.Connect != nil {
+		for _, c := range l.c.Connect.Here() {
+			for _, t := range c.Tasks {
+				restarts[[2]string{connector.TaskKindName, connector.TaskActorName(c.Name, t.ID)}] = int(t.Retries)
+			}
 		}
 	}
 	census := l.c.System.Census()
@@ -55,10 +63,8 @@ func (l *Sampler) ownActors() live.Actors {
 			Kind: r.Kind, Name: validName(r.Name[:min(len(r.Name), maxNameBytes)]), Mailbox: r.Mailbox, Restarts: r.Restarts,
 			SinceMs: r.Since.UnixMilli(),
 		}
-		switch {
-		case r.Kind == taskactor.KindName:
-			a.Restarts = max(a.Restarts, restarts[r.Name])
-		case slices.Contains(l.c.ReplicaKinds, r.Kind):
+		a.Restarts = max(a.Restarts, restarts[[2]string{r.Kind, r.Name}])
+		if slices.Contains(l.c.ReplicaKinds, r.Kind) {
 			id, _ := strconv.ParseUint(r.Name, 10, 64) // no replica has the id 0
 			if p := here.ByID(record.ReplicaID(id)); p != nil {
 				a.Name, a.Role = p.TopicName()+"/"+strconv.Itoa(int(p.Partition().Partition)), roleOf(r.Kind, p)

@@ -22,14 +22,14 @@ const sampleTimeout = 200 * time.Millisecond
 type watch struct {
 	l      *Sampler
 	core   live.Core
-	asked  map[record.MemberID]chan live.Seat // one request at a time is in flight to each node
+	asked  map[record.MemberID]chan live.NodeSample // one request at a time is in flight to each node
 	asking sync.WaitGroup
 	heard  atomic.Pointer[map[record.MemberID]int64] // each node's last heartbeat at the controller, in milliseconds
 }
 
 // Watch starts a series of samples. It does not block.
 func (l *Sampler) Watch() live.Watch {
-	return &watch{l: l, asked: map[record.MemberID]chan live.Seat{}}
+	return &watch{l: l, asked: map[record.MemberID]chan live.NodeSample{}}
 }
 
 // Close implements live.Watch.
@@ -64,8 +64,8 @@ func (w *watch) Sample(ctx context.Context) *live.State {
 
 // gather collects the nodes' reports since the last sample. It waits until soon ends, but not for nodes with an older request in
 // flight.
-func (w *watch) gather(ctx, soon context.Context) map[record.MemberID]live.Seat {
-	reports, awaited, away := map[record.MemberID]live.Seat{}, []record.MemberID(nil), false
+func (w *watch) gather(ctx, soon context.Context) map[record.MemberID]live.NodeSample {
+	reports, awaited, away := map[record.MemberID]live.NodeSample{}, []record.MemberID(nil), false
 	for _, is := range w.l.c.Table().MembersByID() {
 		if is.ID == w.l.c.Self {
 			continue
@@ -82,11 +82,11 @@ func (w *watch) gather(ctx, soon context.Context) map[record.MemberID]live.Seat 
 		if !open || reports[is.ID].Part != nil {
 			awaited = append(awaited, is.ID)
 		}
-		answer := make(chan live.Seat, 1)
+		answer := make(chan live.NodeSample, 1)
 		w.asked[is.ID] = answer
 		w.asking.Go(func() { answer <- w.ask(ctx, is.ID) })
 	}
-	reports[w.l.c.Self] = live.Seat{Part: w.l.part(soon)}
+	reports[w.l.c.Self] = live.NodeSample{Part: w.l.part(soon)}
 	if away {
 		w.askController(soon)
 	}
@@ -114,18 +114,18 @@ func receive[T any](ctx context.Context, from <-chan T) (v T, ok bool) {
 	}
 }
 
-func (w *watch) ask(ctx context.Context, id record.MemberID) live.Seat {
+func (w *watch) ask(ctx context.Context, id record.MemberID) live.NodeSample {
 	p := new(live.Part)
 	err := readReport(w.l.c.Fanout.Ask(ctx, []record.MemberID{id}, LiveReport, nil)[0], p)
 	switch code := fault.CodeOf(err); {
 	case err == nil:
-		return live.Seat{Part: p}
+		return live.NodeSample{Part: p}
 	case code == fault.RequestTimedOut:
-		return live.Seat{}
+		return live.NodeSample{}
 	case code == fault.Unreachable || code == fault.Closing:
-		return live.Seat{Lost: true}
+		return live.NodeSample{Lost: true}
 	}
-	return live.Seat{Mute: err.Error()}
+	return live.NodeSample{Mute: err.Error()}
 }
 
 // askController learns since when nodes have been silent: they may have failed before the first viewer came.

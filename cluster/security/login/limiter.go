@@ -12,7 +12,7 @@ import (
 
 const (
 	maxWaiting  = 2 * listener.MaxPending
-	maxSlotWait = listener.LoginTimeout / 2 // so that the client still gets the error
+	maxSlotWait = listener.AuthTimeout / 2 // so that the client still gets the error
 )
 
 var errBusy = fault.New(fault.LoginUnavailable, "too many passwords wait to be checked").WithHint("try again")

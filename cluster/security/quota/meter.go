@@ -129,12 +129,12 @@ func (a *account) filled(now time.Time) float64 {
 // draw takes an amount, and returns the throttle time.
 func (a *account) draw(amount, rate float64, now time.Time) time.Duration {
 	if rate <= 0 {
-		return listener.MaxPause
+		return listener.MaxThrottleTime
 	}
 	a.rate = rate
 	a.balance = max(a.filled(now)-amount, -rate*maxDebt.Seconds())
 	if now.After(a.at) || a.at.Sub(now) > burst { // callers read the clock before the lock, and a clock may be set back
 		a.at = now
 	}
-	return min(time.Duration(max(-a.balance/rate, 0)*float64(time.Second)), listener.MaxPause)
+	return min(time.Duration(max(-a.balance/rate, 0)*float64(time.Second)), listener.MaxThrottleTime)
 }

@@ -89,7 +89,7 @@ func TestWhoShares(t *testing.T) {
 // Goal: pauses and debts are bounded, and a higher quota helps at once. Method: a use far above the rate.
 func TestDebtEnds(t *testing.T) {
 	b, orders := newBench(everyUser, access.FetchBytes, 10), who("orders", "")
-	if pause := b.Charge(orders, listener.Use{Fetched: 1 << 30}); pause != listener.MaxPause {
+	if pause := b.Charge(orders, listener.Use{Fetched: 1 << 30}); pause != listener.MaxThrottleTime {
 		t.Errorf("a pause of %s", pause)
 	}
 	b.now = b.now.Add(maxDebt + burst)

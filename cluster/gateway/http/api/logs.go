@@ -120,7 +120,7 @@ func (r *logReader) ask() (round, error) {
 	if err != nil {
 		return round{}, err
 	}
-	ctx, cancel := context.WithTimeout(r.c.Context(), fanout.UsualTime)
+	ctx, cancel := context.WithTimeout(r.c.Context(), fanout.DefaultTimeout)
 	defer cancel()
 	responses := r.o.Logs(ctx, asked)
 	if err := r.c.Context().Err(); err != nil {

@@ -31,7 +31,7 @@ func (o Options) traceRecord(c *router.Call) error {
 	if err != nil {
 		return err
 	}
-	q := trace.Question{Apps: readers(c.Port.Apps(c.Who), t.Name), Topic: t.Name, Record: &at}
+	q := trace.Request{Apps: readers(c.Port.Apps(c.Who), t.Name), Topic: t.Name, Record: &at}
 	responses, done, stands := o.requestTraces(c, q), map[string]*trace.Record{}, map[string]appProgress{}
 	for _, name := range q.Apps {
 		if r := best(responses, name); r != nil && r.State == trace.Done {
@@ -134,15 +134,15 @@ func (s appProgress) explain(r *trace.Record, at record.Offset, responses []node
 }
 
 // reportedBy returns what a node has reported about an application. Node 0 means the only node.
-func reportedBy(responses []nodeTraces, member record.MemberID, name string) (trace.Told, error) {
+func reportedBy(responses []nodeTraces, member record.MemberID, name string) (trace.Response, error) {
 	for _, a := range responses {
 		if a.Member != member && member != 0 {
 			continue
 		}
-		if i := slices.IndexFunc(a.Apps, func(t trace.Told) bool { return t.App == name }); i >= 0 {
+		if i := slices.IndexFunc(a.Apps, func(t trace.Response) bool { return t.App == name }); i >= 0 {
 			return a.Apps[i], nil
 		}
-		return trace.Told{}, a.Err
+		return trace.Response{}, a.Err
 	}
-	return trace.Told{}, nil
+	return trace.Response{}, nil
 }

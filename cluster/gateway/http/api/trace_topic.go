@@ -22,12 +22,12 @@ const traceTimeout = 2 * time.Second
 // nodeTraces is the response of one node, or why there is none.
 type nodeTraces struct {
 	Member record.MemberID
-	Apps   []trace.Told
+	Apps   []trace.Response
 	Err    error
 }
 
 // requestTraces sends q to all nodes.
-func (o Options) requestTraces(c *router.Call, q trace.Question) (all []nodeTraces) {
+func (o Options) requestTraces(c *router.Call, q trace.Request) (all []nodeTraces) {
 	if len(q.Apps) == 0 {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (o Options) startTracing(c *router.Call) error {
 	if err != nil {
 		return err
 	}
-	q := trace.Question{Apps: downstream(c.Port.Apps(c.Who), t.Name), SwitchOn: true}
+	q := trace.Request{Apps: downstream(c.Port.Apps(c.Who), t.Name), SwitchOn: true}
 	return c.JSON(http.StatusOK, o.tracing(q.Apps, o.requestTraces(c, q)))
 }
 
@@ -130,7 +130,7 @@ func (o Options) listTraces(c *router.Call) error {
 	if err != nil {
 		return err
 	}
-	q := trace.Question{Apps: readers(c.Port.Apps(c.Who), t.Name), Topic: t.Name}
+	q := trace.Request{Apps: readers(c.Port.Apps(c.Who), t.Name), Topic: t.Name}
 	responses := o.requestTraces(c, q)
 	return c.JSON(http.StatusOK, struct {
 		tracing

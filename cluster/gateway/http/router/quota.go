@@ -55,16 +55,16 @@ func (g *Caller) AwaitQuotaFirst(ctx context.Context, w http.ResponseWriter, f F
 // throttleOrReject rejects a caller whose throttle time is MaxPause or more: the client would time out, and its request would hold a
 // connection.
 func (g *Caller) throttleOrReject(w http.ResponseWriter, f Flow) (time.Duration, error) {
-	if throttleTime := g.throttleTime(f); throttleTime < listener.MaxPause {
+	if throttleTime := g.throttleTime(f); throttleTime < listener.MaxThrottleTime {
 		return throttleTime, nil
 	}
-	w.Header().Set("Retry-After", strconv.Itoa(int(listener.MaxPause.Seconds())))
-	return 0, fault.New(fault.ThrottlingQuotaExceeded, "this client is more than %s ahead of its quota", listener.MaxPause).
+	w.Header().Set("Retry-After", strconv.Itoa(int(listener.MaxThrottleTime.Seconds())))
+	return 0, fault.New(fault.ThrottlingQuotaExceeded, "this client is more than %s ahead of its quota", listener.MaxThrottleTime).
 		WithHint("try again then; `millstream quota ls` shows the rate")
 }
 
 func (g *Caller) pause(ctx context.Context, f Flow, throttleTime time.Duration) error {
-	if !listener.Pay(ctx.Done(), g.gate.Closing, throttleTime, func() time.Duration { return g.throttleTime(f) }) {
+	if !listener.Throttle(ctx.Done(), g.gate.Closing, throttleTime, func() time.Duration { return g.throttleTime(f) }) {
 		return context.Cause(ctx)
 	}
 	return nil
