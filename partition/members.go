@@ -65,7 +65,10 @@ func (r *Replica) onChangeMembers(in ChangeMembers) {
 			r.refuseAsked(fault.New(fault.InvalidRequest, "other replicas were requested for %s meanwhile", r.cfg.Name))
 			m.wanted, m.mark = wanted, r.commit
 		}
-		m.cancel, m.pace.rate = in.Cancel, in.Rate
+		m.cancel = in.Cancel
+		if !in.Cancel { // the learners of a cancelled move stay throttled until they are removed
+			m.pace.rate = in.Rate
+		}
 		m.asked = append(m.asked, asked{in.Req, in.Deadline})
 		r.due(in.Deadline)
 		r.stepMembers()
