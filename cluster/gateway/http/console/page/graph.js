@@ -15,11 +15,11 @@ export function lagTone(lag, perSecond) {
 }
 
 // frame turns layers into pixels: from left to right where that fits, else from the top down where that fits better.
-function frame({layers, breadth}, space) {
-  const phone = space < phoneWidth, box = {width: phone ? 136 : 164, height: 66}, margin = phone ? 8 : 20;
-  const gap = Math.max(84, Math.min(190, (space - 2 * margin - layers * box.width) / Math.max(layers - 1, 1)));
+function frame({layers, breadth}, available) {
+  const phone = available < phoneWidth, box = {width: phone ? 136 : 164, height: 66}, margin = phone ? 8 : 20;
+  const gap = Math.max(84, Math.min(190, (available - 2 * margin - layers * box.width) / Math.max(layers - 1, 1)));
   const wide = layers * (box.width + gap) - gap + 2 * margin;
-  const down = phone || (wide * minScale > space && breadth * (box.width + 24) < wide);
+  const down = phone || (wide * minScale > available && breadth * (box.width + 24) < wide);
   const [size, step, space] = down ? [box.height, box.height + 52, phone ? 10 : 24] : [box.width, box.width + gap, 22];
   const pitch = (down ? box.width : box.height) + space;
   const along = layers * step - (step - size) + 2 * margin, across = breadth * pitch + 2 * margin - space;
