@@ -1,6 +1,7 @@
 package partition_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -17,16 +18,14 @@ type trio struct {
 	away     record.ReplicaID
 	replies  []partition.Reply
 	leader   record.ReplicaID
+	stored   map[uint64]state.Entry // by index; the logs do not diverge here
+	read     int                    // bytes that leaders have read from stored
 }
 
 func newTrio(t *testing.T, s partition.Settings) *trio {
-	c := &trio{now: time.UnixMilli(1), replicas: map[record.ReplicaID]*partition.Replica{}}
+	c := &trio{now: time.UnixMilli(1), replicas: map[record.ReplicaID]*partition.Replica{}, stored: map[uint64]state.Entry{}}
 	for id := record.ReplicaID(1); id <= 3; id++ {
-		r, err := partition.New(partition.Config{ID: id, Voters: []record.ReplicaID{1, 2, 3}, Settings: s})
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.replicas[id] = r
+		c.start(t, partition.Config{ID: id, Voters: []record.ReplicaID{1, 2, 3}, Settings: s})
 	}
 	for c.leader == 0 {
 		c.tick()
@@ -34,9 +33,17 @@ func newTrio(t *testing.T, s partition.Settings) *trio {
 	return c
 }
 
+func (c *trio) start(t *testing.T, config partition.Config) {
+	r, err := partition.New(config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.replicas[config.ID] = r
+}
+
 func (c *trio) tick() {
 	c.now = c.now.Add(100 * time.Millisecond)
-	for id := record.ReplicaID(1); id <= 3; id++ {
+	for id := record.ReplicaID(1); c.replicas[id] != nil; id++ {
 		c.step(id, partition.Tick{})
 	}
 }
@@ -48,12 +55,23 @@ func (c *trio) step(id record.ReplicaID, in partition.Input) {
 		c.leader = id
 	}
 	for _, p := range e.Persist {
+		for _, entry := range p.Write.Entries {
+			c.stored[entry.Index] = entry
+		}
 		c.step(id, partition.Persisted{Token: p.Token})
 	}
-	for _, m := range e.Send {
+	for _, m := range slices.Concat(e.Send, e.Bulk) {
 		if to := record.ReplicaID(m.To); to != c.away && id != c.away {
 			c.step(to, partition.Received{Message: m})
 		}
+	}
+	if e.Read != nil {
+		loaded := partition.Loaded{Lo: e.Read.Lo, Hi: e.Read.Hi}
+		for i, limit := loaded.Lo, c.read+e.Read.MaxBytes; i < loaded.Hi && c.read < limit; i++ {
+			loaded.Entries = append(loaded.Entries, c.stored[i])
+			c.read += len(c.stored[i].Frame)
+		}
+		c.step(id, loaded)
 	}
 }
 

@@ -67,7 +67,7 @@ func (r *Replica) onChangeMembers(in ChangeMembers) {
 		}
 		m.cancel = in.Cancel
 		if !in.Cancel { // the learners of a cancelled move stay throttled until they are removed
-			m.pace.rate = in.Rate
+			m.pace.rate, m.pace.awaitRateUntil = in.Rate, time.Time{}
 		}
 		m.asked = append(m.asked, asked{in.Req, in.Deadline})
 		r.due(in.Deadline)

@@ -16,6 +16,7 @@ import (
 const (
 	paceBurst = 200 * time.Millisecond // unused time that a copy may make up for: raft retries only with each heartbeat
 	leastRead = 64 << 10
+	rateWait  = 6 * time.Second // how long a new leader waits for the rate of a move; above the controller's longest backoff
 )
 
 // pace throttles the replication of the log to learners. It delays disk reads rather than messages, which raft would treat as
@@ -25,6 +26,9 @@ type pace struct {
 	next   time.Time // earliest next read
 	paid   bool      // the read in progress counts against the rate
 	copied segment.Copied
+
+	// The rate is not in the log. A new leader reads nothing for learners until it gets the request again, or until this time.
+	awaitRateUntil time.Time
 }
 
 func (p *pace) timeFor(bytes int) time.Duration {
@@ -41,12 +45,18 @@ func (p *pace) grew(bytes int) {
 // allowance is how many bytes may be read now from an index on, for the replicas that lag there; 0 for none. A voter is never
 // throttled.
 func (r *Replica) allowance(from uint64) int {
-	p := &r.members.pace
-	p.paid = p.rate > 0 && len(r.conf.Learners) > 0
+	needed, learnersOnly := false, len(r.conf.Learners) > 0
 	r.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		p.paid = p.paid && (pr.IsLearner || pr.Next != from || !r.answers(id))
+		needed = needed || pr.Next <= from
+		learnersOnly = learnersOnly && (pr.IsLearner || pr.Next != from || !r.answers(id))
 	})
+	p := &r.members.pace
+	p.paid = p.rate > 0 && learnersOnly
 	switch {
+	case !needed: // for example, the learner was removed after raft asked for its entries
+		return 0
+	case learnersOnly && r.now.Before(p.awaitRateUntil):
+		return 0
 	case !p.paid:
 		return readAhead
 	case r.now.Before(p.next):

@@ -101,6 +101,7 @@ func (r *Replica) takeRole(rd raft.Ready) {
 	switch {
 	case leading:
 		r.election, r.tickAt = election{}, r.nextTick()
+		r.members.pace.awaitRateUntil = r.now.Add(rateWait)
 	case lead != raft.None || r.left():
 		r.awaitLeader()
 	case term != old || lost:
