@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"runtime/debug"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -169,7 +170,8 @@ func (e *Engine) compileAll(c *catalog) *compiled {
 		}
 		h := &hosted{recipe: q.recipe, failures: &failures{}}
 		var err error
-		if h.plan, err = q.compile(sql.Env{Formats: e.formats, Functions: e.config.Functions, Failed: h.failures.count}); err != nil {
+		h.plan, err = e.compileOne(q, h.failures)
+		if err != nil {
 			why := fmt.Sprintf("this node cannot compile it: %v", err)
 			h.plan = nil
 			h.lastError.Store(&why)
@@ -182,6 +184,18 @@ func (e *Engine) compileAll(c *catalog) *compiled {
 		writers[q.Sink.Topic] = append(writers[q.Sink.Topic], all[q.App].plan.Topology.Graph())
 	}
 	return &compiled{catalog: c, hosted: all, writers: writers}
+}
+
+// compileOne turns a panic, for example of a user-defined format, into the error of that query. Otherwise every pass would fail, and no
+// other query could start or stop.
+func (e *Engine) compileOne(q *query, f *failures) (_ *sql.Plan, err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			e.ports.Logger.Error("panic while compiling a query", "query", q.ID, "app", q.App, "panic", reason, "stack", string(debug.Stack()))
+			err = fmt.Errorf("panic: %v", reason)
+		}
+	}()
+	return q.compile(sql.Env{Formats: e.formats, Functions: e.config.Functions, Failed: f.count})
 }
 
 // permitted reports whether a query's owner has all required permissions, and records the one that is missing.

@@ -31,22 +31,39 @@ func (f *panickingFormat) Writer(s format.Spec) (format.Writer, error) {
 	return f.Format.Writer(s)
 }
 
+// Goal: a query whose compilation panics shows the reason, and other queries still start and stop. Method: a format that always panics
+// in the reconciler.
+func TestCompilePanicFailsOneQuery(t *testing.T) {
+	delimited := &panickingFormat{Format: format.BuiltIn()["DELIMITED"]}
+	delimited.broken.Store(true)
+	formats := func(registered.Registry) format.Formats { return format.Formats{"DELIMITED": delimited} }
+	withMember(t, cluster.Config{SQL: &statements.Config{Formats: formats}}, func(w world) {
+		w.do(sales + "CREATE STREAM copied AS SELECT amount FROM sales")
+		w.has(w.do("CREATE STREAM lines WITH (VALUE_FORMAT='DELIMITED') AS SELECT amount FROM sales").Notes, "panic: a bug in a format")
+		w.do("PAUSE copied; CREATE " + totals + "INSERT INTO sales VALUES ('x', 1)")
+		w.states("CSAS_COPIED_1 PAUSED", "CSAS_LINES_2 ERROR", "CTAS_TOTALS_3 RUNNING")
+		w.holds("totals", `{"id":"x","total":1}`)
+		w.becomes(func() any { return len(w.m.AppReports()) }, "1")
+	})
+}
+
 // Goal: after a panic the reconciler restarts with backoff and never gives up, running queries are not disturbed, and all queries
-// then converge on the catalog. Method: a format panics in the reconciler for ten minutes, during which one query is created and
-// another is paused.
+// then converge on the catalog. Method: for ten minutes the log handler panics in the reconciler, when that reports a broken format.
+// Meanwhile one query is created and another is paused.
 func TestReconcilerRestartsAfterPanic(t *testing.T) {
 	json := &panickingFormat{Format: format.BuiltIn()["JSON"]}
 	formats := func(registered.Registry) format.Formats { return format.Formats{"JSON": json} }
 	withMember(t, cluster.Config{SQL: &statements.Config{Formats: formats}}, func(w world) {
 		w.do(sales + "CREATE " + totals + "CREATE STREAM copied AS SELECT amount FROM sales")
 		json.broken.Store(true)
+		w.log.panicAt.Store(new("query does not compile"))
 		w.has(w.do("CREATE STREAM doubled AS SELECT 2 * amount AS n FROM sales").Notes, "still starting")
 		w.has(w.do("PAUSE copied").Notes, "has not stopped")
 		w.do("INSERT INTO sales VALUES ('x', 1)")
 		w.holds("totals", `{"id":"x","total":1}`)
 		w.holds("copied", `{"amount":1}`)
 		<-time.After(10 * time.Minute)
-		if n := json.panics.Load(); n < 25 || n > 40 || !w.log.has("a bug in a format") { // 9 until the delay is 30 s, then about 22
+		if n := json.panics.Load(); n < 25 || n > 40 || !w.log.has("a bug in a log handler") { // 9 until the delay is 30 s, then about 22
 			t.Fatalf("%d panics, or none in the log", n)
 		}
 

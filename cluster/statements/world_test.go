@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,11 +38,16 @@ type running struct {
 type sharedText struct {
 	mu   sync.Mutex
 	text strings.Builder
+
+	panicAt atomic.Pointer[string] // Write panics at a line that contains this
 }
 
 func (s *sharedText) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if at := s.panicAt.Load(); at != nil && strings.Contains(string(b), *at) {
+		panic("a bug in a log handler")
+	}
 	return s.text.Write(b)
 }
 
