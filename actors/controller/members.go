@@ -55,7 +55,7 @@ func (s *shell) join(c actors.Context, m JoinCluster) {
 		t := s.table()
 		member, ok := t.ByDirectory(m.Directory)
 		if !ok {
-			c.ReplyTo(asker, fault.New(fault.NotController, "the new member is not in the table yet").WithHint("ask again"))
+			c.ReplyTo(asker, fault.New(fault.NotController, "the new node is not in the metadata yet").WithHint("retry"))
 			return
 		}
 		c.ReplyTo(asker, Joined{Cluster: t.ClusterID, Member: member.ID, Metadata: member.Metadata})

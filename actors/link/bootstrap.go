@@ -31,8 +31,8 @@ var ErrSilent = errors.New("does not answer")
 
 var errNoMember = errors.New("does not speak as nodes do: name the address of its link, not one for clients")
 
-// PorchOptions configure a Porch. Listener and Contact have to be set.
-type PorchOptions struct {
+// BootstrapOptions configure a Bootstrap. Listener and Contact have to be set.
+type BootstrapOptions struct {
 	// Listener is the listener of the future link. It must support deadlines, as those of package net do.
 	Listener net.Listener
 	Secret   []byte   // as in Options
@@ -42,29 +42,29 @@ type PorchOptions struct {
 	Logger  *slog.Logger // receives rejections; nil discards them
 }
 
-// Porch is the bootstrap endpoint on a link's port, used until the node has joined a cluster. It only serves Contact, and calls
+// Bootstrap is the endpoint on a link's port, used until the node has joined a cluster. It only serves Contact, and calls
 // Contact on other nodes.
-type Porch struct {
+type Bootstrap struct {
 	t                *transport
 	logLimiter       logLimiter
 	borrowedListener *borrowedListener
 }
 
-// OpenPorch opens a bootstrap endpoint. The caller keeps ownership of the listener. A secret is required except on the loopback
+// OpenBootstrap opens a bootstrap endpoint. The caller keeps ownership of the listener. A secret is required except on the loopback
 // interface.
-func OpenPorch(o PorchOptions) (*Porch, error) {
+func OpenBootstrap(o BootstrapOptions) (*Bootstrap, error) {
 	t := &transport{o: Options{
 		Cluster: "none", Member: 1, Listener: o.Listener, Secret: o.Secret, Secrets: o.Secrets, Logger: o.Logger, Contact: o.Contact,
 		Receive: func(Arrival) {}, Addresses: func(context.Context, record.MemberID) ([]string, error) { return nil, nil },
 	}.withDefaults(), codec: newCodec()}
-	p := &Porch{t: t}
-	t.refusals = func(from string, why error) { p.logLimiter.warn(t.o.Logger, "link refused", from, why) }
+	b := &Bootstrap{t: t}
+	t.refusals = func(from string, why error) { b.logLimiter.warn(t.o.Logger, "link refused", from, why) }
 	err := errors.Join(t.o.Validate(), t.o.validateTransport())
 	if err == nil {
 		err = t.makeCredentials()
 	}
 	if err == nil {
-		p.borrowedListener, err = borrow(o.Listener)
+		b.borrowedListener, err = borrow(o.Listener)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open the port of the link: %w", err)
@@ -73,27 +73,27 @@ func OpenPorch(o PorchOptions) (*Porch, error) {
 		rpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: pingWait, Time: pingAfter, Timeout: pingWait}))
 	peerv1.RegisterContactServer(t.server, o.Contact)
 	t.serving.Go(func() {
-		if err := t.server.Serve(newLimitListener(p.borrowedListener, t.refusals)); err != nil && !errors.Is(err, rpc.ErrServerStopped) {
+		if err := t.server.Serve(newLimitListener(b.borrowedListener, t.refusals)); err != nil && !errors.Is(err, rpc.ErrServerStopped) {
 			t.o.Logger.Error("link no longer accepts connections", "err", err)
 		}
 	})
-	return p, nil
+	return b, nil
 }
 
 // Close ends all requests and waits for them. The listener stays open, so Open can take it over; connections in between wait in
 // its backlog.
-func (p *Porch) Close() error {
-	p.t.server.Stop()
-	p.t.serving.Wait()
-	return p.borrowedListener.giveBack()
+func (b *Bootstrap) Close() error {
+	b.t.server.Stop()
+	b.t.serving.Wait()
+	return b.borrowedListener.giveBack()
 }
 
 // Ask sends a request to an address, and blocks at most until ctx ends. Its error completes a sentence that begins with the
 // address, and wraps ErrSilent if no response came.
-func (p *Porch) Ask(ctx context.Context, address string, question func(context.Context, peerv1.ContactClient) error) error {
+func (b *Bootstrap) Ask(ctx context.Context, address string, question func(context.Context, peerv1.ContactClient) error) error {
 	var unreached atomic.Pointer[error]
-	client, err := p.t.client(address, func(ctx context.Context) (net.Conn, error) {
-		conn, err := p.t.try(ctx, address, 1)
+	client, err := b.t.client(address, func(ctx context.Context) (net.Conn, error) {
+		conn, err := b.t.try(ctx, address, 1)
 		if err != nil && !errors.Is(err, errNeedsSecret) {
 			unreached.Store(&err)
 		}

@@ -34,9 +34,9 @@ func (h host) Meet(ctx context.Context, in *peerv1.Introduction) (*peerv1.Introd
 	return &peerv1.Introduction{Build: h.build}, nil
 }
 
-// porch is a Porch with its log.
-type porch struct {
-	*link.Porch
+// endpoint is a Bootstrap with its log.
+type endpoint struct {
+	*link.Bootstrap
 	log log
 	l   net.Listener
 }
@@ -66,15 +66,15 @@ func (l log) says(t *testing.T, text string) {
 	}
 }
 
-func openPorch(t *testing.T, secret, build string) *porch {
+func openEndpoint(t *testing.T, secret, build string) *endpoint {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = l.Close() })
-	p := &porch{l: l, log: make(log, 100)}
-	p.Porch, err = link.OpenPorch(link.PorchOptions{
+	p := &endpoint{l: l, log: make(log, 100)}
+	p.Bootstrap, err = link.OpenBootstrap(link.BootstrapOptions{
 		Listener: l, Secret: []byte(secret), Contact: host{build: build}, Logger: slog.New(slog.NewTextHandler(p.log, nil)),
 	})
 	if err != nil {
@@ -84,7 +84,7 @@ func openPorch(t *testing.T, secret, build string) *porch {
 	return p
 }
 
-func (p *porch) meet(ctx context.Context, address string, mine *peerv1.Introduction) (build string, err error) {
+func (p *endpoint) meet(ctx context.Context, address string, mine *peerv1.Introduction) (build string, err error) {
 	err = p.Ask(ctx, address, func(ctx context.Context, c peerv1.ContactClient) error {
 		theirs, err := c.Meet(ctx, mine)
 		build = theirs.GetBuild()
@@ -93,11 +93,11 @@ func (p *porch) meet(ctx context.Context, address string, mine *peerv1.Introduct
 	return build, err
 }
 
-// Goal: a port serves bootstrap requests before it has a link, and with the link too. Method: a Porch whose listener a link takes
+// Goal: a port serves bootstrap requests before it has a link, and with the link too. Method: a Bootstrap whose listener a link takes
 // over, with a secret and without.
-func TestPorch(t *testing.T) {
+func TestBootstrapEndpoint(t *testing.T) {
 	for _, secret := range []string{"", "0123456789abcdef"} {
-		one, two := openPorch(t, secret, "one"), openPorch(t, secret, "two")
+		one, two := openEndpoint(t, secret, "one"), openEndpoint(t, secret, "two")
 		ask := func() {
 			t.Helper()
 			if got, err := one.meet(t.Context(), two.l.Addr().String(), &peerv1.Introduction{}); got != "two" || err != nil {
@@ -127,17 +127,17 @@ func TestPorch(t *testing.T) {
 
 // Goal: a connection that cannot work is explained in plain words, on both sides where there are two. Method: one mistake at a
 // time.
-func TestPorchRefuses(t *testing.T) {
+func TestBootstrapEndpointRefuses(t *testing.T) {
 	const right, wrong = "0123456789abcdef", "fedcba9876543210"
-	locked, open := openPorch(t, right, "locked"), openPorch(t, "", "open")
-	other, clients := openPorch(t, wrong, "other"), closing(t)
+	locked, open := openEndpoint(t, right, "locked"), openEndpoint(t, "", "open")
+	other, clients := openEndpoint(t, wrong, "other"), closing(t)
 	gone, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_ = gone.Close()
 	for _, test := range []struct {
-		from, to *porch
+		from, to *endpoint
 		address  string
 		build    string
 		says     string // at the client
@@ -197,7 +197,7 @@ func closing(t *testing.T) string {
 // Goal: a client of Kafka that has found the wrong port is named in the log. Method: the first bytes of a request.
 func TestKafkaClient(t *testing.T) {
 	for _, secret := range []string{"", "0123456789abcdef"} {
-		p := openPorch(t, secret, "")
+		p := openEndpoint(t, secret, "")
 		conn, err := net.Dial("tcp", p.l.Addr().String())
 		if err != nil {
 			t.Fatal(err)

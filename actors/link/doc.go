@@ -12,7 +12,7 @@
 // gRPC. If both sides offer framing, each lane then becomes a separate TCP connection to the same port (frame.go); otherwise it
 // is a gRPC stream.
 //
-// A node has no link until it has joined a cluster. Until then, its port only serves bootstrap requests: see Porch.
+// A node has no link until it has joined a cluster. Until then, its port only serves bootstrap requests: see Bootstrap.
 //
 // Invariants:
 //   - The memory per peer is bounded in bytes on both sides, whatever the number of partitions; raft's own windows are per

@@ -14,7 +14,7 @@ import (
 const MaxSecrets = 8
 
 // Secrets are the cluster secrets of a node, which can be rotated while it runs. The node authenticates with the first, and
-// accepts peers with any of them. They are safe for concurrent use, and may serve a Porch and then a link.
+// accepts peers with any of them. They are safe for concurrent use, and may serve a Bootstrap and then a link.
 type Secrets struct {
 	keys atomic.Pointer[[]key] // copied on write, under mu
 

@@ -18,7 +18,7 @@ import (
 
 const formerSecret, laterSecret = "0123456789abcdef", "fedcba9876543210"
 
-func porchOf(t *testing.T, secrets ...string) (*porch, *link.Secrets) {
+func endpointOf(t *testing.T, secrets ...string) (*endpoint, *link.Secrets) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -33,8 +33,8 @@ func porchOf(t *testing.T, secrets ...string) (*porch, *link.Secrets) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &porch{l: l}
-	if p.Porch, err = link.OpenPorch(link.PorchOptions{Listener: l, Secrets: signal, Contact: host{}}); err != nil {
+	p := &endpoint{l: l}
+	if p.Bootstrap, err = link.OpenBootstrap(link.BootstrapOptions{Listener: l, Secrets: signal, Contact: host{}}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = p.Close() })
@@ -44,9 +44,9 @@ func porchOf(t *testing.T, secrets ...string) (*porch, *link.Secrets) {
 // Goal: two nodes speak when each knows the first secret of the other, and only then. Method: each pair of the four stages of a
 // change, in both directions.
 func TestStagesOfAChange(t *testing.T) {
-	var stages []*porch
+	var stages []*endpoint
 	for _, secrets := range [][]string{{formerSecret}, {formerSecret, laterSecret}, {laterSecret, formerSecret}, {laterSecret}} {
-		p, _ := porchOf(t, secrets...)
+		p, _ := endpointOf(t, secrets...)
 		stages = append(stages, p)
 	}
 	for i, from := range stages {
@@ -61,7 +61,7 @@ func TestStagesOfAChange(t *testing.T) {
 // Goal: builds that know one secret link with one that knows several, and a connection ends with its secret, not before. Method: a
 // client that derives its key as they do, and takes only that one.
 func TestConnectionEndsWithItsSecret(t *testing.T) {
-	p, signal := porchOf(t, formerSecret, laterSecret)
+	p, signal := endpointOf(t, formerSecret, laterSecret)
 	seed, err := hkdf.Key(sha256.New, []byte(formerSecret), nil, "millstream link v1", ed25519.SeedSize)
 	if err != nil {
 		t.Fatal(err)

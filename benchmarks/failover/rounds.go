@@ -18,7 +18,7 @@ const topic = "failover"
 // failure is a fault that is injected into the leader. Injecting it returns a function that undoes it.
 type failure struct {
 	name string
-	hit  func(context.Context, *trio, int) (mend func() error, err error)
+	hit  func(context.Context, *trio, int) (repair func() error, err error)
 }
 
 var failures = []failure{
@@ -109,7 +109,7 @@ func (t *trio) round(ctx context.Context, b failure, clients []writer) (stood []
 	for _, w := range all {
 		w.longest.Store(0)
 	}
-	mend, err := b.hit(ctx, t, at)
+	repair, err := b.hit(ctx, t, at)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (t *trio) round(ctx context.Context, b failure, clients []writer) (stood []
 		err = errors.Join(err, w.more(50))
 		stood = append(stood, time.Duration(w.longest.Load()))
 	}
-	return stood, errors.Join(err, mend())
+	return stood, errors.Join(err, repair())
 }
 
 // idle returns the share of one CPU that all nodes together use without load.

@@ -33,7 +33,7 @@ type reporter struct {
 	report func() (app.Report, error)
 	log    *slog.Logger
 
-	// Owned by run, and afterwards by farewell.
+	// Owned by run, and afterwards by sendFinalReports.
 	startedMs int64
 	number    uint64
 	read      logbuffer.Cursor

@@ -103,7 +103,7 @@ func listOf(join []string) ([]string, error) {
 type joiner struct {
 	o      Options
 	c      *contact
-	server *link.Porch
+	server *link.Bootstrap
 	met    int // see Standing
 
 	reason, before, logged string
@@ -125,7 +125,9 @@ func settle(ctx context.Context, o Options, c *contact) (met int, err error) {
 	if err := o.Directory.keep(); err != nil { // a directory that forgets its id would be admitted twice
 		return 0, err
 	}
-	server, err := link.OpenPorch(link.PorchOptions{Listener: o.Listener, Secret: o.Secret, Secrets: o.Secrets, Contact: c, Logger: o.Logger})
+	server, err := link.OpenBootstrap(link.BootstrapOptions{
+		Listener: o.Listener, Secret: o.Secret, Secrets: o.Secrets, Contact: c, Logger: o.Logger,
+	})
 	if err != nil {
 		return 0, err
 	}

@@ -281,7 +281,7 @@ func TestPluginGone(t *testing.T) {
 		w.config.Connect = &worker.Config{}
 		w.start()
 		w.is("in", "RUNNING UNASSIGNED")
-		w.becomes(func() any { return w.status("in").Tasks[0].Reason }, "it waits for a member that has the plugin numbers")
+		w.becomes(func() any { return w.status("in").Tasks[0].Reason }, "it waits for a node that has the plugin numbers")
 		w.has(w.json(w.api().Get(w.ctx, w.who, "in")), `"password":"[hidden]"`, `"type":"source"`)
 		w.has(w.remove("in", false), "does not have the plugin")
 		w.equal(slices.Contains(w.topics(), "connect-in-positions"), "false")

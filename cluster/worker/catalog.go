@@ -45,7 +45,7 @@ type stored struct {
 	Tasks      int            `json:"tasks"`
 	Config     connect.Config `json:"config"`           // as it was given
 	Secret     []string       `json:"secret,omitempty"` // the keys of Config that are not shown
-	Wish       report.State   `json:"wish"`
+	Target     report.State   `json:"wish"`
 	Deleting   bool           `json:"deleting,omitempty"`
 
 	// Release 0.2.0 neither writes nor reads the following fields.
@@ -85,7 +85,7 @@ func (w *Worker) catalog() *catalog {
 			d = readDefinition(raw)
 		}
 		c.byName[d.name] = d
-		if _, linked := w.plugin(d.Plugin); linked && d.Form == bodyVersion && d.Wish == report.Running && d.Way != wayWebhook {
+		if _, linked := w.plugin(d.Plugin); linked && d.Form == bodyVersion && d.Target == report.Running && d.Way != wayWebhook {
 			c.desired[d.name] = connector.DesiredState{Generation: d.Generation, Tasks: d.Tasks, Fenced: d.Way == waySource, Spec: d}
 		}
 	}
@@ -97,7 +97,7 @@ func (w *Worker) catalog() *catalog {
 func readDefinition(raw definition.Definition) *defined {
 	d := &defined{name: raw.Name, owner: raw.Owner, version: raw.Version}
 	if json.Unmarshal(raw.Body, &d.stored) != nil || d.Form != bodyVersion {
-		d.stored = stored{Wish: report.Unassigned}
+		d.stored = stored{Target: report.Unassigned}
 	}
 	return d
 }
@@ -195,7 +195,7 @@ func (d *defined) info() report.Info {
 
 // taskCount is 0 for a connector that is stopped, as in Kafka Connect.
 func (d *defined) taskCount() int {
-	if d.Wish == report.Stopped {
+	if d.Target == report.Stopped {
 		return 0
 	}
 	return d.Tasks

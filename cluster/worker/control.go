@@ -41,11 +41,11 @@ func (w *Worker) setTargetState(ctx context.Context, who caller.Who, name string
 		if err != nil {
 			return nil, err
 		}
-		if err := was.changeable(); err != nil || was.Wish == target {
+		if err := was.changeable(); err != nil || was.Target == target {
 			return nil, err
 		}
 		d := *was
-		d.Wish = target
+		d.Target = target
 		return &d, nil
 	}))
 	a.note(operation, name, "", err)
@@ -61,11 +61,11 @@ func (w *Worker) Restart(ctx context.Context, who caller.Who, name string, r rep
 	s := w.status(d, w.gather([]*defined{d}, false))
 	var tasks []int
 	for n, t := range s.Tasks {
-		if d.Wish == report.Running && (!r.OnlyFailed || t.State == report.Failed) {
+		if d.Target == report.Running && (!r.OnlyFailed || t.State == report.Failed) {
 			tasks, s.Tasks[n].State, s.Tasks[n].Trace = append(tasks, n), report.Restarting, ""
 		}
 	}
-	if d.Wish == report.Running && !r.OnlyFailed {
+	if d.Target == report.Running && !r.OnlyFailed {
 		s.Connector.State = report.Restarting
 	}
 	err = w.restart(d, tasks)
@@ -136,7 +136,7 @@ func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPo
 		if was.Deleting || was.readable() != nil {
 			return nil, was.readable()
 		}
-		d.Wish, d.Deleting = report.Stopped, true
+		d.Target, d.Deleting = report.Stopped, true
 		return &d, nil
 	})
 	var deleted report.Deleted

@@ -88,7 +88,7 @@ func (w *Worker) define(
 		info, created, operation, detail = d.info(), was == nil, "alter connector", d.Plugin
 		switch {
 		case created:
-			d.Wish, operation = target, "create connector"
+			d.Target, operation = target, "create connector"
 			info = d.info()
 			return d, a.admit(ctx, c, d)
 		case maps.Equal(d.Config, was.Config) && d.Tasks == was.Tasks && a.owns(was.owner):
@@ -130,12 +130,12 @@ func (a requester) admit(ctx context.Context, c *catalog, d *defined) error {
 
 // draft builds a connector from settings. was is the connector that it replaces, or nil.
 func (a requester) draft(name string, given connect.Config, was *defined) (*defined, error) {
-	d := &defined{name: name, owner: a.owner, stored: stored{ID: rand.Uint64(), Wish: report.Running}}
+	d := &defined{name: name, owner: a.owner, stored: stored{ID: rand.Uint64(), Target: report.Running}}
 	if was != nil {
 		if err := was.changeable(); err != nil {
 			return nil, err
 		}
-		d.version, d.ID, d.Wish, d.Snapshots = was.version, was.ID, was.Wish, was.Snapshots
+		d.version, d.ID, d.Target, d.Snapshots = was.version, was.ID, was.Target, was.Snapshots
 	}
 	if why := nameProblem(name); why != "" {
 		return nil, invalid(connect.Problemf(keyName, "%s", why))

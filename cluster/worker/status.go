@@ -95,11 +95,11 @@ func (w *Worker) gather(of []*defined, withTopics bool) map[record.MemberID]told
 func (w *Worker) status(d *defined, heard map[record.MemberID]told) report.Status {
 	s := report.Status{
 		Name: d.name, Type: d.kind(), Plugin: d.Plugin, Guarantee: d.Guarantee, Tasks: []report.TaskState{},
-		Connector: report.ConnectorState{State: d.Wish, WorkerID: workerID(w.ports.Self)}, Warnings: w.warnings(d),
+		Connector: report.ConnectorState{State: d.Target, WorkerID: workerID(w.ports.Self)}, Warnings: w.warnings(d),
 	}
 	t := w.ports.Port.Table()
 	// A user who sees PAUSED or STOPPED relies on nothing being read or written any more.
-	switch ending := d.Wish != report.Running && len(t.App(placement.ConnectorApp(d.name)).Tasks) > 0; {
+	switch ending := d.Target != report.Running && len(t.App(placement.ConnectorApp(d.name)).Tasks) > 0; {
 	case d.readable() != nil:
 		s.Connector.Reason = d.readable().Error()
 	case ending:
@@ -112,7 +112,7 @@ func (w *Worker) status(d *defined, heard map[record.MemberID]told) report.Statu
 			break
 		}
 		task := w.taskState(t, d, n, heard)
-		if task.State == report.Paused && d.Wish == report.Running {
+		if task.State == report.Paused && d.Target == report.Running {
 			s.Connector.State, s.Connector.Reason = report.Paused, task.Reason
 		}
 		s.Tasks, s.Degraded = append(s.Tasks, task), s.Degraded.Plus(task.Degraded)
@@ -146,11 +146,11 @@ func (w *Worker) taskState(t *placement.Table, d *defined, n int, heard map[reco
 	switch {
 	case placed && is.Placed:
 	case placed && heard[on] == nil:
-		s.State, s.Reason = report.Unassigned, fmt.Sprintf("member %d does not answer", on)
-	case !placed && d.Wish == report.Paused:
+		s.State, s.Reason = report.Unassigned, fmt.Sprintf("node %d does not respond", on)
+	case !placed && d.Target == report.Paused:
 		s.State, s.Reason, s.FailingSince = report.Paused, "", time.Time{}
 	default:
-		s.State, s.Reason = report.Unassigned, "it waits for a member that has the plugin "+d.Plugin
+		s.State, s.Reason = report.Unassigned, "it waits for a node that has the plugin "+d.Plugin
 		if _, linked := w.plugin(d.Plugin); linked || placed {
 			s.Reason = "it is being placed"
 		}
@@ -267,7 +267,7 @@ func (w *Worker) Here() []report.Status {
 			t := tasks[n]
 			t.ID = n
 			if d.Way == wayWebhook {
-				t.State, t.Placed = d.Wish, true
+				t.State, t.Placed = d.Target, true
 			}
 			if t.Placed {
 				s.Tasks = append(s.Tasks, t.TaskState)

@@ -12,7 +12,7 @@ import (
 type Tally struct {
 	Name, Type, Plugin string
 	Group              string // of a sink
-	Wish               report.State
+	Target             report.State
 	Tasks              int                // on all nodes
 	Here               []report.TaskState // the tasks on this node, by number
 	// Records are those that a source has written, or a sink has read, by topic. They stay when a task leaves.
@@ -25,7 +25,7 @@ func Tallies(w *Worker) []Tally {
 	var all []Tally
 	now := w.ports.Now()
 	for _, d := range w.catalog().sorted() {
-		t := Tally{Name: d.name, Type: d.kind(), Plugin: d.Plugin, Wish: d.Wish, Tasks: d.Tasks, Records: w.statusBoard.records(d)}
+		t := Tally{Name: d.name, Type: d.kind(), Plugin: d.Plugin, Target: d.Target, Tasks: d.Tasks, Records: w.statusBoard.records(d)}
 		if d.Way == waySink {
 			t.Group = runner.Group(d.name)
 		}

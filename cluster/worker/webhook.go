@@ -32,7 +32,7 @@ func (w *Worker) Receive(ctx context.Context, name string, r connect.Request) (i
 	if d == nil || d.Way != wayWebhook {
 		return 0, fault.New(fault.ResourceNotFound, "there is no webhook %.250q", name)
 	}
-	if _, linked := w.plugin(d.Plugin); !linked || d.Wish != report.Running {
+	if _, linked := w.plugin(d.Plugin); !linked || d.Target != report.Running {
 		return 0, notReceiving(name)
 	}
 	slot, now := w.statusBoard.slot(d, 0), w.ports.Now()
@@ -94,7 +94,7 @@ func (w *Worker) deliver(ctx context.Context, p *aclCheck, slot *slot, r connect
 
 // webhookState sums the counters of all nodes. A webhook is not placed, and is shown as one task.
 func (w *Worker) webhookState(d *defined, heard map[record.MemberID]told) report.TaskState {
-	sum := report.TaskState{State: d.Wish, WorkerID: workerID(w.ports.Self)}
+	sum := report.TaskState{State: d.Target, WorkerID: workerID(w.ports.Self)}
 	for _, m := range slices.Sorted(maps.Keys(heard)) {
 		t := heard[m][d.name][0]
 		sum.Records, sum.DeadLetters, sum.Rate = sum.Records+t.Records, sum.DeadLetters+t.DeadLetters, sum.Rate+t.Rate
@@ -107,7 +107,7 @@ func (w *Worker) webhookState(d *defined, heard map[record.MemberID]told) report
 			sum.LastError, sum.LastErrorAt, sum.FailingSince = t.LastError, t.LastErrorAt, t.FailingSince
 		}
 	}
-	if _, linked := w.plugin(d.Plugin); linked && d.Wish == report.Running {
+	if _, linked := w.plugin(d.Plugin); linked && d.Target == report.Running {
 		p := w.newACLCheck(d.owner, nil)
 		if len(p.prepare(d).problems) == 0 {
 			if err := p.needKnown(); err != nil {

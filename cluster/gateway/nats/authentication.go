@@ -173,8 +173,8 @@ func (c *conn) checkCredentials(p *caller.Principal) bool {
 
 // bare unwraps the listener's wrapper, because only the underlying socket supports vectored writes and half-close.
 func bare(c net.Conn) net.Conn {
-	if guest, ok := c.(interface{ NetConn() net.Conn }); ok {
-		return guest.NetConn()
+	if wrapper, ok := c.(interface{ NetConn() net.Conn }); ok {
+		return wrapper.NetConn()
 	}
 	return c
 }

@@ -39,7 +39,7 @@ func borrow(from *sync.Pool, size int) *chunk {
 	return &chunk{bytes: make([]byte, 0, size), from: from}
 }
 
-// output is the pending output of a connection. It implements router.Outlet.
+// output is the pending output of a connection. It implements router.Output.
 type output struct {
 	c     *conn
 	woken chan struct{}
@@ -58,7 +58,7 @@ type output struct {
 	joined            bool        // TLS: each write is one chunk of coalesced messages, and cannot resume after a timeout
 }
 
-// Deliver implements router.Outlet.
+// Deliver implements router.Output.
 func (o *output) Deliver(id string, m nats.Message) bool {
 	var line [256]byte
 	o.mu.Lock()
@@ -130,7 +130,7 @@ func (o *output) settle(before int64) bool {
 	return true
 }
 
-// Wake implements router.Outlet.
+// Wake implements router.Output.
 func (o *output) Wake() {
 	select {
 	case o.woken <- struct{}{}:
@@ -138,7 +138,7 @@ func (o *output) Wake() {
 	}
 }
 
-// Crowded implements router.Outlet. room is called when the writer takes the pending output, so that more is ready by the time
+// Crowded implements router.Output. room is called when the writer takes the pending output, so that more is ready by the time
 // that is written.
 func (o *output) Crowded(room func()) bool {
 	o.mu.Lock()

@@ -27,7 +27,7 @@ const (
 //
 // and everyone may publish there. A message with a valid seal is forwarded to that connection, and to no other. So a responder
 // can neither read nor forge replies to other requests, a reply subject cannot make anyone publish elsewhere, and no node keeps a
-// list of requests. replies implements router.Outlet.
+// list of requests. replies implements router.Output.
 type replies struct {
 	router *router.Router
 	route  *router.Conn
@@ -66,7 +66,7 @@ func (p *replies) appendSeal(dst, reply []byte) []byte {
 	return base64.RawURLEncoding.AppendEncode(dst, p.sum[:sealBytes])
 }
 
-// Deliver implements router.Outlet.
+// Deliver implements router.Output.
 func (p *replies) Deliver(_ string, m nats.Message) bool {
 	var room [2 * sealBytes]byte
 	rest, ours := bytes.CutPrefix(m.Subject, []byte(p.prefix)) // a delivery from another node may have a different subject
@@ -78,8 +78,8 @@ func (p *replies) Deliver(_ string, m nats.Message) bool {
 	return p.router.SendAmong(&m, p.own)
 }
 
-// Wake implements router.Outlet. Deliver has woken the connection.
+// Wake implements router.Output. Deliver has woken the connection.
 func (*replies) Wake() {}
 
-// Crowded implements router.Outlet.
+// Crowded implements router.Output.
 func (*replies) Crowded(func()) bool { return false }

@@ -129,7 +129,7 @@ func (l *Sampler) connectors() (all []live.ConnectorPart) {
 	}
 	for _, t := range worker.Tallies(l.c.Connect) {
 		c := live.ConnectorPart{
-			Name: t.Name, Type: t.Type, Class: t.Plugin, Group: t.Group, Wish: string(t.Wish), Tasks: int64(t.Tasks), Records: t.Records,
+			Name: t.Name, Type: t.Type, Class: t.Plugin, Group: t.Group, Wish: string(t.Target), Tasks: int64(t.Tasks), Records: t.Records,
 		}
 		for _, task := range t.Here {
 			c.Degraded = c.Degraded.Plus(task.Degraded.Public())

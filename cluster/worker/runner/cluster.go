@@ -54,16 +54,16 @@ func (c *cluster) Shape(ctx context.Context, topic string, partitions int, setti
 			known[key] = value
 		}
 	}
-	wish := Creation{Partitions: max(0, partitions), Replicas: c.Creation.Replicas, Settings: map[string]string{}, Never: c.Creation.Never}
-	maps.Copy(wish.Settings, known)
-	maps.Copy(wish.Settings, c.Creation.Settings)
-	t, err := c.writable(ctx, topic, wish)
+	want := Creation{Partitions: max(0, partitions), Replicas: c.Creation.Replicas, Settings: map[string]string{}, Never: c.Creation.Never}
+	maps.Copy(want.Settings, known)
+	maps.Copy(want.Settings, c.Creation.Settings)
+	t, err := c.writable(ctx, topic, want)
 	if err != nil {
 		return err
 	}
 	var ops []config.Op
 	for _, key := range slices.Sorted(maps.Keys(known)) {
-		if value := wish.Settings[key]; t.Config.Overrides[key] != value {
+		if value := want.Settings[key]; t.Config.Overrides[key] != value {
 			ops = append(ops, config.Op{Key: key, Verb: config.Set, Value: &value})
 		}
 	}
@@ -108,15 +108,15 @@ func (c *cluster) Advance(ctx context.Context, group string, next map[connect.Pa
 	if err := c.Allow(ReadGroup, group); err != nil || len(next) == 0 {
 		return err
 	}
-	var wished, forward []broker.CommitOffset
+	var wanted, forward []broker.CommitOffset
 	for p, to := range next {
-		wished = append(wished, offsetOf(p, to))
+		wanted = append(wanted, offsetOf(p, to))
 	}
-	stored, err := c.committed(ctx, group, wished)
+	stored, err := c.committed(ctx, group, wanted)
 	if err != nil {
 		return err
 	}
-	for i, o := range wished {
+	for i, o := range wanted {
 		if o.Offset > stored[i].Offset {
 			forward = append(forward, o)
 		}

@@ -42,15 +42,15 @@ func (s *taskEnv) writable(ctx context.Context, name string, c Creation) (*place
 
 // create creates a topic unless another client does so first, and returns when this node's table has it.
 func (s *taskEnv) create(ctx context.Context, name string, c Creation) (*placement.Topic, error) {
-	wish := broker.NewTopic{
+	want := broker.NewTopic{
 		Name: name, Partitions: int32(min(cmp.Or(c.Partitions, -1), math.MaxInt32)), Replicas: int16(min(cmp.Or(c.Replicas, -1), math.MaxInt16)),
 		Configs: map[string]*string{},
 	}
 	for key, value := range c.Settings {
-		wish.Configs[key] = &value
+		want.Configs[key] = &value
 	}
 	err := requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {
-		s.Port.CreateTopics(s.who, []broker.NewTopic{wish}, false, deadline, func(made []broker.CreatedTopic) { done(made[0].Err) })
+		s.Port.CreateTopics(s.who, []broker.NewTopic{want}, false, deadline, func(made []broker.CreatedTopic) { done(made[0].Err) })
 	})
 	if err != nil && fault.CodeOf(err) != fault.TopicAlreadyExists {
 		return nil, fmt.Errorf("make topic %s: %w", name, err)

@@ -42,10 +42,10 @@ func (s *shell) connectCommand() *urfave.Command {
 				on("replace", "replace the settings of an existing connector; it keeps its offsets"),
 				on("no-check", "do not test the connection to the external system first"), outputFlag()),
 			command("describe", "NAME", "show the tasks, topics and settings of a connector", "", s.connectDescribe, outputFlag()),
-			command("pause", "NAME...", "pause connectors", "", s.connectWish("paused", (*connectors.Client).Pause)),
-			command("resume", "NAME...", "resume paused or stopped connectors", "", s.connectWish("resumed", (*connectors.Client).Resume)),
+			command("pause", "NAME...", "pause connectors", "", s.connectSetState("paused", (*connectors.Client).Pause)),
+			command("resume", "NAME...", "resume paused or stopped connectors", "", s.connectSetState("resumed", (*connectors.Client).Resume)),
 			command("stop", "NAME...", "stop the tasks of connectors, so that their offsets can be changed", "",
-				s.connectWish("stopped", (*connectors.Client).Stop)),
+				s.connectSetState("stopped", (*connectors.Client).Stop)),
 			command("restart", "NAME", "restart the tasks of a connector from their committed offsets", "", s.connectRestart,
 				on("only-failed", "only those that have failed"), &urfave.IntFlag{Name: "task", Usage: "only task `N`", DefaultText: "all"}),
 			command("snapshot", "NAME TABLE", "make change data capture take a new snapshot of a table",
@@ -135,14 +135,14 @@ func (s *shell) knownConnectors(c *urfave.Context, done string) error {
 	})
 }
 
-func (s *shell) connectWish(done string, wish func(*connectors.Client, context.Context, string) error) urfave.ActionFunc {
+func (s *shell) connectSetState(done string, set func(*connectors.Client, context.Context, string) error) urfave.ActionFunc {
 	return func(c *urfave.Context) error {
 		if err := s.knownConnectors(c, done); err != nil {
 			return err
 		}
 		for _, name := range c.Args().Slice() {
 			what := fmt.Sprintf("connector %q was not %s", name, done)
-			if err := s.callConnect(c, what, func(ctx context.Context, cl *connectors.Client) error { return wish(cl, ctx, name) }); err != nil {
+			if err := s.callConnect(c, what, func(ctx context.Context, cl *connectors.Client) error { return set(cl, ctx, name) }); err != nil {
 				return err
 			}
 			fmt.Fprintf(s.Stdout, "%s connector %s\n", done, printable(name))

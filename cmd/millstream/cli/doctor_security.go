@@ -84,7 +84,7 @@ func (e *examination) keptOut(m counts) bool {
 
 // keptCertificates checks the certificates of --secure in a directory that no node is using.
 func (e *examination) keptCertificates() {
-	for _, kept := range []struct{ file, mend string }{
+	for _, kept := range []struct{ file, remedy string }{
 		{caFile, "a new one by `millstream secure init DIR`, for all nodes and clients"},
 		{memberFile, "millstream server --data " + e.dir + " --secure   (it renews it)"},
 	} {
@@ -95,7 +95,7 @@ func (e *examination) keptCertificates() {
 			continue
 		}
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil && time.Until(c.NotAfter) < certs.ExpiryWarning {
-			e.warn("certificates", kept.mend, "%s holds until %s", name, c.NotAfter.UTC().Format(time.RFC3339))
+			e.warn("certificates", kept.remedy, "%s holds until %s", name, c.NotAfter.UTC().Format(time.RFC3339))
 		}
 	}
 }

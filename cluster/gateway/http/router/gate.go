@@ -56,7 +56,7 @@ type Caller struct {
 	held   atomic.Int64
 }
 
-// admit checks the origin of a request and authenticates it. The Guest is not nil even with an error.
+// admit checks the origin of a request and authenticates it. The Caller is not nil even with an error.
 func (g *Gate) admit(w http.ResponseWriter, r *http.Request) (caller *Caller, err error) {
 	caller = &Caller{gate: g, budget: &g.whole}
 	if g.origins.Check(r) != nil {

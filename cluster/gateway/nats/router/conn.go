@@ -22,8 +22,8 @@ const (
 	removeBatch = 512
 )
 
-// Outlet is the output of a connection. It is safe for concurrent use, and no call blocks.
-type Outlet interface {
+// Output receives the messages for a connection. It is safe for concurrent use, and no call blocks.
+type Output interface {
 	// Deliver copies a message for the subscription id. It returns false if the connection accepts no more.
 	Deliver(id string, m nats.Message) bool
 	// Wake starts writing what was delivered.
@@ -35,7 +35,7 @@ type Outlet interface {
 // Conn is a connection as the router sees it. Its methods are for the connection's reader, one at a time.
 type Conn struct {
 	r      *Router
-	outlet Outlet
+	output Output
 	who    caller.Who
 	round  round
 	stamp  atomic.Uint64 // of the last round that delivered to it
@@ -54,8 +54,8 @@ func (h holding) fits(bytes, mostCount, mostBytes int) bool {
 }
 
 // Attach registers a connection. Close removes it.
-func (r *Router) Attach(o Outlet) *Conn {
-	return &Conn{r: r, outlet: o, round: round{r: r}, subscriptions: map[string]*subscription{}}
+func (r *Router) Attach(o Output) *Conn {
+	return &Conn{r: r, output: o, round: round{r: r}, subscriptions: map[string]*subscription{}}
 }
 
 // Subscribe adds a subscription, in a queue group unless queue is empty. An id that is in use changes nothing. Errors:

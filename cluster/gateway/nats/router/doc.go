@@ -1,7 +1,7 @@
 // Package router tracks the subscriptions to core NATS subjects, on this node and on the others, and routes messages to them.
 //
-//	Conn.Publish, Send ─▶ tree of filters ─▶ every subscription, and one of each queue group ─▶ Outlet
-//	                                       ↘ once for each other node with interest ─▶ frame ═▶ Receive ─▶ its Outlets
+//	Conn.Publish, Send ─▶ tree of filters ─▶ every subscription, and one of each queue group ─▶ Output
+//	                                       ↘ once for each other node with interest ─▶ frame ═▶ Receive ─▶ its Outputs
 //
 // Nodes send each other their interest: every filter and queue group that has subscriptions, in full when a node connects and as
 // changes afterwards. Interest, messages and notifications travel in the same frames, one frame at a time.

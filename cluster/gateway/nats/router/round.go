@@ -60,7 +60,7 @@ func (d *round) route(to []byte, m *nats.Message, from origin) (heard bool) {
 		seen.Subject = to
 	}
 	for _, s := range d.chosen {
-		if s.conn.outlet.Deliver(s.id, seen) {
+		if s.conn.output.Deliver(s.id, seen) {
 			heard = true
 			d.note(s.conn)
 		}
@@ -219,7 +219,7 @@ func (d *round) note(c *Conn) {
 // wake ends the round. It returns a peer that received messages and has much pending, if there is one.
 func (d *round) wake() (behind *peer) {
 	for _, c := range d.conns {
-		c.outlet.Wake()
+		c.output.Wake()
 	}
 	for _, p := range d.peers {
 		if p.post() {

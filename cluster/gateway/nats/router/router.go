@@ -154,7 +154,7 @@ func (r *Router) Crowded(subject string, room func()) bool {
 	return r.audiences(subject, func(a *audience) bool {
 		for g := range a.all {
 			for _, s := range g.here {
-				if s.conn.outlet.Crowded(room) {
+				if s.conn.output.Crowded(room) {
 					return true
 				}
 			}

@@ -64,7 +64,7 @@ func (r *Router) Listener(subject, queue string, among *Scope) (who caller.Who, 
 
 // CrowdedAmong implements Sender.
 func (r *Router) CrowdedAmong(subject string, among *Scope, room func()) bool {
-	return r.anyAmong(subject, among, func(s *subscription) bool { return s.conn.outlet.Crowded(room) })
+	return r.anyAmong(subject, among, func(s *subscription) bool { return s.conn.output.Crowded(room) })
 }
 
 // anyAmong reports whether a subscription in the scope matches the subject and satisfies is.

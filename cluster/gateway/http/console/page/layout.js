@@ -30,11 +30,11 @@ function rank(nodes, edges) {
 // settle moves each place of a layer as near to the middle of its neighbours as the others let it.
 function settle(layer, side) {
   const middle = list => list.reduce((total, p) => total + p.across, 0) / list.length;
-  for (const p of layer) p.wish = p[side].length ? middle(p[side]) : p.across;
-  layer.sort((a, b) => a.wish - b.wish);
+  for (const p of layer) p.preferred = p[side].length ? middle(p[side]) : p.across;
+  layer.sort((a, b) => a.preferred - b.preferred);
   const blocks = [];
   for (const p of layer) {
-    let block = {places: [p], width: p.width, start: p.wish - p.width / 2};
+    let block = {places: [p], width: p.width, start: p.preferred - p.width / 2};
     while (blocks.length && blocks.at(-1).start + blocks.at(-1).width > block.start) {
       const left = blocks.pop(), places = [...left.places, ...block.places];
       const start = (left.start * left.places.length + (block.start - left.width) * block.places.length) / places.length;
