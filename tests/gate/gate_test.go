@@ -148,6 +148,16 @@ func TestFoldersOfSuitesExist(t *testing.T) {
 	}
 }
 
+// Goal: a change of the tutorial runs the test that types it, and a change of another page does not. Method: select by one file.
+func TestFileSelectsSuite(t *testing.T) {
+	for file, want := range map[string]bool{"docs/tutorial.md": true, "docs/install.md": false} {
+		selected, _ := selectSuites(allSuites(&sizes{}), changes{{file}}, 0)
+		if got := slices.ContainsFunc(selected, func(s step) bool { return s.name == "tutorial" }); got != want {
+			t.Errorf("%s selects the tutorial: %v", file, got)
+		}
+	}
+}
+
 // repository makes a git repository with one commit for each set of files.
 func repository(t *testing.T, commits ...map[string]string) string {
 	t.Helper()

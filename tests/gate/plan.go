@@ -15,7 +15,7 @@ type step struct {
 	// needs are the tools that it cannot run without, as .ci/install names them. If a tool in uses is missing, only some of its
 	// tests skip.
 	needs, uses []string
-	// folders are those whose change selects a suite. One that ends in /... has all below it.
+	// folders are the folders or files whose change selects a suite. One that ends in /... has all below it.
 	folders []string
 	// takes is about how long a suite runs on two cores, with a warm build cache.
 	takes time.Duration
@@ -56,7 +56,8 @@ func named(all []step, names []string) (steps []step, err error) {
 // selects reports whether the change of a file calls for the suite. New versions of libraries call for all.
 func (s step) selects(file string) bool {
 	dir, _, _ := strings.Cut(path.Dir(file)+"/", "/testdata/")
-	return file == "go.mod" || slices.ContainsFunc(s.folders, func(folder string) bool { return inFolder(path.Clean(dir), folder) })
+	return file == "go.mod" || slices.Contains(s.folders, file) ||
+		slices.ContainsFunc(s.folders, func(folder string) bool { return inFolder(path.Clean(dir), folder) })
 }
 
 func inFolder(dir, pattern string) bool {
