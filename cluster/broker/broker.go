@@ -35,7 +35,7 @@ type Directory interface {
 	// Transactor finds the coordinator of a transactional id that this member decides for, beginning its life where it has none.
 	Transactor(id string) (actors.Ref, error)
 	// Stream finds the actor of a stream whose partition this member leads, beginning its life where it has none.
-	// While the last life is ending, the error has ErrFallingAsleep inside.
+	// While the last life is ending, the error has ErrStreamStopping inside.
 	Stream(record.TopicPartition) (actors.Ref, error)
 	GroupDirectory
 }

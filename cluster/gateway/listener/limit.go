@@ -30,7 +30,7 @@ type Limits struct {
 //
 // Without Security, a connection over the limit is closed at once, instead of waiting unseen in the backlog.
 //
-// With Security, a connection is pending until Admit, for at most LoginTimeout. Pending connections have a limit of their own, at
+// With Security, a connection is pending until Admit, for at most AuthTimeout. Pending connections have a limit of their own, at
 // which one is evicted, so idle ones cannot lock clients out (see pickEviction). If the new connection is the one to go, Accept
 // returns it closed.
 func Limit(l net.Listener, limits Limits) net.Listener {
