@@ -3,6 +3,7 @@ package link
 import (
 	"context"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -124,4 +125,27 @@ func TestTogether(t *testing.T) {
 		}
 	}
 	c.next <- struct{}{}
+}
+
+// Goal: appends of the metadata log never queue behind those of partitions. Method: send to a node that is not connected; the drop
+// names the lane.
+func TestUrgentReplicaUsesControlLane(t *testing.T) {
+	const metadata, other = 7, 8
+	var got []Lane
+	l, err := Over(Options{
+		Cluster: "test", Member: 1, Urgent: metadata, Receive: func(Arrival) {},
+		Observer: Observer{Dropped: func(_ record.MemberID, l Lane, _ Drop) { got = append(got, l) }},
+	}, nowhere{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	for _, from := range []uint64{metadata, other} {
+		for _, bulk := range []bool{false, true} {
+			l.Send(2, &raftpb.Message{Type: raftpb.MsgApp, From: from, To: 9}, bulk)
+		}
+	}
+	if want := []Lane{Control, Control, Log, Bulk}; !slices.Equal(got, want) {
+		t.Errorf("lanes %v, want %v", got, want)
+	}
 }
