@@ -45,7 +45,7 @@ func (c settings) copies(t *standaloneTB, out *measure.Results, n int, node *ser
 				"connector.class": sink, "connection.url": to.URL(), "topics": prefix + ".public.orders", "table.name.format": "orders",
 			}
 			for name, config := range more {
-				err = errors.Join(err, connectworker.Create(node.HTTP, name, config))
+				err = errors.Join(err, c.create(node, name, config))
 			}
 			return func() (err error) {
 				for name := range more {

@@ -22,7 +22,8 @@ const (
 
 type settings struct {
 	measure.Settings
-	rows int
+	rows      int
+	converter string
 
 	binary string
 }
@@ -31,6 +32,7 @@ func main() {
 	var c settings
 	c.Register(flag.CommandLine)
 	flag.IntVar(&c.rows, "rows", 1_000_000, "rows that are inserted, a multiple of 100")
+	flag.StringVar(&c.converter, "converter", "", "the key and value converter, such as avro; by default the connectors' own")
 	flag.StringVar(&c.binary, "binary", "", "the program to measure, in place of this checkout's")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
 }

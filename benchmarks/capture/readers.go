@@ -90,7 +90,7 @@ func (c settings) capture(node *server.Process, db *servers.Database, name, mode
 	_, err = admin.CreateTopic(ctx, 1, 1, nil, topic)
 	before, again := measure.CPU(node.Pid())
 	begin := time.Now()
-	if err = errors.Join(err, again, connectworker.Create(node.HTTP, name, source(db, name, mode))); err != nil {
+	if err = errors.Join(err, again, c.create(node, name, source(db, name, mode))); err != nil {
 		return nil, err
 	}
 	var arrived int64
@@ -109,6 +109,14 @@ func (c settings) capture(node *server.Process, db *servers.Database, name, mode
 	}
 	_, again = connectworker.Call(node.HTTP, http.MethodDelete, "/connectors/"+name, nil)
 	return c.figures(took, after-before), errors.Join(err, again)
+}
+
+// create starts a connector with the chosen converter.
+func (c settings) create(node *server.Process, name string, config map[string]string) error {
+	if c.converter != "" {
+		config["key.converter"], config["value.converter"] = c.converter, c.converter
+	}
+	return connectworker.Create(node.HTTP, name, config)
 }
 
 func (c settings) figures(took, cpu time.Duration) map[string]float64 {
