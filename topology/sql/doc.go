@@ -1,16 +1,7 @@
-// Package sql compiles SQL statements to topologies through the typed DSL. So state stores, restarts, metrics and diagrams work
-// as for any topology.
+// Package sql is the public API for SQL sources and user-defined functions, and compiles ksqlDB statements to topologies.
 //
-//	tree → bind (names, types) → sources → joins → WHERE → GROUP BY → HAVING → SELECT → key → sink
+// Compile uses the planner of release 0.2.0, so the same statement yields the same state stores in every build. A node plans new
+// statements with the relational planner, which is reached through cluster.Member.SQL.
 //
-// A query is bound twice. The first pass finds the columns and aggregates that it uses. The second builds closures over rows that
-// have only those.
-//
-// Invariants:
-//   - The same statement, at the same revision and over the same sources, yields the same state stores and repartition topics
-//     with the same bytes in every build. This matters because statements are stored as text.
-//   - Plan.State describes everything that the meaning of those bytes depends on.
-//   - Keys within a topology have one encoding for each type, whatever the formats of its topics.
-//
-// The package must not do I/O, or know where sources are stored or who may read them.
+// The package only forwards, and must not hold logic of its own.
 package sql

@@ -1,24 +1,24 @@
-package sql
+package legacy
 
 import (
 	"cmp"
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // output is where the results of a query go.
 type output struct {
-	sink    Source
-	encoder *encoder // nil: to Options.Emit
-	table   bool     // results replace each other, and deleted rows are emitted
+	sink    source.Source
+	encoder *source.Encoder // nil: to Options.Emit
+	table   bool            // results replace each other, and deleted rows are emitted
 
 	keyItems []int    // for each value of the internal key, the item that has it; -1: none
 	keyTypes keyTypes // of that key, where results are those of a table
@@ -50,7 +50,7 @@ func (q *query) keyParts() (parts []keyPart) {
 			parts[0] = keyPart{last.left.expr, append([]string{last.left.text}, last.keyedBy...)}
 		}
 	default:
-		for _, column := range first.keyColumns() {
+		for _, column := range first.KeyColumns() {
 			parts = append(parts, keyPart{first.ref(column, q.Pos), []string{first.canonical(column)}})
 		}
 	}
@@ -62,7 +62,7 @@ func newOutput(q *query, st syntax.Statement, topic string) (*output, error) {
 	if q.PartitionBy != nil && q.from[0].Table {
 		return nil, syntax.Errorf(q.PartitionBy.Position(), "the rows of a table keep their keys; PARTITION BY is for streams")
 	}
-	o := &output{table: q.upsert(), windowed: q.from[0].WindowMs > 0, keyTypes: q.from[0].keyTypes()}
+	o := &output{table: q.upsert(), windowed: q.from[0].WindowMs > 0, keyTypes: q.from[0].KeyTypes()}
 	if q.grouping != nil {
 		o.keyTypes, o.windowed = q.grouping.keyTypes, q.Window != nil
 	}
@@ -92,7 +92,7 @@ func newOutput(q *query, st syntax.Statement, topic string) (*output, error) {
 	if slices.ContainsFunc(q.from, func(r *relation) bool { return r.Topic == o.sink.Topic }) {
 		return nil, syntax.Errorf(name.Pos, "the query would write the topic that it reads; records would go round for ever")
 	}
-	if o.encoder, err = newEncoder(o.sink, q.env.Formats); err != nil {
+	if o.encoder, err = source.NewEncoder(o.sink, q.env.Formats); err != nil {
 		return nil, syntax.Errorf(name.Pos, "%v", err)
 	}
 	return o, nil
@@ -103,7 +103,7 @@ func (q *query) plain() bool { return !q.upsert() && len(q.joins) == 0 && q.Part
 
 // create makes the sink of a CREATE … AS.
 func (o *output) create(q *query, c *syntax.Create) error {
-	w, err := readWith(c)
+	w, err := source.ReadWith(c)
 	first := q.from[0]
 	switch {
 	case err != nil:
@@ -116,28 +116,28 @@ func (o *output) create(q *query, c *syntax.Create) error {
 	o.sink, o.table = w.Source, c.Table
 	o.sink.Partitions = cmp.Or(o.sink.Partitions, first.Partitions)
 	sameFormat := w.KeyFormat == "" || w.KeyFormat == first.KeyFormat || len(o.keyItems) == 0
-	o.keepsKey = q.plain() && w.KeyFormat != noFormat && sameFormat
+	o.keepsKey = q.plain() && w.KeyFormat != source.NoFormat && sameFormat
 	if o.keepsKey {
 		o.sink.KeyFormat, o.sink.WrappedKey = cmp.Or(w.KeyFormat, first.KeyFormat), first.WrappedKey
 	}
-	if w.KeyFormat == noFormat && !c.Table || o.keepsKey && !o.showsKey(q) {
+	if w.KeyFormat == source.NoFormat && !c.Table || o.keepsKey && !o.showsKey(q) {
 		o.keyItems = nil
 	}
 	if err := o.addKeyItems(q); err != nil {
 		return err
 	}
-	inValue := w.inValue(o.sink.ValueFormat != kafkaFormat && !o.sink.Unwrapped)
+	inValue := w.InValue(o.sink.ValueFormat != source.KafkaFormat && !o.sink.Unwrapped)
 	for i, column := range q.columns() {
 		if column.Type.Kind == row.Unknown {
 			return syntax.Errorf(q.items[i].pos, "this column has no type; write CAST(NULL AS VARCHAR), say")
 		}
 		isKey := slices.Contains(o.keyItems, i)
-		o.sink.Columns = append(o.sink.Columns, Column{column, isKey, isKey && (i >= q.shown || !inValue)})
+		o.sink.Columns = append(o.sink.Columns, source.Column{Column: column, Key: isKey, OnlyInKey: isKey && (i >= q.shown || !inValue)})
 	}
-	if o.sink.KeyFormat == "" && fitsKafka(o.sink.KeySpec().Columns) {
-		o.sink.KeyFormat = kafkaFormat
+	if o.sink.KeyFormat == "" && source.FitsKafka(o.sink.KeySpec().Columns) {
+		o.sink.KeyFormat = source.KafkaFormat
 	}
-	o.sink.KeyFormat = cmp.Or(o.sink.KeyFormat, jsonFormat)
+	o.sink.KeyFormat = cmp.Or(o.sink.KeyFormat, source.JSONFormat)
 	if c.Table && o.windowed {
 		o.sink.WindowMs = first.WindowMs
 		if q.Window != nil {
@@ -153,7 +153,7 @@ func (o *output) showsKey(q *query) bool {
 	if slices.Contains(o.keyItems, -1) || !slices.IsSorted(o.keyItems) {
 		return false
 	}
-	return first.KeySpec().Unwrapped || slices.EqualFunc(o.keyItems, first.keyColumns(), func(item, column int) bool {
+	return first.KeySpec().Unwrapped || slices.EqualFunc(o.keyItems, first.KeyColumns(), func(item, column int) bool {
 		return strings.EqualFold(q.items[item].name, first.names[column])
 	})
 }
@@ -163,7 +163,7 @@ func (o *output) addKeyItems(q *query) error {
 	for i, part := range q.keyParts()[:len(o.keyItems)] {
 		if o.keyItems[i] < 0 {
 			o.keyItems[i] = len(q.items)
-			q.items = append(q.items, item{name: q.freeName(cmp.Or(q.nameOf(part.expr), rowKey)), expr: part.expr, pos: q.Pos})
+			q.items = append(q.items, item{name: q.freeName(cmp.Or(q.nameOf(part.expr), source.RowKey)), expr: part.expr, pos: q.Pos})
 		}
 	}
 	return q.bind()
@@ -200,7 +200,7 @@ func (o *output) insert(q *query, i *syntax.Insert) (err error) {
 		return syntax.Errorf(q.PartitionBy.Position(), "the keys of %s are its KEY columns; leave PARTITION BY out",
 			syntax.QuoteName(o.sink.Name))
 	}
-	o.keepsKey = q.plain() && len(o.sink.KeySpec().Columns) == 0 && o.sink.KeyFormat != noFormat
+	o.keepsKey = q.plain() && len(o.sink.KeySpec().Columns) == 0 && o.sink.KeyFormat != source.NoFormat
 	return nil
 }
 
@@ -211,7 +211,7 @@ func (o *output) placesOf(q *query, i *syntax.Insert) (places []int, err error) 
 			named = append(named, syntax.Name{Text: it.name, Pos: it.pos})
 		}
 	}
-	if places, err = o.sink.placesOf(named); err != nil && len(i.Columns) == 0 && len(q.items) == len(o.sink.Columns) {
+	if places, err = o.sink.PlacesOf(named); err != nil && len(i.Columns) == 0 && len(q.items) == len(o.sink.Columns) {
 		return format.AllSlots(len(q.items)), nil
 	}
 	if err == nil && len(places) != len(q.items) {
@@ -240,28 +240,17 @@ func (p *planner) write(results stream, o *output) {
 	case o.keepsKey:
 	case !o.table && !slices.ContainsFunc(p.items, func(it item) bool { return it.expr == nil }):
 		results = topology.TrySelectKey(results, keys, func(_ context.Context, r record) (key, error) {
-			return o.encoder.keyOf(pick(r.Value, o.encoder.keys))
+			return o.encoder.KeyOf(source.Pick(r.Value, o.encoder.Keys))
 		})
-	case o.sink.KeyFormat != kafkaFormat || o.keyTypes.plain() == row.Unknown:
+	case o.sink.KeyFormat != source.KafkaFormat || o.keyTypes.Plain() == row.Unknown:
 		results = topology.TrySelectKey(results, keys, o.tableKey())
 	}
-	topic := topology.NewTopic[key, row.Row](o.sink.Topic, keys, o.encoder.value)
-	if c, clock, _ := o.sink.clock(); clock != nil { // queries that read the result use this time, and need its watermark
-		slot := slices.Index(o.sink.columnNames(), c.Name)
-		topic = topic.EventTime(func(r record) time.Time {
-			if r.Value == nil {
-				return time.Time{}
-			}
-			ms, _ := clock(r.Value[slot])
-			return time.UnixMilli(ms)
-		})
-	}
-	results.To(topic)
+	results.To(source.Topic(o.encoder))
 }
 
 // keyOrder returns, for each key column of the sink, its index in the internal key.
 func (o *output) keyOrder() (order []int) {
-	for _, at := range o.encoder.keys {
+	for _, at := range o.encoder.Keys {
 		order = append(order, slices.Index(o.keyItems, at))
 	}
 	return order
@@ -270,11 +259,11 @@ func (o *output) keyOrder() (order []int) {
 // split decodes an internal key.
 func (o *output) split(k key) (values row.Row, startMs int64, err error) {
 	if o.windowed {
-		if k, startMs, err = k.cutWindow(); err != nil {
+		if k, startMs, err = k.CutWindow(); err != nil {
 			return nil, 0, err
 		}
 	}
-	values, err = o.keyTypes.decode(nil, k)
+	values, err = o.keyTypes.Decode(nil, k)
 	return values, startMs, err
 }
 
@@ -286,9 +275,9 @@ func (o *output) tableKey() func(context.Context, record) (key, error) {
 		if err != nil {
 			return key{}, err
 		}
-		k, err := o.encoder.keyOf(pick(values, order))
+		k, err := o.encoder.KeyOf(source.Pick(values, order))
 		if o.windowed {
-			k = k.inWindow(startMs)
+			k = k.InWindow(startMs)
 		}
 		return k, err
 	}
@@ -306,12 +295,12 @@ func (p *planner) emit(r record, o *output) error {
 			put(r.Value, at, values[i])
 		}
 		for at, it := range p.items {
-			if ref, ok := it.expr.(*syntax.ColumnRef); ok && o.windowed && ref.Name.Matches(windowStart) {
+			if ref, ok := it.expr.(*syntax.ColumnRef); ok && o.windowed && ref.Name.Matches(source.WindowStart) {
 				r.Value[at] = row.FromInt(startMs)
 			}
 		}
 	}
-	if err := p.options.Emit(r.Key.text, r.Value, deleted); err != nil {
+	if err := p.options.Emit(r.Key.Text, r.Value, deleted); err != nil {
 		return stopped{err}
 	}
 	return nil

@@ -1,4 +1,4 @@
-package sql
+package legacy
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -25,7 +26,7 @@ func (p *planner) aggregate(f flow) stream {
 	case p.from[0].Table:
 		keyOf := p.keyOf(g.keyTypes, g.keys)
 		grouped := topology.GroupTableBy(f.table, keys, func(k key, r row.Row) (key, row.Row) { return keyOf(k, r), narrow(r) })
-		changes = p.having(topology.AggregateTable(grouped.WithValue(packed(g.arguments.width)), begin, add, g.adder(true), p.groups()))
+		changes = p.having(topology.AggregateTable(grouped.WithValue(source.Packed(g.arguments.width)), begin, add, g.adder(true), p.groups()))
 	case p.Window == nil:
 		changes = p.having(topology.Aggregate(p.grouped(f, narrow), begin, add, p.groups()))
 	default:
@@ -54,7 +55,7 @@ func (p *planner) grouped(f flow, narrow func(row.Row) row.Row) topology.Grouped
 	if !keyed {
 		s = topology.SelectKey(s, keys, p.keyOf(g.keyTypes, g.keys))
 	}
-	if s = topology.MapValues(s, narrow).WithSerdes(keys, packed(g.arguments.width)); keyed {
+	if s = topology.MapValues(s, narrow).WithSerdes(keys, source.Packed(g.arguments.width)); keyed {
 		p.kept.spread = f.spread
 		return s.GroupByKey()
 	}
@@ -77,7 +78,7 @@ func (p *planner) windowed(grouped topology.Grouped[key, row.Row], begin func() 
 	for _, o := range p.storeOptions() {
 		storeOpts = append(storeOpts, o)
 	}
-	store := topology.WindowKV[key, row.Row](groupsStore, keys, packed(g.state.width), storeOpts...)
+	store := topology.WindowKV[key, row.Row](groupsStore, keys, source.Packed(g.state.width), storeOpts...)
 	p.kept.store, p.kept.windowed, p.kept.windows = windowStore{store}, true, g.windows()
 	var opts []topology.Option
 	if p.Emit == syntax.EmitFinal {
@@ -89,7 +90,7 @@ func (p *planner) windowed(grouped topology.Grouped[key, row.Row], begin func() 
 		t = t.Filter(func(k topology.Windowed[key], state row.Row) bool { return g.passes(k.Key, k.Start.UnixMilli(), state) })
 	}
 	return topology.SelectKey(t.ToStream(), keys, func(k topology.Windowed[key], _ row.Row) key {
-		return k.Key.inWindow(k.Start.UnixMilli())
+		return k.Key.InWindow(k.Start.UnixMilli())
 	})
 }
 
@@ -138,7 +139,7 @@ func (g *grouping) adder(remove bool) func(_ key, arguments, state row.Row) row.
 }
 
 func (g *grouping) frame(k key, startMs int64, state row.Row) (row.Row, error) {
-	frame, err := g.keyTypes.decode(append(make(row.Row, 0, len(state)+len(g.by)+2), state...), k)
+	frame, err := g.keyTypes.Decode(append(make(row.Row, 0, len(state)+len(g.by)+2), state...), k)
 	if w := g.q.Window; w != nil {
 		frame = append(frame, row.FromInt(startMs), row.FromInt(startMs+w.Size.Milliseconds()))
 	}
@@ -149,7 +150,7 @@ func (g *grouping) frame(k key, startMs int64, state row.Row) (row.Row, error) {
 func (g *grouping) frameOf(k key, state row.Row) (_ row.Row, err error) {
 	var startMs int64
 	if g.q.Window != nil {
-		if k, startMs, err = k.cutWindow(); err != nil {
+		if k, startMs, err = k.CutWindow(); err != nil {
 			return nil, err
 		}
 	}

@@ -1,4 +1,4 @@
-package sql
+package legacy
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -127,7 +128,7 @@ func (q *query) checkTableKeys(i int, j join) {
 
 // keyedBy returns the relation's single key column in canonical form, or nothing if it has none or several.
 func (r *relation) keyedBy() []string {
-	if places := r.keyColumns(); len(places) == 1 && r.WindowMs == 0 {
+	if places := r.KeyColumns(); len(places) == 1 && r.WindowMs == 0 {
 		return []string{r.canonical(places[0])}
 	}
 	return nil
@@ -136,7 +137,7 @@ func (r *relation) keyedBy() []string {
 // ownKey is keyedBy for a stream. A stream's key column may come from the value of a record without a key, so only a column that
 // is in the key alone is known to match the partitioning.
 func (r *relation) ownKey() []string {
-	if r.plainKey() && r.Columns[r.keyColumns()[0]].OnlyInKey {
+	if r.plainKey() && r.Columns[r.KeyColumns()[0]].OnlyInKey {
 		return r.keyedBy()
 	}
 	return nil
@@ -181,7 +182,7 @@ func (p *planner) join(left flow, i int) (flow, error) {
 		out.table = topology.JoinTables(left.table, right.table, both)
 	}
 	if !p.from[0].Table {
-		out.stream = out.stream.WithSerdes(keys, packed(width))
+		out.stream = out.stream.WithSerdes(keys, source.Packed(width))
 	}
 	return out, nil
 }
@@ -203,7 +204,7 @@ func (p *planner) joinStreams(left, out flow, i int, either func(l, r row.Row, o
 	} else {
 		out.stream = topology.JoinStream(l, rs, window, name, func(l, r row.Row) row.Row { return either(l, r, true) })
 	}
-	out.stream = out.stream.WithSerdes(keys, packed(r.offset+r.used.width))
+	out.stream = out.stream.WithSerdes(keys, source.Packed(r.offset+r.used.width))
 	return out, nil
 }
 
@@ -228,6 +229,6 @@ func (q *query) keyOf(types keyTypes, parts []expr.Compiled) func(key, row.Row) 
 		for i := range parts {
 			values = append(values, parts[i].Eval(r))
 		}
-		return types.encode(values)
+		return types.Encode(values)
 	}
 }

@@ -1,4 +1,4 @@
-package sql
+package source
 
 import (
 	"errors"
@@ -27,14 +27,14 @@ func Values(i *syntax.Insert, env Env) (into Source, records []Record, err error
 	if into.WindowMs > 0 {
 		return into, nil, syntax.Errorf(i.Into.Pos, "the rows of %s belong to windows, and only its query writes them", i.Into.Text)
 	}
-	e, err := newEncoder(into, env.Formats)
+	e, err := NewEncoder(into, env.Formats)
 	if err != nil {
 		return into, nil, syntax.Errorf(i.Into.Pos, "%v", err)
 	}
-	columns := append(slices.Clone(into.Columns), Column{Column: row.Column{Name: rowTime, Type: row.Of(row.Timestamp)}})
+	columns := append(slices.Clone(into.Columns), Column{Column: row.Column{Name: RowTime, Type: row.Of(row.Timestamp)}})
 	places := format.AllSlots(len(into.Columns))
 	if len(i.Columns) > 0 {
-		if places, err = (Source{Name: into.Name, Columns: columns}).placesOf(i.Columns); err != nil {
+		if places, err = (Source{Name: into.Name, Columns: columns}).PlacesOf(i.Columns); err != nil {
 			return into, nil, err
 		}
 	}
@@ -55,14 +55,14 @@ func Values(i *syntax.Insert, env Env) (into Source, records []Record, err error
 	return into, records, nil
 }
 
-// placesOf finds the columns that an INSERT names.
-func (s Source) placesOf(named []syntax.Name) (places []int, err error) {
-	names := s.columnNames()
+// PlacesOf finds the columns that an INSERT names.
+func (s Source) PlacesOf(named []syntax.Name) (places []int, err error) {
+	names := s.ColumnNames()
 	for _, n := range named {
-		at := find(names, n)
+		at := Find(names, n)
 		switch {
 		case at < 0:
-			return nil, noColumn(n, syntax.QuoteName(s.Name), names)
+			return nil, NoColumn(n, syntax.QuoteName(s.Name), names)
 		case slices.Contains(places, at):
 			return nil, syntax.Errorf(n.Pos, "the column %s is named twice", syntax.QuoteName(n.Text))
 		}
@@ -93,13 +93,13 @@ func constants(values []syntax.Expr, places []int, columns []Column, scope expr.
 	return r, nil
 }
 
-func (e *encoder) record(r row.Row) (rec Record, err error) {
-	k, err := e.keyOf(pick(r, e.keys))
+func (e *Encoder) record(r row.Row) (rec Record, err error) {
+	k, err := e.KeyOf(Pick(r, e.Keys))
 	switch {
 	case err != nil:
 		return rec, err
-	case k.set:
-		rec.Key = append([]byte{}, k.text...)
+	case k.Set:
+		rec.Key = append([]byte{}, k.Text...)
 	case e.source.Table:
 		return rec, errors.New("a row of a table needs a key that is not NULL")
 	}

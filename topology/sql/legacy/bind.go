@@ -1,4 +1,4 @@
-package sql
+package legacy
 
 import (
 	"errors"
@@ -8,13 +8,14 @@ import (
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // query is a SELECT whose names are resolved.
 type query struct {
 	*syntax.Select
-	env      Env
+	env      source.Env
 	revision int // see Options
 	from     from
 	items    []item // with stars expanded: the statement's items, then the key parts that it omits
@@ -40,7 +41,7 @@ type item struct {
 }
 
 // newQuery resolves the sources and the items of a SELECT, and binds it for the first time.
-func newQuery(s *syntax.Select, env Env, revision int) (*query, error) {
+func newQuery(s *syntax.Select, env source.Env, revision int) (*query, error) {
 	f, err := readFrom(s, env)
 	if err != nil {
 		return nil, err
@@ -156,13 +157,13 @@ func (q *query) readItems() error {
 				q.items = append(q.items, item{expr: r.ref(column, it.Pos), pos: it.Pos})
 			}
 		}
-		if len(q.items) > maxColumns {
+		if len(q.items) > source.MaxColumns {
 			break
 		}
 	}
 	q.shown = len(q.items)
-	if q.shown > maxColumns {
-		return syntax.Errorf(q.Pos, "the result has more than %d columns", maxColumns)
+	if q.shown > source.MaxColumns {
+		return syntax.Errorf(q.Pos, "the result has more than %d columns", source.MaxColumns)
 	}
 	for i := range q.items {
 		it := &q.items[i]

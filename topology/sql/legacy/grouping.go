@@ -1,4 +1,4 @@
-package sql
+package legacy
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -87,8 +88,8 @@ func newGrouping(q *query) (*grouping, error) {
 func (g *grouping) check() error {
 	q, w := g.q, g.q.Window
 	switch {
-	case len(q.Text) > maxGroupedText || len(g.by) > maxColumns:
-		return syntax.Errorf(q.Pos, "a query with aggregates has at most %d KiB and %d parts of GROUP BY", maxGroupedText>>10, maxColumns)
+	case len(q.Text) > maxGroupedText || len(g.by) > source.MaxColumns:
+		return syntax.Errorf(q.Pos, "a query with aggregates has at most %d KiB and %d parts of GROUP BY", maxGroupedText>>10, source.MaxColumns)
 	case q.PartitionBy != nil:
 		return syntax.Errorf(q.PartitionBy.Position(), "the key of an aggregate is its group; leave PARTITION BY out")
 	case w == nil && q.Emit == syntax.EmitFinal:
@@ -173,7 +174,7 @@ func (g *grouping) inFrame(e syntax.Expr) (expr.Compiled, bool, error) {
 			return c, err == nil, err
 		}
 	case *syntax.ColumnRef:
-		bound := slices.IndexFunc([]string{windowStart, windowEnd}, e.Name.Matches)
+		bound := slices.IndexFunc([]string{source.WindowStart, source.WindowEnd}, e.Name.Matches)
 		if bound >= 0 && g.q.Window != nil {
 			return expr.Column(g.state.width+len(g.by)+bound, row.Of(row.BigInt)), true, nil
 		}
@@ -223,7 +224,7 @@ func (g *grouping) origin() expr.Origin {
 		g.columns[text] = expr.Column(first.used.place(first.part(column), 1), t)
 		return expr.Column(g.arguments.place(text, 1), t)
 	}
-	return expr.Origin{Partition: read(rowPartition), Offset: read(rowOffset), Time: read(rowTime)}
+	return expr.Origin{Partition: read(source.RowPartition), Offset: read(source.RowOffset), Time: read(source.RowTime)}
 }
 
 func (g *grouping) inArguments(e syntax.Expr) (expr.Compiled, bool, error) {

@@ -1,4 +1,4 @@
-package sql
+package legacy
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -36,7 +37,7 @@ type puller struct {
 
 // CompilePull plans a SELECT without EMIT over the table that keeper writes. ok is false if keeper's state stores cannot serve
 // it, so that the topic has to be read.
-func CompilePull(s *syntax.Select, env Env, keeper *Plan) (_ *Pull, ok bool, err error) {
+func CompilePull(s *syntax.Select, env source.Env, keeper *Plan) (_ *Pull, ok bool, err error) {
 	if keeper == nil || keeper.kept == nil || !keeper.Sink.Table || len(s.Joins) > 0 || s.Emit != syntax.EmitNone || s.PartitionBy != nil {
 		return nil, false, nil
 	}
@@ -48,10 +49,11 @@ func CompilePull(s *syntax.Select, env Env, keeper *Plan) (_ *Pull, ok bool, err
 		return nil, false, err
 	}
 	in := q.from[0]
-	sameColumns := slices.EqualFunc(in.Columns, keeper.Sink.Columns, func(a, b Column) bool {
+	sameColumns := slices.EqualFunc(in.Columns, keeper.Sink.Columns, func(a, b source.Column) bool {
 		return a.Name == b.Name && a.Type.Equal(b.Type)
 	})
-	if q.grouping != nil || !sameColumns || in.Timestamp != "" || max(in.slot(rowPartition), in.slot(rowOffset), in.slot(rowKey)) >= 0 {
+	if q.grouping != nil || !sameColumns || in.Timestamp != "" ||
+		max(in.slot(source.RowPartition), in.slot(source.RowOffset), in.slot(source.RowKey)) >= 0 {
 		return nil, false, nil
 	}
 	p := &puller{q: q, app: keeper.Topology.App(), kept: keeper.kept, from: time.UnixMilli(0)}
@@ -161,7 +163,7 @@ func (p *puller) findKeys(conditions []syntax.Expr) {
 	p.byKey = true
 	seen := map[key]bool{{}: true}
 	for _, values := range all {
-		if k := p.kept.keyTypes.encode(values); !seen[k] {
+		if k := p.kept.keyTypes.Encode(values); !seen[k] {
 			p.keys, seen[k] = append(p.keys, k), true
 		}
 	}
@@ -228,9 +230,9 @@ func (p *puller) give(k key, startMs int64, stored row.Row, at time.Time, emit f
 	for column, v := range whole {
 		put(r, in.used.find(in.part(column)), v)
 	}
-	put(r, in.slot(rowTime), row.FromInt(at.UnixMilli()))
-	put(r, in.slot(windowStart), row.FromInt(startMs))
-	put(r, in.slot(windowEnd), row.FromInt(startMs+in.WindowMs))
+	put(r, in.slot(source.RowTime), row.FromInt(at.UnixMilli()))
+	put(r, in.slot(source.WindowStart), row.FromInt(startMs))
+	put(r, in.slot(source.WindowEnd), row.FromInt(startMs+in.WindowMs))
 	if kept, err := p.q.passesWhere(r); !kept {
 		return err
 	}

@@ -1,4 +1,4 @@
-package sql
+package source
 
 import (
 	"cmp"
@@ -12,32 +12,32 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// maxColumns bounds the columns of a source and of a result.
-const maxColumns = 2000
+// MaxColumns bounds the columns of a source and of a result.
+const MaxColumns = 2000
 
 // Declare builds the Source of a CREATE without AS. If the statement names no columns, or only key columns, the caller adds the
 // others and calls Check. Errors are *syntax.Error, joined.
 func Declare(c *syntax.Create, env Env) (Source, error) {
-	if len(c.Columns) > maxColumns {
-		return Source{}, syntax.Errorf(c.Name.Pos, "there are %d columns, and %d are the most", len(c.Columns), maxColumns)
+	if len(c.Columns) > MaxColumns {
+		return Source{}, syntax.Errorf(c.Name.Pos, "there are %d columns, and %d are the most", len(c.Columns), MaxColumns)
 	}
-	w, err := readWith(c)
+	w, err := ReadWith(c)
 	s, errs, whole := w.Source, []error{err}, false
-	s.KeyFormat = cmp.Or(s.KeyFormat, kafkaFormat)
+	s.KeyFormat = cmp.Or(s.KeyFormat, KafkaFormat)
 	// Formats other than JSON are read by position or by a schema, and other producers do not put keys into the value.
-	inValue := w.inValue(s.ValueFormat == jsonFormat && !s.Unwrapped)
+	inValue := w.InValue(s.ValueFormat == JSONFormat && !s.Unwrapped)
 	for _, d := range c.Columns {
-		if find(s.columnNames(), d.Name) >= 0 {
+		if Find(s.ColumnNames(), d.Name) >= 0 {
 			errs = append(errs, syntax.Errorf(d.Name.Pos, "there is a column %s already", syntax.QuoteName(d.Name.Text)))
 		}
 		s.Columns = append(s.Columns, Column{row.Column{Name: d.Name.Text, Type: d.Type}, d.Key, d.Key && !inValue})
 		whole = whole || !d.Key
 	}
-	if s.Table && len(s.Columns) == 0 && s.KeyFormat == kafkaFormat {
-		s.Columns = []Column{{row.Column{Name: rowKey, Type: row.Of(row.Varchar)}, true, true}}
+	if s.Table && len(s.Columns) == 0 && s.KeyFormat == KafkaFormat {
+		s.Columns = []Column{{row.Column{Name: RowKey, Type: row.Of(row.Varchar)}, true, true}}
 	}
-	if w.KeyFormat == "" && !fitsKafka(s.KeySpec().Columns) {
-		s.KeyFormat = jsonFormat
+	if w.KeyFormat == "" && !FitsKafka(s.KeySpec().Columns) {
+		s.KeyFormat = JSONFormat
 	}
 	if err := errors.Join(errs...); err != nil {
 		return Source{}, err
@@ -50,16 +50,17 @@ func Declare(c *syntax.Create, env Env) (Source, error) {
 	return s, nil
 }
 
-// fitsKafka reports whether the format KAFKA can carry the columns of a key.
-func fitsKafka(key []row.Column) bool { return len(key) == 0 || len(key) == 1 && !key[0].Type.Nested() }
+// FitsKafka reports whether the format KAFKA can carry the columns of a key.
+func FitsKafka(key []row.Column) bool { return len(key) == 0 || len(key) == 1 && !key[0].Type.Nested() }
 
-// with holds the properties in the WITH of a CREATE. KeyFormat is empty if it is not given.
-type with struct {
+// With holds the properties in the WITH of a CREATE. KeyFormat is empty if it is not given.
+type With struct {
 	Source
 	keyInValue *bool
 }
 
-func (w with) inValue(otherwise bool) bool {
+// InValue reports whether key columns are also written into the value.
+func (w With) InValue(otherwise bool) bool {
 	if w.keyInValue != nil {
 		return *w.keyInValue
 	}
@@ -71,8 +72,9 @@ var propertyNames = []string{
 	"WRAP_SINGLE_VALUE", "KEY_IN_VALUE",
 }
 
-func readWith(c *syntax.Create) (with, error) {
-	w := with{Source: Source{Name: c.Name.Text, Table: c.Table, Topic: c.Name.Text}}
+// ReadWith reads the properties of a CREATE. Errors are *syntax.Error, joined.
+func ReadWith(c *syntax.Create) (With, error) {
+	w := With{Source: Source{Name: c.Name.Text, Table: c.Table, Topic: c.Name.Text}}
 	var (
 		errs []error
 		seen []string
@@ -94,7 +96,7 @@ func readWith(c *syntax.Create) (with, error) {
 			}
 		}
 	}
-	w.KeyFormat, w.ValueFormat = cmp.Or(w.KeyFormat, both), cmp.Or(w.ValueFormat, both, jsonFormat)
+	w.KeyFormat, w.ValueFormat = cmp.Or(w.KeyFormat, both), cmp.Or(w.ValueFormat, both, JSONFormat)
 	if w.TimestampFormat != "" && w.Timestamp == "" {
 		errs = append(errs, syntax.Errorf(c.Name.Pos, "TIMESTAMP_FORMAT needs TIMESTAMP = 'column' beside it"))
 	}
@@ -102,7 +104,7 @@ func readWith(c *syntax.Create) (with, error) {
 }
 
 // set sets one property, and reports whether its value is valid.
-func (w *with) set(name, value string) bool {
+func (w *With) set(name, value string) bool {
 	n, notNumber := strconv.ParseInt(value, 10, 32)
 	yes, notBool := strconv.ParseBool(strings.ToLower(value))
 	switch name {

@@ -1,4 +1,4 @@
-package sql
+package legacy
 
 import (
 	"cmp"
@@ -10,24 +10,10 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/topology"
-	"github.com/millstream-io/millstream/topology/sql/expr"
-	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
-
-// Env is the environment that statements are bound against.
-type Env struct {
-	// Source finds a stream or a table. Its errors are *syntax.Error.
-	Source    func(n syntax.Name) (Source, error)
-	Formats   format.Formats
-	Functions []expr.Function
-	// Failed is called for expressions that fail; see expr.Scope.
-	Failed func(at syntax.Pos, why string)
-}
-
-// Func makes a Go function a user-defined function (UDF) of SQL; see expr.Func.
-func Func(name string, f any) expr.Function { return expr.Func(name, f) }
 
 // Options configures how a query runs.
 type Options struct {
@@ -64,17 +50,17 @@ type Plan struct {
 	// Topology has a dead letter queue if the query is persistent. The topology of a SELECT has in-memory state stores, no
 	// changelogs and no sink, and ends unless the statement has EMIT. The caller applies LIMIT.
 	Topology *topology.Topology
-	Sources  []Source
-	Sink     Source       // of a CREATE or an INSERT
-	Columns  []row.Column // of the result
-	Upsert   bool         // results are rows of a table: each replaces the previous one with its key
-	State    string       // plans with the same State can take over each other's state stores and offsets
+	Sources  []source.Source
+	Sink     source.Source // of a CREATE or an INSERT
+	Columns  []row.Column  // of the result
+	Upsert   bool          // results are rows of a table: each replaces the previous one with its key
+	State    string        // plans with the same State can take over each other's state stores and offsets
 
 	kept *kept // nil if no state store has the rows of the sink
 }
 
 // Compile plans a *syntax.Create with AS, a *syntax.Insert with a SELECT, or a *syntax.Select. Errors are *syntax.Error, joined.
-func Compile(st syntax.Statement, env Env, o Options) (*Plan, error) {
+func Compile(st syntax.Statement, env source.Env, o Options) (*Plan, error) {
 	s, _ := st.(*syntax.Select)
 	switch st := st.(type) {
 	case *syntax.Create:
@@ -196,7 +182,7 @@ func (p *planner) storeOptions() []topology.StoreOption {
 }
 
 func (p *planner) store(name string, width int) topology.Store[key, row.Row] {
-	return topology.KV[key, row.Row](name, keys, packed(width), p.storeOptions()...)
+	return topology.KV[key, row.Row](name, keys, source.Packed(width), p.storeOptions()...)
 }
 
 // spread sends a stream through a repartition topic.
@@ -215,7 +201,7 @@ func (p *planner) results() (_ stream, err error) {
 	}
 	var f flow
 	if first.Table {
-		f, err = p.table(first, first.keyTypes(), first.Partitions, len(p.joins) == 0 && p.grouping == nil)
+		f, err = p.table(first, first.KeyTypes(), first.Partitions, len(p.joins) == 0 && p.grouping == nil)
 	} else {
 		f, err = p.stream(first)
 	}
@@ -259,10 +245,10 @@ func (p *planner) scan(r *relation) (stream, error) {
 	if err != nil {
 		return s, err
 	}
-	rekey := r.rekey(r.keyTypes())
+	rekey := r.rekey(r.KeyTypes())
 	s = topology.TrySelectKey(s, keys, func(ctx context.Context, r record) (key, error) {
 		k, err := rekey(ctx, r)
-		if err == nil && !k.set {
+		if err == nil && !k.Set {
 			err = errors.New("a row of a table needs a key that is not NULL")
 		}
 		return k, err
@@ -316,7 +302,7 @@ func (p *planner) table(r *relation, types keyTypes, partitions int, mayBeLatest
 	}
 	name := fmt.Sprintf("table-%d", r.number+1)
 	f := flow{store: p.store(name, r.used.width), keyTypes: types, partitions: partitions}
-	f.spread = !r.plainKey() || partitions != r.Partitions || !slices.EqualFunc(types, r.keyTypes(), row.Type.Equal) || p.foreign(r)
+	f.spread = !r.plainKey() || partitions != r.Partitions || !slices.EqualFunc(types, r.KeyTypes(), row.Type.Equal) || p.foreign(r)
 	if f.spread {
 		s = p.spread(topology.TrySelectKey(s, keys, r.rekey(types)), name, partitions)
 	}

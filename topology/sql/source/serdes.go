@@ -1,4 +1,4 @@
-package sql
+package source
 
 import (
 	"github.com/millstream-io/millstream/state/serde"
@@ -6,7 +6,9 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// packed is the serde of rows with a fixed number of values, in state stores and repartition topics. A nil row is null.
+// Packed returns the serde of rows with a fixed number of values, in state stores and repartition topics. A nil row is null.
+func Packed(width int) serde.Serde[row.Row] { return packed(width) }
+
 type packed int
 
 func (packed) Append(dst []byte, _ serde.Info, r row.Row) ([]byte, error) {
@@ -42,23 +44,24 @@ func (f *formatted) Decode(b []byte, _ serde.Info) (row.Row, error) {
 	return r, f.read(b, r)
 }
 
-// encoder writes the rows of a source, which have all its columns, as records.
-type encoder struct {
+// Encoder writes the rows of a source, which have all its columns, as records.
+type Encoder struct {
 	source Source
-	keys   []int // where the key columns are
+	Keys   []int // where the key columns are
 	key    format.Writer
 	value  *formatted
 }
 
-func newEncoder(s Source, formats format.Formats) (*encoder, error) {
+// NewEncoder returns the encoder of a source. Its errors are those of Source.Check.
+func NewEncoder(s Source, formats format.Formats) (*Encoder, error) {
 	if err := s.Check(formats); err != nil {
 		return nil, err
 	}
-	e, spec := &encoder{source: s}, s.ValueSpec()
+	e, spec := &Encoder{source: s}, s.ValueSpec()
 	var values []int
 	for i, c := range s.Columns {
 		if c.Key {
-			e.keys = append(e.keys, i)
+			e.Keys = append(e.Keys, i)
 		}
 		if !c.OnlyInKey {
 			values = append(values, i)
@@ -70,31 +73,31 @@ func newEncoder(s Source, formats format.Formats) (*encoder, error) {
 	}
 	e.value = &formatted{write: write, lone: -1}
 	if len(values) < len(s.Columns) {
-		e.value.write = func(dst []byte, r row.Row) ([]byte, error) { return write(dst, pick(r, values)) }
+		e.value.write = func(dst []byte, r row.Row) ([]byte, error) { return write(dst, Pick(r, values)) }
 	}
-	if len(values) == 1 && (s.Unwrapped || s.ValueFormat == kafkaFormat) {
+	if len(values) == 1 && (s.Unwrapped || s.ValueFormat == KafkaFormat) {
 		e.value.lone = values[0]
 	}
-	if len(e.keys) > 0 {
+	if len(e.Keys) > 0 {
 		e.key, err = formats[s.KeyFormat].Writer(s.KeySpec())
 	}
 	return e, err
 }
 
-// keyOf encodes the values of the key columns. A key that is a single NULL, or has no columns, is null.
-func (e *encoder) keyOf(values row.Row) (key, error) {
+// KeyOf encodes the values of the key columns. A key that is a single NULL, or has no columns, is null.
+func (e *Encoder) KeyOf(values row.Row) (Key, error) {
 	switch {
 	case len(values) == 0, len(values) == 1 && !values[0].Set:
-		return key{}, nil
-	case e.source.KeyFormat == kafkaFormat && e.source.Columns[e.keys[0]].Type.Kind == row.Varchar:
-		return key{values[0].Text, true}, nil
+		return Key{}, nil
+	case e.source.KeyFormat == KafkaFormat && e.source.Columns[e.Keys[0]].Type.Kind == row.Varchar:
+		return Key{values[0].Text, true}, nil
 	}
 	b, err := e.key(nil, values)
-	return key{string(b), true}, err
+	return Key{string(b), true}, err
 }
 
-// pick builds a row from some values of another.
-func pick(r row.Row, places []int) row.Row {
+// Pick builds a row from some values of another.
+func Pick(r row.Row, places []int) row.Row {
 	picked := make(row.Row, len(places))
 	for i, at := range places {
 		picked[i] = r[at]

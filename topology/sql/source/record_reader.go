@@ -1,4 +1,4 @@
-package sql
+package source
 
 import (
 	"fmt"
@@ -34,8 +34,8 @@ func NewRecordReader(s Source, formats format.Formats) (r *RecordReader, err err
 		}
 	}
 	if s.WindowMs > 0 {
-		start := Column{Column: row.Column{Name: windowStart, Type: row.Of(row.BigInt)}}
-		r.start = find(s.columnNames(), syntax.Name{Text: windowStart})
+		start := Column{Column: row.Column{Name: WindowStart, Type: row.Of(row.BigInt)}}
+		r.start = Find(s.ColumnNames(), syntax.Name{Text: WindowStart})
 		if r.start < 0 || s.Columns[r.start].Type.Kind != row.BigInt {
 			if r.start >= 0 {
 				start.Name += "_MS"
@@ -62,11 +62,11 @@ func (r *RecordReader) Read(k, value []byte) (row.Row, error) {
 		}
 	}
 	if k != nil && r.start >= 0 {
-		inner, startMs, err := key{string(k), true}.cutWindow()
+		inner, startMs, err := Key{string(k), true}.CutWindow()
 		if err != nil {
 			return nil, err
 		}
-		k, values[r.start] = k[:len(inner.text)], row.FromInt(startMs)
+		k, values[r.start] = k[:len(inner.Text)], row.FromInt(startMs)
 	}
 	if k != nil && r.key != nil {
 		if err := r.key(k, values); err != nil {

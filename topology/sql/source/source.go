@@ -1,4 +1,4 @@
-package sql
+package source
 
 import (
 	"errors"
@@ -47,9 +47,9 @@ type Column struct {
 
 // The formats that the planner has to know.
 const (
-	jsonFormat  = "JSON"
-	kafkaFormat = "KAFKA"
-	noFormat    = "NONE"
+	JSONFormat  = "JSON"
+	KafkaFormat = "KAFKA"
+	NoFormat    = "NONE"
 )
 
 // KeySpec describes the keys of the topic, without the window start at their end.
@@ -98,19 +98,19 @@ func (s Source) Check(formats format.Formats) error {
 	if _, err := formats[s.ValueFormat].Reader(values, format.AllSlots(len(values.Columns))); err != nil {
 		return fmt.Errorf("VALUE_FORMAT %s: %w", s.ValueFormat, err)
 	}
-	_, _, err := s.clock()
+	_, _, err := s.Clock()
 	return err
 }
 
-// clock finds the column with the event time, and its parser. read is nil if the records' own timestamps are used.
-func (s Source) clock() (c Column, read func(row.Value) (ms int64, ok bool), err error) {
+// Clock finds the column with the event time, and its parser. read is nil if the records' own timestamps are used.
+func (s Source) Clock() (c Column, read func(row.Value) (ms int64, ok bool), err error) {
 	if s.Timestamp == "" {
 		return c, nil, nil
 	}
-	at := find(s.columnNames(), syntax.Name{Text: s.Timestamp})
+	at := Find(s.ColumnNames(), syntax.Name{Text: s.Timestamp})
 	if at < 0 {
 		return c, nil, fmt.Errorf("TIMESTAMP: there is no column %s%s", syntax.QuoteName(s.Timestamp),
-			syntax.DidYouMean(s.Timestamp, s.columnNames()))
+			syntax.DidYouMean(s.Timestamp, s.ColumnNames()))
 	}
 	switch c = s.Columns[at]; {
 	case c.OnlyInKey:
@@ -134,7 +134,8 @@ func (s Source) clock() (c Column, read func(row.Value) (ms int64, ok bool), err
 	return c, nil, fmt.Errorf("TIMESTAMP takes a BIGINT, a TIMESTAMP or a VARCHAR, and %s is %s", syntax.QuoteName(c.Name), c.Type)
 }
 
-func (s Source) columnNames() []string {
+// ColumnNames returns the names of the declared columns.
+func (s Source) ColumnNames() []string {
 	names := make([]string, len(s.Columns))
 	for i, c := range s.Columns {
 		names[i] = c.Name
@@ -142,10 +143,29 @@ func (s Source) columnNames() []string {
 	return names
 }
 
-// find returns the index of the name that n matches, or -1. An exact spelling has priority.
-func find(names []string, n syntax.Name) int {
+// Find returns the index of the name that n matches, or -1. An exact spelling has priority.
+func Find(names []string, n syntax.Name) int {
 	if at := slices.Index(names, n.Text); at >= 0 {
 		return at
 	}
 	return slices.IndexFunc(names, n.Matches)
+}
+
+// NoColumn is the error for a name that is not among the known columns.
+func NoColumn(n syntax.Name, where string, known []string) error {
+	hint := syntax.DidYouMean(n.Text, known)
+	if hint == "" && n.Quoted {
+		hint = "; a text stands in single quotes, as " + syntax.QuoteString(n.Text)
+	}
+	return syntax.Errorf(n.Pos, "there is no column %s in %s%s", syntax.QuoteName(n.Text), where, hint)
+}
+
+// Env is the environment that statements are bound against.
+type Env struct {
+	// Source finds a stream or a table. Its errors are *syntax.Error.
+	Source    func(n syntax.Name) (Source, error)
+	Formats   format.Formats
+	Functions []expr.Function
+	// Failed is called for expressions that fail; see expr.Scope.
+	Failed func(at syntax.Pos, why string)
 }

@@ -1,4 +1,4 @@
-package sql
+package legacy
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -25,7 +26,7 @@ type relation struct {
 // from holds the relations whose columns an expression can refer to.
 type from []*relation
 
-func readFrom(s *syntax.Select, env Env) (from, error) {
+func readFrom(s *syntax.Select, env source.Env) (from, error) {
 	if len(s.Joins) > maxJoins {
 		return nil, syntax.Errorf(s.Joins[maxJoins].Pos, "a query has at most %d joins; keep a part of it in a stream of its own", maxJoins)
 	}
@@ -47,7 +48,7 @@ func readFrom(s *syntax.Select, env Env) (from, error) {
 	return f, errors.Join(errs...)
 }
 
-func (f from) next(n syntax.Relation, env Env) (*relation, error) {
+func (f from) next(n syntax.Relation, env source.Env) (*relation, error) {
 	s, err := env.Source(n.Name)
 	if err != nil {
 		return nil, err
@@ -106,14 +107,14 @@ func (f from) named(n syntax.Name) (*relation, error) {
 	for _, r := range f {
 		names = append(names, r.name.Text)
 	}
-	if at := find(names, n); at >= 0 {
+	if at := source.Find(names, n); at >= 0 {
 		return f[at], nil
 	}
 	for _, r := range f {
 		if n.Matches(r.Name) {
 			return nil, syntax.Errorf(n.Pos, "%s is called %s here", syntax.QuoteName(r.Name), syntax.QuoteName(r.name.Text))
 		}
-		if find(r.names, n) >= 0 {
+		if source.Find(r.names, n) >= 0 {
 			return nil, syntax.Errorf(n.Pos, "%s is a column; write -> for a field of it", syntax.QuoteName(n.Text))
 		}
 	}
@@ -147,27 +148,19 @@ func (f from) lookup(ref *syntax.ColumnRef) (found *relation, column int, err er
 	for _, r := range f {
 		where, known = append(where, syntax.QuoteName(r.Name)), append(known, r.names...)
 	}
-	return nil, 0, noColumn(ref.Name, strings.Join(where, " or "), known)
+	return nil, 0, source.NoColumn(ref.Name, strings.Join(where, " or "), known)
 }
 
 // column looks up a name among all columns, the declared ones first. It also accepts ksqlDB's generated name of an unnamed
 // column.
 func (in *input) column(n syntax.Name) int {
-	if at := find(in.names[:len(in.Columns)], n); at >= 0 {
+	if at := source.Find(in.names[:len(in.Columns)], n); at >= 0 {
 		return at
 	}
 	if rest, ok := strings.CutPrefix(strings.ToUpper(n.Text), "KSQL_"); ok && strings.HasPrefix(rest, "COL_") {
 		n = syntax.Name{Text: rest}
 	}
-	return find(in.names, n)
-}
-
-func noColumn(n syntax.Name, where string, known []string) error {
-	hint := syntax.DidYouMean(n.Text, known)
-	if hint == "" && n.Quoted {
-		hint = "; a text stands in single quotes, as " + syntax.QuoteString(n.Text)
-	}
-	return syntax.Errorf(n.Pos, "there is no column %s in %s%s", syntax.QuoteName(n.Text), where, hint)
+	return source.Find(in.names, n)
 }
 
 // canonical returns a text that is the same for expressions that differ only in spelling.
@@ -182,7 +175,7 @@ func (f from) canonical(e syntax.Expr) string {
 }
 
 func (r *relation) canonical(column int) string {
-	if places := r.keyColumns(); column >= len(r.Columns) && r.names[column] == rowKey && len(places) == 1 {
+	if places := r.KeyColumns(); column >= len(r.Columns) && r.names[column] == source.RowKey && len(places) == 1 {
 		column = places[0]
 	}
 	return fmt.Sprintf("%d.%s", r.number, r.part(column))

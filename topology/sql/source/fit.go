@@ -1,4 +1,4 @@
-package sql
+package source
 
 import (
 	"errors"
@@ -25,7 +25,7 @@ var (
 
 // Fit reads records as a query would. A format with a schema registry calls the registry, and blocks.
 func (s Source) Fit(formats format.Formats, records []Record) (m Misfit, err error) {
-	in, err := newInput(s, formats)
+	in, err := newKeyReader(s, formats)
 	if err != nil {
 		return m, err
 	}
@@ -42,7 +42,7 @@ func (s Source) Fit(formats format.Formats, records []Record) (m Misfit, err err
 			values.add(all, read(r.Value, all))
 		}
 		if r.Key != nil && in.readKey != nil {
-			_, all, _, err := in.splitKey(key{string(r.Key), true}, len(in.keyColumns()))
+			_, all, _, err := in.SplitKey(Key{string(r.Key), true})
 			if keys.add(all, err); err == nil && in.numberOfText(r.Key) {
 				texts++
 			}
@@ -60,9 +60,9 @@ func (s Source) Fit(formats format.Formats, records []Record) (m Misfit, err err
 }
 
 // numberOfText reports whether a key is read as a binary number although all its bytes are printable.
-func (in *input) numberOfText(k []byte) bool {
-	kind := in.keyTypes().plain()
-	if in.KeyFormat != kafkaFormat || kind != row.Int && kind != row.BigInt {
+func (in *keyReader) numberOfText(k []byte) bool {
+	kind := in.KeyTypes().Plain()
+	if in.KeyFormat != KafkaFormat || kind != row.Int && kind != row.BigInt {
 		return false
 	}
 	if _, wrapped := in.unwrap.value(k); wrapped {
@@ -73,7 +73,7 @@ func (in *input) numberOfText(k []byte) bool {
 
 // untimed counts the values whose TIMESTAMP column has no time.
 func (s Source) untimed(formats format.Formats, records []Record) (n int, err error) {
-	c, clock, _ := s.clock()
+	c, clock, _ := s.Clock()
 	if clock == nil || c.Key {
 		return 0, nil
 	}

@@ -1,4 +1,4 @@
-package sql
+package source
 
 import (
 	"encoding/json"
@@ -20,16 +20,16 @@ type unwrapper struct {
 // newUnwrapper returns nil for a source whose keys cannot be wrapped.
 func newUnwrapper(s Source, formats format.Formats) *unwrapper {
 	spec := s.KeySpec()
-	if !spec.Unwrapped || spec.Columns[0].Type.Nested() || s.WindowMs > 0 || s.KeyFormat != kafkaFormat && s.KeyFormat != jsonFormat {
+	if !spec.Unwrapped || spec.Columns[0].Type.Nested() || s.WindowMs > 0 || s.KeyFormat != KafkaFormat && s.KeyFormat != JSONFormat {
 		return nil
 	}
 	write, err := formats[s.KeyFormat].Writer(spec)
 	spec.Unwrapped = false
-	read, readErr := format.BuiltIn()[jsonFormat].Reader(spec, format.AllSlots(1))
+	read, readErr := format.BuiltIn()[JSONFormat].Reader(spec, format.AllSlots(1))
 	if err != nil || readErr != nil {
 		return nil
 	}
-	return &unwrapper{spec.Columns[0].Name, spec.Columns[0].Type.Kind == row.Varchar && s.KeyFormat == kafkaFormat, read, write}
+	return &unwrapper{spec.Columns[0].Name, spec.Columns[0].Type.Kind == row.Varchar && s.KeyFormat == KafkaFormat, read, write}
 }
 
 // value reads a key that is a JSON object whose only field is the column. u may be nil.
@@ -54,9 +54,9 @@ type unwrappingKeys struct {
 	*unwrapper
 }
 
-func (k unwrappingKeys) Decode(b []byte, _ serde.Info) (_ key, err error) {
+func (k unwrappingKeys) Decode(b []byte, _ serde.Info) (_ Key, err error) {
 	if v, ok := k.value(b); ok {
 		b, err = k.write(nil, v)
 	}
-	return key{string(b), true}, err
+	return Key{string(b), true}, err
 }

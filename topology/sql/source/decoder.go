@@ -1,0 +1,183 @@
+package source
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// keyReader decodes the keys of a source.
+type keyReader struct {
+	Source
+	keyColumns []int
+	unwrap     *unwrapper    // nil: the keys cannot be wrapped
+	readKey    format.Reader // into a row of the key columns; nil: there are none
+}
+
+func newKeyReader(s Source, formats format.Formats) (in *keyReader, err error) {
+	if err := s.Check(formats); err != nil {
+		return nil, err
+	}
+	in = &keyReader{Source: s, keyColumns: s.KeyColumns(), unwrap: newUnwrapper(s, formats)}
+	if len(in.keyColumns) > 0 {
+		in.readKey, err = formats[s.KeyFormat].Reader(s.KeySpec(), format.AllSlots(len(in.keyColumns)))
+	}
+	return in, err
+}
+
+// SplitKey decodes a key that is not null into the values of the key columns. inner is the key without its window's start.
+func (in *keyReader) SplitKey(k Key) (inner Key, values row.Row, startMs int64, err error) {
+	if in.WindowMs > 0 {
+		if k, startMs, err = k.CutWindow(); err != nil {
+			return k, nil, 0, err
+		}
+	}
+	if in.unwrap != nil && !in.unwrap.text && strings.HasPrefix(k.Text, "{") { // see OpenOptions.RawKeys
+		if values, ok := in.unwrap.value([]byte(k.Text)); ok {
+			return k, values, startMs, nil
+		}
+	}
+	if in.readKey != nil {
+		values = make(row.Row, len(in.keyColumns))
+		if err := in.readKey([]byte(k.Text), values); err != nil {
+			return k, nil, 0, fmt.Errorf("the key: %w", err)
+		}
+	}
+	return k, values, startMs, nil
+}
+
+// Decoder decodes the fields of a source that a query uses. It is safe for concurrent use.
+type Decoder struct {
+	*keyReader
+	// Width is the length of a row. It exceeds the requested width by one if the event-time column was not given a slot.
+	Width int
+
+	read                                       format.Reader
+	keySlots                                   []int
+	time, partition, offset, whole, start, end int // the slots of the pseudocolumns
+	needsKey                                   bool
+
+	clock                func(row.Value) (ms int64, ok bool) // nil: the records' timestamps are used
+	timeColumn, timeSlot int
+}
+
+// NewDecoder returns a Decoder that puts field i of Source.Fields into slots[i] of rows with width values, or skips it if that is -1.
+// Its errors are those of Source.Check.
+func NewDecoder(s Source, formats format.Formats, slots []int, width int) (*Decoder, error) {
+	in, err := newKeyReader(s, formats)
+	if err != nil {
+		return nil, err
+	}
+	d := &Decoder{keyReader: in, Width: width}
+	slots = append(slices.Clone(slots), -1, -1) // for a source without windows
+	if c, clock, _ := s.Clock(); clock != nil {
+		d.clock, d.timeColumn = clock, slices.Index(s.ColumnNames(), c.Name)
+		if slots[d.timeColumn] < 0 {
+			slots[d.timeColumn], d.Width = width, width+1
+		}
+		d.timeSlot = slots[d.timeColumn]
+	}
+	var valueSlots []int
+	for i, c := range s.Columns {
+		if !c.OnlyInKey {
+			valueSlots = append(valueSlots, slots[i])
+		}
+		if c.Key {
+			d.keySlots = append(d.keySlots, slots[i])
+		}
+	}
+	pseudo := slots[len(s.Columns):]
+	d.time, d.partition, d.offset, d.whole, d.start, d.end = pseudo[0], pseudo[1], pseudo[2], pseudo[3], pseudo[4], pseudo[5]
+	d.needsKey = slices.Max(append([]int{d.whole, d.start, d.end}, d.keySlots...)) >= 0
+	d.read, err = formats[s.ValueFormat].Reader(s.ValueSpec(), valueSlots)
+	return d, err
+}
+
+// Slots returns the argument of NewDecoder for rows that have the given fields, in that order. No field may occur twice.
+func (s Source) Slots(fields []int) []int {
+	slots := slices.Repeat([]int{-1}, len(s.Fields()))
+	for slot, field := range fields {
+		slots[field] = slot
+	}
+	return slots
+}
+
+// Position is where and when a record was written.
+type Position struct {
+	Partition      int32
+	Offset, TimeMs int64
+}
+
+// Key converts the bytes of a record's key, which are nil for a null key, to the declared format.
+func (d *Decoder) Key(b []byte) (Key, error) {
+	if b == nil {
+		return Key{}, nil
+	}
+	return unwrappingKeys{unwrapper: d.unwrap}.Decode(b, serde.Info{})
+}
+
+// Decode reads a record into dst, which has Width NULLs. It retains neither key nor value. deleted is true for a record that
+// deletes a table's row, and that a stream skips; dst then has the key columns.
+func (d *Decoder) Decode(key, value []byte, at Position, dst row.Row) (deleted bool, err error) {
+	var k Key
+	if d.needsKey {
+		if k, err = d.Key(key); err != nil {
+			return false, err
+		}
+	}
+	if value == nil {
+		return true, d.fill(k, at, dst)
+	}
+	if err := d.read(value, dst); err != nil {
+		return false, err
+	}
+	if err := d.fill(k, at, dst); err != nil || d.clock == nil {
+		return false, err
+	}
+	ms, err := d.eventTime(dst)
+	put(dst, d.time, row.FromInt(ms))
+	return false, err
+}
+
+// eventTime reads the TIMESTAMP column. A row without a time there is an error, since the record's own timestamp would put it
+// into an arbitrary window.
+func (d *Decoder) eventTime(r row.Row) (int64, error) {
+	ms, ok := d.clock(r[d.timeSlot])
+	if !ok || ms < 0 {
+		return 0, noTime(d.Columns[d.timeColumn].Name)
+	}
+	return ms, nil
+}
+
+// fill adds the key columns and the pseudocolumns to a decoded value.
+func (d *Decoder) fill(k Key, at Position, dst row.Row) error {
+	put(dst, d.time, row.FromInt(at.TimeMs))
+	put(dst, d.partition, row.FromInt(int64(at.Partition)))
+	put(dst, d.offset, row.FromInt(at.Offset))
+	if !d.needsKey || !k.Set {
+		return nil
+	}
+	inner, values, startMs, err := d.SplitKey(k)
+	if err != nil {
+		return err
+	}
+	for i, slot := range d.keySlots {
+		put(dst, slot, values[i])
+	}
+	if put(dst, d.whole, row.FromText(inner.Text)); len(values) == 1 {
+		put(dst, d.whole, values[0])
+	}
+	put(dst, d.start, row.FromInt(startMs))
+	put(dst, d.end, row.FromInt(startMs+d.WindowMs))
+	return nil
+}
+
+func put(r row.Row, slot int, v row.Value) {
+	if slot >= 0 {
+		r[slot] = v
+	}
+}

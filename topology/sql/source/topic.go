@@ -1,0 +1,94 @@
+package source
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// These are functions, not methods: each package that names a type which refers to a generic stream compiles the DSL again.
+
+type record = topology.Record[Key, row.Row]
+
+// OpenOptions configures Open.
+type OpenOptions struct {
+	Latest  bool // start at the end of the topic
+	RawKeys bool // keys such as {"id":1} keep their bytes, as in release 0.2.0
+}
+
+// Open adds the source node of a topic. Its records have their event time and complete rows; a deletion has a nil row.
+func Open(b *topology.Builder, d *Decoder, o OpenOptions) topology.Stream[Key, row.Row] {
+	values := &formatted{width: d.Width, read: d.read, lone: -1}
+	topic := topology.NewTopic[Key, row.Row](d.Topic, Keys, values)
+	if d.unwrap != nil && !o.RawKeys {
+		topic.Key = unwrappingKeys{unwrapper: d.unwrap}
+	}
+	timeInKey := d.clock != nil && d.Columns[d.timeColumn].Key
+	if d.clock != nil {
+		if topic = topic.EventTime(func(r record) time.Time { return timeOf(d, r) }); !timeInKey {
+			values.read = d.readTimed
+		}
+	}
+	var opts []topology.SourceOption
+	if o.Latest {
+		opts = append(opts, topology.FromLatest())
+	}
+	s := topology.From(b, topic, opts...)
+	if d.needsKey || max(d.time, d.partition, d.offset) >= 0 {
+		s = topology.TryMapValues(s, func(_ context.Context, r record) (row.Row, error) {
+			return r.Value, d.fill(r.Key, Position{int32(r.Partition), int64(r.Offset), r.Time.UnixMilli()}, r.Value)
+		})
+	}
+	if timeInKey {
+		s = topology.TryMapValues(s, func(_ context.Context, r record) (row.Row, error) {
+			_, err := d.eventTime(r.Value)
+			return r.Value, err
+		})
+	}
+	return s.WithSerdes(Keys, Packed(d.Width))
+}
+
+// readTimed reads a value that must have an event time.
+func (d *Decoder) readTimed(b []byte, dst row.Row) error {
+	if err := d.read(b, dst); err != nil {
+		return err
+	}
+	_, err := d.eventTime(dst)
+	return err
+}
+
+func timeOf(d *Decoder, r record) time.Time {
+	var v row.Value
+	switch {
+	case r.NullValue && d.Table:
+		return time.Time{}
+	case r.NullValue: // it is skipped, and must not advance stream time
+	case d.Columns[d.timeColumn].Key && r.Key.Set:
+		if _, all, _, err := d.SplitKey(r.Key); err == nil {
+			v = all[slices.Index(d.keyColumns, d.timeColumn)]
+		}
+	default:
+		v = r.Value[d.timeSlot]
+	}
+	ms, _ := d.clock(v)
+	return time.UnixMilli(ms)
+}
+
+// Topic returns the topic that a query writes. Its rows have all columns of the source, and its keys come from Encoder.KeyOf.
+func Topic(e *Encoder) topology.Topic[Key, row.Row] {
+	topic := topology.NewTopic[Key, row.Row](e.source.Topic, Keys, e.value)
+	if c, clock, _ := e.source.Clock(); clock != nil { // queries that read the result use this time, and need its watermark
+		slot := slices.Index(e.source.ColumnNames(), c.Name)
+		topic = topic.EventTime(func(r record) time.Time {
+			if r.Value == nil {
+				return time.Time{}
+			}
+			ms, _ := clock(r.Value[slot])
+			return time.UnixMilli(ms)
+		})
+	}
+	return topic
+}
