@@ -42,6 +42,9 @@ type Scope struct {
 	Builds func()
 	// Origin is used by aggregates that depend on the order of rows. nil means that rows arrive in partition order.
 	Origin func() Origin
+
+	// Dialect selects the meaning of operators, casts and functions where the dialects differ.
+	Dialect syntax.Dialect
 }
 
 // Aggregate is a compiled call of an aggregate. Its state is Width values, initially NULL. The state is stored, so its meaning

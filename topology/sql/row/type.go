@@ -25,6 +25,10 @@ const (
 	Array     Kind = "ARRAY"     // Text, the packed elements
 	Map       Kind = "MAP"       // Text, packed: a key, its value, and so on, in the order of the keys; keys are VARCHAR
 	Struct    Kind = "STRUCT"    // Text, the packed fields in their order
+
+	Numeric  Kind = "NUMERIC"  // Text, as a Decimal, but each value has its own scale: "1.0" equals "1.00"
+	Interval Kind = "INTERVAL" // Num, milliseconds; Text, the packed months and days, or empty if both are 0
+	JSON     Kind = "JSON"     // Text, as PostgreSQL prints a jsonb
 )
 
 // MaxPrecision is the maximum number of digits of a DECIMAL.
@@ -37,6 +41,9 @@ type Type struct {
 	Scale     int      `json:"scale,omitempty"`     // of a Decimal
 	Element   *Type    `json:"element,omitempty"`   // of an Array; the values of a Map
 	Fields    []Column `json:"fields,omitempty"`    // of a Struct
+
+	// Postgres names the PostgreSQL type where that is not the kind's usual one, such as int2, oid or regclass. Equal ignores it.
+	Postgres string `json:"postgres,omitempty"`
 }
 
 // Column is a name with a type: a column of a row, or a field of a struct.

@@ -91,6 +91,10 @@ type Call struct {
 	Args     []Expr
 	Distinct bool
 	Filter   Expr // FILTER (WHERE …); may be nil
+
+	OrderBy     []Order // of an aggregate's input
+	WithinGroup bool    // OrderBy was written as WITHIN GROUP
+	Over        *Over   // nil: it is no window function
 }
 
 // Index is x[i].

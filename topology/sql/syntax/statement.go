@@ -44,7 +44,9 @@ type Create struct {
 	Name                          Name
 	Columns                       []ColumnDefinition
 	With                          []Property
-	As                            *Select // nil: a declaration
+	As                            *Select    // nil: a declaration, or it has Query
+	Query                         *Query     // in place of As, from ParseDialect
+	Watermark                     *Watermark // may be nil
 }
 
 // ColumnDefinition is a column of a declaration. Key stands for KEY and PRIMARY KEY.
@@ -68,6 +70,7 @@ type Insert struct {
 	Columns []Name
 	Rows    [][]Expr
 	Select  *Select
+	Query   *Query // in place of Select, from ParseDialect
 }
 
 // Emit is the form of the EMIT clause.
@@ -116,6 +119,8 @@ const (
 	InnerJoin JoinKind = iota
 	LeftJoin
 	FullJoin
+	RightJoin
+	CrossJoin
 )
 
 // Join is one JOIN of a query.
@@ -132,6 +137,7 @@ type Window struct {
 	Pos              Pos
 	Size, Advance    time.Duration
 	Grace, Retention *time.Duration // nil: not written
+	Session          bool           // Size is the gap
 }
 
 // Drop is DROP STREAM or DROP TABLE.

@@ -50,6 +50,22 @@ func children(e Expr, each func(Expr)) {
 	case *Call:
 		all(e.Args...)
 		all(e.Filter)
+		for _, o := range e.OrderBy {
+			all(o.Expr)
+		}
+		if e.Over != nil {
+			all(e.Over.PartitionBy...)
+			for _, o := range e.Over.OrderBy {
+				all(o.Expr)
+			}
+			all(e.Over.Frame.Start.Offset, e.Over.Frame.End.Offset)
+		}
+	case *Quantified:
+		all(e.X, e.Array)
+	case *Lambda:
+		all(e.Body)
+	case Extension:
+		all(e.Operands()...)
 	case *Index:
 		all(e.X, e.At)
 	case *Field:
