@@ -30,14 +30,20 @@ func Declare(c *syntax.Create, env Env) (Source, error) {
 		if Find(s.ColumnNames(), d.Name) >= 0 {
 			errs = append(errs, syntax.Errorf(d.Name.Pos, "there is a column %s already", syntax.QuoteName(d.Name.Text)))
 		}
-		s.Columns = append(s.Columns, Column{row.Column{Name: d.Name.Text, Type: d.Type}, d.Key, d.Key && !inValue})
+		s.Columns = append(s.Columns, Column{Column: row.Column{Name: d.Name.Text, Type: d.Type}, Key: d.Key, OnlyInKey: d.Key && !inValue})
 		whole = whole || !d.Key
 	}
 	if s.Table && len(s.Columns) == 0 && s.KeyFormat == KafkaFormat {
-		s.Columns = []Column{{row.Column{Name: RowKey, Type: row.Of(row.Varchar)}, true, true}}
+		s.Columns = []Column{{Column: row.Column{Name: RowKey, Type: row.Of(row.Varchar)}, Key: true, OnlyInKey: true}}
 	}
 	if w.KeyFormat == "" && !FitsKafka(s.KeySpec().Columns) {
 		s.KeyFormat = JSONFormat
+	}
+	if mark := c.Watermark; mark != nil {
+		if s.Timestamp != "" && !mark.Column.Matches(s.Timestamp) {
+			errs = append(errs, syntax.Errorf(mark.Column.Pos, "WATERMARK FOR and TIMESTAMP name different columns; leave TIMESTAMP out"))
+		}
+		s.Timestamp, s.GraceMs = mark.Column.Text, new(mark.Delay.Milliseconds())
 	}
 	if err := errors.Join(errs...); err != nil {
 		return Source{}, err

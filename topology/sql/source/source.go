@@ -30,6 +30,7 @@ type Source struct {
 
 	Timestamp       string `json:"timestamp,omitempty"` // the column that has the event time
 	TimestampFormat string `json:"timestamp_format,omitempty"`
+	GraceMs         *int64 `json:"grace_ms,omitempty"` // the delay of WATERMARK FOR; nil: not declared
 
 	WindowMs int64 `json:"window_ms,omitempty"` // size of the windows whose start ends each key; 0: none
 
@@ -43,6 +44,7 @@ type Column struct {
 	row.Column
 	Key       bool `json:"key,omitempty"`
 	OnlyInKey bool `json:"only_in_key,omitempty"` // otherwise a key column is also written into the value
+	Hidden    bool `json:"hidden,omitempty"`      // it only identifies the rows of a materialized view, and * omits it
 }
 
 // The formats that the planner has to know.
