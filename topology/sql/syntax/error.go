@@ -9,11 +9,17 @@ import (
 type Error struct {
 	Pos     Pos
 	Message string
+	Code    string // the SQLSTATE, such as 42601; "": unknown
 }
 
 // Errorf returns an *Error at a position.
 func Errorf(at Pos, format string, args ...any) error {
-	return &Error{at, fmt.Sprintf(format, args...)}
+	return &Error{Pos: at, Message: fmt.Sprintf(format, args...)}
+}
+
+// Codef is Errorf with a SQLSTATE.
+func Codef(code string, at Pos, format string, args ...any) error {
+	return &Error{Pos: at, Message: fmt.Sprintf(format, args...), Code: code}
 }
 
 // Error returns "line:column: message".

@@ -73,7 +73,7 @@ func (p *parser) alias(bare bool, keywords []string) Name {
 	}
 	n := p.anyName("an alias")
 	if hint := DidYouMean(n.Text, keywords); hint != "" && !n.Quoted {
-		p.misspelt = &Error{n.Pos, "there is no keyword " + shown(n.Text) + hint}
+		p.misspelt = &Error{Pos: n.Pos, Message: "there is no keyword " + shown(n.Text) + hint}
 	}
 	return n
 }

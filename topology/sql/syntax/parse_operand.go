@@ -138,7 +138,7 @@ func (p *parser) caseOf(at Pos) Expr {
 		c.Operand = p.inner()
 		// In CASE WEHN x, the misspelt word was taken for a column.
 		if ref, ok := c.Operand.(*ColumnRef); ok && closest(ref.Name.Text, []string{"WHEN"}) != "" {
-			p.misspelt = &Error{ref.Pos, "there is no keyword " + ref.Name.Text + "; did you mean WHEN?"}
+			p.misspelt = &Error{Pos: ref.Pos, Message: "there is no keyword " + ref.Name.Text + "; did you mean WHEN?"}
 		}
 	}
 	for more := p.expect("WHEN") != ""; more; more = p.accept("WHEN") {

@@ -15,10 +15,12 @@ const (
 	notLevel
 	isLevel
 	compareLevel
-	matchLevel // IN, BETWEEN, LIKE
-	concatLevel
+	matchLevel  // IN, BETWEEN, LIKE
+	concatLevel // and all operators without a level of their own
 	addLevel
 	multiplyLevel
+	powerLevel
+	zoneLevel // AT TIME ZONE, COLLATE
 	signLevel
 	postfixLevel // [], ->, ::, and what has no operator
 )
@@ -31,7 +33,15 @@ var levels = map[string]level{
 	"=": compareLevel, "<>": compareLevel, "!=": compareLevel, "<": compareLevel, "<=": compareLevel, ">": compareLevel, ">=": compareLevel,
 	"NOT": matchLevel, "IN": matchLevel, "BETWEEN": matchLevel, "LIKE": matchLevel, "ILIKE": matchLevel,
 	"||": concatLevel, "+": addLevel, "-": addLevel, "*": multiplyLevel, "/": multiplyLevel, "%": multiplyLevel,
-	"[": postfixLevel, "->": postfixLevel, "::": postfixLevel,
+	"^": powerLevel, "[": postfixLevel, "->": postfixLevel, "::": postfixLevel,
+}
+
+// binaryLevel returns the precedence of a Binary's operator.
+func binaryLevel(op string) level {
+	if l := levels[op]; l != 0 && l != postfixLevel {
+		return l
+	}
+	return concatLevel
 }
 
 // maxNesting bounds the parser's own recursion. A level of a tree may cost it two: an operand, and the parentheses around that.

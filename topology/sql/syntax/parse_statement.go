@@ -225,7 +225,7 @@ func (p *parser) describe(from Pos) *Describe {
 	} else {
 		d.Name = p.sourceName()
 		if hint := DidYouMean(d.Name.Text, []string{"FUNCTION", "EXTENDED"}); hint != "" {
-			p.misspelt = &Error{d.Name.Pos, "there is no keyword " + shown(d.Name.Text) + hint}
+			p.misspelt = &Error{Pos: d.Name.Pos, Message: "there is no keyword " + shown(d.Name.Text) + hint}
 		}
 		d.Extended = d.Extended || p.accept("EXTENDED")
 	}

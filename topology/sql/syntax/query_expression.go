@@ -57,6 +57,8 @@ type Frame struct {
 	Start, End Bound
 }
 
+var defaultFrame = Frame{Unit: "RANGE", Start: Bound{Side: -1}}
+
 // Bound is one end of a Frame.
 type Bound struct {
 	Side   int  // -1: PRECEDING; 0: CURRENT ROW; 1: FOLLOWING
@@ -72,4 +74,16 @@ type Extension interface {
 	WithOperands(operands []Expr) Expr
 	// Format returns its canonical text, given those of its children.
 	Format(operands []string) string
+}
+
+// valueFunctions are the functions that SQL writes without parentheses.
+var valueFunctions = setOf("CURRENT_TIMESTAMP CURRENT_DATE CURRENT_TIME LOCALTIMESTAMP LOCALTIME CURRENT_USER CURRENT_ROLE SESSION_USER " +
+	"USER CURRENT_SCHEMA CURRENT_CATALOG")
+
+// ValueFunction returns the call that a word such as CURRENT_DATE or USER means if no column has that name, or else nil.
+func ValueFunction(c *ColumnRef) *Call {
+	if c.Of.Text != "" || c.Name.Quoted || !valueFunctions[capitals(c.Name.Text)] {
+		return nil
+	}
+	return &Call{Pos: c.Pos, Name: c.Name}
 }

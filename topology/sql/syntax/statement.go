@@ -106,6 +106,8 @@ type Item struct {
 	Expr  Expr
 	Alias Name
 	Of    Name // the t of t.*
+
+	Expand bool // s->* or (s).*: each field of Expr is a column
 }
 
 // Relation is a stream or a table that a query reads.

@@ -55,10 +55,15 @@ func (w *writer) list(list []Expr) {
 func levelOf(e Expr) level {
 	switch e := e.(type) {
 	case *Binary:
-		return levels[e.Op]
+		return binaryLevel(e.Op)
+	case *Quantified, *Lambda:
+		return orLevel
 	case *Unary:
 		if e.Op == "NOT" {
 			return notLevel
+		}
+		if e.Op == "~" {
+			return matchLevel
 		}
 		return signLevel
 	case *IsNull:
@@ -82,12 +87,15 @@ func (w *writer) expr(e Expr) {
 	case *Unary:
 		w.unary(e)
 	case *Binary:
-		l := levels[e.Op]
+		l := binaryLevel(e.Op)
 		left := l
 		if l == compareLevel {
 			left++
 		}
 		w.operand("", e.X, left, " "+e.Op)
+		if _, constant := e.Y.(*Literal); e.Op == "->" && (!constant || beginsWord(rune(Text(e.Y, nil)[0]))) {
+			l = postfixLevel // a word after the arrow would be a field
+		}
 		w.operand(" ", e.Y, l+1, "")
 	case *IsNull:
 		w.operand("", e.X, isLevel, " IS NULL")
@@ -112,7 +120,7 @@ func (w *writer) expr(e Expr) {
 		w.put(" END")
 	case *Cast:
 		w.then("CAST(", e.X)
-		w.put(" AS ", e.Type.String(), ")")
+		w.put(" AS ", typeText(e.Type), ")")
 	case *Call:
 		w.call(e)
 	case *Index:
@@ -126,6 +134,8 @@ func (w *writer) expr(e Expr) {
 		w.operand("", e.X, postfixLevel, "->"+nameText(name))
 	case *Construct:
 		w.construct(e)
+	default:
+		w.relational(e)
 	}
 }
 
@@ -157,7 +167,7 @@ func (w *writer) unary(e *Unary) {
 	if e.Op == "NOT" {
 		w.operand("NOT ", e.X, concatLevel, "")
 	} else {
-		w.operand("-", e.X, least, "")
+		w.operand(e.Op, e.X, least, "")
 	}
 }
 
@@ -186,9 +196,17 @@ func (w *writer) call(e *Call) {
 		w.put("*")
 	}
 	w.list(e.Args)
+	if e.WithinGroup {
+		w.orders(") WITHIN GROUP (ORDER BY ", e.OrderBy)
+	} else {
+		w.orders(" ORDER BY ", e.OrderBy)
+	}
 	w.put(")")
 	if e.Filter != nil {
 		w.operand(" FILTER (WHERE ", e.Filter, orLevel, ")")
+	}
+	if e.Over != nil {
+		w.over(e.Over)
 	}
 }
 
@@ -236,6 +254,8 @@ func literalText(e *Literal) string {
 			return v.Text + "."
 		}
 		return v.Text
+	case row.Varchar, row.Unknown:
+		return QuoteString(v.Text)
 	}
-	return QuoteString(v.Text)
+	return "CAST(" + QuoteString(string(row.AppendText(nil, e.Type, v))) + " AS " + typeText(e.Type) + ")"
 }
