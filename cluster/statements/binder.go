@@ -28,6 +28,7 @@ type binder struct {
 	inFile     map[string]bool // the statements of that start
 	topics     map[string]int  // partition counts of the topics that earlier steps create; 0: they delete it
 	properties map[string]string
+	dialect    syntax.Dialect  // of the query that is being bound
 	refused    map[string]bool // folded names whose CREATE was rejected
 
 	step  *step // of the current statement

@@ -22,7 +22,7 @@ import (
 func (e *Engine) Execute(ctx context.Context, r Request) ([]Result, error) {
 	ctx, cancel := e.request(ctx)
 	defer cancel()
-	results, err := e.execute(ctx, r)
+	results, err := e.execute(ctx, r.resolved())
 	return results, e.asFault(err)
 }
 

@@ -19,7 +19,7 @@ func (b *binder) insert(i *syntax.Insert) error {
 		return err
 	}
 	b.register(into)
-	b.step.into, b.step.records = into.Topic, records
+	b.step.into, b.step.records, b.step.result.Rows = into.Topic, records, int64(len(records))
 	if b.say("%d rows are written to %s", len(records), called(into)); len(records) == 1 {
 		b.say("1 row is written to %s", called(into))
 	}

@@ -21,6 +21,7 @@ import (
 func (e *Engine) Query(ctx context.Context, r Request, out Rows) (Ending, error) {
 	ctx, cancel := e.request(ctx)
 	defer cancel()
+	r = r.resolved()
 	q, err := e.bindQuery(ctx, r)
 	if err != nil {
 		return Ending{}, e.asFault(err)

@@ -6,6 +6,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // Request is SQL text to execute, with its caller.
@@ -14,6 +15,17 @@ type Request struct {
 	Text string
 	// Properties are the session properties from earlier SET statements, such as auto.offset.reset.
 	Properties map[string]string
+
+	// Dialect is the dialect of Text, unless the property dialect is set.
+	Dialect syntax.Dialect
+	// Settings are those of a PostgreSQL session, by lower-case name, such as timezone. The engine only reads the map.
+	Settings map[string]string
+	// ParameterTypes are the types of $1, $2 and so on. A type that is missing or row.Unknown is inferred.
+	ParameterTypes []row.Type
+	// Parameters are their values, of the types that Prepare reports.
+	Parameters row.Row
+	// Prepared, if set, takes the place of Text, Dialect and ParameterTypes.
+	Prepared *Prepared
 }
 
 // Result is the response to a statement other than SELECT or PRINT. Kind says which of Sources, Topics, Queries, Functions and
@@ -23,6 +35,7 @@ type Result struct {
 	Kind      Kind
 	Message   string   // what was done
 	QueryID   string   // of the persistent query that was started
+	Rows      int64    // how many rows an INSERT has written
 	Notes     []string // further information, for example that a topic was declared implicitly
 
 	Sources    []SourceReport
