@@ -95,6 +95,8 @@ type Call struct {
 	OrderBy     []Order // of an aggregate's input
 	WithinGroup bool    // OrderBy was written as WITHIN GROUP
 	Over        *Over   // nil: it is no window function
+
+	Dialect Dialect // set by a planner where the call and its arguments have another dialect than the query
 }
 
 // Index is x[i].

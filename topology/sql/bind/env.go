@@ -1,0 +1,50 @@
+package bind
+
+import (
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// Env is what a query is bound against.
+type Env struct {
+	// Scope has the dialect, the functions and the session's hooks. Its Resolve, Failed and Builds are not used.
+	Scope expr.Scope
+	// Parameters are the types that the client gave for $1, $2 and so on. Missing ones and those of kind row.Unknown are inferred.
+	Parameters []row.Type
+	// Relation finds a name of FROM, also within views. schema is zero if it was not written. Its errors are passed on.
+	Relation func(schema, name syntax.Name) (Relation, error)
+}
+
+// Relation is what a name stands for: a Source, a View, or else constant Rows with their Columns.
+type Relation struct {
+	Source *source.Source
+	View   *View
+
+	Columns []row.Column
+	Rows    []row.Row
+}
+
+// View is a stored query. Its dialect is always syntax.Postgres, and it keeps that meaning within a query of the other dialect.
+type View struct {
+	Query   *syntax.Query
+	Columns []string // renames its first columns
+}
+
+// Output is a continuous query in ksqlDB's form, with the keys of its results and their destination.
+type Output struct {
+	// Plan has the sink's columns first, in order and with their types. All columns of its root are needed.
+	Plan *rel.Plan
+	// Sink is zero for a SELECT. Its formats are not checked.
+	Sink source.Source
+	// Key lists the root's columns that are the key of a result, without its window. With a Sink they are its key columns.
+	Key []int
+	// WindowStart is the root's BIGINT column with the start of the result's window, or -1.
+	WindowStart int
+	// Upsert means that a result replaces the previous one with its key and window, and that deletions are emitted.
+	Upsert bool
+	// KeepsKey means that each result is written with the key bytes of its source record.
+	KeepsKey bool
+}
