@@ -1,0 +1,13 @@
+-- For PostgreSQL, the test makes each stream a table and removes the WITH clauses.
+CREATE TABLE customers (id bigint PRIMARY KEY, name text, balance numeric(10, 2), tags text[]) WITH (PARTITIONS = 2);
+CREATE STREAM orders (
+  customer bigint, quantity int, amount double precision, paid boolean, placed timestamptz, due date, receipt bytea
+) WITH (PARTITIONS = 2);
+CREATE STREAM notes (id int, body text) WITH (PARTITIONS = 2);
+INSERT INTO customers VALUES (1, 'Ada, "A"', 12.5, ARRAY['a b', 'c']), (2, 'Zoë ''Z''', -0.05, NULL), (3, '', NULL, ARRAY['', NULL]);
+INSERT INTO orders VALUES
+  (1, 2, 19.5, true, '2024-03-01 10:00:00+00', '2024-03-31', '\x00ff'),
+  (1, 1, 250, false, '2024-03-01 10:02:30.25+00', NULL, NULL),
+  (2, 7, 0.125, true, '2024-03-02 03:00:00+00', '1999-12-31', '\x');
+CREATE VIEW large_orders AS SELECT customer, amount FROM orders WHERE amount > 100;
+CREATE MATERIALIZED VIEW totals AS SELECT customer, count(*) AS orders, sum(amount) AS total FROM orders GROUP BY customer;
