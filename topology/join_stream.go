@@ -101,6 +101,11 @@ type streamJoin[K, L, R, O any] struct {
 	left, right bool
 	f           any // the user's function
 	call        func(in *instance, l *Record[K, L], r *Record[K, R], hasL, hasR bool) (O, error)
+
+	// See Matching and Match.
+	eager  bool
+	where  func(L, R) bool
+	paired func(result *O, leftArrived, leftFirst, rightFirst bool)
 }
 
 func joinStreams[K, L, R, O any](
@@ -114,7 +119,7 @@ func joinStreams[K, L, R, O any](
 	r = partitioned(r, nodeOptions{name: name + "-right", onError: o.onError})
 	n := b.add(how.kind, o, optLate)
 	n.pure, n.meets, n.Timing.UsesStreamTime = true, true, true
-	if how.left {
+	if (how.left || how.right) && !how.eager {
 		n.deferBy(max(w.Left().Retention(), w.Right().Retention()))
 	}
 	b.needs(n, how.f)

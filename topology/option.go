@@ -80,6 +80,7 @@ type nodeOptions struct {
 	lateLeft   any // *Stream[K, V] to fill in
 	lateRight  any
 	joinGrace  time.Duration
+	process    processOptions
 }
 
 // special is options that only some operators know.
@@ -94,12 +95,13 @@ const (
 	optJoinGrace
 	optSameKey
 	optTableFirst
+	optTransparent
 )
 
 var specialNames = map[special]string{
 	optEmitFinal: "EmitFinal", optPartitions: "Partitions", optUsing: "Using",
 	optLate: "LateLeft or LateRight", optLateTo: "LateTo", optJoinGrace: "JoinGrace", optSameKey: "SameKey",
-	optTableFirst: "TableFirst",
+	optTableFirst: "TableFirst", optTransparent: "Transparent, WithTimers or LooksUp",
 }
 
 func specialOption(s special, f func(*nodeOptions)) Option {

@@ -31,6 +31,7 @@ type ProcessorContext[K, V any] struct {
 	in     *instance
 	node   *plan.Node
 	next   flow[K, V]
+	timers *Timers
 	closed bool
 	late   bool // Forward was called after closed
 }
@@ -88,15 +89,15 @@ func Process[K, V, K2, V2 any](
 ) Stream[K2, V2] {
 	must(s.stream != nil, "Process is called on a Stream that no source made")
 	o := gather(opts)
-	n := s.b.add("process", o, optUsing)
+	n := s.b.add("process", o, optUsing|optTransparent)
 	n.Timing.UsesStreamTime, n.Timing.Retimes = true, true
 	for _, h := range o.uses {
 		s.b.uses = append(s.b.uses, use{node: n, handle: h})
 	}
 	s.b.needs(n, create)
-	return rekey(s, n, nil, nil, func(in *instance, next flow[K2, V2]) flow[K, V] {
+	out := rekey(s, n, nil, nil, func(in *instance, next flow[K2, V2]) flow[K, V] {
 		p := create()
-		ctx := &ProcessorContext[K2, V2]{Context: in.ctx, in: in, node: n.Node, next: next}
+		ctx := &ProcessorContext[K2, V2]{Context: in.ctx, in: in, node: n.Node, next: next, timers: newTimers(in, n)}
 		in.expire(n.Node)
 		in.inits = append(in.inits, func() error { return initProcessor(in, ctx, p) })
 		return func(r *Record[K, V]) error {
@@ -110,6 +111,11 @@ func Process[K, V, K2, V2 any](
 			return nil
 		}
 	})
+	if o.given&optTransparent != 0 {
+		s.b.makeTransparent(n, o.process)
+		out.rekeyed = s.rekeyed
+	}
+	return out
 }
 
 // initProcessor runs Init. Only what was started is closed.

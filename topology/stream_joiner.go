@@ -153,6 +153,8 @@ type streamJoiner[K, L, R, O any] struct {
 	met     bool
 	refused bool
 
+	leftFirst, rightFirst bool // of the pair that is being emitted
+
 	noLeft                Record[K, L]
 	noRight               Record[K, R]
 	visitRight, visitLeft func(key, row []byte) bool
@@ -165,10 +167,14 @@ func (j *streamJoiner[K, L, R, O]) start(n *node) {
 	j.in.timers, j.in.resets = append(j.in.timers, j.advance), append(j.in.resets, j.reset)
 	if j.how.left {
 		j.left.alone = j.leftAlone
+	}
+	if j.how.left && !j.how.eager {
 		j.in.awaits(n, j.left.due, j.left.side.Retention())
 	}
 	if j.how.right {
 		j.right.alone = j.rightAlone
+	}
+	if j.how.right && !j.how.eager {
 		j.in.awaits(n, j.right.due, j.right.side.Retention())
 	}
 }
@@ -246,14 +252,20 @@ func takeSide[K, V, W, L, R, O any](
 	if flag == flagMet {
 		return nil
 	}
+	if j.how.eager {
+		return own.alone(r)
+	}
 	return own.wait(j.key, ms, number)
 }
 
 // meetRight joins the left record that came with a right one that was there.
 func (j *streamJoiner[K, L, R, O]) meetRight(rowKey, row []byte) bool {
-	open, err := j.right.meet(j.newL.Key, j.key, rowKey, row, j.in.streamMs())
-	if open {
-		j.met, err = true, j.pair(j.newL, &j.right.rec, &j.right.rec.Meta)
+	open, err := j.right.open(j.newL.Key, rowKey, row, j.in.streamMs())
+	if open && (j.how.where == nil || j.how.where(j.newL.Value, j.right.rec.Value)) {
+		j.leftFirst, j.rightFirst = !j.met, row[0] == flagWaiting
+		if err = j.right.meet(j.key, rowKey, row, !j.how.eager); err == nil {
+			j.met, err = true, j.pair(j.newL, &j.right.rec, &j.right.rec.Meta)
+		}
 	}
 	j.right.failed = err
 	return err == nil && !j.refused
@@ -261,31 +273,40 @@ func (j *streamJoiner[K, L, R, O]) meetRight(rowKey, row []byte) bool {
 
 // meetLeft joins the right record that came with a left one that was there.
 func (j *streamJoiner[K, L, R, O]) meetLeft(rowKey, row []byte) bool {
-	open, err := j.left.meet(j.newR.Key, j.key, rowKey, row, j.in.streamMs())
-	if open {
-		j.met, err = true, j.pair(&j.left.rec, j.newR, &j.left.rec.Meta)
+	open, err := j.left.open(j.newR.Key, rowKey, row, j.in.streamMs())
+	if open && (j.how.where == nil || j.how.where(j.left.rec.Value, j.newR.Value)) {
+		j.leftFirst, j.rightFirst = row[0] == flagWaiting, !j.met
+		if err = j.left.meet(j.key, rowKey, row, !j.how.eager); err == nil {
+			j.met, err = true, j.pair(&j.left.rec, j.newR, &j.left.rec.Meta)
+		}
 	}
 	j.left.failed = err
 	return err == nil && !j.refused
 }
 
-// meet makes rec the record of a row, which need not wait any more. open is false where its window is over.
-func (b *buffer[K, V]) meet(k K, key, rowKey, row []byte, streamTime int64) (open bool, err error) {
-	ms, number, err := join.SplitKey(rowKey)
+// open makes rec the record of a row. It returns false where its window is over.
+func (b *buffer[K, V]) open(k K, rowKey, row []byte, streamTime int64) (bool, error) {
+	ms, _, err := join.SplitKey(rowKey)
 	if err != nil || b.side.Over(ms, streamTime) {
 		return false, b.rows.wrap("walk", err)
 	}
-	if err := b.read(k, ms, row); err != nil || row[0] != flagWaiting {
-		return err == nil, err
+	err = b.read(k, ms, row)
+	return err == nil, err
+}
+
+// meet notes that the record of an open row has a match, and need not wait any more.
+func (b *buffer[K, V]) meet(key, rowKey, row []byte, indexed bool) error {
+	if row[0] != flagWaiting {
+		return nil
 	}
 	b.value = append(b.value[:0], row...)
 	b.value[0] = flagMet
-	if err := b.rows.Put(rowKey, b.value); err != nil {
-		return false, b.rows.wrap("write", err)
+	if err := b.rows.Put(rowKey, b.value); err != nil || !indexed {
+		return b.rows.wrap("write", err)
 	}
+	ms, number, _ := join.SplitKey(rowKey) // open has checked it
 	b.row = join.AppendIndex(b.row[:0], key, ms, number)
-	err = b.rows.remove(b.row)
-	return err == nil, err
+	return b.rows.remove(b.row)
 }
 
 // pair gives out one pair. It carries what the record carries that came, and the later time; other is the meta of the
@@ -317,6 +338,9 @@ func (j *streamJoiner[K, L, R, O]) result(l *Record[K, L], r *Record[K, R], hasL
 	if j.out.Value, err = j.how.call(j.in, l, r, hasL, hasR); err != nil {
 		j.refused = true
 		return j.in.rt.Refuse(StageProcess, j.node, err)
+	}
+	if j.how.paired != nil && hasL && hasR {
+		j.how.paired(&j.out.Value, j.newL != nil, j.leftFirst, j.rightFirst)
 	}
 	return j.next(&j.out)
 }

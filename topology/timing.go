@@ -44,6 +44,7 @@ type timing struct {
 	span  time.Duration // size and grace of the windows of the table that it emits
 	// awaitsWindows marks a node whose delay is the span of its table.
 	awaitsWindows bool
+	timers        *plan.Store // of a processor WithTimers
 
 	behind  time.Duration // the sum of upstream delays: its windows stay open that much longer
 	retimed bool          // records may have a changed time when they leave it
@@ -71,7 +72,7 @@ func (b *Builder) settleTiming() {
 			n.deferBy(n.span)
 		}
 		n.retimed = n.retimed || n.Timing.Retimes && n.Kind != kindSource
-		b.chained = b.chained || n.behind > 0 && n.Timing.UsesStreamTime && n.Kind != "process" && n.Kind != "suppress"
+		b.chained = b.chained || n.behind > 0 && n.Timing.UsesStreamTime && (n.Kind != "process" || n.timers != nil) && n.Kind != "suppress"
 		for _, next := range b.fedBy(n) {
 			next.behind, next.retimed = max(next.behind, n.behind+n.delay), next.retimed || n.retimed
 			next.span = max(next.span, n.span)
