@@ -7,6 +7,7 @@ import (
 
 	hostlocal "github.com/millstream-io/millstream/cluster/app/host/local"
 	"github.com/millstream-io/millstream/cluster/observe"
+	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/definition"
@@ -31,6 +32,14 @@ func (m *Member) openConnect() (err error) {
 		Logger: m.config.Logger, Now: m.config.Now, CrashLoop: m.crashLoop, Result: m.sqlResult,
 	})
 	return err
+}
+
+// capturedTables implements statements.Ports.Captured. SQL starts before the connectors do.
+func (m *Member) capturedTables(ctx context.Context, maxAge time.Duration) ([]statements.CapturedTable, bool) {
+	if m.config.Connect == nil || !m.ready.Load() {
+		return nil, m.config.Connect == nil
+	}
+	return worker.CapturedTables(ctx, m.connect, maxAge)
 }
 
 // registryOf is the schema registry with the permissions of a definition's owner.

@@ -30,6 +30,7 @@ func (m *Member) openSQL(ctx context.Context) error {
 		KnowRevisions: func() error { return meta.KnowRevisions(m.table.Load()) },
 		Run:           m.Run, Backlog: m.backlog, CrashLoop: m.crashLoop,
 		AppsWithRows:      func() ([]string, error) { return appsWithRows(m.states) },
+		Captured:          m.capturedTables,
 		DefaultPartitions: m.config.DefaultPartitions, OnlyKnownTopics: m.config.OnlyKnownTopics, Logger: m.config.Logger, Now: m.config.Now,
 	})
 	if err := m.sql.Start(ctx); err != nil {

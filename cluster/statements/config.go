@@ -95,6 +95,10 @@ type Ports struct {
 	// does not block.
 	KnowRevisions func() error
 
+	// Captured lists the tables of change data capture connectors, as they were at most maxAge ago. It blocks. complete is false
+	// if a connector's database did not respond.
+	Captured func(ctx context.Context, maxAge time.Duration) (tables []CapturedTable, complete bool)
+
 	OwnerOf func(caller.Who) definition.Owner
 	// Allows checks the current ACLs, without an audit event.
 	Allows func(definition.Owner, access.Operation, access.Resource) error

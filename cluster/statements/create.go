@@ -142,10 +142,7 @@ func (b *binder) complete(c *syntax.Create, s *sql.Source) error {
 	if err := b.need(access.Read, topicNamed(s.Topic)); err != nil {
 		return err
 	}
-	if err := b.fillKey(s); err != nil {
-		return err
-	}
-	from, err := b.fillValue(s, !formatNamed)
+	from, err := b.fillColumns(s, !formatNamed)
 	if err == nil {
 		b.remark("the columns are from %s, and stay so: %s;", from, declaration(*s))
 	}

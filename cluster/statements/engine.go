@@ -45,9 +45,9 @@ func New(c Config, p Ports) *Engine {
 	c.Limits = c.Limits.withDefaults()
 	e := &Engine{config: c, ports: p, formats: format.BuiltIn(), sessions: transient.New(c.Limits.Limits), active: map[string]*run{}}
 	if c.Formats != nil {
-		e.formats = maps.Clone(e.formats)
 		maps.Copy(e.formats, c.Formats(p.Registry))
 	}
+	addDebezium(e.formats)
 	e.compiled.Store(&compiled{})
 	e.life, e.end = context.WithCancel(context.Background())
 	p.System.Register(actors.Kind{Name: reconcilerKind, New: e.newReconciler, Restart: reconcilerRestarts})

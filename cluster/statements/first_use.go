@@ -11,10 +11,11 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/format"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// firstUse implicitly declares a stream over the topic with that name.
+// firstUse implicitly declares a stream over the topic with that name, or a captured table.
 func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, error) {
 	key := fold(n.Text)
 	if r.refused[key] {
@@ -23,18 +24,11 @@ func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, err
 	if slices.Contains(r.draft.foreign, sourceDefinition(key)) {
 		return sql.Source{}, r.draft.unreadable()
 	}
-	topic, err := r.topicOf(n)
-	if err != nil {
-		return sql.Source{}, err
-	}
-	if err := cmp.Or(r.need(access.Read, topicNamed(topic)), r.need(op, topicNamed(topic)), usable(topic)); err != nil {
-		return sql.Source{}, err
-	}
-	s, from, err := r.infer(syntax.Name{Text: topic, Quoted: true, Pos: n.Pos})
+	s, from, err := r.undeclared(n, op)
 	if err != nil {
 		return s, err
 	}
-	taken := r.draft.sources[key] != nil
+	topic, taken := s.Topic, r.draft.sources[key] != nil
 	if taken && r.use == lasting {
 		return s, fault.New(fault.InvalidRequest, "topic %s cannot be declared under its own name, which is taken", topic).
 			WithHint("declare it under another one: CREATE STREAM other WITH (KAFKA_TOPIC = %s)", syntax.QuoteString(topic))
@@ -46,6 +40,23 @@ func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, err
 	r.draft.sources[key] = &source{Source: s, Statement: declaration(s), Inferred: true, owner: r.owner}
 	r.remark("topic %s was declared from %s, and stays so: %s;", topic, from, declaration(s))
 	return s, nil
+}
+
+// undeclared derives the source that a name means, and returns what its columns were inferred from.
+func (r *resolver) undeclared(n syntax.Name, op access.Operation) (s sql.Source, from string, err error) {
+	topic, noTopic := r.topicOf(n)
+	if op == access.Read {
+		if s, from, err = r.capturedAs(n, topic); err != nil || from != "" {
+			return s, from, err
+		}
+	}
+	if noTopic != nil {
+		return s, "", noTopic
+	}
+	if err := cmp.Or(r.need(access.Read, topicNamed(topic)), r.need(op, topicNamed(topic)), usable(topic)); err != nil {
+		return s, "", err
+	}
+	return r.infer(syntax.Name{Text: topic, Quoted: true, Pos: n.Pos})
 }
 
 // stores reports whether the implicit declaration of a topic is persisted.
@@ -124,6 +135,20 @@ func (b *binder) infer(topic syntax.Name) (_ sql.Source, from string, _ error) {
 		return s, "", err
 	}
 	return s, from, s.Check(b.formats)
+}
+
+// fillColumns adds the columns that a declaration omits, and returns what they were inferred from.
+func (b *binder) fillColumns(s *sql.Source, guess bool) (from string, _ error) {
+	if s.ValueFormat == sqlsource.DebeziumFormat {
+		if len(s.Columns) > 0 { // a table may consist of its key
+			return "the statement", nil
+		}
+		return b.fillCaptured(s)
+	}
+	if err := b.fillKey(s); err != nil {
+		return "", err
+	}
+	return b.fillValue(s, guess)
 }
 
 // fillValue adds the value columns to a source that has none. With guess, the format is that of the topic's schema, if any.

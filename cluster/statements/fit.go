@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -45,6 +46,13 @@ func (b *binder) fit(c *syntax.Create, s *sql.Source) {
 
 // fitting searches for a declaration that reads all records, keeping the parts of s that work.
 func (b *binder) fitting(s sql.Source, m sql.Misfit, records []sql.Record) (sql.Source, bool) {
+	if b.hasChangeEvents(s.Topic) {
+		captured := s
+		captured.KeyFormat, captured.ValueFormat = sqlsource.DebeziumFormat, sqlsource.DebeziumFormat
+		if m, err := captured.Fit(b.formats, records); err == nil && m.KeyErr == nil && m.ValueErr == nil {
+			return captured, true
+		}
+	}
 	if m.ValueErr != nil {
 		s.Columns = slices.DeleteFunc(slices.Clone(s.Columns), func(c sql.Column) bool { return !c.Key })
 		s.ValueFormat, s.Unwrapped, s.Timestamp, s.TimestampFormat = "JSON", false, "", ""

@@ -30,6 +30,11 @@ type sampler struct {
 	formats format.Formats
 	known   map[string]sample
 	records map[string][]sql.Record // by topic
+
+	captured struct {
+		tables          []CapturedTable
+		asked, complete bool
+	}
 }
 
 // sample is the inferred shape of a topic's values. If it has no columns, from says what is missing.

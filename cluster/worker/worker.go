@@ -90,6 +90,8 @@ type Worker struct {
 	statusBoard statusBoard
 	levels      levels
 	trials      chan struct{}
+	// descriptions holds one map, by connector. Whoever has taken it may contact the databases.
+	descriptions chan map[string]description
 
 	life   context.Context
 	end    context.CancelFunc
@@ -107,6 +109,8 @@ func Start(c Config, p Ports) (*Worker, error) {
 	if err := w.checkFolders(); err != nil {
 		return nil, err
 	}
+	w.descriptions = make(chan map[string]description, 1)
+	w.descriptions <- nil
 	w.formats = w.formatsOver(p.Registry(definition.Owner{}))
 	w.tasks.Run, w.tasks.Logger = w.runAttempt, p.Logger
 	p.System.Register(w.tasks.Kind())

@@ -109,6 +109,18 @@ type Resume struct {
 	Written []Position
 }
 
+// Describer is a change data capture Source that can list its tables, so that SQL needs no declarations for them.
+type Describer interface {
+	// Describe is called in place of Open, with Task.Preview set. It reads no rows.
+	Describe(ctx context.Context) ([]TableSample, error)
+}
+
+// TableSample shows the topic and the schemas of a table's records.
+type TableSample struct {
+	Table  string // without its schema or database
+	Record Record // of a row whose columns are all null
+}
+
 // Follower is a Source that needs the topic, partition and offset at which its records were stored.
 type Follower interface {
 	// Stored is called for each durable record of this task attempt, before Acked covers it.

@@ -8,9 +8,11 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/state/serde/registered"
+	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -68,6 +70,9 @@ func (f withRegistry) Reader(s format.Spec, slots []int) (format.Reader, error) 
 		return read(payload, dst)
 	}, nil
 }
+
+// Auto returns the converter with which the format DEBEZIUM reads records that have a registry schema.
+func (f withRegistry) Auto() connect.Format { return schemaconvert.Auto(f.registry) }
 
 // orFailing turns an error into a reader that returns it, so that the error is cached and the next record needs no registry
 // call.

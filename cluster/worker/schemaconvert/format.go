@@ -69,7 +69,12 @@ func All(r registered.Registry) []connect.Format {
 			},
 		})
 	}
-	return append(all, convert.Auto(func(isKey bool) convert.Decoder { return newReader(r, "", isKey).Decode }))
+	return append(all, Auto(r))
+}
+
+// Auto returns the format auto, which also reads the schemas of r.
+func Auto(r registered.Registry) connect.Format {
+	return convert.Auto(func(isKey bool) convert.Decoder { return newReader(r, "", isKey).Decode })
 }
 
 // unsupportedSettings rejects the unsupported settings of Confluent's converters, with which users would get something else than they ask

@@ -15,6 +15,9 @@ const (
 // send.
 const Unavailable = "__debezium_unavailable_value"
 
+// NameNumericText is the logical name, in a connect.TableSample, of a decimal that records hold as text.
+const NameNumericText = "millstream.data.NumericText"
+
 // Change holds the parts of an envelope. A row that the envelope lacks is null.
 type Change struct {
 	Op                    string

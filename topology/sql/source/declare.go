@@ -23,7 +23,10 @@ func Declare(c *syntax.Create, env Env) (Source, error) {
 	}
 	w, err := ReadWith(c)
 	s, errs, whole := w.Source, []error{err}, false
-	s.KeyFormat = cmp.Or(s.KeyFormat, KafkaFormat)
+	if s.ValueFormat == DebeziumFormat {
+		w.KeyFormat = cmp.Or(w.KeyFormat, DebeziumFormat)
+	}
+	s.KeyFormat = cmp.Or(w.KeyFormat, KafkaFormat)
 	// Formats other than JSON are read by position or by a schema, and other producers do not put keys into the value.
 	inValue := w.InValue(s.ValueFormat == JSONFormat && !s.Unwrapped)
 	for _, d := range c.Columns {

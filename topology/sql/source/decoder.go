@@ -1,6 +1,7 @@
 package source
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -132,7 +133,9 @@ func (d *Decoder) Decode(key, value []byte, at Position, dst row.Row) (deleted b
 	if value == nil {
 		return true, d.fill(k, at, dst)
 	}
-	if err := d.read(value, dst); err != nil {
+	if err := d.read(value, dst); errors.Is(err, ErrDeleted) {
+		return true, d.fill(k, at, dst)
+	} else if err != nil {
 		return false, err
 	}
 	if err := d.fill(k, at, dst); err != nil || d.clock == nil {

@@ -101,6 +101,9 @@ type tally struct {
 }
 
 func (t *tally) add(r row.Row, err error) {
+	if errors.Is(err, ErrDeleted) {
+		return
+	}
 	t.all++
 	if err != nil {
 		t.failed, t.err = t.failed+1, err

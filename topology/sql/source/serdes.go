@@ -1,6 +1,8 @@
 package source
 
 import (
+	"errors"
+
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -41,7 +43,11 @@ func (f *formatted) IsNull(r row.Row) bool { return r == nil || f.lone >= 0 && !
 
 func (f *formatted) Decode(b []byte, _ serde.Info) (row.Row, error) {
 	r := make(row.Row, f.width)
-	return r, f.read(b, r)
+	err := f.read(b, r)
+	if errors.Is(err, ErrDeleted) {
+		return nil, nil
+	}
+	return r, err
 }
 
 // Encoder writes the rows of a source, which have all its columns, as records.

@@ -52,7 +52,12 @@ const (
 	JSONFormat  = "JSON"
 	KafkaFormat = "KAFKA"
 	NoFormat    = "NONE"
+	// DebeziumFormat is that of captured tables; see package debezium.
+	DebeziumFormat = "DEBEZIUM"
 )
+
+// ErrDeleted is returned by a format.Reader for a value that deletes its key's row, as a null value does.
+var ErrDeleted = errors.New("the record deletes its row")
 
 // KeySpec describes the keys of the topic, without the window start at their end.
 func (s Source) KeySpec() format.Spec {
@@ -88,6 +93,9 @@ func (s Source) Check(formats format.Formats) error {
 	keys, values := s.KeySpec(), s.ValueSpec()
 	if s.Table && len(keys.Columns) == 0 {
 		return errors.New("a table needs a key; write PRIMARY KEY after the type of the column that the records' keys hold")
+	}
+	if !s.Table && s.ValueFormat == DebeziumFormat {
+		return errors.New("the format DEBEZIUM updates and deletes rows; write CREATE TABLE, or read the change events as JSON")
 	}
 	if s.Unwrapped && len(values.Columns) != 1 {
 		return fmt.Errorf("WRAP_SINGLE_VALUE = false is for one column in the value, not %d", len(values.Columns))

@@ -39,11 +39,17 @@ func Open(b *topology.Builder, d *Decoder, o OpenOptions) topology.Stream[Key, r
 	s := topology.From(b, topic, opts...)
 	if d.needsKey || max(d.time, d.partition, d.offset) >= 0 {
 		s = topology.TryMapValues(s, func(_ context.Context, r record) (row.Row, error) {
+			if r.Value == nil { // see ErrDeleted
+				return nil, nil
+			}
 			return r.Value, d.fill(r.Key, Position{int32(r.Partition), int64(r.Offset), r.Time.UnixMilli()}, r.Value)
 		})
 	}
 	if timeInKey {
 		s = topology.TryMapValues(s, func(_ context.Context, r record) (row.Row, error) {
+			if r.Value == nil { // see ErrDeleted
+				return nil, nil
+			}
 			_, err := d.eventTime(r.Value)
 			return r.Value, err
 		})
@@ -63,7 +69,7 @@ func (d *Decoder) readTimed(b []byte, dst row.Row) error {
 func timeOf(d *Decoder, r record) time.Time {
 	var v row.Value
 	switch {
-	case r.NullValue && d.Table:
+	case r.Value == nil && d.Table:
 		return time.Time{}
 	case r.NullValue: // it is skipped, and must not advance stream time
 	case d.Columns[d.timeColumn].Key && r.Key.Set:

@@ -1,0 +1,174 @@
+package statements
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/convert"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/debezium"
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// CapturedTable is a table of a database whose changes a connector writes to a topic.
+type CapturedTable struct {
+	Name, Topic string
+	Columns     []sql.Column
+	Err         error // why it cannot be a SQL table
+	// CreateTopic creates the topic, which an empty table does not have yet. It blocks.
+	CreateTopic func(context.Context) error
+}
+
+// addDebezium adds the format of captured tables. It reads registry schemas if the program has linked package schemaformat.
+func addDebezium(formats format.Formats) {
+	auto := convert.Auto(nil)
+	if f, ok := formats["AVRO"].(interface{ Auto() connect.Format }); ok {
+		auto = f.Auto()
+	}
+	if formats[sqlsource.DebeziumFormat] == nil {
+		formats[sqlsource.DebeziumFormat] = debezium.New(auto)
+	}
+}
+
+// capturedTables lists the captured tables that the principal may describe. The connectors are asked once per request.
+func (b *binder) capturedTables(maxAge time.Duration) (all []CapturedTable, complete bool) {
+	s := b.sampler
+	if !s.captured.asked {
+		s.captured.tables, s.captured.complete = b.ports.Captured(s.ctx, maxAge)
+		s.captured.asked = maxAge == 0
+	}
+	for _, t := range s.captured.tables {
+		if b.may(access.Describe, topicNamed(t.Topic)) && !slices.ContainsFunc(all, func(o CapturedTable) bool { return o.Topic == t.Topic }) {
+			all = append(all, t)
+		}
+	}
+	return all, s.captured.complete
+}
+
+// capturedAs finds the captured table that an undeclared name means, and returns where its columns come from: "" if there is none.
+// topic is the topic with that name, if any. In the dialect ksql such a topic stays a stream of change events, as in 0.2.0.
+func (b *binder) capturedAs(n syntax.Name, topic string) (s sql.Source, from string, err error) {
+	if b.before != nil {
+		if was := b.before.source(n); was != nil && was.Inferred && was.ValueFormat == sqlsource.DebeziumFormat && b.partitions(was.Topic) > 0 {
+			s = was.Source
+			s.Partitions = b.partitions(s.Topic)
+			return s, "an earlier start", nil
+		}
+	}
+	if topic != "" && b.dialect != syntax.Postgres {
+		return s, "", nil
+	}
+	var topics []string
+	for _, t := range b.captureCandidates(n, topic) {
+		s, topics = capturedSource(t.Name, t.Topic), append(topics, t.Topic)
+	}
+	switch len(topics) {
+	case 0:
+		return s, "", nil
+	case 1:
+		from, err = b.fillCaptured(&s)
+		return s, from, err
+	}
+	return s, "", fault.New(fault.InvalidRequest, "%s may be the captured table of any of the topics %s", n.Text, strings.Join(topics, ", ")).
+		WithHint("choose one: CREATE TABLE %s WITH (KAFKA_TOPIC = %s, FORMAT = 'DEBEZIUM')", syntax.QuoteName(n.Text), syntax.QuoteString(topics[0]))
+}
+
+// captureCandidates lists the topics that a name may refer to, each with the spelling of that name. Topics that an external
+// Debezium writes are recognized by their names, PREFIX.SCHEMA.TABLE, and their records.
+func (b *binder) captureCandidates(n syntax.Name, topic string) (found []CapturedTable) {
+	nameOf := func(t CapturedTable) string {
+		if topic == "" && n.Matches(t.Name) {
+			return t.Name
+		} else if t.Topic == cmp.Or(topic, n.Text) {
+			return t.Topic
+		}
+		return ""
+	}
+	own, _ := b.capturedTables(0)
+	for _, t := range own {
+		if t.Name = nameOf(t); t.Name != "" {
+			found = append(found, t)
+		}
+	}
+	for _, info := range b.port.Topics(b.who) {
+		t := CapturedTable{Topic: info.Name}
+		if parts := strings.Split(t.Topic, "."); len(parts) >= 3 {
+			t.Name = parts[len(parts)-1]
+		}
+		listed := slices.ContainsFunc(found, func(o CapturedTable) bool { return o.Topic == t.Topic })
+		if t.Name = nameOf(t); t.Name != "" && !listed && b.hasChangeEvents(t.Topic) {
+			found = append(found, t)
+		}
+	}
+	return found
+}
+
+func (b *binder) hasChangeEvents(topic string) bool {
+	f, ok := b.formats[sqlsource.DebeziumFormat].(*debezium.Format)
+	if !ok || usable(topic) != nil || !b.may(access.Read, topicNamed(topic)) {
+		return false
+	}
+	records, _ := b.sampler.newest(topic, fitTime) // an unavailable topic is reported when it is read
+	return f.HasEvents(topic, records)
+}
+
+func capturedSource(name, topic string) sql.Source {
+	return sql.Source{Name: name, Table: true, Topic: topic, KeyFormat: sqlsource.DebeziumFormat, ValueFormat: sqlsource.DebeziumFormat}
+}
+
+// fillCaptured gives a table in the format DEBEZIUM its key and columns, and returns where they come from.
+func (b *binder) fillCaptured(s *sql.Source) (from string, err error) {
+	if err := b.need(access.Read, topicNamed(s.Topic)); err != nil {
+		return "", err
+	}
+	all, complete := b.capturedTables(0)
+	if i := slices.IndexFunc(all, func(t CapturedTable) bool { return t.Topic == s.Topic }); i >= 0 {
+		if from, s.Columns, err = "its connector", all[i].Columns, all[i].Err; err == nil && b.partitions(s.Topic) == 0 {
+			err = all[i].CreateTopic(b.sampler.ctx)
+		}
+	} else {
+		from = "its newest records"
+		s.Columns, err = b.inferCaptured(s.Topic, complete)
+	}
+	if err != nil {
+		return "", fmt.Errorf("topic %s cannot be read as a captured table: %w", s.Topic, err)
+	}
+	s.Partitions = b.partitions(s.Topic)
+	if slices.ContainsFunc(s.Columns, func(c sql.Column) bool { return c.Type.Kind == row.Timestamp || c.Type.Kind == row.Time }) {
+		b.remark("the times of %s are read to the millisecond", called(*s))
+	}
+	return from, s.Check(b.formats)
+}
+
+// inferCaptured does not guess types from plain JSON while a connector that may know them is unavailable, because a declaration stays.
+func (b *binder) inferCaptured(topic string, mayGuess bool) ([]sql.Column, error) {
+	f, ok := b.formats[sqlsource.DebeziumFormat].(*debezium.Format)
+	if !ok {
+		return nil, errors.New("the program has its own format DEBEZIUM; declare the columns")
+	}
+	records, err := b.sampler.newest(topic, requestTime)
+	if err != nil {
+		return nil, err
+	}
+	columns, guessed, err := f.Infer(topic, records)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(columns) == 0:
+		return nil, notYet{errors.New("its newest records have no row to take the columns from; declare them")}
+	case guessed && !mayGuess:
+		return nil, notYet{errors.New("a connector that may know its types cannot reach its database; try again, or declare the columns")}
+	}
+	return columns, nil
+}
