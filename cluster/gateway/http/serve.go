@@ -43,6 +43,7 @@ func Serve(ctx context.Context, l net.Listener, port func() broker.Port, o Optio
 			MaxReceiveBufferPerStream: bodyBytes, WriteByteTimeout: o.WriteTimeout,
 		},
 	}
+	defer allowH2C(s, o)()
 	drained := make(chan struct{})
 	unhook := context.AfterFunc(ctx, func() {
 		defer close(drained)

@@ -27,6 +27,7 @@ type StreamWriter struct {
 	keepAlive, stall time.Duration
 	end              context.CancelCauseFunc
 	watchers         sync.WaitGroup
+	multiplexed      bool // HTTP/2
 
 	writing sync.Mutex // held during a write
 
@@ -51,7 +52,7 @@ func openStreamWriter(w http.ResponseWriter, r *http.Request, s Pace) (context.C
 		w: w, control: http.NewResponseController(w), keepAlive: cmp.Or(s.KeepAlive, defaultKeepAlive), stall: cmp.Or(s.Stall, defaultStall),
 	}
 	ctx, end := context.WithCancelCause(r.Context())
-	o.end = end
+	o.end, o.multiplexed = end, r.ProtoMajor > 1
 	o.timed(func() {})
 	o.watchers.Go(func() {
 		select {
@@ -109,11 +110,13 @@ func (o *StreamWriter) Send(b []byte) (err error) {
 	return err
 }
 
-// Duplex allows reading the body while the response is written, and makes canceling the request end a read. The connection is not
-// reused.
+// Duplex allows reading the body while the response is written, and makes canceling the request end a read. An HTTP/1 connection
+// is not reused.
 func (o *StreamWriter) Duplex() {
 	_ = o.control.EnableFullDuplex() // HTTP/2 is always full duplex
-	o.w.Header().Set("Connection", "close")
+	if !o.multiplexed {
+		o.w.Header().Set("Connection", "close")
+	}
 	o.timed(func() { o.reading = true })
 }
 
