@@ -140,6 +140,7 @@ const (
 	versionOfDefinitions   = 12 // what users define, such as statements of SQL
 	versionOfRevisions     = 13 // no command has it: a member says by it that it compiles queries of SQL by their revision and settings
 	versionOfOperations    = 14 // states of members, the balancer, pins, renewals, recoveries, named listeners
+	versionOfPlans         = 15 // no command has it: a node says by it that it runs the stored plans of SQL's relational planner
 )
 
 func command(c *diskv1.MetadataCommand) Command {

@@ -10,7 +10,7 @@ import (
 )
 
 // Newest is the newest command version that this build reads. A node reports it when it registers.
-const Newest = versionOfOperations
+const Newest = versionOfPlans
 
 // Readable rejects a command that some node could not decode, which would stop that node's replica of the metadata log. A node
 // that reports no build is assumed to read what a single node writes. An away node is ignored if the cluster has given it up, or
@@ -87,6 +87,11 @@ func KnowDefinitions(t *placement.Table) error {
 // KnowRevisions rejects a query that a node would compile to another topology. Error: fault.UnsupportedVersion.
 func KnowRevisions(t *placement.Table) error {
 	return know(t, versionOfRevisions, "a query can have these settings when every node has a build that knows them")
+}
+
+// KnowPlans rejects what needs SQL's relational planner while a node has a build without it. Error: fault.UnsupportedVersion.
+func KnowPlans(t *placement.Table) error {
+	return know(t, versionOfPlans, "this statement works when every node has a build with the relational planner")
 }
 
 func know(t *placement.Table, version uint32, when string) error {
