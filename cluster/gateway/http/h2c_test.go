@@ -10,12 +10,10 @@ import (
 	"time"
 
 	"golang.org/x/net/http2"
-
-	"github.com/millstream-io/millstream/cluster/broker"
 )
 
 func openEcho(t *testing.T) *door {
-	return open(t, Options{Routes: func(mux *nethttp.ServeMux, _ func(nethttp.ResponseWriter, *nethttp.Request) (broker.Who, error)) {
+	return open(t, Options{Routes: func(mux *nethttp.ServeMux, _ Who) {
 		mux.HandleFunc("POST /", func(w nethttp.ResponseWriter, r *nethttp.Request) { _, _ = io.Copy(w, r.Body) })
 	}})
 }
