@@ -37,6 +37,11 @@ func (in *keyReader) SplitKey(k Key) (inner Key, values row.Row, startMs int64, 
 			return k, nil, 0, err
 		}
 	}
+	if in.Session {
+		if k, _, err = k.CutWindow(); err != nil {
+			return k, nil, 0, err
+		}
+	}
 	if in.unwrap != nil && !in.unwrap.text && strings.HasPrefix(k.Text, "{") { // see OpenOptions.RawKeys
 		if values, ok := in.unwrap.value([]byte(k.Text)); ok {
 			return k, values, startMs, nil
@@ -176,6 +181,11 @@ func (d *Decoder) fill(k Key, at Position, dst row.Row) error {
 	}
 	put(dst, d.start, row.FromInt(startMs))
 	put(dst, d.end, row.FromInt(startMs+d.WindowMs))
+	if d.Session {
+		k, _, _ = k.CutWindow() // SplitKey has checked its length
+		_, endMs, _ := k.CutWindow()
+		put(dst, d.end, row.FromInt(endMs))
+	}
 	return nil
 }
 

@@ -33,6 +33,7 @@ type Source struct {
 	GraceMs         *int64 `json:"grace_ms,omitempty"` // the delay of WATERMARK FOR; nil: not declared
 
 	WindowMs int64 `json:"window_ms,omitempty"` // size of the windows whose start ends each key; 0: none
+	Session  bool  `json:"session,omitempty"`   // WindowMs is the gap of sessions, and keys have the end before the start
 
 	// Hashed means that a query writes the topic, so each key is in the partition of its murmur2 hash. Other producers may use
 	// other partitioners, so a join repartitions their records.
