@@ -14,7 +14,7 @@ const (
 	meanings = "\"\\/\b\f\n\r\t"
 )
 
-// Style is a way to escape control characters. There are two because each user must keep its bytes: keys are partitioned and
+// Style is a way to escape control characters. There are several because each user must keep its bytes: keys are partitioned and
 // compacted by them.
 type Style struct{ escaped [utf8.RuneSelf]string }
 
@@ -23,6 +23,8 @@ var (
 	SQL = newStyle("\n\r\t", `\u%04x`)
 	// Connect also has \b and \f, and upper-case hex digits, like Kafka's JsonConverter.
 	Connect = newStyle("\b\f\n\r\t", `\u%04X`)
+	// Postgres has the short escapes of Connect and lower-case hex digits, like jsonb.
+	Postgres = newStyle("\b\f\n\r\t", `\u%04x`)
 )
 
 func newStyle(short, long string) *Style {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/proto/jsonscan"
+	"github.com/millstream-io/millstream/topology/sql/internal/jsonb"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
@@ -203,6 +204,10 @@ func (s *shape) convert(raw string) (row.Value, error) {
 	switch {
 	case first == 'n' || kind == row.Unknown:
 		return row.Value{}, nil
+	case kind == row.JSON && raw == jsonb.NullInRecord:
+		return row.FromText("null"), nil
+	case kind == row.JSON:
+		return row.ParseText(s.t, raw)
 	case first == '"':
 		return fromText(&s.t, jsonscan.Unquote(raw))
 	case kind == row.Varchar:
@@ -215,7 +220,7 @@ func (s *shape) convert(raw string) (row.Value, error) {
 		return s.convertArray(raw)
 	case (first == 't' || first == 'f') && kind == row.Boolean:
 		return row.FromBool(first == 't'), nil
-	case first > '9' || kind == row.Bytes || s.t.Nested():
+	case first > '9' || kind == row.Bytes || kind == row.Interval || s.t.Nested():
 		return row.Value{}, errors.New("it is " + kindOf(raw))
 	case kind == row.Timestamp || kind == row.Date || kind == row.Time:
 		return row.ParseCount(kind, raw)

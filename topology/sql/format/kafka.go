@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -50,9 +51,10 @@ func (k kafka) Reader(s Spec, slots []int) (Reader, error) {
 		return none{}.Reader(Spec{}, nil)
 	}
 	width := widthOf(c.Type.Kind)
+	parsed := slices.Contains([]row.Kind{row.Decimal, row.Numeric, row.Interval, row.JSON}, c.Type.Kind)
 	return func(b []byte, dst row.Row) (err error) {
 		switch {
-		case c.Type.Kind == row.Decimal:
+		case parsed:
 			dst[slot], err = fromText(&c.Type, string(b))
 		case width == 0:
 			dst[slot] = row.FromText(string(b))
@@ -92,6 +94,9 @@ func (k kafka) Writer(s Spec) (Writer, error) {
 			return binary.BigEndian.AppendUint32(dst, uint32(r[0].Num)), nil
 		case 8:
 			return binary.BigEndian.AppendUint64(dst, s.Canonical(0, r[0]).Num), nil
+		}
+		if t := s.Columns[0].Type; t.Kind == row.Interval && r[0].Set {
+			return row.AppendText(dst, t, r[0]), nil
 		}
 		return append(dst, r[0].Text...), nil
 	}, nil

@@ -5,7 +5,8 @@
 //
 // Invariants:
 //   - NULL is the zero Value, whatever the type.
-//   - Two values of one type are equal if and only if they are ==, except for the two zeros of DOUBLE.
+//   - Two values of one type are equal if and only if they are ==, except where a DOUBLE, NUMERIC, INTERVAL or JSON has
+//     several forms, such as 0 and -0. Compare decides there.
 //   - The packed form is stored in changelogs and repartition topics. It never changes.
 //
 // The package must not depend on statements, topic formats or topologies.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/millstream-io/millstream/proto/jsonscan"
+	"github.com/millstream-io/millstream/topology/sql/internal/jsonb"
 )
 
 // AppendJSON appends a value as the APIs return it: dates and times as ISO text, BYTES as base64, a DECIMAL as a number. The
@@ -23,7 +24,12 @@ func appendJSON(dst []byte, t *Type, v Value, inRecord bool) []byte {
 		return AppendQuoted(dst, v.Text)
 	case Int, BigInt:
 		return strconv.AppendInt(dst, v.Int(), 10)
-	case Boolean, Decimal:
+	case JSON:
+		if inRecord && v.Text == "null" {
+			return append(dst, jsonb.NullInRecord...)
+		}
+		return append(dst, v.Text...)
+	case Boolean, Decimal, Numeric:
 		return AppendText(dst, *t, v)
 	case Double:
 		if f := v.Float(); !math.IsNaN(f) && !math.IsInf(f, 0) {

@@ -1,12 +1,16 @@
 package row
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/base64"
 	"errors"
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/millstream-io/millstream/topology/sql/internal/jsonb"
+	"github.com/millstream-io/millstream/topology/sql/internal/numeric"
 )
 
 var (
@@ -32,6 +36,8 @@ func AppendText(dst []byte, t Type, v Value) []byte {
 		return base64.StdEncoding.AppendEncode(dst, []byte(v.Text))
 	case Date, Time, Timestamp:
 		return appendMoment(dst, t.Kind, v.Int())
+	case Interval:
+		return append(dst, v.interval().Append(nil)...)
 	case Array, Map, Struct:
 		return AppendJSON(dst, t, v)
 	}
@@ -66,19 +72,37 @@ func ParseText(t Type, s string) (Value, error) {
 		return parseBase64(s)
 	case Date, Time, Timestamp:
 		return parseMoment(t.Kind, s)
+	case Interval:
+		return parseInterval(s)
+	case Numeric:
+		n, err := numeric.Parse(s)
+		if err != nil {
+			return Value{}, err
+		}
+		return FromText(n.String()), nil
+	case JSON:
+		doc, err := jsonb.Normalize(s)
+		return Value{Text: doc, Set: err == nil}, err
 	}
 	return Value{}, errNoScalar
 }
 
-// Compare orders two scalars that are not NULL: -1, 0 or 1. Text is ordered by its bytes. NaN equals itself and is above all numbers.
+// Compare orders two values that are not NULL: -1, 0 or 1. Text is ordered by its bytes. NaN equals itself and is above all numbers.
+// Nested values are ordered part by part, with NULL last. A month of an INTERVAL counts as 30 days.
 func Compare(t Type, a, b Value) int {
 	switch t.Kind {
 	case Varchar, Bytes:
 		return strings.Compare(a.Text, b.Text)
 	case Double:
 		return cmp.Compare(-b.Float(), -a.Float()) // cmp has NaN below all numbers
-	case Decimal:
+	case Decimal, Numeric:
 		return compareDecimals(a.Text, b.Text)
+	case Interval:
+		return cmp.Compare(a.interval().SpanMs(), b.interval().SpanMs())
+	case JSON:
+		return bytes.Compare(jsonb.AppendKey(nil, a.Text), jsonb.AppendKey(nil, b.Text))
+	case Array, Map, Struct:
+		return compareParts(t, a.Text, b.Text)
 	}
 	return cmp.Compare(a.Int(), b.Int())
 }

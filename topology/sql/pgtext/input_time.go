@@ -1,0 +1,138 @@
+package pgtext
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/sql/internal/calendar"
+	"github.com/millstream-io/millstream/topology/sql/internal/sqlstate"
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+var (
+	errTime      = sqlstate.Define("22007", "it is no date or time; write 2024-01-31, 10:15:00 or 2024-01-31 10:15:00+01")
+	errTimeField = sqlstate.Define("22008", "a field of the date or time is out of range")
+	errZone      = sqlstate.Define("22023", "the time zone is unknown; write one such as UTC or Europe/Berlin")
+)
+
+var (
+	isoTime = regexp.MustCompile(`^(?:(\d{4,6})-(\d\d?)-(\d\d?)[Tt ]? *)?(?:(\d\d?):(\d\d?)(?::(\d\d?)(\.\d*)?)?)?` +
+		` *([+-][\d:]+|[Zz]|[A-Za-z]{3}[\w/+:-]*|US/\w+)?$`)
+	zoneOffset = regexp.MustCompile(`^(?:[A-Za-z]{3,}|<[^>]*>)?([+-]?)(\d\d?)(?::?([0-5]\d)(?::([0-5]\d))?)?$`)
+	statedZone = regexp.MustCompile(`(?i)\dZ|\b(Z|UTC?|GMT)\b|\+|:\d\d[\d. apm]*-\d|T\d+-`)
+	zoneWord   = regexp.MustCompile(`[a-z]+`)
+)
+
+const maxTimeBytes = 128
+
+func parseTime(t row.Type, s string, zone *time.Location) (row.Value, error) {
+	local, stated, err := parseLocal(t.Kind, s)
+	switch {
+	case err != nil:
+		return row.Value{}, err
+	case t.Kind == row.Date:
+		return row.FromInt(local / calendar.DayMs), nil
+	case t.Kind == row.Timestamp && t.Postgres != "timestamp":
+		local = calendar.FromLocal(local, cmp.Or(stated, zone))
+	}
+	if local < calendar.FirstMs || local >= calendar.EndMs || t.Kind == row.Time && local >= calendar.DayMs {
+		return row.Value{}, errTimeField
+	}
+	return row.FromInt(local), nil
+}
+
+// parseLocal returns the fields that a kind uses as a local time, and the zone if the text has one.
+func parseLocal(k row.Kind, s string) (local int64, stated *time.Location, err error) {
+	switch {
+	case len(s) > maxTimeBytes:
+		return 0, nil, errTime
+	case strings.EqualFold(s, "epoch") && k != row.Time:
+		return 0, time.UTC, nil
+	case strings.EqualFold(strings.TrimPrefix(s, "-"), "infinity") && k != row.Time:
+		return 0, nil, errTimeField
+	}
+	m := isoTime.FindStringSubmatch(s)
+	if m == nil { // names of months, AM and PM, and other orders of the fields
+		t, err := row.ParseTime(k, s)
+		if err != nil {
+			return 0, nil, errTime
+		}
+		if statedZone.MatchString(s) {
+			stated = time.UTC
+		}
+		return t.Round(time.Millisecond).UnixMilli(), stated, nil
+	}
+	if k == row.Time && m[4] == "" || k != row.Time && m[1] == "" {
+		return 0, nil, errTime
+	}
+	if seconds, ok := offsetSeconds(m[8]); ok && m[8][0] < 'A' {
+		stated = time.FixedZone("", seconds)
+	} else if m[8] != "" {
+		if stated, err = Zone(m[8]); err != nil {
+			return 0, nil, errTime
+		}
+	}
+	midnight, exists := calendar.Midnight(digits(m[1]), digits(m[2]), digits(m[3]))
+	clock := digits(m[4])*calendar.HourMs + digits(m[5])*calendar.MinuteMs + digits(m[6])*1000 + (digits((m[7] + "00000")[1:5])+5)/10
+	switch {
+	case m[1] != "" && !exists || digits(m[5]) > 59 || digits(m[6]) > 60 || clock > calendar.DayMs:
+		return 0, nil, errTimeField
+	case k == row.Date:
+		return midnight, stated, nil
+	case k == row.Time:
+		return clock, stated, nil
+	}
+	return midnight + clock, stated, nil
+}
+
+// digits reads a few decimal digits; none are 0.
+func digits(s string) (n int64) {
+	for i := range len(s) {
+		n = n*10 + int64(s[i]-'0')
+	}
+	return n
+}
+
+func offsetSeconds(s string) (int, bool) {
+	m := zoneOffset.FindStringSubmatch(s)
+	if m == nil || digits(m[2]) > 15 {
+		return 0, false
+	}
+	seconds := int(digits(m[2])*3600 + digits(m[3])*60 + digits(m[4]))
+	if m[1] == "-" {
+		seconds = -seconds
+	}
+	return seconds, true
+}
+
+// abbreviations has the hours east of UTC.
+var abbreviations = map[string]int{
+	"EST": -5, "EDT": -4, "CST": -6, "CDT": -5, "MST": -7, "MDT": -6, "PST": -8, "PDT": -7, "HST": -10,
+	"WET": 0, "BST": 1, "CET": 1, "CEST": 2, "EET": 2, "EEST": 3, "HKT": 8, "JST": 9, "KST": 9, "AEST": 10, "AEDT": 11,
+}
+
+// Zone resolves a name as AT TIME ZONE does: an abbreviation, an IANA name, or a POSIX offset such as UTC+2 or +02:00, which counts
+// westwards. The error is an *Error.
+func Zone(name string) (*time.Location, error) {
+	upper := strings.ToUpper(name)
+	if slices.Contains([]string{"UTC", "GMT", "Z", "ZULU", "ETC/UTC"}, upper) {
+		return time.UTC, nil
+	}
+	if hours, ok := abbreviations[upper]; ok {
+		return time.FixedZone(upper, hours*3600), nil
+	}
+	if seconds, ok := offsetSeconds(name); ok {
+		return time.FixedZone(upper, -seconds), nil
+	}
+	zone := calendar.Load(name)
+	if zone == nil {
+		zone = calendar.Load(zoneWord.ReplaceAllStringFunc(strings.ToLower(name), func(w string) string { return strings.ToUpper(w[:1]) + w[1:] }))
+	}
+	if zone == nil {
+		return nil, errZone
+	}
+	return zone, nil
+}
