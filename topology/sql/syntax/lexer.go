@@ -16,7 +16,8 @@ const (
 	stringToken
 	numberToken
 	signToken
-	badToken // an error only once the parser reaches it, since an unquoted topic name may start with an invalid token
+	parameterToken // $1
+	badToken       // an error only once the parser reaches it, since an unquoted topic name may start with an invalid token
 )
 
 type token struct {
@@ -31,11 +32,12 @@ const byteOrderMark = "\ufeff"
 
 // lexer splits text into tokens. A copy of it looks ahead.
 type lexer struct {
-	text string
-	at   Pos
+	text    string
+	at      Pos
+	dialect Dialect // "": the grammar of Parse
 }
 
-func newLexer(text string) lexer { return lexer{text, Pos{Line: 1, Column: 1}} }
+func newLexer(text string) lexer { return lexer{text: text, at: Pos{Line: 1, Column: 1}} }
 
 // skip moves on by n bytes. A line ends with LF, CRLF or CR.
 func (l *lexer) skip(n int) {
@@ -52,12 +54,12 @@ func (l *lexer) skip(n int) {
 }
 
 func (l *lexer) next() token {
-	for n := blank(l.text[l.at.Offset:]); n > 0; n = blank(l.text[l.at.Offset:]) {
+	for n := l.blank(); n > 0; n = l.blank() {
 		l.skip(n)
 	}
 	t := token{pos: l.at}
 	var n int
-	t.kind, t.text, n = scan(l.text[l.at.Offset:])
+	t.kind, t.text, n = l.scan()
 	if t.kind == wordToken || t.kind == signToken {
 		t.key = capitals(t.text)
 	}
@@ -198,6 +200,7 @@ func scanQuoted(s string) (kind tokenKind, text string, n int) {
 // does.
 func Complete(text string) bool {
 	l, last := newLexer(text), ""
+	l.dialect = KSQL
 	for t := l.next(); t.kind != endToken; t = l.next() {
 		last = t.key
 	}

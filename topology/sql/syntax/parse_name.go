@@ -8,9 +8,10 @@ func (p *parser) anyName(what string) Name {
 		p.unexpected(what)
 		return Name{}
 	}
-	t := p.advance()
-	return Name{t.text, t.kind == quotedToken, t.pos}
+	return p.advance().name()
 }
+
+func (t token) name() Name { return Name{t.text, t.kind == quotedToken, t.pos} }
 
 // name takes a name that is no reserved word.
 func (p *parser) name(what string) Name {
@@ -32,6 +33,10 @@ func (p *parser) dashed() string {
 
 // sourceName takes the name of a stream or a table, which is often that of a topic.
 func (p *parser) sourceName() Name {
+	if p.full() && p.tok.name().Matches("public") && p.peek().key == "." {
+		p.advance()
+		p.advance()
+	}
 	t := p.tok
 	switch name := p.dashed(); {
 	case t.kind == stringToken && t.text != "":

@@ -11,7 +11,7 @@ import (
 // operand consumes an expression without operators. After an error it returns NULL.
 func (p *parser) operand() Expr {
 	switch t := p.tok; {
-	case t.kind == numberToken && isUnit(p.peek().key):
+	case t.kind == numberToken && isUnit(p.peek().key) && !p.unitIsAlias():
 		e := p.intervalLiteral(t.pos)
 		p.unitEnd = p.last.end
 		return e
@@ -21,11 +21,18 @@ func (p *parser) operand() Expr {
 		return e
 	case t.kind == stringToken:
 		return &Literal{t.pos, row.Of(row.Varchar), row.FromText(p.advance().text)}
+	case t.kind == parameterToken:
+		return p.parameter()
+	case t.key == "(" && p.full():
+		return p.enclosed()
 	case t.key == "(":
 		return p.parenthesized()
 	case t.kind == wordToken, t.kind == quotedToken:
 		if e := p.keywordOperand(); e != nil {
 			return e
+		}
+		if p.full() {
+			return p.relationalOperand()
 		}
 		return p.named()
 	}
@@ -63,7 +70,7 @@ func (p *parser) keywordOperand() Expr {
 		return &Literal{p.advance().pos, row.Of(row.Boolean), row.FromBool(t.key == "TRUE")}
 	case t.key == "CASE":
 		return p.caseOf(p.advance().pos)
-	case t.key == "SELECT" && p.last.key == "(":
+	case t.key == "SELECT" && p.last.key == "(" && !p.full():
 		p.subquery()
 	case next.key == "BY" && (t.key == "GROUP" || t.key == "PARTITION" || t.key == "ORDER"), t.key == "EMIT" && next.key == "CHANGES":
 		p.unexpected("an expression")
@@ -76,7 +83,7 @@ func (p *parser) keywordOperand() Expr {
 		p.advance()
 		open, x := p.advance(), p.inner()
 		p.expect("AS")
-		e := &Cast{t.pos, x, p.dataType()}
+		e := p.cast(t.pos, x)
 		p.close(open)
 		return e
 	case kind == row.Array && next.key == "[", (kind == row.Map || kind == row.Struct) && next.key == "(":
@@ -120,16 +127,20 @@ func (p *parser) call(name Name) Expr {
 		p.fail(name.Pos, "EXTRACT"+notThereYet+"; FORMAT_TIMESTAMP gives the parts of a time")
 	}
 	p.close(open)
-	if p.acceptBoth("FILTER", "(") {
-		open = p.last
-		p.expect("WHERE")
-		c.Filter = p.inner()
-		p.close(open)
-	}
+	p.filter(c)
 	if p.tok.key == "OVER" && p.peek().key == "(" {
 		p.refuse("OVER", "write WINDOW and GROUP BY")
 	}
 	return c
+}
+
+func (p *parser) filter(c *Call) {
+	if p.acceptBoth("FILTER", "(") {
+		open := p.last
+		p.expect("WHERE")
+		c.Filter = p.inner()
+		p.close(open)
+	}
 }
 
 func (p *parser) caseOf(at Pos) Expr {
@@ -158,6 +169,11 @@ func (p *parser) construct(at Pos, kind row.Kind) Expr {
 	if p.tok.key != ")" && p.tok.key != "]" {
 		p.list(func() {
 			switch kind {
+			case row.Array:
+				if p.full() && p.tok.key == "[" {
+					c.Parts = append(c.Parts, p.innerArray())
+					return
+				}
 			case row.Map:
 				c.Parts = append(c.Parts, p.inner())
 				p.expect(":=")
@@ -173,6 +189,9 @@ func (p *parser) construct(at Pos, kind row.Kind) Expr {
 }
 
 func (p *parser) intervalLiteral(at Pos) Expr {
+	if p.postgres() || p.full() && p.atMonths() {
+		return p.calendarInterval(at)
+	}
 	return &Literal{at, row.Of(row.BigInt), row.FromInt(p.interval())}
 }
 
@@ -180,6 +199,9 @@ func (p *parser) intervalLiteral(at Pos) Expr {
 func (p *parser) number(at Pos, sign string) Expr {
 	text := p.advance().text
 	if strings.ContainsAny(text, "eE") {
+		if p.postgres() {
+			return &Cast{at, textLiteral(at, sign+text), row.Of(row.Numeric)}
+		}
 		f, err := strconv.ParseFloat(sign+text, 64)
 		if err != nil {
 			p.fail(at, "%s is too large for a DOUBLE, which ends at %.1e", shown(text), math.MaxFloat64)
@@ -195,6 +217,9 @@ func (p *parser) number(at Pos, sign string) Expr {
 	whole, fraction, _ := strings.Cut(strings.TrimLeft(text, "0"), ".")
 	t := row.Type{Kind: row.Decimal, Precision: max(1, len(whole)+len(fraction)), Scale: len(fraction)}
 	if t.Precision > row.MaxPrecision {
+		if p.postgres() {
+			return &Cast{at, textLiteral(at, sign+text), row.Of(row.Numeric)}
+		}
 		p.fail(at, "this number has %d digits, and a DECIMAL at most %d; with e0 after it, it is a DOUBLE", t.Precision, row.MaxPrecision)
 	}
 	if whole == "" {

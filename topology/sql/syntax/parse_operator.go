@@ -49,12 +49,13 @@ const maxNesting = 2 * MaxDepth
 
 // expression takes an expression that is no part of another.
 func (p *parser) expression() Expr {
+	defer p.endSubtree(p.beginSubtree())
 	e := p.inner()
 	if p.err != nil {
 		return e
 	}
 	// A chain is parsed by a loop, so only the finished tree shows its depth.
-	if deeperThan(MaxDepth, e) {
+	if p.size.depth += depthOf(e, MaxDepth); p.size.depth > MaxDepth {
 		p.tooDeep(e.Position())
 	}
 	return e
@@ -63,7 +64,8 @@ func (p *parser) expression() Expr {
 func (p *parser) inner() Expr { return p.operation(orLevel) }
 
 func (p *parser) tooDeep(at Pos) {
-	p.fail(at, "this expression has more than %d operators in a row or inside each other; for many values write IN (…)", MaxDepth)
+	p.failCode(tooComplex, at, "this expression has more than %d operators in a row or inside each other; for many values write IN (…)",
+		MaxDepth)
 }
 
 // operation takes an operand and the operators after it that bind at least as tightly as least.
@@ -73,13 +75,13 @@ func (p *parser) operation(least level) Expr {
 		p.tooDeep(p.tok.pos)
 	}
 	x := p.prefixed()
-	for compared := false; levels[p.tok.key] >= least; {
+	for compared := false; p.level() >= least; {
+		l := p.level()
 		op := p.advance()
-		l := levels[op.key]
 		if l == compareLevel && compared {
 			p.fail(op.pos, "comparisons cannot be chained; write a < b AND b < c")
 		}
-		x, compared = p.operator(x, op), l == compareLevel
+		x, compared = p.operator(x, op, l), l == compareLevel
 	}
 	if least == orLevel {
 		p.tried = append(p.tried, "AND", "LIKE", "BETWEEN")
@@ -96,7 +98,16 @@ func (p *parser) prefixed() Expr {
 	case "+":
 		if p.peek().kind == numberToken {
 			p.advance()
+		} else if p.full() {
+			p.advance()
+			return p.operation(signLevel)
 		}
+	case "~":
+		p.advance()
+		return &Unary{t.pos, "~", p.operation(concatLevel + 1)}
+	case "@", "|/", "||/":
+		p.advance()
+		return callOf(t.pos, prefixFunctions[t.key], p.operation(concatLevel+1))
 	case "-":
 		p.advance()
 		// The sign belongs to a number, or the least BIGINT could not be written.
@@ -109,7 +120,12 @@ func (p *parser) prefixed() Expr {
 }
 
 // operator consumes the rest of an operation, after x and op.
-func (p *parser) operator(x Expr, op token) Expr {
+func (p *parser) operator(x Expr, op token, l level) Expr {
+	if p.full() {
+		if e := p.relationalOperator(x, op, l); e != nil {
+			return e
+		}
+	}
 	switch op.key {
 	case "[":
 		e := &Index{op.pos, x, p.inner()}
@@ -121,33 +137,40 @@ func (p *parser) operator(x Expr, op token) Expr {
 		}
 		return &Field{op.pos, x, p.anyName("the name of a field")}
 	case "::":
-		return &Cast{op.pos, x, p.dataType()}
+		return p.cast(op.pos, x)
 	case "IS":
 		return p.is(x, op.pos)
 	case "NOT":
 		if p.tok.key == "NULL" {
 			p.fail(op.pos, "IS is missing; write IS NOT NULL")
 		}
+		if p.full() && p.accept("SIMILAR") {
+			return &Unary{op.pos, "NOT", p.similar(x, op.pos)}
+		}
 		p.expect("IN", "BETWEEN", "LIKE", "ILIKE")
+		if symbol := likeSymbols[p.last.key]; symbol != "" && p.atQuantifier() {
+			return p.quantified(x, op.pos, "!"+symbol)
+		}
 		return &Unary{op.pos, "NOT", p.match(x, p.last)}
 	case "IN", "BETWEEN", "LIKE", "ILIKE":
 		return p.match(x, op)
-	case "!=":
-		op.key = "<>"
 	}
-	return &Binary{op.pos, op.key, x, p.operation(levels[op.key] + 1)}
+	return p.binary(x, op, l)
 }
 
 func (p *parser) is(x Expr, at Pos) (e Expr) {
 	not := p.accept("NOT")
+	if p.full() && p.tok.key == "UNKNOWN" {
+		p.tok.key = "NULL"
+	}
 	switch t := p.tok; p.expect("NULL", "DISTINCT", "TRUE", "FALSE") {
 	case "DISTINCT":
 		p.expect("FROM")
-		e = &Binary{at, distinctFrom, x, p.operation(isLevel + 1)}
+		e = p.compared(at, distinctFrom, x, p.operation(isLevel+1))
 	case "TRUE", "FALSE":
 		e, not = &Binary{at, distinctFrom, x, &Literal{t.pos, row.Of(row.Boolean), row.FromBool(t.key == "TRUE")}}, !not
 	default:
-		e = &IsNull{at, x}
+		return p.nullTest(x, at, not)
 	}
 	if not {
 		return &Unary{at, "NOT", e}
@@ -158,15 +181,22 @@ func (p *parser) is(x Expr, at Pos) (e Expr) {
 func (p *parser) match(x Expr, op token) Expr {
 	switch op.key {
 	case "IN":
+		if p.full() {
+			return p.in(x, op.pos)
+		}
 		e := &In{Pos: op.pos, X: x}
 		p.bracketed(func() { e.List = append(e.List, p.inner()) })
 		return e
 	case "BETWEEN":
-		low := p.operation(matchLevel + 1)
-		p.expect("AND")
-		return &Between{op.pos, x, low, p.operation(matchLevel + 1)}
+		return p.between(x, op.pos)
+	}
+	if p.atQuantifier() {
+		return p.quantified(x, op.pos, likeSymbols[op.key])
 	}
 	e := &Like{Pos: op.pos, X: x, Pattern: p.operation(matchLevel + 1), AnyCase: op.key == "ILIKE"}
+	if p.postgres() {
+		e.Escape = `\`
+	}
 	if p.accept("ESCAPE") {
 		at := p.tok.pos
 		e.Escape = p.stringLiteral("a character")

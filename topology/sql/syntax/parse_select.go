@@ -67,10 +67,14 @@ func (p *parser) item() Item {
 		return it
 	}
 	it.Expr = p.expression()
+	if p.full() && (p.acceptBoth("->", "*") || p.acceptBoth(".", "*")) {
+		it.Expand = true
+		return it
+	}
 	if unit := p.last; unit.end == p.unitEnd && (p.tok.key == "," || p.tok.key == "FROM") {
 		p.fail(unit.pos, "%s may be a unit or the name of the column; write INTERVAL before the number, or AS %[1]s", unit.text)
 	}
-	it.Alias = p.alias(true, afterItem)
+	it.Alias = p.alias(!p.full() || !afterItems[p.tok.key] || p.peek().is(",", "FROM"), afterItem)
 	return it
 }
 
@@ -78,18 +82,22 @@ func (p *parser) relation() Relation {
 	if p.tok.key == "(" {
 		p.subquery()
 	}
-	r := Relation{Name: p.sourceName()}
-	ordered := p.tok.key == "ORDER" && p.peek().key == "BY"
-	bare := p.tok.key != "AS"
-	r.Alias = p.alias(!noAlias[p.tok.key] && !ordered && (!slices.Contains(verbs, p.tok.key) || p.peek().ends()), afterRelation)
-	// LEFTT JOIN would parse, as an inner join.
-	if meant := closest(r.Alias.Text, joinKinds); meant != "" && bare && !r.Alias.Quoted && p.tok.key == "JOIN" {
-		p.fail(r.Alias.Pos, "there is no keyword %s; did you mean %s? If it is an alias, write AS before it", r.Alias.Text, meant)
-	}
+	r := Relation{Name: p.sourceName(), Alias: p.relationAlias()}
 	if p.tok.key == "," {
 		p.refuse("a join by a comma", "write JOIN … ON")
 	}
 	return r
+}
+
+func (p *parser) relationAlias() Name {
+	ordered := p.tok.key == "ORDER" && p.peek().key == "BY"
+	bare := p.tok.key != "AS"
+	alias := p.alias(!noAlias[p.tok.key] && !ordered && (!slices.Contains(verbs, p.tok.key) || p.peek().ends() || p.postgres()), afterRelation)
+	// LEFTT JOIN would parse, as an inner join.
+	if meant := closest(alias.Text, joinKinds); meant != "" && bare && !alias.Quoted && p.tok.key == "JOIN" && !p.postgres() {
+		p.fail(alias.Pos, "there is no keyword %s; did you mean %s? If it is an alias, write AS before it", alias.Text, meant)
+	}
+	return alias
 }
 
 func (p *parser) subquery() {
@@ -182,6 +190,9 @@ func (p *parser) clause(s *Select) bool {
 
 func (p *parser) window(at Pos) *Window {
 	if p.tok.key == "SESSION" {
+		if p.full() {
+			return p.sessionWindow(at)
+		}
 		p.refuse("a session window", "there are TUMBLING and HOPPING")
 	}
 	hopping := p.tok.key != "(" && p.expect("TUMBLING", "HOPPING") == "HOPPING"

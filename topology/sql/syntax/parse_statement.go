@@ -24,6 +24,11 @@ func (p *parser) statement() Statement {
 	if instead, later := laterVerbs[p.tok.key]; later {
 		p.refuse(p.tok.key, instead)
 	}
+	if p.full() {
+		if s := p.relationalStatement(); s != nil {
+			return s
+		}
+	}
 	if p.tok.key == "SELECT" || p.tok.key == "WITH" {
 		return p.query()
 	}
@@ -83,19 +88,11 @@ func (p *parser) create(from Pos) *Create {
 	}
 	var view bool
 	c.Table, view = p.sourceKind("CREATE")
-	at := p.tok.pos
-	if p.tok.key == "IF" && p.peek().key == "EXISTS" {
-		p.fail(at, "CREATE has no IF EXISTS; write IF NOT EXISTS")
-	}
-	c.IfNotExists = p.acceptBoth("IF", "NOT")
-	if c.IfNotExists {
-		p.expect("EXISTS")
-		if c.OrReplace {
-			p.fail(at, "OR REPLACE replaces what is there, and IF NOT EXISTS keeps it; write one of them")
-		}
-	}
+	c.IfNotExists = p.ifNotExists(c.OrReplace)
 	c.Name = p.sourceName()
-	if p.tok.key == "(" {
+	if p.tok.key == "(" && p.full() {
+		p.tableElements(c)
+	} else if p.tok.key == "(" {
 		p.bracketed(func() { p.columnDefinition(c) })
 	}
 	if p.accept("WITH") {
@@ -103,12 +100,27 @@ func (p *parser) create(from Pos) *Create {
 	}
 	if view || p.tok.key == "SELECT" {
 		p.expect("AS")
-		c.As = p.enclosedQuery()
+		c.As, c.Query = p.eitherQuery()
 	} else if p.accept("AS") {
-		c.As = p.enclosedQuery()
+		c.As, c.Query = p.eitherQuery()
 	}
 	c.Written = p.written(from)
 	return c
+}
+
+func (p *parser) ifNotExists(orReplace bool) bool {
+	at := p.tok.pos
+	if p.tok.key == "IF" && p.peek().key == "EXISTS" {
+		p.fail(at, "CREATE has no IF EXISTS; write IF NOT EXISTS")
+	}
+	if !p.acceptBoth("IF", "NOT") {
+		return false
+	}
+	p.expect("EXISTS")
+	if orReplace {
+		p.fail(at, "OR REPLACE replaces what is there, and IF NOT EXISTS keeps it; write one of them")
+	}
+	return true
 }
 
 func (p *parser) columnDefinition(c *Create) {
@@ -122,6 +134,11 @@ func (p *parser) columnDefinition(c *Create) {
 	} else {
 		d.Key = p.accept("KEY")
 	}
+	p.refuseColumnOption()
+	c.Columns = append(c.Columns, d)
+}
+
+func (p *parser) refuseColumnOption() {
 	switch p.tok.key {
 	case "HEADER", "HEADERS":
 		p.refuse("a column of headers", "")
@@ -130,7 +147,6 @@ func (p *parser) columnDefinition(c *Create) {
 	case "DEFAULT":
 		p.refuse("DEFAULT", "write COALESCE where the column is read")
 	}
-	c.Columns = append(c.Columns, d)
 }
 
 func (p *parser) property() Property {
@@ -154,7 +170,7 @@ func (p *parser) setting() string {
 		p.fail(t.pos, "a value with a dot or a dash is a string; write '%s'", shown(name))
 	case t.key == "TRUE", t.key == "FALSE":
 		return strings.ToLower(p.advance().text)
-	case t.kind == endToken, t.kind == signToken, t.kind == badToken:
+	case t.kind == endToken, t.kind == signToken, t.kind == badToken, t.kind == parameterToken:
 		p.unexpected("a value")
 	}
 	return p.advance().text
@@ -166,18 +182,21 @@ func (p *parser) insert(from Pos) *Insert {
 	if p.tok.key == "WITH" && p.peek().key == "(" {
 		p.refuse("INSERT INTO with properties", "leave WITH out")
 	}
-	if p.tok.key == "(" && p.peek().key != "SELECT" {
+	if p.tok.key == "(" && p.peek().key != "SELECT" && !p.startsQuery(1) {
 		p.bracketed(func() { i.Columns = append(i.Columns, p.anyName("the name of a column")) })
 	}
-	if key := p.tok.key; key == "SELECT" || key == "WITH" || key == "(" {
-		i.Select = p.enclosedQuery()
+	if key := p.tok.key; key == "SELECT" || key == "WITH" || key == "(" || key == "TABLE" && p.full() {
+		i.Select, i.Query = p.eitherQuery()
 	} else {
 		p.expect("VALUES", "SELECT")
 		p.list(func() {
 			var values []Expr
-			p.bracketed(func() { values = append(values, p.expression()) })
+			p.bracketed(func() { values = append(values, p.insertedValue()) })
 			i.Rows = append(i.Rows, values)
 		})
+	}
+	if p.full() && p.tok.is("ON", "RETURNING") {
+		p.refuse("INSERT with ON CONFLICT or RETURNING", "INSERT INTO a table replaces the row of its key")
 	}
 	i.Written = p.written(from)
 	return i
@@ -191,6 +210,9 @@ func (p *parser) drop(from Pos) *Drop {
 		d.IfExists = p.expect("EXISTS") != ""
 	}
 	d.Name = p.sourceName()
+	if p.full() && !p.accept("RESTRICT") && p.tok.key == "CASCADE" {
+		p.refuse("CASCADE for a stream or a table", "drop what reads it first")
+	}
 	d.DeleteTopic = p.accept("DELETE")
 	if d.DeleteTopic {
 		p.expect("TOPIC")
@@ -235,12 +257,15 @@ func (p *parser) describe(from Pos) *Describe {
 
 func (p *parser) explain(from Pos) *Explain {
 	e, t := &Explain{}, p.tok
-	if t.kind != wordToken || p.dashed() != t.text || p.peek().ends() && t.key != "SELECT" {
+	named := t.kind != wordToken || p.dashed() != t.text || p.peek().ends() && t.key != "SELECT"
+	if named && (!p.full() || t.key != "(") {
 		e.Query = p.looseName("the name of a query, or a SELECT")
 		e.Written = p.written(from)
 		return e
 	}
-	if t.key == "SELECT" || t.key == "WITH" {
+	if p.full() {
+		e.Statement = p.explained()
+	} else if t.key == "SELECT" || t.key == "WITH" {
 		e.Statement = p.query()
 	} else if p.expect("SELECT", "CREATE", "INSERT") == "CREATE" {
 		if c := p.create(t.pos); c.As != nil {

@@ -39,7 +39,7 @@ func (p *parser) typeWithin(room int) (t row.Type, depth int) {
 	if room > 0 {
 		t, depth = p.namedType(room)
 	}
-	for depth++; depth <= room && p.acceptBoth("[", "]"); depth++ {
+	for depth++; depth <= room && p.arraySuffix(); depth++ {
 		t = row.ArrayOf(t)
 	}
 	if depth > room {
@@ -50,11 +50,19 @@ func (p *parser) typeWithin(room int) (t row.Type, depth int) {
 
 // namedType also returns the number of levels inside the type.
 func (p *parser) namedType(room int) (t row.Type, inside int) {
+	if p.full() {
+		if t, ok := p.postgresType(); ok {
+			return t, 0
+		}
+	}
 	name := p.tok
 	t.Kind = kinds[name.key]
 	if t.Kind == row.Unknown {
 		if near, ok := foreignKinds[name.key]; ok {
 			p.fail(name.pos, "there is no type %s; write %s", name.text, near)
+		}
+		if p.postgres() && name.isName() {
+			p.failCode(undefinedObject, name.pos, "there is no type %s%s", shown(name.text), DidYouMean(name.text, typeNames))
 		}
 		p.tried = append(p.tried[:0], typeNames...)
 		p.unexpected("a type, such as BIGINT or VARCHAR")

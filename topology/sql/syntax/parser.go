@@ -1,6 +1,7 @@
 package syntax
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,10 +18,27 @@ const (
 
 const notThereYet = " is not there yet"
 
+// The SQLSTATEs of the parser's errors.
+const (
+	syntaxError     = "42601"
+	notSupported    = "0A000"
+	tooComplex      = "54001"
+	undefinedObject = "42704"
+	undefinedSchema = "3F000"
+	windowingError  = "42P20"
+	invalidValue    = "22023"
+)
+
 // Parse parses statements that end with semicolons; the last semicolon is optional. The error is an *Error, the first in the
 // text.
-func Parse(text string) ([]Statement, error) {
-	p := newParser(text)
+func Parse(text string) ([]Statement, error) { return newParser(text, "").statements() }
+
+// ParseDialect is Parse for the full grammar, in which a query is a *Query. SET dialect switches the dialect for the rest of the text.
+func ParseDialect(text string, dialect Dialect) ([]Statement, error) {
+	return newParser(text, cmp.Or(dialect, KSQL)).statements()
+}
+
+func (p *parser) statements() ([]Statement, error) {
 	var all []Statement
 	for p.tok.kind != endToken {
 		if p.accept(";") {
@@ -42,12 +60,19 @@ func Parse(text string) ([]Statement, error) {
 }
 
 // ParseExpr reads one expression. The error is an *Error.
-func ParseExpr(text string) (Expr, error) {
-	p := newParser(text)
+func ParseExpr(text string) (Expr, error) { return newParser(text, "").onlyExpression() }
+
+// ParseExprDialect is ParseExpr for the full grammar.
+func ParseExprDialect(text string, dialect Dialect) (Expr, error) {
+	return newParser(text, cmp.Or(dialect, KSQL)).onlyExpression()
+}
+
+func (p *parser) onlyExpression() (Expr, error) {
 	e := p.expression()
 	if p.tok.kind != endToken {
 		p.unexpected("the end of the expression")
 	}
+	p.resolveWindows()
 	if p.err != nil {
 		return nil, p.err
 	}
@@ -64,13 +89,22 @@ type parser struct {
 	tried    []string // the keywords that tok was compared with: what it may be a misspelling of
 	misspelt *Error   // the error to report instead if last, which was parsed as an alias, is followed by text that does not fit
 	unitEnd  int      // the offset after the newest duration in an expression that was written without INTERVAL
+
+	initial  Dialect // what RESET dialect returns to
+	brackets int     // how many are open
+	scope    queryScope
+	size     treeSize
+	modifier typeModifier        // of the newest type
+	rows     map[*Construct]bool // the row constructors, which compare differently from STRUCTs
 }
 
-func newParser(text string) *parser {
-	p := &parser{lexer: newLexer(text)}
+func newParser(text string, dialect Dialect) *parser {
+	p := &parser{lexer: newLexer(text), initial: dialect}
+	p.lexer.dialect = dialect
 	switch {
 	case len(text) > MaxText:
-		p.fail(p.lexer.at, "the text has %d bytes, and at most %d are read at once; send its statements in parts", len(text), MaxText)
+		p.failCode(tooComplex, p.lexer.at, "the text has %d bytes, and at most %d are read at once; send its statements in parts",
+			len(text), MaxText)
 	case strings.HasPrefix(text, "\xff\xfe"), strings.HasPrefix(text, "\xfe\xff"):
 		p.fail(p.lexer.at, "the text is UTF-16; save it as UTF-8")
 	case strings.Index(text, "\x00") == 1 && beginsWord(rune(text[0])): // UTF-16 without its mark: the first letter is no keyword
@@ -91,6 +125,12 @@ func newParser(text string) *parser {
 // advance takes the current token.
 func (p *parser) advance() token {
 	p.last, p.tried, p.misspelt = p.tok, p.tried[:0], nil
+	switch p.last.key {
+	case "(", "[":
+		p.brackets++
+	case ")", "]":
+		p.brackets--
+	}
 	if p.err == nil {
 		p.tok = p.lexer.next()
 	}
@@ -98,12 +138,39 @@ func (p *parser) advance() token {
 }
 
 // peek is the token after the current one.
-func (p *parser) peek() token {
+func (p *parser) peek() token { return p.ahead(1) }
+
+// ahead is the nth token after the current one.
+func (p *parser) ahead(n int) (t token) {
 	if p.err != nil {
 		return token{}
 	}
 	ahead := p.lexer
-	return ahead.next()
+	for range n {
+		t = ahead.next()
+	}
+	return t
+}
+
+// full reports whether the grammar is that of ParseDialect.
+func (p *parser) full() bool { return p.lexer.dialect != "" }
+
+func (p *parser) postgres() bool { return p.lexer.dialect == Postgres }
+
+// is reports whether t is one of these keywords or signs.
+func (t token) is(keys ...string) bool { return slices.Contains(keys, t.key) }
+
+// isName reports whether t can be the name of a column.
+func (t token) isName() bool { return t.kind == quotedToken || t.kind == wordToken && !reserved[t.key] }
+
+// acceptAny takes one of the keys if it comes next.
+func (p *parser) acceptAny(keys ...string) bool { return slices.ContainsFunc(keys, p.accept) }
+
+// expectAll consumes the keys in their order.
+func (p *parser) expectAll(keys ...string) {
+	for _, key := range keys {
+		p.expect(key)
+	}
 }
 
 func (p *parser) atEnd() bool { return p.tok.ends() }
@@ -157,7 +224,7 @@ func (p *parser) close(open token) {
 		bracket = "]"
 	case "<":
 		bracket = ">"
-		if p.tok.key == ">=" { // x::ARRAY<INT>=y
+		if p.tok.is(">=", ">>") { // x::ARRAY<INT>=y
 			p.resume(p.tok.pos, 1)
 			return
 		}
@@ -189,8 +256,12 @@ func (p *parser) bracketed(each func()) {
 }
 
 func (p *parser) fail(at Pos, format string, args ...any) {
+	p.failCode(syntaxError, at, format, args...)
+}
+
+func (p *parser) failCode(code string, at Pos, format string, args ...any) {
 	if p.err == nil {
-		p.err = Errorf(at, format, args...)
+		p.err = Codef(code, at, format, args...)
 	}
 	p.tok = token{}
 }
@@ -200,7 +271,7 @@ func (p *parser) refuse(what, instead string) {
 	if instead != "" {
 		instead = "; " + instead
 	}
-	p.fail(p.tok.pos, "%s%s%s", what, notThereYet, instead)
+	p.failCode(notSupported, p.tok.pos, "%s%s%s", what, notThereYet, instead)
 }
 
 // unexpected fails at the current token, with the best reason that is known.
@@ -212,7 +283,7 @@ func (p *parser) unexpected(wanted string) {
 		p.fail(p.misspelt.Pos, "%s", p.misspelt.Message)
 	case t.kind == badToken:
 		p.fail(t.pos, "%s", t.text)
-	case t.key == "=>":
+	case t.key == "=>" && !p.full():
 		p.refuse("a lambda", "")
 	case t.kind == endToken:
 		at := newLexer(p.lexer.text)

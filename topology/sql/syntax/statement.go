@@ -162,9 +162,11 @@ type Set struct {
 	Written
 	Unset      bool
 	Key, Value string
+	Local      bool // SET LOCAL: until the transaction ends
 }
 
 // Show is SHOW or LIST. What is STREAMS, TABLES, TOPICS, QUERIES, FUNCTIONS or PROPERTIES.
+// ParseDialect adds VIEWS and MATERIALIZED VIEWS.
 type Show struct {
 	Written
 	What     string

@@ -15,8 +15,8 @@ type CreateView struct {
 // DropView is DROP VIEW or DROP MATERIALIZED VIEW.
 type DropView struct {
 	Written
-	Materialized, IfExists, Cascade bool
-	Name                            Name
+	Materialized, IfExists, Cascade, DeleteTopic bool
+	Name                                         Name
 }
 
 // Watermark is WATERMARK FOR column AS column - delay in a declaration.

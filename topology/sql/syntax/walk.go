@@ -8,13 +8,12 @@ func Walk(e Expr, visit func(Expr) bool) {
 	}
 }
 
-// deeperThan descends at most most levels, so it is safe on any tree.
-func deeperThan(most int, e Expr) (deeper bool) {
-	if most == 0 {
-		return true
+// depthOf returns the depth of e, or most+1 if it is deeper than most. It descends no further, so it is safe on any tree.
+func depthOf(e Expr, most int) (depth int) {
+	if most > 0 {
+		children(e, func(child Expr) { depth = max(depth, depthOf(child, most-1)) })
 	}
-	children(e, func(child Expr) { deeper = deeper || deeperThan(most-1, child) })
-	return deeper
+	return depth + 1
 }
 
 func children(e Expr, each func(Expr)) {

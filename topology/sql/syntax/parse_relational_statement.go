@@ -1,0 +1,238 @@
+package syntax
+
+import "slices"
+
+var (
+	// postgresVerbs maps the statements of PostgreSQL that are not supported to advice on what to do instead.
+	postgresVerbs = map[string]string{
+		"REFRESH": "a materialized view is kept up to date", "MERGE": laterVerbs["UPDATE"], "TRUNCATE": "drop it with DELETE TOPIC",
+		"GRANT": "use ACLs", "REVOKE": "use ACLs", "LISTEN": "write SELECT … EMIT CHANGES", "NOTIFY": "write INSERT INTO a stream",
+		"PREPARE": "use the driver's prepared statements", "EXECUTE": "use the driver's prepared statements",
+		"ANALYZE": "", "CALL": "", "CHECKPOINT": "", "CLUSTER": "", "COMMENT": "", "DO": "", "LOCK": "", "REINDEX": "", "VACUUM": "",
+	}
+
+	// missingObjects lists the words after CREATE or DROP that are not supported.
+	missingObjects = setOf("INDEX UNIQUE SCHEMA DATABASE SEQUENCE FUNCTION PROCEDURE TRIGGER EXTENSION ROLE USER DOMAIN RULE POLICY " +
+		"PUBLICATION SUBSCRIPTION TEMP TEMPORARY UNLOGGED FOREIGN RECURSIVE SINK")
+)
+
+// relationalStatement takes a statement that the full grammar adds or replaces. For the others it returns nil and consumes nothing.
+func (p *parser) relationalStatement() Statement {
+	t := p.tok
+	p.size.depth, p.scope = 0, queryScope{}
+	if instead, missing := postgresVerbs[t.key]; missing {
+		p.refuse(t.key, instead)
+	}
+	switch t.key {
+	case "SELECT", "WITH", "VALUES", "TABLE", "(":
+		return p.fullQuery(nil, t.pos)
+	case "CREATE", "DROP":
+		return p.definition()
+	case "DESCRIBE":
+		// Otherwise the word is the name of a stream.
+		if name := p.ahead(2); p.peek().key == "CONNECTOR" && !name.ends() && name.key != "EXTENDED" && name.kind != signToken {
+			return p.connector()
+		}
+		return nil
+	case "SHOW", "LIST":
+		return p.relationalShow()
+	case "SET", "UNSET":
+		return p.relationalSet()
+	}
+	return p.sessionCommand()
+}
+
+// definition takes CREATE or DROP of a view or a connector, or returns nil.
+func (p *parser) definition() Statement {
+	verb, object := p.tok.key, p.peek()
+	if object.key == "CONNECTOR" || object.is("SOURCE", "SINK") && p.ahead(2).key == "CONNECTOR" {
+		return p.connector()
+	}
+	if object.key == "OR" {
+		object = p.ahead(3)
+	}
+	switch {
+	case missingObjects[object.key]:
+		p.refuse(verb+" "+object.key, "")
+	case object.is("VIEW", "MATERIALIZED") && verb == "CREATE":
+		return p.createView(p.advance().pos)
+	case object.is("VIEW", "MATERIALIZED"):
+		return p.dropView(p.advance().pos)
+	}
+	return nil
+}
+
+func (p *parser) createView(from Pos) *CreateView {
+	v := &CreateView{OrReplace: p.acceptBoth("OR", "REPLACE"), Materialized: p.accept("MATERIALIZED")}
+	p.expect("VIEW")
+	v.IfNotExists, v.Name, v.Columns = p.ifNotExists(v.OrReplace), p.sourceName(), p.columnNames()
+	if p.accept("WITH") {
+		p.bracketed(func() { v.With = append(v.With, p.property()) })
+	}
+	dialect := p.lexer.dialect
+	if v.Materialized {
+		p.lexer.dialect = Postgres
+	}
+	p.expect("AS")
+	v.Query = p.fullQuery(nil, p.tok.pos)
+	p.lexer.dialect = dialect
+	if !p.acceptBoth("WITH", "DATA") && p.tok.key == "WITH" && p.peek().key == "NO" {
+		p.refuse("WITH NO DATA", "a materialized view is kept up to date from its creation")
+	}
+	v.Written = p.written(from)
+	return v
+}
+
+func (p *parser) dropView(from Pos) *DropView {
+	d := &DropView{Materialized: p.accept("MATERIALIZED")}
+	p.expect("VIEW")
+	d.IfExists, d.Name = p.acceptBoth("IF", "EXISTS"), p.sourceName()
+	d.Cascade = !p.accept("RESTRICT") && p.accept("CASCADE")
+	d.DeleteTopic = d.Materialized && p.acceptBoth("DELETE", "TOPIC")
+	d.Written = p.written(from)
+	return d
+}
+
+func (p *parser) connector() *Connector {
+	verb := p.advance()
+	c := &Connector{Verb: verb.key}
+	if p.acceptAny("SOURCE", "SINK") {
+		c.Type = p.last.key
+	}
+	p.expect("CONNECTOR", "CONNECTORS")
+	const what = "the name of a connector"
+	switch verb.key {
+	case "CREATE":
+		c.Conditional, c.Name = p.ifNotExists(false), p.looseName(what)
+		p.expect("WITH")
+		p.bracketed(func() { c.With = append(c.With, p.property()) })
+	case "DROP":
+		c.Conditional, c.Name = p.acceptBoth("IF", "EXISTS"), p.looseName(what)
+	case "DESCRIBE":
+		c.Name = p.looseName(what)
+	default:
+		c.Verb = "SHOW"
+	}
+	c.Written = p.written(verb.pos)
+	return c
+}
+
+// explained takes the statement after EXPLAIN. It returns nil if that has no query.
+func (p *parser) explained() Statement {
+	if p.tok.is("ANALYZE", "ANALYSE") || p.tok.key == "(" && p.peek().isName() && !p.startsQuery(1) {
+		p.refuse("EXPLAIN with ANALYZE or options", "leave them out")
+	}
+	p.accept("VERBOSE")
+	if !p.tok.is("SELECT", "WITH", "VALUES", "TABLE", "(", "CREATE", "INSERT") {
+		p.expect("SELECT", "CREATE", "INSERT")
+		return nil
+	}
+	switch s := p.statement().(type) {
+	case *Query, *CreateView:
+		return s
+	case *Create:
+		if s.Query != nil {
+			return s
+		}
+	case *Insert:
+		if s.Query != nil {
+			return s
+		}
+	}
+	return nil
+}
+
+// insertedValue takes a value of INSERT … VALUES. The default of every column is NULL.
+func (p *parser) insertedValue() Expr {
+	if p.postgres() && p.accept("DEFAULT") {
+		return &Literal{Pos: p.last.pos}
+	}
+	defer p.resolveWindows()
+	return p.expression()
+}
+
+// tableElements takes the columns, the primary key and the watermark of a declaration.
+func (p *parser) tableElements(c *Create) {
+	var key []Name
+	var required []int
+	p.bracketed(func() {
+		if p.tok.key == "CONSTRAINT" && p.ahead(2).key == "PRIMARY" && p.ahead(4).key == "(" {
+			p.advance()
+			p.advance()
+		}
+		switch t, next := p.tok, p.peek(); {
+		case key == nil && p.acceptBoth("PRIMARY", "KEY"):
+			p.bracketed(func() { key = append(key, p.anyName("the name of a column")) })
+			p.acceptBoth("NOT", "ENFORCED")
+		case c.Watermark == nil && p.acceptBoth("WATERMARK", "FOR"):
+			c.Watermark = p.watermark()
+		case t.is("PRIMARY", "WATERMARK") && next.is("KEY", "FOR"):
+			p.fail(t.pos, "the declaration has %s %s twice; write it once", t.key, next.key)
+		case t.is("UNIQUE", "CHECK", "FOREIGN") && next.is("(", "KEY"):
+			p.refuse("a constraint other than PRIMARY KEY", "leave it out")
+		case next.key == "AS":
+			p.refuse("a computed column", "compute it in a view")
+		default:
+			if notNull := p.constrainedColumn(c); notNull {
+				required = append(required, len(c.Columns)-1)
+			}
+		}
+	})
+	p.markKey(c, key)
+	for _, i := range required {
+		if d := c.Columns[i]; !d.Key {
+			p.failCode(notSupported, d.Name.Pos, "NOT NULL"+notThereYet+"; leave it out: every column may be NULL")
+		}
+	}
+}
+
+func (p *parser) constrainedColumn(c *Create) (notNull bool) {
+	d := ColumnDefinition{Name: p.anyName("the name of a column"), Type: p.dataType()}
+	notNull = !p.accept("NULL") && p.acceptBoth("NOT", "NULL")
+	if d.Key = p.acceptBoth("PRIMARY", "KEY") || p.accept("KEY"); d.Key && !p.acceptBoth("NOT", "ENFORCED") {
+		p.acceptBoth("NOT", "NULL")
+	}
+	if p.tok.is("UNIQUE", "CHECK", "REFERENCES", "GENERATED", "METADATA") {
+		p.refuse(p.tok.key, "leave it out")
+	}
+	p.refuseColumnOption()
+	c.Columns = append(c.Columns, d)
+	return notNull
+}
+
+// markKey applies PRIMARY KEY (a, b).
+func (p *parser) markKey(c *Create, key []Name) {
+	const mostColumns = 32 // as in PostgreSQL
+	if len(key) > mostColumns {
+		p.failCode(tooComplex, key[0].Pos, "this key has more than %d columns", mostColumns)
+		return
+	}
+	if key != nil && slices.ContainsFunc(c.Columns, func(d ColumnDefinition) bool { return d.Key }) {
+		p.fail(key[0].Pos, "the declaration has a key already; write it after the columns' types or in this list")
+	}
+	for _, name := range key {
+		i := slices.IndexFunc(c.Columns, func(d ColumnDefinition) bool { return name.Matches(d.Name.Text) })
+		if i < 0 {
+			p.fail(name.Pos, "the key names %s, which is not among the columns", shown(name.Text))
+			return
+		}
+		c.Columns[i].Key = true
+	}
+}
+
+// watermark takes t AS t [- INTERVAL …].
+func (p *parser) watermark() *Watermark {
+	w := &Watermark{Column: p.anyName("the name of the time column")}
+	p.expect("AS")
+	if p.accept("(") {
+		defer p.close(p.last)
+	}
+	if !p.tok.name().Matches(w.Column.Text) {
+		p.refuse("this form of a watermark", "write WATERMARK FOR t AS t - INTERVAL '5' SECOND")
+	}
+	p.advance()
+	if p.accept("-") {
+		w.Delay = p.duration()
+	}
+	return w
+}
