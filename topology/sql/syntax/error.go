@@ -45,10 +45,11 @@ func Errors(err error) []*Error {
 // shownWidth is how many characters of a line are shown on each side of a mark.
 const shownWidth = 80
 
-// Marked formats every *Error in err with its line of text and a caret under the position. Other errors are formatted unchanged.
+// Marked formats every *Error in err with its line of text and a caret under the position. Other errors are formatted unchanged,
+// as are those of a text that HasSecrets.
 func Marked(text string, err error) string {
 	found := Errors(err)
-	if len(found) == 0 {
+	if len(found) == 0 || HasSecrets(text) {
 		return err.Error()
 	}
 	told := make([]string, len(found))
@@ -63,6 +64,19 @@ func Marked(text string, err error) string {
 		told[i] = fmt.Sprintf("%s\n  %s\n  %s^", e, line, strings.Repeat(" ", len(before)))
 	}
 	return strings.Join(told, "\n")
+}
+
+// HasSecrets reports whether text creates a connector, whose settings may hold passwords. The text need not parse.
+func HasSecrets(text string) bool {
+	l, creating := newLexer(text), false
+	l.dialect = KSQL
+	for t := l.next(); t.kind != endToken; t = l.next() {
+		if creating && t.key == "CONNECTOR" {
+			return true
+		}
+		creating = t.is("CREATE", "SOURCE", "SINK") || creating && t.is("OR", "REPLACE")
+	}
+	return false
 }
 
 // printable removes terminal control characters from a user's text, and gives a tab the width of one character.

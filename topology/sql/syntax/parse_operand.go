@@ -76,14 +76,14 @@ func (p *parser) keywordOperand() Expr {
 		p.unexpected("an expression")
 	case t.key == "INTERVAL" && (next.kind == stringToken || next.kind == numberToken):
 		return p.intervalLiteral(p.advance().pos)
-	case next.kind == stringToken && (kind == row.Date || kind == row.Time || kind == row.Timestamp):
+	case next.kind == stringToken && (kind == row.Date || kind == row.Time || kind == row.Timestamp) && !p.full():
 		p.advance()
 		return &Cast{t.pos, p.operand(), row.Of(kind)}
 	case t.key == "CAST" && next.key == "(":
 		p.advance()
 		open, x := p.advance(), p.inner()
 		p.expect("AS")
-		e := p.cast(t.pos, x)
+		e := &Cast{t.pos, x, p.castType()}
 		p.close(open)
 		return e
 	case kind == row.Array && next.key == "[", (kind == row.Map || kind == row.Struct) && next.key == "(":

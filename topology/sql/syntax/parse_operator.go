@@ -137,7 +137,7 @@ func (p *parser) operator(x Expr, op token, l level) Expr {
 		}
 		return &Field{op.pos, x, p.anyName("the name of a field")}
 	case "::":
-		return p.cast(op.pos, x)
+		return &Cast{op.pos, x, p.castType()}
 	case "IS":
 		return p.is(x, op.pos)
 	case "NOT":

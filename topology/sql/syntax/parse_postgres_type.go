@@ -1,7 +1,8 @@
 package syntax
 
 import (
-	"math"
+	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -35,13 +36,6 @@ var postgresTypes = func() map[string]row.Type {
 // missingTypes are PostgreSQL's types that have no kind here.
 var missingTypes = setOf("SERIAL BIGSERIAL SMALLSERIAL MONEY INET CIDR MACADDR BIT VARBIT XML TIMETZ TSVECTOR TSQUERY POINT JSONPATH " +
 	"INT4RANGE INT8RANGE NUMRANGE TSRANGE TSTZRANGE DATERANGE")
-
-// typeModifier is the length or the precision of a type, where it changes values. A cast applies it. A declaration ignores it,
-// because the topic decides what a column holds.
-type typeModifier struct {
-	length  int32 // of text; 0: any
-	rounded bool  // a time has fewer than three digits after the point
-}
 
 // postgresType takes a type that only the full grammar has in this form. Otherwise it consumes at most a schema.
 func (p *parser) postgresType() (t row.Type, ok bool) {
@@ -77,39 +71,61 @@ func isType(key string) bool {
 	return kinds[key] != row.Unknown || postgresTypes[key].Kind != row.Unknown
 }
 
-// typeSuffix takes what may follow the first word of a type.
+// typeSuffix takes what may follow the first word of a type. A cast keeps a length and the lack of a zone in Type.Postgres. A
+// declaration ignores both, because the topic decides what a column holds.
 func (p *parser) typeSuffix(name token, t row.Type) row.Type {
-	if name.is("CHAR", "CHARACTER") {
-		if p.accept("VARYING") {
-			t.Postgres = ""
-		} else {
-			p.modifier.length = 1
-		}
-	}
-	timed := t.Kind == row.Time || t.Kind == row.Timestamp
-	if open := p.tok; (timed || name.is("CHAR", "CHARACTER", "BPCHAR", "VARCHAR", "FLOAT")) && p.accept("(") {
-		const float4Bits, millisecondDigits = 24, 3
-		switch n := p.wholeNumber("the length or the precision"); {
-		case timed:
-			p.modifier.rounded = n < millisecondDigits
-		case n == 0:
-			p.failCode(invalidValue, name.pos, "the length of %s must be at least 1", name.text)
-		case t.Kind == row.Varchar:
-			p.modifier.length = int32(min(n, math.MaxInt32-1))
-		case n <= float4Bits:
-			t = postgresTypes["FLOAT4"]
-		}
-		p.close(open)
-	}
+	const float4Bits, maxLength = 24, 10 << 20
 	switch {
-	case t.Kind == row.Time && p.tok.key == "WITH" && p.peek().key == "TIME":
-		p.refuse("TIME WITH TIME ZONE", "write TIME or TIMESTAMP")
+	case t.Kind == row.Time, t.Kind == row.Timestamp:
+		return p.timeSuffix(name, t)
 	case t.Kind == row.Interval && p.tok.is(intervalFields...):
 		p.refuse("a qualifier of the type INTERVAL", "leave it out, or write date_trunc")
-	case timed && (p.acceptBoth("WITH", "TIME") || p.acceptBoth("WITHOUT", "TIME")):
-		p.expect("ZONE")
+	case name.key == "FLOAT" && p.typeModifier(float4Bits+1) <= float4Bits:
+		return postgresTypes["FLOAT4"]
+	case name.is("CHAR", "CHARACTER", "BPCHAR", "VARCHAR"):
+		length := int64(-1)
+		if name.is("CHAR", "CHARACTER") && p.accept("VARYING") {
+			t.Postgres = ""
+		} else if name.is("CHAR", "CHARACTER") && p.tok.kind != stringToken {
+			length = 1
+		}
+		switch length = p.typeModifier(length); {
+		case length == 0 || length > maxLength:
+			p.failCode(invalidValue, name.pos, "the length of %s is 1 to %d", name.text, maxLength)
+		case p.casting && length > 0:
+			t.Postgres = fmt.Sprintf("%s(%d)", cmp.Or(t.Postgres, "varchar"), length)
+		case p.casting && p.postgres():
+			t.Postgres = cmp.Or(t.Postgres, "varchar")
+		}
 	}
 	return t
+}
+
+func (p *parser) timeSuffix(name token, t row.Type) row.Type {
+	const digits = 3 // of milliseconds
+	if p.typeModifier(digits) < digits && p.casting {
+		p.refuse("a cast that rounds a time", "leave the precision out, or write date_trunc")
+	}
+	zoned := p.acceptBoth("WITH", "TIME")
+	if zoned && t.Kind == row.Time {
+		p.refuse("TIME WITH TIME ZONE", "write TIME or TIMESTAMP")
+	}
+	if zoned || p.acceptBoth("WITHOUT", "TIME") {
+		p.expect("ZONE")
+	}
+	if name.key == "TIMESTAMP" && !zoned && p.casting && p.postgres() {
+		t.Postgres = "timestamp"
+	}
+	return t
+}
+
+// typeModifier takes a number in parentheses, if there is one.
+func (p *parser) typeModifier(otherwise int64) int64 {
+	if !p.accept("(") {
+		return otherwise
+	}
+	defer p.close(p.last)
+	return p.wholeNumber("the length or the precision")
 }
 
 // arraySuffix takes [], or PostgreSQL's [3] or ARRAY, whose size means nothing.
@@ -137,17 +153,17 @@ func (p *parser) atTypedLiteral(next token) bool {
 	return next.kind == stringToken
 }
 
-// cast takes the type that x is cast to, and applies its modifier.
-func (p *parser) cast(at Pos, x Expr) Expr {
-	p.modifier = typeModifier{}
-	c := &Cast{at, x, p.dataType()}
-	switch m := p.modifier; {
-	case m.rounded:
-		p.failCode(notSupported, c.Pos, "a cast that rounds a time"+notThereYet+"; leave the precision out, or write date_trunc")
-	case m.length > 0 && c.Type.Nested():
-		p.failCode(notSupported, c.Pos, "a cast that shortens nested text"+notThereYet+"; leave the length out")
-	case m.length > 0:
-		c.X = callOf(c.Pos, "substring", &Cast{c.Pos, c.X, row.Of(row.Varchar)}, intLiteral(c.Pos, 1), intLiteral(c.Pos, m.length))
+// castType takes the type of a cast or a typed literal.
+func (p *parser) castType() row.Type {
+	p.casting = true
+	defer func() { p.casting = false }()
+	t := p.dataType()
+	if !p.postgres() && hasLength(t) {
+		p.refuse("a cast with a length in the dialect ksql", "write VARCHAR and SUBSTRING")
 	}
-	return c
+	return t
+}
+
+func hasLength(t row.Type) bool {
+	return strings.HasSuffix(t.Postgres, ")") || t.Element != nil && hasLength(*t.Element)
 }

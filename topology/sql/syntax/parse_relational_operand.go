@@ -96,7 +96,7 @@ func (p *parser) relationalOperand() Expr {
 	case t.key == "U" && next.key == "&" && p.ahead(2).kind == stringToken && p.ahead(2).pos.Offset == t.end+1:
 		p.refuse("U&'…'", `write E'\u…'`)
 	case p.atTypedLiteral(next):
-		to := p.dataType()
+		to := p.castType()
 		at := p.tok.pos
 		return &Cast{t.pos, textLiteral(at, p.stringLiteral("a value")), to}
 	}

@@ -104,6 +104,7 @@ func (p *parser) connector() *Connector {
 	switch verb.key {
 	case "CREATE":
 		c.Conditional, c.Name = p.ifNotExists(false), p.looseName(what)
+		p.secret = true
 		p.expect("WITH")
 		p.bracketed(func() { c.With = append(c.With, p.property()) })
 	case "DROP":

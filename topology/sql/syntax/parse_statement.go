@@ -210,9 +210,7 @@ func (p *parser) drop(from Pos) *Drop {
 		d.IfExists = p.expect("EXISTS") != ""
 	}
 	d.Name = p.sourceName()
-	if p.full() && !p.accept("RESTRICT") && p.tok.key == "CASCADE" {
-		p.refuse("CASCADE for a stream or a table", "drop what reads it first")
-	}
+	d.Cascade = p.full() && !p.accept("RESTRICT") && p.accept("CASCADE")
 	d.DeleteTopic = p.accept("DELETE")
 	if d.DeleteTopic {
 		p.expect("TOPIC")

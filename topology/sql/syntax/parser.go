@@ -52,6 +52,7 @@ func (p *parser) statements() ([]Statement, error) {
 		default:
 			p.unexpected("the end of the statement")
 		}
+		p.secret = false
 	}
 	if p.err != nil {
 		return nil, p.err
@@ -92,9 +93,10 @@ type parser struct {
 
 	initial  Dialect // what RESET dialect returns to
 	brackets int     // how many are open
+	secret   bool    // errors must not quote the current statement
 	scope    queryScope
 	size     treeSize
-	modifier typeModifier        // of the newest type
+	casting  bool                // the current type is that of a cast
 	rows     map[*Construct]bool // the row constructors, which compare differently from STRUCTs
 }
 
@@ -260,6 +262,9 @@ func (p *parser) fail(at Pos, format string, args ...any) {
 }
 
 func (p *parser) failCode(code string, at Pos, format string, args ...any) {
+	if p.secret {
+		format, args = "a connector's settings are written as WITH ('name' = 'value', …); this text is not shown, as it may be secret", nil
+	}
 	if p.err == nil {
 		p.err = Codef(code, at, format, args...)
 	}

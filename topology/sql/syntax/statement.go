@@ -147,6 +147,7 @@ type Drop struct {
 	Written
 	Table, IfExists, DeleteTopic bool
 	Name                         Name
+	Cascade                      bool
 }
 
 // Control is TERMINATE, PAUSE or RESUME. Verb holds that keyword.

@@ -93,8 +93,10 @@ func (w *writer) bound(before string, b Bound) {
 // typeText is Type.String with PostgreSQL's name where the type has one, since a cast to regclass is not a cast to BIGINT.
 func typeText(t row.Type) string {
 	switch {
+	case t.Postgres == "char":
+		return `"char"`
 	case t.Postgres != "":
-		return `"` + t.Postgres + `"`
+		return t.Postgres
 	case t.Kind == row.Array:
 		return "ARRAY<" + typeText(*t.Element) + ">"
 	}
