@@ -1,54 +1,17 @@
 package expr
 
 import (
-	"errors"
 	"math"
 	"math/big"
 	"math/bits"
 
 	"github.com/millstream-io/millstream/topology/sql/row"
-	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// IsAggregate reports whether name, in any case, is an aggregate function.
+// IsAggregate reports whether name, in any case, is an aggregate function of release 0.2.0. Scope.IsAggregate knows all.
 func IsAggregate(name string) bool {
 	f := builtinNamed(name)
 	return f != nil && f.aggregate != nil
-}
-
-// BindAggregate compiles a call of an aggregate. s is the scope of its arguments and its FILTER. Errors are as those of Bind.
-func BindAggregate(e *syntax.Call, s Scope) (Aggregate, error) {
-	b := &binder{scope: s}
-	filter := constant(typeBoolean, row.FromBool(true))
-	a, x := b.accumulator(e)
-	if e.Filter != nil {
-		o := b.bind(e.Filter)
-		b.condition("FILTER", o)
-		filter = o.Compiled
-	}
-	if len(b.errs) > 0 {
-		return Aggregate{}, errors.Join(b.errs...)
-	}
-	taking := func(change func(row.Row, row.Value)) func(state, in row.Row) {
-		if change == nil {
-			return nil
-		}
-		return func(state, in row.Row) {
-			if !filter.Eval(in).True() {
-				return
-			}
-			if v := x.Eval(in); v.Set || a.nulls {
-				change(state, v)
-			}
-		}
-	}
-	add := taking(a.add)
-	if a.addFrom != nil {
-		add = func(state, in row.Row) {
-			taking(func(state row.Row, v row.Value) { a.addFrom(state, in, v) })(state, in)
-		}
-	}
-	return Aggregate{Type: a.typ, Width: a.width, Add: add, Remove: taking(a.remove), Result: a.result}, nil
 }
 
 // accumulator is an aggregate over values.
@@ -57,33 +20,16 @@ type accumulator struct {
 	width       int
 	nulls       bool // it also receives NULL
 	add, remove func(state row.Row, v row.Value)
-	addFrom     func(state, in row.Row, v row.Value) // in place of add, for one that needs the row too
+	addFrom     func(state, args row.Row, v row.Value) // in place of add, for one that needs the other arguments too
+	removeFrom  func(state, args row.Row, v row.Value)
+	merge       func(state, later row.Row)
 	result      func(state row.Row) row.Value
-}
 
-// accumulator also returns the expression that is accumulated.
-func (b *binder) accumulator(e *syntax.Call) (a accumulator, x Compiled) {
-	if !IsAggregate(e.Name.Text) {
-		return a, b.refuse(e, "%s is no aggregate", clipped(e.Name.Text))
-	}
-	f := builtinNamed(e.Name.Text)
-	switch name := f.names; {
-	case e.Distinct && name == "COUNT":
-		f = builtinNamed("COUNT_DISTINCT")
-	case e.Distinct && name == "COLLECT_LIST":
-		f = builtinNamed("COLLECT_SET")
-	case e.Distinct && name != "MIN" && name != "MAX" && name != "COLLECT_SET" && name != "COUNT_DISTINCT":
-		return a, b.refuse(e, "%s(DISTINCT …) is not there yet; COUNT and COLLECT_LIST take DISTINCT", name)
-	}
-	c, ok := b.arguments(e, f)
-	if !ok {
-		return a, x
-	}
-	if len(c.args) == 0 {
-		c.args = []operand{{constant(typeBoolean, row.FromBool(true)), e}}
-	}
-	a = f.aggregate(c)
-	return a, c.args[0].Compiled
+	strict    bool                          // a row is ignored if any argument is NULL
+	unordered bool                          // the order of rows does not matter
+	best      []int                         // the arguments of Aggregate.Best
+	greatest  bool                          // that order is descending
+	finish    func(packed string) row.Value // of a holistic aggregate: the result for the arguments of one or more rows
 }
 
 func increase(n *row.Value, by int64) { *n = row.FromInt(n.Int() + by) }
@@ -91,7 +37,7 @@ func increase(n *row.Value, by int64) { *n = row.FromInt(n.Int() + by) }
 // counting is COUNT. Its state is the count.
 func counting(*call) accumulator {
 	return accumulator{
-		typ: typeBigInt, width: 1,
+		typ: typeBigInt, width: 1, merge: mergeCounts(1), unordered: true,
 		add:    func(state row.Row, _ row.Value) { increase(&state[0], 1) },
 		remove: func(state row.Row, _ row.Value) { state[0] = row.FromInt(max(state[0].Int()-1, 0)) },
 		result: func(state row.Row) row.Value { return row.FromInt(state[0].Int()) },
@@ -102,14 +48,15 @@ func counting(*call) accumulator {
 func keeping(side int) func(*call) accumulator {
 	return func(c *call) accumulator {
 		t := c.args[0].Type
-		order := orderOf(t)
+		order := pgOrder(t)
+		add := func(state row.Row, v row.Value) {
+			if !state[0].Set || v.Set && order(v, state[0]) == side {
+				state[0] = v
+			}
+		}
 		return accumulator{
-			typ: t, width: 1,
-			add: func(state row.Row, v row.Value) {
-				if !state[0].Set || order(v, state[0]) == side {
-					state[0] = v
-				}
-			},
+			typ: t, width: 1, add: add, unordered: true, best: []int{0}, greatest: side > 0,
+			merge:  func(state, later row.Row) { add(state, later[0]) },
 			result: func(state row.Row) row.Value { return state[0] },
 		}
 	}
@@ -141,6 +88,7 @@ func summing(average bool) func(*call) accumulator {
 			}
 			change(state[1:], v, -1)
 		}
+		a.merge, a.unordered = mergeSums(c.args[0].Type.Kind), true
 		ofSome := a.result
 		a.result = func(state row.Row) row.Value {
 			if state[0].Int() == 0 {
@@ -236,7 +184,7 @@ func changeDecimalSum(sum row.Row, v row.Value, sign int64) {
 func deviation(c *call) accumulator {
 	c.finiteOnly()
 	return accumulator{
-		typ: typeDouble, width: 3,
+		typ: typeDouble, width: 3, merge: mergeDeviations, unordered: true,
 		add: func(state row.Row, v row.Value) {
 			increase(&state[0], 1)
 			distance := v.Float() - state[1].Float()

@@ -94,7 +94,10 @@ func (b *binder) bind(e syntax.Expr) operand {
 			return operand{c, e}
 		}
 	}
-	return operand{b.metered(e, b.node(e)), e}
+	c := b.metered(e, b.node(e))
+	literal, ok := e.(*syntax.Literal)
+	c.quoted, c.inferred = ok && literal.Value.Set && c.Type.Kind == row.Varchar && c.Type.Postgres == "", nil
+	return operand{c, e}
 }
 
 func (b *binder) bindAll(list ...syntax.Expr) []operand {
@@ -110,7 +113,7 @@ func (b *binder) node(e syntax.Expr) Compiled {
 	case *syntax.Literal:
 		return constant(e.Type, e.Value)
 	case *syntax.ColumnRef:
-		return b.refuse(e, "there is no column %s here; a text is written in single quotes", shown(e))
+		return b.refuseAs("42703", e, "there is no column %s here; a text is written in single quotes", shown(e))
 	case *syntax.Unary:
 		if e.Op == "NOT" {
 			return b.not(e)
@@ -146,7 +149,7 @@ func (b *binder) binary(e *syntax.Binary) Compiled {
 	x, y := b.bind(e.X), b.bind(e.Y)
 	switch {
 	case e.Op == "AND" || e.Op == "OR":
-		return b.junction(e, x, y)
+		return b.junction(e, b.expect(x, typeBoolean), b.expect(y, typeBoolean))
 	case anyBad(x, y):
 		return Compiled{}
 	case e.Op == "||":
@@ -158,8 +161,7 @@ func (b *binder) binary(e *syntax.Binary) Compiled {
 }
 
 func (b *binder) refuse(at syntax.Expr, format string, args ...any) Compiled {
-	b.errs = append(b.errs, syntax.Errorf(at.Position(), format, args...))
-	return Compiled{}
+	return b.refuseAs(codeMismatch, at, format, args...)
 }
 
 // failure reports that an expression has failed for a row, and returns its result, NULL.

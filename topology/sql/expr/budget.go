@@ -35,7 +35,7 @@ func meterOf(r row.Row) *row.Value {
 
 // metered makes an expression count its results, if they can be large.
 func (b *binder) metered(e syntax.Expr, c Compiled) Compiled {
-	if c.bad() || c.Constant || c.Type.Kind != row.Varchar && c.Type.Kind != row.Bytes && !c.Type.Nested() {
+	if c.bad() || c.Constant || c.Type.Kind != row.Varchar && c.Type.Kind != row.Bytes && c.Type.Kind != row.JSON && !c.Type.Nested() {
 		return c
 	}
 	if b.scope.Builds != nil {

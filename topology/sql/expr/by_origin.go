@@ -44,7 +44,10 @@ func packPlaced(all []placed) (packed []byte) {
 }
 
 func (o byOrigin) add(state, in row.Row, v row.Value) {
-	p := placed{o.origin.Partition.Eval(in).Int(), o.origin.Offset.Eval(in).Int(), o.origin.Time.Eval(in).Int(), v}
+	o.insert(state, placed{o.origin.Partition.Eval(in).Int(), o.origin.Offset.Eval(in).Int(), o.origin.Time.Eval(in).Int(), v})
+}
+
+func (o byOrigin) insert(state row.Row, p placed) {
 	all := unpackPlaced(state[0].Text)
 	at := len(all)
 	for at > 0 && cmp.Or(cmp.Compare(all[at-1].partition, p.partition), cmp.Compare(all[at-1].offset, p.offset)) > 0 {
@@ -93,7 +96,7 @@ func (o byOrigin) choose(all []placed) (chosen []placed) {
 
 // accumulator keeps one value, or with list an ARRAY of n.
 func (o byOrigin) accumulator(t row.Type, list bool) accumulator {
-	a := accumulator{typ: t, width: 1, addFrom: o.add}
+	a := accumulator{typ: t, width: 1, addFrom: o.add, merge: o.merge}
 	if list {
 		a.typ = row.ArrayOf(t)
 	}

@@ -45,9 +45,15 @@ type builtin struct {
 	optional int  // how many of the last parameters may be left out
 	repeats  bool // the last parameter may be given many times
 
-	// Exactly one of these is set. They are called with arguments that match takes.
+	// At most one of these is set. They are called with arguments that match takes.
 	scalar    func(*call) Compiled
 	aggregate func(*call) accumulator
+	set       func(*call) Set
+
+	// overloads are its meaning in the dialect postgres, and in ksql for the calls that the fields above do not cover.
+	overloads   []overload
+	volatile    bool // equal arguments may give different results
+	withinGroup bool // its first argument is written as WITHIN GROUP (ORDER BY x)
 }
 
 // call is a function call during binding.
@@ -58,26 +64,40 @@ type call struct {
 	args []operand
 	day  bool // an argument was a DATE before it became milliseconds
 	fail failure
+
+	result row.Type // of the chosen overload
 }
 
 func (b *binder) call(e *syntax.Call) Compiled {
-	f, own := builtinNamed(e.Name.Text), slices.IndexFunc(b.scope.Functions, func(f Function) bool { return e.Name.Matches(f.name) })
+	f, own := b.scope.lookUp(e.Name), b.scope.own(e.Name)
 	switch {
 	case f == nil && own < 0:
 		return b.unknown(e)
-	case f != nil && f.aggregate != nil:
-		return b.refuse(e, "%s is an aggregate: it can stand in the SELECT or HAVING of a query with GROUP BY, and not inside another",
+	case f.isAggregate():
+		return b.refuseAs(codeGrouping, e,
+			"%s is an aggregate: it can stand in the SELECT or HAVING of a query with GROUP BY, and not inside another",
 			strings.ToUpper(e.Name.Text))
 	case e.Distinct || e.Filter != nil:
 		return b.refuse(e, "DISTINCT and FILTER belong to aggregates, and %s is none; leave them out", e.Name.Text)
+	case !b.plainCall(e):
+		return Compiled{}
+	case f.isSet() && (f.scalar == nil || b.scope.postgres()):
+		return b.misplacedSet(e)
 	case f == nil:
 		return b.callOwn(e, &b.scope.Functions[own])
 	}
-	c, ok := b.arguments(e, f)
-	if !ok {
+	c, o := b.resolve(e, f)
+	if o == nil {
 		return Compiled{}
 	}
-	return f.scalar(c)
+	if o.scalar == nil {
+		return b.misplacedSet(e)
+	}
+	return o.scalar(c)
+}
+
+func (b *binder) misplacedSet(e *syntax.Call) Compiled {
+	return b.refuseAs(codeUnsupported, e, "%s returns rows: it can stand in a select list or in FROM", strings.ToUpper(e.Name.Text))
 }
 
 func (b *binder) unknown(e *syntax.Call) Compiled {
@@ -92,14 +112,15 @@ func (b *binder) unknown(e *syntax.Call) Compiled {
 	if hint == "" {
 		hint = "; SHOW FUNCTIONS lists them"
 	}
-	return b.refuse(e, "there is no function %s%s", clipped(e.Name.Text), hint)
+	return b.refuseAs(codeUndefined, e, "there is no function %s%s", clipped(e.Name.Text), hint)
 }
 
 // arguments binds the arguments of a call, and checks them against the parameters of f.
 func (b *binder) arguments(e *syntax.Call, f *builtin) (c *call, ok bool) {
 	c = &call{binder: b, e: e, name: strings.ToUpper(e.Name.Text), fail: b.failure(e)}
-	if n := len(e.Args); n < len(f.takes)-f.optional || n > len(f.takes) && !f.repeats {
-		b.refuse(e, "%s does not take %s; write %s", c.name, counted(n, "argument"), strings.Join(f.signatures(c.name), " or "))
+	if n := len(e.Args); !f.takesCount(n) {
+		b.refuseAs(codeUndefined, e, "%s does not take %s; write %s",
+			c.name, counted(n, "argument"), strings.Join(f.signatures(c.name), " or "))
 		return nil, false
 	}
 	for i, arg := range e.Args {
@@ -108,9 +129,16 @@ func (b *binder) arguments(e *syntax.Call, f *builtin) (c *call, ok bool) {
 			arg = &syntax.Literal{Pos: word.Pos, Type: typeVarchar, Value: row.FromText(word.Name.Text)}
 		}
 		x := b.bind(arg)
-		if !x.bad() && !wanted.fits(x.Type) {
+		if wanted.cast.Kind != row.Unknown && wanted != scalars {
+			x = b.expect(x, wanted.cast)
+		}
+		if wanted == numbers && x.Type.Kind == row.Numeric && f.overloads == nil {
+			x = b.pgCoerce(x, typeDouble)
+		}
+		if !x.bad() && !wanted.fits(x.Type) && (f.overloads == nil || !pgOnly(x.Type)) {
 			hint := castHint(shown(arg), x.Type, wanted.cast)
-			x.Compiled = b.refuse(arg, "argument %d of %s has to be %s, not %s%s", i+1, c.name, wanted.name, x.Type, hint)
+			x.Compiled = b.refuseAs(codeUndefined, arg, "argument %d of %s has to be %s, not %s%s",
+				i+1, c.name, wanted.name, x.Type, hint)
 		}
 		if wanted == instants && !x.bad() {
 			c.day = c.day || x.Type.Kind == row.Date
@@ -164,7 +192,7 @@ func prepared[T any](b *binder, x operand, what string, kept int64, compile func
 	if x.Constant && x.Eval(nil).Set {
 		t, err := bounded(x.Eval(nil).Text)
 		if err != nil {
-			b.refuse(x.e, "%s is no %s: %v", shown(x.e), what, err)
+			b.refuseAs(SQLState("the text is no "+what), x.e, "%s is no %s: %v", shown(x.e), what, err)
 		}
 		return func(string) (T, bool) { return t, true }, err == nil
 	}

@@ -24,9 +24,15 @@ type converter struct {
 }
 
 func (b *binder) cast(e *syntax.Cast) Compiled {
-	x := b.bind(e.X)
+	if b.scope.postgres() {
+		return b.pgCast(e)
+	}
+	x := b.expect(b.bind(e.X), e.Type)
 	if x.bad() {
 		return Compiled{}
+	}
+	if pgOnly(x.Type) || pgOnly(e.Type) || e.Type.Postgres != "" && !isNumber(e.Type) && !isMoment(e.Type) {
+		return b.pgConvert(e, x, e.Type).Compiled
 	}
 	if _, literal := e.X.(*syntax.Literal); literal && x.Type.Kind == row.Varchar && x.Constant && isMoment(e.Type) {
 		v, ok := b.parseMoment(x, e.Type) // TIMESTAMP '…' is the syntax of a constant, so a mistake in it is an error of the statement
@@ -173,21 +179,25 @@ func numberStep(from, to row.Type, fail failure) step {
 // elements converts an ARRAY or a MAP. An element that fails is NULL.
 func (c converter) elements(from, to row.Type) (step, bool) {
 	each, ok := c.step(*from.Element, *to.Element)
+	return c.fail.eachElement(from.Kind, each), ok
+}
+
+func (fail failure) eachElement(of row.Kind, each step) step {
 	if each == nil {
-		return nil, ok
+		return nil
 	}
 	return func(v row.Value) row.Value {
 		var packed []byte
 		for i, part := range parts(v.Text) {
-			if from.Kind == row.Array || i%2 == 1 {
+			if of == row.Array || i%2 == 1 {
 				part = each.on(part)
 			}
 			if packed = row.AppendPacked(packed, part); len(packed) > MaxResultBytes {
-				return c.fail(whyLarge)
+				return fail(whyLarge)
 			}
 		}
 		return row.FromText(string(packed))
-	}, true
+	}
 }
 
 // fields converts a STRUCT by the names of its fields. One that is missing is NULL; only CAST drops one.
@@ -205,6 +215,11 @@ func (c converter) fields(from, to []row.Column) (step, bool) {
 	if len(used) < len(from) && c.how != casting {
 		return nil, false
 	}
+	return c.fail.eachField(places, steps), true
+}
+
+// eachField builds a STRUCT whose field i is steps[i] of the field places[i], or NULL for -1.
+func (fail failure) eachField(places []int, steps []step) step {
 	return func(v row.Value) row.Value {
 		var packed []byte
 		old := v.Parts()
@@ -214,9 +229,9 @@ func (c converter) fields(from, to []row.Column) (step, bool) {
 				part = steps[i].on(old[place])
 			}
 			if packed = row.AppendPacked(packed, part); len(packed) > MaxResultBytes {
-				return c.fail(whyLarge)
+				return fail(whyLarge)
 			}
 		}
 		return row.FromText(string(packed))
-	}, true
+	}
 }

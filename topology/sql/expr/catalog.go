@@ -3,6 +3,8 @@ package expr
 import (
 	"slices"
 	"strings"
+
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // Description describes a function, for SHOW FUNCTIONS and DESCRIBE FUNCTION.
@@ -15,16 +17,18 @@ type Description struct {
 
 // List describes the built-in functions, under each of their names, and the valid functions in own. The result is sorted by name.
 func List(own []Function) []Description {
-	all := slices.Concat(functions, aggregates)
+	all := slices.Concat(functions, aggregates, added())
 	for i := range own {
-		if own[i].err == nil && own[i].name != "" {
+		if own[i].err == nil && own[i].name != "" && own[i].typed == nil {
 			all = append(all, own[i].builtin())
 		}
 	}
 	var list []Description
 	for _, f := range all {
 		for name := range strings.FieldsSeq(f.names) {
-			list = append(list, Description{name, f.aggregate != nil, f.signatures(name), f.about})
+			if hidden := addedNamed[name] == f && (Scope{Functions: own}).own(syntax.Name{Text: name}) >= 0; !hidden {
+				list = append(list, Description{name, f.isAggregate(), f.signatures(name), f.about})
+			}
 		}
 	}
 	slices.SortFunc(list, func(a, b Description) int { return strings.Compare(strings.ToUpper(a.Name), strings.ToUpper(b.Name)) })
@@ -38,7 +42,7 @@ func (f *builtin) signatures(name string) (all []string) {
 	return all
 }
 
-// builtinNamed returns nil for an unknown name.
+// builtinNamed returns a function of release 0.2.0, or nil. Only those names are reserved.
 func builtinNamed(name string) *builtin { return builtins[strings.ToUpper(name)] }
 
 var builtins = func() map[string]*builtin {

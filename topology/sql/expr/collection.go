@@ -18,7 +18,7 @@ type collection row.Row
 // collecting makes an aggregate whose result is its collection.
 func collecting(t row.Type, add func(collection, row.Value)) accumulator {
 	return accumulator{
-		typ: t, width: 2,
+		typ: t, width: 2, merge: mergeCollections(add),
 		add:    func(state row.Row, v row.Value) { add(collection(state), v) },
 		result: func(state row.Row) row.Value { return row.FromText(state[1].Text) },
 	}
@@ -118,7 +118,7 @@ func topK(c *call) accumulator {
 func histogram(c *call) accumulator {
 	text, _ := converter{casting, c.fail}.step(c.args[0].Type, typeVarchar)
 	c.args[0] = c.apply(typeVarchar, c.args[0], text)
-	return collecting(row.MapOf(typeBigInt), func(s collection, v row.Value) {
+	add := func(s collection, v row.Value, n int64) {
 		isKey, found := false, false
 		from, to := s.search(func(u row.Value) bool {
 			isKey = !isKey
@@ -126,12 +126,19 @@ func histogram(c *call) accumulator {
 			return isKey && u.Text >= v.Text
 		})
 		if !found {
-			s.splice(from, from, 1, c.fail, v, row.FromInt(1))
+			s.splice(from, from, 1, c.fail, v, row.FromInt(n))
 			return
 		}
 		count, rest, _ := row.Next(s[1].Text[to:])
-		s.splice(to, s.end()-len(rest), 0, c.fail, row.FromInt(count.Int()+1))
-	})
+		s.splice(to, s.end()-len(rest), 0, c.fail, row.FromInt(count.Int()+n))
+	}
+	a := collecting(row.MapOf(typeBigInt), func(s collection, v row.Value) { add(s, v, 1) })
+	a.merge = func(state, later row.Row) {
+		for entries := later[1].Parts(); len(entries) >= 2; entries = entries[2:] {
+			add(collection(state), entries[0], entries[1].Int())
+		}
+	}
+	return a
 }
 
 // byOffset is LATEST_BY_OFFSET or EARLIEST_BY_OFFSET. Without a size its state is whether it has a value, and that value.
@@ -150,6 +157,11 @@ func byOffset(latest bool) func(*call) accumulator {
 		a.add = func(state row.Row, v row.Value) {
 			if latest || !state[0].Set {
 				state[0], state[1] = row.FromInt(1), v
+			}
+		}
+		a.merge = func(state, later row.Row) {
+			if later[0].Set {
+				a.add(state, later[1])
 			}
 		}
 		n := int64(1)

@@ -116,7 +116,7 @@ func orderOf(t row.Type) ordering {
 	switch {
 	case t.Kind == row.Double:
 		return func(u, v row.Value) int { return cmp.Compare(-v.Float(), -u.Float()) } // as row.Compare: NaN is above all
-	case t.Kind == row.Decimal:
+	case t.Kind == row.Decimal || pgOnly(t):
 		return func(u, v row.Value) int { return row.Compare(t, u, v) }
 	case t.Kind == row.Varchar || t.Kind == row.Bytes || t.Nested():
 		return func(u, v row.Value) int { return strings.Compare(u.Text, v.Text) }
@@ -135,6 +135,9 @@ func orderWholeAndDecimal(decimal operand) ordering {
 
 // canonical returns the step that makes equal values of t identical under ==, or nil if they already are.
 func canonical(t row.Type) step {
+	if pgOnly(t) {
+		return pgCanonical(t)
+	}
 	if t.Kind != row.Double {
 		return nil
 	}

@@ -1,6 +1,8 @@
 package expr
 
 import (
+	"time"
+
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -11,7 +13,9 @@ type Compiled struct {
 	Eval     func(row.Row) row.Value
 	Constant bool // Eval ignores the row, which may be nil
 
-	origin *origin // set by Bind
+	origin   *origin        // set by Bind
+	quoted   bool           // it is a quoted literal
+	inferred func(row.Type) // set by Untyped
 }
 
 // origin is the source of a Compiled.
@@ -45,6 +49,10 @@ type Scope struct {
 
 	// Dialect selects the meaning of operators, casts and functions where the dialects differ.
 	Dialect syntax.Dialect
+	// Now returns the value of now() in milliseconds. It is called for each evaluation. nil means the clock.
+	Now func() int64
+	// Zone is the session's time zone, which only PostgreSQL's functions and casts use. nil means UTC.
+	Zone *time.Location
 }
 
 // Aggregate is a compiled call of an aggregate. Its state is Width values, initially NULL. The state is stored, so its meaning
@@ -55,4 +63,19 @@ type Aggregate struct {
 	Add    func(state, in row.Row)
 	Remove func(state, in row.Row) // nil if it cannot retract a row
 	Result func(state row.Row) row.Value
+	Merge  func(state, later row.Row) // adds the rows of another state, which it does not change
+
+	// Add and Remove are Inputs, which evaluates Filter and Args, followed by AddArgs or RemoveArgs.
+	Args                []Compiled
+	Filter              Compiled
+	AddArgs, RemoveArgs func(state, args row.Row)
+
+	Distinct bool       // the caller must pass equal arguments only once
+	OrderBy  []SortTerm // the caller must pass the rows in this order
+	// Best, if set, is an order whose first row alone gives the result. So a sorted store can stand in for Remove.
+	Best []SortTerm
+	// Holistic means that the state holds all arguments. Beyond MaxCollectedBytes it fails; a Collector has no such limit.
+	Holistic bool
+
+	accumulator *accumulator
 }

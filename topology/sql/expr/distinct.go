@@ -25,18 +25,19 @@ const (
 func countDistinct(c *call) accumulator {
 	same := canonical(c.args[0].Type)
 	a := counting(c)
-	a.width, a.remove = 2, nil
-	a.add = func(state row.Row, v row.Value) {
-		h := stableHash(same.on(v))
-		if state[0].Int() <= MaxExactDistinct {
-			addHash(state, h)
-		} else if i, rank := register(h); len(state[1].Text) == registers && state[1].Text[i] < rank {
-			sketch := []byte(state[1].Text)
-			sketch[i] = rank
-			setSketch(state, sketch)
-		}
-	}
+	a.width, a.remove, a.merge = 2, nil, mergeDistinct
+	a.add = func(state row.Row, v row.Value) { addDistinct(state, stableHash(same.on(v))) }
 	return a
+}
+
+func addDistinct(state row.Row, h uint64) {
+	if state[0].Int() <= MaxExactDistinct {
+		addHash(state, h)
+	} else if i, rank := register(h); len(state[1].Text) == registers && state[1].Text[i] < rank {
+		sketch := []byte(state[1].Text)
+		sketch[i] = rank
+		setSketch(state, sketch)
+	}
 }
 
 func addHash(state row.Row, h uint64) {

@@ -18,7 +18,7 @@ func (b *binder) condition(what string, x operand) bool {
 }
 
 func (b *binder) not(e *syntax.Unary) Compiled {
-	x := b.bind(e.X)
+	x := b.expect(b.bind(e.X), typeBoolean)
 	if !b.condition("NOT", x) {
 		return Compiled{}
 	}
@@ -60,6 +60,9 @@ func (b *binder) choice(e *syntax.Case) Compiled {
 	var tests, results []operand
 	for _, w := range e.Whens {
 		test := b.bind(w.If)
+		if e.Operand == nil {
+			test = b.expect(test, typeBoolean)
+		}
 		if e.Operand == nil && !b.condition("WHEN", test) {
 			test.Compiled = Compiled{}
 		}
@@ -126,7 +129,7 @@ func extreme(side int) func(*call) Compiled {
 		if !ok {
 			return Compiled{}
 		}
-		order := orderOf(t)
+		order := pgOrder(t)
 		return c.fold(t, func(r row.Row) (best row.Value) {
 			for i := range c.args {
 				if v := c.args[i].Eval(r); v.Set && (!best.Set || order(v, best) == side) {

@@ -17,7 +17,8 @@ type Function struct {
 	f      reflect.Value
 	params []goType
 	result goType
-	err    error // what is wrong with it
+	err    error      // what is wrong with it
+	typed  *Signature // set by Typed, in place of f, params and result
 }
 
 // Func makes a Go function callable from SQL. Its parameters and its result are bool, int32, int64, int, float64, string, []byte
@@ -41,6 +42,8 @@ func Check(own []Function) error {
 	for _, f := range own {
 		name := strings.ToUpper(f.name)
 		switch {
+		case f.typed != nil:
+			continue
 		case f.err != nil:
 			errs = append(errs, f.err)
 		case name == "":
@@ -89,7 +92,7 @@ func (f *Function) builtin() *builtin {
 	for _, p := range f.params {
 		takes := &class{name: p.sql.String(), cast: p.sql, takes: func(t row.Type) bool {
 			_, ok := converter{how: widening}.step(t, p.sql)
-			return ok
+			return ok || t.Kind == row.Numeric && p.sql.Kind == row.Double
 		}}
 		if p.sql.Kind == row.Timestamp {
 			takes = instants

@@ -57,7 +57,7 @@ func fromUnixTime(c *call) Compiled {
 
 func unixTimestamp(c *call) Compiled {
 	if len(c.args) == 0 {
-		return Compiled{Type: typeBigInt, Eval: func(row.Row) row.Value { return row.FromInt(time.Now().UnixMilli()) }}
+		return Compiled{Type: typeBigInt, Eval: func(row.Row) row.Value { return row.FromInt(c.scope.nowMs()) }}
 	}
 	return c.apply(typeBigInt, c.args[0], nil).Compiled
 }

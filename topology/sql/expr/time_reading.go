@@ -3,8 +3,9 @@ package expr
 import (
 	"errors"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/millstream-io/millstream/topology/sql/internal/calendar"
 )
 
 // reading is a time that is being parsed from rest.
@@ -176,12 +177,6 @@ func isOfZoneName(c rune) bool {
 
 var errNoZone = errors.New(`write one such as UTC, +01:00 or Europe/Berlin; where the machine has no time zones, import _ "time/tzdata"`)
 
-// zones caches the zones that were loaded from files. There are a few hundred.
-var zones = struct {
-	sync.Mutex
-	named map[string]*time.Location
-}{named: map[string]*time.Location{}}
-
 // loadZone rejects the machine's local zone, since all nodes must agree.
 func loadZone(name string) (*time.Location, error) {
 	r := reading{rest: name}
@@ -191,24 +186,8 @@ func loadZone(name string) (*time.Location, error) {
 	if r.zoneOffset() && r.rest == "" {
 		return time.FixedZone(name, r.offset), nil
 	}
-	if name == "" || len(name) > 64 || name[0] < 'A' || name[0] > 'Z' || name == "Local" || strings.TrimLeftFunc(name, isOfZoneName) != "" {
-		return nil, errNoZone
-	}
-	zones.Lock()
-	zone := zones.named[name]
-	zones.Unlock()
-	if zone != nil {
+	if zone := calendar.Load(name); zone != nil {
 		return zone, nil
 	}
-	name = strings.Clone(name) // it may be a substring of a whole record
-	zone, err := time.LoadLocation(name)
-	if err != nil {
-		return nil, errNoZone
-	}
-	zones.Lock()
-	defer zones.Unlock()
-	if len(zones.named) < keptZones {
-		zones.named[name] = zone
-	}
-	return zone, nil
+	return nil, errNoZone
 }

@@ -33,11 +33,18 @@ func Common(a, b row.Type) (row.Type, bool) {
 // Widen converts c if that needs no CAST. Only a DECIMAL of 38 digits can be too narrow for a widened value, which then fails.
 func Widen(c Compiled, to row.Type) (Compiled, bool) {
 	b, x := unbind(c)
+	x.origin = nil // it describes the old type
+	if b.pgRules(x) || pgOnly(to) || c.inferred != nil {
+		if t, ok := pgCommon(x.known(), to); !ok || !pgUnlimited(t).Equal(pgUnlimited(to)) {
+			return Compiled{}, false
+		}
+		x = b.pgCoerce(x, to)
+		return x.Compiled, len(b.errs) == 0
+	}
 	s, ok := converter{how: widening, fail: b.failure(x.e)}.step(c.Type, to)
 	if !ok {
 		return Compiled{}, false
 	}
-	x.origin = nil // it describes the old type
 	return b.apply(to, x, s).Compiled, true
 }
 
@@ -49,14 +56,20 @@ func Assign(c Compiled, to row.Type) (row.Value, error) {
 	var failed error
 	b.scope.Failed = func(at syntax.Pos, why string) {
 		if failed == nil {
-			failed = syntax.Errorf(at, "this cannot be computed: %s", why)
+			failed = syntax.Codef(SQLState(why), at, "this cannot be computed: %s", why)
 		}
 	}
-	if !c.Constant {
+	if !c.Constant && c.inferred == nil {
 		if c.origin == nil || !c.origin.rowless {
 			return null, syntax.Errorf(x.e.Position(), "a constant has to stand here, not a column")
 		}
 		x = b.bind(x.e) // once more, to catch failures
+	}
+	if (b.pgRules(x) || pgOnly(to) || c.inferred != nil) && pgAssignable(x.known(), to) {
+		if x = b.pgConvert(x.e, x, to); len(b.errs) > 0 {
+			return null, b.errs[0]
+		}
+		c.Type = to
 	}
 	v := x.Eval(nil)
 	if failed != nil {
@@ -67,7 +80,8 @@ func Assign(c Compiled, to row.Type) (row.Value, error) {
 		return null
 	}}.step(c.Type, to)
 	if !ok {
-		return null, syntax.Errorf(x.e.Position(), "this is %s, and its column is %s%s", c.Type, to, castHint("…", c.Type, to))
+		return null, syntax.Codef(codeMismatch, x.e.Position(), "this is %s, and its column is %s%s",
+			c.Type, to, castHint("…", c.Type, to))
 	}
 	v = s.on(v)
 	return v, failed
@@ -83,12 +97,18 @@ func unbind(c Compiled) (*binder, operand) {
 
 // widen converts x to a type that Common has given for it.
 func (b *binder) widen(x operand, to row.Type) operand {
+	if x.inferred != nil || pgOnly(x.Type) || pgOnly(to) {
+		return b.pgCoerce(x, to)
+	}
 	s, _ := converter{how: widening, fail: b.failure(x.e)}.step(x.Type, to)
 	return b.apply(to, x, s)
 }
 
 // unify widens all operands in place to one type.
 func (b *binder) unify(what string, all []operand) (t row.Type, ok bool) {
+	if b.pgRules(all...) {
+		return b.pgUnify(codeMismatch, what, all)
+	}
 	for _, o := range all {
 		wider, ok := Common(t, o.Type)
 		if !ok {
