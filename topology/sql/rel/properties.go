@@ -1,0 +1,185 @@
+package rel
+
+import (
+	"slices"
+
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// maxKeys bounds the keys that are kept for a node, since those of a join's inputs multiply.
+const maxKeys = 8
+
+// Properties is what is known about the rows of a node. What is not listed may still hold.
+type Properties struct {
+	// Keys are sorted sets of columns in which no two rows agree, with NULL equal to NULL; the shortest first. An empty key means at
+	// most one row.
+	Keys [][]int
+	// AppendOnly means that no row is ever changed or retracted.
+	AppendOnly bool
+}
+
+// Unique reports whether the columns include a key.
+func (p Properties) Unique(columns []int) bool {
+	return slices.ContainsFunc(p.Keys, func(key []int) bool {
+		return !slices.ContainsFunc(key, func(c int) bool { return !slices.Contains(columns, c) })
+	})
+}
+
+// PropertiesOf derives the properties of n from those of all nodes below it.
+func PropertiesOf(n *Node) Properties { return derivation{}.of(n) }
+
+type derivation map[*Node]Properties
+
+func (d derivation) of(n *Node) Properties {
+	p, known := d[n]
+	if known {
+		return p
+	}
+	keys := mapped(d.keys(n), func(key []int) []int { return slices.Compact(slices.Sorted(slices.Values(key))) })
+	slices.SortStableFunc(keys, func(a, b []int) int { return len(a) - len(b) })
+	for _, key := range keys {
+		if len(p.Keys) < maxKeys && !p.Unique(key) {
+			p.Keys = append(p.Keys, key)
+		}
+	}
+	p.AppendOnly = d.appendOnly(n)
+	d[n] = p
+	return p
+}
+
+func (d derivation) appendOnly(n *Node) bool {
+	inputs := !slices.ContainsFunc(n.Inputs, func(input *Node) bool { return !d.of(input).AppendOnly }) && Subplans(n) == nil
+	switch op := n.Op.(type) {
+	case *Scan:
+		return !op.Source.Table
+	case *Values, *Project, *Unnest, *Union, *Sort:
+		return inputs
+	case *Filter:
+		return inputs && !expr.Scope{Dialect: syntax.Postgres}.ReadsClock(op.Condition)
+	case *Window:
+		return inputs && !op.Session
+	case *Aggregate:
+		return inputs && len(op.Calls) == 0
+	case *Join:
+		if op.Lookup || op.AsOf != nil {
+			return d.of(n.Inputs[0]).AppendOnly
+		}
+		return inputs && (op.Kind == Inner || op.Kind == Semi)
+	}
+	return false
+}
+
+func (d derivation) keys(n *Node) [][]int {
+	var input [][]int
+	if len(n.Inputs) > 0 {
+		input = slices.Clip(d.of(n.Inputs[0]).Keys)
+	}
+	last := len(n.Columns) - 1
+	switch op := n.Op.(type) {
+	case *Scan:
+		return keysAmong(sourceKeys(op.Source), op.Fields)
+	case *Values:
+		if len(op.Rows)+len(op.Exprs) <= 1 {
+			return [][]int{nil}
+		}
+	case *Project:
+		return keysAmong(input, op.sources())
+	case *Filter, *Sort, *Limit, *Over:
+		return input
+	case *Unnest:
+		if op.Ordinality {
+			return product(input, [][]int{{last}})
+		}
+	case *Window:
+		if op.Session || op.AdvanceMs == 0 || op.AdvanceMs >= op.SizeMs {
+			return input
+		}
+		return product(input, [][]int{{last - 1}, {last}})
+	case *Aggregate:
+		return keysAmong(append(input, op.GroupBy), op.GroupBy)
+	case *Rank:
+		if op.Function == "ROW_NUMBER" && op.Limit <= 1 {
+			return append([][]int{op.PartitionBy}, input...)
+		}
+		if op.Function == "ROW_NUMBER" && op.Numbered {
+			return append(input, append([]int{last}, op.PartitionBy...))
+		}
+		return input
+	case *Join:
+		return d.joinKeys(n, op)
+	}
+	return nil
+}
+
+// sources returns for each output the input column that it copies, or -1.
+func (p *Project) sources() []int {
+	from := slices.Repeat([]int{-1}, len(p.Exprs))
+	for i, e := range p.Exprs {
+		if r, ok := e.(*Ref); ok {
+			from[i] = r.Column
+		}
+	}
+	return from
+}
+
+func sourceKeys(s source.Source) [][]int {
+	pseudocolumns := s.Fields()[len(s.Columns):]
+	field := func(name string) int {
+		return len(s.Columns) + slices.IndexFunc(pseudocolumns, func(c row.Column) bool { return c.Name == name })
+	}
+	switch key := s.KeyColumns(); {
+	case !s.Table:
+		return [][]int{{field(source.RowPartition), field(source.RowOffset)}}
+	case s.Session:
+		return [][]int{append(key, field(source.WindowStart), field(source.WindowEnd))}
+	case s.WindowMs > 0:
+		return [][]int{append(key, field(source.WindowStart))}
+	default:
+		return [][]int{key}
+	}
+}
+
+func (d derivation) joinKeys(n *Node, j *Join) [][]int {
+	left, right, width := d.of(n.Inputs[0]), d.of(n.Inputs[1]), len(n.Inputs[0].Columns)
+	if j.Kind == Semi || j.Kind == Anti {
+		return left.Keys
+	}
+	if j.Kind == Full { // an unmatched row of each side may have only NULLs in its key
+		return nil
+	}
+	var leftColumns, rightColumns []int
+	for _, k := range j.Keys {
+		leftColumns, rightColumns = append(leftColumns, k.Left), append(rightColumns, k.Right)
+	}
+	rightKeys := mapped(right.Keys, func(key []int) []int { return mapped(key, func(c int) int { return width + c }) })
+	keys := product(left.Keys, rightKeys)
+	if j.Kind != Right && right.Unique(rightColumns) {
+		keys = append(keys, left.Keys...)
+	}
+	if j.Kind != Left && j.Lateral == nil && left.Unique(leftColumns) {
+		keys = append(keys, rightKeys...)
+	}
+	return keys
+}
+
+// keysAmong returns the keys whose columns are all selected, as positions in the selection.
+func keysAmong(keys [][]int, selected []int) (kept [][]int) {
+	for _, key := range keys {
+		if key = mapped(key, func(c int) int { return slices.Index(selected, c) }); !slices.Contains(key, -1) {
+			kept = append(kept, key)
+		}
+	}
+	return kept
+}
+
+func product(left, right [][]int) (keys [][]int) {
+	for _, l := range left {
+		for _, r := range right {
+			keys = append(keys, slices.Concat(l, r))
+		}
+	}
+	return keys
+}
