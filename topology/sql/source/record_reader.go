@@ -16,6 +16,7 @@ type RecordReader struct {
 
 	key, value format.Reader
 	start      int // where the start of a window goes; -1: there is none
+	session    bool
 }
 
 // NewRecordReader returns a reader for a source. Its errors are those of Source.Check.
@@ -42,7 +43,7 @@ func NewRecordReader(s Source, formats format.Formats) (r *RecordReader, err err
 			}
 			r.start, r.Columns = len(r.Columns), append(r.Columns, start)
 		}
-		r.Columns[r.start].Key = true
+		r.Columns[r.start].Key, r.session = true, s.Session
 	}
 	if len(keySlots) > 0 {
 		if r.key, err = formats[s.KeyFormat].Reader(s.KeySpec(), keySlots); err != nil {
@@ -63,6 +64,9 @@ func (r *RecordReader) Read(k, value []byte) (row.Row, error) {
 	}
 	if k != nil && r.start >= 0 {
 		inner, startMs, err := Key{string(k), true}.CutWindow()
+		if err == nil && r.session {
+			inner, _, err = inner.CutWindow()
+		}
 		if err != nil {
 			return nil, err
 		}
