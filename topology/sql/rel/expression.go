@@ -64,3 +64,27 @@ func (s *Subplan) WithOperands(args []syntax.Expr) syntax.Expr {
 func (s *Subplan) Format(args []string) string {
 	return fmt.Sprintf("%s subquery %p(%s)", s.Kind, s.Root, strings.Join(args, ", "))
 }
+
+// Conjuncts splits a condition at its ANDs, from left to right. nil has none.
+func Conjuncts(condition syntax.Expr) (all []syntax.Expr) {
+	syntax.Walk(condition, func(e syntax.Expr) bool {
+		if and, ok := e.(*syntax.Binary); ok && and.Op == "AND" {
+			return true
+		}
+		all = append(all, e)
+		return false
+	})
+	return all
+}
+
+// And joins conditions in a tree of logarithmic depth. It returns nil for none.
+func And(all ...syntax.Expr) syntax.Expr {
+	switch half := (len(all) + 1) / 2; len(all) {
+	case 0:
+		return nil
+	case 1:
+		return all[0]
+	default:
+		return &syntax.Binary{Pos: all[0].Position(), Op: "AND", X: And(all[:half]...), Y: And(all[half:]...)}
+	}
+}
