@@ -29,6 +29,9 @@ func (e *MemoryError) Error() string {
 // memory is the total of a query's accounts.
 type memory struct{ limit, used int64 }
 
+// canSpare reports whether an optional cache may grow by bytes, and leave much of the limit to the operators.
+func (m *memory) canSpare(bytes int64) bool { return m.limit == 0 || m.used+bytes < m.limit/2 }
+
 // Account counts the memory of one operator against the limit of its query. It is not safe for concurrent use.
 type Account struct {
 	total    *memory

@@ -15,7 +15,7 @@ type Scanner interface {
 	Scan(ctx context.Context, r Request, emit func(row.Row) error) error
 }
 
-// Request describes a scan. Keys and Ranges are hints: a Scanner may also return rows that they exclude.
+// Request describes a scan. Keys, Ranges and Keep are hints: a Scanner may also return rows that they exclude.
 type Request struct {
 	Source source.Source
 	Fields []int // for each value of a row, its index in Source.Fields
@@ -24,6 +24,8 @@ type Request struct {
 	Keys []row.Row
 	// Ranges bound fields of the types BIGINT and TIMESTAMP. No field has two.
 	Ranges []Range
+	// Keep returns false for a row of a table that the query drops, so that a Scanner need not hold it. It may be nil.
+	Keep func(row.Row) bool
 
 	// History asks for every record of a table, in the order of each key's offsets. A row then has two more values: its ROWTIME,
 	// and a BOOLEAN that is true for a deletion. A deletion has only the key columns.
@@ -47,4 +49,11 @@ func (r Request) Range(field int) (low, high int64) {
 		}
 	}
 	return math.MinInt64, math.MaxInt64
+}
+
+func (r *Request) width() int {
+	if r.History {
+		return len(r.Fields) + 2
+	}
+	return len(r.Fields)
 }

@@ -1,0 +1,176 @@
+package batch
+
+import (
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/sortkey"
+	"github.com/millstream-io/millstream/topology/sql/source"
+)
+
+// group holds the values of GROUP BY, and an accumulator for each call.
+type group struct {
+	values row.Row
+	calls  []accumulator
+}
+
+// grouping is a hash aggregate.
+type grouping struct {
+	aggregator
+	op    *rel.Aggregate
+	x     *expressions
+	calls []expr.Aggregate
+	key   *keyEncoder
+	out   row.Row
+}
+
+func (q *query) aggregate(n *rel.Node, op *rel.Aggregate, at place) operator {
+	g := &grouping{op: op, x: q.expressions(at), key: groupKey(n.Inputs[0].Columns, op.GroupBy)}
+	g.q, g.account = q, q.account("GROUP BY")
+	for _, call := range op.Calls {
+		a, err := g.x.Aggregate(call)
+		q.fail(err)
+		g.calls = append(g.calls, a)
+	}
+	input := q.compile(n.Inputs[0], at)
+	return func(emit sink) error {
+		defer g.account.release()
+		if len(op.Calls) == 0 && len(op.GroupBy) > 0 && !op.KSQL {
+			return g.distinct(input, emit)
+		}
+		groups := newHashTable[group](g.account)
+		if len(op.GroupBy) == 0 && !op.KSQL {
+			if _, err := g.find(groups, nil); err != nil {
+				return err
+			}
+		}
+		if err := input(func(r row.Row) error { return g.addRow(groups, r) }); err != nil {
+			return err
+		}
+		if !op.KSQL {
+			return g.results(groups.values, emit)
+		}
+		ordered, err := g.byRecordKey(n.Inputs[0], groups.values)
+		if err != nil {
+			return err
+		}
+		return g.results(ordered, emit)
+	}
+}
+
+// distinct emits each group at its first row.
+func (g *grouping) distinct(input operator, emit sink) error {
+	g.account.operator = "DISTINCT"
+	seen := newHashTable[struct{}](g.account)
+	return input(func(r row.Row) error {
+		if _, isNew, err := seen.insert(g.key.of(r)); err != nil || !isNew {
+			return err
+		}
+		return emit(g.groupValues(r))
+	})
+}
+
+func (g *grouping) skips(r row.Row) bool {
+	if !g.op.KSQL || !anyNull(r, g.op.GroupBy) {
+		return false
+	}
+	if g.q.env.Skipped != nil {
+		g.q.env.Skipped()
+	}
+	return true
+}
+
+func (g *grouping) groupValues(r row.Row) row.Row {
+	g.out = g.out[:0]
+	for _, column := range g.op.GroupBy {
+		g.out = append(g.out, r[column])
+	}
+	return g.out
+}
+
+func (g *grouping) find(groups *hashTable[group], r row.Row) (*group, error) {
+	found, isNew, err := groups.insert(g.key.of(r))
+	if err != nil || !isNew {
+		return found, err
+	}
+	found.calls = make([]accumulator, len(g.calls))
+	for i := range g.calls {
+		if found.calls[i], err = g.start(&g.calls[i]); err != nil {
+			return nil, err
+		}
+	}
+	found.values, err = g.account.Keep(g.groupValues(r))
+	return found, err
+}
+
+func (g *grouping) addRow(groups *hashTable[group], r row.Row) error {
+	if g.skips(r) {
+		return nil
+	}
+	found, err := g.find(groups, r)
+	r = g.x.metered(r)
+	for i := 0; i < len(g.calls) && err == nil; i++ {
+		if in, ok := g.input(&g.calls[i], r); ok {
+			err = g.add(&g.calls[i], &found.calls[i], in)
+		}
+	}
+	return err
+}
+
+func (g *grouping) results(groups []*group, emit sink) error {
+	for _, found := range groups {
+		g.out = append(g.out[:0], found.values...)
+		for i := range g.calls {
+			v, err := g.result(&g.calls[i], &found.calls[i])
+			if err != nil {
+				return err
+			}
+			g.out = append(g.out, v)
+		}
+		if err := g.q.send(emit, g.out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// byRecordKey orders groups as release 0.2.0 returned them: by the bytes of their key in a state store, then by their window.
+func (g *grouping) byRecordKey(input *rel.Node, groups []*group) ([]*group, error) {
+	var types source.KeyTypes
+	var keyValues []int
+	window := &keyEncoder{}
+	for i, column := range g.op.GroupBy {
+		if window.columns = append(window.columns, input.Columns[column]); isWindowBound(input, column) {
+			window.keys = append(window.keys, rel.SortKey{Column: i})
+		} else {
+			types, keyValues = append(types, input.Columns[column].Type), append(keyValues, i)
+		}
+	}
+	keys := make([]keyedRow, len(groups))
+	for i, found := range groups {
+		key := row.FromText(types.Encode(source.Pick(found.values, keyValues)).Text)
+		g.buffer = append(sortkey.Append(g.buffer[:0], row.Of(row.Bytes), key, sortkey.Order{}), window.of(found.values)...)
+		keys[i] = keyedRow{key: string(g.buffer), arrival: i}
+		if err := g.account.Grow(keys[i].overhead()); err != nil {
+			return nil, err
+		}
+	}
+	ordered, err := make([]*group, len(groups)), g.q.sortRows(keys)
+	for i, key := range keys {
+		ordered[i] = groups[key.arrival]
+	}
+	return ordered, err
+}
+
+func isWindowBound(n *rel.Node, column int) bool {
+	switch op := n.Op.(type) {
+	case *rel.Window:
+		return column >= len(n.Inputs[0].Columns)
+	case *rel.Filter:
+		return isWindowBound(n.Inputs[0], column)
+	case *rel.Project:
+		ref, ok := op.Exprs[column].(*rel.Ref)
+		return ok && isWindowBound(n.Inputs[0], ref.Column)
+	}
+	return false
+}

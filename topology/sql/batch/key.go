@@ -1,0 +1,90 @@
+package batch
+
+import (
+	"reflect"
+
+	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/sortkey"
+)
+
+// keyEncoder encodes columns of a row so that the bytes compare as the values do.
+type keyEncoder struct {
+	columns []row.Column
+	keys    []rel.SortKey
+	buffer  []byte
+}
+
+func groupKey(columns []row.Column, indexes []int) *keyEncoder {
+	return &keyEncoder{columns: columns, keys: ascending(indexes)}
+}
+
+// wholeRowKey encodes all columns.
+func wholeRowKey(columns []row.Column) *keyEncoder {
+	k := &keyEncoder{columns: columns}
+	for i := range columns {
+		k.keys = append(k.keys, rel.SortKey{Column: i})
+	}
+	return k
+}
+
+func ascending(columns []int) []rel.SortKey {
+	keys := make([]rel.SortKey, len(columns))
+	for i, column := range columns {
+		keys[i].Column = column
+	}
+	return keys
+}
+
+// of returns the key of r, which is valid until the next call.
+func (k *keyEncoder) of(r row.Row) []byte {
+	key := k.buffer[:0]
+	for _, by := range k.keys {
+		key = sortkey.Append(key, k.columns[by.Column].Type, r[by.Column], sortkey.Order{Descending: by.Descending, NullsFirst: by.NullsFirst})
+	}
+	k.buffer = key
+	return key
+}
+
+// equal reports whether two rows have the same key.
+func (k *keyEncoder) equal(a, b row.Row) bool {
+	for _, by := range k.keys {
+		if u, v := a[by.Column], b[by.Column]; u != v && (u.Set != v.Set || row.Compare(k.columns[by.Column].Type, u, v) != 0) {
+			return false
+		}
+	}
+	return true
+}
+
+func anyNull(r row.Row, columns []int) bool {
+	for _, column := range columns {
+		if !r[column].Set {
+			return true
+		}
+	}
+	return false
+}
+
+// hashTable is a map that counts its memory, and keeps the order of insertion.
+type hashTable[V any] struct {
+	account *Account
+	index   map[string]*V
+	values  []*V
+}
+
+func newHashTable[V any](account *Account) *hashTable[V] {
+	return &hashTable[V]{account: account, index: map[string]*V{}}
+}
+
+// find returns nil for an unknown key.
+func (h *hashTable[V]) find(key []byte) *V { return h.index[string(key)] }
+
+// insert returns the value of a key, which starts as zero.
+func (h *hashTable[V]) insert(key []byte) (v *V, isNew bool, err error) {
+	if v = h.index[string(key)]; v != nil {
+		return v, false, nil
+	}
+	v = new(V)
+	h.index[string(key)], h.values = v, append(h.values, v)
+	return v, true, h.account.Grow(entryBytes + int64(len(key)) + int64(reflect.TypeFor[V]().Size()))
+}
