@@ -6,7 +6,7 @@
 //
 // Invariants:
 //   - The rules are PostgreSQL's. The dialect ksql differs where ksql.go says so, and agrees with package legacy.
-//   - Plans are naive, and are trees. Package rewrite finds join keys and prunes columns.
+//   - Plans are naive: package rewrite finds join keys and prunes columns.
 //   - Work and nesting are bounded, whatever views and WITH expand to.
 //
 // The package must not do I/O or read rows.

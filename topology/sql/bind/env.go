@@ -40,9 +40,10 @@ type Output struct {
 	// Sink is zero for a SELECT. Its formats are not checked.
 	Sink source.Source
 	// Key lists the root's columns that are the key of a result, without its window. With a Sink they are its key columns.
+	// A SELECT has one only with Upsert, and has none if its rows have no key in ksqlDB's sense.
 	Key []int
-	// WindowStart is the root's BIGINT column with the start of the result's window, or -1.
-	WindowStart int
+	// WindowStart is the root's BIGINT column with the start of the result's window, or -1. WindowEnd is set for sessions only.
+	WindowStart, WindowEnd int
 	// Upsert means that a result replaces the previous one with its key and window, and that deletions are emitted.
 	Upsert bool
 	// KeepsKey means that each result is written with the key bytes of its source record.
