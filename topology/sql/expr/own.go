@@ -35,6 +35,9 @@ func Func(name string, f any) Function {
 	return own
 }
 
+// Name returns the name by which statements call f.
+func (f Function) Name() string { return f.name }
+
 // Check reports all problems with a program's user-defined functions.
 func Check(own []Function) error {
 	var errs []error

@@ -59,6 +59,12 @@ func (c Compiler) Aggregate(call *syntax.Call) (expr.Aggregate, error) {
 	return expr.BindAggregate(&plain, c.ExprScope())
 }
 
+// Set compiles a call of an Unnest node.
+func (c Compiler) Set(call *syntax.Call) (expr.Set, error) {
+	c.Scope.Dialect = cmp.Or(call.Dialect, c.Scope.Dialect)
+	return expr.BindSet(call, c.ExprScope())
+}
+
 var originFields = []syntax.Name{{Text: "$partition", Quoted: true}, {Text: "$offset", Quoted: true}, {Text: "$time", Quoted: true}}
 
 // Origin returns the extra last argument that tells LATEST_BY_OFFSET and EARLIEST_BY_OFFSET where a row's record was.
