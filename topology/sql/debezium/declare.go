@@ -101,7 +101,12 @@ var logicalKinds = map[string]row.Kind{
 	data.NameTime: row.Time, data.NameMilliTime: row.Time, data.NameMicroTime: row.Time, data.NameNanoTime: row.Time,
 	data.NameTimestamp: row.Timestamp, data.NameMilliTimestamp: row.Timestamp, data.NameMicroTimestamp: row.Timestamp,
 	data.NameNanoTimestamp: row.Timestamp, data.NameZonedTimestamp: row.Timestamp,
-	change.NameNumericText: row.Numeric,
+	change.NameNumericText: row.Numeric, data.NameUUID: row.Varchar,
+}
+
+var postgresTypes = map[string]string{
+	data.NameTimestamp: "timestamp", data.NameMilliTimestamp: "timestamp", data.NameMicroTimestamp: "timestamp",
+	data.NameNanoTimestamp: "timestamp", data.NameUUID: "uuid",
 }
 
 var plainKinds = map[data.Type]row.Kind{
@@ -115,7 +120,7 @@ func typeOf(s *data.Schema) row.Type {
 	case s == nil:
 		return row.Of(row.Varchar)
 	case logicalKinds[s.Name] != row.Unknown:
-		return row.Of(logicalKinds[s.Name])
+		return row.Type{Kind: logicalKinds[s.Name], Postgres: postgresTypes[s.Name]}
 	case s.Name == data.NameDecimal:
 		return decimalType(s)
 	case s.Type == data.TypeArray:
