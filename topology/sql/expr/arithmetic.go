@@ -41,6 +41,9 @@ func (b *binder) negation(e *syntax.Unary) Compiled {
 	if x.bad() {
 		return Compiled{}
 	}
+	if b.pgRules(x) || e.Op != "-" || x.inferred != nil {
+		return b.pgUnary(e, x)
+	}
 	if !fitsNumber(x.Type) {
 		return b.refuse(e, "- takes a number, not %s%s", x.Type, castHint(shown(e.X), x.Type, typeDouble))
 	}

@@ -125,6 +125,8 @@ func (b *binder) node(e syntax.Expr) Compiled {
 		return b.isNull(e)
 	case *syntax.In:
 		return b.in(e)
+	case *syntax.Quantified:
+		return b.quantified(e)
 	case *syntax.Between:
 		return b.between(e)
 	case *syntax.Like:
@@ -152,12 +154,8 @@ func (b *binder) binary(e *syntax.Binary) Compiled {
 		return b.junction(e, b.expect(x, typeBoolean), b.expect(y, typeBoolean))
 	case anyBad(x, y):
 		return Compiled{}
-	case e.Op == "||":
-		return b.concat(e, x, y)
-	case strings.Contains("+-*/%", e.Op):
-		return b.arithmetic(e, x, y)
 	}
-	return b.comparison(e, x, y)
+	return b.operator(e, x, y)
 }
 
 func (b *binder) refuse(at syntax.Expr, format string, args ...any) Compiled {

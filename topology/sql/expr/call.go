@@ -1,12 +1,14 @@
 package expr
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/sqlstate"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -192,7 +194,7 @@ func prepared[T any](b *binder, x operand, what string, kept int64, compile func
 	if x.Constant && x.Eval(nil).Set {
 		t, err := bounded(x.Eval(nil).Text)
 		if err != nil {
-			b.refuseAs(SQLState("the text is no "+what), x.e, "%s is no %s: %v", shown(x.e), what, err)
+			b.refuseAs(cmp.Or(sqlstate.Of(err.Error()), SQLState("the text is no "+what)), x.e, "%s is no %s: %v", shown(x.e), what, err)
 		}
 		return func(string) (T, bool) { return t, true }, err == nil
 	}

@@ -56,6 +56,8 @@ func (b *binder) comparison(e *syntax.Binary, x, y operand) Compiled {
 // match decides how x and y are compared: by less and greater if ordered, or else only whether they are equal.
 func (b *binder) match(at syntax.Expr, x, y operand, ordered bool) (m match, ok bool) {
 	switch {
+	case b.pgRules(x, y) || x.inferred != nil || y.inferred != nil:
+		return b.pgMatch(at, x, y)
 	case isTextConstant(y) && isMoment(timeType(x)):
 		v, ok := b.parseMoment(y, timeType(x))
 		return match{nil, operand{constant(x.Type, v), y.e}, orderWhole}, ok
@@ -190,11 +192,15 @@ func (b *binder) between(e *syntax.Between) Compiled {
 
 func (b *binder) in(e *syntax.In) Compiled {
 	x, list := b.bind(e.X), b.bindAll(e.List...)
+	canonicalOf := canonical
+	if b.scope.postgres() && !x.bad() && !anyBad(list...) {
+		x, canonicalOf = b.pgUnifyIn(x, list), pgCanonical
+	}
 	matches, ok := b.matchAll(x, list, false)
 	if !ok {
 		return Compiled{}
 	}
-	same, set := canonical(x.Type), map[row.Value]bool{}
+	same, set := canonicalOf(x.Type), map[row.Value]bool{}
 	matches = slices.DeleteFunc(matches, func(m match) bool {
 		key, ok := m.key(x.Type)
 		if key.Set {
@@ -223,7 +229,7 @@ func (b *binder) in(e *syntax.In) Compiled {
 
 // key returns the one value of type t that equals y, or NULL if none does. It returns false if that depends on the row.
 func (m *match) key(t row.Type) (row.Value, bool) {
-	if !m.y.Constant || m.left != nil || !m.y.Eval(nil).Set {
+	if !m.y.Constant || m.left != nil || !m.y.Eval(nil).Set || pgOnly(t) != pgOnly(m.y.Type) {
 		return null, false
 	}
 	v := m.y.Eval(nil)

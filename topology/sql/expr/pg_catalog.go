@@ -1,4 +1,25 @@
 package expr
 
+import (
+	"math"
+
+	"github.com/millstream-io/millstream/topology/sql/internal/numeric"
+)
+
 // pgOverrides has the meanings in the dialect postgres of 0.2.0's functions, by their names.
-var pgOverrides = map[string][]overload{}
+var pgOverrides = map[string][]overload{
+	"NULLIF":       pgBuilt("raw raw", pgNullIf),
+	"GREATEST":     pgBuilt("raw raw*", extreme(1)),
+	"LEAST":        pgBuilt("raw raw*", extreme(-1)),
+	"ABS":          pgBuilt("int2|int|int8|numeric|float4|float8: T -> T", pgAbs),
+	"ROUND":        pgRounding(math.RoundToEven, numeric.Number.Round),
+	"FLOOR":        pgToWhole(math.Floor, numeric.Number.Floor),
+	"CEIL CEILING": pgToWhole(math.Ceil, numeric.Number.Ceil),
+	"DATE_TRUNC":   pgBuilt("text timestamptz text? -> timestamptz; timestamp|interval: text T -> T", pgDateTrunc),
+
+	"SUM":         pgAggregate("int2|int: T -> int8; int8|numeric: T -> numeric; float4|float8|interval: T -> T", pgSum(false)),
+	"AVG":         pgAggregate("int2|int|int8|numeric: T -> numeric; float8|interval: T -> T", pgSum(true)),
+	"MIN":         pgAggregate("any", keeping(-1)),
+	"MAX":         pgAggregate("any", keeping(1)),
+	"STDDEV_SAMP": pgVariance(1, true),
+}

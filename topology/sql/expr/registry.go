@@ -11,7 +11,7 @@ import (
 
 // added lists the built-in functions that release 0.2.0 did not have. A program's own function of the same name wins over them.
 func added() []*builtin {
-	return slices.Concat(pgSetFunctions)
+	return slices.Concat(pgMathFunctions, pgTimeFunctions, pgAggregates, pgSetFunctions)
 }
 
 // addedNamed is filled by init, because functions that bind expressions refer back to it.

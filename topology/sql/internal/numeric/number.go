@@ -111,6 +111,9 @@ func isDigits(s string) bool {
 
 // String writes all digits, without an exponent.
 func (n Number) String() string {
+	if n.large == nil && n.scale == 0 {
+		return strconv.FormatInt(n.small, 10)
+	}
 	var digitsRoom, room [48]byte
 	var digits []byte
 	if n.large == nil {
@@ -169,6 +172,9 @@ func (n Number) Unscaled() (int64, bool) {
 
 // Float returns the nearest float64, which may be infinite.
 func (n Number) Float() float64 {
+	if n.large == nil && n.size() < 1<<53 && n.scale >= 0 && n.scale <= smallDigits { // both operands are exact
+		return float64(n.small) / float64(tens[n.scale])
+	}
 	f, _ := strconv.ParseFloat(n.String(), 64)
 	return f
 }

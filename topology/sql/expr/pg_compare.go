@@ -1,0 +1,177 @@
+package expr
+
+import (
+	"sync/atomic"
+
+	"github.com/millstream-io/millstream/topology/sql/internal/numeric"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// pgMatch is match by PostgreSQL's rules. It also compares a TIMESTAMP with milliseconds, for ROWTIME.
+func (b *binder) pgMatch(at syntax.Expr, x, y operand) (match, bool) {
+	xType, yType := x.known(), y.known()
+	switch {
+	case xType.Kind == row.BigInt && yType.Kind == row.Timestamp, xType.Kind == row.Timestamp && yType.Kind == row.BigInt,
+		xType.Kind == row.Interval && yType.Kind == row.BigInt && !b.scope.postgres():
+		return match{nil, b.pgCoerce(y, xType), orderOf(xType)}, true
+	case isWhole(xType) && pgIsExact(yType):
+		return match{nil, y, orderWholeAndDecimal(y)}, true
+	case pgIsExact(xType) && isWhole(yType):
+		return match{nil, y, func(u, v row.Value) int { return numberOf(u).Cmp(numeric.New(v.Int(), 0)) }}, true
+	}
+	t, ok := b.pgComparedAs(at, x, y)
+	if !ok {
+		return match{}, false
+	}
+	left, _ := pgConverter{b, b.failure(at)}.step(xType, t)
+	if xType.Kind == row.Unknown {
+		typed := b.pgCoerce(b.adopt(x, yType), t)
+		left = func(row.Value) row.Value { return typed.Eval(nil) }
+	}
+	return match{left, b.pgCoerce(b.adopt(y, xType), t), pgOrder(t)}, true
+}
+
+// pgComparedAs returns the type in which x and y are compared.
+func (b *binder) pgComparedAs(at syntax.Expr, x, y operand) (row.Type, bool) {
+	t, ok := pgCommon(x.known(), y.known())
+	if !ok {
+		b.refuseAs(codeUndefined, at, "%s cannot be compared with %s%s", pgtext.TypeName(x.Type), pgtext.TypeName(y.Type), comparisonHint(x, y))
+	}
+	if t.Postgres == "bpchar" { // its padding does not count
+		t = typeVarchar
+	}
+	return pgUnlimited(pgOperandType(x, y, t)), ok
+}
+
+// pgUnifyIn gives the operands of IN one type if they have one. Otherwise each pair is compared on its own.
+func (b *binder) pgUnifyIn(x operand, list []operand) operand {
+	t, ok := x.known(), len(list) > 1
+	for i := 0; ok && i < len(list); i++ {
+		t, ok = pgCommon(t, list[i].known())
+	}
+	if !ok {
+		return x
+	}
+	t = pgUnlimited(t)
+	for i := range list {
+		list[i] = b.pgCoerce(list[i], t)
+	}
+	return b.pgCoerce(x, t)
+}
+
+// pgNullIf returns its first argument as the comparison has converted it.
+func pgNullIf(c *call) Compiled {
+	x, y := c.args[0], c.args[1]
+	x = c.adopt(x, y.known())
+	if t, ok := pgCommon(x.Type, y.known()); ok && pgIsNumber(t) && !isWhole(t) && x.Type.Kind != row.Double {
+		x = c.pgCoerce(x, pgOperandType(x, y, t))
+	}
+	c.args[0] = x
+	return nullIf(c)
+}
+
+// quantified is x op ANY (array) and x op ALL (array).
+func (b *binder) quantified(e *syntax.Quantified) Compiled {
+	x, array := b.bind(e.X), b.bind(e.Array)
+	if anyBad(x, array) {
+		return Compiled{}
+	}
+	if array = b.adopt(array, row.ArrayOf(x.known())); array.Type.Kind != row.Array {
+		return b.refuseAs(codeWrongObject, e.Array, "ANY and ALL take an array or a subquery, not %s", pgtext.TypeName(array.Type))
+	}
+	x = b.adopt(x, *array.Type.Element)
+	element := operand{Column(1, *array.Type.Element), e.Array}
+	test := b.elementTest(e, operand{Column(0, x.Type), e.X}, element)
+	if !b.condition("ANY or ALL", operand{test, e}) {
+		return Compiled{}
+	}
+	var index *elementIndex
+	if t, ok := pgCommon(x.Type, element.Type); ok && t.Kind != row.Struct && (e.Op == "=" && !e.All || e.Op == "<>" && e.All) {
+		index = b.newElementIndex(e, x, element)
+	}
+	return b.fold(typeBoolean, func(r row.Row) row.Value {
+		v, all := x.Eval(r), array.Eval(r)
+		if !all.Set {
+			return null
+		}
+		if index != nil && len(all.Text) >= minIndexedBytes {
+			if found, known := index.find(v, all.Text); known {
+				return row.FromBool(found != e.All)
+			}
+			return null
+		}
+		result, both := row.FromBool(e.All), row.Row{v, null}
+		for _, both[1] = range parts(all.Text) {
+			if holds := test.Eval(both); !holds.Set {
+				result = null
+			} else if holds.True() != e.All {
+				return holds
+			}
+		}
+		return result
+	}, x, array)
+}
+
+// elementTest binds the operator of ANY or ALL. Rows compare field by field, so a NULL field makes the result unknown.
+func (b *binder) elementTest(e *syntax.Quantified, x, y operand) Compiled {
+	op := &syntax.Binary{Pos: e.Pos, Op: e.Op}
+	is, compares := holds[e.Op]
+	if _, constructed := e.Array.(*syntax.Construct); constructed || !compares || x.Type.Kind != row.Struct || y.Type.Kind != row.Struct {
+		return b.operator(op, x, y)
+	}
+	t, ok := b.pgComparedAs(e, x, y)
+	if !ok {
+		return Compiled{}
+	}
+	return b.pair(typeBoolean, b.pgCoerce(x, t), b.pgCoerce(y, t), func(u, v row.Value) row.Value {
+		result, rest := row.FromBool(is[1]), v.Text
+		for i, field := range parts(u.Text) {
+			if v, rest, _ = row.Next(rest); !field.Set || !v.Set {
+				if result = null; is[0] != is[2] {
+					break
+				}
+			} else if order := row.Compare(t.Part(i), field, v); order != 0 {
+				return row.FromBool(is[order+1])
+			}
+		}
+		return result
+	})
+}
+
+const minIndexedBytes = 128
+
+// elementIndex hashes the elements of the most recent array, which is usually a parameter or the result of a subquery.
+type elementIndex struct {
+	key, elementKey step
+	recent          atomic.Pointer[indexedArray]
+}
+
+type indexedArray struct {
+	packed string
+	has    map[row.Value]bool
+}
+
+func (b *binder) newElementIndex(at syntax.Expr, x, element operand) *elementIndex {
+	t, _ := b.pgComparedAs(at, x, element)
+	key := func(from row.Type) step {
+		s, _ := pgConverter{b, b.failure(at)}.step(from, t)
+		return s.then(pgCanonical(t))
+	}
+	return &elementIndex{key: key(x.Type), elementKey: key(element.Type)}
+}
+
+func (x *elementIndex) find(v row.Value, packed string) (found, known bool) {
+	array := x.recent.Load()
+	if array == nil || array.packed != packed {
+		array = &indexedArray{packed, map[row.Value]bool{}}
+		for _, element := range parts(packed) {
+			array.has[x.elementKey.on(element)] = true
+		}
+		x.recent.Store(array)
+	}
+	v = x.key.on(v)
+	found = array.has[v]
+	return found, v.Set && (found || !array.has[null])
+}
