@@ -1,0 +1,142 @@
+package rewrite
+
+import (
+	"math"
+	"slices"
+
+	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+const (
+	// maxBound keeps sums of bounds far from an overflow. In milliseconds it is 35,000 years.
+	maxBound = 1 << 50
+	// maxTimePairs bounds the pairs of columns for which all conditions of a join are examined.
+	maxTimePairs = 16
+
+	dayMs = 24 * 60 * 60 * 1000
+)
+
+// interval holds the inclusive bounds of a whole number.
+type interval struct{ low, high int64 }
+
+// narrow applies the condition e, and reports whether the interval now implies it. bound returns c if comparing x with y means
+// comparing the number with c.
+func (i *interval) narrow(e syntax.Expr, bound func(x, y syntax.Expr) (c int64, ok bool)) bool {
+	all := comparisons(e)
+	implied := all != nil
+	for _, b := range all {
+		c, ok := bound(b.X, b.Y)
+		if !ok {
+			c, ok = bound(b.Y, b.X)
+			b.Op = mirrored[b.Op]
+		}
+		switch {
+		case !ok || b.Op == "<>" || c < -maxBound || c > maxBound:
+			implied = false
+		case b.Op == "<":
+			i.high = min(i.high, c-1)
+		case b.Op == "<=":
+			i.high = min(i.high, c)
+		case b.Op == ">":
+			i.low = max(i.low, c+1)
+		case b.Op == ">=":
+			i.low = max(i.low, c)
+		default:
+			i.low, i.high = max(i.low, c), min(i.high, c)
+		}
+	}
+	return implied
+}
+
+// timeBounds finds a column of each side whose difference the conditions bound in both directions. It returns those that remain.
+func (r *rewriter) timeBounds(conditions []syntax.Expr, middle int) (found *rel.TimeBounds, remaining []syntax.Expr) {
+	remaining = conditions
+	for _, pair := range r.timePairs(conditions, middle) {
+		ms := interval{math.MinInt64, math.MaxInt64}
+		_, rest := split(conditions, func(e syntax.Expr) bool {
+			return ms.narrow(e, func(x, y syntax.Expr) (int64, bool) {
+				d, ok := r.difference(x, y)
+				return -d.ms, ok && d.columns() == pair
+			})
+		})
+		if ms.low == math.MinInt64 || ms.high == math.MaxInt64 || ms.low > ms.high {
+			continue
+		}
+		// A BIGINT may be any number, so timestamps have priority.
+		if found == nil || pair.kind == row.Timestamp {
+			found, remaining = &rel.TimeBounds{Left: pair.minus, Right: pair.plus - middle, LowMs: ms.low, HighMs: ms.high}, rest
+		}
+		if pair.kind == row.Timestamp {
+			break
+		}
+	}
+	return found, remaining
+}
+
+// timePair stands for the difference of two columns.
+type timePair struct {
+	plus, minus int
+	kind        row.Kind
+}
+
+func (r *rewriter) timePairs(conditions []syntax.Expr, middle int) (pairs []timePair) {
+	for _, e := range conditions {
+		for _, c := range comparisons(e) {
+			if d, ok := r.difference(c.X, c.Y); ok && len(pairs) < maxTimePairs {
+				p := d.columns()
+				p.plus, p.minus = max(p.plus, p.minus), min(p.plus, p.minus)
+				if p.minus < middle && p.plus >= middle && !slices.Contains(pairs, p) {
+					pairs = append(pairs, p)
+				}
+			}
+		}
+	}
+	return pairs
+}
+
+// timeSum is plus - minus + ms.
+type timeSum struct {
+	plus, minus *rel.Ref
+	ms          int64
+}
+
+func (s timeSum) columns() timePair { return timePair{s.plus.Column, s.minus.Column, s.plus.Type.Kind} }
+
+// difference returns x - y if that is the difference of two times of one type, plus a constant.
+func (r *rewriter) difference(x, y syntax.Expr) (s timeSum, ok bool) {
+	ok = r.addTerms(&s, x, 1) && r.addTerms(&s, y, -1) && s.plus != nil && s.minus != nil
+	return s, ok && sameValues(s.plus.Type, s.minus.Type) && (s.plus.Type.Kind == row.Timestamp || s.plus.Type.Kind == row.BigInt)
+}
+
+func (r *rewriter) addTerms(s *timeSum, e syntax.Expr, sign int64) bool {
+	switch e := e.(type) {
+	case *rel.Ref:
+		slot := &s.plus
+		if sign < 0 {
+			slot = &s.minus
+		}
+		free := *slot == nil
+		*slot = e
+		return free
+	case *syntax.Binary:
+		if e.Op == "+" {
+			return r.addTerms(s, e.X, sign) && r.addTerms(s, e.Y, sign)
+		}
+		if e.Op == "-" {
+			return r.addTerms(s, e.X, sign) && r.addTerms(s, e.Y, -sign)
+		}
+	}
+	t, v, ok := r.constant(e)
+	ms := v.Int()
+	if ms < -maxBound || ms > maxBound {
+		return false
+	}
+	if t.Kind == row.Interval && v.Set {
+		months, days, _ := v.Interval()
+		ms, ok = ms+days*dayMs, months == 0
+	}
+	s.ms += sign * ms
+	return ok && v.Set && (t.Kind == row.Interval || isInteger(t)) && max(s.ms, -s.ms) <= maxBound
+}

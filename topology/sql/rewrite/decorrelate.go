@@ -1,0 +1,312 @@
+package rewrite
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// pulled is a subquery whose correlation has been pulled up: for given outer values, its rows are those of node that satisfy the
+// conditions. The subquery's columns come first, then those that the conditions need.
+type pulled struct {
+	node       *rel.Node
+	conditions []syntax.Expr
+}
+
+// correlation connects a subquery to the rows of its enclosing query. Conditions are pulled up to a join with those rows. Where that
+// is not possible, the subquery is computed for the domain: the distinct outer values (Neumann and Kemper, "Unnesting Arbitrary
+// Queries").
+type correlation struct {
+	*rewriter
+	outer  *rel.Node
+	args   []int // for each rel.Outer, its column in outer
+	domain *rel.Node
+}
+
+func (r *rewriter) correlate(outer *rel.Node, args []syntax.Expr) *correlation {
+	c := &correlation{rewriter: r}
+	c.outer, c.args = r.computed(outer, args...)
+	return c
+}
+
+// bound returns an expression of the subquery for a row that has the outer columns first, and the subquery's from the position first.
+func (c *correlation) bound(e syntax.Expr, first int) syntax.Expr {
+	return withArgs(shifted(e, first), c.args)
+}
+
+func withArgs(e syntax.Expr, args []int) syntax.Expr {
+	return replace(e, func(o *rel.Outer) syntax.Expr { return &rel.Ref{Pos: o.Pos, Column: args[o.Arg], Type: o.Type} })
+}
+
+// join joins the outer rows with the subquery's, under more conditions over both.
+func (c *correlation) join(kind rel.JoinKind, p pulled, more ...syntax.Expr) *rel.Node {
+	c.charge(p.node.Pos, width(c.outer)+width(p.node))
+	conditions := mapped(p.conditions, func(e syntax.Expr) syntax.Expr { return c.bound(e, width(c.outer)) })
+	return join(kind, c.outer, p.node, append(conditions, more...)...)
+}
+
+func (r *rewriter) charge(at syntax.Pos, columns int) {
+	const perNode = 20
+	if !r.spend(perNode+columns) && r.err == nil {
+		r.err = syntax.Codef("54001", at, "this query's subqueries need too many joins; split it into several views")
+	}
+}
+
+func (c *correlation) pull(n *rel.Node) pulled {
+	if !c.traitsOf(n).correlated {
+		return pulled{node: n}
+	}
+	if c.charge(n.Pos, width(n)); c.err != nil {
+		return pulled{node: n}
+	}
+	switch op := n.Op.(type) {
+	case *rel.Filter:
+		p := c.pull(n.Inputs[0])
+		correlated, local := split(rel.Conjuncts(op.Condition), has[*rel.Outer])
+		if !slices.ContainsFunc(correlated, c.volatile) {
+			return pulled{filter(p.node, local...), slices.Concat(p.conditions, correlated)}
+		}
+	case *rel.Project, *rel.Unnest, *rel.Sort:
+		return c.pullThrough(n)
+	case *rel.Aggregate, *rel.Rank, *rel.Over, *rel.Window:
+		if c.dataflow {
+			return c.pullPartitioned(n)
+		}
+	case *rel.Join:
+		if op.Kind != rel.Full && op.Kind != rel.Right && op.Lateral == nil {
+			return c.pullJoin(n, op)
+		}
+	case *rel.Union:
+		return c.pullUnion(n, n.Inputs)
+	case *rel.Values:
+		if len(op.Rows) == 0 {
+			unit := &rel.Node{Op: &rel.Values{Rows: []row.Row{{}}}, Pos: n.Pos}
+			return c.pullUnion(n, mapped(op.Exprs, func(list []syntax.Expr) *rel.Node { return above(unit, &rel.Project{Exprs: list}, n.Columns) }))
+		}
+	}
+	c.refuse(n.Pos, "this use of the enclosing query's columns", "compare them in the subquery's WHERE, or write a join")
+	return pulled{node: n}
+}
+
+// overDomain returns the correlation whose outer rows are the distinct outer values.
+func (c *correlation) overDomain(at syntax.Pos) *correlation {
+	if !c.dataflow { // running the subquery for each row is simpler, and evaluates no more than PostgreSQL does
+		c.refuse(at, "this subquery", "write a join")
+	}
+	if c.domain == nil {
+		c.domain = distinct(c.outer, c.args)
+	}
+	return &correlation{c.rewriter, c.domain, sequence(0, len(c.args)), c.domain}
+}
+
+// fromDomain returns the subquery with these columns of n, where args are the columns of n that hold the outer values. They follow
+// the subquery's columns.
+func fromDomain(n *rel.Node, columns, args []int) pulled {
+	p := pulled{node: selected(n, slices.Concat(columns, args))}
+	for i, column := range args {
+		value := &rel.Outer{Pos: n.Pos, Arg: i, Type: n.Columns[column].Type}
+		p.conditions = append(p.conditions, equation{ref(p.node, len(columns)+i), value, true}.expr())
+	}
+	return p
+}
+
+// withValues returns the first count columns of p, followed by the outer values, whose positions are args.
+func (c *correlation) withValues(p pulled, count int) (_ pulled, args []int) {
+	d := c.overDomain(p.node.Pos)
+	n := d.outer
+	if !isUnit(p.node) || p.conditions != nil {
+		n = d.join(rel.Inner, p)
+	}
+	return fromDomain(n, sequence(len(d.args), len(d.args)+count), d.args), sequence(count, count+len(d.args))
+}
+
+// isUnit reports whether n is the one row without columns that a SELECT without FROM reads.
+func isUnit(n *rel.Node) bool {
+	v, ok := n.Op.(*rel.Values)
+	return ok && width(n) == 0 && len(v.Rows)+len(v.Exprs) == 1
+}
+
+// pullInput pulls the input of n. If n's own expressions read outer values, it adds those as the columns args.
+func (c *correlation) pullInput(n *rel.Node) (p pulled, args []int) {
+	if p = c.pull(n.Inputs[0]); readsOuter(n) {
+		return c.withValues(p, width(n.Inputs[0]))
+	}
+	return p, nil
+}
+
+func nodeWithArgs(n *rel.Node, args []int) *rel.Node {
+	return rel.MapExpressions(n, func(e syntax.Expr) syntax.Expr { return withArgs(e, args) })
+}
+
+// columnsOf returns the distinct columns that the conditions read.
+func columnsOf(conditions []syntax.Expr) (columns []int) {
+	rel.MapRefs(rel.And(conditions...), func(column int) int {
+		columns = append(columns, column)
+		return column
+	})
+	slices.Sort(columns)
+	return slices.Compact(columns)
+}
+
+// arranged returns the columns at of n, whose last ones are those that the conditions read, in their order.
+func arranged(n *rel.Node, at []int, conditions []syntax.Expr) pulled {
+	read := columnsOf(conditions)
+	move := func(column int) int { return len(at) - len(read) + slices.Index(read, column) }
+	return pulled{selected(n, at), mapped(conditions, func(e syntax.Expr) syntax.Expr { return rel.MapRefs(e, move) })}
+}
+
+// pullThrough is for an operator that treats each row on its own.
+func (c *correlation) pullThrough(n *rel.Node) pulled {
+	p, args := c.pullInput(n)
+	wide, at := carrying(n, p.node, columnsOf(p.conditions))
+	return arranged(nodeWithArgs(wide, args), at, p.conditions)
+}
+
+// equated makes each condition that reads the subquery an equation between one of its columns and outer values. The rows for given
+// outer values then agree in the columns that the conditions read.
+func (c *correlation) equated(p pulled, count int) pulled {
+	inner, conditions := split(p.conditions, has[*rel.Ref])
+	var equations []equation
+	for _, e := range inner {
+		q, ok := c.equationOf(e, func(x, y syntax.Expr) bool { return !has[*rel.Outer](x) && !has[*rel.Ref](y) })
+		if !ok {
+			p, _ = c.withValues(p, count)
+			return p
+		}
+		equations = append(equations, q)
+	}
+	n, at := c.computed(p.node, mapped(equations, func(q equation) syntax.Expr { return q.x })...)
+	for i, q := range equations {
+		q.x = ref(n, at[i])
+		conditions = append(conditions, q.expr())
+	}
+	return pulled{n, conditions}
+}
+
+func (c *correlation) pullPartitioned(n *rel.Node) pulled {
+	if w, ok := n.Op.(*rel.Window); ok && !w.Session {
+		return c.pullThrough(n)
+	}
+	if isOneRow(n) {
+		d := c.overDomain(n.Pos)
+		joined, at := d.joinOneRow(n)
+		return fromDomain(joined, at, d.args)
+	}
+	return c.partitioned(n)
+}
+
+// partitioned adds the columns of the correlation to the groups or partitions of n.
+func (c *correlation) partitioned(n *rel.Node) pulled {
+	p, args := c.pullInput(n)
+	if args == nil {
+		p = c.equated(p, width(n.Inputs[0]))
+	}
+	keys := columnsOf(p.conditions)
+	wide, at := carrying(n, p.node, keys)
+	switch op := wide.Op.(type) {
+	case *rel.Rank:
+		op.PartitionBy = append(op.PartitionBy, keys...)
+	case *rel.Over:
+		op.PartitionBy = append(op.PartitionBy, keys...)
+	case *rel.Window:
+		op.PartitionBy = append(op.PartitionBy, keys...)
+	case *rel.Aggregate:
+		if op.KSQL && len(keys) > 0 { // only the groups that were written skip NULL
+			present := mapped(refs(p.node, op.GroupBy), func(e syntax.Expr) syntax.Expr { return not(isNull(e)) })
+			op.KSQL, wide.Inputs[0] = false, filter(p.node, present...)
+		}
+		op.GroupBy, wide.Columns = slices.Concat(keys, op.GroupBy), slices.Concat(picked(p.node.Columns, keys), wide.Columns)
+		at = slices.Concat(sequence(len(keys), width(wide)), sequence(0, len(keys)))
+	}
+	return arranged(nodeWithArgs(wide, args), at, p.conditions)
+}
+
+// isOneRow reports whether n is an aggregate without groups or a SELECT without FROM, below any projections.
+func isOneRow(n *rel.Node) bool {
+	for is[*rel.Project](n.Op) {
+		n = n.Inputs[0]
+	}
+	op, ok := n.Op.(*rel.Aggregate)
+	return ok && len(op.GroupBy) == 0 && !op.KSQL || isUnit(n)
+}
+
+// joinOneRow adds the columns of a subquery that isOneRow to the outer rows, and returns their positions.
+func (c *correlation) joinOneRow(n *rel.Node) (_ *rel.Node, at []int) {
+	switch op := n.Op.(type) {
+	case *rel.Project:
+		joined, at := c.joinOneRow(n.Inputs[0])
+		return c.computed(joined, mapped(op.Exprs, func(e syntax.Expr) syntax.Expr {
+			return withArgs(rel.MapRefs(e, func(column int) int { return at[column] }), c.args)
+		})...)
+	case *rel.Aggregate:
+		joined := c.join(rel.Left, c.partitioned(n))
+		results := refs(joined, sequence(width(c.outer), width(c.outer)+width(n)))
+		for i, aggregate := range op.Calls {
+			// An outer row without a group gets the aggregate of no rows, which for COUNT is not NULL.
+			if empty := c.ofNoRows(aggregate); empty.Set {
+				results[i] = call(n.Pos, "COALESCE", results[i], &syntax.Literal{Pos: n.Pos, Type: n.Columns[i].Type, Value: empty})
+			}
+		}
+		return c.computed(joined, results...)
+	}
+	return c.outer, nil
+}
+
+func (c *correlation) ofNoRows(aggregate *syntax.Call) row.Value {
+	compiler := c.compiler
+	compiler.Values = make(row.Row, len(compiler.Parameters))
+	a, err := compiler.Aggregate(withArgs(aggregate, c.args).(*syntax.Call))
+	if err != nil {
+		c.err = cmp.Or(c.err, err)
+		return row.Value{}
+	}
+	return a.NewCollector().Result()
+}
+
+func (c *correlation) pullJoin(n *rel.Node, op *rel.Join) pulled {
+	left := c.pull(n.Inputs[0])
+	if op.Kind != rel.Inner && (readsOuter(n) || c.traitsOf(n.Inputs[1]).correlated) {
+		// Whether a left row has a match depends on the outer values, so it must carry them.
+		left, args := c.withValues(left, width(n.Inputs[0]))
+		joined, at := (&correlation{c.rewriter, left.node, args, c.domain}).lateral(n, args)
+		return fromDomain(joined, at, args)
+	}
+	right := c.pull(n.Inputs[1])
+	wide, at := widened(n, left.node, right.node)
+	j := wide.Op.(*rel.Join)
+	correlated, local := split(rel.Conjuncts(j.Condition), has[*rel.Outer])
+	j.Condition = rel.And(local...)
+	conditions := slices.Concat(left.conditions, rel.Conjuncts(shifted(rel.And(right.conditions...), width(left.node))), correlated)
+	return arranged(wide, append(at, columnsOf(conditions)...), conditions)
+}
+
+// lateral returns the join n with the outer rows as its left input, and without correlation in its right. If args is set, it also
+// binds the outer values in the join's own condition. at has the positions of n's columns.
+func (c *correlation) lateral(n *rel.Node, args []int) (_ *rel.Node, at []int) {
+	right := c.pull(n.Inputs[1])
+	wide, at := widened(n, c.outer, right.node)
+	if args != nil {
+		wide = nodeWithArgs(wide, args)
+	}
+	j := wide.Op.(*rel.Join)
+	conditions := rel.Conjuncts(c.bound(rel.And(right.conditions...), width(c.outer)))
+	j.Lateral, j.Condition = nil, rel.And(append(conditions, rel.Conjuncts(j.Condition)...)...)
+	return wide, at
+}
+
+func (c *correlation) pullUnion(n *rel.Node, inputs []*rel.Node) (p pulled) {
+	union := &rel.Node{Op: &rel.Union{}, Pos: n.Pos}
+	for _, input := range inputs {
+		if isOneRow(input) {
+			p = c.pullPartitioned(input)
+		} else {
+			p, _ = c.withValues(c.pull(input), width(n))
+		}
+		union.Inputs = append(union.Inputs, p.node)
+	}
+	union.Columns = slices.Concat(n.Columns, p.node.Columns[width(n):])
+	return pulled{union, p.conditions}
+}

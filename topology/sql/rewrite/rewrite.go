@@ -1,0 +1,119 @@
+package rewrite
+
+import (
+	"slices"
+
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// maxWork bounds the columns and expression nodes that the rewrites which can multiply a plan may build. Beyond it, filters stay where
+// they are and subqueries do not become joins.
+const maxWork = 500_000
+
+// ForBatch prepares a plan for the batch evaluator. Subqueries that do not become joins stay, and run row by row.
+func ForBatch(plan *rel.Plan, functions []expr.Function) (*rel.Plan, error) {
+	return newRewriter(plan, functions).run(plan.Root)
+}
+
+// ForDataflow prepares a plan for a continuous query. The result has no Subplan, lateral join or Sort. Its only Limit is at the root
+// of a query with EMIT, which it ends. What cannot be expressed so is refused with a *syntax.Error.
+func ForDataflow(plan *rel.Plan, functions []expr.Function) (*rel.Plan, error) {
+	r := newRewriter(plan, functions)
+	r.dataflow, r.ksql = true, plan.Dialect != syntax.Postgres
+	return r.run(r.removeOrder(plan.Root))
+}
+
+// rewriter keeps its first error.
+type rewriter struct {
+	plan     *rel.Plan
+	compiler rel.Compiler
+	dataflow bool
+	ksql     bool // a continuous query in that dialect, whose state must not depend on its WHERE and HAVING
+	traits   map[*rel.Node]traits
+	work     int
+	err      error
+}
+
+func newRewriter(plan *rel.Plan, functions []expr.Function) *rewriter {
+	scope := expr.Scope{Dialect: plan.Dialect, Functions: functions}
+	return &rewriter{plan: plan, compiler: rel.Compiler{Scope: scope, Parameters: plan.Parameters}, traits: map[*rel.Node]traits{}}
+}
+
+func (r *rewriter) run(root *rel.Node) (*rel.Plan, error) {
+	root = r.pushFilters(root)
+	if joined := bottomUp(root, r.joinSubqueries); joined != root && r.err == nil {
+		root = r.pushFilters(joined)
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	root = bottomUp(root, r.findKeys)
+	if r.dataflow && !r.ksql {
+		root = r.shareEqualNodes(root)
+	}
+	root = edited(r.prune(root), func(n *rel.Node) { n.Columns = r.plan.Root.Columns })
+	return edited(r.plan, func(p *rel.Plan) { p.Root = root }), nil
+}
+
+func (r *rewriter) refuse(at syntax.Pos, what, instead string) {
+	if r.err == nil {
+		r.err = syntax.Codef("0A000", at, "%s cannot be kept up to date; %s", what, instead)
+	}
+}
+
+// spend counts work, and reports whether it is within the limit.
+func (r *rewriter) spend(work int) bool {
+	r.work += work
+	return r.work <= maxWork
+}
+
+// bottomUp converts each node once, after its inputs and subqueries. It returns root itself if nothing changes.
+func bottomUp(root *rel.Node, convert func(*rel.Node) *rel.Node) *rel.Node {
+	done := map[*rel.Node]*rel.Node{}
+	var visit func(*rel.Node) *rel.Node
+	visit = func(n *rel.Node) *rel.Node {
+		if done[n] == nil {
+			done[n] = convert(withInputs(mapSubplans(n, visit), mapped(n.Inputs, visit)...))
+		}
+		return done[n]
+	}
+	return visit(root)
+}
+
+// mapSubplans converts the roots of n's subqueries. It returns n itself if none changes.
+func mapSubplans(n *rel.Node, convert func(*rel.Node) *rel.Node) *rel.Node {
+	if rel.Subplans(n) == nil {
+		return n
+	}
+	changed := false
+	var within func(syntax.Expr) syntax.Expr
+	within = func(e syntax.Expr) syntax.Expr {
+		return replace(e, func(s *rel.Subplan) syntax.Expr {
+			c := edited(s, func(c *rel.Subplan) { c.Root, c.Args = convert(s.Root), mapped(s.Args, within) })
+			changed = changed || c.Root != s.Root
+			return c
+		})
+	}
+	if c := rel.MapExpressions(n, within); changed {
+		return c
+	}
+	return n
+}
+
+// readers counts for each node how many inputs and subqueries it is.
+func readers(root *rel.Node) map[*rel.Node]int {
+	count := map[*rel.Node]int{}
+	rel.Walk(root, func(n *rel.Node) bool {
+		for _, child := range children(n) {
+			count[child]++
+		}
+		return true
+	})
+	return count
+}
+
+func children(n *rel.Node) []*rel.Node {
+	return slices.Concat(n.Inputs, mapped(rel.Subplans(n), func(s *rel.Subplan) *rel.Node { return s.Root }))
+}
