@@ -25,6 +25,8 @@ type instance struct {
 	closed bool
 	calls  *callSet // nil without an Async
 
+	commitHooks []commitHook
+
 	versioned map[*plan.Store]*versions // see versionsOf
 	gates     []gate                    // joins of which both sides can change at once
 

@@ -67,6 +67,9 @@ func (c *Core) snapshot() (taken bool, err error) {
 		c.phase == phaseRunning && c.now.Before(k.next()) && !c.stores.full() {
 		return false, nil
 	}
+	if err := c.emitBuffered(); err != nil {
+		return false, err
+	}
 	s := &snapshot{clock: c.Clock(), last: c.finished()}
 	c.observeClock(s.clock)
 	if err := c.keepCalls(s); err != nil {
@@ -92,6 +95,21 @@ func (c *Core) snapshot() (taken bool, err error) {
 	}
 	k.waiting, k.due = s, c.now.Add(c.cfg.CommitInterval)
 	return true, nil
+}
+
+// emitBuffered adds what the operators have held back to the coming snapshot. As in moveTime, policies get an empty record.
+func (c *Core) emitBuffered() error {
+	inst, ok := c.inst.(plan.Buffering)
+	if !ok {
+		return nil
+	}
+	c.resumed = record.Record{TimestampMs: c.now.UnixMilli()}
+	c.raw = &c.resumed
+	err := inst.BeforeCommit()
+	if c.raw = nil; err != nil && c.stores.lost != nil {
+		return c.loseStores(c.stores.lost)
+	}
+	return err
 }
 
 // commit applies the snapshot's rows and asks for the commit of its positions, once everything before it is
