@@ -43,3 +43,6 @@ func (c *ProcessorContext[K, V]) CountSkipped(why string) { c.in.rt.CountSkipped
 
 // CountUnmatched counts the current record as one that has found no match in a join.
 func (c *ProcessorContext[K, V]) CountUnmatched() { c.in.unmatched(c.node) }
+
+// Failed returns the error of an operator after the processor, once Forward has met one. The processor need not go on then.
+func (c *ProcessorContext[K, V]) Failed() error { return c.in.failed }

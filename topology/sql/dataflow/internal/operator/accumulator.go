@@ -1,0 +1,149 @@
+package operator
+
+import (
+	"encoding/binary"
+
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// Accumulator computes the aggregate calls of groups in one task. A group has Width values of state, initially NULL, which the caller
+// stores. Calls that need their input's values keep those in the task's store, under keys that extend the group's.
+type Accumulator struct {
+	Width int
+
+	calls    []call
+	retracts bool
+	tooLarge func()
+	values   multiset
+	scratch  entry
+	args     row.Row
+	key      []byte
+}
+
+type call struct {
+	expr.Aggregate
+	at     int   // of its state
+	stored bool  // it has no state, and its result is computed from a multiset of its arguments
+	order  Order // of that multiset
+	args   Key
+}
+
+// NewAccumulator returns an Accumulator that can remove rows if retracts is set. tooLarge is called when a result is NULL because it
+// needs more than expr.MaxRowBytes.
+func NewAccumulator(aggregates []expr.Aggregate, retracts bool, tooLarge func()) *Accumulator {
+	a := &Accumulator{retracts: retracts, tooLarge: tooLarge}
+	for _, agg := range aggregates {
+		c := call{Aggregate: agg, at: a.Width, order: agg.OrderBy}
+		if len(agg.Best) > 0 {
+			c.order = agg.Best
+		}
+		if c.stored = agg.Holistic || len(agg.OrderBy) > 0 || retracts && agg.Remove == nil; !c.stored {
+			a.Width += agg.Width
+		}
+		columns, all := make([]row.Column, len(agg.Args)), make([]int, len(agg.Args))
+		for i, arg := range agg.Args {
+			columns[i].Type, all[i] = arg.Type, i
+		}
+		c.args = NewKey(columns, all)
+		a.calls = append(a.calls, c)
+	}
+	return a
+}
+
+// KeepsValues reports whether any call uses the store.
+func (a *Accumulator) KeepsValues() bool {
+	for i := range a.calls {
+		if a.calls[i].stored || a.calls[i].Distinct {
+			return true
+		}
+	}
+	return false
+}
+
+// Add adds a row to a group if delta is 1, and removes it if delta is -1. No group key may be the prefix of another.
+func (a *Accumulator) Add(t *Task, group []byte, state, in row.Row, delta int64) {
+	for i := range a.calls {
+		c := &a.calls[i]
+		args, ok := c.Inputs(a.args[:0], in)
+		if !ok {
+			continue
+		}
+		if a.args = args; c.stored {
+			a.scratch = c.order.entry(a.scratch.key, in, args)
+			a.values.open(t, group, i).add(a.scratch, delta)
+			continue
+		}
+		if c.Distinct {
+			a.key = c.args.Append(binary.AppendUvarint(append(a.key[:0], group...), uint64(i)), args)
+			args, ok = a.countDistinct(t, args, delta)
+		}
+		if ok && delta > 0 {
+			c.AddArgs(state[c.at:c.at+c.Width], args)
+		} else if ok {
+			c.RemoveArgs(state[c.at:c.at+c.Width], args)
+		}
+	}
+}
+
+// countDistinct counts the occurrences of the arguments at a.key, and reports whether this is the first or the last. It returns them
+// as they were first spelled: 1.0 equals 1.00, but removing one does not undo adding the other.
+func (a *Accumulator) countDistinct(t *Task, args row.Row, delta int64) (row.Row, bool) {
+	if !a.retracts {
+		_, _, seen := t.Get(a.key)
+		if !seen {
+			t.Put(a.key, []byte{})
+		}
+		return args, !seen
+	}
+	stored, _ := t.GetRow(a.key, 1+len(args))
+	if stored == nil {
+		stored = concat(row.Row{{}}, args)
+	}
+	before := stored[0].Int()
+	if stored[0] = row.FromInt(before + delta); before+delta > 0 {
+		t.PutRow(a.key, stored)
+	} else {
+		t.Delete(a.key)
+	}
+	return stored[1:], min(before, before+delta) == 0
+}
+
+// Results appends the result of each call to dst.
+func (a *Accumulator) Results(dst row.Row, t *Task, group []byte, state row.Row) row.Row {
+	for i := range a.calls {
+		if c := &a.calls[i]; c.stored {
+			dst = append(dst, a.collect(t, c, a.values.open(t, group, i)))
+		} else {
+			dst = append(dst, c.Result(state[c.at:c.at+c.Width]))
+		}
+	}
+	return dst
+}
+
+// collect computes a call from its stored arguments. MIN and its like need only the first.
+func (a *Accumulator) collect(t *Task, c *call, values *multiset) row.Value {
+	collector, seen := c.NewCollector(), map[string]bool{}
+	values.each(func(e *entry) bool {
+		args, count := t.unpack(e.packed(), len(c.Args)), e.count
+		if len(c.Best) > 0 {
+			collector.Add(args)
+			return false
+		}
+		if c.Distinct {
+			if a.key = c.args.Append(a.key[:0], args); seen[string(a.key)] {
+				return true
+			}
+			seen[string(a.key)], count = true, 1
+		}
+		for ; count > 0 && collector.Bytes() <= expr.MaxRowBytes; count-- {
+			collector.Add(args)
+		}
+		return count == 0
+	})
+	if collector.Bytes() > expr.MaxRowBytes {
+		a.tooLarge()
+		return row.Value{}
+	}
+	return collector.Result()
+}

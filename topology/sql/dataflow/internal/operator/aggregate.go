@@ -1,0 +1,114 @@
+package operator
+
+import (
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// Aggregate is GROUP BY. It stores for each group its number of rows, its values and the state of the calls.
+type Aggregate struct {
+	Key         Key
+	Accumulator *Accumulator
+	// Always means that there is no GROUP BY, and a result even without rows. Partition 0 has it.
+	Always  bool
+	Metered bool // see expr.Metered
+
+	stored row.Row
+	group  []byte
+}
+
+func (a *Aggregate) stateAt() int { return 1 + len(a.Key.Columns) }
+
+// load reads a group into a.stored, which is all NULL if the group does not exist.
+func (a *Aggregate) load(t *Task, group []byte) (exists bool) {
+	width := a.stateAt() + a.Accumulator.Width
+	if value, ms, ok := t.Get(group); ok {
+		if !t.Expires {
+			t.TimeMs = max(t.TimeMs, ms)
+		}
+		var err error
+		if a.stored, err = row.Unpack(a.stored[:0], string(value)); err == nil && len(a.stored) == width {
+			return true
+		}
+		t.Fail(row.ErrDamaged)
+	}
+	a.stored = append(a.stored[:0], make(row.Row, width)...)
+	return false
+}
+
+// change applies a change to the loaded group, and stores that.
+func (a *Aggregate) change(t *Task, group []byte, c Change) (exists bool) {
+	if a.stored[0].Int() == 0 {
+		if c.Old != nil {
+			t.Skip(WhyUnknown)
+		}
+		for i, column := range a.Key.Columns {
+			a.stored[1+i] = c.Row()[column]
+		}
+	} else if c.Old != nil {
+		a.add(t, group, c.Old, -1)
+	}
+	if c.New != nil {
+		a.add(t, group, c.New, 1)
+	}
+	if exists = a.Always || a.stored[0].Int() > 0; exists {
+		t.PutRow(group, a.stored)
+	} else {
+		t.Delete(group)
+	}
+	return exists
+}
+
+func (a *Aggregate) add(t *Task, group []byte, r row.Row, delta int64) {
+	if a.Metered {
+		r = expr.Metered(r)
+	}
+	a.stored[0] = row.FromInt(a.stored[0].Int() + delta)
+	a.Accumulator.Add(t, group, a.stored[a.stateAt():], r, delta)
+}
+
+func (a *Aggregate) result(t *Task, group []byte) row.Row {
+	r := append(make(row.Row, 0, len(a.Key.Columns)+len(a.Accumulator.calls)), a.stored[1:a.stateAt()]...)
+	return a.Accumulator.Results(r, t, group, a.stored[a.stateAt():])
+}
+
+// Start implements Starter.
+func (a *Aggregate) Start(t *Task) {
+	if !a.Always || t.Partition != 0 {
+		return
+	}
+	if group := a.Key.Append(nil, nil); !a.load(t, group) {
+		t.PutRow(group, a.stored)
+		t.Emit(Change{New: a.result(t, group)})
+	}
+}
+
+// Apply implements Operator.
+func (a *Aggregate) Apply(t *Task, c Change) { a.Key.Split(t, c, a.apply) }
+
+func (a *Aggregate) apply(t *Task, c Change) {
+	var out Change
+	timeMs := t.TimeMs
+	if a.group = a.Key.Append(a.group[:0], c.Row()); a.load(t, a.group) {
+		out.Old = a.result(t, a.group)
+	}
+	if a.change(t, a.group, c) {
+		out.New = a.result(t, a.group)
+	}
+	t.Emit(out)
+	t.TimeMs = timeMs
+}
+
+// Update implements Grouped.
+func (a *Aggregate) Update(t *Task, group []byte, c Change) {
+	a.load(t, group)
+	a.change(t, group, c)
+}
+
+// Results implements Grouped.
+func (a *Aggregate) Results(t *Task, group []byte) []row.Row {
+	if !a.load(t, group) {
+		return nil
+	}
+	return []row.Row{a.result(t, group)}
+}

@@ -1,0 +1,85 @@
+package operator
+
+import "github.com/millstream-io/millstream/topology/sql/row"
+
+// Grouped is an operator whose output for each group is a function of that group's stored state.
+type Grouped interface {
+	// Update applies a change that stays within the group.
+	Update(t *Task, group []byte, c Change)
+	// Results returns the group's output.
+	Results(t *Task, group []byte) []row.Row
+}
+
+// maxPendingBytes bounds what a Batched remembers. Beyond it, further groups emit each change at once.
+const maxPendingBytes = 4 << 20
+
+// Batched runs a Grouped, and emits the difference in each group's output. With Defer it does so only in Flush, so that a hot group
+// emits once for each commit.
+type Batched struct {
+	Grouped
+	Key   Key
+	Defer bool
+
+	index   map[string]int // into pending
+	pending []pendingGroup
+	bytes   int
+	group   []byte
+}
+
+// pendingGroup is a group that may have changed, with the output that it had before.
+type pendingGroup struct {
+	group   string
+	emitted []row.Row
+	timeMs  int64
+}
+
+// Apply implements Operator.
+func (b *Batched) Apply(t *Task, c Change) { b.Key.Split(t, c, b.apply) }
+
+func (b *Batched) apply(t *Task, c Change) {
+	b.group = b.Key.Append(b.group[:0], c.Row())
+	if at, ok := b.index[string(b.group)]; ok {
+		b.Update(t, b.group, c)
+		b.pending[at].timeMs = max(b.pending[at].timeMs, t.TimeMs)
+		return
+	}
+	before := b.Results(t, b.group)
+	b.Update(t, b.group, c)
+	if !b.Defer || b.bytes > maxPendingBytes || t.Err != nil {
+		emitDifference(t, before, b.Results(t, b.group))
+		return
+	}
+	if b.index == nil {
+		b.index = map[string]int{}
+	}
+	group := string(b.group)
+	b.index[group], b.pending = len(b.pending), append(b.pending, pendingGroup{group, before, t.TimeMs})
+	b.bytes += len(group) + 4*valueBytes
+	for _, r := range before {
+		b.bytes += textBytes(r) + valueBytes*len(r)
+	}
+}
+
+// Flush emits what was deferred. It must be called before each commit.
+func (b *Batched) Flush(t *Task) {
+	for _, p := range b.pending {
+		b.group, t.TimeMs = append(b.group[:0], p.group...), p.timeMs
+		emitDifference(t, p.emitted, b.Results(t, b.group))
+	}
+	clear(b.index)
+	clear(b.pending)
+	b.pending, b.bytes = b.pending[:0], 0
+}
+
+// Start implements Starter.
+func (b *Batched) Start(t *Task) {
+	if s, ok := b.Grouped.(Starter); ok {
+		s.Start(t)
+	}
+}
+
+func (b *Batched) expire(t *Task, group []byte, keys [][]byte, beforeMs int64) {
+	if _, pending := b.index[string(group)]; !pending {
+		expireIdle(t, keys, beforeMs)
+	}
+}

@@ -1,0 +1,126 @@
+package operator
+
+import (
+	"bytes"
+	"encoding/binary"
+)
+
+// entry is a distinct row of a multiset. In an inner page, key is the lower bound of a child, and count is the child's page number.
+type entry struct {
+	key     []byte // the sort key, then the packed row
+	rowAt   int    // where the row starts
+	count   int64
+	matches int64 // in a join: how many rows of the other side match
+	timeMs  int64 // when it was last added, if state expires
+}
+
+func (e *entry) packed() string  { return string(e.key[e.rowAt:]) }
+func (e *entry) sortKey() []byte { return e.key[:e.rowAt] }
+
+// page is a node of a multiset's tree. It is stored as varints: its header, then for each entry the key's length, the key and the
+// other fields.
+type page struct {
+	height   int64 // 0 for a leaf
+	lastPage int64 // of the root: the highest page number that has been used
+	entries  []entry
+	buf      []byte // holds the keys
+}
+
+func (p *page) append(dst []byte) []byte {
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(p.height)), uint64(p.lastPage))
+	for i := range p.entries {
+		e := &p.entries[i]
+		dst = append(binary.AppendUvarint(dst, uint64(len(e.key))), e.key...)
+		for _, n := range [...]int64{int64(e.rowAt), e.count, e.matches, e.timeMs} {
+			dst = binary.AppendUvarint(dst, uint64(n))
+		}
+	}
+	return dst
+}
+
+// decode copies a stored page, and reports whether it is well formed.
+func (p *page) decode(stored []byte) bool {
+	p.buf, p.entries = append(p.buf[:0], stored...), p.entries[:0]
+	r := varints{rest: p.buf}
+	p.height, p.lastPage = r.next(), r.next()
+	for len(r.rest) > 0 {
+		size := r.next()
+		if size > int64(len(r.rest)) {
+			return false
+		}
+		key := r.rest[:size:size]
+		r.rest = r.rest[size:]
+		rowAt := r.next()
+		if rowAt > size {
+			return false
+		}
+		p.entries = append(p.entries, entry{key: key, rowAt: int(rowAt), count: r.next(), matches: r.next(), timeMs: r.next()})
+	}
+	return !r.damaged && len(p.entries) > 0
+}
+
+// varints reads numbers that are not negative.
+type varints struct {
+	rest    []byte
+	damaged bool
+}
+
+func (r *varints) next() int64 {
+	v, n := binary.Uvarint(r.rest)
+	if n <= 0 || int64(v) < 0 {
+		r.rest, r.damaged = nil, true
+		return 0
+	}
+	r.rest = r.rest[n:]
+	return int64(v)
+}
+
+// search returns the position of a key in a leaf, or that of its child in an inner page, whose first child has no lower bound.
+func (p *page) search(key []byte) (at int, found bool) {
+	lo, hi := int(min(p.height, 1)), len(p.entries)
+	for lo < hi {
+		mid := (lo + hi) / 2
+		switch order := bytes.Compare(p.entries[mid].key, key); {
+		case order == 0:
+			return mid, true
+		case order < 0:
+			lo = mid + 1
+		default:
+			hi = mid
+		}
+	}
+	return lo - int(min(p.height, 1)), false
+}
+
+// A page is split when it exceeds one of these. Each change rewrites a page, also in the changelog.
+const (
+	pageBytes   = 2048
+	pageEntries = 32
+)
+
+// overfull leaves an inner page at least two children after a split, so the height stays logarithmic with keys of any size.
+func (p *page) overfull() bool {
+	if len(p.entries) < 2 || p.height > 0 && len(p.entries) < 4 {
+		return false
+	}
+	size := 0
+	for i := range p.entries {
+		size += len(p.entries[i].key)
+	}
+	return size > pageBytes || len(p.entries) > pageEntries
+}
+
+// split moves the upper half to a new page, and returns that with its shortest lower bound.
+func (p *page) split() (upper page, bound []byte) {
+	half := len(p.entries) / 2
+	upper, p.entries = page{height: p.height, entries: p.entries[half:]}, p.entries[:half]
+	bound = upper.entries[0].key
+	if p.height > 0 {
+		return upper, bound
+	}
+	last, common := p.entries[half-1].key, 0
+	for common < len(last) && common < len(bound)-1 && last[common] == bound[common] {
+		common++
+	}
+	return upper, bound[:min(common+1, len(bound))]
+}

@@ -1,0 +1,144 @@
+package dataflow
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// maxStores bounds the stateful operators of a query, each of which needs topics.
+const maxStores = 200
+
+// lowering adds the topology's nodes for those of a plan.
+type lowering struct {
+	query    *Query
+	env      source.Env
+	options  Options
+	b        *topology.Builder
+	plan     *Plan
+	compiler rel.Compiler
+
+	ksql      bool // the plan's dialect
+	transient bool // it is a push query
+	view      bool // it is a materialized view
+	defers    bool // operators may hold results back until the commit
+	retracts  bool // some flow is not append-only
+	builders  int  // expressions so far that count against a row's budget
+
+	inputs   map[string]*input // by topic
+	flows    map[*rel.Node]flow
+	lineages map[*rel.Node]lineage
+	counts   map[string]int
+	notes    []string
+}
+
+func newLowering(q *Query, env source.Env, o Options) *lowering {
+	l := &lowering{
+		query: q, env: env, options: o, plan: &Plan{Columns: q.Plan.Root.Columns[:q.Plan.Visible]},
+		ksql: q.Plan.Dialect != syntax.Postgres, transient: q.Sink == nil,
+		inputs: map[string]*input{}, flows: map[*rel.Node]flow{}, lineages: map[*rel.Node]lineage{}, counts: map[string]int{},
+	}
+	if !l.transient {
+		l.plan.Sink, l.view = *q.Sink, !l.ksql
+		l.plan.Sink.Topic = cmp.Or(o.Topic, q.Sink.Topic)
+		// Other formats may have to wait for the schema registry, and only a record can be retried.
+		l.defers = l.view && q.Sink.KeyFormat == source.JSONFormat && q.Sink.ValueFormat == source.JSONFormat
+	}
+	l.compiler = rel.Compiler{Parameters: q.Plan.Parameters, Values: o.Parameters, Scope: expr.Scope{
+		Dialect: q.Plan.Dialect, Functions: env.Functions, Failed: env.Failed, Zone: o.Zone, Builds: func() { l.builders++ },
+	}}
+	l.b = topology.NewBuilder(o.App, l.builderOptions()...)
+	return l
+}
+
+// lower returns the flow of a node. A node that several others read is lowered once.
+func (l *lowering) lower(n *rel.Node) (flow, error) {
+	if f, ok := l.flows[n]; ok {
+		return f, nil
+	}
+	f, err := l.lowerNode(n)
+	if err == nil && len(l.plan.Stores) > maxStores {
+		err = syntax.Codef("54001", n.Pos, "the query needs more than %d state stores; split it into several views", maxStores)
+	}
+	f.columns = n.Columns
+	l.flows[n], l.retracts = f, l.retracts || !f.appendOnly
+	return f, err
+}
+
+func (l *lowering) lowerNode(n *rel.Node) (_ flow, err error) {
+	if _, ok := n.Op.(*rel.Recursive); ok {
+		return flow{}, unsupported(n.Pos, "WITH RECURSIVE cannot be kept up to date; run it as a plain SELECT")
+	}
+	in := make([]flow, len(n.Inputs))
+	for i, input := range n.Inputs {
+		if in[i], err = l.lower(input); err != nil {
+			return flow{}, err
+		}
+	}
+	return l.apply(n, in...)
+}
+
+// apply adds a node's operator to the flows of its inputs.
+func (l *lowering) apply(n *rel.Node, in ...flow) (flow, error) {
+	l.at(n.Pos)
+	switch op := n.Op.(type) {
+	case *rel.Scan:
+		return l.scan(n, op)
+	case *rel.Values:
+		return l.values(n, op)
+	case *rel.Project:
+		return l.project(n, op, in[0])
+	case *rel.Filter:
+		return l.filter(n, op, in[0])
+	case *rel.Unnest:
+		return l.unnest(n, op, in[0])
+	case *rel.Union:
+		return l.union(n, in), nil
+	case *rel.Aggregate:
+		return l.aggregate(n, op, in[0])
+	case *rel.Join:
+		return l.join(n, op, in[0], in[1])
+	case *rel.Rank:
+		return l.rank(n, op, in[0]), nil
+	case *rel.Over:
+		return l.over(n, op, in[0])
+	case *rel.Sort: // changes have no order
+		return in[0], nil
+	}
+	return flow{}, unsupported(n.Pos, "this part of the query cannot be kept up to date; run it as a plain SELECT")
+}
+
+// at labels the following nodes with their position in the statement.
+func (l *lowering) at(pos syntax.Pos) { l.b.Place("statement", pos.Line) }
+
+// name returns the name of the next operator of a kind, such as join-2.
+func (l *lowering) name(kind string) string {
+	l.counts[kind]++
+	return fmt.Sprintf("%s-%d", kind, l.counts[kind])
+}
+
+// metered reports whether the expressions compiled so far could exceed the budget of a row.
+func (l *lowering) metered() bool { return l.builders*expr.MaxResultBytes > expr.MaxRowBytes }
+
+// volatile returns an expression of a node that may give another result for the same row, or nil.
+func (l *lowering) volatile(n *rel.Node) syntax.Expr {
+	for _, e := range rel.Expressions(n) {
+		if l.compiler.Scope.Volatile(e) {
+			return e
+		}
+	}
+	return nil
+}
+
+// refuseVolatile is for an operator that evaluates its expressions again to retract a row.
+func (l *lowering) refuseVolatile(n *rel.Node) error {
+	if e := l.volatile(n); e != nil {
+		return unsupported(e.Position(), "this may give another result when its row is retracted; compute it as a column of a subquery")
+	}
+	return nil
+}

@@ -1,0 +1,119 @@
+package dataflow
+
+import (
+	"context"
+	"slices"
+
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/dataflow/internal/operator"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
+)
+
+// narrow returns some columns of a flow.
+func (l *lowering) narrow(f flow, columns []int) flow {
+	if slices.Equal(columns, sequence(0, len(f.columns))) {
+		return f
+	}
+	f.stream = l.mapRows(f, func(r row.Row) (row.Row, error) { return source.Pick(r, columns), nil })
+	return f.through(pick(f.columns, columns), columns)
+}
+
+// mapRows applies a deterministic Map that drops no row.
+func (l *lowering) mapRows(f flow, m operator.Map) stream {
+	if f.appendOnly {
+		return topology.TryMapValues(f.stream, func(_ context.Context, r record) (row.Row, error) { return m(r.Value) })
+	}
+	return l.stateless(f, m)
+}
+
+// needsMemo reports whether a node could not compute again what it has to retract. The sinks of ksqlDB's statements replace rows by
+// key, so their select lists retract nothing.
+func (l *lowering) needsMemo(n *rel.Node, f flow) bool {
+	return !f.appendOnly && l.volatile(n) != nil && (!l.ksql || n != l.query.Plan.Root || f.unique == nil)
+}
+
+func (l *lowering) memo(n *rel.Node, f flow, m operator.FlatMap) stream {
+	name := l.name("volatile")
+	l.note(name, l.lineage(n), l.lineage(n.Inputs[0]))
+	s := l.store(name, "the results of volatile expressions for each row", f.bound)
+	return l.stateful(f, name, s, func() operator.Operator { return &operator.Memo{Map: m, Width: len(n.Columns)} })
+}
+
+func (l *lowering) project(n *rel.Node, op *rel.Project, f flow) (flow, error) {
+	exprs, err := l.compiler.Exprs(op.Exprs)
+	if err != nil {
+		return f, err
+	}
+	from := slices.Repeat([]int{-1}, len(exprs))
+	for i, e := range op.Exprs {
+		if ref, ok := e.(*rel.Ref); ok {
+			from[i] = ref.Column
+		}
+	}
+	if m := operator.Project(exprs, l.metered()); l.needsMemo(n, f) {
+		f.stream = l.memo(n, f, m.Rows)
+	} else if !slices.Equal(from, sequence(0, len(f.columns))) {
+		f.stream = l.mapRows(f, m)
+	}
+	return f.through(n.Columns, from), nil
+}
+
+func (l *lowering) filter(n *rel.Node, op *rel.Filter, f flow) (flow, error) {
+	if l.view && l.compiler.Scope.ReadsClock(op.Condition) {
+		return f, unsupported(op.Condition.Position(), "a view cannot follow this use of the clock; write column > now() - INTERVAL '…'")
+	}
+	condition, err := l.compiler.Expr(op.Condition)
+	if err != nil {
+		return f, err
+	}
+	switch m := operator.Filter(condition, l.metered()); {
+	case l.needsMemo(n, f):
+		f.stream = l.memo(n, f, m.Rows)
+	case f.appendOnly && !l.metered():
+		f.stream = f.stream.Filter(func(_ source.Key, r row.Row) bool { return condition.Eval(r).True() })
+	default:
+		f.stream = l.stateless(f, m)
+	}
+	return f, nil
+}
+
+func (l *lowering) unnest(n *rel.Node, op *rel.Unnest, f flow) (_ flow, err error) {
+	sets := make([]expr.Set, len(op.Calls))
+	for i, call := range op.Calls {
+		if sets[i], err = l.compiler.Set(call); err != nil {
+			return f, err
+		}
+	}
+	if f.unique = nil; f.deferred {
+		f = l.repartition(f, sequence(0, len(f.columns)), l.name("unnest"), f.partitions)
+	}
+	if m := operator.Unnest(sets, len(n.Columns), op.Ordinality, op.Outer); l.needsMemo(n, f) {
+		f.stream = l.memo(n, f, m)
+	} else {
+		f.stream = l.stateless(f, m)
+	}
+	f.columns = n.Columns
+	return f, nil
+}
+
+func (l *lowering) union(n *rel.Node, in []flow) flow {
+	out, all := in[0], sequence(0, len(n.Columns))
+	for _, f := range in[1:] {
+		for _, pair := range [...][2]*flow{{&out, &f}, {&f, &out}} {
+			if earlier := pair[0]; earlier.stage.feeds(pair[1].stage) {
+				l.note("union", l.lineage(n))
+				*earlier = l.repartition(*earlier, all, l.name("union"), earlier.partitions)
+			}
+		}
+		out.stage.merge(f.stage)
+		if !out.by.within(nil) || !f.by.within(nil) {
+			out.by = nil
+		}
+		out.stream, out.partitions, out.unique = out.stream.Merge(f.stream), max(out.partitions, f.partitions), nil
+		out.appendOnly, out.deferred, out.bound = out.appendOnly && f.appendOnly, out.deferred || f.deferred, boundOfBoth(out.bound, f.bound)
+	}
+	return out
+}

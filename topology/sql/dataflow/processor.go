@@ -1,0 +1,145 @@
+package dataflow
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/dataflow/internal/operator"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
+)
+
+type processorContext = topology.ProcessorContext[source.Key, row.Row]
+
+// stateless adds an operator that all tasks share.
+func (l *lowering) stateless(f flow, op operator.Operator) stream {
+	return l.process(f, processor{}, func() operator.Operator { return op })
+}
+
+// rekeyed is stateless for an operator that sets Task.Key.
+func (l *lowering) rekeyed(f flow, op operator.Func) stream {
+	return l.process(f, processor{rekeys: true}, func() operator.Operator { return op })
+}
+
+// stateful adds an operator with a store. create is called for each task.
+func (l *lowering) stateful(f flow, name string, s store, create func() operator.Operator) stream {
+	p := processor{store: &s}
+	if f.by != nil && !f.foreign {
+		p.partitions = int32(f.partitions)
+	}
+	return l.process(f, p, create, topology.Named(name), topology.Using(s.handle))
+}
+
+// batched is stateful for an operator.Grouped. The result differs from f in its stream, and in being deferred.
+func (l *lowering) batched(f flow, s store, key operator.Key, create func() operator.Grouped) flow {
+	f.stream = l.stateful(f, s.handle.Name(), s, func() operator.Operator {
+		return &operator.Batched{Grouped: create(), Key: key, Defer: l.defers}
+	})
+	f.appendOnly, f.deferred = false, l.defers
+	return f
+}
+
+func (l *lowering) process(f flow, template processor, create func() operator.Operator, opts ...topology.Option) stream {
+	template.width, template.task.EmitsUnchanged = len(f.columns), l.ksql
+	return topology.Process(f.stream, func() topology.Processor[source.Key, row.Row, source.Key, row.Row] {
+		p := template
+		p.op = create()
+		return &p
+	}, append(opts, topology.Transparent())...)
+}
+
+// processor runs an operator in a task.
+type processor struct {
+	op         operator.Operator
+	width      int    // of its input
+	store      *store // may be nil
+	rekeys     bool
+	upserts    bool  // it forwards new rows and null values instead of changes
+	partitions int32 // that the plan relies on; 0: any number
+
+	ctx  *processorContext
+	task operator.Task
+	out  record
+}
+
+// Init implements topology.Processor.
+func (p *processor) Init(ctx *processorContext) (err error) {
+	p.ctx, p.task.Forward, p.task.Skip, p.task.Partition = ctx, p.forward, ctx.CountSkipped, int32(ctx.Partition())
+	if p.store != nil {
+		if p.task.Store, err = p.store.open(ctx); err != nil {
+			return err
+		}
+		if p.task.Expires = p.store.ttlMs > 0; p.task.Expires {
+			p.sweepAfter(time.Second, &operator.Sweeper{TTLMs: p.store.ttlMs})
+		}
+	}
+	if b, ok := p.op.(*operator.Batched); ok && b.Defer {
+		ctx.BeforeCommit(func() error { return p.withoutRecord(b.Flush) })
+	}
+	if s, ok := p.op.(operator.Starter); ok {
+		return p.withoutRecord(s.Start)
+	}
+	return nil
+}
+
+// sweepPause lets records and commits run between the steps of a sweep.
+const sweepPause = 5 * time.Millisecond
+
+func (p *processor) sweepAfter(wait time.Duration, s *operator.Sweeper) {
+	var cancel func()
+	cancel = p.ctx.Schedule(wait, topology.WallClockTime, func(time.Time) error {
+		cancel()
+		return p.withoutRecord(func(t *operator.Task) {
+			if s.Step(t, p.op) {
+				p.sweepAfter(sweepPause, s)
+			} else {
+				p.sweepAfter(time.Duration(s.TTLMs/2)*time.Millisecond, s)
+			}
+		})
+	})
+}
+
+// withoutRecord starts at the time 0, which advances no watermark.
+func (p *processor) withoutRecord(run func(*operator.Task)) error {
+	p.begin(&record{NullKey: true, Meta: topology.Meta{Time: time.UnixMilli(0), Offset: -1}})
+	run(&p.task)
+	return p.task.Err
+}
+
+func (p *processor) begin(r *record) {
+	t := &p.task
+	p.out, t.Key, t.NullKey, t.TimeMs, t.Err, t.Rejected = *r, r.Key.Text, !r.Key.Set, r.Time.UnixMilli(), nil, nil
+	if t.Expires || p.upserts {
+		t.NowMs = p.ctx.Now().UnixMilli()
+	}
+}
+
+// Process implements topology.Processor.
+func (p *processor) Process(_ *processorContext, r record) error {
+	if p.partitions > 0 && p.task.Partition >= p.partitions {
+		return stopped{fmt.Errorf("topic %s has gained partitions, and the query's state is laid out for %d; create the query again",
+			r.Topic, p.partitions)}
+	}
+	p.begin(&r)
+	if p.op.Apply(&p.task, operator.Decode(r.Value, p.width)); p.task.Rejected != nil {
+		return cmp.Or[error](p.task.Err, rejected{p.task.Rejected})
+	}
+	return p.task.Err
+}
+
+func (p *processor) forward(c operator.Change) {
+	if p.rekeys {
+		p.out.Key, p.out.NullKey = source.Key{Text: p.task.Key, Set: true}, false
+	}
+	if p.out.Value = c.New; !p.upserts {
+		p.out.Value = c.Encode()
+	}
+	p.out.Time, p.out.NullValue = time.UnixMilli(p.task.TimeMs), p.out.Value == nil
+	p.ctx.Forward(p.out)
+	p.task.Fail(p.ctx.Failed())
+}
+
+// Close implements topology.Processor.
+func (*processor) Close() error { return nil }

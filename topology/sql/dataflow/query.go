@@ -1,0 +1,41 @@
+package dataflow
+
+import (
+	"slices"
+
+	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/rewrite"
+	"github.com/millstream-io/millstream/topology/sql/source"
+)
+
+// Layout is the newest version of the mapping from plans to state stores and repartition topics.
+const Layout = 1
+
+// Query is a continuous query. Its JSON is stored, and nodes run that, so a later binder or rewrite cannot move its state. Stores and
+// repartition topics are named for their operator's kind and position in the plan.
+type Query struct {
+	Layout int            `json:"layout"`
+	Plan   *rel.Plan      `json:"plan"`
+	Sink   *source.Source `json:"sink,omitempty"` // nil for a push query
+
+	// Keyed means that the columns in Key identify the rows of Plan. Otherwise rows get a generated id.
+	Keyed bool  `json:"keyed,omitempty"`
+	Key   []int `json:"key,omitempty"`
+
+	StateTTLMs int64 `json:"state_ttl_ms,omitempty"` // 0: state does not expire
+}
+
+// NewPush prepares a push query from a bound plan. Errors are *syntax.Error.
+func NewPush(bound *rel.Plan, env source.Env) (*Query, error) {
+	plan, err := rewrite.ForDataflow(bound, env.Functions)
+	if err != nil {
+		return nil, err
+	}
+	q := &Query{Layout: Layout, Plan: plan}
+	for _, key := range rel.PropertiesOf(plan.Root).Keys {
+		if !q.Keyed || len(key) < len(q.Key) {
+			q.Keyed, q.Key = true, slices.Compact(slices.Sorted(slices.Values(key)))
+		}
+	}
+	return q, nil
+}
