@@ -246,6 +246,10 @@ func (d *Driver) settle() {
 		if n == maxEvents {
 			d.t.Fatalf("topologytest: still busy after %d events: does the topology feed itself?", n)
 		}
+		if d.options.shuffle != nil {
+			i := d.options.shuffle.IntN(len(d.events))
+			d.events[0], d.events[i] = d.events[i], d.events[0]
+		}
 		e := d.events[0]
 		d.events = d.events[1:]
 		e()

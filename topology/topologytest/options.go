@@ -1,6 +1,7 @@
 package topologytest
 
 import (
+	"math/rand/v2"
 	"time"
 
 	"github.com/millstream-io/millstream/topology/task"
@@ -21,8 +22,9 @@ type options struct {
 	tune          func(*task.Config)
 	idleInputs    time.Duration
 	callTime      func(Call) time.Duration
-	lossy         bool // acknowledge some batches without keeping them: the negative control of our own tests
-	keepAborted   bool // another one: an abort takes nothing back
+	shuffle       *rand.Rand // nil: events run in order
+	lossy         bool       // acknowledge some batches without keeping them: the negative control of our own tests
+	keepAborted   bool       // another one: an abort takes nothing back
 }
 
 func defaults() options {
@@ -49,3 +51,8 @@ func MaxBatchBytes(n int) Option { return option(func(o *options) { o.maxBatchBy
 
 // Tune lets f change the limits of every task's configuration before it starts.
 func Tune(f func(*task.Config)) Option { return option(func(o *options) { o.tune = f }) }
+
+// Shuffle runs pending requests and responses in a random order, so tasks overtake each other. A seed always gives the same order.
+func Shuffle(seed uint64) Option {
+	return option(func(o *options) { o.shuffle = rand.New(rand.NewPCG(seed, 0)) })
+}
