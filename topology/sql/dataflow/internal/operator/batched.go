@@ -10,8 +10,12 @@ type Grouped interface {
 	Results(t *Task, group []byte) []row.Row
 }
 
-// maxPendingBytes bounds what a Batched remembers. Beyond it, further groups emit each change at once.
-const maxPendingBytes = 4 << 20
+// maxPendingBytes bounds what a Batched remembers. Beyond it, further groups emit each change at once. That is too slow for groups
+// with largeGroupBytes of output, which may use MaxChangeBytes.
+const (
+	maxPendingBytes = 8 << 20
+	largeGroupBytes = 16 << 10
+)
 
 // Batched runs a Grouped, and emits the difference in each group's output. With Defer it does so only in Flush, so that a hot group
 // emits once for each commit.
@@ -45,7 +49,11 @@ func (b *Batched) apply(t *Task, c Change) {
 	}
 	before := b.Results(t, b.group)
 	b.Update(t, b.group, c)
-	if !b.Defer || b.bytes > maxPendingBytes || t.Err != nil {
+	size := len(b.group) + 4*valueBytes
+	for _, r := range before {
+		size += textBytes(r) + valueBytes*len(r)
+	}
+	if !b.Defer || b.bytes > maxPendingBytes && size < largeGroupBytes || b.bytes > MaxChangeBytes || t.Err != nil {
 		emitDifference(t, before, b.Results(t, b.group))
 		return
 	}
@@ -54,10 +62,7 @@ func (b *Batched) apply(t *Task, c Change) {
 	}
 	group := string(b.group)
 	b.index[group], b.pending = len(b.pending), append(b.pending, pendingGroup{group, before, t.TimeMs})
-	b.bytes += len(group) + 4*valueBytes
-	for _, r := range before {
-		b.bytes += textBytes(r) + valueBytes*len(r)
-	}
+	b.bytes += size
 }
 
 // Flush emits what was deferred. It must be called before each commit.
