@@ -218,10 +218,10 @@ func (p *parser) selectClause(s *SelectBody) bool {
 		s.Window = p.window(t.pos)
 	case p.accept("GROUP"):
 		p.expect("BY")
-		s.GroupBy = p.keyExpressions()
+		s.GroupBy = p.keyExpressions(p.grouping)
 	case p.accept("PARTITION"):
 		p.expect("BY")
-		s.PartitionBy = p.keyExpressions()
+		s.PartitionBy = p.keyExpressions(p.expression)
 	case p.accept("HAVING"):
 		s.Having = p.expression()
 	default:
@@ -232,13 +232,10 @@ func (p *parser) selectClause(s *SelectBody) bool {
 }
 
 // keyExpressions takes the list of GROUP BY or PARTITION BY, where (a, b) means a, b.
-func (p *parser) keyExpressions() (all []Expr) {
+func (p *parser) keyExpressions(entry func() Expr) (all []Expr) {
 	p.list(func() {
-		t, next := p.tok, p.peek().key
-		if p.postgres() && t.is("ROLLUP", "CUBE") && next == "(" || t.key == "GROUPING" && next == "SETS" || t.key == "(" && next == ")" {
-			p.refuse("GROUP BY with ROLLUP, CUBE or GROUPING SETS", "write UNION ALL of one query for each grouping")
-		}
-		e := p.expression()
+		t := p.tok
+		e := entry()
 		if fields := p.rowFields(e); fields != nil && t.key == "(" {
 			all = append(all, fields...)
 		} else {
@@ -246,6 +243,21 @@ func (p *parser) keyExpressions() (all []Expr) {
 		}
 	})
 	return all
+}
+
+// grouping takes an entry of GROUP BY. GROUPING SETS is a call, as ROLLUP and CUBE are, and () is an empty row.
+func (p *parser) grouping() Expr {
+	switch at := p.tok.pos; {
+	case p.acceptBoth("(", ")"):
+		return p.rowOf(at, nil)
+	case p.acceptBoth("GROUPING", "SETS"):
+		p.enter()
+		defer p.leave()
+		sets := callOf(at, "grouping sets")
+		p.bracketed(func() { sets.Args = append(sets.Args, p.grouping()) })
+		return sets
+	}
+	return p.expression()
 }
 
 // queryClause consumes one of the clauses that apply to the result of set operations, if there is one.
