@@ -126,7 +126,7 @@ func (q *query) indexed(n *rel.Node, condition syntax.Expr, at place) operator {
 	var columns []int
 	var probes []syntax.Expr
 	var invariant []syntax.Expr
-	for _, e := range conjuncts(condition) {
+	for _, e := range rel.Conjuncts(condition) {
 		switch ref, op, other := comparison(e); {
 		case contains[*rel.Subplan](e) || q.callsVolatile(e):
 		case !contains[*rel.Outer](e):
@@ -138,7 +138,7 @@ func (q *query) indexed(n *rel.Node, condition syntax.Expr, at place) operator {
 		}
 	}
 	if invariant != nil {
-		n = &rel.Node{Op: &rel.Filter{Condition: conjunction(invariant)}, Inputs: []*rel.Node{n}, Columns: n.Columns, Pos: n.Pos}
+		n = &rel.Node{Op: &rel.Filter{Condition: rel.And(invariant...)}, Inputs: []*rel.Node{n}, Columns: n.Columns, Pos: n.Pos}
 	}
 	input, key, x := q.compile(n, place{}), groupKey(n.Columns, columns), q.expressions(at)
 	values, probe := x.all(probes), make(row.Row, len(n.Columns))

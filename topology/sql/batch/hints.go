@@ -25,7 +25,7 @@ func (q *query) narrowed(scan *rel.Scan, condition syntax.Expr) Request {
 			r.narrow(scan.Fields[ref.Column], op, v.Int())
 		}
 	}
-	for _, e := range conjuncts(condition) {
+	for _, e := range rel.Conjuncts(condition) {
 		bound(comparison(e))
 		if between, ok := e.(*syntax.Between); ok {
 			bound(columnOf(between.X), ">=", between.Low)
@@ -45,7 +45,7 @@ func (q *query) keep(condition syntax.Expr) func(row.Row) bool {
 	compiled := sync.OnceValue(func() (tests []expr.Compiled) { // a key look-up does not need it
 		compiler := q.plainCompiler()
 		compiler.Scope.Failed, compiler.Scope.Builds = func(syntax.Pos, string) { failed = true }, func() { m.builds = true }
-		for _, e := range conjuncts(condition) {
+		for _, e := range rel.Conjuncts(condition) {
 			if c, err := compiler.Expr(e); err == nil && !q.callsVolatile(e) {
 				tests = append(tests, c)
 			}
@@ -202,24 +202,4 @@ func (q *query) constant(e syntax.Expr, t row.Type) (v row.Value, ok bool) {
 	v, _ = compute(cast)
 	exact, _ := compute(&syntax.Binary{Op: "=", X: cast, Y: e})
 	return v, exact.True()
-}
-
-// conjuncts returns the conditions that e joins with AND.
-func conjuncts(e syntax.Expr) (all []syntax.Expr) {
-	syntax.Walk(e, func(e syntax.Expr) bool {
-		b, ok := e.(*syntax.Binary)
-		if ok && b.Op == "AND" {
-			return true
-		}
-		all = append(all, e)
-		return false
-	})
-	return all
-}
-
-func conjunction(all []syntax.Expr) syntax.Expr {
-	if len(all) == 1 {
-		return all[0]
-	}
-	return &syntax.Binary{Pos: all[0].Position(), Op: "AND", X: conjunction(all[:len(all)/2]), Y: conjunction(all[len(all)/2:])}
 }

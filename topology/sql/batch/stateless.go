@@ -1,8 +1,6 @@
 package batch
 
 import (
-	"cmp"
-
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -102,7 +100,7 @@ func (q *query) unnest(n *rel.Node, op *rel.Unnest, at place) operator {
 	input, x, sets := q.compile(n.Inputs[0], at), q.expressions(at), make([]expr.Set, len(op.Calls))
 	for i, call := range op.Calls {
 		var err error
-		sets[i], err = expr.BindSet(call, x.compilerFor(cmp.Or(call.Dialect, q.scope.Dialect)).ExprScope())
+		sets[i], err = x.Set(call)
 		q.fail(err)
 	}
 	out, cursors := make(row.Row, len(n.Columns)), make([]func(row.Row) bool, len(sets))
