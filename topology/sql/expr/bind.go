@@ -56,6 +56,9 @@ type binder struct {
 	errs            []error
 	readsRow        bool
 	folding, failed bool // a failure during constant folding is recorded, not reported
+
+	lambdas       *lambdaScope // nil outside of lambdas
+	constantBytes int          // of folded constants, for the cost of a lambda
 }
 
 // operand is a bound expression with its source, for errors.
@@ -143,6 +146,8 @@ func (b *binder) node(e syntax.Expr) Compiled {
 		return b.field(e)
 	case *syntax.Construct:
 		return b.construct(e)
+	case *syntax.Lambda:
+		return b.refuse(e, "a lambda can only be an argument of TRANSFORM, FILTER or REDUCE")
 	}
 	return b.refuse(e, "a value has to stand here")
 }
@@ -204,7 +209,7 @@ func (b *binder) fold(t row.Type, eval func(row.Row) row.Value, operands ...oper
 	if b.failed || len(v.Text) > maxFoldedBytes {
 		return c
 	}
-	v.Text = strings.Clone(v.Text)
+	v.Text, b.constantBytes = strings.Clone(v.Text), b.constantBytes+len(v.Text)
 	return constant(t, v)
 }
 

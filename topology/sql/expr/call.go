@@ -103,9 +103,6 @@ func (b *binder) misplacedSet(e *syntax.Call) Compiled {
 }
 
 func (b *binder) unknown(e *syntax.Call) Compiled {
-	if slices.Contains(notYet, strings.ToUpper(e.Name.Text)) {
-		return b.refuse(e, "%s is not there yet; SHOW FUNCTIONS lists what is", strings.ToUpper(e.Name.Text))
-	}
 	var known []string
 	for _, d := range List(b.scope.Functions) {
 		known = append(known, strings.ToLower(d.Name))
@@ -129,6 +126,9 @@ func (b *binder) arguments(e *syntax.Call, f *builtin) (c *call, ok bool) {
 		wanted := f.takes[min(i, len(f.takes)-1)]
 		if word, ok := arg.(*syntax.ColumnRef); ok && wanted.word && word.Of.Text == "" {
 			arg = &syntax.Literal{Pos: word.Pos, Type: typeVarchar, Value: row.FromText(word.Name.Text)}
+		}
+		if wanted == lambdas { // the function binds it, with the types of its parameters
+			arg = &syntax.Literal{Pos: arg.Position()}
 		}
 		x := b.bind(arg)
 		if wanted.cast.Kind != row.Unknown && wanted != scalars {

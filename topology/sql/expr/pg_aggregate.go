@@ -30,7 +30,7 @@ var pgAggregates = []*builtin{
 	{names: "STDDEV_POP", forms: "(number) → NUMERIC or DOUBLE", about: "The population standard deviation.", overloads: pgVariance(0, true)},
 	pgRegression("COVAR_SAMP", "The sample covariance.", func(m moments) (float64, bool) { return m.xy / (m.n - 1), m.n > 1 }),
 	pgRegression("COVAR_POP", "The population covariance.", func(m moments) (float64, bool) { return m.xy / m.n, true }),
-	pgRegression("CORR", "The correlation coefficient.",
+	pgRegression("CORR CORRELATION", "The correlation coefficient.",
 		func(m moments) (float64, bool) { return m.xy / math.Sqrt(m.xx*m.yy), m.xx != 0 && m.yy != 0 }),
 	pgRegression("REGR_SLOPE", "The slope of the least-squares line.", func(m moments) (float64, bool) { return m.xy / m.xx, m.xx != 0 }),
 	pgRegression("REGR_INTERCEPT", "The intercept of the least-squares line.",

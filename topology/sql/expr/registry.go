@@ -11,14 +11,16 @@ import (
 
 // added lists the built-in functions that release 0.2.0 did not have. A program's own function of the same name wins over them.
 func added() []*builtin {
-	return slices.Concat(pgMathFunctions, pgTimeFunctions, pgAggregates, pgSetFunctions)
+	return slices.Concat(pgMathFunctions, pgTimeFunctions, pgAggregates, pgSetFunctions, ksqlFunctions, lambdaFunctions)
 }
 
 // addedNamed is filled by init, because functions that bind expressions refer back to it.
 var addedNamed = map[string]*builtin{}
 
-func init() {
-	for _, f := range added() {
+func init() { addNames(added()) }
+
+func addNames(all []*builtin) {
+	for _, f := range all {
 		for name := range strings.FieldsSeq(f.names) {
 			addedNamed[name] = f
 		}
@@ -33,7 +35,7 @@ func (s Scope) own(name syntax.Name) int {
 // lookUp returns what a name means in the scope's dialect, or nil for a user-defined or unknown function.
 func (s Scope) lookUp(name syntax.Name) *builtin {
 	upper := strings.ToUpper(name.Text)
-	if f := builtins[upper]; f != nil {
+	if f := s.ksqlWidened(builtins[upper]); f != nil {
 		if overloads := pgOverrides[f.names]; overloads != nil {
 			both := *f
 			both.overloads = overloads
@@ -76,7 +78,7 @@ func (s Scope) TakesWord(name string, argument int) bool {
 func (s Scope) Volatile(e syntax.Expr) bool {
 	return s.ReadsClock(e) || hasCall(e, func(c *syntax.Call) bool {
 		f := s.lookUp(c.Name)
-		return f == nil && s.own(c.Name) >= 0 || f != nil && f.volatile
+		return f == nil && s.own(c.Name) >= 0 || f != nil && f.volatile && (f.names != "UUID" || len(c.Args) == 0)
 	})
 }
 
