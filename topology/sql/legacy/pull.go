@@ -193,13 +193,16 @@ func (p *puller) findWindows(conditions []syntax.Expr) {
 }
 
 func (p *puller) run(ctx context.Context, q topology.Querier, emit func(row.Row) error) error {
+	return p.find(ctx, q, func(k key, startMs int64, stored row.Row, at time.Time) error {
+		return p.give(k, startMs, stored, at, emit)
+	})
+}
+
+func (p *puller) find(ctx context.Context, q topology.Querier, found func(key, int64, row.Row, time.Time) error) error {
 	if !p.to.IsZero() && !p.from.Before(p.to) {
 		return nil
 	}
-	s := search{querier: q, app: p.app, from: p.from, to: p.to}
-	s.found = func(k key, startMs int64, stored row.Row, at time.Time) error {
-		return p.give(k, startMs, stored, at, emit)
-	}
+	s := search{querier: q, app: p.app, from: p.from, to: p.to, found: found}
 	if !p.byKey {
 		return p.kept.store.scan(ctx, s)
 	}

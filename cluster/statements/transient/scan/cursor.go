@@ -1,0 +1,195 @@
+package scan
+
+import (
+	"container/heap"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+const (
+	fetchBytes = 512 << 10
+	fetchWait  = 10 * time.Second
+	// mergeBytes is shared by the fetches of partitions that are read together.
+	mergeBytes = 4 << 20
+)
+
+// cursor reads the records of a partition. Its Record is valid until the next call of next.
+type cursor struct {
+	record.Record
+	partition
+	of         *Scanner
+	from, end  record.Offset // of the batches that are still to be opened
+	reportFrom record.Offset // an earlier scan has reported the unreadable records before it
+	maxBytes   int
+	err        error
+
+	reader  record.Reader
+	first   record.Offset // the reader's records before it are skipped
+	batches [][]byte
+	rest    []byte // of the current entry of batches
+	release func()
+}
+
+func (s *Scanner) cursors(topic string, maxBytes int) (all []*cursor) {
+	for p, e := range s.extents[topic] {
+		at := partition{topic, record.Partition(p)}
+		all = append(all, &cursor{partition: at, of: s, from: e.start, end: e.end, reportFrom: s.reported[at], maxBytes: maxBytes})
+	}
+	return all
+}
+
+func closeAll(cursors []*cursor) {
+	for _, c := range cursors {
+		c.close()
+	}
+}
+
+func (c *cursor) close() {
+	if c.release != nil {
+		c.release()
+	}
+	c.release, c.batches, c.rest = nil, nil, nil
+}
+
+// next advances to the next record. After it has returned false, err is nil at the end of the partition.
+func (c *cursor) next(ctx context.Context) bool {
+	for c.err == nil {
+		for c.reader.Next(&c.Record) {
+			if c.Offset >= c.first && c.Offset < c.end {
+				return true
+			}
+		}
+		if c.err = c.reader.Err(); c.err != nil || c.from >= c.end {
+			break
+		}
+		c.err = c.advance(ctx)
+	}
+	if code := fault.CodeOf(c.err); c.err != nil && !code.Denied() && code != fault.AuthenticationFailed {
+		c.err = fmt.Errorf("read %s/%d at offset %d: %w", c.topic, c.number, c.from, c.err)
+	}
+	c.close()
+	return false
+}
+
+// advance takes one step towards the next batch with records.
+func (c *cursor) advance(ctx context.Context) error {
+	switch {
+	case len(c.rest) > 0:
+	case len(c.batches) > 0:
+		c.rest, c.batches = c.batches[0], c.batches[1:]
+		return nil
+	default:
+		return c.of.retry(ctx, func() error { return c.fetch(ctx) })
+	}
+	b, rest, err := record.Next(c.rest)
+	if err != nil {
+		return err
+	}
+	c.rest, c.first, c.from = rest, c.from, max(c.from, b.LastOffset()+1)
+	if b.Control() || b.Count() == 0 {
+		return nil
+	}
+	if err := c.of.Owner.Check(); err != nil {
+		return err
+	}
+	return c.reader.OpenBare(b, 0)
+}
+
+func (c *cursor) fetch(ctx context.Context) error {
+	c.close()
+	s := c.of
+	f, err := awaitFetch(ctx, s.Port, broker.Fetch{
+		Who: s.Who, MinBytes: 1, MaxBytes: c.maxBytes, Deadline: time.Now().Add(fetchWait), ReadCommitted: true,
+		Partitions: []broker.FetchPartition{{
+			Topic: c.topic, TopicID: s.Topics[c.topic].ID, Partition: c.number, From: c.from, MaxBytes: c.maxBytes,
+			Epoch: record.NoEpoch, LastEpoch: record.NoEpoch,
+		}},
+	})
+	if err != nil {
+		return err
+	}
+	got := f.Partitions[0]
+	c.release, c.batches = f.Release, got.Batches
+	switch {
+	case fault.CodeOf(got.Err) == fault.OffsetOutOfRange && got.LogStart > c.from:
+		s.Owner.Missed(c.topic, c.number, c.from, min(got.LogStart, c.end))
+		c.from, s.extents[c.topic][c.number].start = got.LogStart, got.LogStart
+		return nil
+	case got.Err == nil && len(got.Batches) == 0:
+		return fault.New(fault.RequestTimedOut, "the partition's leader has sent no records")
+	}
+	return got.Err
+}
+
+// awaitFetch releases a response that arrives after ctx has ended.
+func awaitFetch(ctx context.Context, port Port, f broker.Fetch) (broker.Fetched, error) {
+	responses := make(chan broker.Fetched, 1)
+	discard := func() {
+		select {
+		case late := <-responses:
+			if late.Release != nil {
+				late.Release()
+			}
+		default:
+		}
+	}
+	cancel := port.Fetch(f, func(response broker.Fetched) {
+		if responses <- response; ctx.Err() != nil {
+			discard()
+		}
+	})
+	select {
+	case response := <-responses:
+		return response, nil
+	case <-ctx.Done():
+		cancel()
+		discard()
+		return broker.Fetched{}, context.Cause(ctx)
+	}
+}
+
+// merge visits the records of all partitions, always the oldest of their next ones. A key may be in several partitions, for example
+// after partitions were added.
+func merge(ctx context.Context, cursors []*cursor, visit func(*cursor) error) error {
+	defer closeAll(cursors)
+	var open byTime
+	for _, c := range cursors {
+		if c.next(ctx) {
+			heap.Push(&open, c)
+		} else if c.err != nil {
+			return c.err
+		}
+	}
+	for len(open) > 0 {
+		c := open[0]
+		switch err := visit(c); {
+		case err != nil:
+			return err
+		case c.next(ctx):
+			heap.Fix(&open, 0)
+		case c.err != nil:
+			return c.err
+		default:
+			heap.Pop(&open)
+		}
+	}
+	return nil
+}
+
+// byTime is a heap of cursors.
+type byTime []*cursor
+
+func (h byTime) Len() int           { return len(h) }
+func (h byTime) Less(i, j int) bool { return h[i].TimestampMs < h[j].TimestampMs }
+func (h byTime) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *byTime) Push(c any)        { *h = append(*h, c.(*cursor)) }
+
+func (h *byTime) Pop() (last any) {
+	last, *h = (*h)[len(*h)-1], (*h)[:len(*h)-1]
+	return last
+}

@@ -1,0 +1,211 @@
+package scan
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology/sql/batch"
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
+)
+
+// retryTimeout is how long a partition may have no leader, or the schema registry be unavailable.
+const retryTimeout = 30 * time.Second
+
+var retryBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: 200 * time.Millisecond}
+
+// Scanner is the batch.Scanner of one query. All its exported fields are required. It is not safe for concurrent use.
+type Scanner struct {
+	Port       Port
+	Who        broker.Who
+	Topics     map[string]broker.Topic // that the query reads
+	Formats    format.Formats
+	Owner      Owner
+	TableBytes int64 // what the scan of one table may hold
+
+	extents  map[string][]extent         // by topic and partition
+	reported map[partition]record.Offset // unreadable records before it have been reported
+}
+
+// Port is the part of broker.Port that a Scanner uses.
+type Port interface {
+	Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func())
+	ListOffsets(who broker.Who, q []broker.OffsetQuery, deadline time.Time, done func([]broker.OffsetAnswer))
+}
+
+// Owner is the query of a Scanner.
+type Owner interface {
+	// Check is called between batches of records. Its error ends the scan.
+	Check() error
+	// HasNullKeys reports whether the key columns of a table may be NULL, as those of a materialized view.
+	HasNullKeys(table source.Source) bool
+	// Unreadable reports a record that is skipped.
+	Unreadable(topic string, p record.Partition, at record.Offset, err error)
+	// Missed reports the offsets [from, to), which were deleted during the query.
+	Missed(topic string, p record.Partition, from, to record.Offset)
+	// Warn reports why rows may be missing. The same text may be repeated.
+	Warn(text string)
+}
+
+type partition struct {
+	topic  string
+	number record.Partition
+}
+
+// extent is the offsets [start, end) of a partition.
+type extent struct{ start, end record.Offset }
+
+// Scan implements batch.Scanner.
+func (s *Scanner) Scan(ctx context.Context, r batch.Request, emit func(row.Row) error) error {
+	if err := s.Locate(ctx, r.Source.Topic); err != nil {
+		return err
+	}
+	if !r.Source.Table {
+		return s.stream(ctx, r, emit)
+	}
+	t, err := s.openTable(r)
+	switch {
+	case err != nil:
+		return err
+	case r.History:
+		return t.history(ctx, emit)
+	}
+	return t.current(ctx, emit)
+}
+
+// Locate fixes where the scans of a topic end, unless that is done.
+func (s *Scanner) Locate(ctx context.Context, topic string) error {
+	if s.extents[topic] != nil {
+		return nil
+	}
+	starts, err := s.offsets(ctx, topic, broker.TimestampEarliest)
+	if err != nil {
+		return err
+	}
+	ends, err := s.offsets(ctx, topic, broker.TimestampLatest)
+	if err != nil {
+		return err
+	}
+	if s.extents == nil {
+		s.extents, s.reported = map[string][]extent{}, map[partition]record.Offset{}
+	}
+	for p := range ends {
+		s.extents[topic] = append(s.extents[topic], extent{starts[p].Offset, ends[p].Offset})
+	}
+	return nil
+}
+
+func (s *Scanner) offsets(ctx context.Context, topic string, atMs int64) (all []broker.OffsetAnswer, err error) {
+	ask := make([]broker.OffsetQuery, len(s.Topics[topic].Partitions))
+	for p := range ask {
+		ask[p] = broker.OffsetQuery{Topic: topic, Partition: record.Partition(p), Epoch: record.NoEpoch, TimestampMs: atMs, ReadCommitted: true}
+	}
+	err = s.retry(ctx, func() (err error) {
+		all, err = broker.Await(ctx, func(done func([]broker.OffsetAnswer)) {
+			s.Port.ListOffsets(s.Who, ask, time.Now().Add(retryTimeout), done)
+		})
+		for _, a := range all {
+			err = cmp.Or(err, a.Err)
+		}
+		return err
+	})
+	return all, err
+}
+
+// retry repeats a request while its error may pass.
+func (s *Scanner) retry(ctx context.Context, request func() error) error {
+	by := time.Now().Add(retryTimeout)
+	return backoff.Retry(ctx, retryBackoff, func() (again bool, err error) {
+		if err := s.Owner.Check(); err != nil {
+			return false, err
+		}
+		err = request()
+		code := fault.CodeOf(err)
+		return (code.Retryable() && code != fault.CorruptRecord || errors.Is(err, serde.ErrUnavailable)) && time.Now().Before(by), err
+	})
+}
+
+// stream reads one partition after the other.
+func (s *Scanner) stream(ctx context.Context, r batch.Request, emit func(row.Row) error) error {
+	d, err := source.NewDecoder(r.Source, s.Formats, r.Source.Slots(r.Fields), len(r.Fields))
+	if err != nil {
+		return err
+	}
+	cursors := s.cursors(r.Source.Topic, fetchBytes)
+	defer closeAll(cursors)
+	lowMs, highMs := int64(math.MinInt64), int64(math.MaxInt64)
+	if r.Source.Timestamp == "" { // otherwise ROWTIME is not the record's timestamp
+		lowMs, highMs = r.Range(len(r.Source.Columns))
+	}
+	if lowMs > 0 {
+		firsts, err := s.offsets(ctx, r.Source.Topic, lowMs)
+		if err != nil {
+			return err
+		}
+		for p, c := range cursors {
+			if c.from = firsts[p].Offset; c.from < 0 {
+				c.from = c.end
+			}
+		}
+	}
+	values := make(row.Row, d.Width)
+	for _, c := range cursors {
+		for c.next(ctx) {
+			if c.Value == nil || c.TimestampMs < lowMs || c.TimestampMs > highMs {
+				continue
+			}
+			deleted, err := c.decode(ctx, d, c.Value, values)
+			if err != nil {
+				err = c.skip(err)
+			} else if !deleted {
+				err = emit(values[:len(r.Fields)])
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if c.err != nil {
+			return c.err
+		}
+	}
+	return nil
+}
+
+// decode reads the current record's key, and value, into dst.
+func (c *cursor) decode(ctx context.Context, d *source.Decoder, value []byte, dst row.Row) (deleted bool, err error) {
+	at := source.Position{Partition: int32(c.number), Offset: int64(c.Offset), TimeMs: c.TimestampMs}
+	once := func() (err error) {
+		clear(dst)
+		deleted, err = d.Decode(c.Key, value, at, dst)
+		return err
+	}
+	if err = once(); err != nil && errors.Is(err, serde.ErrUnavailable) {
+		err = c.of.retry(ctx, once)
+	}
+	return deleted, err
+}
+
+// skip reports the current record as unreadable. It returns an error if the query must end instead.
+func (c *cursor) skip(cause error) error {
+	if errors.Is(cause, serde.ErrUnavailable) || errors.Is(cause, serde.ErrUnusable) {
+		return fmt.Errorf("read %s/%d at offset %d: %w", c.topic, c.number, c.Offset, cause)
+	}
+	if err := c.of.Owner.Check(); err != nil {
+		return err
+	}
+	if c.Offset >= c.reportFrom {
+		c.of.reported[c.partition] = max(c.of.reported[c.partition], c.Offset+1)
+		c.of.Owner.Unreadable(c.topic, c.number, c.Offset, cause)
+	}
+	return nil
+}

@@ -1,0 +1,216 @@
+package scan
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/sql/batch"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// entryBytes is the memory of a held row, without the bytes of its key and values.
+const entryBytes = 80
+
+var errNullKey = errors.New("a row of a table needs a key that is not NULL")
+
+// table is one scan of a table.
+type table struct {
+	batch.Request
+	of      *Scanner
+	decoder *source.Decoder
+	values  row.Row // the requested fields, then the others that the scan needs
+
+	keySlots, windowSlots []int
+	timeSlot              int
+	keyTypes              source.KeyTypes
+	canonical             []func(row.Value) row.Value
+	key                   row.Row
+	id                    []byte          // the current record's encoded key and window
+	wanted                map[string]bool // encoded keys without windows; nil: all
+
+	// A pass holds the packed rows whose ids are in [low, high). An empty bound is none.
+	low, high string
+	rows      map[string]string
+	heldBytes int64
+	packed    []byte
+}
+
+// Truncated reports whether a topic with this start offset has lost records other than by compaction. The start of a compacted NATS
+// stream follows its oldest message.
+func Truncated(t broker.Topic, start record.Offset) bool {
+	return start > 0 && (t.Config == nil || !t.Config.Compact || t.Config.Stream == nil)
+}
+
+func (s *Scanner) openTable(r batch.Request) (t *table, err error) {
+	src, fields := r.Source, slices.Clone(r.Fields)
+	slot := func(field int) int {
+		if !slices.Contains(fields, field) {
+			fields = append(fields, field)
+		}
+		return slices.Index(fields, field)
+	}
+	t = &table{Request: r, of: s, timeSlot: slot(len(src.Columns)), keyTypes: src.KeyTypes()}
+	for i, column := range src.KeyColumns() {
+		t.keySlots, t.canonical = append(t.keySlots, slot(column)), append(t.canonical, expr.Canonical(t.keyTypes[i]))
+	}
+	if n := len(src.Fields()); src.WindowMs > 0 {
+		t.windowSlots = []int{slot(n - 2), slot(n - 1)}
+	}
+	if t.decoder, err = source.NewDecoder(src, s.Formats, src.Slots(fields), len(fields)); err != nil {
+		return nil, err
+	}
+	t.values, t.key = make(row.Row, t.decoder.Width), make(row.Row, len(t.keySlots))
+	if r.Keys != nil {
+		t.wanted = map[string]bool{}
+	}
+	for _, key := range r.Keys {
+		copy(t.key, key)
+		t.encodeKey()
+		t.wanted[string(t.id)] = true
+	}
+	if src.WindowMs == 0 && slices.ContainsFunc(s.extents[src.Topic], func(e extent) bool { return Truncated(s.Topics[src.Topic], e.start) }) {
+		s.Owner.Warn(fmt.Sprintf("topic %s has lost its oldest records, so table %s lacks the rows that have not changed since; "+
+			"a table's topic needs cleanup.policy=compact", src.Topic, syntax.QuoteName(src.Name)))
+	}
+	return t, nil
+}
+
+// encodeKey sets id from key, and reports whether the key has no NULL.
+func (t *table) encodeKey() (whole bool) {
+	for i, canonical := range t.canonical {
+		if canonical != nil && t.key[i].Set {
+			t.key[i] = canonical(t.key[i])
+		}
+	}
+	k := t.keyTypes.Encode(t.key)
+	if t.id = append(append(t.id[:0], 0), k.Text...); !k.Set {
+		t.id = row.AppendPacked(append(t.id[:0], 1), t.key...)
+	}
+	return k.Set
+}
+
+// identify sets id from values, and reports whether this pass selects it.
+func (t *table) identify(c *cursor) (selected bool, err error) {
+	for i, slot := range t.keySlots {
+		t.key[i] = t.values[slot]
+	}
+	if whole := t.encodeKey(); c.Key == nil || !whole && !t.of.Owner.HasNullKeys(t.Source) {
+		return false, errNullKey
+	}
+	if t.wanted != nil && !t.wanted[string(t.id)] {
+		return false, nil
+	}
+	for _, slot := range t.windowSlots {
+		t.id = binary.BigEndian.AppendUint64(t.id, t.values[slot].Num)
+	}
+	return string(t.id) >= t.low && (t.high == "" || string(t.id) < t.high), nil
+}
+
+// read decodes a record into values and id. The first pass decodes every wanted value, to report those that are unreadable.
+func (t *table) read(ctx context.Context, c *cursor) (selected, deleted bool, err error) {
+	if t.wanted != nil || t.low != "" {
+		if _, err := c.decode(ctx, t.decoder, nil, t.values); err == nil && c.Key != nil {
+			if selected, err := t.identify(c); err == nil && !selected && (t.low != "" || t.high == "") {
+				return false, false, nil
+			}
+		}
+	}
+	if deleted, err = c.decode(ctx, t.decoder, c.Value, t.values); err == nil {
+		selected, err = t.identify(c)
+	}
+	if err != nil {
+		return false, false, c.skip(err)
+	}
+	return selected, deleted, nil
+}
+
+// pass calls visit for each selected record, and returns how many records the topic has.
+func (t *table) pass(ctx context.Context, visit func(deleted bool) error) (records int64, err error) {
+	topic := t.Source.Topic
+	err = merge(ctx, t.of.cursors(topic, min(fetchBytes, mergeBytes/max(1, len(t.of.extents[topic])))), func(c *cursor) error {
+		records++
+		selected, deleted, err := t.read(ctx, c)
+		if !selected {
+			return err
+		}
+		return visit(deleted)
+	})
+	return records, err
+}
+
+func (t *table) history(ctx context.Context, emit func(row.Row) error) error {
+	var version row.Row
+	_, err := t.pass(ctx, func(deleted bool) error {
+		version = append(append(version[:0], t.values[:len(t.Fields)]...), t.values[t.timeSlot], row.FromBool(deleted))
+		return emit(version)
+	})
+	return err
+}
+
+// current emits the newest row of each key.
+func (t *table) current(ctx context.Context, emit func(row.Row) error) error {
+	for before := int64(0); ; t.low, t.high = t.high, "" {
+		t.rows = map[string]string{}
+		records, err := t.pass(ctx, t.apply)
+		if err != nil {
+			return err
+		}
+		if records < before {
+			t.of.Owner.Warn(fmt.Sprintf("topic %s was compacted while it was read, so rows that changed meanwhile may be missing; "+
+				"run the query again", t.Source.Topic))
+		}
+		before = records
+		for _, id := range slices.Sorted(maps.Keys(t.rows)) {
+			r, _ := row.Unpack(t.values[:0], t.rows[id]) // apply has packed it
+			t.forget(id)
+			if err := emit(r); err != nil {
+				return err
+			}
+		}
+		if t.high == "" {
+			return nil
+		}
+	}
+}
+
+// apply holds the current row. When memory runs out, it leaves the highest keys to a later pass.
+func (t *table) apply(deleted bool) error {
+	r := t.values[:len(t.Fields)]
+	if t.forget(string(t.id)); deleted || t.Keep != nil && !t.Keep(r) {
+		return nil
+	}
+	t.packed = row.AppendPacked(append(t.packed[:0], t.id...), r...)
+	entry := string(t.packed)
+	t.rows[entry[:len(t.id)]] = entry[len(t.id):]
+	t.heldBytes += int64(entryBytes + len(entry))
+	full := t.Memory.Grow(int64(entryBytes + len(entry)))
+	// With a small part of its share, the scan would need too many passes.
+	if len(t.rows) == 1 || t.heldBytes <= t.of.TableBytes && (full == nil || t.heldBytes < t.of.TableBytes/4) {
+		return full
+	}
+	ids := slices.Sorted(maps.Keys(t.rows))
+	later := ids[len(ids)*2/3:]
+	t.high = later[0]
+	for _, id := range later {
+		t.forget(id)
+	}
+	return nil
+}
+
+func (t *table) forget(id string) {
+	if packed, ok := t.rows[id]; ok {
+		bytes := int64(entryBytes + len(id) + len(packed))
+		t.heldBytes -= bytes
+		_ = t.Memory.Grow(-bytes) // less memory is no new failure
+		delete(t.rows, id)
+	}
+}
