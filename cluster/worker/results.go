@@ -3,7 +3,9 @@ package worker
 import (
 	"fmt"
 	"math"
+	"math/big"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/statements"
@@ -88,7 +90,11 @@ var scalarSchemas = map[row.Kind]data.Schema{
 	row.Time:      {Type: data.TypeInt32, Name: data.NameTime, Version: 1},
 	row.Timestamp: {Type: data.TypeInt64, Name: data.NameTimestamp, Version: 1},
 	row.Array:     {Type: data.TypeArray}, row.Struct: {Type: data.TypeStruct},
-	row.Map: {Type: data.TypeMap, Key: &data.Schema{Type: data.TypeString}},
+	row.Map:  {Type: data.TypeMap, Key: &data.Schema{Type: data.TypeString}},
+	row.JSON: {Type: data.TypeString, Name: data.NameJSON, Version: 1}, row.Interval: {Type: data.TypeString},
+	row.Numeric: {Type: data.TypeStruct, Name: "io.debezium.data.VariableScaleDecimal", Version: 1, Fields: []data.Field{
+		{Name: "scale", Schema: &data.Schema{Type: data.TypeInt32}}, {Name: "value", Schema: &data.Schema{Type: data.TypeBytes}},
+	}},
 }
 
 func schemaOf(t row.Type) *data.Schema {
@@ -123,6 +129,10 @@ func treeOf(t row.Type, v row.Value) any {
 		return v.Float()
 	case row.Decimal:
 		return data.Decimal{Unscaled: v.Unscaled(), Scale: t.Scale}
+	case row.Numeric:
+		return variableScaleTree(v)
+	case row.Interval:
+		return string(row.AppendText(nil, t, v))
 	case row.Bytes:
 		return []byte(v.Text)
 	case row.Date:
@@ -133,6 +143,17 @@ func treeOf(t row.Type, v row.Value) any {
 		return nestedTree(t, v.Parts())
 	}
 	return v.Text
+}
+
+// variableScaleTree returns a NUMERIC as its scale and its digits in two's complement.
+func variableScaleTree(v row.Value) data.Object {
+	_, fraction, _ := strings.Cut(v.Text, ".")
+	n := v.Unscaled()
+	digits := make([]byte, n.BitLen()/8+1)
+	if n.Sign() < 0 {
+		n.Add(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(digits))))
+	}
+	return data.Object{{Name: "scale", Value: int32(len(fraction))}, {Name: "value", Value: n.FillBytes(digits)}}
 }
 
 func nestedTree(t row.Type, parts row.Row) any {

@@ -169,15 +169,17 @@ func TestResultsOfSQL(t *testing.T) {
 		CREATE STREAM sold AS SELECT * FROM sales PARTITION BY shop;
 		CREATE TABLE totals AS SELECT shop, SUM(price) AS total, MAX(at) AS latest FROM sales GROUP BY shop;
 		CREATE TABLE hours AS SELECT shop, item, COUNT(*) AS n FROM sales WINDOW TUMBLING (SIZE 2 HOURS, GRACE PERIOD 1 DAY)
-			GROUP BY shop, item;`,
+			GROUP BY shop, item;
+		CREATE MATERIALIZED VIEW gains AS SELECT price * 2 - 300 AS gain, '[1]'::jsonb AS doc, INTERVAL '1 day' AS wait FROM sales;`,
 	}); status != http.StatusOK {
 		t.Fatalf("%d %s", status, answer)
 	}
-	c := settings{"name": "out", "connector.class": "sql-sink", "connection.url": db.URL(), "topics": "sold,totals,hours"}
+	c := settings{"name": "out", "connector.class": "sql-sink", "connection.url": db.URL(), "topics": "sold,totals,hours,gains"}
 	w.create(t, c)
 	session := db.Session(t)
 	for got, want := range map[string]string{
 		"SELECT count(*), sum(price), max(at) FROM sold": "SELECT 300, 44895.00, timestamp '2026-01-01 09:00:00.5'",
+		"SELECT gain, doc, wait FROM gains":              "SELECT price * 2 - 300, '[1]', '1 day' FROM sold",
 		"SELECT shop, total, latest FROM totals":         "SELECT shop, sum(price), max(at) FROM sold GROUP BY 1",
 		`SELECT shop, item, "WINDOWSTART", n FROM hours`: "SELECT shop, item, extract(epoch FROM at)::int8 / 7200 * 7200000, count(*) " +
 			"FROM sold GROUP BY 1, 2, 3",
