@@ -28,15 +28,24 @@ func (m *Member) openSQL(ctx context.Context) error {
 		OwnerOf: definitionOwner, Allows: m.protection.allows, LetIn: m.protection.checkPrincipal, Note: m.protection.note,
 		CatchUp:       func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		KnowRevisions: func() error { return meta.KnowRevisions(m.table.Load()) },
+		KnowPlans:     func() error { return meta.KnowPlans(m.table.Load()) },
 		Run:           m.Run, Backlog: m.backlog, CrashLoop: m.crashLoop,
-		AppsWithRows:      func() ([]string, error) { return appsWithRows(m.states) },
-		Captured:          m.capturedTables,
+		AppsWithRows: func() ([]string, error) { return appsWithRows(m.states) },
+		Captured:     m.capturedTables, Connect: m.sqlConnect,
 		DefaultPartitions: m.config.DefaultPartitions, OnlyKnownTopics: m.config.OnlyKnownTopics, Logger: m.config.Logger, Now: m.config.Now,
 	})
 	if err := m.sql.Start(ctx); err != nil {
 		return fmt.Errorf("the file of SQL statements: %w", err)
 	}
 	return nil
+}
+
+// sqlConnect returns nil on a node without connectors.
+func (m *Member) sqlConnect() statements.Connect {
+	if m.connect == nil {
+		return nil
+	}
+	return m.connect
 }
 
 // backlog reports no backlog for a paused application.

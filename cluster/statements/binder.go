@@ -7,10 +7,10 @@ import (
 	"maps"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -22,11 +22,13 @@ type binder struct {
 	config  *Config
 	formats format.Formats
 	sampler *sampler
+	system  *pgcatalog.Catalog // see systemCatalog
 
 	draft      *catalog
 	before     *catalog        // the catalog before a headless start, whose draft begins empty; otherwise nil
 	inFile     map[string]bool // the statements of that start
 	topics     map[string]int  // partition counts of the topics that earlier steps create; 0: they delete it
+	request    Request
 	properties map[string]string
 	dialect    syntax.Dialect  // of the query that is being bound
 	refused    map[string]bool // folded names whose CREATE was rejected
@@ -45,7 +47,7 @@ type step struct {
 	into    string // the topic of records
 	records []sql.Record
 	stopped []string // applications whose stop is awaited
-	deletes string   // a topic
+	deletes []string // topics
 	started []string // applications whose start is awaited
 	session string   // the session to end
 	fill    func(context.Context, *Result) error
@@ -69,12 +71,12 @@ type notYet struct{ error }
 
 func (n notYet) Unwrap() []error { return []error{n.error, errNotYet} }
 
-func (e *Engine) binder(a requester, s *sampler, draft *catalog, properties map[string]string) *binder {
+func (e *Engine) binder(a requester, s *sampler, draft *catalog, r Request) *binder {
 	b := &binder{
-		requester: a, engine: e, config: &e.config, formats: e.formats, sampler: s, draft: draft,
+		requester: a, engine: e, config: &e.config, formats: e.formats, sampler: s, draft: draft, request: r,
 		topics: map[string]int{}, properties: map[string]string{}, refused: map[string]bool{}, step: &step{},
 	}
-	maps.Copy(b.properties, properties)
+	maps.Copy(b.properties, r.Properties)
 	return b
 }
 
@@ -82,22 +84,26 @@ func (e *Engine) binder(a requester, s *sampler, draft *catalog, properties map[
 func (b *binder) bind(st syntax.Statement) (*step, error) {
 	was, at := b.draft.draft(), st.Span().Pos
 	b.step, b.cause = &step{result: Result{Statement: st.Span().Text, Kind: Done}}, nil
+	b.dialect = dialectOf(b.request.Dialect, b.properties)
 	err := b.dispatch(st)
+	if err == nil && b.draft.needsPlans(was) {
+		err = b.knowPlans()
+	}
 	if err == nil && b.before == nil {
 		_, err = b.draft.changes(was)
 	}
 	if err != nil {
 		*b.draft = *was
-		if c, ok := st.(*syntax.Create); ok {
-			b.refused[fold(c.Name.Text)] = true
+		if name, ok := created(st); ok {
+			b.refused[fold(name.Text)] = true
 		}
 		return nil, b.refuse(at, err)
 	}
 	for _, t := range b.step.topics {
 		b.topics[t.Name] = int(t.Partitions)
 	}
-	if b.step.deletes != "" {
-		b.topics[b.step.deletes] = 0
+	for _, topic := range b.step.deletes {
+		b.topics[topic] = 0
 	}
 	return b.step, nil
 }
@@ -114,6 +120,14 @@ func (b *binder) dispatch(st syntax.Statement) error {
 		return b.insert(st)
 	case *syntax.Drop:
 		return b.drop(st)
+	case *syntax.CreateView:
+		return b.createView(st)
+	case *syntax.DropView:
+		return b.dropView(st)
+	case *syntax.Connector:
+		return b.connector(st)
+	case *syntax.SessionCommand:
+		return syntax.Codef(notSupported, st.Pos, "this statement is only for connections to the PostgreSQL listener")
 	case *syntax.Control:
 		return b.control(st)
 	case *syntax.Set:
@@ -131,12 +145,23 @@ func (b *binder) dispatch(st syntax.Statement) error {
 // defines reports whether a statement may change the catalog.
 func defines(st syntax.Statement) bool {
 	switch st := st.(type) {
-	case *syntax.Create, *syntax.Drop, *syntax.Control:
+	case *syntax.Create, *syntax.CreateView, *syntax.Drop, *syntax.DropView, *syntax.Control:
 		return true
 	case *syntax.Insert:
-		return st.Select != nil
+		return st.Query != nil
 	}
 	return false
+}
+
+// created returns the name that a CREATE defines.
+func created(st syntax.Statement) (syntax.Name, bool) {
+	switch st := st.(type) {
+	case *syntax.Create:
+		return st.Name, true
+	case *syntax.CreateView:
+		return st.Name, true
+	}
+	return syntax.Name{}, false
 }
 
 // refuse gives an error a position in the text, unless it has one.
@@ -147,7 +172,7 @@ func (b *binder) refuse(at syntax.Pos, err error) error {
 	if b.cause == nil {
 		b.cause = err
 	}
-	return syntax.Errorf(at, "%v", err)
+	return syntax.Codef(sqlState(err), at, "%v", err)
 }
 
 func (b *binder) say(format string, args ...any) {
@@ -174,76 +199,4 @@ func (b *binder) visible(n syntax.Name) *source {
 		return s
 	}
 	return nil
-}
-
-// use says how a statement uses the sources that it names.
-type use uint8
-
-const (
-	passing use = iota // the topic is declared for this statement only
-	lasting            // the declaration is stored
-	asking             // the declaration is stored if the principal may do more than read the topic
-)
-
-// resolver finds the sources of one statement, and remembers them.
-type resolver struct {
-	*binder
-	use    use
-	into   syntax.Name // is written; all others are read
-	inputs []sql.Source
-}
-
-func (r *resolver) env() sql.Env {
-	return sql.Env{Source: r.resolve, Formats: r.formats, Functions: r.config.Functions, Failed: func(syntax.Pos, string) {}}
-}
-
-func (r *resolver) resolve(n syntax.Name) (sql.Source, error) {
-	op := access.Read
-	if n == r.into {
-		op = access.Write
-	}
-	s, err := r.find(n, op)
-	if err != nil {
-		return sql.Source{}, r.refuse(n.Pos, err)
-	}
-	if _, ok := named(r.inputs, n); !ok {
-		r.inputs = append(r.inputs, s)
-	}
-	return s, nil
-}
-
-func named(all []sql.Source, n syntax.Name) (sql.Source, bool) {
-	for _, s := range all {
-		if n.Matches(s.Name) {
-			return s, true
-		}
-	}
-	return sql.Source{}, false
-}
-
-func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) {
-	declared := r.visible(n)
-	if declared == nil {
-		if s, ok := named(r.inputs, n); ok {
-			return s, r.need(op, topicNamed(s.Topic))
-		}
-		return r.firstUse(n, op)
-	}
-	s := declared.Source
-	if err := r.need(op, topicNamed(s.Topic)); err != nil {
-		return s, err
-	}
-	s.Partitions = r.partitions(s.Topic)
-	if s.Partitions == 0 {
-		return s, fault.New(fault.UnknownTopicOrPartition, "the topic %s of %s was deleted", s.Topic, called(s)).
-			WithHint("make the topic again, or DROP the %s", kindOf(s.Table))
-	}
-	for _, q := range r.draft.producersOf(s.Name) {
-		s.Hashed = s.Hashed || q.Revision > 0 && q.Sink.Topic == s.Topic
-		if q.Beside && r.use == lasting {
-			return s, fault.New(fault.PolicyViolation, "%s is being replaced, and gets another topic then", called(s)).
-				WithHint("try again when SHOW QUERIES has no query of it that is CATCHING_UP")
-		}
-	}
-	return s, nil
 }

@@ -22,6 +22,8 @@ const (
 	bodyVersion    = 1
 	// revisedVersion marks a query with a revision or settings, which 0.2.0 would run differently.
 	revisedVersion = 2
+	// plannedVersion marks what needs the relational planner, and an earlier build would misread.
+	plannedVersion = 3
 	headName       = "head"
 )
 
@@ -34,12 +36,14 @@ type body struct {
 	Query   *query  `json:"query,omitempty"`
 }
 
-// source is a stream or a table of the catalog. It is immutable.
+// source is a stream, a table or a view of the catalog. It is immutable.
 type source struct {
 	sql.Source
 	Statement string `json:"statement"`
 	Derived   bool   `json:"derived,omitempty"`  // Statement has a query
 	Inferred  bool   `json:"inferred,omitempty"` // it was declared by its first use
+	View      *view  `json:"view,omitempty"`
+	OwnsTopic bool   `json:"owns_topic,omitempty"` // PostgreSQL's CREATE TABLE has created the topic, so its DROP TABLE deletes it
 
 	owner definition.Owner
 }
@@ -53,6 +57,10 @@ type recipe struct {
 	Topic     string       `json:"topic,omitempty"`    // the output topic, which overrides the one in Statement
 	Revision  int          `json:"revision,omitempty"` // see sql.Options
 	Settings  settings     `json:"settings,omitzero"`
+
+	Planner int            `json:"planner,omitempty"` // relationalPlanner, or 0 for that of 0.2.0, which compiles Statement
+	Dialect syntax.Dialect `json:"dialect,omitempty"` // with the relational planner
+	Plan    []byte         `json:"plan,omitempty"`    // of the relational planner: deflated JSON
 }
 
 // query is a persistent query of the catalog. It is immutable.
@@ -63,6 +71,10 @@ type query struct {
 	Sink  sql.Source `json:"sink"`
 	Named string     `json:"named,omitempty"` // the topic that Statement names; "": it inserts into a source of another statement
 	State string     `json:"state"`           // sql.Plan.State
+
+	Views        map[string]string `json:"views,omitempty"`        // the plain views that Plan includes: their digests, by name
+	Materialized bool              `json:"materialized,omitempty"` // Sink is a materialized view
+	Filling      bool              `json:"filling,omitempty"`      // that view has not caught up since it was created
 
 	Beside bool   `json:"beside,omitempty"` // it replaces the query of Sink once it has caught up
 	Paused string `json:"paused,omitempty"` // the reason
@@ -90,7 +102,7 @@ func readCatalog(all []definition.Definition) *catalog {
 		c.stored[d.Name] = d
 		var b body
 		switch err := json.Unmarshal(d.Body, &b); {
-		case err != nil || b.Version != bodyVersion && b.Version != revisedVersion:
+		case err != nil || b.Version < bodyVersion || b.Version > plannedVersion:
 			c.foreign = append(c.foreign, d.Name)
 		case b.Source != nil:
 			b.Source.owner = d.Owner
@@ -111,7 +123,7 @@ func (c *catalog) unreadable() error {
 		return nil
 	}
 	return fault.New(fault.UnsupportedVersion, "%d definitions of SQL were written by a later build, and this node reads up to version %d",
-		len(c.foreign), revisedVersion).WithHint("use another node, or upgrade this one")
+		len(c.foreign), plannedVersion).WithHint("use another node, or upgrade this one")
 }
 
 func (c *catalog) draft() *catalog {
@@ -127,10 +139,7 @@ func (c *catalog) changes(from *catalog) ([]definition.Change, error) {
 		was := from.stored[name]
 		change := definition.Change{Definition: definition.Definition{Kind: definitionKind, Name: name}, Drop: b == nil, Expect: was.Version}
 		if b != nil {
-			b.Version = bodyVersion
-			if b.Query != nil && (b.Query.Revision > 0 || b.Query.Settings != settings{}) {
-				b.Version = revisedVersion
-			}
+			b.Version = b.oldestVersion()
 			change.Body, change.Owner = encode(b), owner
 		}
 		if name == headName || !bytes.Equal(change.Body, was.Body) || owner != was.Owner {
@@ -249,7 +258,7 @@ func (c *catalog) producerOf(name string) *query {
 
 // users lists the other queries that read or write a source.
 func (c *catalog) users(name string) []*query {
-	return c.live(func(q *query) bool { return !q.makes(name) && (q.reads(name) || q.writes(name)) })
+	return c.live(func(q *query) bool { return !q.makes(name) && (q.reads(name) || q.writes(name) || q.Views[name] != "") })
 }
 
 func (q *query) writes(name string) bool { return strings.EqualFold(q.Sink.Name, name) }
@@ -271,7 +280,11 @@ func (q *query) topics() []string {
 
 // made returns the source that a CREATE … AS query produces.
 func (q *query) made() *source {
-	return &source{Source: q.Sink, Statement: q.Statement, Derived: true, owner: q.owner}
+	s := &source{Source: q.Sink, Statement: q.Statement, Derived: true, owner: q.owner}
+	if q.Materialized {
+		s.View = &view{Materialized: true, Reads: slices.Concat(q.Reads, slices.Sorted(maps.Keys(q.Views)))}
+	}
+	return s
 }
 
 func (c *catalog) end(q *query) {
@@ -286,11 +299,11 @@ func (c *catalog) pause(q *query, why string) {
 
 // promote moves a source's name to a query that has caught up, and terminates the previous query.
 func (c *catalog) promote(q *query) {
-	if old := c.producerOf(q.Sink.Name); old != nil {
+	if old := c.producerOf(q.Sink.Name); old != nil && old != q {
 		c.end(old)
 	}
 	promoted := *q
-	promoted.Beside = false
+	promoted.Beside, promoted.Filling = false, false
 	c.queries[q.App], c.sources[fold(q.Sink.Name)] = &promoted, q.made()
 }
 

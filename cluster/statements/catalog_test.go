@@ -37,7 +37,7 @@ func TestCatalogIsStored(t *testing.T) {
 		t.Errorf("the same catalog is written again: %+v, %v", again, err)
 	}
 
-	stored[0].Body = []byte(strings.Replace(string(stored[0].Body), `"version":1`, `"version":3`, 1))
+	stored[0].Body = []byte(strings.Replace(string(stored[0].Body), `"version":1`, `"version":4`, 1))
 	read = readCatalog(stored)
 	draft = read.draft()
 	delete(draft.queries, "sql-ab-7")

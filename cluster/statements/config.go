@@ -94,6 +94,10 @@ type Ports struct {
 	// KnowRevisions returns an error while a node has an earlier build, so that new queries cannot use the newest revision. It
 	// does not block.
 	KnowRevisions func() error
+	// KnowPlans does the same for what needs the relational planner.
+	KnowPlans func() error
+	// Connect returns nil on a node without connectors.
+	Connect func() Connect
 
 	// Captured lists the tables of change data capture connectors, as they were at most maxAge ago. It blocks. complete is false
 	// if a connector's database did not respond.

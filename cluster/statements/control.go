@@ -11,63 +11,6 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-func (b *binder) drop(d *syntax.Drop) error {
-	s := b.visible(d.Name)
-	switch {
-	case s == nil && d.IfExists:
-		b.say("there is no %s %s", kindOf(d.Table), syntax.QuoteName(d.Name.Text))
-		return nil
-	case s == nil:
-		return b.refuse(d.Name.Pos, b.noSource(d.Name))
-	case s.Table != d.Table:
-		return syntax.Errorf(d.Name.Pos, "%s is a %s; write DROP %s",
-			syntax.QuoteName(s.Name), kindOf(s.Table), strings.ToUpper(kindOf(s.Table)))
-	}
-	if err := b.needSource(s); err != nil {
-		return err
-	}
-	if users := b.draft.users(s.Name); len(users) > 0 {
-		return fault.New(fault.PolicyViolation, "%s is read or written by queries (%s)", called(s.Source), b.naming(users)).
-			WithHint("TERMINATE them first")
-	}
-	for _, q := range b.draft.producersOf(s.Name) {
-		if err := b.terminate(q); err != nil {
-			return err
-		}
-		b.remark("query %s is terminated", q.ID)
-	}
-	delete(b.draft.sources, fold(s.Name))
-	b.step.change = change{"drop " + kindOf(s.Table), kindOf(s.Table), s.Name, "topic " + s.Topic}
-	if !d.DeleteTopic {
-		b.say("%s is dropped; topic %s stays", called(s.Source), s.Topic)
-		return nil
-	}
-	b.say("%s is dropped, and topic %s deleted", called(s.Source), s.Topic)
-	return b.deleteTopic(s.Topic)
-}
-
-func (b *binder) deleteTopic(topic string) error {
-	if err := b.need(access.Delete, topicNamed(topic)); err != nil {
-		return err
-	}
-	for _, other := range b.draft.allSources() {
-		if other.Topic == topic {
-			return fault.New(fault.PolicyViolation, "topic %s is that of %s too", topic, called(other.Source)).
-				WithHint("DROP that first, or leave DELETE TOPIC out")
-		}
-	}
-	b.step.deletes = topic
-	return nil
-}
-
-func (b *binder) noSource(n syntax.Name) error {
-	if b.refused[fold(n.Text)] {
-		return errFollows
-	}
-	return fault.New(fault.ResourceNotFound, "there is no stream or table %s%s", syntax.QuoteName(n.Text),
-		syntax.DidYouMean(n.Text, b.sourceNames()))
-}
-
 func (b *binder) terminate(q *query) error {
 	if err := b.needToEnd(q); err != nil {
 		return err

@@ -23,9 +23,10 @@ import (
 const windowsKeptLonger = 8 * 24 * time.Hour
 
 func (b *binder) create(c *syntax.Create) error {
+	c = b.keyless(c)
 	old := b.draft.sources[fold(c.Name.Text)]
-	if done, err := b.admit(c, old); done || err != nil {
-		return b.refuse(c.Name.Pos, err)
+	if done, err := b.admit(c, kindOf(c.Table), old); done || err != nil {
+		return b.refuse(c.Name.Pos, withState(duplicateTable, err))
 	}
 	if _, ok := written(c, "KAFKA_TOPIC"); !ok && config.CheckName(c.Name.Text) != nil {
 		return syntax.Errorf(c.Name.Pos, "%s is no name for a topic, which has 1 to 249 of a-z, A-Z, 0-9, '.', '_' and '-'; "+
@@ -36,10 +37,28 @@ func (b *binder) create(c *syntax.Create) error {
 		b.step.change.operation = "replace " + kindOf(c.Table)
 		c = spelled(c, old.Name)
 	}
-	if c.As != nil {
-		return b.derive(c, old)
+	if c.Query != nil {
+		return b.derive(c, c, old)
 	}
 	return b.declare(c, old)
+}
+
+// keyless turns PostgreSQL's table without a primary key into a stream, which may also have equal rows.
+func (b *binder) keyless(c *syntax.Create) *syntax.Create {
+	keyed := slices.ContainsFunc(c.Columns, func(d syntax.ColumnDefinition) bool { return d.Key })
+	if _, formatted := written(c, "FORMAT", "KEY_FORMAT"); b.dialect != syntax.Postgres || !c.Table || len(c.Columns) == 0 || keyed || formatted {
+		return c
+	}
+	b.remark("%s has no PRIMARY KEY, so it is a stream: rows can only be added", syntax.QuoteName(c.Name.Text))
+	stream := *c
+	stream.Table = false
+	return &stream
+}
+
+// ownsTopic reports whether a declaration is PostgreSQL's: it creates its topic unasked, and keeps the rows until it is dropped.
+func (b *binder) ownsTopic(c *syntax.Create) bool {
+	_, named := written(c, "KAFKA_TOPIC")
+	return b.dialect == syntax.Postgres && !named && len(c.Columns) > 0 && b.partitions(c.Name.Text) == 0
 }
 
 // spelled returns a statement with the original spelling of its name, which is also the default topic name.
@@ -50,22 +69,22 @@ func spelled(c *syntax.Create, name string) *syntax.Create {
 }
 
 // admit decides how to handle a CREATE whose name may already exist.
-func (b *binder) admit(c *syntax.Create, old *source) (done bool, _ error) {
+func (b *binder) admit(c *syntax.Create, kind string, old *source) (done bool, _ error) {
 	switch {
 	case old == nil:
 		return false, nil
 	case !b.seesSource(old):
 		return false, fault.New(fault.InvalidRequest, "the name %s is taken", syntax.QuoteName(c.Name.Text)).WithHint("choose another")
-	case old.Table != c.Table:
-		return false, fault.New(fault.InvalidRequest, "there is a %s already", called(old.Source)).WithHint("DROP it, or choose another name")
+	case old.kind() != kind:
+		return false, fault.New(fault.InvalidRequest, "there is a %s already", old.called()).WithHint("DROP it, or choose another name")
 	case c.IfNotExists:
-		b.say("%s is there already", called(old.Source))
+		b.say("%s is there already", old.called())
 		return true, nil
 	case b.before != nil:
-		return false, fault.New(fault.InvalidRequest, "the file has made or used %s before", called(old.Source)).
+		return false, fault.New(fault.InvalidRequest, "the file has made or used %s before", old.called()).
 			WithHint("write one CREATE for it, before its first use")
 	case !c.OrReplace:
-		return false, fault.New(fault.InvalidRequest, "there is a %s already", called(old.Source)).
+		return false, fault.New(fault.InvalidRequest, "there is a %s already", old.called()).
 			WithHint("write CREATE OR REPLACE or IF NOT EXISTS, or DROP it")
 	}
 	return false, b.needSource(old)
@@ -81,7 +100,8 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 			return err
 		}
 	}
-	if _, sized := written(c, "PARTITIONS"); !sized && b.partitions(s.Topic) == 0 {
+	owns := b.ownsTopic(c)
+	if _, sized := written(c, "PARTITIONS"); !sized && !owns && b.partitions(s.Topic) == 0 {
 		return notYet{fault.New(fault.UnknownTopicOrPartition, "there is no topic %s%s", s.Topic, b.nearestTopic(s.Topic)).
 			WithHint("write PARTITIONS = 1 into WITH to have it made")}
 	}
@@ -106,7 +126,8 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 			return err
 		}
 	}
-	b.draft.sources[fold(s.Name)] = &source{Source: s, Statement: c.Text, owner: b.owner}
+	owns = owns || old != nil && old.OwnsTopic && old.Topic == s.Topic
+	b.draft.sources[fold(s.Name)] = &source{Source: s, Statement: c.Text, OwnsTopic: owns, owner: b.owner}
 	b.step.change.detail = "topic " + s.Topic
 	b.say("%s is declared over topic %s", called(s), s.Topic)
 	return nil
@@ -126,7 +147,7 @@ func (b *binder) nearestTopic(name string) string {
 // registered.
 func (b *binder) complete(c *syntax.Create, s *sql.Source) error {
 	_, formatNamed := written(c, "FORMAT", "VALUE_FORMAT")
-	if s.ValueFormat == "NONE" || slices.ContainsFunc(s.Columns, func(c sql.Column) bool { return !c.Key }) {
+	if s.ValueFormat == "NONE" || b.ownsTopic(c) || slices.ContainsFunc(s.Columns, func(c sql.Column) bool { return !c.Key }) {
 		if len(b.step.topics) > 0 && b.may(access.Write, topicNamed(s.Topic)) {
 			b.register(*s)
 		}
@@ -167,7 +188,7 @@ func (b *binder) place(c *syntax.Create, s *sql.Source) error {
 	s.Partitions = cmp.Or(s.Partitions, b.ports.DefaultPartitions)
 	t := broker.NewTopic{Name: s.Topic, Partitions: int32(s.Partitions), Replicas: int16(min(cmp.Or(s.Replicas, -1), math.MaxInt16))}
 	t.Configs = map[string]*string{}
-	for key, value := range topicSettings(c, *s) {
+	for key, value := range b.topicSettings(c, *s) {
 		t.Configs[key] = &value
 	}
 	b.step.topics = append(b.step.topics, t)
@@ -175,15 +196,23 @@ func (b *binder) place(c *syntax.Create, s *sql.Source) error {
 }
 
 // topicSettings returns a topic configuration that compacts a table, and lets windowed rows expire.
-func topicSettings(c *syntax.Create, s sql.Source) map[string]string {
+func (b *binder) topicSettings(c *syntax.Create, s sql.Source) map[string]string {
+	var window *syntax.Window
+	if c.Query != nil {
+		if body, ok := c.Query.Body.(*syntax.SelectBody); ok {
+			window = body.Window
+		}
+	}
 	switch {
+	case !s.Table && b.ownsTopic(c):
+		return map[string]string{config.KeyRetentionMs: "-1"}
 	case !s.Table:
 		return nil
-	case c.As == nil || c.As.Window == nil: // the window retention of another table is not known here
+	case window == nil: // the window retention of another table is not known here
 		return map[string]string{"cleanup.policy": "compact"}
 	}
 	var writtenMs int64
-	for _, d := range []*time.Duration{c.As.Window.Grace, c.As.Window.Retention} {
+	for _, d := range []*time.Duration{window.Grace, window.Retention} {
 		if d != nil {
 			writtenMs = max(writtenMs, d.Milliseconds())
 		}
@@ -213,7 +242,7 @@ func (b *binder) usersFollow(old, next sql.Source) error {
 		}
 	}
 	if why == "" || len(users) == 0 {
-		return nil
+		return b.viewsFollow(&source{Source: next})
 	}
 	return b.cannotFollow(old, why)
 }

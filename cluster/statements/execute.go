@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
@@ -19,16 +19,17 @@ import (
 //
 // The error is a *fault.Error whose Message marks the positions in r.Text. If a statement fails only during execution, the
 // results are those of the statements before it, which are not rolled back.
-func (e *Engine) Execute(ctx context.Context, r Request) ([]Result, error) {
+func (e *Engine) Execute(ctx context.Context, r Request) (results []Result, err error) {
+	defer e.contain(&err)
 	ctx, cancel := e.request(ctx)
 	defer cancel()
-	results, err := e.execute(ctx, r.resolved())
+	results, err = e.execute(ctx, r.resolved())
 	return results, e.asFault(err)
 }
 
 func (e *Engine) execute(ctx context.Context, r Request) ([]Result, error) {
 	a, s := e.requester(r.Who), e.sampler(ctx)
-	all, properties, err := e.parse(a, r)
+	all, notes, err := e.parse(a, &r)
 	if err != nil {
 		return nil, err
 	}
@@ -38,14 +39,14 @@ func (e *Engine) execute(ctx context.Context, r Request) ([]Result, error) {
 		return nil, err
 	}
 	c, _ := e.catalog()
-	trial := e.binder(a, s, c.draft(), properties)
+	trial := e.binder(a, s, c.draft(), r)
 	trial.formats = forTrial(e.formats)
 	if err := e.try(ctx, trial, r.Text, all); err != nil {
 		return nil, err
 	}
 	var results []Result
 	for _, st := range all {
-		result, err := e.executeOne(ctx, a, s, st, properties)
+		result, err := e.executeOne(ctx, a, s, st, r)
 		if err != nil {
 			if len(results) > 0 {
 				err = errors.Join(err, syntax.Errorf(st.Span().Pos, "the statements before this one are done"))
@@ -53,29 +54,46 @@ func (e *Engine) execute(ctx context.Context, r Request) ([]Result, error) {
 			return results, marked(r.Text, err)
 		}
 		if result.Kind == Properties {
-			properties = result.Properties
+			r.Properties = result.Properties
 		}
+		result.Notes, notes = slices.Concat(notes, result.Notes), nil
 		results = append(results, result)
 	}
 	return results, nil
 }
 
-func (e *Engine) parse(a requester, r Request) ([]syntax.Statement, map[string]string, error) {
+// contain makes a panic the error of one request. It must be deferred.
+func (e *Engine) contain(err *error) {
+	if reason := recover(); reason != nil {
+		e.ports.Logger.Error("panic in a statement", "panic", reason, "stack", string(debug.Stack()))
+		*err = fault.New(fault.Unknown, "the statement has ended with a panic: %v", reason).WithHint("please report the statement")
+	}
+}
+
+// parse also normalizes the request's properties. notes name those that are ignored.
+func (e *Engine) parse(a requester, r *Request) (all []syntax.Statement, notes []string, err error) {
 	if e.life.Err() != nil {
 		return nil, nil, errClosed
 	}
 	if err := a.checkCredentials(); err != nil {
 		return nil, nil, err
 	}
-	all, err := syntax.Parse(r.Text)
-	if err != nil {
+	if r.Properties, notes, err = checked(r.Properties); err != nil {
+		return nil, nil, err
+	}
+	if r.Prepared != nil {
+		delete(r.Properties, dialectKey) // it keeps the dialect that it was parsed in
+		return r.Prepared.parsed, notes, nil
+	}
+	if all, err = r.Parse(); err != nil {
 		return nil, nil, marked(r.Text, err)
 	}
-	if !utf8.ValidString(r.Text) { // JSON would not store it unchanged
-		return nil, nil, fault.New(fault.InvalidRequest, "the text is not UTF-8").WithHint("save it as that")
-	}
-	properties, err := checked(r.Properties)
-	return all, properties, err
+	return all, notes, nil
+}
+
+// Parse parses Text in the request's dialect. The error is a *syntax.Error.
+func (r Request) Parse() ([]syntax.Statement, error) {
+	return syntax.ParseDialect(r.Text, dialectOf(r.Dialect, r.Properties))
 }
 
 // caused is an error with a position, and the fault that caused it.
@@ -155,13 +173,11 @@ func (e *Engine) prepare(ctx context.Context, a requester, s *step, onlyAsk bool
 }
 
 // executeOne binds a statement to the current catalog, and executes it. Its error has a position.
-func (e *Engine) executeOne(
-	ctx context.Context, a requester, sm *sampler, st syntax.Statement, properties map[string]string,
-) (Result, error) {
+func (e *Engine) executeOne(ctx context.Context, a requester, sm *sampler, st syntax.Statement, r Request) (Result, error) {
 	var b *binder
 	var s *step
 	err := e.change(ctx, func(draft *catalog) (err error) {
-		b = e.binder(a, sm, draft, properties)
+		b = e.binder(a, sm, draft, r)
 		if s, err = b.bind(st); err != nil {
 			return err
 		}
@@ -189,13 +205,13 @@ func (e *Engine) finish(ctx context.Context, a requester, s *step) error {
 	for _, app := range s.stopped {
 		s.result.Notes = slices.Concat(s.result.Notes, e.awaitStop(patient, app))
 	}
-	if s.deletes != "" {
-		if err := e.deleteTopic(ctx, a, s.deletes); err != nil {
-			return fmt.Errorf("it is dropped, but topic %s is not deleted: %w", s.deletes, err)
+	for _, topic := range s.deletes {
+		if err := e.deleteTopic(ctx, a, topic); err != nil {
+			return fmt.Errorf("it is dropped, but topic %s is not deleted: %w", topic, err)
 		}
 	}
 	for _, app := range s.started {
-		s.result.Notes = slices.Concat(s.result.Notes, e.awaitStart(patient, app))
+		s.result.Notes = slices.Concat(s.result.Notes, e.awaitStart(patient, app), e.awaitFilled(patient, app))
 	}
 	if s.session != "" {
 		e.sessions.End(s.session)

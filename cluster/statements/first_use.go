@@ -33,7 +33,7 @@ func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, err
 		return s, fault.New(fault.InvalidRequest, "topic %s cannot be declared under its own name, which is taken", topic).
 			WithHint("declare it under another one: CREATE STREAM other WITH (KAFKA_TOPIC = %s)", syntax.QuoteString(topic))
 	}
-	if taken || !r.stores(topic) {
+	if taken || !r.stores(topic) || r.use == asking && needsPlans(s) && r.ports.KnowPlans() != nil {
 		r.remark("topic %s is not declared; from %s it is read as: %s;", topic, from, declaration(s))
 		return s, nil
 	}

@@ -17,7 +17,7 @@ var headlessBackoff = backoff.Policy{Min: 20 * time.Millisecond, Max: 2 * time.S
 
 // startHeadless makes the catalog match the file. Statements whose topics are still missing or empty are applied later.
 func (e *Engine) startHeadless(ctx context.Context) error {
-	all, _, err := e.parse(e.requester(engineCaller), Request{Text: e.config.Headless})
+	all, _, err := e.parse(e.requester(engineCaller), &Request{Text: e.config.Headless})
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (e *Engine) applyFile(ctx context.Context, all []syntax.Statement, found st
 			return errOtherFile
 		}
 		draft.file = own
-		b := e.binder(a, sampler, draft, nil)
+		b := e.binder(a, sampler, draft, Request{})
 		var steps []*step
 		if steps, waits, err = b.file(all, before); err != nil {
 			return marked(e.config.Headless, err)
@@ -115,7 +115,7 @@ func (b *binder) file(all []syntax.Statement, before *catalog) (steps []*step, w
 	for _, st := range all {
 		if !belongsInFile(st) {
 			err = errors.Join(err, syntax.Errorf(st.Span().Pos, "a headless file says what there is, at every start: "+
-				"it has only CREATE, INSERT … SELECT, SET and UNSET"))
+				"it has only CREATE of streams, tables and views, INSERT … SELECT, SET and UNSET"))
 			continue
 		}
 		known := b.draft.draft()
@@ -154,10 +154,10 @@ func (b *binder) unchanged(known *catalog) bool {
 
 func belongsInFile(st syntax.Statement) bool {
 	switch st := st.(type) {
-	case *syntax.Create, *syntax.Set:
+	case *syntax.Create, *syntax.CreateView, *syntax.Set:
 		return true
 	case *syntax.Insert:
-		return st.Select != nil
+		return st.Query != nil
 	}
 	return false
 }
@@ -166,11 +166,11 @@ func belongsInFile(st syntax.Statement) bool {
 func (b *binder) keep(waiting []syntax.Statement) {
 	var names []string
 	for _, st := range waiting {
-		c, creates := st.(*syntax.Create)
+		name, creates := created(st)
 		if creates {
-			names = append(names, c.Name.Text)
+			names = append(names, name.Text)
 		}
-		for _, q := range b.before.live(func(q *query) bool { return q.Statement == st.Span().Text || creates && q.makes(c.Name.Text) }) {
+		for _, q := range b.before.live(func(q *query) bool { return q.Statement == st.Span().Text || creates && q.makes(name.Text) }) {
 			b.draft.queries[q.App], names = q, slices.Concat(names, q.Reads)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/plan"
-	"github.com/millstream-io/millstream/topology/sql"
 )
 
 // queryBackoff is the delay before a failed query runs again. It resets after a run that has lasted longer than Max.
@@ -20,20 +19,22 @@ var queryBackoff = backoff.Policy{Min: 250 * time.Millisecond, Max: 30 * time.Se
 // hosted is a query as compiled on this node. Only its atomic fields change.
 type hosted struct {
 	recipe
-	plan     *sql.Plan // nil: it does not compile here
+	plan     *program // nil: it does not compile here
 	failures *failures
 
 	held            atomic.Pointer[string] // the permission that its owner lacks
 	crashLoopReason atomic.Pointer[string] // why it is delayed after a crash loop; nil or empty: it is not
 	lastError       atomic.Pointer[string] // why it does not compile, or why its last run ended
 	running         atomic.Bool            // Run has been called, and has not returned
+	report          atomic.Pointer[recentReport]
 }
 
 func (h *hosted) runs() bool { return h.running.Load() && h.held.Load() == nil }
 
 // hosting returns the query as compiled on this node, or nil if the reconciler has not processed it yet.
 func (e *Engine) hosting(q *query) *hosted {
-	if h := e.compiled.Load().hosted[q.App]; h != nil && reflect.DeepEqual(h.recipe, q.recipe) {
+	all := e.compiled.Load()
+	if h := all.hosted[q.App]; h != nil && (all.catalog.queries[q.App] == q || reflect.DeepEqual(h.recipe, q.recipe)) {
 		return h
 	}
 	return nil

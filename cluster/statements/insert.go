@@ -4,17 +4,20 @@ import (
 	"cmp"
 
 	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/bind"
 	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 func (b *binder) insert(i *syntax.Insert) error {
-	if i.Select != nil {
+	if i.Query != nil {
 		return b.insertQuery(i)
 	}
-	r := &resolver{binder: b, use: asking, into: i.Into}
-	into, records, err := sql.Values(i, r.env())
+	r := &resolver{binder: b, use: asking, into: i.Into, adHoc: true}
+	into, records, err := r.records(i)
 	if err != nil {
 		return err
 	}
@@ -26,8 +29,20 @@ func (b *binder) insert(i *syntax.Insert) error {
 	return nil
 }
 
+// records evaluates the rows of INSERT … VALUES.
+func (r *resolver) records(i *syntax.Insert) (into sql.Source, _ []sql.Record, err error) {
+	env := r.bindEnv()
+	c := rel.Compiler{Scope: env.Scope, Parameters: env.Parameters, Values: r.request.Parameters}
+	if r.request.Prepared == nil && len(c.Values) > 0 {
+		if c.Parameters, err = bind.InsertParameters(i, env); err != nil {
+			return into, nil, err
+		}
+	}
+	return sqlsource.ValuesIn(i, r.env(), c.ExprScope())
+}
+
 func (b *binder) insertQuery(i *syntax.Insert) error {
-	n, err := b.begin(i, i.Into, i.Into)
+	n, err := b.begin(i, i.Into, i.Into, lasting)
 	if err != nil {
 		return err
 	}

@@ -68,12 +68,14 @@ const stateCheckInterval = 100 * time.Millisecond
 
 // advancePending advances each query that is terminating or catching up, and reports whether there is one.
 func (e *Engine) advancePending(c *catalog, trackers map[string]*catchUpTracker) (busy bool) {
-	maps.DeleteFunc(trackers, func(name string, _ *catchUpTracker) bool { return c.queries[name] == nil || !c.queries[name].Beside })
+	maps.DeleteFunc(trackers, func(name string, _ *catchUpTracker) bool {
+		return c.queries[name] == nil || !c.queries[name].catchingUp()
+	})
 	for _, name := range slices.Sorted(maps.Keys(c.queries)) {
 		q := c.queries[name]
 		var err error
 		switch {
-		case c.unreadable() != nil || !q.Ended && !q.Beside:
+		case c.unreadable() != nil || !q.Ended && !q.catchingUp():
 			continue
 		case q.Ended:
 			err = e.forget(q)
@@ -185,15 +187,15 @@ func (e *Engine) describe(q *query) (d app.Description, ok bool) {
 	return d, err == nil && settled(d, h.plan.Topology.Graph())
 }
 
-// follow moves a source's name to a replacing query once that has caught up.
+// follow moves a source's name to a replacing query, or marks a new view as filled, once the query has caught up.
 func (e *Engine) follow(q *query, c *catchUpTracker) error {
 	if d, ok := e.describe(q); !ok || !c.caughtUp(d) {
 		return nil
 	}
 	return e.change(e.life, func(draft *catalog) error {
-		if now := draft.queries[q.App]; now != nil && now.Beside {
+		if now := draft.queries[q.App]; now != nil && now.catchingUp() {
 			draft.promote(now)
-			e.ports.Logger.Info("query has caught up, and gets its name", "query", q.ID, "app", q.App, "topic", q.Sink.Topic)
+			e.ports.Logger.Info("query has caught up", "query", q.ID, "app", q.App, "topic", q.Sink.Topic)
 		}
 		return nil
 	})

@@ -43,7 +43,10 @@ func (c *catalog) gave(app string) bool {
 // queryID returns an id in the format of ksqlDB.
 func queryID(st syntax.Statement, number uint64) string {
 	c, ok := st.(*syntax.Create)
+	v, isView := st.(*syntax.CreateView)
 	switch {
+	case isView:
+		return fmt.Sprintf("VIEW_%s_%d", strings.ToUpper(slug(v.Name.Text)), number)
 	case !ok:
 		return fmt.Sprintf("INSERTQUERY_%d", number)
 	case c.Table:

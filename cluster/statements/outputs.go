@@ -31,7 +31,7 @@ func OutputOf(e *Engine, topic string) *Output {
 			all.byTopic[s.Topic] = r
 		}
 		for _, s := range c.sources {
-			if s.Derived {
+			if s.Derived && !s.plainView() {
 				add(s.Source)
 			}
 		}

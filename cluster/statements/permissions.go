@@ -20,6 +20,9 @@ func topicNamed(name string) access.Resource { return access.Resource{Kind: acce
 // application returns the ACL resource of a query, as for every application.
 func application(q *query) access.Resource { return topicNamed(q.App + "-") }
 
+// resource returns the ACL resource of a source. A plain view has no topic, and counts as a topic with its name.
+func (s *source) resource() access.Resource { return topicNamed(cmp.Or(s.Topic, s.Name)) }
+
 // requester is the principal that sent a statement.
 type requester struct {
 	ports *Ports
@@ -68,7 +71,10 @@ func (a requester) owns(o definition.Owner) bool {
 	return o.Name == a.owner.Name && o.Life == a.owner.Life
 }
 
-func (a requester) seesSource(s *source) bool { return a.may(access.Describe, topicNamed(s.Topic)) }
+func (a requester) seesSource(s *source) bool {
+	return s.plainView() && a.owns(s.owner) || a.may(access.Describe, s.resource())
+}
+
 func (a requester) seesQuery(q *query) bool {
 	return a.owns(q.owner) || a.may(access.Describe, application(q))
 }
@@ -78,7 +84,7 @@ func (a requester) needSource(s *source) error {
 	if a.owns(s.owner) {
 		return nil
 	}
-	return a.need(access.Alter, topicNamed(s.Topic))
+	return a.need(access.Alter, s.resource())
 }
 
 // needToControl checks the permission to pause or resume a query: the same as for any application, unless the principal owns it.

@@ -3,6 +3,7 @@ package statements
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 
@@ -13,19 +14,6 @@ import (
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
-
-// compile plans a query from what is stored with it.
-func (r recipe) compile(env sql.Env) (*sql.Plan, error) {
-	all, err := syntax.Parse(r.Statement)
-	if err != nil {
-		return nil, err
-	}
-	if len(all) != 1 {
-		return nil, fmt.Errorf("its text has %d statements", len(all))
-	}
-	env.Source = r.source
-	return sql.Compile(all[0], env, r.options())
-}
 
 func (r recipe) options() sql.Options {
 	return r.Settings.options(sql.Options{App: r.App, Latest: r.Latest, Topic: r.Topic, Revision: r.Revision})
@@ -41,30 +29,8 @@ func (r recipe) source(n syntax.Name) (sql.Source, error) {
 // candidate is a query that is not in the draft yet.
 type candidate struct {
 	query
-	graph *plan.Graph
-	env   sql.Env
-}
-
-// begin binds the statement of a new query.
-func (b *binder) begin(st syntax.Statement, sink, into syntax.Name) (*candidate, error) {
-	r, number := &resolver{binder: b, use: lasting, into: into}, b.draft.given+1
-	q := query{ID: queryID(st, number), owner: b.owner}
-	q.recipe = recipe{Statement: st.Span().Text, App: appName(sink.Text, number), Latest: b.properties[offsetReset] == "latest"}
-	if err := b.revise(&q.recipe); err != nil {
-		return nil, err
-	}
-	p, err := sql.Compile(st, r.env(), q.options())
-	if err != nil {
-		return nil, err
-	}
-	q.Inputs, q.Topic, q.Sink, q.State = r.inputs, p.Sink.Topic, p.Sink, p.State
-	for _, s := range p.Sources {
-		q.Reads = append(q.Reads, s.Name)
-	}
-	if into == (syntax.Name{}) {
-		q.Named = q.Sink.Topic
-	}
-	return &candidate{q, p.Topology.Graph(), r.env()}, nil
+	program *program
+	env     sql.Env
 }
 
 // revise gives a new query its settings, and the newest revision that all nodes compile alike.
@@ -91,7 +57,7 @@ func (n *candidate) planLike(old *query) {
 		r.Inputs[i].Hashed = was.Hashed
 	}
 	if p, err := r.compile(n.env); err == nil && p.State == old.State {
-		n.recipe, n.State, n.graph = r, p.State, p.Topology.Graph()
+		n.recipe, n.State, n.program = r, p.State, p
 	}
 }
 
@@ -100,20 +66,23 @@ func (q *query) writeTo(topic string) { q.Topic, q.Sink.Topic = topic, topic }
 
 // follow makes a candidate continue an existing query, with its application and its topic.
 func (q *query) follow(old *query) {
-	q.ID, q.App = old.ID, old.App
+	q.ID, q.App, q.Filling = old.ID, old.App, old.Filling
 	q.writeTo(old.Sink.Topic)
 }
 
 // canFollow returns why a candidate cannot continue an existing query, or "".
 func (n *candidate) canFollow(old *query) string {
-	if n.State != old.State {
+	if n.State != old.State && n.Planner == 0 {
 		n.planLike(old)
 	}
-	if n.State != old.State {
+	if n.State != old.State || n.Planner != old.Planner || n.Materialized != old.Materialized {
 		return "keeps another state"
 	}
+	if n.Materialized && !n.samePlan(old) { // the rows that it has written would stay
+		return "selects other rows"
+	}
 	for _, s := range n.Inputs {
-		if was, ok := named(old.Inputs, syntax.Name{Text: s.Name}); ok && was.Partitions != s.Partitions && len(n.graph.Stores) > 0 {
+		if was, ok := named(old.Inputs, syntax.Name{Text: s.Name}); ok && was.Partitions != s.Partitions && len(n.program.Topology.Graph().Stores) > 0 {
 			return "reads another number of partitions"
 		}
 	}
@@ -124,14 +93,15 @@ func (n *candidate) canFollow(old *query) string {
 	return unlike(old.Sink, sink)
 }
 
-// derive binds CREATE … AS.
-func (b *binder) derive(c *syntax.Create, was *source) error {
-	n, err := b.begin(c, c.Name, syntax.Name{})
+// derive binds CREATE … AS or CREATE MATERIALIZED VIEW. c has the name and the properties of st.
+func (b *binder) derive(st syntax.Statement, c *syntax.Create, was *source) error {
+	n, err := b.begin(st, c.Name, syntax.Name{}, lasting)
 	if err != nil {
 		return err
 	}
+	name := n.made().called()
 	if n.reads(c.Name.Text) {
-		return syntax.Errorf(c.Name.Pos, "%s would read itself; give it another name", called(n.Sink))
+		return syntax.Errorf(c.Name.Pos, "%s would read itself; give it another name", name)
 	}
 	var old *query
 	if b.before != nil {
@@ -141,12 +111,25 @@ func (b *binder) derive(c *syntax.Create, was *source) error {
 			return err
 		}
 	}
-	if err := b.need(access.Write, topicNamed(n.Sink.Topic)); err != nil {
+	if n.Materialized && !b.draft.gave(n.App) {
+		if err := b.startView(n, c); err != nil {
+			return err
+		}
+	}
+	if was != nil && old == nil {
+		if err := b.usersFollow(was.Source, n.Sink); err != nil {
+			return err
+		}
+	}
+	if err := cmp.Or(b.need(access.Write, topicNamed(n.Sink.Topic)), b.writable(n.Sink.Topic, n.Sink.Name)); err != nil {
 		return err
 	}
 	there := b.partitions(n.Sink.Topic) > 0
 	if err := b.place(c, &n.Sink); err != nil {
 		return err
+	}
+	if n.Materialized && !there {
+		acceptAnyRow(b.step.topics[len(b.step.topics)-1])
 	}
 	if err := b.enter(n); err != nil {
 		return err
@@ -154,14 +137,14 @@ func (b *binder) derive(c *syntax.Create, was *source) error {
 	b.register(n.Sink)
 	switch {
 	case n.Beside:
-		b.say("query %s runs beside %s into topic %s; when it has caught up, %s is that topic", n.ID, old.ID, n.Sink.Topic, called(n.Sink))
+		b.say("query %s runs beside %s into topic %s; when it has caught up, %s is that topic", n.ID, old.ID, n.Sink.Topic, name)
 		return nil
 	case old != nil:
-		b.say("%s is replaced; query %s goes on with its state", called(n.Sink), n.ID)
+		b.say("%s is replaced; query %s goes on with its state", name, n.ID)
 	default:
-		b.say("%s is made; query %s writes it to topic %s", called(n.Sink), n.ID, n.Sink.Topic)
-		if there {
-			b.remark("topic %s was there already: the records that it has belong to %s too", n.Sink.Topic, called(n.Sink))
+		b.say("%s is made; query %s writes it to topic %s", name, n.ID, n.Sink.Topic)
+		if there && !n.Materialized {
+			b.remark("topic %s was there already: the records that it has belong to %s too", n.Sink.Topic, name)
 		}
 	}
 	b.draft.sources[fold(c.Name.Text)] = n.made()
@@ -181,7 +164,7 @@ func (b *binder) replace(n *candidate, was *source) (*query, error) {
 	}
 	old := b.draft.producerOf(was.Name)
 	if old == nil {
-		return nil, b.usersFollow(was.Source, n.Sink)
+		return nil, nil
 	}
 	why := n.canFollow(old)
 	if why == "" {
@@ -192,13 +175,16 @@ func (b *binder) replace(n *candidate, was *source) (*query, error) {
 	if len(b.draft.users(was.Name)) > 0 {
 		return nil, b.cannotFollow(was.Source, why+", so it has to begin anew in a topic of its own")
 	}
+	if err := cmp.Or(b.needHistory(n, why), b.viewsFollow(n.made())); err != nil {
+		return nil, err
+	}
 	n.Beside = true
 	if n.Named == old.Named || n.Named == old.Sink.Topic {
 		n.writeTo(topicBeside(n.Named, b.draft.given+1))
 	}
 	if b.may(access.Describe, topicNamed(n.Sink.Topic)) && b.partitions(n.Sink.Topic) > 0 {
 		return nil, fault.New(fault.TopicAlreadyExists, "%s %s, so it has to begin anew in a topic of its own, and topic %s is there already",
-			called(was.Source), why, n.Sink.Topic).WithHint("name a new one with KAFKA_TOPIC")
+			was.called(), why, n.Sink.Topic).WithHint("name a new one with KAFKA_TOPIC")
 	}
 	b.remark("the new query %s, so it begins anew; topic %s stays, and is not written any more once the name has moved", why, was.Topic)
 	return old, nil
@@ -208,13 +194,18 @@ func (b *binder) replace(n *candidate, was *source) (*query, error) {
 func (b *binder) inherit(n *candidate, old *query) {
 	switch {
 	case old == nil || b.draft.queries[old.App] != nil:
-	case old.Statement == n.Statement && sameSources(old.Inputs, n.Inputs):
+	case n.unchangedFrom(old):
 		latest, set := n.Latest, n.Settings
 		n.query = *old
 		n.Latest, n.Settings, n.Paused, n.owner = latest, set, "", b.owner
 	case n.canFollow(old) == "":
 		n.follow(old)
 	}
+}
+
+// unchangedFrom reports whether a candidate has the text, the dialect and the inputs of an existing query.
+func (n *candidate) unchangedFrom(old *query) bool {
+	return old.Statement == n.Statement && old.Dialect == n.Dialect && sameSources(old.Inputs, n.Inputs) && maps.Equal(old.Views, n.Views)
 }
 
 func sameSources(a, b []sql.Source) bool {

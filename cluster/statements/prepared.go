@@ -2,46 +2,106 @@ package statements
 
 import (
 	"context"
+	"slices"
+	"sync/atomic"
 
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/bind"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// Prepared is a statement with known types, for Request.Prepared. It is read-only, and needs no closing.
+// Prepared is a statement with known types, for Request.Prepared. It is read-only, safe for concurrent use, and needs no closing.
 type Prepared struct {
 	Parameters []row.Type   // of $1, $2 and so on
 	Query      bool         // it is for Engine.Query; otherwise for Engine.Execute
 	Columns    []row.Column // of a query
 	Push       bool         // the query does not end by itself
+	Retracts   bool         // a push query may delete rows
 
 	text    string
 	dialect syntax.Dialect
+	parsed  []syntax.Statement
+	plan    atomic.Pointer[planned]
 }
 
-// Prepare describes one statement without running it. Errors are as for Execute.
-func (e *Engine) Prepare(ctx context.Context, r Request) (*Prepared, error) {
-	all, _, err := e.parse(e.requester(r.Who), r)
+// Prepare describes one statement without running it. A query keeps its plan until streams, tables or views change. Permissions are
+// checked at each run. Errors are as for Execute.
+func (e *Engine) Prepare(ctx context.Context, r Request) (_ *Prepared, err error) {
+	defer e.contain(&err)
+	ctx, cancel := e.request(ctx)
+	defer cancel()
+	p, err := e.prepareOne(ctx, r.resolved())
+	return p, e.asFault(err)
+}
+
+func (e *Engine) prepareOne(ctx context.Context, r Request) (*Prepared, error) {
+	a := e.requester(r.Who)
+	all, _, err := e.parse(a, &r)
 	if err != nil {
-		return nil, e.asFault(err)
+		return nil, err
 	}
 	if len(all) != 1 {
 		return nil, fault.New(fault.InvalidRequest, "a prepared statement is one statement, and the text has %d", len(all))
 	}
-	p := &Prepared{text: r.Text, dialect: r.Dialect}
-	if s, ok := all[0].(*syntax.Select); ok {
-		q, err := e.bindQuery(ctx, r)
+	p := &Prepared{Parameters: r.ParameterTypes, text: r.Text, dialect: dialectOf(r.Dialect, r.Properties), parsed: all}
+	r.Prepared = p
+	switch st := all[0].(type) {
+	case *syntax.Query, *syntax.Print:
+		_, planned, err := e.bindQuery(ctx, r.resolved(), passing)
 		if err != nil {
-			return nil, e.asFault(err)
+			return nil, err
 		}
-		plan, err := sql.Compile(s, q.Env, q.Options)
-		if err != nil {
-			return nil, marked(r.Text, err)
+		p.Query, p.Parameters, p.Columns, p.Push, p.Retracts = true, planned.parameters, planned.Columns, planned.Plan == nil, planned.Retracts
+	case *syntax.Insert, *syntax.Explain:
+		e.tryCatchUp(ctx)
+		c, _ := e.catalog()
+		b := e.binder(a, e.sampler(ctx), c.draft(), r)
+		b.dialect = p.dialect
+		if p.Parameters, err = b.parametersOf(st); err != nil {
+			return nil, marked(r.Text, b.causing(err))
 		}
-		p.Query, p.Columns, p.Push = true, plan.Columns, s.Emit != syntax.EmitNone
 	}
 	return p, nil
+}
+
+func (b *binder) parametersOf(st syntax.Statement) ([]row.Type, error) {
+	switch st := st.(type) {
+	case *syntax.Insert:
+		if st.Query == nil {
+			return bind.InsertParameters(st, (&resolver{binder: b, into: st.Into, adHoc: true}).bindEnv())
+		}
+	case *syntax.Explain:
+		if q, ok := st.Statement.(*syntax.Query); ok {
+			p, err := b.planSelect(q, passing)
+			if err != nil {
+				return nil, err
+			}
+			return p.parameters, nil
+		}
+	}
+	return b.request.ParameterTypes, nil
+}
+
+// planFor returns the kept plan if it is still valid, and otherwise plans the query again.
+func (p *Prepared) planFor(b *binder, q *syntax.Query, u use) (*planned, error) {
+	if kept := p.plan.Load(); kept != nil && kept.validFor(b) {
+		return kept, nil
+	}
+	fresh, err := b.planSelect(q, u)
+	if err != nil {
+		return nil, err
+	}
+	same := func(a, b row.Column) bool {
+		return a.Name == b.Name && a.Type.Equal(b.Type) && a.Type.Postgres == b.Type.Postgres
+	}
+	if p.Query && (!slices.EqualFunc(p.Columns, fresh.Columns, same) || p.Retracts != fresh.Retracts) {
+		return nil, syntax.Codef(notSupported, q.Pos, "cached plan must not change result type") // drivers match this text
+	}
+	if fresh.reusable {
+		p.plan.Store(fresh)
+	}
+	return fresh, nil
 }
 
 // resolved fills in the fields that Prepared stands for.
@@ -50,4 +110,12 @@ func (r Request) resolved() Request {
 		r.Text, r.Dialect, r.ParameterTypes = p.text, p.dialect, p.Parameters
 	}
 	return r
+}
+
+// haveValues returns an error unless the request has a value for each parameter.
+func (b *binder) haveValues(st syntax.Statement, parameters []row.Type) error {
+	if given := len(b.request.Parameters); given < len(parameters) {
+		return syntax.Codef(undefinedParameter, st.Span().Pos, "there is no value for $%d", given+1)
+	}
+	return nil
 }

@@ -20,6 +20,8 @@ const (
 	maxAhead        = "max.ahead"            // see topology.MaxAhead
 	idleAfter       = "idle.after"           // see topology.IdleAfter
 	idleInputsAfter = "idle.inputs.after"    // see topology.IdleInputsAfter
+	dialectKey      = "dialect"
+	partialReplace  = "replace.partial" // whether a replacement may start from sources that have lost their oldest records
 )
 
 const (
@@ -34,6 +36,8 @@ var propertyValues = map[string]struct {
 }{
 	offsetReset:     {words: []string{"earliest", "latest"}},
 	guarantee:       {words: []string{"exactly_once", "exactly_once_v2", atLeastOnce}},
+	dialectKey:      {words: []string{string(syntax.KSQL), string(syntax.Postgres)}},
+	partialReplace:  {words: []string{"true", "false"}},
 	maxAhead:        {[]string{unlimited}, time.Millisecond},
 	idleAfter:       {[]string{unlimited}, time.Second},
 	idleInputsAfter: {nil, time.Millisecond},
@@ -48,6 +52,20 @@ func propertyKey(key string) (string, error) {
 			cmp.Or(syntax.DidYouMean(key, known), "; there are "+strings.Join(known, ", ")))
 	}
 	return kept, nil
+}
+
+// dialectOf returns the dialect that properties select, or else the given one.
+func dialectOf(otherwise syntax.Dialect, properties map[string]string) syntax.Dialect {
+	return cmp.Or(syntax.Dialect(strings.ToLower(properties[dialectKey])), otherwise, syntax.KSQL)
+}
+
+// ignored returns a note for a property of ksqlDB that has no counterpart here, and "" for any other.
+func ignored(key string) string {
+	lower := strings.ToLower(key)
+	if _, known := propertyValues[strings.TrimPrefix(lower, "ksql.streams.")]; known || !strings.HasPrefix(lower, "ksql.") {
+		return ""
+	}
+	return fmt.Sprintf("the property %.100q has no effect here", key)
 }
 
 // property validates and normalizes a key and its value.
@@ -71,24 +89,28 @@ func property(key, value string) (string, string, error) {
 }
 
 // checked validates and normalizes the properties of a request.
-func checked(properties map[string]string) (map[string]string, error) {
-	kept := map[string]string{}
+func checked(properties map[string]string) (kept map[string]string, notes []string, _ error) {
+	kept = map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
+		if note := ignored(key); note != "" {
+			notes = append(notes, note)
+			continue
+		}
 		key, value, err := property(key, properties[key])
 		if err != nil {
-			return nil, fmt.Errorf("the properties of the request: %w", err)
+			return nil, nil, fmt.Errorf("the properties of the request: %w", err)
 		}
 		kept[key] = value
 	}
-	return kept, nil
+	return kept, notes, nil
 }
 
 func (b *binder) set(s *syntax.Set) error {
-	key, err := propertyKey(s.Key)
-	if err != nil {
+	if note := ignored(s.Key); note != "" {
+		b.remark("%s", note)
+	} else if key, err := propertyKey(s.Key); err != nil {
 		return err
-	}
-	if s.Unset {
+	} else if s.Unset {
 		delete(b.properties, key)
 		b.say("%s is not set", key)
 	} else {

@@ -3,6 +3,7 @@ package statements
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
@@ -11,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements/transient/solo"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -18,11 +20,16 @@ import (
 
 // Query runs one SELECT or PRINT, optionally preceded by SET statements, and writes its rows to out. It blocks until the query
 // finishes, ctx ends, CloseQuery is called, or out returns an error. Errors are as for Execute.
-func (e *Engine) Query(ctx context.Context, r Request, out Rows) (Ending, error) {
+func (e *Engine) Query(ctx context.Context, r Request, out Rows) (_ Ending, err error) {
+	defer e.contain(&err)
 	ctx, cancel := e.request(ctx)
 	defer cancel()
 	r = r.resolved()
-	q, err := e.bindQuery(ctx, r)
+	b, p, err := e.bindQuery(ctx, r, asking)
+	if err != nil {
+		return Ending{}, e.asFault(err)
+	}
+	q, err := b.session(p)
 	if err != nil {
 		return Ending{}, e.asFault(err)
 	}
@@ -54,99 +61,86 @@ func (a requester) hasSession(l transient.Listing, op access.Operation) bool {
 	return l.Owner == a.owner.Name || a.may(op, theCluster)
 }
 
-func (e *Engine) bindQuery(ctx context.Context, r Request) (transient.Query, error) {
+// bindQuery plans the query of a request, unless its prepared plan is still valid.
+func (e *Engine) bindQuery(ctx context.Context, r Request, undeclared use) (b *binder, p *planned, err error) {
 	a, s := e.requester(r.Who), e.sampler(ctx)
-	all, properties, err := e.parse(a, r)
+	all, notes, err := e.parse(a, &r)
 	if err != nil {
-		return transient.Query{}, err
+		return nil, nil, err
 	}
 	if len(all) == 0 {
-		return transient.Query{}, fault.New(fault.InvalidRequest, "the text has no statement").WithHint("send a SELECT or a PRINT")
+		return nil, nil, fault.New(fault.InvalidRequest, "the text has no statement").WithHint("send a SELECT or a PRINT")
 	}
-	var q transient.Query
-	bind := func(draft *catalog) (err error) {
-		b := e.binder(a, s, draft, properties)
-		if q, err = b.session(all); err != nil {
+	bind := func(draft *catalog, u use) (err error) {
+		b = e.binder(a, s, draft, r)
+		b.step.result.Notes = slices.Clone(notes)
+		if p, err = b.query(all, u); err != nil {
 			return marked(r.Text, b.causing(err))
 		}
 		return nil
 	}
 	// The local catalog usually suffices: a query of declared sources needs no controller, and works without one.
-	if c, _ := e.catalog(); declared(c, all[len(all)-1]) {
-		err = bind(c.draft())
-		return q, err
+	c, _ := e.catalog()
+	if err = bind(c, known); errors.Is(err, errUndeclared) {
+		e.tryCatchUp(ctx)
+		err = e.change(ctx, func(draft *catalog) error { return bind(draft, undeclared) })
 	}
-	e.tryCatchUp(ctx)
-	err = e.change(ctx, bind)
-	return q, err
+	return b, p, err
 }
 
-// declared reports whether a catalog has all that a statement names.
-func declared(c *catalog, st syntax.Statement) bool {
-	s, ok := st.(*syntax.Select)
-	if !ok {
-		return false
-	}
-	for _, j := range s.Joins {
-		if c.source(j.Right.Name) == nil {
-			return false
-		}
-	}
-	return c.source(s.From.Name) != nil
-}
-
-// session binds SETs and a query.
-func (b *binder) session(all []syntax.Statement) (transient.Query, error) {
+// query binds SETs and a query.
+func (b *binder) query(all []syntax.Statement, u use) (*planned, error) {
 	last := all[len(all)-1]
 	for _, st := range all[:len(all)-1] {
 		set, ok := st.(*syntax.Set)
 		if !ok {
-			return transient.Query{}, syntax.Errorf(st.Span().Pos, "only SET may stand before a query; send each statement by itself")
+			return nil, syntax.Errorf(st.Span().Pos, "only SET may stand before a query; send each statement by itself")
 		}
 		if err := b.set(set); err != nil {
-			return transient.Query{}, b.refuse(set.Pos, err)
+			return nil, b.refuse(set.Pos, err)
 		}
 	}
-	e := b.engine
-	q := transient.Query{Statement: last, Who: b.who, Port: b.port, Querier: e.ports.Querier, Keeper: e.producerOf}
-	q.Options, q.StreamTime = b.trialOptions(), e.streamTime
-	q.Upstream = solo.Upstream{Writers: e.Writers, Port: e.ports.Port, Who: engineCaller}
-	if reset, ok := b.properties[offsetReset]; ok {
-		earliest := reset == "earliest"
-		q.Earliest = &earliest
+	b.dialect = dialectOf(b.request.Dialect, b.properties)
+	switch st := last.(type) {
+	case *syntax.Query:
+		if prepared := b.request.Prepared; prepared != nil {
+			return prepared.planFor(b, st, u)
+		}
+		return b.planSelect(st, u)
+	case *syntax.Print:
+		if u == known {
+			return nil, errUndeclared
+		}
+		exact, err := b.printed(st)
+		return &planned{statement: exact, Select: transient.Select{Columns: transient.PrintColumns()}}, err
+	}
+	return nil, syntax.Errorf(last.Span().Pos, "this statement gives no rows; send it to /ksql, or to Engine.Execute")
+}
+
+// session gives a planned query all that one run of it needs.
+func (b *binder) session(p *planned) (transient.Query, error) {
+	e, reset := b.engine, b.properties[offsetReset]
+	q := transient.Query{
+		Statement: p.statement, Select: p.Select, Parameters: b.request.Parameters, Who: b.who, Port: b.port, Formats: b.formats,
+		Scope: b.sessionScope(p.calls), Earliest: reset == "earliest", Notes: slices.Concat(b.step.result.Notes, b.viewNotes(p.Materialized)),
+		Querier: e.ports.Querier, Keeper: e.storeOf, StreamTime: e.streamTime,
+		Upstream: solo.Upstream{Writers: e.Writers, Port: e.ports.Port, Who: engineCaller},
+	}
+	if p.Push != nil {
+		q.Options, q.Scope.Now = b.trialOptions(), nil
 	}
 	q.Allowed = func() (<-chan struct{}, error) {
 		_, changed := e.ports.Definitions("") // the kind is irrelevant: only the channel is used
 		return changed, b.checkCredentials()
 	}
-	var err error
-	switch st := last.(type) {
-	case *syntax.Select:
-		q.Env, err = b.sessionEnv(st)
-	case *syntax.Print:
-		q.Env.Formats = b.formats
-		q.Statement, err = b.printed(st)
-	default:
-		err = syntax.Errorf(last.Span().Pos, "this statement gives no rows; send it to /ksql, or to Engine.Execute")
+	err := b.haveValues(p.statement, p.parameters)
+	if err == nil {
+		q.Limit, err = p.rowLimit(q.Scope, q.Parameters)
 	}
-	q.Notes = b.step.result.Notes
-	return q, err
-}
-
-// sessionEnv resolves the sources of a query before its session starts, so that compiling does not block there.
-func (b *binder) sessionEnv(s *syntax.Select) (sql.Env, error) {
-	r := &resolver{binder: b, use: asking}
-	env := r.env()
-	_, err := r.resolve(s.From.Name)
-	for _, j := range s.Joins {
-		_, refused := r.resolve(j.Right.Name)
-		err = errors.Join(err, refused)
+	if err != nil {
+		return q, marked(b.request.Text, err)
 	}
-	if err == nil && len(b.step.result.Notes) > 0 { // a rejected query declares nothing
-		_, err = sql.Compile(s, env, b.trialOptions())
-	}
-	env.Source = recipe{Inputs: r.inputs}.source
-	return env, err
+	return q, nil
 }
 
 // trialOptions are the options of a SELECT that is only compiled.
@@ -159,7 +153,7 @@ func (b *binder) trialOptions() sql.Options {
 // printed resolves the exact topic name of a PRINT. The name of a stream or table means its topic, unless a topic has that name.
 func (b *binder) printed(p *syntax.Print) (*syntax.Print, error) {
 	topic, err := b.topicOf(p.Topic)
-	if s := b.visible(p.Topic); s != nil && errors.Is(err, errNotYet) {
+	if s := b.visible(p.Topic); s != nil && !s.plainView() && errors.Is(err, errNotYet) {
 		topic, err = s.Topic, nil
 	}
 	exact := *p
@@ -167,18 +161,25 @@ func (b *binder) printed(p *syntax.Print) (*syntax.Print, error) {
 	return &exact, b.refuse(p.Topic.Pos, err)
 }
 
-// producerOf returns the plan of the query whose state stores have all rows of a table, or nil.
-func (e *Engine) producerOf(table sql.Source) *sql.Plan {
+// storeOf returns the state store that has all rows of a table, or nil.
+func (e *Engine) storeOf(table sql.Source) (transient.Store, *plan.Graph) {
 	c, _ := e.catalog()
-	q := c.producerOf(table.Name)
-	if q == nil || q.Sink.Topic != table.Topic || q.Paused != "" {
-		return nil
+	writers := c.live(func(q *query) bool { return q.Sink.Topic == table.Topic })
+	if len(writers) != 1 {
+		return nil, nil
 	}
+	q := writers[0]
 	h := e.hosting(q)
-	if h == nil || !h.runs() || len(c.live(func(o *query) bool { return o.Sink.Topic == table.Topic })) > 1 {
-		return nil
+	same := slices.EqualFunc(table.Columns, q.Sink.Columns, func(a, b sql.Column) bool { return a.Name == b.Name && a.Type.Equal(b.Type) })
+	if !q.makes(table.Name) || q.Beside || q.Paused != "" || !same || h == nil || !h.runs() {
+		return nil, nil
 	}
-	return h.plan
+	if q.Materialized {
+		if state, _ := stateOf(q, h, e.recent(h)); state == Failing || state == Paused {
+			return nil, nil
+		}
+	}
+	return h.plan.store, h.plan.Topology.Graph()
 }
 
 // streamTime returns the highest stream time among a query's tasks, or false if a task has not reported its own.

@@ -188,7 +188,7 @@ func (e *Engine) compileAll(c *catalog) *compiled {
 
 // compileOne turns a panic, for example of a user-defined format, into the error of that query. Otherwise every pass would fail, and no
 // other query could start or stop.
-func (e *Engine) compileOne(q *query, f *failures) (_ *sql.Plan, err error) {
+func (e *Engine) compileOne(q *query, f *failures) (_ *program, err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			e.ports.Logger.Error("panic while compiling a query", "query", q.ID, "app", q.App, "panic", reason, "stack", string(debug.Stack()))

@@ -1,7 +1,6 @@
 package statements
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -26,7 +24,16 @@ func (b *binder) show(s *syntax.Show) error {
 	case "STREAMS", "TABLES":
 		b.later(Kind(strings.ToLower(s.What)), func(ctx context.Context, r *Result) error {
 			for _, source := range b.draft.allSources() {
-				if source.Table == (s.What == "TABLES") && b.seesSource(source) {
+				if source.Table == (s.What == "TABLES") && !source.plainView() && b.seesSource(source) {
+					r.Sources = append(r.Sources, b.sourceReport(ctx, source, s.Extended))
+				}
+			}
+			return nil
+		})
+	case "VIEWS", "MATERIALIZED VIEWS":
+		b.later(Views, func(ctx context.Context, r *Result) error {
+			for _, source := range b.draft.allSources() {
+				if source.View != nil && (source.View.Materialized || s.What == "VIEWS") && b.seesSource(source) {
 					r.Sources = append(r.Sources, b.sourceReport(ctx, source, s.Extended))
 				}
 			}
@@ -95,19 +102,31 @@ func (b *binder) describe(d *syntax.Describe) error {
 
 func (b *binder) sourceReport(ctx context.Context, s *source, extended bool) SourceReport {
 	r := SourceReport{
-		Source: s.Source, Statement: s.Statement,
-		Readers: b.ids(b.draft.live(func(q *query) bool { return q.reads(s.Name) })),
+		Source: s.Source, Statement: s.Statement, View: s.View != nil, Materialized: s.materialized(),
+		Readers: b.ids(b.draft.live(func(q *query) bool { return q.reads(s.Name) || q.Views[s.Name] != "" })),
 		Writers: b.ids(b.draft.live(func(q *query) bool { return q.writes(s.Name) })),
 	}
-	r.Columns, r.Partitions = slices.Clone(r.Columns), b.partitions(s.Topic)
-	// The text of a query reveals its inputs, and may contain literal values.
-	if q := b.draft.producerOf(s.Name); s.Derived && !b.owns(s.owner) && !b.may(access.Describe, theCluster) && (q == nil || !b.seesQuery(q)) {
+	r.Columns, r.Partitions = visibleColumns(s.Source), b.partitions(s.Topic)
+	if !b.seesStatement(s) {
 		r.Statement = ""
 	}
-	if extended {
+	if extended && !s.plainView() {
 		r.Records, r.RecordsPerSecond = b.engine.traffic(ctx, s.Topic, r.Partitions)
 	}
 	return r
+}
+
+// seesStatement guards the text of a query, which reveals its inputs, and may contain literal values.
+func (b *binder) seesStatement(s *source) bool {
+	if !s.Derived || b.owns(s.owner) || b.may(access.Describe, theCluster) {
+		return true
+	}
+	q := b.draft.producerOf(s.Name)
+	return q != nil && b.seesQuery(q)
+}
+
+func visibleColumns(s sql.Source) []sql.Column {
+	return slices.DeleteFunc(slices.Clone(s.Columns), func(c sql.Column) bool { return c.Hidden })
 }
 
 // traffic counts the offsets of a topic, in total and in the last minute, over the partitions that respond.
@@ -164,11 +183,6 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 	return all
 }
 
-func (r *QueryReport) draw(p *sql.Plan) {
-	g := p.Topology.Graph()
-	r.Columns, r.Plan, r.Diagram = slices.Clone(p.Columns), plan.Text(g), plan.ASCII(g)
-}
-
 func (e *Engine) measure(ctx context.Context, r *QueryReport, h *hosted) {
 	ctx, cancel := context.WithTimeout(ctx, transitionTimeout)
 	defer cancel()
@@ -191,33 +205,4 @@ func (b *binder) sessionReports() []QueryReport {
 		}
 	}
 	return all
-}
-
-func (b *binder) explain(x *syntax.Explain) error {
-	if x.Statement == nil {
-		queries, err := b.queriesNamed(x.Query)
-		b.later(Query, func(ctx context.Context, r *Result) error {
-			r.Queries = b.queryReports(ctx, queries[:1], true)
-			return nil
-		})
-		return err
-	}
-	r, options := &resolver{binder: b}, b.trialOptions()
-	if i, ok := x.Statement.(*syntax.Insert); ok {
-		r.into = i.Into
-	}
-	if _, ok := x.Statement.(*syntax.Select); !ok {
-		options.Emit = nil
-	}
-	p, err := sql.Compile(x.Statement, r.env(), options)
-	if err != nil {
-		return err
-	}
-	report := QueryReport{Statement: cmp.Or(x.Statement.Span().Text, x.Text), Sink: p.Sink.Name, Topic: p.Sink.Topic}
-	for _, s := range p.Sources {
-		report.Sources = append(report.Sources, s.Name)
-	}
-	report.draw(p)
-	b.step.result.Kind, b.step.result.Queries = Query, []QueryReport{report}
-	return nil
 }

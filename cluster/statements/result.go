@@ -4,7 +4,9 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
+	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -18,8 +20,8 @@ type Request struct {
 
 	// Dialect is the dialect of Text, unless the property dialect is set.
 	Dialect syntax.Dialect
-	// Settings are those of a PostgreSQL session, by lower-case name, such as timezone. The engine only reads the map.
-	Settings map[string]string
+	// Session describes a PostgreSQL connection: its time zone, and what the catalog's functions report. It may be zero.
+	Session pgcatalog.Session
 	// ParameterTypes are the types of $1, $2 and so on. A type that is missing or row.Unknown is inferred.
 	ParameterTypes []row.Type
 	// Parameters are their values, of the types that Prepare reports.
@@ -42,6 +44,7 @@ type Result struct {
 	Topics     []TopicReport
 	Queries    []QueryReport
 	Functions  []FunctionReport
+	Connectors []ConnectorReport // with Done: the one that was created, or only the Name of the one that was dropped
 	Properties map[string]string
 }
 
@@ -60,15 +63,19 @@ const (
 	Source     Kind = "source"     // of DESCRIBE: one of Sources, and with EXTENDED the Queries that read and write it
 	Function   Kind = "function"   // of DESCRIBE FUNCTION
 	Query      Kind = "query"      // of EXPLAIN: one of Queries
+	Views      Kind = "views"      // in Sources
+	Connectors Kind = "connectors"
+	Connector  Kind = "connector" // of DESCRIBE CONNECTOR: one of Connectors, and the Sources over its topics
 )
 
-// SourceReport describes a stream or a table.
+// SourceReport describes a stream, a table or a view.
 type SourceReport struct {
 	sql.Source
-	Statement        string
-	Readers, Writers []string // ids of persistent queries
-	Records          int64    // in its topic; with EXTENDED only
-	RecordsPerSecond float64  // of the last minute; with EXTENDED only
+	Statement          string
+	View, Materialized bool     // both are set for a materialized view; any other view has no topic
+	Readers, Writers   []string // ids of persistent queries
+	Records            int64    // in its topic; with EXTENDED only
+	RecordsPerSecond   float64  // of the last minute; with EXTENDED only
 }
 
 // TopicReport describes a topic.
@@ -92,11 +99,25 @@ type QueryReport struct {
 	// With EXPLAIN and EXTENDED only.
 	Columns              []row.Column
 	Plan, Diagram        string
+	Relational           string   // the relational plan; empty for a query of the planner of 0.2.0
+	Stores               []string // what each stateful operator keeps, and for how long
+	Unbounded            []string // those of Stores that grow without a bound
 	LagRecords           int64
 	Late, Skipped        int64
 	Unmatched, Misplaced int64       // see app.Task
 	Failures             []Failure   // on this node
 	Watermarks           []Watermark // of the tasks that have one, or wait for one
+}
+
+// ConnectorReport describes a connector, without its secrets.
+type ConnectorReport struct {
+	Name, Type, Class string
+	State, Trace      string // FAILED if any task is, and why
+	Tasks             int
+	Topics            []string // with DESCRIBE only
+	// Info and Status are as the Connect API reports them. They may be nil.
+	Info   *report.Info
+	Status *report.Status
 }
 
 // Watermark is how far event time has advanced in a task.

@@ -55,11 +55,13 @@ func stateOf(q *query, h *hosted, r app.Report) (state, why string) {
 		return Paused, "as application " + q.App + "; resume that"
 	case !h.runs() || len(r.Tasks) == 0 || slices.ContainsFunc(r.Tasks, func(t app.Task) bool { return t.State != app.TaskRunning }):
 		return Starting, ""
-	case q.Beside:
+	case q.catchingUp():
 		return CatchingUp, ""
 	}
 	return Running, ""
 }
+
+func (q *query) catchingUp() bool { return q.Beside || q.Filling }
 
 func reportOf(d app.Description) app.Report {
 	r := app.Report{Name: d.Name, Paused: d.State == app.Paused}
@@ -118,6 +120,7 @@ func (e *Engine) awaitStart(ctx context.Context, name string) (notes []string) {
 			return true
 		case Running, CatchingUp:
 			if settled(d, h.plan.Topology.Graph()) {
+				h.report.Store(nil) // it may say that the query is starting
 				return true
 			}
 		}

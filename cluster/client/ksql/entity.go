@@ -4,12 +4,13 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/worker/report"
 )
 
 // Entity is the response to a statement that is not a query. Type says which of the other fields are set.
 type Entity struct {
 	// Type is currentStatus, streams, tables, kafka_topics, queries, function_names, properties, sourceDescription,
-	// describe_function or queryDescription.
+	// describe_function, queryDescription, connector_info, connector_list, connector_description or drop_connector.
 	Type      string    `json:"@type"`
 	Statement string    `json:"statementText"`
 	Warnings  []Warning `json:"warnings"`
@@ -23,6 +24,18 @@ type Entity struct {
 	Properties []Property `json:"properties,omitzero"`
 	Source     *Source    `json:"sourceDescription,omitempty"`
 	Query      *Query     `json:"queryDescription,omitempty"`
+
+	CommandID string `json:"commandId,omitempty"` // ksqlDB's Java client needs one with currentStatus; it identifies nothing
+
+	Connectors    []Connector  `json:"connectors,omitzero"`
+	ConnectorInfo *report.Info `json:"info,omitempty"`          // of the one that was created
+	ConnectorName string       `json:"connectorName,omitempty"` // of the one that was dropped
+
+	// Set by DESCRIBE CONNECTOR only.
+	ConnectorClass  string         `json:"connectorClass,omitempty"`
+	ConnectorStatus *report.Status `json:"status,omitempty"`
+	ConnectorTopics []string       `json:"-"` // "topics" in JSON
+	Sources         []Source       `json:"sources,omitzero"`
 }
 
 // Warning is a warning that accompanies a successful statement.
@@ -37,7 +50,7 @@ type Status struct {
 	QueryID string `json:"queryId,omitempty"`
 }
 
-// Source is a stream or a table.
+// Source is a stream, a table or a view.
 type Source struct {
 	Type        string `json:"type"` // STREAM or TABLE
 	Name        string `json:"name"`
@@ -45,6 +58,9 @@ type Source struct {
 	KeyFormat   string `json:"keyFormat"`
 	ValueFormat string `json:"valueFormat"`
 	Windowed    bool   `json:"isWindowed"`
+
+	View         bool `json:"isView,omitempty"`
+	Materialized bool `json:"isMaterialized,omitempty"`
 
 	// Set by DESCRIBE only.
 	Fields     []Field `json:"fields,omitzero"`
@@ -100,6 +116,9 @@ type Query struct {
 	// Set by EXPLAIN and EXTENDED only.
 	Fields     []Field     `json:"fields,omitempty"`
 	Plan       string      `json:"executionPlan,omitempty"`
+	Relational string      `json:"relationalPlan,omitempty"`
+	Stores     []string    `json:"stateStores,omitempty"`
+	Unbounded  []string    `json:"unboundedState,omitempty"` // those of Stores that can grow for ever
 	Diagram    string      `json:"topology,omitempty"`
 	LagRecords int64       `json:"lagRecords,omitempty"`
 	Late       int64       `json:"lateRecords,omitempty"`
@@ -157,11 +176,12 @@ type Ending struct {
 
 // Error is an error response of the node.
 type Error struct {
-	Type     string   `json:"@type"`              // statement_error or generic_error
-	Code     int      `json:"error_code"`         // the HTTP status followed by two more digits
-	Message  string   `json:"message"`            // may span lines, with a marker under the error's position; ends with Hint
-	Hint     string   `json:"hint,omitempty"`     // what to try
-	Reason   string   `json:"reason,omitempty"`   // as fault.Code.Reason gives it
+	Type     string   `json:"@type"`            // statement_error or generic_error
+	Code     int      `json:"error_code"`       // the HTTP status followed by two more digits
+	Message  string   `json:"message"`          // may span lines, with a marker under the error's position; ends with Hint
+	Hint     string   `json:"hint,omitempty"`   // what to try
+	Reason   string   `json:"reason,omitempty"` // as fault.Code.Reason gives it
+	SQLState string   `json:"sqlState,omitempty"`
 	Entities []Entity `json:"entities,omitempty"` // results of the statements that succeeded before
 }
 

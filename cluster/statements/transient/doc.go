@@ -1,9 +1,8 @@
 // Package transient runs push and pull queries, which live only as long as their client: SELECT and PRINT. Each is a session on
 // its caller's goroutine.
 //
-//	SELECT … EMIT, PRINT      → topology → solo.Run, unbounded → Rows
-//	SELECT of a query's table → the state stores of that query → Rows
-//	any other SELECT          → topology → solo.Run, to the current end → (the last row of each key) → Rows
+//	SELECT … EMIT, PRINT → topology → solo.Run → Rows
+//	any other SELECT     → batch.Run, over state stores or package scan → Rows
 //
 // Invariants:
 //   - Records are read with the principal's ACLs, and state stores only after checking its Read permission on the table's topic.

@@ -59,7 +59,7 @@ func TestEndings(t *testing.T) {
 	other.fails(fault.Closing, "closing")
 }
 
-// Goal: each limit ends or rejects a session with its name, and costs no other. Method: small limits; stores and collected rows
+// Goal: each limit ends or rejects a session with its name, and costs no other. Method: small limits; stores and sorted rows
 // of 200 KB where 100 are allowed, and a filter over the same records, which keeps nothing.
 func TestLimits(t *testing.T) {
 	w := start(t, cluster.Config{SQL: limited(transient.Limits{Sessions: 1, SessionBytes: 100 << 10})})
@@ -72,7 +72,7 @@ func TestLimits(t *testing.T) {
 		w.order(i, i, long, i)
 		w.write("customers", i, fmt.Sprint(i), fmt.Sprintf(`{"name":%q}`, long))
 	}
-	w.ask("SELECT * FROM customers").fails(fault.PolicyViolation, "sql-session-bytes")
+	w.ask("SELECT * FROM customers ORDER BY name").fails(fault.PolicyViolation, "sql-session-bytes")
 	w.ask(earliest+"SELECT id, max(customer) FROM orders GROUP BY id EMIT CHANGES").fails(fault.PolicyViolation, "sql-session-bytes")
 	w.ask("SELECT id FROM orders WHERE customer LIKE '3%'").ends("3")
 

@@ -35,9 +35,9 @@ func (l Limits) tooMany() error {
 		WithHint("try again when one has ended, or raise sql-max-sessions")
 }
 
-func (l Limits) tooLarge() error {
-	return fault.New(fault.PolicyViolation, "the query keeps more than %d bytes in memory, which is sql-session-bytes", l.SessionBytes).
-		WithHint("narrow it with WHERE, keep its result with CREATE TABLE … AS and ask that table, or raise sql-session-bytes")
+func (l Limits) tooLarge(what string) error {
+	return fault.New(fault.PolicyViolation, "%s keeps more than %d bytes in memory, which is sql-session-bytes", what, l.SessionBytes).
+		WithHint("narrow it with WHERE, keep its result in a materialized view, or raise sql-session-bytes")
 }
 
 func (l Limits) tooLong() error {

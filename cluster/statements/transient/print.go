@@ -12,18 +12,23 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-func (s *session) print(st *syntax.Print) error {
-	topic := st.Topic.Text
-	s.of.reads(s.entry, []string{topic})
-	s.header.Columns = []row.Column{
+// PrintColumns returns the columns of PRINT.
+func PrintColumns() []row.Column {
+	return []row.Column{
 		{Name: "partition", Type: row.Of(row.Int)}, {Name: "offset", Type: row.Of(row.BigInt)}, {Name: "time", Type: row.Of(row.Timestamp)},
 		{Name: "key", Type: row.Of(row.Varchar)}, {Name: "value", Type: row.Of(row.Varchar)},
 	}
+}
+
+func (s *session) print(st *syntax.Print) error {
+	topic := st.Topic.Text
+	s.of.reads(s.entry, []string{topic})
+	s.header.Columns = PrintColumns()
 	start := topology.FromLatest()
-	if st.FromBeginning || s.fromEarliest() {
+	if st.FromBeginning || s.Earliest {
 		start = topology.FromEarliest()
 	}
-	keys, values := formatter{formats: s.Env.Formats, topic: topic, isKey: true}, formatter{formats: s.Env.Formats, topic: topic}
+	keys, values := formatter{formats: s.Formats, topic: topic, isKey: true}, formatter{formats: s.Formats, topic: topic}
 	b := topology.NewBuilder("sql-" + s.entry.ID)
 	records := topology.From(b, topology.Topic[[]byte, []byte]{Name: topic}, start)
 	topology.TryForEach(records, func(ctx context.Context, r topology.Record[[]byte, []byte]) error {

@@ -2,15 +2,19 @@ package transient
 
 import (
 	"context"
+	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/query"
-	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/batch"
+	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
-	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // How long a pull query waits for a task that is starting or moving, and its retry interval.
@@ -19,58 +23,91 @@ const (
 	taskPause = 25 * time.Millisecond
 )
 
-// pull serves a query from the state stores of the query that produces the table. ok is false if there is none, or its stores
-// cannot serve the query.
-func (s *session) pull(st *syntax.Select) (ok bool, err error) {
-	table, err := s.Env.Source(st.From.Name)
-	if err != nil || !table.Table || s.Keeper == nil {
-		return false, nil // the planner reports this error together with all others
-	}
-	keeper := s.Keeper(table)
-	if keeper == nil {
-		return false, nil
-	}
-	p, ok, err := sql.CompilePull(st, s.Env, keeper)
-	if !ok || err != nil || !s.complete(p, keeper) {
-		return false, err
-	}
-	s.header.Columns = p.Columns
-	s.of.reads(s.entry, []string{table.Name})
-	if err := s.watch.begin([]string{table.Topic}, false); err != nil {
-		return true, err
-	}
-	if s.left == 0 {
-		return true, errLimit
-	}
-	given := 0
-	err = p.Run(s.ctx, stores{s}, func(r row.Row) error {
-		if given++; !p.ByKey && st.Limit < 0 && given > s.of.limits.ScanRows {
-			return s.end(s.of.limits.tooManyRows())
-		}
-		// The header waits for the first row, because until then a gateway can still reject the whole query.
-		if err := s.begin(); err != nil {
-			return err
-		}
-		return s.give(r, false)
-	})
-	if err == nil && !s.complete(p, keeper) {
-		err = fault.New(fault.TaskNotRunning, "windows of %s may have left its store while they were read", table.Name).WithHint("ask again")
-	}
-	return true, err
+// lastWindowMs is far beyond any window, and far from an overflow.
+const lastWindowMs = 1 << 50
+
+// Store is the state store that has the rows of a table. See legacy.Store for its methods.
+type Store interface {
+	Complete(fromMs int64, streamTime time.Time) bool
+	Read(ctx context.Context, q topology.Querier, keys []row.Row, fromMs, toMs int64, emit func(r row.Row, startMs, timeMs int64) error) error
 }
 
-// complete reports whether a query's stores still have all windows that a pull query selects. The clock usually decides that
-// without a request.
-func (s *session) complete(p *sql.Pull, keeper *sql.Plan) bool {
-	g := keeper.Topology.Graph()
-	if p.Complete(time.UnixMilli(math.MaxInt64/2)) || g.MaxAhead > 0 && p.Complete(time.Now().Add(g.MaxAhead)) {
-		return true
+// Scan implements batch.Scanner. It prefers a state store, which has no replaced rows to read past.
+func (in *inputs) Scan(ctx context.Context, r batch.Request, emit func(row.Row) error) error {
+	if in.mayUseStore(r) {
+		if store, g := in.Keeper(r.Source); store != nil {
+			if ok, err := in.pull(ctx, store, g, r, emit); ok {
+				return err
+			}
+		}
 	}
-	if s.StreamTime == nil {
+	return in.topics.Scan(ctx, r, emit)
+}
+
+// The pseudocolumns that a store has, as offsets in source.Source.Fields after the declared columns.
+const (
+	timeField  = 0
+	startField = 4
+	endField   = 5
+)
+
+// mayUseStore is false for a table that the query scans twice, because a store may change between the scans.
+func (in *inputs) mayUseStore(r batch.Request) bool {
+	table := r.Source
+	if !table.Table || r.History || table.Timestamp != "" || table.Session || slices.Contains(in.Repeated, table.Name) {
 		return false
 	}
+	return !slices.ContainsFunc(r.Fields, func(field int) bool {
+		return field-len(table.Columns) > timeField && field-len(table.Columns) < startField
+	})
+}
+
+// pull reads a table from its store. ok is false if the topic has to be read instead.
+func (in *inputs) pull(ctx context.Context, store Store, g *plan.Graph, r batch.Request, emit func(row.Row) error) (ok bool, err error) {
+	declared := len(r.Source.Columns)
+	low, high := r.Range(declared + startField)
+	fromMs, toMs := min(max(low, 0), lastWindowMs), min(max(high, 0), lastWindowMs)+1
+	if !in.complete(store, g, fromMs) {
+		return false, nil
+	}
+	in.listsStore = r.Keys == nil && onlyLists(in.Plan.Root)
+	values, emitted := make(row.Row, len(r.Fields)), false
+	err = store.Read(ctx, stores{in.session}, r.Keys, fromMs, toMs, func(stored row.Row, startMs, timeMs int64) error {
+		pseudo := [...]int64{timeField: timeMs, startField: startMs, endField: startMs + r.Source.WindowMs}
+		for i, field := range r.Fields {
+			if field < declared {
+				values[i] = stored[field]
+			} else {
+				values[i] = row.FromInt(pseudo[field-declared])
+			}
+		}
+		emitted = true
+		return emit(values)
+	})
+	if err == nil && !in.complete(store, g, fromMs) {
+		err = fault.New(fault.TaskNotRunning, "windows of %s may have left its store while they were read", r.Source.Name).WithHint("ask again")
+	}
+	return emitted || !errors.Is(err, fault.TaskNotRunning), err
+}
+
+// onlyLists reports whether a plan does no more than filter and project one input.
+func onlyLists(n *rel.Node) bool {
+	switch n.Op.(type) {
+	case *rel.Project, *rel.Filter:
+		return onlyLists(n.Inputs[0])
+	case *rel.Scan:
+		return true
+	}
+	return false
+}
+
+// complete reports whether a store still has all windows from fromMs on. The clock usually decides that without a request.
+func (s *session) complete(store Store, g *plan.Graph, fromMs int64) bool {
+	if store.Complete(fromMs, time.UnixMilli(math.MaxInt64/2)) || g.MaxAhead > 0 && store.Complete(fromMs, time.Now().Add(g.MaxAhead)) {
+		return true
+	}
 	at, known := s.StreamTime(g.App)
-	return known && p.Complete(at)
+	return known && store.Complete(fromMs, at)
 }
 
 // stores wraps the session's Querier with retries, for as long as the session may continue.

@@ -4,10 +4,11 @@ import "github.com/millstream-io/millstream/topology/sql/row"
 
 // Header is the metadata that a query sends before its first row.
 type Header struct {
-	QueryID string
-	Columns []row.Column
-	Push    bool
-	Notes   []string
+	QueryID  string
+	Columns  []row.Column
+	Push     bool
+	Notes    []string
+	Retracts bool // a push query may delete rows
 }
 
 // Rows receives the result of a query, from one goroutine at a time. An error from a method ends the query.

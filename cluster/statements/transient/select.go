@@ -1,13 +1,17 @@
 package transient
 
 import (
-	"maps"
+	"errors"
 	"slices"
-	"strings"
+	"time"
 
+	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/batch"
 	"github.com/millstream-io/millstream/topology/sql/row"
-	"github.com/millstream-io/millstream/topology/sql/syntax"
+	"github.com/millstream-io/millstream/topology/task"
 )
 
 // The messages of queries that have read all their input.
@@ -16,97 +20,109 @@ const (
 	endOfStream = "End of the stream as it was when the query began; with EMIT CHANGES it would go on"
 )
 
-func (s *session) selectRows(st *syntax.Select) (message string, err error) {
-	push := st.Emit != syntax.EmitNone
-	if !push {
-		if ok, err := s.pull(st); ok || err != nil {
-			return endOfTable, err
-		}
-	}
-	collects := false
-	o := s.Options
-	o.App, o.Latest, o.Unread = "sql-"+s.entry.ID, push && !s.fromEarliest(), s.tally.unread
-	o.Emit = func(key string, r row.Row, deleted bool) error {
-		if collects {
-			return s.collect(key, r, deleted)
-		}
-		return s.give(r, deleted)
-	}
-	p, err := sql.Compile(st, s.Env, o)
-	if err != nil {
-		return "", err
-	}
-	collects, s.header.Columns, message = p.Upsert && !push, p.Columns, endOfTable
-	var names []string
-	for _, source := range p.Sources {
-		if names = append(names, source.Name); !source.Table {
+// headerDelay is how long the header waits for the first row. Before the header a gateway can still reject the whole query, and after
+// it a gateway sends keep-alives.
+const headerDelay = time.Second
+
+// tableShare divides a session's memory to give what the scan of one table may hold.
+const tableShare = 4
+
+func (s *session) selectRows() (message string, err error) {
+	var names, topics []string
+	s.header.Columns, s.header.Retracts, message = s.Columns, s.Retracts, endOfTable
+	for _, source := range s.Sources {
+		if names, topics = append(names, source.Name), append(topics, source.Topic); !source.Table {
 			message = endOfStream
 		}
 	}
 	s.of.reads(s.entry, names)
-	if err := s.follow(p.Topology); err != nil {
+	if s.Push != nil {
+		return message, s.push()
+	}
+	if err := s.watch.begin(topics, false); err != nil {
 		return "", err
 	}
-	for _, key := range slices.Sorted(maps.Keys(s.last.rows)) {
-		if err := s.give(s.last.rows[key], false); err != nil {
-			return "", err
+	return message, s.evaluate()
+}
+
+func (s *session) push() error {
+	o := s.Options
+	o.App, o.Latest, o.Unread = "sql-"+s.entry.ID, !s.Earliest, s.tally.unread
+	o.Emit = func(_ string, r row.Row, deleted bool) error { return s.give(r, deleted) }
+	t, err := s.Push(s.Scope, s.Parameters, o)
+	if err != nil {
+		return err
+	}
+	return s.follow(t)
+}
+
+// evaluate runs a SELECT that ends.
+func (s *session) evaluate() error {
+	if s.left == 0 {
+		return errLimit
+	}
+	limits := s.of.limits
+	in := &inputs{session: s, headerBy: time.Now().Add(headerDelay)}
+	in.topics = scan.Scanner{
+		Port: s.Port, Who: s.Who, Topics: s.watch.topics, Formats: s.Formats, Owner: in, TableBytes: limits.SessionBytes / tableShare,
+	}
+	if len(s.Sources) > 1 { // the inputs of a join end at nearly the same moment
+		for _, source := range s.Sources {
+			if err := in.topics.Locate(s.ctx, source.Topic); err != nil {
+				return err
+			}
 		}
 	}
-	return message, nil
-}
-
-func (s *session) fromEarliest() bool { return s.Earliest != nil && *s.Earliest }
-
-// collect buffers a row of a table until the input ends.
-func (s *session) collect(key string, r row.Row, deleted bool) error {
-	if s.last.put(key, r, deleted); s.last.bytes > s.of.limits.SessionBytes {
-		return s.end(s.of.limits.tooLarge())
-	}
-	return nil
-}
-
-// lastRows is the newest row of each key.
-type lastRows struct {
-	rows  map[string]row.Row
-	bytes int64
-}
-
-// The approximate overhead of a row and of a value, without their strings.
-const (
-	rowBytes   = 64
-	valueBytes = 32
-)
-
-// put copies all strings, because each may be a substring that would keep a whole record in memory.
-func (l *lastRows) put(key string, r row.Row, deleted bool) {
-	kept, ok := l.rows[key]
-	if ok {
-		l.bytes -= sizeOf(key, kept)
-	}
-	if deleted {
-		delete(l.rows, key)
-		return
-	}
-	if !ok {
-		if l.rows == nil {
-			l.rows = map[string]row.Row{}
+	given := 0
+	env := batch.Env{Scanner: in, Parameters: s.Parameters, MemoryBytes: limits.SessionBytes, Scope: s.Scope}
+	env.Skipped = func() { s.tally.Skipped(task.ID{}, nil, "null key") }
+	err := batch.Run(s.ctx, s.Plan, env, func(r row.Row) error {
+		if given++; in.listsStore && given > limits.ScanRows {
+			return s.end(limits.tooManyRows())
 		}
-		kept = make(row.Row, len(r))
-		l.rows[strings.Clone(key)] = kept
-	}
-	for i, v := range r {
-		if kept[i].Text != v.Text {
-			kept[i].Text = strings.Clone(v.Text)
+		if err := s.begin(); err != nil {
+			return err
 		}
-		kept[i].Num, kept[i].Set = v.Num, v.Set
+		return s.give(r, false)
+	})
+	if full, ok := errors.AsType[*batch.MemoryError](err); ok {
+		return limits.tooLarge(full.Operator)
 	}
-	l.bytes += sizeOf(key, kept)
+	return err
 }
 
-func sizeOf(key string, r row.Row) int64 {
-	n := rowBytes + len(key) + valueBytes*len(r)
-	for _, v := range r {
-		n += len(v.Text)
-	}
-	return int64(n)
+// inputs is the batch.Scanner of a session.
+type inputs struct {
+	*session
+	topics     scan.Scanner
+	headerBy   time.Time
+	listsStore bool // the result is the rows of a whole state store, which Limits.ScanRows bounds
 }
+
+// Check implements scan.Owner.
+func (in *inputs) Check() error {
+	if !in.begun && time.Now().After(in.headerBy) {
+		if err := in.begin(); err != nil {
+			return err
+		}
+	}
+	return in.look()
+}
+
+// HasNullKeys implements scan.Owner.
+func (in *inputs) HasNullKeys(table sql.Source) bool {
+	return slices.Contains(in.Materialized, table.Name)
+}
+
+// Unreadable implements scan.Owner.
+func (in *inputs) Unreadable(topic string, p record.Partition, at record.Offset, err error) {
+	in.tally.unread(topology.RecordError{Topic: topic, Partition: p, Offset: at, Err: err})
+}
+
+// Missed implements scan.Owner.
+func (in *inputs) Missed(topic string, p record.Partition, from, to record.Offset) {
+	in.tally.Reset(task.ID{Partition: p}, topic, from, to)
+}
+
+// Warn implements scan.Owner.
+func (in *inputs) Warn(text string) { in.tally.warn(text) }

@@ -33,13 +33,12 @@ type session struct {
 	left      int64 // rows until LIMIT; below 0: there is none
 	unflushed bool
 	flushed   time.Time // the time of the last flush
-	last      lastRows
 }
 
 func newSession(ctx context.Context, of *Sessions, e *entry, q Query, out Rows) *session {
 	s := &session{Query: q, ctx: ctx, of: of, entry: e, out: out, header: Header{QueryID: e.ID, Notes: q.Notes}}
 	s.watch = watch{port: q.Port, who: q.Who, allowed: q.Allowed}
-	s.Env.Failed = s.tally.failed
+	s.Scope.Failed, s.left = s.tally.failed, q.Limit
 	return s
 }
 
@@ -74,18 +73,13 @@ func (s *session) answer() (message string, err error) {
 	if err := s.watch.checkCredentials(); err != nil {
 		return "", err
 	}
-	switch st := s.Statement.(type) {
-	case *syntax.Select:
-		s.left = st.Limit
-		return s.selectRows(st)
-	case *syntax.Print:
-		s.left = st.Limit
+	if st, ok := s.Statement.(*syntax.Print); ok {
 		return "", s.print(st)
 	}
-	return "", fault.New(fault.InvalidRequest, "only SELECT and PRINT give rows")
+	return s.selectRows()
 }
 
-// follow runs a topology whose functions call give or collect.
+// follow runs a topology whose functions call give.
 func (s *session) follow(t *topology.Topology) error {
 	g := t.Graph()
 	s.header.Push = !g.Bounded
@@ -110,8 +104,8 @@ func (s *session) Located() error {
 
 // Look implements solo.Owner.
 func (s *session) Look(heldBytes int64) error {
-	if heldBytes+s.last.bytes > s.of.limits.SessionBytes {
-		return s.end(s.of.limits.tooLarge())
+	if heldBytes > s.of.limits.SessionBytes {
+		return s.end(s.of.limits.tooLarge("the query"))
 	}
 	return s.look()
 }

@@ -15,24 +15,46 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements/transient/solo"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// Select is a planned SELECT. It is immutable, so sessions may share it.
+type Select struct {
+	// Plan is for the batch evaluator. A push query has Push instead, which builds its topology.
+	Plan *rel.Plan
+	Push func(scope expr.Scope, parameters row.Row, o sql.Options) (*topology.Topology, error)
+
+	Retracts     bool // a push query may delete rows
+	Columns      []row.Column
+	Sources      []sql.Source
+	Materialized []string // the names of the Sources that are materialized views
+	Repeated     []string // and of those that are scanned more than once
+}
+
 // Query is a statement with all that it needs to run.
 type Query struct {
-	Statement syntax.Statement // *syntax.Select, or *syntax.Print with the exact topic name
-	Who       caller.Who
-	Port      broker.Port // enforces ACLs: all records are read through it, as Who
-	Env       sql.Env     // Failed is set by the session
-	Earliest  *bool       // auto.offset.reset; nil: not set
+	Statement syntax.Statement // *syntax.Query, or *syntax.Print with the exact topic name
+	Select
+	Parameters row.Row
+	Limit      int64 // the session ends after this many rows; -1: it does not
+	Who        caller.Who
+	Port       broker.Port // enforces ACLs: all records are read through it, as Who
+	Formats    format.Formats
+	Scope      expr.Scope // Failed is set by the session
+	Earliest   bool       // a push query starts at the oldest record
 
 	Options sql.Options // of which the session sets App, Latest, Emit and Unread
 
-	// StreamTime returns the highest stream time among a query's tasks, or false if unknown. It blocks, and may be nil.
+	// StreamTime returns the highest stream time among a query's tasks, or false if unknown. It blocks.
 	StreamTime func(app string) (time.Time, bool)
-	// Keeper returns the plan of the running query that produces a table, or nil. It may be nil itself.
-	Keeper func(table sql.Source) *sql.Plan
+	// Keeper returns the store and the graph of the running query that produces a table, or nil.
+	Keeper func(table sql.Source) (Store, *plan.Graph)
 	// Querier reads the state stores of such a query. It checks no ACLs, so the session first checks Read on the table's topic.
 	Querier topology.Querier
 	// Upstream describes the persistent queries that write the input topics. It may be the zero value.

@@ -2,6 +2,7 @@ package transient
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology"
@@ -13,8 +14,9 @@ import (
 // tally counts the records and values that a session has skipped, and keeps the first cause of each kind.
 type tally struct {
 	task.Nobody
-	counts map[kind]*count
-	order  []*count
+	counts   map[kind]*count
+	order    []*count
+	warnings []string
 }
 
 // kind is the subject of one note. There is one per expression of the statement, and a few more.
@@ -48,7 +50,13 @@ func (t *tally) notes() (all []string) {
 		}
 		all = append(all, fmt.Sprintf("%d %s%s %s", c.n, c.unit, plural, c.tail))
 	}
-	return all
+	return append(all, t.warnings...)
+}
+
+func (t *tally) warn(text string) {
+	if text = "warning: " + text; !slices.Contains(t.warnings, text) {
+		t.warnings = append(t.warnings, text)
+	}
 }
 
 func (t *tally) failed(at syntax.Pos, why string) {

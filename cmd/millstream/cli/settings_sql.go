@@ -45,7 +45,7 @@ func (s *shell) headless(c *statements.Config, file string) (err error) {
 	if c.Headless, err = s.readSQL(file); err != nil {
 		return err
 	}
-	switch all, err := syntax.Parse(c.Headless); {
+	switch all, err := syntax.ParseDialect(c.Headless, syntax.KSQL); {
 	case err != nil:
 		s.sayf("error: %s:%s", printable(file), printableLines(syntax.Marked(c.Headless, err)))
 		return fail(exitUsage, "")

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client/ksql"
+	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -86,7 +88,7 @@ func (s *shell) readSQL(name string) (string, error) {
 // run runs statements until one fails. Consecutive statements other than queries go in one request, so that none runs unless all
 // of them bind.
 func (q *sqlSession) run(ctx context.Context, text string) error {
-	all, err := syntax.Parse(text)
+	all, err := statements.Request{Text: text, Properties: q.properties}.Parse()
 	switch {
 	case err != nil:
 		return q.marked(exitFailure, syntax.Marked(text, err))
@@ -110,7 +112,7 @@ func (q *sqlSession) run(ctx context.Context, text string) error {
 
 func givesRows(s syntax.Statement) bool {
 	switch s.(type) {
-	case *syntax.Select, *syntax.Print:
+	case *syntax.Query, *syntax.Print:
 		return true
 	}
 	return false
@@ -131,7 +133,7 @@ func (q *sqlSession) execute(ctx context.Context, text string, parsed []syntax.S
 	}
 	for i, e := range done[:min(len(done), len(parsed))] {
 		if set, ok := parsed[i].(*syntax.Set); ok {
-			q.remember(set)
+			q.remember(set, e.Properties)
 			q.warn(e.Warnings)
 		} else if err := q.showEntity(e); err != nil {
 			return err
@@ -140,8 +142,11 @@ func (q *sqlSession) execute(ctx context.Context, text string, parsed []syntax.S
 	return q.failed(ctx, err)
 }
 
-func (q *sqlSession) remember(set *syntax.Set) {
+func (q *sqlSession) remember(set *syntax.Set, current []ksql.Property) {
 	name := strings.TrimPrefix(strings.ToLower(set.Key), "ksql.streams.")
+	if !set.Unset && !slices.ContainsFunc(current, func(p ksql.Property) bool { return p.Name == name }) {
+		return // the node ignores it, and has said so
+	}
 	q.properties[name] = set.Value
 	if set.Unset {
 		delete(q.properties, name)

@@ -35,8 +35,12 @@ func (h *sqlHistory) read() {
 	}
 }
 
-// keep saves a statement as one line, or line by line if joining the lines would change its meaning.
+// keep saves a statement as one line, or line by line if joining the lines would change its meaning. It omits one that may
+// have a password.
 func (h *sqlHistory) keep(text string) {
+	if syntax.HasSecrets(text) {
+		return
+	}
 	h.read()
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	if !strings.Contains(text, "--") && !breaksInQuotes(lines) {

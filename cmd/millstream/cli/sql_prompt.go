@@ -14,11 +14,12 @@ import (
 )
 
 const promptHelp = `A statement ends with a semicolon, and may have several lines.
-  SHOW TOPICS;   SHOW STREAMS;   SHOW TABLES;   SHOW QUERIES;   SHOW FUNCTIONS;
+  SHOW TOPICS;   SHOW STREAMS;   SHOW TABLES;   SHOW VIEWS;   SHOW QUERIES;   SHOW FUNCTIONS;
   PRINT topic FROM BEGINNING LIMIT 5;
   SELECT * FROM name LIMIT 5;        the current rows
   SELECT * FROM name EMIT CHANGES;   new rows, until Ctrl-C
   CREATE STREAM name AS SELECT …;    keeps running after this prompt has ended
+  CREATE MATERIALIZED VIEW name AS SELECT …;   likewise, and always equals its SELECT
   DESCRIBE name;   EXPLAIN query;   TERMINATE query;   SET 'auto.offset.reset' = 'earliest';
 Up and down go through the history. Ctrl-C ends a query or drops what was typed; exit or Ctrl-D ends the prompt.`
 

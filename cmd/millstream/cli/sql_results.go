@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -27,6 +28,8 @@ func (q *sqlSession) showEntity(e ksql.Entity) error {
 		b.WriteString(e.Status.Message)
 	case e.Source != nil:
 		describeSource(&b, *e.Source)
+	case e.ConnectorStatus != nil:
+		connectorFacts(&b, e)
 	case e.Query != nil:
 		describeQuery(&b, *e.Query)
 	case e.Type == "describe_function":
@@ -57,6 +60,11 @@ func listingOfEntity(e ksql.Entity) (l listing) {
 		l.columns = []string{"id", "type", "state", "reads", "writes", "why", "degraded"}
 		for _, q := range e.Queries {
 			add(q.ID, q.Type, q.State, strings.Join(q.Sources, ", "), strings.Join(q.Sinks, ", "), oneLine(q.Why), q.Degraded.Public().String())
+		}
+	case "connector_list":
+		l.columns = []string{"name", "type", "class", "state"}
+		for _, c := range e.Connectors {
+			add(c.Name, c.Type, c.Class, c.State)
 		}
 	case "function_names":
 		l.columns = []string{"name", "type", "description"}
@@ -98,6 +106,11 @@ func describeSource(b *strings.Builder, s ksql.Source) {
 		}
 		return strings.TrimPrefix(text, ", ")
 	}
+	if s.Materialized {
+		s.Type = "MATERIALIZED VIEW"
+	} else if s.View {
+		s.Type = "VIEW"
+	}
 	fmt.Fprintf(b, "%s %s\n", s.Type, printable(s.Name))
 	describeFields(b, s.Fields)
 	facts(b, "topic", s.Topic, "partitions", strconv.Itoa(s.Partitions), "key format", s.KeyFormat, "value format", s.ValueFormat,
@@ -109,6 +122,15 @@ func describeSource(b *strings.Builder, s ksql.Source) {
 			b.WriteString("\n")
 			queryFacts(b, q)
 		}
+	}
+}
+
+func connectorFacts(b *strings.Builder, e ksql.Entity) {
+	s := e.ConnectorStatus
+	facts(b, "connector", s.Name, "type", s.Type, "class", e.ConnectorClass, "state", string(s.Connector.State),
+		"why", oneLine(cmp.Or(s.Connector.Trace, s.Connector.Reason)), "topics", strings.Join(e.ConnectorTopics, ", "))
+	for _, t := range s.Tasks {
+		facts(b, fmt.Sprint("task ", t.ID), string(t.State), "why", oneLine(cmp.Or(t.Trace, t.Reason)))
 	}
 }
 
@@ -133,8 +155,11 @@ func describeQuery(b *strings.Builder, q ksql.Query) {
 		}
 		facts(b, "watermark", text)
 	}
+	for _, store := range q.Stores {
+		facts(b, "store", store)
+	}
 	describeFields(b, q.Fields)
-	for _, part := range []string{q.Statement, q.Plan, q.Diagram} {
+	for _, part := range slices.Compact([]string{q.Statement, q.Relational, q.Plan, q.Diagram}) {
 		if part != "" {
 			fmt.Fprintf(b, "\n%s\n", strings.TrimRight(part, "\n"))
 		}

@@ -21,6 +21,11 @@ type Record struct {
 // Values builds the records of INSERT … VALUES. Columns that the statement does not name are NULL. A format with a schema
 // registry calls the registry, and blocks. Errors are *syntax.Error.
 func Values(i *syntax.Insert, env Env) (into Source, records []Record, err error) {
+	return ValuesIn(i, env, expr.Scope{Functions: env.Functions})
+}
+
+// ValuesIn is Values with the dialect, the parameters and the functions of a scope.
+func ValuesIn(i *syntax.Insert, env Env, scope expr.Scope) (into Source, records []Record, err error) {
 	if into, err = env.Source(i.Into); err != nil {
 		return into, nil, err
 	}
@@ -37,11 +42,16 @@ func Values(i *syntax.Insert, env Env) (into Source, records []Record, err error
 		if places, err = (Source{Name: into.Name, Columns: columns}).PlacesOf(i.Columns); err != nil {
 			return into, nil, err
 		}
+	} else if scope.Dialect == syntax.Postgres && len(i.Rows) > 0 {
+		places = places[:min(len(places), len(i.Rows[0]))]
 	}
 	for _, values := range i.Rows {
-		r, err := constants(values, places, columns, expr.Scope{Functions: env.Functions})
+		r, err := constants(values, places, columns, scope)
 		if err != nil {
 			return into, nil, err
+		}
+		if scope.Dialect == syntax.Postgres && into.Table && slices.ContainsFunc(e.Keys, func(at int) bool { return !r[at].Set }) {
+			return into, nil, syntax.Codef("23502", values[0].Position(), "a column of a table's PRIMARY KEY cannot be NULL")
 		}
 		rec, err := e.record(r[:len(into.Columns)])
 		if err != nil {
@@ -84,10 +94,11 @@ func constants(values []syntax.Expr, places []int, columns []Column, scope expr.
 		}
 		to := columns[places[n]]
 		if r[places[n]], err = expr.Assign(c, to.Type); err != nil {
+			code := ""
 			if marked := syntax.Errors(err); len(marked) > 0 {
-				err = errors.New(marked[0].Message)
+				code, err = marked[0].Code, errors.New(marked[0].Message)
 			}
-			return nil, syntax.Errorf(e.Position(), "column %s: %v", syntax.QuoteName(to.Name), err)
+			return nil, syntax.Codef(code, e.Position(), "column %s: %v", syntax.QuoteName(to.Name), err)
 		}
 	}
 	return r, nil

@@ -1,6 +1,7 @@
 package ksql
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -31,8 +32,8 @@ func entity(r statements.Result) ksql.Entity {
 	switch r.Kind {
 	case statements.Streams:
 		e.Streams = each(r.Sources, listedSource)
-	case statements.Tables:
-		e.Tables = each(r.Sources, listedSource)
+	case statements.Tables, statements.Views:
+		e.Type, e.Tables = "tables", each(r.Sources, listedSource)
 	case statements.Topics:
 		e.Type, e.Topics = "kafka_topics", each(r.Topics, func(t statements.TopicReport) ksql.Topic {
 			return ksql.Topic{Name: t.Name, Replicas: slices.Repeat([]int{t.Replicas}, t.Partitions)}
@@ -51,8 +52,23 @@ func entity(r statements.Result) ksql.Entity {
 		e.Type, e.Source = "sourceDescription", new(describedSource(r.Sources[0], r.Queries))
 	case statements.Query:
 		e.Type, e.Query = "queryDescription", new(describedQuery(r.Queries[0]))
+	case statements.Connectors:
+		e.Type, e.Connectors = "connector_list", each(r.Connectors, func(c statements.ConnectorReport) ksql.Connector {
+			return ksql.Connector{Name: c.Name, Type: c.Type, Class: c.Class, State: c.State}
+		})
+	case statements.Connector:
+		c := r.Connectors[0]
+		e.Type, e.ConnectorClass, e.ConnectorStatus, e.ConnectorTopics = "connector_description", c.Class, c.Status, c.Topics
+		e.Sources = each(r.Sources, func(s statements.SourceReport) ksql.Source { return describedSource(s, nil) })
 	default:
 		e.Type, e.Status = "currentStatus", &ksql.Status{Status: "SUCCESS", Message: r.Message, QueryID: r.QueryID}
+		if len(r.Connectors) == 0 {
+			e.CommandID = "statement/" + cmp.Or(r.QueryID, "none") + "/execute"
+		} else if c := r.Connectors[0]; c.Info != nil {
+			e.Type, e.ConnectorInfo = "connector_info", c.Info
+		} else {
+			e.Type, e.ConnectorName = "drop_connector", c.Name
+		}
 	}
 	return e
 }
@@ -67,7 +83,7 @@ func either(first bool, a, b string) string {
 func listedSource(s statements.SourceReport) ksql.Source {
 	return ksql.Source{
 		Type: either(s.Table, "TABLE", "STREAM"), Name: s.Name, Topic: s.Topic, KeyFormat: s.KeyFormat, ValueFormat: s.ValueFormat,
-		Windowed: s.WindowMs > 0,
+		Windowed: s.WindowMs > 0, View: s.View, Materialized: s.Materialized,
 	}
 }
 
@@ -99,6 +115,7 @@ func describedQuery(q statements.QueryReport) ksql.Query {
 		Failures: each(q.Failures, func(f statements.Failure) ksql.Failure {
 			return ksql.Failure{Line: f.Line, Column: f.Column, Why: f.Why, Count: f.Count}
 		}),
+		Relational: q.Relational, Stores: q.Stores, Unbounded: q.Unbounded,
 		Degraded: q.Degraded, Unmatched: q.Unmatched, Misplaced: q.Misplaced,
 		Watermarks: each(q.Watermarks, func(w statements.Watermark) ksql.Watermark { return ksql.Watermark(w) }),
 	}
@@ -128,7 +145,7 @@ func schemaOf(t row.Type) ksql.Schema {
 // kindName is ksqlDB's name for a kind. ksqlDB has none for the type of NULL.
 func kindName(k row.Kind) string {
 	switch k {
-	case row.Varchar, row.Unknown:
+	case row.Varchar, row.Unknown, row.Interval:
 		return "STRING"
 	case row.Int:
 		return "INTEGER"

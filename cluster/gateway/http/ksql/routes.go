@@ -96,7 +96,7 @@ func (c *call) statements(f *framing) error {
 	if err != nil {
 		return err
 	}
-	parsed, _ := syntax.Parse(r.Text) // the engine reports syntax errors
+	parsed, _ := r.Parse() // the engine reports syntax errors
 	if at := slices.IndexFunc(parsed, isQuery); at >= 0 && f == nil {
 		wrong := syntax.Errorf(parsed[at].Span().Pos, "/ksql sends no rows; send SELECT and PRINT to /query or /query-stream")
 		return &ksql.Error{Type: statementError, Code: 40002, Message: syntax.Marked(r.Text, wrong), Reason: fault.InvalidRequest.Reason()}
@@ -123,7 +123,7 @@ func (c *call) statements(f *framing) error {
 
 func isQuery(s syntax.Statement) bool {
 	switch s.(type) {
-	case *syntax.Select, *syntax.Print:
+	case *syntax.Query, *syntax.Print:
 		return true
 	}
 	return false
@@ -131,7 +131,7 @@ func isQuery(s syntax.Statement) bool {
 
 func hasValues(s syntax.Statement) bool {
 	insert, ok := s.(*syntax.Insert)
-	return ok && insert.Select == nil
+	return ok && insert.Query == nil
 }
 
 const likeStatements = `{"ksql":"SHOW STREAMS;"}, or the statements alone`
@@ -160,7 +160,7 @@ func (c *call) request() (statements.Request, error) {
 			for name, raw := range some {
 				value := string(raw)
 				_ = json.Unmarshal(raw, &value) // a number or a boolean stays as it is written
-				r.Properties[strings.TrimPrefix(name, "ksql.streams.")] = value
+				r.Properties[name] = value
 			}
 		}
 	}
@@ -236,6 +236,9 @@ func ksqlError(ctx context.Context, err error) *ksql.Error {
 		if strings.Contains(f.Message, "\n") && f.Hint != "" { // the last line points at the error's column
 			failure.Message = f.Message + "\n" + f.Hint
 		}
+	}
+	if all := syntax.Errors(err); len(all) > 0 {
+		failure.SQLState = all[0].Code
 	}
 	if code.HTTP() == http.StatusBadRequest {
 		failure.Type, failure.Code = statementError, 40001

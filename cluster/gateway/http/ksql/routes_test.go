@@ -147,7 +147,7 @@ func TestSQLShapes(t *testing.T) {
 	for _, c := range [][4]string{
 		{"POST /ksql", `{"ksql":"SHOW STREAMS;"}`, "200", `[{"@type":"streams","statementText":"SHOW STREAMS","warnings":[],"streams":[]}]`},
 		{"POST /ksql", "\ufeffSHOW STREAMS", "200", `"streams":[]`},
-		{"POST /query", `{"sql":"DROP STREAM s","properties":{"ksql.streams.a":"b","n":5}}`, "200", `"message":"map[a:b n:5]"`},
+		{"POST /query", `{"sql":"DROP STREAM s","properties":{"ksql.streams.a":"b","n":5}}`, "200", `"message":"map[ksql.streams.a:b n:5]"`},
 		{"POST /ksql", "DESCRIBE s", "200", `"fields":[{"name":"At","schema":{"type":"STRUCT","fields":[{"name":"x","schema":{"type":"INTEGER"`},
 		{"POST /ksql", query, "400", `"error_code":40002`},
 		{"POST /query", "CREATE STREM s", "400", `{"@type":"statement_error","error_code":40001,"message":"1:8: `},

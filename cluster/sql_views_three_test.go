@@ -1,0 +1,70 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/tests/integration"
+)
+
+// Goal: a view stays equal to its SELECT while a node is cut off and comes back. Method: a grouped join whose rows change their join
+// key in each round; each round has another sum, which a change that is lost or applied twice would miss.
+func TestSQLViewFailsOver(t *testing.T) {
+	integration.Only(t)
+	withSQL(t, func(w *sqlTrio) {
+		w.do(1, `SET dialect = 'postgres'; CREATE TABLE rates (id int PRIMARY KEY, factor int) WITH (PARTITIONS = 3);
+			CREATE TABLE items (id int PRIMARY KEY, rate int) WITH (PARTITIONS = 3); INSERT INTO rates VALUES (1, 1), (2, 10), (3, 100);
+			CREATE MATERIALIZED VIEW totals AS SELECT i.id % 2 AS odd, sum(factor) AS total FROM items i JOIN rates r ON r.id = i.rate GROUP BY 1`)
+		move := func(node, rate int) {
+			w.do(node, fmt.Sprintf("INSERT INTO items VALUES (1, %d), (2, %[1]d), (3, %[1]d), (4, %[1]d), (5, %[1]d), (6, %[1]d)", rate))
+		}
+		move(2, 1)
+		w.sums(3, 6)
+		w.soon("a task on the first node", func() bool {
+			r, _ := w.member(1).AppReport("sql-totals-1")
+			return len(r.Tasks) > 0 && r.Tasks[0].State == TaskRunning
+		})
+		move(2, 2)
+		w.cut(1, true)
+		w.sums(3, 60)
+		move(3, 3)
+		w.cut(1, false)
+		w.sums(1, 600)
+	})
+}
+
+// Goal: while a node lacks the relational planner, nothing is stored that it would misread, and ksqlDB's statements take the old
+// planner, which they keep for as long as they keep their state. Method: a node registers as the build before, then as this one.
+func TestSQLWaitsForThePlanner(t *testing.T) {
+	withSQL(t, func(w *sqlTrio) {
+		const beforePlans = 14
+		relational := func() bool { return w.do(1, "EXPLAIN totals").Queries[0].Relational != "" }
+		newer := []string{
+			"CREATE VIEW v AS SELECT id FROM sales", "CREATE MATERIALIZED VIEW m AS SELECT id FROM sales",
+			"CREATE STREAM marked (t TIMESTAMP, WATERMARK FOR t AS t - INTERVAL '1' SECOND) WITH (PARTITIONS = 1)",
+			"SET dialect = 'postgres'; CREATE TABLE docs (id int PRIMARY KEY, doc jsonb)",
+			"CREATE STREAM roots AS SELECT SQRT(amount) AS root FROM sales",
+		}
+		w.runsBuild(w.ctx, beforePlans)
+		w.do(1, sqlSales+sqlTotals+sqlSold)
+		for _, text := range newer {
+			if _, err := w.try(2, text); !errors.Is(err, fault.UnsupportedVersion) {
+				w.t.Errorf("%s: %v", text, err)
+			}
+		}
+		w.sums(2, 6)
+		w.runsBuild(w.ctx, meta.Newest)
+		if r := w.do(1, strings.Replace(sqlTotals, "GROUP", "WHERE amount > 0 GROUP", 1)); r.QueryID != "CTAS_TOTALS_1" || relational() {
+			w.t.Errorf("the replacement has not kept its planner: %+v", r)
+		}
+		w.do(2, strings.Join(newer, "; UNSET 'dialect';"))
+		w.do(1, strings.Replace(sqlTotals, "SUM(amount)", "5 * MAX(amount)", 1))
+		if w.sums(1, 30); !relational() {
+			w.t.Error("a query that starts anew has the old planner")
+		}
+	})
+}

@@ -1,0 +1,216 @@
+package statements
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// startView gives a materialized view that starts from the oldest records a topic without other rows.
+func (b *binder) startView(n *candidate, c *syntax.Create) error {
+	p, named := written(c, "KAFKA_TOPIC")
+	base := n.Sink.Topic
+	if !named && config.CheckName(base) != nil {
+		base = slug(base)
+	}
+	n.writeTo(base)
+	for number := b.draft.given + 1; ; number++ {
+		if err := b.need(access.Write, topicNamed(n.Sink.Topic)); err != nil {
+			return err
+		}
+		if fresh, err := b.fresh(n.Sink.Topic); err != nil {
+			return err
+		} else if fresh {
+			break
+		} else if named {
+			return b.refuse(p.ValuePos, fault.New(fault.TopicAlreadyExists, "a materialized view needs a new topic, or a compacted one that "+
+				"was never used, and topic %s is neither", n.Sink.Topic).WithHint("delete it, or name another"))
+		}
+		n.writeTo(topicBeside(base, number))
+	}
+	if n.Sink.Topic != base {
+		b.remark("topic %s exists, so the view gets topic %s", base, n.Sink.Topic)
+	}
+	if zone := b.request.Session.Zone; zone != nil && zone.String() != "UTC" && zone.String() != "Etc/UTC" {
+		b.remark("a materialized view computes in UTC, not in %s; write AT TIME ZONE where that matters", zone)
+	}
+	return nil
+}
+
+// acceptAnyRow lifts the limits of a view's topic, because a rejected row stops the view.
+func acceptAnyRow(t broker.NewTopic) {
+	t.Configs[config.KeyMaxMessageBytes] = new(strconv.Itoa(config.MaxMaxMessageBytes))
+	t.Configs[config.KeyTimestampAfter] = new(strconv.FormatInt(math.MaxInt64, 10))
+}
+
+// fresh reports whether a view may take a topic. An unused one may be left from an attempt that lost a race for the catalog.
+func (b *binder) fresh(topic string) (bool, error) {
+	if b.draft.over(topic) != nil || b.before != nil && b.before.over(topic) != nil ||
+		len(b.draft.live(func(q *query) bool { return q.Sink.Topic == topic })) > 0 {
+		return false, nil
+	}
+	if b.partitions(topic) == 0 {
+		return true, nil
+	}
+	t, ends, err := b.offsets(topic, client.TimestampLatest)
+	return t.Config != nil && !t.Config.Deletes() && !slices.ContainsFunc(ends, func(end record.Offset) bool { return end > 0 }), err
+}
+
+// offsets lists an offset for each partition of a topic, and none if an earlier step is still to create it.
+func (b *binder) offsets(topic string, atMs int64) (t broker.Topic, all []record.Offset, _ error) {
+	t, _ = b.ports.Port.Topic(engineCaller, broker.TopicRef{Name: topic})
+	var ask []client.OffsetQuery
+	for p := range record.Partition(len(t.Partitions)) {
+		ask = append(ask, client.OffsetQuery{Topic: topic, Partition: p, TimestampMs: atMs})
+	}
+	if len(ask) == 0 {
+		return t, nil, nil
+	}
+	ctx, cancel := context.WithTimeout(b.sampler.ctx, requestTime)
+	defer cancel()
+	answers, err := b.ports.Client.Offsets(ctx, ask...)
+	for _, a := range answers {
+		all, err = append(all, a.Offset), cmp.Or(err, a.Err)
+	}
+	return t, all, err
+}
+
+// needHistory rejects a replacement that starts anew and cannot read all that its predecessor may have read.
+func (b *binder) needHistory(n *candidate, why string) error {
+	if n.Latest || b.properties[partialReplace] == "true" {
+		return nil
+	}
+	for _, topic := range n.topics() {
+		t, starts, err := b.offsets(topic, client.TimestampEarliest)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(starts, func(start record.Offset) bool { return scan.Truncated(t, start) }) {
+			return fault.New(fault.PolicyViolation, "the new query %s, so it has to begin anew, and topic %s has lost its oldest records",
+				why, topic).WithHint("to accept results without them, first SET '%s' = 'true'", partialReplace)
+		}
+	}
+	return nil
+}
+
+// writable rejects writing to the topic of a materialized view, other than the named one.
+func (b *binder) writable(topic, except string) error {
+	for _, s := range b.draft.sources {
+		if s.materialized() && s.Topic == topic && s.Name != except {
+			return withState(wrongKind, fmt.Errorf("%s is the result of its SELECT, and cannot be written", b.shown(s)))
+		}
+	}
+	return nil
+}
+
+// awaitFilled waits until a view has caught up, so that the next SELECT sees its rows, and otherwise returns a note.
+func (e *Engine) awaitFilled(ctx context.Context, name string) (notes []string) {
+	var tracker catchUpTracker
+	poll(ctx, func() bool {
+		c, _ := e.catalog()
+		q := c.queries[name]
+		if notes = nil; q == nil || !q.Filling {
+			return true
+		}
+		h := e.hosting(q)
+		if state, why := stateOf(q, h, e.recent(h)); state == Failing || state == Paused {
+			notes = []string{fmt.Sprintf("%s has not caught up: %s", q.made().called(), why)}
+			return true
+		}
+		_ = e.follow(q, &tracker) // the maintenance loop does the same, and reports errors
+		if c, _ = e.catalog(); c.queries[name] == nil || !c.queries[name].Filling {
+			return true
+		}
+		notes = []string{fmt.Sprintf("%s is still catching up; SHOW QUERIES tells when %s runs", q.made().called(), q.ID)}
+		return false
+	})
+	return notes
+}
+
+// reportAge is how long SELECTs share a report on a view's tasks, which takes a request to every node.
+const reportAge = time.Second
+
+type recentReport struct {
+	app.Report
+	at time.Time
+}
+
+// recent returns the nodes' report on a query. h may be nil.
+func (e *Engine) recent(h *hosted) app.Report {
+	if h == nil {
+		return app.Report{}
+	}
+	now, last := e.ports.Now(), h.report.Load()
+	if last != nil && (now.Sub(last.at).Abs() < reportAge || !h.report.CompareAndSwap(last, &recentReport{last.Report, now})) {
+		return last.Report
+	}
+	r, _ := e.ports.Port.App(engineCaller, h.App) // after an error it has no tasks
+	h.report.Store(&recentReport{r, e.ports.Now()})
+	return r
+}
+
+// viewNotes says which of the named materialized views may not equal their SELECT, because of their own query or one that feeds it.
+func (b *binder) viewNotes(names []string) (notes []string) {
+	for _, name := range names {
+		for upstream, i := []string{name}, 0; i < len(upstream); i++ {
+			s, q := b.draft.sources[fold(upstream[i])], b.draft.producerOf(upstream[i])
+			if s == nil || q == nil && !s.materialized() {
+				continue
+			}
+			if trouble := b.trouble(q); trouble != "" {
+				subject := "its query"
+				if i > 0 {
+					subject = "it depends on " + b.shown(s) + ", whose query"
+				}
+				notes = append(notes, fmt.Sprintf("warning: materialized view %s may not equal its SELECT: %s %s", syntax.QuoteName(name), subject, trouble))
+				break
+			}
+			for _, read := range q.Reads {
+				if !slices.Contains(upstream, read) {
+					upstream = append(upstream, read)
+				}
+			}
+		}
+	}
+	return notes
+}
+
+// trouble returns "" for a healthy query. q is nil if it was terminated.
+func (b *binder) trouble(q *query) string {
+	if q == nil {
+		return "was terminated"
+	}
+	h := b.engine.hosting(q)
+	r := b.engine.recent(h)
+	state, why := stateOf(q, h, r)
+	if why = " (" + why + ")"; !b.seesQuery(q) {
+		why = ""
+	}
+	switch {
+	case state == Failing:
+		return "has failed" + why
+	case state == Paused:
+		return "is paused" + why
+	case q.Filling:
+		return "is still reading the records that were there before it"
+	case state == Starting:
+		return "is starting, or moving between nodes"
+	case r.Degraded.Any():
+		return fmt.Sprintf("is degraded (%s)", r.Degraded.Public())
+	}
+	return ""
+}

@@ -1,0 +1,155 @@
+package statements
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/bind"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// use says how a statement uses the sources that it names.
+type use uint8
+
+const (
+	passing use = iota // the topic is declared for this statement only
+	lasting            // the declaration is stored
+	asking             // the declaration is stored if the principal may do more than read the topic
+	known              // an undeclared name is errUndeclared, so the draft does not change
+)
+
+// resolver finds the sources of one statement, and remembers them.
+type resolver struct {
+	*binder
+	use    use
+	into   syntax.Name // is written; all others are read
+	inputs []sql.Source
+	views  []*source // the plain ones
+
+	adHoc       bool // the statement is not stored, so it may use the session, parameters and PostgreSQL's catalog
+	readsSystem bool
+	unchecked   bool // permissions are not checked, because the statement is another user's
+}
+
+var errUndeclared = errors.New("the name is not declared")
+
+// bindEnv is the environment of the relational planner.
+func (r *resolver) bindEnv() bind.Env {
+	env := bind.Env{Scope: expr.Scope{Dialect: r.dialect, Functions: r.config.Functions}, Relation: r.relation}
+	if r.adHoc {
+		env.Scope, env.Parameters = r.sessionScope(true), r.request.ParameterTypes
+	}
+	return env
+}
+
+// relation finds a name of FROM. The sources of a view are read with the principal's own permissions.
+func (r *resolver) relation(schema, n syntax.Name) (bind.Relation, error) {
+	declared, public := r.visible(n), schema.Matches("public")
+	if r.unchecked {
+		declared = r.draft.source(n)
+	}
+	if r.adHoc && !public && (schema.Text != "" || declared == nil && r.dialect == syntax.Postgres) {
+		if columns, rows, ok := r.systemCatalog().Table(schema, n); ok {
+			r.readsSystem = true
+			return bind.Relation{Columns: columns, Rows: rows()}, nil
+		}
+	}
+	switch {
+	case schema.Text != "" && !public:
+		return bind.Relation{}, syntax.Codef(undefinedTable, schema.Pos, "there is no table %s in schema %s here; a name with a dot needs "+
+			"quotes, as %s", syntax.QuoteName(n.Text), syntax.QuoteName(schema.Text), syntax.QuoteName(schema.Text+"."+n.Text))
+	case declared != nil && declared.plainView() && n != r.into:
+		if !slices.Contains(r.views, declared) {
+			r.views = append(r.views, declared)
+		}
+		query, err := declared.query()
+		return bind.Relation{View: &bind.View{Query: query, Columns: declared.ColumnNames()}}, err
+	case declared != nil && r.unchecked:
+		r.inputs = append(r.inputs, declared.Source)
+		return bind.Relation{Source: &declared.Source}, nil
+	}
+	s, err := r.resolve(n)
+	return bind.Relation{Source: &s}, err
+}
+
+// names lists the sources and views that the statement reads, also through views.
+func (r *resolver) names() (all []string) {
+	for _, s := range r.inputs {
+		all = append(all, s.Name)
+	}
+	for _, v := range r.views {
+		all = append(all, v.Name)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// env is the environment of the planner of 0.2.0.
+func (r *resolver) env() sql.Env {
+	return sql.Env{Source: r.resolve, Formats: r.formats, Functions: r.config.Functions, Failed: func(syntax.Pos, string) {}}
+}
+
+func (r *resolver) resolve(n syntax.Name) (sql.Source, error) {
+	op := access.Read
+	if n == r.into {
+		op = access.Write
+	}
+	s, err := r.find(n, op)
+	if err == nil && op == access.Write {
+		err = r.writable(s.Topic, "")
+	}
+	if err != nil {
+		return sql.Source{}, r.refuse(n.Pos, err)
+	}
+	if _, ok := named(r.inputs, n); !ok {
+		r.inputs = append(r.inputs, s)
+	}
+	return s, nil
+}
+
+func named(all []sql.Source, n syntax.Name) (sql.Source, bool) {
+	for _, s := range all {
+		if n.Matches(s.Name) {
+			return s, true
+		}
+	}
+	return sql.Source{}, false
+}
+
+func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) {
+	declared := r.visible(n)
+	if declared == nil {
+		if s, ok := named(r.inputs, n); ok {
+			return s, r.need(op, topicNamed(s.Topic))
+		}
+		if r.use == known {
+			return sql.Source{}, errUndeclared
+		}
+		return r.firstUse(n, op)
+	}
+	if declared.plainView() {
+		return sql.Source{}, withState(wrongKind, fmt.Errorf("%s is the result of its SELECT, and has no topic", declared.called()))
+	}
+	s := declared.Source
+	if err := r.need(op, topicNamed(s.Topic)); err != nil {
+		return s, err
+	}
+	s.Partitions = r.partitions(s.Topic)
+	if s.Partitions == 0 {
+		return s, fault.New(fault.UnknownTopicOrPartition, "the topic %s of %s was deleted", s.Topic, called(s)).
+			WithHint("make the topic again, or DROP the %s", kindOf(s.Table))
+	}
+	for _, q := range r.draft.producersOf(s.Name) {
+		s.Hashed = s.Hashed || q.Revision > 0 && q.Sink.Topic == s.Topic
+		if q.Beside && r.use == lasting {
+			return s, fault.New(fault.PolicyViolation, "%s is being replaced, and gets another topic then", called(s)).
+				WithHint("try again when SHOW QUERIES has no query of it that is CATCHING_UP")
+		}
+	}
+	return s, nil
+}

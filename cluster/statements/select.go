@@ -1,0 +1,202 @@
+package statements
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/statements/transient"
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/bind"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/rewrite"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// planned is a SELECT or a PRINT that is ready for a session. It is immutable.
+type planned struct {
+	transient.Select
+	statement  syntax.Statement
+	parameters []row.Type
+	limit      syntax.Expr // that the session applies; nil: none
+	trial      *program    // of a push query, for its description
+	calls      bool        // it may call a function of PostgreSQL's catalog
+
+	// A reusable plan stays valid while these do.
+	reusable bool
+	catalog  *catalog
+	zone     *time.Location
+	reads    []*source
+}
+
+func (b *binder) planSelect(q *syntax.Query, u use) (*planned, error) {
+	r := &resolver{binder: b, use: u, adHoc: true}
+	p := &planned{statement: q, catalog: b.draft, zone: b.request.Session.Zone}
+	plan := r.planBatch
+	if q.Emit != syntax.EmitNone {
+		plan = r.planPush
+	}
+	if err := plan(q, p); err != nil {
+		return nil, err
+	}
+	p.Sources, p.reusable = r.inputs, u == known && p.Plan != nil && !r.readsSystem
+	for _, name := range r.names() {
+		s := b.draft.sources[fold(name)]
+		if p.reads = append(p.reads, s); s != nil && s.materialized() && b.seesSource(s) {
+			p.Materialized = append(p.Materialized, name)
+		}
+	}
+	return p, nil
+}
+
+// validFor reports whether a kept plan may serve a request. The session checks the permission to read.
+func (p *planned) validFor(b *binder) bool {
+	return p.catalog == b.draft && p.zone == b.request.Session.Zone &&
+		!slices.ContainsFunc(p.reads, func(s *source) bool { return !b.seesSource(s) })
+}
+
+func (r *resolver) planBatch(q *syntax.Query, p *planned) error {
+	env := r.bindEnv()
+	bound, err := bind.Query(q, env)
+	if err != nil {
+		return err
+	}
+	if p.Plan, err = rewrite.ForBatch(bound, env.Scope.Functions); err != nil {
+		return err
+	}
+	p.Columns, p.parameters = bound.Root.Columns[:bound.Visible], bound.Parameters
+	p.Repeated, p.calls = repeatedScans(p.Plan), r.readsSystem || mayCall(p.Plan)
+	if _, plain := q.Limit.(*syntax.Literal); plain && r.dialect == syntax.KSQL { // for the message "Limit reached"
+		p.limit = q.Limit
+	}
+	return nil
+}
+
+// repeatedScans lists the sources that a plan reads in more than one place.
+func repeatedScans(p *rel.Plan) (names []string) {
+	visits, scans := map[*rel.Node]int{}, map[string]int{}
+	var visit func(*rel.Node)
+	visit = func(n *rel.Node) {
+		if visits[n]++; visits[n] > 2 {
+			return
+		}
+		if s, ok := n.Op.(*rel.Scan); ok {
+			if scans[s.Source.Name]++; scans[s.Source.Name] == 2 {
+				names = append(names, s.Source.Name)
+			}
+		}
+		for _, sub := range rel.Subplans(n) {
+			visit(sub.Root)
+		}
+		for _, in := range n.Inputs {
+			visit(in)
+		}
+	}
+	visit(p.Root)
+	return names
+}
+
+// mayCall reports whether a plan has a call, or a cast or a parameter of a type such as regclass, whose conversion is a call.
+func mayCall(p *rel.Plan) bool {
+	calls := slices.ContainsFunc(p.Parameters, func(t row.Type) bool { return strings.HasPrefix(t.Postgres, "reg") })
+	rel.Walk(p.Root, func(n *rel.Node) bool {
+		for _, e := range rel.Expressions(n) {
+			syntax.Walk(e, func(e syntax.Expr) bool {
+				switch e.(type) {
+				case *syntax.Call, *syntax.Cast:
+					calls = true
+				}
+				return !calls
+			})
+		}
+		return !calls
+	})
+	return calls
+}
+
+// planPush plans a SELECT with EMIT. Without ORDER BY, its LIMIT counts the rows that are sent.
+func (r *resolver) planPush(q *syntax.Query, p *planned) (err error) {
+	formats := r.formats
+	if old, ok := r.legacyTree(q); ok {
+		trial, err := compileLegacy(old, r.env(), r.trialOptions())
+		if err != nil {
+			return err
+		}
+		p.limit, p.Columns = q.Limit, trial.Columns
+		p.Push = func(s expr.Scope, _ row.Row, o sql.Options) (*topology.Topology, error) {
+			env := sql.Env{Source: recipe{Inputs: r.inputs}.source, Formats: formats, Functions: s.Functions, Failed: s.Failed}
+			compiled, err := compileLegacy(old, env, o)
+			if err != nil {
+				return nil, err
+			}
+			return compiled.Topology, nil
+		}
+		p.trial = trial
+		return nil
+	}
+	if len(q.OrderBy) == 0 {
+		p.limit, q = q.Limit, new(*q)
+		q.Limit = nil
+	}
+	flow, err := r.continuous(q)
+	if err != nil {
+		return err
+	}
+	p.calls, p.parameters = true, withLimitParameters(flow.Plan.Parameters, p.limit)
+	compile := func(s expr.Scope, parameters row.Row, o sql.Options) (*program, error) {
+		options := dataflowOptions(o)
+		options.Parameters, options.Zone = parameters, s.Zone
+		return compileDataflow(flow, sql.Env{Formats: formats, Functions: s.Functions, Failed: s.Failed}, options)
+	}
+	scope, values := r.sessionScope(true), make(row.Row, len(p.parameters))
+	scope.Failed = func(syntax.Pos, string) {}
+	copy(values, r.request.Parameters)
+	if p.trial, err = compile(scope, values, r.trialOptions()); err != nil {
+		return err
+	}
+	p.Columns, p.Retracts = p.trial.Columns, p.trial.Upsert
+	p.Push = func(s expr.Scope, parameters row.Row, o sql.Options) (*topology.Topology, error) {
+		compiled, err := compile(s, parameters, o)
+		if err != nil {
+			return nil, err
+		}
+		return compiled.Topology, nil
+	}
+	return nil
+}
+
+// withLimitParameters adds the parameters that occur only in a LIMIT, which is the last clause.
+func withLimitParameters(types []row.Type, limit syntax.Expr) []row.Type {
+	syntax.Walk(limit, func(e syntax.Expr) bool {
+		if p, ok := e.(*syntax.Parameter); ok && p.Number == len(types)+1 {
+			types = append(slices.Clip(types), row.Of(row.BigInt))
+		}
+		return true
+	})
+	return types
+}
+
+// rowLimit returns after how many rows the session ends, or -1.
+func (p *planned) rowLimit(scope expr.Scope, values row.Row) (int64, error) {
+	if st, ok := p.statement.(*syntax.Print); ok {
+		return st.Limit, nil
+	} else if p.limit == nil {
+		return -1, nil
+	}
+	at, count := p.limit.Position(), row.Of(row.BigInt)
+	c, err := rel.Compiler{Scope: scope, Parameters: p.parameters, Values: values}.Expr(&syntax.Cast{Pos: at, X: p.limit, Type: count})
+	if err != nil {
+		return 0, err
+	}
+	switch v, err := expr.Assign(c, count); {
+	case err != nil || !v.Set:
+		return -1, err
+	case v.Int() < 0:
+		return 0, syntax.Codef(negativeLimit, at, "LIMIT must not be negative")
+	default:
+		return v.Int(), nil
+	}
+}

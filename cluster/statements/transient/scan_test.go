@@ -1,0 +1,80 @@
+package transient_test
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/statements/transient"
+)
+
+// Goal: a table larger than a session's memory is listed in order, counted and filtered; an unreadable record replaces no row and is
+// reported once. Method: random changes against a map, with partitions added in the middle.
+func TestLargeTable(t *testing.T) {
+	w := start(t, cluster.Config{SQL: limited(transient.Limits{SessionBytes: 32 << 10})})
+	random, names := rand.New(rand.NewPCG(1, 2)), map[string]int{}
+	for half := range 2 {
+		var sent []*client.Future
+		for i := range 1500 {
+			id, name := fmt.Sprintf("%03d", random.IntN(1000)), random.IntN(5)
+			r := client.Record{Topic: "customers", Key: []byte(id), TimestampMs: minute + int64(1500*half+i)}
+			switch {
+			case i%500 == 499:
+				r.Value = []byte("no JSON")
+			case name == 0:
+				delete(names, id)
+			default:
+				names[id], r.Value = name, fmt.Appendf(nil, `{"name":"%d"}`, name)
+			}
+			sent = append(sent, w.Client().ProduceFuture(w.ctx, r))
+		}
+		for _, f := range sent {
+			_, err := f.Wait(w.ctx)
+			w.must(err)
+		}
+		w.must(w.Client().AddPartitions(w.ctx, "customers", 4+half))
+	}
+	var all, threes []string
+	for _, id := range slices.Sorted(maps.Keys(names)) {
+		if all = append(all, fmt.Sprint(id, " ", names[id])); names[id] == 3 {
+			threes = append(threes, id)
+		}
+	}
+	a := w.ask("SELECT * FROM customers").ends(all...)
+	if !slices.IsSorted(a.seen()) || len(a.ending.Notes) != 1 || !strings.HasPrefix(a.ending.Notes[0], "6 records could not be read") {
+		t.Errorf("sorted: %t, notes %q", slices.IsSorted(a.seen()), a.ending.Notes)
+	}
+	w.ask("SELECT count(name) FROM customers").ends(fmt.Sprint(len(all)))
+	w.ask("SELECT id FROM customers WHERE name = '3'").ends(threes...)
+	w.ask("SELECT name FROM customers WHERE id IN ('none', '" + threes[0] + "')").ends("3")
+}
+
+// Goal: all scans of a query end at the same committed record; time bounds lose no row; lost records are reported. Method: a record
+// written between two scans, an aborted one, timestamps out of order, and a table over a topic whose first record is deleted.
+func TestScanBounds(t *testing.T) {
+	w := start(t, cluster.Config{})
+	w.execute("CREATE STREAM s (n INT) WITH (PARTITIONS = 1); CREATE TABLE t (k VARCHAR PRIMARY KEY, n INT) WITH (KAFKA_TOPIC = 's')")
+	for _, n := range []int{1, 5, 2, 4} {
+		w.write("s", n, fmt.Sprint(n), fmt.Sprintf(`{"n":%d}`, n))
+	}
+	_ = w.Client().Transact(w.ctx, "aborted", func(tx *client.Tx) error {
+		_, err := tx.Produce(w.ctx, client.Record{Topic: "s", Value: []byte(`{"n":99}`)})
+		w.must(err)
+		return errEnough
+	})
+	w.ask(fmt.Sprintf("SELECT n FROM s WHERE ROWTIME BETWEEN %d AND %d", minute+2000, minute+4000)).ends("2", "4")
+	w.askWith("SELECT sum(n) FROM s UNION ALL SELECT sum(n) FROM s", func() error {
+		_, err := w.Client().Produce(w.ctx, client.Record{Topic: "s", Key: []byte("5"), Value: []byte(`{"n":5}`)})
+		return err
+	}).ends("12", "12")
+	_, err := w.Client().DeleteRecords(w.ctx, "s", 0, 1)
+	w.must(err)
+	if notes := w.ask("SELECT n FROM t").ends("2", "4", "5").ending.Notes; !strings.Contains(fmt.Sprint(notes), "lost its oldest") {
+		t.Errorf("notes %q", notes)
+	}
+}
