@@ -47,6 +47,8 @@ func (b *binder) index(e *syntax.Index) Compiled {
 	switch {
 	case anyBad(x, at):
 		return Compiled{}
+	case x.Type.Kind == row.JSON, (x.Type.Kind == row.Array || x.Type.Kind == row.Struct) && b.scope.postgres():
+		return b.pgIndex(e, x, at)
 	case x.Type.Kind == row.Array && wholes.fits(at.Type):
 		return b.pair(*x.Type.Element, x, at, func(u, v row.Value) row.Value {
 			if v.Int() < 0 {
@@ -105,6 +107,9 @@ func (b *binder) construct(e *syntax.Construct) Compiled {
 		return Compiled{}
 	}
 	t := row.Type{Kind: e.Kind}
+	if b.scope.postgres() && isRowConstructor(e) {
+		t.Postgres = "record"
+	}
 	switch e.Kind {
 	case row.Map:
 		return b.constructMap(e, all)

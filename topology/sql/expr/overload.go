@@ -197,7 +197,7 @@ func (c *call) choose(overloads []overload, types []row.Type, below int) (best *
 		case row.Unknown:
 			c.args[i] = c.adopt(x, to)
 		default:
-			if pgtext.IsVector(x.Type) {
+			if pgtext.IsVector(x.Type) || x.Type.Kind == row.JSON {
 				to.Postgres = x.Type.Postgres
 			}
 			c.args[i] = c.pgCoerce(x, to)

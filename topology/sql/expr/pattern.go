@@ -19,13 +19,13 @@ const (
 )
 
 func (b *binder) like(e *syntax.Like) Compiled {
-	x, pattern := b.bind(e.X), b.bind(e.Pattern)
+	x, pattern := b.expect(b.bind(e.X), typeVarchar), b.expect(b.bind(e.Pattern), typeVarchar)
 	if anyBad(x, pattern) {
 		return Compiled{}
 	}
 	for _, o := range []operand{x, pattern} {
 		if !texts.fits(o.Type) {
-			return b.refuse(o.e, "LIKE takes VARCHAR, not %s%s", o.Type, castHint(shown(o.e), o.Type, typeVarchar))
+			return b.refuseAs(codeUndefined, o.e, "LIKE takes VARCHAR, not %s%s", o.Type, castHint(shown(o.e), o.Type, typeVarchar))
 		}
 	}
 	get, ok := prepared(b, pattern, "pattern of LIKE", keptPatterns, func(p string) (func(string) bool, error) {

@@ -81,6 +81,9 @@ func (b *binder) quantified(e *syntax.Quantified) Compiled {
 	if array = b.adopt(array, row.ArrayOf(x.known())); array.Type.Kind != row.Array {
 		return b.refuseAs(codeWrongObject, e.Array, "ANY and ALL take an array or a subquery, not %s", pgtext.TypeName(array.Type))
 	}
+	if x.Type.Kind != row.Array {
+		array = b.flatten(array)
+	}
 	x = b.adopt(x, *array.Type.Element)
 	element := operand{Column(1, *array.Type.Element), e.Array}
 	test := b.elementTest(e, operand{Column(0, x.Type), e.X}, element)

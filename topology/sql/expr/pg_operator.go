@@ -11,7 +11,7 @@ import (
 )
 
 // pgOperators has the binary operators other than comparisons and arithmetic of numbers.
-var pgOperators = []map[string][]overload{pgNumberOperators, pgTimeOperators}
+var pgOperators = []map[string][]overload{pgNumberOperators, pgTimeOperators, pgTextOperators, pgArrayOperators, pgJSONOperators}
 
 var pgNumberOperators = map[string][]overload{
 	"^":  pgPower,

@@ -11,7 +11,8 @@ import (
 
 // added lists the built-in functions that release 0.2.0 did not have. A program's own function of the same name wins over them.
 func added() []*builtin {
-	return slices.Concat(pgMathFunctions, pgTimeFunctions, pgAggregates, pgSetFunctions, ksqlFunctions, lambdaFunctions)
+	return slices.Concat(pgMathFunctions, pgTextFunctions, pgQuoteFunctions, pgEncodingFunctions, pgRegexpFunctions, pgTimeFunctions,
+		pgTemplateFunctions, pgArrayFunctions, pgJSONFunctions, pgAggregates, pgSetFunctions, ksqlFunctions, lambdaFunctions)
 }
 
 // addedNamed is filled by init, because functions that bind expressions refer back to it.
@@ -36,7 +37,7 @@ func (s Scope) own(name syntax.Name) int {
 func (s Scope) lookUp(name syntax.Name) *builtin {
 	upper := strings.ToUpper(name.Text)
 	if f := s.ksqlWidened(builtins[upper]); f != nil {
-		if overloads := pgOverrides[f.names]; overloads != nil {
+		if overloads := pgOverrides[upper]; overloads != nil {
 			both := *f
 			both.overloads = overloads
 			return &both

@@ -73,8 +73,8 @@ func rowsOf[T any](items []T, write func(out row.Row, item T)) func(row.Row) boo
 }
 
 var pgSetFunctions = []*builtin{
-	{names: "UNNEST EXPLODE", forms: "(array) → rows", about: "The elements.",
-		overloads: pgSet("anyarray -> anyelement", func(c *call) Set { return c.elementsOf(c.args[0].Compiled) })},
+	{names: "UNNEST EXPLODE", forms: "(array) → rows", about: "The elements. In the dialect postgres, UNNEST also opens nested arrays.",
+		overloads: pgSet("anyarray -> anyelement", pgUnnest)},
 	{names: "GENERATE_SERIES", forms: "(from, to [, step]) → rows",
 		about: "Numbers or timestamps, including to. In a select list of the dialect ksql, an ARRAY of integers.",
 		takes: []*class{wholes, wholes, wholes}, optional: 1, scalar: seriesArray,
