@@ -70,10 +70,14 @@ func windowedKey[K any](k K, start int64, w Windows) Windowed[K] {
 }
 
 // expire lets the rows of windows go that a processor has for itself.
-func (in *instance) expire(n *plan.Node) {
+func (in *instance) expire(n *node) {
+	var behind time.Duration
+	if n.timers != nil { // its windows close that much later
+		behind = n.behind
+	}
 	for _, s := range n.Stores {
-		if s.Node == n && s.Window > 0 {
-			e := newExpiry(in.rows(s), s, s.Windows)
+		if s.Node == n.Node && s.Window > 0 {
+			e := newExpiry(in.rows(s), s, s.Windows.Delayed(behind))
 			in.timers, in.resets = append(in.timers, e.advance), append(in.resets, e.reset)
 		}
 	}

@@ -74,7 +74,9 @@ func (l *lowering) aggregate(n *rel.Node, op *rel.Aggregate, f flow) (flow, erro
 		f.stream = l.stateless(f, skipNullKeys(key))
 	}
 	create := func() *operator.Aggregate {
-		return &operator.Aggregate{Key: key, Accumulator: operator.NewAccumulator(a.calls, retracts, a.tooLarge), Always: always, Metered: metered}
+		return &operator.Aggregate{
+			Key: key, Accumulator: operator.NewAccumulator(a.calls, retracts, a.tooLarge), Always: always, Metered: metered, Outputs: a.outputs,
+		}
 	}
 	f = l.grouped(f, groups, name)
 	s := l.aggregateStore(name, f.bound, len(groups) == 0, create().Accumulator.KeepsValues())
@@ -83,14 +85,12 @@ func (l *lowering) aggregate(n *rel.Node, op *rel.Aggregate, f flow) (flow, erro
 	} else {
 		f.stream = l.stateful(f, name, s, func() operator.Operator { return create() })
 	}
-	f = f.through(slices.Clone(n.Columns), groups)
-	for i, at := range a.outputs {
-		f.columns[at] = n.Columns[i]
-	}
+	f = f.through(n.Columns, groups)
 	if f.unique = setsOf(groups); len(groups) == 0 {
 		f.bound = boundConstant
 	}
-	return l.narrow(f, a.outputs), nil
+	l.keepGroups(n, s, create())
+	return f, nil
 }
 
 func (l *lowering) aggregateStore(name, inputBound string, oneGroup, keepsValues bool) store {

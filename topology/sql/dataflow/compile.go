@@ -45,7 +45,8 @@ type Plan struct {
 	Upsert   bool          // each result replaces the previous one with its key
 	State    string        // plans with the same State can take over each other's stores and offsets
 	Stores   []Store
-	Table    *Table // nil if the sink's rows have to be read from its topic
+	Table    *Table       // nil if the sink's rows have to be read from its topic
+	Windows  *WindowTable // in place of Table, if the sink has windows
 }
 
 // Store describes a state store for EXPLAIN.
@@ -72,8 +73,15 @@ func Compile(q *Query, env source.Env, o Options) (*Plan, error) {
 	if err := l.findInputs(); err != nil {
 		return nil, err
 	}
-	if err := l.lowerResult(); err != nil {
+	lower := l.lowerResult
+	if q.Statement != nil {
+		lower = l.lowerStatement
+	}
+	if err := lower(); err != nil {
 		return nil, err
+	}
+	if l.final() && !l.finalized {
+		return nil, notFinal(root.Pos)
 	}
 	var err error
 	if l.plan.Topology, err = l.b.Build(); err != nil {

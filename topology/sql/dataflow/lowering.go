@@ -23,11 +23,12 @@ type lowering struct {
 	plan     *Plan
 	compiler rel.Compiler
 
-	ksql      bool // the plan's dialect
+	ksql      bool // it is one of ksqlDB's statements
 	transient bool // it is a push query
 	view      bool // it is a materialized view
 	defers    bool // operators may hold results back until the commit
 	retracts  bool // some flow is not append-only
+	finalized bool // an operator has applied EMIT FINAL
 	builders  int  // expressions so far that count against a row's budget
 
 	inputs   map[string]*input // by topic
@@ -35,13 +36,20 @@ type lowering struct {
 	lineages map[*rel.Node]lineage
 	counts   map[string]int
 	notes    []string
+
+	times       map[*rel.Node]eventTime
+	primaryKeys map[*rel.Node]columnSets
+	tables      map[string]keyedTable // see storedTable
+	kept        map[*rel.Node]keptRows
 }
 
 func newLowering(q *Query, env source.Env, o Options) *lowering {
 	l := &lowering{
 		query: q, env: env, options: o, plan: &Plan{Columns: q.Plan.Root.Columns[:q.Plan.Visible]},
-		ksql: q.Plan.Dialect != syntax.Postgres, transient: q.Sink == nil,
+		ksql: q.Statement != nil || q.Plan.Dialect != syntax.Postgres, transient: q.Sink == nil,
 		inputs: map[string]*input{}, flows: map[*rel.Node]flow{}, lineages: map[*rel.Node]lineage{}, counts: map[string]int{},
+		times: map[*rel.Node]eventTime{}, primaryKeys: map[*rel.Node]columnSets{}, tables: map[string]keyedTable{},
+		kept: map[*rel.Node]keptRows{},
 	}
 	if !l.transient {
 		l.plan.Sink, l.view = *q.Sink, !l.ksql
@@ -73,6 +81,9 @@ func (l *lowering) lower(n *rel.Node) (flow, error) {
 func (l *lowering) lowerNode(n *rel.Node) (_ flow, err error) {
 	if _, ok := n.Op.(*rel.Recursive); ok {
 		return flow{}, unsupported(n.Pos, "WITH RECURSIVE cannot be kept up to date; run it as a plain SELECT")
+	}
+	if f, ok, err := l.lowerTimed(n); ok || err != nil {
+		return f, err
 	}
 	in := make([]flow, len(n.Inputs))
 	for i, input := range n.Inputs {
@@ -119,6 +130,10 @@ func (l *lowering) at(pos syntax.Pos) { l.b.Place("statement", pos.Line) }
 // name returns the name of the next operator of a kind, such as join-2.
 func (l *lowering) name(kind string) string {
 	l.counts[kind]++
+	return l.lastName(kind)
+}
+
+func (l *lowering) lastName(kind string) string {
 	return fmt.Sprintf("%s-%d", kind, l.counts[kind])
 }
 

@@ -29,10 +29,9 @@ func (l *lowering) mapRows(f flow, m operator.Map) stream {
 	return l.stateless(f, m)
 }
 
-// needsMemo reports whether a node could not compute again what it has to retract. The sinks of ksqlDB's statements replace rows by
-// key, so their select lists retract nothing.
+// needsMemo reports whether a node could not compute again what it has to retract.
 func (l *lowering) needsMemo(n *rel.Node, f flow) bool {
-	return !f.appendOnly && l.volatile(n) != nil && (!l.ksql || n != l.query.Plan.Root || f.unique == nil)
+	return !f.appendOnly && l.volatile(n) != nil
 }
 
 func (l *lowering) memo(n *rel.Node, f flow, m operator.FlatMap) stream {
@@ -47,18 +46,24 @@ func (l *lowering) project(n *rel.Node, op *rel.Project, f flow) (flow, error) {
 	if err != nil {
 		return f, err
 	}
-	from := slices.Repeat([]int{-1}, len(exprs))
-	for i, e := range op.Exprs {
-		if ref, ok := e.(*rel.Ref); ok {
-			from[i] = ref.Column
-		}
-	}
+	from := copiedColumns(op)
 	if m := operator.Project(exprs, l.metered()); l.needsMemo(n, f) {
 		f.stream = l.memo(n, f, m.Rows)
 	} else if !slices.Equal(from, sequence(0, len(f.columns))) {
 		f.stream = l.mapRows(f, m)
 	}
 	return f.through(n.Columns, from), nil
+}
+
+// copiedColumns returns for each output the input column that it copies, or -1.
+func copiedColumns(op *rel.Project) []int {
+	from := slices.Repeat([]int{-1}, len(op.Exprs))
+	for i, e := range op.Exprs {
+		if ref, ok := e.(*rel.Ref); ok {
+			from[i] = ref.Column
+		}
+	}
+	return from
 }
 
 func (l *lowering) filter(n *rel.Node, op *rel.Filter, f flow) (flow, error) {

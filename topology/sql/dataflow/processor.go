@@ -24,12 +24,12 @@ func (l *lowering) rekeyed(f flow, op operator.Func) stream {
 }
 
 // stateful adds an operator with a store. create is called for each task.
-func (l *lowering) stateful(f flow, name string, s store, create func() operator.Operator) stream {
+func (l *lowering) stateful(f flow, name string, s store, create func() operator.Operator, opts ...topology.Option) stream {
 	p := processor{store: &s}
 	if f.by != nil && !f.foreign {
 		p.partitions = int32(f.partitions)
 	}
-	return l.process(f, p, create, topology.Named(name), topology.Using(s.handle))
+	return l.process(f, p, create, append(opts, topology.Named(name), s.using())...)
 }
 
 // batched is stateful for an operator.Grouped. The result differs from f in its stream, and in being deferred.
@@ -57,6 +57,7 @@ type processor struct {
 	store      *store // may be nil
 	rekeys     bool
 	upserts    bool  // it forwards new rows and null values instead of changes
+	ticks      bool  // its operator reads Task.NowMs
 	partitions int32 // that the plan relies on; 0: any number
 
 	ctx  *processorContext
@@ -72,11 +73,15 @@ func (p *processor) Init(ctx *processorContext) (err error) {
 			return err
 		}
 		if p.task.Expires = p.store.ttlMs > 0; p.task.Expires {
-			p.sweepAfter(time.Second, &operator.Sweeper{TTLMs: p.store.ttlMs})
+			s := &operator.Sweeper{TTLMs: p.store.ttlMs}
+			p.repeat(time.Second, span(s.TTLMs/2), func(t *operator.Task) bool { return s.Step(t, p.op) })
 		}
 	}
 	if b, ok := p.op.(*operator.Batched); ok && b.Defer {
 		ctx.BeforeCommit(func() error { return p.withoutRecord(b.Flush) })
+	}
+	if err := p.initTime(); err != nil {
+		return err
 	}
 	if s, ok := p.op.(operator.Starter); ok {
 		return p.withoutRecord(s.Start)
@@ -84,18 +89,37 @@ func (p *processor) Init(ctx *processorContext) (err error) {
 	return nil
 }
 
+// initTime connects an operator to the watermark or to the clock.
+func (p *processor) initTime() (err error) {
+	p.task.Late, p.task.Unmatched = p.ctx.CountLate, p.ctx.CountUnmatched
+	if w, ok := p.op.(*operator.Windowed); ok && w.Batched != nil {
+		p.ctx.BeforeCommit(func() error { return p.withoutRecord(w.Flush) })
+	}
+	switch op := p.op.(type) {
+	case operator.Timed:
+		p.task.Timers, err = p.ctx.Timers(func(ms int64, name string) error {
+			return p.withoutRecord(func(t *operator.Task) { op.Fire(t, ms, name) })
+		})
+	case *operator.ClockFilter:
+		p.ticks = true
+		p.repeat(time.Millisecond, time.Second, op.Tick)
+	}
+	return err
+}
+
 // sweepPause lets records and commits run between the steps of a sweep.
 const sweepPause = 5 * time.Millisecond
 
-func (p *processor) sweepAfter(wait time.Duration, s *operator.Sweeper) {
+// repeat calls step after wait, and then every so often, or soon if it has more to do.
+func (p *processor) repeat(wait, every time.Duration, step func(*operator.Task) (more bool)) {
 	var cancel func()
 	cancel = p.ctx.Schedule(wait, topology.WallClockTime, func(time.Time) error {
 		cancel()
 		return p.withoutRecord(func(t *operator.Task) {
-			if s.Step(t, p.op) {
-				p.sweepAfter(sweepPause, s)
+			if step(t) {
+				p.repeat(sweepPause, every, step)
 			} else {
-				p.sweepAfter(time.Duration(s.TTLMs/2)*time.Millisecond, s)
+				p.repeat(every, every, step)
 			}
 		})
 	})
@@ -111,7 +135,7 @@ func (p *processor) withoutRecord(run func(*operator.Task)) error {
 func (p *processor) begin(r *record) {
 	t := &p.task
 	p.out, t.Key, t.NullKey, t.TimeMs, t.Err, t.Rejected = *r, r.Key.Text, !r.Key.Set, r.Time.UnixMilli(), nil, nil
-	if t.Expires || p.upserts {
+	if t.Expires || p.upserts || p.ticks {
 		t.NowMs = p.ctx.Now().UnixMilli()
 	}
 }

@@ -18,35 +18,46 @@ type Table struct {
 	Scan func(ctx context.Context, q topology.Querier, emit func(r row.Row, timeMs int64) error) error
 }
 
-// tableReader reads the store of an operator.LiveRows.
+// tableReader reads the rows of a sink from a store.
 type tableReader struct {
 	app        string
 	store      store
-	width      int
-	key, owner operator.Key // over the values of a key: all, and those that decide its partition
+	storeKey   func(key row.Row) []byte
+	decode     func(stored []byte) (row.Row, error) // the row is nil if the query drops it
+	owner      operator.Key                         // the values of a key that decide its partition
 	partitions int
 	foreign    bool
 }
 
-func newTable(app string, s store, f flow, key []int) *Table {
-	columns := pick(f.columns, key)
-	r := &tableReader{
-		app: app, store: s, width: len(f.columns), partitions: f.partitions, foreign: f.foreign,
-		key: operator.NewKey(columns, sequence(0, len(key))), owner: operator.NewKey(columns, f.by.through(key).first()),
+// newTableReader leaves storeKey and decode to the caller.
+func newTableReader(app string, s store, f flow, key []int) *tableReader {
+	return &tableReader{
+		app: app, store: s, partitions: f.partitions, foreign: f.foreign || !f.by.within(key),
+		owner: operator.NewKey(pick(f.columns, key), f.by.through(key).first()),
 	}
+}
+
+// newTable reads the store of an operator.LiveRows.
+func newTable(app string, s store, f flow, columns []int) *Table {
+	r, key := newTableReader(app, s, f, columns), operator.NewKey(pick(f.columns, columns), sequence(0, len(columns)))
+	r.storeKey = func(values row.Row) []byte { return key.Append(nil, values) }
+	r.decode = func(stored []byte) (row.Row, error) { return operator.NewestRow(stored, len(f.columns)) }
 	return &Table{Get: r.get, Scan: r.scan}
 }
 
-func (r *tableReader) get(ctx context.Context, q topology.Querier, key row.Row, emit func(row.Row, int64) error) error {
-	first := records.PartitionFor([]byte(partitionKey(&r.owner, key).Text), r.partitions)
-	last := first
+func (r *tableReader) partitionsOf(key row.Row) (first, last records.Partition) {
 	if r.foreign {
-		first, last = 0, records.Partition(r.partitions-1)
+		return 0, records.Partition(r.partitions - 1)
 	}
-	for p := first; p <= last; p++ {
-		stored, ok, err := topology.GetRow(ctx, q, r.app, r.store.handle, r.key.Append(nil, key), topology.OnPartition(p))
+	first = records.PartitionFor([]byte(partitionKey(&r.owner, key).Text), r.partitions)
+	return first, first
+}
+
+func (r *tableReader) get(ctx context.Context, q topology.Querier, key row.Row, emit func(row.Row, int64) error) error {
+	for p, last := r.partitionsOf(key); p <= last; p++ {
+		stored, ok, err := topology.GetRow(ctx, q, r.app, r.store.handle, r.storeKey(key), topology.OnPartition(p))
 		if ok {
-			err = r.decode(stored, emit)
+			err = r.give(stored, emit)
 		}
 		if err != nil {
 			return err
@@ -58,7 +69,7 @@ func (r *tableReader) get(ctx context.Context, q topology.Querier, key row.Row, 
 func (r *tableReader) scan(ctx context.Context, q topology.Querier, emit func(row.Row, int64) error) error {
 	for stored, err := range topology.Scan(ctx, q, r.app, r.store.handle) {
 		if err == nil {
-			err = r.decode(stored, emit)
+			err = r.give(stored, emit)
 		}
 		if err != nil {
 			return err
@@ -67,9 +78,12 @@ func (r *tableReader) scan(ctx context.Context, q topology.Querier, emit func(ro
 	return nil
 }
 
-func (r *tableReader) decode(stored topology.Row[[]byte, []byte], emit func(row.Row, int64) error) error {
-	values, err := operator.NewestRow(stored.Value, r.width)
-	if err != nil {
+func (r *tableReader) give(stored topology.Row[[]byte, []byte], emit func(row.Row, int64) error) error {
+	if !operator.IsGroup(stored.Key) {
+		return nil
+	}
+	values, err := r.decode(stored.Value)
+	if err != nil || values == nil {
 		return err
 	}
 	return emit(values, stored.Time.UnixMilli())

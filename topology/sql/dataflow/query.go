@@ -17,6 +17,8 @@ type Query struct {
 	Layout int            `json:"layout"`
 	Plan   *rel.Plan      `json:"plan"`
 	Sink   *source.Source `json:"sink,omitempty"` // nil for a push query
+	// Statement is nil for a materialized view, and for a push query with its semantics.
+	Statement *Statement `json:"statement,omitempty"`
 
 	// Keyed means that the columns in Key identify the rows of Plan. Otherwise rows get a generated id.
 	Keyed bool  `json:"keyed,omitempty"`

@@ -21,6 +21,12 @@ type input struct {
 	decoder *source.Decoder
 	records *flow // see open
 	changes *flow
+
+	// These are for a table that one of ksqlDB's statements reads alone.
+	stays      bool      // its records are not repartitioned
+	skipsNulls bool      // a key with a NULL is skipped
+	copied     *rel.Node // its Scan, if the statement only selects and filters
+	tombstones bool      // see operator.Table
 }
 
 func scansOf(root *rel.Node) (all []*rel.Scan) {
@@ -125,13 +131,18 @@ func (l *lowering) scan(n *rel.Node, op *rel.Scan) (flow, error) {
 func (l *lowering) tableChanges(in *input, f flow) flow {
 	name, origin := l.name("table"), -1
 	l.note(name, f.columns, in.KeyTypes())
-	moves := !in.Hashed && in.Partitions != 1
+	moves := !in.Hashed && in.Partitions != 1 && !in.stays
 	if f.stream = l.rekeyed(f, in.keyRecords(moves)); moves {
 		origin, f.columns = len(f.columns), append(slices.Clip(f.columns), row.Column{Type: row.Of(row.Int)})
 		f = l.exchange(f, in.slots(in.keyFields()), name, f.partitions)
 	}
 	s, width := l.store(name, "the rows of "+syntax.QuoteName(in.Name), boundTables), len(f.columns)
-	f.stream = l.stateful(f, name, s, func() operator.Operator { return &operator.Table{Width: width, Origin: origin} })
+	f.stream = l.stateful(f, name, s, func() operator.Operator {
+		return &operator.Table{Width: width, Origin: origin, Tombstones: in.tombstones}
+	})
+	if in.copied != nil {
+		l.keepTable(in, s, width)
+	}
 	f.by, f.bound = f.by.through(sequence(0, width)), boundTables
 	// A query that respells a key, from 1.0 to 1.00, writes two records that may lie in different partitions.
 	if !in.Hashed || !slices.ContainsFunc(in.KeyTypes(), func(t row.Type) bool { return expr.Canonical(t) != nil }) {
@@ -143,34 +154,46 @@ func (l *lowering) tableChanges(in *input, f flow) flow {
 // keyRecords returns the operator that gives a table's records their canonical key, and with origin their partition as a last column.
 func (in *input) keyRecords(origin bool) operator.Func {
 	fields := in.keyFields()
-	key, canonical := operator.NewKey(pick(in.Fields(), fields), sequence(0, len(fields))), in.Hashed || in.plainKey()
+	key, canonical := operator.NewKey(pick(in.Fields(), fields), sequence(0, len(fields))), in.Hashed && in.copied == nil || in.plainKey()
+	slots := in.slots(fields)
 	return func(t *operator.Task, c operator.Change) {
+		var values row.Row
+		if !t.NullKey && (!canonical || in.tombstones && c.New == nil) {
+			if values, t.Rejected = in.keyValues(t.Key); t.Rejected != nil {
+				return
+			}
+			t.Key, t.NullKey = partitionKey(&key, values).Text, in.skipsNulls && key.HasNull(values)
+		}
 		if t.NullKey {
 			t.Skip(operator.WhyNullKey)
 			return
 		}
-		if !canonical {
-			raw := source.Key{Text: t.Key, Set: true}
-			_, values, startMs, err := in.decoder.SplitKey(raw)
-			if t.Rejected = err; err != nil {
-				return
-			}
-			if in.WindowMs > 0 {
-				raw, _, _ = raw.CutWindow()
-				_, endMs, _ := raw.CutWindow() // only the key of a session has it
-				values = append(values, row.FromInt(startMs), row.FromInt(endMs))
-			}
-			t.Key = partitionKey(&key, values).Text
-		}
 		r := &c.New
 		if c.New == nil {
 			c.Old, r = make(row.Row, len(in.fields)), &c.Old
+			for i, slot := range slots {
+				if slot >= 0 && in.tombstones {
+					c.Old[slot] = values[i]
+				}
+			}
 		}
 		if origin {
 			*r = append(slices.Clip(*r), row.FromInt(int64(t.Partition)))
 		}
 		t.Emit(c)
 	}
+}
+
+// keyValues decodes a record's key into a row that starts with the keyFields.
+func (in *input) keyValues(key string) (row.Row, error) {
+	raw := source.Key{Text: key, Set: true}
+	_, values, startMs, err := in.decoder.SplitKey(raw)
+	if err == nil && in.WindowMs > 0 {
+		raw, _, _ = raw.CutWindow()
+		_, endMs, _ := raw.CutWindow() // only the key of a session has it
+		values = append(values, row.FromInt(startMs), row.FromInt(endMs))
+	}
+	return values, err
 }
 
 // values emits constant rows in a task of the query's first input, since a sub-topology needs a source.

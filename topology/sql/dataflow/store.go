@@ -12,6 +12,8 @@ import (
 type store struct {
 	handle topology.Store[[]byte, []byte]
 	ttlMs  int64 // 0: it does not expire
+	// windows, if set, makes it a window store: keys begin with the start of a window, and expire with it.
+	windows *topology.Windows
 }
 
 // store declares and reports a state store. STATE_TTL applies if it has no bound.
@@ -23,6 +25,18 @@ func (l *lowering) store(name, holds, bound string, opts ...topology.StoreOption
 	l.plan.Stores = append(l.plan.Stores, Store{Name: name, Holds: holds, Bound: bound})
 	l.note("store", name, s.ttlMs)
 	return s
+}
+
+func (s store) windowHandle() topology.WindowStore[[]byte, []byte] {
+	return topology.WindowKV[[]byte, []byte](s.handle.Name(), borrowedBytes{}, borrowedBytes{}, topology.ForWindows(*s.windows))
+}
+
+// using connects a processor to the store.
+func (s store) using() topology.Option {
+	if s.windows != nil {
+		return topology.Using(s.windowHandle())
+	}
+	return topology.Using(s.handle)
 }
 
 func (l *lowering) ttlMs(bound string) int64 {

@@ -56,7 +56,6 @@ func NewView(st *syntax.CreateView, bound *rel.Plan, env source.Env) (*Query, er
 }
 
 func readTTL(p syntax.Property) (int64, error) {
-	const dayMs = 24 * 60 * 60 * 1000
 	if v, err := row.ParseText(row.Of(row.Interval), p.Value); err == nil && v.Set {
 		months, days, ms := v.Interval()
 		if ms += (months*30 + days) * dayMs; ms >= 1000 && ms <= 100*366*dayMs {

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -41,14 +42,24 @@ func NewAccumulator(aggregates []expr.Aggregate, retracts bool, tooLarge func())
 		if c.stored = agg.Holistic || len(agg.OrderBy) > 0 || retracts && agg.Remove == nil; !c.stored {
 			a.Width += agg.Width
 		}
-		columns, all := make([]row.Column, len(agg.Args)), make([]int, len(agg.Args))
-		for i, arg := range agg.Args {
-			columns[i].Type, all[i] = arg.Type, i
-		}
-		c.args = NewKey(columns, all)
+		c.args = argumentsKey(agg)
 		a.calls = append(a.calls, c)
 	}
 	return a
+}
+
+// argumentsKey is the key by which the arguments of a call are distinct.
+func argumentsKey(call expr.Aggregate) Key {
+	columns, all := make([]row.Column, len(call.Args)), make([]int, len(call.Args))
+	for i, arg := range call.Args {
+		columns[i].Type, all[i] = arg.Type, i
+	}
+	return NewKey(columns, all)
+}
+
+// ReadsValues reports whether Results uses the store.
+func (a *Accumulator) ReadsValues() bool {
+	return slices.ContainsFunc(a.calls, func(c call) bool { return c.stored })
 }
 
 // KeepsValues reports whether any call uses the store.

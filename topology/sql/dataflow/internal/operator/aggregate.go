@@ -3,6 +3,7 @@ package operator
 import (
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
 // Aggregate is GROUP BY. It stores for each group its number of rows, its values and the state of the calls.
@@ -12,9 +13,11 @@ type Aggregate struct {
 	// Always means that there is no GROUP BY, and a result even without rows. Partition 0 has it.
 	Always  bool
 	Metered bool // see expr.Metered
+	// Outputs picks the output columns from the values of the key and the results of the calls.
+	Outputs []int
 
-	stored row.Row
-	group  []byte
+	stored, results row.Row
+	group           []byte
 }
 
 func (a *Aggregate) stateAt() int { return 1 + len(a.Key.Columns) }
@@ -68,8 +71,16 @@ func (a *Aggregate) add(t *Task, group []byte, r row.Row, delta int64) {
 }
 
 func (a *Aggregate) result(t *Task, group []byte) row.Row {
-	r := append(make(row.Row, 0, len(a.Key.Columns)+len(a.Accumulator.calls)), a.stored[1:a.stateAt()]...)
-	return a.Accumulator.Results(r, t, group, a.stored[a.stateAt():])
+	a.results = a.Accumulator.Results(append(a.results[:0], a.stored[1:a.stateAt()]...), t, group, a.stored[a.stateAt():])
+	return source.Pick(a.results, a.Outputs)
+}
+
+// Decode returns the result of a stored group, unless the Accumulator ReadsValues. It is safe for concurrent use. Error: row.ErrDamaged.
+func (a *Aggregate) Decode(stored []byte) (row.Row, error) {
+	var t Task
+	reader := Aggregate{Key: a.Key, Accumulator: a.Accumulator, Outputs: a.Outputs}
+	reader.stored = t.unpack(string(stored), a.stateAt()+a.Accumulator.Width)
+	return reader.result(&t, nil), t.Err
 }
 
 // Start implements Starter.

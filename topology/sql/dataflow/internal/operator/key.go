@@ -2,6 +2,7 @@ package operator
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
@@ -11,8 +12,10 @@ import (
 
 // Key is a list of columns by which rows are grouped, with NULL equal to NULL. It is immutable.
 type Key struct {
-	Columns   []int
-	Types     []row.Type
+	Columns []int
+	Types   []row.Type
+	// Bounds is how many leading columns are bounds of a time window. A store key has only the first, as a prefix.
+	Bounds    int
 	canonical []func(row.Value) row.Value
 }
 
@@ -75,9 +78,12 @@ func (k *Key) Split(t *Task, c Change, apply func(*Task, Change)) {
 
 // Append appends the store key of a row's group. All state of the group is stored under keys that start with it.
 func (k *Key) Append(dst []byte, r row.Row) []byte {
+	if k.Bounds > 0 {
+		dst = binary.BigEndian.AppendUint64(dst, r[k.Columns[0]].Num)
+	}
 	start := len(dst)
 	dst = append(dst, 0)
-	for i := range k.Columns {
+	for i := k.Bounds; i < len(k.Columns); i++ {
 		dst = row.AppendPacked(dst, k.value(r, i))
 	}
 	return sealKey(dst, start)

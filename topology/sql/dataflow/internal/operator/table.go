@@ -8,13 +8,18 @@ type Table struct {
 	// Origin is the column with the record's partition, or -1. Producers with different partitioners put one key into several
 	// partitions, and only the timestamps order those.
 	Origin int
+	// Tombstones passes on the deletion of a row that is not stored, as ksqlDB does. Only a sink can take that.
+	Tombstones bool
 
 	key []byte
 }
 
+// TableKey builds in buf the store key of a Task.Key.
+func TableKey(buf []byte, key string) []byte { return sealKey(append(append(buf[:0], 0), key...), 0) }
+
 // Apply implements Operator.
 func (o *Table) Apply(t *Task, c Change) {
-	o.key = sealKey(append(append(o.key[:0], 0), t.Key...), 0)
+	o.key = TableKey(o.key, t.Key)
 	old, ms := t.GetRow(o.key, o.Width)
 	switch {
 	case o.Origin >= 0 && old != nil && old[o.Origin] != c.Row()[o.Origin] && t.TimeMs < ms:
@@ -23,6 +28,8 @@ func (o *Table) Apply(t *Task, c Change) {
 		t.PutRow(o.key, c.New)
 	case old != nil:
 		t.Delete(o.key)
+	case o.Tombstones:
+		old = c.Old
 	}
 	t.Emit(Change{Old: old, New: c.New})
 }

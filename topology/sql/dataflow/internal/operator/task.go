@@ -48,10 +48,12 @@ var errTooManyRows = errors.New("one change affects more than 128 MiB of rows; u
 
 // Task is what an operator works with. After the first error its methods do nothing, and the store looks empty.
 type Task struct {
-	Store     Store
-	Forward   func(Change)
-	Skip      func(why string) // counts a row
-	Partition int32
+	Store           Store
+	Forward         func(Change)
+	Skip            func(why string) // counts a row
+	Late, Unmatched func()           // count a row
+	Timers          Timers           // of a Timed
+	Partition       int32
 	// EmitsUnchanged keeps updates that change nothing, since ksqlDB emits a result for each input.
 	EmitsUnchanged bool
 	// Expires makes stored values carry NowMs instead of TimeMs.

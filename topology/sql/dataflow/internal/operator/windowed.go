@@ -1,0 +1,131 @@
+package operator
+
+import (
+	"encoding/binary"
+	"iter"
+	"slices"
+
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// Timers is the event-time timers of an operator; see topology.Timers.
+type Timers interface {
+	Set(ms int64, name string) error
+	Reached(ms int64) bool
+}
+
+// Timed is an Operator that sets timers.
+type Timed interface {
+	Fire(t *Task, ms int64, name string)
+}
+
+// windowBytes is the size of the time with which the store keys of a window start.
+const windowBytes = 8
+
+// Windowed is an Aggregate of inserts whose first column is a bound of a time window; see Key.Bounds. A window takes no more rows once
+// it has closed, and its state is deleted without retracting its results.
+type Windowed struct {
+	Aggregate *Aggregate
+	Batched   *Batched // around Aggregate; nil: each change is emitted at once
+
+	// Starts, if set, means that input rows have a time in place of their window's start and end. It yields the starts.
+	Starts func(ms int64) iter.Seq[int64]
+	SizeMs int64
+	// OpenMs is the time from the first column until the window closes.
+	OpenMs int64
+	// Final emits a window's results only when it closes.
+	Final bool
+	// Retained leaves it to the store to delete closed windows.
+	Retained bool
+
+	closed []string // windows to delete after the next Flush
+	row    row.Row
+	late   bool
+	take   func(start int64) bool
+}
+
+// Apply implements Operator.
+func (w *Windowed) Apply(t *Task, c Change) {
+	if w.take == nil {
+		w.take = func(start int64) bool {
+			w.row[0], w.row[1] = row.FromInt(start), row.FromInt(start+w.SizeMs)
+			w.add(t, w.row)
+			return t.Err == nil
+		}
+	}
+	if w.late = false; w.Starts == nil {
+		w.add(t, c.New)
+	} else if ms := c.New[0]; ms.Set {
+		w.row = append(append(w.row[:0], ms), c.New...)
+		w.Starts(ms.Int())(w.take)
+	}
+	if w.late {
+		t.Late()
+	}
+}
+
+func (w *Windowed) add(t *Task, r row.Row) {
+	a, closeMs := w.Aggregate, r[0].Int()+w.OpenMs
+	switch {
+	case t.Timers.Reached(closeMs):
+		w.late = true
+		return
+	case w.Final:
+		timeMs := t.TimeMs
+		a.group = a.Key.Append(a.group[:0], r)
+		a.Update(t, a.group, Change{New: r})
+		t.TimeMs = timeMs
+	case w.Batched != nil:
+		timeMs := t.TimeMs
+		w.Batched.apply(t, Change{New: r})
+		t.TimeMs = timeMs
+	default:
+		a.apply(t, Change{New: r})
+	}
+	if first := a.stored[0].Int() == 1; first && !w.Retained {
+		t.Fail(t.Timers.Set(closeMs, string(binary.BigEndian.AppendUint64(nil, r[0].Num))))
+	}
+}
+
+// Fire implements Timed.
+func (w *Windowed) Fire(t *Task, _ int64, window string) {
+	if w.Batched != nil { // it may have results to emit
+		w.closed = append(w.closed, window)
+		return
+	}
+	w.close(t, window)
+}
+
+// Flush emits what Batched has deferred. It must be called before each commit.
+func (w *Windowed) Flush(t *Task) {
+	w.Batched.Flush(t)
+	for _, window := range w.closed {
+		w.close(t, window)
+	}
+	w.closed = w.closed[:0]
+}
+
+// close deletes a window, in steps because a write during a scan is expensive. A group's key precedes those of its values.
+func (w *Windowed) close(t *Task, window string) {
+	from, to := []byte(window), append([]byte(window), hashedKey+1)
+	for t.Err == nil {
+		var keys [][]byte
+		t.Fail(t.Store.Keys(from, to, func(key []byte) bool {
+			keys = append(keys, slices.Clone(key))
+			return len(keys) < sweepKeys
+		}))
+		for _, key := range keys {
+			if t.TimeMs = 0; w.Final && IsGroup(key[windowBytes:]) {
+				emitDifference(t, nil, w.Aggregate.Results(t, key))
+			}
+			t.Delete(key)
+		}
+		if len(keys) < sweepKeys {
+			return
+		}
+		from = keys[len(keys)-1]
+	}
+}
+
+// IsGroup reports whether a store key, without its window, is that of a group and not of one of the group's values.
+func IsGroup(key []byte) bool { return len(key) > 0 && len(groupOf(key)) == len(key) }

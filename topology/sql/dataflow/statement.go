@@ -1,0 +1,215 @@
+package dataflow
+
+import (
+	"context"
+	"slices"
+
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/bind"
+	"github.com/millstream-io/millstream/topology/sql/dataflow/internal/operator"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// Statement says how the results of one of ksqlDB's statements become records. The fields are those of bind.Output.
+type Statement struct {
+	Key         []int `json:"key,omitempty"`
+	WindowStart int   `json:"window_start"`
+	WindowEnd   int   `json:"window_end"`
+	Upsert      bool  `json:"upsert,omitempty"`
+	KeepsKey    bool  `json:"keeps_key,omitempty"`
+}
+
+// NewStatement prepares CREATE STREAM or TABLE … AS, INSERT … SELECT, or ksqlDB's push query. Errors are *syntax.Error.
+func NewStatement(bound *bind.Output, env source.Env) (*Query, error) {
+	q, err := NewPush(bound.Plan, env)
+	if err != nil {
+		return nil, err
+	}
+	q.Statement = &Statement{
+		Key: bound.Key, WindowStart: bound.WindowStart, WindowEnd: bound.WindowEnd, Upsert: bound.Upsert, KeepsKey: bound.KeepsKey,
+	}
+	if bound.Sink.Topic != "" {
+		q.Sink = new(bound.Sink)
+	}
+	return q, nil
+}
+
+// window returns the columns with which the key of a table's record ends.
+func (s *Statement) window() []int {
+	return slices.DeleteFunc([]int{s.WindowEnd, s.WindowStart}, func(c int) bool { return c < 0 || !s.Upsert })
+}
+
+// isRowMap reports whether n is a Project or a Filter.
+func isRowMap(n *rel.Node) bool {
+	_, filters := n.Op.(*rel.Filter)
+	_, projects := n.Op.(*rel.Project)
+	return filters || projects
+}
+
+// selected returns the first node from n down that is neither a Project nor a Filter, and those above it, bottom-up.
+func selected(n *rel.Node) (base *rel.Node, maps []*rel.Node) {
+	for ; isRowMap(n); n = n.Inputs[0] {
+		maps = append(maps, n)
+	}
+	slices.Reverse(maps)
+	return n, maps
+}
+
+// lowerStatement adds all nodes of a query with a Statement.
+func (l *lowering) lowerStatement() error {
+	st, root := l.query.Statement, l.query.Plan.Root
+	l.prepareTables()
+	if st.Upsert && len(st.Key) == 0 {
+		return l.lowerResult()
+	}
+	key := slices.Concat(st.Key, st.window())
+	f, err := l.statementRows(key)
+	if err != nil {
+		return err
+	}
+	l.at(root.Pos)
+	if l.plan.Upsert = st.Upsert; l.transient {
+		l.push(f, operator.NewKey(f.columns, key))
+		return nil
+	}
+	encoder, err := source.NewEncoder(l.plan.Sink, l.env.Formats)
+	if err != nil {
+		return syntax.Errorf(root.Pos, "%v", err)
+	}
+	if l.note("sink", st.Upsert); st.Upsert {
+		l.note(l.plan.Sink.KeyFormat, l.plan.Sink.KeySpec().Columns, pick(l.lineage(root).columns, encoder.Keys))
+	}
+	l.statementRecords(f, encoder).To(source.Topic(encoder))
+	return nil
+}
+
+// prepareTables applies ksqlDB's rules for a query that reads one table.
+func (l *lowering) prepareTables() {
+	root := l.query.Plan.Root
+	base, maps := selected(root)
+	if scans := scansOf(root); len(scans) == 1 && scans[0].Source.Table {
+		in := l.inputs[scans[0].Source.Topic]
+		in.stays, in.skipsNulls = in.plainKey(), !in.Hashed
+		if _, copies := base.Op.(*rel.Scan); copies {
+			in.copied, in.latest = base, l.options.Latest
+			in.tombstones = len(maps) == 0 || len(maps) == 1 && isProject(root)
+		}
+	}
+}
+
+func isProject(n *rel.Node) bool {
+	_, ok := n.Op.(*rel.Project)
+	return ok
+}
+
+// statementRows returns the results: the inserts of a stream, or the changes of a table in order for each key. An old row has only
+// the columns of the key, so the select list is evaluated once for each record.
+func (l *lowering) statementRows(key []int) (flow, error) {
+	st, root := l.query.Statement, l.query.Plan.Root
+	input, project := root, &rel.Project{}
+	if isProject(root) {
+		input, project = root.Inputs[0], root.Op.(*rel.Project)
+	} else {
+		for i, c := range root.Columns {
+			project.Exprs = append(project.Exprs, &rel.Ref{Column: i, Type: c.Type})
+		}
+	}
+	f, err := l.lower(input)
+	if err != nil {
+		return f, err
+	}
+	if f.appendOnly {
+		return l.lower(root)
+	}
+	base, _ := selected(root)
+	ordered := f.unique.through(copiedColumns(project)).within(key) || l.joinsByKey(base)
+	if !st.Upsert && !ordered && f.unique == nil && !readsChanges(root) {
+		return f, unsupported(root.Pos, "later records can change these results, and a stream cannot retract them; "+
+			"write CREATE MATERIALIZED VIEW, or use an event time with WATERMARK FOR")
+	}
+	if l.at(root.Pos); st.Upsert && !ordered {
+		l.note("result", l.lineage(root))
+		if f, err = l.project(root, project, f); err != nil {
+			return f, err
+		}
+		f = l.materialize(f, key)
+		l.plan.Table = nil // its key and columns are not those of the sink
+		return f, nil
+	}
+	exprs, err := l.compiler.Exprs(project.Exprs)
+	if err != nil {
+		return f, err
+	}
+	f.stream = l.stateless(f, selectList(exprs, key, st.Upsert, l.metered()))
+	f.columns, f.appendOnly = root.Columns, !st.Upsert
+	if st.Upsert && !l.transient {
+		err = l.servePulls()
+	}
+	return f, err
+}
+
+// readsChanges reports whether a plan has a table or an aggregate. A stream of those has a record for each new row, as in ksqlDB.
+func readsChanges(root *rel.Node) (found bool) {
+	rel.Walk(root, func(n *rel.Node) bool {
+		switch op := n.Op.(type) {
+		case *rel.Aggregate:
+			found = true
+		case *rel.Scan:
+			found = found || op.Source.Table
+		case *rel.Join:
+			if op.Lookup || op.AsOf != nil {
+				found = found || readsChanges(n.Inputs[0])
+				return false
+			}
+		}
+		return !found
+	})
+	return found
+}
+
+// selectList projects new rows. With deletes it also emits the key of a row that is not replaced.
+func selectList(exprs []expr.Compiled, key []int, deletes, metered bool) operator.Func {
+	project := operator.Project(exprs, metered)
+	return func(t *operator.Task, c operator.Change) {
+		moves := func(column int) bool { return exprs[column].Eval(c.Old) != exprs[column].Eval(c.New) }
+		if deletes && c.Old != nil && (c.New == nil || slices.ContainsFunc(key, moves)) {
+			gone := make(row.Row, len(exprs))
+			for _, column := range key {
+				gone[column] = exprs[column].Eval(c.Old)
+			}
+			t.Emit(operator.Change{Old: gone})
+		}
+		if c.New != nil {
+			c.New, t.Rejected = project(c.New)
+			t.Emit(operator.Change{New: c.New})
+		}
+	}
+}
+
+// statementRecords gives results the keys of the sink, and deleted rows a null value.
+func (l *lowering) statementRecords(f flow, encoder *source.Encoder) stream {
+	s, width, shown, window := f.stream, len(f.columns), len(l.plan.Sink.Columns), l.query.Statement.window()
+	if !l.query.Statement.KeepsKey {
+		s = topology.TrySelectKey(s, source.Keys, func(_ context.Context, r record) (source.Key, error) {
+			values := operator.Decode(r.Value, width).Row()
+			key, err := encoder.KeyOf(source.Pick(values, encoder.Keys))
+			for _, column := range window {
+				key = key.InWindow(values[column].Int())
+			}
+			return key, err
+		})
+	}
+	if f.appendOnly && width == shown {
+		return s
+	}
+	return topology.MapValues(s, func(r row.Row) row.Row {
+		if r = operator.Decode(r, width).New; r == nil {
+			return nil
+		}
+		return r[:shown]
+	})
+}

@@ -1,0 +1,210 @@
+package dataflow
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/batch"
+	"github.com/millstream-io/millstream/topology/sql/dataflow/internal/operator"
+	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// window gives rows the bounds of their windows. No row is late for it.
+func (l *lowering) window(n *rel.Node, w *rel.Window, f flow) flow {
+	if w.Session {
+		return l.sessionRows(n, w, f)
+	}
+	if w.AdvanceMs < w.SizeMs {
+		if f.unique = nil; f.deferred {
+			l.note("window", l.lineage(n))
+			f = l.repartition(f, sequence(0, len(f.columns)), l.name("window"), f.partitions)
+		}
+	}
+	f.stream = l.stateless(f, operator.FlatMap(func(r row.Row) (all []row.Row, _ error) {
+		if r[w.Time].Set {
+			for start := range batch.WindowStarts(w, r[w.Time].Int()) {
+				all = append(all, append(slices.Clip(r), row.FromInt(start), row.FromInt(max(start, start+w.SizeMs))))
+			}
+		}
+		return all, nil
+	}))
+	return f
+}
+
+// windowGroups is an Aggregate whose GROUP BY has a bound of a window over event time.
+type windowGroups struct {
+	aggregation  // its inputs start with the bounds, and its outputs are those of the node
+	node         *rel.Node
+	bounds, keys int // the columns of GROUP BY: those of the window, and the others
+	ksql         bool
+
+	// window is set if the operator assigns rows to windows itself, after they are repartitioned. It then has both bounds.
+	window  *rel.Window
+	time    eventTime // of the rows with their bounds
+	graceMs int64
+}
+
+// timedAggregate lowers an Aggregate whose state the watermark can delete.
+func (l *lowering) timedAggregate(written *rel.Node) (f flow, ok bool, err error) {
+	n := overWindow(written)
+	op, input := n.Op.(*rel.Aggregate), n.Inputs[0]
+	g, start := windowGroups{node: written, ksql: op.KSQL}, len(input.Columns)-2
+	bounds, clause := []int{start, start + 1}, &rel.Window{}
+	if w, direct := input.Op.(*rel.Window); direct && slices.ContainsFunc(op.GroupBy, func(c int) bool { return c >= start }) {
+		g.window, clause, input = w, w, input.Inputs[0]
+	}
+	if f, err = l.lower(input); err != nil {
+		return f, false, err
+	}
+	g.time = l.eventTime(input)
+	switch at := g.time.windowAmong(op.GroupBy); {
+	case clause.Session:
+		ok = g.time.exact(clause.Time) && groupsBySession(n, clause)
+	case g.window != nil:
+		g.time = g.time.windowed(clause, start)
+		ok = g.time.columns[start].window
+	case at >= 0:
+		bounds, ok = op.GroupBy[at:at+1], true
+	}
+	var declared bool
+	if g.graceMs, declared = g.time.grace(clause.GraceMs); l.final() && (ok && !declared || !ok && g.window != nil) {
+		return f, false, notFinal(n.Pos)
+	}
+	if !ok {
+		return f, false, nil
+	}
+	if err := l.groupByWindow(&g, n, bounds); err != nil {
+		return f, false, err
+	}
+	l.note("window", g.graceMs, l.final(), g.window != nil)
+	if l.at(n.Pos); clause.Session {
+		f = l.sessionAggregate(g, f)
+	} else {
+		f = l.windowAggregate(g, f)
+	}
+	l.finalized = l.final()
+	return f, true, nil
+}
+
+func notFinal(at syntax.Pos) error {
+	return unsupported(at, "EMIT FINAL needs an aggregate by windows over a stream's event time, with a grace period; "+
+		"declare WATERMARK FOR on the time column, or leave EMIT FINAL out")
+}
+
+// overWindow returns n without a Project that only selects columns of a Window.
+func overWindow(n *rel.Node) *rel.Node {
+	project, ok := n.Inputs[0].Op.(*rel.Project)
+	if !ok {
+		return n
+	}
+	below, from := n.Inputs[0].Inputs, copiedColumns(project)
+	if _, ok := below[0].Op.(*rel.Window); !ok || slices.Contains(from, -1) {
+		return n
+	}
+	return rel.MapColumns(n, below, func(column int) int { return from[column] })
+}
+
+// groupByWindow compiles n with the bounds first in GROUP BY.
+func (l *lowering) groupByWindow(g *windowGroups, n *rel.Node, bounds []int) (err error) {
+	op, reordered := *n.Op.(*rel.Aggregate), *n
+	written := op.GroupBy
+	keys := slices.DeleteFunc(slices.Clone(written), func(c int) bool { return slices.Contains(bounds, c) })
+	op.GroupBy, g.bounds, g.keys = slices.Concat(bounds, keys), len(bounds), len(keys)
+	reordered.Columns = append(pick(n.Inputs[0].Columns, op.GroupBy), n.Columns[len(written):]...)
+	if g.aggregation, err = l.aggregation(&reordered, &op); err != nil {
+		return err
+	}
+	g.outputs = append(setsOf(written).through(op.GroupBy).first(), g.outputs[len(op.GroupBy):]...)
+	return nil
+}
+
+func (l *lowering) windowAggregate(g windowGroups, f flow) flow {
+	name, first, metered := l.name("window"), g.time.columns[g.inputs[0]], l.metered()
+	template := operator.Windowed{OpenMs: first.maxMs + 1 + g.graceMs, Final: l.final()}
+	f = l.windowInput(g, f, name)
+	input := f
+	if w := g.window; w != nil {
+		template.SizeMs, template.Starts = w.SizeMs, func(ms int64) iter.Seq[int64] { return batch.WindowStarts(w, ms) }
+		f = f.through(append(f.columns[:1:1], f.columns...), append([]int{-1, -1}, sequence(1, len(f.columns)-1)...))
+	}
+	key := operator.NewKey(f.columns, sequence(0, g.bounds+g.keys))
+	key.Bounds = g.bounds
+	aggregate := func() *operator.Aggregate {
+		return &operator.Aggregate{Key: key, Accumulator: operator.NewAccumulator(g.calls, false, g.tooLarge), Metered: metered, Outputs: g.outputs}
+	}
+	f = g.results(f)
+	f.appendOnly = l.final() || len(g.calls) == 0 && !l.ksql
+	f.deferred = l.defers && !f.appendOnly
+	s := l.windowStore(g, name, &template)
+	if template.Retained {
+		l.keepGroups(g.node, s, aggregate())
+	}
+	var delayMs int64
+	if l.final() {
+		delayMs = template.OpenMs - first.minMs
+	}
+	f.stream = l.stateful(input, name, s, func() operator.Operator {
+		w := template
+		if w.Aggregate = aggregate(); f.deferred {
+			w.Batched = &operator.Batched{Grouped: w.Aggregate, Key: key, Defer: true}
+		}
+		return &w
+	}, l.timers(name, delayMs))
+	out := g.time.with(g.time)
+	for i, at := range g.outputs[:len(g.outputs)-len(g.calls)] {
+		if c, ok := g.time.columns[g.inputs[at]]; ok {
+			out.columns[i] = c
+		}
+	}
+	l.times[g.node] = out
+	return f
+}
+
+// windowInput narrows and partitions the input of an operator.Windowed.
+func (l *lowering) windowInput(g windowGroups, f flow, name string) flow {
+	columns, keys := g.inputs, sequence(1, g.keys)
+	if g.window != nil {
+		columns = append([]int{g.window.Time}, g.inputs[2:]...)
+	}
+	if f = l.narrow(f, columns); g.ksql {
+		f.stream = l.stateless(f, skipNullKeys(operator.NewKey(f.columns, keys)))
+	}
+	return l.grouped(f, keys, name)
+}
+
+// results returns the flow of the node, but for its stream, given that of the aggregation's inputs.
+func (g windowGroups) results(f flow) flow {
+	groups := g.outputs[:len(g.outputs)-len(g.calls)]
+	f.unique = setsOf(sequence(g.bounds, g.keys))
+	f.unique, f.bound = append(f.unique, sequence(0, g.bounds)), "" // either bound identifies the window
+	return f.through(g.node.Columns, groups)
+}
+
+// windowStore declares the store of an operator.Windowed. That of ksqlDB's WINDOW clause retains closed windows for pull queries.
+func (l *lowering) windowStore(g windowGroups, name string, op *operator.Windowed) store {
+	w, keptMs := g.window, op.OpenMs-g.time.columns[g.inputs[0]].minMs
+	if w == nil || l.query.Statement == nil || l.query.Statement.WindowStart < 0 || w.OffsetMs != 0 {
+		return l.store(name, "the groups of open windows", boundByTime(keptMs))
+	}
+	starts := op.Starts
+	op.Starts = func(ms int64) iter.Seq[int64] { // as in Kafka Streams, no window starts before 1970
+		if ms >= w.SizeMs {
+			return starts(ms)
+		}
+		return slices.Values(slices.DeleteFunc(slices.Collect(starts(ms)), func(start int64) bool { return start < 0 }))
+	}
+	windows := topology.Hopping(span(w.SizeMs), span(w.AdvanceMs)).Grace(span(op.OpenMs - w.SizeMs))
+	if w.RetentionMs != nil {
+		windows = windows.Retention(span(max(*w.RetentionMs, op.OpenMs)))
+	}
+	if op.Retained = !op.Final && !l.transient && op.OpenMs >= w.SizeMs && op.OpenMs <= maxSpanMs; !op.Retained {
+		return l.store(name, "the groups of open windows", boundByTime(keptMs))
+	}
+	s := l.store(name, "the groups of retained windows", boundByTime(windows.Kept().Milliseconds()))
+	s.windows = &windows
+	l.note("retained", windows.Kept())
+	return s
+}
