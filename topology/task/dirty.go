@@ -41,14 +41,14 @@ func (d *dirty) find(key []byte) *row {
 	return nil
 }
 
-// put changes a row; a nil value deletes it.
-func (d *dirty) put(key, value []byte) {
+// put changes a row; a nil value deletes it. free means that this took no memory, because the record has changed the row before.
+func (d *dirty) put(key, value []byte) (free bool) {
 	if d.walks > 0 {
 		if len(d.overlays) == d.pinned {
 			d.overlays = append(d.overlays, newLayer())
 		}
 		d.overlays[len(d.overlays)-1].put(key, value)
-		return
+		return false
 	}
 	i := d.found
 	if int(i) >= len(d.active.rows) || !bytes.Equal(d.active.rows[i].key, key) {
@@ -56,11 +56,12 @@ func (d *dirty) put(key, value []byte) {
 		if i, ok = d.active.index.find(hash, key, d.active.rows); !ok {
 			i = d.active.begin(hash, key)
 			d.active.set(&d.active.rows[i], value)
-			return
+			return false
 		}
 	}
-	d.undo.changed(d.active, i)
+	again, used := d.undo.changed(d.active, i), d.active.arena.used
 	d.active.set(&d.active.rows[i], value)
+	return again && used == d.active.arena.used
 }
 
 // begin starts a walk over [lo, hi) and lets m go through the layers. end must follow.
@@ -152,13 +153,18 @@ type oldRow struct {
 
 func (u *undo) begin(l *layer) { u.rows, u.old, u.bytes = len(l.rows), u.old[:0], u.bytes[:0] }
 
-// changed notes what row i is before it changes.
-func (u *undo) changed(l *layer, i int32) {
+// changed notes what row i is before it changes, unless the record has changed it before.
+func (u *undo) changed(l *layer, i int32) (again bool) {
 	r, from := &l.rows[i], len(u.bytes)
+	if int(i) >= u.rows || int(r.saved) < len(u.old) && u.old[r.saved].row == i {
+		return true
+	}
+	r.saved = int32(len(u.old))
 	if !r.deleted {
 		u.bytes = append(u.bytes, r.value...)
 	}
 	u.old = append(u.old, oldRow{row: i, deleted: r.deleted, from: from, to: len(u.bytes)})
+	return false
 }
 
 func (u *undo) rollback(l *layer) {

@@ -20,6 +20,7 @@ type layer struct {
 type row struct {
 	key, value []byte
 	deleted    bool
+	saved      int32 // its index in undo.old, if that has it
 }
 
 // rowOverhead is what a row costs in memory beside its bytes, about: struct and slots of the index.

@@ -181,12 +181,11 @@ func (r *storeRows) Put(key, value []byte) error {
 	if err := state.CheckRow(state.StateRow{Key: full, Value: value}); err != nil {
 		return fmt.Errorf("write a row of store %s: %w", r.plan.Name, err)
 	}
-	if err := r.in.limit.spend(len(full) + len(value)); err != nil {
-		return err
-	}
-	r.in.dirty.put(full, value)
 	r.written = true
-	return nil
+	if free := r.in.dirty.put(full, value); free {
+		return nil
+	}
+	return r.in.limit.spend(len(full) + len(value)) // its error rolls the record back
 }
 
 // Delete implements plan.Rows.
