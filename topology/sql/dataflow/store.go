@@ -20,7 +20,7 @@ type store struct {
 func (l *lowering) store(name, holds, bound string, opts ...topology.StoreOption) store {
 	s := store{handle: topology.KV[[]byte, []byte](name, borrowedBytes{}, borrowedBytes{}, append(opts, l.storeOptions()...)...)}
 	if s.ttlMs = l.ttlMs(bound); s.ttlMs > 0 {
-		bound = "STATE_TTL"
+		bound = "STATE_TTL, once idle"
 	}
 	l.plan.Stores = append(l.plan.Stores, Store{Name: name, Holds: holds, Bound: bound})
 	l.note("store", name, s.ttlMs)
