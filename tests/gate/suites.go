@@ -86,6 +86,10 @@ func simulationSuites(z *sizes) []step {
 		}),
 		suite("sim/sql", 20, "topology/... cluster/statements/... tests/sql", nil,
 			goTest{packages: "./tests/sql", run: "^TestBatch$", args: []string{first, sqlSeeds}}),
+		suite("sim/dataflow", 15, "topology/...", nil, goTest{
+			packages: "./topology/sql/dataflow", run: "^TestResultEqualsSelect$",
+			args: []string{"-first-view-seed=" + strconv.Itoa(z.seed), "-view-seeds=" + z.count("DATAFLOW_SEEDS", 15, 300)},
+		}),
 		suite("sim/event-time", 45, tasks+"topology/... cluster/statements/...", nil, inFakeTime(goTest{
 			run: "^TestEventTime", args: []string{first, "-event-time-seeds=" + z.count("EVENT_TIME_SEEDS", 20, 400)},
 		})),
