@@ -65,12 +65,7 @@ func (p *parser) keywordArguments(c *Call) bool {
 		p.advance()
 		c.Args = []Expr{textLiteral(t.pos, strings.ToLower(t.text)), p.inner()}
 	case c.Name.Matches("POSITION") && t.key != "DISTINCT":
-		c.Args = []Expr{p.operation(matchLevel + 1)}
-		if p.accept("IN") {
-			c.Name.Text, c.Args = "strpos", []Expr{p.inner(), c.Args[0]}
-		} else if p.accept(",") {
-			p.arguments(c)
-		}
+		p.positionArguments(c)
 	case c.Name.Matches("TRIM") && p.atTrimKeyword():
 		c.Name.Text = cmp.Or(trimFunctions[t.key], "btrim")
 		p.acceptAny("BOTH", "LEADING", "TRAILING")
@@ -84,6 +79,18 @@ func (p *parser) keywordArguments(c *Call) bool {
 		return false
 	}
 	return true
+}
+
+// positionArguments takes part IN text, or a plain list. In the dialect KSQL, a IN (b) stays the argument of a user-defined function.
+func (p *parser) positionArguments(c *Call) {
+	first := p.operation(matchLevel + 1)
+	if (p.postgres() || p.peek().key != "(") && p.accept("IN") {
+		c.Name.Text, c.Args = "strpos", []Expr{p.inner(), first}
+		return
+	}
+	if c.Args = []Expr{p.operators(first, orLevel)}; p.accept(",") {
+		p.arguments(c)
+	}
 }
 
 func (p *parser) atTrimKeyword() bool {

@@ -74,7 +74,13 @@ func (p *parser) operation(least level) Expr {
 	if p.nesting > maxNesting {
 		p.tooDeep(p.tok.pos)
 	}
-	x := p.prefixed()
+	x := p.operators(p.prefixed(), least)
+	p.nesting--
+	return x
+}
+
+// operators is operation after its first operand.
+func (p *parser) operators(x Expr, least level) Expr {
 	for compared := false; p.level() >= least; {
 		l := p.level()
 		op := p.advance()
@@ -86,7 +92,6 @@ func (p *parser) operation(least level) Expr {
 	if least == orLevel {
 		p.tried = append(p.tried, "AND", "LIKE", "BETWEEN")
 	}
-	p.nesting--
 	return x
 }
 
@@ -111,7 +116,9 @@ func (p *parser) prefixed() Expr {
 	case "-":
 		p.advance()
 		// The sign belongs to a number, or the least BIGINT could not be written.
-		if next := p.peek().key; p.tok.kind == numberToken && levels[next] != postfixLevel && !isUnit(next) {
+		next := p.peek().key
+		postfix := levels[next] == postfixLevel && (next != "->" || p.isField(2))
+		if p.tok.kind == numberToken && !postfix && !isUnit(next) {
 			return p.number(t.pos, "-")
 		}
 		return &Unary{t.pos, "-", p.operation(signLevel)}

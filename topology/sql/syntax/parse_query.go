@@ -163,6 +163,7 @@ func (p *parser) expressionsInParentheses() []Expr {
 }
 
 func (p *parser) selectBody() *SelectBody {
+	defer p.endSubtree(p.beginSubtree())
 	s := &SelectBody{Pos: p.tok.pos}
 	p.expect("SELECT")
 	switch {

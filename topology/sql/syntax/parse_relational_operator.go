@@ -23,7 +23,7 @@ func (p *parser) level() level {
 	case !p.full():
 	case t.is("->", ".") && p.peek().key == "*":
 		return 0
-	case t.key == ".", t.key == "->" && (p.peek().kind == wordToken || p.peek().kind == quotedToken) && !p.ahead(2).is("(", "."):
+	case t.key == ".", t.key == "->" && p.isField(1):
 		return postfixLevel
 	case otherOperators[t.key], t.key == "OPERATOR" && p.peek().key == "(":
 		return concatLevel
@@ -35,6 +35,12 @@ func (p *parser) level() level {
 		return isLevel
 	}
 	return levels[p.tok.key]
+}
+
+// isField reports whether the token n ahead, which follows an arrow, names a field. Otherwise the arrow is the operator of JSON.
+func (p *parser) isField(n int) bool {
+	kind := p.ahead(n).kind
+	return (kind == wordToken || kind == quotedToken) && !p.ahead(n+1).is("(", ".")
 }
 
 // relationalOperator consumes the rest of an operation that the full grammar adds or extends. It returns nil for the others.

@@ -9,7 +9,8 @@ import (
 
 // Text formats e canonically, so that it parses back to the same tree: keywords and function names in upper case, and parentheses
 // only where needed. column formats each column. With it, unquoted fields are in lower case, so that equivalent expressions have
-// the same text. If column is nil, columns and fields keep their spelling.
+// the same text. If column is nil, columns and fields keep their spelling. Constants and types are written as the dialect KSQL
+// reads them.
 func Text(e Expr, column func(*ColumnRef) string) string {
 	w := writer{column: column}
 	w.expr(e)
