@@ -48,9 +48,10 @@ func (c *correlation) join(kind rel.JoinKind, p pulled, more ...syntax.Expr) *re
 	return join(kind, c.outer, p.node, append(conditions, more...)...)
 }
 
-func (r *rewriter) charge(at syntax.Pos, columns int) {
+// charge counts a node of this size against maxBuilt.
+func (r *rewriter) charge(at syntax.Pos, parts int) {
 	const perNode = 20
-	if !r.spend(perNode+columns) && r.err == nil {
+	if r.built += perNode + parts; r.built > maxBuilt && r.err == nil {
 		r.err = syntax.Codef("54001", at, "this query's subqueries need too many joins; split it into several views")
 	}
 }
@@ -59,7 +60,7 @@ func (c *correlation) pull(n *rel.Node) pulled {
 	if !c.traitsOf(n).correlated {
 		return pulled{node: n}
 	}
-	if c.charge(n.Pos, width(n)); c.err != nil {
+	if c.charge(n.Pos, width(n)+size(rel.And(rel.Expressions(n)...))); c.err != nil {
 		return pulled{node: n}
 	}
 	switch op := n.Op.(type) {

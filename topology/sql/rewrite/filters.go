@@ -34,7 +34,7 @@ func (p *pusher) push(n *rel.Node, conditions []syntax.Expr) *rel.Node {
 		return filter(p.shared[n], conditions...)
 	}
 	for _, e := range conditions {
-		if !p.spend(size(e)) {
+		if !p.afford(e) {
 			return filter(p.into(n, nil), conditions...)
 		}
 	}
@@ -178,7 +178,7 @@ func (p *pusher) withImplied(on []syntax.Expr, middle int, sides [2][]syntax.Exp
 		for i, c := range columns {
 			other := columns[1-i]
 			if value := fixed[1-i][other.Column]; value != nil && !preserved[i] && c.Type.Postgres == other.Type.Postgres {
-				if implied := binary(c, "=", value); fixed[i][c.Column] == nil && p.typeOf(implied).Kind == row.Boolean {
+				if implied := binary(c, "=", value); fixed[i][c.Column] == nil && p.afford(value) && p.typeOf(implied).Kind == row.Boolean {
 					sides[i], fixed[i][c.Column] = append(sides[i], implied), value
 				}
 			}

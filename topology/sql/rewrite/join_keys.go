@@ -86,6 +86,22 @@ func (r *rewriter) joinEquation(e syntax.Expr, middle int) (equation, bool) {
 	})
 }
 
+// narrowed converts x instead of y if y is an INT, since a look-up needs the key as its table stores it.
+func narrowed(q equation) equation {
+	cast, ok := q.y.(*syntax.Cast)
+	if !ok || q.nullEqual || cast.Type.Kind != row.BigInt {
+		return q
+	}
+	key, ok := cast.X.(*rel.Ref)
+	if !ok || key.Type.Kind != row.Int {
+		return q
+	}
+	at, to := q.x.Position(), row.Of(row.Int)
+	limit := func(n int64) syntax.Expr { return &syntax.Literal{Pos: at, Type: to, Value: row.FromInt(n)} }
+	fits := &syntax.Between{Pos: at, X: q.x, Low: limit(math.MinInt32), High: limit(math.MaxInt32)}
+	return equation{x: &syntax.Case{Pos: at, Whens: []syntax.When{{If: fits, Then: &syntax.Cast{Pos: at, X: q.x, Type: to}}}}, y: key}
+}
+
 // findKeys moves the equations and time bounds of a join's Condition to its Keys and Bounds.
 func (r *rewriter) findKeys(n *rel.Node) *rel.Node {
 	op, ok := n.Op.(*rel.Join)
@@ -96,6 +112,9 @@ func (r *rewriter) findKeys(n *rel.Node) *rel.Node {
 	var equations []equation
 	_, rest := split(rel.Conjuncts(j.Condition), func(e syntax.Expr) bool {
 		q, ok := r.joinEquation(e, middle)
+		if looksUp(op) {
+			q = narrowed(q)
+		}
 		if ok = ok && (is[*rel.Ref](q.y) || fitsRight(op, q.y) || op.Lookup && !r.dataflow); ok {
 			equations = append(equations, q)
 		}

@@ -23,8 +23,11 @@ func (r *rewriter) inline(e syntax.Expr, p *rel.Project) syntax.Expr {
 		if is[*rel.Ref](value) {
 			return false
 		}
-		// A constant could take another type from its new place, or be checked before any row needs it.
+		if !r.afford(value) {
+			return true
+		}
 		room -= size(value)
+		// A constant could take another type from its new place, or be checked before any row needs it.
 		return room < 0 || r.ksql || !has[*rel.Ref](value) || has[*rel.Subplan](value) || !r.stable(value) ||
 			!reflect.DeepEqual(r.typeOf(value), c.Type)
 	}) {

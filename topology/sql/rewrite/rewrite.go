@@ -8,9 +8,13 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// maxWork bounds the columns and expression nodes that the rewrites which can multiply a plan may build. Beyond it, filters stay where
-// they are and subqueries do not become joins.
-const maxWork = 500_000
+// These limits are for the rewrites that can multiply a plan.
+const (
+	// maxCopied bounds the expression nodes that are moved or substituted. Beyond it, filters and projections stay where they are.
+	maxCopied = 2_000_000
+	// maxBuilt bounds the columns and expression nodes that are built to turn subqueries into joins.
+	maxBuilt = 200_000
+)
 
 // ForBatch prepares a plan for the batch evaluator. Subqueries that do not become joins stay, and run row by row.
 func ForBatch(plan *rel.Plan, functions []expr.Function) (*rel.Plan, error) {
@@ -27,13 +31,13 @@ func ForDataflow(plan *rel.Plan, functions []expr.Function) (*rel.Plan, error) {
 
 // rewriter keeps its first error.
 type rewriter struct {
-	plan     *rel.Plan
-	compiler rel.Compiler
-	dataflow bool
-	ksql     bool // a continuous query in that dialect, whose state must not depend on its WHERE and HAVING
-	traits   map[*rel.Node]traits
-	work     int
-	err      error
+	plan          *rel.Plan
+	compiler      rel.Compiler
+	dataflow      bool
+	ksql          bool // a continuous query in that dialect, whose state must not depend on its WHERE and HAVING
+	traits        map[*rel.Node]traits
+	copied, built int
+	err           error
 }
 
 func newRewriter(plan *rel.Plan, functions []expr.Function) *rewriter {
@@ -63,10 +67,12 @@ func (r *rewriter) refuse(at syntax.Pos, what, instead string) {
 	}
 }
 
-// spend counts work, and reports whether it is within the limit.
-func (r *rewriter) spend(work int) bool {
-	r.work += work
-	return r.work <= maxWork
+// afford counts a copy of e, and reports whether it is within maxCopied.
+func (r *rewriter) afford(e syntax.Expr) bool {
+	if r.copied <= maxCopied {
+		r.copied += size(e)
+	}
+	return r.copied <= maxCopied
 }
 
 // bottomUp converts each node once, after its inputs and subqueries. It returns root itself if nothing changes.

@@ -32,11 +32,15 @@ func (r *rewriter) joinSubqueries(n *rel.Node) *rel.Node {
 func (r *rewriter) filterByJoins(input *rel.Node, conditions []syntax.Expr) *rel.Node {
 	nested, plain := split(conditions, has[*rel.Subplan])
 	n := filter(input, plain...)
+	var rowByRow []syntax.Expr
 	for _, e := range nested {
 		joined := r.semiJoin(n, e)
 		switch {
 		case !r.dataflow && (joined == nil || r.err != nil):
-			joined, r.err = filter(n, e), nil
+			rowByRow, r.err = append(rowByRow, e), nil
+			continue
+		case r.err != nil:
+			return n
 		case joined == nil:
 			x := &extender{r, n}
 			e = x.withoutSubqueries(e)
@@ -44,13 +48,13 @@ func (r *rewriter) filterByJoins(input *rel.Node, conditions []syntax.Expr) *rel
 		}
 		n = selected(joined, sequence(0, width(input)))
 	}
-	return n
+	return filter(n, rowByRow...)
 }
 
 // semiJoin returns the rows of n for which EXISTS, ANY or their negation is true, perhaps with more columns. It returns nil for
 // other conditions, and where the batch evaluator does better without a join.
 func (r *rewriter) semiJoin(n *rel.Node, e syntax.Expr) *rel.Node {
-	if !r.dataflow && r.volatile(e) {
+	if r.err != nil || !r.dataflow && (r.built > maxBuilt || r.volatile(e)) {
 		return nil
 	}
 	e, negated := withoutNot(e)
