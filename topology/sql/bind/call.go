@@ -30,9 +30,6 @@ type pendingCall struct {
 	planned bool // its operator is built
 }
 
-// unitFunctions take a unit of time first, which may be a bare word.
-var unitFunctions = []string{"DATE_TRUNC", "DATEADD", "DATESUB", "TIMEADD", "TIMESUB", "TIMESTAMPADD", "TIMESTAMPSUB"}
-
 func (b *binder) call(e *syntax.Call, s *scope) syntax.Expr {
 	functions, name := b.exprScope(), strings.ToUpper(e.Name.Text)
 	switch {
@@ -44,12 +41,10 @@ func (b *binder) call(e *syntax.Call, s *scope) syntax.Expr {
 		return b.setReturning(e, s)
 	case windowFunctions[name] != nil && !b.userDefined(e.Name):
 		return b.refuse(wrongObjectType, e.Pos, "%s is a window function; write OVER (ORDER BY …) after it", name)
-	case slices.Contains(unitFunctions, name) && len(e.Args) > 0 && !b.userDefined(e.Name):
-		e = b.withUnit(e, s)
 	case len(e.Args) == 0 && functions.Volatile(e) && !functions.ReadsClock(e):
 		b.volatile++
 	}
-	return b.resolveOperands(e, s)
+	return b.resolveOperands(b.withWords(e), s)
 }
 
 // userDefined reports whether the program has a function of this name, which then hides a newer built-in one.
@@ -57,16 +52,15 @@ func (b *binder) userDefined(n syntax.Name) bool {
 	return slices.ContainsFunc(b.env.Scope.Functions, func(f expr.Function) bool { return n.Matches(f.Name()) })
 }
 
-func (b *binder) withUnit(e *syntax.Call, s *scope) *syntax.Call {
-	word, ok := e.Args[0].(*syntax.ColumnRef)
-	if !ok || word.Of.Text != "" {
-		return e
-	}
-	if found, _ := b.lookup(word, s); found != nil && b.postgres() {
-		return e
-	}
+// withWords makes texts of the bare words that a function takes as such, like the unit of DATEADD.
+func (b *binder) withWords(e *syntax.Call) *syntax.Call {
 	c := *e
-	c.Args = append([]syntax.Expr{text(word.Pos, word.Name.Text)}, e.Args[1:]...)
+	c.Args = slices.Clone(e.Args)
+	for i, arg := range e.Args {
+		if word, ok := arg.(*syntax.ColumnRef); ok && word.Of.Text == "" && b.exprScope().TakesWord(e.Name.Text, i) {
+			c.Args[i] = text(word.Pos, word.Name.Text)
+		}
+	}
 	return &c
 }
 

@@ -23,18 +23,6 @@ func call(pos syntax.Pos, name string, args ...syntax.Expr) *syntax.Call {
 	return &syntax.Call{Pos: pos, Name: syntax.Name{Text: name, Pos: pos}, Args: args}
 }
 
-// allOf joins conditions with AND, as a balanced tree. It returns nil for none.
-func allOf(conditions []syntax.Expr) syntax.Expr {
-	switch n := len(conditions); n {
-	case 0:
-		return nil
-	case 1:
-		return conditions[0]
-	default:
-		return binary(allOf(conditions[:n/2]), "AND", allOf(conditions[n/2:]))
-	}
-}
-
 // structOf returns a STRUCT of columns.
 func structOf(pos syntax.Pos, columns []syntax.Expr) syntax.Expr {
 	names := mapped(columns, func(e syntax.Expr) syntax.Name { return syntax.Name{Text: e.(*variable).label, Quoted: true, Pos: pos} })

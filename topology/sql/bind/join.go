@@ -175,7 +175,7 @@ func (b *binder) using(j *join) (merged []mergedColumn) {
 		merged = append(merged, mergedColumn{left[0], right[0], j.either(pair[0], pair[1])})
 	}
 	if merged != nil {
-		j.condition = allOf(equations)
+		j.condition = rel.And(equations...)
 	}
 	return merged
 }

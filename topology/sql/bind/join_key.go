@@ -79,7 +79,7 @@ func (b *binder) joinedTableKey(j *join) ([]keyPart, *window) {
 	sameKey := left != nil && !windowed && slices.Equal(slices.Sorted(slices.Values(left)), slices.Sorted(slices.Values(right)))
 	switch {
 	// With a further condition, a FULL JOIN can have an unmatched row of each side under one key.
-	case sameKey && (j.op.Kind != rel.Full || countConjuncts(j.condition) == len(left)):
+	case sameKey && (j.op.Kind != rel.Full || len(rel.Conjuncts(j.condition)) == len(left)):
 		return mapped(left, func(i int) keyPart { return b.equatedKey(j, equations[i]) }), nil
 	case right != nil && !j.padsLeft():
 		return j.left.key, j.left.window
@@ -104,11 +104,4 @@ func (b *binder) equationsOfKey(r record, equated []syntax.Expr) []int {
 		return nil
 	}
 	return found
-}
-
-func countConjuncts(condition syntax.Expr) int {
-	if e, ok := condition.(*syntax.Binary); ok && e.Op == "AND" {
-		return countConjuncts(e.X) + countConjuncts(e.Y)
-	}
-	return 1
 }

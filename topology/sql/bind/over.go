@@ -69,6 +69,9 @@ func (b *binder) windowArguments(e *syntax.Call, f *signature) row.Type {
 		b.refuse(featureNotSupported, e.Pos, "FILTER belongs to aggregates, and %s is none; leave it out", e.Name.Text)
 	}
 	if f.count > 0 && f.count <= len(e.Args) {
+		if p, ok := e.Args[f.count-1].(*syntax.Parameter); ok {
+			b.infer(p, typeInt)
+		}
 		e.Args[f.count-1] = b.count(undefinedFunction, e.Name.Text, e.Args[f.count-1])
 	}
 	if f.result != row.Unknown {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/millstream-io/millstream/topology/sql/rel"
+
 	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -180,7 +182,7 @@ func (b *binder) wholeRow(r *relation, pos syntax.Pos, owner *scope) (e syntax.E
 	case r.scalar:
 		e = columns[0]
 	case r.nullable && len(columns) > 0:
-		padded := allOf(mapped(columns, func(c syntax.Expr) syntax.Expr { return &syntax.IsNull{Pos: pos, X: c} }))
+		padded := rel.And(mapped(columns, func(c syntax.Expr) syntax.Expr { return &syntax.IsNull{Pos: pos, X: c} })...)
 		e = &syntax.Case{Pos: pos, Whens: []syntax.When{{If: padded, Then: null(pos)}}, Else: structOf(pos, columns)}
 	default:
 		e = structOf(pos, columns)
