@@ -90,6 +90,8 @@ func simulationSuites(z *sizes) []step {
 			packages: "./topology/sql/dataflow", run: "^TestResultEqualsSelect$",
 			args: []string{"-first-view-seed=" + strconv.Itoa(z.seed), "-view-seeds=" + z.count("DATAFLOW_SEEDS", 15, 300)},
 		}),
+		suite("sql/queries", 10, "topology/sql/...", []string{"postgres"},
+			goTest{packages: "./topology/sql/bind", run: names("Postgres")}),
 		suite("sim/event-time", 45, tasks+"topology/... cluster/statements/...", nil, inFakeTime(goTest{
 			run: "^TestEventTime", args: []string{first, "-event-time-seeds=" + z.count("EVENT_TIME_SEEDS", 20, 400)},
 		})),
