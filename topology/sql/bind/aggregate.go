@@ -71,7 +71,8 @@ func (g *grouping) ungrouped(v *variable) syntax.Expr {
 			return v
 		}
 	}
-	return g.b.refuse(groupingError, v.Pos, "%s differs within a group; add it to GROUP BY, or use it in an aggregate", syntax.QuoteName(v.label))
+	return g.b.refuse(groupingError, v.Pos,
+		"%s differs within a group; add it to GROUP BY, or use it in an aggregate", syntax.QuoteName(v.label))
 }
 
 func (g *grouping) inAllSets(columns []*column) bool {

@@ -63,7 +63,6 @@ type binder struct {
 
 	ids      map[syntax.Expr]int // see id
 	shapes   map[string]int
-	subplans map[*rel.Node]*table
 	names    map[syntax.Expr]string // the result names of expressions that replace a call or a subquery
 	topics   []string               // that the plan reads
 	windowed bool                   // the plan has a time window
@@ -92,7 +91,7 @@ func run[T any](env Env, start syntax.Pos, bind func(*binder) *T) (*T, error) {
 		b := &binder{
 			env: env, mode: mode{dialect: env.Scope.Dialect, records: env.Scope.Dialect == syntax.KSQL}, start: start,
 			parameters: slices.Clone(env.Parameters),
-			ids:        map[syntax.Expr]int{}, shapes: map[string]int{}, subplans: map[*rel.Node]*table{}, names: map[syntax.Expr]string{},
+			ids:        map[syntax.Expr]int{}, shapes: map[string]int{}, names: map[syntax.Expr]string{},
 		}
 		bound := bind(b)
 		if b.failed() {

@@ -128,7 +128,8 @@ func (b *binder) aggregate(e *syntax.Call, s *scope) syntax.Expr {
 	e = b.resolveCall(e, s, clause{name: "the arguments of an aggregate"})
 	s = aggregatedBy(e, s)
 	if !s.clause.aggregates {
-		return b.refuse(groupingError, e.Pos, "%s is an aggregate, which cannot stand in %s; use HAVING or a subquery", e.Name.Text, s.clause.name)
+		return b.refuse(groupingError, e.Pos,
+			"%s is an aggregate, which cannot stand in %s; use HAVING or a subquery", e.Name.Text, s.clause.name)
 	}
 	if e.Name.Text == "GROUPING" {
 		return b.pend(e, aggregateCall, s, row.Column{Type: typeInt})
@@ -164,7 +165,8 @@ func (b *binder) aggregateType(e *syntax.Call) row.Type {
 
 func (b *binder) setReturning(e *syntax.Call, s *scope) syntax.Expr {
 	if !s.clause.sets {
-		return b.refuse(featureNotSupported, e.Pos, "%s returns several rows, and cannot stand in %s; move it to FROM", e.Name.Text, s.clause.name)
+		return b.refuse(featureNotSupported, e.Pos,
+			"%s returns several rows, and cannot stand in %s; move it to FROM", e.Name.Text, s.clause.name)
 	}
 	e = b.resolveCall(e, s, s.clause)
 	return b.pend(e, setCall, s, b.setColumns(e)...)

@@ -69,8 +69,11 @@ func variablesIn(list ...syntax.Expr) (all []*variable) {
 // id returns a number that is equal for resolved expressions that differ only in spelling. Each node is formatted once, with
 // the numbers of its operands, so comparing all parts of an expression takes linear time.
 func (b *binder) id(e syntax.Expr) int {
-	if v, ok := e.(*variable); ok {
-		return v.id
+	switch e := e.(type) {
+	case *variable:
+		return e.id
+	case *subquery:
+		return b.id(e.Subplan)
 	}
 	if id, ok := b.ids[e]; ok {
 		return id

@@ -10,7 +10,8 @@ import (
 )
 
 var joinKinds = map[syntax.JoinKind]rel.JoinKind{
-	syntax.InnerJoin: rel.Inner, syntax.CrossJoin: rel.Inner, syntax.LeftJoin: rel.Left, syntax.RightJoin: rel.Right, syntax.FullJoin: rel.Full,
+	syntax.InnerJoin: rel.Inner, syntax.CrossJoin: rel.Inner,
+	syntax.LeftJoin: rel.Left, syntax.RightJoin: rel.Right, syntax.FullJoin: rel.Full,
 }
 
 // join is a join that is being bound.
@@ -86,7 +87,8 @@ func (b *binder) rightSide(j *join, outer, lateral *scope) (unnested bool) {
 // temporal binds FOR SYSTEM_TIME AS OF.
 func (b *binder) temporal(j *join, time syntax.Expr, left *scope) {
 	if scan, ok := j.right.node.Op.(*rel.Scan); !ok || !scan.Source.Table || j.padsLeft() {
-		b.refuse(featureNotSupported, time.Position(), "FOR SYSTEM_TIME AS OF is for a table or a materialized view after JOIN or LEFT JOIN")
+		b.refuse(featureNotSupported, time.Position(),
+			"FOR SYSTEM_TIME AS OF is for a table or a materialized view after JOIN or LEFT JOIN")
 	}
 	if c, ok := time.(*syntax.Call); ok && c.Name.Matches("proctime") && len(c.Args) == 0 {
 		j.op.Lookup = true
@@ -124,7 +126,8 @@ func (b *binder) joinTables(j *join, f *from, lateral *scope) {
 	var args []syntax.Expr
 	if slices.ContainsFunc(j.right.free, func(use outerUse) bool { return j.left.has(use.column) }) {
 		if args = j.right.arguments(lateral); j.padsLeft() {
-			b.refuse(invalidColumnReference, j.Pos, "the right side of a RIGHT or FULL JOIN cannot refer to the left; write JOIN or LEFT JOIN")
+			b.refuse(invalidColumnReference, j.Pos,
+				"the right side of a RIGHT or FULL JOIN cannot refer to the left; write JOIN or LEFT JOIN")
 		}
 	} else if b.records {
 		b.ksqlJoin(j)

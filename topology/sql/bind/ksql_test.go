@@ -132,20 +132,23 @@ func TestOutputs(t *testing.T) {
 func randomStatement(r *rand.Rand) string {
 	one := func(choices ...string) string { return choices[r.IntN(len(choices))] }
 	value := func() string {
-		return one("a.item", "ITEM", "b.item", "c.item", "a.price", "b.price", "rate", "a.ROWKEY", "a.rowtime", "windowStart", "shop", "till",
-			"1", "2", "'all'", "x", "upper(a.item)", "CAST(a.item AS VARCHAR)", "coalesce(a.item, b.item)", "a.item")
+		return one("a.item", "ITEM", "b.item", "c.item", "a.price", "b.price", "rate", "a.ROWKEY", "a.rowtime", "windowStart",
+			"shop", "till", "1", "2", "'all'", "x", "upper(a.item)", "CAST(a.item AS VARCHAR)", "coalesce(a.item, b.item)", "a.item")
 	}
 	item := func() string {
 		return one("*", "a.*", value(), value(), value()+one(" AS x", " AS Count", " AS col_0"), "count(*)", "max("+value()+")")
 	}
 	join := func(alias, with string) string {
-		return one(" JOIN ", " LEFT JOIN ", " JOIN ", " FULL JOIN ") + one("rates "+alias, "asks "+alias+" WITHIN 1 HOUR GRACE PERIOD 1 HOUR") +
+		return one(" JOIN ", " LEFT JOIN ", " JOIN ", " FULL JOIN ") +
+			one("rates "+alias, "asks "+alias+" WITHIN 1 HOUR GRACE PERIOD 1 HOUR") +
 			" ON " + one(with+".item = "+alias+".item", alias+".ROWKEY = "+with+".item", with+".price = "+alias+".price")
 	}
 	create := one("CREATE STREAM s ", "CREATE TABLE s ") +
 		one("", "", "WITH (KEY_FORMAT = 'JSON')", "WITH (KEY_FORMAT = 'NONE')", "WITH (KEY_IN_VALUE = false, PARTITIONS = 2)") + " AS "
-	return one("", create, create, create, "INSERT INTO "+one("asks ", "bids ")) + "SELECT " + item() + one("", ", "+item(), ", "+item()+", "+item()) +
-		" FROM " + one("bids", "asks", "rates", "hourly", "carts") + " a" + one("", "", join("b", "a"), join("b", "a")+join("c", one("a", "b"))) +
+	return one("", create, create, create, "INSERT INTO "+one("asks ", "bids ")) +
+		"SELECT " + item() + one("", ", "+item(), ", "+item()+", "+item()) +
+		" FROM " + one("bids", "asks", "rates", "hourly", "carts") + " a" +
+		one("", "", join("b", "a"), join("b", "a")+join("c", one("a", "b"))) +
 		one("", "", " PARTITION BY "+value(), one("", " WINDOW TUMBLING (SIZE 1 HOUR)")+" GROUP BY "+value()+one("", ", "+value())) +
 		" EMIT CHANGES"
 }
@@ -153,7 +156,9 @@ func randomStatement(r *rand.Rand) string {
 // Goal: what the old planner accepts gets the same columns and the same sink. Method: seeded random statements go to both.
 func TestSameOutputsAsTheOldPlanner(t *testing.T) {
 	d, r, accepted := streams(t), rand.New(rand.NewPCG(1, 2)), 0
-	env := source.Env{Formats: format.BuiltIn(), Source: func(n syntax.Name) (source.Source, error) { return *d.relations[n.Text].Source, nil }}
+	env := source.Env{Formats: format.BuiltIn(), Source: func(n syntax.Name) (source.Source, error) {
+		return *d.relations[n.Text].Source, nil
+	}}
 	for range 6000 {
 		text := randomStatement(r)
 		statements, err := syntax.Parse(text)

@@ -39,7 +39,8 @@ func (b *binder) windowFunction(e *syntax.Call, s *scope) syntax.Expr {
 	var t row.Type
 	switch f := windowFunctions[e.Name.Text]; {
 	case e.Distinct || len(e.OrderBy) > 0:
-		return b.refuse(featureNotSupported, e.Pos, "a window function takes neither DISTINCT nor an ORDER BY of its arguments; use GROUP BY")
+		return b.refuse(featureNotSupported, e.Pos,
+			"a window function takes neither DISTINCT nor an ORDER BY of its arguments; use GROUP BY")
 	case f != nil:
 		t = b.windowArguments(e, f)
 	case b.exprScope().IsAggregate(e.Name.Text):
@@ -104,7 +105,8 @@ func (b *binder) frameOffset(offset syntax.Expr, over *syntax.Over) syntax.Expr 
 	case slices.Contains([]row.Kind{row.Date, row.Time, row.Timestamp, row.Interval}, distance.Kind):
 		distance = row.Of(row.Interval)
 	default:
-		return b.refuse(featureNotSupported, offset.Position(), "RANGE with an offset needs a number or a time, not %s; write ROWS", distance)
+		return b.refuse(featureNotSupported, offset.Position(),
+			"RANGE with an offset needs a number or a time, not %s; write ROWS", distance)
 	}
 	if b.untyped(offset) {
 		offset = b.cast(offset, distance)

@@ -40,7 +40,7 @@ func TestErrors(t *testing.T) {
 	for text, want := range annotated(t, "errors.sql") {
 		code, message, _ := strings.Cut(want, " ")
 		_, err := d.query(text, syntax.Postgres)
-		if marked := syntax.Errors(err); len(marked) == 0 || marked[0].Code != code || !strings.Contains(err.Error(), message) {
+		if codeOf(err) != code || !strings.Contains(err.Error(), message) {
 			t.Errorf("%s\n got  %v %s\n want %s", text, err, codeOf(err), want)
 		}
 	}

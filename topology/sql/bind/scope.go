@@ -193,7 +193,8 @@ func (b *binder) wholeRow(r *relation, pos syntax.Pos, owner *scope) (e syntax.E
 
 func ambiguous(n syntax.Name, first, second field) error {
 	if first.of == nil || second.of == nil || first.of == second.of {
-		return syntax.Codef(ambiguousColumn, n.Pos, "there are several columns %s; give them different names with AS", syntax.QuoteName(n.Text))
+		return syntax.Codef(ambiguousColumn, n.Pos,
+			"there are several columns %s; give them different names with AS", syntax.QuoteName(n.Text))
 	}
 	return syntax.Codef(ambiguousColumn, n.Pos, "both %[1]s and %[2]s have %[3]s; write %[1]s.%[3]s or %[2]s.%[3]s",
 		syntax.QuoteName(first.of.name.Text), syntax.QuoteName(second.of.name.Text), syntax.QuoteName(n.Text))

@@ -77,7 +77,8 @@ func (b *binder) selectFrom(body *syntax.SelectBody, f *from, order []syntax.Ord
 	for _, it := range q.items {
 		it.column.name, it.column.typ = cmp.Or(it.name, b.postgresName(it.expr)), b.typeOf(it.expr)
 	}
-	t = b.project(t, mapped(q.items, func(it item) *column { return it.column }), mapped(q.items, func(it item) syntax.Expr { return it.expr }))
+	columns := mapped(q.items, func(it item) *column { return it.column })
+	t = b.project(t, columns, mapped(q.items, func(it item) syntax.Expr { return it.expr }))
 	if rank != nil {
 		t = b.build(q.Pos, t).finish(rank, t.columns)
 	} else if q.Distinct {

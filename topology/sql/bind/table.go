@@ -96,8 +96,9 @@ func (n builder) positioned(e syntax.Expr) syntax.Expr {
 			return e
 		}
 		switch e := e.(type) {
-		case *rel.Subplan:
-			n.include(n.b.subplans[e.Root])
+		case *subquery:
+			n.include(e.table)
+			return n.positioned(e.Subplan)
 		case *variable:
 			offset := 0
 			for _, in := range n.inputs {

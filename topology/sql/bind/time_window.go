@@ -49,7 +49,8 @@ func (b *binder) window(t *table, op *rel.Window, bounds []*column, pos syntax.P
 	case op.AdvanceMs > op.SizeMs:
 		b.refuse(invalidParameterValue, pos, "the windows advance by more than their size, so rows would be skipped; swap the two")
 	case !op.Session && op.SizeMs/op.AdvanceMs > maxOverlap:
-		b.refuse(invalidParameterValue, pos, "each record would be in more than %d windows; write a longer ADVANCE BY, or slide", maxOverlap)
+		b.refuse(invalidParameterValue, pos,
+			"each record would be in more than %d windows; write a longer ADVANCE BY, or slide", maxOverlap)
 	}
 	b.windowed = true
 	return b.build(pos, t).finish(op, t.columns, bounds)

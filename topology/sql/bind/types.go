@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
-	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -31,7 +30,7 @@ func (b *binder) leaf(e syntax.Expr) (expr.Compiled, bool, error) {
 	switch e := e.(type) {
 	case *variable:
 		return expr.Column(0, e.typ), true, nil
-	case *rel.Subplan:
+	case *subquery:
 		return expr.Column(0, e.Type), true, nil
 	case *syntax.Parameter:
 		if t := b.parameters[e.Number-1]; t.Kind != row.Unknown {

@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -46,18 +45,15 @@ func (b *binder) inDialect(e syntax.Expr) syntax.Expr {
 // sameInBothDialects looks at the top node of e only.
 func (b *binder) sameInBothDialects(e syntax.Expr) bool {
 	switch e := e.(type) {
-	case *variable, *syntax.Literal, *rel.Subplan:
+	case *variable, *syntax.Literal, *subquery:
 		return true
 	case *syntax.Unary:
 		return e.Op == "NOT" && !b.untyped(e.X)
 	case *syntax.Quantified:
-		_, subquery := e.Array.(*rel.Subplan)
-		return subquery && e.Op == "=" && b.comparedAlike(e.X, e.X)
+		_, rows := e.Array.(*subquery)
+		return rows && e.Op == "=" && b.comparedAlike(e.X, e.X)
 	case *syntax.Binary:
-		if e.Op == "AND" || e.Op == "OR" {
-			return !b.untyped(e.X) && !b.untyped(e.Y)
-		}
-		return slices.Contains(comparisons, e.Op) && b.comparedAlike(e.X, e.Y)
+		return e.Op == "AND" || e.Op == "OR" || slices.Contains(comparisons, e.Op) && b.comparedAlike(e.X, e.Y)
 	}
 	return false
 }

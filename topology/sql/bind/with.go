@@ -137,7 +137,8 @@ func (b *binder) recursive(op *syntax.SetOperation, s *scope, c *commonTable) *r
 	for i, to := range columns {
 		pair := []syntax.Expr{to.at(op.Pos), b.value(next, i)}
 		if t := b.unify(datatypeMismatch, "UNION", pair); !t.Equal(to.typ) {
-			b.refuse(datatypeMismatch, b.value(first, i).Position(), "this column is %s, but %s in later rounds; write CAST(… AS %[2]s)", to.typ, t)
+			b.refuse(datatypeMismatch, b.value(first, i).Position(),
+				"this column is %s, but %s in later rounds; write CAST(… AS %[2]s)", to.typ, t)
 		}
 		initial, later = append(initial, b.cast(b.value(first, i), to.typ)), append(later, pair[1])
 	}

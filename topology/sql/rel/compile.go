@@ -69,7 +69,8 @@ var originFields = []syntax.Name{{Text: "$partition", Quoted: true}, {Text: "$of
 
 // Origin returns the extra last argument that tells LATEST_BY_OFFSET and EARLIEST_BY_OFFSET where a row's record was.
 func Origin(partition, offset, time syntax.Expr) syntax.Expr {
-	return &syntax.Construct{Pos: partition.Position(), Kind: row.Struct, Names: originFields, Parts: []syntax.Expr{partition, offset, time}}
+	parts := []syntax.Expr{partition, offset, time}
+	return &syntax.Construct{Pos: partition.Position(), Kind: row.Struct, Names: originFields, Parts: parts}
 }
 
 // originOf returns the parts of a call's Origin, or nil if it has none.

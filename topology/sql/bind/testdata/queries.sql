@@ -16,6 +16,7 @@ SELECT public.customers.name FROM public.customers;
 SELECT 1 WHERE false;
 SELECT id FROM customers WHERE NULL;
 SELECT id FROM customers WHERE 't';
+SELECT id FROM customers WHERE id > 2 AND 't';
 SELECT id FROM orders WHERE placed >= '2024-02-01' AND status IS DISTINCT FROM 'open' AND quantity BETWEEN 1 AND '3';
 SELECT sku FROM products WHERE 'blue' = ANY (tags) AND sku LIKE '%n%';
 SELECT to_jsonb(s) FROM staff s;
