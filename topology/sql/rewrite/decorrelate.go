@@ -92,44 +92,6 @@ func (c *correlation) pull(n *rel.Node) pulled {
 	return pulled{node: n}
 }
 
-// overDomain returns the correlation whose outer rows are the distinct outer values.
-func (c *correlation) overDomain(at syntax.Pos) *correlation {
-	if !c.dataflow { // running the subquery for each row is simpler, and evaluates no more than PostgreSQL does
-		c.refuse(at, "this subquery", "write a join")
-	}
-	if c.domain == nil {
-		c.domain = distinct(c.outer, c.args)
-	}
-	return &correlation{c.rewriter, c.domain, sequence(0, len(c.args)), c.domain}
-}
-
-// fromDomain returns the subquery with these columns of n, where args are the columns of n that hold the outer values. They follow
-// the subquery's columns.
-func fromDomain(n *rel.Node, columns, args []int) pulled {
-	p := pulled{node: selected(n, slices.Concat(columns, args))}
-	for i, column := range args {
-		value := &rel.Outer{Pos: n.Pos, Arg: i, Type: n.Columns[column].Type}
-		p.conditions = append(p.conditions, equation{ref(p.node, len(columns)+i), value, true}.expr())
-	}
-	return p
-}
-
-// withValues returns the first count columns of p, followed by the outer values, whose positions are args.
-func (c *correlation) withValues(p pulled, count int) (_ pulled, args []int) {
-	d := c.overDomain(p.node.Pos)
-	n := d.outer
-	if !isUnit(p.node) || p.conditions != nil {
-		n = d.join(rel.Inner, p)
-	}
-	return fromDomain(n, sequence(len(d.args), len(d.args)+count), d.args), sequence(count, count+len(d.args))
-}
-
-// isUnit reports whether n is the one row without columns that a SELECT without FROM reads.
-func isUnit(n *rel.Node) bool {
-	v, ok := n.Op.(*rel.Values)
-	return ok && width(n) == 0 && len(v.Rows)+len(v.Exprs) == 1
-}
-
 // pullInput pulls the input of n. If n's own expressions read outer values, it adds those as the columns args.
 func (c *correlation) pullInput(n *rel.Node) (p pulled, args []int) {
 	if p = c.pull(n.Inputs[0]); readsOuter(n) {

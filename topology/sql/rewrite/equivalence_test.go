@@ -52,9 +52,13 @@ func sameRows(r *rand.Rand, before, after *rel.Plan) error {
 		db := newDatabase(r)
 		want, err := sortedRows(db, before)
 		if err != nil {
-			return fmt.Errorf("as bound: %w", err)
+			return fmt.Errorf("as bound: %v", err)
 		}
-		if got, err := sortedRows(db, after); err != nil || !slices.Equal(got, want) {
+		got, err := sortedRows(db, after)
+		if hasCode(err, "54001") { // the evaluator repeats shared nodes, which a dataflow does not
+			return err
+		}
+		if err != nil || !slices.Equal(got, want) {
 			return fmt.Errorf("got %v, %v\nwant %v\n%s", got, err, want, rel.Explain(after))
 		}
 	}
@@ -80,7 +84,7 @@ func checkContinuous(plan *rel.Plan) (err error) {
 	return err
 }
 
-// checkRewrites returns a *syntax.Error only if ForDataflow refuses the query.
+// checkRewrites returns a *syntax.Error only if ForDataflow refuses the query, or its plan is too large to evaluate.
 func checkRewrites(r *rand.Rand, text string, dialect syntax.Dialect) error {
 	bound, err := newDatabase(r).Bind(text, dialect)
 	if err != nil {
@@ -102,7 +106,9 @@ func checkRewrites(r *rand.Rand, text string, dialect syntax.Dialect) error {
 	if err = cmp.Or(err, json.Unmarshal(stored, &loaded)); err == nil {
 		err = cmp.Or(checkContinuous(&loaded), sameRows(r, bound, &loaded))
 	}
-	if err != nil {
+	if hasCode(err, "54001") {
+		return err
+	} else if err != nil {
 		return fmt.Errorf("ForDataflow: %v", err)
 	}
 	if rel.Explain(bound) != original {
@@ -120,12 +126,13 @@ func TestRewritesKeepRows(t *testing.T) {
 		text := g.expand('Q', 1+g.IntN(4), nil)
 		dialect := []syntax.Dialect{syntax.Postgres, syntax.Postgres, syntax.Postgres, syntax.KSQL}[seed%4]
 		err := checkRewrites(g.Rand, text, dialect)
-		if found := syntax.Errors(err); found != nil && found[0].Code == "0A000" {
+		if hasCode(err, "0A000") || hasCode(err, "54001") {
 			refused++
 		} else if err != nil {
 			t.Errorf("-first-seed %d -seeds 1, %s: %s\n%v", seed, dialect, text, err)
 		}
 	}
+	t.Logf("%d queries, %d refused", *seeds, refused)
 	if refused > 1+*seeds/10 {
 		t.Errorf("ForDataflow refuses %d of %d queries", refused, *seeds)
 	}
@@ -143,6 +150,10 @@ func TestComparisonFindsWrongRewrites(t *testing.T) {
 			t.Errorf("%s passes for %s: %v", wrong, text, err)
 		}
 	}
+}
+
+func hasCode(err error, code string) bool {
+	return slices.ContainsFunc(syntax.Errors(err), func(e *syntax.Error) bool { return e.Code == code })
 }
 
 func bound(t *testing.T, text string, dialect syntax.Dialect) *rel.Plan {

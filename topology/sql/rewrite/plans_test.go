@@ -94,7 +94,7 @@ func TestPlansStaySmall(t *testing.T) {
 			text = strings.Replace(form, "#", text, 1)
 		}
 		plan, err := rewrite.ForDataflow(bound(t, "SELECT q.a FROM t top, LATERAL ("+text+") q", syntax.Postgres), nil)
-		if err != nil && syntax.Errors(err)[0].Code != "54001" || err == nil && len(rel.Explain(plan)) > 200_000 {
+		if err != nil && !hasCode(err, "54001") || err == nil && len(rel.Explain(plan)) > 200_000 {
 			t.Errorf("%s: too large, or %v", form, err)
 		}
 	}
