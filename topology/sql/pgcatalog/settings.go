@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/calendar"
 	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -190,11 +191,23 @@ func searchPath(value string) (string, error) {
 	return value, nil
 }
 
+// ParseZone reads the normalized value of TimeZone. Unlike in AT TIME ZONE, a name such as CET has its daylight saving time.
+func ParseZone(value string) (*time.Location, error) {
+	if zone := calendar.Load(value); zone != nil {
+		return zone, nil
+	}
+	return pgtext.Zone(value)
+}
+
 func zone(value string) (string, error) {
-	if _, err := pgtext.Zone(value); err != nil {
+	if hours, err := strconv.ParseFloat(value, 64); err == nil && math.Abs(hours) < 24 { // eastwards, unlike a POSIX offset
+		value = time.Time{}.In(time.FixedZone("", int(-hours*3600))).Format("UTC-07:00")
+	}
+	z, err := ParseZone(value)
+	if err != nil {
 		return "", errors.New("use a name such as UTC or Europe/Berlin")
 	}
-	return value, nil
+	return z.String(), nil
 }
 
 // timeUnits is sorted by size, largest first.

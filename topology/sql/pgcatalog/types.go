@@ -206,6 +206,8 @@ func (c *Catalog) pgType() (rows []fields) {
 		}
 		if p.element != nil {
 			f["typelem"] = p.element.oid
+		} else if p.name == "name" {
+			f["typelem"] = typesByName["char"].oid
 		}
 		if strings.HasSuffix(p.name, "record") {
 			f["typtype"], f["typcategory"] = "p", "P"
