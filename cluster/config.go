@@ -73,6 +73,13 @@ type Config struct {
 	// NATSOptional lets the member start without that door where it cannot listen on NATS, and log why.
 	NATSOptional bool
 
+	// Postgres is the address on which PostgreSQL's protocol is served, "host:port", under the rules of Kafka (see
+	// Member.PostgresAddr). Empty means no such listener. It needs SQL.
+	Postgres string
+
+	// PostgresListener, when not nil, is served instead of listening on Postgres. The node closes it.
+	PostgresListener net.Listener
+
 	// HTTP is the address on which metrics, health and profiles are served, "host:port", under the rules of
 	// Kafka (see Member.HTTPAddr). It is open from the start on, before the member is ready.
 	HTTP string

@@ -32,6 +32,7 @@ func (c Config) listeners() []listenerConfig {
 		{name: "grpc", title: "gRPC", field: "GRPC", address: c.GRPC, given: c.GRPCListener, own: s.GRPCTLS},
 		{name: "nats", title: "NATS", field: "NATS", address: c.NATS, given: c.NATSListener, own: s.NATSTLS},
 		{name: "http", title: "HTTP", field: "HTTP", address: c.HTTP, given: c.HTTPListener, own: s.HTTPTLS},
+		{name: "postgres", title: "PostgreSQL", field: "Postgres", address: c.Postgres, given: c.PostgresListener, own: s.PostgresTLS},
 	}
 	for i, d := range listeners {
 		pair := d.own
@@ -108,6 +109,9 @@ func (c Config) validateDoors(bad func(field, format string, args ...any)) {
 		} else if d.opens() && d.files.ClientCA != "" && d.files.Cert == "" && d.files.Key == "" {
 			bad(field, "clients can show a certificate over TLS only: set tls.cert and tls.key beside tls.client_ca")
 		}
+	}
+	if c.listenerNamed("postgres").opens() && c.SQL == nil {
+		bad("Postgres", "the listener serves SQL, which is off: set Config.SQL")
 	}
 	c.Security.TLS.validate("Security.TLS", "tls", bad)
 	if c.Security.TLS.Off {

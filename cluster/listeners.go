@@ -131,8 +131,11 @@ func (m *Member) closeDoors() error {
 	if m.nats == nil {
 		listener.Close(m.config.NATSListener)
 	}
+	if m.postgres == nil {
+		listener.Close(m.config.PostgresListener)
+	}
 	m.grpc.drain()
 	m.nats.drain()
 	m.kafka.drain()
-	return errors.Join(m.named.close(), m.kafka.close(), m.grpc.close(), m.nats.close())
+	return errors.Join(m.named.close(), m.kafka.close(), m.grpc.close(), m.nats.close(), m.postgres.close())
 }

@@ -87,6 +87,7 @@ type Member struct {
 	inFlight      *budget.Bytes       // bytes of requests and answers, over all doors
 	kafka, grpc   *door               // closed doors are nil
 	nats, http    *door
+	postgres      *door
 	named         namedListeners // more for Kafka
 	router        *router.Router // of plain NATS subjects; nil: that door stays closed
 	metrics       *observe.Metrics
@@ -232,6 +233,9 @@ func (m *Member) start(ctx context.Context) (err error) {
 	if err := m.openConnect(); err != nil {
 		return err
 	}
+	if err := m.openPostgres(); err != nil {
+		return err
+	}
 	_ = m.jobs.Submit(m.noteWritten) // Close makes up for it
 	if broker.QueuesTopic(m.table.Load()) != nil {
 		_ = m.jobs.Submit(m.directory.streams.DropCaches) // of replicas that left while the member was off
@@ -242,7 +246,7 @@ func (m *Member) start(ctx context.Context) (err error) {
 	m.sampler.Start(samplerConfig(m))
 	m.ready.Store(true)
 	m.config.Logger.Info("member ready", "node", uint64(m.id.member), "cluster", m.id.cluster,
-		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "nats", m.NATSAddr(), "http", m.HTTPAddr())
+		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "nats", m.NATSAddr(), "http", m.HTTPAddr(), "postgres", m.PostgresAddr())
 	for _, note := range m.securityNotes() {
 		m.config.Logger.Warn("doors need attention", "note", note)
 	}
@@ -340,6 +344,7 @@ const closeTimeout = 10 * time.Second
 
 func (m *Member) shutdown() error {
 	m.handOverAll()
+	m.postgres.drain() // before SQL stops, so that its clients are told to reconnect
 	awaitSQL, awaitConnect := m.stopSQL(), m.stopConnect()
 	faults := []error{m.closeDoors()}
 	m.protection.close()

@@ -83,7 +83,7 @@ func (p *protection) accessTable() *permit.Table {
 	return nil
 }
 
-// forListener is what a listener requires of its clients: "kafka", "grpc", "nats" or "http".
+// forListener is what a listener requires of its clients: "kafka", "grpc", "nats", "http" or "postgres".
 func (p *protection) forListener(door string) listener.Security {
 	tell := listener.Report(logbuffer.Audited(p.config.Logger).With("door", door), p.config.Now)
 	e := listener.Security{Quotas: p.quotas, Rejected: func(remote string, why listener.Reason, err error) {

@@ -7,8 +7,8 @@ type Security struct {
 	// TLS is for all listeners.
 	TLS TLS
 
-	// KafkaTLS, GRPCTLS, NATSTLS and HTTPTLS are for one listener each. What they leave empty is taken from TLS.
-	KafkaTLS, GRPCTLS, NATSTLS, HTTPTLS TLS
+	// KafkaTLS, GRPCTLS, NATSTLS, HTTPTLS and PostgresTLS are for one listener each. What they leave empty is taken from TLS.
+	KafkaTLS, GRPCTLS, NATSTLS, HTTPTLS, PostgresTLS TLS
 
 	// AdminPassword is the password of the user "admin", who needs no ACL and creates the other users. It belongs to the node and
 	// is not stored: give all nodes the same.

@@ -118,5 +118,6 @@ func (m *Member) ReloadCertificates() { m.protection.reloadCertificates() }
 
 // securityNotes lists the security warnings of a node that is ready.
 func (m *Member) securityNotes() []string {
-	return m.protection.notes(map[string]*door{"kafka": m.kafka, "grpc": m.grpc, "nats": m.nats, "http": m.http}, m.linkDoor != nil)
+	served := map[string]*door{"kafka": m.kafka, "grpc": m.grpc, "nats": m.nats, "http": m.http, "postgres": m.postgres}
+	return m.protection.notes(served, m.linkDoor != nil)
 }

@@ -15,7 +15,7 @@ type Who struct {
 type Principal struct {
 	Name    string    // without "User:"
 	Host    string    // the IP address that the connection comes from
-	Door    string    // the gateway: "kafka", "grpc", "nats" or "http"
+	Door    string    // the gateway: "kafka", "grpc", "nats", "http" or "postgres"
 	Method  string    // a SASL mechanism, "password", "token" or "certificate"
 	Super   bool      // a super user, who needs no ACL
 	Life    uint64    // the incarnation of a user in the metadata (permit.User.Life); 0 for all others

@@ -52,6 +52,7 @@ type Metrics struct {
 	grpc       *grpcMeter
 	http       *httpMeter
 	nats       *natsMeter
+	postgres   *postgresMeter
 	partitions *partitionMeters
 	tasks      *tasksMeter
 	state      *stateMeter
@@ -77,6 +78,7 @@ func New(o Options) *Metrics {
 		actors: newActorsMeter(r), engine: newEngineMeter(r), kafka: newKafkaMeter(r), http: newHTTPMeter(r),
 		grpc:       newGRPCMeter(r),
 		nats:       newNATSMeter(r),
+		postgres:   newPostgresMeter(r),
 		tasks:      newTasksMeter(r),
 		state:      newStateMeter(r),
 		partitions: newPartitionMeters(r, o.MaxPartitions),

@@ -102,7 +102,7 @@ func python(folder, file string) func(*testing.T, *client) func(...string) *exec
 			"confluent.py": "confluent_kafka", "kafkapython.py": "kafka", "aio.py": "aiokafka", "nats_steps.py": "nats",
 			"confluent_secured.py": "confluent_kafka", "aio_secured.py": "aiokafka", "nats_secured.py": "nats",
 			"confluent_schemas.py": "confluent_kafka", "connect.py": "kafka_connect", "converters.py": "fastavro",
-			"rest_proxy.py": "kafka_rest",
+			"rest_proxy.py": "kafka_rest", "postgres.py": "psycopg",
 		}[file]
 		env := append(os.Environ(), "PYTHONPATH="+packages, "PYTHONDONTWRITEBYTECODE=1", "PYTHONWARNINGS=ignore")
 		try := exec.Command(path, "-c", "import "+module)

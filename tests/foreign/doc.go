@@ -21,6 +21,7 @@
 // quotas run in tools_test.go.
 //
 // The NATS clients of Python and Node play two pieces of their own, one of them with TLS and logins: see nats_test.go.
+// PostgreSQL's clients must print the same for a node as for PostgreSQL: see postgres_test.go.
 // Confluent's serializers for Python meet the schema registry in schemas_test.go.
 // kafka-connect-py manages connectors in connect_tools_test.go, where the calls of three consoles are replayed too.
 // Apache Kafka Connect runs in connect_test.go, and transforms_test.go has its transforms say what ours must give.

@@ -34,6 +34,11 @@ var doors = map[string][]string{
 		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/nats/router",
 		"proto/access", "proto/fault", "proto/nats", "proto/record",
 	},
+	"cluster/gateway/postgres": {
+		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/postgres/codec", "proto/fault",
+		"cluster/statements", "topology/sql/pgcatalog", "topology/sql/pgtext", "topology/sql/row", "topology/sql/syntax",
+	},
+	"cluster/gateway/postgres/codec": {"topology/sql/pgcatalog", "topology/sql/pgtext", "topology/sql/row", "topology/sql/syntax"},
 	"cluster/gateway/http/restproxy": {
 		"cluster/broker", "cluster/gateway/http/router", "partition/config", "proto/access", "proto/fault", "proto/pattern", "proto/record",
 		"cluster/client", "state/schema", "state/serde/registered", // clients of the guarded port and of the registry, as the caller

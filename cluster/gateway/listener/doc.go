@@ -3,8 +3,8 @@
 //
 //	Door.Open → accept → limit → TLS (Security.Secure) → Authenticator → Admit → the gateway's protocol, with Quotas
 //
-// Kafka and NATS authenticate a connection once. gRPC and HTTP carry credentials in each request, and keep a Session for each
-// connection.
+// Kafka, NATS and PostgreSQL authenticate a connection once. gRPC and HTTP carry credentials in each request, and keep a Session
+// for each connection.
 //
 // Invariants:
 //   - Without Anywhere, only this machine can reach a listener.

@@ -33,9 +33,12 @@ func (e Security) Reject(remote string, why Reason, err error) {
 
 // Origin is where an authentication attempt comes from.
 type Origin struct {
-	Door   string               // the gateway: "kafka", "grpc", "nats" or "http"
+	Door   string               // the gateway: "kafka", "grpc", "nats", "http" or "postgres"
 	Remote string               // "host:port"
 	TLS    *tls.ConnectionState // nil: plaintext
+
+	// User is set by a protocol that names the user before SASL, as PostgreSQL's does. SCRAM then ignores the name in its messages.
+	User string
 }
 
 // Host is the IP address of Remote, empty where it has none.

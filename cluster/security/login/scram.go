@@ -40,7 +40,9 @@ func (s *scram) first(ctx context.Context, message string) (outcome, error) {
 	case !ok || len(attributes) < 2:
 		return outcome{}, s.malformed(ctx, "it has no header, name and nonce")
 	}
-	if s.name, ok = cutName(attributes[0], "n="); !ok { // also "m=", an extension that must be understood
+	if s.origin.User != "" && strings.HasPrefix(attributes[0], "n=") {
+		s.name = s.origin.User
+	} else if s.name, ok = cutName(attributes[0], "n="); !ok { // also "m=", an extension that must be understood
 		return outcome{}, s.malformed(ctx, "it has no name, or one that is not escaped")
 	}
 	s.clientNonce, ok = strings.CutPrefix(attributes[1], "r=")

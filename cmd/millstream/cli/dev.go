@@ -31,6 +31,8 @@ func (s *shell) devCommand() *urfave.Command {
 				Usage: "`ADDRESS` of the gRPC door, or nothing; a free port as with kafka"},
 			&urfave.StringFlag{Name: "nats", Aliases: []string{"nats-listen"}, Value: defaultNATS,
 				Usage: "`ADDRESS` of the NATS door, or nothing; it stays closed if the default one is in use"},
+			&urfave.StringFlag{Name: "postgres", Aliases: []string{"postgres-listen"}, Value: defaultPostgres,
+				Usage: "`ADDRESS` of the PostgreSQL listener, or nothing; a free port as with kafka"},
 			&urfave.StringFlag{Name: "http", Value: defaultHTTP,
 				Usage: "`ADDRESS` of the console, the HTTP API, SQL, connectors, schemas, metrics and health, or nothing; a free port as with kafka"},
 			&urfave.BoolFlag{Name: "insecure",
@@ -101,7 +103,7 @@ func (s *shell) devConfig(c *urfave.Context) cluster.Config {
 	}
 	return cluster.Config{
 		DataDir: c.String("data"), Kafka: c.String("kafka"), GRPC: c.String("grpc"), HTTP: c.String("http"),
-		NATS: c.String("nats"), NATSOptional: !c.IsSet("nats"),
+		NATS: c.String("nats"), NATSOptional: !c.IsSet("nats"), Postgres: c.String("postgres"),
 		Insecure: c.Bool("insecure"), AutoCreateTopics: true, Schemas: languages.All(), SQL: allSQL(), Filter: expression.Filter,
 		Logger: slog.New(slog.NewTextHandler(s.Stderr, &slog.HandlerOptions{Level: level})),
 	}
@@ -141,6 +143,8 @@ func (s *shell) startDev(c *urfave.Context, config cluster.Config) (*cluster.Mem
 			config.GRPC = freePort
 		case taken == config.HTTP && !c.IsSet("http"):
 			config.HTTP = freePort
+		case taken == config.Postgres && !c.IsSet("postgres"):
+			config.Postgres = freePort
 		default:
 			return nil, notStarted(c.Context, err)
 		}
@@ -188,11 +192,24 @@ func (s *shell) greet(m *cluster.Member, config cluster.Config, took time.Durati
 		s.notef("  HTTP   %s%s/metrics  /healthz  /readyz  /api/v1/topics  /subjects (schemas)  /query (SQL)  /connectors",
 			scheme(config.Security.TLS.Cert != ""), addr)
 	}
+	if addr := m.PostgresAddr(); addr != "" {
+		s.notef("  SQL    %s", psqlCommand(addr, config.Security.AdminPassword != ""))
+	}
 	if config.Connect != nil {
 		s.noteConnectFiles("files  ", config.Connect.Files)
 	}
 	s.notef("  data   %s (%s)\n", m.DataDir(), kept)
 	s.noteConsole(m.HTTPAddr(), config.Security.TLS.Cert != "")
+}
+
+// psqlCommand returns the command that connects to a PostgreSQL listener.
+func psqlCommand(address string, asAdmin bool) string {
+	host, port, _ := net.SplitHostPort(address)
+	command := "psql -h " + host + " -p " + port
+	if asAdmin {
+		command += " -U admin"
+	}
+	return command
 }
 
 // noteConsole says where a browser finds the console, if the HTTP door is open.

@@ -40,7 +40,7 @@ type node struct {
 	number                  int
 	dir                     string
 	link, kafka, grpc, http string // addresses
-	nats                    string // empty: no NATS listener
+	nats, postgres          string // empty: no such listener
 	join                    string // link addresses of the nodes to join; not needed once the directory belongs to a cluster
 	known                   bool   // the directory belongs to a cluster
 	sqlFile                 string // empty: none
@@ -128,7 +128,7 @@ func (n *node) environment() (env []string) {
 	all := map[string]string{
 		"data": n.dir, "kafka.listen": n.kafka, "grpc.listen": n.grpc, "http.listen": n.http, "link.listen": n.link, "join": n.join,
 		natsKey: n.nats, "insecure": strconv.FormatBool(n.insecure), "topics.auto_create": "true", "log.level": level, "log.format": "text",
-		sqlFileKey: n.sqlFile,
+		sqlFileKey: n.sqlFile, postgresKey: n.postgres,
 	}
 	maps.Copy(all, n.shared)
 	for key, value := range all {
@@ -155,6 +155,9 @@ func (n *node) doors() string {
 		if d.at != "" {
 			all = append(all, d.name+" "+d.at)
 		}
+	}
+	if n.postgres != "" {
+		all = append(all, psqlCommand(n.postgres, false))
 	}
 	return strings.Join(all, "  ")
 }

@@ -109,8 +109,8 @@ func notStarted(ctx context.Context, err error) error {
 	f := fail(exitFailure, "the member did not start").because("%v", err)
 	if addressTaken(err) {
 		f.code = exitConflict
-		f = f.hint("free the port, or name another address: dev has --kafka, --grpc, --nats and --http, " +
-			"server --kafka-listen, --grpc-listen, --nats-listen and --http-listen")
+		f = f.hint("free the port, or name another address: dev has --kafka, --grpc, --nats, --postgres and --http, " +
+			"server --kafka-listen, --grpc-listen, --nats-listen, --postgres-listen and --http-listen")
 	}
 	return f
 }

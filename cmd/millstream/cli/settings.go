@@ -55,6 +55,12 @@ const defaultNATS = "127.0.0.1:4222"
 // beside another member, or a NATS server.
 const natsKey = "nats.listen"
 
+// The setting of the PostgreSQL listener, and its address in dev. The port is not 5432, where the captured database often is.
+const (
+	postgresKey     = "postgres.listen"
+	defaultPostgres = "127.0.0.1:15432"
+)
+
 // defaultHTTP is where the schema registry, metrics, health and profiles are served.
 const defaultHTTP = "127.0.0.1:8080"
 
@@ -101,6 +107,8 @@ var placeSettings = []setting{
 		}},
 	textSetting("nats.advertise", "address that NATS clients are told; empty is the one listened on",
 		func(c *serverConfig) *string { return &c.member.AdvertisedNATS }),
+	textSetting(postgresKey, "address of the PostgreSQL listener, such as "+defaultPostgres+"; empty closes it",
+		func(c *serverConfig) *string { return &c.member.Postgres }),
 	{"http.listen", defaultHTTP, "address of SQL, connectors, the schema registry, metrics, health and profiles; empty closes it",
 		func(c *serverConfig, v string) error {
 			c.member.HTTP = v

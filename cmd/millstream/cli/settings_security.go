@@ -93,6 +93,7 @@ func withDoorTLS(all []setting) []setting {
 		listenerTLS("kafka", func(s *cluster.Security) *cluster.TLS { return &s.KafkaTLS }),
 		listenerTLS("grpc", func(s *cluster.Security) *cluster.TLS { return &s.GRPCTLS }),
 		listenerTLS("nats", func(s *cluster.Security) *cluster.TLS { return &s.NATSTLS }),
+		listenerTLS("postgres", func(s *cluster.Security) *cluster.TLS { return &s.PostgresTLS }),
 		listenerTLS("http", func(s *cluster.Security) *cluster.TLS { return &s.HTTPTLS }),
 	} {
 		door, _, _ := strings.Cut(own[0].key, ".")
@@ -171,7 +172,7 @@ func spreadListen(all []origin) error {
 	used := false
 	for i, o := range all {
 		own, port, err := net.SplitHostPort(o.given)
-		if err != nil || !slices.Contains([]string{"kafka.listen", "grpc.listen", natsKey, "http.listen"}, o.key) {
+		if err != nil || !slices.Contains([]string{"kafka.listen", "grpc.listen", natsKey, postgresKey, "http.listen"}, o.key) {
 			continue
 		}
 		if own == "" || o.from == defaultLayer {

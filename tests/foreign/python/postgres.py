@@ -9,7 +9,8 @@ import sys
 from typing import Any
 
 UTC = datetime.timezone.utc
-TABLES = "SELECT table_name, table_type FROM information_schema.tables WHERE table_schema = 'public' ORDER BY 1"
+TABLES = """SELECT table_name, table_type FROM information_schema.tables
+            WHERE table_schema = 'public' AND table_type IN ('BASE TABLE', 'VIEW') ORDER BY 1"""
 COLUMNS = """SELECT column_name, data_type, is_nullable, numeric_precision, numeric_scale, udt_name
              FROM information_schema.columns WHERE table_name = %s ORDER BY ordinal_position"""
 QUERIES: list[tuple[str, tuple[Any, ...]]] = [

@@ -12,6 +12,8 @@ grpc:
 nats:
   listen: 127.0.0.1:4222
   advertise: ""
+postgres:
+  listen: ""
 http:
   listen: 127.0.0.1:8080
   advertise: ""

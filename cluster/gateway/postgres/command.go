@@ -1,0 +1,171 @@
+package postgres
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// command runs a statement that sends no DataRow, and returns its command tag.
+func (c *conn) command(p *portal) (tag string, err error) {
+	switch st := p.parsed.(type) {
+	case *syntax.SessionCommand:
+		return c.sessionCommand(p, st)
+	case *syntax.Set:
+		if st.Unset {
+			return "SET", c.reset(st.Key, st.Local)
+		}
+		return "SET", c.set(st.Key, st.Value, st.Local)
+	}
+	return c.write(p)
+}
+
+func (c *conn) sessionCommand(p *portal, command *syntax.SessionCommand) (tag string, err error) {
+	switch name := folded(command.Name); command.Verb {
+	case "BEGIN":
+		return "BEGIN", c.begin(command)
+	case "SET TRANSACTION":
+		return "SET", c.setTransaction(command)
+	case "COMMIT", "ROLLBACK":
+		return c.finish(command.Verb)
+	case "SAVEPOINT":
+		return "SAVEPOINT", c.addSavepoint(name)
+	case "RELEASE":
+		return "RELEASE", c.releaseSavepoint(name)
+	case "ROLLBACK TO":
+		return "ROLLBACK", c.rollbackTo(name)
+	case "DECLARE":
+		return "DECLARE CURSOR", c.declare(p, command)
+	case "CLOSE":
+		return c.closeCursor(name)
+	case "DEALLOCATE":
+		return c.deallocate(name)
+	case "DISCARD":
+		return c.discard(name)
+	case "COPY":
+		return c.copyOut(p, command)
+	case "RESET":
+		if name != "" {
+			return "RESET", c.reset(name, false)
+		}
+		c.resetAll()
+		return "RESET", nil
+	case "UNLISTEN": // pools send it, and there is no LISTEN
+		return "UNLISTEN", nil
+	}
+	return "", errorf(featureNotSupported, "%s is not supported", command.Verb)
+}
+
+// folded returns a name as the protocol's messages spell it.
+func folded(n syntax.Name) string {
+	if n.Quoted {
+		return n.Text
+	}
+	return strings.ToLower(n.Text)
+}
+
+func hasOption(command *syntax.SessionCommand, name string) bool {
+	return slices.ContainsFunc(command.Options, func(o syntax.Property) bool { return o.Name.Text == name })
+}
+
+func (c *conn) closeCursor(name string) (tag string, err error) {
+	if name == "" {
+		c.closePortalsAfter(0)
+		return "CLOSE CURSOR ALL", nil
+	}
+	_, err = c.findPortal(name)
+	c.closePortal(name)
+	return "CLOSE CURSOR", err
+}
+
+func (c *conn) deallocate(name string) (tag string, err error) {
+	if name == "" {
+		c.deallocateAll()
+		return "DEALLOCATE ALL", nil
+	}
+	_, err = c.findStatement(name)
+	c.closeStatement(name)
+	return "DEALLOCATE", err
+}
+
+func (c *conn) deallocateAll() {
+	for name := range c.statements {
+		if name != "" {
+			c.closeStatement(name)
+		}
+	}
+}
+
+func (c *conn) discard(what string) (tag string, err error) {
+	switch {
+	case what == "plans", what == "sequences", what == "temp", what == "temporary":
+		return "DISCARD " + strings.ToUpper(what), nil
+	case what != "":
+		return "", errorf(syntaxError, "DISCARD takes ALL, PLANS, SEQUENCES or TEMP")
+	case c.tx.explicit:
+		return "", errorf(activeTransaction, "DISCARD ALL cannot run in a transaction")
+	}
+	c.closePortalsAfter(0)
+	c.deallocateAll()
+	c.resetAll()
+	return "DISCARD ALL", nil
+}
+
+// write has the engine execute a statement that changes the cluster.
+func (c *conn) write(p *portal) (tag string, err error) {
+	tag = writeTag(p.parsed)
+	if c.settings.current.values[readOnlySetting] == "on" {
+		return "", errorf(readOnlyTransaction, "cannot execute %s in a read-only transaction", tag)
+	}
+	var results []statements.Result
+	err = c.call(func(ctx context.Context) (err error) {
+		request := c.portalRequest(p)
+		if tag == "INSERT" {
+			if err := c.throttle(ctx, producing); err != nil {
+				return err
+			}
+			c.charge(listener.Use{Produced: len(request.Text) + p.valueBytes(), Deferred: true})
+		}
+		if results, err = c.server.engine.Execute(ctx, request); err != nil && ctx.Err() != nil {
+			c.warn(warning, "the interrupted statement may have taken effect")
+		}
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	c.tx.writes++
+	result := results[0]
+	if tag == "INSERT" {
+		tag = countTag("INSERT 0", result.Rows)
+	}
+	if result.Rows == 0 && result.Message != "" {
+		c.notice(result.Message)
+	}
+	c.notice(result.Notes...)
+	return tag, nil
+}
+
+func writeTag(parsed syntax.Statement) string {
+	switch st := parsed.(type) {
+	case *syntax.Insert:
+		return "INSERT"
+	case *syntax.Create:
+		return "CREATE " + sourceKeyword(st.Table)
+	case *syntax.Drop:
+		return "DROP " + sourceKeyword(st.Table)
+	case *syntax.CreateView:
+		return "CREATE " + viewKeyword(st.Materialized)
+	case *syntax.DropView:
+		return "DROP " + viewKeyword(st.Materialized)
+	case *syntax.Connector:
+		return st.Verb + " CONNECTOR"
+	case *syntax.Control:
+		return st.Verb
+	}
+	return "OK"
+}

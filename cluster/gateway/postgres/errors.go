@@ -1,0 +1,142 @@
+package postgres
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// SQLSTATEs, named as in appendix A of PostgreSQL's manual.
+const (
+	successfulCompletion       = "00000"
+	warning                    = "01000"
+	protocolViolation          = "08P01"
+	featureNotSupported        = "0A000"
+	characterNotInRepertoire   = "22021"
+	invalidParameterValue      = "22023"
+	activeTransaction          = "25001"
+	readOnlyTransaction        = "25006"
+	noActiveTransaction        = "25P01"
+	inFailedTransaction        = "25P02"
+	idleInTransactionTimeout   = "25P03"
+	invalidStatementName       = "26000"
+	invalidAuthorization       = "28000"
+	invalidPassword            = "28P01"
+	invalidCursorName          = "34000"
+	invalidSavepoint           = "3B001"
+	syntaxOrAccessRule         = "42000"
+	insufficientPrivilege      = "42501"
+	syntaxError                = "42601"
+	undefinedObject            = "42704"
+	undefinedTable             = "42P01"
+	undefinedParameter         = "42P02"
+	duplicateCursor            = "42P03"
+	duplicateStatement         = "42P05"
+	insufficientResources      = "53000"
+	tooManyConnections         = "53300"
+	configurationLimitExceeded = "53400"
+	programLimitExceeded       = "54000"
+	notInPrerequisiteState     = "55000"
+	queryCanceled              = "57014"
+	adminShutdown              = "57P01"
+	cannotConnectNow           = "57P03"
+	idleSessionTimeout         = "57P05"
+	systemError                = "58000"
+	internalError              = "XX000"
+	dataCorrupted              = "XX001"
+)
+
+var (
+	statesOfCodes = map[fault.Code]string{
+		fault.AuthenticationFailed: invalidPassword, fault.UnsupportedSASLMechanism: invalidAuthorization,
+		fault.LoginUnavailable: cannotConnectNow, fault.Closing: adminShutdown, fault.UnknownTopicOrPartition: undefinedTable,
+		fault.ResourceNotFound: undefinedObject, fault.PolicyViolation: configurationLimitExceeded, fault.Unknown: internalError,
+	}
+	statesOfFamilies = map[fault.Family]string{
+		fault.FamilyCaller: syntaxOrAccessRule, fault.FamilyLimit: insufficientResources, fault.FamilyDamage: dataCorrupted,
+	}
+)
+
+// sqlError is an error of the gateway itself.
+type sqlError struct{ code, message string }
+
+func (e *sqlError) Error() string { return e.message }
+
+func errorf(code, format string, args ...any) error {
+	return &sqlError{code, fmt.Sprintf(format, args...)}
+}
+
+// disconnect is an error that ends the connection.
+type disconnect struct {
+	cause Cause
+	err   error // for the client; nil: nothing can be sent
+}
+
+func (d *disconnect) Error() string { return "the connection has ended: " + string(d.cause) }
+
+var errClientClosed = &disconnect{cause: CauseClient}
+
+func fatal(cause Cause, code, format string, args ...any) error {
+	return &disconnect{cause, errorf(code, format, args...)}
+}
+
+// located is an error whose positions count from an offset in the text that the client has sent.
+type located struct {
+	error
+	text   string
+	offset int
+}
+
+func (l located) Unwrap() error { return l.error }
+
+func errorResponse(severity string, err error) *pgproto3.ErrorResponse {
+	r := &pgproto3.ErrorResponse{Severity: severity, SeverityUnlocalized: severity}
+	words, code := fault.WordsOf(err), fault.CodeOf(err)
+	if own, ok := errors.AsType[*sqlError](err); ok {
+		r.Code, r.Message = own.code, own.message
+	} else if all := syntax.Errors(err); len(all) > 0 {
+		r.Code, r.Message = all[0].Code, all[0].Message
+		if l, ok := errors.AsType[located](err); ok && all[0].Pos.Line > 0 {
+			r.Position = int32(1 + utf8.RuneCountInString(l.text[:min(l.offset+all[0].Pos.Offset, len(l.text))]))
+		}
+	} else {
+		r.Message, r.Hint = words.Message, words.Hint
+	}
+	if code.Denied() {
+		r.Code = insufficientPrivilege
+	}
+	r.Code = cmp.Or(r.Code, statesOfCodes[code], statesOfFamilies[code.Family()], systemError)
+	r.Message, r.Hint = cString(r.Message), cString(r.Hint)
+	return r
+}
+
+// cString makes text fit a field that a zero byte ends.
+func cString(s string) string {
+	return strings.ToValidUTF8(strings.ReplaceAll(s, "\x00", "\uFFFD"), "\uFFFD")
+}
+
+// notice sends information, unless client_min_messages hides it.
+func (c *conn) notice(messages ...string) {
+	if level := c.settings.current.values["client_min_messages"]; level != "warning" && level != "error" {
+		c.sendNotices("NOTICE", successfulCompletion, messages)
+	}
+}
+
+func (c *conn) warn(code string, messages ...string) {
+	if c.settings.current.values["client_min_messages"] != "error" {
+		c.sendNotices("WARNING", code, messages)
+	}
+}
+
+func (c *conn) sendNotices(severity, code string, messages []string) {
+	for _, message := range messages {
+		c.send(&pgproto3.NoticeResponse{Severity: severity, SeverityUnlocalized: severity, Code: code, Message: cString(message)})
+	}
+}

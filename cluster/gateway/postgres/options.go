@@ -1,0 +1,59 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
+)
+
+// Engine is the part of *statements.Engine that the gateway uses.
+type Engine interface {
+	Prepare(context.Context, statements.Request) (*statements.Prepared, error)
+	Execute(context.Context, statements.Request) ([]statements.Result, error)
+	Query(context.Context, statements.Request, statements.Rows) (statements.Ending, error)
+	Catalog(statements.Request) *pgcatalog.Catalog
+}
+
+// The defaults of Options.
+const (
+	DefaultMaxConnections = 10_000
+	DefaultMessageTimeout = 30 * time.Second
+	DefaultCursorTimeout  = 10 * time.Minute
+)
+
+// Options configures the gateway. Every zero field means its default.
+type Options struct {
+	// Logger receives the gateway's log lines; nil drops them.
+	Logger *slog.Logger
+	// Security is the TLS, the authentication and the quotas of clients; the zero value has none of them.
+	Security listener.Security
+	// MaxConnections is the number of connections at one time; further ones are rejected.
+	MaxConnections int
+	// MemberBytes bounds the large messages that are being read. The node's gateways share it.
+	MemberBytes *budget.Bytes
+	// MessageTimeout is how long a message may take to arrive once it has begun, and how long a client may leave its output unread.
+	MessageTimeout time.Duration
+	// CursorTimeout is how long a connection may be idle with an unfinished query, which holds one of the engine's sessions.
+	CursorTimeout time.Duration
+	// Observer receives events, and may be nil.
+	Observer Observer
+}
+
+func (o Options) withDefaults() Options {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Observer == nil {
+		o.Observer = noopObserver{}
+	}
+	o.MaxConnections = cmp.Or(o.MaxConnections, DefaultMaxConnections)
+	o.MessageTimeout = cmp.Or(o.MessageTimeout, DefaultMessageTimeout)
+	o.CursorTimeout = cmp.Or(o.CursorTimeout, DefaultCursorTimeout)
+	return o
+}
