@@ -27,9 +27,8 @@ func (q *query) dependenciesOf(n *rel.Node) dependencies {
 		d.outer, d.volatile = d.outer || c.outer && sameOuter, d.volatile || c.volatile
 		d.working = append(d.working, c.working...)
 	}
-	d.volatile = q.volatile(n)
 	for _, e := range rel.Expressions(n) {
-		d.outer = d.outer || contains[*rel.Outer](e)
+		d.outer, d.volatile = d.outer || contains[*rel.Outer](e), d.volatile || q.callsVolatile(e)
 		syntax.Walk(e, func(e syntax.Expr) bool {
 			if sub, ok := e.(*rel.Subplan); ok {
 				include(sub.Root, false)
@@ -60,10 +59,6 @@ func (q *query) dependenciesOf(n *rel.Node) dependencies {
 func (q *query) varies(n *rel.Node) bool {
 	d := q.dependenciesOf(n)
 	return d.outer || len(d.working) > 0
-}
-
-func (q *query) volatile(n *rel.Node) bool {
-	return slices.ContainsFunc(rel.Expressions(n), q.callsVolatile)
 }
 
 // callsVolatile reports whether e can have two results for one row. The clock does not count, since a query reads it once.
@@ -97,27 +92,6 @@ func (q *query) cached(input operator) operator {
 		}
 		return q.sendAll(emit, rows)
 	}
-}
-
-type sharedNode struct {
-	run  operator
-	uses int
-}
-
-// shared gives all uses of a node the same rows, as those of a WITH query that calls random() must be.
-func (q *query) shared(n *rel.Node) operator {
-	if q.volatileNodes == nil {
-		q.volatileNodes = map[*rel.Node]*sharedNode{}
-	}
-	s := q.volatileNodes[n]
-	if s == nil {
-		s = &sharedNode{run: q.operator(n, place{})}
-		q.volatileNodes[n] = s
-	}
-	if s.uses++; s.uses == 2 {
-		s.run = q.cached(s.run)
-	}
-	return func(emit sink) error { return s.run(emit) }
 }
 
 // indexed returns a superset of the rows of n that satisfy a correlated condition. It reads n once, into a hash table by the

@@ -27,8 +27,6 @@ func (q *query) compile(n *rel.Node, at place) operator {
 		return nil
 	case at.repeated && !q.varies(n):
 		return q.cached(q.compile(n, place{}))
-	case !at.repeated && q.volatile(n):
-		return q.shared(n)
 	}
 	return q.operator(n, at)
 }

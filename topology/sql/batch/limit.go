@@ -56,9 +56,7 @@ func (q *query) prefix(n *rel.Node, at place, needed *int64) operator {
 	case *rel.Sort:
 		return q.sort(n, op, at, needed)
 	case *rel.Project:
-		if !q.volatile(n) {
-			return q.project(op.Exprs, q.prefix(n.Inputs[0], at, needed), at)
-		}
+		return q.project(op.Exprs, q.prefix(n.Inputs[0], at, needed), at)
 	}
 	return q.compile(n, at)
 }

@@ -67,9 +67,8 @@ type query struct {
 	cause func() error
 	err   error // the first error of the compilation or of an expression
 
-	operators     int
-	dependencies  map[*rel.Node]dependencies
-	volatileNodes map[*rel.Node]*sharedNode
+	operators    int
+	dependencies map[*rel.Node]dependencies
 }
 
 // check returns the error that ends the query. Each loop that produces rows calls it.
