@@ -92,6 +92,9 @@ func simulationSuites(z *sizes) []step {
 		}),
 		suite("sql/queries", 10, "topology/sql/...", []string{"postgres"},
 			goTest{packages: "./topology/sql/bind", run: names("Postgres")}),
+		suite("sim/sql-views", 40, "topology/... tests/sql/random", []string{"postgres"},
+			goTest{packages: "./topology/sql/batch", run: "WithPostgres$"},
+			goTest{packages: "./tests/sql/random", run: "WithPostgres$", args: []string{first, "-seeds=" + z.count("VIEW_SEEDS", 30, 500)}}),
 		suite("sim/event-time", 45, tasks+"topology/... cluster/statements/...", nil, inFakeTime(goTest{
 			run: "^TestEventTime", args: []string{first, "-event-time-seeds=" + z.count("EVENT_TIME_SEEDS", 20, 400)},
 		})),
@@ -158,6 +161,8 @@ func faultSuites(z *sizes) []step {
 		suite("faults/partitions", 50, core+node+real3, nil,
 			real(names("ManyPartitions"), "", "-partitions="+z.count("PARTITIONS", 3000, 10_000))),
 		suite("faults/state", 80, tasks+"state/engine/statedb cluster/statements/..."+real3, network, real(names(state...), "")),
+		suite("faults/sql-views", 60, "topology/sql/... cluster/statements/... cluster/gateway/postgres/... tests/sql/...", []string{"postgres"},
+			goTest{packages: "./tests/sql/node", args: []string{fmt.Sprint("-first-seed=", z.seed), "-seeds=" + z.count("NODE_VIEW_SEEDS", 1, 10)}}),
 		suite("faults/security", 40, security+real3, nil, real(names(secured...), "")),
 		suite("faults/power", 40, storage+"tests/fault", diskTools, disk(names("PowerCut", "KillWhile"), "")),
 		suite("faults/bits", 40, storage+"tests/fault", diskTools, disk(names("BitFlips"), "")),

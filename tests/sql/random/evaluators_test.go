@@ -1,0 +1,126 @@
+package random
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/topology/sql/batch/batchtest"
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
+	"github.com/millstream-io/millstream/topology/sql/rewrite"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// results are the rows of a query after each round.
+type results [Rounds][][]string
+
+var env = source.Env{Formats: format.BuiltIn()}
+
+func parse[S syntax.Statement](text string) (s S, err error) {
+	all, err := syntax.ParseDialect(text, syntax.Postgres)
+	if err != nil {
+		return s, err
+	}
+	return all[0].(S), nil
+}
+
+func TestMain(m *testing.M) {
+	defer servers.StopAll()
+	m.Run()
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func declare(t testing.TB, partitions func() int) (sources []source.Source) {
+	for _, r := range Relations {
+		create, err := parse[*syntax.Create](r.Declaration(partitions()))
+		must(t, err)
+		s, err := source.Declare(create, env)
+		must(t, err)
+		sources = append(sources, s)
+	}
+	return sources
+}
+
+func decode(t testing.TB, s source.Source, key, value []byte) row.Row {
+	decoder, err := source.NewDecoder(s, env.Formats, s.Slots(format.AllSlots(len(s.Columns))), len(s.Columns))
+	must(t, err)
+	r := make(row.Row, decoder.Width)
+	_, err = decoder.Decode(key, value, source.Position{}, r)
+	must(t, err)
+	return r
+}
+
+func asText(columns []row.Column, rows []row.Row) (all [][]string) {
+	for _, r := range rows {
+		texts := slices.Repeat([]string{servers.Null}, len(columns))
+		for i, c := range columns {
+			if r[i].Set {
+				texts[i] = string(pgtext.Append(nil, c.Type, r[i], nil))
+			}
+		}
+		all = append(all, texts)
+	}
+	return all
+}
+
+// snapshots returns the relations as they are after each round.
+func snapshots(t testing.TB, rounds [Rounds][]Change) (all [Rounds]*batchtest.Database) {
+	sources := declare(t, func() int { return 1 })
+	for i := range all {
+		all[i] = batchtest.New(sources...)
+		for _, c := range slices.Concat(rounds[:i+1]...) {
+			key, value := c.Record()
+			s := sources[slices.IndexFunc(sources, func(s source.Source) bool { return s.Name == c.Name })]
+			if r := decode(t, s, key, value); c.deleted {
+				all[i].Delete(c.Name, r)
+			} else {
+				all[i].Insert(c.Name, r)
+			}
+		}
+	}
+	return all
+}
+
+func evaluate(snapshots [Rounds]*batchtest.Database, q Query, rewritten bool) (all results, err error) {
+	plan, err := snapshots[0].Bind(q.Text(), syntax.Postgres)
+	if err == nil && rewritten {
+		plan, err = rewrite.ForBatch(plan, nil)
+	}
+	for i := 0; i < Rounds && err == nil; i++ {
+		var rows []row.Row
+		rows, err = snapshots[i].Rows(plan)
+		all[i] = asText(plan.Root.Columns[:plan.Visible], rows)
+	}
+	return all, err
+}
+
+// loadPostgres makes a schema with the relations as they are after each round.
+func loadPostgres(t testing.TB, postgres *servers.Session, rounds [Rounds][]Change) {
+	for i := range rounds {
+		script := fmt.Sprintf("DROP SCHEMA IF EXISTS round%d CASCADE; CREATE SCHEMA round%[1]d; SET search_path = round%[1]d;", i)
+		for _, r := range Relations {
+			script += r.Postgres() + ";"
+		}
+		for _, c := range slices.Concat(rounds[:i+1]...) {
+			script += c.Postgres()
+		}
+		postgres.Rows(t, "SET jit = off; SET TIME ZONE 'UTC';"+script)
+	}
+}
+
+func askPostgres(postgres *servers.Session, q Query) (all results, err error) {
+	for i := 0; i < Rounds && err == nil; i++ {
+		all[i], err = postgres.Try(fmt.Sprintf("SET search_path = round%d; %s", i, q.Postgres()))
+	}
+	return all, err
+}

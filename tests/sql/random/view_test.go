@@ -1,0 +1,129 @@
+package random
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/batch/batchtest"
+	"github.com/millstream-io/millstream/topology/sql/dataflow"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+	"github.com/millstream-io/millstream/topology/topologytest"
+)
+
+// runningView is a materialized view in a test driver.
+type runningView struct {
+	*dataflow.Plan
+	driver  *topologytest.Driver
+	columns []row.Column
+	failed  error // of an expression
+}
+
+// startView compiles a view from its stored form, as a node does.
+func startView(t *testing.T, r dice, v View, sources []source.Source) (*runningView, error) {
+	create, err := parse[*syntax.CreateView](Case{Views: []View{v}}.String())
+	if err != nil {
+		return nil, err
+	}
+	bound, err := batchtest.New(sources...).Bind(v.Text(), syntax.Postgres)
+	if err != nil {
+		return nil, err
+	}
+	prepared, err := dataflow.NewView(create, bound, env)
+	if err != nil {
+		return nil, err
+	}
+	prepared.Sink.Hashed, prepared.Sink.Partitions = true, max(prepared.Sink.Partitions, 1)
+	stored, err := json.Marshal(prepared)
+	loaded, running, reporting := new(dataflow.Query), &runningView{columns: bound.Root.Columns}, env
+	if err = cmp.Or(err, json.Unmarshal(stored, loaded)); err != nil {
+		return nil, err
+	}
+	reporting.Failed = func(at syntax.Pos, why string) { running.failed = syntax.Errorf(at, "%s", why) }
+	if running.Plan, err = dataflow.Compile(loaded, reporting, dataflow.Options{App: v.Name}); err != nil {
+		return nil, err
+	}
+	options := []topologytest.Option{
+		topologytest.Shuffle(r.Uint64()), topologytest.TopicPartitions(running.Sink.Topic, running.Sink.Partitions),
+	}
+	for _, s := range sources {
+		options = append(options, topologytest.TopicPartitions(s.Topic, s.Partitions))
+	}
+	running.driver = topologytest.New(t, running.Topology, options...)
+	return running, nil
+}
+
+// feed sends the records of the view's sources in random pieces, with crashes between and within them. It returns what the view writes.
+func (v *runningView) feed(r dice, topics map[string][]record.Record) (written []record.Record, err error) {
+	pending := maps.Clone(topics)
+	maps.DeleteFunc(pending, func(topic string, records []record.Record) bool {
+		return len(records) == 0 || !slices.ContainsFunc(v.Sources, func(s source.Source) bool { return s.Topic == topic })
+	})
+	for len(pending) > 0 {
+		topic := oneOf(r, slices.Sorted(maps.Keys(pending))...)
+		n := 1 + r.IntN(len(pending[topic]))
+		topologytest.SendRaw(v.driver, topic, pending[topic][:n]...)
+		if pending[topic] = pending[topic][n:]; len(pending[topic]) == 0 {
+			delete(pending, topic)
+		}
+		switch r.IntN(20) {
+		case 0:
+			v.driver.Crash()
+		case 1:
+			v.driver.LoseState()
+		case 2, 3:
+			v.driver.CrashAfter(1 + r.IntN(60))
+		case 4, 5, 6, 7:
+			v.driver.Advance(100 * time.Millisecond)
+		}
+	}
+	v.driver.Advance(5 * time.Second)
+	if letters := v.driver.DeadLetters(); len(letters) > 0 {
+		err = fmt.Errorf("a dead letter: %v", letters[0].About)
+	}
+	for _, out := range topologytest.Read(v.driver, topology.Topic[[]byte, []byte]{Name: v.Sink.Topic}) {
+		written = append(written, record.Record{Key: out.Key, Value: out.Value, TimestampMs: out.Time.UnixMilli()})
+	}
+	return written, errors.Join(err, v.driver.Failed(), v.failed)
+}
+
+// materialize runs the views of a case, each on the records of those before it, and returns the rows of the last.
+func materialize(t *testing.T, r dice, c Case, rounds [Rounds][]Change) (all results, err error) {
+	partitions := oneOf(r, []int{1}, []int{3}, []int{1, 2, 4})
+	sources, views := declare(t, func() int { return oneOf(r, partitions...) }), make([]*runningView, len(c.Views))
+	for i, v := range c.Views {
+		if views[i], err = startView(t, r, v, sources); err != nil {
+			return all, err
+		}
+		sources = append(sources, views[i].Sink)
+	}
+	last, rows := views[len(views)-1], map[string]row.Row{}
+	for round, changes := range rounds {
+		topics := map[string][]record.Record{}
+		for _, change := range changes {
+			key, value := change.Record()
+			topics[change.Name] = append(topics[change.Name], record.Record{Key: key, Value: value, TimestampMs: firstMs + r.Int64N(60_000)})
+		}
+		for _, v := range views {
+			if topics[v.Sink.Topic], err = v.feed(r, topics); err != nil {
+				return all, err
+			}
+		}
+		for _, out := range topics[last.Sink.Topic] {
+			if delete(rows, string(out.Key)); out.Value != nil {
+				rows[string(out.Key)] = decode(t, last.Sink, out.Key, out.Value)
+			}
+		}
+		all[round] = asText(last.columns, slices.Collect(maps.Values(rows)))
+	}
+	return all, nil
+}
