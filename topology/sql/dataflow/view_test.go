@@ -187,3 +187,19 @@ func TestViewTakesLargeFanOut(t *testing.T) {
 	s.send("customers", shopRow(7, 1, 1, strings.Repeat("x", 1000)))
 	s.expect("100000|1000")
 }
+
+// Goal: values of every kind survive the view's topic, as keys and as values. Method: group by each, against the batch evaluator.
+func TestViewCarriesAllKinds(t *testing.T) {
+	for _, value := range []string{
+		"'NaN'::float8", "'-Infinity'::float8", "1e-300::float8", "0.1::real", "1.500::numeric", "1e60::numeric", "12.5::numeric(5, 2)",
+		"interval '1 month -2 days 3.5 seconds'", `'{"a": [1.0, null]}'::jsonb`, `'"text"'::jsonb`, "'null'::jsonb", `'\x00ff'::bytea`,
+		"ARRAY[1, NULL]", "date '0001-01-01'", "time '23:59:59.999'", "timestamptz '1900-01-01 00:00:00.001+00'", "ROW(1, 'a')", "''", "NULL",
+	} {
+		t.Run(value, func(t *testing.T) {
+			query := "SELECT k, k AS v, count(*) FROM (SELECT CASE WHEN id = 1 THEN " + value + " END AS k FROM orders) o GROUP BY k"
+			s := newShop(t, 2).run(asView(query))
+			s.send("orders", shopRow(1, 1, 1, ""), shopRow(2, 1, 1, ""))
+			s.expect(s.selected(query)...)
+		})
+	}
+}
