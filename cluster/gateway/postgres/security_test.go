@@ -25,7 +25,8 @@ func TestAuthentication(t *testing.T) {
 	keys, issuer := harness.NewKeys(t), logintest.NewFileIssuer(t)
 	node := startNode(t, cluster.Config{Postgres: "127.0.0.1:0", Security: cluster.Security{
 		PostgresTLS: cluster.TLS{Cert: keys.Cert, Key: keys.Key, ClientCA: keys.CA}, AdminPassword: keys.Admin,
-		OAuth: cluster.OAuth{Issuer: issuer.URL, Audience: logintest.Audience, Keys: issuer.Keys},
+		OAuth:            cluster.OAuth{Issuer: issuer.URL, Audience: logintest.Audience, Keys: issuer.Keys},
+		CertificateNames: []string{harness.CommonName},
 	}})
 	ok(t, node.Client().SetPassword(t.Context(), "ann", "anns-password"))
 	ok(t, node.Client().SetPassword(t.Context(), "old", "olds-password", access.ScramSHA512))
