@@ -84,6 +84,10 @@ func simulationSuites(z *sizes) []step {
 			packages: "./partition/queue ./partition/stream", run: "^TestSeeds$",
 			args: []string{first, "-seeds=" + z.count("STREAM_SEEDS", 250, 2500)},
 		}),
+		suite("sim/rewrite", 15, "topology/sql/...", nil, goTest{
+			packages: "./topology/sql/rewrite", run: "^TestRewritesKeepRows$",
+			args: []string{first, "-seeds=" + z.count("REWRITE_SEEDS", 3000, 50_000)},
+		}),
 		suite("sim/sql", 20, "topology/... cluster/statements/... tests/sql", nil,
 			goTest{packages: "./tests/sql", run: "^TestBatch$", args: []string{first, sqlSeeds}}),
 		suite("sim/dataflow", 15, "topology/...", nil, goTest{

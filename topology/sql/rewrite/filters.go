@@ -74,6 +74,9 @@ func (p *pusher) through(n *rel.Node, e syntax.Expr) syntax.Expr {
 	switch op := n.Op.(type) {
 	case *rel.Sort, *rel.Union:
 		passes = !has[*rel.Subplan](e) // it would be repeated, or become a join
+		for range n.Inputs[1:] {
+			passes = passes && p.afford(e)
+		}
 	case *rel.Unnest:
 		passes = readsOnly(e, 0, width(n.Inputs[0]))
 	case *rel.Window:

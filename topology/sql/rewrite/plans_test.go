@@ -80,6 +80,16 @@ func TestRareQueriesKeepRows(t *testing.T) {
 	}
 }
 
+// Goal: a large condition is not copied into many inputs. Method: a long IN list above a long UNION ALL.
+func TestLargeConditionStaysAboveUnion(t *testing.T) {
+	r := strings.Repeat
+	text := "SELECT * FROM (TABLE s" + r(" UNION ALL TABLE s", 200) + ") q WHERE a IN (1" + r(", 1", 5000) + ")"
+	plan, err := rewrite.ForBatch(bound(t, text, syntax.Postgres), nil)
+	if err != nil || strings.Count(rel.Explain(plan), "Filter") != 1 {
+		t.Errorf("the condition was copied, or %v", err)
+	}
+}
+
 // Goal: no rewrite multiplies a plan. Method: forms that would double at each of 40 levels are refused or stay small.
 func TestPlansStaySmall(t *testing.T) {
 	for _, form := range []string{

@@ -11,7 +11,7 @@ import (
 // These limits are for the rewrites that can multiply a plan.
 const (
 	// maxCopied bounds the expression nodes that are moved or substituted. Beyond it, filters and projections stay where they are.
-	maxCopied = 2_000_000
+	maxCopied = 500_000
 	// maxBuilt bounds the columns and expression nodes that are built to turn subqueries into joins.
 	maxBuilt = 200_000
 )

@@ -201,6 +201,9 @@ func (p *parser) tableAlias() (a Alias) {
 	if p.tok.is("FETCH", "FOR", "WITH") && p.peek().is("FIRST", "NEXT", "UPDATE", "SHARE", "NO", "KEY", "READ", "DATA", "SYSTEM_TIME") {
 		return a
 	}
+	if p.postgres() && p.tok.is("ORDER", "FETCH", "FOR", "WITH") && p.peek().ends() { // a truncated clause
+		return a
+	}
 	if a.Name = p.relationAlias(); a.Name.Text != "" {
 		a.Columns = p.columnNames()
 	}
