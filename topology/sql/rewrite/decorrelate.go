@@ -77,7 +77,7 @@ func (c *correlation) pull(n *rel.Node) pulled {
 			return c.pullPartitioned(n)
 		}
 	case *rel.Join:
-		if op.Kind != rel.Full && op.Kind != rel.Right && op.Lateral == nil {
+		if op.Lateral == nil {
 			return c.pullJoin(n, op)
 		}
 	case *rel.Union:
@@ -230,8 +230,11 @@ func (c *correlation) ofNoRows(aggregate *syntax.Call) row.Value {
 }
 
 func (c *correlation) pullJoin(n *rel.Node, op *rel.Join) pulled {
+	if op.Kind == rel.Full || op.Kind == rel.Right && (readsOuter(n) || c.traitsOf(n.Inputs[0]).correlated) {
+		return c.joinByValues(n)
+	}
 	left := c.pull(n.Inputs[0])
-	if op.Kind != rel.Inner && (readsOuter(n) || c.traitsOf(n.Inputs[1]).correlated) {
+	if op.Kind != rel.Inner && op.Kind != rel.Right && (readsOuter(n) || c.traitsOf(n.Inputs[1]).correlated) {
 		// Whether a left row has a match depends on the outer values, so it must carry them.
 		left, args := c.withValues(left, width(n.Inputs[0]))
 		joined, at := (&correlation{c.rewriter, left.node, args, c.domain}).lateral(n, args)
@@ -244,6 +247,23 @@ func (c *correlation) pullJoin(n *rel.Node, op *rel.Join) pulled {
 	j.Condition = rel.And(local...)
 	conditions := slices.Concat(left.conditions, rel.Conjuncts(shifted(rel.And(right.conditions...), width(left.node))), correlated)
 	return arranged(wide, append(at, columnsOf(conditions)...), conditions)
+}
+
+// joinByValues is for a join that may pad its left side. Both sides carry the outer values, and match only if those are equal.
+func (c *correlation) joinByValues(n *rel.Node) pulled {
+	left, leftArgs := c.withValues(c.pull(n.Inputs[0]), width(n.Inputs[0]))
+	right, rightArgs := c.withValues(c.pull(n.Inputs[1]), width(n.Inputs[1]))
+	wide, at := widened(n, left.node, right.node)
+	j := wide.Op.(*rel.Join)
+	conditions := rel.Conjuncts(withArgs(j.Condition, leftArgs))
+	var values []syntax.Expr
+	for i := range leftArgs {
+		x, y := ref(wide, leftArgs[i]), ref(wide, width(left.node)+rightArgs[i])
+		conditions, values = append(conditions, equation{x, y, true}.expr()), append(values, call(n.Pos, "COALESCE", x, y))
+	}
+	j.Condition = rel.And(conditions...)
+	joined, args := c.computed(wide, values...)
+	return fromDomain(joined, at, args)
 }
 
 // lateral returns the join n with the outer rows as its left input, and without correlation in its right. If args is set, it also

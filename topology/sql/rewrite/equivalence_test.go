@@ -133,7 +133,7 @@ func TestRewritesKeepRows(t *testing.T) {
 		}
 	}
 	t.Logf("%d queries, %d refused", *seeds, refused)
-	if refused > 1+*seeds/10 {
+	if refused > 1+*seeds/25 {
 		t.Errorf("ForDataflow refuses %d of %d queries", refused, *seeds)
 	}
 }
@@ -141,12 +141,14 @@ func TestRewritesKeepRows(t *testing.T) {
 // Goal: the comparison finds the classic mistakes. Method: pairs of queries that differ only for NULLs or missing rows.
 func TestComparisonFindsWrongRewrites(t *testing.T) {
 	for text, wrong := range map[string]string{
-		"SELECT a FROM s WHERE a NOT IN (SELECT b FROM u)":         "SELECT a FROM s WHERE NOT EXISTS (SELECT FROM u WHERE u.b = s.a)",
-		"SELECT (SELECT count(*) FROM u WHERE u.a = s.a) n FROM s": "SELECT n FROM s LEFT JOIN (SELECT a, count(*) n FROM u GROUP BY a) g USING (a)",
+		"SELECT a FROM s WHERE a NOT IN (SELECT b FROM u)": "SELECT a FROM s WHERE NOT EXISTS (SELECT FROM u WHERE u.b = s.a)",
+		"SELECT (SELECT count(*) FROM u WHERE u.a = s.a) n FROM s": "SELECT n FROM s LEFT JOIN " +
+			"(SELECT a, count(*) n FROM u GROUP BY a) g USING (a)",
 		"SELECT s.a FROM s LEFT JOIN u ON s.a = u.a WHERE u.b = 1": "SELECT s.a FROM s LEFT JOIN u ON s.a = u.a AND u.b = 1",
 	} {
 		r := rand.New(rand.NewPCG(1, 2))
-		if err := sameRows(r, bound(t, text, syntax.Postgres), bound(t, wrong, syntax.Postgres)); err == nil || !strings.Contains(err.Error(), "want") {
+		err := sameRows(r, bound(t, text, syntax.Postgres), bound(t, wrong, syntax.Postgres))
+		if err == nil || !strings.Contains(err.Error(), "want") {
 			t.Errorf("%s passes for %s: %v", wrong, text, err)
 		}
 	}

@@ -66,6 +66,7 @@ var grammar = map[byte][2][]string{
 		"SELECT {Vx} a, {N} b, @x.c FROM {R} @x WHERE {Cx}", "SELECT DISTINCT @x.a, @x.b, {Vx} c FROM {R} @x",
 		"SELECT @x.a, @y.b, {Vxy} c FROM {R} @x {J} {R} @y ON {Vx} = {Vy} AND {Cxy} WHERE {Cxy}",
 		"SELECT @x.a, @y.b, @y.a c FROM {R} @x {J} {R} @y ON @x.a = @y.b AND {Cy} AND {Cx} WHERE {Cxy}",
+		"SELECT @x.a, @y.b, @y.c FROM {R} @x, LATERAL (SELECT p.a, q.b, q.c FROM ({Qx}) p {J} {R} q ON p.a = q.c AND q.b {O} @x.b) @y",
 		"SELECT @x.a, @y.b, @y.c FROM {R} @x, {R} @y WHERE {Cxy} AND {Cxy}",
 		"SELECT @x.a, @y.b, @y.c FROM s @x {J} u @y ON @y.at >= @x.at - interval '{N} ms' AND @x.at + interval '{N} ms' {O} @y.at",
 		"SELECT @x.a, @y.b, @y.c FROM s @x, u @y WHERE @x.b - @y.b BETWEEN -{N} AND {N} AND @x.b {O} @y.b + 1",

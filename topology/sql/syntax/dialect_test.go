@@ -22,6 +22,7 @@ var postgresExpressions = map[string]string{
 	"((SELECT 1) LIMIT 1) + ((SELECT 2) + 3)":                   "(((SELECT 1)) FETCH FIRST ROW ONLY) + (((SELECT 2)) + 3)",
 	"(a, b) <= ROW(c, d)":                                       "a < c OR a = c AND b <= d",
 	"(a, b) IN ((1, 2), (3, 4))":                                "a = 1 AND b = 2 OR a = 3 AND b = 4",
+	"a = ANY (b) = c":                                           "(a = ANY (b)) = c",
 	"(a, b) IS NOT NULL":                                        "a IS NOT NULL AND b IS NOT NULL",
 	"a BETWEEN SYMMETRIC b AND c":                               "a BETWEEN b AND c OR a BETWEEN c AND b",
 	"a[:2] || ARRAY[[1], [2]]":                                  "array_slice(a, 1, 2) || ARRAY[ARRAY[1], ARRAY[2]]",
@@ -36,26 +37,28 @@ var postgresExpressions = map[string]string{
 	"a::character varying(3)::smallint[2]":                      "a::varchar(3)::_int2",
 	"a::array<array<real>> >> 1":                                "a::float(24)[][] >> 1",
 	"f(a, x => g(x.f, (y, z) => y))":                            "f(a, (x) => g(x->f, (y, z) => y))",
-	"f(ALL a ORDER BY b DESC) OVER (ROWS 1 PRECEDING)":          "f(a ORDER BY b USING > NULLS FIRST) OVER (ROWS BETWEEN 1 PRECEDING AND CURRENT ROW)",
+
+	"f(ALL a ORDER BY b DESC) OVER (ROWS 1 PRECEDING)": "f(a ORDER BY b USING > NULLS FIRST) OVER (ROWS BETWEEN 1 PRECEDING AND CURRENT ROW)",
 }
 
 // postgresStatements maps a statement to another spelling of the same tree.
 var postgresStatements = map[string]string{
-	"TABLE t OFFSET 1 ROW FETCH NEXT 2 ROWS ONLY":                                      "(SELECT ALL * FROM ONLY t LIMIT 2 OFFSET 1)",
-	"SELECT a / 60 minutes, 1 one UNION SELECT 2":                                      "SELECT a / 60 AS minutes, 1 AS one UNION DISTINCT SELECT 2",
-	"SELECT FROM a, b JOIN c JOIN d ON x ON y":                                         "SELECT FROM a CROSS JOIN (b INNER JOIN (c JOIN d ON x) ON y)",
-	"SELECT FROM t GROUP BY (a, b), c":                                                 "SELECT FROM t GROUP BY a, b, c",
-	"SELECT f() OVER v WINDOW w AS (PARTITION BY a), v AS (w ORDER BY b)":              "SELECT f() OVER (PARTITION BY a ORDER BY b)",
+	"TABLE t OFFSET 1 ROW FETCH NEXT 2 ROWS ONLY":                          "(SELECT ALL * FROM ONLY t LIMIT 2 OFFSET 1)",
+	"SELECT a / 60 minutes, 1 one UNION SELECT 2":                          "SELECT a / 60 AS minutes, 1 AS one UNION DISTINCT SELECT 2",
+	"SELECT FROM a, b JOIN c JOIN d ON x ON y":                             "SELECT FROM a CROSS JOIN (b INNER JOIN (c JOIN d ON x) ON y)",
+	"SELECT FROM t GROUP BY (a, b), c":                                     "SELECT FROM t GROUP BY a, b, c",
+	"SELECT f() OVER v WINDOW w AS (PARTITION BY a), v AS (w ORDER BY b)":  "SELECT f() OVER (PARTITION BY a ORDER BY b)",
+	"SELECT FROM SESSION(TABLE t PARTITION BY a, b, DESCRIPTOR(c), 1 DAY)": "SELECT FROM SESSION(t PARTITION BY (a, b), c, 1 DAY)",
+	"SELECT FROM t x FOR SYSTEM_TIME AS OF s.at":                           "SELECT FROM t FOR SYSTEM_TIME AS OF s.at AS x",
+	"INSERT INTO t VALUES (DEFAULT)":                                       "INSERT INTO t VALUES (NULL)",
+	"SET SESSION DateStyle TO ISO, 'MDY'":                                  "SET 'datestyle' = 'iso, MDY'",
+	"SET TIME ZONE LOCAL":                                                  "UNSET 'timezone'",
+	"COPY t (a) TO STDOUT CSV HEADER":                                      "COPY (SELECT a FROM t) TO STDOUT WITH (format CSV, header)",
+	"SHOW TRANSACTION ISOLATION LEVEL":                                     "SHOW transaction_isolation",
+	"END WORK":                                                             "COMMIT",
+
 	"SELECT FROM TABLE(HOP(TABLE t, DESCRIPTOR(c), INTERVAL '1' HOUR, SIZE => 1 DAY))": "SELECT FROM HOP(t, c, '1 hour', '1 day')",
-	"SELECT FROM SESSION(TABLE t PARTITION BY a, b, DESCRIPTOR(c), 1 DAY)":             "SELECT FROM SESSION(t PARTITION BY (a, b), c, 1 DAY)",
-	"SELECT FROM t x FOR SYSTEM_TIME AS OF s.at":                                       "SELECT FROM t FOR SYSTEM_TIME AS OF s.at AS x",
 	"CREATE TABLE public.t (a INT NOT NULL, b VARCHAR(9), PRIMARY KEY (a, b))":         "CREATE TABLE t (a INT KEY, b TEXT PRIMARY KEY)",
-	"INSERT INTO t VALUES (DEFAULT)":                                                   "INSERT INTO t VALUES (NULL)",
-	"SET SESSION DateStyle TO ISO, 'MDY'":                                              "SET 'datestyle' = 'iso, MDY'",
-	"SET TIME ZONE LOCAL":                                                              "UNSET 'timezone'",
-	"COPY t (a) TO STDOUT CSV HEADER":                                                  "COPY (SELECT a FROM t) TO STDOUT WITH (format CSV, header)",
-	"SHOW TRANSACTION ISOLATION LEVEL":                                                 "SHOW transaction_isolation",
-	"END WORK":                                                                         "COMMIT",
 }
 
 func lastShape(t *testing.T, text string, dialect Dialect) string {
@@ -81,26 +84,28 @@ func TestPostgresSpellings(t *testing.T) {
 
 // fullTrees maps statements in the dialect KSQL to a part of the last one's tree.
 var fullTrees = map[string]string{
-	"TABLE a EXCEPT ALL TABLE b INTERSECT TABLE c":                                 "Name:a}} Right:SetOperation{Op:INTERSECT",
-	"WITH RECURSIVE w (a) AS (VALUES (x)) TABLE w":                                 "Columns:[a] Query:Query{Body:ValuesBody{Rows:[[ColumnRef{Name:x}]]}} Recursive:true",
-	"SELECT * FROM ((TABLE a) UNION TABLE b) q":                                    "DerivedTable{Query:Query{Body:SetOperation{Op:UNION Left:Query{",
-	"SELECT * FROM ((TABLE a) q NATURAL JOIN b)":                                   "Alias:Alias{Name:q}} Right:TableRef{Name:b} Natural:true",
-	"SELECT * FROM f() WITH ORDINALITY q (a)":                                      "Ordinality:true Alias:Alias{Name:q Columns:[a]}",
-	"SELECT s->*, f(x => x) FROM t":                                                "Expand:true} Item{Expr:Call{Name:f Args:[Lambda{Parameters:[x] Body:Variable{Name:x}}",
-	"SELECT 1 GROUP BY GROUPING SETS (a, ())":                                      "Call{Name:grouping sets Args:[ColumnRef{Name:a} Construct{Kind:STRUCT}]}",
-	"SELECT current_date, INTERVAL '1' MONTH":                                      "ColumnRef{Name:current_date}} Item{Expr:Cast{",
-	"SET dialect = POSTGRES; SELECT current_date":                                  "Call{Name:current_date}",
+	"TABLE a EXCEPT ALL TABLE b INTERSECT TABLE c": "Name:a}} Right:SetOperation{Op:INTERSECT",
+	"WITH RECURSIVE w (a) AS (VALUES (x)) TABLE w": "Columns:[a] Query:Query{Body:ValuesBody{Rows:[[ColumnRef{Name:x}]]}} Recursive:true",
+	"SELECT * FROM ((TABLE a) UNION TABLE b) q":    "DerivedTable{Query:Query{Body:SetOperation{Op:UNION Left:Query{",
+	"SELECT * FROM ((TABLE a) q NATURAL JOIN b)":   "Alias:Alias{Name:q}} Right:TableRef{Name:b} Natural:true",
+	"SELECT * FROM f() WITH ORDINALITY q (a)":      "Ordinality:true Alias:Alias{Name:q Columns:[a]}",
+	"SELECT s->*, f(x => x) FROM t":                "Expand:true} Item{Expr:Call{Name:f Args:[Lambda{Parameters:[x] Body:Variable{Name:x}}",
+	"SELECT 1 GROUP BY GROUPING SETS (a, ())":      "Call{Name:grouping sets Args:[ColumnRef{Name:a} Construct{Kind:STRUCT}]}",
+	"SELECT current_date, INTERVAL '1' MONTH":      "ColumnRef{Name:current_date}} Item{Expr:Cast{",
+	"SET dialect = POSTGRES; SELECT current_date":  "Call{Name:current_date}",
+	"DROP MATERIALIZED VIEW IF EXISTS v CASCADE":   "DropView{Materialized:true IfExists:true Cascade:true Name:v}",
+	"ROLLBACK TO SAVEPOINT s":                      "Verb:ROLLBACK TO Name:s",
+	"FETCH FORWARD ALL FROM c":                     "Verb:FETCH Name:c Count:-1",
+
 	"CREATE MATERIALIZED VIEW v AS SELECT localtime":                               "Call{Name:localtime}",
 	"CREATE MATERIALIZED VIEW v AS TABLE t; SELECT localtime":                      "ColumnRef{Name:localtime}",
 	"SELECT * FROM t WINDOW SESSION (1 SECOND, GRACE PERIOD 2 SECONDS)":            "Window{Size:1s Grace:2s Session:true}",
 	"SELECT * FROM a JOIN b WITHIN (1 SECOND, 2 SECONDS) ON x":                     "Before:1s After:2s",
 	"CREATE STREAM s (t TIMESTAMP(3), WATERMARK FOR t AS t - INTERVAL '4' SECOND)": "Watermark{Column:t Delay:4s}",
-	"CREATE SINK CONNECTOR IF NOT EXISTS a-b WITH ('c.d' = 1)":                     "Type:SINK Name:a-b With:[Property{Name:c.d Value:1}] Conditional:true",
-	"DROP MATERIALIZED VIEW IF EXISTS v CASCADE":                                   "DropView{Materialized:true IfExists:true Cascade:true Name:v}",
-	"BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY":                              "Name:ISOLATION Value:read committed} Property{Name:READ ONLY Value:true}",
-	"ROLLBACK TO SAVEPOINT s":                                                      "Verb:ROLLBACK TO Name:s",
 	"DECLARE c NO SCROLL CURSOR WITH HOLD FOR TABLE t":                             "Options:[Property{Name:HOLD Value:true}]",
-	"FETCH FORWARD ALL FROM c":                                                     "Verb:FETCH Name:c Count:-1",
+
+	"CREATE SINK CONNECTOR IF NOT EXISTS a-b WITH ('c.d' = 1)": "Type:SINK Name:a-b With:[Property{Name:c.d Value:1}] Conditional:true",
+	"BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY":          "Name:ISOLATION Value:read committed} Property{Name:READ ONLY Value:true}",
 }
 
 // Goal: the full grammar's statements become their trees, each in the dialect that holds for it. Method: written-out parts of trees.

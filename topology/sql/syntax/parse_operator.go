@@ -87,7 +87,8 @@ func (p *parser) operators(x Expr, least level) Expr {
 		if l == compareLevel && compared {
 			p.fail(op.pos, "comparisons cannot be chained; write a < b AND b < c")
 		}
-		x, compared = p.operator(x, op, l), l == compareLevel
+		compared = l == compareLevel && !p.atQuantifier()
+		x = p.operator(x, op, l)
 	}
 	if least == orLevel {
 		p.tried = append(p.tried, "AND", "LIKE", "BETWEEN")
