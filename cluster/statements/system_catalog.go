@@ -43,6 +43,9 @@ func (b *binder) relations() (all []pgcatalog.Relation) {
 			all = append(all, b.relationOf(s))
 		}
 	}
+	for _, s := range b.undeclaredSources() {
+		all = append(all, b.relationOf(&source{Source: s}))
+	}
 	return all
 }
 

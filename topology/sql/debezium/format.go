@@ -177,6 +177,6 @@ type truncatedError struct{ topic string }
 func (truncatedError) Unwrap() error { return serde.ErrUnusable }
 
 func (e truncatedError) Error() string {
-	return fmt.Sprintf("the captured table was truncated, which SQL cannot follow; drop its views, delete topic %s, "+
+	return fmt.Sprintf("the captured table was truncated, which SQL cannot follow; drop its views, DROP TABLE … DELETE TOPIC (%s), "+
 		"and run millstream connect snapshot", e.topic)
 }
