@@ -84,7 +84,7 @@ func (l *lowering) derive(n *rel.Node, in lineage, exprs []string) lineage {
 	case *rel.Sort:
 		return in
 	case *rel.Filter:
-		if l.ksql && rel.PropertiesOf(n).AppendOnly { // its new condition applies to later records only
+		if l.ksql && l.flows[n].appendOnly { // its new condition applies to later records only
 			return in
 		}
 	case *rel.Aggregate:
@@ -109,7 +109,8 @@ func parametersOf(n *rel.Node, in []string) []any {
 		return []any{"window", in[op.Time], op.SizeMs, op.AdvanceMs, op.OffsetMs, op.Session, op.EndsAtLastRow, pick(in, op.PartitionBy),
 			op.GraceMs, op.RetentionMs}
 	case *rel.Join:
-		return []any{op.Kind, in, op.Keys, op.Bounds, op.Lookup, op.AsOf}
+		plain := rel.MapColumns(n, []*rel.Node{{}, {}}, func(int) int { return 0 }).Op.(*rel.Join) // without the positions of columns
+		return []any{op.Kind, pick(in, rel.ColumnsRead(n)), plain.Keys, plain.Bounds, op.Lookup, plain.AsOf}
 	case *rel.Rank:
 		return []any{op.Function, in, op.PartitionBy, op.OrderBy, op.Offset, op.Limit}
 	case *rel.Over:

@@ -109,7 +109,7 @@ func (l *lowering) tableJoin(n *rel.Node) (flow, error) {
 	if err != nil {
 		return flow{}, err
 	}
-	l.note("tables", l.lineage(n))
+	l.note("tables", l.lineage(n).rows)
 	f := flow{bound: boundTables, unique: l.primaryKey(n), placement: placement{stage: t.stage, partitions: layout.partitions}}
 	f.stream = topology.MapChanges(t.rows, func(_ source.Key, before, after topology.Opt[row.Row]) row.Row {
 		return operator.Change{Old: before.Value, New: after.Value}.Encode()

@@ -127,7 +127,7 @@ func (l *lowering) statementRows(key []int) (flow, error) {
 	}
 	base, _ := selected(root)
 	ordered := f.unique.through(copiedColumns(project)).within(key) || l.joinsByKey(base)
-	if !st.Upsert && !ordered && f.unique == nil && !readsChanges(root) {
+	if !st.Upsert && f.unique == nil && !readsChanges(root) {
 		return f, unsupported(root.Pos, "later records can change these results, and a stream cannot retract them; "+
 			"write CREATE MATERIALIZED VIEW, or use an event time with WATERMARK FOR")
 	}
@@ -152,23 +152,15 @@ func (l *lowering) statementRows(key []int) (flow, error) {
 	return f, err
 }
 
-// readsChanges reports whether a plan has a table or an aggregate. A stream of those has a record for each new row, as in ksqlDB.
-func readsChanges(root *rel.Node) (found bool) {
-	rel.Walk(root, func(n *rel.Node) bool {
-		switch op := n.Op.(type) {
-		case *rel.Aggregate:
-			found = true
-		case *rel.Scan:
-			found = found || op.Source.Table
-		case *rel.Join:
-			if op.Lookup || op.AsOf != nil {
-				found = found || readsChanges(n.Inputs[0])
-				return false
-			}
-		}
-		return !found
-	})
-	return found
+// readsChanges reports whether the rows of n come from a table or an aggregate. A stream of those has each new row, as in ksqlDB.
+func readsChanges(n *rel.Node) bool {
+	switch op := n.Op.(type) {
+	case *rel.Aggregate:
+		return true
+	case *rel.Scan:
+		return op.Source.Table
+	}
+	return len(n.Inputs) > 0 && readsChanges(n.Inputs[0])
 }
 
 // selectList projects new rows. With deletes it also emits the key of a row that is not replaced.
