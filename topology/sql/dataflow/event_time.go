@@ -26,17 +26,18 @@ const (
 type eventTime struct {
 	columns map[int]lag
 	graceMs *int64 // of WATERMARK FOR; nil unless all sources declare one
+	joins   int    // the time of a record is the latest of joins+1 records, which interval joins have combined
 }
 
 // lag is the range of a record's time minus the value of a column.
 type lag struct {
 	minMs, maxMs int64
 	nullable     bool
-	window       bool  // the column is a bound of a window
-	sides        uint8 // after an interval join: bit 0 if it is the left record's time, bit 1 if the right's
+	window       bool   // the column is a bound of a window
+	latestOf     uint64 // a bit for each of the joined records whose latest time the column is
 }
 
-const bothSides = 0b11
+func (e eventTime) allJoined() uint64 { return 2<<e.joins - 1 }
 
 // exact reports whether a column always equals the time of its record.
 func (e eventTime) exact(column int) bool {
@@ -103,7 +104,7 @@ func scannedTime(op *rel.Scan) eventTime {
 }
 
 func (e eventTime) projected(exprs []syntax.Expr) eventTime {
-	out := e.with(e)
+	out := eventTime{columns: map[int]lag{}, graceMs: e.graceMs, joins: e.joins}
 	for i, x := range exprs {
 		if c, ok := e.lagOf(x); ok {
 			out.columns[i] = c
@@ -120,7 +121,10 @@ func (e eventTime) lagOf(x syntax.Expr) (c lag, ok bool) {
 		if strings.EqualFold(x.Name.Text, "GREATEST") && len(x.Args) == 2 { // the time of a joined record
 			left, _ := e.lagOf(x.Args[0])
 			right, _ := e.lagOf(x.Args[1])
-			ok = left.sides|right.sides == bothSides
+			if left.latestOf != 0 && right.latestOf != 0 {
+				c.latestOf = left.latestOf | right.latestOf
+			}
+			ok = c.latestOf == e.allJoined() && e.joins < 64
 		}
 	}
 	return c, ok

@@ -75,8 +75,9 @@ func (l *lowering) derive(n *rel.Node, in lineage, exprs []string) lineage {
 	case *rel.Scan:
 		s := op.Source
 		out := lineage{rows: digest(s.Topic, s.Table)}
-		for i, field := range pick(s.Fields(), op.Fields) {
-			out.columns = append(out.columns, digest(field, op.Fields[i] < len(s.Columns)))
+		fields := l.inputs[s.Topic].canonical(op.Fields)
+		for i, field := range pick(s.Fields(), fields) {
+			out.columns = append(out.columns, digest(field, fields[i] < len(s.Columns)))
 		}
 		return out
 	case *rel.Project:

@@ -27,6 +27,7 @@ func (l *lowering) timedJoin(n *rel.Node, op *rel.Join) (_ flow, ok bool, err er
 		left, err = l.lookupJoin(n, op, left)
 		return left, true, err
 	}
+	left.stream = left.stream.WithSerdes(nil, nil) // attaches it now: in a self-join, a record reaches the left side first
 	right, err := l.lower(n.Inputs[1])
 	if err != nil {
 		return left, false, err
@@ -158,12 +159,14 @@ func matchChange(j *operator.Join, m topology.Match[row.Row, row.Row], retracts 
 // joinedTime follows from a pair having the later time of its two records.
 func joinedTime(j *operator.Join, times [2]eventTime, bounds rel.TimeBounds) eventTime {
 	out := times[0].with(times[1])
+	out.joins = times[0].joins + times[1].joins + 1
 	laterMs, padded := [...]int64{bounds.HighMs, -bounds.LowMs}, [...]rel.JoinKind{rel.Right, rel.Left}
 	for side, in := range times {
 		for column, c := range in.columns {
-			if c.sides = 0; in.exact(column) {
-				c.sides = 1 << side
+			if in.exact(column) {
+				c.latestOf = in.allJoined()
 			}
+			c.latestOf <<= side * (times[0].joins + 1)
 			c.maxMs, c.nullable = c.maxMs+max(laterMs[side], 0), c.nullable || j.Kind == rel.Full || j.Kind == padded[side]
 			out.columns[side*j.Widths[0]+column] = c
 		}

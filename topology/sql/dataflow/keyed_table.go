@@ -37,11 +37,7 @@ func (l *lowering) primaryKey(n *rel.Node) columnSets {
 	switch op := n.Op.(type) {
 	case *rel.Scan:
 		if in := l.inputs[op.Source.Topic]; in.Table {
-			key = setsOf(in.keyFields())
-			if len(key) == 1 {
-				key[0] = append(key[0], in.pseudocolumn(source.RowKey))
-			}
-			key = key.through(op.Fields)
+			key = setsOf(in.keyFields()).through(in.canonical(op.Fields))
 		}
 	case *rel.Filter:
 		key = l.primaryKey(n.Inputs[0])
@@ -58,10 +54,6 @@ func (l *lowering) primaryKey(n *rel.Node) columnSets {
 	}
 	l.primaryKeys[n] = key
 	return key
-}
-
-func (in *input) pseudocolumn(name string) int {
-	return len(in.Columns) + slices.IndexFunc(in.Fields()[len(in.Columns):], func(c row.Column) bool { return c.Name == name })
 }
 
 // widenedColumns is copiedColumns, with casts that only widen a column.
@@ -180,11 +172,12 @@ func joinTables(n *rel.Node, kind rel.JoinKind, in [2]keyedTable) topology.Table
 	}
 }
 
-// storedTable stores a source table by its partitionKey. Joins of tables share that store, since they are in one stage anyway.
+// storedTable stores a source table by its partitionKey. The joins of one of ksqlDB's statements share that store, even
+// if a stage then feeds itself.
 func (l *lowering) storedTable(in *input, layout tableLayout, at syntax.Pos) (keyedTable, error) {
 	key := operator.NewKey(layout.key, sequence(0, len(layout.key)))
-	shared := fmt.Sprint(in.Topic, key.Types, layout.partitions)
-	if t, ok := l.tables[shared]; ok && layout.reader == nil {
+	shared := fmt.Sprint(in.Topic, key.Types, layout.partitions, layout.historyMs)
+	if t, ok := l.tables[shared]; ok {
 		return t, nil
 	}
 	f, err := l.open(in, at)
@@ -207,7 +200,7 @@ func (l *lowering) storedTable(in *input, layout tableLayout, at syntax.Pos) (ke
 	}
 	l.report(name, holds+syntax.QuoteName(in.Name), bound)
 	t := keyedTable{f.stream.WithSerdes(source.Keys, serde).ToTable(store), f.stage}
-	if layout.reader == nil {
+	if l.ksql && layout.historyMs == 0 {
 		l.tables[shared] = t
 	}
 	return t, nil

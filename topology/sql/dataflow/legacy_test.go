@@ -81,11 +81,11 @@ func (s *shop) compileLegacy(text string, o dataflow.Options) error {
 	return err
 }
 
-// randomRecord may have a null key, a null or unreadable value, NULL columns, and a time that is out of order.
-func (s *shop) randomRecord(random *rand.Rand, in source.Source, ms int64) record.Record {
+// randomRecord may have a null or unreadable value, and with nulls a null key or a NULL column.
+func (s *shop) randomRecord(random *rand.Rand, in source.Source, ms int64, nulls bool) record.Record {
 	letter := func() row.Value { return row.FromText("abc"[random.IntN(3):][:1]) }
 	values := row.Row{letter(), row.FromInt(random.Int64N(4)), letter(), row.FromInt(ms + random.Int64N(400))}[:len(in.Columns)]
-	if at := random.IntN(20); at < len(values) {
+	if at := random.IntN(20); at < len(values) && nulls {
 		values[at] = row.Value{}
 	}
 	r := record.Record{TimestampMs: ms, Headers: []record.Header{{Key: "h", Value: fmt.Append(nil, ms)}}}
@@ -144,7 +144,9 @@ func observe(t *testing.T, text string, seed uint64, disorderMs int64, compile f
 	s.start()
 	for step := range int64(40) {
 		in := s.plan.Sources[random.IntN(len(s.plan.Sources))]
-		topologytest.SendRaw(s.driver, in.Topic, s.randomRecord(random, in, max(step*400-random.Int64N(1+disorderMs*(step%4/3)), 0)))
+		// NULL keys advance the time of an arbitrary task, so they are not combined with late rows.
+		ms := max(step*400-random.Int64N(1+disorderMs*(step%4/3)), 0)
+		topologytest.SendRaw(s.driver, in.Topic, s.randomRecord(random, in, ms, disorderMs == 0))
 		for _, r := range s.sinkRecords() {
 			results = append(results, [2]string{string(r.Key), fmt.Sprintf("%v %v %s %d %s", r.NullKey, r.NullValue, r.Value, r.Time.UnixMilli(), r.Headers)})
 		}
@@ -205,7 +207,7 @@ func compareWithLegacy(t *testing.T, from, to uint64) {
 			both := func(disorderMs int64) (old, now observed) {
 				return observe(t, text, seed, disorderMs, (*shop).compileLegacy), observe(t, text, seed, disorderMs, (*shop).compileStatement)
 			}
-			old, now := both(4000)
+			old, now := both(int64(seed % 2 * 4000))
 			if !slices.Equal(old.repartitions(), now.repartitions()) { // beyond the grace, what is late depends on which rows share a task
 				old, now = both(0)
 			}
@@ -214,9 +216,9 @@ func compareWithLegacy(t *testing.T, from, to uint64) {
 					t.Fatalf("\nold: %s\nnew: %s", old.facts[i], now.facts[i])
 				}
 			}
-			// The old planner lets a sub-topology feed itself to save a repartition of a source that is named twice.
-			twice := len(now.plan.Sources) <= strings.Count(text, "JOIN")
-			if a, b := len(old.repartitions()), len(now.repartitions()); b > a && !twice {
+			// Where the old planner let a sub-topology feed itself to join a stream again, the new one repartitions it.
+			again := strings.Count(text, "JOIN") > 1 && strings.Count(text, "keyed") > 1
+			if a, b := len(old.repartitions()), len(now.repartitions()); b > a && !again {
 				t.Errorf("%d repartition topics instead of %d", b, a)
 			}
 			now.expectStatementPulled(text)
@@ -257,7 +259,7 @@ func TestStatementsKeepStateAsLegacy(t *testing.T) {
 		s.check(s.compileStatement(text, dataflow.Options{}))
 		return old, s.plan.State
 	}
-	for seed := range uint64(60) {
+	for seed := range uint64(400) {
 		first, shape := acceptedStatement(s, seed)
 		oldFirst, nowFirst := states(first)
 		for detail := range uint64(15) {

@@ -53,7 +53,7 @@ func (l *lowering) lookUpByKey(n *rel.Node, f flow, historyMs int64, wait topolo
 	name, key := l.name("join"), &j.Keys[0]
 	l.note(name, l.lineage(n).rows, l.lineage(n.Inputs[0]))
 	placed := f.partitions == 1 && f.by != nil || !f.foreign && slices.Equal(f.by.through(key.Columns).first(), sequence(0, len(op.Keys)))
-	if !placed || f.partitions != layout.partitions || f.stage.feeds(table.stage) {
+	if !placed || f.partitions != layout.partitions || f.stage.root() != table.stage.root() && f.stage.feeds(table.stage) {
 		f = l.repartition(f, key.Columns, name+"-left", layout.partitions)
 	}
 	f.stage.merge(table.stage)
@@ -72,8 +72,8 @@ func (l *lowering) lookUpByKey(n *rel.Node, f flow, historyMs int64, wait topolo
 		f.stream = f.stream.Filter(func(_ source.Key, r row.Row) bool { return j.Matches(r) })
 	}
 	right := flow{columns: n.Inputs[1].Columns}
-	if f.partitions > 1 {
-		right.by = setsOf(j.Keys[1].Columns)
+	for i, set := range l.primaryKey(n.Inputs[1]) {
+		right.by = append(right.by, slices.DeleteFunc(slices.Clone(set), func(c int) bool { return !right.columns[c].Type.Equal(key.Types[i]) }))
 	}
 	f.by, _ = joinedKeys(rel.Inner, [2]flow{f, right}, keyColumns(op.Keys))
 	return f, nil

@@ -52,7 +52,25 @@ func (l *lowering) project(n *rel.Node, op *rel.Project, f flow) (flow, error) {
 	} else if !slices.Equal(from, sequence(0, len(f.columns))) {
 		f.stream = l.mapRows(f, m)
 	}
-	return f.through(n.Columns, from), nil
+	if f = f.through(n.Columns, from); f.by == nil {
+		f.by = l.recomputedKey(n)
+	}
+	return f, nil
+}
+
+// recomputedKey finds the columns of a Project that compute the values again by which the join below it is partitioned, or nil.
+func (l *lowering) recomputedKey(n *rel.Node) columnSets {
+	base, above := selected(n)
+	op, joins := base.Op.(*rel.Join)
+	if !l.ksql || !joins || op.Kind != rel.Inner && op.Kind != rel.Left ||
+		slices.ContainsFunc(above, func(n *rel.Node) bool { return l.volatile(n) != nil }) {
+		return nil
+	}
+	var from []int
+	for _, column := range l.lineage(n).columns {
+		from = append(from, slices.Index(l.lineage(base).columns, column))
+	}
+	return l.flows[base].by.through(from)
 }
 
 // copiedColumns returns for each output the input column that it copies, or -1.

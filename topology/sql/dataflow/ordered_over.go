@@ -44,7 +44,7 @@ func (l *lowering) orderedOver(n *rel.Node, op *rel.Over, f flow) (_ flow, ok bo
 		}
 		return &o
 	}, l.timers(name, template.GraceMs+1))
-	order.minMs, order.sides = order.maxMs, 0
+	order.minMs, order.latestOf = order.maxMs, 0
 	l.times[n] = eventTime{columns: map[int]lag{template.Time: order}, graceMs: time.graceMs}
 	return f, true, nil
 }

@@ -57,7 +57,7 @@ func (l *lowering) findInputs() error {
 		if s.Topic == l.plan.Sink.Topic {
 			return syntax.Errorf(root.Pos, "the query would write the topic that it reads; records would go round for ever")
 		}
-		in.fields = slices.Compact(slices.Sorted(slices.Values(append(in.fields, scan.Fields...))))
+		in.fields = slices.Compact(slices.Sorted(slices.Values(append(in.fields, in.canonical(scan.Fields)...))))
 	}
 	if len(l.inputs) == 0 {
 		return unsupported(root.Pos, "the query reads no stream or table, so it never changes; use a plain SELECT or CREATE VIEW")
@@ -66,7 +66,18 @@ func (l *lowering) findInputs() error {
 }
 
 // slots returns the columns that hold some fields, with -1 for those that are not read.
-func (in *input) slots(fields []int) []int { return pick(in.Slots(in.fields), fields) }
+func (in *input) slots(fields []int) []int { return pick(in.Slots(in.fields), in.canonical(fields)) }
+
+// canonical replaces ROWKEY by the key column where they are equal.
+func (in *input) canonical(fields []int) []int {
+	key, all := in.KeyColumns(), in.Fields()
+	at := slices.IndexFunc(fields, func(field int) bool { return field >= len(in.Columns) && all[field].Name == source.RowKey })
+	if at >= 0 && len(key) == 1 && (in.Table || in.Columns[key[0]].OnlyInKey) {
+		fields = slices.Clone(fields)
+		fields[at] = key[0]
+	}
+	return fields
+}
 
 // keyFields returns the fields that a record's key holds.
 func (in *input) keyFields() []int {

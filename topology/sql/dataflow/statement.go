@@ -67,7 +67,13 @@ func (l *lowering) lowerStatement() error {
 		return l.lowerResult()
 	}
 	key := slices.Concat(st.Key, st.window())
-	f, err := l.statementRows(key)
+	var f flow
+	var err error
+	if st.Upsert {
+		f, err = l.tableRows(key)
+	} else {
+		f, err = l.streamRows(root)
+	}
 	if err != nil {
 		return err
 	}
@@ -93,7 +99,7 @@ func (l *lowering) prepareTables() {
 	base, maps := selected(root)
 	if scans := scansOf(root); len(scans) == 1 && scans[0].Source.Table {
 		in := l.inputs[scans[0].Source.Topic]
-		in.stays, in.skipsNulls = in.plainKey(), !in.Hashed
+		in.stays, in.skipsNulls = in.KeyFormat == source.KafkaFormat && in.KeyTypes().Plain() != row.Unknown, !in.Hashed
 		if _, copies := base.Op.(*rel.Scan); copies {
 			in.copied, in.latest = base, l.options.Latest
 			in.tombstones = len(maps) == 0 || len(maps) == 1 && isProject(root)
@@ -106,10 +112,31 @@ func isProject(n *rel.Node) bool {
 	return ok
 }
 
-// statementRows returns the results: the inserts of a stream, or the changes of a table in order for each key. An old row has only
-// the columns of the key, so the select list is evaluated once for each record.
-func (l *lowering) statementRows(key []int) (flow, error) {
-	st, root := l.query.Statement, l.query.Plan.Root
+// streamRows returns the new rows of n. Old rows are dropped before the select list, which is evaluated once for each record.
+func (l *lowering) streamRows(n *rel.Node) (flow, error) {
+	if isProject(n) {
+		f, err := l.streamRows(n.Inputs[0])
+		if err != nil {
+			return f, err
+		}
+		return l.apply(n, f)
+	}
+	f, err := l.lower(n)
+	if err != nil || f.appendOnly {
+		return f, err
+	}
+	if f.unique == nil && !readsChanges(n) {
+		return f, unsupported(n.Pos, "later records can change these results, and a stream cannot retract them; "+
+			"write CREATE MATERIALIZED VIEW, or use an event time with WATERMARK FOR")
+	}
+	f.stream = l.stateless(f, operator.Func(func(t *operator.Task, c operator.Change) { t.Emit(operator.Change{New: c.New}) }))
+	f.appendOnly = true
+	return f, nil
+}
+
+// tableRows returns the changes of the result, in order for each key. A deleted row may have only the columns of the key.
+func (l *lowering) tableRows(key []int) (flow, error) {
+	root := l.query.Plan.Root
 	input, project := root, &rel.Project{}
 	if isProject(root) {
 		input, project = root.Inputs[0], root.Op.(*rel.Project)
@@ -127,11 +154,7 @@ func (l *lowering) statementRows(key []int) (flow, error) {
 	}
 	base, _ := selected(root)
 	ordered := f.unique.through(copiedColumns(project)).within(key) || l.joinsByKey(base)
-	if !st.Upsert && f.unique == nil && !readsChanges(root) {
-		return f, unsupported(root.Pos, "later records can change these results, and a stream cannot retract them; "+
-			"write CREATE MATERIALIZED VIEW, or use an event time with WATERMARK FOR")
-	}
-	if l.at(root.Pos); st.Upsert && !ordered {
+	if l.at(root.Pos); !ordered {
 		l.note("result", l.lineage(root))
 		if f, err = l.project(root, project, f); err != nil {
 			return f, err
@@ -144,9 +167,8 @@ func (l *lowering) statementRows(key []int) (flow, error) {
 	if err != nil {
 		return f, err
 	}
-	f.stream = l.stateless(f, selectList(exprs, key, st.Upsert, l.metered()))
-	f.columns, f.appendOnly = root.Columns, !st.Upsert
-	if st.Upsert && !l.transient {
+	f.stream = l.stateless(f, selectList(exprs, key, l.metered()))
+	if f.columns = root.Columns; !l.transient {
 		err = l.servePulls()
 	}
 	return f, err
@@ -163,12 +185,12 @@ func readsChanges(n *rel.Node) bool {
 	return len(n.Inputs) > 0 && readsChanges(n.Inputs[0])
 }
 
-// selectList projects new rows. With deletes it also emits the key of a row that is not replaced.
-func selectList(exprs []expr.Compiled, key []int, deletes, metered bool) operator.Func {
+// selectList projects new rows, and emits the key of a row that is not replaced.
+func selectList(exprs []expr.Compiled, key []int, metered bool) operator.Func {
 	project := operator.Project(exprs, metered)
 	return func(t *operator.Task, c operator.Change) {
 		moves := func(column int) bool { return exprs[column].Eval(c.Old) != exprs[column].Eval(c.New) }
-		if deletes && c.Old != nil && (c.New == nil || slices.ContainsFunc(key, moves)) {
+		if c.Old != nil && (c.New == nil || slices.ContainsFunc(key, moves)) {
 			gone := make(row.Row, len(exprs))
 			for _, column := range key {
 				gone[column] = exprs[column].Eval(c.Old)

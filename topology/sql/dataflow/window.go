@@ -156,6 +156,7 @@ func (l *lowering) windowAggregate(g windowGroups, f flow) flow {
 	out := g.time.with(g.time)
 	for i, at := range g.outputs[:len(g.outputs)-len(g.calls)] {
 		if c, ok := g.time.columns[g.inputs[at]]; ok {
+			c.latestOf = 0
 			out.columns[i] = c
 		}
 	}
