@@ -7,6 +7,8 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/dataflow/internal/operator"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -70,17 +72,15 @@ func (l *lowering) aggregate(n *rel.Node, op *rel.Aggregate, f flow) (flow, erro
 	name, groups, metered := l.name("aggregate"), sequence(0, len(op.GroupBy)), l.metered()
 	f = l.narrow(f, a.inputs)
 	key, always := operator.NewKey(f.columns, groups), len(groups) == 0 && !op.KSQL
-	if op.KSQL {
-		f.stream = l.stateless(f, skipNullKeys(key))
-	}
 	create := func() *operator.Aggregate {
 		return &operator.Aggregate{
 			Key: key, Accumulator: operator.NewAccumulator(a.calls, retracts, a.tooLarge), Always: always, Metered: metered, Outputs: a.outputs,
+			Upserts: l.upserted == n,
 		}
 	}
-	f = l.grouped(f, groups, name)
+	f = l.groupInput(f, groups, op.KSQL, name)
 	s := l.aggregateStore(name, f.bound, len(groups) == 0, create().Accumulator.KeepsValues())
-	if f.appendOnly = f.appendOnly && len(a.calls) == 0 && !l.ksql; l.defers && !f.appendOnly {
+	if f.appendOnly = f.appendOnly && (len(a.calls) == 0 && !l.ksql || l.streamsResults(n)); l.defers && !f.appendOnly {
 		f = l.batched(f, s, key, func() operator.Grouped { return create() })
 	} else {
 		f.stream = l.stateful(f, name, s, func() operator.Operator { return create() })
@@ -101,6 +101,18 @@ func (l *lowering) aggregateStore(name, inputBound string, oneGroup, keepsValues
 		return l.store(name, "one row", boundConstant)
 	}
 	return l.store(name, "a row for each group", inputBound)
+}
+
+// groupInput is grouped for the input of an aggregate. With ksql it skips the rows that have a NULL in the columns.
+func (l *lowering) groupInput(f flow, columns []int, ksql bool, name string) flow {
+	switch key, skipped := operator.NewKey(f.columns, columns), f; {
+	case ksql && f.appendOnly: // a branch costs the other rows less than an operator
+		skipped.stream, f.stream = f.stream.Branch(func(_ source.Key, r row.Row) bool { return key.HasNull(r) })
+		l.stateless(skipped, skipNullKeys(key))
+	case ksql:
+		f.stream = l.stateless(f, skipNullKeys(key))
+	}
+	return l.grouped(f, columns, name)
 }
 
 // skipNullKeys drops and counts the rows with a NULL in the key.

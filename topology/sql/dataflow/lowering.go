@@ -37,6 +37,7 @@ type lowering struct {
 	counts   map[string]int
 	notes    []string
 
+	upserted    *rel.Node // its only reader is a sink that does not need the rows that are replaced
 	times       map[*rel.Node]eventTime
 	primaryKeys map[*rel.Node]columnSets
 	tables      map[string]keyedTable // see storedTable

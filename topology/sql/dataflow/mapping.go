@@ -17,7 +17,11 @@ func (l *lowering) narrow(f flow, columns []int) flow {
 	if slices.Equal(columns, sequence(0, len(f.columns))) {
 		return f
 	}
-	f.stream = l.mapRows(f, func(r row.Row) (row.Row, error) { return source.Pick(r, columns), nil })
+	if n := len(columns); f.appendOnly && slices.Equal(columns, sequence(0, n)) {
+		f.stream = topology.MapValues(f.stream, func(r row.Row) row.Row { return r[:n:n] })
+	} else {
+		f.stream = l.mapRows(f, func(r row.Row) (row.Row, error) { return source.Pick(r, columns), nil })
+	}
 	return f.through(pick(f.columns, columns), columns)
 }
 

@@ -45,12 +45,8 @@ func (l *lowering) sessionAggregate(g windowGroups, f flow) flow {
 	// Calls expect the bounds in the first two columns, and do not read them.
 	inputs := g.inputs[2:]
 	f.stream = l.mapRows(f, func(r row.Row) (row.Row, error) { return append(row.Row{{}, {}}, source.Pick(r, inputs)...), nil })
-	f = f.through(append(make([]row.Column, 2), pick(f.columns, inputs)...), append([]int{-1, -1}, inputs...))
+	f = l.groupInput(withBounds(f, inputs), keys, g.ksql, name)
 	key := operator.NewKey(f.columns, keys)
-	if g.ksql {
-		f.stream = l.stateless(f, skipNullKeys(key))
-	}
-	f = l.grouped(f, keys, name)
 	keyed := withKeys(f.stream, func(r row.Row) source.Key { return source.Key{Text: string(key.Append(nil, r)), Set: true} })
 
 	// A closed session is kept for another gap, so that a late row does not start one that overlaps it.

@@ -112,15 +112,16 @@ func isProject(n *rel.Node) bool {
 	return ok
 }
 
-// streamRows returns the new rows of n. Old rows are dropped before the select list, which is evaluated once for each record.
+// streamRows returns the new rows of n. Old rows are dropped before HAVING and the select list, which are evaluated once for each record.
 func (l *lowering) streamRows(n *rel.Node) (flow, error) {
-	if isProject(n) {
+	if isRowMap(n) {
 		f, err := l.streamRows(n.Inputs[0])
 		if err != nil {
 			return f, err
 		}
 		return l.apply(n, f)
 	}
+	l.upserted = n
 	f, err := l.lower(n)
 	if err != nil || f.appendOnly {
 		return f, err
@@ -134,6 +135,11 @@ func (l *lowering) streamRows(n *rel.Node) (flow, error) {
 	return f, nil
 }
 
+// streamsResults reports whether each result of an aggregate of inserts is a record of a stream.
+func (l *lowering) streamsResults(n *rel.Node) bool {
+	return l.upserted == n && !l.query.Statement.Upsert
+}
+
 // tableRows returns the changes of the result, in order for each key. A deleted row may have only the columns of the key.
 func (l *lowering) tableRows(key []int) (flow, error) {
 	root := l.query.Plan.Root
@@ -145,6 +151,12 @@ func (l *lowering) tableRows(key []int) (flow, error) {
 			project.Exprs = append(project.Exprs, &rel.Ref{Column: i, Type: c.Type})
 		}
 	}
+	// The key of a table is that of its groups, so none of them moves to another record.
+	if op, ok := input.Op.(*rel.Aggregate); ok && !slices.ContainsFunc(pick(copiedColumns(project), key), func(c int) bool {
+		return c < 0 || c >= len(op.GroupBy)
+	}) {
+		l.upserted = input
+	}
 	f, err := l.lower(input)
 	if err != nil {
 		return f, err
@@ -153,7 +165,7 @@ func (l *lowering) tableRows(key []int) (flow, error) {
 		return l.lower(root)
 	}
 	base, _ := selected(root)
-	ordered := f.unique.through(copiedColumns(project)).within(key) || l.joinsByKey(base)
+	ordered := f.unique.through(copiedColumns(project)).within(key) || l.joinsByKey(base) || l.upserted != nil
 	if l.at(root.Pos); !ordered {
 		l.note("result", l.lineage(root))
 		if f, err = l.project(root, project, f); err != nil {

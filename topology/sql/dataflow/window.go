@@ -1,7 +1,6 @@
 package dataflow
 
 import (
-	"iter"
 	"slices"
 
 	"github.com/millstream-io/millstream/topology"
@@ -123,20 +122,27 @@ func (l *lowering) groupByWindow(g *windowGroups, n *rel.Node, bounds []int) (er
 
 func (l *lowering) windowAggregate(g windowGroups, f flow) flow {
 	name, first, metered := l.name("window"), g.time.columns[g.inputs[0]], l.metered()
-	template := operator.Windowed{OpenMs: first.maxMs + 1 + g.graceMs, Final: l.final()}
-	f = l.windowInput(g, f, name)
-	input := f
-	if w := g.window; w != nil {
-		template.SizeMs, template.Starts = w.SizeMs, func(ms int64) iter.Seq[int64] { return batch.WindowStarts(w, ms) }
-		f = f.through(append(f.columns[:1:1], f.columns...), append([]int{-1, -1}, sequence(1, len(f.columns)-1)...))
+	template := operator.Windowed{OpenMs: first.maxMs + 1 + g.graceMs, Final: l.final(), Window: g.window}
+	columns, leading := g.inputs, 1
+	if template.RecordTime = g.window != nil && g.time.exact(g.window.Time); template.RecordTime {
+		columns, leading = g.inputs[2:], 0
+	} else if g.window != nil {
+		columns = append([]int{g.window.Time}, g.inputs[2:]...)
+	}
+	input := l.groupInput(l.narrow(f, columns), sequence(leading, g.keys), g.ksql, name)
+	if f = input; g.window != nil {
+		f = withBounds(f, sequence(leading, len(columns)-leading))
 	}
 	key := operator.NewKey(f.columns, sequence(0, g.bounds+g.keys))
 	key.Bounds = g.bounds
 	aggregate := func() *operator.Aggregate {
-		return &operator.Aggregate{Key: key, Accumulator: operator.NewAccumulator(g.calls, false, g.tooLarge), Metered: metered, Outputs: g.outputs}
+		return &operator.Aggregate{
+			Key: key, Accumulator: operator.NewAccumulator(g.calls, false, g.tooLarge), Metered: metered, Outputs: g.outputs,
+			Upserts: l.upserted == g.node,
+		}
 	}
 	f = g.results(f)
-	f.appendOnly = l.final() || len(g.calls) == 0 && !l.ksql
+	f.appendOnly = l.final() || l.streamsResults(g.node) || len(g.calls) == 0 && !l.ksql
 	f.deferred = l.defers && !f.appendOnly
 	s := l.windowStore(g, name, &template)
 	if template.Retained {
@@ -164,16 +170,9 @@ func (l *lowering) windowAggregate(g windowGroups, f flow) flow {
 	return f
 }
 
-// windowInput narrows and partitions the input of an operator.Windowed.
-func (l *lowering) windowInput(g windowGroups, f flow, name string) flow {
-	columns, keys := g.inputs, sequence(1, g.keys)
-	if g.window != nil {
-		columns = append([]int{g.window.Time}, g.inputs[2:]...)
-	}
-	if f = l.narrow(f, columns); g.ksql {
-		f.stream = l.stateless(f, skipNullKeys(operator.NewKey(f.columns, keys)))
-	}
-	return l.grouped(f, keys, name)
+// withBounds returns a flow, but for its stream, with two columns for the bounds of a window, and then some columns of f.
+func withBounds(f flow, columns []int) flow {
+	return f.through(append(make([]row.Column, 2), pick(f.columns, columns)...), append([]int{-1, -1}, columns...))
 }
 
 // results returns the flow of the node, but for its stream, given that of the aggregation's inputs.
@@ -190,13 +189,7 @@ func (l *lowering) windowStore(g windowGroups, name string, op *operator.Windowe
 	if w == nil || l.query.Statement == nil || l.query.Statement.WindowStart < 0 || w.OffsetMs != 0 {
 		return l.store(name, "the groups of open windows", boundByTime(keptMs))
 	}
-	starts := op.Starts
-	op.Starts = func(ms int64) iter.Seq[int64] { // as in Kafka Streams, no window starts before 1970
-		if ms >= w.SizeMs {
-			return starts(ms)
-		}
-		return slices.Values(slices.DeleteFunc(slices.Collect(starts(ms)), func(start int64) bool { return start < 0 }))
-	}
+	op.Since1970 = true
 	windows := topology.Hopping(span(w.SizeMs), span(w.AdvanceMs)).Grace(span(op.OpenMs - w.SizeMs))
 	if w.RetentionMs != nil {
 		windows = windows.Retention(span(max(*w.RetentionMs, op.OpenMs)))

@@ -15,6 +15,8 @@ type Aggregate struct {
 	Metered bool // see expr.Metered
 	// Outputs picks the output columns from the values of the key and the results of the calls.
 	Outputs []int
+	// Upserts omits the old result for an insert, since the reader replaces results by their key.
+	Upserts bool
 
 	stored, results row.Row
 	group           []byte
@@ -100,7 +102,7 @@ func (a *Aggregate) Apply(t *Task, c Change) { a.Key.Split(t, c, a.apply) }
 func (a *Aggregate) apply(t *Task, c Change) {
 	var out Change
 	timeMs := t.TimeMs
-	if a.group = a.Key.Append(a.group[:0], c.Row()); a.load(t, a.group) {
+	if a.group = a.Key.Append(a.group[:0], c.Row()); a.load(t, a.group) && (!a.Upserts || c.Old != nil) {
 		out.Old = a.result(t, a.group)
 	}
 	if a.change(t, a.group, c) {

@@ -2,9 +2,10 @@ package operator
 
 import (
 	"encoding/binary"
-	"iter"
 	"slices"
 
+	"github.com/millstream-io/millstream/topology/sql/batch"
+	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
@@ -28,9 +29,12 @@ type Windowed struct {
 	Aggregate *Aggregate
 	Batched   *Batched // around Aggregate; nil: each change is emitted at once
 
-	// Starts, if set, means that input rows have a time in place of their window's start and end. It yields the starts.
-	Starts func(ms int64) iter.Seq[int64]
-	SizeMs int64
+	// Window, if set, means that input rows lack their window's start and end. They have their time in place of those, or with
+	// RecordTime nothing.
+	Window     *rel.Window
+	RecordTime bool
+	// Since1970 leaves out the windows that start earlier, as Kafka Streams does.
+	Since1970 bool
 	// OpenMs is the time from the first column until the window closes.
 	OpenMs int64
 	// Final emits a window's results only when it closes.
@@ -41,47 +45,50 @@ type Windowed struct {
 	closed []string // windows to delete after the next Flush
 	row    row.Row
 	late   bool
-	take   func(start int64) bool
 }
 
 // Apply implements Operator.
 func (w *Windowed) Apply(t *Task, c Change) {
-	if w.take == nil {
-		w.take = func(start int64) bool {
-			w.row[0], w.row[1] = row.FromInt(start), row.FromInt(start+w.SizeMs)
-			w.add(t, w.row)
-			return t.Err == nil
-		}
-	}
-	if w.late = false; w.Starts == nil {
+	switch w.late = false; {
+	case w.Window == nil:
 		w.add(t, c.New)
-	} else if ms := c.New[0]; ms.Set {
-		w.row = append(append(w.row[:0], ms), c.New...)
-		w.Starts(ms.Int())(w.take)
+	case w.Since1970 && t.TimeMs < 0:
+		t.Skip("time before 1970")
+	case w.RecordTime:
+		w.assign(t, t.TimeMs, c.New)
+	case c.New[0].Set:
+		w.assign(t, c.New[0].Int(), c.New[1:])
 	}
 	if w.late {
 		t.Late()
 	}
 }
 
+func (w *Windowed) assign(t *Task, ms int64, r row.Row) {
+	w.row = append(append(w.row[:0], row.Value{}, row.Value{}), r...)
+	for start := range batch.WindowStarts(w.Window, ms) {
+		if start >= 0 || !w.Since1970 {
+			w.row[0], w.row[1] = row.FromInt(start), row.FromInt(start+w.Window.SizeMs)
+			w.add(t, w.row)
+		}
+	}
+}
+
 func (w *Windowed) add(t *Task, r row.Row) {
-	a, closeMs := w.Aggregate, r[0].Int()+w.OpenMs
+	a, closeMs, timeMs := w.Aggregate, r[0].Int()+w.OpenMs, t.TimeMs
 	switch {
 	case t.Timers.Reached(closeMs):
 		w.late = true
 		return
 	case w.Final:
-		timeMs := t.TimeMs
 		a.group = a.Key.Append(a.group[:0], r)
 		a.Update(t, a.group, Change{New: r})
-		t.TimeMs = timeMs
 	case w.Batched != nil:
-		timeMs := t.TimeMs
 		w.Batched.apply(t, Change{New: r})
-		t.TimeMs = timeMs
 	default:
 		a.apply(t, Change{New: r})
 	}
+	t.TimeMs = timeMs
 	if first := a.stored[0].Int() == 1; first && !w.Retained {
 		t.Fail(t.Timers.Set(closeMs, string(binary.BigEndian.AppendUint64(nil, r[0].Num))))
 	}
