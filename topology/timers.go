@@ -52,11 +52,6 @@ func newTimers(in *instance, n *node) *Timers {
 // Set adds a timer, unless it exists. One that is Reached already fires when the watermark advances again.
 func (t *Timers) Set(ms int64, name string) error { return t.agenda.add(max(ms, 0), []byte(name)) }
 
-// Cancel removes a timer, if it exists.
-func (t *Timers) Cancel(ms int64, name string) error {
-	return t.agenda.remove(max(ms, 0), []byte(name))
-}
-
 // Reached reports whether a timer at this time is due, or has fired.
 func (t *Timers) Reached(ms int64) bool { return t.in.streamMs()-t.behindMs >= ms }
 

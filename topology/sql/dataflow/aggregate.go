@@ -75,7 +75,7 @@ func (l *lowering) aggregate(n *rel.Node, op *rel.Aggregate, f flow) (flow, erro
 	create := func() *operator.Aggregate {
 		return &operator.Aggregate{
 			Key: key, Accumulator: operator.NewAccumulator(a.calls, retracts, a.tooLarge), Always: always, Metered: metered, Outputs: a.outputs,
-			Upserts: l.upserted == n,
+			Upserts: l.upserted == n, Canonical: op.KSQL,
 		}
 	}
 	f = l.groupInput(f, groups, op.KSQL, name)

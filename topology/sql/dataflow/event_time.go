@@ -192,7 +192,8 @@ func (l *lowering) lowerTimed(n *rel.Node) (f flow, ok bool, err error) {
 	}
 	switch l.at(n.Pos); op := n.Op.(type) {
 	case *rel.Window:
-		return l.window(n, op, f), true, nil
+		f, err = l.window(n, op, f)
+		return f, true, err
 	case *rel.Filter:
 		return l.clockFilter(n, op, f)
 	case *rel.Over:

@@ -186,7 +186,7 @@ func (l *lowering) storedTable(in *input, layout tableLayout, at syntax.Pos) (ke
 	}
 	name, serde := l.name("table"), source.Packed(len(f.columns))
 	l.note(name, f.columns, key.Types, layout.historyMs)
-	plain := in.plainKey() && key.Types[0].Equal(in.KeyTypes()[0])
+	plain := in.KeyFormat == source.KafkaFormat && len(key.Types) == 1 && in.KeyTypes().Plain() == key.Types[0].Kind
 	rekey := in.widenKeys(key, plain)
 	f.stream = l.process(f, processor{rekeys: true, upserts: true}, func() operator.Operator { return rekey })
 	placed := in.Partitions == layout.partitions && (in.Partitions == 1 || plain && in.Hashed)

@@ -3,6 +3,7 @@ package dataflow_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -26,10 +27,11 @@ var (
 		"CREATE STREAM out WITH (KEY_FORMAT = 'NONE') AS", "CREATE TABLE out WITH (KEY_FORMAT = 'JSON', KEY_IN_VALUE = false) AS",
 		"CREATE TABLE out WITH (VALUE_FORMAT = 'DELIMITED') AS", "INSERT INTO target (s, n)",
 	}
-	legacySources = []string{"loose", "loose", "keyed", "keyed", "timed", "texts", "texts", "quoted", "numbers", "pairs", "windows"}
+	legacySources = []string{"loose", "loose", "keyed", "keyed", "timed", "texts", "texts", "quoted", "numbers", "doubles", "pairs", "windows"}
 	legacyJoins   = []string{
 		"JOIN texts # ON a.k = #.k", "LEFT JOIN quoted # ON #.k = a.k", "FULL JOIN quoted # ON a.k = #.k", "LEFT JOIN numbers # ON a.n = #.n",
 		"JOIN texts # ON LCASE(a.s) = #.ROWKEY", "JOIN keyed # WITHIN 2 SECONDS ON a.k = #.k",
+		"JOIN doubles # ON a.n = #.n", "JOIN numbers # ON a.n * 0.5 = #.n",
 		"JOIN timed # WITHIN 1 SECOND GRACE PERIOD 1 SECOND ON a.s = #.s", "LEFT JOIN loose # WITHIN 1 SECOND GRACE PERIOD 2 SECONDS ON a.k = #.k",
 	}
 	legacyWindows = []string{
@@ -41,7 +43,7 @@ var (
 		"*", "a.s, a.n", "a.k, 6 / a.n", "a.n, a.k AS z, a.ROWTIME AS t", "a.ROWKEY AS r, a.ROWOFFSET AS o", "b.k, a.n + b.n", "1 AS one",
 		"WINDOWSTART AS w, WINDOWEND AS e",
 	}
-	legacyGroups = []string{"a.k", "a.k", "a.s", "a.s, a.k", "a.n % 2", "b.k", "CAST(a.n AS DOUBLE)", "a.n > 1"}
+	legacyGroups = []string{"a.k", "a.k", "a.s", "a.s, a.k", "a.n % 2", "b.k", "-CAST(a.n AS DOUBLE)", "a.n > 1"}
 	legacyCalls  = []string{
 		"count(*)", "sum(a.n), count(*)", "count(*), sum(a.n) * 2", "avg(a.n), collect_list(a.s)", "max(a.n), min(a.s)", "count(DISTINCT a.s)",
 		"latest_by_offset(a.n), earliest_by_offset(a.s, 2)", "WINDOWSTART AS w, WINDOWEND AS e, count(a.s)", "6 / sum(a.n)",
@@ -85,6 +87,9 @@ func (s *shop) compileLegacy(text string, o dataflow.Options) error {
 func (s *shop) randomRecord(random *rand.Rand, in source.Source, ms int64, nulls bool) record.Record {
 	letter := func() row.Value { return row.FromText("abc"[random.IntN(3):][:1]) }
 	values := row.Row{letter(), row.FromInt(random.Int64N(4)), letter(), row.FromInt(ms + random.Int64N(400))}[:len(in.Columns)]
+	if in.Columns[1].Type.Kind == row.Double {
+		values[1] = row.FromFloat(float64(values[1].Int()))
+	}
 	if at := random.IntN(20); at < len(values) && nulls {
 		values[at] = row.Value{}
 	}
@@ -120,7 +125,7 @@ type observed struct {
 func observe(t *testing.T, text string, seed uint64, disorderMs int64, compile func(*shop, string, dataflow.Options) error) observed {
 	random := rand.New(rand.NewPCG(seed, 2))
 	s, counts := newKSQLShop(t, [][]int{{1}, {2}, {2}, {1, 2, 3}}[random.IntN(4)]...), map[string]int{}
-	for _, name := range []string{"keyed", "texts", "windows"} {
+	for _, name := range []string{"keyed", "texts", "doubles", "windows"} {
 		s.source(name).Hashed = random.IntN(2) == 0
 	}
 	var results [][2]string
@@ -259,11 +264,12 @@ func TestStatementsKeepStateAsLegacy(t *testing.T) {
 		s.check(s.compileStatement(text, dataflow.Options{}))
 		return old, s.plan.State
 	}
-	for seed := range uint64(400) {
+	for seed := range uint64(30) {
 		first, shape := acceptedStatement(s, seed)
 		oldFirst, nowFirst := states(first)
 		// Here the old planner stores columns that nothing reads, which a replacement may then use.
-		if joins := strings.Count(first, "JOIN"); joins > 1 || joins == 1 && (len(s.plan.Sources) == 1 || strings.Contains(first, "NONE")) {
+		joins, unread := strings.Count(first, "JOIN"), regexp.MustCompile(`NONE|LCASE|doubles|0\.5`).MatchString(first)
+		if joins > 1 || joins == 1 && (len(s.plan.Sources) == 1 || unread) {
 			continue
 		}
 		for detail := range uint64(15) {

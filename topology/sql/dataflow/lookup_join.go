@@ -52,7 +52,8 @@ func (l *lowering) lookUpByKey(n *rel.Node, f flow, historyMs int64, wait topolo
 	l.at(n.Pos)
 	name, key := l.name("join"), &j.Keys[0]
 	l.note(name, l.lineage(n).rows, l.lineage(n.Inputs[0]))
-	placed := f.partitions == 1 && f.by != nil || !f.foreign && slices.Equal(f.by.through(key.Columns).first(), sequence(0, len(op.Keys)))
+	placed := f.by.within(nil) ||
+		(!f.foreign || f.partitions == 1) && slices.Equal(f.by.through(key.Columns).first(), sequence(0, len(op.Keys)))
 	if !placed || f.partitions != layout.partitions || f.stage.root() != table.stage.root() && f.stage.feeds(table.stage) {
 		f = l.repartition(f, key.Columns, name+"-left", layout.partitions)
 	}

@@ -63,7 +63,7 @@ func (l *lowering) repartition(f flow, columns []int, name string, partitions in
 func (l *lowering) exchange(f flow, columns []int, name string, partitions int) flow {
 	l.note("repartition", name, partitions)
 	f.stream = f.stream.WithSerdes(source.Keys, changeSerde(len(f.columns))).Repartition(name, topology.Partitions(partitions))
-	if partitions == 1 {
+	if partitions == 1 && !l.ksql {
 		columns = nil
 	}
 	f.placement, f.deferred = placement{stage: &stage{upstream: []*stage{f.stage}}, partitions: partitions, by: setsOf(columns)}, false
@@ -74,6 +74,9 @@ func (l *lowering) exchange(f flow, columns []int, name string, partitions int) 
 // a part of its key.
 func (l *lowering) coPartitioned(sides [2]flow, keys [2][]int, name string) [2]flow {
 	parts, partitions := sequence(0, len(keys[0])), max(sides[0].partitions, sides[1].partitions)
+	if l.ksql {
+		partitions = sides[0].partitions
+	}
 	var stays [2]bool
 	for i, f := range sides {
 		by := f.by.through(keys[i])

@@ -156,7 +156,7 @@ func (l *lowering) tableChanges(in *input, f flow) flow {
 	}
 	f.by, f.bound = f.by.through(sequence(0, width)), boundTables
 	// A query that respells a key, from 1.0 to 1.00, writes two records that may lie in different partitions.
-	if !in.Hashed || !slices.ContainsFunc(in.KeyTypes(), func(t row.Type) bool { return expr.Canonical(t) != nil }) {
+	if !in.Hashed || in.copied != nil || !slices.ContainsFunc(in.KeyTypes(), func(t row.Type) bool { return expr.Canonical(t) != nil }) {
 		f.unique = setsOf(in.keyFields()).through(in.fields)
 	}
 	return f

@@ -32,6 +32,13 @@ func NewStatement(bound *bind.Output, env source.Env) (*Query, error) {
 	q.Statement = &Statement{
 		Key: bound.Key, WindowStart: bound.WindowStart, WindowEnd: bound.WindowEnd, Upsert: bound.Upsert, KeepsKey: bound.KeepsKey,
 	}
+	rel.Walk(q.Plan.Root, func(n *rel.Node) bool {
+		switch n.Op.(type) {
+		case *rel.Join, *rel.Over, *rel.Rank: // they repartition records, whose keys then follow from the sink's columns
+			q.Statement.KeepsKey = false
+		}
+		return true
+	})
 	if bound.Sink.Topic != "" {
 		q.Sink = new(bound.Sink)
 	}

@@ -29,6 +29,8 @@ const ksqlSchema = `
 	CREATE TABLE texts (k VARCHAR PRIMARY KEY, n BIGINT, s VARCHAR);
 	CREATE TABLE quoted (k VARCHAR PRIMARY KEY, n BIGINT, s VARCHAR) WITH (KEY_FORMAT = 'JSON');
 	CREATE TABLE numbers (k VARCHAR, n INT PRIMARY KEY, s VARCHAR);
+	CREATE TABLE doubles (k VARCHAR, n DOUBLE PRIMARY KEY, s VARCHAR);
+	CREATE STREAM marked (k VARCHAR KEY, n BIGINT, s VARCHAR, t TIMESTAMP, WATERMARK FOR t AS t);
 	CREATE TABLE pairs (k VARCHAR PRIMARY KEY, n BIGINT PRIMARY KEY, s VARCHAR);
 	CREATE TABLE windows (k VARCHAR PRIMARY KEY, n BIGINT, s VARCHAR);`
 
@@ -73,6 +75,12 @@ func (s *shop) compileStatement(text string, o dataflow.Options) error {
 
 // statementScripts has a statement, then records "> topic second key value" and results "key value". A dash is null.
 var statementScripts = []string{
+	`CREATE STREAM out AS SELECT k, lag(n) OVER (PARTITION BY s ORDER BY t) FROM marked
+	> marked 1 a {"n":1,"s":"x","t":1}
+	> marked 1 b {"n":2,"s":"x","t":2}
+	a {"k":"a","lag":null}
+	> marked 1 c {"t":3}
+	b {"k":"b","lag":1}`,
 	`CREATE TABLE out AS SELECT k, count(DISTINCT n) AS c FROM loose WINDOW SESSION (10 SECONDS, GRACE PERIOD 1 MINUTE) GROUP BY k
 	> loose 1 - {"k":"a","n":1}
 	a@1-1 {"k":"a","c":1}

@@ -11,10 +11,16 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// maxWindowValues bounds the values of all rows that hopping windows make of one row.
+const maxWindowValues = 1_000_000
+
 // window gives rows the bounds of their windows. No row is late for it.
-func (l *lowering) window(n *rel.Node, w *rel.Window, f flow) flow {
+func (l *lowering) window(n *rel.Node, w *rel.Window, f flow) (flow, error) {
 	if w.Session {
-		return l.sessionRows(n, w, f)
+		return l.sessionRows(n, w, f), nil
+	}
+	if w.SizeMs/w.AdvanceMs*int64(len(n.Columns)) > maxWindowValues {
+		return f, syntax.Codef("54000", n.Pos, "the windows of one row have more than %d values; select fewer columns", maxWindowValues)
 	}
 	if w.AdvanceMs < w.SizeMs {
 		if f.unique = nil; f.deferred {
@@ -30,7 +36,7 @@ func (l *lowering) window(n *rel.Node, w *rel.Window, f flow) flow {
 		}
 		return all, nil
 	}))
-	return f
+	return f, nil
 }
 
 // windowGroups is an Aggregate whose GROUP BY has a bound of a window over event time.
@@ -129,6 +135,9 @@ func (l *lowering) windowAggregate(g windowGroups, f flow) flow {
 	} else if g.window != nil {
 		columns = append([]int{g.window.Time}, g.inputs[2:]...)
 	}
+	if l.ksql && g.keys > 1 {
+		f.by = nil // as in the old planner: in the task of an outer join, windows would close later
+	}
 	input := l.groupInput(l.narrow(f, columns), sequence(leading, g.keys), g.ksql, name)
 	if f = input; g.window != nil {
 		f = withBounds(f, sequence(leading, len(columns)-leading))
@@ -138,7 +147,7 @@ func (l *lowering) windowAggregate(g windowGroups, f flow) flow {
 	aggregate := func() *operator.Aggregate {
 		return &operator.Aggregate{
 			Key: key, Accumulator: operator.NewAccumulator(g.calls, false, g.tooLarge), Metered: metered, Outputs: g.outputs,
-			Upserts: l.upserted == g.node,
+			Upserts: l.upserted == g.node, Canonical: g.ksql,
 		}
 	}
 	f = g.results(f)

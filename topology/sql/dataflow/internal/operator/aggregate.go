@@ -17,6 +17,8 @@ type Aggregate struct {
 	Outputs []int
 	// Upserts omits the old result for an insert, since the reader replaces results by their key.
 	Upserts bool
+	// Canonical shows a group by its canonical values, such as 0 for -0, instead of by those of its first row.
+	Canonical bool
 
 	stored, results row.Row
 	group           []byte
@@ -48,7 +50,9 @@ func (a *Aggregate) change(t *Task, group []byte, c Change) (exists bool) {
 			t.Skip(WhyUnknown)
 		}
 		for i, column := range a.Key.Columns {
-			a.stored[1+i] = c.Row()[column]
+			if a.stored[1+i] = c.Row()[column]; a.Canonical {
+				a.stored[1+i] = a.Key.value(c.Row(), i)
+			}
 		}
 	} else if c.Old != nil {
 		a.add(t, group, c.Old, -1)
