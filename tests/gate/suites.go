@@ -94,6 +94,8 @@ func simulationSuites(z *sizes) []step {
 			packages: "./topology/sql/dataflow", run: "^TestResultEqualsSelect$",
 			args: []string{"-first-view-seed=" + strconv.Itoa(z.seed), "-view-seeds=" + z.count("DATAFLOW_SEEDS", 15, 300)},
 		}),
+		suite("sim/sql-time", 40, "topology/...", nil,
+			goTest{packages: "./topology/sql/dataflow", run: "^TestMany(Statements|TimedViews)"}),
 		suite("sql/queries", 10, "topology/sql/...", []string{"postgres"},
 			goTest{packages: "./topology/sql/bind", run: names("Postgres")}),
 		suite("sim/sql-views", 40, "topology/... tests/sql/random", []string{"postgres"},
