@@ -33,6 +33,7 @@ const (
 type inserter struct {
 	*call
 	in      *bufio.Reader
+	array   bool // the acknowledgements form one JSON array, not lines
 	target  string
 	columns []row.Column
 
@@ -50,7 +51,9 @@ func (c *call) inserts() error {
 		return err
 	}
 	c.Out.AwaitBody() // the client may pause between rows
-	if c.Out.Begin(delimited.contentType, nil) != nil {
+	// Clients of 0.2.0 got lines whatever they accepted, but could not use HTTP/2 without TLS.
+	n.array = c.framing(&delimited) == &array && c.ProtoMajor == 2 && c.TLS == nil
+	if c.Out.Begin(either(n.array, array.contentType, delimited.contentType), []byte(either(n.array, "[", ""))) != nil {
 		return nil // the client has disconnected
 	}
 	stop := c.Out.StartKeepAlive(delimited.keepAlive)
@@ -60,13 +63,21 @@ func (c *call) inserts() error {
 		if c.Context().Err() != nil {
 			err = context.Cause(c.Context())
 		}
-		_ = c.Out.Send(append(router.AppendJSON(nil, struct {
+		_ = c.Out.Send(append(router.AppendJSON(n.separate(nil), struct {
 			Status string `json:"status"`
 			Seq    int    `json:"seq"`
 			*ksql.Error
 		}{"error", n.seq, ksqlError(c.Context(), err)}), '\n')) // the client has disconnected
 	}
+	if n.array {
+		_ = c.Out.Send([]byte(array.last)) // likewise
+	}
 	return nil
+}
+
+// separate appends what precedes the next acknowledgement.
+func (n *inserter) separate(dst []byte) []byte {
+	return append(dst, either(n.array && n.seq > 0, ",", "")...)
 }
 
 // line returns the next line, which may be empty.
@@ -163,7 +174,7 @@ func (n *inserter) write() error {
 		}
 		var acks []byte
 		for range size {
-			acks = append(strconv.AppendInt(append(acks, `{"status":"ok","seq":`...), int64(n.seq), 10), "}\n"...)
+			acks = append(strconv.AppendInt(append(n.separate(acks), `{"status":"ok","seq":`...), int64(n.seq), 10), "}\n"...)
 			n.seq++
 		}
 		if err := n.Out.Send(acks); err != nil {

@@ -2,6 +2,7 @@ package ksql_test
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -20,6 +21,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/http/ksql"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -68,7 +70,7 @@ func (s *scripted) check(err error) {
 }
 
 func (s *scripted) Execute(_ context.Context, r statements.Request) ([]statements.Result, error) {
-	all, err := syntax.Parse(r.Text)
+	all, err := r.Parse()
 	if err == nil && strings.Contains(r.Text, "'refused'") {
 		err = syntax.Errorf(all[0].Span().Pos, "not this one")
 	}
@@ -80,6 +82,13 @@ func (s *scripted) Execute(_ context.Context, r statements.Request) ([]statement
 		point := row.Type{Kind: row.Struct, Fields: []row.Column{{Name: "x", Type: row.Of(row.Int)}, {Name: "y", Type: row.Of(row.Int)}}}
 		source := sql.Source{Name: st.Name.Text, Columns: []sql.Column{{Column: row.Column{Name: "At", Type: point}}}}
 		return []statements.Result{{Kind: statements.Source, Sources: []statements.SourceReport{{Source: source}}}}, nil
+	case *syntax.Connector:
+		c := statements.ConnectorReport{Name: "c", Type: "sink", Class: "k", Topics: []string{"t"}}
+		if st.Verb != "DROP" {
+			c.Info = &report.Info{Name: c.Name}
+		}
+		kind := map[string]statements.Kind{"SHOW": statements.Connectors, "DESCRIBE": statements.Connector}[st.Verb]
+		return []statements.Result{{Kind: cmp.Or(kind, statements.Done), Connectors: []statements.ConnectorReport{c}}}, nil
 	case *syntax.Show:
 		return []statements.Result{{Kind: statements.Streams, Statement: st.Text}}, nil
 	case *syntax.Insert:
