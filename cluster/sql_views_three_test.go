@@ -47,7 +47,7 @@ func TestSQLWaitsForThePlanner(t *testing.T) {
 			"CREATE VIEW v AS SELECT id FROM sales", "CREATE MATERIALIZED VIEW m AS SELECT id FROM sales",
 			"CREATE STREAM marked (t TIMESTAMP, WATERMARK FOR t AS t - INTERVAL '1' SECOND) WITH (PARTITIONS = 1)",
 			"SET dialect = 'postgres'; CREATE TABLE docs (id int PRIMARY KEY, doc jsonb)",
-			"CREATE STREAM roots AS SELECT SQRT(amount) AS root FROM sales",
+			"CREATE STREAM logs AS SELECT LN(amount) AS log FROM sales",
 		}
 		w.runsBuild(w.ctx, beforePlans)
 		w.do(1, sqlSales+sqlTotals+sqlSold)

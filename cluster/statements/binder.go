@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -180,7 +181,9 @@ func (b *binder) say(format string, args ...any) {
 }
 
 func (b *binder) remark(format string, args ...any) {
-	b.step.result.Notes = append(b.step.result.Notes, fmt.Sprintf(format, args...))
+	if note := fmt.Sprintf(format, args...); !slices.Contains(b.step.result.Notes, note) {
+		b.step.result.Notes = append(b.step.result.Notes, note)
+	}
 }
 
 // partitions returns a topic's partition count after the steps so far, or 0 if it does not exist. The caller must have checked

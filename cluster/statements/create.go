@@ -126,6 +126,9 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 			return err
 		}
 	}
+	if _, named := written(c, "KAFKA_TOPIC"); b.dialect == syntax.Postgres && !named && len(b.step.topics) == 0 && old == nil {
+		b.remark("topic %s was there already: its records are the rows of %s, and DROP leaves them", s.Topic, called(s))
+	}
 	owns = owns || old != nil && old.OwnsTopic && old.Topic == s.Topic
 	b.draft.sources[fold(s.Name)] = &source{Source: s, Statement: c.Text, OwnsTopic: owns, owner: b.owner}
 	b.step.change.detail = "topic " + s.Topic

@@ -35,6 +35,8 @@ type Engine struct {
 	compiled atomic.Pointer[compiled] // what the reconciler has published
 	active   map[string]*run          // by application; only the reconciler's mailbox uses it
 
+	staleReports chan *hosted
+
 	life context.Context
 	end  context.CancelFunc
 	runs sync.WaitGroup
@@ -48,6 +50,7 @@ func New(c Config, p Ports) *Engine {
 		maps.Copy(e.formats, c.Formats(p.Registry))
 	}
 	addDebezium(e.formats)
+	e.staleReports = make(chan *hosted)
 	e.compiled.Store(&compiled{})
 	e.life, e.end = context.WithCancel(context.Background())
 	p.System.Register(actors.Kind{Name: reconcilerKind, New: e.newReconciler, Restart: reconcilerRestarts})
@@ -68,6 +71,7 @@ func (e *Engine) Start(ctx context.Context) error {
 	}
 	e.runs.Go(func() { e.forwardChanges(reconciler) })
 	e.runs.Go(e.maintain)
+	e.runs.Go(e.renewReports)
 	return nil
 }
 

@@ -2,6 +2,7 @@ package statements
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -37,4 +38,13 @@ func (f *failures) list() []Failure {
 	}
 	slices.SortFunc(all, func(a, b Failure) int { return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column)) })
 	return all
+}
+
+// summary describes the first failing expression, or returns "".
+func (f *failures) summary() string {
+	all := f.list()
+	if len(all) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the expression at %d:%d has failed and given NULL: %s", all[0].Line, all[0].Column, all[0].Why)
 }

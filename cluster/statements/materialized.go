@@ -7,9 +7,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"time"
 
-	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
@@ -44,6 +42,14 @@ func (b *binder) startView(n *candidate, c *syntax.Create) error {
 	}
 	if n.Sink.Topic != base {
 		b.remark("topic %s exists, so the view gets topic %s", base, n.Sink.Topic)
+	}
+	for _, s := range n.Inputs {
+		if !s.Table || s.WindowMs > 0 || b.before != nil {
+			continue
+		}
+		if lost, _ := b.truncated(s.Topic); lost { // an unavailable topic shows in the query's status
+			b.remark("warning: topic %s has lost its oldest records, so %s lacks the rows that have not changed since", s.Topic, called(s))
+		}
 	}
 	if zone := b.request.Session.Zone; zone != nil && zone.String() != "UTC" && zone.String() != "Etc/UTC" {
 		b.remark("a materialized view computes in UTC, not in %s; write AT TIME ZONE where that matters", zone)
@@ -95,16 +101,19 @@ func (b *binder) needHistory(n *candidate, why string) error {
 		return nil
 	}
 	for _, topic := range n.topics() {
-		t, starts, err := b.offsets(topic, client.TimestampEarliest)
-		if err != nil {
+		if lost, err := b.truncated(topic); err != nil {
 			return err
-		}
-		if slices.ContainsFunc(starts, func(start record.Offset) bool { return scan.Truncated(t, start) }) {
+		} else if lost {
 			return fault.New(fault.PolicyViolation, "the new query %s, so it has to begin anew, and topic %s has lost its oldest records",
 				why, topic).WithHint("to accept results without them, first SET '%s' = 'true'", partialReplace)
 		}
 	}
 	return nil
+}
+
+func (b *binder) truncated(topic string) (bool, error) {
+	t, starts, err := b.offsets(topic, client.TimestampEarliest)
+	return slices.ContainsFunc(starts, func(start record.Offset) bool { return scan.Truncated(t, start) }), err
 }
 
 // writable rejects writing to the topic of a materialized view, other than the named one.
@@ -115,102 +124,4 @@ func (b *binder) writable(topic, except string) error {
 		}
 	}
 	return nil
-}
-
-// awaitFilled waits until a view has caught up, so that the next SELECT sees its rows, and otherwise returns a note.
-func (e *Engine) awaitFilled(ctx context.Context, name string) (notes []string) {
-	var tracker catchUpTracker
-	poll(ctx, func() bool {
-		c, _ := e.catalog()
-		q := c.queries[name]
-		if notes = nil; q == nil || !q.Filling {
-			return true
-		}
-		h := e.hosting(q)
-		if state, why := stateOf(q, h, e.recent(h)); state == Failing || state == Paused {
-			notes = []string{fmt.Sprintf("%s has not caught up: %s", q.made().called(), why)}
-			return true
-		}
-		_ = e.follow(q, &tracker) // the maintenance loop does the same, and reports errors
-		if c, _ = e.catalog(); c.queries[name] == nil || !c.queries[name].Filling {
-			return true
-		}
-		notes = []string{fmt.Sprintf("%s is still catching up; SHOW QUERIES tells when %s runs", q.made().called(), q.ID)}
-		return false
-	})
-	return notes
-}
-
-// reportAge is how long SELECTs share a report on a view's tasks, which takes a request to every node.
-const reportAge = time.Second
-
-type recentReport struct {
-	app.Report
-	at time.Time
-}
-
-// recent returns the nodes' report on a query. h may be nil.
-func (e *Engine) recent(h *hosted) app.Report {
-	if h == nil {
-		return app.Report{}
-	}
-	now, last := e.ports.Now(), h.report.Load()
-	if last != nil && (now.Sub(last.at).Abs() < reportAge || !h.report.CompareAndSwap(last, &recentReport{last.Report, now})) {
-		return last.Report
-	}
-	r, _ := e.ports.Port.App(engineCaller, h.App) // after an error it has no tasks
-	h.report.Store(&recentReport{r, e.ports.Now()})
-	return r
-}
-
-// viewNotes says which of the named materialized views may not equal their SELECT, because of their own query or one that feeds it.
-func (b *binder) viewNotes(names []string) (notes []string) {
-	for _, name := range names {
-		for upstream, i := []string{name}, 0; i < len(upstream); i++ {
-			s, q := b.draft.sources[fold(upstream[i])], b.draft.producerOf(upstream[i])
-			if s == nil || q == nil && !s.materialized() {
-				continue
-			}
-			if trouble := b.trouble(q); trouble != "" {
-				subject := "its query"
-				if i > 0 {
-					subject = "it depends on " + b.shown(s) + ", whose query"
-				}
-				notes = append(notes, fmt.Sprintf("warning: materialized view %s may not equal its SELECT: %s %s", syntax.QuoteName(name), subject, trouble))
-				break
-			}
-			for _, read := range q.Reads {
-				if !slices.Contains(upstream, read) {
-					upstream = append(upstream, read)
-				}
-			}
-		}
-	}
-	return notes
-}
-
-// trouble returns "" for a healthy query. q is nil if it was terminated.
-func (b *binder) trouble(q *query) string {
-	if q == nil {
-		return "was terminated"
-	}
-	h := b.engine.hosting(q)
-	r := b.engine.recent(h)
-	state, why := stateOf(q, h, r)
-	if why = " (" + why + ")"; !b.seesQuery(q) {
-		why = ""
-	}
-	switch {
-	case state == Failing:
-		return "has failed" + why
-	case state == Paused:
-		return "is paused" + why
-	case q.Filling:
-		return "is still reading the records that were there before it"
-	case state == Starting:
-		return "is starting, or moving between nodes"
-	case r.Degraded.Any():
-		return fmt.Sprintf("is degraded (%s)", r.Degraded.Public())
-	}
-	return ""
 }

@@ -42,8 +42,6 @@ func (b *binder) revise(r *recipe) error {
 		r.Revision = sql.NewestRevision
 	case r.Settings != settings{}:
 		return notYet{err}
-	default:
-		b.remark("a node has an earlier build, so the query is planned as in 0.2.0, and stays so")
 	}
 	return nil
 }

@@ -6,78 +6,85 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strings"
 
+	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/bind"
 	"github.com/millstream-io/millstream/topology/sql/dataflow"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// begin plans the statement of a new persistent query. It takes the planner of 0.2.0 while a node has no other, and to continue a query
-// of that planner with its state.
+// begin plans the statement of a new persistent query. It takes the planner of 0.2.0 to continue a query of that planner with its
+// state, while a node has no other, and for a statement that only that planner accepts.
 func (b *binder) begin(st syntax.Statement, sink, into syntax.Name, u use) (*candidate, error) {
-	start := func() (*resolver, *candidate) {
+	attempt := func(plan func(*resolver, syntax.Statement, *candidate) error) (*candidate, error) {
 		r, number := &resolver{binder: b, use: u, into: into}, b.draft.given+1
-		q := query{ID: queryID(st, number), owner: b.owner}
-		q.recipe = recipe{Statement: st.Span().Text, App: appName(sink.Text, number), Latest: b.properties[offsetReset] == "latest"}
-		return r, &candidate{query: q, env: r.env()}
+		n := &candidate{query: query{ID: queryID(st, number), owner: b.owner}, env: r.env()}
+		n.recipe = recipe{Statement: st.Span().Text, App: appName(sink.Text, number), Latest: b.properties[offsetReset] == "latest"}
+		b.cause = nil
+		return n, plan(r, st, n)
 	}
-	unknown, former := b.knowPlans(), b.legacyWriters(sink, into)
-	_, isView := st.(*syntax.CreateView)
-	if old, ok := b.legacyTree(st); ok && (unknown != nil || len(former) > 0 || !isView) {
-		r, n := start()
-		err := r.planLegacy(old, n)
-		if unknown != nil || !isView {
-			return n, err
+	if unknown := b.knowPlans(); unknown != nil {
+		n, err := attempt((*resolver).planLegacy)
+		if err != nil {
+			if _, invalid := attempt((*resolver).planRelational); invalid != nil {
+				return nil, invalid
+			}
 		}
-		if err == nil && slices.ContainsFunc(former, func(q *query) bool { return n.unchangedFrom(q) || n.canFollow(q) == "" }) {
+		if err != nil || len(b.predecessors(sink, into, relationalPlanner)) > 0 {
+			return nil, unknown
+		}
+		b.remark("a node has an earlier build, so the query is planned as in 0.2.0, and stays so")
+		return n, nil
+	}
+	if former := b.predecessors(sink, into, 0); len(former) > 0 {
+		n, err := attempt((*resolver).planLegacy)
+		if err == nil && slices.ContainsFunc(former, func(q *query) bool { return n.unchangedFrom(q) || n.canFollow(q) == "" }) &&
+			!slices.ContainsFunc(b.predecessors(sink, into, relationalPlanner), func(q *query) bool { return q.Statement == n.Statement }) {
 			return n, nil
+		}
+	}
+	n, err := attempt((*resolver).planRelational)
+	if b.cause == nil && (err != nil || len(encode(&body{Query: &n.query})) > definition.MaxBytes) {
+		if old, refused := attempt((*resolver).planLegacy); refused == nil {
+			b.remark("the query is planned as in 0.2.0, and stays so: %v", cmp.Or(err, errors.New("its plan is too large to store")))
+			return old, nil
 		}
 		b.cause = nil
 	}
-	if unknown != nil {
-		return nil, unknown
-	}
-	r, n := start()
-	return n, r.planRelational(st, n)
+	return n, err
 }
 
-// legacyWriters lists the queries of the planner of 0.2.0 that a statement might continue.
-func (b *binder) legacyWriters(sink, into syntax.Name) []*query {
+// predecessors lists the queries of a planner that a statement might continue.
+func (b *binder) predecessors(sink, into syntax.Name, planner int) []*query {
 	inserts := into != syntax.Name{}
 	return cmp.Or(b.before, b.draft).live(func(q *query) bool {
-		return q.Planner == 0 && !q.Beside && q.writes(sink.Text) && inserts == (q.Named == "") && (!inserts || b.before != nil)
+		return q.Planner == planner && !q.Beside && q.writes(sink.Text) && inserts == (q.Named == "") && (!inserts || b.before != nil)
 	})
 }
 
-// legacyTree parses a statement again in the grammar of 0.2.0, with the same positions.
-func (b *binder) legacyTree(st syntax.Statement) (_ syntax.Statement, ok bool) {
-	at := st.Span().Pos
-	if b.dialect != syntax.KSQL {
-		return nil, false
-	}
-	column := strings.Repeat(" ", at.Column-1)
-	lines := strings.Repeat("\n", at.Line-1)
-	all, _ := syntax.Parse(strings.Repeat(" ", max(0, at.Offset-len(lines)-len(column))) + lines + column + st.Span().Text)
-	if len(all) != 1 {
-		return nil, false
-	}
-	if c, ok := all[0].(*syntax.Create); ok {
-		c.Name, _ = created(st) // see spelled
-	}
-	return all[0], true
-}
+var errNotLegacy = errors.New("the statement needs the relational planner")
 
-func (r *resolver) planLegacy(st syntax.Statement, n *candidate) (err error) {
+// planLegacy parses the statement again in the grammar of 0.2.0, so the positions in its errors are not for users.
+func (r *resolver) planLegacy(st syntax.Statement, n *candidate) error {
+	all, err := syntax.Parse(n.Statement)
+	if err != nil || len(all) != 1 || r.dialect != syntax.KSQL {
+		return errNotLegacy
+	}
+	switch old := all[0].(type) {
+	case *syntax.Create:
+		old.Name, _ = created(st) // see spelled
+	case *syntax.Insert:
+		r.into = old.Into
+	}
 	if err := r.revise(&n.recipe); err != nil {
 		return err
 	}
-	if n.program, err = compileLegacy(st, n.env, n.options()); err != nil {
+	if n.program, err = compileLegacy(all[0], n.env, n.options()); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(r.inputs, needsPlans) || needsPlans(n.program.Sink) {
-		return cmp.Or(r.knowPlans(), errors.New("the statement needs the relational planner"))
+		return errNotLegacy
 	}
 	r.adopt(n)
 	return nil
@@ -114,14 +121,18 @@ func (r *resolver) continuous(st syntax.Statement) (*dataflow.Query, error) {
 		}
 		return dataflow.NewView(v, p, env)
 	}
-	if q, ok := st.(*syntax.Query); ok {
+	if q, ok := st.(*syntax.Query); ok && r.dialect == syntax.Postgres {
 		p, err := bind.Query(q, names)
 		if err != nil {
 			return nil, err
 		}
 		return dataflow.NewPush(p, env)
 	}
-	return nil, syntax.Codef(notSupported, st.Span().Pos, "write CREATE MATERIALIZED VIEW for this query")
+	out, err := bind.Continuous(st, names)
+	if err != nil {
+		return nil, err
+	}
+	return dataflow.NewStatement(out, env)
 }
 
 // adopt records what a candidate's program reads and writes.

@@ -109,6 +109,8 @@ func compileDataflow(q *dataflow.Query, env sql.Env, o dataflow.Options) (*progr
 	}
 	if p.Table != nil {
 		compiled.store = tableStore{p.Table}
+	} else if p.Windows != nil {
+		compiled.store = windowStore{p.Windows}
 	}
 	return compiled, nil
 }
@@ -132,6 +134,27 @@ func (t tableStore) Read(ctx context.Context, q topology.Querier, keys []row.Row
 	}
 	for _, key := range keys {
 		if err := t.Get(ctx, q, key, found); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// windowStore is the transient.Store of a windowed table.
+type windowStore struct{ table *dataflow.WindowTable }
+
+func (w windowStore) Complete(fromMs int64, streamTime time.Time) bool {
+	return w.table.Complete(fromMs, streamTime)
+}
+
+func (w windowStore) Read(
+	ctx context.Context, q topology.Querier, keys []row.Row, fromMs, toMs int64, emit func(row.Row, int64, int64) error,
+) error {
+	if keys == nil {
+		keys = []row.Row{nil}
+	}
+	for _, key := range keys {
+		if err := w.table.Read(ctx, q, key, fromMs, toMs-1, emit); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package statements
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -170,6 +171,9 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 		}
 		h := b.engine.hosting(q)
 		r.State, r.Why = stateOf(q, h, apps[q.App])
+		if q.Materialized && h != nil {
+			r.Why = cmp.Or(r.Why, h.failures.summary())
+		}
 		r.Degraded = apps[q.App].Degraded
 		if !b.owns(q.owner) {
 			r.Degraded = r.Degraded.Public()

@@ -119,24 +119,6 @@ func mayCall(p *rel.Plan) bool {
 
 // planPush plans a SELECT with EMIT. Without ORDER BY, its LIMIT counts the rows that are sent.
 func (r *resolver) planPush(q *syntax.Query, p *planned) (err error) {
-	formats := r.formats
-	if old, ok := r.legacyTree(q); ok {
-		trial, err := compileLegacy(old, r.env(), r.trialOptions())
-		if err != nil {
-			return err
-		}
-		p.limit, p.Columns = q.Limit, trial.Columns
-		p.Push = func(s expr.Scope, _ row.Row, o sql.Options) (*topology.Topology, error) {
-			env := sql.Env{Source: recipe{Inputs: r.inputs}.source, Formats: formats, Functions: s.Functions, Failed: s.Failed}
-			compiled, err := compileLegacy(old, env, o)
-			if err != nil {
-				return nil, err
-			}
-			return compiled.Topology, nil
-		}
-		p.trial = trial
-		return nil
-	}
 	if len(q.OrderBy) == 0 {
 		p.limit, q = q.Limit, new(*q)
 		q.Limit = nil
@@ -149,7 +131,7 @@ func (r *resolver) planPush(q *syntax.Query, p *planned) (err error) {
 	compile := func(s expr.Scope, parameters row.Row, o sql.Options) (*program, error) {
 		options := dataflowOptions(o)
 		options.Parameters, options.Zone = parameters, s.Zone
-		return compileDataflow(flow, sql.Env{Formats: formats, Functions: s.Functions, Failed: s.Failed}, options)
+		return compileDataflow(flow, sql.Env{Formats: r.formats, Functions: s.Functions, Failed: s.Failed}, options)
 	}
 	scope, values := r.sessionScope(true), make(row.Row, len(p.parameters))
 	scope.Failed = func(syntax.Pos, string) {}

@@ -83,6 +83,7 @@ func TestViewStatus(t *testing.T) {
 		w.rows("SELECT * FROM ratios", `["a",null]`)
 		explained := w.do("EXPLAIN ratios").Queries[0]
 		w.has(explained.Failures, "division by zero")
+		w.has(w.states("VIEW_RATIOS_1 RUNNING")[0].Why, "division by zero")
 		w.has(explained.Unbounded, "unbounded")
 		w.has(w.do("EXPLAIN CREATE MATERIALIZED VIEW v WITH (STATE_TTL = '1 day')" + ratios).Queries[0].Stores, "STATE_TTL")
 		w.topic("sales", 2, "no JSON")

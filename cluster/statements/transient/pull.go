@@ -57,6 +57,10 @@ func (in *inputs) mayUseStore(r batch.Request) bool {
 	if !table.Table || r.History || table.Timestamp != "" || table.Session || slices.Contains(in.Repeated, table.Name) {
 		return false
 	}
+	// The topic of any other table may have rows that its query has not written, which joins and aggregates have always seen.
+	if !slices.Contains(in.Materialized, table.Name) && !onlyLists(in.Plan.Root, true) {
+		return false
+	}
 	return !slices.ContainsFunc(r.Fields, func(field int) bool {
 		return field-len(table.Columns) > timeField && field-len(table.Columns) < startField
 	})
@@ -70,7 +74,7 @@ func (in *inputs) pull(ctx context.Context, store Store, g *plan.Graph, r batch.
 	if !in.complete(store, g, fromMs) {
 		return false, nil
 	}
-	in.listsStore = r.Keys == nil && onlyLists(in.Plan.Root)
+	in.listsStore = r.Keys == nil && onlyLists(in.Plan.Root, false)
 	values, emitted := make(row.Row, len(r.Fields)), false
 	err = store.Read(ctx, stores{in.session}, r.Keys, fromMs, toMs, func(stored row.Row, startMs, timeMs int64) error {
 		pseudo := [...]int64{timeField: timeMs, startField: startMs, endField: startMs + r.Source.WindowMs}
@@ -91,10 +95,12 @@ func (in *inputs) pull(ctx context.Context, store Store, g *plan.Graph, r batch.
 }
 
 // onlyLists reports whether a plan does no more than filter and project one input.
-func onlyLists(n *rel.Node) bool {
+func onlyLists(n *rel.Node, orLimits bool) bool {
 	switch n.Op.(type) {
 	case *rel.Project, *rel.Filter:
-		return onlyLists(n.Inputs[0])
+		return onlyLists(n.Inputs[0], orLimits)
+	case *rel.Limit:
+		return orLimits && onlyLists(n.Inputs[0], orLimits)
 	case *rel.Scan:
 		return true
 	}

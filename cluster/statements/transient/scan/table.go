@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/record"
@@ -19,6 +19,9 @@ import (
 
 // entryBytes is the memory of a held row, without the bytes of its key and values.
 const entryBytes = 80
+
+// sampleKeys is how many keys decide where a range of keys is split.
+const sampleKeys = 256
 
 var errNullKey = errors.New("a row of a table needs a key that is not NULL")
 
@@ -169,12 +172,8 @@ func (t *table) current(ctx context.Context, emit func(row.Row) error) error {
 				"run the query again", t.Source.Topic))
 		}
 		before = records
-		for _, id := range slices.Sorted(maps.Keys(t.rows)) {
-			r, _ := row.Unpack(t.values[:0], t.rows[id]) // apply has packed it
-			t.forget(id)
-			if err := emit(r); err != nil {
-				return err
-			}
+		if err := t.drain(emit); err != nil {
+			return err
 		}
 		if t.high == "" {
 			return nil
@@ -185,7 +184,11 @@ func (t *table) current(ctx context.Context, emit func(row.Row) error) error {
 // apply holds the current row. When memory runs out, it leaves the highest keys to a later pass.
 func (t *table) apply(deleted bool) error {
 	r := t.values[:len(t.Fields)]
-	if t.forget(string(t.id)); deleted || t.Keep != nil && !t.Keep(r) {
+	if packed, ok := t.rows[string(t.id)]; ok {
+		t.release(string(t.id), packed)
+		delete(t.rows, string(t.id))
+	}
+	if deleted || t.Keep != nil && !t.Keep(r) {
 		return nil
 	}
 	t.packed = row.AppendPacked(append(t.packed[:0], t.id...), r...)
@@ -197,20 +200,50 @@ func (t *table) apply(deleted bool) error {
 	if len(t.rows) == 1 || t.heldBytes <= t.of.TableBytes && (full == nil || t.heldBytes < t.of.TableBytes/4) {
 		return full
 	}
-	ids := slices.Sorted(maps.Keys(t.rows))
-	later := ids[len(ids)*2/3:]
-	t.high = later[0]
-	for _, id := range later {
-		t.forget(id)
+	t.narrow()
+	return nil
+}
+
+// narrow lowers high, to drop about a quarter of the rows. The order of a map makes its first keys a random sample.
+func (t *table) narrow() {
+	var sample []string
+	for id := range t.rows {
+		if sample = append(sample, id); len(sample) == sampleKeys {
+			break
+		}
+	}
+	slices.Sort(sample)
+	t.high = sample[len(sample)*3/4]
+	for id, packed := range t.rows {
+		if id >= t.high {
+			t.release(id, packed)
+			delete(t.rows, id)
+		}
+	}
+}
+
+// drain emits the held rows in order, and releases each, because the query may keep its own copy.
+func (t *table) drain(emit func(row.Row) error) error {
+	type entry struct{ id, packed string }
+	all := make([]entry, 0, len(t.rows))
+	for id, packed := range t.rows {
+		all = append(all, entry{id, packed})
+	}
+	t.rows = nil
+	slices.SortFunc(all, func(a, b entry) int { return strings.Compare(a.id, b.id) })
+	for i, e := range all {
+		all[i] = entry{}
+		t.release(e.id, e.packed)
+		r, _ := row.Unpack(t.values[:0], e.packed) // apply has packed it
+		if err := emit(r); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-func (t *table) forget(id string) {
-	if packed, ok := t.rows[id]; ok {
-		bytes := int64(entryBytes + len(id) + len(packed))
-		t.heldBytes -= bytes
-		_ = t.Memory.Grow(-bytes) // less memory is no new failure
-		delete(t.rows, id)
-	}
+func (t *table) release(id, packed string) {
+	bytes := int64(entryBytes + len(id) + len(packed))
+	t.heldBytes -= bytes
+	_ = t.Memory.Grow(-bytes) // less memory is no new failure
 }
