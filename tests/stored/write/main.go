@@ -26,7 +26,7 @@ const everything = "markers erasure access schemas sql connect streams transacti
 var features = map[string]string{
 	"linked": "linked", "transactions": "transactions", "streams": "streams", "markers": "markers streams", "erasure": "erasure streams",
 	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect", "node": everything, "cluster": everything + " three",
-	"operations": "linked operations", "capture": "capture",
+	"operations": "linked operations", "capture": "capture", "views": "views",
 }
 
 // contents is the set of features of one archive.
@@ -100,7 +100,7 @@ func (c contents) config(dir, files string) cluster.Config {
 			config.NATS = "127.0.0.1:0"
 		case "schemas":
 			config.Schemas = languages.All()
-		case "sql":
+		case "sql", "views":
 			config.SQL = &statements.Config{}
 		case "connect":
 			config.Connect = &worker.Config{Files: files, Plugins: []connect.Plugin{file.Source(), file.Sink()}}
@@ -128,6 +128,8 @@ func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (st
 			err = register(ctx, m, &w)
 		case "sql":
 			err = define(ctx, m)
+		case "views":
+			err = defineViews(ctx, m)
 		case "connect":
 			err = copyLines(ctx, m, files, &w)
 		case "operations":
