@@ -90,7 +90,11 @@ func (p *protection) forListener(door string) listener.Security {
 		p.meter.Rejected(door, string(why))
 		tell(remote, why, err)
 	}}
-	e.PendingBytes = p.config.RequestBytes / int64(len(p.config.listeners()))
+	shares := len(p.config.listeners())
+	if !p.config.listenerNamed("postgres").opens() { // it is closed by default, and must not cost the others their share
+		shares--
+	}
+	e.PendingBytes = p.config.RequestBytes / int64(shares)
 	if source := p.certificates[p.config.listenerNamed(door).files]; source != nil {
 		e.TLS = source.Config()
 	}

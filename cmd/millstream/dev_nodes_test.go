@@ -22,7 +22,7 @@ func TestDevNodes(t *testing.T) {
 	bash(t, nil, "go build -o "+binary+" ./cmd/millstream")
 	tmp := t.TempDir()
 	cmd := exec.Command(binary, "dev", "--nodes", "3", "--kafka", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--http", "127.0.0.1:0",
-		"--nats", "127.0.0.1:0")
+		"--postgres", "127.0.0.1:0", "--nats", "127.0.0.1:0")
 	cmd.Env = append(os.Environ(), "TMPDIR="+tmp)
 	errs, err := cmd.StderrPipe()
 	if err != nil {

@@ -63,7 +63,8 @@ var owners = []owner{
 		"cluster/connectors/nats", "cmd/...", "tests/...", "benchmarks/...",
 	}},
 	{what: "github.com/jackc", tests: true, may: []string{
-		"cluster/connectors/postgres", "cluster/connectors/sql/...", "cmd/examples/...", "tests/...", "benchmarks/...",
+		"cluster/connectors/postgres", "cluster/connectors/sql/...", "cluster/gateway/postgres/...",
+		"cmd/examples/...", "tests/...", "benchmarks/...",
 	}},
 	{what: "github.com/go-sql-driver/mysql", tests: true, may: []string{
 		"cluster/connectors/sql/...", "cluster/connectors/mysql", "tests/...",

@@ -101,7 +101,7 @@ var linkRules = []linkRule{
 		module + "/partition/machine", module + "/partition/segment", module + "/partition/raftlog", "=" + module + "/cluster",
 		module + "/cluster/broker", module + "/cluster/gateway"}, "a job has no log, and is small"},
 	{"cluster", []string{module + "/cluster/connectors", module + "/cluster/worker/schemaconvert", "github.com/expr-lang",
-		"github.com/jackc", "github.com/nats-io"}, "who embeds a member links the connectors that it names, and no others"},
+		"github.com/jackc/pgx/v5/pgconn", "github.com/nats-io"}, "who embeds a member links the connectors that it names, and no others"},
 	{"proto/fault", []string{module + "/proto/record", module + "/state"}, "the error table knows nobody"},
 }
 

@@ -131,6 +131,7 @@ func (c *conn) write(p *portal) (tag string, err error) {
 			c.charge(listener.Use{Produced: len(request.Text) + p.valueBytes(), Deferred: true})
 		}
 		if results, err = c.server.engine.Execute(ctx, request); err != nil && ctx.Err() != nil {
+			c.tx.writes++
 			c.warn(warning, "the interrupted statement may have taken effect")
 		}
 		return err

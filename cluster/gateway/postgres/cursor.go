@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // allRows is the limit of a read that does not suspend its query.
@@ -103,7 +104,7 @@ func (q *cursor) run() {
 }
 
 func (q *cursor) runReport() error {
-	rows, err := q.portal.report.rows(q.ctx)
+	rows, err := q.portal.report.rows(q.ctx, q.conn.portalRequest(q.portal))
 	if err == nil {
 		err = q.suspendIfFull()
 	}
@@ -126,13 +127,23 @@ func (q *cursor) close() {
 func (q *cursor) Begin(h statements.Header) error {
 	q.push = h.Push
 	q.conn.notice(h.Notes...)
-	if h.Push && q.left == allRows && q.portal.verb() == "" && q.conn.who().ClientID == "psql" {
-		q.conn.notice("psql shows rows only when a query ends; COPY (…) TO STDOUT shows them as they come")
+	if h.Push && q.left == allRows && isUnlimited(q.portal.parsed) && q.conn.who().ClientID == "psql" {
+		q.conn.notice("psql shows rows only when a query ends; write a LIMIT, or COPY (SELECT …) TO STDOUT")
 	}
 	if err := q.Flush(); err != nil {
 		return err
 	}
 	return q.suspendIfFull()
+}
+
+func isUnlimited(parsed syntax.Statement) bool {
+	switch st := parsed.(type) {
+	case *syntax.Query:
+		return st.Limit == nil
+	case *syntax.Print:
+		return st.Limit < 0
+	}
+	return false
 }
 
 // Row implements statements.Rows.

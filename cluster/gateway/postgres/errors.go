@@ -112,6 +112,9 @@ func errorResponse(severity string, err error) *pgproto3.ErrorResponse {
 	if code.Denied() {
 		r.Code = insufficientPrivilege
 	}
+	if r.Message == "cached plan must not change result type" {
+		r.Routine = "RevalidateCachedQuery" // JDBC and asyncpg prepare the statement again when they see this
+	}
 	r.Code = cmp.Or(r.Code, statesOfCodes[code], statesOfFamilies[code.Family()], systemError)
 	r.Message, r.Hint = cString(r.Message), cString(r.Hint)
 	return r

@@ -3,7 +3,6 @@ package postgres
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -51,7 +50,7 @@ func (e *explanation) addQuery(q statements.QueryReport) {
 	}
 	e.add("", cmp.Or(q.Relational, q.Plan))
 	for _, store := range q.Stores {
-		e.add(choose(slices.Contains(q.Unbounded, store), "Unbounded state: ", "State: "), store)
+		e.add("State: ", store)
 	}
 	for _, w := range q.Watermarks {
 		at := choose(w.TimeMs == 0, "none yet", time.UnixMilli(w.TimeMs).UTC().Format(time.RFC3339Nano))

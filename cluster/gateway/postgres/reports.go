@@ -17,7 +17,7 @@ import (
 type report struct {
 	tag     string
 	columns []row.Column
-	rows    func(context.Context) ([]row.Row, error)
+	rows    func(context.Context, statements.Request) ([]row.Row, error)
 }
 
 // layout presents a result of the engine.
@@ -65,8 +65,8 @@ func (c *conn) reportOf(parsed syntax.Statement) (*report, error) {
 	if tag == "" {
 		return nil, nil
 	}
-	return &report{tag, l.columns, func(ctx context.Context) ([]row.Row, error) {
-		results, err := c.server.engine.Execute(ctx, c.request(parsed.Span().Text))
+	return &report{tag, l.columns, func(ctx context.Context, r statements.Request) ([]row.Row, error) {
+		results, err := c.server.engine.Execute(ctx, r)
 		if err != nil {
 			return nil, err
 		}
@@ -105,7 +105,7 @@ func choose[T any](first bool, a, b T) T {
 // settingReport is SHOW name, or SHOW ALL without a name.
 func (c *conn) settingReport(name string) (*report, error) {
 	if name == "" {
-		return &report{"SHOW", columns("name", "setting", "description"), func(context.Context) (rows []row.Row, _ error) {
+		return &report{"SHOW", columns("name", "setting", "description"), func(context.Context, statements.Request) (rows []row.Row, _ error) {
 			for _, s := range pgcatalog.Settings() {
 				rows = append(rows, rowOf(s.Name, s.In(c.settings.current.values), s.Description))
 			}
@@ -124,7 +124,7 @@ func (c *conn) settingReport(name string) (*report, error) {
 	default:
 		return nil, err
 	}
-	return &report{"SHOW", columns(name), func(context.Context) ([]row.Row, error) {
+	return &report{"SHOW", columns(name), func(context.Context, statements.Request) ([]row.Row, error) {
 		return []row.Row{rowOf(value(c.settings.current))}, nil
 	}}, nil
 }

@@ -77,11 +77,12 @@ func (c *conn) prepare(text string, parsed syntax.Statement, declared []row.Type
 	switch parsed.(type) {
 	case *syntax.Query, *syntax.Print:
 		err = c.inferTypes(s, parsed)
-	case *syntax.Insert:
+	case *syntax.Insert, *syntax.Explain:
 		if declared != nil {
 			err = c.inferTypes(s, parsed)
 		}
-	default:
+	}
+	if err == nil {
 		if s.report, err = c.reportOf(parsed); s.report != nil {
 			s.columns = s.report.columns
 		}

@@ -98,11 +98,13 @@ const grpcLine = `gRPC +(\S+)`
 func TestDev(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	t.Setenv("TMPDIR", t.TempDir())
-	takePorts(t, defaultBrokers, defaultHTTP, defaultGRPC)
+	takePorts(t, defaultBrokers, defaultHTTP, defaultGRPC, defaultPostgres)
 	b := inBackground(t, "dev", "--nats-listen", "127.0.0.1:0")
 	b.says("9092 is in use: taking a free port")
 	b.says("7070 is in use: taking a free port")
 	b.says("8080 is in use: taking a free port")
+	b.says("15432 is in use: taking a free port")
+	b.says(`SQL +psql -h 127\.0\.0\.1 -p \d+`)
 	b.says(`HTTP +http://127\.0\.0\.1:\d+/metrics`)
 	b.says(`NATS +127\.0\.0\.1:\d+`)
 	env := []string{"MILLSTREAM_ADDR=" + b.says(grpcLine)}

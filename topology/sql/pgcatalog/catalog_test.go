@@ -76,7 +76,8 @@ func query(c *Catalog, text string) (rows [][]string, err error) {
 // with their rows or their SQLSTATE.
 func TestSessionInCatalog(t *testing.T) {
 	twice := expr.Func("twice", func(n int64) int64 { return 2 * n })
-	c := New(Session{User: "ann", Database: "shop", Settings: map[string]string{"statement_timeout": "2s"}, UDFs: []expr.Function{twice}}, shop)
+	changed := map[string]string{"statement_timeout": "2s"}
+	c := New(Session{User: "ann", Database: "shop", Settings: changed, UDFs: []expr.Function{twice}}, shop)
 	for text, want := range map[string]string{
 		`SELECT user, current_catalog, datname, pg_get_userbyid(datdba) FROM pg_database`:         "[[ann shop shop ann]]",
 		`SELECT setting, current_setting(name) FROM pg_settings WHERE source = 'session'`:         "[[2000 2s]]",

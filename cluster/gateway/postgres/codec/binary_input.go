@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
-	"fmt"
 	"math"
 	"strconv"
 	"time"
@@ -50,7 +49,7 @@ func (c Codec) decodeBinary(t row.Type, b []byte) (row.Value, error) {
 	case pgtype.TimestampOID, pgtype.TimestamptzOID:
 		return timeValue(t, milliseconds(signed(b))+epochMs)
 	case pgtype.IntervalOID:
-		return c.parse(t, fmt.Sprintf("%+d months %+d days %+d microseconds", signed(b[12:]), signed(b[8:12]), signed(b[:8])))
+		return intervalValue(signed(b[12:]), signed(b[8:12]), signed(b[:8]))
 	case pgtype.QCharOID:
 		b = bytes.TrimRight(b, "\x00")
 	case pgtype.UUIDOID:
@@ -92,6 +91,15 @@ func timeValue(t row.Type, count int64) (row.Value, error) {
 		return v, errTimeRange
 	}
 	return v, nil
+}
+
+// intervalValue rounds halves away from zero.
+func intervalValue(months, days, microseconds int64) (row.Value, error) {
+	ms := microseconds/1000 + microseconds%1000/500
+	if max(ms, -ms) > math.MaxInt64/1000 {
+		return row.Value{}, invalid("22008", "the interval is out of range")
+	}
+	return row.FromInterval(months, days, ms), nil
 }
 
 const maxArrayBytes = 16 << 20
