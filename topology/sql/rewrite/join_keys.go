@@ -86,7 +86,7 @@ func (r *rewriter) joinEquation(e syntax.Expr, middle int) (equation, bool) {
 	})
 }
 
-// narrowed converts x instead of y if y is an INT, since a look-up needs the key as its table stores it.
+// narrowed converts x instead of y if y is an INT, since a temporal join needs the key as its table stores it.
 func narrowed(q equation) equation {
 	cast, ok := q.y.(*syntax.Cast)
 	if !ok || q.nullEqual || cast.Type.Kind != row.BigInt {
@@ -112,10 +112,10 @@ func (r *rewriter) findKeys(n *rel.Node) *rel.Node {
 	var equations []equation
 	_, rest := split(rel.Conjuncts(j.Condition), func(e syntax.Expr) bool {
 		q, ok := r.joinEquation(e, middle)
-		if looksUp(op) {
+		if op.AsOf != nil {
 			q = narrowed(q)
 		}
-		if ok = ok && (is[*rel.Ref](q.y) || fitsRight(op, q.y) || op.Lookup && !r.dataflow); ok {
+		if ok = ok && (is[*rel.Ref](q.y) || fitsRight(op, q.y) || op.Lookup && op.AsOf == nil && op.Lateral == nil); ok {
 			equations = append(equations, q)
 		}
 		return ok
