@@ -7,6 +7,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"slices"
 	"testing"
@@ -27,7 +28,7 @@ var (
 
 const (
 	casesPerSeed = 12
-	limit        = 2 * time.Minute
+	limit        = time.Minute
 )
 
 func TestMain(m *testing.M) {
@@ -36,6 +37,17 @@ func TestMain(m *testing.M) {
 	servers.StopAll()
 	os.Exit(code)
 }
+
+// partitioner spreads a stream's records in turn, and hashes a table's keys differently from the node.
+var partitioner = kgo.BasicConsistentPartitioner(func(string) func(*kgo.Record, int) int {
+	turn := 0
+	return func(r *kgo.Record, partitions int) int {
+		if turn++; r.Key == nil {
+			return turn % partitions
+		}
+		return int(crc32.ChecksumIEEE(r.Key) % uint32(partitions))
+	}
+})
 
 // node is a server with its clients.
 type node struct {
@@ -53,14 +65,15 @@ func newNode(t *testing.T) *node {
 }
 
 func (n *node) start() {
-	n.server = harness.StartServer(n.t, n.dir, "--postgres.listen", n.address)
+	n.server = harness.StartServer(n.t, n.dir, "--postgres-listen", n.address)
 	conn, err := pgconn.Connect(n.t.Context(), "postgres://test@"+n.address+"/millstream?sslmode=disable")
 	if err != nil {
 		n.t.Fatal(err)
 	}
 	n.conn = conn
 	n.t.Cleanup(func() { _ = conn.Close(context.Background()) })
-	if n.producer, err = kgo.NewClient(kgo.SeedBrokers(n.server.Kafka()), kgo.ProducerLinger(0)); err != nil {
+	n.producer, err = kgo.NewClient(kgo.SeedBrokers(n.server.Kafka()), kgo.ProducerLinger(0), kgo.RecordPartitioner(partitioner))
+	if err != nil {
 		n.t.Fatal(err)
 	}
 	n.t.Cleanup(n.producer.Close)
@@ -122,6 +135,8 @@ func newPair(t *testing.T, partitions int) pair {
 		p.run(r.Declaration(partitions))
 		p.postgres.Rows(t, r.Postgres())
 	}
+	p.run(random.EventsView)
+	p.postgres.Rows(t, random.EventsView)
 	return p
 }
 
@@ -159,7 +174,7 @@ func (p pair) agree(when string, cases []random.Case) {
 // a restart. Method: random queries and changes. The node ends right after a write, while its views are at work.
 func TestAgree(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
-		for _, partitions := range []int{1, 6} {
+		for _, partitions := range []int{1, random.MaxPartitions} {
 			if name := fmt.Sprint(seed, "-", partitions); !t.Run(name, func(t *testing.T) { runSeed(newPair(t, partitions), seed) }) {
 				t.Logf("again: go test -tags integration ./tests/sql/node -run TestAgree/%s -args -first-seed %d", name, seed)
 			}

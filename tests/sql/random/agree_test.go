@@ -143,7 +143,7 @@ func TestCoverage(t *testing.T) {
 	}
 	for construct := range strings.SplitSeq("INNER JOIN,LEFT JOIN,RIGHT JOIN,FULL JOIN,CROSS JOIN,LATERAL (,count(DISTINCT,FILTER,min(,max(,"+
 		"HAVING,NOT EXISTS,NOT IN (SELECT,ALL (SELECT,UNION ALL,UNION SELECT,INTERSECT ALL,EXCEPT,SELECT DISTINCT r,DISTINCT ON,OFFSET,"+
-		"row_number,lag(,ROWS BETWEEN,RANGE BETWEEN,GROUPS BETWEEN,unnest,TUMBLE,HOP,WITH w,FROM (SELECT,FROM m", ",") {
+		"row_number,lag(,ROWS BETWEEN,RANGE BETWEEN,GROUPS BETWEEN,unnest,TUMBLE,HOP,SESSION,WITH w,FROM (SELECT,FROM m", ",") {
 		if !strings.Contains(all.String(), construct) {
 			t.Errorf("no query has %s", construct)
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 )
@@ -41,14 +42,20 @@ var valueColumns = []column{
 	{"tags", array},
 }
 
+var events = Relation{Name: "events", eventTime: true, columns: valueColumns}
+
 // Relations are what the queries read.
 var Relations = []Relation{
 	{Name: "t", keys: 1, columns: append([]column{{"id", integer}}, valueColumns...)},
 	{Name: "u", keys: 2, columns: append([]column{{"id", bigint}, {"flag", boolean}}, valueColumns...)},
 	{Name: "v", keys: 1, columns: append([]column{{"code", text}}, valueColumns...)},
-	{Name: "e", eventTime: true, columns: valueColumns},
+	events,
 	{Name: "f", columns: valueColumns},
 }
+
+// EventsView is the plain view through which queries read the stream events. It omits the heartbeats that end each round. They advance the
+// watermark, so that operators which wait for it emit all other rows.
+const EventsView = "CREATE VIEW e AS SELECT * FROM events WHERE s IS DISTINCT FROM 'heartbeat'"
 
 // Declaration returns the statement that creates the relation in Millstream.
 func (r Relation) Declaration(partitions int) string {
@@ -57,7 +64,7 @@ func (r Relation) Declaration(partitions int) string {
 		what, parts[i] = "TABLE", parts[i]+" PRIMARY KEY"
 	}
 	if r.eventTime {
-		parts = append(parts, "WATERMARK FOR ts AS ts - INTERVAL '1 hour'")
+		parts = append(parts, "WATERMARK FOR ts AS ts - INTERVAL '11 seconds'")
 	}
 	return fmt.Sprintf("CREATE %s %s (%s) WITH (PARTITIONS = %d, FORMAT = 'JSON')", what, r.Name, list(parts), partitions)
 }
@@ -85,7 +92,11 @@ const (
 	// Rounds is how many times the relations change.
 	Rounds = 3
 
-	changesPerRound = 30
+	// MaxPartitions is how many partitions get a heartbeat, if a stream's records go to them in turn.
+	MaxPartitions = 6
+
+	changesPerRound = 36
+	roundMs         = 300_000
 	firstMs         = 1_699_999_200_000
 )
 
@@ -93,14 +104,17 @@ const (
 func Changes(seed int) (rounds [Rounds][]Change) {
 	r, previous := dice{rand.New(rand.NewPCG(uint64(seed), 0))}, map[string][]any{}
 	for round := range rounds {
-		for range changesPerRound {
-			c := Change{Relation: Relations[oneOf(r, 0, 0, 1, 1, 2, 2, 3, 4)]}
+		startMs := firstMs + roundMs*int64(round)
+		for n := range int64(changesPerRound) {
+			c := Change{Relation: Relations[oneOf(r, 0, 0, 1, 1, 2, 2, 3, 3, 4)]}
 			similar := previous[c.Name] != nil && r.percent(25)
 			for i, column := range c.columns {
 				switch {
+				case c.eventTime && column.kind == timestamp: // out of order, by almost the whole grace period
+					c.values = append(c.values, startMs+5000*(n/4-r.Int64N(3))-oneOf[int64](r, 0, 0, 0, 1))
 				case similar && r.percent(85):
 					c.values = append(c.values, previous[c.Name][i])
-				case i >= c.keys && (!c.eventTime || column.kind != timestamp) && r.percent(15):
+				case i >= c.keys && r.percent(15):
 					c.values = append(c.values, nil)
 				default:
 					c.values = append(c.values, r.value(column.kind))
@@ -109,8 +123,17 @@ func Changes(seed int) (rounds [Rounds][]Change) {
 			c.deleted, previous[c.Name] = c.keys > 0 && r.percent(10+15*round), c.values
 			rounds[round] = append(rounds[round], c)
 		}
+		rounds[round] = append(rounds[round], slices.Repeat([]Change{heartbeat(startMs + roundMs - 20_000)}, MaxPartitions)...)
 	}
 	return rounds
+}
+
+func heartbeat(ms int64) Change {
+	c := Change{Relation: events}
+	for _, column := range c.columns {
+		c.values = append(c.values, map[kind]any{text: "heartbeat", timestamp: ms}[column.kind])
+	}
+	return c
 }
 
 // Record returns the change as a record. A stream has a nil key, and a deletion a nil value.

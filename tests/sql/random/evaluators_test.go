@@ -7,8 +7,11 @@ import (
 
 	"github.com/millstream-io/millstream/tests/servers"
 	"github.com/millstream-io/millstream/topology/sql/batch/batchtest"
+	"github.com/millstream-io/millstream/topology/sql/bind"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/pgtext"
+	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/rewrite"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
@@ -91,8 +94,26 @@ func snapshots(t testing.TB, rounds [Rounds][]Change) (all [Rounds]*batchtest.Da
 	return all
 }
 
+func bindQuery(db *batchtest.Database, q Query) (*rel.Plan, error) {
+	query, err := parse[*syntax.Query](q.Text())
+	if err != nil {
+		return nil, err
+	}
+	view, err := parse[*syntax.CreateView](EventsView)
+	if err != nil {
+		return nil, err
+	}
+	relation := func(schema, name syntax.Name) (bind.Relation, error) {
+		if name.Matches(view.Name.Text) {
+			return bind.Relation{View: &bind.View{Query: view.Query}}, nil
+		}
+		return db.Relation(schema, name)
+	}
+	return bind.Query(query, bind.Env{Scope: expr.Scope{Dialect: syntax.Postgres}, Relation: relation})
+}
+
 func evaluate(snapshots [Rounds]*batchtest.Database, q Query, rewritten bool) (all results, err error) {
-	plan, err := snapshots[0].Bind(q.Text(), syntax.Postgres)
+	plan, err := bindQuery(snapshots[0], q)
 	if err == nil && rewritten {
 		plan, err = rewrite.ForBatch(plan, nil)
 	}
@@ -114,7 +135,7 @@ func loadPostgres(t testing.TB, postgres *servers.Session, rounds [Rounds][]Chan
 		for _, c := range slices.Concat(rounds[:i+1]...) {
 			script += c.Postgres()
 		}
-		postgres.Rows(t, "SET jit = off; SET TIME ZONE 'UTC';"+script)
+		postgres.Rows(t, "SET jit = off; SET TIME ZONE 'UTC';"+script+EventsView)
 	}
 }
 

@@ -77,6 +77,8 @@ func (g *generator) comparison(s scope, depth int) string {
 func (g *generator) column(s scope) column {
 	if integers := s.of(integer); len(integers) > 0 && g.percent(30) {
 		s = integers
+	} else if times := s.of(timestamp); len(times) > 0 && g.timed && g.percent(30) {
+		s = times
 	}
 	return oneOf(g.dice, s...)
 }

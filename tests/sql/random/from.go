@@ -23,7 +23,7 @@ func (g *generator) from(depth, joinPercent int) fragment {
 
 func (g *generator) input(depth int) fragment {
 	if depth == 0 || g.percent(30) {
-		return g.aliased(fragmentOf(oneOf(g.dice, Relations...)))
+		return g.aliased(g.relation())
 	}
 	q := g.query(depth - 1)
 	if g.percent(80) {
@@ -34,8 +34,16 @@ func (g *generator) input(depth int) fragment {
 	return g.aliased(q)
 }
 
-func fragmentOf(r Relation) fragment {
-	f := fragment{r.Name, slices.Clone(r.columns), relationRows}
+func (g *generator) relation() fragment {
+	r := oneOf(g.dice, Relations...)
+	if r.eventTime || g.timed && g.percent(90) {
+		return fragmentOf(Relation{Name: "e", columns: events.columns}, 2*relationRows)
+	}
+	return fragmentOf(r, relationRows)
+}
+
+func fragmentOf(r Relation, rows int) fragment {
+	f := fragment{r.Name, slices.Clone(r.columns), rows}
 	for i, c := range f.columns {
 		if c.kind == bigint {
 			f.columns[i].kind = integer
@@ -74,7 +82,7 @@ func (g *generator) joinCondition(left, right scope, needsEquation bool) string 
 			"("+condition+" OR "+g.link(left, right, "=")+")")
 	}
 	switch l, r := left.of(timestamp), right.of(timestamp); {
-	case len(l) > 0 && len(r) > 0 && g.percent(15):
+	case len(l) > 0 && len(r) > 0 && (g.percent(15) || g.timed && g.percent(70)):
 		condition += fmt.Sprintf(" AND %s BETWEEN %s - INTERVAL '10 seconds' AND %[2]s + INTERVAL '15 seconds'", l[0].name, r[0].name)
 	case g.percent(15):
 		condition += " AND " + g.link(left, right, "=", "<=", "<>")
@@ -112,16 +120,27 @@ func (g *generator) unnest(left fragment, of column) fragment {
 const postgresHop = "(SELECT i.*, w AS window_start, w + %[3]s AS window_end FROM %[1]s i, " +
 	"generate_series(date_bin(%[2]s, ts, timestamptz 'epoch'), ts - %[3]s, - %[2]s) w WHERE w + %[3]s > ts)"
 
-// timeWindows returns TUMBLE or HOP of a relation. Its last columns are the bounds of the window.
+// postgresSession numbers the sessions of a relation's rows by the gaps before them.
+const postgresSession = "(SELECT *, min(ts) OVER w AS window_start, max(ts) OVER w + %[2]s AS window_end FROM " +
+	"(SELECT *, count(*) FILTER (WHERE gap > %[2]s) OVER (PARTITION BY ok ORDER BY ts) AS session FROM " +
+	"(SELECT *, ts - lag(ts) OVER (PARTITION BY ok ORDER BY ts) AS gap FROM %[1]s WHERE ts IS NOT NULL) i) i " +
+	"WINDOW w AS (PARTITION BY ok, session))"
+
+// timeWindows returns TUMBLE, HOP or SESSION of a relation. Its last columns are the bounds of the window.
 func (g *generator) timeWindows() fragment {
-	f := fragmentOf(Relations[oneOf(g.dice, 0, 3, 3, 4)])
+	f := g.relation()
 	advance := fmt.Sprintf("INTERVAL '%d seconds'", oneOf(g.dice, 10, 15))
 	size, call := advance, fmt.Sprintf("TUMBLE(%s, ts, %s)", f.text, advance)
 	if g.percent(50) {
 		size = "INTERVAL '30 seconds'"
 		call, f.rows = fmt.Sprintf("HOP(%s, ts, %s, %s)", f.text, advance, size), 3*f.rows
 	}
-	f.text = "«" + call + "¦" + fmt.Sprintf(postgresHop, f.text, advance, size) + "»"
+	postgres := fmt.Sprintf(postgresHop, f.text, advance, size)
+	if g.percent(25) {
+		call = fmt.Sprintf("TABLE(SESSION(TABLE %s PARTITION BY ok, DESCRIPTOR(ts), %s))", f.text, advance)
+		postgres = fmt.Sprintf(postgresSession, f.text, advance)
+	}
+	f.text = "«" + call + "¦" + postgres + "»"
 	f.columns = append(f.columns, column{"window_start", timestamp}, column{"window_end", timestamp})
 	return g.aliased(f)
 }

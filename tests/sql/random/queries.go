@@ -57,6 +57,7 @@ func (c Case) Name() string { return c.Views[len(c.Views)-1].Name }
 func NewCase(seed, n int) Case {
 	for attempt := uint64(1); ; attempt++ {
 		g := &generator{dice: dice{rand.New(rand.NewPCG(uint64(seed), uint64(n)<<32|attempt))}, name: fmt.Sprint("m", n)}
+		g.timed = n%4 == 3
 		if g.query(n % 3); g.largest <= maxRows {
 			last := len(g.parts) - 1
 			return Case{Views: g.parts[last].Views, Parts: g.parts[:last]}
@@ -73,6 +74,7 @@ const (
 type generator struct {
 	dice
 	name    string
+	timed   bool // it prefers the constructs whose state a watermark bounds
 	names   int
 	views   []View
 	parts   []Case
@@ -95,6 +97,9 @@ func (g *generator) newName(prefix string) string {
 func (g *generator) query(depth int) fragment {
 	first := len(g.views)
 	shapes := []func(int) fragment{g.plain, g.plain, g.grouped, g.grouped, g.setOperation, g.topN, g.over, g.windowed, g.withSubquery, g.with}
+	if g.timed {
+		shapes = append(shapes, g.windowed, g.windowed, g.trailing, g.trailing)
+	}
 	q := oneOf(g.dice, shapes...)(depth)
 	g.parts = append(g.parts, Case{Views: append(slices.Clone(g.views[first:]), View{g.name, Query(q.text)})})
 	return q
@@ -203,13 +208,29 @@ func (g *generator) over(depth int) fragment {
 	return g.selecting("SELECT", items, from, g.where(from.columns))
 }
 
+// trailing has window functions that only look back in time.
+func (g *generator) trailing(depth int) fragment {
+	from := g.from(depth, 20)
+	times := from.columns.of(timestamp)
+	if len(times) == 0 {
+		return g.groupedBy(nil, from)
+	}
+	s := append(scope{oneOf(g.dice, times...)}, g.columns(from.columns, 3)...)
+	window := " OVER (" + g.partition(s[1:]) + "ORDER BY " + s[0].name
+	byRows := window + ", " + g.order(s[1:]) + oneOf(g.dice, ")", " ROWS 2 PRECEDING)", " ROWS UNBOUNDED PRECEDING)")
+	call := oneOf(g.dice, g.aggregate(s, window+oneOf(g.dice, ")", " RANGE INTERVAL '10 seconds' PRECEDING)")), g.aggregate(s, byRows),
+		column{"lag(" + s[1].name + ")" + byRows, s[1].kind}, column{"row_number()" + byRows, integer})
+	return g.selecting("SELECT", append(s, call), from, g.where(from.columns))
+}
+
 func (g *generator) windowed(int) fragment {
 	from := g.timeWindows()
 	bounds := from.columns[len(from.columns)-2:]
 	if g.percent(20) {
 		return g.selecting("SELECT", slices.Concat(bounds, g.items(from.columns, 2)), from, g.where(from.columns))
 	}
-	return g.groupedBy(slices.Concat(oneOf(g.dice, bounds, bounds, bounds[:1], bounds[1:]), g.columns(from.columns, 1)[:g.IntN(2)]), from)
+	keys := oneOf(g.dice, nil, g.columns(from.columns, 1), from.columns.of(boolean))
+	return g.groupedBy(slices.Concat(oneOf(g.dice, bounds, bounds, bounds[:1], bounds[1:]), keys), from)
 }
 
 // with joins a WITH query to itself.

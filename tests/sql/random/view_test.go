@@ -34,7 +34,7 @@ func startView(t *testing.T, r dice, v View, sources []source.Source) (*runningV
 	if err != nil {
 		return nil, err
 	}
-	bound, err := batchtest.New(sources...).Bind(v.Text(), syntax.Postgres)
+	bound, err := bindQuery(batchtest.New(sources...), v.Query)
 	if err != nil {
 		return nil, err
 	}
