@@ -92,6 +92,9 @@ func unboundedCases() (all []timedCase) {
 		"SELECT * FROM (SELECT *, rank() OVER (PARTITION BY w ORDER BY c DESC) AS place FROM" + counted + "x) y WHERE place <= 2",
 		"SELECT x.*, f.id FROM" + counted + "x JOIN fixed f USING (k)",
 		"SELECT x.*, f.id FROM (SELECT DISTINCT k, window_start" + tumbled + ") x JOIN fixed f USING (k)",
+		"SELECT a.k, f.id FROM a JOIN fixed f USING (k) UNION ALL SELECT k, c FROM" + counted + "x",
+		"SELECT k, c FROM" + counted + "x UNION ALL SELECT k, id FROM fixed",
+		bothIDs + "JOIN b ON" + nearby + "JOIN fixed f ON f.k = a.k",
 		bothIDs + "LEFT JOIN b ON a.k = b.k AND b.u BETWEEN a.t AND a.t + INTERVAL '2' SECOND",
 		bothIDs + "LEFT JOIN prices FOR SYSTEM_TIME AS OF a.t b ON a.k = b.k",
 		bothIDs + "JOIN rates FOR SYSTEM_TIME AS OF a.u b ON a.n = b.n",
@@ -145,6 +148,7 @@ func runTimed(t *testing.T, c timedCase, seed uint64, mode int, disorderMs int64
 		s.sendAt("fixed", timedRow(k, k%2, k, 0), false)
 	}
 	s.sendTimed(random, 0, 30, disorderMs)
+	s.driver.Advance(5 * time.Second) // all inputs become idle
 	if crashes && !stored {
 		s.driver.LoseState()
 	}

@@ -110,9 +110,11 @@ func (l *lowering) intervalJoin(n *rel.Node, sides [2]flow, times [2]eventTime, 
 	l.note(name, l.lineage(n), l.lineage(n.Inputs[1]), graceMs, m.Eager)
 	l.finalized = l.finalized || !m.Eager
 	for i := range sides {
+		sides[i] = sides[i].leaving(sides[i].stage.root().mixed)
 		sides[i].foreign = sides[i].foreign && sides[i].partitions > 1
 	}
 	sides = l.coPartitioned(sides, keys, name)
+	sides[0].stage.root().timed = true
 	var keyed [2]stream
 	for i, side := range [...]string{"left", "right"} {
 		l.report(name+"-"+side, "the "+side+" rows that can still match", boundByTime(max([...]int64{bounds.HighMs, -bounds.LowMs}[i], 0)+graceMs))

@@ -30,7 +30,8 @@ func (l *lowering) join(n *rel.Node, op *rel.Join, left, right flow) (flow, erro
 	}
 	name := l.name("join")
 	l.note(name, l.lineage(n), l.lineage(n.Inputs[1]))
-	sides := l.coPartitioned([2]flow{left, right}, keys, name)
+	sides := l.coPartitioned([2]flow{left.leaving(left.stage.root().timed), right.leaving(right.stage.root().timed)}, keys, name)
+	sides[0].stage.root().mixed = true
 	s := l.store(name, "the rows of both inputs", out.bound)
 	j.Counts = j.Matches != nil || s.ttlMs > 0
 	var results [2]stream

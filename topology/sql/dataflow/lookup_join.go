@@ -28,7 +28,7 @@ func (l *lowering) lookupJoin(n *rel.Node, op *rel.Join, left flow) (flow, error
 	l.at(n.Pos)
 	name := l.name("join")
 	l.note(name, l.lineage(n), l.lineage(n.Inputs[1]))
-	sides := l.coPartitioned([2]flow{left, right}, keyColumns(op.Keys), name)
+	sides := l.coPartitioned([2]flow{left, right.leaving(right.stage.root().timed || right.stage.root().mixed)}, keyColumns(op.Keys), name)
 	s := l.store(name, "the rows of the right input", right.bound)
 	index := l.stateful(sides[1], name+"-right", s, func() operator.Operator { return &operator.Index{Key: j.Keys[1]} })
 	left, s.ttlMs = sides[0], 0
@@ -52,6 +52,8 @@ func (l *lowering) lookUpByKey(n *rel.Node, f flow, historyMs int64, wait topolo
 	l.at(n.Pos)
 	name, key := l.name("join"), &j.Keys[0]
 	l.note(name, l.lineage(n).rows, l.lineage(n.Inputs[0]))
+	table.stage.root().timed = table.stage.root().timed || historyMs > 0
+	f = f.leaving(f.stage.root().mixed && table.stage.root().timed)
 	placed := f.by.within(nil) ||
 		(!f.foreign || f.partitions == 1) && slices.Equal(f.by.through(key.Columns).first(), sequence(0, len(op.Keys)))
 	if !placed || f.partitions != layout.partitions || f.stage.root() != table.stage.root() && f.stage.feeds(table.stage) {

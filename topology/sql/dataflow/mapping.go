@@ -130,12 +130,13 @@ func (l *lowering) union(n *rel.Node, in []flow) flow {
 	out, all := in[0], sequence(0, len(n.Columns))
 	for _, f := range in[1:] {
 		for _, pair := range [...][2]*flow{{&out, &f}, {&f, &out}} {
-			if earlier := pair[0]; earlier.stage.feeds(pair[1].stage) {
+			if earlier := pair[0]; earlier.stage.feeds(pair[1].stage) || earlier.stage.root().timed {
 				l.note("union", l.lineage(n))
 				*earlier = l.repartition(*earlier, all, l.name("union"), earlier.partitions)
 			}
 		}
 		out.stage.merge(f.stage)
+		out.stage.root().mixed = true
 		if !out.by.within(nil) || !f.by.within(nil) {
 			out.by = nil
 		}

@@ -32,7 +32,8 @@ func (l *lowering) orderedOver(n *rel.Node, op *rel.Over, f flow) (_ flow, ok bo
 	template.LagMs, template.Metered = order.maxMs, l.metered()
 	name := l.name("over")
 	l.note(name, l.lineage(n), template.GraceMs)
-	f = l.grouped(f, op.PartitionBy, name)
+	f = l.grouped(f.leaving(f.stage.root().mixed), op.PartitionBy, name)
+	f.stage.root().timed = true
 	s := l.store(name, "waiting rows and frames", boundByTime(template.GraceMs)+", and one frame for each partition")
 	f.stream = l.stateful(f, name, s, func() operator.Operator {
 		o := template

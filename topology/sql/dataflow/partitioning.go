@@ -101,11 +101,22 @@ func (l *lowering) coPartitioned(sides [2]flow, keys [2][]int, name string) [2]f
 	return sides
 }
 
+// leaving returns f such that grouped and coPartitioned move it to a new stage, if must is set.
+func (f flow) leaving(must bool) flow {
+	if must {
+		f.by = nil
+	}
+	return f
+}
+
 // stage is a sub-topology while it is built. Stages merge where their flows meet, which must not form a cycle: pending results would
 // not hold its watermark back.
 type stage struct {
 	into     *stage // that it was merged with
 	upstream []*stage
+	// A task has one watermark, which any of its inputs can advance. So an event-time operator never shares its stage with a general
+	// join or a union, whose other input could make its rows late.
+	timed, mixed bool
 }
 
 func (s *stage) root() *stage {
@@ -118,6 +129,7 @@ func (s *stage) root() *stage {
 func (s *stage) merge(other *stage) {
 	if s, other = s.root(), other.root(); s != other {
 		other.into, s.upstream = s, append(s.upstream, other.upstream...)
+		s.timed, s.mixed = s.timed || other.timed, s.mixed || other.mixed
 	}
 }
 

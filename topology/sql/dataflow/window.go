@@ -85,12 +85,13 @@ func (l *lowering) timedAggregate(written *rel.Node) (f flow, ok bool, err error
 		return f, false, err
 	}
 	l.note("window", g.graceMs, l.final(), g.window != nil)
+	f = f.leaving(f.stage.root().mixed)
 	if l.at(n.Pos); clause.Session {
 		f = l.sessionAggregate(g, f)
 	} else {
 		f = l.windowAggregate(g, f)
 	}
-	l.finalized = l.final()
+	l.finalized, f.stage.root().timed = l.final(), true
 	return f, true, nil
 }
 
