@@ -55,6 +55,11 @@ var streamQueries = map[string]string{
 
 	"SELECT window_start s FROM HOP(asks, ROWTIME, INTERVAL '2' SECOND, INTERVAL '4' SECOND) WHERE price = 31": "s: 6000, 8000",
 
+	"SELECT window_end e FROM SESSION(asks, ROWTIME, INTERVAL '2' SECOND)": "e: 11000, 5000, 5000",
+
+	"SELECT window_end e FROM " +
+		"TABLE(SESSION(TABLE asks PARTITION BY item, DESCRIPTOR(ROWTIME), INTERVAL '7' SECOND))": "e: 10000, 16000, 16000",
+
 	"SELECT b.price, a.price FROM bids b JOIN asks a WITHIN (0 SECONDS, 2 SECONDS) ON a.item = b.item": "b_price a_price: 10 11",
 
 	"SELECT price * rate p FROM bids b JOIN rates FOR SYSTEM_TIME AS OF b.ROWTIME r ON r.item = b.item":  "p: 10, 20, 60",
