@@ -101,6 +101,9 @@ func simulationSuites(z *sizes) []step {
 		suite("sim/sql-views", 40, "topology/... tests/sql/random", []string{"postgres"},
 			goTest{packages: "./topology/sql/batch", run: "WithPostgres$"},
 			goTest{packages: "./tests/sql/random", run: "WithPostgres$", args: []string{first, "-seeds=" + z.count("VIEW_SEEDS", 30, 500)}}),
+		suite("sql/expressions", 20, "topology/sql/... tests/sqlexpr", []string{"postgres"}, goTest{
+			packages: "./tests/sqlexpr", run: "^Test(Recorded|Random)", args: []string{first, "-seeds=" + z.count("EXPRESSION_SEEDS", 6, 100)},
+		}),
 		suite("sim/event-time", 45, tasks+"topology/... cluster/statements/...", nil, inFakeTime(goTest{
 			run: "^TestEventTime", args: []string{first, "-event-time-seeds=" + z.count("EVENT_TIME_SEEDS", 20, 400)},
 		})),

@@ -102,8 +102,8 @@ func (a *avroCompiler) decoder(n *node, t row.Type) (decoder, error) {
 		return func(*cursor) (row.Value, error) { return row.Value{}, nil }, nil
 	case n.branches != nil:
 		return a.union(n, t)
-	case n.t.Nested() && t.Kind == row.Varchar:
-		return asText(n, &a.budget, a.decoder)
+	case n.t.Nested() && holdsJSON(t.Kind):
+		return asText(n, t, &a.budget, a.decoder)
 	case n.t.Kind != t.Kind || !t.Nested():
 		return scalarDecoder(n, t)
 	case t.Kind == row.Struct:

@@ -18,9 +18,15 @@ type conversion func(row.Value) (row.Value, error)
 func unchanged(v row.Value) (row.Value, error) { return v, nil }
 
 func isWhole(k row.Kind) bool  { return k == row.Int || k == row.BigInt }
-func isNumber(k row.Kind) bool { return isWhole(k) || k == row.Double || k == row.Decimal }
+func isNumber(k row.Kind) bool { return isWhole(k) || k == row.Double || k == row.Decimal || k == row.Numeric }
 func isMoment(k row.Kind) bool { return k == row.Date || k == row.Time || k == row.Timestamp }
 func isText(k row.Kind) bool   { return k == row.Varchar || k == row.Bytes }
+
+// writtenAsText reports whether a derived Avro or Protobuf schema has a kind as a string, because no other type holds it exactly.
+func writtenAsText(k row.Kind) bool { return k == row.Numeric || k == row.Interval || k == row.JSON }
+
+// holdsJSON reports whether a kind can read a nested value as its JSON.
+func holdsJSON(k row.Kind) bool { return k == row.Varchar || k == row.JSON }
 
 // convert converts a value that is not NULL to another type, if the conversion is unambiguous. A value that the type cannot hold
 // is an error.
@@ -78,8 +84,8 @@ func scalarDecoder(n *node, t row.Type) (decoder, error) {
 	}, nil
 }
 
-// asText reads a nested value into a VARCHAR, as its JSON.
-func asText(n *node, b *budget, compile func(*node, row.Type) (decoder, error)) (decoder, error) {
+// asText reads a nested value into a VARCHAR or JSON, as its JSON.
+func asText(n *node, to row.Type, b *budget, compile func(*node, row.Type) (decoder, error)) (decoder, error) {
 	t, err := b.natural(n, nil)
 	if err != nil {
 		return nil, err
@@ -90,7 +96,7 @@ func asText(n *node, b *budget, compile func(*node, row.Type) (decoder, error)) 
 		if err != nil {
 			return v, err
 		}
-		return row.FromText(string(row.AppendJSON(nil, t, v))), nil
+		return row.ParseText(to, string(row.AppendJSON(nil, t, v)))
 	}, err
 }
 
@@ -101,7 +107,7 @@ func scalarEncoder(n *node, t row.Type) (encoder, error) {
 	switch {
 	case a == row.Unknown:
 		return func(dst []byte, _ row.Value) ([]byte, error) { return dst, errNull }, nil
-	case a == row.Decimal && t.Scale == 0 && isWhole(b):
+	case a == row.Decimal && t.Scale == 0 && isWhole(b), writtenAsText(a) && b == row.Varchar && n.write != nil:
 	case n.write == nil || !fits:
 		return nil, cannotBe(n)
 	case b == row.Decimal && t.Scale > n.t.Scale:

@@ -200,7 +200,9 @@ func jsonType(t row.Type, form string) string {
 		name = "integer"
 	case row.Int:
 		name, more = "integer", `,"$comment":"INT"`
-	case row.Double:
+	case row.JSON:
+		return `"$comment":"JSON"`
+	case row.Double, row.Numeric:
 		name = "number"
 	case row.Decimal:
 		name, more = "number", `,"$comment":"`+t.String()+`"`

@@ -147,7 +147,7 @@ func (j *jsonCompiler) valueEncoder(n *node, t row.Type, unions int) (encoder, e
 	switch err := j.spend(); {
 	case err != nil:
 		return nil, err
-	case n.open && !n.t.Nested():
+	case n.open && !n.t.Nested(), t.Kind == row.JSON:
 		return func(dst []byte, v row.Value) ([]byte, error) { return row.AppendRecordJSON(dst, t, v), nil }, nil
 	case n.branches != nil && unions < maxLevels:
 		for _, branch := range n.preferred(t) {
@@ -158,7 +158,7 @@ func (j *jsonCompiler) valueEncoder(n *node, t row.Type, unions int) (encoder, e
 			err = cmp.Or(err, refusal)
 		}
 		return nil, cmp.Or(err, errNoType)
-	case n.base == "number" && t.Kind == row.Decimal, n.base == "string" && t.Kind == row.Varchar:
+	case n.base == "number" && (t.Kind == row.Decimal || t.Kind == row.Numeric), n.base == "string" && t.Kind == row.Varchar:
 		return jsonScalar(t, false), nil // with all its digits; as it is spelled
 	case t.Kind == row.Struct && (n.t.Kind == row.Struct || n.t.Kind == row.Map):
 		write, err := j.object(n, t.Fields, "->")

@@ -121,8 +121,8 @@ func (p *protobufCompiler) message(n *node, columns []row.Column, slots []int, a
 
 func (p *protobufCompiler) field(m member, t row.Type) (decoder, error) {
 	switch {
-	case m.element != nil && t.Kind == row.Varchar:
-		return asText(m.node, &p.budget, func(_ *node, t row.Type) (decoder, error) { return p.field(m, t) })
+	case m.element != nil && holdsJSON(t.Kind):
+		return asText(m.node, t, &p.budget, func(_ *node, t row.Type) (decoder, error) { return p.field(m, t) })
 	case m.element != nil && m.t.Kind != t.Kind:
 		return nil, cannotBe(m.node)
 	case m.key != nil:
@@ -178,8 +178,8 @@ func (p *protobufCompiler) decoder(n *node, t row.Type) (decoder, error) {
 	switch err := p.spend(); {
 	case err != nil:
 		return nil, err
-	case n.t.Kind == row.Struct && t.Kind == row.Varchar:
-		return asText(n, &p.budget, p.decoder)
+	case n.t.Kind == row.Struct && holdsJSON(t.Kind):
+		return asText(n, t, &p.budget, p.decoder)
 	case n.t.Kind == row.Struct && t.Kind == row.Struct:
 		read, err := p.message(n, t.Fields, format.AllSlots(len(t.Fields)), "->")
 		return read.ofStruct(len(t.Fields)), err

@@ -94,10 +94,10 @@ func (b *binder) bind(e syntax.Expr) operand {
 		}
 		if ok {
 			b.readsRow = b.readsRow || !c.Constant
-			return operand{c, e}
+			return operand{b.sized(e, c), e}
 		}
 	}
-	c := b.metered(e, b.node(e))
+	c := b.metered(e, b.sized(e, b.node(e)))
 	literal, ok := e.(*syntax.Literal)
 	c.quoted, c.inferred = ok && literal.Value.Set && c.Type.Kind == row.Varchar && c.Type.Postgres == "", nil
 	return operand{c, e}

@@ -229,7 +229,7 @@ func (b *binder) in(e *syntax.In) Compiled {
 
 // key returns the one value of type t that equals y, or NULL if none does. It returns false if that depends on the row.
 func (m *match) key(t row.Type) (row.Value, bool) {
-	if !m.y.Constant || m.left != nil || !m.y.Eval(nil).Set || pgOnly(t) != pgOnly(m.y.Type) {
+	if !m.y.Constant || m.left != nil || !m.y.Eval(nil).Set || (pgOnly(t) || pgOnly(m.y.Type)) && !t.Equal(m.y.Type) {
 		return null, false
 	}
 	v := m.y.Eval(nil)

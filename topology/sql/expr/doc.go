@@ -4,6 +4,9 @@
 //
 // The closure is chosen once, by the types of the operands.
 //
+// The files pg_*.go have PostgreSQL's meanings, as overloads that are resolved by its rules. They apply in the dialect postgres; in
+// ksql they apply to the functions and kinds that ksqlDB lacks. With the zero Dialect, what release 0.2.0 accepted keeps its meaning.
+//
 // Invariants:
 //   - A result has the form of its type (see row.Kind), or is NULL.
 //   - No row makes an expression panic. A result that cannot be computed is NULL, and is reported to Scope.Failed.

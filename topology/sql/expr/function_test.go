@@ -27,9 +27,9 @@ func TestNumberFunctions(t *testing.T) {
 		ARRAY[ROUND(-1.5), ROUND(9.5), FLOOR(-0.5), CEIL(-0.5), CEIL(9.1), FLOOR(2.0)] ⇒ ARRAY<DECIMAL(2, 0)> [-1,10,-1,0,10,2]
 		ARRAY[FLOOR(-d), CEILING(d), CEIL(-d / 5), FLOOR(i)] ⇒ ARRAY<DOUBLE> [-3.0,3.0,0.0,7.0]
 		ROUND(nan) ⇒ BIGINT NULL !1: …
-		cont(*) ⇒ 1:1: there is no function cont; did you mean count?
+		coumt(*) ⇒ 1:1: there is no function coumt; did you mean count?
 		frobnicate(1) ⇒ 1:1: there is no function frobnicate; SHOW FUNCTIONS lists them
-		explode(a) ⇒ 1:1: EXPLODE is not there yet…
+		explode(a) ⇒ 1:1: EXPLODE returns rows…
 		1 + sum(i) ⇒ 1:5: SUM is an aggregate…
 		abs(DISTINCT i) ⇒ 1:1: DISTINCT and FILTER belong to aggregates…
 		abs(1, 2) ⇒ 1:1: ABS does not take 2 arguments; write ABS(number) → as number
@@ -209,7 +209,8 @@ func TestManualIsComplete(t *testing.T) {
 	if strings.Contains(string(page), "---|\n"+manualRows(functions[1:])) {
 		t.Error("a table with a row too many is taken")
 	}
-	if list := List([]Function{Func("zz", func() int { return 0 })}); len(list) != len(builtins)+1 || list[len(builtins)].Name != "zz" {
+	n := len(builtins) + len(addedNamed)
+	if list := List([]Function{Func("_zz", func() int { return 0 })}); len(list) != n+1 || list[n].Name != "_zz" {
 		t.Errorf("the list: %v", list)
 	}
 }
@@ -218,7 +219,7 @@ func manualRows(all []*builtin) (rows string) {
 	for _, f := range all {
 		name, other, _ := strings.Cut(f.names, " ")
 		if other != "" {
-			other = " Also `" + other + "`."
+			other = " Also `" + strings.ReplaceAll(other, " ", "`, `") + "`."
 		}
 		about := strings.NewReplacer("$1", "`$1`", "${name}", "`${name}`", "$.a.b[0]", "`$.a.b[0]`").Replace(f.about)
 		rows += "| `" + strings.Join(f.signatures(name), "`, `") + "` | " + about + other + " |\n"

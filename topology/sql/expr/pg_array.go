@@ -126,7 +126,9 @@ func pgUnnest(c *call) Set {
 // pgIndex is a subscript of an array, where there is no counting from the end, or of a JSON value.
 func (b *binder) pgIndex(e *syntax.Index, x, at operand) Compiled {
 	if x.Type.Kind != row.Array {
-		return b.operator(&syntax.Binary{Pos: e.Pos, Op: "->"}, x, at)
+		return b.pair(pgJSON, b.pgCoerce(x, pgJSON), b.pgCoerce(at, typeVarchar), func(u, v row.Value) row.Value {
+			return pgJSONValue(pgJSONPath(u.Text, row.Varchar, v))
+		})
 	}
 	if at = b.adopt(at, typeInt); !pgIsNumber(at.Type) {
 		return b.refuse(e.At, "an ARRAY is indexed by a number, not by %s; [1] is its first element", at.Type)

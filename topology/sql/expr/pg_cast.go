@@ -24,7 +24,11 @@ func (b *binder) pgCast(e *syntax.Cast) Compiled {
 		each := *array // the cast types the elements, which need no common type of their own
 		each.Parts = nil
 		for _, part := range array.Parts {
-			each.Parts = append(each.Parts, &syntax.Cast{Pos: e.Pos, X: part, Type: *e.Type.Element})
+			t := *e.Type.Element
+			if nested, ok := part.(*syntax.Construct); ok && nested.Kind == row.Array && t.Kind != row.Array {
+				t = e.Type
+			}
+			each.Parts = append(each.Parts, &syntax.Cast{Pos: e.Pos, X: part, Type: t})
 		}
 		inner = &each
 	}
@@ -32,7 +36,22 @@ func (b *binder) pgCast(e *syntax.Cast) Compiled {
 	if x.bad() {
 		return Compiled{}
 	}
-	return b.pgConvert(e, x, e.Type).Compiled
+	return b.pgConvert(e, x, withDimensionsOf(x, e.Type)).Compiled
+}
+
+// withDimensionsOf nests an array type as deeply as x is, since int[] stands for arrays of any number of dimensions.
+func withDimensionsOf(x operand, to row.Type) row.Type {
+	const mostInLiteral = 6 // PostgreSQL's limit
+	if to.Kind != row.Array || to.Element.Kind == row.Array {
+		return to
+	}
+	for t := x.Type; t.Kind == row.Array && t.Element.Kind == row.Array; t = *t.Element {
+		to = row.ArrayOf(to)
+	}
+	for n := 2; x.quoted && n <= mostInLiteral && strings.HasPrefix(x.Eval(nil).Text, strings.Repeat("{", n)); n++ {
+		to = row.ArrayOf(to)
+	}
+	return to
 }
 
 // pgConvert is CAST by PostgreSQL's rules.
@@ -93,12 +112,13 @@ func (s step) then(next step) step {
 // step returns nil if a value needs no conversion.
 func (c pgConverter) step(from, to row.Type) (s step, ok bool) {
 	switch {
-	case from.Kind == row.Unknown, from.Kind == row.JSON && to.Kind == row.JSON, !from.Nested() && from.Equal(to) && from.Postgres == to.Postgres:
+	case from.Kind == row.Unknown, from.Kind == row.JSON && to.Kind == row.JSON,
+		!from.Nested() && from.Equal(to) && from.Postgres == to.Postgres:
 		return nil, true
 	case pgIsNumber(from) && pgIsNumber(to):
 		return c.number(from, to), true
 	case to.Kind == row.Varchar && to.Postgres != "uuid":
-		return c.text(from).then(pgTextLimit(to)), true
+		return c.text(from).then(c.limit(to)), true
 	case from.Kind == row.Varchar:
 		read := c.pgReader(to)
 		return func(v row.Value) row.Value { return c.fail.unless(read(v)) }, true
@@ -160,8 +180,8 @@ func (c pgConverter) output(from row.Type) step {
 	}
 }
 
-// pgTextLimit truncates or pads to the length of a type.
-func pgTextLimit(t row.Type) step {
+// limit truncates or pads to the length of a type.
+func (c pgConverter) limit(t row.Type) step {
 	name, length, _ := strings.Cut(strings.TrimSuffix(t.Postgres, ")"), "(")
 	n, _ := strconv.ParseInt(length, 10, 64)
 	if name == "char" {
@@ -173,7 +193,7 @@ func pgTextLimit(t row.Type) step {
 	return func(v row.Value) row.Value {
 		s := v.Text[:offsetOf(v.Text, n)]
 		if name == "bpchar" {
-			s += strings.Repeat(" ", int(min(n-characters(s), MaxResultBytes)))
+			return c.fail.bounded(s + strings.Repeat(" ", int(min(n-characters(s), MaxResultBytes+1))))
 		}
 		return row.FromText(s)
 	}

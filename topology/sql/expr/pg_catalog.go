@@ -8,6 +8,12 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/internal/numeric"
 )
 
+// pgGroups has the functions with PostgreSQL's names, grouped as in the manual.
+var pgGroups = [][]*builtin{
+	pgMathFunctions, slices.Concat(pgTextFunctions, pgQuoteFunctions, pgEncodingFunctions), pgRegexpFunctions, pgTimeFunctions,
+	pgTemplateFunctions, slices.Concat(pgArrayFunctions, pgSetFunctions), pgJSONFunctions, pgAggregates,
+}
+
 // pgOverrides has the meanings in the dialect postgres of 0.2.0's functions, by their names.
 var pgOverrides = map[string][]overload{
 	"NULLIF":     pgBuilt("raw raw", pgNullIf),

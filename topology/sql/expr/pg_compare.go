@@ -13,9 +13,10 @@ import (
 func (b *binder) pgMatch(at syntax.Expr, x, y operand) (match, bool) {
 	xType, yType := x.known(), y.known()
 	switch {
-	case xType.Kind == row.BigInt && yType.Kind == row.Timestamp, xType.Kind == row.Timestamp && yType.Kind == row.BigInt,
-		xType.Kind == row.Interval && yType.Kind == row.BigInt && !b.scope.postgres():
-		return match{nil, b.pgCoerce(y, xType), orderOf(xType)}, true
+	case xType.Kind == row.BigInt && yType.Kind == row.Timestamp, xType.Kind == row.Timestamp && yType.Kind == row.BigInt:
+		return match{nil, y, orderWhole}, true
+	case !b.scope.postgres() && (xType.Kind == row.Interval && isWhole(yType) || isWhole(xType) && yType.Kind == row.Interval):
+		return match{nil, y, orderOf(pgInterval)}, true // milliseconds have the form of an interval
 	case isWhole(xType) && pgIsExact(yType):
 		return match{nil, y, orderWholeAndDecimal(y)}, true
 	case pgIsExact(xType) && isWhole(yType):

@@ -2,7 +2,6 @@ package expr
 
 import (
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -18,7 +17,7 @@ var pgQuoteFunctions = []*builtin{
 			return c.lax(pgFormat)
 		})},
 	{names: "QUOTE_IDENT", forms: "(text) → VARCHAR", about: "The text as an identifier, quoted if PostgreSQL needs that.",
-		overloads: pgBuilt("text -> text", ofText(quoteIdentifier))},
+		overloads: pgBuilt("text -> text", ofText(pgtext.QuoteIdentifier))},
 	{names: "QUOTE_LITERAL", forms: "(x) → VARCHAR", about: "The value as a quoted literal.", overloads: pgQuoting(null)},
 	{names: "QUOTE_NULLABLE", forms: "(x) → VARCHAR", about: "QUOTE_LITERAL, but NULL becomes that word.", overloads: pgQuoting(row.FromText("NULL"))},
 	{names: "PARSE_IDENT", forms: "(text [, strict]) → ARRAY<VARCHAR>", about: "The parts of a qualified name.",
@@ -31,30 +30,10 @@ var pgQuoteFunctions = []*builtin{
 		overloads: pgStrict("numeric -> text", pgSizePretty)},
 }
 
-// pgKeywords are the words that PostgreSQL 15 does not accept as a name everywhere.
-var pgKeywords = strings.Fields(`
-	all analyse analyze and any array as asc asymmetric authorization between bigint binary bit boolean both case cast char
-	character check coalesce collate collation column concurrently constraint create cross current_catalog current_date current_role
-	current_schema current_time current_timestamp current_user dec decimal default deferrable desc distinct do else end except
-	exists extract false fetch float for foreign freeze from full grant greatest group grouping having ilike in initially inner
-	inout int integer intersect interval into is isnull join lateral leading least left like limit localtime localtimestamp national
-	natural nchar none normalize not notnull null nullif numeric offset on only or order out outer overlaps overlay placing position
-	precision primary real references returning right row select session_user setof similar smallint some substring symmetric table
-	tablesample then time timestamp to trailing treat trim true union unique user using values varchar variadic verbose when where
-	window with xmlattributes xmlconcat xmlelement xmlexists xmlforest xmlnamespaces xmlparse xmlpi xmlroot xmlserialize xmltable`)
-
 var (
-	plainIdentifier = regexp.MustCompile(`^[a-z_][a-z_0-9]*$`)
 	identifierPart  = regexp.MustCompile(`^\s*(?:"((?:[^"]|"")+)"|([\pL_][\pL\d_$]*))\s*(\.?)`)
 	formatSpecifier = regexp.MustCompile(`^(?:([1-9]\d{0,5})\$)?(-?)(\d{0,7}|\*)([sIL])`)
 )
-
-func quoteIdentifier(s string) string {
-	if plainIdentifier.MatchString(s) && !slices.Contains(pgKeywords, s) {
-		return s
-	}
-	return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
-}
 
 func quoteLiteral(s string) string {
 	if s = "'" + strings.ReplaceAll(s, "'", "''") + "'"; strings.Contains(s, `\`) {
@@ -120,7 +99,7 @@ func pgFormat(c *call, args row.Row) row.Value {
 		case m[4] == "I" && !set:
 			return c.fail(whyNullIdentifier)
 		case m[4] == "I":
-			text = quoteIdentifier(text)
+			text = pgtext.QuoteIdentifier(text)
 		case m[4] == "L" && !set:
 			text = "NULL"
 		case m[4] == "L":

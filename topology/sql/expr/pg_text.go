@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -58,8 +57,9 @@ var pgTextFunctions = []*builtin{
 			r, _ := utf8.DecodeRuneInString(cmp.Or(a[0].Text, "\x00"))
 			return row.FromInt(int64(r))
 		})},
-	{names: "CHR", forms: "(n) → VARCHAR", about: `The character with a code point, or with a text of UTF-16 escapes such as \u00e9.`,
-		overloads: pgBuilt("int|text: T -> text", pgChr)},
+	{names: "CHR", forms: "(n) → VARCHAR", about: `The character with a code point, or in ksql with UTF-16 escapes such as \u00e9.`,
+		takes: []*class{{name: "INT or VARCHAR", takes: ofKinds(row.Int, row.BigInt, row.Varchar), cast: typeInt}}, scalar: pgChr,
+		overloads: pgBuilt("int -> text", pgChr)},
 	{names: "CONCAT_WS", forms: "(separator, x, …) → VARCHAR", about: "The arguments that are not NULL, joined; BYTES if all are BYTES.",
 		overloads: pgBuilt("text any any* -> text; bytea bytea bytea* -> bytea", pgConcatWith)},
 }
@@ -206,14 +206,12 @@ func pgChr(c *call) Compiled {
 			if utf16Escapes.MatchString(a[0].Text) {
 				return row.FromText(jsonscan.Unquote(`"` + a[0].Text + `"`))
 			}
-			if n, _ = strconv.ParseInt(a[0].Text, 10, 32); !c.scope.postgres() { // in postgres, an untyped argument arrives as text
-				return null
-			}
+			return null
 		}
 		switch {
 		case n < 0:
 			return c.fail("the code point is negative")
-		case !utf8.ValidRune(rune(n)), n == 0 && c.scope.postgres():
+		case n > utf8.MaxRune, !utf8.ValidRune(rune(n)), n == 0 && c.scope.postgres():
 			return c.fail(whyCodePoint)
 		}
 		return row.FromText(string(rune(n)))

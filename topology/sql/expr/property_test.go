@@ -20,6 +20,9 @@ func hasForm(t row.Type, v row.Value) bool {
 		return v.Num == 0 && partsHaveForm(t, v.Text)
 	case t.Kind == row.Varchar || t.Kind == row.Bytes:
 		return v.Num == 0
+	case pgOnly(t):
+		again, err := row.ParseText(t, string(row.AppendText(nil, t, v)))
+		return err == nil && again == v
 	case t.Kind == row.Decimal:
 		again, err := row.ParseText(t, v.Text)
 		return err == nil && again == v && t.Scale <= t.Precision && t.Precision <= row.MaxPrecision
@@ -69,7 +72,7 @@ func (b *bench) examine(t *testing.T, text string) bool {
 		return false
 	}
 	b.failures = nil
-	if call, ok := e.(*syntax.Call); ok && IsAggregate(call.Name.Text) {
+	if call, ok := e.(*syntax.Call); ok && b.IsAggregate(call.Name.Text) {
 		return b.examineAggregate(t, call, text)
 	}
 	c, err := Bind(e, b.Scope)
@@ -90,7 +93,7 @@ func (b *bench) examine(t *testing.T, text string) bool {
 		}
 		return column, ok, err
 	}})
-	if err == nil && folded.Type.Equal(c.Type) && folded.Eval(nil) != v && !strings.Contains(strings.ToUpper(text), "UNIX_TIMESTAMP") {
+	if err == nil && folded.Type.Equal(c.Type) && folded.Eval(nil) != v && !b.Volatile(e) {
 		t.Fatalf("%s: %.200v of columns, %.200v of constants", text, v, folded.Eval(nil))
 	}
 	return true

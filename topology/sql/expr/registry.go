@@ -11,8 +11,7 @@ import (
 
 // added lists the built-in functions that release 0.2.0 did not have. A program's own function of the same name wins over them.
 func added() []*builtin {
-	return slices.Concat(pgMathFunctions, pgTextFunctions, pgQuoteFunctions, pgEncodingFunctions, pgRegexpFunctions, pgTimeFunctions,
-		pgTemplateFunctions, pgArrayFunctions, pgJSONFunctions, pgAggregates, pgSetFunctions, ksqlFunctions, lambdaFunctions)
+	return slices.Concat(slices.Concat(pgGroups...), ksqlFunctions, lambdaFunctions)
 }
 
 // addedNamed is filled by init, because functions that bind expressions refer back to it.

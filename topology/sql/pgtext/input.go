@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/topology/sql/internal/jsonb"
 	"github.com/millstream-io/millstream/topology/sql/internal/numeric"
@@ -67,6 +68,9 @@ func parse(t row.Type, s string, zone *time.Location) (row.Value, error) {
 	}
 	if t.Postgres == "uuid" {
 		return parseUUID(s)
+	}
+	if _, size := utf8.DecodeRuneInString(s); t.Postgres == "char" {
+		s = s[:size]
 	}
 	return row.FromText(s), nil
 }

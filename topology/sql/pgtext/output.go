@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"math"
+	"math/big"
 	"strconv"
 	"strings"
 	"time"
@@ -50,10 +51,23 @@ func appendFloat(dst []byte, f float64, single bool) []byte {
 	switch size := math.Abs(f); {
 	case math.IsNaN(f) || math.IsInf(f, 0):
 		return row.AppendText(dst, row.Of(row.Double), row.FromFloat(f))
-	case size >= high || size != 0 && size < low:
+	case size >= high:
+		text := strconv.FormatFloat(f, 'e', -1, width)
+		for places := max(strings.IndexByte(strings.TrimPrefix(text, "-"), 'e')-1, 1); isHalfway(text, f, single); places++ {
+			text = strconv.FormatFloat(f, 'e', places, width)
+		}
+		return append(dst, text...)
+	case size != 0 && size < low:
 		return strconv.AppendFloat(dst, f, 'e', -1, width)
 	}
 	return strconv.AppendFloat(dst, f, 'f', -1, width)
+}
+
+// isHalfway reports whether text is exactly between f and its neighbour. PostgreSQL then writes more digits, unlike Go.
+func isHalfway(text string, f float64, single bool) bool {
+	mirrored, _ := new(big.Rat).SetString(text)
+	g, exact := mirrored.Sub(mirrored.Add(mirrored, mirrored), new(big.Rat).SetFloat64(f)).Float64()
+	return exact && g != f && (!single || float64(float32(g)) == g)
 }
 
 func appendTimestamp(dst []byte, t row.Type, ms int64, zone *time.Location, iso bool) []byte {

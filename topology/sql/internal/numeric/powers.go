@@ -130,12 +130,15 @@ func (n Number) Pow(y Number) (Number, error) {
 		return New(0, significantDigits), nil
 	}
 	yExponent, _ := y.leading()
-	working := guardDigits + max(yExponent, 0)
-	exponent := n.Abs().lnAt(working).Mul(y).expExponent()
+	logarithm := n.Abs().lnAt(guardDigits - n.Abs().lnExponent()).Mul(y) // an estimate
+	exponent := logarithm.expExponent()
 	if !small {
 		scale = inexactScale(exponent, max(n.scale, y.scale))
 	}
-	result, err := n.Abs().lnAt(working + scale + max(exponent, 0)).Mul(y).expAt(scale)
+	if math.Abs(logarithm.Float()) < maxExpArgument {
+		logarithm = n.Abs().lnAt(guardDigits + scale + max(yExponent, 0) + max(exponent, 0)).Mul(y)
+	}
+	result, err := logarithm.expAt(scale)
 	if n.Sign() < 0 && y.Mod(New(2, 0)).Sign() != 0 {
 		result = result.Neg()
 	}
