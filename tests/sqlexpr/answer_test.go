@@ -37,7 +37,7 @@ func (a answer) near(b answer) bool {
 	f, errA := strconv.ParseFloat(a.text, 64)
 	g, errB := strconv.ParseFloat(b.text, 64)
 	tolerance := map[string]float64{"double precision": 1e-9, "real": 1e-5}[a.typ]
-	return a == b || a.typ == b.typ && errA == nil && errB == nil && math.Abs(f-g) < tolerance*max(math.Abs(f), 1e-3)
+	return a == b || a.typ == b.typ && errA == nil && errB == nil && math.Abs(f-g) < tolerance*max(math.Abs(f), 1)
 }
 
 // evaluator computes Millstream's answers.

@@ -68,7 +68,8 @@ func beyondRange(a answer) bool {
 }
 
 // operandPattern selects the results that become operands: moderate ones, since PostgreSQL 15 wraps around at some extremes.
-var operandPattern = regexp.MustCompile(`^(?:(?:integer|bigint|numeric) «-?\d{1,9}(\.\d{1,24})?|(?:date|timestamp.*) «(19[7-9]|20[0-2])\d-.*|` +
+var operandPattern = regexp.MustCompile(`^(?:(?:integer|bigint|numeric) «-?\d{1,9}(\.\d{1,24})?|` +
+	`(?:date|timestamp.*) «(19[7-9]|20[0-2])\d-.*|` +
 	`interval «(\D*\d{1,3}\b)+\D*|(?:text|jsonb|integer\[\]|boolean) «.{0,40})»$`)
 
 // Goal: random expressions have PostgreSQL's type, text and SQLSTATE. Method: ask both. Those that succeed become operands of later

@@ -103,9 +103,14 @@ func (b *binder) misplacedSet(e *syntax.Call) Compiled {
 }
 
 func (b *binder) unknown(e *syntax.Call) Compiled {
+	if name := strings.ToUpper(e.Name.Text); addedNamed[name] != nil {
+		return b.refuseAs(codeUndefined, e, "%s is not there yet in the planner of 0.2.0, which compiles this statement", name)
+	}
 	var known []string
 	for _, d := range List(b.scope.Functions) {
-		known = append(known, strings.ToLower(d.Name))
+		if b.scope.Dialect != "" || addedNamed[d.Name] == nil {
+			known = append(known, strings.ToLower(d.Name))
+		}
 	}
 	hint := syntax.DidYouMean(e.Name.Text, known)
 	if hint == "" {

@@ -47,7 +47,8 @@ type Scope struct {
 	// Origin is used by aggregates that depend on the order of rows. nil means that rows arrive in partition order.
 	Origin func() Origin
 
-	// Dialect selects the meaning of operators, casts and functions where the dialects differ.
+	// Dialect selects the meaning of operators, casts and functions where the dialects differ. The zero Dialect is KSQL with
+	// only the functions of release 0.2.0, so that a node of that release accepts the same.
 	Dialect syntax.Dialect
 	// Now returns the value of now() in milliseconds. It is called for each evaluation. nil means the clock.
 	Now func() int64

@@ -164,7 +164,7 @@ func TestHugeTypeIsRefused(t *testing.T) {
 	for range 60 {
 		b.columns[0].Type = row.Type{Kind: row.Struct, Fields: []row.Column{b.columns[0], b.columns[0]}}
 	}
-	b.checkDialect(t, "i = i ⇒ 54000")
+	b.checkDialect(t, "i = i ⇒ 54001")
 }
 
 // Goal: whatever binds in the dialect postgres gives a value of its type without a panic. Method: all functions and operators, with

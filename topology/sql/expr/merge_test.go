@@ -30,9 +30,9 @@ func TestMerge(t *testing.T) {
 		n := random.Int64N(50)
 		rows[i] = row.Row{row.FromInt(n), row.FromInt(random.Int64()), row.FromFloat(float64(n) / 4), row.FromText(smallText(n, 2))}
 	}
-	for i, call := range strings.Fields(`latest_by_offset(d,3) latest_by_offset(i) earliest_by_offset(i,3) earliest_by_offset(i) count(*) sum(i)
-		avg(amount) sum(d) avg(price) min(i) max(d) stddev_samp(d) count_distinct(i) count_distinct(amount) collect_list(i) collect_set(i)
-		topk(amount,3) histogram(i) arg_max(amount,i) any_value(i)`) {
+	for i, call := range strings.Fields(`latest_by_offset(d,3) latest_by_offset(i) earliest_by_offset(i,3) earliest_by_offset(i) count(*)
+		sum(i) avg(amount) sum(d) avg(price) min(i) max(d) stddev_samp(d) count_distinct(i) count_distinct(amount) collect_list(i)
+		collect_set(i) topk(amount,3) histogram(i) arg_max(amount,i) any_value(i)`) {
 		if b.Origin = nil; i == 0 {
 			b.Origin = func() Origin { return Origin{b.compile(t, "i % 2"), Column(1, typeBigInt), Column(1, typeBigInt)} }
 		}

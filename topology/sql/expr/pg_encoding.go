@@ -28,7 +28,8 @@ var pgEncodingFunctions = []*builtin{
 	{names: "DECODE", forms: "(text, encoding) → BYTES", about: "Reads hex, base64 or escape.",
 		overloads: pgStrict("text text -> bytea", pgDecode)},
 	{names: "CONVERT_TO", forms: "(text, 'UTF8') → BYTES", about: "The bytes of a text.", overloads: pgStrict("text text -> bytea", pgUTF8)},
-	{names: "CONVERT_FROM", forms: "(bytes, 'UTF8') → VARCHAR", about: "The text in bytes.", overloads: pgStrict("bytea text -> text", pgUTF8)},
+	{names: "CONVERT_FROM", forms: "(bytes, 'UTF8') → VARCHAR", about: "The text in bytes.",
+		overloads: pgStrict("bytea text -> text", pgUTF8)},
 	{names: "TO_HEX", forms: "(n) → VARCHAR", about: "An integer in hexadecimal.",
 		overloads: pgStrict("int|int8: T -> text", func(c *call, a values) row.Value {
 			if c.args[0].Type.Kind == row.Int {

@@ -53,7 +53,8 @@ var pgJSONFunctions = []*builtin{
 		overloads: pgBuilt("jsonb|text: T -> int", pgJSONLength)},
 	{names: "JSONB_EXTRACT_PATH JSON_EXTRACT_PATH", forms: "(json, key, …) → JSON", about: "The value at a path, as json #> path.",
 		overloads: pgJSONPart("jsonb text text*", false, pgJSONPath)},
-	{names: "JSONB_EXTRACT_PATH_TEXT JSON_EXTRACT_PATH_TEXT", forms: "(json, key, …) → VARCHAR", about: "The text at a path, as json #>> path.",
+	{names: "JSONB_EXTRACT_PATH_TEXT JSON_EXTRACT_PATH_TEXT", forms: "(json, key, …) → VARCHAR",
+		about:     "The text at a path, as json #>> path.",
 		overloads: pgJSONPart("jsonb text text*", true, pgJSONPath)},
 	{names: "JSONB_SET", forms: "(json, path, new [, create]) → JSON", about: "Replaces the value at a path, or by default adds it.",
 		overloads: pgStrict("jsonb text[] jsonb bool? -> jsonb", pgJSONSet)},
@@ -64,7 +65,8 @@ var pgJSONFunctions = []*builtin{
 	{names: "JSONB_ARRAY_ELEMENTS_TEXT JSON_ARRAY_ELEMENTS_TEXT", forms: "(json) → rows of value", about: "The elements as text.",
 		overloads: pgJSONElements(true)},
 	{names: "JSONB_EACH JSON_EACH", forms: "(json) → rows of key, value", about: "The members of an object.", overloads: pgJSONEach(false)},
-	{names: "JSONB_EACH_TEXT JSON_EACH_TEXT", forms: "(json) → rows of key, value", about: "The members as text.", overloads: pgJSONEach(true)},
+	{names: "JSONB_EACH_TEXT JSON_EACH_TEXT", forms: "(json) → rows of key, value", about: "The members as text.",
+		overloads: pgJSONEach(true)},
 	{names: "JSONB_OBJECT_KEYS JSON_OBJECT_KEYS", forms: "(json) → rows", about: "The keys of an object.",
 		overloads: pgSet("jsonb -> text", func(c *call) Set {
 			return c.jsonMembers(func(out row.Row, m jsonb.Member) { out[0] = row.FromText(m.Name) })
@@ -199,13 +201,17 @@ func pgJSONSet(c *call, a values) row.Value {
 	if jsonb.KindOf(a[0].Text) < jsonb.KindArray {
 		return c.fail(whyJSONKind)
 	}
+	create := a[2].Set && (!a[3].Set || a[3].True())
+	if !create && a[0].Text == "[]" { // PostgreSQL does not check the path then
+		return a[0]
+	}
 	var path []string
 	for _, key := range parts(a[1].Text) {
 		if path = append(path, key.Text); !key.Set {
 			return c.fail(whyNullPath)
 		}
 	}
-	doc, err := jsonb.Set(a[0].Text, path, a[2].Text, a[2].Set && (!a[3].Set || a[3].True()))
+	doc, err := jsonb.Set(a[0].Text, path, a[2].Text, create)
 	if err != nil {
 		return c.fail(err.Error())
 	}

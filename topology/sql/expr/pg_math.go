@@ -23,8 +23,10 @@ var pgMathFunctions = []*builtin{
 		overloads: pgBuilt("numeric numeric -> numeric", func(c *call) Compiled {
 			return c.pgArithmetic(c.e, "DIV", c.args[0], c.args[1], c.result)
 		})},
-	{names: "GCD", forms: "(m, n) → as m", about: "The greatest common divisor of integers.", overloads: pgStrict("int|int8: T T -> T", pgDivisor)},
-	{names: "LCM", forms: "(m, n) → as m", about: "The least common multiple of integers.", overloads: pgStrict("int|int8: T T -> T", pgDivisor)},
+	{names: "GCD", forms: "(m, n) → as m", about: "The greatest common divisor of integers.",
+		overloads: pgStrict("int|int8: T T -> T", pgDivisor)},
+	{names: "LCM", forms: "(m, n) → as m", about: "The least common multiple of integers.",
+		overloads: pgStrict("int|int8: T T -> T", pgDivisor)},
 	{names: "SIGN", forms: "(number) → number", about: "-1, 0 or 1; an INT in the dialect ksql.",
 		takes: []*class{numbers}, scalar: func(c *call) Compiled {
 			sign := func(v row.Value) row.Value { return row.FromInt(int64(floatSign(v.Float()))) }
@@ -112,7 +114,8 @@ func floatFunction(name, about string, f func(float64) float64) *builtin {
 }
 
 // exactFunction is a floatFunction that also has a form for NUMERIC. outside is the reason for an argument outside its domain.
-func exactFunction(name, about string, f func(float64) float64, exact func(numeric.Number) (numeric.Number, error), outside string) *builtin {
+func exactFunction(name, about string, f func(float64) float64, exact func(numeric.Number) (numeric.Number, error), outside string,
+) *builtin {
 	function := floatFunction(name, about, f)
 	function.forms = "(x) → number"
 	function.overloads = pgStrict("float8|numeric: T -> T", func(c *call, a values) row.Value {

@@ -68,7 +68,8 @@ func (b *binder) pgOverloadedOperator(e *syntax.Binary, x, y operand) Compiled {
 	if o := c.choose(overloads, c.knownTypes(), costExtension); o != nil {
 		return o.scalar(c)
 	}
-	return b.refuseAs(codeUndefined, e, "there is no operator %s %s %s; add a cast", pgtext.TypeName(x.known()), e.Op, pgtext.TypeName(y.known()))
+	return b.refuseAs(codeUndefined, e, "there is no operator %s %s %s; add a cast",
+		pgtext.TypeName(x.known()), e.Op, pgtext.TypeName(y.known()))
 }
 
 // pgOperandType returns the type in which an operator computes, given the common type t of its operands.

@@ -11,7 +11,8 @@ import (
 )
 
 var pgQuoteFunctions = []*builtin{
-	{names: "FORMAT", forms: "(template, x, …) → VARCHAR", about: "Fills in %s, %I (an identifier) and %L (a literal); %2$-5s has a position and width.",
+	{names: "FORMAT", forms: "(template, x, …) → VARCHAR",
+		about: "Fills in %s, %I (an identifier) and %L (a literal); %2$-5s has a position and width.",
 		overloads: pgBuilt("text any* -> text", func(c *call) Compiled {
 			c.asOutput()
 			return c.lax(pgFormat)
@@ -19,7 +20,8 @@ var pgQuoteFunctions = []*builtin{
 	{names: "QUOTE_IDENT", forms: "(text) → VARCHAR", about: "The text as an identifier, quoted if PostgreSQL needs that.",
 		overloads: pgBuilt("text -> text", ofText(pgtext.QuoteIdentifier))},
 	{names: "QUOTE_LITERAL", forms: "(x) → VARCHAR", about: "The value as a quoted literal.", overloads: pgQuoting(null)},
-	{names: "QUOTE_NULLABLE", forms: "(x) → VARCHAR", about: "QUOTE_LITERAL, but NULL becomes that word.", overloads: pgQuoting(row.FromText("NULL"))},
+	{names: "QUOTE_NULLABLE", forms: "(x) → VARCHAR", about: "QUOTE_LITERAL, but NULL becomes that word.",
+		overloads: pgQuoting(row.FromText("NULL"))},
 	{names: "PARSE_IDENT", forms: "(text [, strict]) → ARRAY<VARCHAR>", about: "The parts of a qualified name.",
 		overloads: pgStrict("text bool? -> text[]", pgParseIdentifier)},
 	{names: "PG_TYPEOF", forms: "(x) → VARCHAR", about: "PostgreSQL's name for the type of x.",

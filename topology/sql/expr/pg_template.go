@@ -13,10 +13,12 @@ import (
 )
 
 var pgTemplateFunctions = []*builtin{
-	{names: "TO_CHAR", forms: "(x, template) → VARCHAR", about: "A time, interval or number as text, by a template such as YYYY-MM-DD or FM990.00.",
+	{names: "TO_CHAR", forms: "(x, template) → VARCHAR",
+		about: "A time, interval or number as text, by a template such as YYYY-MM-DD or FM990.00.",
 		overloads: slices.Concat(pgBuilt("timestamp|timestamptz|interval: T text -> text", pgTimeToChar),
 			pgBuilt("int|int8|numeric|float8: T text -> text", pgNumberToChar))},
-	{names: "TO_TIMESTAMP", forms: "(text, template) → TIMESTAMP; (seconds) → TIMESTAMP", about: "Reads a time, or converts seconds since 1970.",
+	{names: "TO_TIMESTAMP", forms: "(text, template) → TIMESTAMP; (seconds) → TIMESTAMP",
+		about: "Reads a time, or converts seconds since 1970.",
 		overloads: slices.Concat(pgBuilt("text text -> timestamptz", pgFromChar),
 			pgStrict("float8 -> timestamptz", func(c *call, a values) row.Value {
 				if ms := math.Round(a[0].Float() * 1000); math.Abs(ms) < endMs {

@@ -18,7 +18,8 @@ var (
 )
 
 var pgTextFunctions = []*builtin{
-	{names: "CHAR_LENGTH CHARACTER_LENGTH", forms: "(text) → INT", about: "The length in characters.", overloads: pgBuilt("text -> int", length)},
+	{names: "CHAR_LENGTH CHARACTER_LENGTH", forms: "(text) → INT", about: "The length in characters.",
+		overloads: pgBuilt("text -> int", length)},
 	{names: "OCTET_LENGTH", forms: "(text) → INT", about: "The length in bytes.", overloads: pgByteLength(1)},
 	{names: "BIT_LENGTH", forms: "(text) → INT", about: "The length in bits.", overloads: pgByteLength(8)},
 	{names: "LEFT", forms: "(text, n) → VARCHAR", about: "The first n characters, or all but the last -n.",
@@ -29,7 +30,7 @@ var pgTextFunctions = []*builtin{
 		overloads: pgStrict("text int -> text", func(_ *call, a values) row.Value {
 			return row.FromText(a[0].Text[pgOffset(a[0].Text, -a[1].Int(), a[1].Int() >= 0):])
 		})},
-	{names: "STRPOS", forms: "(text, part) → INT", about: "The position of part from 1, or 0; also POSITION(part IN text).",
+	{names: "STRPOS POSITION", forms: "(text, part) → INT", about: "The position of part from 1, or 0.",
 		overloads: pgStrict("text|bytea: T T -> int", pgPosition)},
 	{names: "STARTS_WITH", forms: "(text, prefix) → BOOLEAN", about: "Whether the text begins with prefix.", overloads: pgStartsWith},
 	{names: "BTRIM", forms: "(text [, characters]) → VARCHAR", about: "Removes spaces, or the characters, at both ends.",
@@ -40,7 +41,8 @@ var pgTextFunctions = []*builtin{
 		overloads: pgStrict("text text int -> text", pgSplitPart)},
 	{names: "OVERLAY", forms: "(text PLACING new FROM n [FOR length]) → as text", about: "Replaces the characters from position n.",
 		overloads: pgStrict("text|bytea: T T int int? -> T", pgOverlay)},
-	{names: "TRANSLATE", forms: "(text, from, to) → VARCHAR", about: "Replaces each character of from with the one at its place in to, if any.",
+	{names: "TRANSLATE", forms: "(text, from, to) → VARCHAR",
+		about:     "Replaces each character of from with the one at its place in to, if any.",
 		overloads: pgStrict("text text text -> text", pgTranslate)},
 	{names: "REPEAT", forms: "(text, n) → VARCHAR", about: "The text n times.", overloads: pgStrict("text int -> text", pgRepeat)},
 	{names: "REVERSE", forms: "(text) → VARCHAR", about: "The characters in reverse order.",

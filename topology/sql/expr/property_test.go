@@ -86,7 +86,7 @@ func (b *bench) examine(t *testing.T, text string) bool {
 	if !hasForm(c.Type, v) || !hasForm(c.Type, c.Eval(make(row.Row, len(b.row)))) {
 		t.Fatalf("%s: %.200v is no %s", text, v, c.Type)
 	}
-	folded, err := Bind(e, Scope{Resolve: func(e syntax.Expr) (Compiled, bool, error) {
+	folded, err := Bind(e, Scope{Dialect: b.Dialect, Resolve: func(e syntax.Expr) (Compiled, bool, error) {
 		column, ok, err := b.resolve(e)
 		if ok {
 			column = constant(column.Type, column.Eval(b.row))
@@ -127,6 +127,7 @@ var (
 // Goal: whatever binds gives a value of its type without a panic, folded or not. Method: expressions that grow from those that did bind.
 func TestRandomExpressions(t *testing.T) {
 	random, b := rand.New(rand.NewPCG(1, 2)), newBench(t)
+	b.Dialect = syntax.KSQL
 	pool, list, bound := append([]string{}, leaves...), List(nil), 0
 	for _, c := range sample {
 		pool = append(pool, c[0])

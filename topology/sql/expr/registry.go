@@ -35,6 +35,9 @@ func (s Scope) own(name syntax.Name) int {
 // lookUp returns what a name means in the scope's dialect, or nil for a user-defined or unknown function.
 func (s Scope) lookUp(name syntax.Name) *builtin {
 	upper := strings.ToUpper(name.Text)
+	if s.Dialect == "" {
+		return builtins[upper]
+	}
 	if f := s.ksqlWidened(builtins[upper]); f != nil {
 		if overloads := pgOverrides[upper]; overloads != nil {
 			both := *f

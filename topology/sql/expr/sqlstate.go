@@ -39,6 +39,9 @@ func SQLState(why string) string {
 	return cmp.Or(reasonCodes[why], sqlstate.Of(why), codeArgument)
 }
 
+// Message returns such a reason without the code that it may carry.
+func Message(why string) string { return strings.TrimSuffix(why, codeMark+SQLState(why)+")") }
+
 // reason defines a reason for Scope.Failed whose code is not codeArgument. Only initializers of package variables may call it.
 func reason(code, why string) string { return sqlstate.Define(code, why).Reason }
 

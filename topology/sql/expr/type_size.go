@@ -12,7 +12,7 @@ const maxTypeParts = 50_000
 // sized refuses c if its type is too large. The planner of 0.2.0, which has the zero Dialect, has no nested queries.
 func (b *binder) sized(e syntax.Expr, c Compiled) Compiled {
 	if b.scope.Dialect != "" && partsLeft(&c.Type, maxTypeParts) < 0 {
-		return b.refuseAs("54000", e, "this type has more than %d nested fields; select the parts that you need", maxTypeParts)
+		return b.refuseAs("54001", e, "this type has more than %d nested fields; select the parts that you need", maxTypeParts)
 	}
 	return c
 }

@@ -129,7 +129,8 @@ func Zone(name string) (*time.Location, error) {
 	}
 	zone := calendar.Load(name)
 	if zone == nil {
-		zone = calendar.Load(zoneWord.ReplaceAllStringFunc(strings.ToLower(name), func(w string) string { return strings.ToUpper(w[:1]) + w[1:] }))
+		capitalized := func(word string) string { return strings.ToUpper(word[:1]) + word[1:] }
+		zone = calendar.Load(zoneWord.ReplaceAllStringFunc(strings.ToLower(name), capitalized))
 	}
 	if zone == nil {
 		return nil, errZone

@@ -25,7 +25,8 @@ var ascending = []struct {
 	{row.Of(row.Numeric), "-1e300 < -10 < -9.99 < -1.01 < -1 = -1.0 < -0.1 < 0 = 0.00 < 0.01 < 0.1 < 1 = 1.00 < 1.001 < 9 < 10 < 100 < 1e300"},
 	{row.Of(row.Varchar), " < \x00 < \x00\x00 < \x00\x01 < \x01 < a < a\x00 < ab < \xff"},
 	{row.Of(row.Interval), "-1 year < -1 ms < 0 = 1 day -24 hours < 1 day = 24 hours < 1 month = 30 days < 31 days"},
-	{row.Of(row.JSON), `[] < null < "" < "a" < -1 < 1 = 1.0 < 10 < false < true < [2] < [[]] < [1,1] < {} < {"a":2} < {"b":1} < {"a":1,"b":1}`},
+	{row.Of(row.JSON),
+		`[] < null < "" < "a" < -1 < 1 = 1.0 < 10 < false < true < [2] < [[]] < [1,1] < {} < {"a":2} < {"b":1} < {"a":1,"b":1}`},
 	{row.ArrayOf(row.Of(row.Double)), "{} < {-1} < {0} = {-0} < {0,1} < {0,NULL} < {1} < {NULL} < {NULL,1}"},
 	{row.ArrayOf(row.ArrayOf(row.Of(row.Varchar))), `{} < {{}} < {{},{a}} < {{""}} < {{a},{b}} < {{a,b}} < {NULL}`},
 	{row.MapOf(row.Of(row.Numeric)), `{} < {"a":1} = {"a":1.0} < {"a":1,"b":0} < {"a":null} < {"b":0}`},
@@ -68,7 +69,7 @@ func TestOrder(t *testing.T) {
 			}
 		}
 	}
-	if sum := fmt.Sprintf("%.8x", sha256.Sum256(keys)); sum != "HASH" {
+	if sum := fmt.Sprintf("%.8x", sha256.Sum256(keys)); sum != "c4d073761e46937f" {
 		t.Errorf("the stored encoding has changed: %s", sum)
 	}
 }

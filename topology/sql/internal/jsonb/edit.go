@@ -45,7 +45,7 @@ func StripNulls(doc string) string {
 
 // Set replaces the value at a path, or removes it if value is "". With create, it adds a value whose last step is missing.
 func Set(doc string, path []string, value string, create bool) (_ string, err error) {
-	if len(path) == 0 || KindOf(doc) < KindArray || !create && doc == "[]" {
+	if len(path) == 0 || KindOf(doc) < KindArray {
 		return doc, nil
 	}
 	replaced := func(old string) (string, error) { // old is "" if the step is missing
