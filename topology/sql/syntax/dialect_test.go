@@ -27,7 +27,7 @@ var postgresExpressions = map[string]string{
 	"a BETWEEN SYMMETRIC b AND c":                               "a BETWEEN b AND c OR a BETWEEN c AND b",
 	"a[:2] || ARRAY[[1], [2]]":                                  "array_slice(a, 1, 2) || ARRAY[ARRAY[1], ARRAY[2]]",
 	"extract(YEAR FROM current_date)":                           "extract('year', current_date())",
-	"position(a IN substring(b FOR 2))":                         "strpos(substring(b, 1, 2), a)",
+	"position(a IN substring(b FOR 2))":                         "position(substring(b, 1, 2), a)",
 	"trim(LEADING a FROM trim(b))":                              "ltrim(btrim(b), a)",
 	"overlay(a PLACING b FROM 1 FOR 2)":                         "overlay(a, b, 1, 2)",
 	"make_interval(days => days)":                               "make_interval(0, 0, 0, days, 0, 0, 0)",

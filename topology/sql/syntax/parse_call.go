@@ -85,7 +85,7 @@ func (p *parser) keywordArguments(c *Call) bool {
 func (p *parser) positionArguments(c *Call) {
 	first := p.operation(matchLevel + 1)
 	if (p.postgres() || p.peek().key != "(") && p.accept("IN") {
-		c.Name.Text, c.Args = "strpos", []Expr{p.inner(), first}
+		c.Args = []Expr{p.inner(), first}
 		return
 	}
 	if c.Args = []Expr{p.operators(first, orLevel)}; p.accept(",") {
