@@ -143,15 +143,18 @@ type sourceChain[K, V any] struct {
 	partition record.Partition
 	keysOnly  bool // nobody looks at values, and they were written by this topology: they need no decoding
 	rec       Record[K, V]
+	decoded   *record.Record // whose content EventTime has left in rec, or nil
 	next      flow[K, V]
 	emitted   *int64
 }
 
 // Process implements plan.Chain.
 func (c *sourceChain[K, V]) Process(raw *record.Record) error {
-	rec := &c.rec
-	if err := c.decode(raw, rec); err != nil {
-		return c.in.rt.Refuse(StageDecode, c.node, err)
+	rec, decoded := &c.rec, c.decoded == raw && c.rec.Offset == raw.Offset
+	if c.decoded = nil; !decoded {
+		if err := c.decode(raw, rec); err != nil {
+			return c.in.rt.Refuse(StageDecode, c.node, err)
+		}
 	}
 	if err := c.in.begin(rec.Time, c.node, raw.Offset); err != nil {
 		return err
@@ -197,14 +200,14 @@ func (c *sourceChain[K, V]) decode(raw *record.Record, rec *Record[K, V]) (err e
 // the times of records before it chooses the next one.
 type timedSource[K, V any] struct{ *sourceChain[K, V] }
 
-// EventTime implements plan.Timed. The record is decoded again when its turn comes: what it aliases may be gone
-// until then.
+// EventTime implements plan.Timed. Process reuses the decoded record.
 func (c *timedSource[K, V]) EventTime(raw *record.Record) int64 {
-	var rec Record[K, V]
-	if err := c.decode(raw, &rec); err != nil {
+	c.decoded = nil
+	if err := c.decode(raw, &c.rec); err != nil {
 		return watermark.None // Process meets the error again, and refuses the record
 	}
-	return rec.Time.UnixMilli()
+	c.decoded = raw
+	return c.rec.Time.UnixMilli()
 }
 
 // ownHeaders copies header values out of the batch, so that a processor may keep records beyond the batch's

@@ -56,8 +56,8 @@ type Timed interface {
 	Chain
 
 	// EventTime is the time that Process will give to a record of the source's topic, in milliseconds since 1970. It
-	// is before all times where the record cannot be decoded. The record is read-only, and valid until EventTime
-	// returns.
+	// is before all times where the record cannot be decoded. The record is read-only, and stays valid if Process gets it
+	// next.
 	EventTime(r *record.Record) int64
 }
 
