@@ -25,6 +25,8 @@ func (l *lowering) rank(n *rel.Node, op *rel.Rank, f flow) flow {
 	f = l.batched(f, l.store(name, holds, stored), operator.NewKey(f.columns, op.PartitionBy), func() operator.Grouped { return new(template) })
 	if f.columns, f.unique = n.Columns, nil; numbers && op.Limit == 1 {
 		f.unique = setsOf(op.PartitionBy)
+	} else if numbers && op.Numbered {
+		f.unique = append(setsOf(op.PartitionBy), []int{template.Width})
 	}
 	return f
 }

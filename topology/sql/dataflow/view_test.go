@@ -203,3 +203,21 @@ func TestViewCarriesAllKinds(t *testing.T) {
 		})
 	}
 }
+
+// Goal: Top-N over a stream keeps only its top, small or large. Method: the size of the store after many rows.
+func TestViewTrimsTopN(t *testing.T) {
+	for _, n := range []int{3, 100} {
+		query := fmt.Sprint("SELECT page FROM visits ORDER BY page DESC LIMIT ", n)
+		s, size := newShop(t, 1).run(asView(query)), 0
+		for _, page := range rand.New(rand.NewPCG(1, 1)).Perm(2000) {
+			s.send("visits", shopRow(int64(page), 1, 1, ""))
+		}
+		s.expect(s.selected(query)...)
+		for _, r := range s.replay("app-rank-1-changelog") {
+			size += len(r.Value)
+		}
+		if size > 40*n {
+			t.Errorf("the top %d takes %d bytes", n, size)
+		}
+	}
+}

@@ -13,13 +13,13 @@ import (
 type Accumulator struct {
 	Width int
 
-	calls    []call
-	retracts bool
-	tooLarge func()
-	values   multiset
-	scratch  entry
-	args     row.Row
-	key      []byte
+	calls      []call
+	retracts   bool
+	tooLarge   func()
+	values     multiset
+	scratch    entry
+	args       row.Row
+	key, marks []byte
 }
 
 type call struct {
@@ -85,9 +85,12 @@ func (a *Accumulator) Add(t *Task, group []byte, state, in row.Row, delta int64)
 			a.values.open(t, group, i).add(a.scratch, delta)
 			continue
 		}
-		if c.Distinct {
-			a.key = c.args.Append(binary.AppendUvarint(append(a.key[:0], group...), uint64(i)), args)
+		if c.Distinct && a.retracts {
+			a.setKey(group, i, c, args)
 			args, ok = a.countDistinct(t, args, delta)
+		} else if c.Distinct {
+			a.setKey(group, len(a.calls)+i/64, c, args)
+			ok = a.markDistinct(t, 1<<(i%64))
 		}
 		if ok && delta > 0 {
 			c.AddArgs(state[c.at:c.at+c.Width], args)
@@ -97,16 +100,24 @@ func (a *Accumulator) Add(t *Task, group []byte, state, in row.Row, delta int64)
 	}
 }
 
+func (a *Accumulator) setKey(group []byte, number int, c *call, args row.Row) {
+	a.key = c.args.Append(binary.AppendUvarint(append(a.key[:0], group...), uint64(number)), args)
+}
+
+// markDistinct sets a call's bit at a.key, and reports whether it was clear. So calls that differ in their FILTER share a stored row.
+func (a *Accumulator) markDistinct(t *Task, bit uint64) bool {
+	stored, _, _ := t.Get(a.key)
+	seen, _ := binary.Uvarint(stored)
+	if seen&bit == 0 {
+		a.marks = binary.AppendUvarint(a.marks[:0], seen|bit)
+		t.Put(a.key, a.marks)
+	}
+	return seen&bit == 0
+}
+
 // countDistinct counts the occurrences of the arguments at a.key, and reports whether this is the first or the last. It returns them
 // as they were first spelled: 1.0 equals 1.00, but removing one does not undo adding the other.
 func (a *Accumulator) countDistinct(t *Task, args row.Row, delta int64) (row.Row, bool) {
-	if !a.retracts {
-		_, _, seen := t.Get(a.key)
-		if !seen {
-			t.Put(a.key, []byte{})
-		}
-		return args, !seen
-	}
 	stored, _ := t.GetRow(a.key, 1+len(args))
 	if stored == nil {
 		stored = concat(row.Row{{}}, args)

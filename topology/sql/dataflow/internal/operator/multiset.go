@@ -15,7 +15,6 @@ type multiset struct {
 	t      *Task
 	prefix []byte
 	path   []*step // from the root down
-	buf    []byte
 }
 
 // step is a page on the way to an entry.
@@ -55,7 +54,7 @@ func (m *multiset) load(depth int, number int64) *step {
 	if ok || depth > 0 {
 		m.t.Fail(row.ErrDamaged)
 	}
-	s.height, s.lastPage, s.entries = 0, 0, s.entries[:0]
+	s.reset()
 	return s
 }
 
@@ -64,8 +63,7 @@ func (m *multiset) save(number int64, p *page) {
 		m.t.Delete(m.pageKey(number))
 		return
 	}
-	m.buf = p.append(m.buf[:0])
-	m.t.Put(m.pageKey(number), m.buf)
+	m.t.Put(m.pageKey(number), p.encode())
 }
 
 // add changes the count of e's row by delta; a positive delta also sets its matches. It returns the matches that the row had, and

@@ -98,7 +98,7 @@ func TestSweepResumes(t *testing.T) {
 // Goal: damaged pages cause neither a panic nor an endless walk. Method: arbitrary bytes as the root and as a child.
 func FuzzPage(f *testing.F) {
 	entries := []entry{{key: []byte("a"), count: 1}}
-	f.Add((&page{height: 1, lastPage: 1, entries: entries}).append(nil), (&page{entries: entries}).append(nil))
+	f.Add((&page{height: 1, lastPage: 1, entries: entries}).encode(), (&page{entries: entries}).encode())
 	f.Fuzz(func(_ *testing.T, root, child []byte) {
 		m := new(multiset).open(&Task{Store: mapStore{"\x00\x00": root, "\x00\x01": child}}, nil, 0)
 		m.add(entry{key: []byte("b")}, 1)

@@ -23,23 +23,33 @@ type page struct {
 	height   int64 // 0 for a leaf
 	lastPage int64 // of the root: the highest page number that has been used
 	entries  []entry
-	buf      []byte // holds the keys
+	// buf is the stored form, and holds the keys. spare is the previous one, into which the bounds from a split still point.
+	buf, spare []byte
 }
 
-func (p *page) append(dst []byte) []byte {
-	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(p.height)), uint64(p.lastPage))
+// encode returns the stored form, and must follow every change.
+func (p *page) encode() []byte {
+	dst := binary.AppendUvarint(binary.AppendUvarint(p.spare[:0], uint64(p.height)), uint64(p.lastPage))
 	for i := range p.entries {
 		e := &p.entries[i]
 		dst = append(binary.AppendUvarint(dst, uint64(len(e.key))), e.key...)
+		e.key = dst[len(dst)-len(e.key):]
 		for _, n := range [...]int64{int64(e.rowAt), e.count, e.matches, e.timeMs} {
 			dst = binary.AppendUvarint(dst, uint64(n))
 		}
 	}
+	p.buf, p.spare = dst, p.buf
 	return dst
 }
 
+// reset makes the page an empty leaf.
+func (p *page) reset() { *p = page{entries: p.entries[:0], buf: p.buf[:0], spare: p.spare} }
+
 // decode copies a stored page, and reports whether it is well formed.
 func (p *page) decode(stored []byte) bool {
+	if len(p.entries) > 0 && bytes.Equal(p.buf, stored) { // a hot key reads the same page again and again
+		return true
+	}
 	p.buf, p.entries = append(p.buf[:0], stored...), p.entries[:0]
 	r := varints{rest: p.buf}
 	p.height, p.lastPage = r.next(), r.next()

@@ -61,18 +61,22 @@ func (r *Rank) Update(t *Task, group []byte, c Change) {
 	}
 }
 
-// locate reports whether the top is full, and whether a row sorts after all of it. Most rows do, and then cost no write.
+// smallTop is the most distinct rows that are examined for each input. A larger top is trimmed only by Results.
+const smallTop = 64
+
+// locate reports whether a small top is full, and whether a row sorts after all of it. Most rows do, and then cost no write.
 func (r *Rank) locate(t *Task, group []byte, added row.Row) (beyond, full bool) {
 	r.rows.scratch = r.Order.entry(r.rows.scratch.key, added, nil)
-	var taken int64
+	var taken, entries int64
 	r.each(t, group, func(e *entry, rank, _ int64) bool {
 		if taken += e.count; r.Function == "DENSE_RANK" {
 			taken = rank
 		}
 		beyond = bytes.Compare(r.rows.scratch.key, e.sortKey()) > 0
-		return true
+		entries++
+		return entries <= smallTop
 	})
-	full = taken-r.Offset >= r.Limit
+	full = entries <= smallTop && taken-r.Offset >= r.Limit
 	return beyond && full, full
 }
 
@@ -91,7 +95,10 @@ func (r *Rank) Results(t *Task, group []byte) []row.Row {
 			}
 			top.add(t, result)
 		}
-		return within > 0
+		if r.AppendOnly {
+			e.count = within
+		}
+		return within > 0 || r.AppendOnly
 	})
 	return top.rows
 }
