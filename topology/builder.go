@@ -24,6 +24,7 @@ type Builder struct {
 	idleAfter   time.Duration // 0: stream time stands still without records
 	idleInputs  time.Duration // 0: the default
 	recordBytes int           // see MaxRecordBytes
+	largeRows   bool          // see LargeRows
 	chained     bool          // see watermarks
 	standbys    int           // as plan.Graph has it
 	json        bool          // see StructsAsJSON

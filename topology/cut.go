@@ -14,7 +14,7 @@ func (b *Builder) graph() *plan.Graph {
 	g := &plan.Graph{App: b.app, DeadLetter: b.deadLetter, IdleAfter: b.idleAfter, JSON: b.json, Standbys: b.standbys}
 	g.ExactlyOnce, g.TransactionTimeout = b.exactlyOnce, b.timeout()
 	g.Bounded, g.IdleInputsAfter, g.MaxAhead = b.bounds != nil, b.idleInputs, b.maxAhead
-	g.MaxRecordBytes = b.recordBytes
+	g.MaxRecordBytes, g.LargeRows = b.recordBytes, b.largeRows
 	parts := b.connected()
 	subs := map[int]*plan.Sub{}
 	for _, n := range b.nodes {

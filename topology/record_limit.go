@@ -11,3 +11,6 @@ func MaxRecordBytes(n int) BuilderOption {
 		}
 	})
 }
+
+// LargeRows creates repartition topics and changelogs for records of up to 10 MiB, instead of the cluster's default size.
+func LargeRows() BuilderOption { return builderOption(func(b *Builder) { b.largeRows = true }) }

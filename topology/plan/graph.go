@@ -22,6 +22,8 @@ type Graph struct {
 
 	// MaxRecordBytes is how much one input record may write to topics and stores; 0: any amount.
 	MaxRecordBytes int
+	// LargeRows gives new repartition topics and changelogs the highest max.message.bytes.
+	LargeRows bool
 	// Standbys is how many each task with changelogs is to have; 0: what the cluster gives, below 0: none.
 	Standbys int
 

@@ -24,7 +24,11 @@ const (
 	keyRetentionMs    = "retention.ms"
 	keyRetentionBytes = "retention.bytes"
 	keyTimestampAfter = "message.timestamp.after.max.ms"
+	keyMessageBytes   = "max.message.bytes"
 )
+
+// largeRowBytes is the highest max.message.bytes that a topic can have.
+const largeRowBytes = 10 << 20
 
 // ensureTopics creates the topics that a topology names, or reports which are missing and where the topology names them.
 func (h *Host) ensureTopics(ctx context.Context, v *view) error {
@@ -114,6 +118,9 @@ func (h *Host) ensureInternal(ctx context.Context, v *view) error {
 	var missing []NewTopic
 	var faults []error
 	add := func(topic, what string, configs map[string]string) {
+		if g.LargeRows {
+			configs[keyMessageBytes] = strconv.Itoa(largeRowBytes)
+		}
 		want := counts[topic]
 		switch t, ok := h.c.Port.Topic(v.who, topic); {
 		case !ok:

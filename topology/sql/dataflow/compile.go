@@ -94,6 +94,9 @@ func Compile(q *Query, env source.Env, o Options) (*Plan, error) {
 func (l *lowering) builderOptions() []topology.BuilderOption {
 	o := l.options
 	opts := []topology.BuilderOption{topology.MaxRecordBytes(operator.MaxChangeBytes), topology.OnError(l.decide)}
+	if !l.ksql { // an update carries two rows
+		opts = append(opts, topology.LargeRows())
+	}
 	if o.MaxAhead >= 0 {
 		opts = append(opts, topology.MaxAhead(cmp.Or(o.MaxAhead, time.Hour)))
 	}

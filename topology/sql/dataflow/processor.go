@@ -135,7 +135,7 @@ func (p *processor) withoutRecord(run func(*operator.Task)) error {
 func (p *processor) begin(r *record) {
 	t := &p.task
 	p.out, t.Key, t.NullKey, t.TimeMs, t.Err, t.Rejected = *r, r.Key.Text, !r.Key.Set, r.Time.UnixMilli(), nil, nil
-	if t.Expires || p.upserts || p.ticks {
+	if t.Expires || p.ticks {
 		t.NowMs = p.ctx.Now().UnixMilli()
 	}
 }

@@ -22,7 +22,8 @@ func (l *lowering) rank(n *rel.Node, op *rel.Rank, f flow) flow {
 	}
 	template := operator.Rank{Rank: op, Order: operator.NewOrder(f.columns, op.OrderBy), Width: len(f.columns)}
 	template.AppendOnly = f.appendOnly && limited
-	f = l.batched(f, l.store(name, holds, stored), operator.NewKey(f.columns, op.PartitionBy), func() operator.Grouped { return new(template) })
+	key := operator.NewKey(f.columns, op.PartitionBy)
+	f = l.batched(f, l.store(name, holds, stored), key, func() operator.Grouped { return new(template) })
 	if f.columns, f.unique = n.Columns, nil; numbers && op.Limit == 1 {
 		f.unique = setsOf(op.PartitionBy)
 	} else if numbers && op.Numbered {

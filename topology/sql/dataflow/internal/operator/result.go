@@ -119,9 +119,6 @@ func (o *RowIDs) identify(t *Task, r row.Row, delta int64) row.Row {
 	return concat(r, row.Row{row.FromText(string(o.id))})
 }
 
-// maxAheadMs is well within how far in the future topics accept timestamps by default.
-const maxAheadMs = 10 * 60 * 1000
-
 // Upserts gives changes the key of their record in a view's topic.
 type Upserts struct {
 	Key      []int
@@ -133,9 +130,6 @@ type Upserts struct {
 
 // Apply implements Operator. Equal keys that are spelled differently are different records.
 func (u *Upserts) Apply(t *Task, c Change) {
-	if t.TimeMs > t.NowMs+maxAheadMs {
-		t.TimeMs = t.NowMs
-	}
 	if c.Old != nil && (c.New == nil || slices.ContainsFunc(u.Key, func(i int) bool { return c.Old[i] != c.New[i] })) {
 		u.emit(t, Change{Old: c.Old})
 	}
