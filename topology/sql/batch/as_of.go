@@ -19,7 +19,7 @@ func (j *joiner) readVersions(n *rel.Node) {
 	request, columns, key := historyRequest(scan)
 	from, until := len(request.Fields), len(request.Fields)+1
 	j.left.time, j.right.time = *j.op.AsOf, from
-	j.singleRecord = !slices.ContainsFunc(key, func(column int) bool {
+	j.oneTableKey = !slices.ContainsFunc(key, func(column int) bool {
 		return !slices.ContainsFunc(j.op.Keys, func(k rel.JoinKey) bool { return k.Right == column })
 	})
 	history, sameKey, order := j.q.scan(request), groupKey(columns, key), groupKey(columns, append(key, from))

@@ -41,9 +41,9 @@ type joiner struct {
 	condition    expr.Compiled
 	pair, out    row.Row // out is a prefix of pair
 
-	table        *hashTable[[]joinRow]
-	keepsTable   bool // the right input is the same in each run
-	singleRecord bool // of AsOf: all versions in a bucket have one key
+	table       *hashTable[[]joinRow]
+	keepsTable  bool // the right input is the same in each run
+	oneTableKey bool // of AsOf: all versions in a bucket have one key
 }
 
 func (q *query) join(n *rel.Node, op *rel.Join, at place) operator {
@@ -88,6 +88,11 @@ func (q *query) newJoiner(n *rel.Node, op *rel.Join, at place) *joiner {
 
 func (j *joiner) returnsPairs() bool { return j.op.Kind != rel.Semi && j.op.Kind != rel.Anti }
 
+// onlyKeysMatter reports whether the result depends on nothing of the right input but its set of keys.
+func (j *joiner) onlyKeysMatter() bool {
+	return !j.returnsPairs() && j.op.Condition == nil && j.right.time < 0
+}
+
 func (j *joiner) run(emit sink) error {
 	if !j.keepsTable {
 		defer j.dropTable()
@@ -118,7 +123,7 @@ func (j *joiner) dropTable() {
 func (j *joiner) buildTable() (tooLarge bool, err error) {
 	j.table = newHashTable[[]joinRow](j.q.account("JOIN"))
 	side := j.build
-	oneIsEnough := side == j.right && !j.returnsPairs() && j.op.Condition == nil && side.time < 0
+	oneIsEnough := side == j.right && j.onlyKeysMatter()
 	err = side.run(func(r row.Row) error {
 		if !side.aloneIfUnmatched && anyNull(r, side.notNull) {
 			return nil
@@ -169,6 +174,9 @@ func (j *joiner) probeRow(r row.Row, emit sink) error {
 			return err
 		}
 		partner := &partners[i]
+		if partner.matched && j.build == j.left && j.onlyKeysMatter() {
+			break // the whole bucket is matched
+		}
 		if copy(j.build.slots, partner.row); j.op.AsOf != nil && !validAt(partner.row, r[*j.op.AsOf]) || !j.matches() {
 			continue
 		}
@@ -202,7 +210,7 @@ func (j *joiner) partners(r row.Row) []joinRow {
 		low, high = saturatingAdd(ms, b.LowMs), saturatingAdd(ms, b.HighMs)
 	}
 	rows = rows[:sort.Search(len(rows), func(i int) bool { return rows[i].row[j.build.time].Int() > high })]
-	if j.singleRecord {
+	if j.oneTableKey {
 		return rows[max(len(rows)-1, 0):]
 	}
 	return rows[sort.Search(len(rows), func(i int) bool { return rows[i].row[j.build.time].Int() >= low }):]
