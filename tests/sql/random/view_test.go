@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,7 +54,8 @@ func startView(t *testing.T, r dice, v View, sources []source.Source) (*runningV
 		return nil, err
 	}
 	options := []topologytest.Option{
-		topologytest.Shuffle(r.Uint64()), topologytest.TopicPartitions(running.Sink.Topic, running.Sink.Partitions),
+		topologytest.Shuffle(r.Uint64()), topologytest.IdleInputsAfter(3 * time.Second),
+		topologytest.TopicPartitions(running.Sink.Topic, running.Sink.Partitions),
 	}
 	for _, s := range sources {
 		options = append(options, topologytest.TopicPartitions(s.Topic, s.Partitions))
@@ -87,6 +89,11 @@ func (v *runningView) feed(r dice, topics map[string][]record.Record) (written [
 		}
 	}
 	v.driver.Advance(5 * time.Second)
+	for what, count := range v.driver.Passed() {
+		if strings.HasSuffix(what, "late") {
+			err = fmt.Errorf("%d rows within the grace period were dropped by %s", count, what)
+		}
+	}
 	if letters := v.driver.DeadLetters(); len(letters) > 0 {
 		err = fmt.Errorf("a dead letter: %v", letters[0].About)
 	}
@@ -111,7 +118,8 @@ func materialize(t *testing.T, r dice, c Case, rounds [Rounds][]Change) (all res
 		topics := map[string][]record.Record{}
 		for _, change := range changes {
 			key, value := change.Record()
-			topics[change.Name] = append(topics[change.Name], record.Record{Key: key, Value: value, TimestampMs: firstMs + r.Int64N(60_000)})
+			ms := firstMs + r.Int64N(Rounds*roundMs) // unrelated to the event times
+			topics[change.Name] = append(topics[change.Name], record.Record{Key: key, Value: value, TimestampMs: ms})
 		}
 		for _, v := range views {
 			if topics[v.Sink.Topic], err = v.feed(r, topics); err != nil {
