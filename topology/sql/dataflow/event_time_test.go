@@ -184,7 +184,8 @@ func compareTimed(t *testing.T, c timedCase, seed uint64, mode int) {
 		if strings.HasPrefix(store.Name, "over") {
 			most = 30 // and a frame for each key
 		}
-		if rows := len(s.replay("app-" + store.Name + "-changelog")); store.Bound == "" || rows > most && mode&2 == 0 { // idle tasks delete nothing
+		rows := len(s.replay("app-" + store.Name + "-changelog"))
+		if store.Bound == "" || rows > most && mode&2 == 0 { // idle tasks delete nothing
 			t.Errorf("%s\n%s has %d rows", c.query, store, rows)
 		}
 	}

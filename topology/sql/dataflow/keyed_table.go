@@ -189,7 +189,7 @@ func (l *lowering) storedTable(in *input, layout tableLayout, at syntax.Pos) (ke
 	plain := in.KeyFormat == source.KafkaFormat && len(key.Types) == 1 && in.KeyTypes().Plain() == key.Types[0].Kind
 	rekey := in.widenKeys(key, plain)
 	f.stream = l.process(f, processor{rekeys: true, upserts: true}, func() operator.Operator { return rekey })
-	placed := in.Partitions == layout.partitions && (in.Partitions == 1 || plain && in.Hashed) && !f.stage.root().mixed
+	placed := in.Partitions == layout.partitions && (in.Partitions == 1 || plain && in.Hashed) && f.stage.plain()
 	if !placed || layout.reader != nil && (f.stage.root() == layout.reader.root() || f.stage.feeds(layout.reader)) {
 		f = l.exchange(f, nil, name, layout.partitions)
 	}

@@ -32,7 +32,8 @@ var (
 		"JOIN texts # ON a.k = #.k", "LEFT JOIN quoted # ON #.k = a.k", "FULL JOIN quoted # ON a.k = #.k", "LEFT JOIN numbers # ON a.n = #.n",
 		"JOIN texts # ON LCASE(a.s) = #.ROWKEY", "JOIN keyed # WITHIN 2 SECONDS ON a.k = #.k",
 		"JOIN doubles # ON a.n = #.n", "JOIN numbers # ON a.n * 0.5 = #.n",
-		"JOIN timed # WITHIN 1 SECOND GRACE PERIOD 1 SECOND ON a.s = #.s", "LEFT JOIN loose # WITHIN 1 SECOND GRACE PERIOD 2 SECONDS ON a.k = #.k",
+		"JOIN timed # WITHIN 1 SECOND GRACE PERIOD 1 SECOND ON a.s = #.s",
+		"LEFT JOIN loose # WITHIN 1 SECOND GRACE PERIOD 2 SECONDS ON a.k = #.k",
 	}
 	legacyWindows = []string{
 		"", "", "WINDOW TUMBLING (SIZE 3 SECONDS)", "WINDOW TUMBLING (SIZE 2 SECONDS, GRACE PERIOD 1 SECOND, RETENTION 5 SECONDS)",
@@ -153,7 +154,11 @@ func observe(t *testing.T, text string, seed uint64, disorderMs int64, compile f
 		ms := max(step*400-random.Int64N(1+disorderMs*(step%4/3)), 0)
 		topologytest.SendRaw(s.driver, in.Topic, s.randomRecord(random, in, ms, disorderMs == 0))
 		for _, r := range s.sinkRecords() {
-			results = append(results, [2]string{string(r.Key), fmt.Sprintf("%v %v %s %d %s", r.NullKey, r.NullValue, r.Value, r.Time.UnixMilli(), r.Headers)})
+			rest := fmt.Sprintf("%v %v %s %d %s", r.NullKey, r.NullValue, r.Value, r.Time.UnixMilli(), r.Headers)
+			if !r.NullKey {
+				rest += fmt.Sprint(" in ", r.Partition)
+			}
+			results = append(results, [2]string{string(r.Key), rest})
 		}
 		slices.SortStableFunc(results, func(a, b [2]string) int {
 			if s.plan.Upsert {
@@ -243,7 +248,8 @@ func TestManyStatementsEqualLegacy(t *testing.T) {
 
 // Goal: the comparison notices a difference. Method: a longer grace period, another filter, and another key format.
 func TestStatementsDifferFromLegacy(t *testing.T) {
-	const text = "CREATE TABLE out AS SELECT count(*) FROM loose WINDOW TUMBLING (SIZE 1 SECOND, GRACE PERIOD 0 SECONDS) WHERE n > 0 GROUP BY k"
+	const text = "CREATE TABLE out AS SELECT count(*) FROM loose WINDOW TUMBLING (SIZE 1 SECOND, GRACE PERIOD 0 SECONDS) " +
+		"WHERE n > 0 GROUP BY k"
 	old := observe(t, text, 1, 4000, (*shop).compileLegacy)
 	for from, to := range map[string]string{"": "", "PERIOD 0": "PERIOD 9", "n > 0": "n > 1", "out": "out WITH (KEY_FORMAT = 'JSON')"} {
 		now := observe(t, strings.Replace(text, from, to, 1), 1, 4000, (*shop).compileStatement)
@@ -284,5 +290,28 @@ func TestStatementsKeepStateAsLegacy(t *testing.T) {
 	}
 	if kept == 0 {
 		t.Error("no pair keeps its state")
+	}
+}
+
+// Goal: state is not kept where its bytes would mean something else. Method: one change at a time.
+func TestStatementsDropOtherState(t *testing.T) {
+	s := newKSQLShop(t, 2)
+	for text, changes := range map[string][]string{
+		"sum(n) FROM loose WINDOW TUMBLING (SIZE 5 SECONDS, GRACE PERIOD 1 SECOND) GROUP BY k EMIT CHANGES": {
+			"sum>max", "5>6", "1>2", "BY k>BY s", "CHANGES>FINAL", "TUMBLING (SIZE>SESSION (",
+		},
+		"count(*) FROM texts WHERE n = 1 GROUP BY s":                                       {"1>2"},
+		"count(*) FROM loose a JOIN timed b WITHIN 5 SECONDS ON a.k = b.k WHERE a.s = b.s": {"5>6", "a.k>a.s", "JOIN>LEFT JOIN", "b.s>b.k"},
+		"count(*) FROM loose a JOIN texts b ON a.k = b.k WHERE a.s = b.s":                  {"a.s>a.k", "b.s>b.k", "texts>quoted"},
+	} {
+		state := func(text string) string {
+			s.check(s.compileStatement("CREATE TABLE out AS SELECT "+text, dataflow.Options{}))
+			return s.plan.State
+		}
+		for _, change := range changes {
+			if from, to, _ := strings.Cut(change, ">"); state(text) == state(strings.Replace(text, from, to, 1)) {
+				t.Errorf("%s keeps its state with %s", text, change)
+			}
+		}
 	}
 }

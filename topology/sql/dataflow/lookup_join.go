@@ -28,7 +28,7 @@ func (l *lowering) lookupJoin(n *rel.Node, op *rel.Join, left flow) (flow, error
 	l.at(n.Pos)
 	name := l.name("join")
 	l.note(name, l.lineage(n), l.lineage(n.Inputs[1]))
-	sides := l.coPartitioned([2]flow{left, right.leaving(right.stage.root().timed || right.stage.root().mixed)}, keyColumns(op.Keys), name)
+	sides := l.coPartitioned([2]flow{left, right.leaving(!right.stage.plain())}, keyColumns(op.Keys), name)
 	s := l.store(name, "the rows of the right input", right.bound)
 	index := l.stateful(sides[1], name+"-right", s, func() operator.Operator { return &operator.Index{Key: j.Keys[1]} })
 	left, s.ttlMs = sides[0], 0

@@ -74,8 +74,10 @@ func (l *lowering) exchange(f flow, columns []int, name string, partitions int) 
 // a part of its key.
 func (l *lowering) coPartitioned(sides [2]flow, keys [2][]int, name string) [2]flow {
 	parts, partitions := sequence(0, len(keys[0])), max(sides[0].partitions, sides[1].partitions)
-	if l.ksql {
-		partitions = sides[0].partitions
+	if l.ksql { // as in the old planner
+		if partitions = sides[0].partitions; !sides[0].by.within(keys[0]) && sides[1].by.within(keys[1]) {
+			partitions = sides[1].partitions
+		}
 	}
 	var stays [2]bool
 	for i, f := range sides {
@@ -117,6 +119,13 @@ type stage struct {
 	// A task has one watermark, which any of its inputs can advance. So an event-time operator never shares its stage with a general
 	// join or a union, whose other input could make its rows late.
 	timed, mixed bool
+	merged       bool // it has several inputs
+}
+
+// plain reports whether a stream can look rows up in s without the two affecting each other's event time.
+func (s *stage) plain() bool {
+	s = s.root()
+	return !s.timed && !s.mixed && !s.merged
 }
 
 func (s *stage) root() *stage {
@@ -129,7 +138,7 @@ func (s *stage) root() *stage {
 func (s *stage) merge(other *stage) {
 	if s, other = s.root(), other.root(); s != other {
 		other.into, s.upstream = s, append(s.upstream, other.upstream...)
-		s.timed, s.mixed = s.timed || other.timed, s.mixed || other.mixed
+		s.timed, s.mixed, s.merged = s.timed || other.timed, s.mixed || other.mixed, true
 	}
 }
 

@@ -16,7 +16,8 @@ import (
 // WindowTable is Table for the sink of a WINDOW clause.
 type WindowTable struct {
 	// Read finds the rows of a key, or with nil of all keys, whose windows start from fromMs to toMs inclusive.
-	Read func(ctx context.Context, q topology.Querier, key row.Row, fromMs, toMs int64, emit func(r row.Row, startMs, timeMs int64) error) error
+	Read func(ctx context.Context, q topology.Querier, key row.Row, fromMs, toMs int64,
+		emit func(r row.Row, startMs, timeMs int64) error) error
 	// Complete reports whether the store has all windows from fromMs on, given that no task is past a stream time. It drops old
 	// windows that the topic still has.
 	Complete func(fromMs int64, streamTime time.Time) bool
@@ -25,7 +26,7 @@ type WindowTable struct {
 // keptRows is a store from which the rows of a node can be computed, so that a statement needs no store for its result.
 type keptRows struct {
 	store    store
-	key      []int // the node's columns that form a store key, without the window
+	key      columnSets // the node's columns that form a store key, without the window
 	storeKey func(values row.Row) []byte
 	decode   func(stored []byte) (row.Row, error)
 }
@@ -34,7 +35,7 @@ type keptRows struct {
 func (l *lowering) keepGroups(n *rel.Node, s store, a *operator.Aggregate) {
 	if columns := setsOf(a.Key.Columns[a.Key.Bounds:]).through(a.Outputs).first(); !a.Accumulator.ReadsValues() {
 		key := operator.NewKey(pick(n.Columns, columns), sequence(0, len(columns)))
-		l.kept[n] = keptRows{store: s, key: columns, storeKey: func(values row.Row) []byte { return key.Append(nil, values) }, decode: a.Decode}
+		l.kept[n] = keptRows{store: s, key: setsOf(columns), storeKey: func(values row.Row) []byte { return key.Append(nil, values) }, decode: a.Decode}
 	}
 }
 
@@ -47,7 +48,7 @@ func (l *lowering) keepTable(in *input, s store, width int) {
 	fields := in.copied.Op.(*rel.Scan).Fields
 	key, slots := operator.NewKey(pick(in.Fields(), in.keyFields()), sequence(0, len(columns))), in.slots(fields)
 	l.kept[in.copied] = keptRows{
-		store: s, key: setsOf(columns).through(slots).first(),
+		store: s, key: setsOf(columns).through(slots),
 		storeKey: func(values row.Row) []byte { return operator.TableKey(nil, partitionKey(&key, values).Text) },
 		decode: func(stored []byte) (row.Row, error) {
 			r, err := row.Unpack(make(row.Row, 0, width), string(stored))
@@ -67,7 +68,7 @@ func (l *lowering) servePulls() error {
 		return nil
 	}
 	f, sinkKey, width := l.flows[base], l.plan.Sink.KeyColumns(), len(l.plan.Sink.Columns)
-	f.unique = setsOf(kept.key)
+	f.unique = kept.key
 	var maps []operator.Map
 	for _, n := range above {
 		m, err := l.rowMap(n)
