@@ -46,7 +46,8 @@ func (b *binder) create(c *syntax.Create) error {
 // keyless turns PostgreSQL's table without a primary key into a stream, which may also have equal rows.
 func (b *binder) keyless(c *syntax.Create) *syntax.Create {
 	keyed := slices.ContainsFunc(c.Columns, func(d syntax.ColumnDefinition) bool { return d.Key })
-	if _, formatted := written(c, "FORMAT", "KEY_FORMAT"); b.dialect != syntax.Postgres || !c.Table || len(c.Columns) == 0 || keyed || formatted {
+	_, formatted := written(c, "FORMAT", "KEY_FORMAT")
+	if b.dialect != syntax.Postgres || !c.Table || len(c.Columns) == 0 || keyed || formatted {
 		return c
 	}
 	b.remark("%s has no PRIMARY KEY, so it is a stream: rows can only be added", syntax.QuoteName(c.Name.Text))

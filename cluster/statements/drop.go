@@ -18,7 +18,8 @@ func (b *binder) drop(d *syntax.Drop) error {
 }
 
 func (b *binder) dropView(d *syntax.DropView) error {
-	return b.dropNamed(&syntax.Drop{Name: d.Name, IfExists: d.IfExists, Cascade: d.Cascade, DeleteTopic: d.DeleteTopic}, viewKind(d.Materialized))
+	drop := &syntax.Drop{Name: d.Name, IfExists: d.IfExists, Cascade: d.Cascade, DeleteTopic: d.DeleteTopic}
+	return b.dropNamed(drop, viewKind(d.Materialized))
 }
 
 func (b *binder) dropNamed(d *syntax.Drop, kind string) error {

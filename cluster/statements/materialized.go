@@ -22,10 +22,6 @@ import (
 func (b *binder) startView(n *candidate, c *syntax.Create) error {
 	p, named := written(c, "KAFKA_TOPIC")
 	base := n.Sink.Topic
-	if !named && config.CheckName(base) != nil {
-		base = slug(base)
-	}
-	n.writeTo(base)
 	for number := b.draft.given + 1; ; number++ {
 		if err := b.need(access.Write, topicNamed(n.Sink.Topic)); err != nil {
 			return err

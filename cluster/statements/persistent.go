@@ -80,7 +80,8 @@ func (n *candidate) canFollow(old *query) string {
 		return "selects other rows"
 	}
 	for _, s := range n.Inputs {
-		if was, ok := named(old.Inputs, syntax.Name{Text: s.Name}); ok && was.Partitions != s.Partitions && len(n.program.Topology.Graph().Stores) > 0 {
+		was, ok := named(old.Inputs, syntax.Name{Text: s.Name})
+		if ok && was.Partitions != s.Partitions && len(n.program.Topology.Graph().Stores) > 0 {
 			return "reads another number of partitions"
 		}
 	}
@@ -244,6 +245,9 @@ func (b *binder) enter(n *candidate) error {
 	}
 	if !b.draft.gave(n.App) {
 		b.draft.given++
+	}
+	if b.dialect == syntax.Postgres && !n.Materialized {
+		b.remark("unlike in PostgreSQL, this SELECT goes on as query %s, with ksqlDB's joins and groups; TERMINATE ends it", n.ID)
 	}
 	b.draft.queries[n.App] = &n.query
 	b.step.result.QueryID, b.step.started = n.ID, []string{n.App}

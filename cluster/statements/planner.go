@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/bind"
@@ -101,6 +102,9 @@ func (r *resolver) planRelational(st syntax.Statement, n *candidate) error {
 	n.Planner, n.Dialect, n.Revision, n.Settings = relationalPlanner, r.dialect, sql.NewestRevision, r.settings()
 	if _, n.Materialized = st.(*syntax.CreateView); n.Materialized {
 		n.Latest, n.Filling = false, true
+		if q.Sink.Topic == q.Sink.Name && config.CheckName(q.Sink.Topic) != nil {
+			q.Sink.Topic = slug(q.Sink.Name)
+		}
 	}
 	if n.program, err = compileDataflow(q, n.env, dataflowOptions(n.options())); err != nil {
 		return err

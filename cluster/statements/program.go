@@ -127,7 +127,9 @@ type tableStore struct{ *dataflow.Table }
 
 func (tableStore) Complete(int64, time.Time) bool { return true }
 
-func (t tableStore) Read(ctx context.Context, q topology.Querier, keys []row.Row, _, _ int64, emit func(row.Row, int64, int64) error) error {
+func (t tableStore) Read(
+	ctx context.Context, q topology.Querier, keys []row.Row, _, _ int64, emit func(row.Row, int64, int64) error,
+) error {
 	found := func(r row.Row, timeMs int64) error { return emit(r, 0, timeMs) }
 	if keys == nil {
 		return t.Scan(ctx, q, found)

@@ -109,14 +109,14 @@ func TestViewHasNoStaleRows(t *testing.T) {
 		w.do(view + "8")
 		w.rows("SELECT * FROM big", "[1]")
 
-		const count = "CREATE OR REPLACE MATERIALIZED VIEW n AS SELECT count(*) FROM raw WHERE n > "
+		const count = "CREATE OR REPLACE MATERIALIZED VIEW `n n` AS SELECT count(*) FROM raw WHERE n > "
 		w.topic("raw", 1, `{"n":1}`, `{"n":2}`)
 		w.do(count + "0")
 		_, err := w.m.Client().DeleteRecords(w.ctx, "raw", 0, 1)
 		w.ok(err)
 		w.refused(count+"-1", fault.PolicyViolation, "lost its oldest records", "replace.partial")
 		w.do("SET 'replace.partial' = 'true';" + count + "-1")
-		w.rows("SELECT * FROM n", "[1]")
+		w.rows("SELECT * FROM `n n`", "[1]")
 	})
 }
 
@@ -133,7 +133,8 @@ func TestViewDependencies(t *testing.T) {
 		w.rejects("CREATE VIEW p AS SELECT $1::int", "42P02")
 		w.rejects("CREATE OR REPLACE VIEW a AS SELECT n FROM b", "42P16", "itself")
 		w.rejects("CREATE OR REPLACE VIEW a AS SELECT id AS n, amount FROM orders", "2BP01", "view b")
-		w.do(postgres + "CREATE OR REPLACE VIEW a AS SELECT id AS n FROM customers; DROP TABLE orders; CREATE MATERIALIZED VIEW m AS SELECT n FROM b")
+		w.do(postgres + "CREATE OR REPLACE VIEW a AS SELECT id AS n FROM customers; DROP TABLE orders")
+		w.do("CREATE MATERIALIZED VIEW m AS SELECT n FROM b")
 		w.rows("SELECT * FROM m", "[2]")
 		w.rejects("CREATE OR REPLACE VIEW a AS SELECT 1 AS n", "2BP01", "VIEW_M_1")
 		w.equal([]int{len(w.do("SHOW VIEWS").Sources), len(w.do("SHOW MATERIALIZED VIEWS").Sources)}, "[3 1]")
@@ -173,7 +174,7 @@ func TestViewPermissions(t *testing.T) {
 // Goal: an unchanged view of a server's file keeps its query, and one whose plain view has changed starts anew. Method: three starts.
 func TestHeadlessViews(t *testing.T) {
 	file := func(least int) string {
-		return fmt.Sprintf("%s CREATE VIEW v AS SELECT id FROM orders WHERE amount > %d; CREATE MATERIALIZED VIEW m AS SELECT * FROM v", shop, least)
+		return shop + fmt.Sprintf("CREATE VIEW v AS SELECT id FROM orders WHERE amount > %d; CREATE MATERIALIZED VIEW m AS SELECT * FROM v", least)
 	}
 	withMember(t, cluster.Config{SQL: &statements.Config{Headless: file(0)}}, func(w world) {
 		w.do(shopRows)

@@ -36,7 +36,9 @@ func TestEndings(t *testing.T) {
 		t.Errorf("without its client it ends with %v", gone.err)
 	}
 	w.must(w.SQL().CloseQuery(w.who, closed.header.QueryID))
-	closed.ends()
+	if !closed.ends().ending.Closed {
+		t.Error("a closed query does not say so")
+	}
 	cut, panics := w.askWith(follow, func() error { return errEnough }), w.askWith(follow, func() error { panic("oh no") })
 	w.order(0, 1, "a", 1)
 	if <-cut.over; !errors.Is(cut.err, errEnough) {

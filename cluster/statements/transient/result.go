@@ -25,4 +25,5 @@ type Rows interface {
 type Ending struct {
 	Message string   // for example, that the limit was reached, or that EMIT CHANGES would continue
 	Notes   []string // records that could not be read, expressions that failed
+	Closed  bool     // TERMINATE or CloseQuery has ended it, so rows may be missing
 }

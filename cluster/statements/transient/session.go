@@ -47,10 +47,11 @@ func (s *session) run() (Ending, error) {
 	if err != nil && s.ctx.Err() != nil {
 		err = context.Cause(s.ctx) // without the wrapping added by tasks and ports
 	}
+	closed := errors.Is(err, errEnded)
 	switch {
 	case errors.Is(err, errLimit):
 		message, err = "Limit reached", nil
-	case errors.Is(err, errEnded):
+	case closed:
 		message, err = "The query was closed", nil
 	}
 	if err == nil {
@@ -59,7 +60,7 @@ func (s *session) run() (Ending, error) {
 	if err == nil {
 		err = s.Idle()
 	}
-	return Ending{Message: message, Notes: s.tally.notes()}, err
+	return Ending{Message: message, Notes: s.tally.notes(), Closed: closed}, err
 }
 
 // answer emits the rows, and returns how the query has ended.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -133,8 +132,9 @@ func (q *sqlSession) execute(ctx context.Context, text string, parsed []syntax.S
 	}
 	for i, e := range done[:min(len(done), len(parsed))] {
 		if set, ok := parsed[i].(*syntax.Set); ok {
-			q.remember(set, e.Properties)
-			q.warn(e.Warnings)
+			if q.warn(e.Warnings); len(e.Warnings) == 0 { // otherwise the node ignores the property
+				q.remember(set)
+			}
 		} else if err := q.showEntity(e); err != nil {
 			return err
 		}
@@ -142,11 +142,8 @@ func (q *sqlSession) execute(ctx context.Context, text string, parsed []syntax.S
 	return q.failed(ctx, err)
 }
 
-func (q *sqlSession) remember(set *syntax.Set, current []ksql.Property) {
+func (q *sqlSession) remember(set *syntax.Set) {
 	name := strings.TrimPrefix(strings.ToLower(set.Key), "ksql.streams.")
-	if !set.Unset && !slices.ContainsFunc(current, func(p ksql.Property) bool { return p.Name == name }) {
-		return // the node ignores it, and has said so
-	}
 	q.properties[name] = set.Value
 	if set.Unset {
 		delete(q.properties, name)
