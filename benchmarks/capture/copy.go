@@ -8,12 +8,13 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/benchmarks/standalone"
 	"github.com/millstream-io/millstream/tests/connectworker"
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
 // copyOf times one method of copying the table into an empty database, and compares the copy with the source.
-func (c settings) copyOf(t *standaloneTB, from *servers.Database, start func(to *servers.Database) (stop func() error, err error)) (
+func (c settings) copyOf(t *standalone.TB, from *servers.Database, start func(to *servers.Database) (stop func() error, err error)) (
 	time.Duration, error) {
 	to := servers.Postgres(t)
 	to.Exec(t, table)
@@ -38,7 +39,7 @@ func (c settings) copyOf(t *standaloneTB, from *servers.Database, start func(to 
 }
 
 // copies measures the methods that copy from a replication slot into another table, and sql-sink alone from the change topic.
-func (c settings) copies(t *standaloneTB, out *measure.Results, n int, node *server.Process, db *servers.Database) error {
+func (c settings) copies(t *standalone.TB, out *measure.Results, n int, node *server.Process, db *servers.Database) error {
 	connectors := func(prefix string, more map[string]map[string]string) func(*servers.Database) (func() error, error) {
 		return func(to *servers.Database) (stop func() error, err error) {
 			more[prefix+"-out"] = map[string]string{

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/benchmarks/standalone"
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
@@ -57,7 +58,7 @@ func run(c settings, w io.Writer) error {
 	defer servers.StopAll()
 	out := measure.NewResults(w, "change data capture into a topic, compared with pg_recvlogical", c.Dir)
 	for n := range c.Repetitions {
-		if err := withStandaloneTB(func(t *standaloneTB) error { return c.repetition(t, out, n, dir) }); errors.Is(err, errMissing) {
+		if err := standalone.Run(func(t *standalone.TB) error { return c.repetition(t, out, n, dir) }); errors.Is(err, standalone.ErrMissing) {
 			out.Note("left out: %v", err)
 			return nil
 		} else if err != nil {

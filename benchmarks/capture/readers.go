@@ -15,6 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/benchmarks/standalone"
 	"github.com/millstream-io/millstream/tests/connectworker"
 	"github.com/millstream-io/millstream/tests/servers"
 )
@@ -34,7 +35,7 @@ const fill = `DO $$ BEGIN FOR i IN 0..%d LOOP
 	COMMIT;
 END LOOP; END $$`
 
-func (c settings) repetition(t *standaloneTB, out *measure.Results, n int, dir string) error {
+func (c settings) repetition(t *standalone.TB, out *measure.Results, n int, dir string) error {
 	program, db := servers.PostgresProgram(t, "pg_recvlogical"), servers.Postgres(t)
 	db.Exec(t, table+"; CREATE PUBLICATION orders FOR TABLE orders")
 	db.Exec(t, "SELECT pg_create_logical_replication_slot(db || n, 'pgoutput') FROM current_database() db, "+

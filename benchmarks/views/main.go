@@ -1,0 +1,90 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/millstream-io/millstream/benchmarks/measure"
+	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/benchmarks/standalone"
+	"github.com/millstream-io/millstream/tests/servers"
+)
+
+type settings struct {
+	measure.Settings
+	events                        int
+	only, binary, flink, profiles string
+}
+
+// bench is one run of the program.
+type bench struct {
+	settings
+	t        *standalone.TB
+	ctx      context.Context
+	out      *measure.Results
+	dir      string
+	selected *regexp.Regexp
+
+	addresses []string // of the Kafka and the PostgreSQL listener
+	node      *server.Process
+	conn      *pgx.Conn
+}
+
+func main() {
+	var c settings
+	c.Register(flag.CommandLine)
+	flag.IntVar(&c.events, "events", 1_000_000, "Nexmark events")
+	flag.StringVar(&c.only, "only", ".*", "a regular expression for the subjects, such as millstream/q7, flink/.*, scan, lookup or freshness")
+	flag.StringVar(&c.binary, "binary", "", "the program to measure, in place of this checkout's")
+	flag.StringVar(&c.flink, "flink", filepath.Join(os.Getenv("FOREIGN_CLIENTS"), "flink", "2.2.0"), "the folder with Flink's jars")
+	flag.StringVar(&c.profiles, "profiles", "", "a folder for CPU profiles of the first seconds of each Nexmark query")
+	measure.Main(func(out io.Writer) error { return run(c, out) })
+}
+
+func run(c settings, w io.Writer) error {
+	selected, err := regexp.Compile("^(" + c.only + ")$")
+	if err != nil {
+		return err
+	}
+	restore, err := c.Prepare()
+	if err != nil {
+		return err
+	}
+	defer restore()
+	if c.Quick {
+		c.events = 5000
+	}
+	dir, remove, err := server.Scratch(c.Dir, &c.binary)
+	if err != nil {
+		return err
+	}
+	defer remove()
+	defer servers.StopAll()
+	b := &bench{settings: c, ctx: context.Background(), out: measure.NewResults(w, "materialized views", c.Dir), dir: dir, selected: selected}
+	return standalone.Run(func(t *standalone.TB) error {
+		b.t = t
+		b.addresses, err = server.FreeAddresses(2)
+		b.check(err)
+		t.Cleanup(b.stopNode)
+		b.restartNode()
+		b.nexmark()
+		b.captured()
+		b.out.Table()
+		b.nexmarkRatios()
+		b.out.Ratio("p50_ms", "lookup", "lookup/postgres", "at most 2")
+		return nil
+	})
+}
+
+// check ends the run after an error.
+func (b *bench) check(err error) {
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}

@@ -1,0 +1,162 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/benchmarks/nexmark/event"
+)
+
+// sideRows is the size of q13's table.
+const sideRows = 10_000
+
+func (b *bench) nexmark() {
+	b.load()
+	for n := range b.Repetitions {
+		b.scan(n)
+		for _, q := range nexmarkQueries {
+			if b.selected.MatchString("millstream/" + q.name) {
+				b.out.Add("millstream/"+q.name, n, b.view(q))
+			}
+		}
+	}
+	b.runFlink()
+}
+
+func (b *bench) kafka(options ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(b.node.Kafka))...)
+	b.check(err)
+	return client
+}
+
+func (b *bench) load() {
+	for name, columns := range nexmarkStreams {
+		b.exec("CREATE STREAM " + name + " (" + columns + timeColumns + ") WITH (PARTITIONS = 2)")
+	}
+	b.exec("CREATE TABLE side_input (id BIGINT PRIMARY KEY, label VARCHAR) WITH (PARTITIONS = 2, KEY_FORMAT = 'JSON')")
+	client := b.kafka(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	defer client.Close()
+	written, g := kgo.AbortingFirstErrPromise(client), event.Defaults(1)
+	if b.Quick {
+		g.Rate = 100 // so that there are several windows
+	}
+	for id := range sideRows {
+		r := &kgo.Record{Topic: "side_input", Key: fmt.Append(nil, id), Value: fmt.Appendf(nil, `{"id":%d,"label":"%[1]d"}`, id)}
+		client.Produce(b.ctx, r, written.Promise())
+	}
+	for n := range int64(b.events) {
+		client.Produce(b.ctx, recordOf(g.At(n)), written.Promise())
+	}
+	b.check(written.Err())
+}
+
+// recordOf may use %q, because the generator's texts are printable ASCII.
+func recordOf(e event.Event) *kgo.Record {
+	text := func(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04:05.000") }
+	record := func(topic, extra, fields string, values ...any) *kgo.Record {
+		return &kgo.Record{Topic: topic, Value: fmt.Appendf(nil, "{"+fields+`,"date_time":%q,"extra":%q}`, append(values, text(e.TimeMs), extra)...)}
+	}
+	switch p, a, bid := e.Person, e.Auction, e.Bid; e.Kind {
+	case event.KindPerson:
+		return record("person", p.Extra, `"id":%d,"name":%q,"email_address":%q,"credit_card":%q,"city":%q,"state":%q`,
+			p.ID, p.Name, p.Email, p.CreditCard, p.City, p.State)
+	case event.KindAuction:
+		return record("auction", a.Extra,
+			`"id":%d,"item_name":%q,"description":%q,"initial_bid":%d,"reserve":%d,"expires":%q,"seller":%d,"category":%d`,
+			a.ID, a.ItemName, a.Description, a.InitialCents, a.ReserveCents, text(a.ExpiresMs), a.Seller, a.Category)
+	default:
+		return record("bid", bid.Extra, `"auction":%d,"bidder":%d,"price":%d,"channel":%q,"url":%q`,
+			bid.Auction, bid.Bidder, bid.Cents, bid.Channel, bid.URL)
+	}
+}
+
+func (b *bench) scan(repetition int) {
+	if !b.selected.MatchString("scan") {
+		return
+	}
+	defer b.profile("scan")()
+	before := b.cpu(b.node.Pid())
+	bids := b.number("SELECT sum(n)::bigint FROM (SELECT channel, count(*) AS n FROM bid GROUP BY channel HAVING sum(price) > 0) q")
+	b.out.Add("scan", repetition, map[string]float64{"records_per_cpu_s": perCPUSecond(bids, b.cpu(b.node.Pid())-before)})
+}
+
+// view runs a query as a materialized view until it has caught up.
+func (b *bench) view(q nexmarkQuery) map[string]float64 {
+	b.restartNode()
+	pid, idle, profiled := b.node.Pid(), 0, b.profile(q.name)
+	before := b.cpu(pid)
+	b.exec("CREATE MATERIALIZED VIEW " + q.name + " AS " + q.text)
+	peak := b.peakMegabytes(pid, q.name, func() bool {
+		if idle++; !b.caughtUp() {
+			idle = 0
+		}
+		return idle == idlePolls
+	})
+	figures := map[string]float64{"events_per_cpu_s": perCPUSecond(b.events, b.cpu(pid)-before), "memory_mb": peak}
+	profiled()
+	if b.Quick && !q.clock {
+		want := b.number("SELECT count(*) FROM (" + q.text + ") q")
+		b.await(fmt.Sprint(want, " rows in ", q.name), func() bool { return b.number("SELECT count(*) FROM "+q.name) == want })
+	}
+	figures["rows"] = b.rowsOf(q.name)
+	b.exec("DROP MATERIALIZED VIEW " + q.name)
+	return figures
+}
+
+// rowsOf counts the rows that the records of a topic add up to.
+func (b *bench) rowsOf(topic string) float64 {
+	client := b.kafka(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(b.ctx, timeLimit)
+	defer cancel()
+	listed, err := kadm.NewClient(client).ListEndOffsets(ctx, topic)
+	b.check(errors.Join(err, listed.Error()))
+	ends, keys, keyless := listed[topic], map[string]bool{}, 0
+	maps.DeleteFunc(ends, func(_ int32, end kadm.ListedOffset) bool { return end.Offset == 0 })
+	for len(ends) > 0 {
+		fetched := client.PollFetches(ctx)
+		b.check(fetched.Err())
+		for r := range fetched.RecordsAll() {
+			switch {
+			case r.Attrs.IsControl():
+			case r.Key == nil:
+				keyless++
+			case r.Value == nil:
+				delete(keys, string(r.Key))
+			default:
+				keys[string(r.Key)] = true
+			}
+			if r.Offset+1 >= ends[r.Partition].Offset {
+				delete(ends, r.Partition)
+			}
+		}
+	}
+	return float64(keyless + len(keys))
+}
+
+// nexmarkRatios prints the geometric means over the queries that both engines have run.
+func (b *bench) nexmarkRatios() {
+	var speed, memory, n float64
+	for _, q := range nexmarkQueries {
+		ours, theirs := "millstream/"+q.name, "flink/"+q.name
+		ratio := func(figure string) float64 { return b.out.MedianOf(ours, figure) / b.out.MedianOf(theirs, figure) }
+		if b.out.MedianOf(ours, "memory_mb") == 0 || b.out.MedianOf(theirs, "memory_mb") == 0 {
+			continue
+		}
+		if !q.clock && b.out.MedianOf(ours, "rows") != b.out.MedianOf(theirs, "rows") {
+			b.out.Note("INVALID: the results of %s differ in their number of rows", q.name)
+		}
+		speed, memory, n = speed+math.Log(b.out.Ratio("events_per_cpu_s", ours, theirs, "")), memory+math.Log(ratio("memory_mb")), n+1
+	}
+	if n > 0 {
+		b.out.Note("geometric mean of %.0f queries, millstream / flink: events_per_cpu_s %.2f, memory_mb %.2f",
+			n, math.Exp(speed/n), math.Exp(memory/n))
+	}
+}
