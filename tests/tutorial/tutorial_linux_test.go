@@ -25,7 +25,7 @@ const timeout = 3 * time.Minute
 
 // referenceQueries compute in PostgreSQL what the page's queries of Millstream must return.
 var referenceQueries = []struct{ query, header, reference string }{
-	{"SELECT * FROM inventory;", "sku remaining revenue", inventoryQuery},
+	{"SELECT * FROM inventory ORDER BY sku;", "sku remaining revenue", inventoryQuery},
 	{"SELECT * FROM reorders;", "sku boxes", "SELECT sku, ceil((20 - remaining) / 6.0) FROM (" + inventoryQuery + ") i WHERE remaining < 5"},
 }
 
