@@ -34,10 +34,14 @@ func TestPostgresClients(t *testing.T) {
 			}
 		})
 	}
-	compare("psql", func(t *testing.T, server string) *exec.Cmd { return psql(t, server, "-f", script(t, "postgres", "session.psql")) })
+	compare("psql", func(t *testing.T, server string) *exec.Cmd {
+		return psql(t, server, "-f", script(t, "postgres", "session.psql"))
+	})
 	compare("jdbc", jdbc)
 	for _, name := range []string{"psycopg2", "psycopg", "psycopg-binary", "asyncpg", "sqlalchemy-psycopg2", "sqlalchemy-psycopg"} {
-		compare(name, func(t *testing.T, server string) *exec.Cmd { return python("python-postgres", "postgres.py")(t, nil)(name, server) })
+		compare(name, func(t *testing.T, server string) *exec.Cmd {
+			return python("python-postgres", "postgres.py")(t, nil)(name, server)
+		})
 	}
 	for command, part := range map[string]string{ // these describe the server, and so differ
 		`\l+`: "shop|admin|UTF8|", `\du`: "admin|Superuser", `\dn`: "public|admin", `\d+`: "public|totals|materialized view|admin",

@@ -100,6 +100,9 @@ func (q *cursor) run() {
 	if q.push && err == nil && ending.Message != "" {
 		q.conn.notice(ending.Message)
 	}
+	if ending.Closed && !q.push && err == nil { // a driver would take the rows so far for the whole result
+		err = errorf(queryCanceled, "the query was terminated")
+	}
 	q.err = err
 }
 

@@ -76,6 +76,7 @@ func TestReports(t *testing.T) {
 				t.Errorf("%s: %q is not in %.500s", text, part, got)
 			}
 		}
+		equal(t, strings.Contains(collect(t, conn, "EXPLAIN SELECT * FROM stock WHERE n = $1", 1), "Scan stock"), "true")
 	})
 }
 
@@ -94,6 +95,29 @@ func TestWritesAreNotRolledBack(t *testing.T) {
 		equal(t, strings.HasSuffix(response.(*pgproto3.ErrorResponse).Detail, "are not undone."), "true")
 		c.expect("I")
 		c.ask("SELECT count(*) FROM stock", "(count:20) | [3] | SELECT 1 | I")
+	})
+}
+
+// Goal: rows never differ from their description, and a result is never cut short without an error. Method: redefine the view of
+// a prepared statement, and terminate the query of a cursor.
+func TestChangesUnderAQuery(t *testing.T) {
+	inBubble(t, func(t *testing.T, engine *statements.Engine) {
+		c := serve(t, engine, postgres.Options{}).withStock()
+		c.ask("CREATE VIEW v AS SELECT n FROM stock", "CREATE VIEW | I")
+		c.send(synced(parse("s", "SELECT * FROM v")))
+		c.expect("Parse | I")
+		c.ask("DROP VIEW v; CREATE VIEW v AS SELECT item FROM stock", "DROP VIEW | CREATE VIEW | I")
+		c.send(synced(bind("", "s", 0), execute("", 0)))
+		c.expect("Bind")
+		response, err := c.Frontend.Receive()
+		ok(t, err)
+		equal(t, response.(*pgproto3.ErrorResponse).Routine, "RevalidateCachedQuery")
+		c.expect("I")
+
+		c.ask("DECLARE c CURSOR WITH HOLD FOR "+threeRows, "DECLARE CURSOR | I")
+		results, err := engine.Execute(t.Context(), statements.Request{Text: "SHOW QUERIES"})
+		ok(t, err)
+		c.ask("TERMINATE "+results[0].Queries[0].ID+"; MOVE ALL c", "TERMINATE | ERROR 57014 | I")
 	})
 }
 
