@@ -48,9 +48,12 @@ func counting(*call) accumulator {
 func keeping(side int) func(*call) accumulator {
 	return func(c *call) accumulator {
 		t := c.args[0].Type
-		order := pgOrder(t)
+		order, margin := pgOrder(t), 1
+		if pgOnly(t) { // of equal values such as 1.0 and 1.00, PostgreSQL keeps the last
+			margin = 0
+		}
 		add := func(state row.Row, v row.Value) {
-			if !state[0].Set || v.Set && order(v, state[0]) == side {
+			if !state[0].Set || v.Set && side*order(v, state[0]) >= margin {
 				state[0] = v
 			}
 		}

@@ -113,7 +113,7 @@ func (b *binder) aggregateOf(e *syntax.Call, g *Aggregate) *builtin {
 		b.refuseAs(codeWrongObject, e, "%s takes no WITHIN GROUP; write ORDER BY after its last argument", e.Name.Text)
 	case !e.Distinct || slices.Contains([]string{"MIN", "MAX", "COLLECT_SET", "COUNT_DISTINCT"}, f.names):
 		return f
-	case f.names == "COUNT" && !b.scope.postgres():
+	case f.names == "COUNT" && b.scope.Dialect == "":
 		return builtinNamed("COUNT_DISTINCT")
 	case f.names == "COLLECT_LIST" && !b.scope.postgres():
 		return builtinNamed("COLLECT_SET")

@@ -59,7 +59,7 @@ func (b *binder) pgUnifyIn(x operand, list []operand) operand {
 	for i := range list {
 		list[i] = b.pgCoerce(list[i], t)
 	}
-	return b.pgCoerce(x, t)
+	return b.pgCoerce(x, pgOperandType(x, list[0], t))
 }
 
 // pgNullIf returns its first argument as the comparison has converted it.

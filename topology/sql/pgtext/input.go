@@ -47,7 +47,7 @@ func parse(t row.Type, s string, zone *time.Location) (row.Value, error) {
 		return parseFloat(t, trimmed)
 	case row.Decimal:
 		n, err := numeric.Parse(trimmed)
-		if n = n.Round(t.Scale); !n.Fits(t.Precision - t.Scale) {
+		if n = n.Round(t.Scale); !n.Fits(t.Precision-t.Scale) || errors.Is(err, numeric.ErrNotFinite) && !strings.EqualFold(trimmed, "NaN") {
 			err = errRange
 		}
 		return row.FromText(n.String()), err
