@@ -185,6 +185,7 @@ func TestKSQLFailures(t *testing.T) {
 		SELECT 6 / (id - 2) FROM t WHERE id < 4 ⇒ [-6; NULL; 6] 1 0
 		SELECT id FROM t WHERE 6 / (id - 2) = 6 ⇒ [3] 1 0
 		SELECT g, latest_by_offset(id) FROM e GROUP BY g ⇒ [1 7; 2 8] 0 2
+		SELECT count(*) FROM e JOIN t ON e.g = t.id ⇒ [6] 0 2
 		SELECT count(*) FROM e WHERE id < 0 ⇒ [] 0 0
 		SELECT reduce(ARRAY[1, id], 0, (n, x) => n + x + (SELECT max(g) FROM t)) FROM t WHERE id = 5 ⇒ [10] 0 0
 	`, func(query string) string {

@@ -114,6 +114,17 @@ func (j *joiner) run(emit sink) error {
 	return j.probeTable(emit)
 }
 
+// skips reports whether a NULL keeps a row out of the result. ksqlDB's joins of streams count such rows.
+func (j *joiner) skips(side *joinSide, r row.Row) bool {
+	if side.aloneIfUnmatched || !anyNull(r, side.notNull) {
+		return false
+	}
+	if j.q.env.Skipped != nil && j.q.scope.Dialect == syntax.KSQL && (j.op.Lookup || j.op.Bounds != nil) {
+		j.q.env.Skipped()
+	}
+	return true
+}
+
 func (j *joiner) dropTable() {
 	j.table.account.release()
 	j.table = nil
@@ -125,7 +136,7 @@ func (j *joiner) buildTable() (tooLarge bool, err error) {
 	side := j.build
 	oneIsEnough := side == j.right && j.onlyKeysMatter()
 	err = side.run(func(r row.Row) error {
-		if !side.aloneIfUnmatched && anyNull(r, side.notNull) {
+		if j.skips(side, r) {
 			return nil
 		}
 		bucket, isNew, err := j.table.insert(side.key.of(r))
@@ -167,6 +178,9 @@ func (j *joiner) probeTable(emit sink) error {
 }
 
 func (j *joiner) probeRow(r row.Row, emit sink) error {
+	if j.skips(j.probe, r) {
+		return nil
+	}
 	copy(j.probe.slots, r)
 	partners, matched := j.partners(r), false
 	for i := range partners {

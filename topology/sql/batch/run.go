@@ -18,7 +18,7 @@ type Env struct {
 	MemoryBytes int64   // 0: no limit
 	// Scope has the functions and the session's settings. Now is read once, and Failed is only called in the dialect KSQL.
 	Scope expr.Scope
-	// Skipped is called for each row that an aggregate of the dialect KSQL skips for a NULL in GROUP BY. It may be nil.
+	// Skipped is called for each row that an aggregate or a stream's join of the dialect KSQL skips for a NULL key. It may be nil.
 	Skipped func()
 }
 
