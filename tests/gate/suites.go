@@ -99,7 +99,7 @@ func simulationSuites(z *sizes) []step {
 		suite("sql/queries", 10, "topology/sql/...", []string{"postgres"},
 			goTest{packages: "./topology/sql/bind", run: names("Postgres")}),
 		suite("sim/sql-views", 40, "topology/... tests/sql/random", []string{"postgres"},
-			goTest{packages: "./topology/sql/batch", run: "WithPostgres$"},
+			goTest{packages: "./topology/sql/batch"}, goTest{packages: "./tests/sql/random", skip: "WithPostgres$"},
 			goTest{packages: "./tests/sql/random", run: "WithPostgres$", args: []string{first, "-seeds=" + z.count("VIEW_SEEDS", 30, 500)}}),
 		suite("sql/expressions", 20, "topology/sql/... tests/sqlexpr", []string{"postgres"}, goTest{
 			packages: "./tests/sqlexpr", run: "^Test(Recorded|Random)", args: []string{first, "-seeds=" + z.count("EXPRESSION_SEEDS", 6, 100)},

@@ -8,5 +8,7 @@
 //
 // Invariant: the evaluator shares no code with the planner, the expressions or the formats.
 //
+// The packages random and node compare materialized views with PostgreSQL.
+//
 // It is for tests only.
 package sql

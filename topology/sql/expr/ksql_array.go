@@ -17,7 +17,8 @@ var (
 var ksqlArrayFunctions = []*builtin{
 	{names: "ARRAY_CONCAT", forms: "(a, b) → ARRAY", about: "The elements of both. NULL counts as empty, unless both are NULL.",
 		takes: []*class{ksqlArrays, ksqlArrays}, scalar: ksqlConcatenation},
-	{names: "ARRAY_CONTAINS", forms: "(array, x) → BOOLEAN", about: "Whether x is an element, with NULL equal to NULL. False for a NULL array.",
+	{names: "ARRAY_CONTAINS", forms: "(array, x) → BOOLEAN",
+		about: "Whether x is an element, with NULL equal to NULL. False for a NULL array.",
 		takes: []*class{ksqlArrays, anything}, scalar: ksqlContains},
 	{names: "ARRAY_DISTINCT", forms: "(array) → ARRAY", about: "The first occurrence of each element.",
 		takes: []*class{ksqlArrays}, scalar: ksqlSetOperation},
@@ -27,7 +28,8 @@ var ksqlArrayFunctions = []*builtin{
 		takes: []*class{ksqlArrays, ksqlArrays}, scalar: ksqlSetOperation},
 	{names: "ARRAY_EXCEPT", forms: "(a, b) → ARRAY", about: "The distinct elements of a that b lacks.",
 		takes: []*class{ksqlArrays, ksqlArrays}, scalar: ksqlSetOperation},
-	{names: "ARRAY_JOIN", forms: "(array [, delimiter]) → VARCHAR", about: "The elements as text, by default with commas. NULL is written null.",
+	{names: "ARRAY_JOIN", forms: "(array [, delimiter]) → VARCHAR",
+		about: "The elements as text, by default with commas. NULL is written null.",
 		takes: []*class{ksqlFlatArrays, texts}, optional: 1, scalar: ksqlLax(typeVarchar, ksqlJoin)},
 	{names: "ARRAY_MAX", forms: "(array) → as an element", about: "The greatest element that is not NULL.",
 		takes: []*class{ksqlFlatArrays}, scalar: ksqlExtreme(1)},
@@ -38,7 +40,8 @@ var ksqlArrayFunctions = []*builtin{
 	{names: "SLICE", forms: "(array, from, to) → ARRAY",
 		about: "The elements between two positions from 1, inclusive. A NULL position is open; one outside the array gives NULL.",
 		takes: []*class{ksqlArrays, wholes, wholes}, scalar: func(c *call) Compiled { return ksqlLax(c.args[0].Type, ksqlSlice)(c) }},
-	{names: "CUBE_EXPLODE", forms: "(array) → rows", about: "Each way to replace elements by NULL. At most 16 elements may be other than NULL.",
+	{names: "CUBE_EXPLODE", forms: "(array) → rows",
+		about: "Each way to replace elements by NULL. At most 16 elements may be other than NULL.",
 		takes: []*class{ksqlArrays}, set: ksqlCube},
 }
 

@@ -42,7 +42,8 @@ var ksqlOtherFunctions = []*builtin{
 }
 
 var ksqlEarthRadius = map[string]float64{
-	"": 6371, "KM": 6371, "KILOMETER": 6371, "KILOMETERS": 6371, "KILOMETRE": 6371, "KILOMETRES": 6371, "MI": 3959, "MILE": 3959, "MILES": 3959,
+	"": 6371, "KM": 6371, "KILOMETER": 6371, "KILOMETERS": 6371, "KILOMETRE": 6371, "KILOMETRES": 6371,
+	"MI": 3959, "MILE": 3959, "MILES": 3959,
 }
 
 // ksqlGeoDistance uses the haversine formula.

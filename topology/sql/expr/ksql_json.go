@@ -26,9 +26,11 @@ var ksqlJSONFunctions = []*builtin{
 		about: "Merges objects, where later members win. Otherwise concatenates arrays, taking any other value as one element.",
 		takes: []*class{texts}, repeats: true, scalar: ksqlLax(typeVarchar, ksqlJSONConcat)},
 	{names: "JSON_ITEMS", forms: "(json) → ARRAY<VARCHAR>", about: "The elements of an array, each as JSON; NULL for other values.",
-		takes: []*class{texts}, scalar: ksqlOfJSON('[', row.ArrayOf(typeVarchar), func(d ksqlDocument) row.Value { return row.Pack(d.values...) })},
+		takes:  []*class{texts},
+		scalar: ksqlOfJSON('[', row.ArrayOf(typeVarchar), func(d ksqlDocument) row.Value { return row.Pack(d.values...) })},
 	{names: "JSON_KEYS", forms: "(json) → ARRAY<VARCHAR>", about: "The names of an object's members; NULL for other values.",
-		takes: []*class{texts}, scalar: ksqlOfJSON('{', row.ArrayOf(typeVarchar), func(d ksqlDocument) row.Value { return row.Pack(d.names...) })},
+		takes:  []*class{texts},
+		scalar: ksqlOfJSON('{', row.ArrayOf(typeVarchar), func(d ksqlDocument) row.Value { return row.Pack(d.names...) })},
 	{names: "JSON_RECORDS", forms: "(json) → MAP<VARCHAR, VARCHAR>", about: "The members of an object, each as JSON; NULL for other values.",
 		takes: []*class{texts}, scalar: ksqlOfJSON('{', row.MapOf(typeVarchar), func(d ksqlDocument) row.Value {
 			entries := make([]row.Entry, len(d.names))

@@ -9,7 +9,8 @@ import (
 var ksqlTimes = &class{name: "a TIME", takes: ofKinds(row.Time), cast: row.Of(row.Time)}
 
 var ksqlTimeFunctions = []*builtin{
-	{names: "CONVERT_TZ", forms: "(time, from_zone, to_zone) → TIMESTAMP", about: "What clocks show in to_zone when they show time in from_zone.",
+	{names: "CONVERT_TZ", forms: "(time, from_zone, to_zone) → TIMESTAMP",
+		about: "What clocks show in to_zone when they show time in from_zone.",
 		takes: []*class{instants, texts, texts}, scalar: ksqlConvertZone},
 	{names: "DATESUB TIMESTAMPSUB", forms: "(unit, n, time) → TIMESTAMP or DATE", about: "The time n units earlier.",
 		takes: []*class{units, wholes, instants}, scalar: func(c *call) Compiled {
