@@ -80,7 +80,7 @@ func (l *lowering) aggregate(n *rel.Node, op *rel.Aggregate, f flow) (flow, erro
 	}
 	f = l.groupInput(f, groups, op.KSQL, name)
 	s := l.aggregateStore(name, f.bound, len(groups) == 0, create().Accumulator.KeepsValues())
-	if f.appendOnly = f.appendOnly && (len(a.calls) == 0 && !l.ksql || l.streamsResults(n)); l.defers && !f.appendOnly {
+	if f.appendOnly = f.appendOnly && (len(a.calls) == 0 && !l.ksql || l.upserted == n); l.defers && !f.appendOnly {
 		f = l.batched(f, s, key, func() operator.Grouped { return create() })
 	} else {
 		f.stream = l.stateful(f, name, s, func() operator.Operator { return create() })

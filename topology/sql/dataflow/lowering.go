@@ -37,7 +37,7 @@ type lowering struct {
 	counts   map[string]int
 	notes    []string
 
-	upserted    *rel.Node // its only reader is a sink that does not need the rows that are replaced
+	upserted    *rel.Node // its only reader is a sink that replaces rows by key, so its flow has new results as inserts
 	times       map[*rel.Node]eventTime
 	primaryKeys map[*rel.Node]columnSets
 	tables      map[string]keyedTable // see storedTable

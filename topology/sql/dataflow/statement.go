@@ -97,7 +97,7 @@ func (l *lowering) lowerStatement() error {
 		l.note(l.plan.Sink.KeyFormat, l.plan.Sink.KeySpec().Columns, pick(l.lineage(root).columns, encoder.Keys))
 	}
 	l.statementRecords(f, encoder).To(source.Topic(encoder))
-	return nil
+	return l.servePulls()
 }
 
 // prepareTables applies ksqlDB's rules for a query that reads one table.
@@ -142,11 +142,6 @@ func (l *lowering) streamRows(n *rel.Node) (flow, error) {
 	return f, nil
 }
 
-// streamsResults reports whether each result of an aggregate of inserts is a record of a stream.
-func (l *lowering) streamsResults(n *rel.Node) bool {
-	return l.upserted == n && !l.query.Statement.Upsert
-}
-
 // tableRows returns the changes of the result, in order for each key. A deleted row may have only the columns of the key.
 func (l *lowering) tableRows(key []int) (flow, error) {
 	root := l.query.Plan.Root
@@ -187,10 +182,8 @@ func (l *lowering) tableRows(key []int) (flow, error) {
 		return f, err
 	}
 	f.stream = l.stateless(f, selectList(exprs, key, l.metered()))
-	if f.columns = root.Columns; !l.transient {
-		err = l.servePulls()
-	}
-	return f, err
+	f.columns = root.Columns
+	return f, nil
 }
 
 // readsChanges reports whether the rows of n come from a table or an aggregate. A stream of those has each new row, as in ksqlDB.
@@ -229,7 +222,13 @@ func (l *lowering) statementRecords(f flow, encoder *source.Encoder) stream {
 	if !l.query.Statement.KeepsKey {
 		s = topology.TrySelectKey(s, source.Keys, func(_ context.Context, r record) (source.Key, error) {
 			values := operator.Decode(r.Value, width).Row()
-			key, err := encoder.KeyOf(source.Pick(values, encoder.Keys))
+			var parts row.Row
+			if len(encoder.Keys) == 1 { // it needs no copy
+				parts = values[encoder.Keys[0]:][:1]
+			} else {
+				parts = source.Pick(values, encoder.Keys)
+			}
+			key, err := encoder.KeyOf(parts)
 			for _, column := range window {
 				key = key.InWindow(values[column].Int())
 			}

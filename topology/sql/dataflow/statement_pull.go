@@ -64,7 +64,7 @@ func (l *lowering) keepTable(in *input, s store, width int) {
 func (l *lowering) servePulls() error {
 	base, above := selected(l.query.Plan.Root)
 	kept, ok := l.kept[base]
-	if !ok || (kept.store.windows != nil) != (l.plan.Sink.WindowMs > 0) {
+	if !ok || !l.plan.Upsert || (kept.store.windows != nil) != (l.plan.Sink.WindowMs > 0) {
 		return nil
 	}
 	f, sinkKey, width := l.flows[base], l.plan.Sink.KeyColumns(), len(l.plan.Sink.Columns)

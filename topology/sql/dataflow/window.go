@@ -152,7 +152,7 @@ func (l *lowering) windowAggregate(g windowGroups, f flow) flow {
 		}
 	}
 	f = g.results(f)
-	f.appendOnly = l.final() || l.streamsResults(g.node) || len(g.calls) == 0 && !l.ksql
+	f.appendOnly = l.final() || l.upserted == g.node || len(g.calls) == 0 && !l.ksql
 	f.deferred = l.defers && !f.appendOnly
 	s := l.windowStore(g, name, &template)
 	if template.Retained {
