@@ -35,7 +35,9 @@ type keptRows struct {
 func (l *lowering) keepGroups(n *rel.Node, s store, a *operator.Aggregate) {
 	if columns := setsOf(a.Key.Columns[a.Key.Bounds:]).through(a.Outputs).first(); !a.Accumulator.ReadsValues() {
 		key := operator.NewKey(pick(n.Columns, columns), sequence(0, len(columns)))
-		l.kept[n] = keptRows{store: s, key: setsOf(columns), storeKey: func(values row.Row) []byte { return key.Append(nil, values) }, decode: a.Decode}
+		l.kept[n] = keptRows{
+			store: s, key: setsOf(columns), storeKey: func(values row.Row) []byte { return key.Append(nil, values) }, decode: a.Decode,
+		}
 	}
 }
 
