@@ -98,7 +98,8 @@ func (b *bench) freshness(postgres *pgx.Conn, earlier, count int) map[string]flo
 		b.check(err)
 	}
 	b.check(<-written)
-	took, figures := make([]time.Duration, count), map[string]float64{"changes_per_s": float64(count) / committed[count-1].Sub(begin).Seconds()}
+	took := make([]time.Duration, count)
+	figures := map[string]float64{"changes_per_s": float64(count) / committed[count-1].Sub(begin).Seconds()}
 	for i := range took {
 		took[i] = visible[i].Sub(committed[i])
 	}

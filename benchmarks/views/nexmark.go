@@ -61,7 +61,8 @@ func (b *bench) load() {
 func recordOf(e event.Event) *kgo.Record {
 	text := func(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04:05.000") }
 	record := func(topic, extra, fields string, values ...any) *kgo.Record {
-		return &kgo.Record{Topic: topic, Value: fmt.Appendf(nil, "{"+fields+`,"date_time":%q,"extra":%q}`, append(values, text(e.TimeMs), extra)...)}
+		values = append(values, text(e.TimeMs), extra)
+		return &kgo.Record{Topic: topic, Value: fmt.Appendf(nil, "{"+fields+`,"date_time":%q,"extra":%q}`, values...)}
 	}
 	switch p, a, bid := e.Person, e.Auction, e.Bid; e.Kind {
 	case event.KindPerson:

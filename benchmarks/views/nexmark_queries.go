@@ -53,7 +53,8 @@ var nexmarkQueries = []nexmarkQuery{
 	{name: "q4", key: "category", text: `SELECT category, avg(highest) AS average
 		FROM (SELECT max(b.price) AS highest, a.category` + validBids + `GROUP BY a.id, a.category) q GROUP BY category`},
 	{name: "q5", key: "auction,starttime", text: `SELECT c.auction, c.num, c.starttime FROM ` + hotCounts + ` c
-		JOIN (SELECT max(num) AS most, starttime FROM ` + hotCounts + ` h GROUP BY starttime) m ON c.starttime = m.starttime AND c.num >= m.most`},
+		JOIN (SELECT max(num) AS most, starttime FROM ` + hotCounts + ` h GROUP BY starttime) m
+		ON c.starttime = m.starttime AND c.num >= m.most`},
 	{name: "q6", flink: notInFlink, text: `SELECT seller,
 		avg(price) OVER (PARTITION BY seller ORDER BY date_time, id ROWS BETWEEN 10 PRECEDING AND CURRENT ROW) AS average
 		FROM (SELECT a.id, a.seller, b.price, b.date_time,

@@ -81,7 +81,8 @@ func (b *binder) capturedAs(n syntax.Name, topic string) (s sql.Source, from str
 		return s, from, err
 	}
 	return s, "", fault.New(fault.InvalidRequest, "%s may be the captured table of any of the topics %s", n.Text, strings.Join(topics, ", ")).
-		WithHint("choose one: CREATE TABLE %s WITH (KAFKA_TOPIC = %s, FORMAT = 'DEBEZIUM')", syntax.QuoteName(n.Text), syntax.QuoteString(topics[0]))
+		WithHint("choose one: CREATE TABLE %s WITH (KAFKA_TOPIC = %s, FORMAT = 'DEBEZIUM')",
+			syntax.QuoteName(n.Text), syntax.QuoteString(topics[0]))
 }
 
 // captureCandidates lists the topics that a name may refer to, each with the spelling of that name. Topics that an external

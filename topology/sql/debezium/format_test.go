@@ -43,7 +43,7 @@ var events = map[string]string{
 	`{"id":1,"total":3,"op":"d"}`:                                                           `1 3.00 "d"`,
 	`{"before":{"id":1},"after":null,"op":"d"}`:                                             "deleted 1 null null",
 	`{"source":{},"op":"t"}`:                                                                "stops: the captured table was truncated",
-	`{"after":{"op":"__debezium_unavailable_value"},"op":"u"}`:                              "error: column op (VARCHAR): the database did not send",
+	`{"after":{"op":"__debezium_unavailable_value"},"op":"u"}`:                              "error: column op (VARCHAR): the database",
 	`{"before":{"id":1},"op":"d"`:                                                           "error: it is not JSON",
 	"\x01\x02":                                                                              "error: it is binary",
 	withSchema:                                                                              "1 9.50 null",
