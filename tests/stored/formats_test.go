@@ -43,7 +43,7 @@ func TestDocumentNamesEachFormat(t *testing.T) {
 // Goal: no format changes without an archive of the old one and the new one. Method: the versions that the sources write into
 // files, against those of the newest archive, which testdata/formats.txt lists.
 func TestFormatsHaveArchives(t *testing.T) {
-	version := regexp.MustCompile(`(?m)^\s*(?:const )?(\w*[vV]ersion)\s+=\s+([1-9][0-9]*)$`)
+	version := regexp.MustCompile(`(?m)^\s*(?:const )?(\w*Version|version)\s+=\s+([1-9][0-9]*)$`)
 	var have []string
 	for _, folder := range []string{"proto/record", "state", "partition", "topology", "cluster"} {
 		err := filepath.WalkDir("../../"+folder, func(name string, d fs.DirEntry, err error) error {
