@@ -33,7 +33,7 @@ var signatureTypes = map[string]row.Type{
 	"bool": typeBoolean, "int2": pgInt2, "int": typeInt, "int8": typeBigInt, "numeric": pgNumeric, "float4": pgFloat4, "float8": typeDouble,
 	"text": typeVarchar, "bytea": row.Of(row.Bytes), "date": row.Of(row.Date), "time": row.Of(row.Time), "timestamp": pgLocal,
 	"timestamptz": typeTimestamp, "interval": pgInterval, "jsonb": pgJSON, "json": {Kind: row.JSON, Postgres: "json"},
-	"any": {},
+	"uuid": {Kind: row.Varchar, Postgres: "uuid"}, "any": {},
 }
 
 func signatureType(name string) row.Type {

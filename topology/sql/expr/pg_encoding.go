@@ -13,6 +13,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/google/uuid"
+
 	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -37,6 +39,8 @@ var pgEncodingFunctions = []*builtin{
 			}
 			return row.FromText(strconv.FormatUint(a[0].Num, 16))
 		})},
+	{names: "GEN_RANDOM_UUID", forms: "() → VARCHAR", about: "A random UUID of version 4.", volatile: true,
+		overloads: pgUnfolded("-> uuid", func(*call) row.Value { return row.FromText(uuid.NewString()) })},
 	{names: "MD5", forms: "(text) → VARCHAR", about: "The MD5 hash of a text or of BYTES, in hexadecimal.",
 		overloads: pgStrict("text|bytea: T -> text", func(_ *call, a values) row.Value {
 			sum := md5.Sum([]byte(a[0].Text))
