@@ -42,6 +42,7 @@ var streamQueries = map[string]string{
 	"SELECT price FROM bids WHERE ROWTIME > '1970-01-01T00:00:03'":      "price: 20, 30",
 	"SELECT date_trunc(month, joined) AS m FROM customers WHERE id = 1": "m: 2023-01-01",
 	"SELECT latest_by_offset(p) AS p FROM (SELECT price p FROM bids)":   "p: 30",
+	"SELECT count(DISTINCT g) FROM generate_series(1, 5000) g":          "count: 5000",
 	"SELECT explode(lines)->sku FROM carts":                             "sku: ink, pen",
 	"SELECT l.sku, l->n FROM carts, unnest(lines) l":                    "sku n: ink 1, pen 2",
 	"SELECT lines[1]->* FROM carts":                                     "sku n: pen 2",
