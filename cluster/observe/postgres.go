@@ -21,8 +21,8 @@ func newPostgresMeter(r *prometheus.Registry) *postgresMeter {
 		opened:    counter(r, "millstream_postgres_opened_connections_total", "Connections accepted."),
 		open:      gauge(r, "millstream_postgres_open_connections", "Connections that are open."),
 		closed:    counters(r, "millstream_postgres_closed_connections_total", "Connections that ended, by cause.", "cause"),
-		completed: counter(r, "millstream_postgres_completed_requests_total", "Statements that succeeded."),
-		failed:    counters(r, "millstream_postgres_failed_requests_total", "Statements that failed, by SQLSTATE.", "code"),
+		completed: counter(r, "millstream_postgres_completed_statements_total", "Statements that succeeded."),
+		failed:    counters(r, "millstream_postgres_failed_statements_total", "Statements that failed, by SQLSTATE.", "code"),
 		received:  counter(r, "millstream_postgres_received_bytes_total", "Bytes that were read from clients."),
 		sent:      counter(r, "millstream_postgres_sent_bytes_total", "Bytes that were written to clients."),
 	}
