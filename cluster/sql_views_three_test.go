@@ -57,7 +57,12 @@ func TestSQLWaitsForThePlanner(t *testing.T) {
 			}
 		}
 		w.sums(2, 6)
+		w.config.Headless = sqlSales + sqlTotals
 		w.runsBuild(w.ctx, meta.Newest)
+		w.stop(3)
+		if w.start(3); relational() {
+			w.t.Error("an unchanged statement of a file has not kept its planner")
+		}
 		if r := w.do(1, strings.Replace(sqlTotals, "GROUP", "WHERE amount > 0 GROUP", 1)); r.QueryID != "CTAS_TOTALS_1" || relational() {
 			w.t.Errorf("the replacement has not kept its planner: %+v", r)
 		}

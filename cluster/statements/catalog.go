@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -72,9 +73,10 @@ type query struct {
 	Named string     `json:"named,omitempty"` // the topic that Statement names; "": it inserts into a source of another statement
 	State string     `json:"state"`           // sql.Plan.State
 
-	Views        map[string]string `json:"views,omitempty"`        // the plain views that Plan includes: their digests, by name
-	Materialized bool              `json:"materialized,omitempty"` // Sink is a materialized view
-	Filling      bool              `json:"filling,omitempty"`      // that view has not caught up since it was created
+	Views        map[string]string         `json:"views,omitempty"`        // the plain views that Plan includes: their digests, by name
+	Materialized bool                      `json:"materialized,omitempty"` // Sink is a materialized view
+	Filling      bool                      `json:"filling,omitempty"`      // that view has not caught up since it was created
+	TopicIDs     map[string]record.TopicID `json:"topic_ids,omitempty"`    // of the view's inputs and output when it caught up
 
 	Beside bool   `json:"beside,omitempty"` // it replaces the query of Sink once it has caught up
 	Paused string `json:"paused,omitempty"` // the reason
@@ -298,12 +300,12 @@ func (c *catalog) pause(q *query, why string) {
 }
 
 // promote moves a source's name to a query that has caught up, and terminates the previous query.
-func (c *catalog) promote(q *query) {
+func (c *catalog) promote(q *query, topicIDs map[string]record.TopicID) {
 	if old := c.producerOf(q.Sink.Name); old != nil && old != q {
 		c.end(old)
 	}
 	promoted := *q
-	promoted.Beside, promoted.Filling = false, false
+	promoted.Beside, promoted.Filling, promoted.TopicIDs = false, false, topicIDs
 	c.queries[q.App], c.sources[fold(q.Sink.Name)] = &promoted, q.made()
 }
 

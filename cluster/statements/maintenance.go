@@ -194,7 +194,7 @@ func (e *Engine) follow(q *query, c *catchUpTracker) error {
 	}
 	return e.change(e.life, func(draft *catalog) error {
 		if now := draft.queries[q.App]; now != nil && now.catchingUp() {
-			draft.promote(now)
+			draft.promote(now, e.topicIDs(now))
 			e.ports.Logger.Info("query has caught up", "query", q.ID, "app", q.App, "topic", q.Sink.Topic)
 		}
 		return nil

@@ -91,7 +91,8 @@ func (b *binder) offsets(topic string, atMs int64) (t broker.Topic, all []record
 	return t, all, err
 }
 
-// needHistory rejects a replacement that starts anew and cannot read all that its predecessor may have read.
+// needHistory rejects a replacement that starts anew and cannot read all that its predecessor may have read. The dialect ksql
+// only warns, because 0.2.0 accepts it.
 func (b *binder) needHistory(n *candidate, why string) error {
 	if n.Latest || b.properties[partialReplace] == "true" {
 		return nil
@@ -99,6 +100,8 @@ func (b *binder) needHistory(n *candidate, why string) error {
 	for _, topic := range n.topics() {
 		if lost, err := b.truncated(topic); err != nil {
 			return err
+		} else if lost && b.dialect == syntax.KSQL {
+			b.remark("warning: topic %s has lost its oldest records, and the new query's results will lack them", topic)
 		} else if lost {
 			return fault.New(fault.PolicyViolation, "the new query %s, so it has to begin anew, and topic %s has lost its oldest records",
 				why, topic).WithHint("to accept results without them, first SET '%s' = 'true'", partialReplace)

@@ -64,7 +64,7 @@ func (q *query) writeTo(topic string) { q.Topic, q.Sink.Topic = topic, topic }
 
 // follow makes a candidate continue an existing query, with its application and its topic.
 func (q *query) follow(old *query) {
-	q.ID, q.App, q.Filling = old.ID, old.App, old.Filling
+	q.ID, q.App, q.Filling, q.TopicIDs = old.ID, old.App, old.Filling, old.TopicIDs
 	q.writeTo(old.Sink.Topic)
 }
 
@@ -166,6 +166,9 @@ func (b *binder) replace(n *candidate, was *source) (*query, error) {
 		return nil, nil
 	}
 	why := n.canFollow(old)
+	if b.engine.lostTopic(old) != "" {
+		why = "has a topic that was deleted"
+	}
 	if why == "" {
 		n.follow(old)
 		n.Paused = old.Paused
@@ -192,7 +195,7 @@ func (b *binder) replace(n *candidate, was *source) (*query, error) {
 // inherit lets a query of a headless file continue the previous start's query, if they are compatible.
 func (b *binder) inherit(n *candidate, old *query) {
 	switch {
-	case old == nil || b.draft.queries[old.App] != nil:
+	case old == nil || b.draft.queries[old.App] != nil || b.engine.lostTopic(old) != "":
 	case n.unchangedFrom(old):
 		latest, set := n.Latest, n.Settings
 		n.query = *old

@@ -174,6 +174,9 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 		if q.Materialized && h != nil {
 			r.Why = cmp.Or(r.Why, h.failures.summary())
 		}
+		if topic := b.engine.lostTopic(q); topic != "" {
+			r.State, r.Why = Failing, "topic "+topic+" was deleted, so the view has wrong rows; create the view again"
+		}
 		r.Degraded = apps[q.App].Degraded
 		if !b.owns(q.owner) {
 			r.Degraded = r.Degraded.Public()

@@ -2,11 +2,15 @@ package statements
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -121,6 +125,8 @@ func (b *binder) trouble(q *query) string {
 		why = ""
 	}
 	switch {
+	case b.engine.lostTopic(q) != "":
+		return "has a topic that was deleted; create the view again"
 	case state == Failing:
 		return "has failed" + why
 	case state == Paused:
@@ -131,6 +137,32 @@ func (b *binder) trouble(q *query) string {
 		return "is starting, or moving between nodes"
 	case r.Degraded.Any():
 		return fmt.Sprintf("is degraded (%s)", r.Degraded.Public())
+	case q.Materialized && h.failures.summary() != "":
+		return "has written NULL for an expression that failed; see EXPLAIN"
 	}
 	return ""
+}
+
+// topicIDs identifies the topics of a materialized view, and returns nil for any other query.
+func (e *Engine) topicIDs(q *query) map[string]record.TopicID {
+	if !q.Materialized {
+		return nil
+	}
+	ids := map[string]record.TopicID{}
+	for _, name := range append(q.topics(), q.Sink.Topic) {
+		t, _ := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: name}) // a missing topic differs from any later one
+		ids[name] = t.ID
+	}
+	return ids
+}
+
+// lostTopic returns a topic of a view that was deleted, even if it was created again, or "". Nothing retracts the rows of such a topic.
+func (e *Engine) lostTopic(q *query) (lost string) {
+	for name, id := range q.TopicIDs {
+		t, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: name})
+		if err == nil && t.ID != id || errors.Is(err, fault.UnknownTopicOrPartition) {
+			lost = max(lost, name)
+		}
+	}
+	return lost
 }

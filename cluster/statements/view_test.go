@@ -80,7 +80,7 @@ func TestViewStatus(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		const ratios = " AS SELECT id, 6 / sum(amount) AS r FROM sales GROUP BY id"
 		w.do(sales + "INSERT INTO sales VALUES ('a', 0); CREATE MATERIALIZED VIEW ratios" + ratios)
-		w.rows("SELECT * FROM ratios", `["a",null]`)
+		w.has(w.rows("SELECT * FROM ratios", `["a",null]`).header.Notes, "expression that failed")
 		explained := w.do("EXPLAIN ratios").Queries[0]
 		w.has(explained.Failures, "division by zero")
 		w.has(w.states("VIEW_RATIOS_1 RUNNING")[0].Why, "division by zero")
@@ -94,7 +94,8 @@ func TestViewStatus(t *testing.T) {
 }
 
 // Goal: a view never shows rows of a predecessor or of a topic with its name, and is not rebuilt from a part of its input unasked.
-// Method: the same name with other filters: beside an existing topic, after DROP, by OR REPLACE, and after records were deleted.
+// Method: the same name with other filters: beside an existing topic, after DROP, by OR REPLACE, and after records or a topic
+// were deleted.
 func TestViewHasNoStaleRows(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		const view = "CREATE OR REPLACE MATERIALIZED VIEW big AS SELECT id FROM orders WHERE amount > "
@@ -117,6 +118,15 @@ func TestViewHasNoStaleRows(t *testing.T) {
 		w.refused(count+"-1", fault.PolicyViolation, "lost its oldest records", "replace.partial")
 		w.do("SET 'replace.partial' = 'true';" + count + "-1")
 		w.rows("SELECT * FROM `n n`", "[1]")
+		const table = "CREATE OR REPLACE TABLE most AS SELECT "
+		w.has(w.do(table+"min(n) FROM raw;"+table+"max(n) FROM raw").Notes, "lost its oldest records")
+
+		w.ok(w.m.Client().DeleteTopic(w.ctx, "orders"))
+		w.topic("orders", 1)
+		w.has(w.rows("SELECT * FROM big", "[1]").header.Notes, "was deleted")
+		w.equal(w.do("EXPLAIN big").Queries[0].State, "ERROR")
+		w.do(view + "8")
+		w.equal(w.rows("SELECT * FROM big", "[]").header.Notes, "[]")
 	})
 }
 
@@ -174,7 +184,8 @@ func TestViewPermissions(t *testing.T) {
 // Goal: an unchanged view of a server's file keeps its query, and one whose plain view has changed starts anew. Method: three starts.
 func TestHeadlessViews(t *testing.T) {
 	file := func(least int) string {
-		return shop + fmt.Sprintf("CREATE VIEW v AS SELECT id FROM orders WHERE amount > %d; CREATE MATERIALIZED VIEW m AS SELECT * FROM v", least)
+		return shop +
+			fmt.Sprintf("CREATE VIEW v AS SELECT id FROM orders WHERE amount > %d; CREATE MATERIALIZED VIEW m AS SELECT * FROM v", least)
 	}
 	withMember(t, cluster.Config{SQL: &statements.Config{Headless: file(0)}}, func(w world) {
 		w.do(shopRows)
