@@ -213,6 +213,14 @@ func (b *binder) fold(t row.Type, eval func(row.Row) row.Value, operands ...oper
 	return constant(t, v)
 }
 
+// resultLimit is MaxResultBytes, or less during folding, so that binding does not build large values only to discard them.
+func (b *binder) resultLimit() int64 {
+	if b.folding {
+		return maxFoldedBytes
+	}
+	return MaxResultBytes
+}
+
 // step converts a value that is not NULL.
 type step func(row.Value) row.Value
 

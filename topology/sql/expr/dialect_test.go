@@ -63,6 +63,9 @@ func TestPostgresExtensions(t *testing.T) {
 		format('%9999999s', s) ⇒ VARCHAR NULL !54000
 		s::char(9999999) ⇒ VARCHAR NULL !54000
 		regexp_replace(repeat('a', 3000), '', repeat('b', 3000), 'g') ⇒ VARCHAR NULL !54000
+		repeat('x', 4000000) LIKE '%' || repeat('x_', 3000) || 'y%' ⇒ BOOLEAN NULL !54000
+		repeat('x', 4000000) ~ '(x.){1000}y' ⇒ BOOLEAN NULL !54000
+		length(repeat('x', 20000) || lpad('', 20000) || format('%20000s', '')) ⇒ INT 60000
 		to_char(1, 'RN') ⇒ 0A000`)
 }
 

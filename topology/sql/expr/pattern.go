@@ -34,9 +34,10 @@ func (b *binder) like(e *syntax.Like) Compiled {
 	if !ok {
 		return Compiled{}
 	}
+	fail, bounded := b.failure(e), b.scope.postgres()
 	return b.pair(typeBoolean, x, pattern, func(u, v row.Value) row.Value {
 		matches, ok := get(v.Text)
-		if !ok {
+		if !ok || bounded && !fail.affords(u.Text, likeSteps(v.Text, e.AnyCase)) {
 			return null
 		}
 		return row.FromBool(matches(u.Text))

@@ -191,11 +191,10 @@ func (c pgConverter) limit(t row.Type) step {
 		return nil
 	}
 	return func(v row.Value) row.Value {
-		s := v.Text[:offsetOf(v.Text, n)]
 		if name == "bpchar" {
-			return c.fail.bounded(s + strings.Repeat(" ", int(min(n-characters(s), MaxResultBytes+1))))
+			return (&call{binder: c.binder, fail: c.fail}).padded(values{v, row.FromInt(n)}, false)
 		}
-		return row.FromText(s)
+		return row.FromText(v.Text[:offsetOf(v.Text, n)])
 	}
 }
 

@@ -108,6 +108,9 @@ func pgFormat(c *call, args row.Row) row.Value {
 			text = quoteLiteral(text)
 		}
 		width, _ := strconv.ParseInt(m[3], 10, 24) // the nearest, which exceeds MaxResultBytes, if it is out of range
+		if int64(len(out))+max(width, -width) > c.resultLimit() {
+			return c.fail(whyLarge)
+		}
 		if padding := strings.Repeat(" ", int(max(max(width, -width)-characters(text), 0))); m[2] == "-" || width < 0 {
 			text += padding
 		} else {

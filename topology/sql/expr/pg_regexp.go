@@ -48,6 +48,28 @@ var pgRegexpFunctions = []*builtin{
 		})},
 }
 
+// maxMatchSteps bounds the worst case of one match to a few seconds, because it cannot be cancelled.
+const maxMatchSteps = 1 << 28
+
+var whySlowMatch = reason("54000", "the text is too long for a pattern of this size")
+
+// affords reports whether a pattern with so many steps may be matched against s, and fails if not.
+func (fail failure) affords(s string, steps int) bool {
+	if int64(len(s))*int64(steps) > maxMatchSteps {
+		fail(whySlowMatch)
+		return false
+	}
+	return true
+}
+
+// likeSteps is 1 for a pattern that needs no regular expression.
+func likeSteps(pattern string, anyCase bool) int {
+	if anyCase || strings.Contains(pattern, "_") {
+		return len(pattern)
+	}
+	return 1
+}
+
 func (fail failure) similar(pattern, escape row.Value) row.Value {
 	if characters(escape.Text) > 1 {
 		return fail(whyEscape)
@@ -87,7 +109,7 @@ func (c *call) withPgRegexp(flagsAt int, f func(*pgRegexp, values) row.Value) Co
 		return Compiled{}
 	}
 	return c.strict(c.result, func(a values) row.Value {
-		if p, ok := get(a[1].Text); ok {
+		if p, ok := get(a[1].Text); ok && c.fail.affords(a[0].Text, p.steps) {
 			return f(p, a)
 		}
 		return null
@@ -107,6 +129,9 @@ func pgLikes(anyCase, wanted bool) []overload {
 	compile := func(pattern string) (func(string) bool, error) { return compileLike(pattern, `\`, anyCase) }
 	return pgBuilt("text text -> bool", func(c *call) Compiled {
 		return withPrepared(c, 1, "pattern of LIKE", compile, func(matches func(string) bool, a values) row.Value {
+			if !c.fail.affords(a[0].Text, likeSteps(a[1].Text, anyCase)) {
+				return null
+			}
 			return row.FromBool(matches(a[0].Text) == wanted)
 		})
 	})
@@ -135,6 +160,7 @@ func pgRegexpMatches(c *call) Set {
 	get, _ := c.preparePgRegexp(2) // an error rejects the statement
 	return c.strictSet(func(args row.Row) func(row.Row) bool {
 		p, more := get(args[1].Text)
+		more = more && c.fail.affords(args[0].Text, p.steps)
 		next := p.scanner(args[0].Text, 0)
 		return func(out row.Row) bool {
 			if !more {
@@ -193,7 +219,7 @@ func pgRegexpReplace(c *call) Compiled {
 		s, end, next, global := a[0].Text, 0, p.scanner(a[0].Text, 0), isGlobal(a[1])
 		for places, work := next(), 0; places != nil; places = next() {
 			out, end = appendReplacement(append(out, s[end:places[0]]...), a[2].Text, s, places), places[1]
-			if work += len(a[2].Text); len(out) > MaxResultBytes || work > MaxRowBytes {
+			if work += len(a[2].Text); int64(len(out)) > c.resultLimit() || work > MaxRowBytes {
 				return c.fail(whyLarge)
 			}
 			if !global {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	patterns "github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/topology/sql/internal/sqlstate"
 )
 
@@ -23,6 +24,7 @@ type pgRegexp struct {
 	// Each match has the text literal, at most leadBytes after its start. Finding that first skips most of the slow matching.
 	literal   string
 	leadBytes int
+	steps     int
 }
 
 var (
@@ -58,6 +60,7 @@ func compilePgRegexp(pattern, flags string) (*pgRegexp, error) {
 		return nil, err
 	}
 	tree, _ := regexpsyntax.Parse(text, regexpsyntax.Perl) // it has compiled
+	p.steps = int(patterns.StepsOf(tree))
 	if first := firstQuantifier(tree); first == nil || first.Flags&regexpsyntax.NonGreedy == 0 {
 		p.re.Longest()
 		p.after.Longest()

@@ -165,7 +165,7 @@ func pgOverlay(c *call, a values) row.Value {
 }
 
 func pgRepeat(c *call, a values) row.Value {
-	if int64(len(a[0].Text))*a[1].Int() > MaxResultBytes {
+	if int64(len(a[0].Text))*a[1].Int() > c.resultLimit() {
 		return c.fail(whyLarge)
 	}
 	return row.FromText(strings.Repeat(a[0].Text, int(max(a[1].Int(), 0))))
@@ -176,7 +176,7 @@ func pgPad(left bool) []overload {
 		if a[1].Int() < 0 || a[2].Set && a[2].Text == "" {
 			return row.FromText(a[0].Text[:offsetOf(a[0].Text, a[1].Int())])
 		}
-		return c.fail.padded(a, left)
+		return c.padded(a, left)
 	})
 }
 
@@ -184,7 +184,7 @@ func pgReplace(c *call, a values) row.Value {
 	if a[1].Text == "" {
 		return a[0]
 	}
-	return c.fail.replaced(a)
+	return c.replaced(a)
 }
 
 func capitalize(endsWord func(rune) bool) func(*call) Compiled {

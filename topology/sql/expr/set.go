@@ -188,9 +188,11 @@ func seriesArray(c *call) Compiled {
 			return c.fail(whyStep)
 		}
 		var packed []byte
-		for next, out := integerSeries(a[0].Int(), a[1].Int(), by), make(row.Row, 1); len(packed) <= MaxResultBytes && next(out); {
-			packed = row.AppendPacked(packed, out[0])
+		for next, out := integerSeries(a[0].Int(), a[1].Int(), by), make(row.Row, 1); next(out); {
+			if packed = row.AppendPacked(packed, out[0]); int64(len(packed)) > c.resultLimit() {
+				return c.fail(whyLarge)
+			}
 		}
-		return c.fail.bounded(string(packed))
+		return row.FromText(string(packed))
 	})
 }

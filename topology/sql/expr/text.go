@@ -90,12 +90,12 @@ func substring(c *call) Compiled {
 	})
 }
 
-func replace(c *call) Compiled { return c.strict(typeVarchar, c.fail.replaced) }
+func replace(c *call) Compiled { return c.strict(typeVarchar, c.replaced) }
 
-func (fail failure) replaced(a values) row.Value {
+func (c *call) replaced(a values) row.Value {
 	s, old, by := a[0].Text, a[1].Text, a[2].Text
-	if more := int64(len(by) - len(old)); more > 0 && int64(len(s))+int64(strings.Count(s, old))*more > MaxResultBytes {
-		return fail(whyLarge)
+	if more := int64(len(by) - len(old)); more > 0 && int64(len(s))+int64(strings.Count(s, old))*more > c.resultLimit() {
+		return c.fail(whyLarge)
 	}
 	return row.FromText(strings.ReplaceAll(s, old, by))
 }
@@ -159,11 +159,11 @@ func find(s, part string, from, occurrence int64) int {
 
 func pad(left bool) func(*call) Compiled {
 	return func(c *call) Compiled {
-		return c.strict(typeVarchar, func(a values) row.Value { return c.fail.padded(a, left) })
+		return c.strict(typeVarchar, func(a values) row.Value { return c.padded(a, left) })
 	}
 }
 
-func (fail failure) padded(a values, left bool) row.Value {
+func (c *call) padded(a values, left bool) row.Value {
 	s, n, with := a[0].Text, a[1].Int(), " "
 	if a[2].Set {
 		with = a[2].Text
@@ -175,14 +175,14 @@ func (fail failure) padded(a values, left bool) row.Value {
 	if missing <= 0 {
 		return row.FromText(s[:offsetOf(s, n)])
 	}
-	if n > MaxResultBytes {
-		return fail(whyLarge)
+	if n > c.resultLimit() {
+		return c.fail(whyLarge)
 	}
 	padding := strings.Repeat(with, int(missing/characters(with))) + with[:offsetOf(with, missing%characters(with))]
 	if left {
-		return fail.bounded(padding + s)
+		return c.fail.bounded(padding + s)
 	}
-	return fail.bounded(s + padding)
+	return c.fail.bounded(s + padding)
 }
 
 // maskAll is MASK.
