@@ -94,6 +94,8 @@ func simulationSuites(z *sizes) []step {
 			packages: "./topology/sql/dataflow", run: "^TestResultEqualsSelect$",
 			args: []string{"-first-view-seed=" + strconv.Itoa(z.seed), "-view-seeds=" + z.count("DATAFLOW_SEEDS", 15, 300)},
 		}),
+		suite("sql/fan-out", 15, "topology/sql/dataflow/...", nil,
+			goTest{packages: "./topology/sql/dataflow", run: "^TestViewLimitsFanOut$"}),
 		suite("sim/sql-time", 40, "topology/...", nil,
 			goTest{packages: "./topology/sql/dataflow", run: "^TestMany(Statements|TimedViews)"}),
 		suite("sql/queries", 10, "topology/sql/...", []string{"postgres"},

@@ -63,6 +63,8 @@ type processor struct {
 	ctx  *processorContext
 	task operator.Task
 	out  record
+
+	fanOut fanOut
 }
 
 // Init implements topology.Processor.
@@ -163,6 +165,9 @@ func (p *processor) forward(c operator.Change) {
 	p.out.Time, p.out.NullValue = time.UnixMilli(p.task.TimeMs), p.out.Value == nil
 	p.ctx.Forward(p.out)
 	p.task.Fail(p.ctx.Failed())
+	if p.fanOut.rows++; p.fanOut.rows%fanOutInterval == 0 {
+		p.task.Fail(p.checkFanOut())
+	}
 }
 
 // Close implements topology.Processor.
