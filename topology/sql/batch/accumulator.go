@@ -61,6 +61,9 @@ func (a *aggregator) input(call *expr.Aggregate, r row.Row) (in keyedRow, ok boo
 	if ok && len(call.OrderBy) > 0 {
 		a.buffer = a.buffer[:0]
 		for _, by := range call.OrderBy {
+			if !a.q.fits("a key", int64(len(a.buffer))) {
+				return in, false
+			}
 			a.buffer = sortkey.Append(a.buffer, by.Type, by.Eval(r), sortkey.Order{Descending: by.Descending, NullsFirst: by.NullsFirst})
 		}
 		in.key = string(a.buffer)

@@ -25,7 +25,7 @@ type grouping struct {
 }
 
 func (q *query) aggregate(n *rel.Node, op *rel.Aggregate, at place) operator {
-	g := &grouping{op: op, x: q.expressions(at), key: groupKey(n.Inputs[0].Columns, op.GroupBy)}
+	g := &grouping{op: op, x: q.expressions(at), key: q.groupKey(n.Inputs[0].Columns, op.GroupBy)}
 	g.q, g.account = q, q.account("GROUP BY")
 	for _, call := range op.Calls {
 		a, err := g.x.Aggregate(call)
@@ -138,7 +138,7 @@ func (g *grouping) results(groups []*group, emit sink) error {
 func (g *grouping) byRecordKey(input *rel.Node, groups []*group) ([]*group, error) {
 	var types source.KeyTypes
 	var keyValues []int
-	window := &keyEncoder{}
+	window := &keyEncoder{q: g.q}
 	for i, column := range g.op.GroupBy {
 		if window.columns = append(window.columns, input.Columns[column]); isWindowBound(input, column) {
 			window.keys = append(window.keys, rel.SortKey{Column: i})

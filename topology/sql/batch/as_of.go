@@ -22,7 +22,7 @@ func (j *joiner) readVersions(n *rel.Node) {
 	j.oneTableKey = !slices.ContainsFunc(key, func(column int) bool {
 		return !slices.ContainsFunc(j.op.Keys, func(k rel.JoinKey) bool { return k.Right == column })
 	})
-	history, sameKey, order := j.q.scan(request), groupKey(columns, key), groupKey(columns, append(key, from))
+	history, sameKey, order := j.q.scan(request), j.q.groupKey(columns, key), j.q.groupKey(columns, append(key, from))
 	j.right.run = func(emit sink) error {
 		account := j.q.account("FOR SYSTEM_TIME AS OF")
 		defer account.release()

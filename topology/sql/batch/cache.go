@@ -114,7 +114,7 @@ func (q *query) indexed(n *rel.Node, condition syntax.Expr, at place) operator {
 	if invariant != nil {
 		n = &rel.Node{Op: &rel.Filter{Condition: rel.And(invariant...)}, Inputs: []*rel.Node{n}, Columns: n.Columns, Pos: n.Pos}
 	}
-	input, key, x := q.compile(n, place{}), groupKey(n.Columns, columns), q.expressions(at)
+	input, key, x := q.compile(n, place{}), q.groupKey(n.Columns, columns), q.expressions(at)
 	values, probe := x.all(probes), make(row.Row, len(n.Columns))
 	load := sync.OnceValues(func() (*hashTable[[]row.Row], error) {
 		index := newHashTable[[]row.Row](q.account("a subquery"))

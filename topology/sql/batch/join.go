@@ -66,8 +66,8 @@ func (q *query) join(n *rel.Node, op *rel.Join, at place) operator {
 func (q *query) newJoiner(n *rel.Node, op *rel.Join, at place) *joiner {
 	leftColumns, rightColumns := n.Inputs[0].Columns, n.Inputs[1].Columns
 	pair := make(row.Row, len(leftColumns)+len(rightColumns))
-	left := &joinSide{key: &keyEncoder{columns: leftColumns}, time: -1, slots: pair[:len(leftColumns)]}
-	right := &joinSide{key: &keyEncoder{columns: rightColumns}, time: -1, slots: pair[len(leftColumns):]}
+	left := &joinSide{key: &keyEncoder{q: q, columns: leftColumns}, time: -1, slots: pair[:len(leftColumns)]}
+	right := &joinSide{key: &keyEncoder{q: q, columns: rightColumns}, time: -1, slots: pair[len(leftColumns):]}
 	left.aloneIfMatched, left.aloneIfUnmatched = op.Kind == rel.Semi, op.Kind == rel.Left || op.Kind == rel.Full || op.Kind == rel.Anti
 	right.aloneIfUnmatched = op.Kind == rel.Right || op.Kind == rel.Full
 	for _, k := range op.Keys {

@@ -10,18 +10,19 @@ import (
 
 // keyEncoder encodes columns of a row so that the bytes compare as the values do.
 type keyEncoder struct {
+	q       *query
 	columns []row.Column
 	keys    []rel.SortKey
 	buffer  []byte
 }
 
-func groupKey(columns []row.Column, indexes []int) *keyEncoder {
-	return &keyEncoder{columns: columns, keys: ascending(indexes)}
+func (q *query) groupKey(columns []row.Column, indexes []int) *keyEncoder {
+	return &keyEncoder{q: q, columns: columns, keys: ascending(indexes)}
 }
 
 // wholeRowKey encodes all columns.
-func wholeRowKey(columns []row.Column) *keyEncoder {
-	k := &keyEncoder{columns: columns}
+func (q *query) wholeRowKey(columns []row.Column) *keyEncoder {
+	k := &keyEncoder{q: q, columns: columns}
 	for i := range columns {
 		k.keys = append(k.keys, rel.SortKey{Column: i})
 	}
@@ -36,10 +37,13 @@ func ascending(columns []int) []rel.SortKey {
 	return keys
 }
 
-// of returns the key of r, which is valid until the next call.
+// of returns the key of r, which is valid until the next call. A key that exceeds the memory limit is cut, and fails the query.
 func (k *keyEncoder) of(r row.Row) []byte {
 	key := k.buffer[:0]
 	for _, by := range k.keys {
+		if !k.q.fits("a key", int64(len(key))) {
+			break
+		}
 		key = sortkey.Append(key, k.columns[by.Column].Type, r[by.Column], sortkey.Order{Descending: by.Descending, NullsFirst: by.NullsFirst})
 	}
 	k.buffer = key

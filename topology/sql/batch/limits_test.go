@@ -34,6 +34,9 @@ func TestMemoryLimit(t *testing.T) {
 		SELECT DISTINCT ON (n) n FROM endless a ⇒ no memory for ROW_NUMBER
 		SELECT count(*) OVER () FROM endless a ⇒ no memory for OVER
 		SELECT string_agg(lpad(s, 2000), '') OVER (ORDER BY id) FROM t ⇒ no memory for OVER
+		SELECT x, x, x, x, x FROM (SELECT lpad(s, 20000) x FROM t OFFSET 0) a ⇒ no memory for SELECT
+		SELECT array_agg(1 ORDER BY x, x, x, x, x) FROM (SELECT lpad(s, 20000) x FROM t OFFSET 0) a ⇒ no memory for a key
+		SELECT DISTINCT * FROM (SELECT x a, x b, x c, x d, x e FROM (SELECT lpad(s, 20000) x FROM t OFFSET 0) a LIMIT 1) b ⇒ no memory for a key
 		SELECT 1 FROM endless a, endless b ⇒ no memory for JOIN
 		SELECT ARRAY(SELECT n FROM endless a) ⇒ no memory for a subquery
 		SELECT 0 IN (SELECT n FROM endless a) ⇒ no memory for IN

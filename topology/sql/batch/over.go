@@ -52,7 +52,7 @@ func (o *Over) Compute(rows []row.Row) ([]row.Row, error) {
 }
 
 func (x *expressions) over(n *rel.Node, op *rel.Over) *Over {
-	o := &Over{order: &keyEncoder{columns: n.Columns, keys: op.OrderBy}, scope: x.q.scope}
+	o := &Over{order: &keyEncoder{q: x.q, columns: n.Columns, keys: op.OrderBy}, scope: x.q.scope}
 	for _, call := range op.Calls {
 		c := windowCall{pos: call.Pos, frame: x.frame(call, o.order), function: windowFunctions[strings.ToUpper(call.Name.Text)]}
 		var err error

@@ -13,7 +13,7 @@ func (q *query) recursive(n *rel.Node, op *rel.Recursive, at place) operator {
 	inner := place{outer: at.outer, working: map[int]*[]row.Row{}, repeated: true}
 	maps.Copy(inner.working, at.working)
 	inner.working[op.ID] = &working
-	first, step, key := q.compile(n.Inputs[0], at), q.compile(n.Inputs[1], inner), wholeRowKey(n.Columns)
+	first, step, key := q.compile(n.Inputs[0], at), q.compile(n.Inputs[1], inner), q.wholeRowKey(n.Columns)
 	return func(emit sink) error {
 		account := q.account("WITH RECURSIVE")
 		defer func() { account.release(); working = nil }()

@@ -41,8 +41,8 @@ func Run(ctx context.Context, plan *rel.Plan, env Env, emit func(row.Row) error)
 		return err
 	}
 	err := root(func(r row.Row) error {
-		if err := q.check(); err != nil {
-			return err
+		if q.check() != nil || !q.fits("SELECT", Size(r)) {
+			return q.err
 		}
 		return emit(append(make(row.Row, 0, plan.Visible), r[:plan.Visible]...))
 	})
@@ -98,6 +98,15 @@ func (q *query) expressionFailed(at syntax.Pos, code, why string) {
 
 func (q *query) account(operator string) *Account {
 	return &Account{total: &q.memory, operator: operator}
+}
+
+// fits fails the query if one row or key alone exceeds the memory limit. Repeating a large value costs nothing until it is encoded.
+func (q *query) fits(operator string, bytes int64) bool {
+	if q.memory.limit > 0 && bytes > q.memory.limit {
+		q.fail(&MemoryError{LimitBytes: q.memory.limit, Operator: operator})
+		return false
+	}
+	return true
 }
 
 // send emits a row unless the query has ended.

@@ -41,7 +41,9 @@ func (x *expressions) subquery(plan *rel.Subplan) expr.Compiled {
 	var key []byte
 	return expr.Compiled{Type: plan.Type, Eval: func(r row.Row) row.Value {
 		if s.correlated {
-			evaluate(s.outer, s.args, r)
+			if evaluate(s.outer, s.args, r); !x.q.fits("a subquery", Size(s.outer)) {
+				return row.Value{}
+			}
 			key = row.AppendPacked(key[:0], s.outer...)
 		}
 		if v := memo.find(key); v != nil {
@@ -72,16 +74,21 @@ func (s *subquery) value(account *Account) (v row.Value) {
 		if rows++; s.Kind == syntax.ExistsSubquery || s.Kind == syntax.ScalarSubquery && rows > 1 {
 			return s.stop
 		}
+		// An array is copied when it grows, and once more at its end.
+		if err := account.Grow(2*int64(cap(packed)) + Size(r) - account.held); err != nil {
+			return err
+		}
 		if v = r[0]; len(r) > 1 {
 			v = row.Pack(r...)
 		}
-		if s.Kind == syntax.ScalarSubquery {
-			return account.Grow(int64(len(v.Text)))
+		if s.Kind == syntax.ArraySubquery {
+			packed = row.AppendPacked(packed, v)
 		}
-		packed = row.AppendPacked(packed, v)
-		return account.Grow(int64(cap(packed)) - account.held)
+		return nil
 	})))
 	switch {
+	case s.q.err != nil:
+		return row.Value{}
 	case s.Kind == syntax.ExistsSubquery:
 		return row.FromBool(rows > 0)
 	case s.Kind == syntax.ArraySubquery:
@@ -151,7 +158,7 @@ func (s *subquery) search(input operator, wanted row.Row) row.Value {
 
 // hashed returns search over the distinct rows of an uncorrelated subquery. Only NULLs need a scan.
 func (s *subquery) hashed() func(wanted row.Row) row.Value {
-	key, seen := wholeRowKey(s.Root.Columns), newHashTable[struct{}](s.q.account("IN"))
+	key, seen := s.q.wholeRowKey(s.Root.Columns), newHashTable[struct{}](s.q.account("IN"))
 	var all, withNull []row.Row
 	load := sync.OnceFunc(func() {
 		s.q.fail(s.run(func(r row.Row) error {
