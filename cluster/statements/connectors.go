@@ -103,8 +103,11 @@ func connectorReport(l report.Listed) ConnectorReport {
 		for _, t := range l.Status.Tasks {
 			if t.State == report.Failed {
 				r.State, r.Trace = string(t.State), t.Trace
+			} else if !t.FailingSince.IsZero() {
+				r.Trace = cmp.Or(r.Trace, "it retries: "+t.LastError)
 			}
 		}
+		r.Trace = cmp.Or(r.Trace, l.Status.Degraded.String())
 	}
 	return r
 }

@@ -112,7 +112,7 @@ type QueryReport struct {
 // ConnectorReport describes a connector, without its secrets.
 type ConnectorReport struct {
 	Name, Type, Class string
-	State, Trace      string // FAILED if any task is, and why
+	State, Trace      string // FAILED if any task is; why it has failed, retries or is degraded
 	Tasks             int
 	Topics            []string // with DESCRIBE only
 	// Info and Status are as the Connect API reports them. They may be nil.

@@ -51,6 +51,8 @@ func stateOf(q *query, h *hosted, r app.Report) (state, why string) {
 		}
 	}
 	switch {
+	case r.Paused && q.Materialized:
+		return Paused, "as application " + q.App + "; resume that, or if a source has got more partitions, create the view again"
 	case r.Paused:
 		return Paused, "as application " + q.App + "; resume that"
 	case !h.runs() || len(r.Tasks) == 0 || slices.ContainsFunc(r.Tasks, func(t app.Task) bool { return t.State != app.TaskRunning }):

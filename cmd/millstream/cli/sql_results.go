@@ -130,7 +130,7 @@ func connectorFacts(b *strings.Builder, e ksql.Entity) {
 	facts(b, "connector", s.Name, "type", s.Type, "class", e.ConnectorClass, "state", string(s.Connector.State),
 		"why", oneLine(cmp.Or(s.Connector.Trace, s.Connector.Reason)), "topics", strings.Join(e.ConnectorTopics, ", "))
 	for _, t := range s.Tasks {
-		facts(b, fmt.Sprint("task ", t.ID), string(t.State), "why", oneLine(cmp.Or(t.Trace, t.Reason)))
+		facts(b, fmt.Sprint("task ", t.ID), string(t.State), "why", oneLine(cmp.Or(t.Trace, t.Reason, t.LastError)))
 	}
 }
 
