@@ -104,7 +104,7 @@ func simulationSuites(z *sizes) []step {
 			goTest{packages: "./topology/sql/batch"}, goTest{packages: "./tests/sql/random", skip: "WithPostgres$"},
 			goTest{packages: "./tests/sql/random", run: "WithPostgres$", args: []string{first, "-seeds=" + z.count("VIEW_SEEDS", 30, 500)}}),
 		suite("sql/expressions", 20, "topology/sql/... tests/sqlexpr", []string{"postgres"}, goTest{
-			packages: "./tests/sqlexpr", run: "^Test(Recorded|Random)", args: []string{first, "-seeds=" + z.count("EXPRESSION_SEEDS", 6, 100)},
+			packages: "./tests/sqlexpr", args: []string{first, "-seeds=" + z.count("EXPRESSION_SEEDS", 6, 100)},
 		}),
 		suite("sim/event-time", 45, tasks+"topology/... cluster/statements/...", nil, inFakeTime(goTest{
 			run: "^TestEventTime", args: []string{first, "-event-time-seeds=" + z.count("EVENT_TIME_SEEDS", 20, 400)},
