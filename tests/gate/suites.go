@@ -99,7 +99,7 @@ func simulationSuites(z *sizes) []step {
 		suite("sim/sql-time", 40, "topology/...", nil,
 			goTest{packages: "./topology/sql/dataflow", run: "^TestMany(Statements|TimedViews)"}),
 		suite("sql/queries", 10, "topology/sql/...", []string{"postgres"},
-			goTest{packages: "./topology/sql/bind", run: names("Postgres")}),
+			goTest{packages: "./topology/sql/bind"}),
 		suite("sim/sql-views", 40, "topology/... tests/sql/random", []string{"postgres"},
 			goTest{packages: "./topology/sql/batch"}, goTest{packages: "./tests/sql/random", skip: "WithPostgres$"},
 			goTest{packages: "./tests/sql/random", run: "WithPostgres$", args: []string{first, "-seeds=" + z.count("VIEW_SEEDS", 30, 500)}}),
