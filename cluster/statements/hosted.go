@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/sql/dataflow"
 )
 
 // queryBackoff is the delay before a failed query runs again. It resets after a run that has lasted longer than Max.
@@ -55,9 +56,13 @@ func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
 		if e.ports.Now().Sub(began) > queryBackoff.Max {
 			retry = queryBackoff.Min
 		}
-		why := fmt.Sprintf("%v; it is tried again", err)
-		h.lastError.Store(&why)
-		e.ports.Logger.Warn("query has ended, and is tried again", "query", q.ID, "app", q.App, "in", retry, "err", err)
+		if errors.Is(err, dataflow.ErrFanOut) && e.pauseQuery(q, err.Error()) == nil { // retries would keep workers from other queries
+			e.ports.Logger.Warn("query paused: one change causes too many rows", "query", q.ID, "app", q.App, "err", err)
+		} else {
+			why := fmt.Sprintf("%v; it is tried again", err)
+			h.lastError.Store(&why)
+			e.ports.Logger.Warn("query has ended, and is tried again", "query", q.ID, "app", q.App, "in", retry, "err", err)
+		}
 		if backoff.Sleep(ctx, retry) != nil {
 			break
 		}

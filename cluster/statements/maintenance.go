@@ -248,12 +248,17 @@ func (e *Engine) enforceStateLimit(c *catalog) {
 		}
 		why := fmt.Sprintf("its state takes %d bytes, and sql-query-state-bytes is %d; raise that and RESUME it, or replace it by one that "+
 			"keeps less", bytes, e.config.Limits.StateBytes)
-		err := e.change(e.life, func(draft *catalog) error {
-			if now := draft.queries[q.App]; now != nil && !now.Ended && now.Paused == "" {
-				draft.pause(now, why)
-			}
-			return nil
-		})
+		err := e.pauseQuery(q, why)
 		e.ports.Logger.Warn("query paused: its state is above sql-query-state-bytes", "query", q.ID, "app", q.App, "bytes", bytes, "err", err)
 	}
+}
+
+// pauseQuery pauses a query on all nodes, until RESUME.
+func (e *Engine) pauseQuery(q *query, why string) error {
+	return e.change(e.life, func(draft *catalog) error {
+		if now := draft.queries[q.App]; now != nil && !now.Ended && now.Paused == "" {
+			draft.pause(now, why)
+		}
+		return nil
+	})
 }

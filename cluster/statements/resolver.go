@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -38,9 +39,25 @@ type resolver struct {
 
 var errUndeclared = errors.New("the name is not declared")
 
+// maxBindTime bounds the constants that a statement computes. Rewriting and compiling compute them again, and cannot be canceled.
+const maxBindTime = 10 * time.Second
+
 // bindEnv is the environment of the relational planner.
 func (r *resolver) bindEnv() bind.Env {
-	env := bind.Env{Scope: expr.Scope{Dialect: r.dialect, Functions: r.config.Functions}, Relation: r.relation}
+	env := bind.Env{Scope: expr.Scope{Dialect: r.dialect, Functions: r.config.Functions}}
+	deadline := r.ports.Now().Add(maxBindTime)
+	env.Relation = func(schema, n syntax.Name) (bind.Relation, error) {
+		left := deadline.Sub(r.ports.Now()) // waiting for a topic or a schema does not count
+		defer func() { deadline = r.ports.Now().Add(left) }()
+		return r.relation(schema, n)
+	}
+	env.Interrupted = func() error {
+		if r.ports.Now().After(deadline) {
+			return withState(tooComplex, fault.New(fault.PolicyViolation, "planning takes more than %v", maxBindTime).
+				WithHint("use fewer computed constants and patterns; views and WITH count once for each reference"))
+		}
+		return r.sampler.ctx.Err()
+	}
 	if r.adHoc {
 		env.Scope, env.Parameters = r.sessionScope(true), r.request.ParameterTypes
 	}

@@ -8,6 +8,7 @@ import (
 
 // The SQLSTATEs that the engine assigns.
 const (
+	tooComplex         = "54001"
 	notSupported       = "0A000"
 	negativeLimit      = "2201W"
 	hasDependents      = "2BP01"

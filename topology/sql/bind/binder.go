@@ -42,7 +42,7 @@ const (
 	tooManyColumns         = "54011"
 )
 
-// Query binds a query. The plan's root has exactly the selected columns. Errors are *syntax.Error, joined, or that of Env.Relation.
+// Query binds a query. The plan's root has exactly the selected columns. Errors are *syntax.Error, joined, or those of env.
 func Query(q *syntax.Query, env Env) (*rel.Plan, error) {
 	return run(env, q.Pos, func(b *binder) *rel.Plan {
 		r := b.typed(b.query(q, nil, nil))

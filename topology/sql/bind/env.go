@@ -16,6 +16,9 @@ type Env struct {
 	Parameters []row.Type
 	// Relation finds a name of FROM, also within views. schema is zero if it was not written. Its errors are passed on.
 	Relation func(schema, name syntax.Name) (Relation, error)
+	// Interrupted is called for each part of an expression, since constants take time to compute. Its error ends binding, and is passed
+	// on. It may be nil.
+	Interrupted func() error
 }
 
 // Relation is what a name stands for: a Source, a View, or else constant Rows with their Columns.

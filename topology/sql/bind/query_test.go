@@ -219,3 +219,30 @@ func TestSplicedQueries(t *testing.T) {
 		d.survives(t, spliced(r, corpus), i%2 == 0)
 	}
 }
+
+// Goal: binding ends at once when it is interrupted, with that error. Method: interrupt a query at each call of the hook in turn.
+func TestInterrupted(t *testing.T) {
+	all, err := syntax.ParseDialect(`WITH c AS (SELECT upper('a') AS x UNION VALUES ('b'))
+		SELECT a.x, sum(g + $1), rank() OVER (ORDER BY a.x) FROM c a JOIN c b USING (x), generate_series(1, 2) g
+		WHERE a.x IN (SELECT 'A') GROUP BY 1 ORDER BY 2 LIMIT 1 + 1`, syntax.Postgres)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for limit := 1; ; limit++ {
+		calls := 0
+		env := bind.Env{Interrupted: func() error {
+			if calls++; calls >= limit {
+				return context.Canceled
+			}
+			return nil
+		}}
+		env.Scope.Dialect = syntax.Postgres
+		_, err := bind.Query(all[0].(*syntax.Query), env)
+		if err == nil && calls > 0 && calls < limit {
+			return
+		}
+		if !errors.Is(err, context.Canceled) || calls != limit {
+			t.Fatalf("interrupted at call %d: %d calls, error %v", limit, calls, err)
+		}
+	}
+}

@@ -12,7 +12,8 @@ const (
 	fanOutInterval = 64         // rows between two checks
 )
 
-var errFanOut = errors.New("a join or a set-returning function makes more than 20 million rows of one change; " +
+// ErrFanOut is wrapped by the error of a task in which one change causes too many rows. A retry takes as long, and fails again.
+var ErrFanOut = errors.New("a join or a set-returning function makes more than 20 million rows of one change; " +
 	"join on more columns, or filter first")
 
 // fanOut counts the rows that an operator emits.
@@ -36,7 +37,7 @@ func (p *processor) checkFanOut() error {
 		p.fanOut = fanOut{cause: cause}
 	}
 	if p.fanOut.rows > maxFanOut && multiplies(p.op) {
-		return stopped{errFanOut}
+		return stopped{ErrFanOut}
 	}
 	return nil
 }
