@@ -128,7 +128,7 @@ func scan(s string) (kind tokenKind, text string, n int) {
 	case "//":
 		return badToken, "a comment does not begin with //; write --", 2
 	case "${":
-		return badToken, "a variable" + notThereYet, 2
+		return badToken, "a variable" + unsupportedSuffix, 2
 	}
 	if strings.ContainsRune("()[],;.+-*/%=<>", r) {
 		return signToken, s[:1], 1

@@ -50,9 +50,9 @@ func (p *parser) parenthesized() Expr {
 			t = ahead.next()
 		}
 		if t.key == ")" && ahead.next().key == "=>" {
-			p.fail(open.pos, "a lambda"+notThereYet)
+			p.fail(open.pos, "a lambda"+unsupportedSuffix)
 		} else if t.key == ")" {
-			p.fail(open.pos, "a list of values in parentheses"+notThereYet+"; write them one by one")
+			p.fail(open.pos, "a list of values in parentheses"+unsupportedSuffix+"; write them one by one")
 		}
 	}
 	p.close(open)
@@ -124,7 +124,7 @@ func (p *parser) call(name Name) Expr {
 		p.refuse("ORDER BY", "")
 	}
 	if p.tok.key == "FROM" && name.Matches("EXTRACT") {
-		p.fail(name.Pos, "EXTRACT"+notThereYet+"; FORMAT_TIMESTAMP gives the parts of a time")
+		p.fail(name.Pos, "EXTRACT"+unsupportedSuffix+"; FORMAT_TIMESTAMP gives the parts of a time")
 	}
 	p.close(open)
 	p.filter(c)

@@ -182,7 +182,7 @@ func (p *parser) tableElements(c *Create) {
 	p.markKey(c, key)
 	for _, i := range required {
 		if d := c.Columns[i]; !d.Key {
-			p.failCode(notSupported, d.Name.Pos, "NOT NULL"+notThereYet+"; leave it out: every column may be NULL")
+			p.failCode(notSupported, d.Name.Pos, "NOT NULL"+unsupportedSuffix+"; leave it out: every column may be NULL")
 		}
 	}
 }

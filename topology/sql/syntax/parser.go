@@ -16,7 +16,7 @@ const (
 	MaxDepth = 2000
 )
 
-const notThereYet = " is not there yet"
+const unsupportedSuffix = " is not supported"
 
 // The SQLSTATEs of the parser's errors.
 const (
@@ -276,7 +276,7 @@ func (p *parser) refuse(what, instead string) {
 	if instead != "" {
 		instead = "; " + instead
 	}
-	p.failCode(notSupported, p.tok.pos, "%s%s%s", what, notThereYet, instead)
+	p.failCode(notSupported, p.tok.pos, "%s%s%s", what, unsupportedSuffix, instead)
 }
 
 // unexpected fails at the current token, with the best reason that is known.
