@@ -55,6 +55,7 @@ func shopQueries() []string {
 		from := " FROM orders o " + kind + " JOIN customers c ON "
 		all = append(all,
 			"SELECT o.id, name"+from+"customer = c.id",
+			"SELECT c.id, credit - sum(amount)"+from+"customer = c.id GROUP BY c.id, credit",
 			"SELECT c.id, count(*), max(amount)"+from+"o.id = c.id GROUP BY c.id",
 			"SELECT customer, min(credit), count(*)"+from+"customer = region AND amount < credit GROUP BY customer",
 			"SELECT note, name"+from+"customer IS NOT DISTINCT FROM region",

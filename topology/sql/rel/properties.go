@@ -99,7 +99,7 @@ func (d derivation) keys(n *Node) [][]int {
 		}
 		return product(input, [][]int{{last - 1}, {last}})
 	case *Aggregate:
-		return keysAmong(append(input, op.GroupBy), op.GroupBy)
+		return keysAmong(append(input, d.reduced(n.Inputs[0], op.GroupBy)), op.GroupBy)
 	case *Rank:
 		if op.Function == "ROW_NUMBER" && op.Limit <= 1 {
 			return append([][]int{op.PartitionBy}, input...)
@@ -112,6 +112,44 @@ func (d derivation) keys(n *Node) [][]int {
 		return d.joinKeys(n, op)
 	}
 	return nil
+}
+
+// maxReduced bounds the columns that reduced examines, which takes quadratic time.
+const maxReduced = 64
+
+// reduced drops the columns that the others determine, as a customer's id determines the name.
+func (d derivation) reduced(n *Node, columns []int) []int {
+	for i := len(columns) - 1; i >= 0 && len(columns) <= maxReduced; i-- {
+		if others := slices.Concat(columns[:i], columns[i+1:]); d.determines(n, others, columns[i]) {
+			columns = others
+		}
+	}
+	return columns
+}
+
+// determines reports whether rows that agree in the given columns also agree in another. Indexes outside n's columns are ignored.
+func (d derivation) determines(n *Node, given []int, column int) bool {
+	if d.of(n).Unique(given) {
+		return true
+	}
+	switch op := n.Op.(type) {
+	case *Filter:
+		return d.determines(n.Inputs[0], given, column)
+	case *Project:
+		from := op.sources()
+		given = slices.DeleteFunc(slices.Clone(given), func(c int) bool { return c < 0 || c >= len(from) })
+		return from[column] >= 0 && d.determines(n.Inputs[0], mapped(given, func(c int) int { return from[c] }), from[column])
+	case *Join:
+		// A side that is padded with NULL, or read in several versions, can have two rows for a key.
+		width := len(n.Inputs[0].Columns)
+		if column < width {
+			return op.Kind != Right && op.Kind != Full && d.determines(n.Inputs[0], given, column)
+		}
+		current := !op.Lookup && op.AsOf == nil && op.Lateral == nil
+		return current && op.Kind != Left && op.Kind != Full &&
+			d.determines(n.Inputs[1], mapped(given, func(c int) int { return c - width }), column-width)
+	}
+	return false
 }
 
 // sources returns for each output the input column that it copies, or -1.

@@ -11,7 +11,7 @@ import (
 // rewrite checks the keys of random plans against their rows.
 func TestProperties(t *testing.T) {
 	table, stream, now := scan(true), scan(false), &syntax.Call{Name: syntax.Name{Text: "unix_timestamp"}}
-	foreignKey := []JoinKey{{Left: 1}}
+	foreignKey, lookup := []JoinKey{{Left: 1}}, node(&Join{Kind: Inner, Lookup: true}, 4, stream, table)
 	for name, c := range map[string]struct {
 		node *Node
 		want string
@@ -21,6 +21,11 @@ func TestProperties(t *testing.T) {
 		"clock filter":     {node(&Filter{now}, 2, stream), "{[] false}"},
 		"distinct":         {node(&Aggregate{GroupBy: []int{1, 0}}, 2, stream), "{[[0 1]] true}"},
 		"grouped by key":   {node(&Aggregate{GroupBy: []int{1, 0}}, 2, table), "{[[1]] false}"},
+		"dependent column": {node(&Aggregate{GroupBy: []int{1, 0}}, 2, node(&Join{Kind: Left}, 4, table, table)), "{[[1]] false}"},
+		"dependent, right": {node(&Aggregate{GroupBy: []int{2, 3}}, 2, node(&Join{Kind: Inner}, 4, table, table)), "{[[0]] false}"},
+		"other side":       {node(&Aggregate{GroupBy: []int{0, 3}}, 2, node(&Join{Kind: Inner}, 4, table, table)), "{[[0 1]] false}"},
+		"padded side":      {node(&Aggregate{GroupBy: []int{2, 3}}, 2, node(&Join{Kind: Left}, 4, table, table)), "{[[0 1]] false}"},
+		"versions":         {node(&Aggregate{GroupBy: []int{2, 3}}, 2, lookup), "{[[0 1]] true}"},
 		"global aggregate": {node(&Aggregate{Calls: []*syntax.Call{{}}}, 1, stream), "{[[]] false}"},
 		"hopping":          {node(&Window{SizeMs: 2, AdvanceMs: 1}, 4, table), "{[[0 2] [0 3]] false}"},
 		"sessions":         {node(&Window{SizeMs: 2, Session: true}, 4, stream), "{[] false}"},
