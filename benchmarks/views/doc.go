@@ -3,7 +3,7 @@
 //
 // Nexmark:
 //   - The events are stored first, as JSON in three topics of two partitions. Both engines read those topics from the node, and write
-//     their results to a topic on it. The results must have the same number of rows.
+//     their results to a topic on it. The results must have the same number of rows, but for q12, whose windows follow the clock.
 //   - CPU time is that of the node, plus that of Flink's JVM from the submission of a job to its end. The JVM is warmed up by two
 //     queries. Memory is the peak of anonymous resident memory: of the node, which restarts for each query, or of the JVM alone.
 //   - Flink runs in local mode with two slots, a heap of 2 GB, RocksDB and mini-batches, and without checkpoints. The node writes
