@@ -17,8 +17,10 @@ type conversion func(row.Value) (row.Value, error)
 
 func unchanged(v row.Value) (row.Value, error) { return v, nil }
 
-func isWhole(k row.Kind) bool  { return k == row.Int || k == row.BigInt }
-func isNumber(k row.Kind) bool { return isWhole(k) || k == row.Double || k == row.Decimal || k == row.Numeric }
+func isWhole(k row.Kind) bool { return k == row.Int || k == row.BigInt }
+func isNumber(k row.Kind) bool {
+	return isWhole(k) || k == row.Double || k == row.Decimal || k == row.Numeric
+}
 func isMoment(k row.Kind) bool { return k == row.Date || k == row.Time || k == row.Timestamp }
 func isText(k row.Kind) bool   { return k == row.Varchar || k == row.Bytes }
 
