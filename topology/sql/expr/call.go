@@ -113,6 +113,9 @@ func (b *binder) unknown(e *syntax.Call) Compiled {
 		}
 	}
 	hint := syntax.DidYouMean(e.Name.Text, known)
+	if count := syntax.DidYouMean(e.Name.Text, []string{"count"}); count != "" && len(e.Args) == 0 { // only COUNT takes *
+		hint = count
+	}
 	if hint == "" {
 		hint = "; SHOW FUNCTIONS lists them"
 	}
