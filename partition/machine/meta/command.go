@@ -141,6 +141,8 @@ const (
 	versionOfRevisions     = 13 // no command has it: a member says by it that it compiles queries of SQL by their revision and settings
 	versionOfOperations    = 14 // states of members, the balancer, pins, renewals, recoveries, named listeners
 	versionOfPlans         = 15 // no command has it: a node says by it that it runs the stored plans of SQL's relational planner
+	versionOfGroupKinds    = 16 // consumer groups of KIP-848, share groups and group settings
+	versionOfObjectStorage = 17 // remote segments in partition logs, and the requests of backups
 )
 
 func command(c *diskv1.MetadataCommand) Command {

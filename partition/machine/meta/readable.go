@@ -10,7 +10,7 @@ import (
 )
 
 // Newest is the newest command version that this build reads. A node reports it when it registers.
-const Newest = versionOfPlans
+const Newest = versionOfObjectStorage
 
 // Readable rejects a command that some node could not decode, which would stop that node's replica of the metadata log. A node
 // that reports no build is assumed to read what a single node writes. An away node is ignored if the cluster has given it up, or
@@ -92,6 +92,17 @@ func KnowRevisions(t *placement.Table) error {
 // KnowPlans rejects what needs SQL's relational planner while a node has a build without it. Error: fault.UnsupportedVersion.
 func KnowPlans(t *placement.Table) error {
 	return know(t, versionOfPlans, "this statement works when every node has a build with the relational planner")
+}
+
+// KnowGroupKinds rejects consumer groups (KIP-848), share groups (KIP-932) and group settings while a node has a build that would drop
+// their records. Error: fault.UnsupportedVersion.
+func KnowGroupKinds(t *placement.Table) error {
+	return know(t, versionOfGroupKinds, "the consumer protocol, share groups and group settings work when every node knows them")
+}
+
+// KnowObjectStorage rejects tiered storage and backups while a node has a build without them. Error: fault.UnsupportedVersion.
+func KnowObjectStorage(t *placement.Table) error {
+	return know(t, versionOfObjectStorage, "tiered storage and backups work when every node has a build that knows them")
 }
 
 func know(t *placement.Table, version uint32, when string) error {
