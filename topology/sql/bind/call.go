@@ -99,9 +99,9 @@ func (b *binder) pend(e *syntax.Call, kind callKind, s *scope, results ...row.Co
 // callsIn lists the calls of one kind whose results the expressions need, also through other calls.
 func (q *selection) callsIn(kind callKind, list ...syntax.Expr) (found []*pendingCall) {
 	seen := map[*pendingCall]bool{}
-	for todo := variablesIn(list...); len(todo) > 0; todo = todo[1:] {
-		if p := todo[0].call; p != nil && p.owner == q && !seen[p] {
-			seen[p], todo = true, append(todo, variablesIn(p.Call)...)
+	for pending := variablesIn(list...); len(pending) > 0; pending = pending[1:] {
+		if p := pending[0].call; p != nil && p.owner == q && !seen[p] {
+			seen[p], pending = true, append(pending, variablesIn(p.Call)...)
 			if p.kind == kind {
 				found = append(found, p)
 			}
