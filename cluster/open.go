@@ -102,7 +102,8 @@ func (m *Member) judgeDamage() error {
 // openActors starts the runtime and the metadata replica, and returns when the metadata has been read. The controller
 // is there then: it begins before the leader of its log answers.
 func (m *Member) openActors(ctx context.Context) error {
-	m.jobs, m.workers = m.newPool("disk", max(4, 2*m.config.TaskWorkers)), m.newPool("task", m.config.TaskWorkers)
+	m.jobs = m.newPool("disk", max(4, 2*m.config.TaskWorkers))
+	m.workers = m.newReplacingPool("task", m.config.TaskWorkers, taskactor.LongStep)
 	m.steppers = m.newPool("stream", max(4, 2*m.config.TaskWorkers))
 	m.raftLog = newRaftLog(m.config.Logger.Handler())
 	m.system = actors.New(actors.Options{
@@ -169,8 +170,10 @@ func (m *Member) openActors(ctx context.Context) error {
 	return nil
 }
 
-func (m *Member) newPool(name string, size int) *pool.Pool {
-	return pool.New(pool.Options{Size: size, OnPanic: func(reason any, stack []byte) {
+func (m *Member) newPool(name string, size int) *pool.Pool { return m.newReplacingPool(name, size, 0) }
+
+func (m *Member) newReplacingPool(name string, size int, replaceAfter time.Duration) *pool.Pool {
+	return pool.New(pool.Options{Size: size, ReplaceAfter: replaceAfter, OnPanic: func(reason any, stack []byte) {
 		m.config.Logger.Error("job panicked", "pool", name, "err", fmt.Sprint(reason), "stack", string(stack))
 	}})
 }

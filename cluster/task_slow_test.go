@@ -64,6 +64,38 @@ func TestSlowUserCode(t *testing.T) {
 	})
 }
 
+// Goal: an application with more blocked tasks than the node has workers does not stop another one. Method: fake time, one worker, and a
+// function that waits in each of three partitions.
+func TestBlockedTasksLeaveWorkers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, err := cluster.Start(testContext(t), cluster.Config{DataDir: t.TempDir(), TaskWorkers: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer m.Close()
+		makeTopics(t, m, 3, "in", "out", "in2", "out2")
+		release, reached := make(chan struct{}), make(chan string, 3)
+		blocked := run(m, pipe(t, func(v string) (string, error) {
+			reached <- v
+			<-release
+			return v, nil
+		}))
+		put(t, m, "in", 0, "a")
+		put(t, m, "in", 1, "b")
+		put(t, m, "in", 2, "c")
+		for range 3 {
+			<-reached
+		}
+		other := run(m, slowPipe(t, "other", "in2", "out2"))
+		put(t, m, "in2", 0, "x")
+		await(t, m, "out2", "x")
+		stopRun(t, other)
+		close(release)
+		await(t, m, "out", "a", "b", "c")
+		stopRun(t, blocked)
+	})
+}
+
 // slowPipe passes values on; at "wait" it waits until the task is given up.
 func slowPipe(t *testing.T, app, in, out string) *topology.Topology {
 	t.Helper()

@@ -5,9 +5,9 @@
 //
 // Workers start when there is work and end when the queue is empty, so an idle pool has no goroutine at all.
 //
-// Invariants: an accepted job runs exactly once; at most Size jobs run at the same time; jobs start in the
-// order in which they were accepted; a panic costs its job and nothing else; Close returns when no goroutine
-// is left.
+// Invariants: an accepted job runs exactly once; at most Size jobs run at the same time, apart from those older than
+// ReplaceAfter; jobs start in the order in which they were accepted; a panic costs its job and nothing else;
+// Close returns when no goroutine is left.
 //
 // It must not know actors, messages or any library: it is the only place below actors where "go" is written.
 package pool

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"sync"
+	"time"
 )
 
 // Why Submit refuses a job. Both are for control flow between this package and its caller.
@@ -27,6 +28,9 @@ type Options struct {
 	Size int
 	// Limit is the number of jobs that may wait for a worker. 0 means 65536.
 	Limit int
+	// ReplaceAfter is how long a job counts against Size. Then it runs on beside a new worker, so that jobs which do not return cannot
+	// stop the others. The submitters must bound their jobs in flight. 0 means never.
+	ReplaceAfter time.Duration
 	// OnPanic hears of a job that panicked, on the job's goroutine, with the stack of the panic. May be nil.
 	OnPanic func(reason any, stack []byte)
 	// OnQueue hears the number of waiting jobs whenever it changed. It must not block nor call the pool. May
@@ -43,7 +47,7 @@ type Pool struct {
 	jobs    []func()  // the waiting ones are jobs[head:]
 	head    int
 	workers int
-	runs    int // busy mailboxes
+	runs    int // busy mailboxes, and jobs whose worker was replaced
 	closed  bool
 }
 
@@ -116,8 +120,35 @@ func (p *Pool) work() {
 		if job == nil {
 			return
 		}
-		p.guard(job)
+		if p.o.ReplaceAfter == 0 {
+			p.guard(job)
+		} else if p.runReplaceable(job) {
+			return
+		}
 	}
+}
+
+// runReplaceable runs a job, and reports whether another goroutine has become the worker meanwhile.
+func (p *Pool) runReplaceable(job func()) (replaced bool) {
+	done := false // guarded by mu, like replaced
+	timer := time.AfterFunc(p.o.ReplaceAfter, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if !done {
+			replaced = true
+			p.runs++
+			go p.work()
+		}
+	})
+	p.guard(job)
+	timer.Stop()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if done = true; replaced {
+		p.runs--
+		p.wake()
+	}
+	return replaced
 }
 
 // next takes the oldest job, or ends the worker when there is none.

@@ -62,6 +62,10 @@ func (c *Crash) Error() string {
 // Unwrap returns what happened.
 func (c *Crash) Unwrap() error { return c.Err }
 
+// LongStep is the time after which a step should no longer count as one of the tasks' workers. A task yields between records long before,
+// so such a step is inside one record, which may never end.
+const LongStep = 2 * time.Second
+
 // Kind makes the kind. open is asked once a life; it must not block. submit runs a job on one of the workers
 // that tasks have for themselves, so that slow user code holds up nobody else; it returns at once, with an error
 // where the job will never run. A life that ends is reported to the system's OnStopped, by *Crash if another one

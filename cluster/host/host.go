@@ -155,8 +155,8 @@ func (h *Host) startApps(p *port) error {
 		Now: time.Now, Logger: c.Logger, CommitInterval: c.CommitInterval, RequestTime: requestTime,
 		CleanupDelay: c.StateCleanupDelay, OnlyKnownTopics: c.OnlyKnownTopics, StateMemory: h.stateMemory,
 	})
-	h.system.Register(taskactor.Kind(h.apps.Open, h.newPool("task").Submit))
-	h.system.Register(standby.Kind(h.apps.OpenStandby, h.newPool("standby").Submit))
+	h.system.Register(taskactor.Kind(h.apps.Open, h.newPool("task", taskactor.LongStep).Submit))
+	h.system.Register(standby.Kind(h.apps.OpenStandby, h.newPool("standby", 0).Submit))
 	return h.apps.Start()
 }
 
@@ -170,8 +170,8 @@ func (h *Host) stateMemory() map[string]int64 {
 	return bytes
 }
 
-func (h *Host) newPool(name string) *pool.Pool {
-	p := pool.New(pool.Options{Size: h.c.Workers, OnPanic: func(reason any, stack []byte) {
+func (h *Host) newPool(name string, replaceAfter time.Duration) *pool.Pool {
+	p := pool.New(pool.Options{Size: h.c.Workers, ReplaceAfter: replaceAfter, OnPanic: func(reason any, stack []byte) {
 		h.c.Logger.Error("job panicked", "pool", name, "err", fmt.Sprint(reason), "stack", string(stack))
 	}})
 	h.pools = append(h.pools, p)
