@@ -111,6 +111,9 @@ type Config struct {
 	// names. Nil means no connectors.
 	Connect *worker.Config
 
+	// ObjectStore is where tiered topics keep their history, and how the URLs of backups are opened.
+	ObjectStore ObjectStore
+
 	// Link is the address on which other members reach this one, "host:port", under the rules of Kafka. Empty keeps the
 	// member alone, unless Join is set: then it is DefaultLink. Beyond loopback ClusterSecret is needed.
 	Link string
@@ -257,6 +260,7 @@ func Defaults() Config {
 		ScrubInterval:     7 * 24 * time.Hour,
 		Now:               time.Now,
 		Logger:            slog.New(slog.DiscardHandler),
+		ObjectStore:       ObjectStore{}.withDefaults(),
 
 		MaxTransactionTimeout:     15 * time.Minute,
 		TransactionalIDExpiration: 7 * 24 * time.Hour,
@@ -266,6 +270,7 @@ func Defaults() Config {
 // withDefaults fills the zero fields.
 func (c Config) withDefaults() Config {
 	d := Defaults()
+	c.ObjectStore = c.ObjectStore.withDefaults()
 	if c.Logger == nil {
 		c.Logger = d.Logger
 	}
@@ -364,6 +369,7 @@ func (c Config) Validate() error {
 		bad("TailCacheBytes", "%d is below %d, the share of one partition", c.TailCacheBytes, leastTailShare)
 	}
 	c.validateTimes(bad)
+	c.ObjectStore.validate(bad)
 	if c.SQL != nil {
 		if err := c.SQL.Validate(); err != nil {
 			bad("SQL", "%v", err)

@@ -40,6 +40,7 @@ import (
 	"github.com/millstream-io/millstream/state/engine"
 	"github.com/millstream-io/millstream/state/engine/dirlock"
 	"github.com/millstream-io/millstream/state/engine/statedb"
+	"github.com/millstream-io/millstream/state/objectstore"
 )
 
 // Member is one running member of a cluster. It is safe for concurrent use. Close ends it.
@@ -96,6 +97,9 @@ type Member struct {
 	logs          *logbuffer.Buffer // has what config.Logger was told
 	jobReports    *jobreport.Store  // of jobs in processes of their own
 	protection    protection
+
+	objects      objectstore.Store  // of tiered topics; nil: there is none
+	objectOpener objectstore.Opener // for other URLs, such as those of backups
 
 	stage       atomic.Pointer[string] // of the start
 	caughtUp    atomic.Bool            // the table is not an old one from the disk any more
@@ -192,7 +196,7 @@ func (m *Member) start(ctx context.Context) (err error) {
 	if err := m.openDir(); err != nil {
 		return err
 	}
-	if err := m.protection.open(); err != nil {
+	if err := errors.Join(m.protection.open(), m.openObjectStore()); err != nil {
 		return err
 	}
 	m.reached("opening the log")
@@ -401,7 +405,7 @@ func (m *Member) shutdown() error {
 	if m.http == nil {
 		listener.Close(m.config.HTTPListener)
 	}
-	faults = append(faults, m.http.close())
+	faults = append(faults, m.closeObjectStore(), m.http.close())
 	if m.lock != nil {
 		faults = append(faults, m.lock.Release())
 	}
