@@ -52,6 +52,8 @@ type Ports struct {
 	Append func(frame []byte, deadline time.Time, done func(error))
 	// AppendWithin is Append for rows of a transaction, which later ones may pass.
 	AppendWithin func(frame []byte, w group.Within, deadline time.Time, done func(error))
+	// ChangeQueues creates or deletes queues of a share group.
+	ChangeQueues func(change group.QueueChange, deadline time.Time, done func(error))
 	// Ahead is how far the clock of this member is ahead of what most members say, when it says now. nil: not at all.
 	Ahead func(now time.Time) time.Duration
 	// NewID makes what tells member ids apart.

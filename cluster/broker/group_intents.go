@@ -20,6 +20,9 @@ type Groups interface {
 	SyncGroup(s SyncGroup, done func(group.Synced, error)) (cancel func())
 	// Heartbeat says that a member is there.
 	Heartbeat(h Heartbeat, done func(error))
+	// MemberHeartbeat joins, stays in or leaves a consumer group or a share group. It must be sent to the group's coordinator.
+	// Errors: those of group.MemberHeartbeat, fault.InvalidRegularExpression, and fault.UnsupportedVersion during an upgrade.
+	MemberHeartbeat(h MemberHeartbeat, done func(group.MemberAssignment, error))
 	// LeaveGroup takes members out; one error for each, in their order, or one for the request.
 	LeaveGroup(l LeaveGroup, done func([]error, error))
 	// CommitGroup stores positions of a group after its coordinator has checked who commits; one error for
@@ -68,6 +71,14 @@ type Heartbeat struct {
 	group.Heartbeat
 }
 
+// MemberHeartbeat is group.MemberHeartbeat for a group. Its Req is ignored, and the authorizer sets its Principal.
+type MemberHeartbeat struct {
+	Who      Who
+	Group    string
+	Deadline time.Time
+	group.MemberHeartbeat
+}
+
 // LeaveGroup is group.Leave for a group; its Req is not looked at.
 type LeaveGroup struct {
 	Who      Who
@@ -96,6 +107,7 @@ type DescribedGroup struct {
 	group.Description
 	Coordinator record.MemberID
 	Err         error
+	Redacted    bool `json:"-"` // assigned topics that the caller may not describe were left out
 }
 
 // ListedGroup is one group of ListGroups.

@@ -271,6 +271,11 @@ func (b *behind) SyncGroup(s broker.SyncGroup, done func(group.Synced, error)) f
 	return b.cancel
 }
 
+func (b *behind) MemberHeartbeat(h broker.MemberHeartbeat, done func(group.MemberAssignment, error)) {
+	b.got("MemberHeartbeat", h)
+	done(group.MemberAssignment{}, nil)
+}
+
 func (b *behind) LeaveGroup(l broker.LeaveGroup, done func([]error, error)) {
 	done(nil, b.do("LeaveGroup", l))
 }

@@ -139,6 +139,9 @@ func (a authorization) visibleGroup(d broker.DescribedGroup) broker.DescribedGro
 		return d
 	}
 	d.Members = slices.Clone(d.Members)
+	if d.Kind != group.KindClassic {
+		return a.visibleAssignments(d)
+	}
 	for i := range d.Members {
 		m := &d.Members[i]
 		topics, _ := group.Subscribed(d.ProtocolType, m.Metadata)

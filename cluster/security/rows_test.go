@@ -143,6 +143,10 @@ var groupRows = []row{
 	{method: "JoinGroup", args: args(broker.JoinGroup{Group: "billing"}), least: least(onGroup(read))},
 	{method: "SyncGroup", args: args(broker.SyncGroup{Group: "billing"}), least: least(onGroup(read))},
 	{method: "Heartbeat", args: args(broker.Heartbeat{Group: "billing"}), least: least(onGroup(read))},
+	{
+		method: "MemberHeartbeat", least: least(onGroup(read), onOrders(access.Describe)),
+		args: args(broker.MemberHeartbeat{Group: "billing", MemberHeartbeat: group.MemberHeartbeat{Topics: []string{"orders"}}}),
+	},
 	{method: "LeaveGroup", args: args(broker.LeaveGroup{Group: "billing"}), least: least(onGroup(read))},
 	{method: "Commit", args: args(broker.Commit{Group: "billing", Offsets: positions}), least: least(onGroup(read), onOrders(read))},
 	{

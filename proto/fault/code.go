@@ -108,6 +108,15 @@ const (
 	ResourceNotFound // no such user or credential
 	DuplicateResource
 	UnacceptableCredential
+	FencedMemberEpoch
+	UnreleasedInstanceID
+	UnsupportedAssignor
+	StaleMemberEpoch
+	InvalidRegularExpression
+	InvalidRecordState
+	ShareSessionNotFound
+	InvalidShareSessionEpoch
+	ShareSessionLimitReached
 	codeCount
 )
 
@@ -231,6 +240,16 @@ var table = [codeCount]row{
 	ResourceNotFound:         {"resource not found", 91, grpcNotFound, 404, FamilyCaller, false},
 	DuplicateResource:        {"duplicate resource", 92, grpcInvalidArgument, 400, FamilyCaller, false},
 	UnacceptableCredential:   {"unacceptable credential", 93, grpcInvalidArgument, 400, FamilyCaller, false},
+
+	FencedMemberEpoch:        {"fenced member epoch", 110, grpcAborted, 409, FamilyPlace, false},
+	UnreleasedInstanceID:     {"unreleased instance id", 111, grpcAlreadyExists, 409, FamilyCaller, false},
+	UnsupportedAssignor:      {"unsupported assignor", 112, grpcInvalidArgument, 400, FamilyCaller, false},
+	StaleMemberEpoch:         {"stale member epoch", 113, grpcAborted, 409, FamilyPlace, false},
+	InvalidRegularExpression: {"invalid regular expression", 128, grpcInvalidArgument, 400, FamilyCaller, false},
+	InvalidRecordState:       {"invalid record state", 121, grpcFailedPrecondition, 409, FamilyCaller, false},
+	ShareSessionNotFound:     {"share session not found", 122, grpcNotFound, 404, FamilyPlace, false},
+	InvalidShareSessionEpoch: {"invalid share session epoch", 123, grpcAborted, 409, FamilyPlace, false},
+	ShareSessionLimitReached: {"share session limit reached", 133, grpcResourceExhausted, 429, FamilyLimit, true},
 }
 
 // Kafka returns the error code of the Kafka protocol.

@@ -131,6 +131,13 @@ func (p *memGroups) Heartbeat(h broker.Heartbeat, done func(error)) {
 		func(r group.Reply) { done(r.Err) })
 }
 
+func (p *memGroups) MemberHeartbeat(h broker.MemberHeartbeat, done func(group.MemberAssignment, error)) {
+	p.ask(h.Group, func(r group.ReqID) group.Input { return h.Numbered(r) }, func(r group.Reply) {
+		a, _ := r.Answer.(group.MemberAssignment)
+		done(a, r.Err)
+	})
+}
+
 func (p *memGroups) LeaveGroup(l broker.LeaveGroup, done func([]error, error)) {
 	p.ask(l.Group, func(r group.ReqID) group.Input { l.Leave.Req = r; return l.Leave }, func(r group.Reply) {
 		a, _ := r.Answer.(group.Left)

@@ -22,11 +22,15 @@ const (
 	Stable
 	// Dead is a group that does not exist.
 	Dead
+	// Assigning is a consumer group whose target assignment is older than its epoch.
+	Assigning
+	// Reconciling is a consumer group in which some member has not reached its target assignment.
+	Reconciling
 )
 
 // String returns the name that Kafka's tools show.
 func (s State) String() string {
-	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}[s]
+	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Assigning", "Reconciling"}[s]
 }
 
 // Settings are what all groups of a member obey.

@@ -1,6 +1,10 @@
 package group
 
-import "time"
+import (
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
 
 // Description is what a group is. Bytes in it are not to be changed.
 type Description struct {
@@ -12,6 +16,11 @@ type Description struct {
 	Members      []DescribedMember
 	Positions    int
 	Journal      []Entry // the newest lines, oldest first; of this coordinator only
+
+	// In consumer and share groups, Generation is the group epoch and Protocol the assignor.
+	Kind            Kind              `json:",omitzero"`
+	AssignmentEpoch int32             `json:",omitzero"`
+	ShareTopics     []TopicPartitions `json:",omitzero"` // where a share group has or is getting queues, ascending by name
 }
 
 // DescribedMember is one member of a Description.
@@ -21,6 +30,34 @@ type DescribedMember struct {
 	Session, Rebalance   time.Duration
 	Metadata             []byte // for the protocol that the group agreed on
 	Assignment           []byte
+
+	// Members of consumer and share groups have these instead of Metadata and Assignment. Lists are ascending.
+	Epoch    int32             `json:",omitzero"`
+	Classic  bool              `json:",omitzero"` // it uses the classic protocol in a consumer group
+	Rack     string            `json:",omitzero"`
+	Topics   []string          `json:",omitzero"` // subscribed by name
+	Pattern  string            `json:",omitzero"`
+	Assigned []TopicPartitions `json:",omitzero"`
+	Target   []TopicPartitions `json:",omitzero"`
+}
+
+// PartitionsOf returns the partitions of a member in a group of any kind, ascending. It is false if they are not known: while a
+// classic group rebalances, and for protocol types that Assigned cannot read.
+func (d Description) PartitionsOf(m DescribedMember) (parts []TopicPartition, ok bool) {
+	if d.Kind == KindClassic {
+		parts, ok = Assigned(d.ProtocolType, m.Assignment)
+		return parts, ok && d.State == Stable
+	}
+	return flatten(m.Assigned), true
+}
+
+func flatten(topics []TopicPartitions) (parts []TopicPartition) {
+	for _, t := range topics {
+		for _, n := range t.Partitions {
+			parts = append(parts, TopicPartition{t.Topic, record.Partition(n)})
+		}
+	}
+	return parts
 }
 
 func (g *Coordinator) describe() Description {
@@ -52,7 +89,8 @@ type Summary struct {
 	State        State
 	ProtocolType string
 	Members      int
-	Bytes        int // held in memory for members, nearly
+	Bytes        int  // held in memory for members, nearly
+	Kind         Kind `json:",omitzero"`
 }
 
 // memberBytes is what a member takes besides what it brings, nearly; a promised id is counted like one.
@@ -60,7 +98,7 @@ const memberBytes = 1 << 10
 
 // Summary tells what the group is now.
 func (g *Coordinator) Summary() Summary {
-	d := Summary{g.state, g.protocolType, len(g.members), g.bytes + memberBytes*(len(g.members)+len(g.pending))}
+	d := Summary{g.state, g.protocolType, len(g.members), g.bytes + memberBytes*(len(g.members)+len(g.pending)), KindClassic}
 	if !g.exists() {
 		d.State = Dead
 	}

@@ -4,11 +4,15 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
 // Standings requests the committed offsets of the partition's groups, as far as the limits allow; the response is Stood.
-type Standings struct{ MaxGroups, MaxPositions int }
+type Standings struct {
+	MaxGroups, MaxPositions int
+	Table                   *placement.Table // names the topics that consumer groups are assigned
+}
 
 // Stood is the response to Standings.
 type Stood struct {
@@ -20,6 +24,7 @@ type Stood struct {
 // the offset -1.
 type Standing struct {
 	Group     string
+	Kind      Kind
 	Members   int // as of its last stored metadata
 	Positions []Committed
 }
