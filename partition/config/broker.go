@@ -107,6 +107,10 @@ var clusterKey = map[string]string{
 	KeyMinInsync:         "min.insync.replicas",
 	KeyUncleanElection:   "unclean.leader.election.enable",
 	KeyFlushMessages:     "log.flush.interval.messages",
+	KeyLocalRetentionMs:  "log.local.retention.ms",
+	KeyLocalRetention:    "log.local.retention.bytes",
+	KeySegmentBytes:      "log.segment.bytes",
+	KeySegmentMs:         "log.roll.ms",
 	KeyFlushMs:           "log.flush.interval.ms",
 }
 

@@ -40,6 +40,19 @@ type Change struct {
 // reports all faults at once, up to 20 in the order of ops. Errors: fault.InvalidConfig; fault.InvalidRequest
 // for a key that stands in it twice, a value that is missing, and a verb that there is not.
 func Plan(t Topic, ops []Op, replace bool) (Change, error) {
+	keys := keySet{scope: scopeTopic, named: keyNamed, unknown: unknownKey}
+	return keys.plan(merged(t.Inherited, t.Overrides), ops, replace, func(c Change) error { return c.check(t) })
+}
+
+// keySet is the keys of one type of resource.
+type keySet struct {
+	scope   string
+	named   func(name string) (*key, bool)
+	unknown func(name string) error
+}
+
+// plan is Plan for a resource whose current settings are given. check validates the change as a whole.
+func (s keySet) plan(current map[string]string, ops []Op, replace bool, check func(Change) error) (Change, error) {
 	c := Change{Replace: replace, Set: map[string]string{}}
 	seen := make(map[string]bool, len(ops))
 	var faults []error
@@ -48,11 +61,11 @@ func Plan(t Topic, ops []Op, replace bool) (Change, error) {
 			break
 		}
 		if seen[op.Key] {
-			return Change{}, fault.New(fault.InvalidRequest, "topic key %q stands in the request twice", clip(op.Key)).
+			return Change{}, fault.New(fault.InvalidRequest, "%s key %q stands in the request twice", s.scope, clip(op.Key)).
 				WithHint("name each key once")
 		}
 		seen[op.Key] = true
-		value, err := op.result(t)
+		value, err := s.result(op, current)
 		switch {
 		case fault.CodeOf(err) == fault.InvalidRequest:
 			return Change{}, err
@@ -64,7 +77,7 @@ func Plan(t Topic, ops []Op, replace bool) (Change, error) {
 			c.Set[op.Key] = value
 		}
 	}
-	if err := c.check(t); err != nil && len(faults) == 0 {
+	if err := check(c); err != nil && len(faults) == 0 {
 		faults = append(faults, err)
 	}
 	if len(faults) > 0 {
@@ -108,33 +121,33 @@ func (c Change) Apply(before map[string]string) map[string]string {
 }
 
 // result is the value that the key has after op; it means nothing for Delete.
-func (op Op) result(t Topic) (string, error) {
-	k, known := keyNamed(op.Key)
-	_, set := t.Overrides[op.Key]
+func (s keySet) result(op Op, current map[string]string) (string, error) {
+	k, known := s.named(op.Key)
+	_, set := current[op.Key]
 	switch {
 	case op.Verb < Set || op.Verb > Subtract:
-		return "", fault.New(fault.InvalidRequest, "operation %d on topic key %q is unknown", op.Verb, clip(op.Key)).
+		return "", fault.New(fault.InvalidRequest, "operation %d on %s key %q is unknown", op.Verb, s.scope, clip(op.Key)).
 			WithHint("0 sets, 1 deletes, 2 appends, 3 subtracts")
 	case op.Verb != Delete && op.Value == nil:
-		return "", fault.New(fault.InvalidRequest, "topic key %q has no value in the request", clip(op.Key)).
+		return "", fault.New(fault.InvalidRequest, "%s key %q has no value in the request", s.scope, clip(op.Key)).
 			WithHint("give it one, or delete the key to get its default")
 	case op.Verb == Delete && (known || set): // also a key that only another build knows
 		return "", nil
 	case !known:
-		return "", unknownKey(op.Key)
+		return "", s.unknown(op.Key)
 	case op.Verb == Set:
 		return k.accept(*op.Value)
 	case k.kind != TypeList:
-		return "", fault.New(fault.InvalidConfig, "topic key %s holds no list, so nothing can be appended to it or "+
-			"subtracted from it", k.name).WithHint("set it instead")
+		return "", fault.New(fault.InvalidConfig, "%s holds no list, so nothing can be appended to it or "+
+			"subtracted from it", k.label()).WithHint("set it instead")
 	}
-	return k.accept(k.edited(t, op))
+	return k.accept(k.edited(current, op))
 }
 
 // edited is the list that Append or Subtract makes of what the topic has.
-func (k *key) edited(t Topic, op Op) string {
+func (k *key) edited(current map[string]string, op Op) string {
 	is := k.preset
-	if v, ok := t.Overrides[k.name]; ok {
+	if v, ok := current[k.name]; ok {
 		is = v
 	}
 	have, change := split(is), split(*op.Value)

@@ -8,6 +8,9 @@
 // here, or less than it says, the entry that describes it has a note, which the command line shows. Only what would
 // break a promise is refused, with fault.InvalidConfig, and the message names the limit and what is accepted.
 //
+// Groups have a table of their own (Group, PlanGroup). Cluster has the cluster-wide defaults of both tables, under Kafka's broker keys:
+// a value comes from the topic or group, else from the cluster, else from the table.
+//
 // Invariants:
 //   - Bounds are checked once, where a change is decided. A value that is in the log is never refused on
 //     replay, so a later build with other bounds reads the same state.

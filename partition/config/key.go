@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 // say the same, the truth), or one of `oneOf`, or a list of some of `parts` or of `replicas`, or a number: in
 // [0, 1] for TypeDouble, else a whole one in [min, max].
 type key struct {
+	scope    string // whose key it is; empty for a topic's
 	name     string
 	kind     ValueType
 	preset   string // the default
@@ -29,6 +31,27 @@ type key struct {
 	spell    func(value string) (string, error) // accept, for a key with a syntax of its own
 }
 
+// The resources that have keys, as errors name them.
+const (
+	scopeTopic  = "topic"
+	scopeGroup  = "group"
+	scopeBroker = "broker"
+)
+
+func (k *key) label() string { return cmp.Or(k.scope, scopeTopic) + " key " + k.name }
+
+// entry describes the key of a resource. A value among the overrides has the source own.
+func (k *key) entry(overrides, inherited map[string]string, own Source) Entry {
+	e := Entry{Key: k.name, Value: k.preset, Default: k.preset, Source: SourceDefault, Type: k.kind, ReadOnly: k.only != nil, Doc: k.doc}
+	if v, ok := inherited[k.name]; ok {
+		e.Value, e.Inherited, e.Source = v, v, SourceCluster
+	}
+	if v, ok := overrides[k.name]; ok {
+		e.Value, e.Source = v, own
+	}
+	return e
+}
+
 // accept returns the one spelling of a value that the key takes, or refuses it.
 func (k *key) accept(value string) (string, error) {
 	switch {
@@ -40,8 +63,8 @@ func (k *key) accept(value string) (string, error) {
 		if slices.Contains(k.oneOf, value) {
 			return value, nil
 		}
-		return "", fault.New(fault.InvalidConfig, "topic key %s=%q is none of %s",
-			k.name, clip(value), strings.Join(k.oneOf, ", ")).WithHint("nearest is %s", spelling.Nearest(value, k.oneOf))
+		return "", fault.New(fault.InvalidConfig, "%s=%q is none of %s",
+			k.label(), clip(value), strings.Join(k.oneOf, ", ")).WithHint("nearest is %s", spelling.Nearest(value, k.oneOf))
 	case k.parts != nil:
 		return k.acceptList(value)
 	case k.replicas:
@@ -49,16 +72,16 @@ func (k *key) accept(value string) (string, error) {
 	case k.kind == TypeDouble:
 		f, ok := asRatio(value)
 		if !ok {
-			return "", fault.New(fault.InvalidConfig, "topic key %s=%q is not a number from 0 to 1",
-				k.name, clip(value)).WithHint("the default is %s", k.preset)
+			return "", fault.New(fault.InvalidConfig, "%s=%q is not a number from 0 to 1",
+				k.label(), clip(value)).WithHint("the default is %s", k.preset)
 		}
 		return ratio(f), nil
 	}
 	n, err := strconv.ParseInt(value, 10, 64)
 	if err != nil || n < k.min || n > k.max || value != strconv.FormatInt(n, 10) {
 		return "", fault.New(fault.InvalidConfig,
-			"topic key %s=%q is not a whole number from %d to %d, this version's bounds",
-			k.name, clip(value), k.min, k.max).WithHint("the default is %s", k.preset)
+			"%s=%q is not a whole number from %d to %d, this version's bounds",
+			k.label(), clip(value), k.min, k.max).WithHint("the default is %s", k.preset)
 	}
 	return value, nil
 }
@@ -71,8 +94,8 @@ func (k *key) checkOnly(value string) error {
 	if k.why != "" {
 		why = ": " + k.why
 	}
-	return fault.New(fault.InvalidConfig, "topic key %s=%q is not in this version, which takes only %q%s",
-		k.name, clip(value), k.only[0], why).WithHint("leave %s out, or set it to %s", k.name, k.only[0])
+	return fault.New(fault.InvalidConfig, "%s=%q is not in this version, which takes only %q%s",
+		k.label(), clip(value), k.only[0], why).WithHint("leave %s out, or set it to %s", k.name, k.only[0])
 }
 
 // acceptList puts the parts of a list into the order of the table, each of them once.
@@ -80,12 +103,12 @@ func (k *key) acceptList(value string) (string, error) {
 	have := split(value)
 	for _, part := range have {
 		if !slices.Contains(k.parts, part) {
-			return "", fault.New(fault.InvalidConfig, "topic key %s=%q: %q is none of %s", k.name, clip(value),
+			return "", fault.New(fault.InvalidConfig, "%s=%q: %q is none of %s", k.label(), clip(value),
 				clip(part), strings.Join(k.parts, ", ")).WithHint("nearest is %s", spelling.Nearest(part, k.parts))
 		}
 	}
 	if len(have) == 0 {
-		return "", fault.New(fault.InvalidConfig, "topic key %s=%q is empty, it takes one or more of %s", k.name,
+		return "", fault.New(fault.InvalidConfig, "%s=%q is empty, it takes one or more of %s", k.label(),
 			clip(value), strings.Join(k.parts, ", ")).WithHint("the default is %s", k.preset)
 	}
 	var list []string
@@ -108,7 +131,7 @@ func (k *key) acceptReplicas(value string) (string, error) {
 		_, perr := strconv.ParseUint(partition, 10, 31)
 		_, merr := strconv.ParseUint(member, 10, 31)
 		if perr != nil || merr != nil {
-			return "", fault.New(fault.InvalidConfig, "topic key %s=%q: %q is no replica", k.name, clip(value),
+			return "", fault.New(fault.InvalidConfig, "%s=%q: %q is no replica", k.label(), clip(value),
 				clip(replica)).WithHint("name partition and member of each, as in 0:1,1:1, or * for all")
 		}
 	}

@@ -233,6 +233,11 @@ var keys = []*key{
 			}
 		},
 	},
+	{
+		name: KeyDeadLetters, kind: TypeBool, preset: "false", oneOf: booleans,
+		doc: "Whether share groups may write their dead letters to the topic.",
+		set: func(t *Topic, value string) { t.DeadLetters = value == "true" },
+	},
 	hint(KeySegmentBytes, TypeInt, "1073741824", 14, math.MaxInt32),
 	hint(KeySegmentMs, TypeLong, "604800000", 1, math.MaxInt64),
 	hint(KeySegmentJitterMs, TypeLong, "0", 0, math.MaxInt64),

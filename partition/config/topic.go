@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,6 +34,9 @@ type Topic struct {
 	FlushMs           int64   // records are acknowledged before they are durable, by so many ms at most; 0: never
 	Stream            *Stream // nil where no subjects are bound to the topic
 	Overrides         map[string]string
+
+	DeadLetters bool              `json:",omitempty"` // share groups may write their dead letters to the topic
+	Inherited   map[string]string `json:",omitempty"` // the cluster-wide defaults that apply to it, by topic key
 
 	keep    bool  // nothing goes by age or size: delete is not in the policy
 	relaxed bool  // flush.policy=interval
@@ -167,10 +171,7 @@ func Describe(t Topic) []Entry { return DescribeOn(t, 0) }
 func DescribeOn(t Topic, replicas int) []Entry {
 	entries := make([]Entry, 0, len(keys))
 	for _, k := range keys {
-		e := Entry{
-			Key: k.name, Value: k.preset, Default: k.preset, Source: SourceDefault,
-			Type: k.kind, ReadOnly: k.only != nil, Doc: k.doc,
-		}
+		e := k.entry(nil, t.Inherited, SourceTopic)
 		if k.name == KeyFlushMs && t.FlushMs > 0 {
 			e.Default = strconv.Itoa(DefaultFlushMs)
 			e.Value = e.Default
@@ -212,6 +213,8 @@ func (t *Topic) override(k *key, value string) {
 // mostFaults bounds how many faults of one request are told, and how long it takes to find them.
 const mostFaults = 20
 
+var keyList = regexp.MustCompile(`; the keys are [a-z0-9., ]+`)
+
 // joined makes one refusal of several: its message carries all of theirs.
 func joined(faults []error) error {
 	if len(faults) == 1 {
@@ -220,6 +223,9 @@ func joined(faults []error) error {
 	texts := make([]string, len(faults))
 	for i, f := range faults {
 		texts[i] = f.Error()
+		if i > 0 { // the list of keys is long, and once is enough
+			texts[i] = keyList.ReplaceAllString(texts[i], "")
+		}
 	}
 	return fault.New(fault.InvalidConfig, "%d settings are refused: %s", len(faults), strings.Join(texts, "; "))
 }

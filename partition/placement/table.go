@@ -26,6 +26,9 @@ type Table struct {
 
 	Removed  map[record.MemberID]*Member // no longer in Members; their ids and data directories never come back
 	Balancer Balancer
+
+	Config config.Cluster           // cluster-wide defaults; the configurations in Topics and Groups include them
+	Groups map[string]*config.Group // only groups with settings of their own; see GroupConfig
 }
 
 // Member is one process of the cluster. All below Rack is zero for the only member of a cluster that nobody can join.

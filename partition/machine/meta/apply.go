@@ -67,6 +67,8 @@ func (m *Machine) apply(c *diskv1.MetadataCommand, index uint64) error {
 		return m.setBalancer(c.SetBalancer)
 	case *diskv1.MetadataCommand_RecoverPartition:
 		return m.recoverPartition(c.RecoverPartition)
+	case *diskv1.MetadataCommand_AlterSettings:
+		return m.alterSettings(c.AlterSettings)
 	default:
 		must(false, "command %T was decoded but is not applied", c)
 		return nil
@@ -93,7 +95,7 @@ func (m *Machine) createTopic(c *diskv1.CreateTopic) error {
 	if err := m.knownMembers(c.Partitions); err != nil {
 		return err
 	}
-	settings := config.Stored(settingsOf(c.Settings))
+	settings := m.table.Config.Topic(c.Name, settingsOf(c.Settings))
 	if err := checkStream(m.table, c.Name, len(c.Partitions), nil, settings.Stream); err != nil {
 		return err
 	}
@@ -151,7 +153,7 @@ func (m *Machine) alterTopic(c *diskv1.AlterTopic) error {
 		return nil
 	}
 	altered := *topic
-	altered.Config = config.Stored(settings)
+	altered.Config = m.table.Config.Topic(topic.Name, settings)
 	if err := checkStream(m.table, topic.Name, len(topic.Partitions), topic.Config.Stream, altered.Config.Stream); err != nil {
 		return err
 	}

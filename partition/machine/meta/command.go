@@ -228,6 +228,8 @@ func wellFormed(c *diskv1.MetadataCommand) bool {
 		return version >= versionOfAccess && ok
 	case *diskv1.MetadataCommand_ChangeDefinitions:
 		return version >= versionOfDefinitions && wellFormedDefinitions(c.ChangeDefinitions)
+	case *diskv1.MetadataCommand_AlterSettings:
+		return version >= versionOfGroupKinds && c.AlterSettings != nil
 	default:
 		return wellFormedOperation(c)
 	}

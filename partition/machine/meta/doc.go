@@ -24,6 +24,8 @@
 // Definitions change by one command that is taken whole or not at all. It names the version that each has to have, and carries the
 // number of its request: the machine knows the last of these again, so who asks twice is not taken for somebody else.
 //
+// Group settings and cluster-wide defaults change by one command. Only what was set is stored; the table has the resolved values.
+//
 // Invariants:
 //   - State is a function of the committed commands alone: no clock, no chance, no map order.
 //   - A refused command changes nothing.

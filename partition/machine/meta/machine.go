@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -12,7 +13,7 @@ import (
 type Machine struct {
 	table *placement.Table
 	// What was handed out, or is shared with a table that was: the next change of it makes a copy first.
-	sharedTable, sharedTopics, sharedMembers, sharedApps bool
+	sharedTable, sharedTopics, sharedMembers, sharedApps, sharedGroups bool
 
 	changed bool // by the command at hand
 
@@ -39,6 +40,7 @@ func New() *Machine {
 			ByID:    map[record.TopicID]*placement.Topic{},
 			Members: map[record.MemberID]*placement.Member{},
 			Apps:    map[string]*placement.App{},
+			Groups:  map[string]*config.Group{},
 		},
 		epochs:    map[string]uint64{},
 		producers: map[string]map[string]placement.TaskProducer{},
@@ -47,7 +49,7 @@ func New() *Machine {
 
 // Table returns the state as an immutable value. Calls without a change between them return the same pointer.
 func (m *Machine) Table() *placement.Table {
-	m.sharedTable, m.sharedTopics, m.sharedMembers, m.sharedApps = true, true, true, true
+	m.sharedTable, m.sharedTopics, m.sharedMembers, m.sharedApps, m.sharedGroups = true, true, true, true, true
 	return m.table
 }
 

@@ -63,6 +63,10 @@ func (p Policy) CreateTopic(t *placement.Table, n NewTopic) (PlannedTopic, error
 	if err != nil {
 		return PlannedTopic{}, err
 	}
+	if err := t.Config.CheckTopic(n.Name, topic.Overrides); err != nil {
+		return PlannedTopic{}, err
+	}
+	topic = t.Config.Topic(n.Name, topic.Overrides)
 	plan, err := placement.Assign(t, n.Wanted, p.Defaults)
 	if err != nil {
 		return PlannedTopic{}, err
@@ -142,6 +146,9 @@ func (p Policy) AlterTopic(t *placement.Table, r TopicChange) (Command, error) {
 	}
 	after := config.Stored(change.Apply(topic.Config.Overrides))
 	if err := checkStream(t, topic.Name, len(topic.Partitions), topic.Config.Stream, after.Stream); err != nil {
+		return Command{}, err
+	}
+	if err := t.Config.CheckTopic(topic.Name, after.Overrides); err != nil {
 		return Command{}, err
 	}
 	return alterTopic(topic.ID, change), nil

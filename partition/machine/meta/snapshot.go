@@ -86,6 +86,7 @@ func (m *Machine) Snapshot() []byte {
 		s.Version, s.Definitions = snapshotOfDefinitions, m.storedDefinitions()
 	}
 	m.storeOperations(s)
+	m.storeSettings(s)
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
 	must(err == nil, "encode snapshot: %v", err)
 	return b
@@ -116,6 +117,9 @@ func (m *Machine) Restore(snapshot []byte) error {
 		}
 	}
 	if err := r.restoreOperations(s); err != nil {
+		return err
+	}
+	if err := r.restoreSettings(s); err != nil {
 		return err
 	}
 	for _, topic := range s.Topics {
@@ -167,7 +171,7 @@ func (m *Machine) restoreTopic(s *diskv1.StoredTopic) error {
 	}
 	topic := &placement.Topic{
 		Name: s.GetName(), ID: record.TopicID(s.GetTopicId()), Internal: s.GetInternal(),
-		Config: config.Stored(settingsOf(s.GetSettings())), DefaultReplicas: s.GetDefaultReplicas(),
+		Config: m.table.Config.Topic(s.GetName(), settingsOf(s.GetSettings())), DefaultReplicas: s.GetDefaultReplicas(),
 		RestoreReplicas: int(s.GetRestoreReplicas()),
 	}
 	if _, ok := m.table.ByID[topic.ID]; ok || len(s.GetPartitions()) == 0 {

@@ -1002,7 +1002,11 @@ type QueueCounts struct {
 	// Since the queue was created.
 	GivenUp int64 `protobuf:"varint,5,opt,name=given_up,json=givenUp,proto3" json:"given_up,omitempty"`
 	// Takes that wait for records.
-	Takers        int64 `protobuf:"varint,6,opt,name=takers,proto3" json:"takers,omitempty"`
+	Takers int64 `protobuf:"varint,6,opt,name=takers,proto3" json:"takers,omitempty"`
+	// Records that reached the delivery limit in a queue without a dead-letter topic.
+	Dropped int64 `protobuf:"varint,7,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	// Records that retention deleted before they were done.
+	Removed       int64 `protobuf:"varint,8,opt,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1075,6 +1079,20 @@ func (x *QueueCounts) GetGivenUp() int64 {
 func (x *QueueCounts) GetTakers() int64 {
 	if x != nil {
 		return x.Takers
+	}
+	return 0
+}
+
+func (x *QueueCounts) GetDropped() int64 {
+	if x != nil {
+		return x.Dropped
+	}
+	return 0
+}
+
+func (x *QueueCounts) GetRemoved() int64 {
+	if x != nil {
+		return x.Removed
 	}
 	return 0
 }
@@ -1841,14 +1859,16 @@ const file_proto_api_v1_queues_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\b \x03(\v2!.millstream.api.v1.QueuePartitionR\n" +
 	"partitions\x120\n" +
-	"\x04acks\x18\t \x01(\x0e2\x1c.millstream.api.v1.QueueAcksR\x04acks\"\xa8\x01\n" +
+	"\x04acks\x18\t \x01(\x0e2\x1c.millstream.api.v1.QueueAcksR\x04acks\"\xdc\x01\n" +
 	"\vQueueCounts\x12\x18\n" +
 	"\awaiting\x18\x01 \x01(\x03R\awaiting\x12\x18\n" +
 	"\adelayed\x18\x02 \x01(\x03R\adelayed\x12\x10\n" +
 	"\x03out\x18\x03 \x01(\x03R\x03out\x12 \n" +
 	"\vredelivered\x18\x04 \x01(\x03R\vredelivered\x12\x19\n" +
 	"\bgiven_up\x18\x05 \x01(\x03R\agivenUp\x12\x16\n" +
-	"\x06takers\x18\x06 \x01(\x03R\x06takers\"\x8c\x02\n" +
+	"\x06takers\x18\x06 \x01(\x03R\x06takers\x12\x18\n" +
+	"\adropped\x18\a \x01(\x03R\adropped\x12\x18\n" +
+	"\aremoved\x18\b \x01(\x03R\aremoved\"\x8c\x02\n" +
 	"\x0eQueuePartition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12.\n" +
 	"\x05error\x18\x02 \x01(\v2\x18.millstream.api.v1.ErrorR\x05error\x126\n" +

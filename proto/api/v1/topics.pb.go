@@ -973,7 +973,7 @@ type ConfigEntry struct {
 	Key     string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Value   string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	Default string                 `protobuf:"bytes,3,opt,name=default,proto3" json:"default,omitempty"`
-	// Where the value comes from: "default" or "topic".
+	// Where the value comes from: "default", "cluster" (a cluster-wide default), "topic" or "group".
 	Source   string `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
 	ReadOnly bool   `protobuf:"varint,5,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	// What the key means.

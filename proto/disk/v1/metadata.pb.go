@@ -32,7 +32,7 @@ type MetadataCommand struct {
 	// compact, 4 where it gets flush.policy interval and for PlaceTasks, 5 for what only clusters of several members have
 	// (JoinMember, MarkMember, MoveReplicas, ReplicasMoved, a RegisterMember with link, a CreateTopic with default_replicas),
 	// 6 for ChangeApp and PauseApp, 11 for change_access, 12 for ChangeDefinitions, 14 for SetMemberState, SetBalancer,
-	// RecoverPartition and the fields that say so, 1 for all others; never 0.
+	// RecoverPartition and the fields that say so, 16 for AlterSettings, 1 for all others; never 0.
 	Version uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// What changes; exactly one is set.
 	//
@@ -58,6 +58,7 @@ type MetadataCommand struct {
 	//	*MetadataCommand_SetMemberState
 	//	*MetadataCommand_SetBalancer
 	//	*MetadataCommand_RecoverPartition
+	//	*MetadataCommand_AlterSettings
 	Change        isMetadataCommand_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -287,6 +288,15 @@ func (x *MetadataCommand) GetRecoverPartition() *RecoverPartition {
 	return nil
 }
 
+func (x *MetadataCommand) GetAlterSettings() *AlterSettings {
+	if x != nil {
+		if x, ok := x.Change.(*MetadataCommand_AlterSettings); ok {
+			return x.AlterSettings
+		}
+	}
+	return nil
+}
+
 type isMetadataCommand_Change interface {
 	isMetadataCommand_Change()
 }
@@ -371,6 +381,10 @@ type MetadataCommand_RecoverPartition struct {
 	RecoverPartition *RecoverPartition `protobuf:"bytes,21,opt,name=recover_partition,json=recoverPartition,proto3,oneof"`
 }
 
+type MetadataCommand_AlterSettings struct {
+	AlterSettings *AlterSettings `protobuf:"bytes,22,opt,name=alter_settings,json=alterSettings,proto3,oneof"`
+}
+
 func (*MetadataCommand_InitCluster) isMetadataCommand_Change() {}
 
 func (*MetadataCommand_RegisterMember) isMetadataCommand_Change() {}
@@ -410,6 +424,8 @@ func (*MetadataCommand_SetMemberState) isMetadataCommand_Change() {}
 func (*MetadataCommand_SetBalancer) isMetadataCommand_Change() {}
 
 func (*MetadataCommand_RecoverPartition) isMetadataCommand_Change() {}
+
+func (*MetadataCommand_AlterSettings) isMetadataCommand_Change() {}
 
 // InitCluster is the first command of a cluster; a second one is refused.
 type InitCluster struct {
@@ -1635,6 +1651,85 @@ func (x *AlterTopic) GetDeleted() []string {
 	return nil
 }
 
+// AlterSettings changes the settings of a group, or the cluster-wide defaults. Fields 2 to 4 are as in AlterTopic.
+type AlterSettings struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty for the cluster-wide defaults.
+	Group   string     `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Replace bool       `protobuf:"varint,2,opt,name=replace,proto3" json:"replace,omitempty"`
+	Set     []*Setting `protobuf:"bytes,3,rep,name=set,proto3" json:"set,omitempty"`
+	Deleted []string   `protobuf:"bytes,4,rep,name=deleted,proto3" json:"deleted,omitempty"`
+	// The command is rejected if more groups than this would have settings. It carries the limit so that every build replays it alike.
+	MaxGroups     uint32 `protobuf:"varint,5,opt,name=max_groups,json=maxGroups,proto3" json:"max_groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterSettings) Reset() {
+	*x = AlterSettings{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterSettings) ProtoMessage() {}
+
+func (x *AlterSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterSettings.ProtoReflect.Descriptor instead.
+func (*AlterSettings) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *AlterSettings) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *AlterSettings) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
+}
+
+func (x *AlterSettings) GetSet() []*Setting {
+	if x != nil {
+		return x.Set
+	}
+	return nil
+}
+
+func (x *AlterSettings) GetDeleted() []string {
+	if x != nil {
+		return x.Deleted
+	}
+	return nil
+}
+
+func (x *AlterSettings) GetMaxGroups() uint32 {
+	if x != nil {
+		return x.MaxGroups
+	}
+	return 0
+}
+
 // AllocateProducerIds takes the block [from, from+count). It is refused unless `from` is the next free id, so that no
 // block is given twice.
 type AllocateProducerIds struct {
@@ -1647,7 +1742,7 @@ type AllocateProducerIds struct {
 
 func (x *AllocateProducerIds) Reset() {
 	*x = AllocateProducerIds{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1659,7 +1754,7 @@ func (x *AllocateProducerIds) String() string {
 func (*AllocateProducerIds) ProtoMessage() {}
 
 func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1672,7 +1767,7 @@ func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIds.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIds) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{17}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AllocateProducerIds) GetFrom() int64 {
@@ -1701,7 +1796,7 @@ type TaskOn struct {
 
 func (x *TaskOn) Reset() {
 	*x = TaskOn{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +1808,7 @@ func (x *TaskOn) String() string {
 func (*TaskOn) ProtoMessage() {}
 
 func (x *TaskOn) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +1821,7 @@ func (x *TaskOn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskOn.ProtoReflect.Descriptor instead.
 func (*TaskOn) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{18}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TaskOn) GetTask() string {
@@ -1756,7 +1851,7 @@ type PlaceTasks struct {
 
 func (x *PlaceTasks) Reset() {
 	*x = PlaceTasks{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1768,7 +1863,7 @@ func (x *PlaceTasks) String() string {
 func (*PlaceTasks) ProtoMessage() {}
 
 func (x *PlaceTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1781,7 +1876,7 @@ func (x *PlaceTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceTasks.ProtoReflect.Descriptor instead.
 func (*PlaceTasks) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{19}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PlaceTasks) GetApp() string {
@@ -1810,7 +1905,7 @@ type RemoveTasks struct {
 
 func (x *RemoveTasks) Reset() {
 	*x = RemoveTasks{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1822,7 +1917,7 @@ func (x *RemoveTasks) String() string {
 func (*RemoveTasks) ProtoMessage() {}
 
 func (x *RemoveTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1835,7 +1930,7 @@ func (x *RemoveTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveTasks.ProtoReflect.Descriptor instead.
 func (*RemoveTasks) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{20}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RemoveTasks) GetApp() string {
@@ -1868,7 +1963,7 @@ type ChangeApp struct {
 
 func (x *ChangeApp) Reset() {
 	*x = ChangeApp{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1880,7 +1975,7 @@ func (x *ChangeApp) String() string {
 func (*ChangeApp) ProtoMessage() {}
 
 func (x *ChangeApp) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1893,7 +1988,7 @@ func (x *ChangeApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeApp.ProtoReflect.Descriptor instead.
 func (*ChangeApp) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{21}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ChangeApp) GetApp() string {
@@ -1935,7 +2030,7 @@ type PauseApp struct {
 
 func (x *PauseApp) Reset() {
 	*x = PauseApp{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1947,7 +2042,7 @@ func (x *PauseApp) String() string {
 func (*PauseApp) ProtoMessage() {}
 
 func (x *PauseApp) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1960,7 +2055,7 @@ func (x *PauseApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseApp.ProtoReflect.Descriptor instead.
 func (*PauseApp) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{22}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PauseApp) GetApp() string {
@@ -1991,7 +2086,7 @@ type AppHosting struct {
 
 func (x *AppHosting) Reset() {
 	*x = AppHosting{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2003,7 +2098,7 @@ func (x *AppHosting) String() string {
 func (*AppHosting) ProtoMessage() {}
 
 func (x *AppHosting) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2016,7 +2111,7 @@ func (x *AppHosting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppHosting.ProtoReflect.Descriptor instead.
 func (*AppHosting) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{23}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AppHosting) GetHosts() []*AppHost {
@@ -2058,7 +2153,7 @@ type AppHost struct {
 
 func (x *AppHost) Reset() {
 	*x = AppHost{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2070,7 +2165,7 @@ func (x *AppHost) String() string {
 func (*AppHost) ProtoMessage() {}
 
 func (x *AppHost) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2083,7 +2178,7 @@ func (x *AppHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppHost.ProtoReflect.Descriptor instead.
 func (*AppHost) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{24}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AppHost) GetMemberId() uint64 {
@@ -2142,7 +2237,7 @@ type AppSub struct {
 
 func (x *AppSub) Reset() {
 	*x = AppSub{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2154,7 +2249,7 @@ func (x *AppSub) String() string {
 func (*AppSub) ProtoMessage() {}
 
 func (x *AppSub) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2167,7 +2262,7 @@ func (x *AppSub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSub.ProtoReflect.Descriptor instead.
 func (*AppSub) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{25}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AppSub) GetTasks() int32 {
@@ -2207,7 +2302,7 @@ type AppStore struct {
 
 func (x *AppStore) Reset() {
 	*x = AppStore{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2219,7 +2314,7 @@ func (x *AppStore) String() string {
 func (*AppStore) ProtoMessage() {}
 
 func (x *AppStore) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2232,7 +2327,7 @@ func (x *AppStore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppStore.ProtoReflect.Descriptor instead.
 func (*AppStore) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{26}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AppStore) GetName() string {
@@ -2270,7 +2365,7 @@ type MetadataSnapshot struct {
 	// The oldest format version that knows the snapshot: 2 with a topic that compacts, 3 with the producer of a task or with a
 	// topic of flush.policy interval, 4 with what only clusters of several members have, 5 with the hosts of an
 	// application, 9 with a user, a rule or a quota, 10 once there was a definition, 11 with anything that a command of
-	// version 14 has left, else 1; never 0.
+	// version 14 has left, 12 with defaults or groups, else 1; never 0.
 	Version uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// Raft index of the last change that is in it.
 	Index     uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
@@ -2294,14 +2389,18 @@ type MetadataSnapshot struct {
 	// Members that were removed, ascending by id: their ids and data directories never come back.
 	Removed []*RegisterMember `protobuf:"bytes,13,rep,name=removed,proto3" json:"removed,omitempty"`
 	// No member gets a lower id. It is set by a recovery, which may not know of the newest members.
-	NextMemberId  uint64 `protobuf:"varint,14,opt,name=next_member_id,json=nextMemberId,proto3" json:"next_member_id,omitempty"`
+	NextMemberId uint64 `protobuf:"varint,14,opt,name=next_member_id,json=nextMemberId,proto3" json:"next_member_id,omitempty"`
+	// Cluster-wide defaults, ascending by key.
+	Defaults []*Setting `protobuf:"bytes,15,rep,name=defaults,proto3" json:"defaults,omitempty"`
+	// Ascending by group.
+	Groups        []*GroupSettings `protobuf:"bytes,16,rep,name=groups,proto3" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MetadataSnapshot) Reset() {
 	*x = MetadataSnapshot{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2313,7 +2412,7 @@ func (x *MetadataSnapshot) String() string {
 func (*MetadataSnapshot) ProtoMessage() {}
 
 func (x *MetadataSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2326,7 +2425,7 @@ func (x *MetadataSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataSnapshot.ProtoReflect.Descriptor instead.
 func (*MetadataSnapshot) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{27}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *MetadataSnapshot) GetVersion() uint32 {
@@ -2427,6 +2526,74 @@ func (x *MetadataSnapshot) GetNextMemberId() uint64 {
 	return 0
 }
 
+func (x *MetadataSnapshot) GetDefaults() []*Setting {
+	if x != nil {
+		return x.Defaults
+	}
+	return nil
+}
+
+func (x *MetadataSnapshot) GetGroups() []*GroupSettings {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+// GroupSettings is what was set on one group, which need not exist.
+type GroupSettings struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// Ascending by key; not empty.
+	Settings      []*Setting `protobuf:"bytes,2,rep,name=settings,proto3" json:"settings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupSettings) Reset() {
+	*x = GroupSettings{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupSettings) ProtoMessage() {}
+
+func (x *GroupSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupSettings.ProtoReflect.Descriptor instead.
+func (*GroupSettings) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *GroupSettings) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *GroupSettings) GetSettings() []*Setting {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
 // StoredTopic is one topic in a snapshot.
 type StoredTopic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2448,7 +2615,7 @@ type StoredTopic struct {
 
 func (x *StoredTopic) Reset() {
 	*x = StoredTopic{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2627,7 @@ func (x *StoredTopic) String() string {
 func (*StoredTopic) ProtoMessage() {}
 
 func (x *StoredTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2640,7 @@ func (x *StoredTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTopic.ProtoReflect.Descriptor instead.
 func (*StoredTopic) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{28}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StoredTopic) GetName() string {
@@ -2540,7 +2707,7 @@ type StoredPartition struct {
 
 func (x *StoredPartition) Reset() {
 	*x = StoredPartition{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2552,7 +2719,7 @@ func (x *StoredPartition) String() string {
 func (*StoredPartition) ProtoMessage() {}
 
 func (x *StoredPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2565,7 +2732,7 @@ func (x *StoredPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPartition.ProtoReflect.Descriptor instead.
 func (*StoredPartition) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{29}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StoredPartition) GetReplicas() []*StoredReplica {
@@ -2611,7 +2778,7 @@ type StoredReplica struct {
 
 func (x *StoredReplica) Reset() {
 	*x = StoredReplica{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2623,7 +2790,7 @@ func (x *StoredReplica) String() string {
 func (*StoredReplica) ProtoMessage() {}
 
 func (x *StoredReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2636,7 +2803,7 @@ func (x *StoredReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredReplica.ProtoReflect.Descriptor instead.
 func (*StoredReplica) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{30}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StoredReplica) GetReplicaId() uint64 {
@@ -2685,7 +2852,7 @@ type StoredApp struct {
 
 func (x *StoredApp) Reset() {
 	*x = StoredApp{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[31]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2697,7 +2864,7 @@ func (x *StoredApp) String() string {
 func (*StoredApp) ProtoMessage() {}
 
 func (x *StoredApp) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[31]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2710,7 +2877,7 @@ func (x *StoredApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredApp.ProtoReflect.Descriptor instead.
 func (*StoredApp) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{31}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StoredApp) GetName() string {
@@ -2763,7 +2930,7 @@ type StoredProducer struct {
 
 func (x *StoredProducer) Reset() {
 	*x = StoredProducer{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[32]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2775,7 +2942,7 @@ func (x *StoredProducer) String() string {
 func (*StoredProducer) ProtoMessage() {}
 
 func (x *StoredProducer) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[32]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2788,7 +2955,7 @@ func (x *StoredProducer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredProducer.ProtoReflect.Descriptor instead.
 func (*StoredProducer) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{32}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StoredProducer) GetTask() string {
@@ -2842,7 +3009,7 @@ type StoredTask struct {
 
 func (x *StoredTask) Reset() {
 	*x = StoredTask{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[33]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2854,7 +3021,7 @@ func (x *StoredTask) String() string {
 func (*StoredTask) ProtoMessage() {}
 
 func (x *StoredTask) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[33]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2867,7 +3034,7 @@ func (x *StoredTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTask.ProtoReflect.Descriptor instead.
 func (*StoredTask) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{33}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *StoredTask) GetName() string {
@@ -2937,7 +3104,7 @@ var File_proto_disk_v1_metadata_proto protoreflect.FileDescriptor
 
 const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x1cproto/disk/v1/metadata.proto\x12\x12millstream.disk.v1\x1a\x1aproto/disk/v1/access.proto\x1a\x1fproto/disk/v1/definitions.proto\"\xfa\v\n" +
+	"\x1cproto/disk/v1/metadata.proto\x12\x12millstream.disk.v1\x1a\x1aproto/disk/v1/access.proto\x1a\x1fproto/disk/v1/definitions.proto\"\xc6\f\n" +
 	"\x0fMetadataCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12D\n" +
 	"\finit_cluster\x18\x02 \x01(\v2\x1f.millstream.disk.v1.InitClusterH\x00R\vinitCluster\x12M\n" +
@@ -2965,7 +3132,8 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x12change_definitions\x18\x12 \x01(\v2%.millstream.disk.v1.ChangeDefinitionsH\x00R\x11changeDefinitions\x12N\n" +
 	"\x10set_member_state\x18\x13 \x01(\v2\".millstream.disk.v1.SetMemberStateH\x00R\x0esetMemberState\x12D\n" +
 	"\fset_balancer\x18\x14 \x01(\v2\x1f.millstream.disk.v1.SetBalancerH\x00R\vsetBalancer\x12S\n" +
-	"\x11recover_partition\x18\x15 \x01(\v2$.millstream.disk.v1.RecoverPartitionH\x00R\x10recoverPartitionB\b\n" +
+	"\x11recover_partition\x18\x15 \x01(\v2$.millstream.disk.v1.RecoverPartitionH\x00R\x10recoverPartition\x12J\n" +
+	"\x0ealter_settings\x18\x16 \x01(\v2!.millstream.disk.v1.AlterSettingsH\x00R\ralterSettingsB\b\n" +
 	"\x06change\"x\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -3064,7 +3232,14 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\x12-\n" +
 	"\x03set\x18\x03 \x03(\v2\x1b.millstream.disk.v1.SettingR\x03set\x12\x18\n" +
-	"\adeleted\x18\x04 \x03(\tR\adeleted\"?\n" +
+	"\adeleted\x18\x04 \x03(\tR\adeleted\"\xa7\x01\n" +
+	"\rAlterSettings\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
+	"\areplace\x18\x02 \x01(\bR\areplace\x12-\n" +
+	"\x03set\x18\x03 \x03(\v2\x1b.millstream.disk.v1.SettingR\x03set\x12\x18\n" +
+	"\adeleted\x18\x04 \x03(\tR\adeleted\x12\x1d\n" +
+	"\n" +
+	"max_groups\x18\x05 \x01(\rR\tmaxGroups\"?\n" +
 	"\x13AllocateProducerIds\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x03R\x04from\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x05R\x05count\"9\n" +
@@ -3106,7 +3281,7 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04form\x18\x02 \x01(\tR\x04form\x12\x16\n" +
 	"\x06logged\x18\x03 \x01(\bR\x06logged\x12\x14\n" +
-	"\x05feeds\x18\x04 \x03(\tR\x05feeds\"\xa0\x05\n" +
+	"\x05feeds\x18\x04 \x03(\tR\x05feeds\"\x94\x06\n" +
 	"\x10MetadataSnapshot\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1d\n" +
@@ -3124,7 +3299,12 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\vdefinitions\x18\v \x01(\v2%.millstream.disk.v1.StoredDefinitionsR\vdefinitions\x12;\n" +
 	"\bbalancer\x18\f \x01(\v2\x1f.millstream.disk.v1.SetBalancerR\bbalancer\x12<\n" +
 	"\aremoved\x18\r \x03(\v2\".millstream.disk.v1.RegisterMemberR\aremoved\x12$\n" +
-	"\x0enext_member_id\x18\x0e \x01(\x04R\fnextMemberId\"\xac\x02\n" +
+	"\x0enext_member_id\x18\x0e \x01(\x04R\fnextMemberId\x127\n" +
+	"\bdefaults\x18\x0f \x03(\v2\x1b.millstream.disk.v1.SettingR\bdefaults\x129\n" +
+	"\x06groups\x18\x10 \x03(\v2!.millstream.disk.v1.GroupSettingsR\x06groups\"^\n" +
+	"\rGroupSettings\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x127\n" +
+	"\bsettings\x18\x02 \x03(\v2\x1b.millstream.disk.v1.SettingR\bsettings\"\xac\x02\n" +
 	"\vStoredTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1a\n" +
@@ -3182,7 +3362,7 @@ func file_proto_disk_v1_metadata_proto_rawDescGZIP() []byte {
 	return file_proto_disk_v1_metadata_proto_rawDescData
 }
 
-var file_proto_disk_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_proto_disk_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_proto_disk_v1_metadata_proto_goTypes = []any{
 	(*MetadataCommand)(nil),     // 0: millstream.disk.v1.MetadataCommand
 	(*InitCluster)(nil),         // 1: millstream.disk.v1.InitCluster
@@ -3201,26 +3381,28 @@ var file_proto_disk_v1_metadata_proto_goTypes = []any{
 	(*PartitionMove)(nil),       // 14: millstream.disk.v1.PartitionMove
 	(*ReplicasMoved)(nil),       // 15: millstream.disk.v1.ReplicasMoved
 	(*AlterTopic)(nil),          // 16: millstream.disk.v1.AlterTopic
-	(*AllocateProducerIds)(nil), // 17: millstream.disk.v1.AllocateProducerIds
-	(*TaskOn)(nil),              // 18: millstream.disk.v1.TaskOn
-	(*PlaceTasks)(nil),          // 19: millstream.disk.v1.PlaceTasks
-	(*RemoveTasks)(nil),         // 20: millstream.disk.v1.RemoveTasks
-	(*ChangeApp)(nil),           // 21: millstream.disk.v1.ChangeApp
-	(*PauseApp)(nil),            // 22: millstream.disk.v1.PauseApp
-	(*AppHosting)(nil),          // 23: millstream.disk.v1.AppHosting
-	(*AppHost)(nil),             // 24: millstream.disk.v1.AppHost
-	(*AppSub)(nil),              // 25: millstream.disk.v1.AppSub
-	(*AppStore)(nil),            // 26: millstream.disk.v1.AppStore
-	(*MetadataSnapshot)(nil),    // 27: millstream.disk.v1.MetadataSnapshot
-	(*StoredTopic)(nil),         // 28: millstream.disk.v1.StoredTopic
-	(*StoredPartition)(nil),     // 29: millstream.disk.v1.StoredPartition
-	(*StoredReplica)(nil),       // 30: millstream.disk.v1.StoredReplica
-	(*StoredApp)(nil),           // 31: millstream.disk.v1.StoredApp
-	(*StoredProducer)(nil),      // 32: millstream.disk.v1.StoredProducer
-	(*StoredTask)(nil),          // 33: millstream.disk.v1.StoredTask
-	(*StoredAccess)(nil),        // 34: millstream.disk.v1.StoredAccess
-	(*ChangeDefinitions)(nil),   // 35: millstream.disk.v1.ChangeDefinitions
-	(*StoredDefinitions)(nil),   // 36: millstream.disk.v1.StoredDefinitions
+	(*AlterSettings)(nil),       // 17: millstream.disk.v1.AlterSettings
+	(*AllocateProducerIds)(nil), // 18: millstream.disk.v1.AllocateProducerIds
+	(*TaskOn)(nil),              // 19: millstream.disk.v1.TaskOn
+	(*PlaceTasks)(nil),          // 20: millstream.disk.v1.PlaceTasks
+	(*RemoveTasks)(nil),         // 21: millstream.disk.v1.RemoveTasks
+	(*ChangeApp)(nil),           // 22: millstream.disk.v1.ChangeApp
+	(*PauseApp)(nil),            // 23: millstream.disk.v1.PauseApp
+	(*AppHosting)(nil),          // 24: millstream.disk.v1.AppHosting
+	(*AppHost)(nil),             // 25: millstream.disk.v1.AppHost
+	(*AppSub)(nil),              // 26: millstream.disk.v1.AppSub
+	(*AppStore)(nil),            // 27: millstream.disk.v1.AppStore
+	(*MetadataSnapshot)(nil),    // 28: millstream.disk.v1.MetadataSnapshot
+	(*GroupSettings)(nil),       // 29: millstream.disk.v1.GroupSettings
+	(*StoredTopic)(nil),         // 30: millstream.disk.v1.StoredTopic
+	(*StoredPartition)(nil),     // 31: millstream.disk.v1.StoredPartition
+	(*StoredReplica)(nil),       // 32: millstream.disk.v1.StoredReplica
+	(*StoredApp)(nil),           // 33: millstream.disk.v1.StoredApp
+	(*StoredProducer)(nil),      // 34: millstream.disk.v1.StoredProducer
+	(*StoredTask)(nil),          // 35: millstream.disk.v1.StoredTask
+	(*StoredAccess)(nil),        // 36: millstream.disk.v1.StoredAccess
+	(*ChangeDefinitions)(nil),   // 37: millstream.disk.v1.ChangeDefinitions
+	(*StoredDefinitions)(nil),   // 38: millstream.disk.v1.StoredDefinitions
 }
 var file_proto_disk_v1_metadata_proto_depIdxs = []int32{
 	1,  // 0: millstream.disk.v1.MetadataCommand.init_cluster:type_name -> millstream.disk.v1.InitCluster
@@ -3228,51 +3410,56 @@ var file_proto_disk_v1_metadata_proto_depIdxs = []int32{
 	10, // 2: millstream.disk.v1.MetadataCommand.create_topic:type_name -> millstream.disk.v1.CreateTopic
 	11, // 3: millstream.disk.v1.MetadataCommand.delete_topic:type_name -> millstream.disk.v1.DeleteTopic
 	12, // 4: millstream.disk.v1.MetadataCommand.create_partitions:type_name -> millstream.disk.v1.CreatePartitions
-	17, // 5: millstream.disk.v1.MetadataCommand.allocate_producer_ids:type_name -> millstream.disk.v1.AllocateProducerIds
-	19, // 6: millstream.disk.v1.MetadataCommand.place_tasks:type_name -> millstream.disk.v1.PlaceTasks
-	20, // 7: millstream.disk.v1.MetadataCommand.remove_tasks:type_name -> millstream.disk.v1.RemoveTasks
+	18, // 5: millstream.disk.v1.MetadataCommand.allocate_producer_ids:type_name -> millstream.disk.v1.AllocateProducerIds
+	20, // 6: millstream.disk.v1.MetadataCommand.place_tasks:type_name -> millstream.disk.v1.PlaceTasks
+	21, // 7: millstream.disk.v1.MetadataCommand.remove_tasks:type_name -> millstream.disk.v1.RemoveTasks
 	16, // 8: millstream.disk.v1.MetadataCommand.alter_topic:type_name -> millstream.disk.v1.AlterTopic
 	3,  // 9: millstream.disk.v1.MetadataCommand.join_member:type_name -> millstream.disk.v1.JoinMember
 	4,  // 10: millstream.disk.v1.MetadataCommand.mark_member:type_name -> millstream.disk.v1.MarkMember
 	13, // 11: millstream.disk.v1.MetadataCommand.move_replicas:type_name -> millstream.disk.v1.MoveReplicas
 	15, // 12: millstream.disk.v1.MetadataCommand.replicas_moved:type_name -> millstream.disk.v1.ReplicasMoved
-	21, // 13: millstream.disk.v1.MetadataCommand.change_app:type_name -> millstream.disk.v1.ChangeApp
-	22, // 14: millstream.disk.v1.MetadataCommand.pause_app:type_name -> millstream.disk.v1.PauseApp
-	34, // 15: millstream.disk.v1.MetadataCommand.change_access:type_name -> millstream.disk.v1.StoredAccess
-	35, // 16: millstream.disk.v1.MetadataCommand.change_definitions:type_name -> millstream.disk.v1.ChangeDefinitions
+	22, // 13: millstream.disk.v1.MetadataCommand.change_app:type_name -> millstream.disk.v1.ChangeApp
+	23, // 14: millstream.disk.v1.MetadataCommand.pause_app:type_name -> millstream.disk.v1.PauseApp
+	36, // 15: millstream.disk.v1.MetadataCommand.change_access:type_name -> millstream.disk.v1.StoredAccess
+	37, // 16: millstream.disk.v1.MetadataCommand.change_definitions:type_name -> millstream.disk.v1.ChangeDefinitions
 	5,  // 17: millstream.disk.v1.MetadataCommand.set_member_state:type_name -> millstream.disk.v1.SetMemberState
 	6,  // 18: millstream.disk.v1.MetadataCommand.set_balancer:type_name -> millstream.disk.v1.SetBalancer
 	7,  // 19: millstream.disk.v1.MetadataCommand.recover_partition:type_name -> millstream.disk.v1.RecoverPartition
-	8,  // 20: millstream.disk.v1.CreateTopic.settings:type_name -> millstream.disk.v1.Setting
-	9,  // 21: millstream.disk.v1.CreateTopic.partitions:type_name -> millstream.disk.v1.PartitionMembers
-	9,  // 22: millstream.disk.v1.CreatePartitions.added:type_name -> millstream.disk.v1.PartitionMembers
-	14, // 23: millstream.disk.v1.MoveReplicas.moves:type_name -> millstream.disk.v1.PartitionMove
-	8,  // 24: millstream.disk.v1.AlterTopic.set:type_name -> millstream.disk.v1.Setting
-	18, // 25: millstream.disk.v1.PlaceTasks.tasks:type_name -> millstream.disk.v1.TaskOn
-	23, // 26: millstream.disk.v1.ChangeApp.hosting:type_name -> millstream.disk.v1.AppHosting
-	33, // 27: millstream.disk.v1.ChangeApp.tasks:type_name -> millstream.disk.v1.StoredTask
-	24, // 28: millstream.disk.v1.AppHosting.hosts:type_name -> millstream.disk.v1.AppHost
-	25, // 29: millstream.disk.v1.AppHosting.subs:type_name -> millstream.disk.v1.AppSub
-	26, // 30: millstream.disk.v1.AppSub.stores:type_name -> millstream.disk.v1.AppStore
-	2,  // 31: millstream.disk.v1.MetadataSnapshot.members:type_name -> millstream.disk.v1.RegisterMember
-	28, // 32: millstream.disk.v1.MetadataSnapshot.topics:type_name -> millstream.disk.v1.StoredTopic
-	31, // 33: millstream.disk.v1.MetadataSnapshot.apps:type_name -> millstream.disk.v1.StoredApp
-	34, // 34: millstream.disk.v1.MetadataSnapshot.access:type_name -> millstream.disk.v1.StoredAccess
-	36, // 35: millstream.disk.v1.MetadataSnapshot.definitions:type_name -> millstream.disk.v1.StoredDefinitions
-	6,  // 36: millstream.disk.v1.MetadataSnapshot.balancer:type_name -> millstream.disk.v1.SetBalancer
-	2,  // 37: millstream.disk.v1.MetadataSnapshot.removed:type_name -> millstream.disk.v1.RegisterMember
-	8,  // 38: millstream.disk.v1.StoredTopic.settings:type_name -> millstream.disk.v1.Setting
-	29, // 39: millstream.disk.v1.StoredTopic.partitions:type_name -> millstream.disk.v1.StoredPartition
-	30, // 40: millstream.disk.v1.StoredPartition.replicas:type_name -> millstream.disk.v1.StoredReplica
-	30, // 41: millstream.disk.v1.StoredPartition.next:type_name -> millstream.disk.v1.StoredReplica
-	33, // 42: millstream.disk.v1.StoredApp.tasks:type_name -> millstream.disk.v1.StoredTask
-	32, // 43: millstream.disk.v1.StoredApp.producers:type_name -> millstream.disk.v1.StoredProducer
-	23, // 44: millstream.disk.v1.StoredApp.hosting:type_name -> millstream.disk.v1.AppHosting
-	45, // [45:45] is the sub-list for method output_type
-	45, // [45:45] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	17, // 20: millstream.disk.v1.MetadataCommand.alter_settings:type_name -> millstream.disk.v1.AlterSettings
+	8,  // 21: millstream.disk.v1.CreateTopic.settings:type_name -> millstream.disk.v1.Setting
+	9,  // 22: millstream.disk.v1.CreateTopic.partitions:type_name -> millstream.disk.v1.PartitionMembers
+	9,  // 23: millstream.disk.v1.CreatePartitions.added:type_name -> millstream.disk.v1.PartitionMembers
+	14, // 24: millstream.disk.v1.MoveReplicas.moves:type_name -> millstream.disk.v1.PartitionMove
+	8,  // 25: millstream.disk.v1.AlterTopic.set:type_name -> millstream.disk.v1.Setting
+	8,  // 26: millstream.disk.v1.AlterSettings.set:type_name -> millstream.disk.v1.Setting
+	19, // 27: millstream.disk.v1.PlaceTasks.tasks:type_name -> millstream.disk.v1.TaskOn
+	24, // 28: millstream.disk.v1.ChangeApp.hosting:type_name -> millstream.disk.v1.AppHosting
+	35, // 29: millstream.disk.v1.ChangeApp.tasks:type_name -> millstream.disk.v1.StoredTask
+	25, // 30: millstream.disk.v1.AppHosting.hosts:type_name -> millstream.disk.v1.AppHost
+	26, // 31: millstream.disk.v1.AppHosting.subs:type_name -> millstream.disk.v1.AppSub
+	27, // 32: millstream.disk.v1.AppSub.stores:type_name -> millstream.disk.v1.AppStore
+	2,  // 33: millstream.disk.v1.MetadataSnapshot.members:type_name -> millstream.disk.v1.RegisterMember
+	30, // 34: millstream.disk.v1.MetadataSnapshot.topics:type_name -> millstream.disk.v1.StoredTopic
+	33, // 35: millstream.disk.v1.MetadataSnapshot.apps:type_name -> millstream.disk.v1.StoredApp
+	36, // 36: millstream.disk.v1.MetadataSnapshot.access:type_name -> millstream.disk.v1.StoredAccess
+	38, // 37: millstream.disk.v1.MetadataSnapshot.definitions:type_name -> millstream.disk.v1.StoredDefinitions
+	6,  // 38: millstream.disk.v1.MetadataSnapshot.balancer:type_name -> millstream.disk.v1.SetBalancer
+	2,  // 39: millstream.disk.v1.MetadataSnapshot.removed:type_name -> millstream.disk.v1.RegisterMember
+	8,  // 40: millstream.disk.v1.MetadataSnapshot.defaults:type_name -> millstream.disk.v1.Setting
+	29, // 41: millstream.disk.v1.MetadataSnapshot.groups:type_name -> millstream.disk.v1.GroupSettings
+	8,  // 42: millstream.disk.v1.GroupSettings.settings:type_name -> millstream.disk.v1.Setting
+	8,  // 43: millstream.disk.v1.StoredTopic.settings:type_name -> millstream.disk.v1.Setting
+	31, // 44: millstream.disk.v1.StoredTopic.partitions:type_name -> millstream.disk.v1.StoredPartition
+	32, // 45: millstream.disk.v1.StoredPartition.replicas:type_name -> millstream.disk.v1.StoredReplica
+	32, // 46: millstream.disk.v1.StoredPartition.next:type_name -> millstream.disk.v1.StoredReplica
+	35, // 47: millstream.disk.v1.StoredApp.tasks:type_name -> millstream.disk.v1.StoredTask
+	34, // 48: millstream.disk.v1.StoredApp.producers:type_name -> millstream.disk.v1.StoredProducer
+	24, // 49: millstream.disk.v1.StoredApp.hosting:type_name -> millstream.disk.v1.AppHosting
+	50, // [50:50] is the sub-list for method output_type
+	50, // [50:50] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_proto_disk_v1_metadata_proto_init() }
@@ -3303,6 +3490,7 @@ func file_proto_disk_v1_metadata_proto_init() {
 		(*MetadataCommand_SetMemberState)(nil),
 		(*MetadataCommand_SetBalancer)(nil),
 		(*MetadataCommand_RecoverPartition)(nil),
+		(*MetadataCommand_AlterSettings)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3310,7 +3498,7 @@ func file_proto_disk_v1_metadata_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_disk_v1_metadata_proto_rawDesc), len(file_proto_disk_v1_metadata_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   34,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
