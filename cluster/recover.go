@@ -281,7 +281,7 @@ func (r *recovery) execute(ctx context.Context) error {
 	for _, m := range t.MembersByID() {
 		replicas = append(replicas, m.Metadata)
 	}
-	tail, rows := partition.Founding(index, r.metadata.Term+meta.TermGap, replicas[0], replicas[1:], r.machine.Snapshot())
+	tail, rows := partition.Founding(index, r.metadata.Term+meta.TermGap, replicas[:1], replicas[1:], r.machine.Snapshot())
 	for i, s := range r.survivors {
 		if err := writeNow(s.store, state.ClassMeta, state.Write{Replica: replicas[i], By: 1, Tail: tail, Carried: rows}); err != nil {
 			return fmt.Errorf("write the metadata in %s: %w", s.dir, err)

@@ -159,7 +159,7 @@ func (r *Replica) pump() bool {
 	if g := &r.gather; len(g.parts) > 0 && (g.closed || r.persisted || !r.unpersisted()) {
 		return r.propose()
 	}
-	if len(r.intake.queue) == 0 {
+	if len(r.intake.queue) == 0 || r.cut.holds() {
 		return false
 	}
 	p := r.intake.queue[0]

@@ -48,6 +48,7 @@ type cleaning struct {
 
 	keep    int    // the most records of a key that passes have left through cleaned; 0 for 1
 	changed uint64 // how far passes had come when cleaned was taken back, or records were erased
+	passes  uint64 // how many have ended in this incarnation, also by an error
 }
 
 // lasting is what the store has made durable: a pass must not go beyond it, or a restart would lack what
@@ -116,7 +117,7 @@ func (r *Replica) lookSooner() {
 // planCompaction begins a pass where it is worth it: to the topic, and then to the store.
 func (r *Replica) planCompaction(in Measured) {
 	c, s := &r.clean, r.cfg.Settings
-	if !r.compacts() || c.underWay || r.full != nil {
+	if !r.compacts() || c.underWay || r.full != nil || r.cut != nil {
 		return
 	}
 	c.looked = r.applied
@@ -214,6 +215,7 @@ func (r *Replica) onCompacted(in Compacted) {
 	}
 	c := &r.clean
 	c.underWay = false
+	c.passes++
 	if in.Err != nil {
 		r.compactionFailed(in.Err)
 		r.lookLater()

@@ -94,12 +94,16 @@ func (r *Replica) carryErasures() {
 }
 
 // keepFrom is the offset from which the store must keep the log. Released records may stay in the store's files for long and
-// cannot be rewritten, so a pending order holds the offset back.
+// cannot be rewritten, so a pending order holds the offset back. So does a backup's pin.
 func (r *Replica) keepFrom() record.Offset {
-	if w := r.erase.waiting; len(w) > 0 {
-		return min(w[0].Offset, r.tail.LogStart)
+	from := r.tail.LogStart
+	if r.cut != nil {
+		from = r.cut.from
 	}
-	return r.tail.LogStart
+	if w := r.erase.waiting; len(w) > 0 {
+		return min(w[0].Offset, from)
+	}
+	return from
 }
 
 // erasureAt is when to check the log for pending orders; the zero time for never.
@@ -126,7 +130,7 @@ func (r *Replica) planErasure(spans []state.Span) {
 	x := &r.erase
 	through, end := x.measured, x.end
 	x.measured = 0
-	if through == 0 || len(spans) == 0 || len(x.waiting) == 0 || x.underWay != nil || r.now.Before(x.at) {
+	if through == 0 || len(spans) == 0 || len(x.waiting) == 0 || x.underWay != nil || r.now.Before(x.at) || r.cut != nil {
 		return
 	}
 	for len(spans) > 1 && spans[1].First <= through && spans[1].Base <= x.waiting[0].Offset {

@@ -111,6 +111,7 @@ func (r *Replica) install(snap *raftpb.Snapshot) {
 	must(err == nil, "a snapshot that was let in: %v", err)
 	conf, err := at.ConfState.Marshal()
 	must(err == nil, "encode membership: %v", err)
+	r.dropCut()
 	r.write.entries, r.write.bytes = nil, 0
 	if err := r.installStates(s); err != nil {
 		r.stop(fmt.Errorf("install the log start %d of %s on replica %d: %w", s.offset, r.cfg.Name, r.cfg.ID, err))

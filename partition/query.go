@@ -32,6 +32,9 @@ type readIndex struct {
 }
 
 func (r *Replica) onQuery(in Query) {
+	if r.onCutQuery(in) {
+		return
+	}
 	_, producers := in.Question.(Producers)
 	_, leads := in.Question.(Leads)
 	switch {
@@ -129,6 +132,8 @@ func (r *Replica) answer(question any) any {
 		return r.producers.Active(r.wallMs())
 	case Leads:
 		return nil
+	case *Cut:
+		return question
 	}
 	return r.cfg.Machine.Query(question)
 }

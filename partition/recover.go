@@ -25,10 +25,9 @@ func (r *Replica) recover() (err error) {
 	return nil
 }
 
-// Founding returns the tail and the rows of a log that starts after an index, with the state of its machine at that index. One
-// replica is the voter, and the learners replicate the later entries.
-func Founding(index, term uint64, voter record.ReplicaID, learners []record.ReplicaID, machine []byte) (state.Tail, []state.Row) {
-	conf, err := (&raftpb.ConfState{Voters: []uint64{uint64(voter)}, Learners: sortedIDs(learners)}).Marshal()
+// Founding returns the tail and the rows of a log that starts after an index, with the state of its machine at that index.
+func Founding(index, term uint64, voters, learners []record.ReplicaID, machine []byte) (state.Tail, []state.Row) {
+	conf, err := (&raftpb.ConfState{Voters: sortedIDs(voters), Learners: sortedIDs(learners)}).Marshal()
 	must(err == nil, "encode membership: %v", err)
 	tail := state.Tail{First: index + 1, Last: index, LastTerm: term, Term: term, Commit: index, Conf: conf, ConfIndex: index}
 	return tail, []state.Row{

@@ -53,6 +53,7 @@ type Replica struct {
 	trim     trimming
 	clean    cleaning
 	erase    erasing
+	cut      *cutting // nil: no backup has pinned the log
 	durable  lasting
 	damage   error     // not nil: an entry can't be read, so this replica does not want to lead
 	witness  bool      // and it is one that the replay needed
@@ -137,6 +138,9 @@ func (r *Replica) StepInto(now time.Time, in Input, room Effects) Effects {
 	}
 	r.dispatch(in)
 	r.settle()
+	if r.stepCut() {
+		r.settle()
+	}
 	if r.expire() {
 		r.settle()
 	}
@@ -259,6 +263,9 @@ func (r *Replica) takeEffects() Effects {
 // wake is the next time at which a Tick is needed. A single voter with nothing to wait for needs none.
 func (r *Replica) wake() time.Time {
 	at := earlier(r.deadline, r.permit.until)
+	if r.cut.holds() {
+		at = earlier(at, r.cut.holdUntil)
+	}
 	switch {
 	case r.node == nil || !r.ticks():
 	case r.leading:
@@ -405,7 +412,7 @@ func (r *Replica) publish() {
 			VotersSettled: r.votersSettled(), Tombstones: r.clean.marks.Tombstones, Aborts: r.producers.Aborts(),
 			HighWatermark: highWatermark, LastStable: r.lastStable(), LogEnd: end, Epochs: r.epochs, Open: r.producers.OpenTransactions(),
 			Erasures: len(r.erase.waiting), Damaged: r.damage != nil, Witness: r.witness, Copied: r.members.pace.copied,
-			LastLeader: record.ReplicaID(r.lastLead), Incarnation: r.cfg.Incarnation,
+			LastLeader: record.ReplicaID(r.lastLead), Incarnation: r.cfg.Incarnation, Pinned: r.cut != nil,
 		}, r.commit, r.shown())
 		r.eff.View = r.view
 	}

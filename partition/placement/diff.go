@@ -126,6 +126,9 @@ func diffReplicas(c *Change, was, is []Hosted) {
 }
 
 func (t *Topic) appendHosted(to []Hosted, m record.MemberID) []Hosted {
+	if t.Restoring {
+		return to
+	}
 	for p, partition := range t.Partitions {
 		newest, ok := partition.On(m)
 		if !ok {

@@ -188,6 +188,9 @@ func (s *State) settle(id record.ProducerID, p producer, index uint64, appendMs 
 	}
 }
 
+// ForgetProducers forgets all but the aborted transactions. No transaction may be open.
+func (s *State) ForgetProducers() { clear(s.applied) }
+
 // Drop forgets everything that is pending: leadership was lost, or the log was cut.
 func (s *State) Drop() { clear(s.pending) }
 

@@ -39,6 +39,7 @@ type View struct {
 	Damaged bool   // an entry cannot be read
 	Witness bool   // it only votes: nothing else that the view says can be relied on
 	Copied  Copied // by a leader
+	Pinned  bool   `json:"-"` // a backup is reading the log
 
 	commit uint64        // the index of the last entry that readers may see
 	tail   []state.Entry // recent entries up to commit, ascending and contiguous; never changed

@@ -101,7 +101,7 @@ func (m *Machine) createTopic(c *diskv1.CreateTopic) error {
 	}
 	topic := &placement.Topic{
 		Name: c.Name, ID: m.takeTopicID(), Internal: c.Internal, Config: settings,
-		Partitions: m.placed(nil, c.Partitions, c.Pinned), DefaultReplicas: c.DefaultReplicas,
+		Partitions: m.placed(nil, c.Partitions, c.Pinned), DefaultReplicas: c.DefaultReplicas, Restoring: c.Restoring,
 	}
 	m.putTopic(topic)
 	return nil
@@ -149,10 +149,11 @@ func (m *Machine) alterTopic(c *diskv1.AlterTopic) error {
 	}
 	change := config.Change{Replace: c.Replace, Set: settingsOf(c.Set), Delete: c.Deleted}
 	settings := change.Apply(topic.Config.Overrides)
-	if maps.Equal(settings, topic.Config.Overrides) {
+	if maps.Equal(settings, topic.Config.Overrides) && !c.Restored {
 		return nil
 	}
 	altered := *topic
+	altered.Restoring = topic.Restoring && !c.Restored
 	altered.Config = m.table.Config.Topic(topic.Name, settings)
 	if err := checkStream(m.table, topic.Name, len(topic.Partitions), topic.Config.Stream, altered.Config.Stream); err != nil {
 		return err

@@ -28,6 +28,8 @@ type NewTopic struct {
 	Internal bool
 	Wanted   placement.Wanted
 	Settings map[string]*string
+
+	Restoring bool `json:",omitempty"` // see placement.Topic
 }
 
 // PlannedTopic is a topic as it will be once its command was applied.
@@ -81,6 +83,9 @@ func (p Policy) CreateTopic(t *placement.Table, n NewTopic) (PlannedTopic, error
 	if len(n.Wanted.Assignment) > 0 && canPin(t) {
 		c.stored.GetCreateTopic().Pinned, c.stored.Version = true, versionOfOperations
 	}
+	if n.Restoring {
+		c.stored.GetCreateTopic().Restoring, c.stored.Version = true, versionOfObjectStorage
+	}
 	return PlannedTopic{c, topic, int32(len(plan)), int16(len(plan[0]))}, nil
 }
 
@@ -127,12 +132,17 @@ type TopicChange struct {
 	Topic   string
 	Ops     []config.Op
 	Replace bool
+
+	Restored record.TopicID `json:",omitzero"` // instead of all else: this topic is no longer Restoring
 }
 
 // AlterTopic plans a change of a topic's configuration; nothing to do is no command. The table must
 // be the newest. Errors: fault.UnknownTopicOrPartition, fault.InvalidTopic for an internal one,
 // and those of config.Plan.
 func (p Policy) AlterTopic(t *placement.Table, r TopicChange) (Command, error) {
+	if r.Restored != (record.TopicID{}) {
+		return finishRestore(r.Restored), nil
+	}
 	topic, ok := t.Topic(r.Topic)
 	if !ok {
 		return Command{}, unknownTopic(r.Topic)

@@ -85,9 +85,8 @@ type Recovery struct {
 // new replica of that log, and no task stays placed.
 func (m *Machine) Recover(r Recovery) {
 	t := m.editTopics()
-	t.ClusterID, t.Version, t.NextProducer = r.ClusterID, r.Index, t.NextProducer+producerGap
-	m.nextMember, m.nextReplica, m.nextTopic = m.lastMember()+memberGap, m.nextReplica+idGap, m.nextTopic+idGap
-	m.lastDefinition += idGap
+	t.ClusterID, t.Version, m.nextMember = r.ClusterID, r.Index, m.lastMember()+memberGap
+	m.raiseCounters()
 	for _, was := range t.MembersByID() {
 		if !slices.Contains(r.Members, was.ID) {
 			m.remove(was.ID)
@@ -108,6 +107,12 @@ func (m *Machine) Recover(r Recovery) {
 		}
 		m.putTopic(&is)
 	}
+}
+
+// raiseCounters takes all tasks off their nodes, and skips the ids and epochs that may have been assigned after this state.
+func (m *Machine) raiseCounters() {
+	m.edit().NextProducer += producerGap
+	m.nextReplica, m.nextTopic, m.lastDefinition = m.nextReplica+idGap, m.nextTopic+idGap, m.lastDefinition+idGap
 	clear(m.editApps().Apps)
 	for _, app := range slices.Sorted(maps.Keys(m.epochs)) {
 		m.epochs[app] += epochGap

@@ -31,6 +31,7 @@ const (
 	snapshotOfAccess        = 9
 	snapshotOfDefinitions   = 10
 	snapshotOfOperations    = 11
+	snapshotOfObjectStorage = 13 // with a topic that is tiered, or being restored
 )
 
 // Snapshot returns the whole state, encoded. Equal states give equal bytes within one build.
@@ -87,6 +88,9 @@ func (m *Machine) Snapshot() []byte {
 	}
 	m.storeOperations(s)
 	m.storeSettings(s)
+	if slices.ContainsFunc(s.Topics, (*diskv1.StoredTopic).GetRestoring) {
+		s.Version = snapshotOfObjectStorage
+	}
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
 	must(err == nil, "encode snapshot: %v", err)
 	return b
@@ -172,7 +176,7 @@ func (m *Machine) restoreTopic(s *diskv1.StoredTopic) error {
 	topic := &placement.Topic{
 		Name: s.GetName(), ID: record.TopicID(s.GetTopicId()), Internal: s.GetInternal(),
 		Config: m.table.Config.Topic(s.GetName(), settingsOf(s.GetSettings())), DefaultReplicas: s.GetDefaultReplicas(),
-		RestoreReplicas: int(s.GetRestoreReplicas()),
+		RestoreReplicas: int(s.GetRestoreReplicas()), Restoring: s.GetRestoring(),
 	}
 	if _, ok := m.table.ByID[topic.ID]; ok || len(s.GetPartitions()) == 0 {
 		return damaged("topic %s shares its id or has no partition", topic.Name)
@@ -253,7 +257,7 @@ func storedTopic(t *placement.Topic) *diskv1.StoredTopic {
 	s := &diskv1.StoredTopic{
 		Name: t.Name, TopicId: t.ID[:], Internal: t.Internal, Settings: storedSettings(t.Config.Overrides),
 		Partitions: make([]*diskv1.StoredPartition, len(t.Partitions)), DefaultReplicas: t.DefaultReplicas,
-		RestoreReplicas: int32(t.RestoreReplicas),
+		RestoreReplicas: int32(t.RestoreReplicas), Restoring: t.Restoring,
 	}
 	for p, partition := range t.Partitions {
 		s.Partitions[p] = &diskv1.StoredPartition{

@@ -1147,7 +1147,9 @@ type CreateTopic struct {
 	// True where nobody named the number of replicas, in a cluster that others can join: it follows the default.
 	DefaultReplicas bool `protobuf:"varint,5,opt,name=default_replicas,json=defaultReplicas,proto3" json:"default_replicas,omitempty"`
 	// Version 14: somebody named the members, so the balancer leaves the partitions alone.
-	Pinned        bool `protobuf:"varint,6,opt,name=pinned,proto3" json:"pinned,omitempty"`
+	Pinned bool `protobuf:"varint,6,opt,name=pinned,proto3" json:"pinned,omitempty"`
+	// Version 17: its replicas do not start until a restore has written their logs.
+	Restoring     bool `protobuf:"varint,7,opt,name=restoring,proto3" json:"restoring,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1220,6 +1222,13 @@ func (x *CreateTopic) GetDefaultReplicas() bool {
 func (x *CreateTopic) GetPinned() bool {
 	if x != nil {
 		return x.Pinned
+	}
+	return false
+}
+
+func (x *CreateTopic) GetRestoring() bool {
+	if x != nil {
+		return x.Restoring
 	}
 	return false
 }
@@ -1588,7 +1597,9 @@ type AlterTopic struct {
 	// Ascending by key.
 	Set []*Setting `protobuf:"bytes,3,rep,name=set,proto3" json:"set,omitempty"`
 	// Ascending; none of them is in `set`.
-	Deleted       []string `protobuf:"bytes,4,rep,name=deleted,proto3" json:"deleted,omitempty"`
+	Deleted []string `protobuf:"bytes,4,rep,name=deleted,proto3" json:"deleted,omitempty"`
+	// Version 17: the restore of the topic is complete.
+	Restored      bool `protobuf:"varint,5,opt,name=restored,proto3" json:"restored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1649,6 +1660,13 @@ func (x *AlterTopic) GetDeleted() []string {
 		return x.Deleted
 	}
 	return nil
+}
+
+func (x *AlterTopic) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
 }
 
 // AlterSettings changes the settings of a group, or the cluster-wide defaults. Fields 2 to 4 are as in AlterTopic.
@@ -2609,8 +2627,10 @@ type StoredTopic struct {
 	DefaultReplicas bool `protobuf:"varint,6,opt,name=default_replicas,json=defaultReplicas,proto3" json:"default_replicas,omitempty"`
 	// How many replicas its partitions had before a recovery, and are to have again; 0 without one.
 	RestoreReplicas int32 `protobuf:"varint,7,opt,name=restore_replicas,json=restoreReplicas,proto3" json:"restore_replicas,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// As in CreateTopic.
+	Restoring     bool `protobuf:"varint,8,opt,name=restoring,proto3" json:"restoring,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredTopic) Reset() {
@@ -2690,6 +2710,13 @@ func (x *StoredTopic) GetRestoreReplicas() int32 {
 		return x.RestoreReplicas
 	}
 	return 0
+}
+
+func (x *StoredTopic) GetRestoring() bool {
+	if x != nil {
+		return x.Restoring
+	}
+	return false
 }
 
 // StoredPartition lists the replicas of one partition, preferred leader first.
@@ -3193,7 +3220,7 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\",\n" +
 	"\x10PartitionMembers\x12\x18\n" +
-	"\amembers\x18\x01 \x03(\x04R\amembers\"\xff\x01\n" +
+	"\amembers\x18\x01 \x03(\x04R\amembers\"\x9d\x02\n" +
 	"\vCreateTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\binternal\x18\x02 \x01(\bR\binternal\x127\n" +
@@ -3202,7 +3229,8 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"partitions\x18\x04 \x03(\v2$.millstream.disk.v1.PartitionMembersR\n" +
 	"partitions\x12)\n" +
 	"\x10default_replicas\x18\x05 \x01(\bR\x0fdefaultReplicas\x12\x16\n" +
-	"\x06pinned\x18\x06 \x01(\bR\x06pinned\"(\n" +
+	"\x06pinned\x18\x06 \x01(\bR\x06pinned\x12\x1c\n" +
+	"\trestoring\x18\a \x01(\bR\trestoring\"(\n" +
 	"\vDeleteTopic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\"\x95\x01\n" +
 	"\x10CreatePartitions\x12\x19\n" +
@@ -3226,13 +3254,14 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1a\n" +
 	"\breplicas\x18\x03 \x03(\x04R\breplicas\x12\x1c\n" +
-	"\tcancelled\x18\x04 \x01(\bR\tcancelled\"\x8a\x01\n" +
+	"\tcancelled\x18\x04 \x01(\bR\tcancelled\"\xa6\x01\n" +
 	"\n" +
 	"AlterTopic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\x12-\n" +
 	"\x03set\x18\x03 \x03(\v2\x1b.millstream.disk.v1.SettingR\x03set\x12\x18\n" +
-	"\adeleted\x18\x04 \x03(\tR\adeleted\"\xa7\x01\n" +
+	"\adeleted\x18\x04 \x03(\tR\adeleted\x12\x1a\n" +
+	"\brestored\x18\x05 \x01(\bR\brestored\"\xa7\x01\n" +
 	"\rAlterSettings\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\x12-\n" +
@@ -3304,7 +3333,7 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x06groups\x18\x10 \x03(\v2!.millstream.disk.v1.GroupSettingsR\x06groups\"^\n" +
 	"\rGroupSettings\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x127\n" +
-	"\bsettings\x18\x02 \x03(\v2\x1b.millstream.disk.v1.SettingR\bsettings\"\xac\x02\n" +
+	"\bsettings\x18\x02 \x03(\v2\x1b.millstream.disk.v1.SettingR\bsettings\"\xca\x02\n" +
 	"\vStoredTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1a\n" +
@@ -3314,7 +3343,8 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"partitions\x18\x05 \x03(\v2#.millstream.disk.v1.StoredPartitionR\n" +
 	"partitions\x12)\n" +
 	"\x10default_replicas\x18\x06 \x01(\bR\x0fdefaultReplicas\x12)\n" +
-	"\x10restore_replicas\x18\a \x01(\x05R\x0frestoreReplicas\"\xb7\x01\n" +
+	"\x10restore_replicas\x18\a \x01(\x05R\x0frestoreReplicas\x12\x1c\n" +
+	"\trestoring\x18\b \x01(\bR\trestoring\"\xb7\x01\n" +
 	"\x0fStoredPartition\x12=\n" +
 	"\breplicas\x18\x01 \x03(\v2!.millstream.disk.v1.StoredReplicaR\breplicas\x125\n" +
 	"\x04next\x18\x02 \x03(\v2!.millstream.disk.v1.StoredReplicaR\x04next\x12\x10\n" +

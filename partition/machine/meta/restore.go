@@ -1,0 +1,107 @@
+package meta
+
+import (
+	"fmt"
+	"maps"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/definition"
+	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Refounding describes the new cluster that the metadata of a backup becomes.
+type Refounding struct {
+	ClusterID string
+	// Links are the link addresses of the nodes, which get the ids and metadata replica ids 1, 2, 3 and so on. Without any there is
+	// one standalone node.
+	Links []string
+	// Settings returns the overrides that a topic has in the new cluster.
+	Settings func(*placement.Topic) map[string]string
+	// Body returns the body that a definition has in the new cluster.
+	Body func(definition.Definition) ([]byte, error)
+}
+
+// Refound rewrites the state outside of any log: the caller stores its Snapshot as the start of a new log, at the table's Version.
+// Topics keep their ids and are placed anew, and counters rise as in Recover. The result depends only on the state and on r.
+// Errors: those of r.Body and placement.Assign, after which the machine is useless.
+func (m *Machine) Refound(r Refounding) error {
+	was := m.Table()
+	t := m.editTopics()
+	t.ClusterID, t.Version = r.ClusterID, t.Version+idGap
+	t.Members, t.Removed, m.nextMember = map[record.MemberID]*placement.Member{1: {ID: 1}}, nil, 0
+	for i, link := range r.Links {
+		id := record.MemberID(i + 1)
+		t.Members[id] = &placement.Member{ID: id, Link: link, Metadata: record.ReplicaID(id), Newest: Newest}
+	}
+	if t.Balancer.Mode != placement.Paused {
+		t.Balancer.Mode = placement.Balancing
+	}
+	m.raiseCounters()
+	clear(t.Topics)
+	clear(t.ByID)
+	for _, topic := range was.TopicsByName() {
+		if topic.Restoring {
+			continue
+		}
+		is := *topic
+		is.Config, is.DefaultReplicas = config.Stored(r.Settings(topic)), topic.DefaultReplicas || !was.Joinable()
+		if err := m.placeAnew(&is); err != nil {
+			return fmt.Errorf("place topic %s: %w", is.Name, err)
+		}
+	}
+	for _, member := range t.Members {
+		member.Away = member.Link != "" // until it registers
+	}
+	t.Definitions = maps.Clone(was.Definitions)
+	for kind, all := range was.Definitions {
+		t.Definitions[kind] = nil
+		for _, d := range all {
+			var err error
+			if d.Body, err = r.Body(d); err != nil {
+				return fmt.Errorf("restore %s %q: %w", d.Kind, d.Name, err)
+			}
+			t.Definitions[kind] = append(t.Definitions[kind], d)
+		}
+	}
+	return nil
+}
+
+// placeAnew adds a topic with as many of its replicas as fit. The others follow by placement.Raise when nodes join.
+func (m *Machine) placeAnew(topic *placement.Topic) error {
+	wanted := max(topic.Replicas(), topic.RestoreReplicas)
+	if topic.Internal || topic.DefaultReplicas {
+		wanted = max(wanted, placement.Defaults{}.ReplicasIn(m.table))
+	}
+	replicas := ReplicasThatFit(wanted, len(m.table.Members))
+	plan, err := placement.Assign(m.table, placement.Wanted{Partitions: int32(len(topic.Partitions)), Replicas: int16(replicas)},
+		placement.Defaults{})
+	if err != nil {
+		return err
+	}
+	topic.Partitions, topic.RestoreReplicas = m.placed(nil, storedPlan(plan), false), 0
+	if replicas < wanted {
+		topic.RestoreReplicas = wanted
+	}
+	m.putTopic(topic)
+	return nil
+}
+
+// ReplicasThatFit is the replication factor of a restored topic in a cluster that may be smaller than its own was.
+func ReplicasThatFit(wanted, nodes int) int {
+	switch {
+	case wanted <= nodes:
+		return wanted
+	case nodes >= 3:
+		return 3
+	}
+	return 1
+}
+
+// finishRestore lets the replicas of a topic start. It is safe to retry.
+func finishRestore(id record.TopicID) Command {
+	return Command{&diskv1.MetadataCommand{Version: versionOfObjectStorage, Change: &diskv1.MetadataCommand_AlterTopic{
+		AlterTopic: &diskv1.AlterTopic{TopicId: id[:], Restored: true},
+	}}}
+}
