@@ -180,6 +180,9 @@ func viewOfLog(store state.LogStore, id record.ReplicaID) (*segment.View, error)
 		v.HighWatermark++
 	}
 	v.LogEnd = v.HighWatermark
+	if v.Remote, err = partition.RemoteOf(rows); err != nil {
+		return nil, err
+	}
 	for _, row := range rows {
 		if row.Kind != partition.RowTerms {
 			continue

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/millstream-io/millstream/partition/tiered"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -26,6 +27,7 @@ type pending struct {
 	deadline time.Time
 	txn      *transactional // nil for what has nothing to do with a transaction
 	expected *record.Offset // of Append.ExpectEnd
+	remote   *tiered.Change // of ChangeRemote; its frame is made when it leaves the intake
 }
 
 // intake holds requests in order of arrival while raft takes no more.
@@ -170,6 +172,9 @@ func (r *Replica) pump() bool {
 		return true
 	}
 	r.intake.pop()
+	if p.remote != nil {
+		p.frame = r.remoteFrame(*p.remote)
+	}
 	if err := r.take(p); err != nil {
 		r.refusePending(p, err)
 		return true
@@ -189,7 +194,7 @@ func (r *Replica) take(p pending) error {
 	payload := p.frame[state.FrameRoom:]
 	switch p.entry {
 	case state.EntryTrim:
-		if r.trimmed(p) {
+		if p.remote == nil && r.trimmed(p) {
 			return nil
 		}
 	case state.EntryControl:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition/erasure"
+	"github.com/millstream-io/millstream/partition/tiered"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -51,6 +52,9 @@ func (r *Replica) onErase(in Erase) {
 	case len(r.erase.waiting) >= maxErasures:
 		err = fault.New(fault.ThrottlingQuotaExceeded, "%d records of %s wait to be erased already", maxErasures, r.cfg.Name).
 			WithHint("try again in some minutes, or delete without erasing")
+	case r.remote != nil && len(r.remote.Erasures) >= tiered.MaxErasures:
+		err = fault.New(fault.ThrottlingQuotaExceeded, "%d records of %s wait to be erased from the object store already",
+			tiered.MaxErasures, r.cfg.Name).WithHint("try again in some minutes, or delete without erasing")
 	}
 	r.enqueue(p, err)
 }
@@ -60,7 +64,7 @@ func (r *Replica) onErase(in Erase) {
 func (r *Replica) checkOrder(payload []byte) error {
 	o, err := erasure.Decode(payload)
 	must(err == nil, "a proposed order: %v", err)
-	if start := max(r.tail.LogStart, r.trim.proposed); o.Offset < start {
+	if start := max(r.earliest(), r.trim.proposed); o.Offset < start {
 		return fault.New(fault.RecordNotFound, "%s has no record at offset %d: it begins at %d", r.cfg.Name, o.Offset, start)
 	}
 	return nil
@@ -77,6 +81,7 @@ func (r *Replica) commitOrder(e state.Entry) {
 	if err != nil {
 		return
 	}
+	r.setRemote(r.remote.Erase(e.Index, o.Offset))
 	x.waiting, x.through, x.unsaved = x.waiting.Add(o), e.Index, true
 	r.viewStale = true
 	if r.node != nil {

@@ -10,11 +10,15 @@ import (
 	"github.com/millstream-io/millstream/partition/compaction"
 	"github.com/millstream-io/millstream/partition/producer"
 	"github.com/millstream-io/millstream/partition/raftlog"
+	"github.com/millstream-io/millstream/partition/tiered"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-const startLayout = 3
+const (
+	startLayout       = 3
+	tieredStartLayout = 4 // the same, and then the list of remote segments
+)
 
 // logStart is what a follower gets that needs entries from before the log's beginning: everything that
 // followed from them, and no record. The snapshots may hold more than the entries before: what they hold is
@@ -26,11 +30,12 @@ type logStart struct {
 	producers []byte // a snapshot row
 	machine   []byte // one more, or nil
 	marks     compaction.Marks
+	remote    *tiered.List // may be nil
 }
 
 // startContent makes what raft's snapshot of the log's start carries.
 func (r *Replica) startContent() []byte {
-	s := logStart{offset: r.tail.LogStart, members: r.members.index, marks: r.clean.marks}
+	s := logStart{offset: r.tail.LogStart, members: r.members.index, marks: r.clean.marks, remote: r.remote}
 	for _, t := range r.log.Terms() {
 		if t.Index < r.tail.First {
 			s.terms = append(s.terms, t)
@@ -50,16 +55,20 @@ func (s logStart) encode() []byte {
 		b = binary.BigEndian.AppendUint32(b, uint32(len(part)))
 		b = append(b, part...)
 	}
+	if s.remote != nil {
+		b[0] = tieredStartLayout
+		b = s.remote.Append(b)
+	}
 	return b
 }
 
 // decodeStart reads what encode wrote; the parts alias b. Error: fault.CorruptRecord.
 func decodeStart(b []byte) (logStart, error) {
-	if len(b) < 17 || b[0] != startLayout {
+	if len(b) < 17 || b[0] != startLayout && b[0] != tieredStartLayout {
 		return logStart{}, fault.New(fault.CorruptRecord, "log start in %d bytes, or not of version %d", len(b), startLayout)
 	}
 	s := logStart{offset: record.Offset(binary.BigEndian.Uint64(b[1:])), members: binary.BigEndian.Uint64(b[9:])}
-	b = b[17:]
+	layout, b := b[0], b[17:]
 	var parts [4][]byte
 	for i := range parts {
 		if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
@@ -68,13 +77,19 @@ func decodeStart(b []byte) (logStart, error) {
 		n := binary.BigEndian.Uint32(b)
 		parts[i], b = b[4:4+n], b[4+n:]
 	}
+	var err error
+	if layout == tieredStartLayout {
+		if s.remote, err = tiered.DecodeList(b); err != nil {
+			return logStart{}, err
+		}
+		b = nil
+	}
 	if len(b) > 0 || s.offset < 0 {
 		return logStart{}, fault.New(fault.CorruptRecord, "log start %d with %d bytes behind it", s.offset, len(b))
 	}
 	if s.producers = parts[1]; len(parts[2]) > 0 {
 		s.machine = parts[2]
 	}
-	var err error
 	if s.marks, err = compaction.DecodeMarks(parts[3]); err != nil {
 		return s, err
 	}
@@ -118,6 +133,9 @@ func (r *Replica) install(snap *raftpb.Snapshot) {
 		return
 	}
 	r.tail.First, r.tail.LogStart = at.Index+1, max(r.tail.LogStart, s.offset)
+	if s.remote != nil && (r.remote == nil || s.remote.Index > r.remote.Index) {
+		r.setRemote(s.remote)
+	}
 	r.members.index, r.voters = max(at.Index, s.members), nil
 	r.conf, r.tail.Conf, r.tail.ConfIndex = at.ConfState, conf, r.members.index
 	r.log.Reset(at.Index, at.ConfState, s.terms, r.beginning())

@@ -37,8 +37,9 @@ func (r *Replica) onQuery(in Query) {
 	}
 	_, producers := in.Question.(Producers)
 	_, leads := in.Question.(Leads)
+	_, erasures := in.Question.(PendingErasures)
 	switch {
-	case r.cfg.Machine == nil && !producers && !leads:
+	case r.cfg.Machine == nil && !producers && !leads && !erasures:
 		r.refuse(in.Req, fault.New(fault.InvalidRequest, "%s has no machine that answers questions", r.cfg.Name))
 	case producers && r.lead != 0 && r.lead != uint64(r.cfg.ID) && !r.witness: // as far as it has come, as in Kafka
 		r.reply(Reply{Req: in.Req, Base: segment.NoOffset, AppendTimeMs: -1, Answer: r.answer(in.Question)})
@@ -130,6 +131,8 @@ func (r *Replica) answer(question any) any {
 	switch question.(type) {
 	case Producers:
 		return r.producers.Active(r.wallMs())
+	case PendingErasures:
+		return slices.Clone(r.erase.waiting)
 	case Leads:
 		return nil
 	case *Cut:

@@ -196,6 +196,9 @@ func (r *Replica) takeCommit(commit uint64) {
 				must(false, "commit entry %d: %v", i, err)
 			}
 			r.commitEnd = e.Next()
+			if e.Type == state.EntryRecords {
+				r.committed += int64(len(e.Payload()))
+			}
 			r.countWatches(e)
 			if e.Type == state.EntryConf {
 				r.commitMembers(e)

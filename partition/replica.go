@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/partition/producer"
 	"github.com/millstream-io/millstream/partition/raftlog"
 	"github.com/millstream-io/millstream/partition/segment"
+	"github.com/millstream-io/millstream/partition/tiered"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -39,6 +40,9 @@ type Replica struct {
 	replay    uint64   // the next entry to read at start
 	has       included // by snapshot, or the producers at the commit, and so not by applying entries
 	snapped   included // what the newest durable snapshots hold; 0 where there is none
+
+	remote    *tiered.List // nil if the log was never tiered
+	committed int64        // see segment.View
 
 	peers    []*peer
 	rely     reliance
@@ -164,6 +168,8 @@ func (r *Replica) dispatch(in Input) {
 		r.onCancel(in)
 	case Trim:
 		r.onTrim(in)
+	case ChangeRemote:
+		r.onChangeRemote(in)
 	case Fence:
 		r.onFence(in)
 	case Erase:
@@ -331,7 +337,7 @@ func (r *Replica) due(at time.Time) {
 
 func (r *Replica) reply(p Reply) {
 	p.Epoch = record.Epoch(r.term)
-	p.LogStart = r.tail.LogStart
+	p.LogStart = r.earliest()
 	r.eff.Replies = append(r.eff.Replies, p)
 }
 
@@ -384,6 +390,8 @@ func (r *Replica) refuseStopped(in Input) {
 		r.refuse(in.Req, err)
 	case Trim:
 		r.refuse(in.Req, err)
+	case ChangeRemote:
+		r.refuse(in.Req, err)
 	case Fence:
 		r.refuse(in.Req, err)
 	case Erase:
@@ -410,6 +418,7 @@ func (r *Replica) publish() {
 			Replica: r.cfg.ID, Leader: r.leading, Ready: r.ready, Epoch: record.Epoch(r.term),
 			LeaderReplica: record.ReplicaID(r.lead), Voters: r.voters, InSync: r.follow.inSync, LogStart: start,
 			VotersSettled: r.votersSettled(), Tombstones: r.clean.marks.Tombstones, Aborts: r.producers.Aborts(),
+			Remote: r.remote, Committed: r.committed,
 			HighWatermark: highWatermark, LastStable: r.lastStable(), LogEnd: end, Epochs: r.epochs, Open: r.producers.OpenTransactions(),
 			Erasures: len(r.erase.waiting), Damaged: r.damage != nil, Witness: r.witness, Copied: r.members.pace.copied,
 			LastLeader: record.ReplicaID(r.lastLead), Incarnation: r.cfg.Incarnation, Pinned: r.cut != nil,

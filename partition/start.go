@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/partition/erasure"
 	"github.com/millstream-io/millstream/partition/producer"
 	"github.com/millstream-io/millstream/partition/raftlog"
+	"github.com/millstream-io/millstream/partition/tiered"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -24,6 +25,7 @@ const (
 	RowMachine   = 3 // machine snapshot
 	RowClean     = 4 // how far log compaction has come
 	RowErasures  = 5 // the records that wait to be erased
+	RowRemote    = 6 // the segments in the object store
 )
 
 const (
@@ -97,6 +99,8 @@ func (r *Replica) openExisting() error {
 			err = r.openClean(row.Value)
 		case RowErasures:
 			r.erase.waiting, r.erase.through, err = erasure.DecodeList(row.Value)
+		case RowRemote:
+			r.remote, err = tiered.DecodeList(row.Value)
 		}
 		if err != nil {
 			return fmt.Errorf("carried row of kind %d: %w", row.Kind, err)
@@ -112,6 +116,9 @@ func (r *Replica) openExisting() error {
 	if t := terms[len(terms)-1]; t.Index > r.tail.Last || t.Term != r.tail.LastTerm {
 		return fault.New(fault.CorruptRecord, "term table ends with term %d at %d, the log with term %d at %d",
 			t.Term, t.Index, r.tail.LastTerm, r.tail.Last)
+	}
+	if r.cfg.RecoveredIn > r.cfg.Tail.Term {
+		r.setRemote(r.remote.Rewind(r.tail.Last))
 	}
 	r.log = raftlog.New(r.tail, r.conf, terms, r.beginning(), r.cfg.MaxTailCacheBytes)
 	r.log.Reread(r.clean.marks.Horizon())

@@ -38,7 +38,7 @@ func (r *Replica) onTrim(in Trim) {
 	var err error
 	if r.ready && (to < 0 || to > r.commitEnd) {
 		err = fault.New(fault.OffsetOutOfRange, "offset %d of %s is not between the log start %d and the high watermark %d",
-			in.To, r.cfg.Name, r.tail.LogStart, r.commitEnd).WithHint("-1 deletes everything up to the high watermark")
+			in.To, r.cfg.Name, r.earliest(), r.commitEnd).WithHint("-1 deletes everything up to the high watermark")
 	}
 	p := trimTo(to)
 	p.req, p.acks, p.deadline = in.Req, -1, in.Deadline
@@ -67,7 +67,7 @@ func trimOf(payload []byte) (record.Offset, error) {
 func (r *Replica) trimmed(p pending) bool {
 	to, err := trimOf(p.frame[state.FrameRoom:])
 	must(err == nil, "a proposed log start: %v", err)
-	if to > r.tail.LogStart {
+	if to > r.earliest() {
 		r.trim.proposed = max(r.trim.proposed, to)
 		return false
 	}
@@ -78,7 +78,7 @@ func (r *Replica) trimmed(p pending) bool {
 }
 
 func (r *Replica) answerTrim(req ReqID) {
-	r.reply(Reply{Req: req, Base: r.tail.LogStart, AppendTimeMs: -1})
+	r.reply(Reply{Req: req, Base: r.earliest(), AppendTimeMs: -1})
 }
 
 // releaseTrims answers whoever waits for entries up to index to move the log start.
@@ -95,6 +95,9 @@ func (r *Replica) releaseTrims(index uint64) {
 // commitTrim moves the log start. What is below it is not shown to anybody from now on. Error:
 // fault.CorruptRecord.
 func (r *Replica) commitTrim(e state.Entry) error {
+	if changesRemote(e) {
+		return r.commitRemote(e)
+	}
 	to, err := trimOf(e.Payload())
 	if err != nil {
 		return err
@@ -102,11 +105,18 @@ func (r *Replica) commitTrim(e state.Entry) error {
 	if to > e.Base {
 		return fault.New(fault.CorruptRecord, "log start %d behind the end %d", to, e.Base)
 	}
-	if to <= r.tail.LogStart {
-		return nil
+	if r.leading && to > r.earliest() {
+		r.cfg.Logger.Info("log start moved", "partition", r.cfg.Name, "from", r.earliest(), "offset", to)
 	}
-	if r.leading {
-		r.cfg.Logger.Info("log start moved", "partition", r.cfg.Name, "from", r.tail.LogStart, "offset", to)
+	r.setRemote(r.remote.Trim(e.Index, to))
+	r.moveStart(to)
+	return nil
+}
+
+// moveStart moves the start of the local log.
+func (r *Replica) moveStart(to record.Offset) {
+	if to <= r.tail.LogStart {
+		return
 	}
 	r.tail.LogStart = to
 	r.viewStale, r.write.dirty = true, true
@@ -115,7 +125,6 @@ func (r *Replica) commitTrim(e state.Entry) error {
 		r.trim.behind, r.trim.holdUntil = true, r.now.Add(r.cfg.TrimHold)
 	}
 	r.trim.lookAt = r.now
-	return nil
 }
 
 func (r *Replica) policy() retention.Policy {
@@ -278,7 +287,11 @@ func (r *Replica) cutOff(first uint64) {
 	if producers && r.snapped.producers < before || r.cfg.Machine != nil && r.snapped.machine < before {
 		r.takeSnapshot()
 	}
-	r.log.Compact(first)
+	if r.remote.Empty() {
+		r.log.Compact(first)
+	} else {
+		r.log.CompactKeeping(first, r.remote.Start)
+	}
 	r.tail.First = first
 	r.write.dirty, r.write.sync = true, true
 }

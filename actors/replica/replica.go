@@ -144,7 +144,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case loaded:
 		s.begin(c, m)
 	case partition.Append, partition.Propose, partition.Query, partition.Trim, partition.Fence, partition.Mark,
-		partition.Erase, partition.ChangeMembers, Watch:
+		partition.Erase, partition.ChangeRemote, partition.ChangeMembers, Watch:
 		s.request(c, request{m, c.Asker()})
 	case Unwatch:
 		s.unwatch(c, m)
@@ -241,6 +241,9 @@ func (s *shell) request(c actors.Context, r request) {
 		m.Req = s.lastReq
 		s.step(c, m)
 	case partition.Trim:
+		m.Req = s.lastReq
+		s.step(c, m)
+	case partition.ChangeRemote:
 		m.Req = s.lastReq
 		s.step(c, m)
 	case partition.Fence:

@@ -96,10 +96,10 @@ func (c Change) check(t Topic) error {
 		_, set := c.Set[key]
 		about = about || set || slices.Contains(c.Delete, key)
 	}
-	if !about {
-		return nil
-	}
 	after := Stored(c.Apply(t.Overrides))
+	if !about {
+		return after.checkTiering()
+	}
 	return after.check()
 }
 

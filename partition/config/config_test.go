@@ -138,10 +138,10 @@ func TestSettingsOfKafkaAreTaken(t *testing.T) {
 		{KeyFlushMessages, "10000", KeyFlushPolicy},
 		{KeyFlushMs, "1000", "durable is sooner"},
 		{KeyRemoteStorage, "false", ""},
-		{KeyRemoteCopyOff, "true", "no remote storage"},
-		{KeyRemoteDeleteOff, "true", "no remote storage"},
-		{KeyLocalRetentionMs, "-2", "no remote storage"},
-		{KeyLocalRetention, "1000", "no remote storage"},
+		{KeyRemoteCopyOff, "true", notTiered},
+		{KeyRemoteDeleteOff, "true", ""},
+		{KeyLocalRetentionMs, "-2", notTiered},
+		{KeyLocalRetention, "1000", notTiered},
 		{KeyThrottledLeaders, "*", "that move are throttled"},
 		{KeyThrottledFollower, "0:1,1:1", "that move are throttled"},
 	} {
@@ -194,7 +194,7 @@ func TestParseRefuses(t *testing.T) {
 		{KeyTimestampType, "LogAppend", "nearest is LogAppendTime"},
 		{KeyMinInsync, "0", "from 1 to 2147483647"},
 		{KeyUncleanElection, "yes", "none of false, true"},
-		{KeyRemoteStorage, "true", "records lie on the members only"},
+		{KeyRemoteStorage, "yes", "none of false, true"},
 		{KeyThrottledLeaders, "0:1,1", `"1" is no replica`},
 		{KeyFlushMs, "-1", "from 0 to 9223372036854775807"},
 		{KeyFlushPolicy, "none", "none of durable, interval"},
@@ -268,7 +268,7 @@ func TestDescribe(t *testing.T) {
 			(e.Default == "") != (strings.HasSuffix(e.Key, ".throttled.replicas") || e.Key == KeyStream) {
 			t.Errorf("%+v", e)
 		}
-		if e.ReadOnly != (e.Key == KeyRemoteStorage) {
+		if e.ReadOnly {
 			t.Errorf("%s read-only: %v", e.Key, e.ReadOnly)
 		}
 		if e.Key == KeyMaxMessageBytes && (e.Value != "2048" || e.Default != "1048588" || e.Type != TypeInt) {
@@ -398,7 +398,7 @@ func TestHintsAreWithoutEffect(t *testing.T) {
 	for _, e := range Describe(topic) {
 		if v, set := hints[e.Key]; set {
 			shown++
-			if e.Value != *v || e.Source != SourceTopic || e.ReadOnly || !strings.Contains(e.Doc, "without effect") {
+			if e.Value != *v || e.Source != SourceTopic || e.ReadOnly || !strings.HasPrefix(e.Note, noEffect) {
 				t.Errorf("%+v", e)
 			}
 		}

@@ -10,22 +10,20 @@ import (
 	"github.com/millstream-io/millstream/proto/spelling"
 )
 
-// key is one row of the table. A key takes either exactly one of `only` (and is then read-only: all of them
-// say the same, the truth), or one of `oneOf`, or a list of some of `parts` or of `replicas`, or a number: in
+// key is one row of the table. A key takes one of `oneOf`, or a list of some of `parts` or of `replicas`, or a number: in
 // [0, 1] for TypeDouble, else a whole one in [min, max].
 type key struct {
 	scope    string // whose key it is; empty for a topic's
 	name     string
 	kind     ValueType
 	preset   string // the default
-	only     []string
 	oneOf    []string
 	parts    []string
 	replicas bool // "partition:member" each, or "*" for all
 	min, max int64
-	why      string   // why nothing but `only` is taken; may be empty
 	idle     string   // why values have no effect; empty where all have one
 	does     []string // values that say what is done anyway, where idle is not empty
+	tiered   bool     // it has an effect only on a tiered topic
 	doc      string
 	set      func(t *Topic, value string)
 	spell    func(value string) (string, error) // accept, for a key with a syntax of its own
@@ -42,7 +40,7 @@ func (k *key) label() string { return cmp.Or(k.scope, scopeTopic) + " key " + k.
 
 // entry describes the key of a resource. A value among the overrides has the source own.
 func (k *key) entry(overrides, inherited map[string]string, own Source) Entry {
-	e := Entry{Key: k.name, Value: k.preset, Default: k.preset, Source: SourceDefault, Type: k.kind, ReadOnly: k.only != nil, Doc: k.doc}
+	e := Entry{Key: k.name, Value: k.preset, Default: k.preset, Source: SourceDefault, Type: k.kind, Doc: k.doc}
 	if v, ok := inherited[k.name]; ok {
 		e.Value, e.Inherited, e.Source = v, v, SourceCluster
 	}
@@ -57,8 +55,6 @@ func (k *key) accept(value string) (string, error) {
 	switch {
 	case k.spell != nil:
 		return k.spell(value)
-	case k.only != nil:
-		return value, k.checkOnly(value)
 	case k.oneOf != nil:
 		if slices.Contains(k.oneOf, value) {
 			return value, nil
@@ -84,18 +80,6 @@ func (k *key) accept(value string) (string, error) {
 			k.label(), clip(value), k.min, k.max).WithHint("the default is %s", k.preset)
 	}
 	return value, nil
-}
-
-func (k *key) checkOnly(value string) error {
-	if slices.Contains(k.only, value) {
-		return nil
-	}
-	why := ""
-	if k.why != "" {
-		why = ": " + k.why
-	}
-	return fault.New(fault.InvalidConfig, "%s=%q is not in this version, which takes only %q%s",
-		k.label(), clip(value), k.only[0], why).WithHint("leave %s out, or set it to %s", k.name, k.only[0])
 }
 
 // acceptList puts the parts of a list into the order of the table, each of them once.

@@ -103,7 +103,7 @@ const shortRetention = 6 * time.Hour
 var none = strconv.FormatInt(Unbounded, 10)
 
 // keys is THE table, in the order in which it is shown.
-var keys = []*key{
+var keys = append([]*key{
 	{
 		name: KeyMaxMessageBytes, kind: TypeInt, preset: strconv.Itoa(DefaultMaxMessageBytes),
 		min: MinMaxMessageBytes, max: math.MaxInt32,
@@ -238,27 +238,16 @@ var keys = []*key{
 		doc: "Whether share groups may write their dead letters to the topic.",
 		set: func(t *Topic, value string) { t.DeadLetters = value == "true" },
 	},
-	hint(KeySegmentBytes, TypeInt, "1073741824", 14, math.MaxInt32),
-	hint(KeySegmentMs, TypeLong, "604800000", 1, math.MaxInt64),
 	hint(KeySegmentJitterMs, TypeLong, "0", 0, math.MaxInt64),
 	hint(KeySegmentIndexBytes, TypeInt, "10485760", 4, math.MaxInt32),
 	hint(KeyIndexInterval, TypeInt, "4096", 0, math.MaxInt32),
-	hint(KeyFileDeleteDelay, TypeLong, "60000", 0, math.MaxInt64),
 	{name: KeyPreallocate, kind: TypeBool, preset: "false", oneOf: booleans, doc: withoutEffect, idle: sharedFiles},
 	level(KeyGzipLevel, "-1", -1, 9),
 	level(KeyLz4Level, "9", 1, 17),
 	level(KeyZstdLevel, "3", -131072, 22),
-	{
-		name: KeyRemoteStorage, kind: TypeBool, preset: "false", only: []string{"false"},
-		why: "records lie on the members only", doc: "Records lie on the members, and nowhere else.",
-	},
-	remote(key{name: KeyRemoteCopyOff, kind: TypeBool, preset: "false", oneOf: booleans}),
-	remote(key{name: KeyRemoteDeleteOff, kind: TypeBool, preset: "false", oneOf: booleans}),
-	remote(key{name: KeyLocalRetentionMs, kind: TypeLong, preset: "-2", min: -2, max: math.MaxInt64}),
-	remote(key{name: KeyLocalRetention, kind: TypeLong, preset: "-2", min: -2, max: math.MaxInt64}),
 	{name: KeyThrottledLeaders, kind: TypeList, replicas: true, doc: unthrottled, idle: notThrottled},
 	{name: KeyThrottledFollower, kind: TypeList, replicas: true, doc: unthrottled, idle: notThrottled},
-}
+}, tieringKeys...)
 
 var booleans = []string{"false", "true"}
 
@@ -277,12 +266,6 @@ func level(name, preset string, least, most int64) *key {
 	}
 }
 
-// remote is a key about what lies in a remote storage.
-func remote(k key) *key {
-	k.doc, k.idle = "Taken for the sake of Kafka's tools and without effect: there is no remote storage.", nothingRemote
-	return &k
-}
-
 // What is said of keys that are taken and do nothing.
 const (
 	withoutEffect = "Taken for the sake of Kafka's tools and without effect: topics share the files of a member, " +
@@ -291,7 +274,6 @@ const (
 
 	sharedFiles        = "topics share the files of a member"
 	producerCompresses = "batches are kept in the compression that their producer chose"
-	nothingRemote      = "there is no remote storage"
 	notThrottled       = "all replicas that move are throttled"
 )
 

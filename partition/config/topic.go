@@ -35,6 +35,7 @@ type Topic struct {
 	Stream            *Stream // nil where no subjects are bound to the topic
 	Overrides         map[string]string
 
+	Tiering     *Tiering          `json:",omitempty"` // nil without remote.storage.enable=true
 	DeadLetters bool              `json:",omitempty"` // share groups may write their dead letters to the topic
 	Inherited   map[string]string `json:",omitempty"` // the cluster-wide defaults that apply to it, by topic key
 
@@ -95,8 +96,8 @@ func (t *Topic) check() error {
 		return fault.New(fault.InvalidConfig, "%s=%d is more than %s=%d", KeyMinCompactionLag, t.MinLagMs,
 			KeyMaxCompactionLag, t.MaxLagMs).WithHint("a record cannot be safe from compaction when it must be compacted")
 	}
-	if !t.relaxed {
-		return nil
+	if err := t.checkTiering(); err != nil || !t.relaxed {
+		return err
 	}
 	with := KeyFlushPolicy + "=" + flushInterval
 	messages, counted := t.Overrides[KeyFlushMessages]
@@ -133,6 +134,7 @@ func Stored(settings map[string]string) Topic {
 // settle takes retention back where the policy does not ask for it, and keeps a topic durable of which two changes
 // at the same time have made what check refuses.
 func (t *Topic) settle() {
+	t.Tiering = tieringOf(t.Overrides)
 	if t.relaxed && !t.Compact {
 		t.FlushMs = DefaultFlushMs
 		if t.flushMs > 0 {
@@ -154,7 +156,7 @@ func (t Topic) Class() state.Class {
 	if t.Compact {
 		return state.ClassCompact
 	}
-	if t.RetentionMs >= 0 && t.RetentionMs <= shortRetention.Milliseconds() {
+	if ms := t.localMs(); ms >= 0 && ms <= shortRetention.Milliseconds() {
 		return state.ClassShort
 	}
 	return state.ClassLong
@@ -172,6 +174,7 @@ func DescribeOn(t Topic, replicas int) []Entry {
 	entries := make([]Entry, 0, len(keys))
 	for _, k := range keys {
 		e := k.entry(nil, t.Inherited, SourceTopic)
+		t.Tiering.describe(&e)
 		if k.name == KeyFlushMs && t.FlushMs > 0 {
 			e.Default = strconv.Itoa(DefaultFlushMs)
 			e.Value = e.Default
@@ -190,6 +193,8 @@ const ReplicatedFlushNote = noEffect + "a partition with more than one replica a
 // note says what of a value that was set has no effect.
 func (t *Topic) note(k *key, value string, replicas int) string {
 	switch {
+	case k.tiered && t.Tiering == nil:
+		return noEffect + notTiered
 	case k.name == KeyMinInsync && replicas > 0 && t.MinInsync > replicas:
 		return fmt.Sprintf("no more than %d can be waited for, as many as there are", replicas)
 	case (k.name == KeyFlushPolicy || k.name == KeyFlushMs) && t.FlushMs > 0 && replicas > 1:

@@ -26,6 +26,19 @@ type Report struct {
 	Damaged    []record.ReplicaID `json:",omitempty"` // replicas that cannot be read in full
 	Failed     []record.ReplicaID `json:",omitempty"` // those of them that do not vote either
 	Peers      []record.MemberID  `json:",omitempty"` // the nodes that it is connected to, ascending
+
+	Tiering      TieringReport `json:",omitzero"`
+	RemoteRead   string        `json:",omitempty"` // why reads of the object store fail
+	RemoteDamage []string      `json:",omitempty"` // errors that name missing or damaged objects
+}
+
+// TieringReport is the state of a node's uploads. Field names are wire format.
+type TieringReport struct {
+	HasStore bool   // an object store is configured
+	Probe    string `json:",omitempty"` // the name of an object that this process has written, and that all nodes must see
+	Problem  string `json:",omitempty"` // why uploads or deletions wait; it names no topic
+	Waiting  int    `json:",omitempty"` // how many of the partitions that it leads wait for that
+	LagBytes int64  `json:",omitempty"` // of all partitions that it leads, not uploaded yet
 }
 
 // Node is the current health of a node.

@@ -26,6 +26,7 @@ type Table struct {
 
 	Removed  map[record.MemberID]*Member // no longer in Members; their ids and data directories never come back
 	Balancer Balancer
+	Tiered   bool // a topic is or was tiered, so the object store may have segments
 
 	Config config.Cluster           // cluster-wide defaults; the configurations in Topics and Groups include them
 	Groups map[string]*config.Group // only groups with settings of their own; see GroupConfig

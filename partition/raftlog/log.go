@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"math"
 	"slices"
 	"sort"
 
@@ -71,7 +72,10 @@ func (l *Log) SetContent(content func() []byte) { l.content = content }
 
 // Compact lets the log begin at first, which is not above the applied entry. Terms that end before it are
 // forgotten.
-func (l *Log) Compact(first uint64) {
+func (l *Log) Compact(first uint64) { l.CompactKeeping(first, math.MaxInt64) }
+
+// CompactKeeping is Compact, but keeps the terms of the offsets from one on, which readers find in remote segments.
+func (l *Log) CompactKeeping(first uint64, from record.Offset) {
 	must(first >= l.first && first <= l.applied, "compacting [%d, %d] to %d", l.first, l.applied, first)
 	if first == l.first {
 		return
@@ -84,7 +88,7 @@ func (l *Log) Compact(first uint64) {
 		start.AppendTimeMs, start.MaxTimestampMs = e.AppendTimeMs, e.MaxTimestampMs
 	}
 	l.start, l.first = start, first
-	if n := sort.Search(len(l.terms), func(i int) bool { return l.terms[i].Index >= first }); n > 1 {
+	if n := sort.Search(len(l.terms), func(i int) bool { return l.terms[i].Index >= first || l.terms[i].Offset > from }); n > 1 {
 		l.terms = slices.Clone(l.terms[n-1:])
 		l.fresh = true
 	}

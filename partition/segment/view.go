@@ -4,6 +4,7 @@ import (
 	"sort"
 
 	"github.com/millstream-io/millstream/partition/producer"
+	"github.com/millstream-io/millstream/partition/tiered"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -26,9 +27,9 @@ type View struct {
 	Voters        []record.ReplicaID // who decides about the log, as this replica has applied it; immutable
 	VotersSettled bool               // they need nobody who decided before them
 	InSync        []record.ReplicaID // that hold what the leader has committed; told by a leader that is not alone; immutable
-	LogStart      record.Offset
-	HighWatermark record.Offset // first offset that readers may not see
-	LastStable    record.Offset // first offset of a transaction that is open, or the high watermark; never below LogStart
+	LogStart      record.Offset      // of the local log; see Earliest
+	HighWatermark record.Offset      // first offset that readers may not see
+	LastStable    record.Offset      // first offset of a transaction that is open, or the high watermark; never below LogStart
 	LogEnd        record.Offset
 	Epochs        []EpochStart    // ascending; immutable
 	Tombstones    uint64          // the index through which compaction may have taken them
@@ -40,6 +41,9 @@ type View struct {
 	Witness bool   // it only votes: nothing else that the view says can be relied on
 	Copied  Copied // by a leader
 	Pinned  bool   `json:"-"` // a backup is reading the log
+
+	Remote    *tiered.List `json:"-"` // the segments in the object store; nil if the log was never tiered
+	Committed int64        `json:"-"` // the bytes of all batches that this incarnation has seen committed
 
 	commit uint64        // the index of the last entry that readers may see
 	tail   []state.Entry // recent entries up to commit, ascending and contiguous; never changed
@@ -60,6 +64,14 @@ func New(v View, commit uint64, tail []state.Entry) *View {
 	v.commit = commit
 	v.tail = tail
 	return &v
+}
+
+// Earliest is the first offset that clients can read. The offsets from there to LogStart are only in the segments of Remote.
+func (v *View) Earliest() record.Offset {
+	if v.Remote.Empty() {
+		return v.LogStart
+	}
+	return v.Remote.Start
 }
 
 // Check says whether a fetch may start at from: from the log start to the high watermark, where there is

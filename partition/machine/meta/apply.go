@@ -158,6 +158,9 @@ func (m *Machine) alterTopic(c *diskv1.AlterTopic) error {
 	if err := checkStream(m.table, topic.Name, len(topic.Partitions), topic.Config.Stream, altered.Config.Stream); err != nil {
 		return err
 	}
+	if err := config.CheckTieringChange(topic.Config, altered.Config); err != nil {
+		return err
+	}
 	m.putTopic(&altered)
 	return nil
 }
@@ -273,6 +276,7 @@ func (m *Machine) placed(have []placement.Partition, plan []*diskv1.PartitionMem
 func (m *Machine) putTopic(topic *placement.Topic) {
 	t := m.editTopics()
 	t.Topics[topic.Name], t.ByID[topic.ID] = topic, topic
+	t.Tiered = t.Tiered || topic.Config.Tiering != nil
 }
 
 func (m *Machine) editTopics() *placement.Table {

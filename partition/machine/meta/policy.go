@@ -19,6 +19,8 @@ const ProducerBlock = 1000
 type Policy struct {
 	// Defaults is what -1 stands for in a request for a topic.
 	Defaults placement.Defaults
+	// CheckObjectStore returns why no topic can be tiered now. It may be nil.
+	CheckObjectStore func() error
 }
 
 // NewTopic asks for a topic. A nil setting means the default. Internal marks a request of the cluster
@@ -69,6 +71,9 @@ func (p Policy) CreateTopic(t *placement.Table, n NewTopic) (PlannedTopic, error
 		return PlannedTopic{}, err
 	}
 	topic = t.Config.Topic(n.Name, topic.Overrides)
+	if err := p.checkTiering(t, config.Topic{}, topic); err != nil {
+		return PlannedTopic{}, err
+	}
 	plan, err := placement.Assign(t, n.Wanted, p.Defaults)
 	if err != nil {
 		return PlannedTopic{}, err
@@ -81,7 +86,7 @@ func (p Policy) CreateTopic(t *placement.Table, n NewTopic) (PlannedTopic, error
 		c = followsDefault(c)
 	}
 	if len(n.Wanted.Assignment) > 0 && canPin(t) {
-		c.stored.GetCreateTopic().Pinned, c.stored.Version = true, versionOfOperations
+		c.stored.GetCreateTopic().Pinned, c.stored.Version = true, max(c.stored.Version, versionOfOperations)
 	}
 	if n.Restoring {
 		c.stored.GetCreateTopic().Restoring, c.stored.Version = true, versionOfObjectStorage
@@ -159,6 +164,9 @@ func (p Policy) AlterTopic(t *placement.Table, r TopicChange) (Command, error) {
 		return Command{}, err
 	}
 	if err := t.Config.CheckTopic(topic.Name, after.Overrides); err != nil {
+		return Command{}, err
+	}
+	if err := p.checkTiering(t, topic.Config, after); err != nil {
 		return Command{}, err
 	}
 	return alterTopic(topic.ID, change), nil

@@ -88,6 +88,9 @@ func (m *Machine) Snapshot() []byte {
 	}
 	m.storeOperations(s)
 	m.storeSettings(s)
+	if m.table.Tiered {
+		s.Version = max(s.Version, snapshotOfTiering)
+	}
 	if slices.ContainsFunc(s.Topics, (*diskv1.StoredTopic).GetRestoring) {
 		s.Version = snapshotOfObjectStorage
 	}
@@ -113,6 +116,7 @@ func (m *Machine) Restore(snapshot []byte) error {
 	}
 	r := New()
 	r.table.Version, r.table.ClusterID = s.Index, s.ClusterId
+	r.table.Tiered = s.Version >= snapshotOfTiering
 	r.table.NextProducer = record.ProducerID(s.NextProducerId)
 	r.nextReplica, r.nextTopic = record.ReplicaID(s.NextReplicaId), s.NextTopic
 	for _, member := range s.Members {

@@ -15,7 +15,7 @@ package diskv1
 // understands.
 const (
 	MetadataCommandVersion  = 17
-	MetadataSnapshotVersion = 13
+	MetadataSnapshotVersion = 14
 	MemberFileVersion       = 1
 	TaskMarkVersion         = 1
 )
