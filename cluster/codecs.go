@@ -69,6 +69,7 @@ func codecs(now func() time.Time) []actors.Codec {
 		plain.Message[controller.DescribeBalancer](70, now),
 		plain.Message[controller.BalancerDescribed](71, now),
 		plain.Message[controller.RecoverPartition](72, now),
+		plain.Message[controller.AlterSettings](79, now),
 
 		actors.Protobuf[peerv1.Heartbeat](73),
 	})

@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/grpc"
 	"github.com/millstream-io/millstream/cluster/gateway/kafka"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/observe/loglevel"
 )
 
 // door is a listener being served.
@@ -84,7 +85,7 @@ func (m *Member) openKafka(l net.Listener) {
 // serveKafka serves one listener; the default one has no name.
 func (m *Member) serveKafka(d *door, l net.Listener, name string) {
 	o := kafka.Options{
-		Logger: m.config.Logger, Advertised: d.advertised, Listener: name, Now: m.config.Now,
+		Logger: m.loggerOf(loglevel.Kafka), Advertised: d.advertised, Listener: name, Now: m.config.Now,
 		MemberBytes: m.inFlight, DrainTimeout: closeTimeout, Bulletins: m.jobReports,
 		Observer: m.config.doorObserver, Security: m.protection.forListener("kafka"),
 	}

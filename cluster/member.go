@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -29,6 +28,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
+	"github.com/millstream-io/millstream/cluster/observe/loglevel"
 	"github.com/millstream-io/millstream/cluster/observe/sampler"
 	"github.com/millstream-io/millstream/cluster/observe/traffic"
 	"github.com/millstream-io/millstream/cluster/registry"
@@ -95,7 +95,8 @@ type Member struct {
 	traffic       *traffic.Table    // who writes and reads what here
 	sampler       *sampler.Sampler  // of the live feed
 	logs          *logbuffer.Buffer // has what config.Logger was told
-	jobReports    *jobreport.Store  // of jobs in processes of their own
+	levels        *loglevel.Levels
+	jobReports    *jobreport.Store // of jobs in processes of their own
 	protection    protection
 
 	objects      objectstore.Store  // of tiered topics; nil: there is none
@@ -135,7 +136,8 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	m := &Member{config: c.withDefaults(), closed: make(chan struct{}), over: make(chan struct{})}
 	m.logs = logbuffer.New()
 	m.jobReports = jobreport.NewStore(m.logs)
-	m.config.Logger = slog.New(m.logs.Handler(m.config.Logger.Handler()))
+	m.levels = loglevel.New(m.config.Logger.Handler())
+	m.config.Logger = m.loggerOf(loglevel.Root)
 	m.inFlight, m.traffic = budget.New(m.config.RequestBytes), traffic.New()
 	m.metrics = observe.New(observe.Options{Snapshot: m.snapshot, Logger: m.config.Logger})
 	m.protection = protection{config: &m.config, meter: m.metrics.Security(), table: m.table.Load, caughtUp: &m.caughtUp}

@@ -22,6 +22,7 @@ import (
 	hostlocal "github.com/millstream-io/millstream/cluster/app/host/local"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/observe/loglevel"
 	"github.com/millstream-io/millstream/cluster/subscription"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/config"
@@ -44,7 +45,7 @@ const controllerName = "cluster"
 
 func (m *Member) openStore() (err error) {
 	m.store, err = engine.Open(engine.Options{
-		Dir: filepath.Join(m.dir, logDirName), Logger: m.config.Logger, BucketBytes: m.config.BucketBytes,
+		Dir: filepath.Join(m.dir, logDirName), Logger: m.loggerOf(loglevel.Store), BucketBytes: m.config.BucketBytes,
 		Observer: m.disk.observer(),
 		OnFence: func(err error) {
 			m.fenced.Store(&err)
@@ -105,7 +106,7 @@ func (m *Member) openActors(ctx context.Context) error {
 	m.jobs = m.newPool("disk", max(4, 2*m.config.TaskWorkers))
 	m.workers = m.newReplacingPool("task", m.config.TaskWorkers, taskactor.LongStep)
 	m.steppers = m.newPool("stream", max(4, 2*m.config.TaskWorkers))
-	m.raftLog = newRaftLog(m.config.Logger.Handler())
+	m.raftLog = newRaftLog(m.loggerOf(loglevel.Replica).Handler())
 	m.system = actors.New(actors.Options{
 		Logger: m.config.Logger, Now: m.config.Now, PoolSize: max(4, m.config.TaskWorkers),
 		OnUnknown: func(id actors.Identity, msg any) {
@@ -130,7 +131,7 @@ func (m *Member) openActors(ctx context.Context) error {
 		Store: &watchedStore{LogStore: m.store, damage: m.damage, elsewhere: m.wholeElsewhere}, Probe: m.probe,
 		Serves: func(r placement.Replica) bool { return m.peers.serves(r) },
 		Now:    m.config.Now, Ahead: m.clocks.ahead, AutoCreate: m.config.AutoCreateTopics, OnlyKnownTopics: m.config.OnlyKnownTopics,
-		MemberConfig: m.describe, Volume: m.volume, Logger: m.config.Logger,
+		MemberConfig: m.describe, Loggers: m.levels, Volume: m.volume, Logger: m.config.Logger,
 		Apps: m.apps, Runs: m.apps.Runs, Damage: m.Damage, Traffic: m.traffic, Settle: m.settled,
 		LeaderOf: func(tp record.TopicPartition) (actors.Ref, bool) { return m.peers.leader(tp) },
 	})

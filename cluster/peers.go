@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/membership"
+	"github.com/millstream-io/millstream/cluster/observe/loglevel"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/liveness"
 	"github.com/millstream-io/millstream/partition/machine/meta"
@@ -73,7 +74,7 @@ func (m *Member) openPeers() error {
 		Secret: []byte(m.config.ClusterSecret), Secrets: m.secretFile.secrets(), Listener: m.linkDoor, Contact: m.standing.Contact,
 		Admit: p.admit, Refused: p.refused, Down: p.down, Urgent: m.id.metadata,
 		Addresses: p.addresses, Receive: p.receive, Letter: m.system.Letter, Lost: p.lost, Came: p.came, Gone: p.gone,
-		Logger: m.config.Logger, Now: m.config.Now,
+		Logger: m.loggerOf(loglevel.Link), Now: m.config.Now,
 	})
 	if err != nil {
 		return fmt.Errorf("open the link to other nodes: %w", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
+	"github.com/millstream-io/millstream/cluster/observe/loglevel"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -27,6 +28,11 @@ const (
 // Logger returns the node's logger. Its lines go to Config.Logger, and are buffered for the console and GET /api/v1/logs. A line with
 // the attribute "app" belongs to that application, and `millstream app logs` shows it.
 func (m *Member) Logger() *slog.Logger { return m.config.Logger }
+
+// loggerOf returns the logger of a part of the node whose level can be set separately.
+func (m *Member) loggerOf(part loglevel.Logger) *slog.Logger {
+	return slog.New(m.logs.Handler(m.levels.Handler(part)))
+}
 
 // offerLogs serves this node's log lines to all nodes. self is read for each request, because the node gets its id later.
 func offerLogs(reports *fanout.Registry, lines *logbuffer.Buffer, self *record.MemberID, now func() time.Time) {

@@ -121,6 +121,8 @@ func (s *shell) Receive(c actors.Context, m any) {
 		s.createPartitions(c, m)
 	case AlterTopics:
 		s.alterTopics(c, m)
+	case AlterSettings:
+		s.alterSettings(c, m)
 	case ChangeAccess:
 		s.changeAccess(c, m)
 	case ChangeDefinitions:

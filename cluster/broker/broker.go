@@ -71,6 +71,7 @@ type Config struct {
 
 	AutoCreate   bool
 	MemberConfig func() []config.Entry // what DescribeConfigs tells of this member
+	Loggers      Loggers               // nil: levels cannot be changed
 
 	// LeaderOf finds the actor of the replica that leads a partition, on whichever member.
 	LeaderOf func(record.TopicPartition) (actors.Ref, bool)

@@ -41,9 +41,19 @@ func (b *Broker) describe(r ConfigResource) ([]config.Entry, error) {
 		if err := b.isSelf(r.Name); err != nil {
 			return nil, err
 		}
-		return append(b.c.MemberConfig(), b.throttles()...), nil
+		return append(b.nodeConfig(), b.throttles()...), nil
+	case ResourceLogger:
+		if err := b.checkLoggers(r.Name); err != nil {
+			return nil, err
+		}
+		return b.c.Loggers.Describe(), nil
+	case ResourceGroup:
+		if r.Name == "" {
+			return nil, config.CheckGroupName(r.Name)
+		}
+		return config.DescribeGroup(b.Table().GroupConfig(r.Name)), nil
 	}
-	return nil, noConfig(r.Type)
+	return nil, r.Type.Check()
 }
 
 // isSelf refuses the name of another member; none means the defaults of all, which are this one's.
@@ -55,7 +65,7 @@ func (b *Broker) isSelf(name string) error {
 		WithHint("ask the member whose configuration it is")
 }
 
-// AlterConfigs implements Port. Of a member only the throttles of moves can change: the rest of its
+// AlterConfigs implements Port. Of a member only the throttles of moves and the log levels can change: the rest of its
 // configuration is read when it starts. What asks for no change of it is done.
 func (b *Broker) AlterConfigs(_ Who, a []AlterConfig, validateOnly bool, deadline time.Time,
 	done func([]AlteredConfig)) {
@@ -69,48 +79,35 @@ func (b *Broker) AlterConfigs(_ Who, a []AlterConfig, validateOnly bool, deadlin
 			at = append(at, i)
 		}
 	}
-	throttle := func() { b.throttle(a, out, validateOnly, deadline, func() { done(out) }) }
-	if len(at) == 0 {
-		throttle()
-		return
-	}
-	ask(b, deadline, m, func(altered controller.TopicsAltered, err error) {
-		for n, i := range at {
-			if out[i].Err = err; err == nil {
-				out[i].Err = altered.Errs[n]
-			}
-		}
-		throttle()
+	b.askToAlter(m, at, out, deadline, func() {
+		b.alterSettings(a, out, validateOnly, deadline, func() {
+			b.throttle(a, out, validateOnly, deadline, func() { done(out) })
+		})
 	})
 }
 
-// alterable refuses what is no topic, unless it is this member and nothing would change: tools that have moved replicas
-// take throttles away that were never set, others set again what they have read.
+// alterable makes the checks that need no controller.
 func (b *Broker) alterable(r AlterConfig) error {
 	switch r.Type {
-	case ResourceTopic:
-		return nil
 	case ResourceBroker:
-		if err := b.isSelf(r.Name); err != nil {
-			return err
-		}
-		entries := b.c.MemberConfig()
-		for _, op := range r.Ops {
-			same := func(e config.Entry) bool { return e.Key == op.Key && op.Value != nil && e.Value == *op.Value }
-			if isThrottle(op.Key) && r.Name != "" {
-				continue
-			}
-			if op.Verb != config.Delete && (op.Verb != config.Set || !slices.ContainsFunc(entries, same)) {
-				return fault.New(fault.InvalidRequest, "the configuration of a member cannot change while it runs: %q", op.Key).
-					WithHint("change its file, environment or flags, and restart it; topics have keys of their own")
-			}
-		}
-		return nil
+		return b.checkBrokerOps(r)
+	case ResourceLogger:
+		return b.checkLoggers(r.Name)
+	case ResourceGroup:
+		return config.CheckGroupName(r.Name)
+	case ResourceClientMetrics:
+		return fault.New(fault.InvalidRequest, "client metrics subscriptions (KIP-714) are not supported").
+			WithHint("collect the metrics in the clients")
 	}
-	return noConfig(r.Type)
+	return r.Type.Check()
 }
 
-func noConfig(t ResourceType) error {
+// Check rejects an unknown resource type. Error: fault.InvalidRequest.
+func (t ResourceType) Check() error {
+	switch t {
+	case ResourceTopic, ResourceBroker, ResourceLogger, ResourceClientMetrics, ResourceGroup:
+		return nil
+	}
 	return fault.New(fault.InvalidRequest, "resource type %d has no configuration here", t).
-		WithHint("name a topic (2) or a broker (4)")
+		WithHint("name a topic (2), a broker (4), its loggers (8) or a group (32)")
 }

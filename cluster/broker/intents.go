@@ -227,8 +227,11 @@ type ResourceType int8
 
 // The resource types that have a configuration.
 const (
-	ResourceTopic  ResourceType = 2
-	ResourceBroker ResourceType = 4
+	ResourceTopic         ResourceType = 2
+	ResourceBroker        ResourceType = 4
+	ResourceLogger        ResourceType = 8  // the log levels of a node, by its decimal id
+	ResourceClientMetrics ResourceType = 16 // subscriptions of KIP-714, of which there are none
+	ResourceGroup         ResourceType = 32
 )
 
 // ConfigResource asks for the configuration of a topic or of a member (by decimal id; empty: cluster-wide

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -29,6 +30,17 @@ type Metadata interface {
 	Quorum(who Who) Quorum
 	// AutoCreate reports whether this node creates topics on first use. It needs no permission.
 	AutoCreate() bool
+	// Identity is what a gateway needs to negotiate with a client that has not authenticated yet. It needs no permission.
+	Identity() Identity
+	// ConfiguredGroups lists the groups that have settings of their own, ascending.
+	ConfiguredGroups(who Who) []string
+}
+
+// Identity names a node, and says which features all nodes of its cluster have.
+type Identity struct {
+	ClusterID  string
+	Self       record.MemberID
+	GroupKinds bool // see meta.KnowGroupKinds
 }
 
 // Cluster identifies a cluster and lists its nodes.
@@ -66,6 +78,12 @@ func (c Catalog) Table() *placement.Table { return c.table.Load() }
 func (c Catalog) Cluster(Who) Cluster {
 	t := c.Table()
 	return Cluster{ID: t.ClusterID, Self: c.self, Controller: c.self, Members: t.MembersByID()}
+}
+
+// Identity implements Metadata.
+func (c Catalog) Identity() Identity {
+	t := c.Table()
+	return Identity{ClusterID: t.ClusterID, Self: c.self, GroupKinds: meta.KnowGroupKinds(t) == nil}
 }
 
 // Topics implements Metadata.

@@ -199,6 +199,13 @@ func (b *behind) Quorum(who) broker.Quorum   { b.got("Quorum", nil); return brok
 func (b *behind) MetadataVersion() uint64    { b.got("MetadataVersion", nil); return 1 }
 func (b *behind) AutoCreate() bool           { b.got("AutoCreate", nil); return true }
 
+func (b *behind) Identity() broker.Identity { b.got("Identity", nil); return broker.Identity{} }
+
+func (b *behind) ConfiguredGroups(who) []string {
+	b.got("ConfiguredGroups", nil)
+	return []string{"billing", "secret"}
+}
+
 func (b *behind) Topics(who) []broker.Topic {
 	b.got("Topics", nil)
 	return []broker.Topic{{Name: "orders"}, {Name: "secret"}}

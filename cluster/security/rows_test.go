@@ -94,6 +94,8 @@ var topicRows = []row{
 	{method: "Leader", args: args(ordersRef, 0), least: least(onOrders(describe)), traits: mute | unheard},
 	{method: "MetadataVersion", traits: public},
 	{method: "AutoCreate", traits: public},
+	{method: "Identity", traits: public},
+	{method: "ConfiguredGroups", least: least(onBilling(access.DescribeConfigs)), traits: filters | mute | unheard, shows: "billing"},
 	{
 		method: "CreateTopics", args: args(one(broker.NewTopic{Name: "orders"}), false),
 		least: least(onOrders(create)), traits: changes | filters,
@@ -132,6 +134,30 @@ var topicRows = []row{
 		method: "AlterConfigs of a member", args: args(one(broker.AlterConfig{Type: broker.ResourceBroker}), false),
 		least: least(onCluster(access.AlterConfigs)), traits: changes,
 	},
+	{
+		method: "AlterConfigs of loggers", args: args(one(broker.AlterConfig{Type: broker.ResourceLogger, Name: "1"}), false),
+		least: least(onCluster(access.AlterConfigs)), traits: changes,
+	},
+	{
+		method: "DescribeConfigs of a group", args: args(one(broker.ConfigResource{Type: broker.ResourceGroup, Name: "billing"})),
+		least: least(onBilling(access.DescribeConfigs)),
+	},
+	{
+		method: "AlterConfigs of a group", args: args(groupSetting(config.KeyShareOffsetReset, "earliest"), false),
+		least: least(onBilling(access.AlterConfigs)), traits: changes,
+	},
+	{
+		method: "AlterConfigs for dead letters", args: args(groupSetting(config.KeyDeadLetterTopic, "orders"), false),
+		least: least(onBilling(access.AlterConfigs), onOrders(write)), traits: changes,
+	},
+	{
+		method: "AlterConfigs to copy dead letters", args: args(groupSetting(config.KeyDeadLetterCopy, "true"), false),
+		least: least(onBilling(access.AlterConfigs), onCluster(access.AlterConfigs)), traits: changes,
+	},
+}
+
+func groupSetting(key, value string) []broker.AlterConfig {
+	return one(broker.AlterConfig{Type: broker.ResourceGroup, Name: "billing", Ops: one(config.Op{Key: key, Value: &value})})
 }
 
 func setting(topic, key, value string) []broker.AlterConfig {

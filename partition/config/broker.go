@@ -29,7 +29,7 @@ type Broker struct {
 
 // DescribeBroker lists a member's configuration under Kafka's names, in a fixed order; defaults is what a
 // member runs with whose configuration says nothing. All keys are read-only: they change with a restart.
-// The cluster-wide defaults of topic keys follow.
+// The fixed defaults of topic keys follow; DescribeCluster has those that can be set.
 func DescribeBroker(running, defaults Broker) []Entry {
 	var entries []Entry
 	add := func(key string, kind ValueType, value, preset, doc string) {
@@ -48,7 +48,7 @@ func DescribeBroker(running, defaults Broker) []Entry {
 		add(k.name, k.kind, k.value(running), k.value(defaults), k.doc)
 	}
 	for _, k := range keys {
-		if name := clusterKey[k.name]; name != "" {
+		if name := clusterKey[k.name]; name != "" && !IsClusterKey(name) {
 			add(name, k.kind, k.preset, k.preset, k.doc)
 		}
 	}

@@ -61,7 +61,8 @@ const (
 
 var defaultGroup = StoredGroup(nil, nil)
 
-// DefaultGroup returns the configuration of a group for which nothing is set. The defaults are those of Kafka 4.4.
+// DefaultGroup returns the configuration of a group for which nothing is set. The defaults are those of Kafka 4.4, except that
+// consumers send a heartbeat every second: the interval bounds how fast a group settles.
 func DefaultGroup() *Group { return defaultGroup }
 
 // StoredGroup parses settings that were validated earlier, and keeps both maps. A value that this build does not accept counts as

@@ -40,10 +40,10 @@ type groupKey struct {
 // not exist here.
 var groupKeys = []groupKey{
 	sessionKey(KeyConsumerSession, func(g *Group) *time.Duration { return &g.Consumer.SessionTimeout }),
-	heartbeatKey(KeyConsumerHeartbeat, func(g *Group) *time.Duration { return &g.Consumer.HeartbeatInterval }),
+	heartbeatKey(KeyConsumerHeartbeat, "1000", func(g *Group) *time.Duration { return &g.Consumer.HeartbeatInterval }),
 	assignmentKey(KeyConsumerAssignment, func(g *Group) *time.Duration { return &g.Consumer.AssignmentInterval }),
 	sessionKey(KeyShareSession, func(g *Group) *time.Duration { return &g.Share.SessionTimeout }),
-	heartbeatKey(KeyShareHeartbeat, func(g *Group) *time.Duration { return &g.Share.HeartbeatInterval }),
+	heartbeatKey(KeyShareHeartbeat, "5000", func(g *Group) *time.Duration { return &g.Share.HeartbeatInterval }),
 	assignmentKey(KeyShareAssignment, func(g *Group) *time.Duration { return &g.Share.AssignmentInterval }),
 	durationKey(key{
 		name: KeyShareLockDuration, preset: "30000", min: 1000, max: 3_600_000,
@@ -78,9 +78,9 @@ func sessionKey(name string, field func(*Group) *time.Duration) groupKey {
 	return durationKey(key{name: name, preset: "45000", min: 1000, max: 1_800_000, doc: doc}, field)
 }
 
-func heartbeatKey(name string, field func(*Group) *time.Duration) groupKey {
+func heartbeatKey(name, preset string, field func(*Group) *time.Duration) groupKey {
 	const doc = "Milliseconds between the heartbeats of a member; less than the session timeout."
-	return durationKey(key{name: name, preset: "5000", min: 50, max: 600_000, doc: doc}, field)
+	return durationKey(key{name: name, preset: preset, min: 50, max: 600_000, doc: doc}, field)
 }
 
 func assignmentKey(name string, field func(*Group) *time.Duration) groupKey {

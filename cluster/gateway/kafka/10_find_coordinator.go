@@ -1,10 +1,11 @@
 package kafka
 
-// FindCoordinator, versions 0 to 5.
+// FindCoordinator, versions 0 to 6.
 //
 // v0 knows groups only · v1 a type of key: 0 for groups, 1 for transactions · v3 flexible · v4 several keys in
 // one request · v5 a code of transactions. librdkafka takes a broker that does not advertise this key for one that
-// knows no lz4. A key that stands twice is answered once.
+// knows no lz4. A key that stands twice is answered once. v6 adds the key type 2, by which Kafka's brokers find their share
+// coordinator. It is rejected: partition leaders keep the state of share groups here.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

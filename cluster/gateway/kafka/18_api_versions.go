@@ -1,13 +1,13 @@
 package kafka
 
-// ApiVersions, versions 0 to 4.
+// ApiVersions, versions 0 to 5.
 //
 // The answer's header is that of version 0 in every version, so that a client can read it whatever it
 // knows. An unknown version is answered in version 0 with UNSUPPORTED_VERSION and the range of this key,
 // and the client asks again. v3 is flexible and brings the client's name and version, which must look
 // like ones. It also brings features: transaction.version is at 2, so that clients which know it end their
 // epoch with every transaction and add no partitions themselves (KIP-890). Only v4 may be told of a range that
-// begins at 0.
+// begins at 0. v5 may name the cluster and the node that the client expects; a mismatch makes it bootstrap again (KIP-1242).
 //
 // A client that has left TLS out is answered as helps it most. The Java client without SASL would connect again until its time is
 // up: it is told of the keys of a login only, and fails at once. Others are led on to their login, which tells them why. Where there
@@ -28,10 +28,7 @@ const (
 
 	javaClient = "apache-kafka-java"
 
-	transactionFeature       = "transaction.version"
-	transactionVersion int16 = 2
-	// featuresEpoch has to grow with every change of the features: clients go by the greatest that a member tells them.
-	featuresEpoch = 1
+	wireRebootstrapRequired int16 = 129
 )
 
 // softwareName is what KIP-511 takes for a client's name and version.
@@ -45,7 +42,7 @@ func (c *conn) apiVersions(k *call, body []byte) error {
 	r := kmsg.NewPtrApiVersionsResponse()
 	named := softwareName.MatchString(req.ClientSoftwareName) &&
 		softwareName.MatchString(req.ClientSoftwareVersion)
-	switch {
+	switch node := c.s.port.Identity(); {
 	case c.login.plainText && req.ClientSoftwareName == javaClient:
 		for _, a := range served() {
 			if a.key == keyApiVersions || ofSASL(a.key) {
@@ -56,24 +53,15 @@ func (c *conn) apiVersions(k *call, body []byte) error {
 		return turnedAway{err: listener.ErrPlainText}
 	case k.version >= apiVersionsSoftware && !named:
 		r.ErrorCode = fault.InvalidRequest.Kafka()
+	case (req.ClusterID == nil) != (req.NodeID == noNode):
+		r.ErrorCode = fault.InvalidRequest.Kafka()
+	case req.ClusterID != nil && (*req.ClusterID != node.ClusterID || req.NodeID != int32(node.Self)):
+		r.ErrorCode = wireRebootstrapRequired
 	default:
-		for _, a := range served() {
-			r.ApiKeys = append(r.ApiKeys, apiRange(&a))
-		}
-		addFeatures(r, k.version)
+		announce(r, k.version, node)
 	}
 	k.answer = func(o *output) { o.message(r) }
 	return nil
-}
-
-func addFeatures(r *kmsg.ApiVersionsResponse, version int16) {
-	if version >= apiVersionsFromZero {
-		r.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: transactionFeature, MaxVersion: transactionVersion}}
-	}
-	r.FinalizedFeaturesEpoch = featuresEpoch
-	r.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{
-		{Name: transactionFeature, MinVersionLevel: transactionVersion, MaxVersionLevel: transactionVersion},
-	}
 }
 
 // unknownApiVersions answers a version that is not known. Of such a request nothing but its correlation

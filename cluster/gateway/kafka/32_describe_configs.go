@@ -11,7 +11,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/config"
-	"github.com/millstream-io/millstream/proto/fault"
 )
 
 // resourceID names a resource of a request.
@@ -52,9 +51,7 @@ func (c *conn) describeResource(k *call, req *kmsg.DescribeConfigsRequest,
 	if len(q.ConfigNames) > 0 {
 		want.Keys = q.ConfigNames
 	}
-	if want.Type != broker.ResourceTopic && want.Type != broker.ResourceBroker {
-		err := fault.New(fault.InvalidRequest, "resource type %d has no configuration here", want.Type).
-			WithHint("ask for a topic (2) or a broker (4)")
+	if err := want.Type.Check(); err != nil {
 		r.ErrorCode, r.ErrorMessage = kafkaCode(err), kafkaMessage(err)
 		return r
 	}
@@ -82,8 +79,13 @@ func describeEntry(req *kmsg.DescribeConfigsRequest, e *config.Entry,
 	if req.IncludeDocumentation && e.Doc != "" {
 		r.Documentation = &e.Doc
 	}
-	if req.IncludeSynonyms {
-		r.ConfigSynonyms = append(r.ConfigSynonyms, synonym(e.Key, r.Value, e.Source))
+	if req.IncludeSynonyms && e.Source != config.SourceLogger {
+		if e.Inherited == "" || e.Source != config.SourceCluster {
+			r.ConfigSynonyms = append(r.ConfigSynonyms, synonym(e.Key, r.Value, e.Source))
+		}
+		if e.Inherited != "" {
+			r.ConfigSynonyms = append(r.ConfigSynonyms, synonym(config.BrokerKeyOf(e.Key), &e.Inherited, config.SourceCluster))
+		}
 		if e.Source != config.SourceDefault && !r.IsSensitive {
 			r.ConfigSynonyms = append(r.ConfigSynonyms, synonym(e.Key, &e.Default, config.SourceDefault))
 		}

@@ -3,7 +3,7 @@ package kafka
 // DescribeCluster, versions 0 to 2, flexible from the first.
 //
 // v1 kind of endpoint: only brokers (1) are described, controllers (2) have no endpoint of their own · v2
-// fenced members: none is listed.
+// nodes that are away are listed as fenced, on request (KIP-1073).
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -47,9 +47,12 @@ func (c *conn) describedCluster(k *call, req *kmsg.DescribeClusterRequest) kmsg.
 	}
 	nodes := c.nodes(cluster)
 	r.ControllerID = controllerID(cluster, nodes)
+	if req.IncludeFencedBrokers {
+		nodes = c.allNodes(cluster)
+	}
 	for _, n := range nodes {
 		b := kmsg.NewDescribeClusterResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack = n.id, n.host, n.port, n.rack
+		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced = n.id, n.host, n.port, n.rack, n.away
 		r.Brokers = append(r.Brokers, b)
 	}
 	if req.IncludeClusterAuthorizedOperations {

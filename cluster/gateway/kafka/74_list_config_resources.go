@@ -2,9 +2,8 @@ package kafka
 
 // ListConfigResources, versions 0 and 1, both flexible.
 //
-// v0 lists client metrics subscriptions (KIP-1000), of which there are none · v1 takes resource types (KIP-1142). Topics and
-// brokers have a configuration; Kafka's types for broker loggers, client metrics and groups are empty here. No types means all.
-// Any other type gets UNSUPPORTED_VERSION.
+// v0 lists client metrics subscriptions (KIP-1000), of which there are none · v1 takes resource types (KIP-1142). Groups are listed
+// if they have settings of their own. No types means all. An unknown type gets UNSUPPORTED_VERSION.
 
 import (
 	"slices"
@@ -16,9 +15,6 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
-
-// emptyResources are the configuration resource types that Kafka has and Millstream does not.
-var emptyResources = []int8{8, 16, 32}
 
 func (c *conn) listConfigResources(k *call, body []byte) error {
 	req := kmsg.NewPtrListConfigResourcesRequest()
@@ -33,10 +29,9 @@ func (c *conn) listConfigResources(k *call, body []byte) error {
 			one.Type, one.Name = int8(kind), name
 			r.ConfigResources = append(r.ConfigResources, one)
 		}
-		topics, members := int8(broker.ResourceTopic), int8(broker.ResourceBroker)
-		unknown := func(t int8) bool { return t != topics && t != members && !slices.Contains(emptyResources, t) }
-		wants := func(kind int8) bool {
-			return k.version > 0 && (len(req.ResourceTypes) == 0 || slices.Contains(req.ResourceTypes, kind))
+		unknown := func(t int8) bool { return broker.ResourceType(t).Check() != nil }
+		wants := func(kind broker.ResourceType) bool {
+			return k.version > 0 && (len(req.ResourceTypes) == 0 || slices.Contains(req.ResourceTypes, int8(kind)))
 		}
 		r.ErrorCode = k.code(k.onCluster(access.DescribeConfigs))
 		if r.ErrorCode == 0 && slices.ContainsFunc(req.ResourceTypes, unknown) {
@@ -46,14 +41,21 @@ func (c *conn) listConfigResources(k *call, body []byte) error {
 			o.message(r)
 			return
 		}
-		if wants(topics) {
+		if wants(broker.ResourceTopic) {
 			for _, t := range c.s.port.Topics(k.who) {
 				add(broker.ResourceTopic, t.Name)
 			}
 		}
-		if wants(members) {
+		for _, kind := range []broker.ResourceType{broker.ResourceBroker, broker.ResourceLogger} {
 			for _, n := range c.nodes(c.s.port.Cluster(k.who)) {
-				add(broker.ResourceBroker, strconv.Itoa(int(n.id)))
+				if wants(kind) {
+					add(kind, strconv.Itoa(int(n.id)))
+				}
+			}
+		}
+		if wants(broker.ResourceGroup) {
+			for _, name := range c.s.port.ConfiguredGroups(k.who) {
+				add(broker.ResourceGroup, name)
 			}
 		}
 		o.message(r)

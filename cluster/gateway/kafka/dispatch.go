@@ -53,8 +53,10 @@ const (
 	keyDescribeUserCredentials int16 = 50
 	keyAlterUserCredentials    int16 = 51
 	keyDescribeQuorum          int16 = 55
+	keyUpdateFeatures          int16 = 57
 	keyDescribeCluster         int16 = 60
 	keyDescribeProducers       int16 = 61
+	keyUnregisterBroker        int16 = 64
 	keyDescribeTransactions    int16 = 65
 	keyListTransactions        int16 = 66
 	keyListConfigResources     int16 = 74
@@ -85,7 +87,7 @@ func served() []api {
 		{keyMetadata, 0, 13, 9, metadataShape, (*conn).metadata},
 		{keyOffsetCommit, 2, 9, 8, offsetCommitShape, (*conn).offsetCommit},
 		{keyOffsetFetch, 1, 9, 6, offsetFetchShape, (*conn).offsetFetch},
-		{keyFindCoordinator, 0, 5, 3, findCoordinatorShape, (*conn).findCoordinator},
+		{keyFindCoordinator, 0, 6, 3, findCoordinatorShape, (*conn).findCoordinator},
 		{keyJoinGroup, 0, 9, 6, joinGroupShape, (*conn).joinGroup},
 		{keyHeartbeat, 0, 4, 4, heartbeatShape, (*conn).heartbeat},
 		{keyLeaveGroup, 0, 5, 4, leaveGroupShape, (*conn).leaveGroup},
@@ -93,7 +95,7 @@ func served() []api {
 		{keyDescribeGroups, 0, 6, 5, describeGroupsShape, (*conn).describeGroups},
 		{keyListGroups, 0, 5, 3, listGroupsShape, (*conn).listGroups},
 		{keySaslHandshake, 0, 1, never, saslHandshakeShape, (*conn).saslHandshake},
-		{keyApiVersions, 0, 4, 3, apiVersionsShape, (*conn).apiVersions},
+		{keyApiVersions, 0, 5, 3, apiVersionsShape, (*conn).apiVersions},
 		{keyCreateTopics, 0, 7, 5, createTopicsShape, (*conn).createTopics},
 		{keyDeleteTopics, 0, 6, 4, deleteTopicsShape, (*conn).deleteTopics},
 		{keyDeleteRecords, 0, 2, 2, deleteRecordsShape, (*conn).deleteRecords},
@@ -123,8 +125,10 @@ func served() []api {
 		{keyDescribeUserCredentials, 0, 0, 0, describeUserCredentialsShape, (*conn).describeUserCredentials},
 		{keyAlterUserCredentials, 0, 0, 0, alterUserCredentialsShape, (*conn).alterUserCredentials},
 		{keyDescribeQuorum, 0, 2, 0, describeQuorumShape, (*conn).describeQuorum},
+		{keyUpdateFeatures, 0, 2, 0, updateFeaturesShape, (*conn).updateFeatures},
 		{keyDescribeCluster, 0, 2, 0, describeClusterShape, (*conn).describeCluster},
 		{keyDescribeProducers, 0, 0, 0, describeProducersShape, (*conn).describeProducers},
+		{keyUnregisterBroker, 0, 0, 0, unregisterBrokerShape, (*conn).unregisterBroker},
 		{keyDescribeTransactions, 0, 0, 0, describeTransactionsShape, (*conn).describeTransactions},
 		{keyListTransactions, 0, 2, 0, listTransactionsShape, (*conn).listTransactions},
 		{keyListConfigResources, 0, 1, 0, listConfigResourcesShape, (*conn).listConfigResources},

@@ -63,7 +63,10 @@ var metadataShape = shape{fields: []field{
 	boolean.since(8),           // topic operations
 }}
 
-var apiVersionsShape = shape{fields: []field{text().since(3), text().since(3)}}
+var apiVersionsShape = shape{fields: []field{
+	text().since(3), text().since(3), // software name and version
+	text().orNull().since(5), number32.since(5), // cluster id and node id
+}}
 
 var saslHandshakeShape = shape{fields: []field{text()}}
 

@@ -60,3 +60,11 @@ var describeQuorumShape = shape{fields: []field{
 var listConfigResourcesShape = shape{fields: []field{
 	list(number8).since(1),
 }}
+
+var updateFeaturesShape = shape{fields: []field{
+	number32,                           // timeout
+	structs(text(), number16, number8), // feature, level, upgrade type (in v0, whether it may be a downgrade)
+	boolean.since(1),                   // validate only
+}}
+
+var unregisterBrokerShape = shape{fields: []field{number32}}

@@ -139,6 +139,7 @@ func (c *call) configsOf(kind broker.ResourceType, name string) ([]config.Entry,
 
 var sourceNames = map[config.Source]string{
 	config.SourceTopic: "DYNAMIC_TOPIC_CONFIG", config.SourceBroker: "STATIC_BROKER_CONFIG", config.SourceDefault: "DEFAULT_CONFIG",
+	config.SourceCluster: "DYNAMIC_DEFAULT_BROKER_CONFIG",
 }
 
 // configData adds to each entry the fields that identify its resource.
