@@ -54,7 +54,7 @@ func TestAlterConfigs(t *testing.T) {
 	} {
 		wantCode(t, got[i].Name, got[i].Err, want)
 	}
-	if got[0].Type != broker.ResourceBroker || !strings.Contains(got[0].Err.Error(), "while it runs") {
+	if got[0].Type != broker.ResourceBroker || !strings.Contains(got[0].Err.Error(), "while a node runs") {
 		t.Errorf("a member: %+v", got[0])
 	}
 	wantCode(t, "too large now", (<-m.send(broker.Produce{Topic: "t", Acks: 1, Frame: frame(3000)})).Err, fault.RecordTooLarge)

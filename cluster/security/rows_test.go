@@ -95,7 +95,7 @@ var topicRows = []row{
 	{method: "MetadataVersion", traits: public},
 	{method: "AutoCreate", traits: public},
 	{method: "Identity", traits: public},
-	{method: "ConfiguredGroups", least: least(onBilling(access.DescribeConfigs)), traits: filters | mute | unheard, shows: "billing"},
+	{method: "ConfiguredGroups", least: least(onGroup(access.DescribeConfigs)), traits: filters | mute | unheard, shows: "billing"},
 	{
 		method: "CreateTopics", args: args(one(broker.NewTopic{Name: "orders"}), false),
 		least: least(onOrders(create)), traits: changes | filters,
@@ -140,19 +140,19 @@ var topicRows = []row{
 	},
 	{
 		method: "DescribeConfigs of a group", args: args(one(broker.ConfigResource{Type: broker.ResourceGroup, Name: "billing"})),
-		least: least(onBilling(access.DescribeConfigs)),
+		least: least(onGroup(access.DescribeConfigs)),
 	},
 	{
 		method: "AlterConfigs of a group", args: args(groupSetting(config.KeyShareOffsetReset, "earliest"), false),
-		least: least(onBilling(access.AlterConfigs)), traits: changes,
+		least: least(onGroup(access.AlterConfigs)), traits: changes,
 	},
 	{
 		method: "AlterConfigs for dead letters", args: args(groupSetting(config.KeyDeadLetterTopic, "orders"), false),
-		least: least(onBilling(access.AlterConfigs), onOrders(write)), traits: changes,
+		least: least(onGroup(access.AlterConfigs), onOrders(write)), traits: changes,
 	},
 	{
 		method: "AlterConfigs to copy dead letters", args: args(groupSetting(config.KeyDeadLetterCopy, "true"), false),
-		least: least(onBilling(access.AlterConfigs), onCluster(access.AlterConfigs)), traits: changes,
+		least: least(onGroup(access.AlterConfigs), onCluster(access.AlterConfigs)), traits: changes,
 	},
 }
 

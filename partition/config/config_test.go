@@ -290,8 +290,8 @@ func TestDescribeBroker(t *testing.T) {
 	running := defaults
 	running.Partitions, running.AutoCreate, running.Advertised = 4, true, "127.0.0.1:9092"
 	got := map[string]Entry{}
-	for _, e := range DescribeBroker(running, defaults) {
-		if _, twice := got[e.Key]; twice || !e.ReadOnly || e.Value == "" {
+	for _, e := range append(DescribeBroker(running, defaults), DescribeCluster(Cluster{})...) {
+		if _, twice := got[e.Key]; twice || e.ReadOnly == IsClusterKey(e.Key) || e.Value == "" {
 			t.Errorf("%+v", e)
 		}
 		got[e.Key] = e

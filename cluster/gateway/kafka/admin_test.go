@@ -226,12 +226,12 @@ func TestDescribeCluster(t *testing.T) {
 	}
 }
 
-// Goal: another resource type than topic and broker is refused with a message. Method: type 8.
+// Goal: an unknown resource type is refused with a message. Method: type 9.
 func TestDescribeConfigsUnknownType(t *testing.T) {
 	d := openDoor(t, newMemPort())
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Version = 4
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: 8, ResourceName: "x"}}
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: 9, ResourceName: "x"}}
 	rs := d.dial().ask(req).(*kmsg.DescribeConfigsResponse).Resources
 	if len(rs) != 1 || rs[0].ErrorCode != 42 || !strings.Contains(*rs[0].ErrorMessage, "topic (2)") {
 		t.Fatalf("%+v", rs)

@@ -63,7 +63,7 @@ func TestResourcesAndQuorum(t *testing.T) {
 		code    int16
 	}{
 		{0, nil, nil, 0},
-		{1, nil, []string{"t", "1"}, 0},
+		{1, nil, []string{"t", "1", "1"}, 0},
 		{1, []int8{2}, []string{"t"}, 0},
 		{1, []int8{4, 16}, []string{"1"}, 0},
 		{1, []int8{2, 99}, nil, fault.UnsupportedVersion.Kafka()},

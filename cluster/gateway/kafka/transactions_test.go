@@ -72,10 +72,10 @@ func wantCodes(t *testing.T, resp kmsg.Response, want ...int16) {
 // fail. Method: the versions of ApiVersions that have features.
 func TestTransactionVersionIsAnnounced(t *testing.T) {
 	_, _, r := transacting(t)
-	for v, supported := range map[int16]int{3: 0, 4: 1} {
+	for v, supported := range map[int16]int{3: 1, 4: 4} {
 		resp := r.ask(&kmsg.ApiVersionsRequest{Version: v, ClientSoftwareName: "a", ClientSoftwareVersion: "1"}).(*kmsg.ApiVersionsResponse)
 		f := resp.FinalizedFeatures
-		if len(resp.SupportedFeatures) != supported || resp.FinalizedFeaturesEpoch < 0 || len(f) != 1 ||
+		if len(resp.SupportedFeatures) != supported || resp.FinalizedFeaturesEpoch < 0 || len(f) != 4 ||
 			f[0].Name != "transaction.version" || f[0].MaxVersionLevel != 2 {
 			t.Errorf("v%d: %+v", v, resp)
 		}
