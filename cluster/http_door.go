@@ -247,7 +247,7 @@ func (p *placed) observed() observe.Partition {
 	}
 	if v := p.view.Load(); v != nil {
 		o.Leader, o.Epoch = v.Leader, v.Epoch
-		o.LogStart, o.HighWatermark, o.LastStable, o.LogEnd = v.LogStart, v.HighWatermark, v.LastStable, v.LogEnd
+		o.LogStart, o.HighWatermark, o.LastStable, o.LogEnd = v.Earliest(), v.HighWatermark, v.LastStable, v.LogEnd
 		o.OpenTransactions, o.AbortedTransactions = v.Open, v.Aborts.Len()
 		o.Erasures = v.Erasures
 	}

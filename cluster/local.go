@@ -143,7 +143,7 @@ func (l localReader) Fetch(ctx context.Context, r client.FetchRequest) (client.F
 		res.Partitions[i] = client.FetchedPartition{
 			HighWatermark: p.HighWatermark, LogStart: p.LogStart, Batches: p.Batches, Err: p.Err,
 		}
-		if none { // compaction has left nothing: the first batch that is found comes whatever its size
+		if none && !p.Pending { // compaction has left nothing: the first batch that is found comes whatever its size
 			res.Partitions[i].Next = p.HighWatermark
 			if r.ReadCommitted {
 				res.Partitions[i].Next = p.LastStable

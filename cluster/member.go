@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/crashloop"
+	"github.com/millstream-io/millstream/cluster/remotelog"
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/pool"
@@ -100,6 +101,7 @@ type Member struct {
 	protection    protection
 
 	objects      objectstore.Store  // of tiered topics; nil: there is none
+	remoteReader *remotelog.Reader  // nil without objects
 	objectOpener objectstore.Opener // for other URLs, such as those of backups
 
 	stage       atomic.Pointer[string] // of the start
@@ -395,6 +397,9 @@ func (m *Member) shutdown() error {
 	}
 	if m.states != nil {
 		faults = append(faults, m.states.Close())
+	}
+	if m.remoteReader != nil {
+		m.remoteReader.Close()
 	}
 	if m.jobs != nil {
 		m.jobs.Close()

@@ -126,8 +126,9 @@ func (m *Member) openActors(ctx context.Context) error {
 		system: m.system, store: m.store, apps: m.apps, groups: groups, transactions: newTransactionHost(m),
 	}
 	m.table.Store(meta.New().Table())
+	m.openRemoteReader()
 	m.broker = broker.New(broker.Config{
-		Self: m.id.member, Table: &m.table, Directory: m.directory, Submit: m.jobs.Submit,
+		Self: m.id.member, Table: &m.table, Directory: m.directory, Submit: m.jobs.Submit, Remote: m.remoteReader,
 		Store: &watchedStore{LogStore: m.store, damage: m.damage, elsewhere: m.wholeElsewhere}, Probe: m.probe,
 		Serves: func(r placement.Replica) bool { return m.peers.serves(r) },
 		Now:    m.config.Now, Ahead: m.clocks.ahead, AutoCreate: m.config.AutoCreateTopics, OnlyKnownTopics: m.config.OnlyKnownTopics,

@@ -109,6 +109,7 @@ func (m *Member) probed(p controller.Probe) controller.Probed {
 	if m.directory.anyDamaged.Load() {
 		r.Damaged, r.Failed = here.damaged()
 	}
+	m.reportRemoteReads(&r)
 	a := controller.Probed{FreeBytes: m.store.Free(), Report: r}
 	if p.Log != nil {
 		a.Log = logState(here, *p.Log)

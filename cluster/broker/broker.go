@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/observe/traffic"
+	"github.com/millstream-io/millstream/cluster/remotelog"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/segment"
@@ -50,6 +51,9 @@ type Config struct {
 	Now       func() time.Time
 	Logger    *slog.Logger // says when the disk is full, and when it is not any more
 	Apps      Applications // this member's
+
+	// Remote reads what is only in the object store. Nil: the node has none.
+	Remote *remotelog.Reader
 
 	// Runs reports whether this member runs an application. It must not block. Nil: it runs none.
 	Runs func(app string) bool

@@ -31,7 +31,7 @@ func DescribeLogs(p Port, who Who, wanted []PartitionName, deadline time.Time, d
 	ask := make([]OffsetQuery, 0, len(wanted)*len(endsOfLogs))
 	for _, w := range wanted {
 		for _, ms := range endsOfLogs {
-			ask = append(ask, OffsetQuery{Topic: w.Topic, Partition: w.Partition, Epoch: record.NoEpoch, TimestampMs: ms})
+			ask = append(ask, OffsetQuery{Topic: w.Topic, Partition: w.Partition, Epoch: record.NoEpoch, TimestampMs: ms, TimeOnly: ms == TimestampMax})
 		}
 	}
 	p.ListOffsets(who, ask, deadline, func(a []OffsetAnswer) {

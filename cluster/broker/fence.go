@@ -72,7 +72,7 @@ func (b *Broker) survey(t *placement.Topic, r Replica, end record.Offset, done f
 		end = v.HighWatermark
 	}
 	answer := func() {
-		a := Fenced{End: end, Start: v.LogStart, Topic: t.ID}
+		a := Fenced{End: end, Start: v.Earliest(), Topic: t.ID}
 		if a.Tombstones, a.Err = v.TombstonesFrom(b.c.Store); a.Err != nil {
 			a.End = -1
 		}

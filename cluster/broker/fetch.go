@@ -41,6 +41,9 @@ type read struct {
 	got    int
 
 	confirmed map[int]error // by the number of a partition: nil where its followers have confirmed its leader, else the refusal
+
+	replicas []Replica // of this attempt
+	remote   remoteWaits
 }
 
 // round is one wait: a watch at each partition, the first of which to fire ends it.
@@ -61,6 +64,8 @@ func (r *read) attempt() {
 	out := make([]FetchedPartition, len(r.f.Partitions))
 	views := make([]*segment.View, len(out))
 	replicas := make([]Replica, len(out))
+	r.replicas = replicas
+	r.remote.reset()
 	refused := false
 	var doubted []int
 	for i, p := range r.f.Partitions {
@@ -123,7 +128,10 @@ func (r *read) readCached(out []FetchedPartition, views []*segment.View, i int) 
 		if v == nil || p.From >= v.HighWatermark || r.isFull(p) {
 			continue
 		}
-		batches, ok := v.Cached(p.From, r.most(p))
+		if p.From < v.LogStart && r.readRemote(&out[i], i, v) {
+			continue
+		}
+		batches, ok := v.Cached(max(p.From, v.LogStart), r.most(p))
 		if !ok {
 			return i
 		}
@@ -181,8 +189,14 @@ func (r *read) readCold(out []FetchedPartition, views []*segment.View, i int) {
 			continue
 		}
 		p := &r.f.Partitions[i]
-		batches, err := r.readOne(views[i], p.From, r.most(p))
-		if err != nil {
+		batches, err := r.readOne(views[i], max(p.From, views[i].LogStart), r.most(p))
+		newer, stopped := offloaded(views[i], r.replicas[i].View, p.From)
+		if newer != nil {
+			out[i].Pending = true
+			r.remote.ended.Store(true) // no load is needed before the next attempt
+			continue
+		}
+		if err = cmp.Or(stopped, err); err != nil {
 			out[i].Err = err
 			continue
 		}
@@ -219,32 +233,38 @@ func brokenRead() error {
 // finish answers, or waits where too little is there, more could be added, and nothing was refused.
 func (r *read) finish(out []FetchedPartition, views []*segment.View, replicas []Replica, refused bool) {
 	if r.lost != nil && out[r.lostAt].Err == nil && len(out[r.lostAt].Batches) == 0 {
-		out[r.lostAt].Err = r.lost
+		out[r.lostAt].Err, out[r.lostAt].Pending = r.lost, false
 	}
 	for i := range out {
-		refused = refused || out[i].Err != nil
+		refused = refused || out[i].Err != nil && !out[i].Pending
 	}
+	HideOutage(out)
 	now, rest := r.b.c.Now(), r.f.Rest
-	if refused || r.got >= r.f.MinBytes || !now.Before(r.f.Deadline) || r.gone.Load() || len(out) == 0 ||
-		r.got > 0 && r.cutShort(out, views) || rest != nil && (rest.closed.Load() || !canListen(views, replicas)) {
+	if refused || r.got >= r.f.MinBytes || !now.Before(r.f.Deadline) || r.gone.Load() || len(out) == 0 || r.outage(out) ||
+		r.got > 0 && r.cutShort(out, views) || rest != nil && (rest.closed.Load() || !canListen(out, views, replicas)) {
 		if rest != nil {
 			r.layToRest(out, views, replicas)
 		}
+		r.remote.reset()
 		r.count(out)
 		r.done(Fetched{Partitions: out, Release: r.loan.Release})
 		return
 	}
 	if rest != nil && r.vigil.Load() != nil && !rest.isCalm(nil) {
+		r.remote.reset()
 		r.done(Fetched{Partitions: out, Release: r.loan.Release, Stirred: true})
 		return
 	}
 	r.loan.Release() // what is there now is read again
 	// A watch at a single partition counts the bytes that are missing.
-	if (rest != nil || len(views) > 1) && canListen(views, replicas) {
-		r.listen(views, replicas, r.f.Deadline.Sub(now))
-		return
+	if (rest != nil || len(views) > 1 || out[0].Pending) && canListen(out, views, replicas) {
+		r.listen(out, views, replicas, r.f.Deadline.Sub(now))
+	} else {
+		r.wait(views, replicas, r.got)
 	}
-	r.wait(views, replicas, r.got)
+	if r.remote.ended.Load() { // before the wait began
+		r.interrupt()
+	}
 }
 
 // cutShort reports whether there is more to read than the limits allow. Then MinBytes is out of reach.
@@ -344,6 +364,11 @@ func (w *round) takeBack(by int) {
 // abandon ends the wait early.
 func (r *read) abandon() {
 	r.gone.Store(true)
+	r.interrupt()
+}
+
+// interrupt makes a fetch that waits read again.
+func (r *read) interrupt() {
 	if w := r.vigil.Load(); w != nil {
 		w.end()
 	}
@@ -357,7 +382,7 @@ func answer(v *segment.View, p FetchPartition, err error) FetchedPartition {
 	if v == nil {
 		return FetchedPartition{Err: err, HighWatermark: -1, LastStable: -1, LogStart: -1}
 	}
-	a := FetchedPartition{HighWatermark: v.HighWatermark, LastStable: v.LastStable, LogStart: v.LogStart}
+	a := FetchedPartition{HighWatermark: v.HighWatermark, LastStable: v.LastStable, LogStart: v.Earliest()}
 	if err == nil && p.LastEpoch != record.NoEpoch {
 		switch e, end := v.EndOffsetFor(p.LastEpoch); {
 		case e == record.NoEpoch:
@@ -379,9 +404,9 @@ func inRange(v *segment.View, p FetchPartition, near bool) error {
 		return fault.New(fault.NotLeader, "this member does not lead partition %d, and has nothing from offset %d on", p.Partition,
 			p.From).WithHint("refresh the metadata and ask the leader")
 	}
-	if p.From < v.LogStart || p.From > v.LogEnd {
+	if p.From < v.Earliest() || p.From > v.LogEnd {
 		return fault.New(fault.OffsetOutOfRange, "offset %d is outside the log [%d, %d] of partition %d",
-			p.From, v.LogStart, v.LogEnd, p.Partition).
+			p.From, v.Earliest(), v.LogEnd, p.Partition).
 			WithHint("start from earliest or latest, or from an offset in that range")
 	}
 	return nil

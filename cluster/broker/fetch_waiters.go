@@ -109,23 +109,27 @@ func (w *vigil) expire() {
 }
 
 // canListen reports whether a fetch can wait at Bells. A follower has further reasons to respond, so waiting there needs a watch.
-func canListen(views []*segment.View, replicas []Replica) bool {
+func canListen(out []FetchedPartition, views []*segment.View, replicas []Replica) bool {
 	for i, at := range replicas {
-		if at.Bell == nil || !views[i].Leader {
+		if !out[i].Pending && (at.Bell == nil || !views[i].Leader) {
 			return false
 		}
 	}
 	return true
 }
 
-// listen waits at the Bells of all partitions for records after these views, for at most left.
-func (r *read) listen(views []*segment.View, replicas []Replica, left time.Duration) {
+// listen waits at the Bells of all partitions for records after these views, for at most left. The load of a pending
+// partition ends the wait too.
+func (r *read) listen(out []FetchedPartition, views []*segment.View, replicas []Replica, left time.Duration) {
 	w := &vigil{committed: r.f.ReadCommitted}
 	w.timer = time.AfterFunc(math.MaxInt64, w.expire)
 	w.read.Store(&r.self)
 	r.vigil.Store(w)
 	calm := r.f.Rest == nil || r.f.Rest.isCalm(w)
 	for i := 0; calm && i < len(replicas); i++ {
+		if out[i].Pending {
+			continue
+		}
 		l := waiter{vigil: w, from: max(r.f.Partitions[i].From, views[i].HighWatermark), epoch: views[i].Epoch}
 		if !replicas[i].Bell.add(l) {
 			r.gone.Store(true)

@@ -102,7 +102,7 @@ func (r *read) layToRest(out []FetchedPartition, views []*segment.View, replicas
 			continue
 		}
 		if now := at.View.Load(); now == nil || !now.Leader || now.Epoch != v.Epoch || now.HighWatermark != a.HighWatermark ||
-			now.LastStable != a.LastStable || now.LogStart != a.LogStart {
+			now.LastStable != a.LastStable || now.Earliest() != a.LogStart {
 			place.Leave() // the view changed before the entry was registered
 			continue
 		}

@@ -109,6 +109,10 @@ type FetchedPartition struct {
 	Diverging     *EpochEnd       // the reader's log has diverged: it must truncate to there
 	Preferred     record.MemberID // not 0: the reader is to go there
 
+	// Pending says that the next records are on their way from the object store: the lack of batches is no gap, and a later fetch gets
+	// them. If all partitions are pending, Err may say why the store is unavailable.
+	Pending bool
+
 	Aborted []record.Aborted // that have records in Batches, ascending by First; only for Fetch.ListAborted
 
 	Resting *Resting // not nil: it lies in Fetch.Rest, and has nothing new to say until this is stirred
@@ -145,8 +149,7 @@ type Fetched struct {
 	Stirred bool // it would have waited on, but something in Fetch.Rest is stirred: ask again, for that too
 }
 
-// The special timestamps of ListOffsets. Nothing is kept anywhere but here: the local start is the log's, no
-// offset has been moved elsewhere, and none waits for that.
+// The special timestamps of ListOffsets.
 const (
 	TimestampLatest          = -1
 	TimestampEarliest        = -2
@@ -164,6 +167,9 @@ type OffsetQuery struct {
 	Epoch         record.Epoch
 	TimestampMs   int64
 	ReadCommitted bool
+
+	// TimeOnly asks for TimestampMax without a request to the object store. The offset in the response has no meaning then.
+	TimeOnly bool `json:",omitempty"`
 }
 
 // OffsetAnswer answers OffsetQuery. Offset and TimestampMs are -1 where no record is young enough, and where

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/remotelog"
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -13,9 +14,9 @@ import (
 // reads the log on the pool, and ends at the deadline.
 func (b *Broker) ListOffsets(_ Who, q []OffsetQuery, deadline time.Time, done func([]OffsetAnswer)) {
 	out := make([]OffsetAnswer, len(q))
-	searches := make(map[int]*segment.View)
+	searches := make(map[int]*timeSearch)
 	for i, query := range q {
-		v, _, err := b.view(query.Topic, record.TopicID{}, query.Partition, query.Epoch)
+		v, at, err := b.view(query.Topic, record.TopicID{}, query.Partition, query.Epoch)
 		if err == nil && v.LeaderReplica != 0 && v.LeaderReplica != v.Replica {
 			err = fault.New(fault.NotLeader, "this member follows the leader of %s/%d, which alone knows where its log ends",
 				query.Topic, query.Partition).WithHint("refresh the metadata and ask the leader")
@@ -26,7 +27,8 @@ func (b *Broker) ListOffsets(_ Who, q []OffsetQuery, deadline time.Time, done fu
 		case query.TimestampMs < 0 && query.TimestampMs != TimestampMax:
 			out[i] = logEnd(v, query)
 		default:
-			searches[i] = v
+			log := remotelog.Log{Topic: query.Topic, Partition: query.Partition, View: v, Latest: at.View}
+			searches[i] = &timeSearch{b: b, query: query, deadline: deadline, log: log}
 		}
 	}
 	if len(searches) == 0 {
@@ -35,33 +37,31 @@ func (b *Broker) ListOffsets(_ Who, q []OffsetQuery, deadline time.Time, done fu
 	}
 	var left atomic.Int64
 	left.Store(int64(len(searches)))
-	over := func() bool { return !deadline.IsZero() && !b.c.Now().Before(deadline) }
-	for i, v := range searches {
-		settle := func(a OffsetAnswer) {
-			out[i] = a
+	for i, s := range searches {
+		job := &logJob{b: b, deadline: deadline, step: s.step, done: func(err error) {
+			out[i] = s.response(err)
 			if left.Add(-1) == 0 {
 				done(out)
 			}
-		}
-		job := func() {
-			a := OffsetAnswer{Offset: -1, TimestampMs: -1, Epoch: record.NoEpoch, Err: brokenRead()}
-			defer func() { settle(a) }() // also when the search panics, which is the pool's to report
-			a = b.search(v, q[i], over)
-		}
-		if err := b.c.Submit(job); err != nil {
-			settle(OffsetAnswer{Offset: -1, TimestampMs: -1, Epoch: record.NoEpoch, Err: busy(err)})
-		}
+		}}
+		job.submit()
 	}
 }
 
-// logEnd answers what needs no search: earliest and latest, and where nothing is moved elsewhere. LATEST is
+// logEnd answers what needs no search: earliest and latest, and the borders of tiered storage. LATEST is
 // refused until the leader has committed an entry of its own term: before that its watermark may still be behind
 // what a former leader acknowledged.
 func logEnd(v *segment.View, q OffsetQuery) OffsetAnswer {
 	a := OffsetAnswer{Offset: -1, TimestampMs: -1, Epoch: v.Epoch}
 	switch {
-	case q.TimestampMs == TimestampEarliest || q.TimestampMs == TimestampEarliestLocal:
+	case q.TimestampMs == TimestampEarliest:
+		a.Offset, a.Epoch = v.Earliest(), epochAt(v, v.Earliest())
+	case q.TimestampMs == TimestampEarliestLocal:
 		a.Offset, a.Epoch = v.LogStart, epochAt(v, v.LogStart)
+	case q.TimestampMs == TimestampLatestTiered && !v.Remote.Empty():
+		a.Offset, a.Epoch = v.Remote.End()-1, epochAt(v, v.Remote.End()-1)
+	case q.TimestampMs == TimestampEarliestPending && v.Remote != nil && v.Remote.Enabled:
+		a.Offset, a.Epoch = v.Remote.End(), epochAt(v, v.Remote.End())
 	case q.TimestampMs == TimestampLatestTiered || q.TimestampMs == TimestampEarliestPending:
 		a.Epoch = record.NoEpoch
 	case q.TimestampMs != TimestampLatest:
@@ -76,22 +76,4 @@ func logEnd(v *segment.View, q OffsetQuery) OffsetAnswer {
 		a.Offset = v.HighWatermark
 	}
 	return a
-}
-
-// search finds the first record that is not older than ms, or the one with the largest timestamp. A reader of
-// committed records is told of none at or behind the last stable offset. It blocks on the disk.
-func (b *Broker) search(v *segment.View, q OffsetQuery, over func() bool) OffsetAnswer {
-	ms := q.TimestampMs
-	find := func() (record.Offset, int64, error) { return v.SeekTime(b.c.Store, ms, over) }
-	if ms == TimestampMax {
-		find = func() (record.Offset, int64, error) { return v.MaxTime(b.c.Store, over) }
-	}
-	o, ts, err := find()
-	if err != nil {
-		return OffsetAnswer{Offset: -1, TimestampMs: -1, Epoch: record.NoEpoch, Err: err}
-	}
-	if o < 0 || q.ReadCommitted && o >= v.LastStable {
-		return OffsetAnswer{Offset: -1, TimestampMs: -1, Epoch: record.NoEpoch}
-	}
-	return OffsetAnswer{Offset: o, TimestampMs: ts, Epoch: epochAt(v, o)}
 }

@@ -72,7 +72,7 @@ func ofCoordinator(err error) error {
 // to see whether its records were deleted, and Java's asks again until it is.
 func logStart(r Replica) record.Offset {
 	if v := r.View.Load(); v != nil {
-		return v.LogStart
+		return v.Earliest()
 	}
 	return -1
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"weak"
 
+	"github.com/millstream-io/millstream/cluster/remotelog"
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -31,6 +32,10 @@ type picker struct {
 	recent *recentBatches
 	most   int // limit on the bytes of records; at least one record is read
 
+	remote *remotelog.Reader
+	log    remotelog.Log    // without its View
+	status remotelog.Status // of the last read of the object store
+
 	want    []record.Offset // offsets still to be read, ascending
 	records []record.Record
 	gone    []record.Offset // offsets that are no longer in the log
@@ -38,12 +43,23 @@ type picker struct {
 	spread  int // average bytes per offset in the log
 }
 
-// run reads the wanted records until the limit is reached. Records read before an error are kept.
+// step implements logJob.step.
+func (p *picker) step() remotelog.Status {
+	if p.view, p.status = p.log.Latest.Load(), (remotelog.Status{}); p.view == nil {
+		return remotelog.Status{Err: replicaStopped()}
+	}
+	p.status.Err = p.run()
+	return p.status
+}
+
+// run reads the wanted records until the limit is reached, or the next one is pending. Records read before an error are kept.
 func (p *picker) run() error {
-	p.records, p.spread = make([]record.Record, 0, min(len(p.want), 4096)), guessedBytes
-	for p.wants() {
+	if p.spread == 0 {
+		p.records, p.spread = make([]record.Record, 0, min(len(p.want), 4096)), guessedBytes
+	}
+	for p.wants() && !p.status.Pending {
 		from := p.want[0]
-		if d := p.recent.find(p.view.Replica, from); d != nil && from >= p.view.LogStart {
+		if d := p.recent.find(p.view.Replica, from); d != nil && from >= p.view.Earliest() {
 			p.pick(d)
 		} else if err := p.read(from); err != nil {
 			return fault.New(fault.CodeOf(err), "the record at offset %d cannot be read: %w", p.want[0], err)
@@ -54,15 +70,18 @@ func (p *picker) run() error {
 
 func (p *picker) wants() bool { return len(p.want) > 0 && p.bytes < p.most }
 
-// read makes one read of the log, which resolves at least the offset from.
+// read makes one read of the log, which resolves at least the offset from unless that is pending.
 func (p *picker) read(from record.Offset) error {
 	if from >= p.view.HighWatermark {
 		return fault.New(fault.LeaderNotAvailable, "the replica is at offset %d: it has just restarted", p.view.HighWatermark).
 			WithHint("retry in a moment")
 	}
-	parts, err := p.view.Read(p.store, from, p.dense())
+	parts, err := p.readBatches(from)
+	if p.status.Pending {
+		return err
+	}
 	if fault.CodeOf(err) == fault.OffsetOutOfRange || err == nil && len(parts) == 0 {
-		p.skipTo(max(from+1, p.view.LogStart))
+		p.skipTo(max(from+1, p.view.Earliest()))
 		return nil
 	}
 	for _, rest := range parts {
@@ -74,6 +93,26 @@ func (p *picker) read(from record.Offset) error {
 		}
 	}
 	return err
+}
+
+// readBatches is View.Read for both the local and the remote part of the log.
+func (p *picker) readBatches(from record.Offset) ([][]byte, error) {
+	for from >= p.view.LogStart || from < p.view.Earliest() {
+		parts, err := p.view.Read(p.store, from, p.dense())
+		newer, stopped := offloaded(p.view, p.log.Latest, from)
+		if newer == nil {
+			return parts, cmp.Or(stopped, err)
+		}
+		p.view = newer
+	}
+	log := p.log
+	log.View = p.view
+	got := p.remote.Read(log, remotelog.Request{From: from, MaxBytes: p.dense()})
+	p.status = got.Status
+	for i, b := range got.Batches {
+		got.Batches[i] = slices.Clone(b) // or each of many scattered records would retain its whole chunk
+	}
+	return got.Batches, got.Err
 }
 
 // dense estimates how many bytes of the log hold the next run of wanted records that are close together.

@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/millstream-io/millstream/partition/segment"
@@ -82,6 +83,7 @@ func (s *countingLog) Entries(_ record.ReplicaID, lo, hi uint64, maxBytes int, d
 
 func (s *countingLog) pick(recent *recentBatches, start record.Offset, most int, want ...record.Offset) (*picker, error) {
 	p := &picker{view: s.view(start), store: s, recent: recent, want: want, most: most}
+	p.log.Latest = new(atomic.Pointer[segment.View])
 	return p, p.run()
 }
 

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,7 @@ type takeCall struct {
 	done   func(Taken, error)
 
 	at   atomic.Pointer[actors.Ref] // the actor of the latest attempt
+	read atomic.Pointer[logJob]     // the read of its records
 	gone atomic.Bool
 }
 
@@ -60,6 +62,9 @@ func (k *takeCall) ask() {
 
 func (k *takeCall) abandon() {
 	k.gone.Store(true)
+	if job := k.read.Load(); job != nil {
+		job.abandon()
+	}
 	if ref := k.at.Load(); ref != nil {
 		ref.Tell(streamactor.GiveUp{Ticket: k.ticket})
 	}
@@ -83,13 +88,17 @@ func (k *takeCall) answered(a stream.Taken, err error) {
 	if !ascending {
 		slices.Sort(offsets)
 	}
-	k.b.pick(k.s, offsets, k.maxBytes(), func(p *picker, err error) {
+	job := k.b.pickJob(k.s, offsets, k.maxBytes(), func(p *picker, err error) {
 		if ascending && len(p.records) == len(offsets) {
 			k.answer(Taken{Taken: a, Records: p.records})
 			return
 		}
 		k.join(a, p, err)
 	})
+	if k.read.Store(job); k.gone.Load() {
+		job.abandon()
+	}
+	job.submit()
 }
 
 // maxBytes limits the read. The queue enforces the size of the take with its own count, which includes only a prefix of a very
@@ -122,6 +131,8 @@ func (k *takeCall) join(a stream.Taken, p *picker, err error) {
 	switch {
 	case len(out.Records) > 0:
 		k.answer(out)
+	case errors.Is(err, errAbandoned):
+		k.done(out, nil)
 	case err != nil:
 		k.done(Taken{}, err)
 	default:

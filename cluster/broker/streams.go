@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors"
 	streamactor "github.com/millstream-io/millstream/actors/stream"
+	"github.com/millstream-io/millstream/cluster/remotelog"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -245,25 +246,22 @@ func (b *Broker) ReadRecords(tp record.TopicPartition, offsets []record.Offset, 
 // pick reads the records at ascending offsets. It reads on the pool, because its caller runs on the stream's actor, and informs
 // that actor of offsets that are no longer in the log. done receives the records read, even with an error.
 func (b *Broker) pick(s streamAt, offsets []record.Offset, most int, done func(*picker, error)) {
-	p := &picker{view: s.replica.View.Load(), store: b.c.Store, recent: &b.recent, want: offsets, most: most}
-	if p.view == nil {
-		done(p, fault.New(fault.LeaderNotAvailable, "partition %s/%d has stopped on this node", s.topic.Name, s.partition).
-			WithHint("retry in a moment"))
-		return
+	b.pickJob(s, offsets, most, done).submit()
+}
+
+// pickJob prepares pick, for a caller that may abandon it.
+func (b *Broker) pickJob(s streamAt, offsets []record.Offset, most int, done func(*picker, error)) *logJob {
+	p := &picker{
+		store: b.c.Store, recent: &b.recent, want: offsets, most: most,
+		remote: b.c.Remote, log: remotelog.Log{Topic: s.topic.Name, Partition: s.partition, Latest: s.replica.View},
 	}
-	err := b.c.Submit(func() {
-		err := brokenRead() // the pool reports a panic, but the client gets its response first
-		defer func() {
-			if len(p.gone) > 0 {
-				s.ref.Tell(streamactor.Missing{Offsets: p.gone})
-			}
-			done(p, err)
-		}()
-		if err = p.run(); err != nil {
+	return &logJob{b: b, deadline: s.deadline, step: p.step, done: func(err error) {
+		if len(p.gone) > 0 {
+			s.ref.Tell(streamactor.Missing{Offsets: p.gone})
+		}
+		if err != nil {
 			err = fault.New(fault.CodeOf(err), "partition %s/%d: %w", s.topic.Name, s.partition, err)
 		}
-	})
-	if err != nil {
-		done(p, busy(err))
-	}
+		done(p, err)
+	}}
 }

@@ -220,7 +220,8 @@ func (k *pendingTake) note(ctx context.Context, r reply) error {
 // that does not wait reports it, so that it is not mistaken for an empty queue.
 func (k *pendingTake) outcome() error {
 	refused := k.count(phaseFailed)
-	if refused == 0 || k.waits && refused < len(k.partitions) && fault.CodeOf(k.lastErr).Retryable() {
+	code := fault.CodeOf(k.lastErr)
+	if refused == 0 || k.waits && refused < len(k.partitions) && code.Retryable() && code != fault.CorruptRecord {
 		return nil
 	}
 	return k.lastErr

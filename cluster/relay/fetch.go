@@ -87,6 +87,8 @@ func (g *fetchCall) attempt() {
 			// A lagging follower may reject an offset that its leader has. The partition is then fetched from the leader.
 			if p := a.Partitions[n]; p.Err == nil && len(p.Batches) > 0 {
 				g.out[i], found[i] = p, true
+			} else if p.Err == nil && p.Pending { // the leader would request the same object again
+				g.routes[i] = route{member: g.r.o.Self}
 			}
 		}
 		g.askLeaders(found)
@@ -174,7 +176,7 @@ func (w *round) answered(n int, a broker.Fetched, err error) {
 			g.out[i] = broker.FetchedPartition{Err: orShort(err), HighWatermark: -1, LastStable: -1, LogStart: -1}
 		}
 		g.out[i].Err = g.r.remoteError(s.member, g.out[i].Err)
-		news = news || g.out[i].Err != nil || len(g.out[i].Batches) > 0
+		news = news || g.out[i].Err != nil && !g.out[i].Pending || len(g.out[i].Batches) > 0
 	}
 	w.frees[n] = a.Release
 	if news {
@@ -221,6 +223,7 @@ func (g *fetchCall) finish() {
 		return
 	}
 	g.cut()
+	broker.HideOutage(g.out)
 	g.done(broker.Fetched{Partitions: g.out, Release: g.free})
 }
 

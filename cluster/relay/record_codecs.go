@@ -171,7 +171,8 @@ func decodeFetch(now func() time.Time) func([]byte) (any, error) {
 }
 
 // encodeFetched writes all batches after the partition headers, so that they are copied once and arrive in one buffer. Aborted
-// transactions follow only if there are any.
+// transactions follow only if there are any, or if the indexes of pending partitions follow them. None is pending before all nodes
+// know tiered storage.
 func encodeFetched(m any) ([]byte, error) {
 	f := m.(broker.Fetched)
 	if f.Release != nil {
@@ -204,9 +205,14 @@ func encodeFetched(m any) ([]byte, error) {
 			w.raw(b)
 		}
 	}
-	if slices.ContainsFunc(f.Partitions, func(p broker.FetchedPartition) bool { return len(p.Aborted) > 0 }) {
+	if slices.ContainsFunc(f.Partitions, func(p broker.FetchedPartition) bool { return len(p.Aborted) > 0 || p.Pending }) {
 		for _, p := range f.Partitions {
 			w.aborted(p.Aborted)
+		}
+	}
+	for i := range f.Partitions {
+		if f.Partitions[i].Pending {
+			w.number(int64(i))
 		}
 	}
 	return w.b, nil
@@ -265,6 +271,13 @@ func decodeFetched(b []byte) (any, error) {
 		for i := range f.Partitions {
 			f.Partitions[i].Aborted = r.aborted()
 		}
+	}
+	for len(r.b) > 0 && r.bad == nil {
+		i := r.number()
+		if i < 0 || i >= int64(len(f.Partitions)) {
+			return nil, fmt.Errorf("pending partition %d of %d", i, len(f.Partitions))
+		}
+		f.Partitions[i].Pending = true
 	}
 	return f, r.end()
 }

@@ -27,6 +27,9 @@ func (f *fetched) input() member.Input {
 		if f.committed {
 			m.Readable = p.LastStable
 		}
+		if p.Pending { // the lack of batches is no gap
+			m.Readable = -1
+		}
 		if p.Err == nil {
 			var err error
 			if m.Bytes, m.Next, err = offsetsOf(p.Batches); err != nil {

@@ -21,6 +21,20 @@ type abort struct {
 	stable record.Offset
 }
 
+// AbortsOf lists transactions that come in any order, such as those of a remote segment.
+func AbortsOf(all []record.Aborted) Aborts {
+	list := make([]abort, len(all))
+	for i, t := range all {
+		list[i].Aborted = t
+	}
+	slices.SortFunc(list, func(x, y abort) int { return cmp.Compare(x.Last, y.Last) })
+	stable := record.Offset(math.MaxInt64)
+	for i, t := range slices.Backward(list) {
+		list[i].stable, stable = min(stable, t.Last+1), min(stable, t.First)
+	}
+	return Aborts{list}
+}
+
 // Len is the number of transactions.
 func (a Aborts) Len() int { return len(a.list) }
 

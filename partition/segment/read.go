@@ -195,12 +195,21 @@ func (c *cut) add(e state.Entry) (more bool, err error) {
 			return c.left > 0, nil
 		}
 	}
+	whole, err := c.addBatches(payload)
+	if err != nil {
+		return false, fmt.Errorf("entry %d: %w", e.Index, err)
+	}
+	return whole && c.left > 0, nil
+}
+
+// addBatches takes what fits of some batches; whole reports that it has reached their end.
+func (c *cut) addBatches(payload []byte) (whole bool, err error) {
 	begin, end, whole := -1, 0, true
 	for rest := payload; len(rest) > 0; {
 		var b record.Batch
 		b, rest, err = record.Next(rest)
 		if err != nil {
-			return false, fmt.Errorf("entry %d: %w", e.Index, err)
+			return false, err
 		}
 		if b.BaseOffset() >= c.to {
 			whole = false
@@ -227,7 +236,7 @@ func (c *cut) add(e state.Entry) (more bool, err error) {
 	if begin >= 0 {
 		c.out = append(c.out, payload[begin:end:end])
 	}
-	return whole && c.left > 0, nil
+	return whole, nil
 }
 
 // Emptied reports whether a payload of records begins with a batch of which compaction left only the header.

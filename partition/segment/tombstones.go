@@ -13,7 +13,7 @@ import (
 // store.
 func (v *View) TombstonesFrom(store state.LogStore) (record.Offset, error) {
 	if v.Tombstones == 0 {
-		return v.LogStart, nil
+		return v.Earliest(), nil
 	}
 	entries, err := store.Entries(v.Replica, v.Tombstones, v.Tombstones+1, 1, nil)
 	if errors.Is(err, fault.OffsetOutOfRange) { // the log begins after it

@@ -96,6 +96,7 @@ type Fetched struct {
 	Batches       [][]byte
 	HighWatermark record.Offset
 	LastStable    record.Offset
+	Pending       bool // the records are on their way from the object store
 	Release       func()
 	Err           error
 }

@@ -129,9 +129,16 @@ func (k *skipper) committed(ctx context.Context) (Position, error) {
 func (k *skipper) look(ctx context.Context) error {
 	s := k.skip
 	at := Partition{s.Topic, s.Partition}
-	got, err := caller.Await(ctx, func(done func(Fetched)) {
-		k.h.c.Port.Fetch(k.who, Fetch{Partition: at, From: s.From, MaxBytes: 1}, k.h.c.Now(), done)
-	})
+	fetch := func(wait time.Duration) (Fetched, error) {
+		return caller.Await(ctx, func(done func(Fetched)) {
+			k.h.c.Port.Fetch(k.who, Fetch{Partition: at, From: s.From, MaxBytes: 1}, k.h.c.Now().Add(wait), done)
+		})
+	}
+	got, err := fetch(0)
+	for err == nil && got.Pending && got.Err == nil {
+		got.Release()
+		got, err = fetch(taskFetchWait)
+	}
 	if err != nil {
 		return err
 	}

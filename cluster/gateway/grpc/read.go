@@ -2,6 +2,7 @@ package grpc
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -42,8 +43,30 @@ func (s *records) read(ctx context.Context, r *apiv1.ReadRequest) (*wire.ReadAns
 	if err := s.d.await(ctx, 0); err != nil {
 		return nil, err
 	}
-	answer := make(chan broker.Fetched, 1)
 	reader := s.d.newReader()
+	got, err := s.fetchOnce(ctx, reader, f)
+	if err == nil && (r.MaxWaitMs == 0 || r.MinBytes == 0) && onlyPending(&got) {
+		// The caller does not want to wait for new records, but expects those that exist.
+		got.Release()
+		f.MinBytes, f.Deadline = 1, s.d.o.Now().Add(s.d.waitWithin(f.Who, remoteReadWait))
+		got, err = s.fetchOnce(ctx, reader, f)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.answerRead(ctx, r, f, got, reader.account), nil
+}
+
+// remoteReadWait is how long a Read without a wait of its own waits for the object store.
+const remoteReadWait = 2 * time.Second
+
+// onlyPending reports whether a response has no batch, and some are on their way from the object store.
+func onlyPending(a *broker.Fetched) bool {
+	return skips(a) && slices.ContainsFunc(a.Partitions, func(p broker.FetchedPartition) bool { return p.Pending })
+}
+
+func (s *records) fetchOnce(ctx context.Context, reader *reader, f broker.Fetch) (broker.Fetched, error) {
+	answer := make(chan broker.Fetched, 1)
 	cancel := reader.Fetch(f, func(a broker.Fetched) { answer <- a })
 	var got broker.Fetched
 	waited := waits(ctx)
@@ -52,13 +75,13 @@ func (s *records) read(ctx context.Context, r *apiv1.ReadRequest) (*wire.ReadAns
 	case <-ctx.Done():
 		cancel()
 		(<-answer).Release() // it comes at once now
-		return nil, ctx.Err()
+		return got, ctx.Err()
 	case <-s.d.draining:
 		cancel()
 		got = <-answer
 	}
 	waited()
-	return s.answerRead(ctx, r, f, got, reader.account), nil
+	return got, nil
 }
 
 // readOf is what the port is asked.

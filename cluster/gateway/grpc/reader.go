@@ -197,8 +197,11 @@ func (q *question) nothing(a broker.Fetched) bool {
 	return true
 }
 
-// readable is the offset behind what may be read of a partition.
+// readable is the offset behind what may be read of a partition, or -1 while its records are on their way from the object store.
 func readable(p *broker.FetchedPartition, committed bool) record.Offset {
+	if p.Pending {
+		return -1
+	}
 	if committed {
 		return p.LastStable
 	}

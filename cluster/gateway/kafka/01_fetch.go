@@ -81,6 +81,11 @@ func (c *conn) fetch(k *call, body []byte) error {
 	f.MaxBytes = int(min(most, reserved))
 	k.owe()
 	c.watch(k, fc.ask(f, session, func(r broker.Fetched) {
+		for i := range r.Partitions {
+			if p := &r.Partitions[i]; p.Pending {
+				p.Err = nil // a client would not show an outage of the object store, but back off from all partitions of this node
+			}
+		}
 		fc.fetched = r
 		if session != nil {
 			topics, news := session.answered(r.Partitions, committed)

@@ -64,7 +64,7 @@ func (l partitionLog) view() stream.View {
 		return stream.View{}
 	}
 	return stream.View{
-		Leads: v.Leader && v.Ready && v.Epoch == l.term, LogStart: v.LogStart, LastStable: v.LastStable, End: v.LogEnd,
+		Leads: v.Leader && v.Ready && v.Epoch == l.term, LogStart: v.Earliest(), LastStable: v.LastStable, End: v.LogEnd,
 		Open: v.LastStable < v.HighWatermark,
 	}
 }

@@ -69,7 +69,7 @@ func (l *Sampler) logs() (all []live.Log, troubled int64) {
 			if v == nil || !v.Leader || !v.Ready {
 				continue
 			}
-			bounds = append(bounds, [3]int64{int64(r.partition), int64(v.LogStart), int64(v.HighWatermark)})
+			bounds = append(bounds, [3]int64{int64(r.partition), int64(v.Earliest()), int64(v.HighWatermark)})
 			if r.moves || v.InSync != nil && len(v.InSync) < r.copies {
 				troubled++
 			}

@@ -100,6 +100,7 @@ func (p *Port) Fetch(who caller.Who, f host.Fetch, deadline time.Time, done func
 		got := a.Partitions[0]
 		done(host.Fetched{
 			Batches: got.Batches, HighWatermark: got.HighWatermark, LastStable: got.LastStable, Release: a.Release, Err: got.Err,
+			Pending: got.Pending,
 		})
 	})
 }
@@ -169,6 +170,11 @@ func (p *Port) Damage(who caller.Who, part host.Partition, at record.Offset) (to
 	for _, d := range p.Broker.Damage(who).Ranges {
 		if d.Topic == part.Topic && d.Partition == part.Number && d.From <= at && at <= d.To {
 			return d.To + 1, true
+		}
+	}
+	for _, f := range p.Broker.RemoteFailures() {
+		if f.Damage && f.Topic == part.Topic && f.Partition == part.Number && f.From <= at && at < f.To {
+			return f.To, true
 		}
 	}
 	return 0, false

@@ -255,7 +255,7 @@ func (r *recordReader) take(s *span, p broker.FetchedPartition, none bool) error
 	if r.following {
 		s.until = max(s.until, p.LastStable)
 	}
-	if none { // compaction has left nothing: a fetch returns its first batch whatever the size
+	if none && !p.Pending { // compaction has left nothing: a fetch returns its first batch whatever the size
 		r.advance(s, p.LastStable)
 	}
 	for _, left := range p.Batches {

@@ -329,7 +329,7 @@ func (p *pump) failed(err error) {
 	lasted := p.now.Sub(p.failingSince)
 	p.retry = p.now.Add(min(max(lasted/4, firstRetry), lastRetry))
 	code := fault.CodeOf(err)
-	passing := code.Retryable() || code.Family() == fault.FamilyPlace || errors.Is(err, errStreamNotFound)
+	passing := code.Retryable() && code != fault.CorruptRecord || code.Family() == fault.FamilyPlace || errors.Is(err, errStreamNotFound)
 	if !passing && lasted == 0 {
 		p.cs.s.log.Warn("consumer cannot deliver", "stream", p.key.stream, "consumer", p.key.name, "err", err)
 	}

@@ -120,6 +120,8 @@ func (c *cursor) fetch(ctx context.Context) error {
 		s.Owner.Missed(c.topic, c.number, c.from, min(got.LogStart, c.end))
 		c.from, s.extents[c.topic][c.number].start = got.LogStart, got.LogStart
 		return nil
+	case got.Err == nil && got.Pending:
+		return fault.New(fault.RequestTimedOut, "the object store has not sent the records at offset %d in time", c.from)
 	case got.Err == nil && len(got.Batches) == 0:
 		return fault.New(fault.RequestTimedOut, "the partition's leader has sent no records")
 	}
