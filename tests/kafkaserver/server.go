@@ -50,6 +50,7 @@ transaction.state.log.num.partitions=2
 transaction.abort.timed.out.transaction.cleanup.interval.ms=1000
 share.coordinator.state.topic.replication.factor=1
 share.coordinator.state.topic.min.isr=1
+share.coordinator.state.topic.num.partitions=2
 group.initial.rebalance.delay.ms=0
 group.min.session.timeout.ms=500
 broker.session.timeout.ms=120000
@@ -195,6 +196,9 @@ func (s *Server) launchAt(broker, controller, jars string, o Options) (err error
 	s.java, err = s.run()
 	return err
 }
+
+// Kill ends the process of a Kafka that Launch has started, and keeps its folder for Restart.
+func (s *Server) Kill() { s.java.Kill() }
 
 // Restart kills a Kafka that Launch has started, starts it on its folder again, and waits until it serves. That takes
 // broker.session.timeout.ms at least.
