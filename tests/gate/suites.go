@@ -46,7 +46,8 @@ func names(words ...string) string { return "^Test(" + strings.Join(words, "|") 
 
 // allSuites has every test that go test ./... leaves out, and the simulations with more seeds.
 func allSuites(z *sizes) []step {
-	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), protocolSuites(z), connectorSuites(z), programSuites(z))
+	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), protocolSuites(z), groupSuites(),
+		connectorSuites(z), programSuites(z))
 }
 
 // inFakeTime runs tests of whole clusters in one process. No power is cut there, and their many fsyncs take most of the time on some
@@ -190,6 +191,21 @@ func faultSuites(z *sizes) []step {
 }
 
 // protocolSuites run other teams' clients and tests, unmodified.
+// groupSuites test the groups of KIP-848 and KIP-932 from outside. Those on Apache Kafka check the tests, not Millstream.
+func groupSuites() []step {
+	const folders = kafkaAPI + "actors/wake tests/groups/... "
+	const queues = "partition/queue/... partition/stream/... actors/stream/... cluster/queues/..."
+	scenarios := func(words ...string) goTest { return goTest{packages: "./tests/groups", run: names(words...)} }
+	workers := slices.Concat(java, python)
+	return []step{
+		suite("groups/protocol", 50, folders+queues, nil, goTest{packages: "./tests/groups/protocol", skip: names("ApacheKafka")}),
+		suite("groups/consumer", 90, folders, workers, scenarios("MillstreamConsumerGroups", "Checkers")),
+		suite("groups/migration", 90, folders, workers, scenarios("MillstreamMigration")),
+		suite("groups/share", 60, folders+queues, workers, scenarios("MillstreamShareGroups")),
+		onlyFull(suite("groups/apache-kafka", 0, "", workers, goTest{packages: "./tests/groups/...", run: names("ApacheKafka")})),
+	}
+}
+
 func protocolSuites(z *sizes) []step {
 	foreign := func(run, skip string) goTest { return goTest{packages: "./tests/foreign", run: run, skip: skip} }
 	franzGo := func(run string) goTest {
