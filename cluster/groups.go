@@ -84,6 +84,8 @@ func (h *groupHost) ports(id actors.Identity) groupactor.Ports {
 	return groupactor.Ports{
 		Settings: h.m.config.groupSettings(),
 		Ahead:    h.m.clocks.ahead,
+		Table:    h.m.table.Load,
+		Submit:   h.m.matchers.Submit,
 		NewID:    rand.Text,
 		Noted: func(e group.Entry) {
 			h.m.config.Logger.Info("group membership", "group", id.Name, "generation", e.Generation, "member", e.Member, "reason", e.What)

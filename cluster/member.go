@@ -67,6 +67,7 @@ type Member struct {
 	jobs          *pool.Pool
 	workers       *pool.Pool      // of stream tasks: user code runs there, and nothing else
 	standbys      *pool.Pool      // of theirs, which wait neither for user code nor for readers; nil: nobody can join
+	matchers      *pool.Pool      // match the regex subscriptions of consumer groups
 	steppers      *pool.Pool      // of streams, which wait for the disk where an index is not in memory
 	states        *statedb.States // the rows of stream tasks
 	system        *actors.System
@@ -394,6 +395,7 @@ func (m *Member) shutdown() error {
 	}
 	if m.steppers != nil {
 		m.steppers.Close()
+		m.matchers.Close()
 	}
 	if m.states != nil {
 		faults = append(faults, m.states.Close())

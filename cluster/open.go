@@ -105,6 +105,7 @@ func (m *Member) judgeDamage() error {
 func (m *Member) openActors(ctx context.Context) error {
 	m.jobs = m.newPool("disk", max(4, 2*m.config.TaskWorkers))
 	m.workers = m.newReplacingPool("task", m.config.TaskWorkers, taskactor.LongStep)
+	m.matchers = m.newPool("pattern", 2)
 	m.steppers = m.newPool("stream", max(4, 2*m.config.TaskWorkers))
 	m.raftLog = newRaftLog(m.loggerOf(loglevel.Replica).Handler())
 	m.system = actors.New(actors.Options{

@@ -6,6 +6,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/partition/machine/group"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -52,6 +53,10 @@ type Ports struct {
 	Append func(frame []byte, deadline time.Time, done func(error))
 	// AppendWithin is Append for rows of a transaction, which later ones may pass.
 	AppendWithin func(frame []byte, w group.Within, deadline time.Time, done func(error))
+	// Table returns the newest metadata. nil: there are no topics.
+	Table func() *placement.Table
+	// Submit runs a job outside the actor, or returns an error.
+	Submit func(job func()) error
 	// ChangeQueues creates or deletes queues of a share group.
 	ChangeQueues func(change group.QueueChange, deadline time.Time, done func(error))
 	// Ahead is how far the clock of this member is ahead of what most members say, when it says now. nil: not at all.
@@ -121,6 +126,8 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case appendedWithin:
 		s.within--
 		s.step(c, group.Appended(m))
+	case group.QueuesChanged, group.PatternsMatched:
+		s.step(c, m.(group.Input))
 	case group.Tick:
 		s.alarm.Rang()
 		s.step(c, m)
@@ -206,9 +213,18 @@ func (s *shell) step(c actors.Context, in group.Input) {
 	if s.p.Ahead != nil {
 		s.core.SetClock(s.p.Ahead(now))
 	}
+	if s.p.Table != nil {
+		s.core.SetTable(s.p.Table())
+	}
 	e := s.core.Step(now, in)
 	for _, a := range e.Appends {
 		s.append(c, a)
+	}
+	for _, change := range e.Queues {
+		s.changeQueues(c, change)
+	}
+	if e.Match != nil {
+		s.match(c, e.Match)
 	}
 	for _, n := range e.Journal {
 		s.p.Noted(n)
@@ -242,6 +258,18 @@ func (s *shell) append(c actors.Context, a group.Append) {
 	}
 	s.within++
 	s.p.AppendWithin(a.Frame, *a.Within, deadline, func(err error) { post(appendedWithin{Token: token, Err: err}) })
+}
+
+func (s *shell) changeQueues(c actors.Context, change group.QueueChange) {
+	post := c.Post()
+	s.p.ChangeQueues(change, c.Now().Add(appendTime), func(err error) { post(group.QueuesChanged{Token: change.Token, Err: err}) })
+}
+
+func (s *shell) match(c actors.Context, patterns *group.MatchPatterns) {
+	post := c.Post()
+	if s.p.Submit(func() { post(patterns.Run()) }) != nil {
+		post(group.PatternsMatched{}) // the core retries
+	}
 }
 
 // reply answers with a group.Reply: some refusals carry an answer too.

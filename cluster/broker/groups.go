@@ -275,7 +275,7 @@ func (b *Broker) each(names []string, deadline time.Time, m any, done func([]gro
 // asleep answers for a group that has no actor, where the log says enough.
 func asleep(known map[string]group.Listed, name string, m any) (group.Reply, bool) {
 	l, ok := known[name]
-	if _, describes := m.(group.Describe); ok && describes && l.Members == 0 {
+	if _, describes := m.(group.Describe); ok && describes && l.Members == 0 && l.Kind == group.KindClassic {
 		return group.Reply{Answer: group.Description{ProtocolType: l.ProtocolType, Positions: l.Positions}}, true
 	}
 	if ok || name == "" {
@@ -384,7 +384,7 @@ func (b *Broker) ListGroups(_ Who, deadline time.Time, done func([]ListedGroup, 
 		}
 		var list []ListedGroup
 		for _, l := range stored {
-			g := ListedGroup{l.Group, group.Summary{ProtocolType: l.ProtocolType, Members: l.Members}}
+			g := ListedGroup{l.Group, group.Summary{ProtocolType: l.ProtocolType, Members: l.Members, Kind: l.Kind}}
 			if l.Members > 0 {
 				g.State = group.Stable
 			}

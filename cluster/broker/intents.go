@@ -362,6 +362,10 @@ type CommittedQuery struct {
 	Partitions []CommitOffset // only Topic and Partition are read
 	Deadline   time.Time
 	Stable     bool // tell which positions an open transaction is about to move
+
+	// A consumer group (KIP-848) validates the member that fetches, if Member is set.
+	Member      string `json:",omitzero"`
+	MemberEpoch int32  `json:",omitzero"`
 }
 
 // Committed answers CommittedQuery. Offset is -1 where nothing was committed.

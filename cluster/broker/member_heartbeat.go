@@ -28,6 +28,11 @@ func (b *Broker) checkHeartbeat(h MemberHeartbeat) error {
 			return err
 		}
 	}
+	if h.Pattern != nil {
+		if err := group.CheckPattern(*h.Pattern); err != nil {
+			return err
+		}
+	}
 	size := 0
 	for _, name := range h.Topics {
 		size += len(name)

@@ -74,7 +74,17 @@ func (b *Broker) Committed(q CommittedQuery, done func(Committed)) {
 			done(Committed{Err: Coordination(err)})
 			return
 		}
-		b.committedIn(t, q, done)
+		if q.Member == "" {
+			b.committedIn(t, q, done)
+			return
+		}
+		b.askGroup(q.Group, q.Deadline, group.CheckMember{Member: q.Member, Epoch: q.MemberEpoch}, func(r group.Reply) {
+			if r.Err != nil {
+				done(Committed{Err: r.Err})
+				return
+			}
+			b.committedIn(t, q, done)
+		})
 	})
 }
 

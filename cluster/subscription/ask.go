@@ -5,8 +5,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cluster/subscription/assign"
 	"github.com/millstream-io/millstream/cluster/subscription/member"
+	"github.com/millstream-io/millstream/partition/assign"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/record"
 )

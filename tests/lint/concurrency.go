@@ -18,7 +18,7 @@ var goroutineFolders = []string{
 
 // coreFolders hold the pure state machines.
 var coreFolders = []string{
-	"partition", "topology/task", "topology/watermark", "cluster/subscription/member", "cluster/subscription/assign",
+	"partition", "topology/task", "topology/watermark", "cluster/subscription/member",
 	"cluster/membership/founding", "topology/connect/origin", "cluster/observe/live",
 }
 

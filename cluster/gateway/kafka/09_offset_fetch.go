@@ -1,10 +1,10 @@
 package kafka
 
-// OffsetFetch, versions 1 to 9.
+// OffsetFetch, versions 1 to 10.
 //
 // v2 null topics for all, and one error for the group · v5 leader epochs · v6 flexible · v7 "stable offsets
 // only": one that an open transaction is about to move is UNSTABLE_OFFSET_COMMIT (KIP-447) · v8 several groups
-// in one request · v9 the member and its epoch in the newer protocol, which is not served. An unknown group has
+// in one request · v9 the member and its epoch (KIP-848) · v10 topic IDs. An unknown group has
 // no positions, which is no error, and an offset of -1 says that there is none. A group that stands twice is
 // answered once. Partitions of a topic that the client may not describe are refused one by one, and the others are told.
 
@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	offsetFetchCode   = 2 // the version that has an error for the group
-	offsetFetchGroups = 8 // the version that asks for several groups
+	offsetFetchCode     = 2 // the version that has an error for the group
+	offsetFetchGroups   = 8 // the version that asks for several groups
+	offsetFetchTopicIDs = 10
 )
 
 func (c *conn) offsetFetch(k *call, body []byte) error {
@@ -29,16 +30,22 @@ func (c *conn) offsetFetch(k *call, body []byte) error {
 	}
 	groups := askedGroups(req)
 	answers := make([]broker.Committed, len(groups))
-	denied := map[string]error{}
-	k.answer = func(o *output) { o.message(fetchedOffsets(k, groups, answers, denied)) }
+	rejected := make([][]kmsg.OffsetFetchResponseGroupTopic, len(groups))
+	k.answer = func(o *output) { o.message(fetchedOffsets(k, groups, answers, rejected)) }
 	for i, g := range groups {
 		q := broker.CommittedQuery{Who: k.who, Group: g.Group, Deadline: c.after(groupTimeoutMs), Stable: req.RequireStable}
 		if g.Topics != nil {
 			q.Partitions = []broker.CommitOffset{}
 		}
-		for _, t := range g.Topics {
-			if err := k.may(access.Describe, access.Topic, t.Topic); err != nil {
-				denied[t.Topic] = err
+		q.Member, q.MemberEpoch = orEmpty(g.MemberID), g.MemberEpoch
+		for j := range g.Topics {
+			t := &g.Topics[j]
+			var err error
+			if t.Topic, err = k.offsetTopic(offsetFetchTopicIDs, t.Topic, t.TopicID); err == nil {
+				err = k.may(access.Describe, access.Topic, t.Topic)
+			}
+			if err != nil {
+				rejected[i] = append(rejected[i], rejectedOffsets(t, k.code(err)))
 				continue
 			}
 			for _, p := range t.Partitions {
@@ -82,12 +89,16 @@ func askedGroups(req *kmsg.OffsetFetchRequest) []kmsg.OffsetFetchRequestGroup {
 	return []kmsg.OffsetFetchRequestGroup{g}
 }
 
-func fetchedOffsets(k *call, groups []kmsg.OffsetFetchRequestGroup, answers []broker.Committed, denied map[string]error) kmsg.Response {
+func fetchedOffsets(k *call, groups []kmsg.OffsetFetchRequestGroup, answers []broker.Committed,
+	rejected [][]kmsg.OffsetFetchResponseGroupTopic) kmsg.Response {
 	r := kmsg.NewPtrOffsetFetchResponse()
 	for i, g := range groups {
 		rg := fetchedGroup(k, g, answers[i])
+		if k.version >= offsetFetchTopicIDs {
+			rg.Topics = withTopicIDs(k, g, rg.Topics)
+		}
 		if rg.ErrorCode == 0 {
-			rg.Topics = append(rg.Topics, deniedOffsets(k, g, denied)...)
+			rg.Topics = append(rg.Topics, rejected[i]...)
 		}
 		if k.version >= offsetFetchGroups {
 			r.Groups = append(r.Groups, rg)
@@ -106,21 +117,35 @@ func fetchedOffsets(k *call, groups []kmsg.OffsetFetchRequestGroup, answers []br
 	return r
 }
 
-// deniedOffsets answers for the topics of a group that the port was not asked about.
-func deniedOffsets(k *call, g kmsg.OffsetFetchRequestGroup, denied map[string]error) (list []kmsg.OffsetFetchResponseGroupTopic) {
-	for _, t := range g.Topics {
-		if denied[t.Topic] == nil {
-			continue
-		}
-		rt := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
-		for _, p := range t.Partitions {
-			rt.Partitions = append(rt.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{
-				Partition: p, Offset: -1, LeaderEpoch: int32(record.NoEpoch), Metadata: kmsg.StringPtr(""), ErrorCode: k.code(denied[t.Topic]),
-			})
-		}
-		list = append(list, rt)
+// rejectedOffsets is the response for a topic that the port was not asked about.
+func rejectedOffsets(t *kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetchResponseGroupTopic {
+	rt := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
+	for _, p := range t.Partitions {
+		rt.Partitions = append(rt.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{
+			Partition: p, Offset: -1, LeaderEpoch: int32(record.NoEpoch), Metadata: kmsg.StringPtr(""), ErrorCode: code,
+		})
 	}
-	return list
+	return rt
+}
+
+// withTopicIDs gives topics the IDs of the request. A request for all offsets gets the current IDs, and no deleted topics.
+func withTopicIDs(k *call, g kmsg.OffsetFetchRequestGroup,
+	topics []kmsg.OffsetFetchResponseGroupTopic) (known []kmsg.OffsetFetchResponseGroupTopic) {
+	ids := map[string]record.TopicID{}
+	for _, t := range g.Topics {
+		ids[t.Topic] = t.TopicID
+	}
+	for _, t := range topics {
+		if t.TopicID = ids[t.Topic]; g.Topics == nil {
+			topic, err := k.topicUnless(nil, t.Topic)
+			if err != nil {
+				continue
+			}
+			t.TopicID = topic.ID
+		}
+		known = append(known, t)
+	}
+	return known
 }
 
 // fetchedGroup is the answer for one group. A group that can't be asked says so; each of its partitions does

@@ -2,7 +2,7 @@ package kafka
 
 // DescribeGroups, versions 0 to 6.
 //
-// A group that does not exist is "Dead". v3 operations where they are asked for ·
+// A group that does not exist, or is not classic, is "Dead". v3 operations where they are asked for ·
 // v4 static members · v5 flexible · v6 says GROUP_ID_NOT_FOUND of a dead one. A group that stands twice is
 // answered once.
 
@@ -14,7 +14,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/access"
-	"github.com/millstream-io/millstream/proto/fault"
 )
 
 const (
@@ -56,8 +55,11 @@ func describedGroup(k *call, d *broker.DescribedGroup) kmsg.DescribeGroupsRespon
 	rg := kmsg.NewDescribeGroupsResponseGroup()
 	rg.Group, rg.AuthorizedOperations = d.Name, operationsUnknown
 	err := d.Err
-	if err == nil && d.State == group.Dead && k.version >= describeGroupsNotFound {
-		err = fault.New(fault.GroupIDNotFound, "group %q does not exist", d.Name)
+	if k.version >= describeGroupsNotFound {
+		err = checkDescribed(d, group.KindClassic)
+	}
+	if d.Kind != group.KindClassic {
+		d.Description = group.Description{State: group.Dead}
 	}
 	rg.ErrorCode, rg.ErrorMessage = k.code(err), kafkaMessage(err)
 	rg.Members = []kmsg.DescribeGroupsResponseGroupMember{}

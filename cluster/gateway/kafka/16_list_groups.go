@@ -2,8 +2,7 @@ package kafka
 
 // ListGroups, versions 0 to 5.
 //
-// The groups that this member decides for. v3 flexible · v4 states, to be told and to choose by · v5 types,
-// of which there is "classic" only.
+// The groups that this member decides for. v3 flexible · v4 states, to be told and to choose by · v5 types.
 
 import (
 	"slices"
@@ -13,8 +12,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 )
-
-const classicGroup = "classic"
 
 func (c *conn) listGroups(k *call, body []byte) error {
 	req := kmsg.NewPtrListGroupsRequest()
@@ -28,11 +25,11 @@ func (c *conn) listGroups(k *call, body []byte) error {
 	c.s.port.ListGroups(k.who, c.after(groupTimeoutMs), func(list []broker.ListedGroup, err error) {
 		r.ErrorCode = k.code(err)
 		for _, g := range list {
-			if !among(req.StatesFilter, g.State.String()) || !among(req.TypesFilter, classicGroup) {
+			if !among(req.StatesFilter, g.State.String()) || !among(req.TypesFilter, g.Kind.String()) {
 				continue
 			}
 			rg := kmsg.NewListGroupsResponseGroup()
-			rg.Group, rg.ProtocolType, rg.GroupState, rg.GroupType = g.Name, g.ProtocolType, g.State.String(), classicGroup
+			rg.Group, rg.ProtocolType, rg.GroupState, rg.GroupType = g.Name, g.ProtocolType, g.State.String(), g.Kind.String()
 			r.Groups = append(r.Groups, rg)
 		}
 		k.force(len(r.Groups) * elementBytes)

@@ -4,13 +4,13 @@ package kafka
 //
 // It commits offsets that take effect when their transaction commits, and is sent to the group coordinator. v2 leader epochs
 // (KIP-320) · v3 flexible, with the member ID and generation, so that the group fences a member that has lost its partitions
-// (KIP-447) · v4 TRANSACTION_ABORTABLE · v5 the request adds the group to the transaction (both KIP-890) · v6 topic IDs.
+// (KIP-447) · v4 TRANSACTION_ABORTABLE · v5 the request adds the group to the transaction (both KIP-890) · v6 topic IDs, and
+// STALE_MEMBER_EPOCH instead of ILLEGAL_GENERATION.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -39,7 +39,7 @@ func (c *conn) txnOffsetCommit(k *call, body []byte) error {
 		rt := &r.Topics[i]
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
 		rt.Partitions = make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
-		name, err := c.committedTopic(k, &t)
+		name, err := k.offsetTopic(txnOffsetCommitTopicIDs, t.Topic, t.TopicID)
 		for j, p := range t.Partitions {
 			rp := &rt.Partitions[j]
 			rp.Partition, rp.ErrorCode = p.Partition, k.code(err)
@@ -54,28 +54,6 @@ func (c *conn) txnOffsetCommit(k *call, body []byte) error {
 		}
 	}
 	k.answer = func(o *output) { o.message(r) }
-	if len(codes) == 0 {
-		return nil
-	}
-	k.owe()
-	c.s.port.CommitGroup(m, func(errs []error) {
-		for i, code := range codes {
-			*code = k.code(errs[i])
-		}
-		k.done()
-	})
+	k.commitOffsets(m, codes)
 	return nil
-}
-
-// committedTopic resolves a topic of the request to its name, because groups store offsets by topic name.
-func (c *conn) committedTopic(k *call, t *kmsg.TxnOffsetCommitRequestTopic) (string, error) {
-	if k.version < txnOffsetCommitTopicIDs {
-		return t.Topic, nil
-	}
-	id := record.TopicID(t.TopicID)
-	if id.IsZero() { // the broker would read this as a topic without a name
-		return "", fault.New(fault.UnknownTopicID, "no topic has the id %s", id)
-	}
-	topic, err := c.s.port.Topic(k.who, broker.TopicRef{ID: id})
-	return topic.Name, err
 }

@@ -97,16 +97,17 @@ var knownCodesByKey = map[int16]*knownCodes{
 			fault.CoordinatorNotAvailable, fault.NotCoordinator, fault.IllegalGeneration, fault.InvalidGroupID,
 			fault.UnknownMember, fault.FencedInstanceID, fault.InvalidRequest, fault.InvalidProducerEpoch,
 			fault.InvalidTransactionState, fault.InvalidProducerIDMapping, fault.ConcurrentTransactions,
-			fault.TransactionalIDRefused, fault.UnknownTopicID, fault.TransactionAbortable,
+			fault.TransactionalIDRefused, fault.UnknownTopicID, fault.TransactionAbortable, fault.StaleMemberEpoch, fault.GroupIDNotFound,
 		},
 		later: map[fault.Code]int16{
 			fault.CoordinatorLoadInProgress: 2, fault.TransactionAbortable: 4, fault.ConcurrentTransactions: 5,
-			fault.UnknownTopicID: txnOffsetCommitTopicIDs,
+			fault.UnknownTopicID: txnOffsetCommitTopicIDs, fault.StaleMemberEpoch: 6, fault.GroupIDNotFound: 6,
 		},
 		instead: map[fault.Code]fault.Code{
 			fault.ProducerFenced: fault.InvalidProducerEpoch, fault.TransactionAbortable: fault.InvalidTransactionState,
 			// These would be fatal to the Java producer, whereas on ILLEGAL_GENERATION it aborts and continues.
 			fault.GroupIDNotFound: fault.IllegalGeneration, fault.RebalanceInProgress: fault.IllegalGeneration,
+			fault.StaleMemberEpoch: fault.IllegalGeneration,
 		},
 		again: fault.CoordinatorNotAvailable,
 		never: fault.Unknown,
@@ -143,15 +144,19 @@ var knownCodesByKey = map[int16]*knownCodes{
 			fault.UnknownTopicOrPartition, fault.OffsetMetadataTooLarge, fault.CoordinatorLoadInProgress,
 			fault.CoordinatorNotAvailable, fault.NotCoordinator, fault.IllegalGeneration, fault.InvalidGroupID,
 			fault.UnknownMember, fault.RebalanceInProgress, fault.FencedInstanceID,
+			fault.GroupIDNotFound, fault.StaleMemberEpoch, fault.UnknownTopicID,
 		},
-		instead: map[fault.Code]fault.Code{fault.GroupIDNotFound: fault.IllegalGeneration},
+		later:   map[fault.Code]int16{fault.GroupIDNotFound: 9, fault.StaleMemberEpoch: 9, fault.UnknownTopicID: offsetCommitTopicIDs},
+		instead: map[fault.Code]fault.Code{fault.GroupIDNotFound: fault.IllegalGeneration, fault.StaleMemberEpoch: fault.IllegalGeneration},
 		again:   fault.CoordinatorNotAvailable,
 		never:   fault.Unknown,
 	},
 	keyOffsetFetch: {
 		codes: []fault.Code{
 			fault.UnknownTopicOrPartition, fault.CoordinatorLoadInProgress, fault.NotCoordinator, fault.InvalidGroupID,
+			fault.UnknownMember, fault.StaleMemberEpoch, fault.UnknownTopicID,
 		},
+		later: map[fault.Code]int16{fault.UnknownMember: 9, fault.StaleMemberEpoch: 9, fault.UnknownTopicID: offsetFetchTopicIDs},
 		again: fault.NotCoordinator, // COORDINATOR_NOT_AVAILABLE is fatal to the Java consumer here
 		never: fault.Unknown,
 	},
@@ -201,6 +206,10 @@ var knownCodesByKey = map[int16]*knownCodes{
 	keyDeleteGroups:   coordinated(fault.GroupIDNotFound, fault.NonEmptyGroup),
 	keyOffsetDelete: coordinated(fault.GroupIDNotFound, fault.NonEmptyGroup, fault.GroupSubscribedToTopic,
 		fault.UnknownTopicOrPartition),
+	keyConsumerGroupHeartbeat: coordinated(fault.InvalidRequest, fault.GroupIDNotFound, fault.UnknownMember, fault.FencedMemberEpoch,
+		fault.UnsupportedAssignor, fault.UnreleasedInstanceID, fault.FencedInstanceID, fault.GroupMaxSizeReached,
+		fault.InvalidRegularExpression, fault.UnsupportedVersion),
+	keyConsumerGroupDescribe: coordinated(fault.GroupIDNotFound),
 	keyListGroups: {
 		codes: []fault.Code{fault.CoordinatorLoadInProgress, fault.CoordinatorNotAvailable},
 		again: fault.CoordinatorNotAvailable,
@@ -235,6 +244,9 @@ var denials = map[int16][]fault.Code{
 	keyDescribeGroups:       {fault.GroupDenied},
 	keyDeleteGroups:         {fault.GroupDenied},
 	keyListGroups:           {fault.GroupDenied},
+
+	keyConsumerGroupHeartbeat: {fault.GroupDenied, fault.TopicDenied},
+	keyConsumerGroupDescribe:  {fault.GroupDenied, fault.TopicDenied},
 }
 
 // coordinated returns the codes that clients handle for a request to the group coordinator, plus more.

@@ -59,6 +59,8 @@ const (
 	keyUnregisterBroker        int16 = 64
 	keyDescribeTransactions    int16 = 65
 	keyListTransactions        int16 = 66
+	keyConsumerGroupHeartbeat  int16 = 68
+	keyConsumerGroupDescribe   int16 = 69
 	keyListConfigResources     int16 = 74
 	keyDescribeTopicPartitions int16 = 75
 )
@@ -85,8 +87,8 @@ func served() []api {
 		{keyFetch, 4, 18, 12, fetchShape, (*conn).fetch},
 		{keyListOffsets, 0, 11, 6, listOffsetsShape, (*conn).listOffsets},
 		{keyMetadata, 0, 13, 9, metadataShape, (*conn).metadata},
-		{keyOffsetCommit, 2, 9, 8, offsetCommitShape, (*conn).offsetCommit},
-		{keyOffsetFetch, 1, 9, 6, offsetFetchShape, (*conn).offsetFetch},
+		{keyOffsetCommit, 2, 10, 8, offsetCommitShape, (*conn).offsetCommit},
+		{keyOffsetFetch, 1, 10, 6, offsetFetchShape, (*conn).offsetFetch},
 		{keyFindCoordinator, 0, 6, 3, findCoordinatorShape, (*conn).findCoordinator},
 		{keyJoinGroup, 0, 9, 6, joinGroupShape, (*conn).joinGroup},
 		{keyHeartbeat, 0, 4, 4, heartbeatShape, (*conn).heartbeat},
@@ -131,6 +133,8 @@ func served() []api {
 		{keyUnregisterBroker, 0, 0, 0, unregisterBrokerShape, (*conn).unregisterBroker},
 		{keyDescribeTransactions, 0, 0, 0, describeTransactionsShape, (*conn).describeTransactions},
 		{keyListTransactions, 0, 2, 0, listTransactionsShape, (*conn).listTransactions},
+		{keyConsumerGroupHeartbeat, 0, 1, 0, consumerGroupHeartbeatShape, (*conn).consumerGroupHeartbeat},
+		{keyConsumerGroupDescribe, 0, 1, 0, consumerGroupDescribeShape, (*conn).consumerGroupDescribe},
 		{keyListConfigResources, 0, 1, 0, listConfigResourcesShape, (*conn).listConfigResources},
 		{keyDescribeTopicPartitions, 0, 0, 0, describeTopicPartitionsShape, (*conn).describeTopicPartitions},
 	}

@@ -9,7 +9,8 @@ var offsetCommitShape = shape{fields: []field{
 	text().orNull().since(7),   // instance
 	number64.since(2).until(4), // retention
 	structs(
-		text(),
+		text().until(9),
+		uuid.since(10),
 		structs(
 			number32,          // partition
 			number64,          // offset
@@ -26,7 +27,7 @@ var offsetFetchShape = shape{fields: []field{
 		text(),                   // group
 		text().orNull().since(9), // member
 		number32.since(9),        // member epoch
-		structs(text(), list(number32)).orNull(),
+		structs(text().until(9), uuid.since(10), list(number32)).orNull(),
 	).since(8),
 	boolean.since(7), // stable offsets only
 }}
@@ -90,4 +91,22 @@ var deleteGroupsShape = shape{fields: []field{list(text())}}
 var offsetDeleteShape = shape{fields: []field{
 	text(), // group
 	structs(text(), structs(number32)),
+}}
+
+var consumerGroupHeartbeatShape = shape{fields: []field{
+	text(),                   // group
+	text(),                   // member
+	number32,                 // member epoch
+	text().orNull(),          // instance
+	text().orNull(),          // rack
+	number32,                 // rebalance timeout
+	list(text()).orNull(),    // topics
+	text().orNull().since(1), // pattern
+	text().orNull(),          // assignor
+	structs(uuid, list(number32)).orNull(),
+}}
+
+var consumerGroupDescribeShape = shape{fields: []field{
+	list(text()),
+	boolean, // operations
 }}

@@ -2,7 +2,7 @@ package member
 
 import (
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cluster/subscription/assign"
+	"github.com/millstream-io/millstream/partition/assign"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cluster/subscription/assign"
+	"github.com/millstream-io/millstream/partition/assign"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"

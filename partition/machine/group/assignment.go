@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/millstream-io/millstream/partition/assign"
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -13,7 +14,7 @@ import (
 // Millstream keep on behalf of clients.
 const (
 	TypeConsumer   = "consumer"
-	TypeMillstream = "millstream"
+	TypeMillstream = assign.ProtocolType
 )
 
 // Assigned reads the partitions that a member was given, ascending. It is false for types that nobody here
@@ -37,12 +38,7 @@ func Assigned(protocolType string, b []byte) (parts []TopicPartition, ok bool) {
 func consumerAssignment(b []byte) (parts []TopicPartition, ok bool) {
 	d := cursor{rest: b}
 	d.uint16()
-	for n := d.uint32(); n > 0 && !d.bad; n-- {
-		topic := d.string16()
-		for k := d.uint32(); k > 0 && !d.bad; k-- {
-			parts = append(parts, TopicPartition{topic, record.Partition(int32(d.uint32()))})
-		}
-	}
+	parts = d.namedPartitions()
 	if d.bad {
 		return nil, false
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -61,6 +62,8 @@ func DefaultSettings() Settings {
 type Effects struct {
 	Replies []Reply
 	Appends []Append
+	Queues  []QueueChange
+	Match   *MatchPatterns
 	Wake    time.Time // give Tick at this time; zero: never
 	Journal []Entry   // what was noted, for a log
 	Idle    bool      // nothing is held that is not in the log
@@ -122,6 +125,13 @@ type Coordinator struct {
 	eff     Effects
 
 	transacts map[uint64]bool // the appends that are within a transaction
+
+	managed      *managedGroup // nil in a classic group; otherwise the classic membership above is empty
+	table        *placement.Table
+	writer       rowWriter
+	queueChanges map[uint64]func(error) // by token
+	matching     bool                   // a MatchPatterns effect is under way
+	started      bool                   // there was a Step
 }
 
 // firstDelay is the delay of the first rebalance of an empty group.
@@ -146,12 +156,16 @@ func NewCoordinator(name string, set Settings, s Stored, now time.Time, id func(
 		name: name, set: set, id: id, now: now, since: now, fences: s.Fences,
 		byID: map[string]*member{}, static: map[string]*member{}, pending: map[string]time.Time{},
 		rows: map[TopicPartition]kept{}, appends: map[uint64]func(error){}, transacts: map[uint64]bool{},
+		writer: rowWriter{dirty: map[rowKey]struct{}{}}, queueChanges: map[uint64]func(error){},
 	}
 	for _, p := range s.Positions {
 		g.rows[p.TopicPartition] = kept{p.TimeMs, p.Fenced, p.ExpiresMs}
 	}
 	if s.Metadata != nil {
 		g.load(s.Metadata)
+	}
+	if len(s.managed) > 0 {
+		g.loadManaged(s.managed)
 	}
 	return g
 }
@@ -176,12 +190,19 @@ func (g *Coordinator) load(m *Metadata) {
 		g.touch(g.members[i])
 	}
 	g.note("", "coordinator started with %d members of generation %d", len(g.members), g.generation)
+	if m.Leader == "" {
+		g.prepare("", "the group has had no leader since it became a classic group")
+	}
 }
 
 // Step takes one input and says what must happen. It does no I/O and reads no clock; now must not go back.
 // Byte slices in the input belong to the coordinator from then on.
 func (g *Coordinator) Step(now time.Time, in Input) Effects {
 	g.now = now
+	if !g.started && g.managed != nil { // only now is there a table with the session timeout
+		g.restartTimeouts()
+	}
+	g.started = true
 	if !g.wakeAt.IsZero() && !now.Before(g.wakeAt) {
 		g.forgive(now.Sub(g.wakeAt))
 		g.expire()
@@ -209,15 +230,32 @@ func (g *Coordinator) Step(now time.Time, in Input) Effects {
 		g.onExpire()
 	case Appended:
 		g.onAppended(in)
+	case MemberHeartbeat:
+		g.onMemberHeartbeat(in)
+	case CheckMember:
+		g.responder(in.Req, nil)(g.checkMember(in))
+	case AddShareTopics:
+		g.onAddShareTopics(in)
+	case DeleteShareTopics:
+		g.onDeleteShareTopics(in)
+	case QueuesChanged:
+		g.onQueuesChanged(in)
+	case PatternsMatched:
+		g.onPatternsMatched(in)
 	case Tick:
 	default:
 		must(false, "unknown input %T", in)
 	}
+	g.advance()
 	eff := g.eff
 	g.eff = Effects{}
 	eff.Wake = g.wakeAt
-	eff.Idle = len(g.members)+len(g.pending)+len(g.appends) == 0
+	eff.Idle = g.idle()
 	return eff
+}
+
+func (g *Coordinator) idle() bool {
+	return g.memberCount()+len(g.pending)+len(g.appends)+len(g.queueChanges) == 0 && !g.writer.busy()
 }
 
 // SetClock says how far the time of the next Steps is ahead of what most members say. Positions get their time and their

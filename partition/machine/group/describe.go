@@ -37,7 +37,7 @@ type DescribedMember struct {
 	Rack     string            `json:",omitzero"`
 	Topics   []string          `json:",omitzero"` // subscribed by name
 	Pattern  string            `json:",omitzero"`
-	Assigned []TopicPartitions `json:",omitzero"`
+	Assigned []TopicPartitions `json:",omitzero"` // including those that it has yet to revoke
 	Target   []TopicPartitions `json:",omitzero"`
 }
 
@@ -61,6 +61,9 @@ func flatten(topics []TopicPartitions) (parts []TopicPartition) {
 }
 
 func (g *Coordinator) describe() Description {
+	if g.managed != nil {
+		return g.describeManaged()
+	}
 	d := Description{
 		State: g.state, Generation: g.generation, ProtocolType: g.protocolType, Leader: g.leader,
 		Positions: len(g.rows), Journal: g.journal.list(),
@@ -98,6 +101,11 @@ const memberBytes = 1 << 10
 
 // Summary tells what the group is now.
 func (g *Coordinator) Summary() Summary {
+	if g.managed != nil {
+		sum := g.managed.summary
+		sum.Bytes += memberBytes * len(g.pending)
+		return sum
+	}
 	d := Summary{g.state, g.protocolType, len(g.members), g.bytes + memberBytes*(len(g.members)+len(g.pending)), KindClassic}
 	if !g.exists() {
 		d.State = Dead

@@ -12,6 +12,11 @@
 //
 //	Empty → Preparing (members join) → Completing (the leader assigns, the log stores) → Stable → Preparing …
 //
+// That is a classic group. Consumer groups (KIP-848) and share groups (KIP-932) are "managed": the coordinator computes a target
+// assignment, and each member moves toward it with its own heartbeats. Their rows are Kafka's record types 3, 5 to 8 and 10 to 16.
+//
+//	MemberHeartbeat → enroll (group epoch) → plan (target) → reconcile (member epoch) → rowWriter → Appended → Reply
+//
 // A row's key is Kafka's OffsetCommitKey version 1 (group, topic, partition). Its value is
 // OffsetCommitValue version 3 (offset, leader epoch, metadata, commit time) where the commit has no
 // generation, and version 4 where it has one: that is Kafka's first flexible version, and the generation
@@ -37,9 +42,11 @@
 //     the leader's term can append.
 //   - Every Join and Sync is answered within the rebalance timeouts of the members and the longest session;
 //     a member that is silent for its session is no member any more.
+//   - In a consumer group a partition is assigned only while no other member holds it, and a member learns of its
+//     assignment only once that is committed. In a share group a partition is assigned only once it has a queue.
 //   - What a group holds is bounded: members, promised ids, bytes of subscriptions and assignments.
 //   - Batches hold at least one row, uncompressed or not; a null value deletes its row.
 //
 // It must not do I/O and reads no clock. The coordinator does not look into subscriptions and assignments,
-// of the types it understands but for the topics when positions are to be forgotten.
+// of the types it understands but for the topics when positions are to be forgotten, and to serve classic members in a consumer group.
 package group

@@ -29,6 +29,10 @@ func (g *Coordinator) onJoin(in Join) {
 		g.refuseJoin(in.Req, in.Who.ID, err)
 		return
 	}
+	if g.managed != nil {
+		g.onClassicJoin(in)
+		return
+	}
 	if in.Who.ID == "" {
 		g.joinNew(in)
 		return

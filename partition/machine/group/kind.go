@@ -20,3 +20,11 @@ const TypeShare = "share"
 func (k Kind) String() string {
 	return [...]string{"classic", "consumer", "share", "unknown"}[min(k, KindShare+1)]
 }
+
+// protocolType returns the protocol type of a managed group.
+func (k Kind) protocolType() string {
+	if k == KindShare {
+		return TypeShare
+	}
+	return TypeConsumer
+}

@@ -18,6 +18,7 @@ const maxBatchBytes = 16 << 20
 type Machine struct {
 	groups   map[string]map[TopicPartition]value
 	metadata map[string]*Metadata // each is never changed
+	managed  map[string]managedRows
 	// Generations that were admitted here and wait for their commit, where they are above the committed
 	// one. What is admitted and never committed stays: its owner exists, and an older one must not pass it.
 	pending map[string]map[TopicPartition]int32
@@ -50,6 +51,7 @@ func New() *Machine {
 	return &Machine{
 		groups:   map[string]map[TopicPartition]value{},
 		metadata: map[string]*Metadata{},
+		managed:  map[string]managedRows{},
 		pending:  map[string]map[TopicPartition]int32{},
 		stage:    newStage(),
 	}
@@ -60,6 +62,7 @@ type row struct {
 	key
 	value
 	about   *Metadata // of a metadata key
+	encoded []byte    // of a managed key
 	deletes bool
 
 	producer record.ProducerID // in whose transaction it is, or record.NoProducer
@@ -174,6 +177,10 @@ func (m *Machine) positions(q Question) Answer {
 }
 
 func (m *Machine) applyRow(r row) {
+	if r.isManaged() {
+		m.applyManaged(r.key, r.encoded)
+		return
+	}
 	if r.ofGroup {
 		if r.deletes {
 			delete(m.metadata, r.group)
@@ -264,7 +271,11 @@ func (m *Machine) appendRows(rows []row, batch record.Batch) ([]row, error) {
 		if r.key, err = decodeKey(rec.Key); err != nil {
 			return nil, err
 		}
-		if r.known && !r.deletes && r.ofGroup {
+		if r.isManaged() && !r.deletes {
+			if r.encoded, err = checkManagedRow(r.managed, rec.Value); err != nil {
+				return nil, err
+			}
+		} else if r.known && !r.deletes && r.ofGroup {
 			if r.about, err = decodeMetadata(rec.Value); err != nil {
 				return nil, err
 			}

@@ -43,8 +43,10 @@ func (m *member) metadata(protocol string) []byte {
 }
 
 // says reports whether the member told the same before.
-func (m *member) says(protocols []Protocol) bool {
-	return slices.EqualFunc(m.protocols, protocols, func(a, b Protocol) bool {
+func (m *member) says(protocols []Protocol) bool { return sameProtocols(m.protocols, protocols) }
+
+func sameProtocols(these, those []Protocol) bool {
+	return slices.EqualFunc(these, those, func(a, b Protocol) bool {
 		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
 	})
 }
@@ -99,8 +101,7 @@ func (g *Coordinator) find(who Identity) (*member, error) {
 		case m == nil:
 			return nil, g.unknown(who.ID)
 		case m.ID != who.ID:
-			return nil, fault.New(fault.FencedInstanceID, "group %q: %q is member %q now, not %q",
-				g.name, who.Instance, m.ID, who.ID).WithHint("another process runs with the same group.instance.id: stop one")
+			return nil, g.fencedInstance(who, m.ID)
 		}
 		return m, nil
 	}
@@ -119,6 +120,11 @@ func (g *Coordinator) of(who Identity, generation int32) (*member, error) {
 			WithHint("join the group again")
 	}
 	return m, err
+}
+
+func (g *Coordinator) fencedInstance(who Identity, current string) error {
+	return fault.New(fault.FencedInstanceID, "group %q: %q is member %q now, not %q", g.name, who.Instance, current, who.ID).
+		WithHint("another process runs with the same group.instance.id: stop one")
 }
 
 func (g *Coordinator) unknown(id string) error {

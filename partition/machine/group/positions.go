@@ -64,15 +64,21 @@ func (g *Coordinator) committed(req ReqID, err error) {
 // mayCommit checks who commits. A commit is a sign of life. Without a generation it comes from a tool, or from
 // a client that manages its partitions alone; such a one may say who it is all the same, and librdkafka does.
 func (g *Coordinator) mayCommit(in CommitOffsets) error {
-	if in.Generation < 0 && len(g.members) == 0 {
+	if g.kind() == KindShare {
+		return g.otherKind(fault.GroupIDNotFound, KindConsumer)
+	}
+	if in.Generation < 0 && g.memberCount() == 0 {
 		return nil
 	}
 	if in.Generation < 0 && in.Who == (Identity{}) {
 		if in.Within != nil { // a producer from before KIP-447, which only its transactional id fences
 			return nil
 		}
-		return fault.New(fault.UnknownMember, "group %q has %d members: only they may commit", g.name, len(g.members)).
+		return fault.New(fault.UnknownMember, "group %q has %d members: only they may commit", g.name, g.memberCount()).
 			WithHint("stop its members first")
+	}
+	if g.managed != nil {
+		return g.checkManagedCommit(in)
 	}
 	m, err := g.of(in.Who, in.Generation)
 	if err != nil && len(g.members) == 0 && in.Generation >= 0 {
@@ -133,11 +139,13 @@ func (g *Coordinator) onDelete(in Delete) {
 	case !g.exists():
 		g.refuse(in.Req, g.notFound())
 		return
-	case len(g.members)+len(g.pending) > 0:
+	case g.memberCount()+len(g.pending) > 0:
 		g.refuse(in.Req, g.notEmpty())
 		return
 	case g.deleting:
 		g.refuse(in.Req, g.beingDeleted())
+		return
+	case g.deferDelete(in):
 		return
 	}
 	g.forget(slices.SortedFunc(maps.Keys(g.rows), compare), g.stored, func(err error) {
@@ -150,7 +158,7 @@ func (g *Coordinator) onDelete(in Delete) {
 }
 
 func (g *Coordinator) notEmpty() error {
-	return fault.New(fault.NonEmptyGroup, "group %q has %d members", g.name, len(g.members)).
+	return fault.New(fault.NonEmptyGroup, "group %q has %d members", g.name, g.memberCount()).
 		WithHint("stop them first")
 }
 
@@ -180,7 +188,7 @@ func (a age) over(k kept) bool {
 // onExpire forgets positions that are older than the retention, counted from when the group became empty
 // where that is later, or than their client wants them to be, and the group with its last one.
 func (g *Coordinator) onExpire() {
-	if len(g.members)+len(g.pending)+len(g.appends) > 0 {
+	if !g.idle() || g.kind() == KindShare { // the progress of a share group is in its queues, which do not expire
 		return
 	}
 	before := g.wall().Add(-g.set.Retention)
@@ -249,9 +257,12 @@ func (g *Coordinator) forgotten(gone []TopicPartition, was []kept, all bool, err
 	}
 	if err == nil {
 		if all {
-			g.stored, g.generation, g.protocolType = false, 0, ""
+			g.stored, g.generation, g.protocolType, g.managed = false, 0, "", nil
 		}
 		return
+	}
+	if all && g.managed != nil { // the deletion may be in the log all the same
+		g.markAll()
 	}
 	for i, p := range gone {
 		if _, again := g.rows[p]; !again {
@@ -275,7 +286,9 @@ func (g *Coordinator) deletions(gone []TopicPartition, all bool) (frames [][]byt
 			flush()
 		}
 	}
-	if all {
+	if all && g.managed != nil {
+		g.addTombstones(&b)
+	} else if all {
 		add(&b, record.Record{TimestampMs: g.wall().UnixMilli(), Key: appendMetadataKey(nil, g.name)})
 	}
 	flush()
@@ -285,6 +298,12 @@ func (g *Coordinator) deletions(gone []TopicPartition, all bool) (frames [][]byt
 // subscribed returns the topics that members read. A group whose members can't be asked that way must be
 // empty.
 func (g *Coordinator) subscribed() (map[string]bool, error) {
+	if g.kind() == KindShare {
+		return nil, g.otherKind(fault.GroupIDNotFound, KindConsumer)
+	}
+	if g.managed != nil {
+		return g.managed.subscribedTopics(), nil
+	}
 	read := map[string]bool{}
 	for _, m := range g.members {
 		topics, ok := Subscribed(g.protocolType, m.metadata(g.protocol))

@@ -17,6 +17,8 @@ type Stored struct {
 	// Fences are the generations below which the log takes no position, where tasks have set one. A group that takes over from them
 	// commits under the same: their former lives stay shut out, and a later one gets in.
 	Fences map[TopicPartition]int32
+
+	managed managedRows
 }
 
 // StoredPosition says that a position is stored, since when (milliseconds since 1970), and whether it is
@@ -38,6 +40,7 @@ type Listed struct {
 	ProtocolType string // empty for a group that never had members
 	Members      int    // when its metadata was stored
 	Positions    int
+	Kind         Kind
 }
 
 // Aged asks for the groups without members that have positions from before BeforeMs, or such that expire at
@@ -66,7 +69,7 @@ func (m *Machine) topicsRead() map[string][]string {
 }
 
 func (m *Machine) load(group string) Stored {
-	s := Stored{Metadata: m.metadata[group]}
+	s := Stored{Metadata: m.metadata[group], managed: maps.Clone(m.managed[group])}
 	rows := m.foreseen(group)
 	for _, p := range slices.SortedFunc(maps.Keys(rows), compare) {
 		v := rows[p]
@@ -86,11 +89,8 @@ func (m *Machine) load(group string) Stored {
 func (m *Machine) list() []Listed {
 	all := make([]Listed, 0, len(m.groups)+len(m.metadata))
 	for _, name := range m.names() {
-		l := Listed{Group: name, Positions: len(m.groups[name])}
-		if about := m.metadata[name]; about != nil {
-			l.ProtocolType, l.Members = about.ProtocolType, len(about.Members)
-		}
-		all = append(all, l)
+		o := m.overview(name)
+		all = append(all, Listed{Group: name, ProtocolType: o.protocolType, Members: o.members, Positions: len(m.groups[name]), Kind: o.kind})
 	}
 	return all
 }
@@ -100,6 +100,7 @@ func (m *Machine) names() []string {
 	names := slices.AppendSeq(make([]string, 0, len(m.groups)+len(m.metadata)), maps.Keys(m.groups))
 	names = slices.AppendSeq(names, maps.Keys(m.metadata))
 	names = slices.AppendSeq(names, maps.Keys(m.stage.rows))
+	names = slices.AppendSeq(names, maps.Keys(m.managed))
 	slices.Sort(names)
 	return slices.Compact(names)
 }
@@ -110,11 +111,11 @@ func (m *Machine) aged(q Aged) []string {
 		if len(old) >= q.Limit {
 			break
 		}
-		about := m.metadata[name]
-		if about != nil && len(about.Members) > 0 {
+		o := m.overview(name)
+		if o.members > 0 || o.kind == KindShare {
 			continue
 		}
-		a := age{nowMs: q.NowMs, beforeMs: q.BeforeMs, lately: about != nil && about.SinceMs >= q.BeforeMs}
+		a := age{nowMs: q.NowMs, beforeMs: q.BeforeMs, lately: o.stored && o.sinceMs >= q.BeforeMs}
 		if m.stagedOver(name, a) {
 			continue
 		}

@@ -25,6 +25,7 @@ type key struct {
 	ofGroup bool
 	group   string
 	TopicPartition
+	managed rowKey // of a row of a consumer or share group, for which ofGroup is set too
 }
 
 type value struct {
@@ -89,7 +90,7 @@ func decodeKey(b []byte) (key, error) {
 		return key{}, d.fault("key")
 	}
 	if version > keyMetadata {
-		return key{}, nil
+		return decodeManagedKey(version, &d)
 	}
 	k := key{known: true, ofGroup: version == keyMetadata, group: d.string16()}
 	if !k.ofGroup {

@@ -29,7 +29,7 @@ func TestRowsAreKafkas(t *testing.T) {
 		t.Errorf("key is %s", got)
 	}
 	k, err := decodeKey(unhex(keyBytes))
-	if want := (key{true, false, "my-group", p}); err != nil || k != want {
+	if want := (key{true, false, "my-group", p, rowKey{}}); err != nil || k != want {
 		t.Errorf("%+v, %v", k, err)
 	}
 	plain := value{offset: 42, leaderEpoch: 7, metadata: "meta", timeMs: 1700000000000, generation: NoGeneration}

@@ -12,9 +12,10 @@ import (
 // snapshotVersion is the format version of a snapshot: version (1 byte), number of rows, then each row's
 // key and value, each with its length in front; all numbers are varints. Keys and values are those of the
 // log. Version 1 has no metadata rows. Version 3 is written only while transactions are open: their number of rows follows,
-// then each row's producer, key and value.
+// then each row's producer, key and value. Version 4 is version 3 with rows of consumer or share groups.
 const (
-	snapshotVersion = 3
+	snapshotVersion = 4
+	snapshotStaged  = 3
 	snapshotSettled = 2
 	snapshotOldest  = 1
 )
@@ -24,6 +25,9 @@ const (
 func (m *Machine) Snapshot() []byte {
 	n := len(m.metadata)
 	for _, rows := range m.groups {
+		n += len(rows)
+	}
+	for _, rows := range m.managed {
 		n += len(rows)
 	}
 	b := binary.AppendUvarint([]byte{snapshotSettled}, uint64(n))
@@ -43,10 +47,14 @@ func (m *Machine) Snapshot() []byte {
 		scratch = appendMetadata(scratch[:0], m.metadata[group])
 		b = append(binary.AppendUvarint(b, uint64(len(scratch))), scratch...)
 	}
+	if len(m.managed) > 0 {
+		b[0] = snapshotVersion
+		return m.stage.append(m.appendManaged(b))
+	}
 	if len(m.stage.rows) == 0 {
 		return b
 	}
-	b[0] = snapshotVersion
+	b[0] = snapshotStaged
 	return m.stage.append(b)
 }
 
@@ -131,6 +139,9 @@ func (m *Machine) restoreRow(d *cursor) error {
 	encoded := d.take(d.uvarint())
 	if !k.known {
 		return damaged("a row is of no kind that is stored")
+	}
+	if k.isManaged() {
+		return m.restoreManaged(k, encoded)
 	}
 	if k.ofGroup {
 		about, err := decodeMetadata(encoded)

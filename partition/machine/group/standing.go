@@ -36,9 +36,9 @@ func (m *Machine) standings(q Standings) (all Stood) {
 			continue
 		}
 		s := Standing{Group: name, Positions: m.positions(Question{Group: name})}
-		if about := m.metadata[name]; about != nil {
-			s.Members = len(about.Members)
-			s.Positions = append(s.Positions, unread(about, m.groups[name])...)
+		if o := m.overview(name); o.stored {
+			s.Kind, s.Members = o.kind, o.members
+			s.Positions = append(s.Positions, unread(m.assignedPartitions(name, q.Table), m.groups[name])...)
 			slices.SortFunc(s.Positions, func(a, b Committed) int { return compare(a.TopicPartition, b.TopicPartition) })
 		}
 		all.Groups, q.MaxPositions = append(all.Groups, s), max(0, q.MaxPositions-len(s.Positions))
@@ -47,14 +47,11 @@ func (m *Machine) standings(q Standings) (all Stood) {
 }
 
 // unread returns the assigned partitions of a group that have no committed offset.
-func unread(about *Metadata, rows map[TopicPartition]value) []Committed {
+func unread(assigned []TopicPartition, rows map[TopicPartition]value) []Committed {
 	given := map[TopicPartition]Committed{}
-	for _, member := range about.Members {
-		parts, _ := Assigned(about.ProtocolType, member.Assignment) // an assignment that cannot be decoded names no partition
-		for _, p := range parts {
-			if _, ok := rows[p]; !ok {
-				given[p] = Committed{Position: Position{TopicPartition: p, Offset: -1, LeaderEpoch: record.NoEpoch}, Generation: NoGeneration}
-			}
+	for _, p := range assigned {
+		if _, ok := rows[p]; !ok {
+			given[p] = Committed{Position: Position{TopicPartition: p, Offset: -1, LeaderEpoch: record.NoEpoch}, Generation: NoGeneration}
 		}
 	}
 	return slices.Collect(maps.Values(given))

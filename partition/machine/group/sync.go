@@ -5,6 +5,10 @@ import (
 )
 
 func (g *Coordinator) onSync(in Sync) {
+	if g.managed != nil {
+		g.onClassicSync(in)
+		return
+	}
 	m, err := g.of(in.Who, in.Generation)
 	switch {
 	case err != nil:
@@ -98,6 +102,10 @@ func (g *Coordinator) assigned(token uint64, generation int32, err error) {
 }
 
 func (g *Coordinator) onHeartbeat(in Heartbeat) {
+	if g.managed != nil {
+		g.responder(in.Req, nil)(g.classicHeartbeat(in))
+		return
+	}
 	m, err := g.of(in.Who, in.Generation)
 	if err != nil {
 		g.refuse(in.Req, err)
@@ -116,7 +124,7 @@ func (g *Coordinator) onLeave(in Leave) {
 	for i, who := range in.Members {
 		left.Errs[i] = g.leave(who, in.Reason)
 	}
-	g.reply(in.Req, left)
+	g.whenStored(g.responder(in.Req, left))
 	g.complete()
 }
 
@@ -126,16 +134,19 @@ func (g *Coordinator) leave(who Identity, reason string) error {
 		delete(g.pending, who.ID)
 		return nil
 	}
+	why := "a member left"
+	if reason != "" {
+		why += ": " + reason
+	}
+	if g.managed != nil {
+		return g.leaveByRequest(who, why)
+	}
 	if m := g.static[who.Instance]; m != nil && who.ID == "" {
 		who.ID = m.ID
 	}
 	m, err := g.find(who)
 	if err != nil {
 		return err
-	}
-	why := "a member left"
-	if reason != "" {
-		why += ": " + reason
 	}
 	g.remove(m)
 	g.prepare(m.ID, why)

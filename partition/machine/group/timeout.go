@@ -19,6 +19,9 @@ func (g *Coordinator) forgive(late time.Duration) {
 	for _, m := range g.members {
 		g.touch(m)
 	}
+	if g.managed != nil {
+		g.restartTimeouts()
+	}
 	for id, until := range g.pending {
 		g.pending[id] = until.Add(late + lateness)
 	}
@@ -40,6 +43,9 @@ func (g *Coordinator) expire() {
 	}
 	g.complete()
 	g.findNext()
+	if g.managed != nil {
+		g.expireManaged()
+	}
 }
 
 // findNext looks for the earliest deadline.

@@ -80,6 +80,10 @@ func Target(members []Member, topics map[string]Shape) map[string][]Partition {
 	s.keep(members)
 	s.fill()
 	s.level()
+	return s.result()
+}
+
+func (s *sharing) result() map[string][]Partition {
 	out := make(map[string][]Partition, len(s.readers))
 	for _, r := range s.readers {
 		out[r.id] = r.list()
@@ -108,6 +112,7 @@ type topic struct {
 	name    string
 	shape   Shape
 	readers []*reader // by id
+	seen    int       // the search that has reached all of them
 }
 
 func newSharing(members []Member, topics map[string]Shape) *sharing {
@@ -166,7 +171,10 @@ func (s *sharing) fill() {
 		for n := range taken {
 			if !taken[n] {
 				slices.MinFunc(t.readers, func(a, b *reader) int {
-					return cmp.Or(cmp.Compare(a.load, b.load), cmp.Compare(len(a.by[t]), len(b.by[t])))
+					if a.load != b.load {
+						return cmp.Compare(a.load, b.load)
+					}
+					return cmp.Compare(len(a.by[t]), len(b.by[t]))
 				}).give(t, record.Partition(n))
 			}
 		}
@@ -184,8 +192,12 @@ func (s *sharing) level() {
 		for len(open) > 0 {
 			i := fullest(open)
 			r := open[i]
+			least := slices.MinFunc(s.readers, func(a, b *reader) int { return cmp.Compare(a.load, b.load) }).load
+			if r.load < least+2 {
+				break
+			}
 			search++
-			end := s.lighter(r, search)
+			end := s.lighter(r, search, least)
 			if end == nil {
 				open = slices.Delete(open, i, i+1)
 				continue
@@ -206,8 +218,8 @@ func fullest(readers []*reader) (best int) {
 }
 
 // lighter searches, broadly, for the nearest member that a chain of moves from r leads to and that has at least
-// two fewer; of equally near ones the one with the least.
-func (s *sharing) lighter(r *reader, search int) *reader {
+// two fewer; of equally near ones the one with the least. No member has fewer than least.
+func (s *sharing) lighter(r *reader, search, least int) *reader {
 	r.seen, r.from = search, nil
 	round := []*reader{r}
 	for len(round) > 0 {
@@ -215,14 +227,18 @@ func (s *sharing) lighter(r *reader, search int) *reader {
 		var best *reader
 		for _, at := range round {
 			for _, t := range s.topics {
-				if len(at.by[t]) == 0 {
+				if t.seen == search || len(at.by[t]) == 0 {
 					continue
 				}
+				t.seen = search
 				for _, to := range t.readers {
 					if to.seen == search {
 						continue
 					}
 					to.seen, to.via, to.from = search, t, at
+					if to.load == least {
+						return to
+					}
 					next = append(next, to)
 					if to.load <= r.load-2 && (best == nil || to.load < best.load) {
 						best = to
@@ -253,9 +269,8 @@ func shift(r, end *reader) {
 func (r *reader) richest(to *reader) *topic {
 	best := to.via
 	for t, list := range r.by {
-		reads := slices.Contains(t.readers, to)
 		more := cmp.Compare(len(list)-len(to.by[t]), len(r.by[best])-len(to.by[best]))
-		if len(list) > 0 && reads && (more > 0 || more == 0 && t.name < best.name) {
+		if len(list) > 0 && (more > 0 || more == 0 && t.name < best.name) && slices.Contains(t.readers, to) {
 			best = t
 		}
 	}

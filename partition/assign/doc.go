@@ -13,5 +13,8 @@
 //   - Assignments hold each partition at most once, and never one that another member holds.
 //   - The result is a function of the input; the order of the members does not matter.
 //
+// The coordinator assigns consumer groups (KIP-848) with Target or Range, and share groups (KIP-932) with Overlap, whose targets
+// hold a partition at least once.
+//
 // It must not do I/O, read a clock or know of the coordinator.
 package assign
