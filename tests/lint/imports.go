@@ -73,7 +73,9 @@ var owners = []owner{
 	{what: "github.com/go-mysql-org/go-mysql", may: []string{"cluster/connectors/mysql"}},
 	{what: "modernc.org", tests: true, may: []string{"cluster/connectors/sql/...", "cmd/examples/..."}},
 	{what: "go.mongodb.org", tests: true, may: []string{"cluster/connectors/mongodb", "tests/servers"}},
-	{what: "github.com/minio/minio-go", tests: true, may: []string{"cluster/connectors/s3"}},
+	{what: "github.com/minio/minio-go", tests: true, may: []string{
+		"cluster/connectors/s3", "state/objectstore/s3", "state/objectstore/s3client", "tests/servers",
+	}},
 	{what: "github.com/johannesboyne/gofakes3", tests: true, may: []string{"tests/..."}},
 	{what: "github.com/eclipse/paho.golang", tests: true, may: []string{"cluster/connectors/mqtt"}},
 	{what: "github.com/gomodule/redigo", tests: true, may: []string{"cluster/connectors/redis"}},

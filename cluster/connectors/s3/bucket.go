@@ -3,11 +3,9 @@ package s3
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"net"
-	"net/http"
 	"path"
 	"slices"
 	"strings"
@@ -18,13 +16,13 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/state/objectstore/s3client"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
 const (
-	maxNameBytes     = 1024
-	maxResponseBytes = 32 << 20         // of every response but an object
-	callLimit        = 15 * time.Minute // of a whole listing or upload; a stalled connection fails sooner
+	maxNameBytes = 1024
+	callLimit    = 15 * time.Minute // of a whole listing or upload; a stalled connection fails sooner
 )
 
 func keys(own ...connect.Key) []connect.Key {
@@ -73,51 +71,36 @@ func validateBucket(c connect.Config) []connect.Problem {
 
 // bucket is a client for one bucket. The zero value can be closed.
 type bucket struct {
-	client    minio.Core
-	name      string
-	transport *http.Transport
+	client s3client.Client
+	name   string
 }
 
-// open sends nothing. Given an explicit transport, credentials and region, the client reads none of them from the environment.
+// open sends nothing.
 func (b *bucket) open(t connect.Task) error {
 	c := t.Config
 	s, problems := server(c)
 	if problems != nil {
 		return connect.Fatal(problems[0])
 	}
-	endpoint := strings.TrimSuffix(s.Address, ":80")
 	if s.TLS != nil {
-		endpoint, s.TLS.ServerName = strings.TrimSuffix(s.Address, ":443"), "" // the bucket may be a part of the host's name
+		s.TLS.ServerName = "" // the bucket may be a part of the host's name
 	}
-	b.name, b.transport = c["s3.bucket.name"], &http.Transport{
-		TLSClientConfig: s.TLS, DisableCompression: true, IdleConnTimeout: messages.Timeout, MaxResponseHeaderBytes: 1 << 20,
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			conn, err := messages.Server{Address: address}.Dial(ctx, t)
-			if err != nil {
-				return nil, err
-			}
-			return idleTimeoutConn{conn}, nil
+	client, err := s3client.New(s3client.Options{
+		Address: s.Address, TLS: s.TLS, Region: c["s3.region"], StallTimeout: 2 * messages.Timeout,
+		Credentials: credentials.NewStaticV4(c["aws.access.key.id"], c["aws.secret.access.key"], c["aws.session.token"]),
+		Dial: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return messages.Server{Address: address}.Dial(ctx, t)
 		},
-	}
-	client, err := minio.New(endpoint, &minio.Options{
-		Creds:  credentials.NewStaticV4(c["aws.access.key.id"], c["aws.secret.access.key"], c["aws.session.token"]),
-		Secure: s.TLS != nil, Transport: bounded{b.transport}, Region: c["s3.region"], MaxRetries: 1,
 	})
 	if err != nil {
 		return connect.Fatal(connect.Problem{Key: "store.url", Message: err.Error()})
 	}
-	client.SetS3EnableDualstack(false) // otherwise it would connect to another host than the configured one
-	b.client = minio.Core{Client: client}
+	b.client, b.name = client, c["s3.bucket.name"]
 	return nil
 }
 
 // Close ends the connections.
-func (b *bucket) Close() error {
-	if b.transport != nil {
-		b.transport.CloseIdleConnections()
-	}
-	return nil
-}
+func (b *bucket) Close() error { return b.client.Close() }
 
 // list yields the objects in order of their names. If the listing is incomplete, it ends with an error.
 func (b *bucket) list(ctx context.Context, options minio.ListObjectsOptions) iter.Seq2[minio.ObjectInfo, error] {
@@ -139,10 +122,7 @@ func (b *bucket) list(ctx context.Context, options minio.ListObjectsOptions) ite
 	}
 }
 
-func code(err error) string {
-	refusal, _ := errors.AsType[minio.ErrorResponse](err)
-	return refusal.Code
-}
+func code(err error) string { return s3client.Response(err).Code }
 
 func check(ctx context.Context, t connect.Task) []connect.Problem {
 	var b bucket
@@ -162,28 +142,4 @@ func check(ctx context.Context, t connect.Task) []connect.Problem {
 		"AuthorizationHeaderMalformed": "s3.region", "PermanentRedirect": "s3.region",
 	}[code(err)]
 	return []connect.Problem{{Key: cmp.Or(key, "store.url"), Message: err.Error()}}
-}
-
-// idleTimeoutConn is a connection that fails after a minute without traffic in either direction.
-type idleTimeoutConn struct{ net.Conn }
-
-func (c idleTimeoutConn) Read(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(2 * messages.Timeout)) // if it is closed, the call fails
-	return c.Conn.Read(p)
-}
-
-func (c idleTimeoutConn) Write(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(2 * messages.Timeout))
-	return c.Conn.Write(p)
-}
-
-// bounded limits the responses that the client reads into memory: all except those to a plain GET.
-type bounded struct{ *http.Transport }
-
-func (b bounded) RoundTrip(r *http.Request) (*http.Response, error) {
-	answer, err := b.Transport.RoundTrip(r)
-	if err == nil && (r.Method != http.MethodGet || r.URL.RawQuery != "" || answer.StatusCode != http.StatusOK) {
-		answer.Body = http.MaxBytesReader(nil, answer.Body, maxResponseBytes)
-	}
-	return answer, err
 }

@@ -1,0 +1,165 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"crypto/md5"
+	"crypto/rand"
+	"encoding/base64"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/millstream-io/millstream/state/objectstore"
+	"github.com/millstream-io/millstream/state/objectstore/s3client"
+)
+
+const (
+	partBytes    = 17 << 20 // a segment of 64 MiB has four parts, with its last batch and its footer
+	smallBytes   = 1 << 20  // an object up to this size does not allocate a whole part
+	abortTimeout = 2 * time.Second
+	nonceKey     = "Millstream-Upload"
+)
+
+var partBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// Put sends an object of up to one part with one request, and a larger one as a multipart upload.
+func (s *store) Put(ctx context.Context, key string, write func(io.Writer) error) error {
+	if err := objectstore.CheckKey(key); err != nil {
+		return err
+	}
+	u := &upload{store: s, key: key}
+	pooled := partBuffers.Get().(*[]byte)
+	w := &partWriter{buffer: (*pooled)[:0], flush: func(part []byte) error { return u.sendPart(ctx, part) }}
+	err := write(w)
+	if err = cmp.Or(err, w.err); err == nil {
+		err = u.finish(ctx, w.buffer)
+	}
+	if err != nil && u.id != "" {
+		u.abort(ctx)
+	}
+	*pooled = w.buffer
+	partBuffers.Put(pooled)
+	return err
+}
+
+// partWriter flushes a full buffer once more bytes follow.
+type partWriter struct {
+	buffer []byte
+	flush  func(part []byte) error
+	err    error
+}
+
+func (w *partWriter) Write(p []byte) (written int, err error) {
+	if len(w.buffer)+len(p) > smallBytes {
+		w.buffer = slices.Grow(w.buffer, partBytes-len(w.buffer))
+	}
+	for written < len(p) && w.err == nil {
+		if n := min(len(p)-written, partBytes-len(w.buffer)); n > 0 {
+			w.buffer = append(w.buffer, p[written:written+n]...)
+			written += n
+		} else {
+			w.err, w.buffer = w.flush(w.buffer), w.buffer[:0]
+		}
+	}
+	return written, w.err
+}
+
+// upload is one call of Put.
+type upload struct {
+	*store
+	key   string
+	id    string // of the multipart upload, once it has begun
+	nonce string // in the object's metadata
+	parts []minio.CompletePart
+}
+
+// send uploads data with Content-MD5, the checksum that S3 servers have in common and that Object Lock accepts.
+func (u *upload) send(ctx context.Context, data []byte, put func(ctx context.Context, body io.Reader, checksum string) error) error {
+	sum := md5.Sum(data)
+	return u.request(ctx, "put", u.key, len(data), func(ctx context.Context) error {
+		body := &revocableReader{data: data}
+		defer body.revoke()
+		return put(ctx, body, base64.StdEncoding.EncodeToString(sum[:]))
+	})
+}
+
+func (u *upload) sendPart(ctx context.Context, data []byte) error {
+	if u.id == "" {
+		u.nonce = rand.Text()
+		options := minio.PutObjectOptions{UserMetadata: map[string]string{nonceKey: u.nonce}}
+		if err := u.request(ctx, "put", u.key, 0, func(ctx context.Context) (err error) {
+			u.id, err = u.client.NewMultipartUpload(ctx, u.bucket, u.prefix+u.key, options)
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	return u.send(ctx, data, func(ctx context.Context, body io.Reader, checksum string) error {
+		part, err := u.client.PutObjectPart(ctx, u.bucket, u.prefix+u.key, u.id, len(u.parts)+1, body, int64(len(data)),
+			minio.PutObjectPartOptions{Md5Base64: checksum, DisableContentSha256: true})
+		if err == nil {
+			u.parts = append(u.parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
+		}
+		return err
+	})
+}
+
+func (u *upload) finish(ctx context.Context, rest []byte) error {
+	name := u.prefix + u.key
+	if u.id == "" {
+		return u.send(ctx, rest, func(ctx context.Context, body io.Reader, checksum string) error {
+			options := minio.PutObjectOptions{DisableContentSha256: true}
+			_, err := u.client.PutObject(ctx, u.bucket, name, body, int64(len(rest)), checksum, "", options)
+			return err
+		})
+	}
+	if err := u.sendPart(ctx, rest); err != nil {
+		return err
+	}
+	return u.request(ctx, "put", u.key, 0, func(ctx context.Context) error {
+		_, err := u.client.CompleteMultipartUpload(ctx, u.bucket, name, u.id, u.parts, minio.PutObjectOptions{})
+		if s3client.Response(err).Code == "NoSuchUpload" { // an attempt whose response was lost may have completed it
+			info, statErr := u.client.StatObject(ctx, u.bucket, name, minio.StatObjectOptions{})
+			if transient(statErr) || info.UserMetadata[nonceKey] == u.nonce {
+				return statErr
+			}
+		}
+		return err
+	})
+}
+
+// abort frees the parts, also after ctx has ended. If it fails, they are left to the bucket's lifecycle rule.
+func (u *upload) abort(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+	defer cancel()
+	_ = u.request(ctx, "delete", u.key, 0, func(ctx context.Context) error {
+		return u.client.AbortMultipartUpload(ctx, u.bucket, u.prefix+u.key, u.id)
+	})
+}
+
+// revocableReader lets a buffer be reused: net/http may still read a request's body after the request has failed.
+type revocableReader struct {
+	mu   sync.Mutex
+	data []byte
+}
+
+func (r *revocableReader) Read(p []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.data) == 0 {
+		return 0, io.EOF
+	}
+	n := copy(p, r.data)
+	r.data = r.data[n:]
+	return n, nil
+}
+
+func (r *revocableReader) revoke() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.data = nil
+}
