@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"log/slog"
+	"maps"
 	"net"
 	"os"
 	"strings"
@@ -39,7 +40,7 @@ func (s *shell) devCommand() *urfave.Command {
 				Usage: "allow an address beyond loopback: anybody may then read and write"},
 			&urfave.BoolFlag{Name: "secure", Usage: "ask for TLS and a login, as a server does with this option"},
 			&urfave.BoolFlag{Name: "verbose", Usage: "also log what changes inside"},
-		}, devConnectFlags()...),
+		}, append(devConnectFlags(), devObjectStoreFlags()...)...),
 		Action: s.dev,
 	}
 }
@@ -55,12 +56,21 @@ func (s *shell) dev(c *urfave.Context) error {
 	if err != nil {
 		return err
 	}
+	givenS3, s3, err := s.s3Options(c)
+	if err != nil {
+		return err
+	}
+	objects, removeObjects := devObjectStore(c)
+	defer removeObjects()
 	if c.Int("nodes") > 1 {
+		maps.Copy(given, givenS3)
+		given[objectStoreKey] = objects
 		return s.devNodes(c, given)
 	}
 	begin := time.Now()
 	config := s.devConfig(c)
 	config.Connect = s.connectors(reach)
+	config.ObjectStore = cluster.ObjectStore{URL: objects, Drivers: s.objectDrivers(s3)}
 	if err := s.headless(config.SQL, c.String("sql-file")); err != nil {
 		return err
 	}
@@ -198,6 +208,7 @@ func (s *shell) greet(m *cluster.Member, config cluster.Config, took time.Durati
 	if config.Connect != nil {
 		s.noteConnectFiles("files  ", config.Connect.Files)
 	}
+	s.noteObjectStore("tiered ", config.ObjectStore.URL)
 	s.notef("  data   %s (%s)\n", m.DataDir(), kept)
 	s.noteConsole(m.HTTPAddr(), config.Security.TLS.Cert != "")
 }

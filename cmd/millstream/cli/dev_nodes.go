@@ -266,6 +266,7 @@ func (s *shell) printNodes(nodes []*node, dir string, keeps bool, took time.Dura
 		s.notef("  node %d  %s", n.number, n.doors())
 	}
 	s.noteConnectFiles("files     ", nodes[0].shared[connectFilesKey])
+	s.noteObjectStore("tiered    ", nodes[0].shared[objectStoreKey])
 	s.notef("  data      %s (%s)\n", dir, kept)
 	s.noteConsole(nodes[0].http, false)
 	s.notef("Kill any one of them. Nothing is lost, the others continue, and it is started again after %s:", restartDelay)

@@ -64,6 +64,7 @@ func (s *shell) configured(all []origin) (*serverConfig, error) {
 		return nil, err
 	}
 	config.member.Connect = s.connectors(config.connect)
+	config.member.ObjectStore.URL, config.member.ObjectStore.Drivers = config.objectStoreURL, s.objectDrivers(config.s3)
 	s.proxyKeys(&config.member.Security.OAuth)
 	if err := config.member.Validate(); err != nil {
 		return nil, usage("the configuration does not hold").because("%v", err)

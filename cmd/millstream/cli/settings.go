@@ -14,6 +14,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cmd/millstream/awsconfig"
 	"github.com/millstream-io/millstream/proto/spelling"
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/topology/connect/transform/expression"
@@ -40,6 +41,9 @@ type serverConfig struct {
 	secured   *secured // nil without secure
 	sqlFile   string
 	connect   connectConfig
+
+	objectStoreURL string // enters member together with its driver, which needs the environment
+	s3             awsconfig.Settings
 }
 
 // defaultBrokers is where Kafka's clients are served.
@@ -68,7 +72,8 @@ const defaultHTTP = "127.0.0.1:8080"
 const secretKey = "link.secret"
 
 // settings is every key, in the order in which it is printed.
-var settings = withDoorTLS(slices.Concat(placeSettings, securitySettings, workSettings, sqlSettings, connectSettings))
+var settings = withDoorTLS(slices.Concat(placeSettings, securitySettings, workSettings, objectStoreSettings, s3Settings,
+	sqlSettings, connectSettings))
 
 // placeSettings say where a member is.
 var placeSettings = []setting{
@@ -400,7 +405,7 @@ func checkKey(where, key string, value any) error {
 		return usage("key %q in %s is no text", key, where).hint("put the password in quotes")
 	}
 	if !slices.Contains(known, key) {
-		for _, secret := range []string{adminKey, secretKey} { // what follows may be the secret, taken for a key
+		for _, secret := range []string{adminKey, secretKey, s3SecretKey} { // what follows may be the secret, taken for a key
 			if rest, ok := strings.CutPrefix(key, secret); ok && rest != "" && strings.ContainsAny(rest[:1], ".:= ") {
 				return usage("key %q in %s has no plain value", secret, where).hint("a colon, a space, and the value in quotes")
 			}

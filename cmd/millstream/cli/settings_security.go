@@ -108,7 +108,7 @@ func (k setting) rare() bool { return k.help == "" }
 
 // secret reports whether the value must not be printed.
 func (o origin) secret() bool {
-	return o.given != "" && (o.key == secretKey || o.key == adminKey && !strings.HasPrefix(o.given, inFile))
+	return o.given != "" && (o.key == secretKey || (o.key == adminKey || o.key == s3SecretKey) && !strings.HasPrefix(o.given, inFile))
 }
 
 // checkSecret rejects a secret that is the redaction placeholder, or that other users could see.
@@ -117,7 +117,7 @@ func (o origin) checkSecret() error {
 	case !o.secret():
 	case o.given == redacted:
 		return errors.New("it is the word that print-config prints instead of a secret: put the secret there")
-	case o.key == adminKey && strings.HasPrefix(o.from, "option"):
+	case o.key != secretKey && strings.HasPrefix(o.from, "option"):
 		return fmt.Errorf("everybody on this machine sees a command line: give %sPATH, or set %s", inFile, o.env())
 	}
 	return nil

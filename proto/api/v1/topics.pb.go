@@ -1442,7 +1442,9 @@ type PartitionLog struct {
 	// Bytes on the disk of the member that answers; -1 where it does not know them.
 	SizeBytes int64 `protobuf:"varint,5,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	// Why the offsets are not told.
-	Error         *Error `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	Error *Error `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	// Set if the topic has tiered storage.
+	Tiering       *PartitionTiering `protobuf:"bytes,7,opt,name=tiering,proto3" json:"tiering,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1519,6 +1521,111 @@ func (x *PartitionLog) GetError() *Error {
 	return nil
 }
 
+func (x *PartitionLog) GetTiering() *PartitionTiering {
+	if x != nil {
+		return x.Tiering
+	}
+	return nil
+}
+
+// PartitionTiering is the state of a partition's tiered storage, as its leader reports it.
+type PartitionTiering struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The oldest offset on the leader's disk. Older ones are read from the object store.
+	LocalStart int64 `protobuf:"varint,1,opt,name=local_start,json=localStart,proto3" json:"local_start,omitempty"`
+	// The first offset that is not uploaded yet.
+	RemoteEnd      int64 `protobuf:"varint,2,opt,name=remote_end,json=remoteEnd,proto3" json:"remote_end,omitempty"`
+	RemoteBytes    int64 `protobuf:"varint,3,opt,name=remote_bytes,json=remoteBytes,proto3" json:"remote_bytes,omitempty"`
+	RemoteSegments int64 `protobuf:"varint,4,opt,name=remote_segments,json=remoteSegments,proto3" json:"remote_segments,omitempty"`
+	// Committed bytes that are not uploaded yet.
+	UploadLagBytes int64 `protobuf:"varint,5,opt,name=upload_lag_bytes,json=uploadLagBytes,proto3" json:"upload_lag_bytes,omitempty"`
+	// The age of the oldest record that is not uploaded yet; 0 if there is none.
+	UploadLagMs int64 `protobuf:"varint,6,opt,name=upload_lag_ms,json=uploadLagMs,proto3" json:"upload_lag_ms,omitempty"`
+	// Why uploads wait; empty if they do not.
+	UploadError   string `protobuf:"bytes,7,opt,name=upload_error,json=uploadError,proto3" json:"upload_error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartitionTiering) Reset() {
+	*x = PartitionTiering{}
+	mi := &file_proto_api_v1_topics_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartitionTiering) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartitionTiering) ProtoMessage() {}
+
+func (x *PartitionTiering) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_topics_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartitionTiering.ProtoReflect.Descriptor instead.
+func (*PartitionTiering) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_topics_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *PartitionTiering) GetLocalStart() int64 {
+	if x != nil {
+		return x.LocalStart
+	}
+	return 0
+}
+
+func (x *PartitionTiering) GetRemoteEnd() int64 {
+	if x != nil {
+		return x.RemoteEnd
+	}
+	return 0
+}
+
+func (x *PartitionTiering) GetRemoteBytes() int64 {
+	if x != nil {
+		return x.RemoteBytes
+	}
+	return 0
+}
+
+func (x *PartitionTiering) GetRemoteSegments() int64 {
+	if x != nil {
+		return x.RemoteSegments
+	}
+	return 0
+}
+
+func (x *PartitionTiering) GetUploadLagBytes() int64 {
+	if x != nil {
+		return x.UploadLagBytes
+	}
+	return 0
+}
+
+func (x *PartitionTiering) GetUploadLagMs() int64 {
+	if x != nil {
+		return x.UploadLagMs
+	}
+	return 0
+}
+
+func (x *PartitionTiering) GetUploadError() string {
+	if x != nil {
+		return x.UploadError
+	}
+	return ""
+}
+
 type DescribeClusterRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1527,7 +1634,7 @@ type DescribeClusterRequest struct {
 
 func (x *DescribeClusterRequest) Reset() {
 	*x = DescribeClusterRequest{}
-	mi := &file_proto_api_v1_topics_proto_msgTypes[25]
+	mi := &file_proto_api_v1_topics_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1539,7 +1646,7 @@ func (x *DescribeClusterRequest) String() string {
 func (*DescribeClusterRequest) ProtoMessage() {}
 
 func (x *DescribeClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_topics_proto_msgTypes[25]
+	mi := &file_proto_api_v1_topics_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1552,7 +1659,7 @@ func (x *DescribeClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClusterRequest.ProtoReflect.Descriptor instead.
 func (*DescribeClusterRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_topics_proto_rawDescGZIP(), []int{25}
+	return file_proto_api_v1_topics_proto_rawDescGZIP(), []int{26}
 }
 
 type DescribeClusterResponse struct {
@@ -1570,7 +1677,7 @@ type DescribeClusterResponse struct {
 
 func (x *DescribeClusterResponse) Reset() {
 	*x = DescribeClusterResponse{}
-	mi := &file_proto_api_v1_topics_proto_msgTypes[26]
+	mi := &file_proto_api_v1_topics_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1582,7 +1689,7 @@ func (x *DescribeClusterResponse) String() string {
 func (*DescribeClusterResponse) ProtoMessage() {}
 
 func (x *DescribeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_topics_proto_msgTypes[26]
+	mi := &file_proto_api_v1_topics_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1595,7 +1702,7 @@ func (x *DescribeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClusterResponse.ProtoReflect.Descriptor instead.
 func (*DescribeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_topics_proto_rawDescGZIP(), []int{26}
+	return file_proto_api_v1_topics_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DescribeClusterResponse) GetClusterId() string {
@@ -1638,7 +1745,7 @@ type MemberDescription struct {
 
 func (x *MemberDescription) Reset() {
 	*x = MemberDescription{}
-	mi := &file_proto_api_v1_topics_proto_msgTypes[27]
+	mi := &file_proto_api_v1_topics_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1650,7 +1757,7 @@ func (x *MemberDescription) String() string {
 func (*MemberDescription) ProtoMessage() {}
 
 func (x *MemberDescription) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_topics_proto_msgTypes[27]
+	mi := &file_proto_api_v1_topics_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1663,7 +1770,7 @@ func (x *MemberDescription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberDescription.ProtoReflect.Descriptor instead.
 func (*MemberDescription) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_topics_proto_rawDescGZIP(), []int{27}
+	return file_proto_api_v1_topics_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *MemberDescription) GetMemberId() uint64 {
@@ -1784,7 +1891,7 @@ const file_proto_api_v1_topics_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x02 \x03(\v2\x1f.millstream.api.v1.PartitionLogR\n" +
 	"partitions\x12.\n" +
-	"\x05error\x18\x03 \x01(\v2\x18.millstream.api.v1.ErrorR\x05error\"\xef\x01\n" +
+	"\x05error\x18\x03 \x01(\v2\x18.millstream.api.v1.ErrorR\x05error\"\xae\x02\n" +
 	"\fPartitionLog\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x1b\n" +
 	"\tlog_start\x18\x02 \x01(\x03R\blogStart\x12%\n" +
@@ -1792,7 +1899,18 @@ const file_proto_api_v1_topics_proto_rawDesc = "" +
 	"\x13newest_timestamp_ms\x18\x04 \x01(\x03R\x11newestTimestampMs\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x05 \x01(\x03R\tsizeBytes\x12.\n" +
-	"\x05error\x18\x06 \x01(\v2\x18.millstream.api.v1.ErrorR\x05error\"\x18\n" +
+	"\x05error\x18\x06 \x01(\v2\x18.millstream.api.v1.ErrorR\x05error\x12=\n" +
+	"\atiering\x18\a \x01(\v2#.millstream.api.v1.PartitionTieringR\atiering\"\x8f\x02\n" +
+	"\x10PartitionTiering\x12\x1f\n" +
+	"\vlocal_start\x18\x01 \x01(\x03R\n" +
+	"localStart\x12\x1d\n" +
+	"\n" +
+	"remote_end\x18\x02 \x01(\x03R\tremoteEnd\x12!\n" +
+	"\fremote_bytes\x18\x03 \x01(\x03R\vremoteBytes\x12'\n" +
+	"\x0fremote_segments\x18\x04 \x01(\x03R\x0eremoteSegments\x12(\n" +
+	"\x10upload_lag_bytes\x18\x05 \x01(\x03R\x0euploadLagBytes\x12\"\n" +
+	"\rupload_lag_ms\x18\x06 \x01(\x03R\vuploadLagMs\x12!\n" +
+	"\fupload_error\x18\a \x01(\tR\vuploadError\"\x18\n" +
 	"\x16DescribeClusterRequest\"\xba\x01\n" +
 	"\x17DescribeClusterResponse\x12\x1d\n" +
 	"\n" +
@@ -1834,7 +1952,7 @@ func file_proto_api_v1_topics_proto_rawDescGZIP() []byte {
 }
 
 var file_proto_api_v1_topics_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_proto_api_v1_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_proto_api_v1_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_proto_api_v1_topics_proto_goTypes = []any{
 	(ConfigVerb)(0),                  // 0: millstream.api.v1.ConfigVerb
 	(*DescribeTopicsRequest)(nil),    // 1: millstream.api.v1.DescribeTopicsRequest
@@ -1862,57 +1980,59 @@ var file_proto_api_v1_topics_proto_goTypes = []any{
 	(*DescribeLogsResponse)(nil),     // 23: millstream.api.v1.DescribeLogsResponse
 	(*TopicLogs)(nil),                // 24: millstream.api.v1.TopicLogs
 	(*PartitionLog)(nil),             // 25: millstream.api.v1.PartitionLog
-	(*DescribeClusterRequest)(nil),   // 26: millstream.api.v1.DescribeClusterRequest
-	(*DescribeClusterResponse)(nil),  // 27: millstream.api.v1.DescribeClusterResponse
-	(*MemberDescription)(nil),        // 28: millstream.api.v1.MemberDescription
-	nil,                              // 29: millstream.api.v1.NewTopic.ConfigsEntry
-	(*Error)(nil),                    // 30: millstream.api.v1.Error
+	(*PartitionTiering)(nil),         // 26: millstream.api.v1.PartitionTiering
+	(*DescribeClusterRequest)(nil),   // 27: millstream.api.v1.DescribeClusterRequest
+	(*DescribeClusterResponse)(nil),  // 28: millstream.api.v1.DescribeClusterResponse
+	(*MemberDescription)(nil),        // 29: millstream.api.v1.MemberDescription
+	nil,                              // 30: millstream.api.v1.NewTopic.ConfigsEntry
+	(*Error)(nil),                    // 31: millstream.api.v1.Error
 }
 var file_proto_api_v1_topics_proto_depIdxs = []int32{
 	3,  // 0: millstream.api.v1.DescribeTopicsResponse.topics:type_name -> millstream.api.v1.TopicDescription
 	4,  // 1: millstream.api.v1.TopicDescription.partitions:type_name -> millstream.api.v1.PartitionDescription
-	30, // 2: millstream.api.v1.TopicDescription.error:type_name -> millstream.api.v1.Error
-	30, // 3: millstream.api.v1.PartitionDescription.error:type_name -> millstream.api.v1.Error
+	31, // 2: millstream.api.v1.TopicDescription.error:type_name -> millstream.api.v1.Error
+	31, // 3: millstream.api.v1.PartitionDescription.error:type_name -> millstream.api.v1.Error
 	6,  // 4: millstream.api.v1.CreateTopicsRequest.topics:type_name -> millstream.api.v1.NewTopic
-	29, // 5: millstream.api.v1.NewTopic.configs:type_name -> millstream.api.v1.NewTopic.ConfigsEntry
+	30, // 5: millstream.api.v1.NewTopic.configs:type_name -> millstream.api.v1.NewTopic.ConfigsEntry
 	8,  // 6: millstream.api.v1.CreateTopicsResponse.topics:type_name -> millstream.api.v1.TopicResult
-	30, // 7: millstream.api.v1.TopicResult.error:type_name -> millstream.api.v1.Error
+	31, // 7: millstream.api.v1.TopicResult.error:type_name -> millstream.api.v1.Error
 	8,  // 8: millstream.api.v1.DeleteTopicsResponse.topics:type_name -> millstream.api.v1.TopicResult
 	12, // 9: millstream.api.v1.CreatePartitionsRequest.topics:type_name -> millstream.api.v1.MorePartitions
 	8,  // 10: millstream.api.v1.CreatePartitionsResponse.topics:type_name -> millstream.api.v1.TopicResult
 	16, // 11: millstream.api.v1.DescribeConfigsResponse.topics:type_name -> millstream.api.v1.TopicConfigs
 	17, // 12: millstream.api.v1.TopicConfigs.entries:type_name -> millstream.api.v1.ConfigEntry
-	30, // 13: millstream.api.v1.TopicConfigs.error:type_name -> millstream.api.v1.Error
+	31, // 13: millstream.api.v1.TopicConfigs.error:type_name -> millstream.api.v1.Error
 	19, // 14: millstream.api.v1.AlterConfigsRequest.topics:type_name -> millstream.api.v1.TopicChange
 	20, // 15: millstream.api.v1.TopicChange.ops:type_name -> millstream.api.v1.ConfigOp
 	0,  // 16: millstream.api.v1.ConfigOp.verb:type_name -> millstream.api.v1.ConfigVerb
 	8,  // 17: millstream.api.v1.AlterConfigsResponse.topics:type_name -> millstream.api.v1.TopicResult
 	24, // 18: millstream.api.v1.DescribeLogsResponse.topics:type_name -> millstream.api.v1.TopicLogs
 	25, // 19: millstream.api.v1.TopicLogs.partitions:type_name -> millstream.api.v1.PartitionLog
-	30, // 20: millstream.api.v1.TopicLogs.error:type_name -> millstream.api.v1.Error
-	30, // 21: millstream.api.v1.PartitionLog.error:type_name -> millstream.api.v1.Error
-	28, // 22: millstream.api.v1.DescribeClusterResponse.members:type_name -> millstream.api.v1.MemberDescription
-	1,  // 23: millstream.api.v1.Topics.DescribeTopics:input_type -> millstream.api.v1.DescribeTopicsRequest
-	5,  // 24: millstream.api.v1.Topics.CreateTopics:input_type -> millstream.api.v1.CreateTopicsRequest
-	9,  // 25: millstream.api.v1.Topics.DeleteTopics:input_type -> millstream.api.v1.DeleteTopicsRequest
-	11, // 26: millstream.api.v1.Topics.CreatePartitions:input_type -> millstream.api.v1.CreatePartitionsRequest
-	14, // 27: millstream.api.v1.Topics.DescribeConfigs:input_type -> millstream.api.v1.DescribeConfigsRequest
-	18, // 28: millstream.api.v1.Topics.AlterConfigs:input_type -> millstream.api.v1.AlterConfigsRequest
-	22, // 29: millstream.api.v1.Topics.DescribeLogs:input_type -> millstream.api.v1.DescribeLogsRequest
-	26, // 30: millstream.api.v1.Topics.DescribeCluster:input_type -> millstream.api.v1.DescribeClusterRequest
-	2,  // 31: millstream.api.v1.Topics.DescribeTopics:output_type -> millstream.api.v1.DescribeTopicsResponse
-	7,  // 32: millstream.api.v1.Topics.CreateTopics:output_type -> millstream.api.v1.CreateTopicsResponse
-	10, // 33: millstream.api.v1.Topics.DeleteTopics:output_type -> millstream.api.v1.DeleteTopicsResponse
-	13, // 34: millstream.api.v1.Topics.CreatePartitions:output_type -> millstream.api.v1.CreatePartitionsResponse
-	15, // 35: millstream.api.v1.Topics.DescribeConfigs:output_type -> millstream.api.v1.DescribeConfigsResponse
-	21, // 36: millstream.api.v1.Topics.AlterConfigs:output_type -> millstream.api.v1.AlterConfigsResponse
-	23, // 37: millstream.api.v1.Topics.DescribeLogs:output_type -> millstream.api.v1.DescribeLogsResponse
-	27, // 38: millstream.api.v1.Topics.DescribeCluster:output_type -> millstream.api.v1.DescribeClusterResponse
-	31, // [31:39] is the sub-list for method output_type
-	23, // [23:31] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	31, // 20: millstream.api.v1.TopicLogs.error:type_name -> millstream.api.v1.Error
+	31, // 21: millstream.api.v1.PartitionLog.error:type_name -> millstream.api.v1.Error
+	26, // 22: millstream.api.v1.PartitionLog.tiering:type_name -> millstream.api.v1.PartitionTiering
+	29, // 23: millstream.api.v1.DescribeClusterResponse.members:type_name -> millstream.api.v1.MemberDescription
+	1,  // 24: millstream.api.v1.Topics.DescribeTopics:input_type -> millstream.api.v1.DescribeTopicsRequest
+	5,  // 25: millstream.api.v1.Topics.CreateTopics:input_type -> millstream.api.v1.CreateTopicsRequest
+	9,  // 26: millstream.api.v1.Topics.DeleteTopics:input_type -> millstream.api.v1.DeleteTopicsRequest
+	11, // 27: millstream.api.v1.Topics.CreatePartitions:input_type -> millstream.api.v1.CreatePartitionsRequest
+	14, // 28: millstream.api.v1.Topics.DescribeConfigs:input_type -> millstream.api.v1.DescribeConfigsRequest
+	18, // 29: millstream.api.v1.Topics.AlterConfigs:input_type -> millstream.api.v1.AlterConfigsRequest
+	22, // 30: millstream.api.v1.Topics.DescribeLogs:input_type -> millstream.api.v1.DescribeLogsRequest
+	27, // 31: millstream.api.v1.Topics.DescribeCluster:input_type -> millstream.api.v1.DescribeClusterRequest
+	2,  // 32: millstream.api.v1.Topics.DescribeTopics:output_type -> millstream.api.v1.DescribeTopicsResponse
+	7,  // 33: millstream.api.v1.Topics.CreateTopics:output_type -> millstream.api.v1.CreateTopicsResponse
+	10, // 34: millstream.api.v1.Topics.DeleteTopics:output_type -> millstream.api.v1.DeleteTopicsResponse
+	13, // 35: millstream.api.v1.Topics.CreatePartitions:output_type -> millstream.api.v1.CreatePartitionsResponse
+	15, // 36: millstream.api.v1.Topics.DescribeConfigs:output_type -> millstream.api.v1.DescribeConfigsResponse
+	21, // 37: millstream.api.v1.Topics.AlterConfigs:output_type -> millstream.api.v1.AlterConfigsResponse
+	23, // 38: millstream.api.v1.Topics.DescribeLogs:output_type -> millstream.api.v1.DescribeLogsResponse
+	28, // 39: millstream.api.v1.Topics.DescribeCluster:output_type -> millstream.api.v1.DescribeClusterResponse
+	32, // [32:40] is the sub-list for method output_type
+	24, // [24:32] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_proto_api_v1_topics_proto_init() }
@@ -1927,7 +2047,7 @@ func file_proto_api_v1_topics_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_api_v1_topics_proto_rawDesc), len(file_proto_api_v1_topics_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
