@@ -190,7 +190,6 @@ func faultSuites(z *sizes) []step {
 	}
 }
 
-// protocolSuites run other teams' clients and tests, unmodified.
 // groupSuites test the groups of KIP-848 and KIP-932 from outside. Those on Apache Kafka check the tests, not Millstream.
 func groupSuites() []step {
 	const folders = kafkaAPI + "actors/wake tests/groups/... "
@@ -206,6 +205,7 @@ func groupSuites() []step {
 	}
 }
 
+// protocolSuites run other teams' clients and tests, unmodified.
 func protocolSuites(z *sizes) []step {
 	foreign := func(run, skip string) goTest { return goTest{packages: "./tests/foreign", run: run, skip: skip} }
 	franzGo := func(run string) goTest {
