@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/millstream-io/millstream/actors/tiering"
 	"github.com/millstream-io/millstream/cluster/crashloop"
 	"github.com/millstream-io/millstream/cluster/remotelog"
 
@@ -99,6 +100,7 @@ type Member struct {
 	logs          *logbuffer.Buffer // has what config.Logger was told
 	levels        *loglevel.Levels
 	jobReports    *jobreport.Store // of jobs in processes of their own
+	tiering       tiering.Service
 	protection    protection
 
 	objects      objectstore.Store  // of tiered topics; nil: there is none
@@ -252,6 +254,9 @@ func (m *Member) start(ctx context.Context) (err error) {
 	if err := m.startScrubber(); err != nil {
 		return err
 	}
+	if err := m.startTiering(); err != nil {
+		return err
+	}
 	m.sampler.Start(samplerConfig(m))
 	m.ready.Store(true)
 	m.config.Logger.Info("member ready", "node", uint64(m.id.member), "cluster", m.id.cluster,
@@ -357,6 +362,7 @@ func (m *Member) shutdown() error {
 	awaitSQL, awaitConnect := m.stopSQL(), m.stopConnect()
 	faults := []error{m.closeDoors()}
 	m.protection.close()
+	m.tiering.Close()
 	m.sampler.Close()
 	m.fanout.Close()
 	if m.router != nil {

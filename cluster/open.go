@@ -475,7 +475,7 @@ func (m *Member) publish(now *placement.Table) {
 func (m *Member) controllerPorts(id actors.Identity) controller.Ports {
 	ports := controller.Ports{
 		Table: m.table.Load,
-		Policy: meta.Policy{Defaults: placement.Defaults{
+		Policy: meta.Policy{CheckObjectStore: m.checkObjectStore, Defaults: placement.Defaults{
 			Partitions: int32(m.config.DefaultPartitions), Replicas: int16(m.config.DefaultReplicas),
 		}},
 		Propose: func(frame []byte, deadline time.Time, done func(error)) {

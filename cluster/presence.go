@@ -100,6 +100,7 @@ func (m *Member) probe(id record.MemberID, p controller.Probe, deadline time.Tim
 // probed reports this node's state. It does not touch the disk, which may hang.
 func (m *Member) probed(p controller.Probe) controller.Probed {
 	r := placement.Report{TotalBytes: m.volumeBytes.Load(), Stalled: m.store.Stalled(), Stopping: m.closing(), Peers: m.peers.reached()}
+	r.Tiering = m.tieringReport()
 	if err := m.fenced.Load(); err != nil {
 		r.Broken = fmt.Sprintf("a disk error has stopped all writes (%v)", *err)
 	} else if lost := m.store.Damaged(); len(lost) > 0 {

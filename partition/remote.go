@@ -14,7 +14,7 @@ import (
 // the offsets from the earliest readable one to at least there. Package offload plans the changes of that list.
 
 // ChangeRemote asks the leader of Epoch to commit a change of the remote segments. The reply comes when the entry is applied; the
-// revision of the view's list shows whether it took effect. Error: fault.InvalidRequest for a log with a Machine.
+// revision of the view's list shows whether it took effect. Error: fault.InvalidRequest for a malformed change, or a log with a Machine.
 type ChangeRemote struct {
 	Req      ReqID
 	Epoch    record.Epoch
@@ -41,9 +41,12 @@ func RemoteOf(rows []state.Row) (*tiered.List, error) {
 
 func (r *Replica) onChangeRemote(in ChangeRemote) {
 	p := pending{req: in.Req, acks: -1, epoch: in.Epoch, entry: state.EntryTrim, deadline: in.Deadline, remote: &in.Change}
-	var err error
-	if r.cfg.Machine != nil {
+	c, err := tiered.DecodeChange(in.Change.Append(nil)) // a committed entry that cannot be decoded would stop every replica
+	switch n := len(c.Segments); {
+	case r.cfg.Machine != nil:
 		err = fault.New(fault.InvalidRequest, "%s is internal, and cannot be tiered", r.cfg.Name)
+	case err != nil || r.ready && n > 0 && c.Segments[n-1].End > r.commitEnd:
+		err = fault.New(fault.InvalidRequest, "the remote segments are no range of the committed offsets of %s", r.cfg.Name)
 	}
 	r.enqueue(p, err)
 }

@@ -94,6 +94,7 @@ func (j *checker) present(m *broker.Member, is broker.MemberState) {
 	}
 	if is.Report != nil {
 		j.disk(m, *is.Report)
+		j.uploads(m, is.Report.Tiering)
 		j.remoteReads(m, *is.Report)
 	}
 }

@@ -9,12 +9,11 @@ import (
 
 // Tiering is the configuration of a topic with remote.storage.enable=true (KIP-405, KIP-950). It is immutable.
 type Tiering struct {
-	CopyDisabled  bool  // remote segments stay readable and expire, and no new ones are uploaded
-	LocalMs       int64 // how long uploaded records stay on the nodes; KeepAll for as long as the topic keeps them
-	LocalBytes    int64 // and how many bytes of a partition; KeepAll likewise
-	SegmentBytes  int64 // a segment is uploaded when so many bytes wait,
-	SegmentMs     int64 // or when its first record is so old
-	DeleteDelayMs int64 // how long an object outlives its last use, for readers that have not noticed yet
+	CopyDisabled bool  // remote segments stay readable and expire, and no new ones are uploaded
+	LocalMs      int64 // how long uploaded records stay on the nodes; KeepAll for as long as the topic keeps them
+	LocalBytes   int64 // and how many bytes of a partition; KeepAll likewise
+	SegmentBytes int64 // a segment is uploaded when so many bytes wait,
+	SegmentMs    int64 // or when its first record is so old
 }
 
 // Each segment costs a request, so limits from other keys or for Kafka's local files must not make them arbitrarily small.
@@ -73,9 +72,8 @@ func tieringOf(settings map[string]string) *Tiering {
 	t := &Tiering{
 		CopyDisabled: settings[KeyRemoteCopyOff] == "true",
 		LocalMs:      keptFor(settings[KeyLocalRetentionMs]), LocalBytes: kept(settings[KeyLocalRetention]),
-		SegmentBytes:  max(atLeast0(settings[KeySegmentBytes], defaultSegmentBytes), minSegmentBytes),
-		SegmentMs:     atLeast0(settings[KeySegmentMs], defaultSegmentMs),
-		DeleteDelayMs: atLeast0(settings[KeyFileDeleteDelay], defaultDeleteDelayMs),
+		SegmentBytes: max(atLeast0(settings[KeySegmentBytes], defaultSegmentBytes), minSegmentBytes),
+		SegmentMs:    atLeast0(settings[KeySegmentMs], defaultSegmentMs),
 	}
 	if t.LocalMs != KeepAll {
 		t.SegmentMs = min(t.SegmentMs, max(t.LocalMs, minDerivedSegmentMs))
@@ -129,7 +127,7 @@ func CheckTieringChange(before, after Topic) error {
 	switch {
 	case after.Tiering != nil && after.Compact:
 		return compactedAndTiered()
-	case before.Tiering != nil && after.Tiering == nil && after.Overrides[KeyRemoteDeleteOff] != "true":
+	case before.Tiering != nil && after.Tiering == nil && !after.DeleteOnDisable():
 		return fault.New(fault.InvalidConfig, "turning %s off deletes the records that are only in the object store", KeyRemoteStorage).
 			WithHint("to keep them and stop uploading, set %s=true instead; to delete them, also set %s=true", KeyRemoteCopyOff,
 				KeyRemoteDeleteOff)
@@ -140,6 +138,18 @@ func CheckTieringChange(before, after Topic) error {
 func compactedAndTiered() error {
 	return fault.New(fault.InvalidConfig, "a compacted topic cannot have %s=true: remote segments are never compacted", KeyRemoteStorage).
 		WithHint("use %s=%s, or keep the topic local; backups cover compacted topics", KeyCleanupPolicy, policyDelete)
+}
+
+// DeleteOnDisable reports whether the remote records may be deleted when tiered storage is turned off.
+func (t Topic) DeleteOnDisable() bool { return t.Overrides[KeyRemoteDeleteOff] == "true" }
+
+// DeleteDelayMs is how long an object outlives its last use, for readers that have not noticed yet. It also holds once tiered
+// storage is turned off.
+func (t Topic) DeleteDelayMs() int64 {
+	if value, set := t.Overrides[KeyFileDeleteDelay]; set {
+		return atLeast0(value, defaultDeleteDelayMs)
+	}
+	return defaultDeleteDelayMs
 }
 
 // localMs is how long records stay on the nodes, or KeepAll.

@@ -26,18 +26,27 @@ func (x *Eraser) Keep(e state.Entry) (kept state.Entry, some bool, err error) {
 		return e, true, nil
 	}
 	frame := append(make([]byte, 0, len(e.Frame)), e.Frame[:state.FrameRoom]...)
-	for rest := e.Payload(); len(rest) > 0; {
-		var b record.Batch
-		if b, rest, err = record.Next(rest); err == nil {
-			frame, err = x.appendBatch(frame, e.Index, b)
-		}
-		if err != nil {
-			return state.Entry{}, false, fmt.Errorf("erase in entry %d: %w", e.Index, err)
-		}
+	if frame, err = x.appendBatches(frame, e.Index, e.Payload()); err != nil {
+		return state.Entry{}, false, fmt.Errorf("erase in entry %d: %w", e.Index, err)
 	}
 	e.Frame = frame
 	e.Seal()
 	return e, true, nil
+}
+
+// AppendKept appends what remains of whole batches to dst. Errors: those of a batch that cannot be read.
+func (x *Eraser) AppendKept(dst, batches []byte) ([]byte, error) {
+	return x.appendBatches(dst, 0, batches)
+}
+
+func (x *Eraser) appendBatches(dst []byte, index uint64, batches []byte) (_ []byte, err error) {
+	for len(batches) > 0 && err == nil {
+		var b record.Batch
+		if b, batches, err = record.Next(batches); err == nil {
+			dst, err = x.appendBatch(dst, index, b)
+		}
+	}
+	return dst, err
 }
 
 // between returns the orders for the offsets first to last.

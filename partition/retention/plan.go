@@ -36,12 +36,17 @@ func (p Policy) Plan(nowMs int64, l Log) record.Offset {
 	start := l.Start
 	for i := 0; i < len(spans)-1 && spans[i].Sealed; i++ {
 		size -= spans[i].Bytes
-		if !p.old(nowMs, spans[i].AppendTimeMs) && (p.Bytes < 1 || size < p.Bytes) {
+		if !p.Expires(nowMs, spans[i].AppendTimeMs, size) {
 			break
 		}
 		start = spans[i+1].Base
 	}
 	return max(l.Start, min(start, l.End))
+}
+
+// Expires reports whether the oldest part of a log may go, given its newest append time and the bytes that follow it.
+func (p Policy) Expires(nowMs, appendMs, bytesAfter int64) bool {
+	return p.old(nowMs, appendMs) || p.Bytes > 0 && bytesAfter >= p.Bytes
 }
 
 // Idle returns for how long after nowMs nothing can become too old or too much, whatever is appended

@@ -43,24 +43,24 @@ func (l *List) Apply(index uint64, term record.Epoch, c Change) *List {
 	}
 	switch c.Kind {
 	case Enable:
-		next.Enabled, next.Settings = true, max(next.Settings, c.Settings)
+		next.Enabled = true
 	case Put:
 		next.put(c)
 	case Release:
 		next.Local = max(next.Local, c.Offset)
 	case Withdraw:
 		next.put(c)
-		next.Segments = before(next.Segments, c.Offset)
+		next.Segments = After(before(next.Segments, c.Offset), next.Start)
 	case Disable:
-		if c.Settings <= next.Settings { // the leader's metadata is from before tiering was enabled
+		if c.Settings <= next.Settings { // the leader's metadata is older than that of an earlier change
 			return l
 		}
-		next.Enabled, next.Settings, next.Start, next.Segments, next.Erasures = false, c.Settings, next.Local, nil, nil
+		next.Enabled, next.Start, next.Segments, next.Erasures = false, next.Local, nil, nil
 	}
 	if !next.valid() {
 		return l
 	}
-	next.Index, next.Revision = index, next.Revision+1
+	next.Index, next.Revision, next.Settings = index, next.Revision+1, max(next.Settings, c.Settings)
 	return &next
 }
 

@@ -17,7 +17,7 @@ type List struct {
 	Erasures []record.Offset // ascending: records that are to be erased, and may be in a segment or in an upload
 
 	Enabled  bool         // between Enable and Disable
-	Settings uint64       // the version of the metadata by which it was enabled
+	Settings uint64       // the newest version of the metadata that a change was planned on
 	Since    record.Epoch // the term of the first change: objects of older terms belong to a log that was lost
 	Revision uint64       // how many changes have taken effect
 	Index    uint64       // of the last log entry that it includes

@@ -31,7 +31,7 @@ const (
 	snapshotOfAccess        = 9
 	snapshotOfDefinitions   = 10
 	snapshotOfOperations    = 11
-	snapshotOfObjectStorage = 13 // with a topic that is tiered, or being restored
+	snapshotOfObjectStorage = 13 // with a topic that is being restored
 )
 
 // Snapshot returns the whole state, encoded. Equal states give equal bytes within one build.
@@ -92,7 +92,7 @@ func (m *Machine) Snapshot() []byte {
 		s.Version = max(s.Version, snapshotOfTiering)
 	}
 	if slices.ContainsFunc(s.Topics, (*diskv1.StoredTopic).GetRestoring) {
-		s.Version = snapshotOfObjectStorage
+		s.Version = max(s.Version, snapshotOfObjectStorage)
 	}
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
 	must(err == nil, "encode snapshot: %v", err)

@@ -1,0 +1,110 @@
+package tiering
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/pool"
+	"github.com/millstream-io/millstream/actors/supervise"
+	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/offload"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/segment"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+	"github.com/millstream-io/millstream/state/objectstore"
+)
+
+// KindName is the name of the actor kind.
+const KindName = "tiering"
+
+// Workers is how many jobs of partitions run at once. Each holds about 1 MiB of the log, and the buffer of the object store.
+const Workers = 8
+
+// Replica is a replica on this node.
+type Replica struct {
+	Partition record.TopicPartition // zero for the metadata log
+	Ref       actors.Ref
+	View      *atomic.Pointer[segment.View]
+}
+
+// Ports holds the dependencies of the service. Its functions are safe for concurrent use, and do not block.
+type Ports struct {
+	Self    record.MemberID
+	Log     state.LogStore
+	Objects objectstore.Store // nil if the node has none
+	Logger  *slog.Logger
+
+	Now      func() time.Time
+	Ahead    func(now time.Time) time.Duration // of the clock that gives records their append time
+	Table    func() *placement.Table
+	Nodes    func() placement.Nodes // the last reports of the other nodes
+	Replicas iter.Seq[Replica]
+
+	// Ask sends a request to a replica. Unlike the others, it blocks until the response has come or ctx ends.
+	Ask func(ctx context.Context, to actors.Ref, deadline time.Time, request any) (partition.Reply, error)
+}
+
+// Service is tiered storage on one node. The zero value reports nothing until Start. Its methods are safe for concurrent use, except
+// Start and Close.
+type Service struct {
+	p         Ports
+	jobs      *pool.Pool
+	upkeep    *pool.Pool // for the probe and deleted topics, which must not wait for uploads
+	cancel    context.CancelFunc
+	published atomic.Pointer[snapshot]
+}
+
+// snapshot is the result of a scan. It is immutable.
+type snapshot struct {
+	partitions map[record.TopicPartition]offload.Status
+	totals     offload.Totals
+	report     placement.TieringReport
+}
+
+// Start starts the actor.
+func (s *Service) Start(system *actors.System, p Ports) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	s.p, s.cancel = p, cancel
+	s.jobs, s.upkeep = pool.New(pool.Options{Size: Workers}), pool.New(pool.Options{Size: 2})
+	system.Register(actors.Kind{
+		Name: KindName, Restart: supervise.Replica(), New: func(actors.Identity) actors.Actor { return newScheduler(ctx, s) },
+	})
+	if _, err := system.Activate(KindName, "node", 1); err != nil {
+		return fmt.Errorf("start tiered storage: %w", err)
+	}
+	return nil
+}
+
+// Close cancels the jobs and waits for them.
+func (s *Service) Close() {
+	if s.cancel != nil {
+		s.cancel()
+		s.jobs.Close()
+		s.upkeep.Close()
+	}
+}
+
+func (s *Service) last() snapshot {
+	if last := s.published.Load(); last != nil {
+		return *last
+	}
+	return snapshot{}
+}
+
+// Status returns the progress of a tiered partition that this node leads. It is up to a second old.
+func (s *Service) Status(tp record.TopicPartition) (offload.Status, bool) {
+	status, ok := s.last().partitions[tp]
+	return status, ok
+}
+
+// Totals returns the counts since the node's start.
+func (s *Service) Totals() offload.Totals { return s.last().totals }
+
+// Report returns the node's state for its heartbeat, without HasStore.
+func (s *Service) Report() placement.TieringReport { return s.last().report }

@@ -1,0 +1,171 @@
+package offload
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/millstream-io/millstream/partition/tiered"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+const (
+	maxDiscarded = 256        // objects that wait for their deletion; a sweep finds any others
+	maxDeleted   = 256        // by one job, so that uploads get their turn
+	sweepBatch   = 4096       // keys that a sweep sorts and checks together
+	sweepEveryMs = 86_400_000 // for uploads that a deposed leader finished late
+)
+
+// garbage is what a Task knows of obsolete objects. It deletes those that it has seen leave the list by name. A sweep lists the
+// partition's directory for the rest: at the start of a term, after a failure, and daily.
+type garbage struct {
+	discarded []discarded
+
+	sweptMs   int64        // when the last sweep was planned; 0 asks for one
+	undecided uint64       // the last sweep met an object that a list of this revision will decide on; 0 for none
+	list      *tiered.List // that the planned sweep goes by; nil without one
+	plannedMs int64
+}
+
+type discarded struct {
+	tiered.Name
+	sinceMs int64
+}
+
+func (g *garbage) sweepSoon() { g.sweptMs = 0 }
+
+// discard queues an object for deletion. One from before a recovery is below another cluster id, and stays.
+func (t *Task) discard(n tiered.Name) {
+	switch g := &t.garbage; {
+	case n.Dir != t.dir:
+	case len(g.discarded) < maxDiscarded:
+		g.discarded = append(g.discarded, discarded{Name: n})
+	default:
+		g.sweepSoon()
+	}
+}
+
+// discardBelow discards the entries that end at or before the start of the log.
+func (t *Task) discardBelow(entries []tiered.Segment, start record.Offset) {
+	for _, s := range entries[:len(entries)-len(tiered.After(entries, start))] {
+		if s.IsPage() {
+			t.garbage.sweepSoon()
+		} else {
+			t.discard(s.Name)
+		}
+	}
+}
+
+// noteTrimmed discards what a trim has taken from the previous list, and starts the delay of all newly discarded objects.
+func (t *Task) noteTrimmed(before *tiered.List) {
+	if before != nil && before.Start != t.list.Start {
+		if t.discardBelow(before.Segments, t.list.Start); before.Revision != t.list.Revision {
+			t.garbage.sweepSoon() // an object may have come and gone in between
+		}
+	}
+	for i := len(t.garbage.discarded) - 1; i >= 0 && t.garbage.discarded[i].sinceMs == 0; i-- {
+		t.garbage.discarded[i].sinceMs = t.NowMs
+	}
+}
+
+// unused reports whether readers and backups are done with the objects that were obsolete at a time.
+func (t *Task) unused(sinceMs int64) bool {
+	return !t.View.Pinned && t.NowMs-sinceMs >= t.DeleteDelayMs
+}
+
+// deleteDue lets a sweep go first, whose older list may need a discarded page.
+func (t *Task) deleteDue() bool {
+	g := &t.garbage
+	return len(g.discarded) > 0 && t.deletable(g.discarded[0])
+}
+
+func (t *Task) deletable(d discarded) bool {
+	return t.unused(d.sinceMs) && (t.garbage.list == nil || d.sinceMs < t.garbage.plannedMs)
+}
+
+func (t *Task) delete(ctx context.Context) error {
+	g, load := &t.garbage, t.loader(ctx)
+	for ; t.deleteDue(); g.discarded = slices.Delete(g.discarded, 0, 1) {
+		if err := t.deleteIfObsolete(ctx, t.list, load, g.discarded[0].Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *Task) deleteIfObsolete(ctx context.Context, l *tiered.List, load tiered.Loader, n tiered.Name) error {
+	obsolete, err := l.Obsolete(load, n)
+	if err != nil || !obsolete {
+		return err
+	}
+	if err := t.p.Objects.Delete(ctx, n.Key()); err != nil {
+		return err
+	}
+	t.done.DeletedObjects++
+	return nil
+}
+
+// sweepDue plans a sweep on the present list, and reports true once no reader uses an older one.
+func (t *Task) sweepDue() bool {
+	g := &t.garbage
+	if t.list == nil || t.p.Objects == nil {
+		return false
+	}
+	if g.list == nil && (g.sweptMs == 0 || t.NowMs-g.sweptMs >= sweepEveryMs || g.undecided > 0 && t.list.Revision >= g.undecided) {
+		g.list, g.plannedMs, g.sweptMs, g.undecided = t.list, t.NowMs, t.NowMs, 0
+	}
+	return g.list != nil && t.unused(g.plannedMs)
+}
+
+func (t *Task) sweep(ctx context.Context) error {
+	err := t.sweepDirectory(ctx)
+	if err != nil || t.done.DeletedObjects < maxDeleted {
+		t.garbage.list = nil
+	}
+	return err
+}
+
+func (t *Task) sweepDirectory(ctx context.Context) error {
+	load := t.loader(ctx)
+	var names []tiered.Name
+	for object, err := range t.p.Objects.List(ctx, t.dir) {
+		if err != nil {
+			return err
+		}
+		if n, ok := tiered.ParseKey(object.Key); ok && n.Dir == t.dir {
+			names = append(names, n)
+		}
+		if len(names) == sweepBatch {
+			if err := t.sweepNames(ctx, load, names); err != nil || t.done.DeletedObjects == maxDeleted {
+				return err
+			}
+			names = names[:0]
+		}
+	}
+	return t.sweepNames(ctx, load, names)
+}
+
+func (t *Task) sweepNames(ctx context.Context, load tiered.Loader, names []tiered.Name) error {
+	g := &t.garbage
+	slices.SortStableFunc(names, func(a, b tiered.Name) int { return cmp.Compare(a.Base, b.Base) })
+	for _, n := range names {
+		if n.Revision == g.list.Revision {
+			if err := t.noteUndecided(load, n); err != nil {
+				return err
+			}
+		}
+		if err := t.deleteIfObsolete(ctx, g.list, load, n); err != nil || t.done.DeletedObjects == maxDeleted {
+			return err
+		}
+	}
+	return nil
+}
+
+// noteUndecided asks for another sweep after the next change, unless that has listed the object.
+func (t *Task) noteUndecided(load tiered.Loader, n tiered.Name) error {
+	obsolete, err := t.list.Obsolete(load, n)
+	if obsolete || n.Revision == t.list.Revision {
+		t.garbage.undecided = n.Revision + 1
+	}
+	return err
+}
