@@ -29,6 +29,7 @@ type Options struct {
 	Compact     bool          // the log is compacted by key, by each replica on its own
 	KeepPerKey  int           // and so many records of a key stay; 0 for 1
 	Erase       bool          // single records are erased; not with Machine
+	Tier        bool          // the log is tiered; not with Machine, Compact or Damage
 	Fence       bool          // tasks have one life after the other, each of which fences those before
 	Relaxed     bool          // records are acknowledged before they are durable; with one replica and no consumers
 	Move        bool          // replicas come and go, disks are lost and older copies of them brought back
@@ -83,6 +84,13 @@ const (
 	EraseNext              // P4: the record behind one that is erased goes too
 	HideEnd                // P9: a node does not tell of a replica that has ended
 	RestWithOlder          // P14: a group with a node of an older build is expected to be silent
+	LoseUpload             // P15: the object store acknowledges what it does not keep
+	ReleaseEarly           // P15: a restart drops local records that are not uploaded
+	SweepListed            // P15: a sweep goes by a list that was never committed
+	NeverSweep             // P16: the object store cannot be listed
+	ForgetRemote           // P4: a restart forgets the remote segments
+	DisableStale           // P4: a leader takes the settings from before tiering for new ones
+	KeepErased             // P13: a segment with an erased record is not replaced
 )
 
 // Cluster is one run: hosts, clients and consumers in one loop in virtual time. Not safe for concurrent use.
@@ -93,6 +101,7 @@ type Cluster struct {
 	hosts     []*host
 	mover     *mover
 	commander *commander // nil without a machine
+	tiering   *tiering   // nil without Tier
 	net       network
 	clients   []*client
 	tasks     []*task
@@ -167,6 +176,9 @@ func newCluster(o Options, l *loop, p *part) *Cluster {
 		c.history.flushMs = c.topic.FlushMs
 	}
 	c.chooseRetention()
+	if o.Tier {
+		c.tiering = newTiering(c)
+	}
 	for i := range o.Replicas {
 		c.hosts = append(c.hosts, newHost(c, record.ReplicaID(i+1)))
 	}
@@ -184,7 +196,7 @@ func newCluster(o Options, l *loop, p *part) *Cluster {
 		c.commander = &commander{c: c}
 		c.after(0, c.commander.tick)
 	}
-	if o.Trim {
+	if o.Trim || o.Tier {
 		c.scheduleTrims()
 	}
 	if o.Erase {
@@ -267,13 +279,14 @@ func (c *Cluster) Run() *History {
 	if !c.runUntil(time.Minute, c.converged) {
 		c.history.fail("P9", "the replicas did not converge: %s", c.state())
 	}
+	c.tiering.finish()
 	c.checkMembers()
 	for _, h := range c.hosts {
 		if h.sick || h.out { // what it serves was looked at when it was served
 			continue
 		}
 		if h.view != nil {
-			c.history.start = max(c.history.start, h.view.LogStart)
+			c.history.start = max(c.history.start, h.view.Earliest())
 		}
 		c.history.logs = append(c.history.logs, h.readAll())
 	}
@@ -325,7 +338,7 @@ func (c *Cluster) converged() bool {
 		if err != nil || tail.Last < h.view.LastIndex() || tail.LastTerm != uint64(l.view.Epoch) {
 			return false
 		}
-		if !h.agrees() || h.view.Erasures > 0 || c.o.Trim && !h.cutOff(tail) {
+		if !h.agrees() || h.view.Erasures > 0 || !c.tiering.settled(h.view) || (c.o.Trim || c.o.Tier) && !h.cutOff(tail) {
 			return false
 		}
 	}

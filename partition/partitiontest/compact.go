@@ -1,6 +1,7 @@
 package partitiontest
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -184,7 +185,7 @@ func (h *host) scan() {
 	v, c := h.view, h.c
 	log, whole := h.readFrom(v)
 	h.served(log)
-	s := scanned{host: h.id, start: v.LogStart, end: v.HighWatermark, strict: v.Ready, table: map[string]string{}}
+	s := scanned{host: h.id, start: v.Earliest(), end: v.HighWatermark, strict: v.Ready, table: map[string]string{}}
 	for _, r := range log {
 		c.history.observe(r)
 		s.table = fold(s.table, r)
@@ -198,10 +199,10 @@ func (h *host) scan() {
 // readFrom reads all that a view shows. Damage is an end of it, where there may be some.
 func (h *host) readFrom(v *segment.View) (all []seen, whole bool) {
 	all = []seen{}
-	for at := v.LogStart; at < v.HighWatermark; {
+	for at := v.Earliest(); at < v.HighWatermark; {
 		batches, err := h.readCold(v, at, 16<<10)
 		if err != nil {
-			if !h.meets(err) {
+			if !h.meets(err) && !errors.Is(err, errStaleList) {
 				h.c.history.fail("P4", "host %d can't read offset %d: %v", h.id, at, err)
 			}
 			return all, false

@@ -74,11 +74,11 @@ func (co *consumer) fetch(h *host) {
 		var err error
 		batches, err = h.readCold(v, co.at, max)
 		switch {
-		case err != nil && h.meets(err):
+		case err != nil && h.meets(err), errors.Is(err, errStaleList):
 			return
-		case errors.Is(err, fault.OffsetOutOfRange) && co.at < v.LogStart:
+		case errors.Is(err, fault.OffsetOutOfRange) && co.at < v.Earliest():
 			co.c.reached["reset"]++
-			co.at = v.LogStart
+			co.at = v.Earliest()
 			return
 		case errors.Is(err, fault.OffsetOutOfRange):
 			co.c.history.fail("P4", "consumer %d is at %d, the leader of epoch %d has [%d, %d]: %v",

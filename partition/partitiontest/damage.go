@@ -47,6 +47,9 @@ func (h *host) entries(lo, hi uint64, maxBytes int) ([]state.Entry, error) {
 
 // readCold reads through a view.
 func (h *host) readCold(v *segment.View, at record.Offset, maxBytes int) ([][]byte, error) {
+	if v.Earliest() <= at && at < v.LogStart {
+		return h.c.tiering.read(v, at)
+	}
 	return v.Read(careless{h.store, h.needle}, at, maxBytes)
 }
 

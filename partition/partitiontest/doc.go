@@ -9,7 +9,9 @@
 //	go test ./partition/partitiontest -run 'TestSeeds$' -seed 42 -v     one again
 //
 // A mover stands for the controller of a cluster: it asks for other replicas, starts new ones, and replaces those that lost
-// their disk or came back with an older copy of it. Properties are named P1 to P14 in what the checkers say.
+// their disk or came back with an older copy of it. Properties are named P1 to P16 in what the checkers say.
+//
+// With Options.Tier, leaders run package offload against an object store in memory: -run TestTieredSeeds -tier-seeds 1000.
 //
 // Transactions are a run of several such partitions in one loop: one has the rows of coordinators, producers write to the others.
 // Its properties are T1 to T8.

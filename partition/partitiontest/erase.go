@@ -18,6 +18,7 @@ type erasures struct {
 	answered []record.Offset
 	orders   map[place]record.Offset // that leaders put into the log
 	erased   map[record.Offset]bool  // by committed orders; known at the end of the run
+	released map[record.Offset]bool  // before their order was committed: the local bytes go only with their bucket
 }
 
 // sparse reports whether the log may lack records.
@@ -30,10 +31,10 @@ func (c *Cluster) scheduleErasures() {
 	}
 	c.after(c.between(20*time.Millisecond, 600*time.Millisecond), c.scheduleErasures)
 	h := c.leader()
-	if h == nil || h.view.HighWatermark == h.view.LogStart {
+	if h == nil || h.view.HighWatermark == h.view.Earliest() {
 		return
 	}
-	start, end := h.view.LogStart, h.view.HighWatermark
+	start, end := h.view.Earliest(), h.view.HighWatermark
 	at := [...]record.Offset{start, end - 1, start + record.Offset(c.rng.Int64N(int64(end-start)))}[min(c.rng.IntN(5), 2)]
 	trim := func() {
 		c.history.asked = max(c.history.asked, at+1)
@@ -122,6 +123,11 @@ func (c *Cluster) checkErased() {
 			copies[r.value]++
 		}
 	}
+	for _, o := range slices.Sorted(maps.Keys(h.erased)) {
+		if v := h.final(o).value; copies[v] == 1 && c.tiering.holds(v) {
+			h.fail("P13", "an object still holds %s, which was erased at offset %d", v, o)
+		}
+	}
 	for _, host := range c.hosts {
 		if host.sick || host.out {
 			continue
@@ -129,7 +135,7 @@ func (c *Cluster) checkErased() {
 		disk := host.store.Disk().Copy()
 		for _, o := range slices.Sorted(maps.Keys(h.erased)) {
 			v := h.final(o).value
-			if o < host.excused || copies[v] != 1 {
+			if o < host.excused || h.released[o] || copies[v] != 1 {
 				continue
 			}
 			c.reached["erased"]++

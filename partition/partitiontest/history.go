@@ -61,7 +61,7 @@ func newHistory() History {
 		bumped: map[int]bool{}, observed: map[record.Offset]seen{}, leaders: map[record.Epoch]record.ReplicaID{},
 		chains: map[uint64]uint64{}, silent: map[uint64]bool{}, starts: map[record.Epoch]record.Offset{},
 		made: map[place][]made{}, terms: map[uint64]uint64{},
-		erasures: erasures{orders: map[place]record.Offset{}, erased: map[record.Offset]bool{}},
+		erasures: erasures{orders: map[place]record.Offset{}, released: map[record.Offset]bool{}, erased: map[record.Offset]bool{}},
 	}
 }
 
@@ -78,7 +78,7 @@ func (h *History) sawView(v *segment.View, now time.Time) {
 		return
 	}
 	if v.Ready {
-		h.sawStart(v.Epoch, v.LogStart, now)
+		h.sawStart(v.Epoch, v.Earliest(), now)
 	}
 	if other, ok := h.leaders[v.Epoch]; ok && other != v.Replica {
 		h.fail("P5", "replicas %d and %d both lead epoch %d", other, v.Replica, v.Epoch)

@@ -143,6 +143,7 @@ func (h *host) load() {
 	o.RetentionCheck, o.TrimHold = 700*time.Millisecond, h.c.hold
 	o.Contact, o.Permits = h.node.contact, int(h.id) > h.c.o.Older
 	h.breakTrim(&o)
+	h.breakRemote(&o)
 	if h.c.o.Machine {
 		h.ledger = &ledger{history: &h.c.history}
 		o.Machine = h.ledger
@@ -398,6 +399,7 @@ func (h *host) readAll() []seen {
 	}
 	cold := segment.New(segment.View{
 		Replica: h.id, LogStart: h.view.LogStart, HighWatermark: h.view.HighWatermark, LogEnd: h.view.LogEnd,
+		Remote: h.view.Remote, Epochs: h.view.Epochs, Ready: true,
 	}, h.view.LastIndex(), nil)
 	all, _ := h.readFrom(cold)
 	return all

@@ -92,7 +92,10 @@ func (h *host) showView(v *segment.View) {
 	if e, ok := liveness.EndedBetween(record.TopicPartition{}, h.view, v); ok && h.c.o.Break != HideEnd {
 		h.node.step(e)
 	}
-	h.view = v
+	before := h.view
+	if h.view = v; v != nil {
+		h.c.tiering.sawView(h, before, v)
+	}
 }
 
 func (n *node) permit(id record.ReplicaID, e partition.PermitEffect) {
@@ -124,7 +127,8 @@ func (h *host) stopReplica() {
 
 // checkRest: P14, a group that has nothing to do falls silent, and its timers stop. Retention and compaction have timers of their own.
 func (c *Cluster) checkRest() {
-	if c.o.Older > 0 && c.o.Break != RestWithOlder || c.o.Trim || c.o.Compact || c.o.Erase || c.o.Machine || c.o.Damage || c.o.Move {
+	if c.o.Older > 0 && c.o.Break != RestWithOlder || c.o.Trim || c.o.Compact || c.o.Erase || c.o.Machine || c.o.Damage || c.o.Move ||
+		c.o.Tier {
 		return
 	}
 	c.runUntil(5*time.Second, nil)

@@ -34,7 +34,7 @@ func (c *Cluster) chooseRetention() {
 
 // scheduleTrims lets somebody delete records and the hosts give back space.
 func (c *Cluster) scheduleTrims() {
-	if c.o.Break != ExpireEarly {
+	if c.o.Trim && c.o.Break != ExpireEarly {
 		c.after(c.between(500*time.Millisecond, 3*time.Second), (&trimmer{c: c}).tick)
 	}
 	for _, h := range c.hosts {
@@ -147,7 +147,7 @@ func (m *trimmer) tick() {
 	if !h.up || h.view == nil || m.c.now.Sub(m.c.start) > m.c.o.Chaos {
 		return
 	}
-	start, end := h.view.LogStart, h.view.HighWatermark
+	start, end := h.view.Earliest(), h.view.HighWatermark
 	to, beyond := start+record.Offset(m.c.rng.Int64N(int64(end-start)/2+1)), false
 	switch k := m.c.rng.IntN(10); {
 	case k == 0:
