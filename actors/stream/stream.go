@@ -34,6 +34,7 @@ type shell struct {
 	tickets map[uint64]stream.ReqID
 
 	cancelFetch func() // cancels the newest fetch
+	cancelWatch func()
 
 	alarm        actors.Alarm
 	idle         bool      // as last reported by the core
@@ -99,6 +100,7 @@ func (s *shell) start(c actors.Context) {
 		return
 	}
 	s.post, s.asked, s.settings, s.cancelFetch = c.Post(), c.Now(), s.p.Settings(), func() {}
+	s.cancelWatch = func() {}
 	s.askers, s.tickets = map[stream.ReqID]asker{}, map[uint64]stream.ReqID{}
 	s.core = stream.New(stream.Config{Name: s.p.Name, Topic: s.p.Topic, Settings: s.settings, Cache: s.p.Cache})
 	s.stepper.Push(stream.Tick{})
@@ -185,6 +187,9 @@ func (s *shell) act(e stream.Effects, now time.Time) {
 			post(stream.Fetched{Batches: batches, View: view(), Err: err})
 		})
 	}
+	if e.Watch != nil {
+		s.cancelWatch = s.p.Fetch(*e.Watch, now.Add(fetchTime), func([][]byte, error) { post(stream.Watched{View: view()}) })
+	}
 	if e.Trim > 0 {
 		s.p.Trim(e.Trim, deadline, func(err error) { post(stream.Trimmed{Err: err}) })
 	}
@@ -220,6 +225,7 @@ func (s *shell) end() {
 	if s.core != nil {
 		s.count(stream.Counts{Queues: -s.queues})
 		s.cancelFetch()
+		s.cancelWatch()
 	}
 }
 

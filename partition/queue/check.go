@@ -97,7 +97,7 @@ func checkFilters(filters []string) (wrong string) {
 	return ""
 }
 
-// Equal reports whether two settings mean the same. The order of filters and PausedUntil do not count.
+// Equal reports whether two settings mean the same. The order of filters, PausedUntil and Share do not count.
 func (c Config) Equal(o Config) bool {
 	c, o = c.WithDefaults(), o.WithDefaults()
 	return c.fixed(o) == "" && sameSet(c.Filters, o.Filters) && c.AckWait == o.AckWait && slices.Equal(c.Backoff, o.Backoff) &&

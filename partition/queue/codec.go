@@ -15,6 +15,10 @@ import (
 // time is seconds and nanoseconds since 1970.
 const rowVersion = 1
 
+// shareRowVersion marks a row of settings that ends with a Share, or a row of positions that ends with Losses. Other queues keep
+// rows that earlier builds read.
+const shareRowVersion = 2
+
 const nanosPerMs = int64(time.Millisecond)
 
 func appendNumbers(b []byte, numbers ...int64) []byte {
@@ -41,7 +45,33 @@ func (q *Queue) encodeConfig() []byte {
 	for _, d := range c.Backoff {
 		b = appendNumbers(b, int64(d))
 	}
-	return appendText(appendText(b, c.DeadLetters), string(c.Client))
+	b = appendText(appendText(b, c.DeadLetters), string(c.Client))
+	if !q.Shared() {
+		return b
+	}
+	b[0] = shareRowVersion
+	s := c.Share.Settings
+	b = appendNumbers(appendText(b, c.Share.Group), int64(c.Share.Partitions), bit(c.Share.Unindexed),
+		int64(s.LockDuration), int64(s.DeliveryLimit), int64(s.MaxLocks), bit(s.ReadCommitted), bit(s.CopyRecords))
+	return appendText(b, s.DeadLetters)
+}
+
+func bit(set bool) int64 {
+	if set {
+		return 1
+	}
+	return 0
+}
+
+func decodeShare(r *reader) Share {
+	s := Share{Group: r.text(maxGroupBytes), Partitions: int(r.upTo(math.MaxInt32)), Unindexed: r.upTo(1) == 1, Settings: ShareSettings{
+		LockDuration: time.Duration(r.number()), DeliveryLimit: int(r.number()), MaxLocks: int(r.number()),
+		ReadCommitted: r.upTo(1) == 1, CopyRecords: r.upTo(1) == 1, DeadLetters: r.text(MaxNameBytes),
+	}}
+	if s.Group == "" {
+		r.fail()
+	}
+	return s
 }
 
 func (q *Queue) decodeConfig(r *reader) {
@@ -62,11 +92,19 @@ func (q *Queue) decodeConfig(r *reader) {
 	if client := r.text(MaxClientBytes); client != "" {
 		c.Client = []byte(client)
 	}
+	if r.version == shareRowVersion {
+		c.Share = decodeShare(r)
+	}
 }
 
 func (p positions) encode() []byte {
-	return appendNumbers([]byte{rowVersion},
+	b := appendNumbers([]byte{rowVersion},
 		int64(p.cursor), int64(p.delivered), int64(p.floor), int64(p.sequence), int64(p.floorSequence), p.givenUp)
+	if p.losses == (Losses{}) {
+		return b
+	}
+	b[0] = shareRowVersion
+	return appendNumbers(b, p.losses.Dropped, p.losses.Removed)
 }
 
 func (q *Queue) decodePositions(r *reader) {
@@ -74,7 +112,10 @@ func (q *Queue) decodePositions(r *reader) {
 	q.delivered.Next = record.Offset(r.upTo(int64(q.cursor)))
 	q.floor.Next = record.Offset(r.upTo(int64(q.cursor)))
 	q.delivered.Sequence, q.floor.Sequence, q.givenUp = uint64(r.number()), uint64(r.number()), r.number()
-	q.unsaved.positions = q.positions()
+	if r.version == shareRowVersion {
+		q.losses = Losses{Dropped: r.number(), Removed: r.number()}
+	}
+	q.unsaved.positions, q.reported = q.positions(), q.losses
 }
 
 // encodeChosen writes the distance of each offset from the one before.
@@ -146,11 +187,12 @@ func (q *Queue) decodeRow(row state.StateRow) error {
 	if len(row.Value) == 0 {
 		return corrupt("its row %q is empty", row.Key)
 	}
-	if row.Value[0] != rowVersion {
-		return fault.New(fault.UnsupportedVersion, "a row of the queue has version %d, this build reads %d", row.Value[0], rowVersion).
+	version := row.Value[0]
+	if version != rowVersion && (version != shareRowVersion || len(row.Key) > 1) {
+		return fault.New(fault.UnsupportedVersion, "a row of the queue has version %d, which this build does not read", version).
 			WithHint("start a build that is not older than the data directory")
 	}
-	r, number := &reader{rest: row.Value[1:]}, int64(-1)
+	r, number := &reader{rest: row.Value[1:], version: version}, int64(-1)
 	if len(row.Key) == 5 {
 		number = int64(binary.BigEndian.Uint32(row.Key[1:]))
 	}
@@ -174,8 +216,9 @@ func (q *Queue) decodeRow(row state.StateRow) error {
 
 // reader decodes a value. After an error, all further reads return zero.
 type reader struct {
-	rest   []byte
-	failed bool
+	rest    []byte
+	version byte
+	failed  bool
 }
 
 func (r *reader) fail() { *r = reader{failed: true} }

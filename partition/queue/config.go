@@ -58,4 +58,5 @@ type Config struct {
 	Transient   bool          // it has no rows, and ends with the term of the partition's leader
 
 	Client json.RawMessage `json:",omitempty"` // client settings that the engine stores but does not use
+	Share  Share           `json:",omitzero"`
 }

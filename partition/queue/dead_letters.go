@@ -104,6 +104,9 @@ func (q *Queue) markDead(n *note, reason string) {
 // keep gives up a record without a dead letter.
 func (q *Queue) keep(now time.Time, n *note) {
 	q.givenUp++
+	if q.Shared() {
+		q.losses.Dropped++
+	}
 	if !q.retaining || q.kept.count >= MostKept {
 		q.finish(now, n)
 		return

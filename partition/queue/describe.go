@@ -37,7 +37,7 @@ func (q *Queue) Describe(now time.Time, oldest int) Description {
 	d := Description{
 		Config: q.cfg, Created: q.created, Delivered: q.delivered, Floor: q.floor,
 		Pending: q.Pending(), Delayed: q.delayed.count, Out: q.out, Redelivered: q.redelivered, GivenUp: q.givenUp,
-		Hold: cmp.Or(hold, HeldNoTaker), Oldest: q.oldest(min(oldest, MostOldest)),
+		Hold: cmp.Or(hold, HeldNoTaker), Oldest: q.oldest(min(oldest, MostOldest)), Losses: q.losses,
 	}
 	switch {
 	case hold == HeldPaused:

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"iter"
 	"slices"
 	"sort"
 
@@ -180,4 +181,51 @@ func (l *ledger) join(at int) {
 func (l *ledger) dropPage(at int) {
 	l.pageTable.close(l.pages[at])
 	l.pages = slices.Delete(l.pages, at, at+1)
+}
+
+// push is insert for a note after all others.
+func (l *ledger) push(n *note) {
+	l.count++
+	last := len(l.pages) - 1
+	if last < 0 || len(l.pages[last].notes) == pageNotes {
+		l.addPage(last+1, n)
+		return
+	}
+	p := l.pages[last]
+	p.notes, n.page = append(p.notes, n), p
+	l.pageTable.touch(p.id)
+}
+
+// between yields the notes of a range. The ledger must not change meanwhile.
+func (l *ledger) between(r Range) iter.Seq[*note] {
+	return func(yield func(*note) bool) {
+		for _, p := range l.pages[l.pageOf(r.From):] {
+			for _, n := range p.notes[p.search(r.From):] {
+				if n.offset >= r.To || !yield(n) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// removeRange removes the notes of a range, a page at a time.
+func (l *ledger) removeRange(r Range) {
+	first := l.pageOf(r.From)
+	at := first
+	for at < len(l.pages) && l.pages[at].notes[0].offset < r.To {
+		p := l.pages[at]
+		from, to := p.search(r.From), p.search(r.To)
+		l.count -= to - from
+		if to-from == len(p.notes) {
+			l.dropPage(at)
+			continue
+		}
+		p.notes = slices.Delete(p.notes, from, to)
+		l.pageTable.touch(p.id)
+		at++
+	}
+	for ; at >= first; at-- {
+		l.join(at - 1)
+	}
 }

@@ -83,6 +83,7 @@ type Description struct {
 	GivenUp     int64 // since the queue was made
 	Waiting     int   // takes
 	Bound       bool  // one of them stands for a subscriber of a push consumer
+	Losses            // of a share group
 
 	Hold   Hold
 	Detail string // more about Hold, such as the error of the dead letters

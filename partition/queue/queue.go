@@ -52,6 +52,7 @@ type Queue struct {
 
 	delivered, floor Position
 	givenUp          int64
+	losses, reported Losses // reported: by NewLosses, or by an earlier incarnation
 
 	pageTable                   pageTable
 	plain, delayed, dying, kept ledger // every note is in one of these
@@ -113,7 +114,7 @@ func (q *Queue) Update(now time.Time, cfg Config, src Source) {
 	q.cfg, q.src = cfg.WithDefaults(), src
 	q.cfg.PausedUntil = old.PausedUntil
 	q.unsaved.config = true
-	if !sameSet(old.Filters, cfg.Filters) {
+	if !sameSet(old.Filters, cfg.Filters) || old.Share.Unindexed != cfg.Share.Unindexed {
 		q.Resync(now)
 	}
 	if old.DeadLetters != cfg.DeadLetters {
@@ -156,6 +157,12 @@ func (q *Queue) Reset(to *record.Offset) error {
 				WithHint("name a later offset, or make another queue")
 		}
 	}
+	q.Restart(from)
+	return nil
+}
+
+// Restart is Reset to any offset, whatever the configured start.
+func (q *Queue) Restart(from record.Offset) {
 	for _, l := range q.ledgers() {
 		for _, n := range l.notes() {
 			if n.state != kept || n.offset >= from {
@@ -165,7 +172,6 @@ func (q *Queue) Reset(to *record.Offset) error {
 	}
 	q.inherited, q.letters = false, deadLetterWrites{inFlight: q.letters.inFlight}
 	q.moveTo(from)
-	return nil
 }
 
 func (q *Queue) moveTo(offset record.Offset) {

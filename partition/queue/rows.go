@@ -35,10 +35,11 @@ type positions struct {
 	cursor, delivered, floor record.Offset
 	sequence, floorSequence  uint64
 	givenUp                  int64
+	losses                   Losses
 }
 
 func (q *Queue) positions() positions {
-	return positions{q.cursor, q.delivered.Next, q.floor.Next, q.delivered.Sequence, q.floor.Sequence, q.givenUp}
+	return positions{q.cursor, q.delivered.Next, q.floor.Next, q.delivered.Sequence, q.floor.Sequence, q.givenUp, q.losses}
 }
 
 // Dirty reports whether Changes may return rows.
@@ -47,7 +48,7 @@ func (q *Queue) Dirty() bool {
 }
 
 // Changes returns the rows that have changed since the last call; none for a transient queue. They must be saved atomically, and
-// after those of the calls before. A key has at most 5 bytes, a value at most 256 KiB. The caller owns them.
+// after those of the calls before. A key has at most 5 bytes, a value at most 288 KiB. The caller owns them.
 func (q *Queue) Changes() (rows []state.StateRow) {
 	if !q.Dirty() {
 		return nil
@@ -104,8 +105,8 @@ func (q *Queue) Erase() []state.StateRow {
 func numbered(kind byte, n int) []byte { return binary.BigEndian.AppendUint32([]byte{kind}, uint32(n)) }
 
 // Restore rebuilds a queue from its rows, in any order, and does not retain their bytes. source is called once, with the queue's
-// settings. Records that were out stay out until they are due, without a holder. Errors: fault.CorruptRecord,
-// fault.UnsupportedVersion.
+// settings. Records that were out stay out until they are due, without a holder; those of an unindexed queue are available at once.
+// Errors: fault.CorruptRecord, fault.UnsupportedVersion.
 func Restore(now time.Time, rows []state.StateRow, source func(Config) Source) (*Queue, error) {
 	q := blank(Config{}, nil)
 	rows = slices.SortedFunc(slices.Values(rows), func(a, b state.StateRow) int { return slices.Compare(a.Key, b.Key) })
@@ -125,7 +126,17 @@ func Restore(now time.Time, rows []state.StateRow, source func(Config) Source) (
 	}
 	q.src, q.inherited = source(q.cfg), true
 	q.Resync(now)
+	if q.Unindexed() {
+		q.unlockAll(now)
+	}
 	return q, nil
+}
+
+// StoredUnindexed reports whether rows are those of an unindexed queue. It leaves errors to Restore.
+func StoredUnindexed(rows []state.StateRow) bool {
+	var q Queue
+	i := slices.IndexFunc(rows, func(row state.StateRow) bool { return string(row.Key) == string(keyConfig) })
+	return i >= 0 && q.decodeRow(rows[i]) == nil && q.Unindexed()
 }
 
 // assemble puts decoded pages in order, and checks that the rows fit each other.

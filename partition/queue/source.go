@@ -26,11 +26,14 @@ func (q *Queue) Added(offset record.Offset) {
 func (q *Queue) Removed(now time.Time, offset record.Offset) {
 	if offset < q.cursor {
 		if n := q.find(offset); n != nil {
-			q.forget(now, n)
+			q.lose(now, n)
 		}
 	} else if offset < q.end && q.wants(offset) {
 		q.fresh--
 		q.stuckUntil = time.Time{}
+		if q.Shared() {
+			q.losses.Removed++
+		}
 	}
 }
 
@@ -44,7 +47,7 @@ func (q *Queue) Resync(now time.Time) {
 				break // the stream has not come so far in this incarnation
 			}
 			if _, there := q.src.Get(n.offset); !there {
-				q.forget(now, n)
+				q.lose(now, n)
 			}
 		}
 	}

@@ -11,6 +11,9 @@
 // meanwhile are decided together, and share the next append. Subject delete markers take the same path: the core proposes one for
 // each record that has lapsed in the index.
 //
+// A share group's worker sends Reserve, reads the log, and sends Acquire with the bounds of the batches that it found. Its queue needs
+// no index, and the index is built only when another request or queue needs it; see unindexed.go.
+//
 // Invariants:
 //   - A verdict that depends on uncommitted records is returned only once they are committed.
 //   - No message id is checked while an append may have stored it unnoticed. At the start of an incarnation, and after an append

@@ -13,7 +13,8 @@ type Effects struct {
 	Load    bool // fence older incarnations and read the rows
 	Save    *Save
 	Fetch   *Fetch
-	Recall  bool // end the wait of the fetch in flight
+	Recall  bool   // end the wait of the fetch in flight
+	Watch   *Fetch // a fetch whose batches are not needed
 	Appends []Append
 	Trim    record.Offset // delete the records before it; 0: none
 	Buries  []Bury
@@ -40,8 +41,9 @@ type Save struct {
 
 // Fetch requests the batches from an offset on, as soon as there are any below the last stable offset.
 type Fetch struct {
-	From     record.Offset
-	MaxBytes int // but at least one batch
+	From        record.Offset
+	MaxBytes    int  // but at least one batch
+	Uncommitted bool // up to the high watermark instead
 }
 
 // Append requests that batches be committed after those of all earlier Appends, or rejected. Frame holds state.FrameRoom free
@@ -58,6 +60,9 @@ type Bury struct {
 	Queue   string
 	Topic   string
 	Letters []Letter // ascending
+
+	ShareGroup  string // not empty: the topic is a setting of this group, and the dead letters follow KIP-1191
+	CopyRecords bool   // with ShareGroup: they have the key and value of the record
 }
 
 // Letter is a dead letter: a record that a queue has given up.
@@ -74,5 +79,6 @@ type Counts struct {
 	Delivered, Redelivered      int // records; Delivered includes Redelivered
 	Settled                     int
 	DeadLetters                 int // that were written
+	Dropped, Removed            int // as in queue.Losses
 	Queues                      int // the change in their number
 }

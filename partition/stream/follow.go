@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream/index"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
 )
 
 // What one Step adds to the index, at most.
@@ -17,8 +19,9 @@ const (
 
 // follower is the state of feeding the log into the index.
 type follower struct {
-	loading bool
-	goal    record.Offset // the index is built when it reaches this offset
+	loading, rowsLoaded bool
+	indexWanted         bool          // by a request or a stored queue
+	goal                record.Offset // the index is built when it reaches this offset
 
 	// Compaction removes a record in favor of a newer one, which the index may not have yet. Until the index reaches this offset,
 	// it may miss a subject.
@@ -32,7 +35,7 @@ type follower struct {
 }
 
 func (c *Core) load() {
-	if c.index == nil && !c.loading && c.due(c.again.at) {
+	if !c.rowsLoaded && !c.loading && c.due(c.again.at) {
 		c.loading, c.out.Load = true, true
 	}
 }
@@ -51,7 +54,10 @@ func (c *Core) onLoaded(in Loaded) {
 			c.stop(fmt.Errorf("read the rows of %s: %w", c.name, err))
 			return
 		}
-		c.beginIndex()
+		if err := c.restoreQueues(queue.StoredUnindexed); err != nil {
+			c.stop(err)
+		}
+		c.rowsLoaded, c.indexWanted = true, c.indexWanted || len(c.saver.loaded) > 0
 	}
 }
 
@@ -87,6 +93,9 @@ func (c *Core) reindex() {
 
 // follow brings the index up to date with what is known, and requests more.
 func (c *Core) follow() {
+	if c.index == nil && c.rowsLoaded && c.wantsIndex() {
+		c.beginIndex()
+	}
 	if c.index == nil {
 		return
 	}
@@ -114,14 +123,18 @@ func (c *Core) follow() {
 func (c *Core) open() {
 	c.index.SetLimits(c.settings.Limits)
 	c.index.Expire(c.now)
-	for _, name := range c.names { // after reindex
+	for _, name := range c.names { // unindexed ones, and all after reindex
 		s := c.queues[name]
 		if !s.dormant {
 			s.q.Resync(c.now)
+			c.trimToIndex(s.q)
+		}
+		if c.settings.Stream != nil {
+			c.moveToIndex(s)
 		}
 		c.touch(s)
 	}
-	if err := c.restoreQueues(); err != nil {
+	if err := c.restoreQueues(func([]state.StateRow) bool { return true }); err != nil {
 		c.stop(err)
 		return
 	}

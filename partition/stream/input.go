@@ -43,6 +43,8 @@ type View struct {
 	LogStart   record.Offset
 	LastStable record.Offset
 	End        record.Offset // of the log, including uncommitted records
+
+	HighWatermark record.Offset
 }
 
 // Input is one thing that happened: a request, a completion, or time passing.
@@ -59,7 +61,7 @@ type Request struct {
 	View     View // read when it arrived
 }
 
-// Cancel ends the wait of a Take, which gets an empty response. It does nothing for a Take that has completed.
+// Cancel ends the wait of a Take or Reserve, which gets an empty response. It does nothing for one that has completed.
 type Cancel struct{ Req ReqID }
 
 // Missing names records that the stream has returned but that are no longer in the log.
@@ -90,6 +92,9 @@ type Fetched struct {
 	Err     error
 }
 
+// Watched is the response to Effects.Watch, also after an error.
+type Watched struct{ View View }
+
 // Appended is the response to an Append. Base is the offset of its first record. A fault.ConditionFailed has a record.EndsAt
 // inside.
 type Appended struct {
@@ -115,6 +120,7 @@ func (Tick) input()      {}
 func (Loaded) input()    {}
 func (Saved) input()     {}
 func (Fetched) input()   {}
+func (Watched) input()   {}
 func (Appended) input()  {}
 func (Trimmed) input()   {}
 func (Buried) input()    {}

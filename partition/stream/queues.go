@@ -18,7 +18,7 @@ const maxWeight = 24 << 20
 
 // weightOf estimates the bytes of a queue without pending records.
 func weightOf(name string, cfg queue.Config) int {
-	n := 400 + 3*len(name) + 2*len(cfg.Client) + 8*len(cfg.Backoff)
+	n := 400 + 3*len(name) + 2*len(cfg.Client) + 8*len(cfg.Backoff) + len(cfg.Share.Group)
 	for _, filter := range cfg.Filters {
 		n += len(filter)
 	}
@@ -29,7 +29,7 @@ func weightOf(name string, cfg queue.Config) int {
 const maxDescribed = 1024
 
 func (c *Core) putQueue(req ReqID, p PutQueue) error {
-	if err := queue.CheckName(p.Name); err != nil {
+	if err := queue.CheckName(p.Name); err != nil && c.queues[p.Name] == nil && p.Config.Share.Group == "" { // see queue.ShareName
 		return err
 	}
 	if err := p.Config.Validate(); err != nil {
@@ -59,8 +59,11 @@ func (c *Core) putQueue(req ReqID, p PutQueue) error {
 		if err != nil {
 			return err
 		}
+		p.Config.Share.Unindexed = false
 		s = c.makeQueue(p.Name, p.Config, begin)
 	} else {
+		c.moveToIndex(s)
+		p.Config.Share = s.q.Config().Share
 		c.updateQueue(s, p.Config)
 	}
 	s.used, s.unlisted, s.version = c.now, !p.Config.Transient, c.versionOf(s)
@@ -115,12 +118,10 @@ func (c *Core) updateQueue(s *slot, cfg queue.Config) {
 	if !slices.Equal(s.q.Config().Filters, cfg.Filters) {
 		c.loseInterest(s)
 	}
-	c.all.remove(s)
-	c.live.remove(s)
+	c.unroute(s)
 	c.weight += weightOf(s.name, cfg) - weightOf(s.name, s.q.Config())
 	s.q.Update(c.now, cfg, c.source(cfg))
-	c.all.add(s)
-	c.live.add(s)
+	c.route(s)
 }
 
 // versionOf depends on only the settings and the creation time, so it is the same in the next incarnation.
@@ -162,6 +163,9 @@ func (c *Core) resetQueue(req ReqID, r ResetQueue) error {
 	if err := s.q.Reset(r.To); err != nil {
 		return err
 	}
+	if s.q.Shared() { // it has not lost the records that were gone before the reset
+		s.q.SkipTo(c.now, c.view.LogStart)
+	}
 	c.sweepFrom(from)
 	c.replyOf(s, req, c.describeQueue(s, 0))
 	return nil
@@ -191,7 +195,7 @@ func (c *Core) describeQueues(req ReqID, q DescribeQueues) error {
 func (c *Core) describeQueue(s *slot, oldest int) queue.Description {
 	c.serveTakers(s)
 	d := s.q.Describe(c.now, oldest)
-	d.Name, d.Waiting, d.Hold = s.name, len(s.takers), c.holdOf(d.Hold)
+	d.Name, d.Waiting, d.Hold = s.name, len(s.takers), c.holdOf(s, d.Hold)
 	d.Bound = slices.ContainsFunc(s.takers, func(k *taker) bool { return k.Push })
 	return d
 }

@@ -80,17 +80,22 @@ func rowsOf(m map[string][]byte) []state.StateRow {
 	return rows
 }
 
-func (c *Core) restoreQueues() error {
+// restoreQueues restores the loaded queues whose rows pass a test.
+func (c *Core) restoreQueues(wanted func([]state.StateRow) bool) error {
 	for _, name := range slices.Sorted(maps.Keys(c.saver.loaded)) {
+		if !wanted(c.saver.loaded[name]) {
+			continue
+		}
 		q, err := queue.Restore(c.now, c.saver.loaded[name], c.source)
 		if err != nil {
 			return fmt.Errorf("restore queue %q of %s: %w", name, c.name, err)
 		}
 		q.Cut(c.now, c.view.End)
+		c.trimToIndex(q)
 		s := c.enter(name, q)
 		s.version = c.versionOf(s)
+		delete(c.saver.loaded, name)
 	}
-	c.saver.loaded = nil
 	return nil
 }
 
@@ -155,22 +160,25 @@ func (c *Core) saved() bool { return c.saver.inFlight == nil && c.saver.at.IsZer
 func (c *Core) save() {
 	s := &c.saver
 	switch {
-	case len(s.waiting) > 0 || s.purged:
+	case len(s.waiting) > 0 || s.purged && c.serving:
 		s.at = c.now
 	case len(s.queues)+len(s.rows) > 0:
 		s.at = earlier(s.at, c.now.Add(queuesGather))
-	case c.index.Unsaved():
+	case c.serving && c.index.Unsaved():
 		s.at = earlier(s.at, c.now.Add(indexGathers))
 	}
 	if s.inFlight != nil || s.at.IsZero() || !c.due(s.at) || !c.due(s.again.at) {
 		return
 	}
 	c.gatherQueues()
-	c.gatherIndex()
 	s.sequence++
-	s.inFlight = &saving{rows: s.rows, waiting: s.waiting, purged: s.purged, keep: c.index.Keep()}
+	s.inFlight = &saving{rows: s.rows, waiting: s.waiting}
+	if c.serving {
+		c.gatherIndex()
+		s.inFlight.purged, s.inFlight.keep, s.purged = s.purged, c.index.Keep(), false
+	}
 	c.out.Save = &Save{Sequence: s.sequence, Rows: rowsOf(s.rows)}
-	s.rows, s.waiting, s.purged, s.at = map[string][]byte{}, nil, false, time.Time{}
+	s.rows, s.waiting, s.at = map[string][]byte{}, nil, time.Time{}
 }
 
 // onSaved moves the rows of a failed save into the next one, which is correct whether or not they were stored. So deleting a

@@ -26,6 +26,7 @@ func (c *Core) onRequest(r Request) {
 	case r.Body == nil:
 		c.reply(r.Req, c.unknownRequest(nil))
 	case publishes:
+		c.indexWanted = true
 		c.onPublish(r, p)
 	case waiting >= maxWaiters:
 		c.reply(r.Req, fault.New(fault.ThrottlingQuotaExceeded, "%d requests wait at the stream of %s already", waiting, c.name).
@@ -33,7 +34,7 @@ func (c *Core) onRequest(r Request) {
 	default:
 		w := &waiter{Request: r, arrived: c.now, due: c.lastMoment(r.Deadline)}
 		switch r.Body.(type) {
-		case Settle, Flush:
+		case Settle, Flush, Acquire, Acknowledge:
 			w.View.LastStable = 0 // it concerns records that were already delivered
 		}
 		w.timer.fire = func() { c.refuse(w, c.notYet()) }
@@ -47,8 +48,8 @@ func (c *Core) serve() {
 	for {
 		if c.serving {
 			c.sweep()
-			c.tend()
 		}
+		c.tend()
 		for len(c.waiters) > 0 && c.waiters[0].Body == nil {
 			c.waiters[0], c.waiters = nil, c.waiters[1:]
 		}
@@ -71,6 +72,16 @@ func (c *Core) handle(w *waiter) error {
 		return c.take(w, r)
 	case Settle:
 		return c.settle(w.Req, r)
+	case Reserve:
+		return c.reserve(w, r)
+	case Acquire:
+		return c.acquire(w.Req, r)
+	case Acknowledge:
+		return c.acknowledge(w.Req, r)
+	case OpenShare:
+		return c.openShare(w.Req, r)
+	case DescribeShare:
+		return c.describeShare(w.Req, r)
 	case Flush:
 		c.flush(w.Req)
 		return nil

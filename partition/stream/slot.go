@@ -9,7 +9,8 @@ import (
 )
 
 // A queue that has not been accessed for dormantAfter, and was notified of dormantNews records since, becomes dormant: it gets no
-// more notifications, and recounts when it is next needed. So idle queues do not slow down a busy stream.
+// more notifications, and recounts when it is next needed. So idle queues do not slow down a busy stream. The queues of share
+// groups stay notified, since they count the records that they lose.
 const (
 	dormantAfter = 10 * time.Second
 	dormantNews  = 256
@@ -25,6 +26,7 @@ type slot struct {
 	version uint64
 	takers  []*taker // in their turn
 	timer   timer
+	shareState
 
 	used   time.Time // by a worker: Config.Idle counts from here
 	looked time.Time // by any request
@@ -46,11 +48,10 @@ type deadLetterWrite struct {
 func (c *Core) enter(name string, q *queue.Queue) *slot {
 	s := &slot{name: name, q: q, used: c.now, looked: c.now}
 	s.timer.fire = func() { c.fire(s) }
-	q.SetRetaining(c.retaining())
+	q.SetRetaining(c.retaining() && !q.Unindexed())
 	i, _ := slices.BinarySearch(c.names, name)
 	c.queues[name], c.names = s, slices.Insert(c.names, i, name)
-	c.all.add(s)
-	c.live.add(s)
+	c.route(s)
 	c.weight += weightOf(name, q.Config())
 	c.out.Counts.Queues++
 	if q.Config().Transient {
@@ -70,8 +71,7 @@ func (c *Core) drop(s *slot) {
 	c.names, s.gone = slices.Delete(c.names, i, i+1), true
 	delete(c.queues, s.name)
 	c.timers.stop(&s.timer)
-	c.all.remove(s)
-	c.live.remove(s)
+	c.unroute(s)
 	c.weight -= weightOf(s.name, s.q.Config())
 	c.out.Counts.Queues--
 	if s.q.Config().Transient {
@@ -99,6 +99,7 @@ func (c *Core) touch(s *slot) {
 		s.q.Resync(c.now)
 		c.live.add(s)
 	}
+	c.followBounds(s)
 	if !s.touched {
 		s.touched, c.touched = true, append(c.touched, s)
 	}
@@ -108,13 +109,13 @@ func (c *Core) touch(s *slot) {
 func (c *Core) notified(s *slot) {
 	if len(s.takers) > 0 || s.q.Dirty() && !s.unsaved {
 		c.touch(s)
-	} else if s.news++; s.news%dormantNews == 0 && c.now.Sub(s.looked) >= dormantAfter {
+	} else if s.news++; s.news%dormantNews == 0 && c.now.Sub(s.looked) >= dormantAfter && !s.q.Shared() {
 		c.toMakeDormant = append(c.toMakeDormant, s)
 	}
 }
 
 func (c *Core) fire(s *slot) {
-	if !c.serving {
+	if !c.serves(s) {
 		return // open touches all queues
 	}
 	c.touch(s)
@@ -139,15 +140,18 @@ func (s *slot) idleAt() time.Time {
 func (c *Core) tend() {
 	for i := 0; i < len(c.touched); i++ {
 		s := c.touched[i]
-		if s.gone {
+		if s.gone || !c.serves(s) { // open touches all queues
+			s.touched = false
 			continue
 		}
+		c.followBounds(s)
 		s.q.Tick(c.now)
 		c.serveTakers(s)
 		c.bury(s)
+		c.countLosses(s)
 		s.touched = false
 		c.release(s.q.Done())
-		c.timers.set(&s.timer, earlier(s.q.NextTick(c.now), s.idleAt()))
+		c.timers.set(&s.timer, earlier(earlier(s.q.NextTick(c.now), s.idleAt()), s.reservationEnd(c.now)))
 		if !s.unsaved && (s.unlisted || s.q.Dirty()) {
 			s.unsaved, c.saver.queues = true, append(c.saver.queues, s)
 		}
@@ -170,6 +174,9 @@ func (c *Core) bury(s *slot) {
 	}
 	c.lastDeadLetterWrite++
 	b, under := Bury{Token: c.lastDeadLetterWrite, Queue: s.name, Topic: s.q.Config().DeadLetters}, deadLetterWrite{of: s}
+	if share := s.q.Config().Share; share.Settings.DeadLetters == b.Topic {
+		b.ShareGroup, b.CopyRecords = share.Group, share.Settings.CopyRecords
+	}
 	for _, l := range due {
 		b.Letters, under.offsets = append(b.Letters, Letter(l)), append(under.offsets, l.Offset)
 	}

@@ -13,6 +13,9 @@ type source struct {
 }
 
 func (c *Core) source(cfg queue.Config) queue.Source {
+	if cfg.Share.Unindexed {
+		return offsetSource{&c.view, cfg.Share.Settings.ReadCommitted}
+	}
 	return source{c, index.NewFilter(cfg.Filters...)}
 }
 

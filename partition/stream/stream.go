@@ -32,10 +32,11 @@ type Core struct {
 	view        View      // the most advanced view seen so far
 	stableSince time.Time // since when an open transaction has kept view.LastStable where it is
 
-	index   *index.Index // nil until the rows are loaded
+	index   *index.Index // nil until the rows are loaded, and something needs it
 	serving bool         // the index is built, and the queues are restored
 	follower
 	retention
+	unindexed unindexed
 
 	waiters []*waiter // requests but Publish, in the order of their arrival
 	pub     publisher
@@ -113,6 +114,8 @@ func (c *Core) accept(in Input) {
 		c.onSaved(in.Err)
 	case Fetched:
 		c.onFetched(in)
+	case Watched:
+		c.onWatched(in.View)
 	case Appended:
 		c.onAppended(in)
 	case Trimmed:
@@ -126,6 +129,7 @@ func (c *Core) accept(in Input) {
 func (c *Core) advance() {
 	c.timers.fire(c.now)
 	c.load()
+	c.serveUnindexed()
 	c.follow()
 	if c.stopped != nil {
 		return
@@ -133,8 +137,11 @@ func (c *Core) advance() {
 	c.mark()
 	c.serve()
 	c.publish()
-	if c.serving {
+	c.watch()
+	if c.serving || c.unindexed.used {
 		c.save()
+	}
+	if c.serving {
 		c.trim()
 	}
 	if c.sweeping && c.serving {
@@ -146,7 +153,8 @@ func (c *Core) advance() {
 
 func (c *Core) idle() bool {
 	busy := len(c.timers) + len(c.waiters) + len(c.takers) + len(c.deadLetterWrites) + len(c.pub.line) + len(c.pub.flights) + c.transient
-	return busy == 0 && c.ready() && !c.settings.Stream.Tended() && c.saved() && !c.trimmer.busy()
+	started := c.ready() || c.rowsLoaded && c.index == nil
+	return busy == 0 && started && !c.settings.Stream.Tended() && c.saved() && !c.trimmer.busy()
 }
 
 // ready reports whether the index is the stream as it stands at the index's end.
@@ -175,10 +183,15 @@ func (c *Core) see(v View) {
 	if !v.Leads {
 		return
 	}
+	grown := v.HighWatermark > c.view.HighWatermark || v.LastStable > c.view.LastStable
 	if v.LastStable > c.view.LastStable || v.LastStable == c.view.LastStable && v.Open && !c.view.Open {
 		c.view.LastStable, c.view.Open, c.stableSince = v.LastStable, v.Open, c.now
 	}
 	c.view.LogStart, c.view.End = max(c.view.LogStart, v.LogStart), max(c.view.End, v.End)
+	c.view.HighWatermark = max(c.view.HighWatermark, v.HighWatermark)
+	if grown {
+		c.wakeUnindexed()
+	}
 }
 
 // blockedByTransaction reports whether the index has reached an open transaction.

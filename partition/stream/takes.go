@@ -14,12 +14,13 @@ const (
 	maxTakeRecords = 1 << 14
 )
 
-// taker is a Take that waits.
+// taker is a Take or Reserve that waits.
 type taker struct {
 	Take
-	req   ReqID
-	at    *slot
-	timer timer
+	reserves bool
+	req      ReqID
+	at       *slot
+	timer    timer
 }
 
 func (c *Core) take(w *waiter, t Take) error {
@@ -27,27 +28,39 @@ func (c *Core) take(w *waiter, t Take) error {
 	if err != nil {
 		return err
 	}
-	k := &taker{Take: t, req: w.Req, at: s}
+	c.moveToIndex(s)
+	c.await(w, &taker{Take: t, req: w.Req, at: s}, s.q.Config().MaxWaiting)
+	return nil
+}
+
+// await serves a taker now, or lets it wait for its turn.
+func (c *Core) await(w *waiter, k *taker, maxWaiting int) {
+	s := k.at
 	s.used, s.takers, c.takers[k.req] = c.now, append(s.takers, k), k
 	c.serveTakers(s)
-	switch until := earlier(w.arrived.Add(t.Wait), w.due); {
+	switch until := earlier(w.arrived.Add(k.Wait), w.due); {
 	case c.takers[k.req] == nil:
 	case !until.After(c.now):
 		c.giveUp(k)
-	case len(s.takers) > s.q.Config().MaxWaiting:
+	case len(s.takers) > maxWaiting:
 		c.dismiss(k, fault.New(fault.ThrottlingQuotaExceeded, "%d takes wait at queue %q already", len(s.takers)-1, s.name).
 			WithHint("let fewer wait, or allow the queue more"))
 	default:
 		k.timer.fire = func() { c.giveUp(k) }
 		c.timers.set(&k.timer, until)
 	}
-	return nil
 }
 
 // serveTakers delivers the available records, in turn. Each gets a share, so that one worker does not take all while others idle.
 func (c *Core) serveTakers(s *slot) {
 	for len(s.takers) > 0 && s.q.Ready(c.now) {
 		k, taken := s.takers[0], Taken{}
+		if k.reserves {
+			if !c.grant(k) {
+				return
+			}
+			continue
+		}
 		if k.Records > 0 {
 			share := maxTakeRecords
 			if n := int64(len(s.takers)); n > 1 {
@@ -83,12 +96,20 @@ func (c *Core) handOut(q *queue.Queue, t Take, records int) (deliveries []queue.
 
 // giveUp ends a wait with an empty response.
 func (c *Core) giveUp(k *taker) {
-	hold := c.holdOf(k.at.q.Hold(c.now))
+	if k.reserves {
+		c.dismiss(k, Reserved{})
+		return
+	}
+	hold := c.holdOf(k.at, k.at.q.Hold(c.now))
 	c.answer(k, Taken{Hold: hold, Ready: hold == queue.NotHeld})
 }
 
-func (c *Core) holdOf(h queue.Hold) queue.Hold {
-	if h == queue.HeldEmpty && c.blockedByTransaction() {
+func (c *Core) holdOf(s *slot, h queue.Hold) queue.Hold {
+	blocked := c.blockedByTransaction()
+	if s.q.Unindexed() {
+		blocked = c.view.Open && s.q.ReadsCommitted()
+	}
+	if h == queue.HeldEmpty && blocked {
 		return queue.HeldOpen
 	}
 	return h
@@ -122,6 +143,9 @@ func (c *Core) onCancel(req ReqID) {
 	if !found {
 		return
 	}
+	if _, ok := c.waiters[i].Body.(Reserve); ok {
+		c.refuse(c.waiters[i], c.notYet())
+	}
 	if t, ok := c.waiters[i].Body.(Take); ok { // it keeps its turn, so that its response describes the queue
 		t.Wait = 0
 		c.waiters[i].Body = t
@@ -136,6 +160,7 @@ func (c *Core) settle(req ReqID, r Settle) error {
 	if err != nil {
 		return err
 	}
+	c.moveToIndex(s)
 	s.used = c.now
 	c.out.Counts.Settled += len(r.Settlements)
 	if err := s.q.Settle(c.now, r.Settlements); err != nil {

@@ -65,14 +65,14 @@ func (l partitionLog) view() stream.View {
 	}
 	return stream.View{
 		Leads: v.Leader && v.Ready && v.Epoch == l.term, LogStart: v.Earliest(), LastStable: v.LastStable, End: v.LogEnd,
-		Open: v.LastStable < v.HighWatermark,
+		Open: v.LastStable < v.HighWatermark, HighWatermark: v.HighWatermark,
 	}
 }
 
 // fetch borrows no buffers, so its response needs no release.
 func (l partitionLog) fetch(f stream.Fetch, deadline time.Time, done func([][]byte, error)) (cancel func()) {
 	return l.broker.Fetch(broker.Fetch{
-		MinBytes: 1, MaxBytes: f.MaxBytes, Deadline: deadline, ReadCommitted: true,
+		MinBytes: 1, MaxBytes: f.MaxBytes, Deadline: deadline, ReadCommitted: !f.Uncommitted,
 		Partitions: []broker.FetchPartition{{
 			TopicID: l.p.Partition().Topic, Partition: l.p.Partition().Partition, From: f.From, MaxBytes: f.MaxBytes,
 			Epoch: record.NoEpoch, LastEpoch: record.NoEpoch,
