@@ -97,6 +97,9 @@ func (h *groupHost) ports(id actors.Identity) groupactor.Ports {
 			broker.QueryMachine(ref, group.Load{Group: id.Name}, deadline, done)
 		},
 		Append: appending(ref, id.Epoch),
+		ChangeQueues: func(change group.QueueChange, deadline time.Time, done func(error)) {
+			h.m.broker.ChangeShareQueues(id.Name, change, deadline, done)
+		},
 		AppendWithin: func(frame []byte, w group.Within, deadline time.Time, done func(error)) {
 			m := partition.Append{Acks: -1, Epoch: record.Epoch(id.Epoch), Frame: frame, Deadline: deadline}
 			m.Transaction = partition.Transaction{ID: w.ID, Add: w.Enlist, ClientID: w.ClientID}

@@ -135,6 +135,7 @@ func (m *Member) openActors(ctx context.Context) error {
 		Now:    m.config.Now, Ahead: m.clocks.ahead, AutoCreate: m.config.AutoCreateTopics, OnlyKnownTopics: m.config.OnlyKnownTopics,
 		MemberConfig: m.describe, Loggers: m.levels, Volume: m.volume, Logger: m.config.Logger,
 		Apps: m.apps, Runs: m.apps.Runs, Damage: m.Damage, Traffic: m.traffic, Settle: m.settled,
+		Cluster:  func() broker.Inner { return m.cluster },
 		LeaderOf: func(tp record.TopicPartition) (actors.Ref, bool) { return m.peers.leader(tp) },
 	})
 	if err := m.openRelay(); err != nil {

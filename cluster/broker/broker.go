@@ -70,6 +70,9 @@ type Config struct {
 	// it has it at once, because the controller is always here.
 	Settle func(deadline time.Time, done func())
 
+	// Cluster returns the port that reaches every node. Nil: there is only this one.
+	Cluster func() Inner
+
 	// OnlyKnownTopics says that nobody makes a topic for dead letters.
 	OnlyKnownTopics bool
 

@@ -52,6 +52,7 @@ type Port interface {
 	Groups
 	Transactions
 	Streams
+	Shares
 	Applications
 	Access
 }
@@ -60,6 +61,7 @@ type Port interface {
 type Inner interface {
 	Port
 	StreamRows
+	ShareState
 	// Table is the newest metadata. It is immutable, and tells everything.
 	Table() *placement.Table
 	// Fence shuts out older epochs of a producer.

@@ -10,6 +10,7 @@ import (
 type Streams struct {
 	stored, duplicates, refused, retried prometheus.Counter
 	first, again, settled, deadLetters   prometheus.Counter
+	dropped, removed                     prometheus.Counter
 	queues                               prometheus.Gauge
 }
 
@@ -21,7 +22,10 @@ func newStreams(r *prometheus.Registry) *Streams {
 		"Records published to streams on this node, by decision: stored, duplicate or refused.", "decision")
 	delivered := counters(r, "millstream_queue_delivered_records_total",
 		"Records that queues on this node have delivered, for the first time or again.", "kind")
+	lost := counters(r, "millstream_share_lost_records_total",
+		"Records that share groups neither acknowledged nor dead-lettered, by cause: dropped at the delivery limit, or removed.", "cause")
 	return &Streams{
+		dropped: lost.WithLabelValues("dropped"), removed: lost.WithLabelValues("removed"),
 		stored: published.WithLabelValues("stored"), duplicates: published.WithLabelValues("duplicate"),
 		refused: published.WithLabelValues("refused"),
 		retried: counter(r, "millstream_stream_append_retries_total", "Appends that were decided again because another producer wrote first."),
@@ -47,6 +51,8 @@ func (s *Streams) Count(n stream.Counts) {
 	add(s.again, n.Redelivered)
 	add(s.settled, n.Settled)
 	add(s.deadLetters, n.DeadLetters)
+	add(s.dropped, n.Dropped)
+	add(s.removed, n.Removed)
 	if n.Queues != 0 {
 		s.queues.Add(float64(n.Queues))
 	}

@@ -48,6 +48,10 @@ func serveStream(p broker.Inner, at broker.At, request any, respond func(any)) {
 		p.DescribeQueues(at, r, either[stream.Queues](respond))
 	case stream.Settle:
 		p.Settle(at, r, either[stream.Done](respond))
+	case broker.OpenShare:
+		p.OpenShare(at, r, either[queue.Description](respond))
+	case broker.DescribeShare:
+		p.DescribeShare(at, r, either[queue.Description](respond))
 	case broker.OpenRows:
 		p.OpenRows(at, r, either[queuestate.Life](respond))
 	case queuestate.Load:

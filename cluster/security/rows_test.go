@@ -55,7 +55,7 @@ var (
 )
 
 func rows() []row {
-	return slices.Concat(recordRows, topicRows, groupRows, streamRows, appRows, clusterRows)
+	return slices.Concat(recordRows, topicRows, groupRows, streamRows, shareRows, appRows, clusterRows)
 }
 
 var recordRows = []row{

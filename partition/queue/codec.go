@@ -51,7 +51,7 @@ func (q *Queue) encodeConfig() []byte {
 	}
 	b[0] = shareRowVersion
 	s := c.Share.Settings
-	b = appendNumbers(appendText(b, c.Share.Group), int64(c.Share.Partitions), bit(c.Share.Unindexed),
+	b = appendNumbers(appendText(b, c.Share.Group), bit(c.Share.Unindexed),
 		int64(s.LockDuration), int64(s.DeliveryLimit), int64(s.MaxLocks), bit(s.ReadCommitted), bit(s.CopyRecords))
 	return appendText(b, s.DeadLetters)
 }
@@ -64,7 +64,7 @@ func bit(set bool) int64 {
 }
 
 func decodeShare(r *reader) Share {
-	s := Share{Group: r.text(maxGroupBytes), Partitions: int(r.upTo(math.MaxInt32)), Unindexed: r.upTo(1) == 1, Settings: ShareSettings{
+	s := Share{Group: r.text(maxGroupBytes), Unindexed: r.upTo(1) == 1, Settings: ShareSettings{
 		LockDuration: time.Duration(r.number()), DeliveryLimit: int(r.number()), MaxLocks: int(r.number()),
 		ReadCommitted: r.upTo(1) == 1, CopyRecords: r.upTo(1) == 1, DeadLetters: r.text(MaxNameBytes),
 	}}

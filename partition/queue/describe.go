@@ -39,6 +39,9 @@ func (q *Queue) Describe(now time.Time, oldest int) Description {
 		Pending: q.Pending(), Delayed: q.delayed.count, Out: q.out, Redelivered: q.redelivered, GivenUp: q.givenUp,
 		Hold: cmp.Or(hold, HeldNoTaker), Oldest: q.oldest(min(oldest, MostOldest)), Losses: q.losses,
 	}
+	if q.Shared() {
+		d.End = q.src.End()
+	}
 	switch {
 	case hold == HeldPaused:
 		d.Detail = "until " + q.cfg.PausedUntil.UTC().Format(time.RFC3339)

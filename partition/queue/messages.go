@@ -85,6 +85,8 @@ type Description struct {
 	Bound       bool  // one of them stands for a subscriber of a push consumer
 	Losses            // of a share group
 
+	End record.Offset `json:",omitempty"` // up to which Pending counts; only for a share group
+
 	Hold   Hold
 	Detail string // more about Hold, such as the error of the dead letters
 	Oldest []Out  // the first unfinished records, as many as requested

@@ -16,13 +16,12 @@ import (
 const maxGroupBytes = 1<<15 - 1
 
 // hashedPrefix begins the queue name of a group whose id cannot be a name.
-const hashedPrefix = "sha256/"
+const hashedPrefix = "/sha256/"
 
 // Share is the part of Config that makes a queue a partition of a share group (KIP-932). It is zero for other queues.
 type Share struct {
-	Group      string
-	Partitions int           // of the topic when the group first used it; later partitions start at their first record
-	Settings   ShareSettings // as last applied to the queue
+	Group    string
+	Settings ShareSettings // as last applied to the queue
 
 	// Unindexed means that the Source counts every offset of the log as a record, so it needs no index. Only Acquire delivers from
 	// such a queue, because only a read of the log shows which offsets have records.
@@ -42,14 +41,12 @@ type ShareSettings struct {
 // ShareName returns the name of a share group's queues. That is the group id, so that ACLs and tools treat both as one, unless the
 // id is too long or unprintable.
 func ShareName(group string) string {
-	if len(group) <= MaxNameBytes && utf8.ValidString(group) && !strings.ContainsFunc(group, unicode.IsControl) && !IsHashedName(group) {
+	printable := utf8.ValidString(group) && !strings.ContainsFunc(group, unicode.IsControl)
+	if printable && len(group) <= MaxNameBytes && !strings.HasPrefix(group, hashedPrefix) {
 		return group
 	}
 	return fmt.Sprintf("%s%x", hashedPrefix, sha256.Sum256([]byte(group)))
 }
-
-// IsHashedName reports whether a queue name stands for a share group with another id.
-func IsHashedName(name string) bool { return strings.HasPrefix(name, hashedPrefix) }
 
 // WithShareSettings applies the group settings that differ from those applied before. The others keep what a gRPC or NATS client
 // may have set.

@@ -84,7 +84,7 @@ func (c *Core) openShare(req ReqID, o OpenShare) error {
 
 // createShare creates a queue with StartFirst wherever it begins, so that it can be reset to any offset.
 func (c *Core) createShare(o OpenShare) error {
-	name, share := queue.ShareName(o.Group.ID), queue.Share{Group: o.Group.ID, Partitions: o.Partitions, Unindexed: c.settings.Stream == nil}
+	name, share := queue.ShareName(o.Group.ID), queue.Share{Group: o.Group.ID, Unindexed: c.settings.Stream == nil}
 	cfg := queue.Config{MaxWaiting: maxShareWaiting, Share: share}.WithShareSettings(o.Group.Settings)
 	if err := cfg.Validate(); err != nil {
 		return err

@@ -21,10 +21,9 @@ type DescribeShare struct{ Group ShareGroup }
 // OpenShare creates a group's queue if it is missing, and responds with its queue.Description once that is durable. Errors:
 // fault.InvalidConfig, fault.PolicyViolation.
 type OpenShare struct {
-	Group      ShareGroup
-	From       record.Offset // where it starts, or at the log start if that is later
-	Reset      bool          // an existing queue restarts there too
-	Partitions int           // queue.Share.Partitions
+	Group ShareGroup
+	From  record.Offset // where it starts, or at the log start if that is later
+	Reset bool          // an existing queue restarts there too
 }
 
 // Reserve waits, in turn with takes, until a group's queue has records, and responds with Reserved. The caller then reads the log,

@@ -135,6 +135,15 @@ var knownCodesByKey = map[int16]*knownCodes{
 		never: fault.Unknown,
 	},
 
+	keyShareGroupHeartbeat: coordinated(fault.GroupIDNotFound, fault.UnknownMember, fault.FencedMemberEpoch, fault.GroupMaxSizeReached,
+		fault.InvalidRequest, fault.UnsupportedVersion),
+	keyShareGroupDescribe:   coordinated(fault.GroupIDNotFound),
+	keyShareFetch:           shareSessionCodes(),
+	keyShareAcknowledge:     shareSessionCodes(),
+	keyDescribeShareOffsets: shareOffsetCodes(),
+	keyAlterShareOffsets:    shareOffsetCodes(),
+	keyDeleteShareOffsets:   shareOffsetCodes(),
+
 	keyCreateTopics:     quotaSince(6),
 	keyDeleteTopics:     quotaSince(5),
 	keyCreatePartitions: quotaSince(3),
@@ -233,6 +242,13 @@ var denials = map[int16][]fault.Code{
 	keyTxnOffsetCommit:      {fault.TransactionalIDDenied, fault.GroupDenied, fault.TopicDenied},
 	keyWriteTxnMarkers:      {fault.ClusterDenied},
 	keyDescribeTransactions: {fault.TransactionalIDDenied},
+	keyShareGroupHeartbeat:  {fault.GroupDenied, fault.TopicDenied},
+	keyShareGroupDescribe:   {fault.GroupDenied, fault.TopicDenied},
+	keyShareFetch:           {fault.GroupDenied, fault.TopicDenied},
+	keyShareAcknowledge:     {fault.GroupDenied, fault.TopicDenied},
+	keyDescribeShareOffsets: {fault.GroupDenied, fault.TopicDenied},
+	keyAlterShareOffsets:    {fault.GroupDenied, fault.TopicDenied},
+	keyDeleteShareOffsets:   {fault.GroupDenied, fault.TopicDenied},
 	keyOffsetCommit:         {fault.GroupDenied, fault.TopicDenied},
 	keyOffsetFetch:          {fault.GroupDenied, fault.TopicDenied},
 	keyOffsetDelete:         {fault.GroupDenied, fault.TopicDenied},
@@ -257,6 +273,25 @@ func coordinated(more ...fault.Code) *knownCodes {
 		again: fault.CoordinatorNotAvailable,
 		never: fault.Unknown,
 	}
+}
+
+// shareSessionCodes returns the codes that clients handle for ShareFetch and ShareAcknowledge.
+func shareSessionCodes() *knownCodes {
+	return &knownCodes{
+		codes: []fault.Code{
+			fault.CorruptRecord, fault.UnknownTopicOrPartition, fault.NotLeader, fault.StorageError, fault.UnknownTopicID,
+			fault.InvalidRequest, fault.UnsupportedVersion, fault.InvalidRecordState, fault.ShareSessionNotFound,
+			fault.InvalidShareSessionEpoch, fault.ShareSessionLimitReached,
+		},
+		again: fault.NotLeader,
+		never: fault.Unknown,
+	}
+}
+
+// shareOffsetCodes returns the codes that clients handle for the requests about a share group's offsets.
+func shareOffsetCodes() *knownCodes {
+	return coordinated(fault.GroupIDNotFound, fault.NonEmptyGroup, fault.UnknownTopicOrPartition, fault.InvalidTopic, fault.InvalidRequest,
+		fault.UnsupportedVersion)
 }
 
 // transactional returns the codes that clients handle for a request to the transaction coordinator, plus more. fenced and

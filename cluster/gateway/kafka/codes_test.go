@@ -203,6 +203,9 @@ var known = map[int16][]int16{
 	},
 	keyFetch: {1, 2, 3, 6, 9, 29, 56, 70, 71, 74, 75, 100, 103, 106},
 
+	keyShareFetch:         {2, 3, 6, 29, 30, 35, 42, 56, 74, 75, 100, 103, 121, 122, 123, 133},
+	keyShareGroupDescribe: {14, 15, 16, 24, 29, 30, 69},
+
 	keyListOffsets:          {2, 3, 5, 6, 7, 9, 29, 35, 42, 43, 56, 74, 75, 78},
 	keyMetadata:             {3, 5, 17, 29, 100},
 	keyOffsetForLeaderEpoch: {3, 5, 6, 9, 29, 56, 74, 75, 78},
@@ -262,6 +265,8 @@ func refusable(key, version int16, t [16]byte) kmsg.Request {
 		*q.Topics[0].Topic, q.AllowAutoTopicCreation = "new", true
 	case *kmsg.TxnOffsetCommitRequest:
 		q.Topics[0].TopicID = t
+	case *kmsg.ShareFetchRequest:
+		q.MaxRecords, q.ForgottenTopicsData, q.Topics[0].Partitions[0].AcknowledgementBatches = 1, nil, nil
 	case *kmsg.FetchRequest:
 		q.Topics[0].TopicID = t
 	}
@@ -304,7 +309,7 @@ func faultCodes() (list []fault.Code) {
 // responses is one of those that clients have a handler for.
 func TestOnlyKnownCodes(t *testing.T) {
 	port := &refusingPort{memPort: newMemPort()}
-	port.autoCreate = true
+	port.autoCreate, port.noQueues = true, noQueues{port.refusal}
 	id := port.topic("t", 1).ID
 	d := openDoorOn(t, port)
 	r := d.dial()

@@ -49,6 +49,9 @@ type conn struct {
 	serving    *call         // the request that the reader is at
 	session    *fetchSession // nil: it has none
 	last       error         // why that one is the last that is answered
+
+	shareSessions map[shareKey]*shareSession
+	shareBytes    int64 // of those sessions
 }
 
 func newConn(s *server, nc net.Conn) *conn {
@@ -57,7 +60,7 @@ func newConn(s *server, nc net.Conn) *conn {
 		credit: budget.New(s.o.ConnectionBytes),
 		queue:  make(chan *call, queueCalls),
 		stop:   make(chan struct{}), dead: make(chan struct{}),
-		waits: map[*call]func(){},
+		waits: map[*call]func(){}, shareSessions: map[shareKey]*shareSession{},
 	}
 	c.login.origin = listener.Origin{Door: "kafka", Remote: c.remote}
 	c.login.admitted = !s.o.Security.Enabled()
@@ -79,6 +82,7 @@ func (c *conn) run() {
 	c.endSession()
 	c.report(err)
 	c.endReading(causeOf(err))
+	c.endShareSessions()
 	close(c.queue)
 	<-written
 	sayGoodbye(c.secure)

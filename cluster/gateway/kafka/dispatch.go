@@ -63,6 +63,13 @@ const (
 	keyConsumerGroupDescribe   int16 = 69
 	keyListConfigResources     int16 = 74
 	keyDescribeTopicPartitions int16 = 75
+	keyShareGroupHeartbeat     int16 = 76
+	keyShareGroupDescribe      int16 = 77
+	keyShareFetch              int16 = 78
+	keyShareAcknowledge        int16 = 79
+	keyDescribeShareOffsets    int16 = 90
+	keyAlterShareOffsets       int16 = 91
+	keyDeleteShareOffsets      int16 = 92
 )
 
 // never is the first flexible version of a key that has none.
@@ -137,6 +144,13 @@ func served() []api {
 		{keyConsumerGroupDescribe, 0, 1, 0, consumerGroupDescribeShape, (*conn).consumerGroupDescribe},
 		{keyListConfigResources, 0, 1, 0, listConfigResourcesShape, (*conn).listConfigResources},
 		{keyDescribeTopicPartitions, 0, 0, 0, describeTopicPartitionsShape, (*conn).describeTopicPartitions},
+		{keyShareGroupHeartbeat, 1, 1, 0, shareGroupHeartbeatShape, (*conn).shareGroupHeartbeat},
+		{keyShareGroupDescribe, 1, 1, 0, shareGroupDescribeShape, (*conn).shareGroupDescribe},
+		{keyShareFetch, 1, 2, 0, shareFetchShape, (*conn).shareFetch},
+		{keyShareAcknowledge, 1, 2, 0, shareAcknowledgeShape, (*conn).shareAcknowledge},
+		{keyDescribeShareOffsets, 0, 1, 0, describeShareGroupOffsetsShape, (*conn).describeShareGroupOffsets},
+		{keyAlterShareOffsets, 0, 0, 0, alterShareGroupOffsetsShape, (*conn).alterShareGroupOffsets},
+		{keyDeleteShareOffsets, 0, 0, 0, deleteShareGroupOffsetsShape, (*conn).deleteShareGroupOffsets},
 	}
 }
 

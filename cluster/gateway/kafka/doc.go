@@ -25,6 +25,7 @@
 //   - What a connection holds in flight is paid for by byte credits, of its own and of the member; a
 //     reader without credit stops reading.
 //   - A fetch session is its connection's alone, and the port is asked for each of its topics with every request.
+//   - So is a share session. However it ends, the records that its member holds are released.
 //   - Whatever a client sends costs at most its own connection. A panic in a handler does too.
 //   - Serve returns after every goroutine that it started.
 //

@@ -18,6 +18,7 @@ import (
 
 // memPort is a broker.Port of one member that keeps batches in memory: real offsets, long polls, topics.
 type memPort struct {
+	noQueues
 	memGroups
 	memTransactions
 	memAccess

@@ -20,6 +20,7 @@ type server struct {
 
 	lastSession  atomic.Uint32 // the id that was given last
 	sessionBytes atomic.Int64  // of the fetch sessions of all connections
+	shareBytes   atomic.Int64  // of their share sessions
 
 	mu    sync.Mutex
 	conns map[*conn]struct{}

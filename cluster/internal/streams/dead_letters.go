@@ -22,6 +22,14 @@ import (
 // headerBytes is added to the source topic's max.message.bytes when a dead letter topic is created, to leave room for headers.
 const headerBytes = 8 << 10
 
+// headerNames are the keys of the headers that say where a dead letter comes from.
+type headerNames struct{ topic, partition, offset, owner, deliveries, reason string }
+
+var queueHeaders = headerNames{
+	topic: record.HeaderDeadTopic, partition: record.HeaderDeadPartition, offset: record.HeaderDeadOffset,
+	owner: record.HeaderDeadQueue, deliveries: record.HeaderDeadDeliveries, reason: record.HeaderDeadReason,
+}
+
 // deadLetterWriter writes the dead letters of one stream.Bury, as many at a time as one read returns. After an error some may
 // have been written, and are written again. One goroutine uses it at a time.
 type deadLetterWriter struct {
@@ -34,6 +42,10 @@ type deadLetterWriter struct {
 
 // begin creates the topic if it is missing and the node may create topics.
 func (b *deadLetterWriter) begin() {
+	if b.bury.ShareGroup != "" {
+		b.beginShare()
+		return
+	}
 	table := b.c.Table()
 	if table.Topics[b.bury.Topic] != nil {
 		b.next()
@@ -86,6 +98,8 @@ func (b *deadLetterWriter) next() {
 		for _, l := range read {
 			if len(records) > 0 && records[0].Offset == l.Offset {
 				letters, records = append(letters, b.letter(to, l, records[0], "")), records[1:]
+			} else if b.bury.ShareGroup != "" {
+				letters = append(letters, b.letter(to, l, record.Record{}, "it is no longer in the log"))
 			}
 		}
 		b.bury.Letters = b.bury.Letters[len(read):]
@@ -104,7 +118,10 @@ func (b *deadLetterWriter) next() {
 // letter copies a record. If the topic would always reject the copy, the dead letter only says where the record was and why it is
 // left out: one record must not block its queue for ever.
 func (b *deadLetterWriter) letter(to *placement.Topic, l stream.Letter, r record.Record, leftOut string) record.Record {
-	reason := l.Reason
+	reason, names, owner := l.Reason, queueHeaders, b.bury.Queue
+	if b.bury.ShareGroup != "" {
+		reason, names, owner = cmp.Or(shareMessages[reason], reason), shareHeaders, b.bury.ShareGroup
+	}
 	if leftOut != "" {
 		reason = strings.TrimSpace(fmt.Sprintf("%s (the record is left out: %s)", reason, leftOut))
 		r = record.Record{Value: []byte{}}
@@ -114,14 +131,17 @@ func (b *deadLetterWriter) letter(to *placement.Topic, l stream.Letter, r record
 	out := record.Record{TimestampMs: b.c.Now().UnixMilli(), Key: r.Key, Value: r.Value}
 	if out.Key == nil && to.Config.Compact {
 		out.Key = fmt.Appendf(nil, "%s/%d", b.from.Name(), l.Offset)
+		if out.Value == nil && b.bury.ShareGroup != "" {
+			out.Value = []byte{} // compaction would remove a tombstone
+		}
 	}
 	out.Headers = append(slices.DeleteFunc(slices.Clone(r.Headers), isSourceOnly),
-		record.Header{Key: record.HeaderDeadTopic, Value: []byte(b.from.Topic().Name)},
-		record.Header{Key: record.HeaderDeadPartition, Value: strconv.AppendInt(nil, int64(b.from.Partition().Partition), 10)},
-		record.Header{Key: record.HeaderDeadOffset, Value: strconv.AppendInt(nil, int64(l.Offset), 10)},
-		record.Header{Key: record.HeaderDeadQueue, Value: []byte(b.bury.Queue)},
-		record.Header{Key: record.HeaderDeadDeliveries, Value: strconv.AppendInt(nil, int64(l.Deliveries), 10)},
-		record.Header{Key: record.HeaderDeadReason, Value: []byte(reason)})
+		record.Header{Key: names.topic, Value: []byte(b.from.Topic().Name)},
+		record.Header{Key: names.partition, Value: strconv.AppendInt(nil, int64(b.from.Partition().Partition), 10)},
+		record.Header{Key: names.offset, Value: strconv.AppendInt(nil, int64(l.Offset), 10)},
+		record.Header{Key: names.owner, Value: []byte(owner)},
+		record.Header{Key: names.deliveries, Value: strconv.AppendInt(nil, int64(l.Deliveries), 10)},
+		record.Header{Key: names.reason, Value: []byte(reason)})
 	if n := record.HeaderSize + record.RecordSize(&out); n > to.Config.MaxMessageBytes && leftOut == "" {
 		return b.letter(to, l, r, fmt.Sprintf("its %d bytes are over max.message.bytes=%d", n, to.Config.MaxMessageBytes))
 	}
@@ -134,7 +154,7 @@ func isSourceOnly(h record.Header) bool {
 	case record.HeaderDelay, record.HeaderTTL, nats.HeaderTTL, nats.HeaderMsgID, nats.HeaderRollup:
 		return true
 	}
-	return strings.HasPrefix(h.Key, "Nats-Expected-") || strings.HasPrefix(h.Key, "Millstream-Dead-")
+	return strings.HasPrefix(h.Key, "Nats-Expected-") || strings.HasPrefix(h.Key, "Millstream-Dead-") || strings.HasPrefix(h.Key, "__dlq.errors.")
 }
 
 // write produces dead letters, each to the partition of its key, and continues when all are acknowledged.
