@@ -144,7 +144,8 @@ func (f *folder) List(ctx context.Context, prefix string) iter.Seq2[Object, erro
 // visit yields a file that matches the prefix, and skips the folders that cannot have one.
 func visit(key string, entry fs.DirEntry, prefix string, yield func(Object, error) bool) error {
 	if entry.IsDir() {
-		if key != "." && (entry.Name() == uploadsFolder || key == "lost+found" || !strings.HasPrefix(key+"/", prefix)) {
+		matches := key == "." || strings.HasPrefix(key+"/", prefix) || strings.HasPrefix(prefix, key+"/")
+		if !matches || entry.Name() == uploadsFolder || key == "lost+found" {
 			return fs.SkipDir
 		}
 		return nil

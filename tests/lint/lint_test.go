@@ -102,6 +102,7 @@ var linkRules = []linkRule{
 		module + "/cluster/broker", module + "/cluster/gateway"}, "a job has no log, and is small"},
 	{"cluster", []string{module + "/cluster/connectors", module + "/cluster/worker/schemaconvert", "github.com/expr-lang",
 		"github.com/jackc/pgx/v5/pgconn", "github.com/nats-io"}, "who embeds a member links the connectors that it names, and no others"},
+	{"cluster", []string{"github.com/minio", module + "/state/objectstore/s3"}, "an embedding program links S3 only if it names the driver"},
 	{"proto/fault", []string{module + "/proto/record", module + "/state"}, "the error table knows nobody"},
 }
 

@@ -1,6 +1,7 @@
 package s3_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -125,4 +126,18 @@ func TestInvalidConfig(t *testing.T) {
 	}
 	rejects(s3.Config{Endpoint: valid.Endpoint}, "s3://bucket", "no credentials")
 	rejects(s3.Config{Endpoint: valid.Endpoint, Addressing: "dns"}, "s3://bucket", "addressing")
+}
+
+// Goal: keys that the server calls expired are replaced at once. Method: it accepts only the second keys.
+func TestRejectedKeysAreReplaced(t *testing.T) {
+	config := mock(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("X-Amz-Security-Token") != "2" {
+			http.Error(w, "<Error><Code>ExpiredToken</Code></Error>", http.StatusBadRequest)
+		}
+	})
+	var issued atomic.Int32
+	config.Credentials = func(context.Context) (s3.Keys, error) {
+		return s3.Keys{AccessKeyID: "id", SecretAccessKey: "hunter2", SessionToken: fmt.Sprint(issued.Add(1))}, nil
+	}
+	check(t, objectstore.PutBytes(t.Context(), open(t, config, "s3://bucket"), "key", nil))
 }
