@@ -153,6 +153,9 @@ func withTopicIDs(k *call, g kmsg.OffsetFetchRequestGroup,
 func fetchedGroup(k *call, g kmsg.OffsetFetchRequestGroup, a broker.Committed) kmsg.OffsetFetchResponseGroup {
 	rg := kmsg.NewOffsetFetchResponseGroup()
 	rg.Group, rg.ErrorCode = g.Group, k.code(a.Err)
+	if a.Err != nil && k.version >= offsetFetchGroups {
+		return rg
+	}
 	if a.Err != nil {
 		a.Offsets = nil
 		for _, t := range g.Topics {

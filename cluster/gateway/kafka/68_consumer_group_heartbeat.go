@@ -63,8 +63,6 @@ func checkConsumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) error {
 		field = "member id"
 	case req.InstanceID != nil && *req.InstanceID == "":
 		field = "instance id"
-	case req.RackID != nil && *req.RackID == "":
-		field = "rack"
 	default:
 		return nil
 	}

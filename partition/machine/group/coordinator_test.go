@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state"
 )
@@ -24,6 +25,8 @@ type desk struct {
 	hold    bool  // appends do not end
 	held    []Append
 	ids     int
+	table   *placement.Table
+	queues  []QueueChange // the test completes them
 }
 
 func newDesk(t *testing.T) *desk {
@@ -43,6 +46,7 @@ func (d *desk) start() *desk {
 }
 
 func (d *desk) step(in Input) Effects {
+	d.g.SetTable(d.table)
 	e := d.g.Step(d.now, in)
 	for _, r := range e.Replies {
 		if _, twice := d.replies[r.Req]; twice {
@@ -51,6 +55,10 @@ func (d *desk) step(in Input) Effects {
 		d.replies[r.Req] = r
 	}
 	d.held = append(d.held, e.Appends...)
+	d.queues = append(d.queues, e.Queues...)
+	if e.Match != nil {
+		d.step(e.Match.Run())
+	}
 	if !d.hold {
 		for len(d.held) > 0 {
 			a := d.held[0]

@@ -9,7 +9,7 @@ import (
 // has held since then (KIP-1251); otherwise every rebalance would abort the transactions of all members.
 func (g *Coordinator) checkManagedCommit(in CommitOffsets) error {
 	s := g.managed
-	m, err := g.findManaged(in.Who)
+	m, err := g.findManaged(Identity{ID: in.Who.ID})
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ func (g *Coordinator) summarize() {
 	sum := Summary{State: Stable, ProtocolType: g.protocolType, Members: len(s.members), Bytes: s.bytes, Kind: s.kind}
 	for _, m := range s.members {
 		sum.Bytes += memberBytes + nameBytes*len(m.topics) + partitionBytes*(len(m.target)+len(m.assigned))
-		if !s.reconciled(m) {
+		if !s.reconciled(m) || m.epoch == EpochAway {
 			sum.State = Reconciling
 		}
 	}
@@ -41,7 +41,7 @@ func (g *Coordinator) describeManaged() Description {
 	s := g.managed
 	d := Description{
 		Kind: s.kind, State: s.summary.State, Generation: s.epoch, AssignmentEpoch: s.targetEpoch, ProtocolType: g.protocolType,
-		Protocol: s.assignor(), Positions: len(g.rows), Journal: g.journal.list(), ShareTopics: g.describeShareTopics(),
+		Protocol: s.assignor(), Positions: len(g.rows), Journal: g.journal.list(), ShareTopics: s.describeShareTopics(g.table),
 	}
 	for _, m := range s.sorted() {
 		held := m.assigned.without(nil)

@@ -35,9 +35,10 @@ func (g *Coordinator) onMemberHeartbeat(in MemberHeartbeat) {
 	}
 	g.renewSession(m)
 	g.plan()
+	m.informed = m.informed && in.Epoch == m.epoch && in.Epoch != EpochJoin
 	g.reconcile(m, in.Epoch, owned)
 	response := MemberAssignment{Member: m.id, Epoch: m.epoch, Interval: g.intervalOf(m)}
-	if !m.informed || in.Epoch != m.epoch || in.isFull() || owned != nil && !owned.equal(m.assigned) {
+	if !m.informed || in.isFull() || owned != nil && !owned.equal(m.assigned) {
 		response.Partitions, m.informed = m.assigned.byID(), true
 	}
 	g.replyWhenStored(m, in.Req, response)
@@ -60,12 +61,14 @@ func (in *MemberHeartbeat) check() error {
 		problem = "has no member id"
 	case len(in.Member.ID) > maxIDBytes, len(in.Member.Instance) > maxIDBytes, in.Rack != nil && len(*in.Rack) > maxIDBytes:
 		problem = "has a member id, instance id or rack of more than 1024 bytes"
-	case joins && in.Topics == nil && in.Pattern == nil:
+	case in.Rack != nil && *in.Rack == "":
+		problem = "has an empty rack"
+	case joins && in.Topics == nil && in.Pattern == nil, joins && in.Kind == KindShare && len(in.Topics) == 0:
 		problem = "has no subscription"
 	case joins && in.Kind == KindConsumer && in.RebalanceMs < 0:
 		problem = "has no rebalance timeout"
-	case joins && len(in.Owned) > 0:
-		problem = "claims partitions"
+	case joins && in.Kind == KindConsumer && (in.Owned == nil || len(in.Owned) > 0):
+		problem = "must have an empty list of owned partitions"
 	case in.Assignor != nil && *in.Assignor != assignorUniform && *in.Assignor != assignorRange:
 		return fault.New(fault.UnsupportedAssignor, "assignor %q is not supported", front(*in.Assignor)).
 			WithHint("set group.remote.assignor to %s or %s", assignorUniform, assignorRange)

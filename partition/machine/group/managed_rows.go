@@ -185,7 +185,7 @@ func (m *Machine) overview(group string) overview {
 	return o
 }
 
-// assignedPartitions returns the partitions for which a group's members are expected to commit offsets.
+// assignedPartitions returns the partitions that a group reads. Those of a share group are the ones with queues.
 func (m *Machine) assignedPartitions(group string, table *placement.Table) (parts []TopicPartition) {
 	if about := m.metadata[group]; about != nil {
 		for _, member := range about.Members {
@@ -196,6 +196,8 @@ func (m *Machine) assignedPartitions(group string, table *placement.Table) (part
 		for _, member := range rows.decode(rowTarget).members {
 			parts = append(parts, flatten(member.target.byName(table))...)
 		}
+	} else {
+		parts = flatten(rows.decode(rowShareTopics).describeShareTopics(table))
 	}
 	return parts
 }

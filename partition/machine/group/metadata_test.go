@@ -103,7 +103,7 @@ func TestMetadataInSnapshot(t *testing.T) {
 		!reflect.DeepEqual(again.groups, m.groups) {
 		t.Fatalf("%v: %+v", err, again.metadata)
 	}
-	want := []Listed{{"g", "consumer", 2, 2}, {"h", "connect", 0, 0, KindClassic}}
+	want := []Listed{{"g", "consumer", 2, 2, KindClassic}, {"h", "connect", 0, 0, KindClassic}}
 	if got := again.Query(List{}).([]Listed); !slices.Equal(got, want) {
 		t.Errorf("%+v", got)
 	}

@@ -11,8 +11,8 @@ import (
 var (
 	// taskProtocols assign tasks along with partitions, which the coordinator cannot do: Kafka Streams, and jobs.
 	taskProtocols = []string{"stream", jobProtocol}
-	// plainProtocols need no user data in their assignments, although some clients copy that of the subscription there.
-	plainProtocols = []string{"range", "roundrobin", "sticky", "cooperative-sticky"}
+	// stickyProtocols need no user data in their assignments, although some clients copy that of the subscription there.
+	stickyProtocols = []string{"sticky", "cooperative-sticky"}
 )
 
 // becomeManaged drops the classic membership, and starts a managed one without members. The committed offsets stay.
@@ -69,7 +69,7 @@ func (g *Coordinator) upgrade(kind Kind) error {
 func (g *Coordinator) convert(m *member) *managedMember {
 	p, ok := classicProfile(g.protocolType, m)
 	parts, userData, readable := decodeAssignment(m.assignment)
-	if !ok || !readable || len(userData) > 0 && !slices.Contains(plainProtocols, g.protocol) {
+	if !ok || !readable || len(userData) > 0 && !slices.Contains(stickyProtocols, g.protocol) {
 		return nil
 	}
 	assigned := setByName(g.table, parts, g.generation)

@@ -73,7 +73,7 @@ func TestRowsMalformed(t *testing.T) {
 			t.Errorf("key, %s: %v", name, err)
 		}
 	}
-	if k, err := decodeKey(unhex("000300086d792d67726f7570")); err != nil || k.known {
+	if k, err := decodeKey(unhex("001100086d792d67726f7570")); err != nil || k.known {
 		t.Errorf("a later kind: %+v, %v", k, err)
 	}
 	for name, b := range map[string]string{

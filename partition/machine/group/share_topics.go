@@ -193,9 +193,9 @@ func (g *Coordinator) deferDelete(in Delete) bool {
 	return true
 }
 
-func (g *Coordinator) describeShareTopics() (topics []TopicPartitions) {
-	for id, q := range g.managed.shareTopics {
-		if _, exists := g.table.TopicByID(id); exists {
+func (s *managedGroup) describeShareTopics(table *placement.Table) (topics []TopicPartitions) {
+	for id, q := range s.shareTopics {
+		if _, exists := table.TopicByID(id); exists {
 			topics = append(topics, TopicPartitions{q.name, id, partitionRange(0, q.planned)})
 		}
 	}
