@@ -134,5 +134,5 @@ func CheckConfigured(t *placement.Table, nodes placement.Nodes) error {
 
 func noStore(code fault.Code, node record.MemberID) error {
 	return fault.New(code, "remote.storage.enable needs an object store, and node %d has none", node).
-		WithHint("start every node with the same --object-store.url (Config.ObjectStore.URL)")
+		WithHint("start every node with the same --object-store-url (Config.ObjectStore.URL)")
 }

@@ -16,6 +16,6 @@ func (j *checker) uploads(m *broker.Member, r placement.TieringReport) {
 	if r.Waiting > 0 {
 		backlog = fmt.Sprintf(" for %s (%.1fMiB not uploaded)", count(r.Waiting, "partition"), float64(r.LagBytes)/(1<<20))
 	}
-	j.say(Warning, "tiered storage", "check the object store and --object-store.url; records stay on the nodes until they are uploaded",
+	j.say(Warning, "tiered storage", "check the object store and --object-store-url; records stay on the nodes until they are uploaded",
 		"uploads or deletions wait on node %d%s: %s", m.ID, backlog, r.Problem)
 }

@@ -194,9 +194,9 @@ func (t *Task) copies() bool { return t.enabled() && t.Tiering != nil && !t.Tier
 // switchDue keeps the segments of a topic that has lost its settings without consent, for example in a recovery.
 func (t *Task) switchDue() bool {
 	if t.enabled() {
-		return t.Tiering == nil && t.DeleteOnDisable && t.Settings > t.list.Settings
+		return t.Tiering == nil && t.DeleteOnDisable && t.Settings >= t.list.Settings
 	}
-	return t.Tiering != nil && (t.list == nil || t.Settings > t.list.Settings)
+	return t.Tiering != nil && (t.list == nil || t.Settings >= t.list.Settings)
 }
 
 func (t *Task) switchTiering(ctx context.Context) error {

@@ -52,7 +52,7 @@ func (l *List) Apply(index uint64, term record.Epoch, c Change) *List {
 		next.put(c)
 		next.Segments = After(before(next.Segments, c.Offset), next.Start)
 	case Disable:
-		if c.Settings <= next.Settings { // the leader's metadata is older than that of an earlier change
+		if c.Settings < next.Settings { // the leader's metadata is older than that of an earlier change
 			return l
 		}
 		next.Enabled, next.Start, next.Segments, next.Erasures = false, next.Local, nil, nil
