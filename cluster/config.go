@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/actors/link"
+	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/gateway/kafka"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/statements"
@@ -113,6 +114,9 @@ type Config struct {
 
 	// ObjectStore is where tiered topics keep their history, and how the URLs of backups are opened.
 	ObjectStore ObjectStore
+
+	// Backup says where clients may have backups written, and schedules them.
+	Backup backup.Config
 
 	// Link is the address on which other members reach this one, "host:port", under the rules of Kafka. Empty keeps the
 	// member alone, unless Join is set: then it is DefaultLink. Beyond loopback ClusterSecret is needed.
@@ -370,6 +374,7 @@ func (c Config) Validate() error {
 	}
 	c.validateTimes(bad)
 	c.ObjectStore.validate(bad)
+	validateBackup(c.Backup, c.ObjectStore.Opener(), bad)
 	if c.SQL != nil {
 		if err := c.SQL.Validate(); err != nil {
 			bad("SQL", "%v", err)

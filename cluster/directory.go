@@ -158,12 +158,24 @@ func (d *directory) changed(old, now *placement.Table) {
 		d.replace(c.Start, c.Stop, c.Reconfigure)
 		d.settled = true
 	}
+	d.keepRestoring(old, now)
 	for _, h := range c.Reconfigure {
 		d.reconfigure(h)
 	}
 	d.apps.Changed()
 	d.groups.changedTopics(now, c.Deleted)
 	d.streams.TableChanged(old, now, c)
+}
+
+// keepRestoring has the store keep the logs that a restore writes, although their replicas do not run yet.
+func (d *directory) keepRestoring(old, now *placement.Table) {
+	was, are := placement.RestoringOn(old, d.self), placement.RestoringOn(now, d.self)
+	if len(was)+len(are) == 0 {
+		return
+	}
+	was = slices.DeleteFunc(was, func(id record.ReplicaID) bool { return d.here.Load().byID[id] != nil })
+	d.store.ChangeLive(are, was) // those in both stay
+	d.store.Ended(slices.Values(was))
 }
 
 // replace publishes a new set of residents, stops those that left and starts those that came.

@@ -208,6 +208,8 @@ func (m *Member) snapshot() observe.Snapshot {
 	s.DamagedRanges, s.Connectors = m.damage.total(), connectorTasks(m.connect)
 	s.Health, s.StalledFor = m.healthNow(), m.store.Stalled()
 	s.ScrubbedBytes, s.ScrubbedMs = m.scrubbed.bytes.Load(), m.scrubbed.passMs.Load()
+	s.Backups.Interval = m.config.Backup.Interval
+	s.Backups.Last, s.Backups.Failures = m.backups.Status()
 	s.Apps, s.Lags = m.apps.Apps(localWho), m.sampler.OwnLags()
 	s.Partitions = func(yield func(observe.Partition) bool) {
 		for _, p := range m.directory.here.Load().at {

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	nethttp "net/http"
 
+	"github.com/millstream-io/millstream/cluster/backup/service"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
 	"github.com/millstream-io/millstream/cluster/gateway/http/api"
+	"github.com/millstream-io/millstream/cluster/gateway/http/backups"
 	"github.com/millstream-io/millstream/cluster/gateway/http/connect"
 	"github.com/millstream-io/millstream/cluster/gateway/http/console"
 	"github.com/millstream-io/millstream/cluster/gateway/http/ksql"
@@ -54,6 +56,7 @@ func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() br
 		Registry:  func(who broker.Who) registered.Registry { return m.schemasAs(who, port()) },
 		Languages: m.config.Schemas, Instances: &m.instances, Address: m.config.AdvertisedHTTP,
 	})
+	backups.Mount(x, backups.Options{Service: func() *service.Service { return m.backups }, Audit: m.protection.note})
 	api.Mount(x, api.Options{
 		Registry: schemas, Filter: m.config.Filter, Now: m.config.Now, Source: m.sampler,
 		Logs: requestAll(m.fanout, logsReport), Traces: requestAll(m.fanout, traceReport), Metrics: clusterMetrics(m.fanout, m.metrics),

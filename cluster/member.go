@@ -19,6 +19,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/pool"
 	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/cluster/backup/service"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
@@ -103,8 +104,9 @@ type Member struct {
 	tiering       tiering.Service
 	protection    protection
 
-	objects      objectstore.Store  // of tiered topics; nil: there is none
-	remoteReader *remotelog.Reader  // nil without objects
+	objects      objectstore.Store // of tiered topics; nil: there is none
+	remoteReader *remotelog.Reader // nil without objects
+	backups      *service.Service
 	objectOpener objectstore.Opener // for other URLs, such as those of backups
 
 	stage       atomic.Pointer[string] // of the start
@@ -257,6 +259,7 @@ func (m *Member) start(ctx context.Context) (err error) {
 	if err := m.startTiering(); err != nil {
 		return err
 	}
+	m.startBackups()
 	m.sampler.Start(samplerConfig(m))
 	m.ready.Store(true)
 	m.config.Logger.Info("member ready", "node", uint64(m.id.member), "cluster", m.id.cluster,
@@ -357,6 +360,7 @@ func (m *Member) closing() bool {
 const closeTimeout = 10 * time.Second
 
 func (m *Member) shutdown() error {
+	m.backups.Close()
 	m.handOverAll()
 	m.postgres.drain() // before SQL stops, so that its clients are told to reconnect
 	awaitSQL, awaitConnect := m.stopSQL(), m.stopConnect()

@@ -194,6 +194,10 @@ func (b *Broker) route(name string, id record.TopicID, p record.Partition) (*pla
 			t.Name, p, len(t.Partitions)).WithHint("partitions are numbered from 0")
 	}
 	r, ok := b.c.Directory.Replica(record.TopicPartition{Topic: t.ID, Partition: p})
+	if t.Restoring {
+		return t, Replica{}, fault.New(fault.LeaderNotAvailable, "topic %s is being restored from a backup", t.Name).
+			WithHint("wait for the restore; if it was interrupted, run it again or delete the topic")
+	}
 	if !ok {
 		return t, Replica{}, fault.New(fault.LeaderNotAvailable, "partition %s/%d is not up on this member", t.Name, p).
 			WithHint("retry: it is starting or moving")

@@ -23,11 +23,12 @@ type Overview struct {
 	Offline, UnderReplicated, Damaged, Moving int // partitions
 	Lost                                      int // damaged partitions without an intact replica
 
-	Fragile  Topics             // topics that one node failure would stop, even with all nodes healthy
-	OneRack  Topics             // topics with a partition's majority in one of several racks
-	Cut      [2]record.MemberID // two nodes that cannot reach each other; zero for none
-	Balancer placement.Balancer
-	Earlier  bool // from a node of release 0.2.0, which fills few of these fields
+	Restoring Topics             `json:",omitzero"` // they serve nothing yet, and are in no other count
+	Fragile   Topics             // topics that one node failure would stop, even with all nodes healthy
+	OneRack   Topics             // topics with a partition's majority in one of several racks
+	Cut       [2]record.MemberID // two nodes that cannot reach each other; zero for none
+	Balancer  placement.Balancer
+	Earlier   bool // from a node of release 0.2.0, which fills few of these fields
 
 	Stalled, Blocked           []Move // the first moves that make no progress, and the first that cannot start
 	StalledTotal, BlockedTotal int
@@ -38,6 +39,7 @@ func (o *Overview) Only(sees func(topic string) bool) {
 	hidden := func(topic string) bool { return !sees(topic) }
 	hiddenMove := func(m Move) bool { return !sees(m.Topic) }
 	o.Troubled = slices.DeleteFunc(o.Troubled, func(p PartitionState) bool { return !sees(p.Topic) })
+	o.Restoring.Names = slices.DeleteFunc(o.Restoring.Names, hidden)
 	o.Fragile.Names, o.OneRack.Names = slices.DeleteFunc(o.Fragile.Names, hidden), slices.DeleteFunc(o.OneRack.Names, hidden)
 	o.Stalled, o.Blocked = slices.DeleteFunc(o.Stalled, hiddenMove), slices.DeleteFunc(o.Blocked, hiddenMove)
 	for i := range o.States {
@@ -217,6 +219,10 @@ func (s *overviewBuilder) stores(m record.MemberID) bool {
 }
 
 func (s *overviewBuilder) topic(t *placement.Topic, leaderOf func(record.TopicPartition) (record.MemberID, []record.MemberID)) {
+	if t.Restoring {
+		s.Restoring.add(t.Name)
+		return
+	}
 	var fragile, oneRack bool
 	for n, p := range t.Partitions {
 		is := PartitionState{PartitionName: PartitionName{t.Name, record.Partition(n)}, Moving: len(p.Next) > 0}

@@ -36,6 +36,10 @@ func (j *checker) partitions() {
 	} else if j.Offline == 0 {
 		j.say(Well, "replicas", "", "all keep up")
 	}
+	if r := j.Restoring; r.Total > 0 {
+		j.say(Warning, "restore", "if it was interrupted, run millstream backup restore --topic again, or delete the topic",
+			"%s being restored%s", count(r.Total, "topic"), some(r.Names, r.Total))
+	}
 	j.damage()
 }
 

@@ -59,6 +59,9 @@ func Open(path string) (*Directory, error) { return open(path, false) }
 func OpenToRecover(path string) (*Directory, error) { return open(path, true) }
 
 func open(path string, toRecover bool) (*Directory, error) {
+	if err := checkNotRestoring(path); err != nil {
+		return nil, err
+	}
 	file, err := readFile(path)
 	if err != nil {
 		return nil, err

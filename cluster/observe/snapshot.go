@@ -33,6 +33,7 @@ type Snapshot struct {
 	DamagedRanges int      // of entries that readers found, over all partitions
 
 	Health        Health
+	Backups       Backups
 	StalledFor    time.Duration // the disk has owed a write
 	ScrubbedBytes uint64
 	ScrubbedMs    int64 // when the last pass of the scrubber ended; 0 before the first
@@ -154,7 +155,7 @@ func (c *snapshotCollector) Describe(to chan<- *prometheus.Desc) {
 	} {
 		to <- d
 	}
-	for _, d := range slices.Concat(healthMetrics, connectMetrics, appMetrics, lagMetrics) {
+	for _, d := range slices.Concat(healthMetrics, backupMetrics, connectMetrics, appMetrics, lagMetrics) {
 		to <- d
 	}
 }
@@ -192,6 +193,7 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	out.gauge(free, float64(s.FreeBytes))
 	out.gauge(ranges, float64(s.DamagedRanges))
 	out.health(s)
+	out.backups(s.Backups)
 	c.transactions.collect(out, s.NowMs)
 	c.collectApps(out, s.Apps)
 	out.lags(s.Lags)

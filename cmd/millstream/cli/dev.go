@@ -39,6 +39,7 @@ func (s *shell) devCommand() *urfave.Command {
 			&urfave.BoolFlag{Name: "insecure",
 				Usage: "allow an address beyond loopback: anybody may then read and write"},
 			&urfave.BoolFlag{Name: "secure", Usage: "ask for TLS and a login, as a server does with this option"},
+			&urfave.StringFlag{Name: "backup-url", Usage: "let millstream backup write to `URL`"},
 			&urfave.BoolFlag{Name: "verbose", Usage: "also log what changes inside"},
 		}, append(devConnectFlags(), devObjectStoreFlags()...)...),
 		Action: s.dev,
@@ -64,13 +65,14 @@ func (s *shell) dev(c *urfave.Context) error {
 	defer removeObjects()
 	if c.Int("nodes") > 1 {
 		maps.Copy(given, givenS3)
-		given[objectStoreKey] = objects
+		given[objectStoreKey], given[backupURLKey] = objects, c.String("backup-url")
 		return s.devNodes(c, given)
 	}
 	begin := time.Now()
 	config := s.devConfig(c)
 	config.Connect = s.connectors(reach)
 	config.ObjectStore = cluster.ObjectStore{URL: objects, Drivers: s.objectDrivers(s3)}
+	config.Backup.URL = c.String("backup-url")
 	if err := s.headless(config.SQL, c.String("sql-file")); err != nil {
 		return err
 	}

@@ -132,7 +132,8 @@ func (s *shell) app() *urfave.App {
 			s.devCommand(), s.serverCommand(), s.topicCommand(), s.produceCommand(), s.consumeCommand(), s.replayCommand(),
 			s.groupCommand(), s.txnCommand(), s.appCommand(), s.sqlCommand(), s.schemaCommand(), s.connectCommand(), s.clusterCommand(),
 			s.userCommand(), s.aclCommand(), s.quotaCommand(), s.secureCommand(), s.benchCommand(), s.contextCommand(), s.doctorCommand(),
-			s.recoverCommand(), s.debugCommand(), s.genCommand(), s.completionCommand(), s.versionCommand(), s.completeCommand(), s.nodeCommand(),
+			s.backupCommand(), s.recoverCommand(),
+			s.debugCommand(), s.genCommand(), s.completionCommand(), s.versionCommand(), s.completeCommand(), s.nodeCommand(),
 		},
 	}
 	app.Action = func(c *urfave.Context) error { return urfave.ShowAppHelp(c) }

@@ -14,6 +14,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cmd/millstream/awsconfig"
 	"github.com/millstream-io/millstream/proto/spelling"
 	"github.com/millstream-io/millstream/state/schema/languages"
@@ -42,7 +43,8 @@ type serverConfig struct {
 	sqlFile   string
 	connect   connectConfig
 
-	objectStoreURL string // enters member together with its driver, which needs the environment
+	backup         backup.Config // like objectStoreURL
+	objectStoreURL string        // enters member together with its driver, which needs the environment
 	s3             awsconfig.Settings
 }
 
@@ -73,7 +75,7 @@ const secretKey = "link.secret"
 
 // settings is every key, in the order in which it is printed.
 var settings = withDoorTLS(slices.Concat(placeSettings, securitySettings, workSettings, objectStoreSettings, s3Settings,
-	sqlSettings, connectSettings))
+	backupSettings, sqlSettings, connectSettings))
 
 // placeSettings say where a member is.
 var placeSettings = []setting{

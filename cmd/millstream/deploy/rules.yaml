@@ -55,6 +55,15 @@ groups:
         annotations:
           summary: "{{ $value }} replica moves make no progress, or cannot start."
           description: "millstream cluster balance status says what blocks each."
+      - alert: MillstreamBackupTooOld
+        expr: >-
+          time() - max by (job) (millstream_backup_last_success_timestamp_seconds)
+          > 2 * max by (job) (millstream_backup_interval_seconds > 0)
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has no complete backup from the last two intervals of its schedule."
+          description: "The controller logs why as \"backup failed\"; millstream backup create shows it too."
       - alert: MillstreamClusterUnhealthy
         expr: max by (job) (millstream_cluster_health) > 0
         for: 30m

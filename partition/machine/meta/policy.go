@@ -46,6 +46,8 @@ type PlannedTopic struct {
 type TopicRef struct {
 	Name string
 	ID   record.TopicID
+
+	OnlyRestoring bool `json:",omitempty"` // for DeleteTopic: spare it if its restore is complete
 }
 
 // MorePartitions asks for a topic to have Count partitions. Assignment, where not nil, names the members of
@@ -103,6 +105,9 @@ func (p Policy) DeleteTopic(t *placement.Table, r TopicRef) (Command, error) {
 	}
 	if topic.Internal {
 		return Command{}, internalTopic(topic.Name, "deletes")
+	}
+	if r.OnlyRestoring && !topic.Restoring {
+		return Command{}, topicExists(topic.Name)
 	}
 	return deleteTopic(topic.ID), nil
 }

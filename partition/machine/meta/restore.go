@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/definition"
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
@@ -18,18 +17,18 @@ type Refounding struct {
 	// one standalone node.
 	Links []string
 	// Settings returns the overrides that a topic has in the new cluster.
-	Settings func(*placement.Topic) map[string]string
+	Settings func(*placement.Topic) (map[string]string, error)
 	// Body returns the body that a definition has in the new cluster.
 	Body func(definition.Definition) ([]byte, error)
 }
 
 // Refound rewrites the state outside of any log: the caller stores its Snapshot as the start of a new log, at the table's Version.
 // Topics keep their ids and are placed anew, and counters rise as in Recover. The result depends only on the state and on r.
-// Errors: those of r.Body and placement.Assign, after which the machine is useless.
+// Errors: those of r's functions and placement.Assign, after which the machine is useless.
 func (m *Machine) Refound(r Refounding) error {
 	was := m.Table()
 	t := m.editTopics()
-	t.ClusterID, t.Version = r.ClusterID, t.Version+idGap
+	t.ClusterID, t.Version, t.Tiered = r.ClusterID, t.Version+idGap, false
 	t.Members, t.Removed, m.nextMember = map[record.MemberID]*placement.Member{1: {ID: 1}}, nil, 0
 	for i, link := range r.Links {
 		id := record.MemberID(i + 1)
@@ -45,8 +44,12 @@ func (m *Machine) Refound(r Refounding) error {
 		if topic.Restoring {
 			continue
 		}
+		settings, err := r.Settings(topic)
+		if err != nil {
+			return err
+		}
 		is := *topic
-		is.Config, is.DefaultReplicas = config.Stored(r.Settings(topic)), topic.DefaultReplicas || !was.Joinable()
+		is.Config, is.DefaultReplicas = t.Config.Topic(is.Name, settings), topic.DefaultReplicas || !was.Joinable()
 		if err := m.placeAnew(&is); err != nil {
 			return fmt.Errorf("place topic %s: %w", is.Name, err)
 		}

@@ -1,0 +1,15 @@
+// Package archive is the stored form of backups, and all that works on it without a running node.
+//
+//	backups/ID.manifest                        the metadata, and each partition's segments; written last
+//	data/TOPIC-ID/PARTITION/FROM-TO-ID.KIND    a segment, shared by all backups that have its content
+//	leases/KIND-RANDOM                         a backup or a prune is running
+//	parts/SESSION-NODE                         a node's share of a manifest that is not written yet
+//
+// Invariants:
+//   - A backup exists if its manifest does, and depends on no other manifest.
+//   - A segment's key determines its content, so writing it again is harmless.
+//   - No segment is deleted while a backup runs: each side writes its lease before it looks for those of the other.
+//   - Only keys of these forms are ever deleted.
+//
+// It must not talk to nodes.
+package archive

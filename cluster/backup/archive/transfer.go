@@ -1,0 +1,83 @@
+package archive
+
+import (
+	"context"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
+
+	"github.com/millstream-io/millstream/cluster/backup"
+)
+
+const (
+	parallelJobs = 4 // each may hold a segment in memory
+	burstBytes   = 64 << 10
+)
+
+// Job is the work for one partition.
+type Job func(context.Context) error
+
+// Transfer runs jobs, limits their rate and counts their progress. It is safe for concurrent use.
+type Transfer struct {
+	limit  *rate.Limiter // nil: none
+	report func(backup.Progress)
+
+	mu       sync.Mutex
+	progress backup.Progress
+}
+
+// NewTransfer returns a Transfer with a limit in bytes per second, or none for 0. report may be nil.
+func NewTransfer(bytesPerSecond int64, report func(backup.Progress)) *Transfer {
+	t := &Transfer{report: report}
+	if bytesPerSecond > 0 {
+		t.limit = rate.NewLimiter(rate.Limit(bytesPerSecond), burstBytes)
+	}
+	return t
+}
+
+// Run starts jobs in order, a few at a time, and blocks until all have ended. The first error cancels the others.
+func (t *Transfer) Run(ctx context.Context, jobs []Job) error {
+	t.update(func(p *backup.Progress) { p.Partitions += len(jobs) })
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelJobs)
+	for _, job := range jobs {
+		group.Go(func() error {
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			if err := job(ctx); err != nil {
+				return err
+			}
+			t.update(func(p *backup.Progress) { p.Done++ })
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+// Add blocks until the limit allows so many bytes, and counts them.
+func (t *Transfer) Add(ctx context.Context, bytes int64) error {
+	for left := bytes; t.limit != nil && left > 0; left -= burstBytes {
+		if err := t.limit.WaitN(ctx, int(min(left, burstBytes))); err != nil {
+			return err
+		}
+	}
+	t.update(func(p *backup.Progress) { p.Bytes += bytes })
+	return nil
+}
+
+// Progress returns the counts so far.
+func (t *Transfer) Progress() backup.Progress {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.progress
+}
+
+func (t *Transfer) update(change func(*backup.Progress)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if change(&t.progress); t.report != nil {
+		t.report(t.progress)
+	}
+}

@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/backup/archive"
+	"github.com/millstream-io/millstream/state/objectstore"
+)
+
+// BackupStore is a location of backups. Its methods need no running node, and block.
+type BackupStore struct {
+	URL     string               // s3://BUCKET/PREFIX, file:///PATH or a path
+	Drivers []objectstore.Driver // as in ObjectStore
+}
+
+// List describes the complete backups, oldest first.
+func (b BackupStore) List(ctx context.Context) (all []backup.Summary, err error) {
+	err = b.with(func(store objectstore.Store) error {
+		all, err = archive.List(ctx, store)
+		return err
+	})
+	return all, err
+}
+
+// Verify reads a whole backup, or the newest for an empty id. progress may be nil. Errors: fault.ResourceNotFound without such a
+// backup; a joined fault.StorageError for each missing or damaged object, which names it.
+func (b BackupStore) Verify(ctx context.Context, id string, progress func(backup.Progress)) (s backup.Summary, err error) {
+	err = b.with(func(store objectstore.Store) error {
+		m, err := archive.Open(ctx, store, id)
+		if err != nil {
+			return err
+		}
+		s = m.Summary()
+		return m.Verify(ctx, store, archive.NewTransfer(0, progress))
+	})
+	return s, err
+}
+
+// Prune deletes backups, and the objects that no other backup needs. It is safe while a backup is being made.
+func (b BackupStore) Prune(ctx context.Context, o backup.PruneOptions) (p backup.Pruned, err error) {
+	err = b.with(func(store objectstore.Store) error {
+		p, err = archive.Prune(ctx, store, o, time.Now())
+		return err
+	})
+	return p, err
+}
+
+func (b BackupStore) with(do func(objectstore.Store) error) error {
+	store, err := objectstore.Opener{Drivers: b.Drivers}.Open(b.URL)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = store.Close() }() // it only releases connections
+	return do(store)
+}

@@ -1,0 +1,62 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/millstream-io/millstream/actors/controller"
+	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/backup/service"
+	"github.com/millstream-io/millstream/state/objectstore"
+)
+
+// Backup makes a consistent, incremental backup of the running cluster, and blocks until it is complete. Every node uploads the
+// partitions that it leads. Config.Backup.Allowed does not restrict the embedding program. Errors: fault.InvalidConfig for the
+// location, fault.StorageError, fault.LeaderNotAvailable if a partition stays offline, fault.UnsupportedVersion during an upgrade.
+func (m *Member) Backup(ctx context.Context, o backup.Options) (backup.Summary, error) {
+	return m.backups.Create(ctx, o)
+}
+
+// RestoreTopic creates a topic from a backup, with its offsets, settings and queues, and blocks until all its replicas have their
+// logs. It serves nothing before that. After an error, call it again. Errors: fault.TopicAlreadyExists,
+// fault.UnknownTopicOrPartition, and those of BackupStore.Verify.
+func (m *Member) RestoreTopic(ctx context.Context, o backup.TopicOptions) (backup.Restored, error) {
+	return m.backups.RestoreTopic(ctx, o)
+}
+
+func (m *Member) startBackups() {
+	m.backups = service.Start(service.Ports{
+		Config: m.config.Backup, Self: m.id.member, Logger: m.config.Logger, Opener: m.objectOpener, Remote: m.objects, Logs: m.reader,
+		Broker: m.broker, Cluster: m.cluster, Directory: m.directory, Nodes: m.fanout, Replicas: m.directory.localReplicas,
+		Define: m.define, Deadline: m.by,
+		Now: func() time.Time { return m.clocks.middle(m.config.Now()) },
+		IsController: func() bool {
+			_, here := m.system.Lookup(controller.KindName, controllerName)
+			return here
+		},
+	})
+}
+
+func validateBackup(c backup.Config, opener objectstore.Opener, bad func(field, format string, args ...any)) {
+	check := func(field, url string) {
+		if store, err := opener.Open(url); err != nil {
+			bad(field, "%v", err)
+		} else {
+			_ = store.Close() // it has no connection yet
+		}
+	}
+	if c.URL != "" {
+		check("Backup.URL", c.URL)
+	}
+	for _, url := range c.Allowed {
+		check("Backup.Allowed", url)
+	}
+	switch {
+	case c.Interval < 0 || c.Rate < 0 || c.Retention.Keep < 0 || c.Retention.KeepFor < 0:
+		bad("Backup", "its interval, rate and retention cannot be negative")
+	case c.Interval > 0 && c.URL == "":
+		bad("Backup.Interval", "a schedule needs Backup.URL")
+	case c.Interval == 0 && c.Retention != backup.Retention{}:
+		bad("Backup.Retention", "it applies after scheduled backups, and there is no Backup.Interval")
+	}
+}

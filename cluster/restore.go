@@ -1,0 +1,186 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/backup/archive"
+	"github.com/millstream-io/millstream/cluster/membership"
+	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+	"github.com/millstream-io/millstream/state/engine"
+	"github.com/millstream-io/millstream/state/objectstore"
+)
+
+// Restore writes the data directory of one node of a new cluster from a backup. Start the nodes on their directories afterwards.
+// If it is interrupted, the directory cannot be started until Restore has run again. Errors: fault.InvalidRequest for the options
+// or a directory with data, fault.InvalidConfig for a tiered topic without an object store, those of Verify and of the disk.
+func (b BackupStore) Restore(ctx context.Context, o backup.RestoreOptions) (_ backup.Restored, err error) {
+	if err := checkRestoreOptions(o); err != nil {
+		return backup.Restored{}, err
+	}
+	r := &restoration{options: o, settings: archive.Settings{Source: o.Source, HasObjectStore: o.ObjectStoreURL != ""}}
+	r.Node, r.Transfer = record.MemberID(max(o.Node, 1)), archive.NewTransfer(o.Rate, o.Progress)
+	if o.ObjectStoreURL != "" {
+		if r.Remote, err = (objectstore.Opener{Drivers: b.Drivers}).Open(o.ObjectStoreURL); err != nil {
+			return backup.Restored{}, err
+		}
+		defer func() { _ = r.Remote.Close() }() // it only releases connections
+	}
+	if err := b.with(func(store objectstore.Store) error { return r.run(ctx, store) }); err != nil {
+		return backup.Restored{}, err
+	}
+	return r.result(), nil
+}
+
+func checkRestoreOptions(o backup.RestoreOptions) error {
+	for i, address := range o.Nodes {
+		if _, _, err := net.SplitHostPort(address); err != nil || slices.Index(o.Nodes, address) < i {
+			return fault.New(fault.InvalidRequest, "node address %q is not HOST:PORT, or is named twice", address)
+		}
+	}
+	switch {
+	case o.DataDir == "":
+		return fault.New(fault.InvalidRequest, "a restore needs a data directory")
+	case o.Node < 0 || o.Node > max(len(o.Nodes), 1) || o.Node == 0 && len(o.Nodes) > 1:
+		return fault.New(fault.InvalidRequest, "there is no node %d among %d addresses", o.Node, len(o.Nodes)).
+			WithHint("say with --node which of --nodes this one is, from 1")
+	case o.Node > 1 && o.ClusterID == "":
+		return fault.New(fault.InvalidRequest, "node %d needs the id of the new cluster", o.Node).
+			WithHint("begin with node 1, which prints the --cluster-id for the others")
+	}
+	return nil
+}
+
+// restoration is a Restore in progress.
+type restoration struct {
+	archive.Download
+	options  backup.RestoreOptions
+	settings archive.Settings
+	metadata *meta.Machine
+}
+
+func (r *restoration) result() backup.Restored {
+	return backup.Restored{Backup: r.Manifest.Summary(), ClusterID: r.ClusterID, Notes: r.settings.Notes}
+}
+
+func (r *restoration) run(ctx context.Context, store objectstore.Store) (err error) {
+	dir := r.options.DataDir
+	r.Store = store
+	if r.Manifest, err = archive.Open(ctx, store, r.options.ID); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return fmt.Errorf("make data directory: %w", err)
+	}
+	lock, err := lockDir(dir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, lock.Release()) }()
+	if err := r.nameCluster(); err != nil {
+		return err
+	}
+	if err := membership.BeginRestore(dir, r.ClusterID); err != nil {
+		return err
+	}
+	if err := r.plan(ctx); err != nil {
+		return err
+	}
+	if r.options.Planned != nil {
+		r.options.Planned(r.result())
+	}
+	if err := r.writeLogs(ctx); err != nil {
+		return err
+	}
+	if n := r.Aborted.Load(); n > 0 {
+		r.settings.Note("transactions that were open at the time of the backup are aborted (markers on this node: %d)", n)
+	}
+	var others []membership.Neighbour
+	for _, m := range r.metadata.Table().MembersByID() {
+		if m.ID != r.Node {
+			others = append(others, membership.Neighbour{Member: m.ID, Address: m.Link})
+		}
+	}
+	return membership.EndRestore(dir, membership.Identity{Cluster: r.ClusterID, Member: r.Node, Metadata: record.ReplicaID(r.Node)}, others)
+}
+
+// nameCluster keeps the id of an interrupted restore, which other nodes and copied objects may have already.
+func (r *restoration) nameCluster() error {
+	interrupted, err := membership.CheckRestorable(r.options.DataDir)
+	if err != nil {
+		return err
+	}
+	candidates := []string{r.options.ClusterID}
+	if r.options.ClusterID == "" {
+		candidates = []string{interrupted, r.Manifest.NewClusterID(r.options, time.Now())}
+	}
+	for _, id := range candidates {
+		if ms, ok := r.Manifest.RestoredAt(id, r.options); ok {
+			r.ClusterID, r.NowMs, r.settings.Began = id, ms, time.UnixMilli(ms)
+			return nil
+		}
+	}
+	return fault.New(fault.InvalidRequest, "cluster id %.40q is not that of a restore of backup %s with these options",
+		r.options.ClusterID, r.Manifest.ID).WithHint("give every node the build, --id, --nodes, --local and --no-expiry of node 1")
+}
+
+// plan turns the backup's metadata into that of the new cluster.
+func (r *restoration) plan(ctx context.Context) (err error) {
+	if err := r.Manifest.CheckPresent(ctx, r.Store); err != nil {
+		return err
+	}
+	if r.settings.Queues, err = r.Manifest.QueueState(ctx, r.Store); err != nil {
+		return err
+	}
+	r.metadata = meta.New()
+	if err := r.metadata.Restore(r.Manifest.Metadata); err != nil {
+		return err
+	}
+	return r.metadata.Refound(meta.Refounding{
+		ClusterID: r.ClusterID, Links: r.options.Nodes, Settings: r.settings.Of,
+		Body: func(d definition.Definition) ([]byte, error) {
+			body, paused, err := worker.PausedBody(d)
+			if paused {
+				r.settings.Note("connector %s is paused; millstream connect resume starts it", d.Name)
+			}
+			return body, err
+		},
+	})
+}
+
+func (r *restoration) writeLogs(ctx context.Context) (err error) {
+	store, err := engine.Open(engine.Options{Dir: filepath.Join(r.options.DataDir, logDirName), BallastBytes: -1})
+	if err != nil {
+		return fmt.Errorf("create the log in %s: %w", r.options.DataDir, err)
+	}
+	defer func() { err = errors.Join(err, store.Close()) }()
+	r.Logs = store
+	t := r.metadata.Table()
+	var jobs []archive.Job
+	for _, topic := range t.TopicsByName() {
+		jobs = append(jobs, r.Jobs(topic.Name, topic, machineOf(topic))...)
+	}
+	if err := r.Transfer.Run(ctx, jobs); err != nil {
+		return err
+	}
+	var replicas []record.ReplicaID
+	for _, m := range t.MembersByID() {
+		replicas = append(replicas, record.ReplicaID(m.ID))
+	}
+	voters := meta.ReplicasThatFit(minSafeNodes, len(replicas)) // the controller adds more in a larger cluster
+	tail, rows := partition.Founding(t.Version, 1, replicas[:voters], replicas[voters:], r.metadata.Snapshot())
+	return writeNow(store, state.ClassMeta, state.Write{Replica: record.ReplicaID(r.Node), By: 1, Tail: tail, Carried: rows})
+}

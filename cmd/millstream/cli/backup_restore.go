@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	urfave "github.com/urfave/cli/v2"
+
+	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/gateway/http/backups"
+)
+
+func (s *shell) backupRestoreCommand() *urfave.Command {
+	return &urfave.Command{
+		Name: "restore", ArgsUsage: "URL", Usage: "found a new cluster from a backup, or restore one topic into a running cluster",
+		Description: "With --data it writes the data directory of one node; start the node on it afterwards. For several nodes, run it\n" +
+			"on each with --nodes and --node. With --topic the nodes of a running cluster restore that topic.",
+		Action: s.backupRestore,
+		Flags: slices.Concat([]urfave.Flag{
+			backupIDFlag(),
+			&urfave.StringFlag{Name: "data", Usage: "empty data directory `DIR` of the new node"},
+			&urfave.StringFlag{Name: "nodes", Usage: "link `ADDRESSES` of all nodes of the new cluster, with commas"},
+			&urfave.IntFlag{Name: "node", Usage: "this is the `N`th of those nodes, from 1"},
+			&urfave.StringFlag{Name: "cluster-id", Usage: "the `ID` that the restore of node 1 has printed"},
+			&urfave.StringFlag{Name: "object-store-url", Usage: "`URL` at which the new cluster keeps the history of tiered topics"},
+			&urfave.StringFlag{Name: "topic", Usage: "restore only the topic `NAME`, into a running cluster"},
+			&urfave.StringFlag{Name: "as", Usage: "give that topic another `NAME`"},
+			&urfave.BoolFlag{Name: "local", Usage: "turn tiered storage off, and restore all records to the nodes' disks"},
+			&urfave.BoolFlag{Name: "no-expiry", Usage: "set retention.ms=-1 on streams, topics with queues, and topics that keep less than a day"},
+		}, backupRequestFlags(), s3Flags()),
+	}
+}
+
+func (s *shell) backupRestore(c *urfave.Context) error {
+	url, rate, err := backupRequest(c)
+	if err != nil {
+		return err
+	}
+	source := backup.Source{ID: c.String("id"), Local: c.Bool("local"), NoExpiry: c.Bool("no-expiry"), Rate: rate}
+	switch ofCluster := slices.ContainsFunc([]string{"data", "nodes", "node", "cluster-id", "object-store-url"}, c.IsSet); {
+	case c.IsSet("data") && !c.IsSet("topic") && !c.IsSet("as"):
+		return s.restoreNode(c, source)
+	case c.IsSet("topic") && !ofCluster:
+		return s.restoreTopic(c, backup.TopicOptions{Source: source, URL: url, Topic: c.String("topic"), As: c.String("as")})
+	}
+	return usage("%s restores either a node or a topic", c.Command.HelpName).
+		hint("--data DIR for a node of a new cluster, or --topic NAME [--as NAME] for a running one")
+}
+
+func (s *shell) restoreTopic(c *urfave.Context, o backup.TopicOptions) error {
+	last, err := s.callBackups(c, "the topic is not restored", backups.RestorePath, o, func(l backups.Line) bool { return l.Restored != nil })
+	if err == nil {
+		s.sayRestored("topic "+cmp.Or(o.As, o.Topic), *last.Restored)
+	}
+	return err
+}
+
+func (s *shell) restoreNode(c *urfave.Context, source backup.Source) error {
+	store, err := s.backupStore(c)
+	if err != nil {
+		return err
+	}
+	o := backup.RestoreOptions{
+		Source: source, DataDir: c.String("data"), Nodes: commaList(c.String("nodes")), Node: c.Int("node"), ClusterID: c.String("cluster-id"),
+		ObjectStoreURL: cmp.Or(c.String("object-store-url"), s.env(setting{key: objectStoreKey}.env())), Progress: s.backupProgress(),
+	}
+	if len(o.Nodes) > 1 && o.ClusterID == "" {
+		o.Planned = func(r backup.Restored) {
+			fmt.Fprintf(s.Stdout, "on the other nodes, run this command with their --node and: --id %s --cluster-id %s\n", r.Backup.ID, r.ClusterID)
+		}
+	}
+	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
+	defer cancel()
+	r, err := store.Restore(ctx, o)
+	if err != nil {
+		return backupFailed(c, "the node is not restored", err)
+	}
+	s.sayRestored(fmt.Sprintf("node %d of cluster %s", max(o.Node, 1), r.ClusterID), r)
+	start := "millstream server --data " + o.DataDir
+	if len(o.Nodes) > 0 {
+		start += " --link-listen " + o.Nodes[max(o.Node, 1)-1]
+	}
+	if o.ObjectStoreURL != "" {
+		start += " --object-store-url " + o.ObjectStoreURL
+	}
+	s.notef("start it with your settings, such as those for security: %s", printable(start))
+	return nil
+}
+
+func (s *shell) sayRestored(what string, r backup.Restored) {
+	fmt.Fprintf(s.Stdout, "restored %s as of %s, from backup %s\n", printable(what), r.Backup.Time.Format(time.RFC3339), printable(r.Backup.ID))
+	for _, note := range r.Notes {
+		fmt.Fprintln(s.Stdout, "note:", printable(note))
+	}
+}
