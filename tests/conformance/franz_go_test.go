@@ -121,12 +121,15 @@ func runSuite(t *testing.T, suite func(args ...string) *exec.Cmd, addresses stri
 		return runWhile(t, against(suite(args...), addresses, replicas), killEvery, kill)
 	}
 	began := time.Now()
-	if out, err := run(nil, "-test.run", transactions); err != nil || !bytes.Contains(out, []byte("--- PASS: TestTxnEtl/")) {
+	if out, err := run(nil, "-test.run", transactions); err != nil || !bytes.Contains(out, []byte("--- PASS: TestTxnEtl/sticky/848")) {
 		t.Fatalf("transactions: %v\n%s", err, excerpt(out))
 	}
 	t.Logf("transactions passed in %s", time.Since(began).Round(time.Second))
 	out, err := run(kill, "-test.skip", transactions)
 	passed := bytes.Count(out, []byte("--- PASS"))
+	if skipped := skippedGroups.FindAll(out, -1); len(skipped) > 0 {
+		t.Errorf("franz-go skipped tests of groups: %s", skipped)
+	}
 	for tries := 0; tries < 5 && onlyGaveUp(out); tries++ {
 		t.Log("franz-go gave up a session, so its test of groups runs again")
 		out, err = run(kill, "-test.run", "^TestGroupETL$")
@@ -173,6 +176,8 @@ const notJoined = `poll got unexpected errs: .* unable to join group session: ([
 var (
 	// faults are the lines that say which tests failed, and why; some of them say more.
 	faults = regexp.MustCompile(`(?m)^ *(--- FAIL|\w+_test\.go:\d+: [^d]).*$`) // not "deleting group"
+	// skippedGroups are tests that franz-go leaves out if a broker does not announce KIP-848 or KIP-932.
+	skippedGroups = regexp.MustCompile(`--- SKIP: Test(GroupETL|ShareGroup)\S*`)
 	// failed is the test of groups with a way to share partitions.
 	failed = regexp.MustCompile(`(?m)^ +--- FAIL: TestGroupETL/`)
 	// gaveUp is how such a test fails when franz-go asks who coordinates the group, and meets the member that just died twice

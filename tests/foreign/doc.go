@@ -25,9 +25,9 @@
 // Confluent's serializers for Python meet the schema registry in schemas_test.go.
 // kafka-connect-py manages connectors in connect_tools_test.go, where the calls of three consoles are replayed too.
 // Apache Kafka Connect runs in connect_test.go, and transforms_test.go has its transforms say what ours must give.
+// The groups here use the classic protocol; tests/groups has those of KIP-848 and KIP-932.
 //
 // What these clients do with Kafka and not with a member, so that no script does it:
-//   - group.protocol=consumer (KIP-848) is not served: Java says so at once, librdkafka waits in silence.
 //   - librdkafka 2.0.2 pauses and resumes what it keeps in a cooperative rebalance. It then drops what it has fetched and
 //     not handed out, and goes on behind it: records are skipped. Its groups are eager here; newer releases do both.
 //   - kafka-python 3.0.12 does not wait for a topic's metadata before it assigns, which shows in groups without an initial delay.

@@ -46,21 +46,6 @@ func TestStreams(t *testing.T) {
 	})
 }
 
-// Goal: a client that asks for the consumer protocol of KIP-848 is told by its own library that it is not there.
-// Method: subscribe with group.protocol=consumer.
-func TestConsumerProtocolIsRefused(t *testing.T) {
-	onJava(t, func(t *testing.T, run func(args ...string) *exec.Cmd) {
-		s := harness.StartServer(t, t.TempDir())
-		createTopic(t, s.Kafka(), "any", 1)
-		c := play(t, "consumer", run("newprotocol", s.Kafka(), "any"), nil)
-		c.end()
-		if got := strings.Join(c.facts("ok"), " "); !strings.Contains(got, "refused: The ") {
-			t.Fatalf("%s", c.log())
-		}
-		s.Stop()
-	})
-}
-
 func onJava(t *testing.T, f func(t *testing.T, run func(args ...string) *exec.Cmd)) {
 	for _, c := range clients() {
 		if strings.HasPrefix(c.name, "java-") {

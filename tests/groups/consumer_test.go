@@ -38,7 +38,7 @@ func coordinatorIsKilled(r *run) {
 		r.start(client, "consume", r.name, newProtocol, earliest)
 	}
 	r.awaitBalance()
-	fourth := r.start(franz, "consume", r.name, newProtocol, earliest)
+	fourth := r.start(confluent, "consume", r.name, newProtocol, earliest)
 	r.awaitNewProtocol()
 	r.without(r.coordinator, r.awaitBalance)
 	r.stop(fourth)
@@ -62,7 +62,7 @@ func pipelineCopiesOnce(r *run) {
 	}
 	first := r.workers
 	r.awaitEach(3, "copied")
-	start(franz, "fourth")
+	start(confluent, "fourth")
 	r.awaitNewProtocol()
 	r.without(r.coordinator, func() { r.awaitEach(5, "copied") })
 	for _, w := range first {
@@ -119,7 +119,7 @@ func rollUpAndBack(r *run, strategy, javaAssignor string, whileMixed func()) {
 	r.finishConsuming()
 }
 
-// Goal: a static member that restarts gets its partitions back, and the others notice nothing. Method: restart each client.
+// Goal: a static member that restarts gets its partitions back, and the others notice nothing. Method: restart one after the other.
 func staticMembersRestart(r *run) {
 	r.startLoad(r.name, 6)
 	start := func(client string) *worker {
@@ -132,6 +132,9 @@ func staticMembersRestart(r *run) {
 	r.awaitNewProtocol()
 	r.awaitStable("consumer")
 	for _, old := range r.workers {
+		if old.client == franz {
+			continue // see doc.go
+		}
 		before := r.history()
 		r.stop(old)
 		restarted := start(old.client)

@@ -21,4 +21,9 @@
 //	NAME acquired TOPIC PARTITION OFFSET DELIVERIES    a share consumer got the record
 //	NAME accepted TOPIC PARTITION OFFSET               the worker is about to accept the record
 //	NAME confirmed TOPIC PARTITION OFFSET DELIVERIES   the broker has confirmed that
+//
+// The scenarios avoid two faults of franz-go 1.22.2 with the new protocol, which show on Kafka too:
+//   - A heartbeat that cannot connect does not make it look for the coordinator again. A member without partitions has no other
+//     requests, and keeps dialling the killed node.
+//   - A static member leaves without its instance id. Kafka rejects that, so its successor waits for the session timeout.
 package groups

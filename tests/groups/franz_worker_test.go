@@ -54,7 +54,7 @@ func (w franzWorker) groupOptions(more ...kgo.Opt) []kgo.Opt {
 		options = append(options, kgo.InstanceID(id))
 	}
 	if strings.HasPrefix(w.topic, "^") {
-		options = append(options, kgo.ConsumeRegex())
+		options = append(options, kgo.ConsumeRegex(), kgo.MetadataMaxAge(5*time.Second)) // it joins once it has seen a match
 	}
 	return append(options, more...)
 }

@@ -5,6 +5,7 @@ package groups
 import (
 	"log"
 	"os"
+	"regexp"
 	"slices"
 	"sync"
 	"testing"
@@ -99,4 +100,10 @@ func startKafka(t *testing.T) cluster {
 	return c
 }
 
-func tail(log string) string { return log[max(0, len(log)-2500):] }
+// tail is the end of a log, without the complaints about a killed node.
+func tail(log string) string {
+	log = unreachable.ReplaceAllString(log, "")
+	return log[max(0, len(log)-2500):]
+}
+
+var unreachable = regexp.MustCompile(`(?im)^.*(connection refused|could not be established|Disconnected:).*\n?`)

@@ -32,7 +32,6 @@ public final class Client {
             case "follow" -> follow(address, args[2], args[3]);
             case "member" -> member(address, args[2], args[3], args[4]);
             case "admin" -> AdminSteps.run(address);
-            case "newprotocol" -> newProtocol(address, args[2]);
             case "streams" -> WordCount.run(address, args[2], args[3], args.length > 4);
             case "transact" -> Transactions.transact(address);
             case "rescue" -> Transactions.rescue(address);
@@ -185,22 +184,6 @@ public final class Client {
             next.forEach((tp, at) -> say("committed", tp.partition(), at.offset()));
         } catch (CommitFailedException | RebalanceInProgressException | RetriableException e) {
             System.err.println("commit: " + e);
-        }
-    }
-
-    /** newProtocol asks for the consumer protocol of KIP-848 and tells how the client is refused. */
-    static void newProtocol(String address, String topic) {
-        Properties p = base(address);
-        p.put("group.id", "new-protocol");
-        p.put("group.protocol", "consumer");
-        try (KafkaConsumer<String, String> c = new KafkaConsumer<>(p)) {
-            c.subscribe(List.of(topic));
-            for (long end = System.currentTimeMillis() + 20_000; System.currentTimeMillis() < end; ) {
-                c.poll(Duration.ofMillis(200));
-            }
-            say("error", "not refused");
-        } catch (org.apache.kafka.common.errors.UnsupportedVersionException e) {
-            say("ok", "refused:", e.getMessage());
         }
     }
 

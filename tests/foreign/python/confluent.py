@@ -224,19 +224,5 @@ def groups(a, address):
     say("ok groups")
 
 
-def newprotocol(address, topic):
-    """newprotocol asks for the consumer protocol of KIP-848 and tells how the client is refused."""
-    c = ck.Consumer({"bootstrap.servers": address, "group.id": "new-protocol", "group.protocol": "consumer",
-                     "error_cb": lambda e: say("ok", "refused:", e.name(), e.str())})
-    c.subscribe([topic])
-    end = time.time() + 10
-    while time.time() < end:
-        m = c.poll(0.2)
-        if m is not None and m.error():
-            say("ok", "refused:", m.error().name(), m.error().str())
-            break
-    c.close()
-
-
 if __name__ == "__main__":
     globals()[sys.argv[1]](*sys.argv[2:])
