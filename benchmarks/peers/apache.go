@@ -40,16 +40,10 @@ func noApache() string {
 	return ""
 }
 
-// scriptJVM are the options that Kafka's own scripts give a JVM, except for the heap size.
-var scriptJVM = []string{
-	"-XX:-UseSerialGC", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
-	"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15",
-}
-
 // launchApache starts a broker on an empty directory, or three in the set replicated. end ends them.
 func (c settings) launchApache() (brokers []*kafkaserver.Server, end func(), err error) {
 	o := kafkaserver.Options{
-		Fast: !c.Quick, Dir: c.Dir, JVM: append([]string{"-Xmx2g"}, scriptJVM...),
+		Fast: !c.Quick, Dir: c.Dir, JVM: append([]string{"-Xmx2g"}, kafkaserver.ScriptJVM...),
 		Properties: []string{
 			"log.index.size.max.bytes=10485760",                                // its default: a smaller index would roll segments early
 			"log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100", // a deleted topic is gone before the next turn
@@ -57,7 +51,7 @@ func (c settings) launchApache() (brokers []*kafkaserver.Server, end func(), err
 	}
 	end, err = c.children.begin(func() (_ func(), err error) {
 		if c.set == replicatedSet {
-			o.JVM, o.Properties = append([]string{"-Xms1g", "-Xmx1g"}, scriptJVM...), append(o.Properties, "min.insync.replicas=2")
+			o.JVM, o.Properties = append([]string{"-Xms1g", "-Xmx1g"}, kafkaserver.ScriptJVM...), append(o.Properties, "min.insync.replicas=2")
 			brokers, err = kafkaserver.LaunchCluster(nodeCount, o)
 		} else {
 			brokers = make([]*kafkaserver.Server, 1)

@@ -57,7 +57,7 @@ func (p *perfTool) start() error {
 	if err := os.WriteFile(source, perfLauncher, 0o600); err != nil {
 		return err
 	}
-	java := exec.Command("java", slices.Concat(scriptJVM, []string{
+	java := exec.Command("java", slices.Concat(kafkaserver.ScriptJVM, []string{
 		"-Xmx512m", "-XX:-UsePerfData", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", jars, source,
 	})...)
 	out, w, err := os.Pipe()

@@ -11,6 +11,12 @@ import (
 	"time"
 )
 
+// ScriptJVM are the options that Kafka's own scripts give a JVM, except for the heap size.
+var ScriptJVM = []string{
+	"-XX:-UseSerialGC", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+	"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15",
+}
+
 // Java is a running JVM.
 type Java struct {
 	begin time.Time
