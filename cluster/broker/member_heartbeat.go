@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"cmp"
+
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -8,6 +10,9 @@ import (
 
 // MemberHeartbeat implements Port.
 func (b *Broker) MemberHeartbeat(h MemberHeartbeat, done func(group.MemberAssignment, error)) {
+	if !b.c.Directory.Room(0) {
+		h.NoRoom = fullOfGroups(h.Group)
+	}
 	if err := b.checkHeartbeat(h); err != nil {
 		done(group.MemberAssignment{}, err)
 		return
@@ -24,7 +29,7 @@ func (b *Broker) checkHeartbeat(h MemberHeartbeat) error {
 		return nil
 	}
 	if h.Epoch == group.EpochJoin { // only a join changes the kind of a group
-		if err := meta.KnowGroupKinds(b.Table()); err != nil {
+		if err := cmp.Or(meta.KnowGroupKinds(b.Table()), h.NoRoom); err != nil {
 			return err
 		}
 	}
@@ -32,13 +37,6 @@ func (b *Broker) checkHeartbeat(h MemberHeartbeat) error {
 		if err := group.CheckPattern(*h.Pattern); err != nil {
 			return err
 		}
-	}
-	size := 0
-	for _, name := range h.Topics {
-		size += len(name)
-	}
-	if (h.Epoch == group.EpochJoin || size > 0) && !b.c.Directory.Room(size) {
-		return fullOfGroups(h.Group)
 	}
 	return b.runsInside(h.Group, fault.GroupIDNotFound)
 }

@@ -85,6 +85,10 @@ func simulationSuites(z *sizes) []step {
 			packages: "./partition/queue ./partition/stream", run: "^TestSeeds$",
 			args: []string{first, "-seeds=" + z.count("STREAM_SEEDS", 250, 2500)},
 		}),
+		suite("sim/groups", 15, "partition/machine/group/... partition/assign", nil, goTest{
+			packages: "./partition/machine/group", run: "^TestManagedGroupsSimulated$",
+			args: []string{"-group-first-seed=" + strconv.Itoa(z.seed), "-group-seeds=" + z.count("GROUP_SEEDS", 1500, 50_000)},
+		}),
 		suite("sim/rewrite", 15, "topology/sql/...", nil, goTest{
 			packages: "./topology/sql/rewrite", run: "^TestRewritesKeepRows$",
 			args: []string{first, "-seeds=" + z.count("REWRITE_SEEDS", 3000, 50_000)},

@@ -91,7 +91,7 @@ func (n kafkaNames) fill(field string, v reflect.Value) {
 		v.SetString(map[string]string{
 			"Topic": n.topic, "TopicName": n.topic, "ResourceName": n.topic, "Group": n.group, "CoordinatorKey": n.group,
 			"TransactionalID": n.transactor, "TransactionID": n.transactor, "Principal": "User:somebody", "Host": "*",
-			"ClientSoftwareName": "test", "ClientSoftwareVersion": "1",
+			"ClientSoftwareName": "test", "ClientSoftwareVersion": "1", "SubscribedTopicName": n.topic,
 		}[field])
 	}
 }
@@ -167,7 +167,7 @@ var kafkaKeys = map[kmsg.Key]kafkaKey{
 	})},
 	kmsg.Metadata:        {"describe topic", "Topics.100", completing(func(r *kmsg.MetadataRequest) { r.AllowAutoTopicCreation = true })},
 	kmsg.OffsetCommit:    {"read group, read topic", "Topics.Partitions.30", nil},
-	kmsg.OffsetFetch:     {"describe group, describe topic", "Groups.Topics.Partitions.30 Groups.30", nil},
+	kmsg.OffsetFetch:     {"describe group, describe topic", "Groups.30", nil},
 	kmsg.FindCoordinator: {"describe group", "Coordinators.30", nil},
 	kmsg.JoinGroup:       {"read group", "30", nil},
 	kmsg.Heartbeat:       {"read group", "30", nil},
@@ -241,6 +241,10 @@ var kafkaKeys = map[kmsg.Key]kafkaKey{
 	kmsg.ListTransactions: {"", "", completing(func(r *kmsg.ListTransactionsRequest) {
 		r.StateFilters, r.ProducerIDFilters = nil, nil
 	})},
+	kmsg.ConsumerGroupHeartbeat: {"read group, describe topic", "30", completing(func(r *kmsg.ConsumerGroupHeartbeatRequest) {
+		r.MemberID, r.InstanceID = "member", nil
+	})},
+	kmsg.ConsumerGroupDescribe: {"describe group", "Groups.30", nil},
 	kmsg.ListConfigResources: {"describe-configs cluster", "31", completing(func(r *kmsg.ListConfigResourcesRequest) {
 		r.ResourceTypes = nil
 	})},

@@ -8,10 +8,13 @@ package kafka
 // partitions alone, maybe with a name; it is taken while the group has no members.
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/machine/group"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -43,6 +46,9 @@ func (c *conn) offsetCommit(k *call, body []byte) error {
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
 		rt.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		name, err := k.offsetTopic(offsetCommitTopicIDs, t.Topic, t.TopicID)
+		if err != nil { // clients retry an unknown ID, so a denied group comes first
+			err = cmp.Or(k.may(access.Read, access.Group, req.Group), err)
+		}
 		for j, p := range t.Partitions {
 			rp := &rt.Partitions[j]
 			rp.Partition, rp.ErrorCode = p.Partition, k.code(err)

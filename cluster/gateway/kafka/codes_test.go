@@ -147,6 +147,10 @@ func (p *refusingPort) SyncGroup(_ broker.SyncGroup, done func(group.Synced, err
 
 func (p *refusingPort) Heartbeat(_ broker.Heartbeat, done func(error)) { done(p.refusal()) }
 
+func (p *refusingPort) MemberHeartbeat(_ broker.MemberHeartbeat, done func(group.MemberAssignment, error)) {
+	done(group.MemberAssignment{}, p.refusal())
+}
+
 func (p *refusingPort) LeaveGroup(l broker.LeaveGroup, done func([]error, error)) {
 	done(slices.Repeat([]error{p.refusal()}, len(l.Members)), nil)
 }
@@ -214,7 +218,7 @@ var known = map[int16][]int16{
 	keyAddOffsetsToTxn:      {14, 15, 16, 24, 30, 42, 47, 48, 49, 51, 53, 90, 120},
 	keyEndTxn:               {14, 15, 16, 42, 47, 48, 49, 51, 53, 90, 120},
 	keyWriteTxnMarkers:      {3, 6, 17, 31, 42, 47, 48, 52},
-	keyTxnOffsetCommit:      {3, 7, 12, 14, 15, 16, 22, 24, 25, 29, 30, 42, 47, 48, 49, 51, 53, 82, 100, 120},
+	keyTxnOffsetCommit:      {3, 7, 12, 14, 15, 16, 22, 24, 25, 29, 30, 42, 47, 48, 49, 51, 53, 69, 82, 100, 113, 120},
 	keyDescribeTransactions: {14, 15, 16, 42, 53, 105},
 	keyListTransactions:     {14, 15, 128},
 	keyDescribeProducers:    {3, 6, 17, 29, 42},
@@ -223,12 +227,15 @@ var known = map[int16][]int16{
 	keySyncGroup:            {15, 16, 22, 23, 24, 25, 27, 30, 82},
 	keyHeartbeat:            {15, 16, 22, 24, 25, 27, 30, 82},
 	keyLeaveGroup:           {14, 15, 16, 24, 25, 30, 82},
-	keyOffsetCommit:         {3, 7, 12, 14, 15, 16, 22, 24, 25, 27, 28, 29, 30, 82},
-	keyOffsetFetch:          {3, 14, 16, 24, 29, 30, 88},
+	keyOffsetCommit:         {3, 7, 12, 14, 15, 16, 22, 24, 25, 27, 28, 29, 30, 69, 82, 100, 113},
+	keyOffsetFetch:          {3, 14, 16, 24, 25, 29, 30, 88, 100, 113},
 	keyDescribeGroups:       {14, 15, 16, 24, 30, 69},
 	keyListGroups:           {14, 15, 30},
 	keyDeleteGroups:         {14, 15, 16, 24, 30, 68, 69},
 	keyOffsetDelete:         {3, 14, 15, 16, 24, 29, 30, 68, 69, 86},
+
+	keyConsumerGroupHeartbeat: {14, 15, 16, 24, 25, 29, 30, 35, 42, 69, 81, 82, 110, 111, 112, 128},
+	keyConsumerGroupDescribe:  {14, 15, 16, 24, 29, 30, 69},
 }
 
 // single fills every list with one element and every string with "t".
@@ -263,6 +270,8 @@ func refusable(key, version int16, t [16]byte) kmsg.Request {
 	switch q := req.(type) {
 	case *kmsg.MetadataRequest:
 		*q.Topics[0].Topic, q.AllowAutoTopicCreation = "new", true
+	case *kmsg.OffsetCommitRequest:
+		q.Topics[0].TopicID = t
 	case *kmsg.TxnOffsetCommitRequest:
 		q.Topics[0].TopicID = t
 	case *kmsg.ShareFetchRequest:

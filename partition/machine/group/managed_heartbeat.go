@@ -11,6 +11,9 @@ import (
 const shortestInterval = 100 * time.Millisecond
 
 func (g *Coordinator) onMemberHeartbeat(in MemberHeartbeat) {
+	if s := g.managed; in.Epoch == EpochAway && in.Member.Instance == "" && s != nil && s.members[in.Member.ID] != nil {
+		in.Member.Instance = s.members[in.Member.ID].instance // franz-go leaves it out as unchanged
+	}
 	owned := setOf(in.Owned)
 	var m *managedMember
 	err := in.check()
@@ -168,6 +171,9 @@ func (g *Coordinator) updateManaged(in MemberHeartbeat, owned partitionSet) (*ma
 	p := in.applyTo(m.profile)
 	if p.equal(&m.profile) {
 		return m, nil
+	}
+	if in.NoRoom != nil && g.sizeOf(in.Kind, m.id, &p) > g.sizeOf(in.Kind, m.id, &m.profile) {
+		return nil, in.NoRoom
 	}
 	if err := g.checkRoom(in.Kind, m.id, &p, m); err != nil {
 		return nil, err

@@ -73,6 +73,7 @@ func TestStaticConsumer(t *testing.T) {
 	if d.start().settle("t[0 1 2 3]", again); again.Epoch != epoch {
 		t.Errorf("the epoch went from %d to %d", epoch, again.Epoch)
 	}
+	again.Member.Instance = "" // as franz-go does
 	again.leave(EpochAway)
 	d.settle("t[2 3]", b)
 	d.pass(5 * time.Second)
@@ -180,6 +181,8 @@ func TestManagedLimits(t *testing.T) {
 	grown := a.MemberHeartbeat
 	grown.Topics = huge.Topics
 	d.want(fault.GroupMaxSizeReached, grown)
+	grown.Topics, grown.NoRoom, a.NoRoom = []string{"t", "u"}, fault.CoordinatorNotAvailable, fault.CoordinatorNotAvailable
+	d.want(fault.CoordinatorNotAvailable, grown)
 	for i := range maxPatterns + 1 {
 		c := d.consumer(fmt.Sprint(i))
 		if c.Pattern = new(fmt.Sprint(i)); i == maxPatterns {

@@ -36,6 +36,7 @@ type MemberHeartbeat struct {
 	ClientID, ClientHost string
 	Rack                 *string
 	Topics               []string
+	NoRoom               error // if not nil, the response to a member whose subscription grows: the node is short of memory
 
 	// The rest is for consumer groups only.
 	RebalanceMs int32   // negative: unchanged

@@ -26,7 +26,7 @@ const everything = "markers erasure access schemas sql connect streams transacti
 var features = map[string]string{
 	"linked": "linked", "transactions": "transactions", "streams": "streams", "markers": "markers streams", "erasure": "erasure streams",
 	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect", "node": everything, "cluster": everything + " three",
-	"operations": "linked operations", "capture": "capture", "views": "views",
+	"operations": "linked operations", "capture": "capture", "views": "views", "consumers": "consumers",
 }
 
 // contents is the set of features of one archive.
@@ -96,6 +96,8 @@ func (c contents) config(dir, files string) cluster.Config {
 			config.Link = "127.0.0.1:0"
 		case "transactions":
 			config.GRPC = "127.0.0.1:0"
+		case "consumers":
+			config.Kafka = "127.0.0.1:0"
 		case "streams":
 			config.NATS = "127.0.0.1:0"
 		case "schemas":
@@ -118,6 +120,8 @@ func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (st
 			break
 		}
 		switch feature {
+		case "consumers":
+			err = beginHandover(ctx, m)
 		case "markers":
 			err = mark(ctx, m, &w)
 		case "erasure":
