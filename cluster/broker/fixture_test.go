@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/actors/replica"
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/remotelog"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/group"
@@ -112,7 +113,8 @@ type member struct {
 	seen   struct{ received, timedOut atomic.Int64 }
 
 	atClock atomic.Pointer[func()] // runs at the next look at the clock
-	noBells bool                   // readers wait at the actors
+	remote  *remotelog.Reader
+	noBells bool // readers wait at the actors
 
 	mu       sync.Mutex
 	meta     *meta.Machine
@@ -144,8 +146,8 @@ func start(t *testing.T, partitions int32, set func(*member)) *member {
 	}})
 	t.Cleanup(m.close)
 	m.broker = broker.New(broker.Config{
-		Logger: slog.New(slog.DiscardHandler),
-		Self:   1, Table: &m.table, Directory: m, Store: m.drive, Submit: func(job func()) error { return m.submit(job) },
+		Logger: slog.New(slog.DiscardHandler), Remote: m.remote,
+		Self: 1, Table: &m.table, Directory: m, Store: m.drive, Submit: func(job func()) error { return m.submit(job) },
 		Now: func() time.Time {
 			m.rounds.Add(1)
 			if do := m.atClock.Swap(nil); do != nil {

@@ -37,6 +37,7 @@ func messages() []any {
 		broker.Fetched{Partitions: []broker.FetchedPartition{
 			{}, {Batches: [][]byte{[]byte("one")}, Aborted: []record.Aborted{{Producer: 7, First: 1, Last: 1 << 40}, {First: 2, Last: 3}}},
 		}},
+		broker.Fetched{Partitions: []broker.FetchedPartition{{Pending: true}, {}, {HighWatermark: 9, Pending: true, Err: itemError}}},
 		broker.Produced{Base: 1 << 40, LogStart: 7, AppendTimeMs: -1},
 		broker.Produced{Base: -1, LogStart: -1, AppendTimeMs: -1, Err: itemError, Records: []broker.BadRecord{{Index: 4, Message: "no key"}}},
 		fetch{call{2, 1 << 63}, broker.Fetch{

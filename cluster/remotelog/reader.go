@@ -14,8 +14,9 @@ import (
 
 const (
 	defaultMemoryBytes = 64 << 20
-	storeWorkers       = 32 // concurrent GET requests
-	diskWorkers        = 4  // separate, so that the disk cache serves while the store hangs
+	indexMemoryBytes   = 16 << 20 // for footers and pages
+	storeWorkers       = 32       // concurrent GET requests
+	diskWorkers        = 4        // separate, so that the disk cache serves while the store hangs
 	maxQueuedLoads     = 4096
 	sweepInterval      = time.Second
 )
@@ -25,7 +26,7 @@ type Config struct {
 	Store  objectstore.Store
 	Logger *slog.Logger
 
-	// MemoryBytes bounds the chunks in memory; 0 means 64 MiB. Footers and pages take up to a quarter more.
+	// MemoryBytes bounds the chunks in memory; 0 means 64 MiB. Footers and pages take up to 16 MiB more.
 	MemoryBytes int64
 
 	// CacheDir belongs to the disk cache, which removes it at the start and at the end.
@@ -76,7 +77,7 @@ func New(c Config) *Reader {
 		c: c, storeJobs: workers(storeWorkers), diskJobs: workers(diskWorkers), disk: newDiskCache(c), failures: map[partID]*failure{},
 	}
 	r.chunks = memoryCache{limit: c.MemoryBytes, maxIdle: 30 * time.Second, entries: map[partID]*entry{}, evicted: r.disk.offer}
-	r.indexes = memoryCache{limit: c.MemoryBytes / 4, maxIdle: time.Hour, entries: map[partID]*entry{}, evicted: func(*entry) {}}
+	r.indexes = memoryCache{limit: indexMemoryBytes, maxIdle: time.Hour, entries: map[partID]*entry{}, evicted: func(*entry) {}}
 	r.open, r.stop = context.WithCancel(context.Background())
 	r.sweepers.Go(r.sweep)
 	r.sweepers.Go(func() { r.disk.run(r.open) })
