@@ -154,7 +154,8 @@ func (c *Client) callQueues(ctx context.Context, ask func(context.Context, Queue
 	var gone error
 	err := c.retry(ctx, func() error {
 		err := ask(ctx, t)
-		if errors.Is(err, fault.UnknownTopicID) { // that incarnation of the topic never comes back
+		// That incarnation of the topic never comes back, and damage stays.
+		if errors.Is(err, fault.UnknownTopicID) || fault.CodeOf(err) == fault.CorruptRecord {
 			gone, err = err, nil
 		}
 		return err

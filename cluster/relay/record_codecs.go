@@ -170,9 +170,11 @@ func decodeFetch(now func() time.Time) func([]byte) (any, error) {
 	}
 }
 
+// pendingEnd, as the end of a diverging epoch, marks a pending partition. None is pending before all nodes know tiered storage.
+const pendingEnd = -2
+
 // encodeFetched writes all batches after the partition headers, so that they are copied once and arrive in one buffer. Aborted
-// transactions follow only if there are any, or if the indexes of pending partitions follow them. None is pending before all nodes
-// know tiered storage.
+// transactions follow only if there are any.
 func encodeFetched(m any) ([]byte, error) {
 	f := m.(broker.Fetched)
 	if f.Release != nil {
@@ -192,6 +194,8 @@ func encodeFetched(m any) ([]byte, error) {
 		diverging := broker.EpochEnd{Epoch: record.NoEpoch, End: -1}
 		if p.Diverging != nil {
 			diverging = *p.Diverging
+		} else if p.Pending {
+			diverging.End = pendingEnd
 		}
 		w.number(int64(diverging.Epoch))
 		w.number(int64(diverging.End))
@@ -205,14 +209,9 @@ func encodeFetched(m any) ([]byte, error) {
 			w.raw(b)
 		}
 	}
-	if slices.ContainsFunc(f.Partitions, func(p broker.FetchedPartition) bool { return len(p.Aborted) > 0 || p.Pending }) {
+	if slices.ContainsFunc(f.Partitions, func(p broker.FetchedPartition) bool { return len(p.Aborted) > 0 }) {
 		for _, p := range f.Partitions {
 			w.aborted(p.Aborted)
-		}
-	}
-	for i := range f.Partitions {
-		if f.Partitions[i].Pending {
-			w.number(int64(i))
 		}
 	}
 	return w.b, nil
@@ -246,6 +245,8 @@ func decodeFetched(b []byte) (any, error) {
 		}
 		if d := (broker.EpochEnd{Epoch: record.Epoch(r.number()), End: record.Offset(r.number())}); d.End >= 0 {
 			p.Diverging = &d
+		} else {
+			p.Pending = d.End == pendingEnd
 		}
 		n := r.count()
 		for range n {
@@ -271,13 +272,6 @@ func decodeFetched(b []byte) (any, error) {
 		for i := range f.Partitions {
 			f.Partitions[i].Aborted = r.aborted()
 		}
-	}
-	for len(r.b) > 0 && r.bad == nil {
-		i := r.number()
-		if i < 0 || i >= int64(len(f.Partitions)) {
-			return nil, fmt.Errorf("pending partition %d of %d", i, len(f.Partitions))
-		}
-		f.Partitions[i].Pending = true
 	}
 	return f, r.end()
 }

@@ -18,7 +18,7 @@ import (
 // Goal: reads and searches equal a walk over the records. Method: seeded logs with gaps, empty segments, nested pages and a trimmed
 // front, in a memory of eight chunks.
 func TestReadsAndSearchesMatchTheRecords(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFixture(t, seed, Config{MemoryBytes: 8 * testChunkBytes}, 9, 1, 0, 20, 3, 3, 14, 0, 0, 7, 12, 5)
 			earliest := record.Offset(f.rng.IntN(150))

@@ -172,6 +172,11 @@ func (c *Core) onFetched(in Fetched) {
 		c.trouble = c.add(in.Batches)
 	}
 	c.dropUnwanted()
+	if !c.serving && fault.CodeOf(in.Err) == fault.CorruptRecord { // clients would time out before they learn the reason
+		for _, w := range c.waiters {
+			c.refuse(w, fault.New(fault.CorruptRecord, "the stream of %s cannot index its log: %w", c.name, in.Err))
+		}
+	}
 	switch waited := c.now.Sub(c.fetchSince) >= retryBackoff.Max; {
 	case c.index.End() > c.fetchFrom && (c.trouble == nil || c.index.End() > before), c.view.LogStart > c.fetchFrom, waited:
 		c.again = retry{}

@@ -3,21 +3,30 @@
 package tiering
 
 import (
-"github.com/twmb/franz-go/pkg/kgo"
-"github.com/twmb/franz-go/pkg/kadm"
-"github.com/twmb/franz-go/pkg/kerr"
-"github.com/jackc/pgx/v5"
-"github.com/nats-io/nats.go"
-"github.com/nats-io/nats.go/jetstream"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
 
-"github.com/millstream-io/millstream/cluster"
-"github.com/millstream-io/millstream/cluster/host"
-"github.com/millstream-io/millstream/cluster/client"
-"github.com/millstream-io/millstream/cluster/client/remote"
-"github.com/millstream-io/millstream/proto/backoff"
-"github.com/millstream-io/millstream/proto/record"
-"github.com/millstream-io/millstream/state/serde"
-"github.com/millstream-io/millstream/topology"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/cluster/host"
+	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/objectstore"
+	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/topology"
 )
 
 const (

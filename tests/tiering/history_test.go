@@ -3,28 +3,25 @@
 package tiering
 
 import (
-"crypto/rand"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
 
-"github.com/twmb/franz-go/pkg/kgo"
-"github.com/twmb/franz-go/pkg/kadm"
-"github.com/twmb/franz-go/pkg/kerr"
-"github.com/jackc/pgx/v5"
-"github.com/nats-io/nats.go"
-"github.com/nats-io/nats.go/jetstream"
+	"github.com/twmb/franz-go/pkg/kadm"
 
-"github.com/millstream-io/millstream/cluster"
-"github.com/millstream-io/millstream/cluster/host"
-"github.com/millstream-io/millstream/cluster/client"
-"github.com/millstream-io/millstream/cluster/client/remote"
-"github.com/millstream-io/millstream/proto/backoff"
-"github.com/millstream-io/millstream/proto/record"
-"github.com/millstream-io/millstream/state/serde"
-"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // The special timestamps of ListOffsets.
 const (
-	latest, earliest, maxTimestamp              = -1, -2, -3
+	latest, earliest, maxTimestamp               = -1, -2, -3
 	earliestLocal, latestTiered, earliestPending = -4, -5, -6
 )
 
@@ -61,7 +58,9 @@ func newHistory(t *testing.T, n *node, replicas int, tiered ...string) *history 
 func (h *history) topics() []string { return append([]string{twin}, h.tiered...) }
 
 // timestampMs goes up and down, and is largest early in the log.
-func (h *history) timestampMs(o record.Offset) int64 { return h.baseMs + int64(o%150*10+o%7*30) - int64(o/150*200) }
+func (h *history) timestampMs(o record.Offset) int64 {
+	return h.baseMs + int64(o%150*10+o%7*30) - int64(o/150*200)
+}
 
 type produceFunc func(context.Context, client.Record, func(client.Delivery))
 

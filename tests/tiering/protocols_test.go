@@ -3,21 +3,31 @@
 package tiering
 
 import (
-"github.com/twmb/franz-go/pkg/kgo"
-"github.com/twmb/franz-go/pkg/kadm"
-"github.com/twmb/franz-go/pkg/kerr"
-"github.com/jackc/pgx/v5"
-"github.com/nats-io/nats.go"
-"github.com/nats-io/nats.go/jetstream"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
 
-"github.com/millstream-io/millstream/cluster"
-"github.com/millstream-io/millstream/cluster/host"
-"github.com/millstream-io/millstream/cluster/client"
-"github.com/millstream-io/millstream/cluster/client/remote"
-"github.com/millstream-io/millstream/proto/backoff"
-"github.com/millstream-io/millstream/proto/record"
-"github.com/millstream-io/millstream/state/serde"
-"github.com/millstream-io/millstream/topology"
+	"github.com/jackc/pgx/v5"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology"
 )
 
 // scan is one read of a topic from its start.
@@ -26,7 +36,7 @@ type scan struct {
 	topic string
 	name  string        // unique, for a group, a queue or an application
 	last  record.Offset // of each partition
-	count int // of committed records, for readers without an order
+	count int           // of committed records, for readers without an order
 	rows  []row
 	ended int // partitions
 }
@@ -47,7 +57,9 @@ func (s *scan) addValue(value string) {
 func (s *scan) more() bool { return s.ended < partitions }
 
 // sort is for readers that promise no order.
-func (s *scan) sort() { slices.SortFunc(s.rows, func(a, b row) int { return cmp.Compare(a.Offset, b.Offset) }) }
+func (s *scan) sort() {
+	slices.SortFunc(s.rows, func(a, b row) int { return cmp.Compare(a.Offset, b.Offset) })
+}
 
 type protocol struct {
 	read        func(*scan, context.Context) error
@@ -98,7 +110,9 @@ func kafka(level kgo.IsolationLevel) func(*scan, context.Context) error {
 func (s *scan) pollKafka(ctx context.Context, c *kgo.Client) error {
 	for s.more() {
 		fetches := c.PollFetches(ctx)
-		fetches.EachRecord(func(r *kgo.Record) { s.add(row{record.Partition(r.Partition), record.Offset(r.Offset), string(r.Value)}) })
+		fetches.EachRecord(func(r *kgo.Record) {
+			s.add(row{record.Partition(r.Partition), record.Offset(r.Offset), string(r.Value)})
+		})
 		if err := fetches.Err(); err != nil && (!kerr.IsRetriable(err) || errors.Is(err, kerr.CorruptMessage)) {
 			return err
 		}

@@ -236,7 +236,7 @@ func (f *fetcher) rejected(p *part, a broker.FetchedPartition) error {
 	if p.failing.IsZero() {
 		p.failing = time.Now()
 	}
-	if retriable(a.Err) && time.Since(p.failing) < retryTimeout {
+	if retriable(a.Err) && fault.CodeOf(a.Err) != fault.CorruptRecord && time.Since(p.failing) < retryTimeout {
 		return nil
 	}
 	return fmt.Errorf("read %s/%d: %w", p.topic.Name, p.number, a.Err)
