@@ -131,6 +131,9 @@ func (k *pendingTake) run(ctx context.Context) ([]client.QueueDelivery, error) {
 		case <-late.C:
 			k.turn = -1
 		case <-recheck.C:
+			if fault.CodeOf(k.lastErr) == fault.CorruptRecord { // damage stays, and the other partitions have had their turn
+				return nil, k.lastErr
+			}
 			if k.recheck() {
 				return nil, k.outcome()
 			}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/cluster/client"
@@ -56,7 +55,7 @@ func TestOutage(t *testing.T) {
 		h.writeRound(t, n.client.ProduceAsync, true)
 		expect(h.all[before:])
 	}
-	t.Log(n.awaitHealth(t, `"health":"warn"`, "remote reads", "upload", b.url))
+	n.awaitHealth(t, `"health":"warn"`, "remote reads", "not uploaded", b.url)
 	logs, err := n.client.DescribeLogs(limited(t), "old")
 	if err != nil || logs[0].Start != 0 || logs[0].NewestMs != h.timestampMs(146) {
 		t.Errorf("description during the outage: %+v (%v)", logs, err)
@@ -80,6 +79,8 @@ func TestDamage(t *testing.T) {
 	b, dir := newBucket(t), t.TempDir()
 	n := b.connect(t, harness.StartServer(t, dir, b.options()...))
 	h := newHistory(t, n, 1, "missing", "damaged")
+	// The streams of this topic index its records while they are local, and meet the damage only when they deliver.
+	check(t, n.client.Queue("damaged", "early").Create(limited(t), client.QueueConfig{}))
 	h.write(t, n)
 	each(t, h.tiered, func(t *testing.T, topic string) {
 		ctx := limited(t)
@@ -94,7 +95,7 @@ func TestDamage(t *testing.T) {
 		each(t, protocolNames, func(t *testing.T, name string) {
 			want := key
 			if protocols[name].codeOnly {
-				want = kerr.CorruptMessage.Message
+				want = "corrupt"
 			}
 			if err := h.read(ctx, n, name, topic); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want an error with %s", err, want)

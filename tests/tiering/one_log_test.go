@@ -10,8 +10,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -44,6 +48,7 @@ func TestOneNode(t *testing.T) {
 	}
 	h.checkOffsets(t, n, "offsets")
 	h.checkGroupReset(t, n, "offsets")
+	h.checkRemovals(t, n, "offsets")
 
 	n.Kill()
 	m, err := cluster.Start(limited(t), cluster.Config{DataDir: dir, ObjectStore: cluster.ObjectStore{URL: b.url, Drivers: b.Drivers()}})
@@ -61,9 +66,12 @@ func TestThreeNodes(t *testing.T) {
 	b, c := newBucket(t), harness.NewCluster(t)
 	b.misbehave()
 	c.Options = b.options()
+	for i := range c.Through {
+		c.Through[i] = []string{"env", fmt.Sprint("MILLSTREAM_RACK=rack", i)}
+	}
 	c.Found()
 	n := b.connect(t, c.Servers[0])
-	h := newHistory(t, n, 3, append([]string{"offsets", "failover", "relayed"}, protocolNames...)...)
+	h := newHistory(t, n, 3, append([]string{"offsets", "failover", "rack", "relayed"}, protocolNames...)...)
 	h.writeTransaction(t, n, 2, true)
 	h.writeRound(t, n.client.ProduceAsync, true)
 	check(t, h.read(limited(t), n, "jetstream", "jetstream"))
@@ -90,6 +98,7 @@ func TestThreeNodes(t *testing.T) {
 	c.Start(2)
 	n.awaitHealth(t, `"health":"ok"`)
 	each(t, protocolNames, func(t *testing.T, name string) { check(t, h.read(limited(t), n, name, name)) })
+	h.checkFollowerReads(t, n, "rack")
 
 	check(t, n.client.SetReplicas(limited(t), "relayed", 1))
 	harness.Await(t, limit, func() bool {
@@ -147,5 +156,48 @@ func (h *history) checkGroupReset(t *testing.T, n *node, topic string) {
 		if lag := fmt.Sprintf(`"lag":%d`, h.end-offset); !strings.Contains(string(group), lag) {
 			t.Errorf("after a reset to %s: %s (%v), want %s", to, group, err, lag)
 		}
+	}
+}
+
+// checkRemovals erases a remote record and deletes others, all of which the node has cached.
+func (h *history) checkRemovals(t *testing.T, n *node, topic string) {
+	const earliest, erased = 25, 65
+	ctx := limited(t)
+	connection, err := nats.Connect(n.NATS())
+	check(t, err)
+	defer connection.Close()
+	js, err := jetstream.New(connection)
+	check(t, err)
+	stream, err := js.Stream(ctx, topic+"~0")
+	check(t, err)
+	check(t, stream.SecureDeleteMsg(ctx, erased+1))
+	_, err = n.client.DeleteRecords(ctx, topic, 0, earliest)
+	check(t, err)
+	rest := *h
+	rest.committed = slices.DeleteFunc(slices.Clone(h.committed), func(r row) bool {
+		return r.Partition == 0 && (r.Offset < earliest || r.Offset == erased)
+	})
+	harness.Await(t, limit, func() bool { return rest.read(ctx, n, "kafka_committed", topic) == nil }, "a log without the removed records")
+}
+
+// rackCounter counts the batches that come from the node in rack2.
+type rackCounter struct{ atomic.Int64 }
+
+func (c *rackCounter) OnFetchBatchRead(from kgo.BrokerMetadata, _ string, _ int32, _ kgo.FetchBatchMetrics) {
+	if from.Rack != nil && *from.Rack == "rack2" {
+		c.Add(1)
+	}
+}
+
+// checkFollowerReads reads as a consumer in the rack of the node that has returned last (KIP-392).
+func (h *history) checkFollowerReads(t *testing.T, n *node, topic string) {
+	var inRack rackCounter
+	c, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka()), kgo.ConsumeTopics(topic), kgo.Rack("rack2"), kgo.WithHooks(&inRack))
+	check(t, err)
+	defer c.Close()
+	s := &scan{last: h.end - 1}
+	check(t, s.pollKafka(limited(t), c))
+	if check(t, compare(s.rows, h.all)); inRack.Load() == 0 {
+		t.Error("the node in the consumer's rack has served nothing")
 	}
 }
