@@ -30,7 +30,9 @@ const (
 	natsAPI  = "cluster/gateway/nats/... proto/nats/... partition/stream/... partition/queue/... actors/stream/... cluster/queues/... "
 	tasks    = "cluster/app/... cluster/host/... topology/task/... actors/task/... actors/standby/... partition/placement/... " +
 		"topology/watermark actors/survey "
-	security   = "cluster/security/... cluster/gateway/listener/... partition/permit/... "
+	security    = "cluster/security/... cluster/gateway/listener/... partition/permit/... "
+	tieredReads = "cluster/remotelog cluster/broker cluster/relay partition/segment partition/tiered partition/offload actors/tiering " +
+		"state/objectstore/... "
 	connectAPI = "cluster/worker/... actors/connector/... topology/connect/... "
 )
 
@@ -171,6 +173,10 @@ func faultSuites(z *sizes) []step {
 	victims := "-victims=" + z.count("VICTIMS", 1, 5)
 	const real3 = " tests/real tests/harness tests/stateful"
 	return []step{
+		suite("tiering/reads", 60, tieredReads, []string{"weed"}, goTest{packages: "./tests/tiering", skip: names("Outage", "Damage")}),
+		suite("tiering/faults", 55, tieredReads, []string{"weed"}, goTest{
+			packages: "./tests/tiering", run: names("Outage", "Damage"), args: []string{"-outage=" + z.count("OUTAGE_SECONDS", 5, 600) + "s"},
+		}),
 		suite("faults/kills", 20, storage+core+real3, nil,
 			real("", names(slices.Concat(clusters, state, secured, upgrades, []string{"Operator", "ManyPartitions"})...))),
 		suite("faults/cluster", 60, core+node+real3, network, real(names(clusters...), "")),
