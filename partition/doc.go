@@ -5,6 +5,7 @@
 //	Append → gather → frame sealed → raft ─┬→ Persist → store → Persisted ─┐
 //	                                       └→ Send → followers → Received ─┴→ committed → View, Replies, Machine
 //	Trim, retention → an entry with the log start → committed → log start, then first index (Spans/Measured) → Persist
+//	ChangeRemote → an entry → committed → the list of remote segments, and perhaps the local log start → carried row
 //	Fence → an entry with producer and epoch → committed → older epochs are refused, whoever leads
 //	the first batch of a transaction → held → Enlist → Enlisted → as any Append; Mark → a marker → committed → last stable offset
 //	compaction: Spans → Compact → store → Compacted → carried row; what a leader says of tombstones → an entry → all
@@ -24,6 +25,7 @@
 //   - every view tells the last stable offset and the aborted transactions of all that lies below its high watermark;
 //   - a frame never changes once it was proposed, and is equal on every replica that has not compacted it or erased from it;
 //   - the log start never goes back on a replica, nor from one leader to the next; it moves by committed entries alone;
+//   - in a tiered log that is the local start: the offsets from the earliest readable one to it are in committed segments;
 //   - the first index follows it, never behind the applied entry, and never without snapshots of what the entries did;
 //     it waits in front of a record that is to be erased, unless the disk is full;
 //   - a pass of compaction goes only over what is committed, applied and durable with all that followed from it, and

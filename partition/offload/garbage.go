@@ -73,12 +73,12 @@ func (t *Task) unused(sinceMs int64) bool {
 	return !t.View.Pinned && t.NowMs-sinceMs >= t.DeleteDelayMs
 }
 
-// deleteDue lets a sweep go first, whose older list may need a discarded page.
 func (t *Task) deleteDue() bool {
 	g := &t.garbage
 	return len(g.discarded) > 0 && t.deletable(g.discarded[0])
 }
 
+// deletable lets a sweep go first, whose older list may need a discarded page.
 func (t *Task) deletable(d discarded) bool {
 	return t.unused(d.sinceMs) && (t.garbage.list == nil || d.sinceMs < t.garbage.plannedMs)
 }

@@ -80,7 +80,6 @@ type Task struct {
 	local     unfolded
 	garbage   garbage
 	eraseFrom record.Offset
-	sameStore bool // the object store has the earlier segments
 }
 
 type job struct {

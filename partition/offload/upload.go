@@ -60,14 +60,13 @@ func (t *Task) upload(ctx context.Context) error {
 
 // checkSameStore keeps a log from being split over two stores, as it would be after a change of the URL or with a folder that is not
 // mounted. One lost object does not stop uploads, unless it is the only one.
-func (t *Task) checkSameStore(ctx context.Context) (err error) {
-	if t.sameStore = t.sameStore || t.list.Local == t.list.Start; t.sameStore {
+func (t *Task) checkSameStore(ctx context.Context) error {
+	if t.list.Local == t.list.Start {
 		return nil
 	}
 	all := t.list.Segments
 	for _, s := range [...]tiered.Segment{all[len(all)-1], all[len(all)/2], all[0]} {
-		if _, err = t.p.Objects.Stat(ctx, s.Key()); !errors.Is(err, objectstore.ErrNotFound) {
-			t.sameStore = err == nil
+		if _, err := t.p.Objects.Stat(ctx, s.Key()); !errors.Is(err, objectstore.ErrNotFound) {
 			return err
 		}
 	}

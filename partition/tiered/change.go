@@ -78,7 +78,13 @@ func splice(entries, others []Segment) []Segment {
 		return entries
 	}
 	n := len(entries) - len(After(entries, others[0].Base))
-	return slices.Concat(entries[:n], others, After(entries, others[len(others)-1].End))
+	all := slices.Concat(entries[:n], others, After(entries, others[len(others)-1].End))
+	for i := 1; i < len(all); i++ {
+		if all[i].Dir == all[i-1].Dir {
+			all[i].Dir = all[i-1].Dir // one copy of the string halves the memory of a list
+		}
+	}
+	return all
 }
 
 // Trim returns the list after the committed entry at an index that deletes the records before an offset. l may be nil.

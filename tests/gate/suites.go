@@ -83,6 +83,10 @@ func simulationSuites(z *sizes) []step {
 			packages: "./partition/partitiontest", run: "^Test(Transaction|Erasure)?Seeds$",
 			args: []string{first, "-seeds=" + z.count("SEEDS", 1000, 10_000), "-txn-seeds=" + z.count("TXN_SEEDS", 200, 1000)},
 		}),
+		suite("sim/tiering", 30, "partition/... state/objectstore/...", nil, goTest{
+			packages: "./partition/partitiontest", run: "^TestTieredSeeds",
+			args: []string{first, "-tier-seeds=" + z.count("TIER_SEEDS", 500, 10_000)},
+		}),
 		suite("sim/streams", 5, natsAPI, nil, goTest{
 			packages: "./partition/queue ./partition/stream", run: "^TestSeeds$",
 			args: []string{first, "-seeds=" + z.count("STREAM_SEEDS", 250, 2500)},
