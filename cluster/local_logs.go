@@ -30,7 +30,10 @@ func (l local) DescribeLogs(ctx context.Context, topics []string) ([]client.Topi
 	}
 	for i, t := range found {
 		for range t.Partitions {
-			out[i].Partitions = append(out[i].Partitions, client.PartitionLog(logs[0]))
+			p := logs[0]
+			out[i].Partitions = append(out[i].Partitions, client.PartitionLog{
+				Start: p.Start, End: p.End, NewestMs: p.NewestMs, Bytes: p.Bytes, Err: p.Err, Tiering: (*client.PartitionTiering)(p.Tiering),
+			})
 			logs = logs[1:]
 		}
 	}

@@ -146,7 +146,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	m.levels = loglevel.New(m.config.Logger.Handler())
 	m.config.Logger = m.loggerOf(loglevel.Root)
 	m.inFlight, m.traffic = budget.New(m.config.RequestBytes), traffic.New()
-	m.metrics = observe.New(observe.Options{Snapshot: m.snapshot, Logger: m.config.Logger})
+	m.metrics = observe.New(observe.Options{Snapshot: m.snapshot, Tiering: m.tieringMetrics, Logger: m.config.Logger})
 	m.protection = protection{config: &m.config, meter: m.metrics.Security(), table: m.table.Load, caughtUp: &m.caughtUp}
 	m.disk = newDiskWatch(m.metrics, m.config.Logger, m.config.Now)
 	m.damage = newDamageLog(m.config.Logger, m.replicaName)

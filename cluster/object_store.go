@@ -51,6 +51,7 @@ func (o ObjectStore) validate(bad func(field, format string, args ...any)) {
 // openObjectStore sends no request: a node starts and serves its local logs while the store is unreachable.
 func (m *Member) openObjectStore() (err error) {
 	m.objectOpener = m.config.ObjectStore.Opener()
+	m.objectOpener.Observer = m.metrics.ObjectStore()
 	if location := m.config.ObjectStore.URL; location != "" {
 		m.objects, err = m.objectOpener.Open(location)
 	}

@@ -92,6 +92,9 @@ type Config struct {
 	// Volume is where the logs are, the size of its volume and what may still be written there in bytes, -1 where
 	// nobody knows. It may block.
 	Volume func() (path string, total, usable int64)
+
+	// Tiering describes a tiered partition that this node leads. It must not block; nil means no tiered storage.
+	Tiering func(record.TopicPartition, *segment.View) Tiering
 }
 
 // Broker implements Port over the replicas of this member.

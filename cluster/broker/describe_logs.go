@@ -15,6 +15,7 @@ type PartitionLog struct {
 	NewestMs   int64
 	Bytes      int64
 	Err        error
+	Tiering    *Tiering // nil unless the topic is tiered
 }
 
 // endsOfLogs is what DescribeLogs asks of each partition.
@@ -31,7 +32,10 @@ func DescribeLogs(p Port, who Who, wanted []PartitionName, deadline time.Time, d
 	ask := make([]OffsetQuery, 0, len(wanted)*len(endsOfLogs))
 	for _, w := range wanted {
 		for _, ms := range endsOfLogs {
-			ask = append(ask, OffsetQuery{Topic: w.Topic, Partition: w.Partition, Epoch: record.NoEpoch, TimestampMs: ms, TimeOnly: ms == TimestampMax})
+			ask = append(ask, OffsetQuery{
+				Topic: w.Topic, Partition: w.Partition, Epoch: record.NoEpoch, TimestampMs: ms,
+				TimeOnly: ms == TimestampMax, WithTiering: ms == TimestampEarliest,
+			})
 		}
 	}
 	p.ListOffsets(who, ask, deadline, func(a []OffsetAnswer) {
@@ -39,6 +43,11 @@ func DescribeLogs(p Port, who Who, wanted []PartitionName, deadline time.Time, d
 			logs[i] = logBetween(a[i*len(endsOfLogs) : (i+1)*len(endsOfLogs)])
 		}
 		if !p.Operations(who, access.Resource{Kind: access.Cluster, Name: access.ClusterName}).Has(access.Describe) {
+			for _, l := range logs {
+				if l.Tiering != nil && l.Tiering.UploadError != "" {
+					l.Tiering.UploadError = hiddenUploadError
+				}
+			}
 			done(logs) // to ask for the sizes would put a refusal into the audit that no client has heard
 			return
 		}
@@ -67,7 +76,7 @@ func logBetween(a []OffsetAnswer) PartitionLog {
 	case behind.Err != nil:
 		l.Err = behind.Err
 	default:
-		l.Start, l.End = first.Offset, behind.Offset
+		l.Start, l.End, l.Tiering = first.Offset, behind.Offset, first.Tiering
 	}
 	if newest.Err == nil {
 		l.NewestMs = newest.TimestampMs

@@ -170,6 +170,9 @@ type OffsetQuery struct {
 
 	// TimeOnly asks for TimestampMax without a request to the object store. The offset in the response has no meaning then.
 	TimeOnly bool `json:",omitempty"`
+
+	// WithTiering asks for OffsetAnswer.Tiering, together with one of the ends of the log.
+	WithTiering bool `json:",omitempty"`
 }
 
 // OffsetAnswer answers OffsetQuery. Offset and TimestampMs are -1 where no record is young enough, and where
@@ -180,6 +183,7 @@ type OffsetAnswer struct {
 	TimestampMs int64
 	Epoch       record.Epoch
 	Err         error
+	Tiering     *Tiering `json:",omitempty"`
 }
 
 // NewTopic asks for a topic. Partitions and Replicas may be -1 for the member's default. Assignment, where

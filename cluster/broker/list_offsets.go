@@ -26,6 +26,7 @@ func (b *Broker) ListOffsets(_ Who, q []OffsetQuery, deadline time.Time, done fu
 			out[i] = OffsetAnswer{Offset: -1, TimestampMs: -1, Epoch: record.NoEpoch, Err: err}
 		case query.TimestampMs < 0 && query.TimestampMs != TimestampMax:
 			out[i] = logEnd(v, query)
+			out[i].Tiering = b.tiering(query, v)
 		default:
 			log := remotelog.Log{Topic: query.Topic, Partition: query.Partition, View: v, Latest: at.View}
 			searches[i] = &timeSearch{b: b, query: query, deadline: deadline, log: log}

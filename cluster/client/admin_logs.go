@@ -22,6 +22,18 @@ type PartitionLog struct {
 	NewestMs   int64
 	Bytes      int64
 	Err        error
+	Tiering    *PartitionTiering // nil unless the topic has remote.storage.enable=true
+}
+
+// PartitionTiering is the state of a partition's tiered storage, as its leader reports it. Lag and error are up to a second old.
+type PartitionTiering struct {
+	LocalStart     record.Offset `json:"local_start"`            // older records are read from the object store
+	RemoteEnd      record.Offset `json:"remote_end"`             // the first offset that is not uploaded yet
+	RemoteBytes    int64         `json:"remote_bytes"`           // includes uploaded records that are still local too
+	RemoteSegments int64         `json:"remote_segments"`        // the objects that hold those bytes
+	UploadLagBytes int64         `json:"upload_lag_bytes"`       // waiting for their upload; an estimate after a leader change
+	UploadLagMs    int64         `json:"upload_lag_ms"`          // the age of the oldest record among them
+	UploadError    string        `json:"upload_error,omitempty"` // why uploads wait; empty if they do not
 }
 
 // DescribeLogs tells where the logs of a topic's partitions begin and end, how young their newest record is, and how

@@ -8,6 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/millstream-io/millstream/state/objectstore"
 )
 
 // The limits of label sets.
@@ -33,6 +35,8 @@ type Options struct {
 	// Snapshot tells what is so now. It is called at every scrape, from any goroutine, and must not block for
 	// long. Nil leaves its metrics out.
 	Snapshot func() Snapshot
+	// Tiering is the same for tiered storage.
+	Tiering func() Tiering
 	// MaxPartitions bounds the partitions with series of their own; those that come later are summed under
 	// the topic "(other)". 0 means DefaultMaxPartitions.
 	MaxPartitions int
@@ -53,6 +57,7 @@ type Metrics struct {
 	http       *httpMeter
 	nats       *natsMeter
 	postgres   *postgresMeter
+	objects    objectstore.Observer
 	partitions *partitionMeters
 	tasks      *tasksMeter
 	state      *stateMeter
@@ -79,6 +84,7 @@ func New(o Options) *Metrics {
 		grpc:       newGRPCMeter(r),
 		nats:       newNATSMeter(r),
 		postgres:   newPostgresMeter(r),
+		objects:    newObjectStoreObserver(r),
 		tasks:      newTasksMeter(r),
 		state:      newStateMeter(r),
 		partitions: newPartitionMeters(r, o.MaxPartitions),
@@ -92,6 +98,9 @@ func New(o Options) *Metrics {
 	r.MustRegister(
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), buildInfo(),
 	)
+	if o.Tiering != nil {
+		r.MustRegister(tieringCollector(o.Tiering))
+	}
 	if o.Snapshot != nil {
 		r.MustRegister(&snapshotCollector{
 			ask: o.Snapshot, partitions: m.partitions, state: m.state, transactions: m.transactions, appParts: m.appParts,

@@ -149,6 +149,7 @@ func slowSuites() []step {
 			goTest{packages: "./" + strings.ReplaceAll(gateways, " ", " ./"), onlyMarked: true}),
 		suite("slow/cli", 40, "cmd/millstream cmd/millstream/cli", nil,
 			goTest{packages: "./cmd/millstream ./cmd/millstream/cli", onlyMarked: true}),
+		suite("objectstore", 35, "state/objectstore/... tests/servers", []string{"weed"}, goTest{packages: "./state/objectstore/s3"}),
 		suite("slow/gate", 15, "tests/gate tests/integration .ci", []string{"gcc"}, goTest{packages: "./tests/gate", onlyMarked: true}),
 		suite("race/cluster", 240, "cluster", []string{"gcc"}, underRace(inFakeTime(goTest{onlyMarked: true}))),
 		onlyFull(suite("race/suites", 0, "", slices.Concat(diskTools, servers, []string{"gcc", "kcat"}), underRace(goTest{
@@ -348,7 +349,7 @@ func programSuites(z *sizes) []step {
 		suite("tutorial", 30,
 			"docs/tutorial.md tests/tutorial cmd/millstream/cli cluster/connectors/postgres cluster/statements/... cluster/host/...",
 			[]string{"postgres"}, goTest{packages: "./tests/tutorial"}),
-		suite("benchmarks/own", 210, "benchmarks/... cmd/millstream/load", slices.Concat(connectJVM, []string{"root", "postgres"}),
+		suite("benchmarks/own", 210, "benchmarks/... cmd/millstream/load", slices.Concat(connectJVM, []string{"root", "postgres", "weed"}),
 			goTest{packages: "./benchmarks/..."}),
 		suite("benchmarks/peers", 270, "benchmarks/peers/... cmd/millstream/load",
 			slices.Concat(java, []string{"clients/tools/4.4.0", "modules/benchmarks/peers", "redis-server"}),

@@ -24,7 +24,17 @@ func (t *transport) DescribeLogs(ctx context.Context, topics []string) ([]client
 func partitionLog(l *apiv1.PartitionLog) client.PartitionLog {
 	return client.PartitionLog{
 		Start: record.Offset(l.LogStart), End: record.Offset(l.HighWatermark), NewestMs: l.NewestTimestampMs,
-		Bytes: l.SizeBytes, Err: wire.Refusal(l.Error),
+		Bytes: l.SizeBytes, Err: wire.Refusal(l.Error), Tiering: partitionTiering(l.Tiering),
+	}
+}
+
+func partitionTiering(t *apiv1.PartitionTiering) *client.PartitionTiering {
+	if t == nil {
+		return nil
+	}
+	return &client.PartitionTiering{
+		LocalStart: record.Offset(t.LocalStart), RemoteEnd: record.Offset(t.RemoteEnd), RemoteBytes: t.RemoteBytes,
+		RemoteSegments: t.RemoteSegments, UploadLagBytes: t.UploadLagBytes, UploadLagMs: t.UploadLagMs, UploadError: t.UploadError,
 	}
 }
 

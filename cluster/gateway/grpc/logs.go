@@ -2,6 +2,7 @@ package grpc
 
 import (
 	"context"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
@@ -49,6 +50,17 @@ func (s *topics) DescribeLogs(ctx context.Context, r *apiv1.DescribeLogsRequest)
 func logOf(partition int, l broker.PartitionLog) *apiv1.PartitionLog {
 	return &apiv1.PartitionLog{
 		Partition: int32(partition), LogStart: int64(l.Start), HighWatermark: int64(l.End), NewestTimestampMs: l.NewestMs,
-		SizeBytes: l.Bytes, Error: wire.ErrorOf(l.Err),
+		SizeBytes: l.Bytes, Error: wire.ErrorOf(l.Err), Tiering: tieringOf(l.Tiering),
+	}
+}
+
+func tieringOf(t *broker.Tiering) *apiv1.PartitionTiering {
+	if t == nil {
+		return nil
+	}
+	return &apiv1.PartitionTiering{
+		LocalStart: int64(t.LocalStart), RemoteEnd: int64(t.RemoteEnd), RemoteBytes: t.RemoteBytes,
+		RemoteSegments: t.RemoteSegments, UploadLagBytes: t.UploadLagBytes, UploadLagMs: t.UploadLagMs,
+		UploadError: strings.ToValidUTF8(t.UploadError, "?"),
 	}
 }

@@ -1,5 +1,5 @@
 // Command playback captures what users do, and plays the session of one of them into a room at its own pace: "mirror ada to room
-// R2". Here the session is six months old.
+// R2". Here the session is six months old, and only in the object store: the topic of the moves has tiered storage.
 //
 //	playback-moves    → capture (store sessions) ┐
 //	playback-requests ───────────────────────────┴→ join → player (store cues, a timer) → playback-rooms

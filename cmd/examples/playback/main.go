@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/millstream-io/millstream/cmd/examples/venue"
@@ -48,6 +49,14 @@ func run(ctx context.Context, v *venue.Venue, out io.Writer) error {
 	}
 	if err := venue.Send(ctx, v, Moves, moves...); err != nil {
 		return err
+	}
+	switch tiered, err := v.Offload(ctx, Moves.Name); {
+	case err != nil:
+		return err
+	case tiered:
+		fmt.Fprintln(os.Stderr, "the capture has left the server's disk, and is read from the object store")
+	default:
+		fmt.Fprintln(os.Stderr, "the capture stays on the server's disk: it has no object store, as `millstream dev` has")
 	}
 	request := topology.Record[string, Request]{Key: "ada", Value: Request{"R2", *speed}}
 	request.Time = time.Now().Add(time.Millisecond) // after the moves: a task processes its inputs in timestamp order

@@ -41,6 +41,8 @@ type partitionDetail struct {
 	End       record.Offset     `json:"end"`
 	Newest    int64             `json:"newest"`
 	Bytes     int64             `json:"bytes"`
+
+	Tiering *client.PartitionTiering `json:"tiering,omitempty"`
 }
 
 // configDetail is one key of the topic's configuration and where its value comes from. Note says why it has no
@@ -78,7 +80,7 @@ func (s *shell) topicDescribe(c *urfave.Context) error {
 			return s.show(form, partitions)
 		}
 		fmt.Fprintf(s.Stdout, "topic %s\nid    %s\n%s\n", d.Name, d.ID, d.risk())
-		if err := s.show(form, partitions); err != nil || d.unseen != nil {
+		if err := cmp.Or(s.show(form, partitions), s.showTiering(d)); err != nil || d.unseen != nil {
 			return err
 		}
 		fmt.Fprintln(s.Stdout)
@@ -177,7 +179,7 @@ func describeTopic(ctx context.Context, cl *client.Client, name string) (topicDe
 		}
 		of := partitionDetail{
 			Partition: n, Leader: int64(p.Leader), Epoch: p.LeaderEpoch, Replicas: p.Replicas, Start: logs[n].Start,
-			End: logs[n].End, Newest: logs[n].NewestMs, Bytes: logs[n].Bytes,
+			End: logs[n].End, Newest: logs[n].NewestMs, Bytes: logs[n].Bytes, Tiering: logs[n].Tiering,
 		}
 		if p.Leader == 0 {
 			of.Leader = -1

@@ -56,6 +56,14 @@ var sections = []section{
 		{"Dead letters of connectors", "cps", "{{connector}}", `sum by (connector) (rate(millstream_connect_dead_letters_total{…}[…]))`},
 		{"Connectors failing for", "s", "{{connector}}", `max by (connector) (millstream_connect_failing_seconds{…})`},
 	}},
+	{"Tiered storage", []panel{
+		{"Local bytes, all replicas", "bytes", "{{topic}}", `topk(20, sum by (topic) (millstream_tiering_local_bytes{…}))`},
+		{"Remote bytes", "bytes", "{{topic}}", `topk(20, sum by (topic) (millstream_tiering_remote_bytes{…}))`},
+		{"Upload lag", "s", "{{topic}}", `topk(20, max by (topic) (millstream_tiering_upload_lag_seconds{…}))`},
+		{"Object store requests", "reqps", "{{operation}}", `sum by (operation) (rate(millstream_objectstore_requests_total{…}[…]))`},
+		{"Object store errors", "reqps", "{{operation}}", `sum by (operation) (rate(millstream_objectstore_errors_total{…}[…]))`},
+		{"Object store traffic", "Bps", "{{operation}}", `sum by (operation) (rate(millstream_objectstore_bytes_total{…}[…]))`},
+	}},
 	{"Nodes", []panel{
 		{"Free space for writes", "bytes", perNode, `millstream_store_free_bytes{…}`},
 		{"Disk write, 99th percentile", "s", perNode,

@@ -97,8 +97,9 @@ func (q query) lacking(metrics string) (missing []string) {
 func TestMetricsAreThere(t *testing.T) {
 	t.Parallel()
 	keys := harness.NewKeys(t)
-	member := harness.StartServer(t, t.TempDir(), "--nats-tls-cert", keys.Cert, "--nats-tls-key", keys.Key, "--connect-files", t.TempDir())
-	millstream(t, "", "topic", "create", "orders", "--addr", member.GRPC())
+	member := harness.StartServer(t, t.TempDir(), "--nats-tls-cert", keys.Cert, "--nats-tls-key", keys.Key, "--connect-files", t.TempDir(),
+		"--object-store-url", t.TempDir())
+	millstream(t, "", "topic", "create", "orders", "--config", "remote.storage.enable=true", "--addr", member.GRPC())
 	millstream(t, "", "bench", "produce", "--for", "100ms", "--rate", "100", "--brokers", member.Kafka())
 	millstream(t, "", "connect", "create", "--http", member.HTTP(),
 		save(t, t.TempDir(), "orders.json", `{"name": "orders", "config": {"connector.class": "generator", "topic": "orders"}}`))
@@ -170,6 +171,8 @@ tests:
       - {series: 'millstream_group_members{job="millstream", instance="a", group="g"}', values: 1x9 0x20}
       - {series: 'millstream_group_lag_seconds{job="millstream", instance="a", group="abandoned"}', values: 900x30}
       - {series: 'millstream_group_members{job="millstream", instance="a", group="abandoned"}', values: 0x30}
+      - {series: 'millstream_tiering_upload_overdue_seconds{job="millstream", instance="a"}', values: 60x9 1000x20}
+      - {series: 'millstream_tiering_waiting_partitions{job="millstream", instance="d"}', values: 0x9 3x20}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 9m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -180,6 +183,7 @@ tests:
           - {labels: '{alertname="MillstreamMemberDown"}', value: 1}
           - {labels: '{alertname="MillstreamMemberGone"}', value: 1}
           - {labels: '{alertname="MillstreamStoreFenced"}', value: 1}
+          - {labels: '{alertname="MillstreamUploadsLag"}', value: 2}
     alert_rule_test:
       - alertname: MillstreamStoreFenced
         eval_time: 10m

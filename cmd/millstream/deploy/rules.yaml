@@ -207,6 +207,21 @@ groups:
         annotations:
           summary: "Records have waited {{ $value | humanizeDuration }} for the group {{ $labels.group }}."
           description: "millstream group lag shows the partitions and their consumers."
+      # A lag up to a topic's segment.ms is normal.
+      - alert: MillstreamUploadsLag
+        expr: millstream_tiering_upload_overdue_seconds > 900 or millstream_tiering_waiting_partitions > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Uploads to the object store fail or lag on {{ $labels.instance }}, so its disk fills."
+          description: "millstream cluster health has the store's error; millstream txn ls shows transactions that hold uploads back."
+      - alert: MillstreamRemoteReadsFail
+        expr: increase(millstream_tiering_read_errors_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read remote segments."
+          description: "millstream cluster health names the object and the cause."
       - alert: MillstreamCertificateExpires
         expr: millstream_security_certificate_expiry_seconds - time() < 14 * 86400
         for: 5m

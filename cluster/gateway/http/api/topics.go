@@ -39,6 +39,7 @@ type shownPartition struct {
 	End       record.Offset     `json:"end"`
 	Bytes     int64             `json:"bytes"`
 	NewestMs  int64             `json:"newest_ms"`
+	Tiering   *broker.Tiering   `json:"tiering,omitempty"`
 	Error     string            `json:"error,omitempty"`
 }
 
@@ -105,7 +106,7 @@ func (c call) respondWithTopic(status int, name string) error {
 	}
 	s := shownTopic{Name: t.Name, Internal: t.Internal, Replicas: replicasOf(t), Configs: []shownConfig{}}
 	for n, l := range logs {
-		p := shownPartition{Partition: record.Partition(n), Start: l.Start, End: l.End, Bytes: l.Bytes, NewestMs: l.NewestMs}
+		p := shownPartition{Partition: record.Partition(n), Start: l.Start, End: l.End, Bytes: l.Bytes, NewestMs: l.NewestMs, Tiering: l.Tiering}
 		if lead := c.Port.Leader(c.Who, broker.TopicRef{Name: t.Name}, p.Partition); lead.Known {
 			p.Leader = lead.Member
 		}

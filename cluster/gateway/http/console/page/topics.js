@@ -3,11 +3,12 @@ import {path, send, watch} from './api.js';
 import {ask, confirm} from './dialog.js';
 import {h} from './dom.js';
 import {bytes, count, rate} from './format.js';
-import {all, live, sum, topicsOf} from './live.js';
+import {all, live, topicsOf} from './live.js';
 import {
   address, badge, button, card, changed, check, dotted, field, metrics, heading, input, link, loaded, named, number, search, table, tabs,
 } from './parts.js';
 import {recordsView, writeRecord} from './records.js';
+import {sizeMetrics, tieringCard, uploadProblem} from './tiering.js';
 import {traceView} from './trace.js';
 
 // pairs reads lines of name=value.
@@ -63,7 +64,11 @@ function partitionsView(name, topic) {
     ],
     run: ({n}) => send('PATCH', path`topics/${name}`, {partitions: +n}).then(topic.refresh),
   });
-  return () => card('Partitions', topic.data && button('Add partitions', add), loaded(topic, t => list(t.partitions)));
+  const tiering = tieringCard();
+  return () => [
+    card('Partitions', topic.data && button('Add partitions', add), loaded(topic, t => list(t.partitions))),
+    tiering(topic.data?.partitions),
+  ];
 }
 
 function readersView(name) {
@@ -110,7 +115,8 @@ export function topicPage(signal, name, tab = 'records', ...place) {
         actions: button('Write a record', () => writeRecord(name, records?.refresh), {class: 'primary'}),
       }),
       metrics(['Records', count(now?.records)], ['Written', rate(now?.rate)], ['Partitions', count(partitions?.length)],
-        ['Size', bytes(partitions && sum(partitions, 'bytes'))]),
+        ...sizeMetrics(partitions)),
+      uploadProblem(partitions),
       tabs('topic', name, tab, ['Records', 'Follow', 'Partitions', 'Readers', 'Settings']),
       h('div.page', {key: tab}, view()),
     ];

@@ -1,0 +1,12 @@
+// Tiering measures tiered storage against SeaweedFS, which runs on the same machine and so shares its CPUs and its disk. It needs
+// the build tag integration, and the program weed.
+//
+// The parts:
+//   - scan: a Kafka consumer reads a topic that is only in the store, from a restarted node with an empty cache. The baseline is ten
+//     parallel GETs of 8 MiB each over the same objects. Both run again through a proxy that adds 30 ms to each request. A scan of
+//     a local topic shows what the consumer itself can take.
+//   - produce: a producer writes as fast as it can to a local topic, and to a tiered one. uploaded_share is how much was uploaded
+//     when it finished. The node's CPU time includes the remaining uploads.
+//   - move: the only replica of a large partition with 200 MB local moves to another node, at the default throttle.
+//   - memory: the node's live heap with a number of small remote segments, and with ten times as many.
+package main

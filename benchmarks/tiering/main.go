@@ -1,0 +1,85 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/benchmarks/measure"
+	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/benchmarks/standalone"
+	"github.com/millstream-io/millstream/tests/servers"
+)
+
+const (
+	allParts  = "scan,produce,move,memory"
+	partLimit = time.Hour
+)
+
+type settings struct {
+	measure.Settings
+	parts               string
+	mb, moveMB, localMB int64
+	segmentBytes        int64
+	segments            int64
+	partitions          int
+	binary              string
+}
+
+func main() {
+	var c settings
+	c.Register(flag.CommandLine)
+	flag.StringVar(&c.parts, "parts", allParts, "what is measured")
+	flag.Int64Var(&c.mb, "mb", 1000, "megabytes that are scanned, and produced")
+	flag.IntVar(&c.partitions, "partitions", 4, "partitions of those topics")
+	flag.Int64Var(&c.moveMB, "move-mb", 20_000, "megabytes of the partition that moves")
+	flag.Int64Var(&c.localMB, "local-mb", 200, "its local retention in megabytes")
+	flag.Int64Var(&c.segmentBytes, "segment-bytes", 64<<20, "size of a segment")
+	flag.Int64Var(&c.segments, "segments", 2000, "remote segments at the first measurement of memory")
+	flag.StringVar(&c.binary, "binary", "", "the program to measure, in place of this checkout's")
+	measure.Main(func(out io.Writer) error { return run(c, out) })
+}
+
+func run(c settings, w io.Writer) error {
+	restore, err := c.Prepare()
+	if err != nil {
+		return err
+	}
+	defer restore()
+	if c.Quick {
+		c.mb, c.partitions, c.moveMB, c.localMB, c.segmentBytes, c.segments = 8, 2, 8, 2, 1<<20, 8
+	}
+	dir, remove, err := server.Scratch(c.Dir, &c.binary)
+	if err != nil {
+		return err
+	}
+	defer remove()
+	out := measure.NewResults(w, "tiered storage on SeaweedFS", c.Dir)
+	parts := map[string]func(*bench, context.Context){
+		"scan": (*bench).scan, "produce": (*bench).produce, "move": (*bench).move, "memory": (*bench).memory,
+	}
+	for name := range strings.SplitSeq(c.parts, ",") {
+		if parts[name] == nil {
+			return fmt.Errorf("-parts: %q is none of %s", name, allParts)
+		}
+		err := standalone.Run(func(t *standalone.TB) error {
+			t.Cleanup(servers.StopAll)
+			ctx, cancel := context.WithTimeout(context.Background(), partLimit)
+			defer cancel()
+			parts[name](&bench{settings: c, t: t, out: out, dir: dir, weed: servers.SharedSeaweedFS(t)}, ctx)
+			return nil
+		})
+		if errors.Is(err, standalone.ErrMissing) {
+			out.Note("left out: %v", err)
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	out.Table()
+	return nil
+}
