@@ -287,11 +287,7 @@ func TestDocumentsHaveEverySetting(t *testing.T) {
 		}
 	}
 	same(t, "settings of a server", firstCells(t, "docs/operating.md", "## Configuration"), keys)
-	told := slices.DeleteFunc(firstCells(t, "docs/kafka.md", "## Topic settings"), func(key string) bool {
-		return key == "remote.storage.enable"
-	})
-	there := slices.DeleteFunc(config.Keys(), func(key string) bool { return key == "remote.storage.enable" }) // told in the text
-	same(t, "settings of a topic", told, there)
+	same(t, "settings of a topic", firstCells(t, "docs/kafka.md", "## Topic settings"), config.Keys())
 }
 
 // Goal: what the documents say of a running member is true: the lines of the page on the command line work in their order,

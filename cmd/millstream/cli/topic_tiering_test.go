@@ -38,7 +38,7 @@ func TestTieringIsShown(t *testing.T) {
 	}
 	cmd("", "topic create clicks --config remote.storage.enable=true --config local.retention.ms=1 --config segment.ms=1")
 	cmd("a\nb\nc\n", "produce clicks")
-	shows("topic describe clicks", `\n0 +3 +\d+ +3 +\d+ +\d +none`)
+	shows("topic describe clicks", `\n0\s+3\s+\d+\s+3\s+\d+\s+\d\s+none`)
 
 	files, _ := filepath.Glob(filepath.Join(dir, "objects/tiered/*/topics/*/0/*"))
 	var size int64

@@ -159,7 +159,7 @@ func (c contract) keys() {
 	const odd = ".hidden/a b+c%2F&d=é#"
 	c.put(odd, []byte(odd))
 	c.holds(odd, []byte(odd))
-	for _, key := range []string{"", ".", "..", "../x", "a/../../x", "/x", "a//b", "a/", `..\x`, "a\n", "\xff", strings.Repeat("a/", 500) + "a"} {
+	for _, key := range []string{"", ".", "..", "../x", "a/../../x", "/x", "a//b", "a/", `..\x`, "a\n", "\xff", strings.Repeat("a", 999)} {
 		_, err := c.store.Stat(c.Context(), key)
 		for _, err := range []error{
 			err, objectstore.PutBytes(c.Context(), c.store, key, nil), c.store.Get(c.Context(), key, 0, make([]byte, 1)),

@@ -64,6 +64,25 @@ storage:
 log:
   level: info
   format: json
+object_store:
+  url: ""
+  cache_bytes: 1073741824
+s3:
+  endpoint: ""
+  region: ""
+  addressing: ""
+  ca: ""
+  access_key_id: ""
+  secret_access_key: ""
+  profile: ""
+  role: ""
+backup:
+  url: ""
+  allowed: ""
+  interval: 0s
+  keep: 0
+  keep_for: 0s
+  rate: 0
 sql:
   file: ""
   max_queries: 1000
