@@ -89,6 +89,9 @@ func (b *bench) plainGets(ctx context.Context, store objectstore.Store) float64 
 			ranges = append(ranges, byteRange{object.Key, offset, min(getBytes, object.Size-offset)})
 		}
 	}
+	if total < b.mb*megabyte {
+		b.t.Fatalf("INVALID: the store lists %d bytes of %d MB", total, b.mb)
+	}
 	var workers sync.WaitGroup
 	var taken atomic.Int64
 	errs, began := make([]error, parallelGets), time.Now()

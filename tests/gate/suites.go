@@ -149,7 +149,7 @@ func slowSuites() []step {
 			goTest{packages: "./" + strings.ReplaceAll(gateways, " ", " ./"), onlyMarked: true}),
 		suite("slow/cli", 40, "cmd/millstream cmd/millstream/cli", nil,
 			goTest{packages: "./cmd/millstream ./cmd/millstream/cli", onlyMarked: true}),
-		suite("objectstore", 35, "state/objectstore/... tests/servers", []string{"weed"}, goTest{packages: "./state/objectstore/s3"}),
+		suite("objectstore", 40, "state/objectstore/... tests/servers", []string{"weed"}, goTest{packages: "./state/objectstore/s3"}),
 		suite("slow/gate", 15, "tests/gate tests/integration .ci", []string{"gcc"}, goTest{packages: "./tests/gate", onlyMarked: true}),
 		suite("race/cluster", 240, "cluster", []string{"gcc"}, underRace(inFakeTime(goTest{onlyMarked: true}))),
 		onlyFull(suite("race/suites", 0, "", slices.Concat(diskTools, servers, []string{"gcc", "kcat"}), underRace(goTest{

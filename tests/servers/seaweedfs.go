@@ -74,7 +74,15 @@ func SharedSeaweedFS(t testing.TB) *SeaweedFS {
 		s := &SeaweedFS{Server: New(t)}
 		s.Endpoint, s.Secured = "http://"+s.Address, s.secure(t)
 		client := s.Client(t)
-		s.Start(t, func() bool { return s.listens() && takesWrites(client) }, program, s.arguments(t)...)
+		// The master lets the first write through, and holds later ones until it has run for 15 seconds.
+		writes := 0
+		ready := func() bool {
+			if s.listens() && takesWrites(client) {
+				writes++
+			}
+			return writes == 2
+		}
+		s.Start(t, ready, program, s.arguments(t)...)
 		return s
 	})
 }
@@ -97,6 +105,9 @@ func (s *SeaweedFS) arguments(t testing.TB) []string {
 	} {
 		_, port, _ := net.SplitHostPort(harness.FreeAddress(t))
 		args = append(args, "-"+flag+"="+port)
+		if part, ok := strings.CutSuffix(flag, ".port.grpc"); ok {
+			s.leftovers = append(s.leftovers, "/tmp/seaweedfs-"+part+"-grpc-"+port+".sock")
+		}
 	}
 	return args
 }

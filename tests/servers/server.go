@@ -67,9 +67,10 @@ type Server struct {
 	// StopWith ends it quickly and with its children. nil: it is killed.
 	StopWith os.Signal
 
-	starting sync.Mutex // tests that run concurrently may all find it stopped
-	cmd      *exec.Cmd
-	ended    chan struct{}
+	starting  sync.Mutex // tests that run concurrently may all find it stopped
+	cmd       *exec.Cmd
+	ended     chan struct{}
+	leftovers []string // files that it creates outside Dir
 }
 
 // New makes the folder and finds the port. Both last until StopAll.
@@ -193,6 +194,9 @@ func StopAll() {
 	for _, s := range all.servers {
 		s.Stop()
 		_ = os.RemoveAll(s.Dir)
+		for _, name := range s.leftovers {
+			_ = os.Remove(name)
+		}
 	}
 	all.servers = nil
 	all.shared.Clear()
