@@ -10,7 +10,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/observe/traffic"
-	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -261,22 +260,9 @@ func (l local) DescribeConfigs(_ context.Context, topics []string) ([]client.Top
 	}
 	out := make([]client.TopicConfigs, len(topics))
 	for i, d := range l.port().DescribeConfigs(l.who(), ask) {
-		out[i] = client.TopicConfigs{Topic: topics[i], Err: d.Err}
-		for _, e := range d.Entries {
-			out[i].Entries = append(out[i].Entries, client.ConfigEntry{
-				Key: e.Key, Value: e.Value, Default: e.Default, Source: sourceName(e.Source),
-				ReadOnly: e.ReadOnly, Doc: e.Doc, Note: e.Note,
-			})
-		}
+		out[i] = client.TopicConfigs{Topic: topics[i], Entries: clientEntries(d.Entries), Err: d.Err}
 	}
 	return out, nil
-}
-
-func sourceName(s config.Source) string {
-	if s == config.SourceTopic {
-		return "topic"
-	}
-	return "default"
 }
 
 // Close implements client.Transport; there is no connection.

@@ -2,11 +2,11 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -15,13 +15,7 @@ import (
 func (l local) AlterConfigs(ctx context.Context, c []client.ConfigChange, validateOnly bool) ([]client.TopicAnswer, error) {
 	changes := make([]broker.AlterConfig, len(c))
 	for i, ch := range c {
-		changes[i] = broker.AlterConfig{Type: broker.ResourceTopic, Name: ch.Topic}
-		for k, v := range ch.Set {
-			changes[i].Ops = append(changes[i].Ops, config.Op{Key: k, Verb: config.Set, Value: &v})
-		}
-		for _, k := range ch.Delete {
-			changes[i].Ops = append(changes[i].Ops, config.Op{Key: k, Verb: config.Delete})
-		}
+		changes[i] = broker.AlterConfig{Type: broker.ResourceTopic, Name: ch.Topic, Ops: configOps(ch.Set, ch.Delete)}
 	}
 	a, err := broker.Await(ctx, func(done func([]broker.AlteredConfig)) {
 		l.port().AlterConfigs(l.who(), changes, validateOnly, l.m.by(ctx), done)
@@ -69,7 +63,9 @@ func (l local) ListGroups(ctx context.Context) ([]client.GroupListing, error) {
 	}
 	out := make([]client.GroupListing, len(a.groups))
 	for i, g := range a.groups {
-		out[i] = client.GroupListing{Name: g.Name, State: g.State.String(), ProtocolType: g.ProtocolType, Members: g.Members}
+		out[i] = client.GroupListing{
+			Name: g.Name, State: g.State.String(), ProtocolType: g.ProtocolType, Members: g.Members, Kind: g.Kind.String(),
+		}
 	}
 	return out, nil
 }
@@ -86,7 +82,10 @@ func (l local) DescribeGroups(ctx context.Context, names []string) ([]client.Gro
 	for i, d := range a {
 		out[i] = client.GroupDescription{
 			Name: d.Name, State: d.State.String(), Generation: d.Generation, ProtocolType: d.ProtocolType,
-			Protocol: d.Protocol, Err: d.Err,
+			Protocol: d.Protocol, Err: d.Err, Kind: d.Kind.String(), AssignmentEpoch: d.AssignmentEpoch,
+		}
+		for _, t := range d.ShareTopics {
+			out[i].ShareTopics = append(out[i].ShareTopics, t.Topic)
 		}
 		if d.Err == nil {
 			out[i].Coordinator = d.Coordinator
@@ -96,7 +95,7 @@ func (l local) DescribeGroups(ctx context.Context, names []string) ([]client.Gro
 				WithHint("check the name with a group listing")
 		}
 		for _, m := range d.Members {
-			out[i].Members = append(out[i].Members, clientMember(d.ProtocolType, m))
+			out[i].Members = append(out[i].Members, clientMember(d.Description, m))
 		}
 		for _, e := range d.Journal {
 			out[i].Journal = append(out[i].Journal, client.JournalLine{
@@ -107,14 +106,18 @@ func (l local) DescribeGroups(ctx context.Context, names []string) ([]client.Gro
 	return out, nil
 }
 
-func clientMember(protocolType string, m group.DescribedMember) client.GroupMember {
+func clientMember(d group.Description, m group.DescribedMember) client.GroupMember {
 	of := client.GroupMember{
 		ID: m.ID, Instance: m.Instance, ClientID: m.ClientID, ClientHost: m.ClientHost,
 		SessionTimeout: m.Session, RebalanceTimeout: m.Rebalance,
+		Epoch: m.Epoch, Classic: m.Classic, Rack: m.Rack, Topics: slices.Clone(m.Topics), Pattern: m.Pattern,
 	}
-	parts, _ := group.Assigned(protocolType, m.Assignment) // bytes that are not understood name none
+	parts, _ := d.PartitionsOf(m) // bytes that are not understood name none
 	for _, p := range parts {
 		of.Partitions = append(of.Partitions, client.TopicPartition(p))
+	}
+	for _, p := range broker.TargetOf(m) {
+		of.Target = append(of.Target, client.TopicPartition(p))
 	}
 	return of
 }

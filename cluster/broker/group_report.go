@@ -6,6 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // GroupReport describes a group that this node coordinates, including the history of its state, for which the Kafka protocol has
@@ -20,6 +21,10 @@ type GroupReport struct {
 	Assignments []GroupAssignment `json:"assignments"` // one for each group member; never null
 	Positions   int               `json:"positions"`   // committed offsets
 	Journal     []GroupEvent      `json:"journal"`     // the latest events, oldest first; never null
+
+	// Kind is "classic", "consumer" (KIP-848) or "share" (KIP-932). For the last two, Generation is the group epoch.
+	Kind            string `json:"kind"`
+	AssignmentEpoch int32  `json:"assignment_epoch,omitzero"` // the group epoch for which the target assignment was computed
 }
 
 // GroupAssignment is one group member and its partitions by topic, ascending. The partitions are nil during a rebalance, and for
@@ -30,6 +35,13 @@ type GroupAssignment struct {
 	Client     string             `json:"client"`
 	Host       string             `json:"host"`
 	Partitions map[string][]int32 `json:"partitions"`
+
+	// Members of consumer and share groups also have these.
+	Epoch   int32              `json:"epoch,omitzero"`
+	Classic bool               `json:"classic,omitzero"` // it uses the classic protocol in a consumer group
+	Topics  []string           `json:"topics,omitempty"` // subscribed by name
+	Pattern string             `json:"pattern,omitzero"`
+	Target  map[string][]int32 `json:"target,omitzero"` // its partitions once the group is stable
 }
 
 // GroupEvent is an entry of a group's journal. Member is the group member that caused it, if any.
@@ -73,20 +85,42 @@ func Inspect(ctx context.Context, p Groups, now time.Time, who Who, name string)
 func reportOf(d DescribedGroup) GroupReport {
 	r := GroupReport{
 		Name: d.Name, State: d.State.String(), Type: d.ProtocolType, Protocol: d.Protocol, Generation: d.Generation,
-		Members: len(d.Members), Positions: d.Positions,
+		Members: len(d.Members), Positions: d.Positions, Kind: d.Kind.String(), AssignmentEpoch: d.AssignmentEpoch,
 		Assignments: make([]GroupAssignment, len(d.Members)), Journal: make([]GroupEvent, len(d.Journal)),
 	}
 	for i, of := range d.Members {
-		r.Assignments[i] = GroupAssignment{Member: of.ID, Instance: of.Instance, Client: of.ClientID, Host: of.ClientHost}
-		if parts, ok := group.Assigned(d.ProtocolType, of.Assignment); ok && d.State == group.Stable {
-			r.Assignments[i].Partitions = map[string][]int32{}
-			for _, p := range parts {
-				r.Assignments[i].Partitions[p.Topic] = append(r.Assignments[i].Partitions[p.Topic], int32(p.Partition))
-			}
+		a := GroupAssignment{
+			Member: of.ID, Instance: of.Instance, Client: of.ClientID, Host: of.ClientHost,
+			Epoch: of.Epoch, Classic: of.Classic, Topics: of.Topics, Pattern: of.Pattern,
 		}
+		if parts, ok := d.PartitionsOf(of); ok {
+			a.Partitions = partitionsByTopic(parts)
+		}
+		if d.Kind != group.KindClassic {
+			a.Target = partitionsByTopic(TargetOf(of))
+		}
+		r.Assignments[i] = a
 	}
 	for i, e := range d.Journal {
 		r.Journal[i] = GroupEvent{At: e.At, Generation: e.Generation, Member: e.Member, What: e.What}
 	}
 	return r
+}
+
+// TargetOf returns the target assignment of a member, ascending.
+func TargetOf(m group.DescribedMember) (parts []group.TopicPartition) {
+	for _, t := range m.Target {
+		for _, n := range t.Partitions {
+			parts = append(parts, group.TopicPartition{Topic: t.Topic, Partition: record.Partition(n)})
+		}
+	}
+	return parts
+}
+
+func partitionsByTopic(parts []group.TopicPartition) map[string][]int32 {
+	byTopic := map[string][]int32{}
+	for _, p := range parts {
+		byTopic[p.Topic] = append(byTopic[p.Topic], int32(p.Partition))
+	}
+	return byTopic
 }

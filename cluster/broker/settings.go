@@ -17,6 +17,32 @@ type Loggers interface {
 	Alter(ops []config.Op, validateOnly bool) error
 }
 
+// DescribeSettings lists the settings of a group through any port, or the cluster-wide defaults if group is empty.
+func DescribeSettings(p Port, who Who, group string) ([]config.Entry, error) {
+	d := p.DescribeConfigs(who, []ConfigResource{{Type: settingsType(group), Name: group}})[0]
+	return slices.DeleteFunc(d.Entries, func(e config.Entry) bool { return group == "" && !config.IsClusterKey(e.Key) }), d.Err
+}
+
+// AlterSettings changes what DescribeSettings lists. It does not block. Unlike Kafka's requests, it rejects the deletion of an unknown
+// key, which is likely misspelled.
+func AlterSettings(p Port, who Who, group string, ops []config.Op, validateOnly bool, deadline time.Time, done func(error)) {
+	for _, op := range ops {
+		if group == "" && op.Verb == config.Delete && !config.IsClusterKey(op.Key) {
+			done(config.NotDynamic(op.Key))
+			return
+		}
+	}
+	change := []AlterConfig{{Type: settingsType(group), Name: group, Ops: ops}}
+	p.AlterConfigs(who, change, validateOnly, deadline, func(a []AlteredConfig) { done(a[0].Err) })
+}
+
+func settingsType(group string) ResourceType {
+	if group == "" {
+		return ResourceBroker
+	}
+	return ResourceGroup
+}
+
 // ConfiguredGroups implements Metadata.
 func (c Catalog) ConfiguredGroups(Who) []string { return slices.Sorted(maps.Keys(c.Table().Groups)) }
 

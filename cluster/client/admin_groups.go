@@ -112,7 +112,7 @@ type OffsetMove struct {
 
 // Reset says which positions of a group move, and where to. Parts nil means all that the group has committed;
 // others may be new to it. Shift moves by that many offsets from what is committed, or from the end where nothing
-// is, back where it is negative; it is used where To is the zero Start.
+// is, back where it is negative; it is used where To is the zero Start. Of a share group, the start offsets move.
 type Reset struct {
 	Parts []TopicPartition
 	To    Start
@@ -123,11 +123,19 @@ type Reset struct {
 // lies outside of it becomes the nearer end. Errors: fault.InvalidRequest for a reset that moves nowhere,
 // fault.GroupIDNotFound where the group has no positions to move, fault.UnknownTopicOrPartition.
 func (c *Client) PlanReset(ctx context.Context, group string, r Reset) ([]OffsetMove, error) {
+	store, err := c.offsetStoreOf(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	return c.planReset(ctx, store, group, r)
+}
+
+func (c *Client) planReset(ctx context.Context, store offsetStore, group string, r Reset) ([]OffsetMove, error) {
 	if r.To == (Start{}) && r.Shift == 0 {
 		return nil, fault.New(fault.InvalidRequest, "the reset of group %q says not where to", group).
 			WithHint("set To or Shift")
 	}
-	old, err := c.GroupOffsets(ctx, group, r.Parts...)
+	old, err := store.get(ctx, group, r.Parts...)
 	if err != nil {
 		return nil, err
 	}
@@ -183,7 +191,11 @@ func (r Reset) target(old GroupOffset, a []OffsetAnswer) (record.Offset, error) 
 // ResetGroup does what PlanReset tells, and returns it. The group must have no members. Errors: PlanReset's and
 // SetGroupOffsets'.
 func (c *Client) ResetGroup(ctx context.Context, group string, r Reset) ([]OffsetMove, error) {
-	moves, err := c.PlanReset(ctx, group, r)
+	store, err := c.offsetStoreOf(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	moves, err := c.planReset(ctx, store, group, r)
 	if err != nil {
 		return nil, err
 	}
@@ -191,5 +203,5 @@ func (c *Client) ResetGroup(ctx context.Context, group string, r Reset) ([]Offse
 	for i, m := range moves {
 		o[i] = GroupOffset{TopicPartition: m.TopicPartition, Offset: m.New, LeaderEpoch: record.NoEpoch}
 	}
-	return moves, c.SetGroupOffsets(ctx, group, o...)
+	return moves, store.set(ctx, group, o...)
 }

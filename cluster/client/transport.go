@@ -231,8 +231,8 @@ type TopicConfigs struct {
 	Err     error
 }
 
-// ConfigEntry is one key of a topic's configuration. Source says where the value comes from: "default" or
-// "topic". Note says why a value that was set on the topic has no effect, or less than it says.
+// ConfigEntry is one key of a configuration. Source says where the value comes from: "default", "cluster", "topic" or
+// "group". Note says why a value that was set on the topic has no effect, or less than it says.
 type ConfigEntry struct {
 	Key      string
 	Value    string

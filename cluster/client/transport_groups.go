@@ -45,9 +45,10 @@ type TopicPartition struct {
 // empty for one that has only ever had positions.
 type GroupListing struct {
 	Name         string
-	State        string // Empty, PreparingRebalance, CompletingRebalance or Stable
+	State        string // Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling or Stable
 	ProtocolType string
 	Members      int
+	Kind         string // GroupClassic, GroupConsumer or GroupShare
 }
 
 // GroupDescription tells what a group is. Coordinator is the member that keeps it. Journal is what happened last, oldest
@@ -62,6 +63,10 @@ type GroupDescription struct {
 	Members      []GroupMember
 	Journal      []JournalLine
 	Err          error
+
+	Kind            string   // as in GroupListing; in consumer and share groups, Generation is the group epoch
+	AssignmentEpoch int32    // the group epoch for which the target assignment was computed
+	ShareTopics     []string // the topics on which a share group has a queue, ascending
 }
 
 // GroupMember is one member of a group. Instance is empty for a member that is not static. Partitions are what it was
@@ -72,6 +77,14 @@ type GroupMember struct {
 	ClientID, ClientHost             string
 	SessionTimeout, RebalanceTimeout time.Duration
 	Partitions                       []TopicPartition
+
+	// Members of consumer and share groups also have these.
+	Epoch   int32
+	Classic bool // it uses the classic protocol in a consumer group
+	Rack    string
+	Topics  []string         // subscribed by name
+	Pattern string           // subscribed by regular expression
+	Target  []TopicPartition // its partitions once the group is stable
 }
 
 // JournalLine is something that happened to a group. Member is who caused it, empty for nobody.

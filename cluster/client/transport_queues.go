@@ -120,6 +120,8 @@ type QueueCounts struct {
 	Redelivered int64 // of those, delivered more than once
 	GivenUp     int64 // since the queue was created
 	Takers      int64 // Take requests that are waiting for records
+	Dropped     int64 // reached the delivery limit without a dead-letter topic
+	Removed     int64 // deleted by retention before they were done
 }
 
 // QueuePartition is the state of a queue in one partition. Err says why the state is unknown: fault.UnknownQueue means that the

@@ -29,7 +29,9 @@ var apiNames = [...]string{
 	47: "offset_delete", 48: "describe_client_quotas", 49: "alter_client_quotas", 55: "describe_quorum",
 	57: "update_features", 60: "describe_cluster", 61: "describe_producers", 65: "describe_transactions",
 	66: "list_transactions", 68: "consumer_group_heartbeat", 69: "consumer_group_describe",
-	75: "describe_topic_partitions",
+	64: "unregister_broker", 74: "list_config_resources", 75: "describe_topic_partitions",
+	76: "share_group_heartbeat", 77: "share_group_describe", 78: "share_fetch", 79: "share_acknowledge",
+	90: "describe_share_group_offsets", 91: "alter_share_group_offsets", 92: "delete_share_group_offsets",
 }
 
 // kafkaMeter counts what the Kafka door does.

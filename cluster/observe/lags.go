@@ -9,6 +9,7 @@ const maxLags = 2048
 type Lag struct {
 	Group   string // valid UTF-8
 	App     bool   // the group is that of an application on the cluster's nodes
+	Kind    string // classic, consumer or share; empty for a sum of groups
 	Members int64
 	Records int64
 	Seconds float64
@@ -16,13 +17,14 @@ type Lag struct {
 
 // The metrics of groups, on the node that coordinates them.
 var (
+	groupInfo       = describe("millstream_group_info", "Always 1; kind is classic, consumer or share.", "group", "kind")
 	groupMembers    = describe("millstream_group_members", "Consumers in a group.", "group")
-	groupLag        = describe("millstream_group_lag_records", "Records after the committed offsets of a group.", "group")
+	groupLag        = describe("millstream_group_lag_records", "Records that a group has not committed or acknowledged.", "group")
 	groupLagSeconds = describe("millstream_group_lag_seconds", "Minimum time that the oldest unread record has been in the log.", "group")
 	appLag          = describe("millstream_app_lag_records", "Records after the committed offsets of an application.", "app")
 	appLagSeconds   = describe("millstream_app_lag_seconds", "Minimum time that the oldest unread record has been in the log.", "app")
 
-	lagMetrics = []*prometheus.Desc{groupMembers, groupLag, groupLagSeconds, appLag, appLagSeconds}
+	lagMetrics = []*prometheus.Desc{groupInfo, groupMembers, groupLag, groupLagSeconds, appLag, appLagSeconds}
 )
 
 func (s sink) lags(all []Lag) {
@@ -44,6 +46,9 @@ func (s sink) lag(l Lag) {
 		s.gauge(appLag, float64(l.Records), l.Group)
 		s.gauge(appLagSeconds, l.Seconds, l.Group)
 		return
+	}
+	if l.Kind != "" {
+		s.gauge(groupInfo, 1, l.Group, l.Kind)
 	}
 	s.gauge(groupMembers, float64(l.Members), l.Group)
 	s.gauge(groupLag, float64(l.Records), l.Group)

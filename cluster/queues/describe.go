@@ -55,6 +55,7 @@ func (c Caller) DescribeQueue(ctx context.Context, q client.QueueName, oldest in
 		d.Partitions = append(d.Partitions, p)
 		d.Waiting, d.Delayed, d.Out = d.Waiting+p.Waiting, d.Delayed+p.Delayed, d.Out+p.Out
 		d.Redelivered, d.GivenUp = d.Redelivered+p.Redelivered, d.GivenUp+p.GivenUp
+		d.Dropped, d.Removed = d.Dropped+p.Dropped, d.Removed+p.Removed
 		d.Takers = max(d.Takers, p.Takers) // a take waits at every partition
 	}
 	return d, nil
@@ -80,7 +81,7 @@ func partitionOf(n record.Partition, d queue.Description) client.QueuePartition 
 		Partition: n, Floor: d.Floor.Next, Next: d.Delivered.Next, Hold: string(d.Hold),
 		QueueCounts: client.QueueCounts{
 			Waiting: d.Pending, Delayed: int64(d.Delayed), Out: int64(d.Out), Redelivered: int64(d.Redelivered),
-			GivenUp: d.GivenUp, Takers: int64(d.Waiting),
+			GivenUp: d.GivenUp, Dropped: d.Dropped, Removed: d.Removed, Takers: int64(d.Waiting),
 		},
 	}
 	if d.Detail != "" && p.Hold != "" {

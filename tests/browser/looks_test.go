@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // serious lists what axe-core finds to be serious or worse.
@@ -27,7 +28,7 @@ var sights = []sight{
 	{"write", "topics/orders/partitions", func(b *tab) { b.press("Write a record") }},
 	{"follow", "topics/orders/follow", func(b *tab) { b.press("Follow the next"); b.await("document.querySelector('.steps')") }},
 	{"settings", "topics/orders/settings", nil},
-	{"groups", "groups", nil},
+	{"groups", "groups", func(b *tab) { b.sees("tbody tr", "packerssharestable") }},
 	{"reset", "groups/billing", func(b *tab) {
 		b.press("Reset offsets")
 		b.choose("To", "The end")
@@ -36,6 +37,7 @@ var sights = []sight{
 	}},
 	{"apps", "apps", nil},
 	{"group", "groups/billing", nil},
+	{"share-group", "groups/packers", func(b *tab) { b.sees("[aria-label=Settings]", "share.") }},
 	{"topology", "apps/order-counts", func(b *tab) { b.press("per-customer") }},
 	{"tasks", "apps/order-counts/tasks", nil},
 	{"stores", "apps/order-counts/stores", func(b *tab) { b.press("Query"); b.sees("footer", "rows") }},
@@ -54,6 +56,7 @@ func TestLooks(t *testing.T) {
 	s.post("/connectors", `{"name":"visitors","config":{"connector.class":"generator","topic":"clicks","rate":"200"}}`)
 	s.sell("web-shop")
 	s.read("mailer", "gift-cards", "gifts")
+	s.join(kgo.ShareGroup("packers"))
 	b := openTab(browser, t, s.HTTPAddr())
 	if *axe != "" {
 		source, err := os.ReadFile(*axe)

@@ -44,7 +44,7 @@ func openMember(t *testing.T) *shop {
 	t.Helper()
 	connectors := worker.Config{Plugins: []connect.Plugin{generator.Source()}}
 	m, err := cluster.Start(t.Context(), cluster.Config{
-		HTTP: "127.0.0.1:0", Schemas: languages.All(), Connect: &connectors, Filter: expression.Filter,
+		HTTP: "127.0.0.1:0", Kafka: "127.0.0.1:0", Schemas: languages.All(), Connect: &connectors, Filter: expression.Filter,
 	})
 	check(t, err)
 	t.Cleanup(func() { check(t, m.Close()) })

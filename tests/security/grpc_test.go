@@ -98,6 +98,19 @@ var rpcTable = []rpcRow{
 	{method: "Groups/FetchOffsets", request: `{"group":"g@","partitions":[` + rpcPart + `]}`, needs: "describe group g@, describe topic t@"},
 	{method: "Groups/ResetOffsets", request: `{"group":"g@","topics":["t@"],"shift":"1"}`, needs: "read group g@, read topic t@"},
 
+	{method: "ShareGroups/AlterShareOffsets", request: `{"group":"s@","offsets":[` + rpcPart + `]}`, needs: "read group s@, read topic t@"},
+	{method: "ShareGroups/DescribeShareOffsets", request: `{"group":"s@"}`, needs: "describe group s@"},
+	{method: "ShareGroups/DeleteShareOffsets", request: `{"group":"s@","topics":["t@"]}`, needs: "delete group s@, read topic t@"},
+
+	{method: "Settings/DescribeSettings", request: `{"owner":{"cluster":true}}`, needs: "describe-configs cluster"},
+	{method: "Settings/DescribeSettings", request: `{"owner":{"group":"g@"}}`, needs: "describe-configs group g@"},
+	{method: "Settings/AlterSettings", request: `{"owner":{"cluster":true}}`, needs: "alter-configs cluster"},
+	{
+		method: "Settings/AlterSettings", request: `{"owner":{"group":"g@"},"ops":[{"key":"share.delivery.count.limit","value":"3"}]}`,
+		needs: "alter-configs group g@",
+	},
+	{method: "Settings/ListConfiguredGroups", needs: "describe-configs group g@", lists: true},
+
 	{method: "Transactions/ListTransactions", needs: "describe transactional-id x@", lists: true},
 	{method: "Transactions/DescribeTransaction", request: `{"transactionalId":"x@"}`, needs: "describe transactional-id x@"},
 	{method: "Transactions/InitTransactions", request: `{"transactionalId":"x@"}`, needs: "write transactional-id x@"},

@@ -235,6 +235,8 @@ var kafkaKeys = map[kmsg.Key]kafkaKey{
 		}
 	})},
 	kmsg.DescribeQuorum:       {"describe cluster", "31", nil},
+	kmsg.UpdateFeatures:       {"alter cluster", "31", nil},
+	kmsg.UnregisterBroker:     {"alter cluster", "31", nil},
 	kmsg.DescribeCluster:      {},
 	kmsg.DescribeProducers:    {"read topic", "Topics.Partitions.29", nil},
 	kmsg.DescribeTransactions: {"describe transactional-id", "TransactionStates.53", nil},

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -19,7 +20,9 @@ func (t *transport) ListGroups(ctx context.Context) ([]client.GroupListing, erro
 		return nil, t.refusal(ctx, err)
 	}
 	return convert(a.Groups, func(g *apiv1.ListedGroup) client.GroupListing {
-		return client.GroupListing{Name: g.Name, State: g.State, ProtocolType: g.ProtocolType, Members: int(g.Members)}
+		return client.GroupListing{
+			Name: g.Name, State: g.State, ProtocolType: g.ProtocolType, Members: int(g.Members), Kind: cmp.Or(g.Kind, client.GroupClassic),
+		}
 	}), nil
 }
 
@@ -36,14 +39,14 @@ func groupDescription(g *apiv1.GroupDescription) client.GroupDescription {
 	d := client.GroupDescription{
 		Name: g.Name, State: g.State, Generation: g.Generation, ProtocolType: g.ProtocolType, Protocol: g.Protocol,
 		Coordinator: record.MemberID(g.CoordinatorId), Err: wire.Refusal(g.Error),
+		Kind: cmp.Or(g.Kind, client.GroupClassic), AssignmentEpoch: g.AssignmentEpoch, ShareTopics: g.ShareTopics,
 		Members: convert(g.Members, func(m *apiv1.GroupMember) client.GroupMember {
 			return client.GroupMember{
 				ID: m.MemberId, Instance: m.InstanceId, ClientID: m.ClientId, ClientHost: m.ClientHost,
 				SessionTimeout:   time.Duration(m.SessionTimeoutMs) * time.Millisecond,
 				RebalanceTimeout: time.Duration(m.RebalanceTimeoutMs) * time.Millisecond,
-				Partitions: convert(m.Partitions, func(p *apiv1.TopicPartition) client.TopicPartition {
-					return client.TopicPartition{Topic: p.Topic, Partition: record.Partition(p.Partition)}
-				}),
+				Partitions:       convert(m.Partitions, clientPartition), Target: convert(m.TargetPartitions, clientPartition),
+				Epoch: m.MemberEpoch, Classic: m.Classic, Rack: m.Rack, Topics: m.SubscribedTopics, Pattern: m.SubscribedPattern,
 			}
 		}),
 		Journal: convert(g.Journal, func(e *apiv1.GroupEvent) client.JournalLine {
@@ -66,6 +69,10 @@ func (t *transport) DeleteGroups(ctx context.Context, names []string) ([]error, 
 		return nil, t.refusal(ctx, err)
 	}
 	return convert(a.Groups, func(r *apiv1.GroupResult) error { return wire.Refusal(r.Error) }), nil
+}
+
+func clientPartition(p *apiv1.TopicPartition) client.TopicPartition {
+	return client.TopicPartition{Topic: p.Topic, Partition: record.Partition(p.Partition)}
 }
 
 func partition(p client.TopicPartition) *apiv1.TopicPartition {

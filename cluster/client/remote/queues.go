@@ -108,7 +108,7 @@ func queuePartition(p *apiv1.QueuePartition) client.QueuePartition {
 func queueCounts(c *apiv1.QueueCounts) client.QueueCounts {
 	return client.QueueCounts{
 		Waiting: c.GetWaiting(), Delayed: c.GetDelayed(), Out: c.GetOut(), Redelivered: c.GetRedelivered(), GivenUp: c.GetGivenUp(),
-		Takers: c.GetTakers(),
+		Takers: c.GetTakers(), Dropped: c.GetDropped(), Removed: c.GetRemoved(),
 	}
 }
 

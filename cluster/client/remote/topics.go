@@ -83,12 +83,7 @@ func (t *transport) DescribeConfigs(ctx context.Context, topics []string) ([]cli
 	return convert(a.Topics, func(c *apiv1.TopicConfigs) client.TopicConfigs {
 		return client.TopicConfigs{
 			Topic: c.Topic, Err: wire.Refusal(c.Error),
-			Entries: convert(c.Entries, func(e *apiv1.ConfigEntry) client.ConfigEntry {
-				return client.ConfigEntry{
-					Key: e.Key, Value: e.Value, Default: e.Default, Source: e.Source, ReadOnly: e.ReadOnly, Doc: e.Doc,
-					Note: e.Note,
-				}
-			}),
+			Entries: convert(c.Entries, configEntry),
 		}
 	}), nil
 }
@@ -99,14 +94,7 @@ func (t *transport) AlterConfigs(ctx context.Context, c []client.ConfigChange, v
 	a, err := t.topics.AlterConfigs(t.with(ctx), &apiv1.AlterConfigsRequest{
 		ValidateOnly: validateOnly,
 		Topics: convert(c, func(c client.ConfigChange) *apiv1.TopicChange {
-			ch := &apiv1.TopicChange{Topic: c.Topic}
-			for k, v := range c.Set {
-				ch.Ops = append(ch.Ops, &apiv1.ConfigOp{Key: k, Verb: apiv1.ConfigVerb_CONFIG_VERB_SET, Value: v})
-			}
-			for _, k := range c.Delete {
-				ch.Ops = append(ch.Ops, &apiv1.ConfigOp{Key: k, Verb: apiv1.ConfigVerb_CONFIG_VERB_DELETE})
-			}
-			return ch
+			return &apiv1.TopicChange{Topic: c.Topic, Ops: configOps(c.Set, c.Delete)}
 		}),
 	})
 	if err != nil {

@@ -36,6 +36,8 @@ type transport struct {
 	txns       apiv1.TransactionsClient
 	queues     apiv1.QueueClient
 	access     apiv1.AccessClient
+	settings   apiv1.SettingsClient
+	shares     apiv1.ShareGroupsClient
 
 	failure atomic.Pointer[error] // the last of a handshake
 

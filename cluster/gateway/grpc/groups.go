@@ -40,7 +40,7 @@ func (s *groups) ListGroups(ctx context.Context, _ *apiv1.ListGroupsRequest) (*a
 	out := &apiv1.ListGroupsResponse{}
 	for _, g := range r.a {
 		out.Groups = append(out.Groups, &apiv1.ListedGroup{
-			Name: g.Name, State: g.State.String(), ProtocolType: g.ProtocolType, Members: int32(g.Members),
+			Name: g.Name, State: g.State.String(), ProtocolType: g.ProtocolType, Members: int32(g.Members), Kind: g.Kind.String(),
 		})
 	}
 	return out, nil
@@ -78,17 +78,24 @@ func descriptionOf(g broker.DescribedGroup) *apiv1.GroupDescription {
 	}
 	d := &apiv1.GroupDescription{
 		Name: g.Name, State: g.State.String(), Generation: g.Generation, ProtocolType: g.ProtocolType, Protocol: g.Protocol,
-		Positions: int32(g.Positions),
+		Positions: int32(g.Positions), Kind: g.Kind.String(), AssignmentEpoch: g.AssignmentEpoch,
+	}
+	for _, t := range g.ShareTopics {
+		d.ShareTopics = append(d.ShareTopics, t.Topic)
 	}
 	for _, m := range g.Members {
 		of := &apiv1.GroupMember{
 			MemberId: m.ID, InstanceId: m.Instance, ClientId: m.ClientID, ClientHost: m.ClientHost,
 			SessionTimeoutMs: uint32(m.Session.Milliseconds()), RebalanceTimeoutMs: uint32(m.Rebalance.Milliseconds()),
 			Metadata: m.Metadata, Assignment: m.Assignment,
+			MemberEpoch: m.Epoch, Classic: m.Classic, Rack: m.Rack, SubscribedTopics: m.Topics, SubscribedPattern: m.Pattern,
 		}
-		parts, _ := group.Assigned(g.ProtocolType, m.Assignment) // bytes that are not understood name none
+		parts, _ := g.PartitionsOf(m) // bytes that are not understood name none
 		for _, p := range parts {
 			of.Partitions = append(of.Partitions, &apiv1.TopicPartition{Topic: p.Topic, Partition: int32(p.Partition)})
+		}
+		for _, p := range broker.TargetOf(m) {
+			of.TargetPartitions = append(of.TargetPartitions, &apiv1.TopicPartition{Topic: p.Topic, Partition: int32(p.Partition)})
 		}
 		d.Members = append(d.Members, of)
 	}

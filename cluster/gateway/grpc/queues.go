@@ -132,6 +132,7 @@ func queueConfig(c client.QueueConfig) *apiv1.QueueConfig {
 func queueCounts(c client.QueueCounts) *apiv1.QueueCounts {
 	return &apiv1.QueueCounts{
 		Waiting: c.Waiting, Delayed: c.Delayed, Out: c.Out, Redelivered: c.Redelivered, GivenUp: c.GivenUp, Takers: c.Takers,
+		Dropped: c.Dropped, Removed: c.Removed,
 	}
 }
 

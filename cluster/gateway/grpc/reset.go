@@ -15,14 +15,15 @@ import (
 
 // ResetOffsets implements apiv1.GroupsServer.
 func (s *groups) ResetOffsets(ctx context.Context, r *apiv1.ResetOffsetsRequest) (*apiv1.ResetOffsetsResponse, error) {
-	if err := s.resettable(ctx, r.Group); err != nil {
+	kind, err := s.resettable(ctx, r.Group)
+	if err != nil {
 		return nil, err
 	}
 	if r.To == nil {
 		return nil, fault.New(fault.InvalidRequest, "reset of group %q says not where to", r.Group).
 			WithHint("set position or shift")
 	}
-	before, err := s.resetPartitions(ctx, r)
+	before, err := s.resetPartitions(ctx, r, kind)
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +35,7 @@ func (s *groups) ResetOffsets(ctx context.Context, r *apiv1.ResetOffsetsRequest)
 		return nil, err
 	}
 	if !r.DryRun {
-		if err := s.move(ctx, r.Group, moves); err != nil {
+		if err := s.move(ctx, r.Group, kind, moves); err != nil {
 			return nil, err
 		}
 	}
@@ -42,22 +43,24 @@ func (s *groups) ResetOffsets(ctx context.Context, r *apiv1.ResetOffsetsRequest)
 }
 
 // resettable refuses a group that has members: they would commit over it.
-func (s *groups) resettable(ctx context.Context, name string) error {
+func (s *groups) resettable(ctx context.Context, name string) (group.Kind, error) {
 	a, err := s.described(ctx, []string{name})
 	switch {
 	case err != nil:
-		return err
+		return 0, err
 	case a[0].Err != nil:
-		return a[0].Err
+		return 0, a[0].Err
 	case len(a[0].Members) > 0:
-		return fault.New(fault.NonEmptyGroup, "group %q has %d members, which commit offsets of their own", name, len(a[0].Members)).
+		return 0, fault.New(fault.NonEmptyGroup, "group %q has %d members, which commit offsets of their own", name, len(a[0].Members)).
 			WithHint("stop its members first")
 	}
-	return nil
+	return a[0].Kind, nil
 }
 
 // resetPartitions are the partitions to move, with what is committed, ascending.
-func (s *groups) resetPartitions(ctx context.Context, r *apiv1.ResetOffsetsRequest) ([]broker.CommitOffset, error) {
+func (s *groups) resetPartitions(ctx context.Context, r *apiv1.ResetOffsetsRequest, kind group.Kind) (
+	before []broker.CommitOffset, err error,
+) {
 	var wanted []broker.CommitOffset
 	for _, name := range r.Topics {
 		t, err := s.d.topicOf(ctx, whoOf(ctx), name, nil, false)
@@ -74,7 +77,11 @@ func (s *groups) resetPartitions(ctx context.Context, r *apiv1.ResetOffsetsReque
 	if err := s.d.some("partitions", len(wanted)); err != nil {
 		return nil, err
 	}
-	before, err := s.committed(ctx, r.Group, wanted, false)
+	if kind == group.KindShare {
+		before, err = s.d.startOffsets(ctx, r.Group, wanted)
+	} else {
+		before, err = s.committed(ctx, r.Group, wanted, false)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +168,7 @@ func shifted(from, by, first, behind int64) int64 {
 }
 
 // move commits where the offsets go.
-func (s *groups) move(ctx context.Context, name string, moves []*apiv1.OffsetMove) error {
+func (s *groups) move(ctx context.Context, name string, kind group.Kind, moves []*apiv1.OffsetMove) (err error) {
 	c := broker.CommitGroup{Who: whoOf(ctx), Group: name, Generation: group.NoGeneration, Deadline: s.d.by(ctx)}
 	var at []int
 	for i, m := range moves {
@@ -172,7 +179,12 @@ func (s *groups) move(ctx context.Context, name string, moves []*apiv1.OffsetMov
 			at = append(at, i)
 		}
 	}
-	errs, err := answerOf(ctx, func(done func([]error)) { s.d.port.CommitGroup(c, done) })
+	var errs []error
+	if kind == group.KindShare {
+		errs, err = s.d.setStartOffsets(ctx, name, c.Offsets)
+	} else {
+		errs, err = answerOf(ctx, func(done func([]error)) { s.d.port.CommitGroup(c, done) })
+	}
 	if err != nil {
 		return err
 	}

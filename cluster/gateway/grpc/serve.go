@@ -105,6 +105,8 @@ func (d *door) server() (*rpc.Server, *health) {
 	apiv1.RegisterRecordsServer(s, d.records)
 	apiv1.RegisterTopicsServer(s, &topics{d: d})
 	apiv1.RegisterGroupsServer(s, &groups{d: d})
+	apiv1.RegisterShareGroupsServer(s, &shareGroups{d: d})
+	apiv1.RegisterSettingsServer(s, &settings{d: d})
 	if d.o.Memberships != nil {
 		apiv1.RegisterConsumerServer(s, &consumer{d: d})
 	}

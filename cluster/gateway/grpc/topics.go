@@ -178,24 +178,11 @@ func (s *topics) DescribeConfigs(ctx context.Context, r *apiv1.DescribeConfigsRe
 	}
 	out := &apiv1.DescribeConfigsResponse{}
 	for i, d := range s.d.port.DescribeConfigs(whoOf(ctx), ask) {
-		t := &apiv1.TopicConfigs{Topic: r.Topics[i], Error: wire.ErrorOf(d.Err)}
-		for _, e := range d.Entries {
-			t.Entries = append(t.Entries, &apiv1.ConfigEntry{
-				Key: e.Key, Value: e.Value, Default: e.Default, Source: sourceName(e.Source), ReadOnly: e.ReadOnly, Doc: e.Doc,
-				Note: e.Note,
-			})
-		}
+		t := &apiv1.TopicConfigs{Topic: r.Topics[i], Entries: configEntries(d.Entries), Error: wire.ErrorOf(d.Err)}
 		slices.SortFunc(t.Entries, func(a, b *apiv1.ConfigEntry) int { return cmp.Compare(a.Key, b.Key) })
 		out.Topics = append(out.Topics, t)
 	}
 	return out, nil
-}
-
-func sourceName(s config.Source) string {
-	if s == config.SourceTopic {
-		return "topic"
-	}
-	return "default"
 }
 
 // verbs translates what an operation does.
@@ -212,15 +199,11 @@ func (s *topics) AlterConfigs(ctx context.Context, r *apiv1.AlterConfigsRequest)
 	}
 	ask := make([]broker.AlterConfig, len(r.Topics))
 	for i, t := range r.Topics {
-		ask[i] = broker.AlterConfig{Type: broker.ResourceTopic, Name: t.GetTopic(), Replace: t.GetReplace()}
-		for _, op := range t.GetOps() {
-			verb, ok := verbs[op.GetVerb()]
-			if !ok {
-				return nil, fault.New(fault.InvalidRequest, "verb %d for %s is none that this member knows", op.GetVerb(), op.GetKey()).
-					WithHint("set, delete, append or subtract")
-			}
-			ask[i].Ops = append(ask[i].Ops, config.Op{Key: op.GetKey(), Verb: verb, Value: &op.Value})
+		ops, err := configOps(t.GetOps())
+		if err != nil {
+			return nil, err
 		}
+		ask[i] = broker.AlterConfig{Type: broker.ResourceTopic, Name: t.GetTopic(), Ops: ops, Replace: t.GetReplace()}
 	}
 	a, err := answerOf(ctx, func(done func([]broker.AlteredConfig)) {
 		s.d.port.AlterConfigs(whoOf(ctx), ask, r.ValidateOnly, s.d.by(ctx), done)

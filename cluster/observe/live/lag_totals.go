@@ -32,6 +32,7 @@ func (r *row) track(nowMs, end, lag int64) {
 // LagTotal is the lag of a group over all partitions.
 type LagTotal struct {
 	Group   string
+	Kind    string
 	Members int64
 	Records int64
 	// Seconds is a lower bound on how long the oldest unread record has been in the log. It does not depend on record timestamps.
@@ -42,7 +43,7 @@ type LagTotal struct {
 func (h *History) Totals() []LagTotal {
 	all := make([]LagTotal, 0, len(h.own))
 	for _, g := range h.own {
-		t := LagTotal{Group: g.Name, Members: g.Members}
+		t := LagTotal{Group: g.Name, Kind: g.Kind, Members: g.Members}
 		for _, r := range h.groups[g.Name].rows {
 			if r.seen != h.step {
 				continue

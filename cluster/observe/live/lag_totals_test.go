@@ -17,14 +17,14 @@ func TestLagSeconds(t *testing.T) {
 		return h.Totals()[0]
 	}
 	for step := range int64(361) {
-		if got, want := note(step, 10*step+10, 0), (LagTotal{"g", 2, 10*step + 10, float64(10 * step)}); got != want {
+		if got, want := note(step, 10*step+10, 0), (LagTotal{"g", "", 2, 10*step + 10, float64(10 * step)}); got != want {
 			t.Fatalf("step %d: %+v, want %+v", step, got, want)
 		}
 	}
 	if got := note(360, 3610, 1800); got.Seconds > 1800 || got.Seconds < 1300 {
 		t.Errorf("half way: %+v", got)
 	}
-	if got := note(400, 3610, 3609); got != (LagTotal{"g", 2, 1, 0}) {
+	if got := note(400, 3610, 3609); got != (LagTotal{"g", "", 2, 1, 0}) {
 		t.Errorf("before a marker: %+v", got)
 	}
 }

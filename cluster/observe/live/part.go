@@ -32,7 +32,8 @@ type Log struct {
 
 // GroupPart is a group as its coordinator reports it.
 type GroupPart struct {
-	Name    string      `json:"name"` // valid UTF-8
+	Name    string      `json:"name"`           // valid UTF-8
+	Kind    string      `json:"kind,omitempty"` // empty from a build that has only classic groups
 	State   string      `json:"state"`
 	Members int64       `json:"members,omitempty"`
 	Topics  []Positions `json:"topics,omitempty"` // ascending

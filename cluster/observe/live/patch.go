@@ -59,6 +59,7 @@ func (a Topic) diff(b Topic) (o object) {
 }
 
 func (a Group) diff(b Group) (o object) {
+	o.text("kind", a.Kind, b.Kind)
 	o.text("state", a.State, b.State)
 	o.number("members", a.Members, b.Members)
 	o.number("lag", a.Lag, b.Lag)

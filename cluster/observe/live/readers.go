@@ -24,7 +24,9 @@ func (c *Core) addGroups(is *State, leaving, reporting []*rates) map[string][]Po
 	positions := map[string][]Positions{}
 	for i, r := range slices.Concat(leaving, reporting) {
 		for _, part := range r.part.Groups {
-			g := Group{State: part.State, Members: part.Members, Topics: make(map[string]Reading, len(part.Topics))}
+			g := Group{
+				Kind: cmp.Or(part.Kind, "classic"), State: part.State, Members: part.Members, Topics: make(map[string]Reading, len(part.Topics)),
+			}
 			for _, t := range part.Topics {
 				e := c.logs.topics[t.Topic]
 				if e == nil { // the topic is deleted, and the group does not know yet

@@ -48,6 +48,7 @@ type Topic struct {
 
 // Group is a consumer group, or the committed offsets of an application or a sink.
 type Group struct {
+	Kind    string             `json:"kind"` // classic, consumer or share
 	State   string             `json:"state"`
 	Members int64              `json:"members"`
 	Lag     int64              `json:"lag"`

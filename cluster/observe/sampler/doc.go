@@ -7,7 +7,8 @@
 // Invariants:
 //   - A sample waits for no node longer than sampleTimeout. A late response goes into the next sample.
 //   - Without a viewer, only the lag history is sampled, and only once the cluster has a consumer group.
-//   - Sampling wakes no group and no replica: it reads published views and the state machines of logs.
+//   - Sampling wakes no group and no replica: it reads published views and the state machines of logs. Share groups are the
+//     exception: only their queues know their lag.
 //
 // It must not check permissions: the gateway does. Its tests are those of the feed's routes, which run a whole node.
 package sampler

@@ -60,6 +60,7 @@ func (l *Sampler) storedGroups(ctx context.Context) (all []live.GroupPart, leftO
 	}
 	l.groupCache.mu.Unlock()
 	slices.SortFunc(all, groupsByName)
+	l.addShareProgress(ctx, all)
 	return all, leftOut
 }
 
@@ -92,7 +93,9 @@ func (l *Sampler) refresh(n record.Partition, p broker.LocalReplica) (s *cachedG
 	answered := make(chan struct{})
 	s.asked = answered
 	all.mu.Unlock()
-	broker.QueryMachine(*p.Ref(), groupLimits, l.c.Now().Add(queryTimeout), func(a group.Stood, err error) {
+	query := groupLimits
+	query.Table = l.c.Table()
+	broker.QueryMachine(*p.Ref(), query, l.c.Now().Add(queryTimeout), func(a group.Stood, err error) {
 		groups := groupParts(a.Groups)
 		all.mu.Lock()
 		defer all.mu.Unlock()
@@ -108,7 +111,7 @@ func (l *Sampler) refresh(n record.Partition, p broker.LocalReplica) (s *cachedG
 func groupParts(stood []group.Standing) []live.GroupPart {
 	all := make([]live.GroupPart, len(stood))
 	for i, s := range stood {
-		g := live.GroupPart{Name: validName(s.Group), State: group.Empty.String(), Members: int64(s.Members)}
+		g := live.GroupPart{Name: validName(s.Group), Kind: s.Kind.String(), State: group.Empty.String(), Members: int64(s.Members)}
 		if s.Members > 0 {
 			g.State = group.Stable.String()
 		}
@@ -137,7 +140,7 @@ func (l *Sampler) withRunning(ctx context.Context, groups []live.GroupPart) []li
 	awake, _ := receive(ctx, answer)
 	stored := len(groups)
 	for name, s := range awake {
-		is := live.GroupPart{Name: validName(name), State: s.State.String(), Members: int64(s.Members)}
+		is := live.GroupPart{Name: validName(name), Kind: s.Kind.String(), State: s.State.String(), Members: int64(s.Members)}
 		switch i, ok := slices.BinarySearchFunc(groups[:stored], is, groupsByName); {
 		case s.State == group.Dead:
 		case ok:

@@ -51,7 +51,8 @@ type Config struct {
 	Replicas  func() broker.LocalReplicas
 	Directory broker.Directory
 	Broker    *broker.Broker
-	Caller    broker.Who // for requests to Broker
+	Cluster   broker.Port // like Broker, and forwards to other nodes
+	Caller    broker.Who  // for requests to Broker
 	System    *actors.System
 	Fanout    *fanout.Registry
 	Metrics   *observe.Metrics
@@ -77,6 +78,7 @@ type Sampler struct {
 	began      time.Time
 	layouts    layouts
 	groupCache groupCache
+	shareCache shareCache
 
 	lags       recent[live.History]
 	actors     recent[[]live.Actors]
@@ -86,7 +88,7 @@ type Sampler struct {
 
 // New returns a Sampler that counts the node's uptime from now.
 func New() *Sampler {
-	l := &Sampler{began: time.Now()}
+	l := &Sampler{began: time.Now(), shareCache: shareCache{of: map[string]*shareProgress{}}}
 	l.lags.turn, l.actors.turn = make(chan struct{}, 1), make(chan struct{}, 1)
 	return l
 }
@@ -175,7 +177,7 @@ func (l *Sampler) OwnLags() (all []observe.Lag) {
 	_ = l.lags.use(context.Background(), l.sampleLags, func(h *live.History) bool { // its context does not end
 		for _, t := range h.Totals() {
 			ofApp := table.Apps[t.Group] != nil
-			all = append(all, observe.Lag{Group: t.Group, App: ofApp, Members: t.Members, Records: t.Records, Seconds: t.Seconds})
+			all = append(all, observe.Lag{Group: t.Group, Kind: t.Kind, App: ofApp, Members: t.Members, Records: t.Records, Seconds: t.Seconds})
 		}
 		return true
 	})

@@ -142,7 +142,7 @@ func caughtUp(ctx context.Context, cl *client.Client, g *client.Group, sees clie
 	if err != nil {
 		return false
 	}
-	committed, err := committedOf(ctx, cl, g.Name())
+	committed, err := committedOf(ctx, cl, g.Name(), d.Kind)
 	if err != nil {
 		return false
 	}

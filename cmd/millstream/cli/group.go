@@ -15,20 +15,21 @@ import (
 
 func (s *shell) groupCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "group", Usage: "list, describe, measure, reset and delete consumer groups and queues",
+		Name: "group", Usage: "list, describe, measure, reset, configure and delete consumer groups, share groups and queues",
 		Subcommands: []*urfave.Command{
 			s.groupListCommand(), s.groupDescribeCommand(), s.groupLagCommand(), s.groupResetCommand(),
-			s.groupDeleteCommand(),
+			s.groupDeleteCommand(), s.groupConfigCommand(),
 		},
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 	}
 }
 
-// groupRow is one group or queue of `group ls`. Only a queue has a topic, and records that wait and are out.
+// groupRow is one group or queue of `group ls`. Only a queue or a share group has topics, and records that wait and are out.
 type groupRow struct {
 	Name  string `json:"name"`
 	State string `json:"state"`
 	Type  string `json:"type"`
+	Kind  string `json:"kind"` // classic, consumer, share or queue
 
 	Topic   string `json:"topic,omitempty"`
 	Waiting *int64 `json:"waiting,omitempty"`
@@ -40,6 +41,7 @@ func (s *shell) groupListCommand() *urfave.Command {
 		Name: "ls", Usage: "list groups, then queues",
 		Flags: []urfave.Flag{
 			&urfave.StringSliceFlag{Name: "state", Usage: "only groups in `STATE`: stable, empty, …; may be repeated"},
+			&urfave.StringSliceFlag{Name: "kind", Usage: "only groups of `KIND`: classic, consumer, share or queue; may be repeated"},
 			outputFlag(), addrFlag(), timeoutFlag(),
 		},
 		Action: s.groupList,
@@ -53,6 +55,12 @@ func (s *shell) groupList(c *urfave.Context) error {
 	if err := checkOutput(c.String("output")); err != nil {
 		return err
 	}
+	kinds := c.StringSlice("kind")
+	for _, kind := range kinds {
+		if !slices.Contains([]string{client.GroupClassic, client.GroupConsumer, client.GroupShare, queueType}, kind) {
+			return usage("--kind %q is unknown", kind).hint("classic, consumer, share or queue")
+		}
+	}
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
 		groups, err := cl.Groups(ctx)
 		if err != nil {
@@ -60,12 +68,14 @@ func (s *shell) groupList(c *urfave.Context) error {
 		}
 		rows := []groupRow{} // an empty list is [] in JSON
 		for _, g := range groups {
-			rows = append(rows, groupRow{Name: g.Name, State: g.State, Type: g.ProtocolType})
+			rows = append(rows, groupRow{Name: g.Name, State: g.State, Type: g.ProtocolType, Kind: g.Kind})
 		}
 		form, only := c.String("output"), c.StringSlice("state")
 		queues, unlisted := queueRows(ctx, cl, form != "name" || len(only) > 0)
+		queues = mergeShareQueues(ctx, cl, rows, queues)
 		rows = slices.DeleteFunc(append(rows, queues...), func(r groupRow) bool {
-			return len(only) > 0 && !slices.ContainsFunc(only, func(state string) bool { return strings.EqualFold(state, r.State) })
+			return len(kinds) > 0 && !slices.Contains(kinds, r.Kind) ||
+				len(only) > 0 && !slices.ContainsFunc(only, func(state string) bool { return strings.EqualFold(state, r.State) })
 		})
 		if err := s.show(form, groupListing(rows)); err != nil || unlisted == nil {
 			return err
@@ -83,13 +93,22 @@ func groupListing(rows []groupRow) listing {
 		l.columns = append(l.columns, "topic", "waiting", "out")
 	}
 	for _, r := range rows {
-		cells := []string{r.Name, r.State, orDash(r.Type), orDash(r.Topic), "-", "-"}
+		cells := []string{r.Name, r.State, typeText(r.Kind, r.Type), orDash(r.Topic), "-", "-"}
 		if r.Waiting != nil {
 			cells[4], cells[5] = known(*r.Waiting), known(*r.Out)
 		}
 		l.names, l.rows = append(l.names, r.Name), append(l.rows, cells[:len(l.columns)])
 	}
 	return l
+}
+
+// typeText names the type of a group as Kafka's tools do. For a classic group of other members than Kafka consumers, the protocol
+// type says more.
+func typeText(kind, protocolType string) string {
+	if kind == client.GroupClassic && protocolType != "consumer" {
+		return orDash(protocolType)
+	}
+	return kind
 }
 
 func orDash(text string) string {

@@ -82,12 +82,13 @@ func (s *shell) deletionOf(ctx context.Context, c *urfave.Context, cl *client.Cl
 			},
 		}, err
 	}
-	if _, err := idleGroup(ctx, cl, name, "deleted"); err != nil {
+	g, err := idleGroup(ctx, cl, name, "deleted")
+	if err != nil {
 		return deletion{}, err
 	}
-	committed, err := committedOf(ctx, cl, name)
+	with, err := contentsOf(ctx, cl, g)
 	return deletion{
-		what: "group " + printable(name), quoted: fmt.Sprintf("group %q", name), with: count(int64(len(committed)), "committed offset"),
+		what: "group " + printable(name), quoted: fmt.Sprintf("group %q", name), with: with,
 		do: func() error {
 			if err := cl.DeleteGroup(ctx, name); err != nil {
 				return groupRefused(fmt.Sprintf("group %q was not deleted", name), err)
@@ -95,6 +96,15 @@ func (s *shell) deletionOf(ctx context.Context, c *urfave.Context, cl *client.Cl
 			return nil
 		},
 	}, err
+}
+
+// contentsOf says what is deleted with a group.
+func contentsOf(ctx context.Context, cl *client.Client, g client.GroupDescription) (string, error) {
+	if g.Kind == client.GroupShare {
+		return shareContents(ctx, cl, g)
+	}
+	committed, err := committedOf(ctx, cl, g.Name, g.Kind)
+	return count(int64(len(committed)), "committed offset"), err
 }
 
 // idleGroup returns a group that nobody is in, or the failure that says who is.
@@ -110,9 +120,13 @@ func idleGroup(ctx context.Context, cl *client.Client, name, done string) (clien
 	return g, err
 }
 
-// committedOf reads all that a group has committed, by partition.
-func committedOf(ctx context.Context, cl *client.Client, name string) (map[client.TopicPartition]client.GroupOffset, error) {
-	all, err := cl.GroupOffsets(ctx, name)
+// committedOf reads all that a group has committed, or the start offsets of a share group, by partition.
+func committedOf(ctx context.Context, cl *client.Client, name, kind string) (map[client.TopicPartition]client.GroupOffset, error) {
+	read := cl.GroupOffsets
+	if kind == client.GroupShare {
+		read = cl.StartOffsets
+	}
+	all, err := read(ctx, name)
 	if err != nil {
 		return nil, refused(fmt.Sprintf("the offsets of group %q could not be read", name), err)
 	}

@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -25,6 +27,11 @@ type groupDetail struct {
 	Coordinator record.MemberID `json:"coordinator"`
 	Members     []groupMember   `json:"members"`
 	Journal     []journalLine   `json:"journal"`
+
+	Kind            string           `json:"kind"`
+	Epoch           int32            `json:"epoch,omitzero"` // of a consumer or share group
+	AssignmentEpoch int32            `json:"assignment_epoch,omitzero"`
+	SharePartitions []sharePartition `json:"partitions,omitzero"`
 }
 
 // groupMember is one member: instance is empty for a dynamic one.
@@ -34,6 +41,13 @@ type groupMember struct {
 	Client     string                        `json:"client"`
 	Host       string                        `json:"host"`
 	Partitions map[string][]record.Partition `json:"partitions"`
+
+	// Members of consumer and share groups also have these.
+	Epoch   int32                         `json:"epoch,omitzero"`
+	Classic bool                          `json:"classic,omitzero"`
+	Topics  []string                      `json:"topics,omitempty"`
+	Pattern string                        `json:"pattern,omitzero"`
+	Target  map[string][]record.Partition `json:"target,omitzero"`
 }
 
 // journalLine is something that happened to a group; member is who caused it, empty for nobody.
@@ -77,42 +91,82 @@ func (s *shell) groupDescribe(c *urfave.Context) error {
 			return err
 		}
 		d := detailOf(g)
-		l := listing{
-			columns: []string{"member", "instance", "client", "host", "partitions"}, names: []string{name}, value: d,
-		}
-		for _, m := range d.Members {
-			l.rows = append(l.rows, []string{m.ID, orDash(m.Instance), orDash(m.Client), m.Host, orDash(m.reads())})
-		}
-		if form != "table" {
-			return s.show(form, l)
-		}
-		fmt.Fprintf(s.Stdout, "group       %s\nstate       %s\ntype        %s\nprotocol    %s\ncoordinator %d\nmembers     %d\n",
-			printable(d.Name), d.State, orDash(printable(d.Type)), orDash(printable(d.Protocol)), d.Coordinator, len(d.Members))
-		if len(l.rows) > 0 {
-			fmt.Fprintln(s.Stdout)
-			if err := s.show(form, l); err != nil {
+		if g.Kind == client.GroupShare {
+			if d.SharePartitions, err = sharePartitions(ctx, cl, name); err != nil {
 				return err
 			}
 		}
-		if len(d.Journal) == 0 {
-			return nil
+		if form != "table" {
+			return s.show(form, listing{names: []string{name}, value: d})
 		}
-		fmt.Fprintln(s.Stdout)
-		return s.show(form, journalListing(d.Journal))
+		return s.printGroup(d)
 	})
+}
+
+func (s *shell) printGroup(d groupDetail) error {
+	header := fmt.Sprintf("group       %s\nstate       %s\ntype        %s\nprotocol    %s\ncoordinator %d\nmembers     %d\n",
+		printable(d.Name), d.State, printable(typeText(d.Kind, d.Type)), orDash(printable(d.Protocol)), d.Coordinator, len(d.Members))
+	journal := journalListing(d.Journal)
+	if d.Kind != client.GroupClassic {
+		header += fmt.Sprintf("epoch       %d, assigned for %d\n", d.Epoch, d.AssignmentEpoch)
+		journal.columns[1] = "epoch"
+	}
+	if _, err := fmt.Fprint(s.Stdout, header); err != nil {
+		return err
+	}
+	for _, l := range []listing{groupMemberListing(d), shareListing(d.SharePartitions), journal} {
+		if len(l.rows) == 0 {
+			continue
+		}
+		if _, err := fmt.Fprintln(s.Stdout); err != nil {
+			return err
+		}
+		if err := s.show("table", l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// groupMemberListing shows a member's target only while it differs from the member's partitions.
+func groupMemberListing(d groupDetail) listing {
+	l := listing{columns: []string{"member", "instance", "client", "host", "partitions"}}
+	if d.Kind != client.GroupClassic {
+		l.columns = append(l.columns, "epoch", "subscription")
+	}
+	for _, m := range d.Members {
+		reads, epoch, subscription := orDash(m.reads()), strconv.Itoa(int(m.Epoch)), slices.Clone(m.Topics)
+		if target := partitionsText(m.Target); m.Target != nil && target != m.reads() {
+			reads += " (target: " + cmp.Or(target, "none") + ")"
+		}
+		if m.Classic {
+			epoch += " (classic)"
+		}
+		if m.Pattern != "" {
+			subscription = append(subscription, "/"+m.Pattern+"/")
+		}
+		cells := []string{m.ID, orDash(m.Instance), orDash(m.Client), m.Host, reads, epoch, orDash(strings.Join(subscription, ","))}
+		l.rows = append(l.rows, cells[:len(l.columns)])
+	}
+	return l
 }
 
 func detailOf(g client.GroupDescription) groupDetail {
 	d := groupDetail{
 		Name: g.Name, State: g.State, Type: g.ProtocolType, Protocol: g.Protocol, Coordinator: g.Coordinator,
+		Kind:    g.Kind,
 		Members: []groupMember{}, Journal: []journalLine{}, // empty lists are [] in JSON
+	}
+	if g.Kind != client.GroupClassic {
+		d.Epoch, d.AssignmentEpoch = g.Generation, g.AssignmentEpoch
 	}
 	for _, m := range g.Members {
 		of := groupMember{
-			ID: m.ID, Instance: m.Instance, Client: m.ClientID, Host: m.ClientHost, Partitions: map[string][]record.Partition{},
+			ID: m.ID, Instance: m.Instance, Client: m.ClientID, Host: m.ClientHost, Partitions: partitionsByTopic(m.Partitions),
+			Epoch: m.Epoch, Classic: m.Classic, Topics: m.Topics, Pattern: m.Pattern,
 		}
-		for _, p := range m.Partitions {
-			of.Partitions[p.Topic] = append(of.Partitions[p.Topic], p.Partition)
+		if g.Kind != client.GroupClassic {
+			of.Target = partitionsByTopic(m.Target)
 		}
 		d.Members = append(d.Members, of)
 	}
@@ -120,6 +174,14 @@ func detailOf(g client.GroupDescription) groupDetail {
 		d.Journal = append(d.Journal, journalLine{e.At.UTC(), e.Generation, e.Member, e.What})
 	}
 	return d
+}
+
+func partitionsByTopic(parts []client.TopicPartition) map[string][]record.Partition {
+	byTopic := map[string][]record.Partition{}
+	for _, p := range parts {
+		byTopic[p.Topic] = append(byTopic[p.Topic], p.Partition)
+	}
+	return byTopic
 }
 
 // journalListing shows events by their time, here.

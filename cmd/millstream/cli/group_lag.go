@@ -75,12 +75,15 @@ func (s *shell) lagMeant(ctx context.Context, c *urfave.Context, cl *client.Clie
 	if err != nil {
 		return nil, err
 	}
+	if g.Kind == client.GroupShare {
+		return s.shareLag(ctx, cl, name)
+	}
 	return lagOf(ctx, cl, g)
 }
 
 // lagOf measures a group: all partitions of the topics in which it has committed or has readers, sorted.
 func lagOf(ctx context.Context, cl *client.Client, g client.GroupDescription) ([]lagRow, error) {
-	committed, err := committedOf(ctx, cl, g.Name)
+	committed, err := committedOf(ctx, cl, g.Name, g.Kind)
 	if err != nil {
 		return nil, err
 	}

@@ -146,11 +146,19 @@ func (s *shell) resetMeant(ctx context.Context, c *urfave.Context, cl *client.Cl
 		}
 		return queueReset(ctx, cl, q, to, only, c.Bool("execute"))
 	}
-	rows, err := resetRows(ctx, cl, name, to, only)
+	g, err := idleGroup(ctx, cl, name, "reset") // members would go on elsewhere
+	if err != nil && len(only) == 0 || err != nil && err.(*failure).code != exitNotFound {
+		return nil, err // a group that is not there yet may be given offsets for the topics that are named
+	}
+	kind := client.GroupClassic
+	if err == nil {
+		kind = g.Kind
+	}
+	rows, err := resetRows(ctx, cl, name, kind, to, only)
 	if err != nil || !c.Bool("execute") {
 		return rows, err
 	}
-	return rows, reset(ctx, cl, name, rows)
+	return rows, reset(ctx, cl, name, kind, rows)
 }
 
 // partitionsNamed reads TOPIC and TOPIC:PARTITION; a topic without partitions means all of them.
@@ -174,15 +182,11 @@ func partitionsNamed(words []string) (map[string][]record.Partition, error) {
 	return named, nil
 }
 
-// resetRows finds out what a reset changes. The group must have no members, so that nobody goes on elsewhere.
-func resetRows(ctx context.Context, cl *client.Client, name string, to target, only map[string][]record.Partition) (
+// resetRows finds out what a reset changes.
+func resetRows(ctx context.Context, cl *client.Client, name, kind string, to target, only map[string][]record.Partition) (
 	[]resetRow, error,
 ) {
-	_, err := idleGroup(ctx, cl, name, "reset")
-	if err != nil && len(only) == 0 || err != nil && err.(*failure).code != exitNotFound {
-		return nil, err // a group that is not there yet may be given offsets for the topics that are named
-	}
-	committed, err := committedOf(ctx, cl, name)
+	committed, err := committedOf(ctx, cl, name, kind)
 	if err != nil {
 		return nil, err
 	}
@@ -269,7 +273,7 @@ func wanted(only map[string][]record.Partition, p client.TopicPartition, committ
 }
 
 // reset commits the new offsets. The coordinator refuses that once somebody has joined the group.
-func reset(ctx context.Context, cl *client.Client, name string, rows []resetRow) error {
+func reset(ctx context.Context, cl *client.Client, name, kind string, rows []resetRow) error {
 	offsets := make([]client.GroupOffset, len(rows))
 	for i, r := range rows {
 		offsets[i] = client.GroupOffset{
@@ -277,7 +281,11 @@ func reset(ctx context.Context, cl *client.Client, name string, rows []resetRow)
 			LeaderEpoch: record.NoEpoch,
 		}
 	}
-	if err := cl.SetGroupOffsets(ctx, name, offsets...); err != nil {
+	store := cl.SetGroupOffsets
+	if kind == client.GroupShare {
+		store = cl.SetShareOffsets
+	}
+	if err := store(ctx, name, offsets...); err != nil {
 		return groupRefused(fmt.Sprintf("group %q was not reset", name), err)
 	}
 	return nil

@@ -21,6 +21,9 @@ import (
 // queueType is shown for a queue where a group shows its protocol type.
 const queueType = "queue"
 
+// unknownQueueState is the state of a queue of which a partition did not respond.
+const unknownQueueState = "Unknown"
+
 // queuesAtOnce is how many queues a listing describes at one time.
 const queuesAtOnce = 16
 
@@ -43,7 +46,7 @@ func (s *shell) queueMeant(ctx context.Context, c *urfave.Context, cl *client.Cl
 	if c.IsSet("queue-of") {
 		return cl.Queue(c.String("queue-of"), name), nil
 	}
-	_, err := cl.DescribeGroup(ctx, name)
+	g, err := cl.DescribeGroup(ctx, name)
 	group := err == nil
 	if !group && !errors.Is(err, fault.GroupIDNotFound) { // another request would only time out too
 		return nil, refused(fmt.Sprintf("group %q could not be looked up", name), err)
@@ -59,7 +62,7 @@ func (s *shell) queueMeant(ctx context.Context, c *urfave.Context, cl *client.Cl
 	}
 	var topics []string
 	for _, q := range all {
-		if q.Name == name && (len(among) == 0 || slices.Contains(among, q.Topic)) {
+		if q.Name == name && !slices.Contains(g.ShareTopics, q.Topic) && (len(among) == 0 || slices.Contains(among, q.Topic)) {
 			topics = append(topics, q.Topic)
 		}
 	}
@@ -103,7 +106,7 @@ func queueState(d client.QueueDescription) string {
 	silent := func(p client.QueuePartition) bool { return p.Err != nil && !errors.Is(p.Err, fault.UnknownQueue) }
 	switch {
 	case len(d.Partitions) == 0 || slices.ContainsFunc(d.Partitions, silent):
-		return "Unknown"
+		return unknownQueueState
 	case !d.PausedUntil.IsZero():
 		return "Paused"
 	case d.Takers > 0 || d.Out > 0:
@@ -118,7 +121,7 @@ func queueRows(ctx context.Context, cl *client.Client, describe bool) ([]groupRo
 	rows, turns := make([]groupRow, len(all)), make(chan struct{}, queuesAtOnce)
 	var wg sync.WaitGroup
 	for i, q := range all {
-		rows[i] = (groupRow{Name: q.Name, Type: queueType, Topic: q.Topic})
+		rows[i] = (groupRow{Name: q.Name, Type: queueType, Kind: queueType, Topic: q.Topic})
 		if !describe {
 			continue
 		}

@@ -27,6 +27,8 @@ type queueDetail struct {
 	Out         int64            `json:"out"`
 	Redelivered int64            `json:"redelivered"`
 	GivenUp     int64            `json:"given_up"`
+	Dropped     int64            `json:"dropped"`
+	Removed     int64            `json:"removed"`
 	Takers      int64            `json:"takers"`
 	Settings    queueSettings    `json:"settings"`
 	Partitions  []queuePartition `json:"partitions"`
@@ -112,6 +114,7 @@ func queueDetailOf(q client.QueueDescription) queueDetail {
 	d := queueDetail{
 		Name: q.Name, State: queueState(q), Type: queueType, Topic: q.Topic, Created: q.Created.UTC(), PausedUntil: timeOrNull(q.PausedUntil),
 		Hold: q.Hold, Waiting: q.Waiting, Delayed: q.Delayed, Out: q.Out, Redelivered: q.Redelivered, GivenUp: q.GivenUp, Takers: q.Takers,
+		Dropped: q.Dropped, Removed: q.Removed,
 		Records: []queueRecord{}, Settings: queueSettings{ // empty lists are [] in JSON
 			Filters: append([]string{}, c.Filters...), Start: startText(c), AckWaitMs: c.AckWait.Milliseconds(), BackoffMs: []int64{},
 			MaxDeliveries: c.MaxDeliveries, DeadLetters: c.DeadLetters, MaxOut: c.MaxOut, AckPolicy: acksText(q.Acks),
@@ -195,7 +198,7 @@ func queueLines(d queueDetail) [][2]string {
 		{"queue", d.Name}, {"topic", d.Topic}, {"state", d.State}, {"held because", orDash(d.Hold)},
 		{"waiting", fmt.Sprintf("%d, of which %d delayed", d.Waiting, d.Delayed)},
 		{"out", fmt.Sprintf("%d, of which %d delivered again", d.Out, d.Redelivered)},
-		{"given up", known(d.GivenUp)}, {"takers", known(d.Takers)},
+		{"given up", known(d.GivenUp)}, {"dropped", known(d.Dropped)}, {"removed", known(d.Removed)}, {"takers", known(d.Takers)},
 		{"filters", orDash(strings.Join(filters, " "))}, {"begins at", c.Start},
 		{"ack policy", c.AckPolicy}, {"ack wait", strings.Join(waitTexts, ", ")},
 		{"max deliveries", limit(c.MaxDeliveries)}, {"dead letters", orDash(c.DeadLetters)}, {"max out", limit(c.MaxOut)},

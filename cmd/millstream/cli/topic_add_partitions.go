@@ -134,7 +134,7 @@ func keepersAtRest(ctx context.Context, cl *client.Client, topic string, running
 		if !keeps || slices.ContainsFunc(running, func(a app.Listing) bool { return a.Name == g.Name }) {
 			continue
 		}
-		committed, err := committedOf(ctx, cl, g.Name)
+		committed, err := committedOf(ctx, cl, g.Name, g.Kind)
 		if err != nil {
 			return nil, err
 		}

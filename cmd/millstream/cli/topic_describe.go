@@ -156,7 +156,7 @@ func known(n int64) string {
 }
 
 // sources are the words for where the value of a key comes from.
-var sources = map[string]string{"topic": "dynamic topic config", "default": "default config"}
+var sources = map[string]string{"topic": "dynamic topic config", "cluster": "cluster default", "default": "default config"}
 
 func describeTopic(ctx context.Context, cl *client.Client, name string) (topicDetail, error) {
 	t, err := topicOf(ctx, cl, access.Describe, name)

@@ -110,7 +110,7 @@ type ListedGroup struct {
 	ProtocolType string `protobuf:"bytes,3,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
 	Members      int32  `protobuf:"varint,4,opt,name=members,proto3" json:"members,omitempty"`
 	// "classic", "consumer" (KIP-848) or "share" (KIP-932); empty from a node of 0.2.0, which has only classic groups.
-	Type          string `protobuf:"bytes,5,opt,name=type,proto3" json:"type,omitempty"`
+	Kind          string `protobuf:"bytes,5,opt,name=kind,proto3" json:"kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -173,9 +173,9 @@ func (x *ListedGroup) GetMembers() int32 {
 	return 0
 }
 
-func (x *ListedGroup) GetType() string {
+func (x *ListedGroup) GetKind() string {
 	if x != nil {
-		return x.Type
+		return x.Kind
 	}
 	return ""
 }
@@ -287,15 +287,13 @@ type GroupDescription struct {
 	// The member that keeps the group.
 	CoordinatorId uint64 `protobuf:"varint,10,opt,name=coordinator_id,json=coordinatorId,proto3" json:"coordinator_id,omitempty"`
 	// As in ListedGroup.
-	Type string `protobuf:"bytes,11,opt,name=type,proto3" json:"type,omitempty"`
+	Kind string `protobuf:"bytes,11,opt,name=kind,proto3" json:"kind,omitempty"`
 	// The group epoch for which the target assignment was computed; 0 for a classic group.
 	AssignmentEpoch int32 `protobuf:"varint,12,opt,name=assignment_epoch,json=assignmentEpoch,proto3" json:"assignment_epoch,omitempty"`
-	// The name of a share group's queue on each of its topics.
-	Queue string `protobuf:"bytes,13,opt,name=queue,proto3" json:"queue,omitempty"`
-	// The progress of a share group, ascending. It has no committed offsets.
-	SharePartitions []*SharePartition `protobuf:"bytes,14,rep,name=share_partitions,json=sharePartitions,proto3" json:"share_partitions,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The topics on which a share group has a queue, ascending.
+	ShareTopics   []string `protobuf:"bytes,13,rep,name=share_topics,json=shareTopics,proto3" json:"share_topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GroupDescription) Reset() {
@@ -398,9 +396,9 @@ func (x *GroupDescription) GetCoordinatorId() uint64 {
 	return 0
 }
 
-func (x *GroupDescription) GetType() string {
+func (x *GroupDescription) GetKind() string {
 	if x != nil {
-		return x.Type
+		return x.Kind
 	}
 	return ""
 }
@@ -412,131 +410,11 @@ func (x *GroupDescription) GetAssignmentEpoch() int32 {
 	return 0
 }
 
-func (x *GroupDescription) GetQueue() string {
+func (x *GroupDescription) GetShareTopics() []string {
 	if x != nil {
-		return x.Queue
-	}
-	return ""
-}
-
-func (x *GroupDescription) GetSharePartitions() []*SharePartition {
-	if x != nil {
-		return x.SharePartitions
+		return x.ShareTopics
 	}
 	return nil
-}
-
-// SharePartition is the progress of a share group in one partition.
-type SharePartition struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Topic     string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Every record before it is done.
-	StartOffset int64 `protobuf:"varint,3,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
-	// Records that are not done, including those in flight.
-	Lag int64 `protobuf:"varint,4,opt,name=lag,proto3" json:"lag,omitempty"`
-	// Records that were delivered and are not done.
-	InFlight int64  `protobuf:"varint,5,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
-	Error    *Error `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
-	// As in QueueCounts.
-	GivenUp       int64 `protobuf:"varint,7,opt,name=given_up,json=givenUp,proto3" json:"given_up,omitempty"`
-	Dropped       int64 `protobuf:"varint,8,opt,name=dropped,proto3" json:"dropped,omitempty"`
-	Removed       int64 `protobuf:"varint,9,opt,name=removed,proto3" json:"removed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SharePartition) Reset() {
-	*x = SharePartition{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[6]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SharePartition) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SharePartition) ProtoMessage() {}
-
-func (x *SharePartition) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[6]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SharePartition.ProtoReflect.Descriptor instead.
-func (*SharePartition) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{6}
-}
-
-func (x *SharePartition) GetTopic() string {
-	if x != nil {
-		return x.Topic
-	}
-	return ""
-}
-
-func (x *SharePartition) GetPartition() int32 {
-	if x != nil {
-		return x.Partition
-	}
-	return 0
-}
-
-func (x *SharePartition) GetStartOffset() int64 {
-	if x != nil {
-		return x.StartOffset
-	}
-	return 0
-}
-
-func (x *SharePartition) GetLag() int64 {
-	if x != nil {
-		return x.Lag
-	}
-	return 0
-}
-
-func (x *SharePartition) GetInFlight() int64 {
-	if x != nil {
-		return x.InFlight
-	}
-	return 0
-}
-
-func (x *SharePartition) GetError() *Error {
-	if x != nil {
-		return x.Error
-	}
-	return nil
-}
-
-func (x *SharePartition) GetGivenUp() int64 {
-	if x != nil {
-		return x.GivenUp
-	}
-	return 0
-}
-
-func (x *SharePartition) GetDropped() int64 {
-	if x != nil {
-		return x.Dropped
-	}
-	return 0
-}
-
-func (x *SharePartition) GetRemoved() int64 {
-	if x != nil {
-		return x.Removed
-	}
-	return 0
 }
 
 type GroupMember struct {
@@ -568,7 +446,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[7]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -580,7 +458,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[7]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -593,7 +471,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{7}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GroupMember) GetMemberId() string {
@@ -715,7 +593,7 @@ type GroupEvent struct {
 
 func (x *GroupEvent) Reset() {
 	*x = GroupEvent{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[8]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -727,7 +605,7 @@ func (x *GroupEvent) String() string {
 func (*GroupEvent) ProtoMessage() {}
 
 func (x *GroupEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[8]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -740,7 +618,7 @@ func (x *GroupEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupEvent.ProtoReflect.Descriptor instead.
 func (*GroupEvent) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{8}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GroupEvent) GetTimestampMs() int64 {
@@ -780,7 +658,7 @@ type DeleteGroupsRequest struct {
 
 func (x *DeleteGroupsRequest) Reset() {
 	*x = DeleteGroupsRequest{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[9]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -792,7 +670,7 @@ func (x *DeleteGroupsRequest) String() string {
 func (*DeleteGroupsRequest) ProtoMessage() {}
 
 func (x *DeleteGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[9]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -805,7 +683,7 @@ func (x *DeleteGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{9}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeleteGroupsRequest) GetNames() []string {
@@ -824,7 +702,7 @@ type DeleteGroupsResponse struct {
 
 func (x *DeleteGroupsResponse) Reset() {
 	*x = DeleteGroupsResponse{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[10]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -836,7 +714,7 @@ func (x *DeleteGroupsResponse) String() string {
 func (*DeleteGroupsResponse) ProtoMessage() {}
 
 func (x *DeleteGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[10]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -849,7 +727,7 @@ func (x *DeleteGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{10}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeleteGroupsResponse) GetGroups() []*GroupResult {
@@ -869,7 +747,7 @@ type GroupResult struct {
 
 func (x *GroupResult) Reset() {
 	*x = GroupResult{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[11]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -881,7 +759,7 @@ func (x *GroupResult) String() string {
 func (*GroupResult) ProtoMessage() {}
 
 func (x *GroupResult) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[11]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -894,7 +772,7 @@ func (x *GroupResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupResult.ProtoReflect.Descriptor instead.
 func (*GroupResult) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{11}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GroupResult) GetName() string {
@@ -930,7 +808,7 @@ type CommittedOffset struct {
 
 func (x *CommittedOffset) Reset() {
 	*x = CommittedOffset{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[12]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -942,7 +820,7 @@ func (x *CommittedOffset) String() string {
 func (*CommittedOffset) ProtoMessage() {}
 
 func (x *CommittedOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[12]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -955,7 +833,7 @@ func (x *CommittedOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedOffset.ProtoReflect.Descriptor instead.
 func (*CommittedOffset) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{12}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CommittedOffset) GetTopic() string {
@@ -1015,7 +893,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[13]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1027,7 +905,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[13]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1040,7 +918,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{13}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CommitOffsetsRequest) GetGroup() string {
@@ -1087,7 +965,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[14]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1099,7 +977,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[14]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1112,7 +990,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{14}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CommitOffsetsResponse) GetOffsets() []*OffsetResult {
@@ -1133,7 +1011,7 @@ type OffsetResult struct {
 
 func (x *OffsetResult) Reset() {
 	*x = OffsetResult{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[15]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1023,7 @@ func (x *OffsetResult) String() string {
 func (*OffsetResult) ProtoMessage() {}
 
 func (x *OffsetResult) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[15]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1158,7 +1036,7 @@ func (x *OffsetResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetResult.ProtoReflect.Descriptor instead.
 func (*OffsetResult) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{15}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OffsetResult) GetTopic() string {
@@ -1193,7 +1071,7 @@ type FetchOffsetsRequest struct {
 
 func (x *FetchOffsetsRequest) Reset() {
 	*x = FetchOffsetsRequest{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[16]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1205,7 +1083,7 @@ func (x *FetchOffsetsRequest) String() string {
 func (*FetchOffsetsRequest) ProtoMessage() {}
 
 func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[16]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1218,7 +1096,7 @@ func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{16}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FetchOffsetsRequest) GetGroup() string {
@@ -1244,7 +1122,7 @@ type FetchOffsetsResponse struct {
 
 func (x *FetchOffsetsResponse) Reset() {
 	*x = FetchOffsetsResponse{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[17]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1256,7 +1134,7 @@ func (x *FetchOffsetsResponse) String() string {
 func (*FetchOffsetsResponse) ProtoMessage() {}
 
 func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[17]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1269,7 +1147,7 @@ func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{17}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FetchOffsetsResponse) GetOffsets() []*CommittedOffset {
@@ -1289,7 +1167,7 @@ type DeleteOffsetsRequest struct {
 
 func (x *DeleteOffsetsRequest) Reset() {
 	*x = DeleteOffsetsRequest{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[18]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1301,7 +1179,7 @@ func (x *DeleteOffsetsRequest) String() string {
 func (*DeleteOffsetsRequest) ProtoMessage() {}
 
 func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[18]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1314,7 +1192,7 @@ func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{18}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DeleteOffsetsRequest) GetGroup() string {
@@ -1340,7 +1218,7 @@ type DeleteOffsetsResponse struct {
 
 func (x *DeleteOffsetsResponse) Reset() {
 	*x = DeleteOffsetsResponse{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[19]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1352,7 +1230,7 @@ func (x *DeleteOffsetsResponse) String() string {
 func (*DeleteOffsetsResponse) ProtoMessage() {}
 
 func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[19]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1365,7 +1243,7 @@ func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{19}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DeleteOffsetsResponse) GetOffsets() []*OffsetResult {
@@ -1395,7 +1273,7 @@ type ResetOffsetsRequest struct {
 
 func (x *ResetOffsetsRequest) Reset() {
 	*x = ResetOffsetsRequest{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[20]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1407,7 +1285,7 @@ func (x *ResetOffsetsRequest) String() string {
 func (*ResetOffsetsRequest) ProtoMessage() {}
 
 func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[20]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1420,7 +1298,7 @@ func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{20}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ResetOffsetsRequest) GetGroup() string {
@@ -1502,7 +1380,7 @@ type ResetOffsetsResponse struct {
 
 func (x *ResetOffsetsResponse) Reset() {
 	*x = ResetOffsetsResponse{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[21]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1514,7 +1392,7 @@ func (x *ResetOffsetsResponse) String() string {
 func (*ResetOffsetsResponse) ProtoMessage() {}
 
 func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[21]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1527,7 +1405,7 @@ func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{21}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ResetOffsetsResponse) GetOffsets() []*OffsetMove {
@@ -1553,7 +1431,7 @@ type OffsetMove struct {
 
 func (x *OffsetMove) Reset() {
 	*x = OffsetMove{}
-	mi := &file_proto_api_v1_groups_proto_msgTypes[22]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1565,7 +1443,7 @@ func (x *OffsetMove) String() string {
 func (*OffsetMove) ProtoMessage() {}
 
 func (x *OffsetMove) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_groups_proto_msgTypes[22]
+	mi := &file_proto_api_v1_groups_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1578,7 +1456,7 @@ func (x *OffsetMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetMove.ProtoReflect.Descriptor instead.
 func (*OffsetMove) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{22}
+	return file_proto_api_v1_groups_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *OffsetMove) GetTopic() string {
@@ -1629,11 +1507,11 @@ const file_proto_api_v1_groups_proto_rawDesc = "" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12#\n" +
 	"\rprotocol_type\x18\x03 \x01(\tR\fprotocolType\x12\x18\n" +
 	"\amembers\x18\x04 \x01(\x05R\amembers\x12\x12\n" +
-	"\x04type\x18\x05 \x01(\tR\x04type\"-\n" +
+	"\x04kind\x18\x05 \x01(\tR\x04kind\"-\n" +
 	"\x15DescribeGroupsRequest\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"U\n" +
 	"\x16DescribeGroupsResponse\x12;\n" +
-	"\x06groups\x18\x01 \x03(\v2#.millstream.api.v1.GroupDescriptionR\x06groups\"\xa8\x04\n" +
+	"\x06groups\x18\x01 \x03(\v2#.millstream.api.v1.GroupDescriptionR\x06groups\"\xe7\x03\n" +
 	"\x10GroupDescription\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1e\n" +
@@ -1648,20 +1526,9 @@ const file_proto_api_v1_groups_proto_rawDesc = "" +
 	"\x05error\x18\t \x01(\v2\x18.millstream.api.v1.ErrorR\x05error\x12%\n" +
 	"\x0ecoordinator_id\x18\n" +
 	" \x01(\x04R\rcoordinatorId\x12\x12\n" +
-	"\x04type\x18\v \x01(\tR\x04type\x12)\n" +
-	"\x10assignment_epoch\x18\f \x01(\x05R\x0fassignmentEpoch\x12\x14\n" +
-	"\x05queue\x18\r \x01(\tR\x05queue\x12L\n" +
-	"\x10share_partitions\x18\x0e \x03(\v2!.millstream.api.v1.SharePartitionR\x0fsharePartitions\"\x95\x02\n" +
-	"\x0eSharePartition\x12\x14\n" +
-	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
-	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12!\n" +
-	"\fstart_offset\x18\x03 \x01(\x03R\vstartOffset\x12\x10\n" +
-	"\x03lag\x18\x04 \x01(\x03R\x03lag\x12\x1b\n" +
-	"\tin_flight\x18\x05 \x01(\x03R\binFlight\x12.\n" +
-	"\x05error\x18\x06 \x01(\v2\x18.millstream.api.v1.ErrorR\x05error\x12\x19\n" +
-	"\bgiven_up\x18\a \x01(\x03R\agivenUp\x12\x18\n" +
-	"\adropped\x18\b \x01(\x03R\adropped\x12\x18\n" +
-	"\aremoved\x18\t \x01(\x03R\aremoved\"\xe5\x04\n" +
+	"\x04kind\x18\v \x01(\tR\x04kind\x12)\n" +
+	"\x10assignment_epoch\x18\f \x01(\x05R\x0fassignmentEpoch\x12!\n" +
+	"\fshare_topics\x18\r \x03(\tR\vshareTopics\"\xe5\x04\n" +
 	"\vGroupMember\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -1778,7 +1645,7 @@ func file_proto_api_v1_groups_proto_rawDescGZIP() []byte {
 	return file_proto_api_v1_groups_proto_rawDescData
 }
 
-var file_proto_api_v1_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_proto_api_v1_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_proto_api_v1_groups_proto_goTypes = []any{
 	(*ListGroupsRequest)(nil),      // 0: millstream.api.v1.ListGroupsRequest
 	(*ListGroupsResponse)(nil),     // 1: millstream.api.v1.ListGroupsResponse
@@ -1786,69 +1653,66 @@ var file_proto_api_v1_groups_proto_goTypes = []any{
 	(*DescribeGroupsRequest)(nil),  // 3: millstream.api.v1.DescribeGroupsRequest
 	(*DescribeGroupsResponse)(nil), // 4: millstream.api.v1.DescribeGroupsResponse
 	(*GroupDescription)(nil),       // 5: millstream.api.v1.GroupDescription
-	(*SharePartition)(nil),         // 6: millstream.api.v1.SharePartition
-	(*GroupMember)(nil),            // 7: millstream.api.v1.GroupMember
-	(*GroupEvent)(nil),             // 8: millstream.api.v1.GroupEvent
-	(*DeleteGroupsRequest)(nil),    // 9: millstream.api.v1.DeleteGroupsRequest
-	(*DeleteGroupsResponse)(nil),   // 10: millstream.api.v1.DeleteGroupsResponse
-	(*GroupResult)(nil),            // 11: millstream.api.v1.GroupResult
-	(*CommittedOffset)(nil),        // 12: millstream.api.v1.CommittedOffset
-	(*CommitOffsetsRequest)(nil),   // 13: millstream.api.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil),  // 14: millstream.api.v1.CommitOffsetsResponse
-	(*OffsetResult)(nil),           // 15: millstream.api.v1.OffsetResult
-	(*FetchOffsetsRequest)(nil),    // 16: millstream.api.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),   // 17: millstream.api.v1.FetchOffsetsResponse
-	(*DeleteOffsetsRequest)(nil),   // 18: millstream.api.v1.DeleteOffsetsRequest
-	(*DeleteOffsetsResponse)(nil),  // 19: millstream.api.v1.DeleteOffsetsResponse
-	(*ResetOffsetsRequest)(nil),    // 20: millstream.api.v1.ResetOffsetsRequest
-	(*ResetOffsetsResponse)(nil),   // 21: millstream.api.v1.ResetOffsetsResponse
-	(*OffsetMove)(nil),             // 22: millstream.api.v1.OffsetMove
-	(*Error)(nil),                  // 23: millstream.api.v1.Error
-	(*TopicPartition)(nil),         // 24: millstream.api.v1.TopicPartition
-	(*Position)(nil),               // 25: millstream.api.v1.Position
+	(*GroupMember)(nil),            // 6: millstream.api.v1.GroupMember
+	(*GroupEvent)(nil),             // 7: millstream.api.v1.GroupEvent
+	(*DeleteGroupsRequest)(nil),    // 8: millstream.api.v1.DeleteGroupsRequest
+	(*DeleteGroupsResponse)(nil),   // 9: millstream.api.v1.DeleteGroupsResponse
+	(*GroupResult)(nil),            // 10: millstream.api.v1.GroupResult
+	(*CommittedOffset)(nil),        // 11: millstream.api.v1.CommittedOffset
+	(*CommitOffsetsRequest)(nil),   // 12: millstream.api.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil),  // 13: millstream.api.v1.CommitOffsetsResponse
+	(*OffsetResult)(nil),           // 14: millstream.api.v1.OffsetResult
+	(*FetchOffsetsRequest)(nil),    // 15: millstream.api.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),   // 16: millstream.api.v1.FetchOffsetsResponse
+	(*DeleteOffsetsRequest)(nil),   // 17: millstream.api.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),  // 18: millstream.api.v1.DeleteOffsetsResponse
+	(*ResetOffsetsRequest)(nil),    // 19: millstream.api.v1.ResetOffsetsRequest
+	(*ResetOffsetsResponse)(nil),   // 20: millstream.api.v1.ResetOffsetsResponse
+	(*OffsetMove)(nil),             // 21: millstream.api.v1.OffsetMove
+	(*Error)(nil),                  // 22: millstream.api.v1.Error
+	(*TopicPartition)(nil),         // 23: millstream.api.v1.TopicPartition
+	(*Position)(nil),               // 24: millstream.api.v1.Position
 }
 var file_proto_api_v1_groups_proto_depIdxs = []int32{
 	2,  // 0: millstream.api.v1.ListGroupsResponse.groups:type_name -> millstream.api.v1.ListedGroup
 	5,  // 1: millstream.api.v1.DescribeGroupsResponse.groups:type_name -> millstream.api.v1.GroupDescription
-	7,  // 2: millstream.api.v1.GroupDescription.members:type_name -> millstream.api.v1.GroupMember
-	8,  // 3: millstream.api.v1.GroupDescription.journal:type_name -> millstream.api.v1.GroupEvent
-	23, // 4: millstream.api.v1.GroupDescription.error:type_name -> millstream.api.v1.Error
-	6,  // 5: millstream.api.v1.GroupDescription.share_partitions:type_name -> millstream.api.v1.SharePartition
-	23, // 6: millstream.api.v1.SharePartition.error:type_name -> millstream.api.v1.Error
-	24, // 7: millstream.api.v1.GroupMember.partitions:type_name -> millstream.api.v1.TopicPartition
-	24, // 8: millstream.api.v1.GroupMember.target_partitions:type_name -> millstream.api.v1.TopicPartition
-	11, // 9: millstream.api.v1.DeleteGroupsResponse.groups:type_name -> millstream.api.v1.GroupResult
-	23, // 10: millstream.api.v1.GroupResult.error:type_name -> millstream.api.v1.Error
-	12, // 11: millstream.api.v1.CommitOffsetsRequest.offsets:type_name -> millstream.api.v1.CommittedOffset
-	15, // 12: millstream.api.v1.CommitOffsetsResponse.offsets:type_name -> millstream.api.v1.OffsetResult
-	23, // 13: millstream.api.v1.OffsetResult.error:type_name -> millstream.api.v1.Error
-	24, // 14: millstream.api.v1.FetchOffsetsRequest.partitions:type_name -> millstream.api.v1.TopicPartition
-	12, // 15: millstream.api.v1.FetchOffsetsResponse.offsets:type_name -> millstream.api.v1.CommittedOffset
-	24, // 16: millstream.api.v1.DeleteOffsetsRequest.partitions:type_name -> millstream.api.v1.TopicPartition
-	15, // 17: millstream.api.v1.DeleteOffsetsResponse.offsets:type_name -> millstream.api.v1.OffsetResult
-	24, // 18: millstream.api.v1.ResetOffsetsRequest.partitions:type_name -> millstream.api.v1.TopicPartition
-	25, // 19: millstream.api.v1.ResetOffsetsRequest.position:type_name -> millstream.api.v1.Position
-	22, // 20: millstream.api.v1.ResetOffsetsResponse.offsets:type_name -> millstream.api.v1.OffsetMove
-	23, // 21: millstream.api.v1.OffsetMove.error:type_name -> millstream.api.v1.Error
-	0,  // 22: millstream.api.v1.Groups.ListGroups:input_type -> millstream.api.v1.ListGroupsRequest
-	3,  // 23: millstream.api.v1.Groups.DescribeGroups:input_type -> millstream.api.v1.DescribeGroupsRequest
-	9,  // 24: millstream.api.v1.Groups.DeleteGroups:input_type -> millstream.api.v1.DeleteGroupsRequest
-	13, // 25: millstream.api.v1.Groups.CommitOffsets:input_type -> millstream.api.v1.CommitOffsetsRequest
-	16, // 26: millstream.api.v1.Groups.FetchOffsets:input_type -> millstream.api.v1.FetchOffsetsRequest
-	18, // 27: millstream.api.v1.Groups.DeleteOffsets:input_type -> millstream.api.v1.DeleteOffsetsRequest
-	20, // 28: millstream.api.v1.Groups.ResetOffsets:input_type -> millstream.api.v1.ResetOffsetsRequest
-	1,  // 29: millstream.api.v1.Groups.ListGroups:output_type -> millstream.api.v1.ListGroupsResponse
-	4,  // 30: millstream.api.v1.Groups.DescribeGroups:output_type -> millstream.api.v1.DescribeGroupsResponse
-	10, // 31: millstream.api.v1.Groups.DeleteGroups:output_type -> millstream.api.v1.DeleteGroupsResponse
-	14, // 32: millstream.api.v1.Groups.CommitOffsets:output_type -> millstream.api.v1.CommitOffsetsResponse
-	17, // 33: millstream.api.v1.Groups.FetchOffsets:output_type -> millstream.api.v1.FetchOffsetsResponse
-	19, // 34: millstream.api.v1.Groups.DeleteOffsets:output_type -> millstream.api.v1.DeleteOffsetsResponse
-	21, // 35: millstream.api.v1.Groups.ResetOffsets:output_type -> millstream.api.v1.ResetOffsetsResponse
-	29, // [29:36] is the sub-list for method output_type
-	22, // [22:29] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	6,  // 2: millstream.api.v1.GroupDescription.members:type_name -> millstream.api.v1.GroupMember
+	7,  // 3: millstream.api.v1.GroupDescription.journal:type_name -> millstream.api.v1.GroupEvent
+	22, // 4: millstream.api.v1.GroupDescription.error:type_name -> millstream.api.v1.Error
+	23, // 5: millstream.api.v1.GroupMember.partitions:type_name -> millstream.api.v1.TopicPartition
+	23, // 6: millstream.api.v1.GroupMember.target_partitions:type_name -> millstream.api.v1.TopicPartition
+	10, // 7: millstream.api.v1.DeleteGroupsResponse.groups:type_name -> millstream.api.v1.GroupResult
+	22, // 8: millstream.api.v1.GroupResult.error:type_name -> millstream.api.v1.Error
+	11, // 9: millstream.api.v1.CommitOffsetsRequest.offsets:type_name -> millstream.api.v1.CommittedOffset
+	14, // 10: millstream.api.v1.CommitOffsetsResponse.offsets:type_name -> millstream.api.v1.OffsetResult
+	22, // 11: millstream.api.v1.OffsetResult.error:type_name -> millstream.api.v1.Error
+	23, // 12: millstream.api.v1.FetchOffsetsRequest.partitions:type_name -> millstream.api.v1.TopicPartition
+	11, // 13: millstream.api.v1.FetchOffsetsResponse.offsets:type_name -> millstream.api.v1.CommittedOffset
+	23, // 14: millstream.api.v1.DeleteOffsetsRequest.partitions:type_name -> millstream.api.v1.TopicPartition
+	14, // 15: millstream.api.v1.DeleteOffsetsResponse.offsets:type_name -> millstream.api.v1.OffsetResult
+	23, // 16: millstream.api.v1.ResetOffsetsRequest.partitions:type_name -> millstream.api.v1.TopicPartition
+	24, // 17: millstream.api.v1.ResetOffsetsRequest.position:type_name -> millstream.api.v1.Position
+	21, // 18: millstream.api.v1.ResetOffsetsResponse.offsets:type_name -> millstream.api.v1.OffsetMove
+	22, // 19: millstream.api.v1.OffsetMove.error:type_name -> millstream.api.v1.Error
+	0,  // 20: millstream.api.v1.Groups.ListGroups:input_type -> millstream.api.v1.ListGroupsRequest
+	3,  // 21: millstream.api.v1.Groups.DescribeGroups:input_type -> millstream.api.v1.DescribeGroupsRequest
+	8,  // 22: millstream.api.v1.Groups.DeleteGroups:input_type -> millstream.api.v1.DeleteGroupsRequest
+	12, // 23: millstream.api.v1.Groups.CommitOffsets:input_type -> millstream.api.v1.CommitOffsetsRequest
+	15, // 24: millstream.api.v1.Groups.FetchOffsets:input_type -> millstream.api.v1.FetchOffsetsRequest
+	17, // 25: millstream.api.v1.Groups.DeleteOffsets:input_type -> millstream.api.v1.DeleteOffsetsRequest
+	19, // 26: millstream.api.v1.Groups.ResetOffsets:input_type -> millstream.api.v1.ResetOffsetsRequest
+	1,  // 27: millstream.api.v1.Groups.ListGroups:output_type -> millstream.api.v1.ListGroupsResponse
+	4,  // 28: millstream.api.v1.Groups.DescribeGroups:output_type -> millstream.api.v1.DescribeGroupsResponse
+	9,  // 29: millstream.api.v1.Groups.DeleteGroups:output_type -> millstream.api.v1.DeleteGroupsResponse
+	13, // 30: millstream.api.v1.Groups.CommitOffsets:output_type -> millstream.api.v1.CommitOffsetsResponse
+	16, // 31: millstream.api.v1.Groups.FetchOffsets:output_type -> millstream.api.v1.FetchOffsetsResponse
+	18, // 32: millstream.api.v1.Groups.DeleteOffsets:output_type -> millstream.api.v1.DeleteOffsetsResponse
+	20, // 33: millstream.api.v1.Groups.ResetOffsets:output_type -> millstream.api.v1.ResetOffsetsResponse
+	27, // [27:34] is the sub-list for method output_type
+	20, // [20:27] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_proto_api_v1_groups_proto_init() }
@@ -1858,8 +1722,8 @@ func file_proto_api_v1_groups_proto_init() {
 	}
 	file_proto_api_v1_error_proto_init()
 	file_proto_api_v1_record_proto_init()
-	file_proto_api_v1_groups_proto_msgTypes[12].OneofWrappers = []any{}
-	file_proto_api_v1_groups_proto_msgTypes[20].OneofWrappers = []any{
+	file_proto_api_v1_groups_proto_msgTypes[11].OneofWrappers = []any{}
+	file_proto_api_v1_groups_proto_msgTypes[19].OneofWrappers = []any{
 		(*ResetOffsetsRequest_Position)(nil),
 		(*ResetOffsetsRequest_Shift)(nil),
 	}
@@ -1869,7 +1733,7 @@ func file_proto_api_v1_groups_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_api_v1_groups_proto_rawDesc), len(file_proto_api_v1_groups_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -48,7 +48,7 @@ type GroupsClient interface {
 	// DeleteOffsets forgets committed offsets of topics that nobody in the group reads.
 	DeleteOffsets(ctx context.Context, in *DeleteOffsetsRequest, opts ...grpc.CallOption) (*DeleteOffsetsResponse, error)
 	// ResetOffsets moves committed offsets of a group without members, and says from where to where. With dry_run it only
-	// says so.
+	// says so. Of a share group it moves the start offsets.
 	ResetOffsets(ctx context.Context, in *ResetOffsetsRequest, opts ...grpc.CallOption) (*ResetOffsetsResponse, error)
 }
 
@@ -150,7 +150,7 @@ type GroupsServer interface {
 	// DeleteOffsets forgets committed offsets of topics that nobody in the group reads.
 	DeleteOffsets(context.Context, *DeleteOffsetsRequest) (*DeleteOffsetsResponse, error)
 	// ResetOffsets moves committed offsets of a group without members, and says from where to where. With dry_run it only
-	// says so.
+	// says so. Of a share group it moves the start offsets.
 	ResetOffsets(context.Context, *ResetOffsetsRequest) (*ResetOffsetsResponse, error)
 	mustEmbedUnimplementedGroupsServer()
 }

@@ -12,6 +12,7 @@
 // schemas of each language. sql: declarations, and persistent queries with state. connect: a source and a sink that have copied a
 // file. operations: a node that was recovered from a cluster of three, with balancer settings. capture: a source with a warning
 // for one table, and a snapshot request for another. views: queries with stored plans, and state of each kind of operator.
+// settings: group settings and cluster-wide defaults.
 //
 // A release gets all features at once: the argument node writes them on one node, and cluster on three.
 package main

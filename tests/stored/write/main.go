@@ -26,7 +26,7 @@ const everything = "markers erasure access schemas sql connect streams transacti
 var features = map[string]string{
 	"linked": "linked", "transactions": "transactions", "streams": "streams", "markers": "markers streams", "erasure": "erasure streams",
 	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect", "node": everything, "cluster": everything + " three",
-	"operations": "linked operations", "capture": "capture", "views": "views", "consumers": "consumers",
+	"operations": "linked operations", "capture": "capture", "views": "views", "consumers": "consumers", "settings": "settings",
 }
 
 // contents is the set of features of one archive.
@@ -128,6 +128,8 @@ func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (st
 			err = compactAndErase(ctx, m, &w)
 		case "access":
 			err = addACLs(ctx, m, &w)
+		case "settings":
+			err = addSettings(ctx, m)
 		case "schemas":
 			err = register(ctx, m, &w)
 		case "sql":

@@ -17,6 +17,7 @@ type listedGroup struct {
 	State   string `json:"state"`
 	Type    string `json:"type"`
 	Members int    `json:"members"`
+	Kind    string `json:"kind"`
 }
 
 type shownGroup struct {
@@ -33,6 +34,8 @@ type shownOffset struct {
 	End       record.Offset    `json:"end"`
 	Lag       int64            `json:"lag"`
 	Member    string           `json:"member"`
+	Error     string           `json:"error,omitempty"`
+	*shareCounts
 }
 
 func (c call) listGroups() error {
@@ -48,7 +51,7 @@ func (c call) listGroups() error {
 	}
 	groups := []listedGroup{}
 	for _, g := range a.groups {
-		groups = append(groups, listedGroup{g.Name, g.State.String(), g.ProtocolType, g.Members})
+		groups = append(groups, listedGroup{g.Name, g.State.String(), g.ProtocolType, g.Members, g.Kind.String()})
 	}
 	return c.JSON(http.StatusOK, map[string]any{"groups": groups})
 }
@@ -84,6 +87,9 @@ func (c call) showGroup() error {
 	report, err := c.inspect(c.PathValue("group"))
 	if err != nil {
 		return err
+	}
+	if isShare(report) {
+		return c.showShareGroup(report)
 	}
 	committed, err := c.committed(report.Name)
 	if err != nil {

@@ -45,7 +45,7 @@ func (c call) resetGroup() error {
 	}
 	shift, err := strconv.ParseInt(string(body.To), 10, 64)
 	shifts := err == nil && strings.ContainsAny(string(body.To), "+-")
-	committed, err := c.resettable(name, body.Topic != "")
+	committed, store, err := c.resettable(name, body.Topic != "")
 	if err != nil {
 		return err
 	}
@@ -72,31 +72,36 @@ func (c call) resetGroup() error {
 		}
 	}
 	if body.Execute {
-		if err := c.commit(name, moves); err != nil {
+		if err := store(name, moves); err != nil {
 			return err
 		}
 	}
 	return c.JSON(http.StatusOK, map[string]any{"done": body.Execute, "offsets": moves})
 }
 
-// resettable returns the committed offsets of a group that is not in use. With mayBeNew the group need not exist.
-func (c call) resettable(name string, mayBeNew bool) (map[broker.PartitionName]broker.CommitOffset, error) {
+// resettable returns the offsets of a group that is not in use, and the function that stores new ones.
+// With mayBeNew the group need not exist.
+func (c call) resettable(name string, mayBeNew bool) (map[broker.PartitionName]broker.CommitOffset, func(string, []move) error, error) {
 	report, err := c.inspect(name)
 	switch {
 	case err != nil && (!mayBeNew || !errors.Is(err, fault.GroupIDNotFound)):
-		return nil, err
+		return nil, nil, err
 	case report.Members > 0:
-		return nil, fault.New(fault.NonEmptyGroup, "group %q has members, which commit offsets of their own", name).
+		return nil, nil, fault.New(fault.NonEmptyGroup, "group %q has members, which commit offsets of their own", name).
 			WithHint("stop its members first")
+	case isShare(report):
+		starts, err := c.startOffsets(name)
+		return starts, c.setStartOffsets, err
 	}
 	committed, err := c.committed(name)
 	for _, o := range committed {
 		if o.Generation > 0 {
-			return nil, fault.New(fault.NonEmptyGroup, "group %q has the offsets of an application, which must match its state stores", name).
+			return nil, nil, fault.New(fault.NonEmptyGroup,
+				"group %q has the offsets of an application, which must match its state stores", name).
 				WithHint("reset the application, or skip a record with `millstream app skip`")
 		}
 	}
-	return committed, err
+	return committed, c.commit, err
 }
 
 // toReset returns the partitions of the named topic, or else those with a committed offset. Only the latter can be shifted.

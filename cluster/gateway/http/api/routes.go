@@ -90,6 +90,11 @@ func Mount(d *router.Router, o Options) {
 		"DELETE /api/v1/groups/{group}":     r.route(call.deleteGroup),
 		"POST /api/v1/groups/{group}/reset": r.route(call.resetGroup),
 
+		"GET /api/v1/groups/{group}/configs":   r.route(call.showSettings),
+		"PATCH /api/v1/groups/{group}/configs": r.route(call.alterSettings),
+		"GET /api/v1/cluster/configs":          r.route(call.showSettings),
+		"PATCH /api/v1/cluster/configs":        r.route(call.alterSettings),
+
 		"GET /api/v1/apps":               r.route(call.listApps),
 		"GET /api/v1/apps/{app}":         r.route(call.showApp, "rows"),
 		"POST /api/v1/apps/{app}/pause":  r.route(func(c call) error { return c.pauseApp(true) }),

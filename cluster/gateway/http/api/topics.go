@@ -2,10 +2,8 @@ package api
 
 import (
 	"cmp"
-	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
@@ -208,14 +206,7 @@ func (c call) configure(name string, settings map[string]*router.Word, try bool)
 	if len(settings) == 0 {
 		return nil
 	}
-	change := broker.AlterConfig{Type: broker.ResourceTopic, Name: name}
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		op := config.Op{Key: key, Verb: config.Set, Value: (*string)(settings[key])}
-		if op.Value == nil {
-			op.Verb = config.Delete
-		}
-		change.Ops = append(change.Ops, op)
-	}
+	change := broker.AlterConfig{Type: broker.ResourceTopic, Name: name, Ops: configOps(settings)}
 	return only(c.Context(), func(done func([]broker.AlteredConfig)) {
 		c.Port.AlterConfigs(c.Who, []broker.AlterConfig{change}, try, c.by(), done)
 	}, func(a broker.AlteredConfig) error { return a.Err })

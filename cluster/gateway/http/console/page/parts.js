@@ -28,7 +28,7 @@ export const empty = (...text) => h('p.empty', text);
 const tones = {
   good: /^(running|stable|up|ok|healthy|written|stored|passed|done|leader)$/i,
   bad: /^(failed|dead|down|error|dead letter|offline|unhealthy)$/i,
-  warn: /^(paused|warn|late|.*rebalance|restarting|restoring|moving|starting|unassigned|pending|waiting|retried|skipped|degraded)$/i,
+  warn: /^(paused|warn|late|.*rebalance|(assign|reconcil|restart|restor|mov|start)ing|unassigned|pending|waiting|retried|skipped|degraded)$/i,
 };
 
 export function badge(word, tone = Object.keys(tones).find(t => tones[t].test(word))) {

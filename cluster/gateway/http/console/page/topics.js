@@ -5,9 +5,10 @@ import {h} from './dom.js';
 import {bytes, count, rate} from './format.js';
 import {all, live, topicsOf} from './live.js';
 import {
-  address, badge, button, card, changed, check, dotted, field, metrics, heading, input, link, loaded, named, number, search, table, tabs,
+  address, badge, button, card, changed, check, field, metrics, heading, input, link, loaded, named, number, search, table, tabs,
 } from './parts.js';
 import {recordsView, writeRecord} from './records.js';
+import {settingsTable} from './settings.js';
 import {sizeMetrics, tieringCard, uploadProblem} from './tiering.js';
 import {traceView} from './trace.js';
 
@@ -84,16 +85,7 @@ function readersView(name) {
 }
 
 function settingsView(name, topic) {
-  const edit = setting => ask({
-    title: setting.name, action: 'Save',
-    body: [setting.doc && h('p', setting.doc), field('Value; empty for the default', input('value', {value: setting.value}))],
-    run: ({value}) => send('PATCH', path`topics/${name}`, {configs: {[setting.name]: value.trim() || null}}).then(topic.refresh),
-  });
-  const list = table('Settings', s => s.name, [
-    ['Setting', 'name', s => dotted(s.name), 'wrap'],
-    ['Value', 'value', s => [h('code', s.value), !s.default && badge('set', 'info')], 'wrap'],
-    ['Change', null, s => button('Edit', () => edit(s), {class: 'small', 'aria-label': `Edit ${s.name}`}), 'number'],
-  ]);
+  const list = settingsTable(path`topics/${name}`, topic.refresh);
   const remove = () => confirm('Delete topic', name, 'All its records are lost.', async () => {
     await send('DELETE', path`topics/${name}`);
     location.hash = '#/topics';
