@@ -288,6 +288,15 @@ func TestDocumentsHaveEverySetting(t *testing.T) {
 	}
 	same(t, "settings of a server", firstCells(t, "docs/operating.md", "## Configuration"), keys)
 	same(t, "settings of a topic", firstCells(t, "docs/kafka.md", "## Topic settings"), config.Keys())
+	for section, entries := range map[string][]config.Entry{
+		"## Group settings": config.DescribeGroup(config.DefaultGroup()), "## Broker settings": config.DescribeCluster(config.Cluster{}),
+	} {
+		var keys []string
+		for _, e := range entries {
+			keys = append(keys, e.Key)
+		}
+		same(t, section, firstCells(t, "docs/kafka.md", section), keys)
+	}
 }
 
 // Goal: what the documents say of a running member is true: the lines of the page on the command line work in their order,

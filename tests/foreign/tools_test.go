@@ -30,7 +30,11 @@ type tools struct {
 // run returns what a command prints, which has to end with that status and to have all those words.
 func (k *tools) run(status int, command string, says ...string) string {
 	k.t.Helper()
-	words := slices.Insert(strings.Fields(command), 1, "--bootstrap-server", k.address, "--command-config", k.settings)
+	at := 1
+	if strings.HasPrefix(command, "cluster ") { // kafka-cluster.sh takes the options after its subcommand
+		at = 2
+	}
+	words := slices.Insert(strings.Fields(command), at, "--bootstrap-server", k.address, "--command-config", k.settings)
 	ran := len(k.facts("exit"))
 	if _, err := fmt.Fprintln(k.stdin, strings.Join(words, "\t")); err != nil {
 		k.t.Fatal(err)

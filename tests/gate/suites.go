@@ -232,6 +232,7 @@ func protocolSuites(z *sizes) []step {
 		connect      = []string{"ApacheKafkaConnect", "KafkaConnectPy", "Consoles", "Envelopes", "Converted", "Transforms"}
 		secured      = []string{"Secured", "KafkaTools"}
 		operations   = []string{"AdminTools", "FalseDataLoss"}
+		single       = []string{"OpenSearch", "PostgresClients", "Kafka4Tools"} // each has a suite of its own
 	)
 	const (
 		own     = " tests/foreign/... tests/kafkaserver"
@@ -245,7 +246,7 @@ func protocolSuites(z *sizes) []step {
 		onlyFull(suite("conformance/franz-go-kills", 0, "", nil, franzGo("^TestFranzGo.*WhileMembersDie$"))),
 		suite("foreign/go", 70, kafkaAPI+own, []string{"modules/tests/foreign/golang"}, goTest{dir: "tests/foreign/golang", packages: "./..."}),
 		suite("foreign/records", 90, kafkaAPI+natsAPI+own+restAPI, clients,
-			foreign("", names(slices.Concat(groups, transactions, connect, secured, operations, []string{"OpenSearch", "PostgresClients"})...))),
+			foreign("", names(slices.Concat(groups, transactions, connect, secured, operations, single)...))),
 		suite("foreign/postgres", 40, "cluster/gateway/postgres/... cluster/statements/... topology/sql/..."+own,
 			[]string{"postgres", "python3", "javac", "mvn", "clients/python-postgres", "clients/jdbc/42.7.13"},
 			foreign(names("PostgresClients"), ""),
@@ -254,6 +255,8 @@ func protocolSuites(z *sizes) []step {
 		suite("foreign/transactions", 80, kafkaAPI+own, clients, foreign(names(transactions...), "")),
 		suite("foreign/secured", 60, kafkaAPI+security+own, clients, foreign(names(secured...), "")),
 		suite("foreign/operations", 70, kafkaAPI+own, slices.Concat(java, []string{"clients/tools/4.4.0"}), foreign(names(operations...), "")),
+		suite("foreign/tools", 70, kafkaAPI+own+" partition/config", slices.Concat(java, []string{"clients/tools/4.4.0"}),
+			foreign(names("Kafka4Tools"), "")),
 		suite("foreign/connect", 60, connectAPI+"cluster/gateway/http/connect/... cluster/gateway/http/internal/... tests/connectworker"+own,
 			slices.Concat(clients, connectJVM, []string{"postgres"}), foreign(names(connect...), "")),
 		{name: "fuzz/kafka", takes: 90 * time.Second, folders: []string{"cluster/gateway/kafka"}, run: func(g *gate) error {

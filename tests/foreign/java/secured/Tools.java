@@ -1,5 +1,7 @@
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
+import java.io.OutputStream;
+import java.io.PrintStream;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
 import java.util.Arrays;
@@ -10,20 +12,34 @@ import java.util.Map;
  * between them. What the tool prints is followed by the line "exit STATUS".
  */
 public final class Tools {
-    static final Map<String, String> CLASSES = Map.of(
-        "acls", "kafka.admin.AclCommand",
-        "configs", "kafka.admin.ConfigCommand",
-        "reassign-partitions", "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
-        "leader-election", "org.apache.kafka.tools.LeaderElectionCommand",
-        "transactions", "org.apache.kafka.tools.TransactionsCommand");
+    static final Map<String, String> CLASSES = Map.ofEntries(
+        Map.entry("acls", "AclCommand"),
+        Map.entry("client-metrics", "ClientMetricsCommand"),
+        Map.entry("cluster", "ClusterTool"),
+        Map.entry("configs", "ConfigCommand"),
+        Map.entry("consumer-groups", "consumer.group.ConsumerGroupCommand"),
+        Map.entry("features", "FeatureCommand"),
+        Map.entry("get-offsets", "GetOffsetShell"),
+        Map.entry("groups", "GroupsCommand"),
+        Map.entry("leader-election", "LeaderElectionCommand"),
+        Map.entry("reassign-partitions", "reassign.ReassignPartitionsCommand"),
+        Map.entry("share-groups", "consumer.group.ShareGroupCommand"),
+        Map.entry("topics", "TopicCommand"),
+        Map.entry("transactions", "TransactionsCommand"));
 
-    static final class Ended extends Error {
-        final int status;
-
-        Ended(int status) {
-            this.status = status;
+    /** Finds a tool in the package of Kafka 4, or in that of Kafka 3. */
+    static Class<?> tool(String name) throws ClassNotFoundException {
+        try {
+            return Class.forName("org.apache.kafka.tools." + CLASSES.get(name));
+        } catch (ClassNotFoundException e) {
+            return Class.forName("kafka.admin." + CLASSES.get(name));
         }
     }
+
+    static final class Ended extends Error {}
+
+    /** The status of the running tool's first exit. Some tools catch Ended, print it, and exit again. */
+    static Integer status;
 
     /** Has a tool throw Ended where it would end the JVM. The class for that is in another package since Kafka 4.4. */
     static void catchExit() throws Exception {
@@ -33,28 +49,35 @@ public final class Tools {
         }
         Class<?> procedure = Class.forName(name + "$Procedure");
         Object throwing = Proxy.newProxyInstance(procedure.getClassLoader(), new Class<?>[] {procedure}, (self, method, args) -> {
-            throw new Ended((Integer) args[0]);
+            status = status == null ? (Integer) args[0] : status;
+            printTo(new PrintStream(OutputStream.nullOutputStream()));
+            throw new Ended();
         });
         Class.forName(name).getMethod("setExitProcedure", procedure).invoke(null, throwing);
     }
 
+    static void printTo(PrintStream out) {
+        System.setOut(out);
+        System.setErr(out);
+    }
+
     public static void main(String[] none) throws Exception {
-        System.setErr(System.out);
+        PrintStream out = System.out;
         catchExit();
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in));
         for (String line = in.readLine(); line != null; line = in.readLine()) {
             String[] words = line.split("\t");
             String[] args = Arrays.copyOfRange(words, 1, words.length);
-            int status = 0;
+            status = null;
+            printTo(out);
             try {
-                Class.forName(CLASSES.get(words[0])).getMethod("main", String[].class).invoke(null, (Object) args);
+                tool(words[0]).getMethod("main", String[].class).invoke(null, (Object) args);
             } catch (InvocationTargetException e) {
                 if (!(e.getCause() instanceof Ended)) {
                     throw e;
                 }
-                status = ((Ended) e.getCause()).status;
             }
-            System.out.println("\nexit " + status);
+            out.println("\nexit " + (status == null ? 0 : status));
         }
     }
 }
