@@ -175,7 +175,7 @@ var kafkaKeys = map[kmsg.Key]kafkaKey{
 	kmsg.SyncGroup:       {"read group", "30", nil},
 	kmsg.DescribeGroups:  {"describe group", "Groups.30", nil},
 	kmsg.ListGroups:      {"", "", completing(func(r *kmsg.ListGroupsRequest) { r.StatesFilter, r.TypesFilter = nil, nil })},
-	kmsg.ApiVersions:     {},
+	kmsg.ApiVersions:     {"", "", completing(func(r *kmsg.ApiVersionsRequest) { r.ClusterID, r.NodeID = nil, -1 })},
 	kmsg.CreateTopics: {"create topic", "Topics.29", completing(func(r *kmsg.CreateTopicsRequest) {
 		r.Topics[0] = kmsg.CreateTopicsRequestTopic{Topic: r.Topics[0].Topic, NumPartitions: 1, ReplicationFactor: 1}
 	})},
