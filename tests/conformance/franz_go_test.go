@@ -176,8 +176,8 @@ const notJoined = `poll got unexpected errs: .* unable to join group session: ([
 var (
 	// faults are the lines that say which tests failed, and why; some of them say more.
 	faults = regexp.MustCompile(`(?m)^ *(--- FAIL|\w+_test\.go:\d+: [^d]).*$`) // not "deleting group"
-	// skippedGroups are tests that franz-go leaves out if a broker does not announce KIP-848 or KIP-932.
-	skippedGroups = regexp.MustCompile(`--- SKIP: Test(GroupETL|ShareGroup)\S*`)
+	// skippedGroups matches tests and checks that franz-go leaves out for a broker without KIP-848, KIP-932 or KIP-1251.
+	skippedGroups = regexp.MustCompile(`--- SKIP: Test(GroupETL|ShareGroup|848)\S*|stale commit encountered, skipping validation`)
 	// failed is the test of groups with a way to share partitions.
 	failed = regexp.MustCompile(`(?m)^ +--- FAIL: TestGroupETL/`)
 	// gaveUp is how such a test fails when franz-go asks who coordinates the group, and meets the member that just died twice
