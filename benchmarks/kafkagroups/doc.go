@@ -10,7 +10,8 @@
 //
 // share: four workers drain a backlog of 1 KB records on four partitions, and accept each record. The server's CPU time counts from
 // the first delivery to the last confirmation. The backlog is written in batches of 16 KB, as by the Java producer, and of 1 MB, as
-// by franz-go. Millstream confirms an acknowledgement after an fsync, and Kafka from the page cache.
+// by franz-go. small-fetch has 16 KB batches too, and lowers fetch.max.bytes from the clients' 50 MB to 1 MB.
+// Millstream confirms an acknowledgement after an fsync, and Kafka from the page cache.
 //
 // Invariants: one server runs at a time; both get the same unmeasured rounds first, which the JVM needs; a record that is missing or
 // delivered twice, and a failed acknowledgement, end the run.

@@ -57,7 +57,7 @@ func main() {
 	var c settings
 	c.Register(flag.CommandLine)
 	flag.IntVar(&c.members, "members", 100, "members of the group that one more joins; each has 10 partitions")
-	flag.IntVar(&c.records, "records", 1_000_000, "records that a share group drains")
+	flag.IntVar(&c.records, "records", 500_000, "records that a share group drains")
 	flag.IntVar(&c.warmRounds, "warm", 10, "unmeasured rounds of the share groups")
 	flag.StringVar(&c.only, "only", "", "only the subjects that match `REGEXP`")
 	flag.StringVar(&c.binary, "binary", "", "run Millstream from the binary at `PATH` (default: build it)")
@@ -98,6 +98,7 @@ func run(c settings, w io.Writer) error {
 	out.Ratio("settle_ms", "join/"+ours, "join/"+apache+"-1s-heartbeat", "")
 	out.Ratio("records_per_cpu_s", "share/16KB/"+ours, "share/16KB/"+apache, "≥ 1.5")
 	out.Ratio("records_per_cpu_s", "share/1MB/"+ours, "share/1MB/"+apache, "≥ 1.5")
+	out.Ratio("records_per_cpu_s", "share/small-fetch/"+ours, "share/small-fetch/"+apache, "")
 	return nil
 }
 
@@ -111,6 +112,8 @@ func (c settings) subjects() []subject {
 		{"share/16KB/" + apache, c.kafka(), c.share(16 << 10)},
 		{"share/1MB/" + ours, c.millstream, c.share(1_000_000)},
 		{"share/1MB/" + apache, c.kafka(), c.share(1_000_000)},
+		{"share/small-fetch/" + ours, c.millstream, c.share(16<<10, kgo.FetchMaxBytes(1<<20))},
+		{"share/small-fetch/" + apache, c.kafka(), c.share(16<<10, kgo.FetchMaxBytes(1<<20))},
 	}
 }
 

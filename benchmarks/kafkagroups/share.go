@@ -24,7 +24,7 @@ const (
 )
 
 // share writes a backlog in batches of a size, and drains it with a new share group in each round.
-func (c settings) share(batchBytes int32) trial {
+func (c settings) share(batchBytes int32, workerOptions ...kgo.Opt) trial {
 	return func(ctx context.Context, b broker, add func(int, map[string]float64)) error {
 		client, err := b.producer(ctx, sharePartitions, kgo.ProducerBatchMaxBytes(batchBytes))
 		if err != nil {
@@ -42,7 +42,7 @@ func (c settings) share(batchBytes int32) trial {
 		}
 		for n := range rounds {
 			d := &drain{broker: b, group: fmt.Sprint("workers-", n), seen: make([]atomic.Bool, c.records)}
-			figures, err := d.run(ctx)
+			figures, err := d.run(ctx, workerOptions)
 			if err != nil {
 				return err
 			}
@@ -88,7 +88,7 @@ type drain struct {
 	cpuBefore time.Duration
 }
 
-func (d *drain) run(ctx context.Context) (map[string]float64, error) {
+func (d *drain) run(ctx context.Context, options []kgo.Opt) (map[string]float64, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	var working sync.WaitGroup
 	defer working.Wait()
@@ -96,12 +96,12 @@ func (d *drain) run(ctx context.Context) (map[string]float64, error) {
 	var workers []*kgo.Client
 	for range shareWorkers {
 		// An acknowledgement waits for the fetch in progress. With franz-go's 5 s, the last ones would measure an idle server.
-		worker, err := kgo.NewClient(kgo.SeedBrokers(d.address), kgo.ShareGroup(d.group), kgo.ConsumeTopics(topic),
+		worker, err := kgo.NewClient(append(options, kgo.SeedBrokers(d.address), kgo.ShareGroup(d.group), kgo.ConsumeTopics(topic),
 			kgo.FetchMaxWait(100*time.Millisecond), kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 				if err := results.Error(); err != nil {
 					fail(fmt.Errorf("acknowledge: %w", err))
 				}
-			}))
+			}))...)
 		if err != nil {
 			return nil, err
 		}
