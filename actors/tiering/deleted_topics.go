@@ -67,7 +67,7 @@ func (s *scheduler) removeDeletedTopics(t *placement.Table, metadata *leader) {
 	if d.term != metadata.term {
 		d.term, d.searchAt = metadata.term, now.Add(firstSearch)
 	}
-	if d.running || now.Before(d.retryAt) {
+	if d.running || s.probe.twin || now.Before(d.retryAt) {
 		return
 	}
 	dir := tiered.TopicsDir(t.ClusterID)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,8 @@ import (
 
 const (
 	probeEvery   = 10 * time.Minute
+	glanceEvery  = 20 * time.Second // twice within the default delay of deletions
+	twinWatch    = 2 * time.Minute
 	probeTimeout = 30 * time.Second
 )
 
@@ -25,6 +28,9 @@ var probeRetries = backoff.Policy{Min: time.Second, Max: 10 * time.Second}
 
 // probe checks that the object store works, and that all nodes have the same one. Equal URLs do not prove that: a folder may be
 // local to each node. So each process writes an object with a random name, reports the name, and looks for those of the others.
+//
+// It also finds a copy of a running node's data directory, which has the same ids and would delete the original's objects. A process
+// deletes the object of its predecessor, and rewrites its own if that is missing. So one that comes back has a live owner.
 //
 // During an outage only the probe is retried, however many partitions wait.
 type probe struct {
@@ -35,9 +41,14 @@ type probe struct {
 	err     error
 	suspect bool // a job has failed since
 
-	running bool
-	endedAt time.Time
-	delay   time.Duration // until a retry
+	predecessors []string  // this node's other objects that the first probe has deleted
+	watchUntil   time.Time // for their return
+	twin         bool      // one has returned
+
+	running   bool
+	glancedAt time.Time
+	endedAt   time.Time
+	delay     time.Duration // until a retry
 }
 
 // checkStore decides whether partitions may use the store, and starts a probe if one is due.
@@ -54,46 +65,93 @@ func (s *scheduler) checkStore(t *placement.Table) {
 			reported[id], failing = name, failing || !p.found[name]
 		}
 	}
-	switch age := s.p.Now().Sub(p.endedAt); {
-	case !maps.Equal(reported, p.sought), age >= probeEvery:
+	now := s.p.Now()
+	switch age := now.Sub(p.endedAt); {
+	case !maps.Equal(reported, p.sought), age >= probeEvery, age >= glanceEvery && p.endedAt.Before(p.watchUntil):
 		p.delay = 0
 	case failing && age >= p.delay:
 		p.delay = probeRetries.Next(p.delay)
 	default:
+		s.glance(t, now)
 		return
 	}
-	if p.running, p.suspect = true, false; p.name == "" {
+	s.startProbe(t, reported)
+}
+
+func probesDir(t *placement.Table) string { return tiered.ClusterDir(t.ClusterID) + "nodes/" }
+
+// glance looks up this process's object, which costs a fraction of a probe.
+func (s *scheduler) glance(t *placement.Table, now time.Time) {
+	p := &s.probe
+	if now.Sub(p.glancedAt) < glanceEvery {
+		return
+	}
+	key := probesDir(t) + p.name
+	s.submitProbe(func(ctx context.Context) error {
+		_, err := s.p.Objects.Stat(ctx, key)
+		return err
+	}, func(err error) { p.suspect = p.suspect || err != nil })
+}
+
+func (s *scheduler) startProbe(t *placement.Table, reported map[record.MemberID]string) {
+	p := &s.probe
+	if p.suspect = false; p.name == "" {
 		p.name = fmt.Sprintf("%d-%s", s.p.Self, segmentfile.NewID())
 	}
 	name, found := p.name, map[string]bool{}
-	s.submit(s.upkeep, func() error { return s.exchangeProbes(t.ClusterID, name, found) }, func(err error) {
-		if p.running, p.endedAt, p.sought, p.found, p.err = false, s.p.Now(), reported, found, err; err == nil {
-			p.written = name
-		} else {
+	var deleted []string
+	s.submitProbe(func(ctx context.Context) (err error) {
+		deleted, err = s.exchangeProbes(ctx, probesDir(t), name, found)
+		return err
+	}, func(err error) {
+		p.endedAt, p.sought, p.found, p.err = s.p.Now(), reported, found, err
+		switch {
+		case err != nil:
 			s.totals.Failures++
+		case p.written == "":
+			p.written, p.predecessors, p.watchUntil = name, deleted, p.endedAt.Add(twinWatch)
+		case slices.ContainsFunc(p.predecessors, func(name string) bool { return found[name] }):
+			p.twin, p.watchUntil = true, p.endedAt.Add(twinWatch)
+		case !p.endedAt.Before(p.watchUntil):
+			p.twin = false
 		}
 		s.scan()
 	})
 }
 
-// exchangeProbes writes this process's object, notes all that the store has, and deletes this node's earlier ones. It blocks.
-func (s *scheduler) exchangeProbes(clusterID, name string, found map[string]bool) error {
-	ctx, cancel := context.WithTimeout(s.ctx, probeTimeout)
-	defer cancel()
-	dir := tiered.ClusterDir(clusterID) + "nodes/"
-	if err := objectstore.PutBytes(ctx, s.p.Objects, dir+name, []byte(name)); err != nil {
+func (s *scheduler) submitProbe(work func(context.Context) error, done func(error)) {
+	s.probe.running = true
+	s.submit(s.upkeep, func() error {
+		ctx, cancel := context.WithTimeout(s.ctx, probeTimeout)
+		defer cancel()
+		err := work(ctx)
+		if err != nil && ctx.Err() != nil {
+			return fault.New(fault.StorageError, "the object store does not respond: %w", err)
+		}
 		return err
+	}, func(err error) {
+		s.probe.running, s.probe.glancedAt = false, s.p.Now()
+		done(err)
+	})
+}
+
+// exchangeProbes writes this process's object, notes all that the store has, and deletes this node's others. It blocks.
+func (s *scheduler) exchangeProbes(ctx context.Context, dir, name string, found map[string]bool) (deleted []string, err error) {
+	if err := objectstore.PutBytes(ctx, s.p.Objects, dir+name, []byte(name)); err != nil {
+		return nil, err
 	}
 	for object, err := range s.p.Objects.List(ctx, dir) {
 		if err != nil {
-			return err
+			return nil, err
 		}
 		other := strings.TrimPrefix(object.Key, dir)
-		if found[other] = true; other != name && strings.HasPrefix(other, fmt.Sprintf("%d-", s.p.Self)) {
-			_ = s.p.Objects.Delete(ctx, object.Key) // uploads need not wait for it, and the next probe tries again
+		found[other] = true
+		// Uploads need not wait for a deletion that fails; the next probe tries again.
+		if other != name && strings.HasPrefix(other, fmt.Sprintf("%d-", s.p.Self)) && s.p.Objects.Delete(ctx, object.Key) == nil {
+			deleted = append(deleted, other)
 		}
 	}
-	return nil
+	return deleted, nil
 }
 
 // storeProblem returns why the store must not be used, or nil.
@@ -104,6 +162,9 @@ func (s *scheduler) storeProblem(t *placement.Table, nodes placement.Nodes) erro
 		return noStore(fault.StorageError, s.p.Self)
 	case p.err != nil:
 		return p.err
+	case p.twin:
+		return fault.New(fault.StorageError, "another process uses %s as node %d of this cluster: this data directory is a copy",
+			s.p.Objects.URL(""), s.p.Self).WithHint("give the copy its own copy of the objects, or restore a backup instead")
 	case p.written == "":
 		return fault.New(fault.StorageError, "the object store %s has not responded yet", s.p.Objects.URL(""))
 	}

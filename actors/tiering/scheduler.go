@@ -123,8 +123,9 @@ func (s *scheduler) conditions(l leader) (offload.Conditions, bool) {
 	}
 	return offload.Conditions{
 		NowMs: now.Add(-s.p.Ahead(now)).UnixMilli(), View: v, Blocked: *s.blocked.Load(),
-		Settings: t.Version, Tiering: topic.Config.Tiering, DeleteDelayMs: topic.Config.DeleteDelayMs(), DeleteOnDisable: topic.Config.DeleteOnDisable(),
-		Retention: retention.Policy{Ms: topic.Config.LogRetentionMs(), Bytes: topic.Config.RetentionBytes},
+		Settings: t.Version, Tiering: topic.Config.Tiering, DeleteDelayMs: topic.Config.DeleteDelayMs(),
+		DeleteOnDisable: topic.Config.DeleteOnDisable(),
+		Retention:       retention.Policy{Ms: topic.Config.LogRetentionMs(), Bytes: topic.Config.RetentionBytes},
 	}, true
 }
 
