@@ -9,4 +9,5 @@
 //     when it finished. The node's CPU time includes the remaining uploads.
 //   - move: the only replica of a large partition with 200 MB local moves to another node, at the default throttle.
 //   - memory: the node's live heap with a number of small remote segments, and with ten times as many.
+//   - partitions: heap and CPU of 10,000 idle partitions before and after tiering is turned on, and the time for all their uploads.
 package main

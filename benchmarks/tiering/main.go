@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	allParts  = "scan,produce,move,memory"
+	allParts  = "scan,produce,move,memory,partitions"
 	partLimit = time.Hour
 )
 
@@ -27,6 +27,8 @@ type settings struct {
 	segmentBytes        int64
 	segments            int64
 	partitions          int
+	idlePartitions      int
+	idleFor             time.Duration
 	binary              string
 }
 
@@ -50,7 +52,8 @@ func run(c settings, w io.Writer) error {
 		return err
 	}
 	defer restore()
-	if c.Quick {
+	if c.idlePartitions, c.idleFor = 10_000, 5*time.Second; c.Quick {
+		c.idlePartitions, c.idleFor = 20, 100*time.Millisecond
 		c.mb, c.partitions, c.moveMB, c.localMB, c.segmentBytes, c.segments = 8, 2, 8, 2, 1<<20, 8
 	}
 	dir, remove, err := server.Scratch(c.Dir, &c.binary)
@@ -61,6 +64,7 @@ func run(c settings, w io.Writer) error {
 	out := measure.NewResults(w, "tiered storage on SeaweedFS", c.Dir)
 	parts := map[string]func(*bench, context.Context){
 		"scan": (*bench).scan, "produce": (*bench).produce, "move": (*bench).move, "memory": (*bench).memory,
+		"partitions": (*bench).manyPartitions,
 	}
 	for name := range strings.SplitSeq(c.parts, ",") {
 		if parts[name] == nil {
