@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -279,5 +280,40 @@ func TestTieringMove(t *testing.T) {
 			w.t.Errorf("it weighs %d bytes, %d were copied, with %d GETs", weight, copied, w.store.Requests("get"))
 		}
 		w.expect(2, 0)
+	})
+}
+
+// Goal: a topic with the gaps of an earlier compaction can be tiered, and an erased record leaves its object. Method: 30 records of
+// three keys; erase one of the three that remain.
+func TestTieringGapsAndErasure(t *testing.T) {
+	integration.Only(t)
+	withTiering(t, 1, func(w *tieredNodes) {
+		ctx := w.t.Context()
+		w.create(1)
+		w.set("cleanup.policy=compact max.compaction.lag.ms=1000")
+		for i := range 30 {
+			w.must(w.client.ProduceSync(ctx, kgo.KeyStringRecord(fmt.Sprint(min(i, 1)+i/20), fmt.Sprintf("<value %d>", i))).FirstErr())
+		}
+		<-time.After(15 * time.Minute)
+		w.set(eagerTiering + "cleanup.policy=delete")
+		w.awaitViews("the release", func(v *segment.View) bool { return v.LogStart == 30 })
+		stored := func(want string) {
+			w.within(time.Minute, want, func() (any, bool) {
+				var values []string
+				for _, key := range w.objects() {
+					object, _ := objectstore.GetBytes(ctx, w.store, key, 1<<20) // it may be deleted meanwhile
+					values = append(values, regexp.MustCompile(`<value \d+>`).FindAllString(string(object), -1)...)
+				}
+				return values, strings.Join(values, "") == want
+			})
+		}
+		stored("<value 0><value 19><value 29>")
+		_, err := awaitReply(ctx, *w.replica(1, 0).ref.Load(), time.Now().Add(time.Second), partition.Erase{Offset: 19})
+		w.must(err)
+		stored("<value 0><value 29>")
+		w.awaitViews("the end of the erasure", func(v *segment.View) bool { return v.Erasures+len(v.Remote.Erasures) == 0 })
+		if got := fmt.Sprint(readAll(ctx, w.t, w.member(1).Client(), "t", 1, 2)); !strings.Contains(got, "<value 29>") {
+			w.t.Errorf("read %s", got)
+		}
 	})
 }

@@ -68,6 +68,9 @@ type Topic struct {
 // Group is a consumer group that has committed an offset in each partition of the first topic.
 const Group = "readers"
 
+// ObjectsDir is the folder in an archive that is its object store.
+const ObjectsDir = "objects"
+
 // Partitions is how many each topic has.
 const Partitions = 2
 

@@ -78,7 +78,9 @@ func open(t *testing.T, dir string, f func(context.Context, *cluster.Member)) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	m, err := cluster.Start(ctx, longRetention(dir))
+	c := longRetention(dir)
+	c.ObjectStore.URL = filepath.Join(dir, ObjectsDir)
+	m, err := cluster.Start(ctx, c)
 	if err != nil {
 		t.Fatal(err)
 	}

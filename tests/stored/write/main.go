@@ -24,6 +24,7 @@ const everything = "markers erasure access schemas sql connect streams transacti
 
 // features maps a command-line argument to what an archive holds in addition to the records and the application of stored.Fill.
 var features = map[string]string{
+	"tiered": "tiered",
 	"linked": "linked", "transactions": "transactions", "streams": "streams", "markers": "markers streams", "erasure": "erasure streams",
 	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect", "node": everything, "cluster": everything + " three",
 	"operations": "linked operations", "capture": "capture", "views": "views", "consumers": "consumers", "settings": "settings",
@@ -106,6 +107,8 @@ func (c contents) config(dir, files string) cluster.Config {
 			config.SQL = &statements.Config{}
 		case "connect":
 			config.Connect = &worker.Config{Files: files, Plugins: []connect.Plugin{file.Source(), file.Sink()}}
+		case "tiered":
+			config.ObjectStore.URL = filepath.Join(dir, stored.ObjectsDir)
 		case "capture":
 			config.Connect = &worker.Config{Plugins: []connect.Plugin{shop.Plugin()}}
 		}
@@ -140,6 +143,8 @@ func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (st
 			err = copyLines(ctx, m, files, &w)
 		case "operations":
 			err = configureBalancer(ctx, m)
+		case "tiered":
+			err = tier(ctx, m, &w)
 		case "capture":
 			err = captureShop(ctx, m)
 		}
