@@ -207,12 +207,13 @@ func faultSuites(z *sizes) []step {
 
 // groupSuites test the groups of KIP-848 and KIP-932 from outside. Those on Apache Kafka check the tests, not Millstream.
 func groupSuites() []step {
-	const folders = kafkaAPI + "actors/wake tests/groups/... "
+	const folders = kafkaAPI + "actors/wake partition/assign tests/groups/... "
 	const queues = "partition/queue/... partition/stream/... actors/stream/... cluster/queues/..."
 	scenarios := func(words ...string) goTest { return goTest{packages: "./tests/groups", run: names(words...)} }
 	workers := slices.Concat(java, python)
 	return []step{
 		suite("groups/protocol", 50, folders+queues, nil, goTest{packages: "./tests/groups/protocol", skip: names("ApacheKafka")}),
+		suite("groups/acls", 10, folders+security+"tests/security", nil, goTest{packages: "./tests/security", run: names("KafkaPattern")}),
 		suite("groups/consumer", 90, folders, workers, scenarios("MillstreamConsumerGroups", "Checkers")),
 		suite("groups/migration", 90, folders, workers, scenarios("MillstreamMigration")),
 		suite("groups/share", 60, folders+queues, workers, scenarios("MillstreamShareGroups")),
