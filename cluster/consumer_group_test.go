@@ -22,7 +22,8 @@ func TestConsumerProtocolKeepsOffsets(t *testing.T) {
 			defer cancel()
 			m := startGroups(t, config)
 			options := []kgo.Opt{
-				kgo.SeedBrokers(m.KafkaAddr()), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"),
+				kgo.SeedBrokers(m.KafkaAddr()), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.FetchMaxWait(20 * time.Millisecond),
+				kgo.MetadataMinAge(10 * time.Millisecond),
 				kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }),
 			}
 			if kind == group.KindConsumer {

@@ -211,6 +211,8 @@ func TestPatterns(t *testing.T) {
 	d.settle("t[0 1 2 3]|", a, b)
 	d.table = withTopic(d.table, "t1", 2)
 	d.start().settle("t[0 1 2 3]t1[0 1]|", a, b)
+	a.Pattern = new("t0|tx")
+	d.settle("t0[0]tx[0]|", a, b)
 	a.leave(EpochLeave)
 	d.settle("", b)
 	b.leave(EpochLeave)

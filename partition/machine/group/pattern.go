@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/partition/placement"
@@ -89,7 +90,8 @@ type PatternsMatched struct{ matches map[string]patternMatch }
 
 func (PatternsMatched) input() {}
 
-// Run may be called on any goroutine. Patterns never match internal topics.
+// Run may be called on any goroutine. A pattern matches an internal topic only if it spells out its name, so that ".*" does not
+// read the commits that it causes.
 func (e *MatchPatterns) Run() PatternsMatched {
 	matches, all := map[string]patternMatch{}, e.table.TopicsByName()
 	for pattern, principals := range e.principals {
@@ -99,7 +101,7 @@ func (e *MatchPatterns) Run() PatternsMatched {
 		}
 		re, err := compilePattern(pattern)
 		for _, t := range all {
-			if err == nil && !t.Internal && re.MatchString(t.Name) {
+			if err == nil && (!t.Internal || strings.Contains(pattern, t.Name)) && re.MatchString(t.Name) {
 				match.add(e.table, t.Name, principals)
 			}
 		}
