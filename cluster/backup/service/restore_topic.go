@@ -21,6 +21,8 @@ import (
 	"github.com/millstream-io/millstream/state/objectstore"
 )
 
+const defaultReplicas = 3
+
 // topicRestore is the coordinator's side of the restore of one topic.
 type topicRestore struct {
 	*attempt
@@ -40,7 +42,7 @@ func (s *Service) RestoreTopic(ctx context.Context, o backup.TopicOptions) (back
 			return err
 		}
 		err := patiently(ctx, func(ctx context.Context) (err error) {
-			if r.attempt, err = s.begin(ctx, kindRestore, o.URL, o.Rate); errors.Is(err, fault.ThrottlingQuotaExceeded) {
+			if r.attempt, err = s.beginEverywhere(ctx, o); err != nil {
 				o.Progress(backup.Progress{Retry: err.Error()})
 			}
 			return err
@@ -55,6 +57,18 @@ func (s *Service) RestoreTopic(ctx context.Context, o backup.TopicOptions) (back
 	}
 	s.Logger.Info("topic restored", "topic", o.As, "backup", r.manifest.ID)
 	return backup.Restored{Backup: r.manifest.Summary(), ClusterID: s.Cluster.Table().ClusterID, Notes: r.settings.Notes}, nil
+}
+
+// beginEverywhere fails while a node does not respond that could get a replica, because it is not marked as away yet.
+func (s *Service) beginEverywhere(ctx context.Context, o backup.TopicOptions) (*attempt, error) {
+	a, err := s.begin(ctx, kindRestore, o.URL, o.Rate)
+	for _, m := range s.Cluster.Table().MembersByID() {
+		if err == nil && !m.Away && !slices.Contains(a.nodes, m.ID) {
+			a.end(ctx)
+			err = fault.New(fault.Unreachable, "node %d does not respond", m.ID)
+		}
+	}
+	return a, err
 }
 
 func (r *topicRestore) read(ctx context.Context, store objectstore.Store) (err error) {
@@ -142,6 +156,9 @@ func (r *topicRestore) placement() placement.Wanted {
 		return w
 	}
 	had := r.original.Replicas()
+	if byDefault {
+		had = meta.ReplicasThatFit(max(had, defaultReplicas), len(r.Cluster.Table().Members))
+	}
 	if w.Replicas = int16(meta.ReplicasThatFit(had, len(r.nodes))); int(w.Replicas) < had {
 		r.settings.Note("topic %s has a replication factor of %d instead of %d; millstream topic alter --replicas raises it",
 			r.options.As, w.Replicas, had)
