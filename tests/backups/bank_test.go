@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/millstream-io/millstream/tests/harness"
 )
@@ -50,7 +51,7 @@ func openBank(t *testing.T, brokers string) *bank {
 	for teller := range tellers {
 		working.Go(func() {
 			for n := int64(1); ctx.Err() == nil; n++ { // after an error the outcome is unknown, and a new producer takes the id
-				c := dial(t, brokers, kgo.TransactionalID(fmt.Sprint("teller-", teller)))
+				c := dialTeller(t, brokers, teller)
 				unhook := context.AfterFunc(ctx, c.Close)
 				for b.transfer(ctx, c, posting{Teller: teller, N: n, Amount: 1 + rand.Int64N(100), Aborted: n%5 == 0}) == nil {
 					n++
@@ -63,6 +64,12 @@ func openBank(t *testing.T, brokers string) *bank {
 	}
 	b.awaitMore(t)
 	return b
+}
+
+func dialTeller(t *testing.T, brokers string, teller int) *kgo.Client {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), 5) // the last that names topics
+	return dial(t, brokers, kgo.TransactionalID(fmt.Sprint("teller-", teller)), kgo.MaxVersions(versions))
 }
 
 func (b *bank) transfer(ctx context.Context, c *kgo.Client, p posting) error {

@@ -91,7 +91,7 @@ func checkBank(t *testing.T, s3 servers.S3, node *harness.Server, acknowledged [
 	if skipped || orphans > 0 || len(offsets) != partitions {
 		t.Fatalf("the group at %v skips credits: %t; %d copies have no credit", offsets, skipped, orphans)
 	}
-	teller := dial(t, brokers, kgo.TransactionalID("teller-0"))
+	teller := dialTeller(t, brokers, 0)
 	for n := range int64(20) {
 		check(t, new(bank).transfer(within(t), teller, posting{N: 1e9 + n, Amount: 7}))
 	}

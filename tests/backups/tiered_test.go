@@ -57,7 +57,8 @@ func TestTiered(t *testing.T) {
 
 	c.DataDir = t.TempDir()
 	copies.Store(0)
-	if _, err := store.Restore(ctx, backup.RestoreOptions{DataDir: c.DataDir, ObjectStoreURL: c.ObjectStore.URL}); err != nil || copies.Load() < 90 {
+	_, err = store.Restore(ctx, backup.RestoreOptions{DataDir: c.DataDir, ObjectStoreURL: c.ObjectStore.URL})
+	if err != nil || copies.Load() < 90 {
 		t.Fatalf("%d server-side copies: %v", copies.Load(), err)
 	}
 	m = start(t, c, 1)[0]

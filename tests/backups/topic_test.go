@@ -42,9 +42,11 @@ func TestRestoreTopic(t *testing.T) {
 	<-reached
 	brief, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if _, err := nodes[3].Client().Produce(brief, client.Record{Topic: "copy"}); err == nil {
+	early := nodes[3].NewClient(client.WithCloseTimeout(time.Millisecond))
+	if _, err := early.Produce(brief, client.Record{Topic: "copy"}); err == nil {
 		t.Fatal("a half-restored topic takes a record")
 	}
+	_ = early.Close() // it gives the record up
 	if m := l.manifest(t, backUp(t, nodes[0]).ID); len(m.Topics["copy"]) > 0 {
 		t.Fatal("a backup has a half-restored topic")
 	}
@@ -84,7 +86,9 @@ func connect(t *testing.T, m *cluster.Member) jetstream.JetStream {
 
 func fillStream(t *testing.T, m *cluster.Member, messages ...string) jetstream.Stream {
 	js := connect(t, m)
-	stream, err := js.CreateStream(within(t), jetstream.StreamConfig{Name: "ORDERS", Subjects: []string{"orders.>"}, MaxAge: 48 * time.Hour})
+	stream, err := js.CreateStream(within(t), jetstream.StreamConfig{
+		Name: "ORDERS", Subjects: []string{"orders.>"}, MaxAge: 48 * time.Hour, MaxMsgs: 100,
+	})
 	check(t, err)
 	for _, message := range messages {
 		_, err := js.Publish(within(t), "orders.new", []byte(message))
@@ -120,4 +124,25 @@ func TestRestoreStream(t *testing.T) {
 			t.Errorf("%s delivers %q on %s, keeps for %v, and has the notes %q", name, next.Data(), next.Subject(), c.MaxAge, r.Notes)
 		}
 	}
+}
+
+// Goal: a cluster that was restored on one node gets its replicas back when nodes join. Method: read the topic, which starts above
+// 0, from a node that has copied it.
+func TestRestoredNodeGrows(t *testing.T) {
+	t.Parallel()
+	ctx, l, dir := within(t), newLocation(), t.TempDir()
+	source := start(t, l.config(), 3)[0]
+	createTopic(t, source.KafkaAddr(), "log", 2)
+	produce(t, source.KafkaAddr(), "log", 0, "a=1", "b=2", "c=3")
+	_, err := source.Client().DeleteRecords(ctx, "log", 0, 1)
+	check(t, err)
+	backUp(t, source)
+	_, err = l.backups.Restore(ctx, backup.RestoreOptions{DataDir: dir})
+	check(t, err)
+	m := start(t, cluster.Config{DataDir: dir, Link: "127.0.0.1:0"}, 1)[0]
+	for range 2 {
+		m = start(t, cluster.Config{Link: "127.0.0.1:0", Join: []string{m.LinkAddr().String()}}, 1)[0]
+	}
+	await(t, "a replica on the third node", func() bool { return m.Client().TransferLeader(ctx, "log", 0, m.ID()) == nil })
+	wantContents(t, m, "log", contents(t, source, "log"))
 }

@@ -49,7 +49,7 @@ func allChecks(z *sizes) []step {
 			{packages: "./partition/partitiontest", run: "^TestSeeds$", args: []string{"-seeds=200", "-first-seed=" + seed}},
 			inFakeTime(goTest{run: "^TestChaos$", args: []string{"-chaos-seeds=6", "-first-seed=" + seed}}),
 		}},
-		{name: "smoke/stored", tests: []goTest{{packages: "./tests/stored", onlyMarked: true}}},
+		{name: "smoke/stored", tests: []goTest{{packages: "./tests/stored", onlyMarked: true, skip: names("StoredBackup")}}},
 		// Nearly every change reaches package cluster, so its slow tests always run. Those with seeds have suites.
 		{name: "slow/cluster", tests: []goTest{inFakeTime(goTest{onlyMarked: true, skip: "^Test(Chaos|RandomMoves|HostsComeAndGo)$"})}},
 		{name: "api", needs: []string{"commit/" + release1, "commit/" + release2, "apidiff", "api/" + release1, "api/" + release2},

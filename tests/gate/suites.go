@@ -160,6 +160,7 @@ func slowSuites() []step {
 
 // faultSuites run the real binary on a real disk: killed, its power cut, its files damaged, its network cut.
 func faultSuites(z *sizes) []step {
+	const backups = "cluster/backup/... cluster/gateway/http/backups partition partition/machine/... state/objectstore/... tests/backups"
 	kills, seed := "-kills="+z.count("KILLS", 8, 100), "-seed="+strconv.Itoa(z.seed)
 	real := func(run, skip string, args ...string) goTest {
 		return goTest{packages: "./tests/real", run: run, skip: skip, args: append(args, "-long", kills)}
@@ -182,6 +183,12 @@ func faultSuites(z *sizes) []step {
 		suite("tiering/faults", 55, tieredReads, []string{"weed"}, goTest{
 			packages: "./tests/tiering", run: names("Outage", "Damage"), args: []string{"-outage=" + z.count("OUTAGE_SECONDS", 5, 600) + "s"},
 		}),
+		suite("backups/load", 50, backups, []string{"weed"}, goTest{
+			packages: "./tests/backups", run: names("UnderLoad", "Cut"), args: []string{"-cuts=" + z.count("BACKUP_CUTS", 4, 50)},
+		}),
+		suite("backups/restores", 70, backups, []string{"weed"},
+			goTest{packages: "./tests/backups", skip: names("UnderLoad", "Cut"), flags: []string{"-parallel=4"}},
+			goTest{packages: "./tests/stored", run: names("StoredBackupContinues")}),
 		suite("faults/kills", 20, storage+core+real3, nil,
 			real("", names(slices.Concat(clusters, state, secured, upgrades, []string{"Operator", "ManyPartitions"})...))),
 		suite("faults/cluster", 60, core+node+real3, network, real(names(clusters...), "")),

@@ -53,6 +53,9 @@ var doors = map[string][]string{
 		"cluster/broker", "cluster/gateway/http/internal/confluent", "cluster/gateway/http/router", "proto/fault", "state/schema",
 		"cluster/statements", "cluster/client/ksql", "topology/sql", "topology/sql/row", "topology/sql/syntax", // SQL, and its JSON
 	},
+	"cluster/gateway/http/backups": {
+		"cluster/gateway/http/router", "cluster/backup", "cluster/backup/service", "cluster/security/audit", "proto/access",
+	},
 	"cluster/gateway/http/connect": {
 		"cluster/gateway/http/internal/confluent", "cluster/gateway/http/router", "proto/fault", "state/schema",
 		"cluster/worker", "cluster/worker/report", "topology/connect", // connectors, their JSON, and the request to a webhook

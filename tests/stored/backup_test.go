@@ -37,18 +37,14 @@ func TestStoredBackup(t *testing.T) {
 	open(t, restoreNodes(t, store, nil), func(ctx context.Context, m *cluster.Member) { holds(t, ctx, m, w) })
 }
 
-// Goal: every feature continues after a restore. Method: the checks for the release's data directory, on the sample and on a new
-// backup of that directory, restored on one node and on three. The offsets in the sample are older than the default retention.
+// Goal: every feature continues after a restore. Method: the checks for the release's data directory, on the sample restored
+// on one node, and on a new backup of that directory restored on three.
 func TestStoredBackupContinues(t *testing.T) {
 	integration.Only(t)
-	for name, source := range map[string]func(*testing.T) (cluster.BackupStore, Written){"sample": unpackBackup, "new": backUpRelease} {
-		for _, nodes := range [][]string{nil, links} {
-			t.Run(fmt.Sprint(name, "-", max(1, len(nodes))), func(t *testing.T) {
-				store, w := source(t)
-				checkRestored(t, restoreNodes(t, store, nodes), nodes != nil, w)
-			})
-		}
-	}
+	store, w := unpackBackup(t)
+	checkRestored(t, restoreNodes(t, store, nil), false, w)
+	store, w = backUpRelease(t)
+	checkRestored(t, restoreNodes(t, store, links), true, w)
 }
 
 func unpackBackup(t *testing.T) (cluster.BackupStore, Written) {

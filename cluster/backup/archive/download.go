@@ -64,7 +64,9 @@ func (d *Download) Jobs(original string, topic *placement.Topic, newMachine func
 	return jobs
 }
 
-func (d *Download) rebuild(ctx context.Context, from record.TopicPartition, l Log, topic *placement.Topic, c partition.RebuildConfig) error {
+func (d *Download) rebuild(
+	ctx context.Context, from record.TopicPartition, l Log, topic *placement.Topic, c partition.RebuildConfig,
+) error {
 	var rows []state.Row
 	remote := slices.DeleteFunc(slices.Clone(l.Segments), func(s Segment) bool { return !s.Tiered || topic.Config.Tiering == nil })
 	if len(remote) > 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/queuestate"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/objectstore"
 )
 
@@ -25,7 +26,9 @@ func (m *Manifest) QueueState(ctx context.Context, store objectstore.Store) (*qu
 	if topic == nil || !topic.Internal {
 		return machine, nil
 	}
-	apply := func(batches []byte) error { return machine.Apply(entryOf(batches)) }
+	apply := func(batches []byte) error {
+		return machine.Apply(state.Entry{Type: state.EntryRecords, Frame: append(make([]byte, state.FrameRoom), batches...)})
+	}
 	for n, l := range m.Topics[topic.Name] {
 		for _, s := range l.Segments {
 			if err := readSegment(ctx, store, s.Ref(PartitionOf(topic, n)), NewTransfer(0, nil), apply); err != nil {

@@ -6,7 +6,6 @@ import (
 	"github.com/millstream-io/millstream/partition/erasure"
 	"github.com/millstream-io/millstream/partition/tiered"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/objectstore"
 	"github.com/millstream-io/millstream/state/objectstore/segmentfile"
 )
@@ -58,16 +57,10 @@ func (u *Upload) copyErased(ctx context.Context, s Segment, from segmentfile.Ref
 		if err != nil {
 			return Segment{}, err
 		}
-		e := entryOf(batches)
-		e.Base, e.Last = s.From, s.To-1
-		if e, _, err = erasure.NewEraser(orders).Keep(e); err != nil {
+		if batches, err = erasure.NewEraser(orders).AppendKept(nil, batches); err != nil {
 			return Segment{}, err
 		}
-		kept = append(kept, e.Payload())
+		kept = append(kept, batches)
 	}
 	return u.put(ctx, s, reader.Description, kept)
-}
-
-func entryOf(batches []byte) state.Entry {
-	return state.Entry{Type: state.EntryRecords, Frame: append(make([]byte, state.FrameRoom, state.FrameRoom+len(batches)), batches...)}
 }

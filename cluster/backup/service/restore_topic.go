@@ -93,11 +93,7 @@ func (r *topicRestore) run(ctx context.Context) error {
 		return err
 	}
 	if err := r.fill(ctx, topic); err != nil {
-		r.end(ctx)
-		cleanup, cancel := context.WithTimeout(r.life, stepTimeout)
-		defer cancel()
-		_ = r.deleteTopic(cleanup, topic.ID) // otherwise the next restore replaces it
-		return err
+		return err // the topic stays: if it were deleted, a waiting producer could create an empty one of that name
 	}
 	err = patiently(ctx, func(ctx context.Context) error {
 		finish := controller.AlterTopics{Topics: []meta.TopicChange{{Restored: topic.ID}}, Deadline: r.Deadline(ctx)}

@@ -111,7 +111,8 @@ func backupListing(all []backup.Summary) listing {
 	for _, b := range all {
 		if b.Damage == "" {
 			l.names, l.rows = append(l.names, b.ID), append(l.rows, []string{
-				b.ID, b.Time.Format(time.RFC3339), b.Cluster, fmt.Sprint(b.Topics), humanize.IBytes(uint64(b.Bytes)), humanize.IBytes(uint64(b.Uploaded)),
+				b.ID, b.Time.Format(time.RFC3339), b.Cluster, fmt.Sprint(b.Topics),
+				humanize.IBytes(uint64(b.Bytes)), humanize.IBytes(uint64(b.Uploaded)),
 			})
 		}
 	}
@@ -143,7 +144,8 @@ func (s *shell) backupVerify(c *urfave.Context) error {
 		return err
 	}
 	b, err := store.Verify(c.Context, c.String("id"), s.backupProgress())
-	if each, ok := err.(interface{ Unwrap() []error }); ok && (errors.Is(err, objectstore.ErrDamaged) || errors.Is(err, objectstore.ErrNotFound)) {
+	damaged := errors.Is(err, objectstore.ErrDamaged) || errors.Is(err, objectstore.ErrNotFound)
+	if each, ok := err.(interface{ Unwrap() []error }); ok && damaged {
 		for _, damage := range each.Unwrap() {
 			_, e := router.StatusOf(damage)
 			fmt.Fprintln(s.Stdout, printable(e.Message))

@@ -23,7 +23,7 @@ func (s *shell) backupRestoreCommand() *urfave.Command {
 			backupIDFlag(),
 			&urfave.StringFlag{Name: "data", Usage: "empty data directory `DIR` of the new node"},
 			&urfave.StringFlag{Name: "nodes", Usage: "link `ADDRESSES` of all nodes of the new cluster, with commas"},
-			&urfave.IntFlag{Name: "node", Usage: "this is the `N`th of those nodes, from 1"},
+			&urfave.IntFlag{Name: "node", Usage: "this is the `N`th of those nodes, from 1", DefaultText: "the only one"},
 			&urfave.StringFlag{Name: "cluster-id", Usage: "the `ID` that the restore of node 1 has printed"},
 			&urfave.StringFlag{Name: "object-store-url", Usage: "`URL` at which the new cluster keeps the history of tiered topics"},
 			&urfave.StringFlag{Name: "topic", Usage: "restore only the topic `NAME`, into a running cluster"},
@@ -91,7 +91,8 @@ func (s *shell) restoreNode(c *urfave.Context, source backup.Source) error {
 }
 
 func (s *shell) sayRestored(what string, r backup.Restored) {
-	fmt.Fprintf(s.Stdout, "restored %s as of %s, from backup %s\n", printable(what), r.Backup.Time.Format(time.RFC3339), printable(r.Backup.ID))
+	fmt.Fprintf(s.Stdout, "restored %s as of %s, from backup %s\n",
+		printable(what), r.Backup.Time.Format(time.RFC3339), printable(r.Backup.ID))
 	for _, note := range r.Notes {
 		fmt.Fprintln(s.Stdout, "note:", printable(note))
 	}
