@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"sync"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/state/objectstore"
 	"github.com/millstream-io/millstream/tests/servers"
 )
@@ -38,10 +41,13 @@ func (b *bench) scan(ctx context.Context) {
 	n.stop()
 	slow := b.weed.Proxy(b.t)
 	slow.SetDelay(30 * time.Millisecond)
+	narrow := b.weed.Proxy(b.t)
+	narrow.SetDelay(30 * time.Millisecond)
+	narrow.SetFaults(sharedLink(125 * megabyte))
 	for _, way := range []struct {
 		name string
 		servers.S3
-	}{{"direct", b.weed.S3}, {"30ms", slow.S3}} {
+	}{{"direct", b.weed.S3}, {"30ms", slow.S3}, {"30ms-1gbit", narrow.S3}} {
 		store := way.Open(b.t, n.url)
 		b.plainGets(ctx, store) // warms the store for both
 		for repetition := range b.Repetitions {
@@ -52,6 +58,23 @@ func (b *bench) scan(ctx context.Context) {
 			n.stop()
 		}
 		b.out.Ratio("rate_mb_s", "scan/"+way.name, "gets/"+way.name, "≥ 0.8")
+	}
+}
+
+// sharedLink delays each range request until a link of limited bandwidth would have carried it. On loopback the limit is otherwise the
+// CPUs, which the store, the node and the consumer share.
+func sharedLink(bytesPerSecond int64) func(*http.Request) servers.Fault {
+	var mu sync.Mutex
+	var free time.Time
+	return func(r *http.Request) servers.Fault {
+		var first, last int64
+		_, _ = fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-%d", &first, &last) // other requests are small
+		mu.Lock()
+		wait := max(time.Until(free), 0) + time.Duration(last+1-first)*time.Second/time.Duration(bytesPerSecond)
+		free = time.Now().Add(wait)
+		mu.Unlock()
+		_ = backoff.Sleep(r.Context(), wait)
+		return servers.NoFault
 	}
 }
 

@@ -90,8 +90,7 @@ func (r *Reader) start(p part) (*entry, error) {
 	if r.open.Err() != nil {
 		return nil, fault.New(fault.Closing, "the node is closing").WithHint("read at another node")
 	}
-	e := &entry{part: p, load: &Load{}}
-	e.load.ended, e.load.end = context.WithCancel(context.Background())
+	e := newEntry(p)
 	var last failure
 	if f := r.failures[p.id]; f != nil {
 		last = *f
@@ -154,7 +153,7 @@ func (r *Reader) finish(e *entry, got content, work Stats, err error) {
 	if err == nil {
 		e.content, e.load = got, nil
 		cache.fill(e, now)
-		r.succeeded(e, work.Requests > 0, now)
+		r.succeeded(e, work.Bytes > 0, now)
 	} else {
 		cache.remove(e)
 		news = r.failed(e, err, now)

@@ -2,6 +2,7 @@ package remotelog
 
 import (
 	"container/list"
+	"context"
 	"time"
 )
 
@@ -24,6 +25,18 @@ type entry struct {
 	place *list.Element
 	read  bool // place is in memoryCache.read
 	used  time.Time
+}
+
+// allocation is the memory of the entries that one request has loaded. It counts in full until the last of them is removed.
+type allocation struct {
+	cost    int64
+	entries int
+}
+
+func newEntry(p part) *entry {
+	e := &entry{part: p, load: &Load{}}
+	e.load.ended, e.load.end = context.WithCancel(context.Background())
+	return e
 }
 
 func (e *entry) cost() int64 { return max(e.size, minEntryBytes) }
@@ -51,14 +64,19 @@ func (c *memoryCache) reserve(e *entry) {
 
 // fill makes room for an entry that has been loaded. One that exceeds the limit by itself stays until the next.
 func (c *memoryCache) fill(e *entry, now time.Time) {
-	for c.bytes > 0 && c.bytes+e.cost() > c.limit {
+	if e.memory == nil {
+		e.memory = &allocation{cost: e.cost()}
+	}
+	if e.memory.entries++; e.memory.entries == 1 {
+		c.bytes += e.memory.cost
+	}
+	for c.bytes > max(c.limit, e.memory.cost) {
 		oldest := c.read.Front()
 		if oldest == nil {
 			oldest = c.unread.Front()
 		}
 		c.evict(oldest.Value.(*entry))
 	}
-	c.bytes += e.cost()
 	e.place, e.used = c.unread.PushBack(e), now
 }
 
@@ -87,7 +105,9 @@ func (c *memoryCache) remove(e *entry) {
 	}
 	if e.place != nil {
 		from.Remove(e.place)
-		c.bytes -= e.cost()
+		if e.memory.entries--; e.memory.entries == 0 {
+			c.bytes -= e.memory.cost
+		}
 	}
 }
 

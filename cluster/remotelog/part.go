@@ -36,11 +36,12 @@ type partID struct {
 	chunk  int           // the index, or noChunk
 }
 
-// content is a loaded part. One field is set.
+// content is a loaded part. One of page, footer and batches is set.
 type content struct {
 	page    []tiered.Segment
 	footer  *footer
 	batches []byte
+	memory  *allocation
 }
 
 type footer struct {

@@ -10,14 +10,6 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The read-ahead window, in chunks. It opens when a reader reaches the end of a chunk, and grows only while the reader has to wait, so a
-// single look-up or a slow consumer costs few requests.
-const (
-	minWindow    = 2
-	maxWindow    = storeWorkers
-	windowGrowth = 4
-)
-
 // Log is the log of a local replica.
 type Log struct {
 	Topic     string
@@ -110,42 +102,4 @@ func (r *Reader) locate(l Log, from record.Offset, now time.Time) (part, bool) {
 		}
 	}
 	return part{}, false
-}
-
-// readAhead loads what follows a chunk that a reader has finished.
-func (r *Reader) readAhead(l Log, finished *entry, now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	window := finished.window
-	if finished.awaited {
-		window *= windowGrowth
-	}
-	window = min(max(window, minWindow), maxWindow)
-	finished.finished = true
-	last := finished.part
-	for left := window; left > 0; left -= last.chunkCount() {
-		var found bool
-		if last, found = r.locate(l, last.to, now); !found || !r.prefetch(last, window) {
-			return
-		}
-	}
-	// The next footer comes early, so that the window does not stop at the end of a segment.
-	if last.isChunk() && window > minWindow {
-		if next, found := r.locate(l, last.segment.To, now); found && !next.isChunk() {
-			r.prefetch(next, window)
-		}
-	}
-}
-
-// prefetch starts a load if there is room, and reports whether the part is in memory or on its way. The caller holds the mutex.
-func (r *Reader) prefetch(p part, window int) bool {
-	cache := r.cacheOf(&p)
-	e := cache.entries[p.id]
-	if e == nil && r.failures[p.id] == nil && cache.hasRoom(p.size) {
-		e, _ = r.start(p) // with a full queue there is no read-ahead
-	}
-	if e != nil {
-		e.window = max(e.window, window)
-	}
-	return e != nil
 }

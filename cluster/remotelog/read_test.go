@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millstream-io/millstream/partition/tiered"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -64,7 +65,9 @@ func TestReadAhead(t *testing.T) {
 			began := time.Now()
 			check(t, f.scan(0, testChunkBytes))
 			requests, trips := f.store.Requests("get"), int(time.Since(began)/roundTrip)
-			if requests != chunks+len(f.segments) || requests < trips*maxWindow/2 {
+			size, _ := tiered.SizeOf(f.segments)
+			parts, fewest := chunks+len(f.segments), chunks/min(perSegment, maxRunChunks)+len(f.segments)
+			if f.Stats().Bytes != size || requests > fewest*5/4 || parts < trips*maxWindow/2 {
 				t.Errorf("%d chunks a segment: %d requests in %d round trips", perSegment, requests, trips)
 			}
 		})

@@ -22,6 +22,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/backoff"
@@ -39,6 +40,8 @@ type scan struct {
 	count int           // of committed records, for readers without an order
 	rows  []row
 	ended int // partitions
+
+	unordered bool // the last record of a partition may overtake others
 }
 
 func (s *scan) add(r row) {
@@ -54,7 +57,7 @@ func (s *scan) addValue(value string) {
 	s.add(r)
 }
 
-func (s *scan) more() bool { return s.ended < partitions }
+func (s *scan) more() bool { return s.ended < partitions || s.unordered && len(s.rows) < s.count }
 
 // sort is for readers that promise no order.
 func (s *scan) sort() {
@@ -70,6 +73,7 @@ type protocol struct {
 var protocols = map[string]protocol{
 	"kafka":           {read: kafka(kgo.ReadUncommitted()), uncommitted: true, codeOnly: true},
 	"kafka_committed": {read: kafka(kgo.ReadCommitted()), codeOnly: true},
+	"share":           {read: (*scan).shareGroup, codeOnly: true},
 	"consumer":        {read: (*scan).consumer},
 	"subscription":    {read: (*scan).group},
 	"queue":           {read: (*scan).queue},
@@ -118,6 +122,30 @@ func (s *scan) pollKafka(ctx context.Context, c *kgo.Client) error {
 		}
 	}
 	return nil
+}
+
+func (s *scan) shareGroup(ctx context.Context) error {
+	c, err := kgo.NewClient(kgo.SeedBrokers(s.Kafka()))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	settings := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: s.name, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "share.auto.offset.reset", Value: new("earliest")}, {Name: "share.isolation.level", Value: new("read_committed")},
+		},
+	}}}
+	if _, err := settings.RequestWith(ctx, c); err != nil {
+		return err
+	}
+	member, err := kgo.NewClient(kgo.SeedBrokers(s.Kafka()), kgo.ShareGroup(s.name), kgo.ConsumeTopics(s.topic), kgo.KeepRetryableFetchErrors())
+	if err != nil {
+		return err
+	}
+	defer member.Close()
+	defer s.sort()
+	s.unordered = true
+	return s.pollKafka(ctx, member)
 }
 
 func (s *scan) poll(ctx context.Context, source client.Source) error {
