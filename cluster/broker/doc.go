@@ -4,6 +4,7 @@
 //
 //	door → Broker.Produce → check batches, route → Append to the leader's actor → reply → door
 //	door → Broker.Fetch → immutable View (memory) → else disk on the pool → else a Watch at the partition's actor, or the Bells of several
+//	     below the local log start: remotelog (memory) → else the partition is pending, and its load wakes the fetch
 //	door → Broker.Take → the stream's actor names offsets → their records, read on the pool → door
 //
 // Invariants: every done runs exactly once; no call blocks, but batches that decompress to many megabytes are checked one

@@ -8,7 +8,6 @@ import (
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/record"
 
 	streamactor "github.com/millstream-io/millstream/actors/stream"
 )
@@ -18,8 +17,6 @@ const (
 	sharePatience = 20 * time.Millisecond
 	// shareGrace is how long after the end of the wait a partition may take to respond, as when it loads its queues.
 	shareGrace = time.Second
-	// shareReadWait bounds the wait for a read from an object store, which continues for the next request.
-	shareReadWait = 200 * time.Millisecond
 )
 
 // ShareFetch implements Shares. It tries the first partition alone, which under load fills the response. Then it waits at all, and
@@ -58,7 +55,7 @@ type shareFetch struct {
 
 	sources []shareSource
 	out     []SharePartition
-	pending int   // partitions with a Reserve in flight
+	pending int   // partitions with a Reserve in flight, or that wait for the object store
 	ready   []int // partitions with a reservation, in their turn
 	timer   *time.Timer
 
@@ -80,6 +77,8 @@ type shareSource struct {
 	reserved stream.Reserved
 	ticket   uint64 // of the Reserve in flight; 0: none
 	retried  bool   // after a missing queue or a stopped actor
+	remote   bool   // its last read was pending
+	endWait  func() // ends its wait for the object store; nil: none
 }
 
 // post runs an event after those posted before, on this goroutine unless another is running one.
@@ -200,26 +199,18 @@ func (k *shareFetch) onReserved(i int, request stream.Reserve, r stream.Reserved
 }
 
 func (k *shareFetch) read(i int) {
-	tp, r := k.f.Partitions[i], k.sources[i].reserved
-	most, deadline := max(min(r.Bytes, k.f.MaxBytes-k.bytes), 1), k.b.c.Now()
-	if k.records == 0 {
-		deadline = deadline.Add(shareReadWait)
-	}
+	most, records := max(min(k.sources[i].reserved.Bytes, k.f.MaxBytes-k.bytes), 1), k.f.MaxRecords-k.records
 	k.reading = true
-	records := k.f.MaxRecords - k.records
-	k.b.Fetch(Fetch{
-		MinBytes: 1, MaxBytes: most, Deadline: deadline, ReadCommitted: r.Committed, Borrow: true,
-		Partitions: []FetchPartition{{
-			TopicID: tp.Topic, Partition: tp.Partition, From: r.From, MaxBytes: most, Epoch: record.NoEpoch, LastEpoch: record.NoEpoch,
-		}},
-	}, func(f Fetched) { k.post(func() { k.acquire(i, records, f) }) })
+	k.b.Fetch(k.readOf(i, most, time.Time{}), func(f Fetched) { k.post(func() { k.acquire(i, records, f) }) })
 }
 
 // acquire locks records of a read. It also ends the reservation after a failed one.
 func (k *shareFetch) acquire(i, records int, f Fetched) {
 	s := &k.sources[i]
 	found, readErr := splitBatches(s.reserved.From, f.Partitions[0].Batches)
-	readErr = cmp.Or(f.Partitions[0].Err, readErr)
+	if s.remote = f.Partitions[0].Pending; !s.remote {
+		readErr = cmp.Or(f.Partitions[0].Err, readErr)
+	}
 	if k.bytes > 0 && k.bytes+found.bytes > k.f.MaxBytes {
 		found, k.f.MaxBytes = shareBatches{}, k.bytes
 	}
@@ -244,6 +235,8 @@ func (k *shareFetch) onAcquired(i int, found shareBatches, release func(), a str
 	switch trimmed := fault.CodeOf(err) == fault.OffsetOutOfRange; {
 	case err != nil && !trimmed:
 		k.out[i].Err, k.failed = err, true
+	case k.sources[i].remote:
+		k.awaitStore(i)
 	case (trimmed || found.read.To > found.read.From) && k.wide && k.b.c.Now().Before(k.until.Add(shareGrace/2)):
 		k.reserve(i) // the queue has moved on, past a gap or with another worker
 	}
@@ -271,6 +264,8 @@ func (k *shareFetch) finish() {
 	k.endReservations()
 	for i := range k.sources {
 		switch s, got := &k.sources[i], &k.out[i]; {
+		case s.endWait != nil:
+			s.endWait()
 		case s.ticket != 0 && s.at.topic != nil:
 			s.at.ref.Tell(streamactor.GiveUp{Ticket: s.ticket})
 		case got.Acquired != nil && k.cancelled:

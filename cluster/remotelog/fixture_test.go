@@ -96,7 +96,8 @@ func (f *fixture) fold(entries []tiered.Segment) (pages []tiered.Segment) {
 }
 
 func (f *fixture) publish(earliest, local record.Offset, entries []tiered.Segment) {
-	f.latest.Store(&segment.View{LogStart: local, Remote: &tiered.List{Start: earliest, Local: local, Segments: tiered.After(entries, earliest)}})
+	list := &tiered.List{Start: earliest, Local: local, Segments: tiered.After(entries, earliest)}
+	f.latest.Store(&segment.View{LogStart: local, Remote: list})
 }
 
 func (f *fixture) log() Log { return Log{Topic: "t", View: f.latest.Load(), Latest: &f.latest} }

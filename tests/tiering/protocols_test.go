@@ -138,7 +138,8 @@ func (s *scan) shareGroup(ctx context.Context) error {
 	if _, err := settings.RequestWith(ctx, c); err != nil {
 		return err
 	}
-	member, err := kgo.NewClient(kgo.SeedBrokers(s.Kafka()), kgo.ShareGroup(s.name), kgo.ConsumeTopics(s.topic), kgo.KeepRetryableFetchErrors())
+	member, err := kgo.NewClient(kgo.SeedBrokers(s.Kafka()), kgo.ShareGroup(s.name), kgo.ConsumeTopics(s.topic),
+		kgo.KeepRetryableFetchErrors())
 	if err != nil {
 		return err
 	}
