@@ -410,9 +410,7 @@ func (m *Member) shutdown() error {
 	if m.states != nil {
 		faults = append(faults, m.states.Close())
 	}
-	if m.remoteReader != nil {
-		m.remoteReader.Close()
-	}
+	m.remoteReader.Close()
 	if m.jobs != nil {
 		m.jobs.Close()
 	}

@@ -13,7 +13,8 @@ const (
 	unreadGrace = 5 * time.Second
 )
 
-// entry is a part that is in memory or on its way there. The Reader's mutex guards it; only the window of its part changes, and its content is set once.
+// entry is a part that is in memory or on its way there. The Reader's mutex guards it; only the window of its part changes, and
+// its content is set once.
 type entry struct {
 	part
 	content

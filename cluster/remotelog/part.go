@@ -17,7 +17,7 @@ const (
 	usualChunkBytes = 1 << 20
 )
 
-// part is what one request loads: a page of the segment list, the footer of a segment, or a chunk. They form a tree, whose roots are in
+// part is the unit of loading and caching: a page of the segment list, the footer of a segment, or a chunk. They form a tree, whose roots are in
 // the view.
 type part struct {
 	id             partID

@@ -62,7 +62,7 @@ func (r *Reader) Read(l Log, q Request) Result {
 
 func noStore() Status {
 	return Status{Err: fault.New(fault.StorageError, "the records are in the object store, and this node has none").
-		WithHint("start every node with the same object-store.url")}
+		WithHint("start every node with the same --object-store-url")}
 }
 
 // chunkAt returns the first chunk that ends after an offset, if it is in memory. Otherwise it demands what is missing, unless the

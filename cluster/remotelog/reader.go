@@ -84,8 +84,11 @@ func New(c Config) *Reader {
 	return r
 }
 
-// Close ends all loads, and returns when no goroutine is left.
+// Close ends all loads, and returns when no goroutine is left. The Reader may be nil.
 func (r *Reader) Close() {
+	if r == nil {
+		return
+	}
 	r.stop()
 	r.diskJobs.Close()
 	r.storeJobs.Close()

@@ -60,8 +60,8 @@ func TestOneNode(t *testing.T) {
 	})
 }
 
-// Goal: the same holds through followers, the relay and new leaders, which rebuild the indexes of streams. Method: three nodes, of which one
-// is killed while it uploads, and another while consumers wait for the store.
+// Goal: the same holds through followers, the relay and new leaders, which rebuild the indexes of streams. Method: three nodes, of which
+// one is killed while it uploads, and another while consumers wait for the store.
 func TestThreeNodes(t *testing.T) {
 	b, c := newBucket(t), harness.NewCluster(t)
 	b.misbehave()
@@ -122,7 +122,8 @@ func (h *history) checkOffsets(t *testing.T, n *node, topic string) {
 		}
 	}
 	at := func(timestamp int64) int64 { return n.awaitOffsets(t, timestamp, 0, topic)[topic][0].Offset }
-	if local, tiered, pending := at(earliestLocal), at(latestTiered), at(earliestPending); local == 0 || tiered < local-1 || pending <= tiered {
+	local, tiered, pending := at(earliestLocal), at(latestTiered), at(earliestPending)
+	if local == 0 || tiered < local-1 || pending <= tiered {
 		t.Errorf("earliest local offset %d, latest tiered %d, earliest pending %d", local, tiered, pending)
 	}
 	c, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka()), kgo.ConsumeTopics(topic), kgo.KeepControlRecords())
