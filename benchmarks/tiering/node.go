@@ -132,14 +132,13 @@ func (n *node) sizes(ctx context.Context) (s sizes) {
 	return s
 }
 
-// timed returns the rate at which work handles mb megabytes, and what that and the following untimed work cost the node.
-func (n *node) timed(mb int64, work, untimed func()) map[string]float64 {
+// timed returns the rate at which work handles mb megabytes, and what that costs the node.
+func (n *node) timed(mb int64, work func()) map[string]float64 {
 	before, err := measure.CPU(n.Pid())
 	n.check(err)
 	began := time.Now()
 	work()
 	took := time.Since(began)
-	untimed()
 	after, err := measure.CPU(n.Pid())
 	n.check(err)
 	return map[string]float64{"rate_mb_s": float64(mb) / took.Seconds(), "node_cpu_s_per_gb": (after - before).Seconds() * 1000 / float64(mb)}

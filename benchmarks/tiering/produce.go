@@ -22,11 +22,10 @@ func (b *bench) produceTo(ctx context.Context, configs map[string]string) map[st
 	n.write(ctx, 1, 1)
 	b.await(ctx, uploaded) // the node has checked the store, and uploads from the start
 	b.check(measure.SyncAll(b.weed.Dir))
-	var atEnd sizes
-	figures := n.timed(b.mb, func() { n.write(ctx, b.partitions, b.mb*recordsPerMB) }, func() {
-		atEnd = n.sizes(ctx)
-		b.await(ctx, uploaded)
-	})
-	figures["uploaded_share"] = float64(atEnd.remoteBytes) / float64(b.mb*megabyte)
+	// Uploads begin when segments are full, so the measurement begins after two for each partition.
+	n.write(ctx, b.partitions, 2*int64(b.partitions)*b.segmentBytes/valueBytes)
+	before := n.sizes(ctx).remoteBytes
+	figures := n.timed(b.mb, func() { n.write(ctx, b.partitions, b.mb*recordsPerMB) })
+	figures["uploaded_share"] = float64(n.sizes(ctx).remoteBytes-before) / float64(b.mb*megabyte)
 	return figures
 }

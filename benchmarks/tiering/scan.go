@@ -25,7 +25,7 @@ const (
 
 func (b *bench) scan(ctx context.Context) {
 	records := b.mb * recordsPerMB
-	read := func(n *node) map[string]float64 { return n.timed(b.mb, func() { n.consume(ctx, records) }, func() {}) }
+	read := func(n *node) map[string]float64 { return n.timed(b.mb, func() { n.consume(ctx, records) }) }
 	local := b.newNode(ctx, b.weed.NewURL())
 	local.create(ctx, b.partitions, nil)
 	local.write(ctx, b.partitions, records)
