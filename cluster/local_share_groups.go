@@ -12,7 +12,7 @@ var _ client.ShareTransport = local{}
 // ShareOffsets implements client.ShareTransport.
 func (l local) ShareOffsets(ctx context.Context, group string) (all []client.ShareOffset, err error) {
 	offsets, err := broker.AwaitResult(ctx, func(done func([]broker.ShareOffset, error)) {
-		l.port().DescribeShareOffsets(l.who(), group, nil, l.m.by(ctx), done)
+		l.port().DescribeShareOffsets(l.who(), group, nil, broker.Halfway(l.m.config.Now(), l.m.by(ctx)), done)
 	})
 	for _, o := range offsets {
 		all = append(all, client.ShareOffset{

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -51,6 +52,7 @@ func TestKafka4Tools(t *testing.T) {
 		checkLogLevel(k, nodes)
 		checkDefaultRetention(k)
 		checkUnregister(k, nodes)
+		checkOfflineShareLag(k, nodes)
 	})
 }
 
@@ -231,9 +233,9 @@ func checkGroupTools(k *tools) {
 		k.run(0, "consumer-groups --delete --group "+name, "was successful")
 	}
 	k.shows("share-groups --describe --group workers --state", " Empty 0 ")
-	k.shows("share-groups --describe --group workers", "jobs 0 5 5", "jobs 1 5 5")
+	k.shows("share-groups --describe --group workers", "jobs 0 [0-5] 5", "jobs 1 [0-5] 5") // Kafka stores start offsets lazily
 	k.run(0, "share-groups --reset-offsets --group workers --topic jobs:1 --to-earliest --execute")
-	k.shows("share-groups --describe --group workers", "jobs 0 5 5", "jobs 1 0 10")
+	k.shows("share-groups --describe --group workers", "jobs 0 [0-5] 5", "jobs 1 0 10")
 	k.run(0, "share-groups --delete-offsets --group workers --topic jobs", "Successful")
 	k.shows("share-groups --describe --group workers", "no offset information")
 	k.run(0, "share-groups --delete --group workers", "was successful")
@@ -287,4 +289,20 @@ func checkUnregister(k *tools, nodes *harness.Cluster) {
 	k.shows(list, three)
 	k.run(0, "cluster unregister --id 4", "no longer registered")
 	k.shows(list+" --include-fenced-brokers", three)
+}
+
+// checkOfflineShareLag wants the lag of a share group's other partitions while one is offline.
+func checkOfflineShareLag(k *tools, nodes *harness.Cluster) {
+	k.run(0, "topics --create --topic single --replica-assignment 1,2")
+	k.shows("get-offsets --topic single", "single:0:0 single:1:0")
+	k.run(0, "share-groups --reset-offsets --group idle --topic single --to-latest --execute")
+	nodes.Servers[1].Stop()
+	var out bytes.Buffer
+	harness.Await(k.t, limit, func() bool {
+		out.Reset()
+		lag := exec.Command(harness.Binary(k.t), "group", "lag", "idle", "--timeout", "5s", "--addr", nodes.Servers[0].GRPC())
+		lag.Stdout, lag.Stderr = &out, &out
+		return lag.Run() == nil && strings.Contains(out.String(), "single/1 is not counted") &&
+			strings.Contains(out.String(), "single\t0\t0\t0\t0")
+	}, "the lag of one partition, in: %s", &out)
 }

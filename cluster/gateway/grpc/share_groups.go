@@ -75,7 +75,7 @@ func (s *shareGroups) DeleteShareOffsets(ctx context.Context, r *apiv1.DeleteSha
 
 func (d *door) shareOffsets(ctx context.Context, name string, partitions []group.TopicPartition) ([]broker.ShareOffset, error) {
 	return awaitResult(ctx, func(done func([]broker.ShareOffset, error)) {
-		d.port.DescribeShareOffsets(whoOf(ctx), name, partitions, d.by(ctx), done)
+		d.port.DescribeShareOffsets(whoOf(ctx), name, partitions, broker.Halfway(d.o.Now(), d.by(ctx)), done)
 	})
 }
 
