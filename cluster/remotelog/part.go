@@ -17,8 +17,8 @@ const (
 	usualChunkBytes = 1 << 20
 )
 
-// part is the unit of loading and caching: a page of the segment list, the footer of a segment, or a chunk. They form a tree, whose roots are in
-// the view.
+// part is the unit of loading and caching: a page of the segment list, the footer of a segment, or a chunk. They form a tree, whose
+// roots are in the view.
 type part struct {
 	id             partID
 	origin         origin
