@@ -13,6 +13,6 @@
 // by franz-go. small-fetch has 16 KB batches too, and lowers fetch.max.bytes from the clients' 50 MB to 1 MB.
 // Millstream confirms an acknowledgement after an fsync, and Kafka from the page cache.
 //
-// Invariants: one server runs at a time; both get the same unmeasured rounds first, which the JVM needs; a record that is missing or
-// delivered twice, and a failed acknowledgement, end the run.
+// Invariants: one server runs at a time; both get the same unmeasured rounds first, and JIT compilation is not counted; a record that
+// is missing or delivered twice, and a failed acknowledgement, end the run.
 package main

@@ -154,6 +154,16 @@ func (c settings) kafka(properties ...string) func() (broker, error) {
 	}
 }
 
+// cpu is the server's CPU time without JIT compilation: a broker that has run for hours compiles nothing.
+func (b broker) cpu() (time.Duration, error) {
+	all, err := measure.CPU(b.pid)
+	if err != nil {
+		return 0, err
+	}
+	compiling, err := measure.CompilersCPU(b.pid)
+	return all - compiling, err
+}
+
 const topic = "load"
 
 // producer creates the topic, and returns a client that writes to the partition that each record names.

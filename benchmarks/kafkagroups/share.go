@@ -13,8 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/millstream-io/millstream/benchmarks/measure"
 )
 
 const (
@@ -119,7 +117,7 @@ func (d *drain) run(ctx context.Context, options []kgo.Opt) (map[string]float64,
 			fail(err)
 		}
 	}
-	cpu, err := measure.CPU(d.pid)
+	cpu, err := d.cpu()
 	const tick = 10 * time.Millisecond // the resolution of CPU time
 	return map[string]float64{
 		"records_per_cpu_s": float64(len(d.seen)) / max(cpu-d.cpuBefore, tick).Seconds(),
@@ -134,7 +132,7 @@ func (d *drain) work(ctx context.Context, worker *kgo.Client) error {
 		if fetches.NumRecords() > 0 && err == nil {
 			d.first.Do(func() {
 				d.begin = time.Now()
-				d.cpuBefore, err = measure.CPU(d.pid)
+				d.cpuBefore, err = d.cpu()
 			})
 		}
 		if err != nil {

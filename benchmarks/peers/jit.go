@@ -2,8 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
-	"path/filepath"
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
@@ -19,7 +17,7 @@ func watchCompilers(s *drive.Server) (add func(figures map[string]float64)) {
 		total, err := s.CPU()
 		all += sign * total
 		for _, pid := range append([]int{s.Pid}, s.Others...) {
-			one, failed := compilersCPU(pid)
+			one, failed := measure.CompilersCPU(pid)
 			compiling, err = compiling+sign*one, errors.Join(err, failed)
 		}
 		return err
@@ -39,17 +37,4 @@ func withoutCompilers(figures map[string]float64, share float64) {
 	}
 	figures[measured] *= 1 - share
 	figures["jit_share"] = share
-}
-
-// compilersCPU is the CPU time of the compiler threads that a JVM has now.
-func compilersCPU(pid int) (time.Duration, error) {
-	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
-	var all time.Duration
-	for _, path := range threads {
-		name, used, gone := measure.ThreadCPU(path)
-		if gone == nil && (name == "C1 CompilerThre" || name == "C2 CompilerThre") { // Linux keeps 15 bytes of a name
-			all += used
-		}
-	}
-	return all, err
 }
