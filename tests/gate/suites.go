@@ -221,9 +221,9 @@ func groupSuites() []step {
 	return []step{
 		suite("groups/protocol", 50, folders+queues, nil, goTest{packages: "./tests/groups/protocol", skip: names("ApacheKafka")}),
 		suite("groups/acls", 10, folders+security+"tests/security", nil, goTest{packages: "./tests/security", run: names("KafkaPattern")}),
-		suite("groups/consumer", 90, folders, workers, scenarios("MillstreamConsumerGroups", "Checkers")),
-		suite("groups/migration", 90, folders, workers, scenarios("MillstreamMigration")),
-		suite("groups/share", 60, folders+queues, workers, scenarios("MillstreamShareGroups")),
+		suite("groups/consumer", 70, folders, workers, scenarios("MillstreamConsumerGroups", "Checkers")),
+		suite("groups/migration", 80, folders, workers, scenarios("MillstreamMigration")),
+		suite("groups/share", 30, folders+queues, workers, scenarios("MillstreamShareGroups")),
 		onlyFull(suite("groups/apache-kafka", 0, "", workers, goTest{packages: "./tests/groups/...", run: names("ApacheKafka")})),
 	}
 }
