@@ -14,7 +14,7 @@ import (
 // manyPartitions turns tiering on for idle partitions with one record each, so that all their uploads are due at once.
 func (b *bench) manyPartitions(ctx context.Context) {
 	n := b.newNode(ctx, b.weed.NewURL())
-	n.create(ctx, b.idlePartitions, map[string]string{"segment.ms": "1", "file.delete.delay.ms": "0"}) // the first sweeps count too
+	n.create(ctx, b.idlePartitions, map[string]string{"segment.ms": "1", "file.delete.delay.ms": "3600000"}) // no sweep while idle
 	n.write(ctx, b.idlePartitions, int64(b.idlePartitions))
 	b.out.Add("partitions/local", 0, b.idleFigures(ctx, n))
 	admin, err := kadm.NewOptClient(kgo.SeedBrokers(n.Kafka))
