@@ -160,7 +160,8 @@ func TestLimits(t *testing.T) {
 // replaced or added.
 func FuzzRestore(f *testing.F) {
 	r := everything(f)
-	for _, row := range r.disk.rows() {
+	shared, _, _ := shareRows()
+	for _, row := range slices.Concat(r.disk.rows(), shared.rows()) {
 		f.Add(row.Key, row.Value)
 	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {

@@ -163,7 +163,10 @@ func (w *world) viewOf(l *life) View {
 	if l.term != w.term {
 		return l.view
 	}
-	return View{Leads: true, Open: w.stable() < w.committed, LogStart: w.start, LastStable: w.stable(), End: record.Offset(len(w.log))}
+	return View{
+		Leads: true, Open: w.stable() < w.committed, LogStart: w.start, LastStable: w.stable(), HighWatermark: w.committed,
+		End: record.Offset(len(w.log)),
+	}
 }
 
 func (w *world) configure(s Settings) {
