@@ -91,11 +91,21 @@ func (q *Queue) settleHeld(now time.Time, n *note, holder string, outcome Outcom
 
 // finishRange is finish for the delivered records of a range.
 func (q *Queue) finishRange(now time.Time, r Range) {
+	spares := len(q.spare)
 	for n := range q.plain.between(r) {
 		q.loosen(n)
 		q.tally(n, -1)
 		q.tellDone(n.offset)
+		if len(q.spare) < maxSpare {
+			q.spare = append(q.spare, n)
+		}
 	}
 	q.plain.removeRange(r)
 	q.raiseFloor(now, r.From)
+	for _, n := range q.spare[spares:] {
+		*n = note{}
+	}
+	if q.plain.count == 0 && q.fresh == 0 {
+		q.spare = nil
+	}
 }

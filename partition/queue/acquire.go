@@ -9,9 +9,6 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// slabNotes is how many notes of a range are allocated together. It is small, because one pending record retains its whole slab.
-const slabNotes = 64
-
 // Range is the offsets [From, To).
 type Range struct{ From, To record.Offset }
 
@@ -108,20 +105,16 @@ func (q *Queue) room(wanted int, wholeBatch bool) int {
 
 // deliverRange is deliver for consecutive records at the cursor.
 func (q *Queue) deliverRange(now time.Time, r Range, holder string) {
-	since, sequence := nanos(now), q.delivered.Sequence
+	since := nanos(now)
 	due := after(since, q.cfg.wait(1))
-	for offset := r.From; offset < r.To; {
-		slab := make([]note, min(r.To-offset, slabNotes))
-		for i := range slab {
-			n := &slab[i]
-			n.offset, n.before, n.sequence = offset, sequence, sequence+1
-			n.since, n.due, n.words, n.count, n.state = since, due, holder, 1, held
-			q.plain.push(n)
-			q.timers.push(n)
-			offset, sequence = offset+1, sequence+1
-		}
+	for offset := r.From; offset < r.To; offset++ {
+		n := q.newNote(offset)
+		q.delivered.Sequence++
+		n.sequence, n.since, n.due, n.words, n.count, n.state = q.delivered.Sequence, since, due, holder, 1, held
+		q.plain.push(n)
+		q.timers.push(n)
 	}
-	q.cursor, q.delivered = r.To, Position{Next: r.To, Sequence: sequence, At: now}
+	q.cursor, q.delivered.Next, q.delivered.At = r.To, r.To, now
 	q.fresh, q.out = q.fresh-int64(r.To-r.From), q.out+int(r.To-r.From)
 }
 
