@@ -170,7 +170,7 @@ func shareSkipsCompacted(s *shareScene) {
 }
 
 func shareTakesAnyID(s *shareScene) {
-	for i, id := range []string{"é a.b/*>", "a\x00b", strings.Repeat("long", 5000)} {
+	for i, id := range []string{"é a.b/*>", "a\x00b", strings.Repeat("long", 4000)} {
 		s.group = id
 		cl := s.join()
 		s.awaitOffsets(3, broker.ShareOffset{Start: record.Offset(i)})

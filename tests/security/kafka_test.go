@@ -91,7 +91,7 @@ func (n kafkaNames) fill(field string, v reflect.Value) {
 		v.SetString(map[string]string{
 			"Topic": n.topic, "TopicName": n.topic, "ResourceName": n.topic, "Group": n.group, "CoordinatorKey": n.group,
 			"TransactionalID": n.transactor, "TransactionID": n.transactor, "Principal": "User:somebody", "Host": "*",
-			"ClientSoftwareName": "test", "ClientSoftwareVersion": "1", "SubscribedTopicName": n.topic,
+			"ClientSoftwareName": "test", "ClientSoftwareVersion": "1", "SubscribedTopicName": n.topic, "GroupID": n.group,
 		}[field])
 	}
 }
@@ -251,6 +251,18 @@ var kafkaKeys = map[kmsg.Key]kafkaKey{
 		r.ResourceTypes = nil
 	})},
 	kmsg.DescribeTopicPartitions: {"describe topic", "Topics.29", nil},
+	kmsg.ShareGroupHeartbeat: {"read group, describe topic", "30", completing(func(r *kmsg.ShareGroupHeartbeatRequest) {
+		r.MemberID = "member"
+	})},
+	kmsg.ShareGroupDescribe: {"describe group", "Groups.30", nil},
+	kmsg.ShareFetch: {"read group, read topic", "30", completing(func(r *kmsg.ShareFetchRequest) {
+		*r.MemberID, r.MaxRecords, r.ForgottenTopicsData, r.Topics[0].Partitions[0].AcknowledgementBatches = "member", 1, nil, nil
+	})},
+	// Without a session no topic is reached; the tests of cluster/security have that ACL.
+	kmsg.ShareAcknowledge:          {"read group", "30", completing(func(r *kmsg.ShareAcknowledgeRequest) { *r.MemberID = "member" })},
+	kmsg.DescribeShareGroupOffsets: {"describe group, describe topic", "Groups.30", nil},
+	kmsg.AlterShareGroupOffsets:    {"read group, read topic", "30", nil},
+	kmsg.DeleteShareGroupOffsets:   {"delete group, read topic", "30", nil},
 }
 
 // kafkaScene is a node with a topic, a group and a transactional id, and the names of others that it has not.

@@ -8,6 +8,9 @@ import (
 	"cmp"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/fault"
 )
 
 func (c *conn) shareAcknowledge(k *call, body []byte) error {
@@ -17,7 +20,7 @@ func (c *conn) shareAcknowledge(k *call, body []byte) error {
 	}
 	sc := newShareCall(k, req.IsRenewAck)
 	k.answer = func(o *output) {
-		sc.encode(o, cmp.Or(sc.err, sc.acknowledged.Err), sc.acknowledged.LockDuration, func(p *sharePartition) {
+		sc.encode(o, cmp.Or(sc.acknowledged.Err, sc.err), sc.acknowledged.LockDuration, func(p *sharePartition) {
 			sc.encodeError(o, p.ackErr)
 			sc.encodeLeader(o, p)
 		})
@@ -33,6 +36,9 @@ func (c *conn) shareAcknowledge(k *call, body []byte) error {
 	s, err := c.shareSessionFor(k, req.GroupID, req.MemberID, req.ShareSessionEpoch)
 	if sc.err = err; err == nil {
 		sc.acknowledge(s, req.ShareSessionEpoch == epochFinal)
+	} else if fault.CodeOf(err) != fault.InvalidRequest { // as in Kafka, a denied group comes before errors of the session
+		sc.topics = nil
+		sc.acknowledge(&shareSession{ShareMember: broker.ShareMember{Who: k.who, Group: *req.GroupID}}, false)
 	}
 	return nil
 }

@@ -26,6 +26,7 @@ const everything = "markers erasure access schemas sql connect streams transacti
 var features = map[string]string{
 	"tiered": "tiered",
 	"linked": "linked", "transactions": "transactions", "streams": "streams", "markers": "markers streams", "erasure": "erasure streams",
+	"shares": "shares",
 	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect", "node": everything, "cluster": everything + " three",
 	"operations": "linked operations", "capture": "capture", "views": "views", "consumers": "consumers", "settings": "settings",
 }
@@ -99,6 +100,8 @@ func (c contents) config(dir, files string) cluster.Config {
 			config.GRPC = "127.0.0.1:0"
 		case "consumers":
 			config.Kafka = "127.0.0.1:0"
+		case "shares":
+			config.Kafka = "127.0.0.1:0"
 		case "streams":
 			config.NATS = "127.0.0.1:0"
 		case "schemas":
@@ -125,6 +128,8 @@ func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (st
 		switch feature {
 		case "consumers":
 			err = beginHandover(ctx, m)
+		case "shares":
+			err = shareRecords(ctx, m)
 		case "markers":
 			err = mark(ctx, m, &w)
 		case "erasure":
