@@ -115,6 +115,7 @@ func (p *Pool) Close() {
 }
 
 func (p *Pool) work() {
+	deepen(0)
 	for {
 		job := p.next()
 		if job == nil {
