@@ -111,7 +111,7 @@ func (q *Queue) deliverRange(now time.Time, r Range, holder string) {
 		n := q.newNote(offset)
 		q.delivered.Sequence++
 		n.sequence, n.since, n.due, n.words, n.count, n.state = q.delivered.Sequence, since, due, holder, 1, held
-		q.plain.push(n)
+		q.plain.push(n, int(r.To-offset-1))
 		q.timers.push(n)
 	}
 	q.cursor, q.delivered.Next, q.delivered.At = r.To, r.To, now

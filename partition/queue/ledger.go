@@ -183,8 +183,8 @@ func (l *ledger) dropPage(at int) {
 	l.pages = slices.Delete(l.pages, at, at+1)
 }
 
-// push is insert for a note after all others.
-func (l *ledger) push(n *note) {
+// push is insert for a note after all others, which the given number will follow.
+func (l *ledger) push(n *note, following int) {
 	l.count++
 	last := len(l.pages) - 1
 	if last < 0 || len(l.pages[last].notes) == pageNotes {
@@ -192,7 +192,7 @@ func (l *ledger) push(n *note) {
 		return
 	}
 	p := l.pages[last]
-	p.notes, n.page = append(p.notes, n), p
+	p.notes, n.page = append(slices.Grow(p.notes, min(1+following, pageNotes-len(p.notes))), n), p
 	l.pageTable.touch(p.id)
 }
 
