@@ -131,11 +131,10 @@ func (m *Member) openActors(ctx context.Context) error {
 	m.broker = broker.New(broker.Config{
 		Self: m.id.member, Table: &m.table, Directory: m.directory, Submit: m.jobs.Submit, Remote: m.remoteReader,
 		Store: &watchedStore{LogStore: m.store, damage: m.damage, elsewhere: m.wholeElsewhere}, Probe: m.probe,
-		Serves: func(r placement.Replica) bool { return m.peers.serves(r) },
-		Now:    m.config.Now, Ahead: m.clocks.ahead, AutoCreate: m.config.AutoCreateTopics, OnlyKnownTopics: m.config.OnlyKnownTopics,
+		Serves: func(r placement.Replica) bool { return m.peers.serves(r) }, Cluster: func() broker.Inner { return m.cluster },
+		Now: m.config.Now, Ahead: m.clocks.ahead, AutoCreate: m.config.AutoCreateTopics, OnlyKnownTopics: m.config.OnlyKnownTopics,
 		MemberConfig: m.describe, Loggers: m.levels, Volume: m.volume, Tiering: m.tieringOf, Logger: m.config.Logger,
 		Apps: m.apps, Runs: m.apps.Runs, Damage: m.Damage, Traffic: m.traffic, Settle: m.settled,
-		Cluster:  func() broker.Inner { return m.cluster },
 		LeaderOf: func(tp record.TopicPartition) (actors.Ref, bool) { return m.peers.leader(tp) },
 	})
 	if err := m.openRelay(); err != nil {

@@ -29,6 +29,7 @@ var doors = map[string][]string{
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener",
 		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/record", "proto/uncleared",
 		"cluster/observe/jobreport", // jobs' reports in their heartbeats, which it accepts if the port authorizes them
+		"partition/queue",           // the ranges and outcomes of share groups
 	},
 	"cluster/gateway/nats": {
 		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/nats/router",

@@ -154,7 +154,8 @@ func isSourceOnly(h record.Header) bool {
 	case record.HeaderDelay, record.HeaderTTL, nats.HeaderTTL, nats.HeaderMsgID, nats.HeaderRollup:
 		return true
 	}
-	return strings.HasPrefix(h.Key, "Nats-Expected-") || strings.HasPrefix(h.Key, "Millstream-Dead-") || strings.HasPrefix(h.Key, "__dlq.errors.")
+	return strings.HasPrefix(h.Key, "Nats-Expected-") || strings.HasPrefix(h.Key, "Millstream-Dead-") ||
+		strings.HasPrefix(h.Key, "__dlq.errors.")
 }
 
 // write produces dead letters, each to the partition of its key, and continues when all are acknowledged.
