@@ -249,6 +249,20 @@ func (m *Member) start(ctx context.Context) (err error) {
 	if err := m.openPostgres(); err != nil {
 		return err
 	}
+	if err := m.startBackgroundWork(); err != nil {
+		return err
+	}
+	m.ready.Store(true)
+	m.config.Logger.Info("member ready", "node", uint64(m.id.member), "cluster", m.id.cluster,
+		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "nats", m.NATSAddr(), "http", m.HTTPAddr(), "postgres", m.PostgresAddr())
+	for _, note := range m.securityNotes() {
+		m.config.Logger.Warn("doors need attention", "note", note)
+	}
+	return nil
+}
+
+// startBackgroundWork starts what no client waits for.
+func (m *Member) startBackgroundWork() error {
 	_ = m.jobs.Submit(m.noteWritten) // Close makes up for it
 	if broker.QueuesTopic(m.table.Load()) != nil {
 		_ = m.jobs.Submit(m.directory.streams.DropCaches) // of replicas that left while the member was off
@@ -261,12 +275,6 @@ func (m *Member) start(ctx context.Context) (err error) {
 	}
 	m.startBackups()
 	m.sampler.Start(samplerConfig(m))
-	m.ready.Store(true)
-	m.config.Logger.Info("member ready", "node", uint64(m.id.member), "cluster", m.id.cluster,
-		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "nats", m.NATSAddr(), "http", m.HTTPAddr(), "postgres", m.PostgresAddr())
-	for _, note := range m.securityNotes() {
-		m.config.Logger.Warn("doors need attention", "note", note)
-	}
 	return nil
 }
 
@@ -397,15 +405,10 @@ func (m *Member) shutdown() error {
 		m.system.Close()
 		m.raftLog.kinds.close()
 	}
-	if m.workers != nil {
-		m.workers.Close() // user code that does not come back is waited for
-	}
-	if m.standbys != nil {
-		m.standbys.Close()
-	}
-	if m.steppers != nil {
-		m.steppers.Close()
-		m.matchers.Close()
+	for _, p := range []*pool.Pool{m.workers, m.standbys, m.steppers, m.matchers} {
+		if p != nil {
+			p.Close() // user code that does not come back is waited for
+		}
 	}
 	if m.states != nil {
 		faults = append(faults, m.states.Close())

@@ -109,6 +109,8 @@ func TestRestoreStream(t *testing.T) {
 	first, err := consumer.Next()
 	check(t, err)
 	check(t, errors.Join(first.DoubleAck(ctx), stream.DeleteMsg(ctx, 2)))
+	original, err := stream.GetMsg(ctx, 3)
+	check(t, err)
 	backUp(t, m)
 	for name, maxAge := range map[string]time.Duration{"EXPIRING": 48 * time.Hour, "KEPT": 0} {
 		r, err := m.RestoreTopic(ctx, backup.TopicOptions{Source: backup.Source{NoExpiry: maxAge == 0}, Topic: "ORDERS", As: name})
@@ -119,6 +121,9 @@ func TestRestoreStream(t *testing.T) {
 		check(t, err)
 		next, err := consumer.Next()
 		check(t, err)
+		if got, err := stream.GetMsg(ctx, 3); err != nil || !got.Time.Equal(original.Time) {
+			t.Errorf("%s has %+v, want the time %v (%v)", name, got, original.Time, err)
+		}
 		if c := stream.CachedInfo().Config; string(next.Data()) != "pending" || next.Subject() != "orders.new" || c.MaxAge != maxAge ||
 			len(r.Notes) != 2 {
 			t.Errorf("%s delivers %q on %s, keeps for %v, and has the notes %q", name, next.Data(), next.Subject(), c.MaxAge, r.Notes)
