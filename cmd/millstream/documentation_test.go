@@ -240,7 +240,7 @@ func commandsIn(help string) []string {
 
 // optionsIn returns the options that a help text lists.
 func optionsIn(help string) []string {
-	return regexp.MustCompile(`--?[a-zA-Z][a-z-]*`).FindAllString(help, -1)
+	return regexp.MustCompile(`--?[a-zA-Z][a-z0-9-]*`).FindAllString(help, -1)
 }
 
 // wrong says what a command line has that is not there, or "".
