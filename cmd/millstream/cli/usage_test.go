@@ -229,7 +229,7 @@ func TestEveryJSONIsGolden(t *testing.T) {
 	files := map[string]string{
 		"topic ls": "topic_ls.json", "topic describe": "topic_describe.json", "consume": "consume.json",
 		"group ls": "group.txt", "group describe": "group_describe.txt", "group lag": "group.txt", "group reset": "group.txt",
-		"doctor": "doctor_damage.json", "context ls": "context_ls.json",
+		"doctor": "doctor_damage.json", "context ls": "context_ls.json", "backup create": "backup.txt", "backup ls": "backup.txt",
 		"bench produce": "bench.txt", "bench consume": "bench.txt", "bench e2e": "bench.txt",
 		"debug dump-log": "debug_dump_log.txt",
 		"app ls":         "app.txt", "app describe": "app.txt", "app tasks": "app.txt", "app reset": "app.txt", "app query": "app.txt",
