@@ -50,6 +50,10 @@ type Config struct {
 	// addresses of the listeners that have the name of the one that it has asked. They have the TLS and the logins of Kafka.
 	KafkaListeners []NamedListener
 
+	// KafkaCommitByTopicID announces OffsetCommit version 10, in which a late commit cannot reach a recreated topic. Programs that
+	// build that request themselves must then set topic ids.
+	KafkaCommitByTopicID bool
+
 	// GRPC is the address on which the gRPC services of proto/api/v1 are served, "host:port", under the rules of
 	// Kafka (see Member.GRPCAddr).
 	GRPC string

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 // groupWorld is a member in a bubble, whose clients come over pipes, and what is known of one topic's records.
@@ -331,13 +330,11 @@ func (l *wire) reader(t *testing.T, k *ledger, name, group, topic string, opts .
 	r := &reader{k: k, name: name, group: group, wire: l, done: make(chan struct{}), owned: map[part]*reading{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	r.stop = cancel
-	versions := kversion.Stable()
-	versions.SetMaxKeyVersion(kmsg.OffsetCommit.Int16(), 9) // commit names its topics
 	r.cl = l.client(t, append([]kgo.Opt{
 		kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.DisableAutoCommit(), kgo.SessionTimeout(10 * time.Second), kgo.RebalanceTimeout(10 * time.Second),
 		kgo.HeartbeatInterval(time.Second), kgo.FetchMaxWait(500 * time.Millisecond), kgo.BlockRebalanceOnPoll(),
-		kgo.OnPartitionsAssigned(r.assigned), kgo.OnPartitionsRevoked(r.lost), kgo.OnPartitionsLost(r.lost), kgo.MaxVersions(versions),
+		kgo.OnPartitionsAssigned(r.assigned), kgo.OnPartitionsRevoked(r.lost), kgo.OnPartitionsLost(r.lost),
 	}, opts...)...)
 	go r.run(ctx)
 	return r

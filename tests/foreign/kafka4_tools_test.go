@@ -45,7 +45,9 @@ func TestKafka4Tools(t *testing.T) {
 	})
 	t.Run("millstream", func(t *testing.T) {
 		t.Parallel()
-		nodes := harness.StartCluster(t)
+		nodes := harness.NewCluster(t)
+		nodes.Options = []string{"--kafka-commit-by-topic-id"}
+		nodes.Found()
 		k := toolsFor(t, nodes.Brokers())
 		both(k, 2)
 		checkRejections(k)

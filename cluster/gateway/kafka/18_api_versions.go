@@ -58,7 +58,7 @@ func (c *conn) apiVersions(k *call, body []byte) error {
 	case req.ClusterID != nil && (*req.ClusterID != node.ClusterID || req.NodeID != int32(node.Self)):
 		r.ErrorCode = wireRebootstrapRequired
 	default:
-		announce(r, k.version, node)
+		c.announce(r, k.version, node)
 	}
 	k.answer = func(o *output) { o.message(r) }
 	return nil

@@ -41,9 +41,16 @@ func (f feature) level(node broker.Identity) int16 {
 	return f.max
 }
 
+// lastCommitByName is the newest OffsetCommit with topic names. franz-go sends a request that a program has built in the newest announced
+// version, and does not fill in topic ids. Such programs work with 0.2.0, so a higher version is announced only on request.
+const lastCommitByName = 9
+
 // announce fills a response with the requests and features that clients may use.
-func announce(r *kmsg.ApiVersionsResponse, version int16, node broker.Identity) {
+func (c *conn) announce(r *kmsg.ApiVersionsResponse, version int16, node broker.Identity) {
 	for _, a := range served() {
+		if a.key == keyOffsetCommit && !c.s.o.CommitByTopicID {
+			a.max = lastCommitByName
+		}
 		if node.GroupKinds || !slices.Contains(gatedRequests, kmsg.Key(a.key)) {
 			r.ApiKeys = append(r.ApiKeys, apiRange(&a))
 		}

@@ -33,6 +33,8 @@ type Options struct {
 	Advertised string
 	// Listener is the name of this listener, empty for the default one. Clients are told the listeners of that name of other members.
 	Listener string
+	// CommitByTopicID announces OffsetCommit version 10.
+	CommitByTopicID bool
 	// Security is what the door asks of its clients: TLS, a login, and to keep to their quotas.
 	Security listener.Security
 	// MaxFrameBytes is the largest request; a larger one costs its connection.

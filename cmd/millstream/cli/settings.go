@@ -100,6 +100,8 @@ var placeSettings = []setting{
 	{"kafka.listeners", "", "more Kafka listeners, for clients in other networks: NAME=HOST:PORT with commas", takeListeners},
 	{"kafka.advertised_listeners", "", "addresses that their clients are told, in the same form; empty is those listened on",
 		takeAdvertisedListeners},
+	{"kafka.commit_by_topic_id", "false", "announce OffsetCommit version 10, which has topic ids instead of names",
+		func(c *serverConfig, v string) error { return takeBool(&c.member.KafkaCommitByTopicID, v) }},
 	{"grpc.listen", defaultGRPC, "address of the gRPC door; empty closes it",
 		func(c *serverConfig, v string) error {
 			c.member.GRPC = v

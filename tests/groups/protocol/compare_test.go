@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 // Goal: a node responds to group requests as Kafka 4.4 does, except where a script lists a difference. Method: play every script, and
 // compare with the recorded responses.
 func TestMillstream(t *testing.T) {
-	playAll(t, harness.StartServer(t, t.TempDir()).Kafka(), readScriptFiles(t), expectedOfMillstream)
+	playAll(t, harness.StartServer(t, t.TempDir(), "--kafka-commit-by-topic-id").Kafka(), readScriptFiles(t), expectedOfMillstream)
 }
 
 func expectedOfMillstream(s *step, _ string) string { return cmp.Or(s.difference, s.kafka) }
