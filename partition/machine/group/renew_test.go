@@ -20,7 +20,9 @@ func TestRenewals(t *testing.T) {
 		at := []Position{{TopicPartition: TopicPartition{Topic: "t"}, Offset: 7}}
 		apply(Frame(Commit{Group: name, Generation: NoGeneration, TimeMs: 100, ExpiresMs: expiresMs, Positions: at}))
 	}
-	expired := func(nowMs int64) int { return len(m.Query(Aged{NowMs: nowMs, BeforeMs: nowMs - 50, Limit: 9}).([]string)) }
+	expired := func(nowMs int64) int {
+		return len(m.Query(Aged{NowMs: nowMs, BeforeMs: nowMs - 50, Limit: 9}).([]string))
+	}
 	before := expired(1000)
 	for _, batch := range m.Renewals(1000) {
 		apply(append(make([]byte, state.FrameRoom), batch...), nil)
