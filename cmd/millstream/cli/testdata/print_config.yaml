@@ -6,6 +6,7 @@ kafka:
   advertise: ""
   listeners: ""
   advertised_listeners: ""
+  commit_by_topic_id: false
 grpc:
   listen: 127.0.0.1:7070
   advertise: ""
