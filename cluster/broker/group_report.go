@@ -23,7 +23,7 @@ type GroupReport struct {
 	Journal     []GroupEvent      `json:"journal"`     // the latest events, oldest first; never null
 
 	// Kind is "classic", "consumer" (KIP-848) or "share" (KIP-932). For the last two, Generation is the group epoch.
-	Kind            string `json:"kind"`
+	Kind            string `json:"kind,omitempty"`
 	AssignmentEpoch int32  `json:"assignment_epoch,omitzero"` // the group epoch for which the target assignment was computed
 }
 

@@ -148,8 +148,9 @@ func gather(t *testing.T, g prometheus.Gatherer) []family {
 
 // The last word of a name says what is counted or in what unit.
 var (
-	packages = "actors|build|cluster|engine|grpc|http|kafka|member|nats|partition|postgres|query|queue|security|state|store|stream|task|txn"
-	units    = "messages|calls|restarts|wipes|timeouts|jobs|info|seconds|bytes|answers|connections|panics|throttles|ready|topics|" +
+	packages = "actors|backup|build|cluster|engine|grpc|http|kafka|member|nats|partition|postgres|query|queue|security|share|" +
+		"state|store|stream|task|txn"
+	units = "messages|calls|restarts|wipes|timeouts|jobs|info|seconds|bytes|answers|connections|panics|throttles|ready|topics|" +
 		"partitions|tasks|inputs|offset|epoch|leader|entries|batches|stalls|changes|records|resets|retries|steps|fenced|" +
 		"buckets|compactions|groups|lost|only|ranges|rows|gets|walks|applies|rests|wakes|databases|failures|subscriptions|transactions|" +
 		"queues|logins|operations|events|moves|health|statements"

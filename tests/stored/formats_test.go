@@ -35,6 +35,7 @@ func TestDocumentNamesEachFormat(t *testing.T) {
 	}
 	have = slices.Compact(have)
 	slices.Sort(told)
+	told = slices.Compact(told) // one commit may have written the samples of several formats
 	if !slices.Equal(told, have) {
 		t.Errorf("docs/compatibility.md names the formats of %q, testdata has those of %q", told, have)
 	}

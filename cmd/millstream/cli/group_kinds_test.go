@@ -113,6 +113,8 @@ func TestConfigCommands(t *testing.T) {
 	n.prints("cluster config --set group.share.record.lock.duration.ms=2000 --set log.retention.ms=3600000")
 	n.prints("group config g", "count.limit 3 group", "duration.ms 2000 cluster", "reset latest default")
 	n.prints("group config", "VALUE g share.delivery.count.limit 3$")
+	printed := n.run("group config --output json").must(t, 0).stdout + n.run("cluster config --output json").must(t, 0).stdout
+	golden(t, "dynamic_config.txt", printed)
 	n.prints("topic describe jobs", " retention.ms 3600000 cluster default")
 	n.serves("GET", "/api/v1/cluster/configs", "", `"log.retention.ms","value":"3600000","default":false`)
 	n.serves("PATCH", "/api/v1/groups/g/configs", `{"configs":{"share.delivery.count.limit":null,"share.session.timeout.ms":9000}}`, "")
