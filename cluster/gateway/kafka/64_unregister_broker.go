@@ -16,10 +16,9 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-const (
-	wireBrokerIDNotRegistered int16 = 102
-	unregisterTimeoutMs             = 30_000
-)
+const wireBrokerIDNotRegistered int16 = 102
+
+const unregisterTimeoutMs = 30_000
 
 func (c *conn) unregisterBroker(k *call, body []byte) error {
 	req := kmsg.NewPtrUnregisterBrokerRequest()

@@ -136,7 +136,8 @@ func (c contract) prefixes() {
 	for _, prefix := range []string{"", "a", "a/", "a/1", "a/1/", "a/1/x", "ab/", "b/c/", "none/", "none/either"} {
 		c.lists(prefix, slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !strings.HasPrefix(key, prefix) })...)
 	}
-	for range c.store.List(c.Context(), "") {
+	for _, err := range c.store.List(c.Context(), "") {
+		c.expect(err, nil)
 		break // the runtime panics if the listing goes on
 	}
 }
