@@ -45,9 +45,7 @@ func TestKafka4Tools(t *testing.T) {
 	})
 	t.Run("millstream", func(t *testing.T) {
 		t.Parallel()
-		nodes := harness.NewCluster(t)
-		nodes.Options = []string{"--kafka-commit-by-topic-id"}
-		nodes.Found()
+		nodes := harness.StartCluster(t)
 		k := toolsFor(t, nodes.Brokers())
 		both(k, 2)
 		checkRejections(k)

@@ -56,6 +56,9 @@ func requestRows(t *testing.T) string {
 		if ours != nil {
 			listed++
 		}
+		if kafka.key == keyOffsetCommit { // the table has what a node announces by default
+			ours = &api{min: ours.min, max: lastCommitByName}
+		}
 		if note == "" && (ours == nil || ours.min > kafka.min || ours.max < kafka.max) {
 			t.Errorf("%s lacks versions that Kafka has, and no note says why", name)
 		}
