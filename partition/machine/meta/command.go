@@ -145,6 +145,7 @@ const (
 	versionOfPlans         = 15 // no command has it: a node says by it that it runs the stored plans of SQL's relational planner
 	versionOfGroupKinds    = 16 // consumer groups of KIP-848, share groups and group settings
 	versionOfObjectStorage = 17 // remote segments in partition logs, and the requests of backups
+	versionOfWorkers       = 18 // applications of workers, calls of virtual actors, and commands for jobs
 )
 
 func command(c *diskv1.MetadataCommand) Command {

@@ -10,7 +10,7 @@ import (
 )
 
 // Newest is the newest command version that this build reads. A node reports it when it registers.
-const Newest = versionOfObjectStorage
+const Newest = versionOfWorkers
 
 // Readable rejects a command that some node could not decode, which would stop that node's replica of the metadata log. A node
 // that reports no build is assumed to read what a single node writes. An away node is ignored if the cluster has given it up, or
@@ -103,6 +103,12 @@ func KnowGroupKinds(t *placement.Table) error {
 // KnowObjectStorage rejects tiered storage and backups while a node has a build without them. Error: fault.UnsupportedVersion.
 func KnowObjectStorage(t *placement.Table) error {
 	return know(t, versionOfObjectStorage, "tiered storage and backups work when every node has a build that knows them")
+}
+
+// KnowWorkers rejects what needs the requests for workers and jobs while a node has a build without them.
+// Error: fault.UnsupportedVersion.
+func KnowWorkers(t *placement.Table) error {
+	return know(t, versionOfWorkers, "workers and commands for jobs are available when every node has a build that knows them")
 }
 
 func know(t *placement.Table, version uint32, when string) error {
