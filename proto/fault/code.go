@@ -117,6 +117,11 @@ const (
 	ShareSessionNotFound
 	InvalidShareSessionEpoch
 	ShareSessionLimitReached
+	UnknownActorType // the application has no virtual actors of that type
+	ActorFailed      // the actor's handler rejected the call, or failed
+	RequestIDReused  // an earlier request with that id had another message
+	AppNotRunning    // the application exists, but is stopped, paused or without a worker
+	TooManyCalls     // too many calls of actors are waiting
 	codeCount
 )
 
@@ -250,6 +255,12 @@ var table = [codeCount]row{
 	ShareSessionNotFound:     {"share session not found", 122, grpcNotFound, 404, FamilyPlace, false},
 	InvalidShareSessionEpoch: {"invalid share session epoch", 123, grpcAborted, 409, FamilyPlace, false},
 	ShareSessionLimitReached: {"share session limit reached", 133, grpcResourceExhausted, 429, FamilyLimit, true},
+
+	UnknownActorType: {"unknown actor type", 42, grpcNotFound, 404, FamilyCaller, false},
+	ActorFailed:      {"actor failed", 42, grpcFailedPrecondition, 422, FamilyCaller, false},
+	RequestIDReused:  {"request id reused", 42, grpcAlreadyExists, 409, FamilyCaller, false},
+	AppNotRunning:    {"application is not running", 14, grpcUnavailable, 503, FamilyWait, true},
+	TooManyCalls:     {"too many calls", 89, grpcResourceExhausted, 429, FamilyLimit, true},
 }
 
 // Kafka returns the error code of the Kafka protocol.

@@ -40,6 +40,8 @@ var borrowed = map[Code]Code{
 	TaskNotRunning: CoordinatorLoadInProgress, ConditionFailed: InvalidRecord, RecordNotFound: OffsetOutOfRange,
 	UnknownQueue: GroupIDNotFound, QueueAlreadyExists: InvalidRequest, SubjectsOverlap: InvalidConfig,
 	SubjectDenied: TopicDenied, LoginUnavailable: RequestTimedOut, TransactionalIDRefused: TransactionalIDDenied,
+	UnknownActorType: InvalidRequest, ActorFailed: InvalidRequest, RequestIDReused: InvalidRequest, AppNotRunning: CoordinatorLoadInProgress,
+	TooManyCalls: ThrottlingQuotaExceeded,
 }
 
 // Goal: a Kafka number names one code, and is retryable here only where clients retry it. Method: walk the
