@@ -115,8 +115,10 @@ type ListedApp struct {
 	// What its tasks have in memory of rows and outputs.
 	MemoryBytes int64 `protobuf:"varint,7,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	// What the rows of its tasks take on the disk.
-	DiskBytes     int64     `protobuf:"varint,8,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
-	Degraded      *Degraded `protobuf:"bytes,9,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	DiskBytes int64     `protobuf:"varint,8,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
+	Degraded  *Degraded `protobuf:"bytes,9,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	// Only for an application of workers, whose state may also be waiting or failed.
+	Workers       *AppWorkers `protobuf:"bytes,20,opt,name=workers,proto3" json:"workers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -210,6 +212,13 @@ func (x *ListedApp) GetDiskBytes() int64 {
 func (x *ListedApp) GetDegraded() *Degraded {
 	if x != nil {
 		return x.Degraded
+	}
+	return nil
+}
+
+func (x *ListedApp) GetWorkers() *AppWorkers {
+	if x != nil {
+		return x.Workers
 	}
 	return nil
 }
@@ -359,8 +368,10 @@ type DescribeAppResponse struct {
 	Tasks         []*AppTask  `protobuf:"bytes,6,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	RowsCounted   bool        `protobuf:"varint,7,opt,name=rows_counted,json=rowsCounted,proto3" json:"rows_counted,omitempty"`
 	// Ascending by member; empty on a member that nobody can join.
-	Hosts         []*AppHost `protobuf:"bytes,8,rep,name=hosts,proto3" json:"hosts,omitempty"`
-	Degraded      *Degraded  `protobuf:"bytes,9,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	Hosts    []*AppHost `protobuf:"bytes,8,rep,name=hosts,proto3" json:"hosts,omitempty"`
+	Degraded *Degraded  `protobuf:"bytes,9,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	// Only for an application of workers, whose state may also be waiting or failed.
+	Workers       *AppWorkers `protobuf:"bytes,20,opt,name=workers,proto3" json:"workers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -454,6 +465,13 @@ func (x *DescribeAppResponse) GetHosts() []*AppHost {
 func (x *DescribeAppResponse) GetDegraded() *Degraded {
 	if x != nil {
 		return x.Degraded
+	}
+	return nil
+}
+
+func (x *DescribeAppResponse) GetWorkers() *AppWorkers {
+	if x != nil {
+		return x.Workers
 	}
 	return nil
 }
@@ -1435,6 +1453,374 @@ func (x *AppInput) GetLagRecords() int64 {
 	return 0
 }
 
+// AppWorkers is the status of an application whose handlers run in workers.
+type AppWorkers struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The version that gets the batches.
+	Version string `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	Owner   string `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Why it does not process everything; empty if it does.
+	Problem   string       `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	Connected []*AppWorker `protobuf:"bytes,4,rep,name=connected,proto3" json:"connected,omitempty"`
+	// Those that block an actor first, then the newest.
+	Failures []*AppFailure `protobuf:"bytes,5,rep,name=failures,proto3" json:"failures,omitempty"`
+	// Why a node cannot run its tasks.
+	Error         string `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppWorkers) Reset() {
+	*x = AppWorkers{}
+	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppWorkers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppWorkers) ProtoMessage() {}
+
+func (x *AppWorkers) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppWorkers.ProtoReflect.Descriptor instead.
+func (*AppWorkers) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *AppWorkers) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *AppWorkers) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *AppWorkers) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *AppWorkers) GetConnected() []*AppWorker {
+	if x != nil {
+		return x.Connected
+	}
+	return nil
+}
+
+func (x *AppWorkers) GetFailures() []*AppFailure {
+	if x != nil {
+		return x.Failures
+	}
+	return nil
+}
+
+func (x *AppWorkers) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+// AppWorker is a connected worker.
+type AppWorker struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Name        string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version     string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Runtime     string                 `protobuf:"bytes,3,opt,name=runtime,proto3" json:"runtime,omitempty"`
+	NodeId      uint64                 `protobuf:"varint,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Draining    bool                   `protobuf:"varint,5,opt,name=draining,proto3" json:"draining,omitempty"`
+	ConnectedMs int64                  `protobuf:"varint,6,opt,name=connected_ms,json=connectedMs,proto3" json:"connected_ms,omitempty"`
+	CpuSeconds  float64                `protobuf:"fixed64,7,opt,name=cpu_seconds,json=cpuSeconds,proto3" json:"cpu_seconds,omitempty"`
+	// Between its last two heartbeats.
+	CpuCores      float64 `protobuf:"fixed64,8,opt,name=cpu_cores,json=cpuCores,proto3" json:"cpu_cores,omitempty"`
+	MemoryBytes   int64   `protobuf:"varint,9,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	Messages      int64   `protobuf:"varint,10,opt,name=messages,proto3" json:"messages,omitempty"`
+	InFlight      int32   `protobuf:"varint,11,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppWorker) Reset() {
+	*x = AppWorker{}
+	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppWorker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppWorker) ProtoMessage() {}
+
+func (x *AppWorker) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppWorker.ProtoReflect.Descriptor instead.
+func (*AppWorker) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *AppWorker) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AppWorker) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *AppWorker) GetRuntime() string {
+	if x != nil {
+		return x.Runtime
+	}
+	return ""
+}
+
+func (x *AppWorker) GetNodeId() uint64 {
+	if x != nil {
+		return x.NodeId
+	}
+	return 0
+}
+
+func (x *AppWorker) GetDraining() bool {
+	if x != nil {
+		return x.Draining
+	}
+	return false
+}
+
+func (x *AppWorker) GetConnectedMs() int64 {
+	if x != nil {
+		return x.ConnectedMs
+	}
+	return 0
+}
+
+func (x *AppWorker) GetCpuSeconds() float64 {
+	if x != nil {
+		return x.CpuSeconds
+	}
+	return 0
+}
+
+func (x *AppWorker) GetCpuCores() float64 {
+	if x != nil {
+		return x.CpuCores
+	}
+	return 0
+}
+
+func (x *AppWorker) GetMemoryBytes() int64 {
+	if x != nil {
+		return x.MemoryBytes
+	}
+	return 0
+}
+
+func (x *AppWorker) GetMessages() int64 {
+	if x != nil {
+		return x.Messages
+	}
+	return 0
+}
+
+func (x *AppWorker) GetInFlight() int32 {
+	if x != nil {
+		return x.InFlight
+	}
+	return 0
+}
+
+// AppFailure is a message that a worker could not handle.
+type AppFailure struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	ActorType string                 `protobuf:"bytes,1,opt,name=actor_type,json=actorType,proto3" json:"actor_type,omitempty"`
+	Version   string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	ErrorType string                 `protobuf:"bytes,3,opt,name=error_type,json=errorType,proto3" json:"error_type,omitempty"`
+	AtMs      int64                  `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	// Its actor waits at this message.
+	Blocking bool `protobuf:"varint,5,opt,name=blocking,proto3" json:"blocking,omitempty"`
+	// The record; the offset is -1 for a timer.
+	Topic     string `protobuf:"bytes,6,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition int32  `protobuf:"varint,7,opt,name=partition,proto3" json:"partition,omitempty"`
+	Offset    int64  `protobuf:"varint,8,opt,name=offset,proto3" json:"offset,omitempty"`
+	// The caller may not read the record, and the fields below are empty.
+	Redacted bool   `protobuf:"varint,9,opt,name=redacted,proto3" json:"redacted,omitempty"`
+	ActorId  string `protobuf:"bytes,10,opt,name=actor_id,json=actorId,proto3" json:"actor_id,omitempty"`
+	Timer    string `protobuf:"bytes,11,opt,name=timer,proto3" json:"timer,omitempty"`
+	// The beginning of the message.
+	Value         string `protobuf:"bytes,12,opt,name=value,proto3" json:"value,omitempty"`
+	Error         string `protobuf:"bytes,13,opt,name=error,proto3" json:"error,omitempty"`
+	Traceback     string `protobuf:"bytes,14,opt,name=traceback,proto3" json:"traceback,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppFailure) Reset() {
+	*x = AppFailure{}
+	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppFailure) ProtoMessage() {}
+
+func (x *AppFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppFailure.ProtoReflect.Descriptor instead.
+func (*AppFailure) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *AppFailure) GetActorType() string {
+	if x != nil {
+		return x.ActorType
+	}
+	return ""
+}
+
+func (x *AppFailure) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *AppFailure) GetErrorType() string {
+	if x != nil {
+		return x.ErrorType
+	}
+	return ""
+}
+
+func (x *AppFailure) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *AppFailure) GetBlocking() bool {
+	if x != nil {
+		return x.Blocking
+	}
+	return false
+}
+
+func (x *AppFailure) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *AppFailure) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *AppFailure) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *AppFailure) GetRedacted() bool {
+	if x != nil {
+		return x.Redacted
+	}
+	return false
+}
+
+func (x *AppFailure) GetActorId() string {
+	if x != nil {
+		return x.ActorId
+	}
+	return ""
+}
+
+func (x *AppFailure) GetTimer() string {
+	if x != nil {
+		return x.Timer
+	}
+	return ""
+}
+
+func (x *AppFailure) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *AppFailure) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *AppFailure) GetTraceback() string {
+	if x != nil {
+		return x.Traceback
+	}
+	return ""
+}
+
 type DrawAppRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1446,7 +1832,7 @@ type DrawAppRequest struct {
 
 func (x *DrawAppRequest) Reset() {
 	*x = DrawAppRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1458,7 +1844,7 @@ func (x *DrawAppRequest) String() string {
 func (*DrawAppRequest) ProtoMessage() {}
 
 func (x *DrawAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1471,7 +1857,7 @@ func (x *DrawAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrawAppRequest.ProtoReflect.Descriptor instead.
 func (*DrawAppRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{16}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DrawAppRequest) GetName() string {
@@ -1497,7 +1883,7 @@ type DrawAppResponse struct {
 
 func (x *DrawAppResponse) Reset() {
 	*x = DrawAppResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +1895,7 @@ func (x *DrawAppResponse) String() string {
 func (*DrawAppResponse) ProtoMessage() {}
 
 func (x *DrawAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +1908,7 @@ func (x *DrawAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrawAppResponse.ProtoReflect.Descriptor instead.
 func (*DrawAppResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{17}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DrawAppResponse) GetText() string {
@@ -1543,7 +1929,7 @@ type PauseAppRequest struct {
 
 func (x *PauseAppRequest) Reset() {
 	*x = PauseAppRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1555,7 +1941,7 @@ func (x *PauseAppRequest) String() string {
 func (*PauseAppRequest) ProtoMessage() {}
 
 func (x *PauseAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1568,7 +1954,7 @@ func (x *PauseAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseAppRequest.ProtoReflect.Descriptor instead.
 func (*PauseAppRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{18}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PauseAppRequest) GetName() string {
@@ -1593,7 +1979,7 @@ type PauseAppResponse struct {
 
 func (x *PauseAppResponse) Reset() {
 	*x = PauseAppResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1605,7 +1991,7 @@ func (x *PauseAppResponse) String() string {
 func (*PauseAppResponse) ProtoMessage() {}
 
 func (x *PauseAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1618,7 +2004,7 @@ func (x *PauseAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseAppResponse.ProtoReflect.Descriptor instead.
 func (*PauseAppResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{19}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{22}
 }
 
 type ResetAppRequest struct {
@@ -1632,7 +2018,7 @@ type ResetAppRequest struct {
 
 func (x *ResetAppRequest) Reset() {
 	*x = ResetAppRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1644,7 +2030,7 @@ func (x *ResetAppRequest) String() string {
 func (*ResetAppRequest) ProtoMessage() {}
 
 func (x *ResetAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1657,7 +2043,7 @@ func (x *ResetAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetAppRequest.ProtoReflect.Descriptor instead.
 func (*ResetAppRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{20}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ResetAppRequest) GetName() string {
@@ -1688,7 +2074,7 @@ type ResetAppResponse struct {
 
 func (x *ResetAppResponse) Reset() {
 	*x = ResetAppResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1700,7 +2086,7 @@ func (x *ResetAppResponse) String() string {
 func (*ResetAppResponse) ProtoMessage() {}
 
 func (x *ResetAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1713,7 +2099,7 @@ func (x *ResetAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetAppResponse.ProtoReflect.Descriptor instead.
 func (*ResetAppResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{21}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ResetAppResponse) GetName() string {
@@ -1763,7 +2149,7 @@ type AppOffset struct {
 
 func (x *AppOffset) Reset() {
 	*x = AppOffset{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1775,7 +2161,7 @@ func (x *AppOffset) String() string {
 func (*AppOffset) ProtoMessage() {}
 
 func (x *AppOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1788,7 +2174,7 @@ func (x *AppOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppOffset.ProtoReflect.Descriptor instead.
 func (*AppOffset) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{22}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AppOffset) GetTopic() string {
@@ -1827,7 +2213,7 @@ type SkipRecordRequest struct {
 
 func (x *SkipRecordRequest) Reset() {
 	*x = SkipRecordRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1839,7 +2225,7 @@ func (x *SkipRecordRequest) String() string {
 func (*SkipRecordRequest) ProtoMessage() {}
 
 func (x *SkipRecordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1852,7 +2238,7 @@ func (x *SkipRecordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipRecordRequest.ProtoReflect.Descriptor instead.
 func (*SkipRecordRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{23}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SkipRecordRequest) GetName() string {
@@ -1910,7 +2296,7 @@ type SkipRecordResponse struct {
 
 func (x *SkipRecordResponse) Reset() {
 	*x = SkipRecordResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1922,7 +2308,7 @@ func (x *SkipRecordResponse) String() string {
 func (*SkipRecordResponse) ProtoMessage() {}
 
 func (x *SkipRecordResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1935,7 +2321,7 @@ func (x *SkipRecordResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipRecordResponse.ProtoReflect.Descriptor instead.
 func (*SkipRecordResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{24}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SkipRecordResponse) GetFrom() int64 {
@@ -2003,7 +2389,7 @@ type StoreTarget struct {
 
 func (x *StoreTarget) Reset() {
 	*x = StoreTarget{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2015,7 +2401,7 @@ func (x *StoreTarget) String() string {
 func (*StoreTarget) ProtoMessage() {}
 
 func (x *StoreTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2028,7 +2414,7 @@ func (x *StoreTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreTarget.ProtoReflect.Descriptor instead.
 func (*StoreTarget) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{25}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StoreTarget) GetApp() string {
@@ -2081,7 +2467,7 @@ type GetRowRequest struct {
 
 func (x *GetRowRequest) Reset() {
 	*x = GetRowRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2479,7 @@ func (x *GetRowRequest) String() string {
 func (*GetRowRequest) ProtoMessage() {}
 
 func (x *GetRowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2492,7 @@ func (x *GetRowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRowRequest.ProtoReflect.Descriptor instead.
 func (*GetRowRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{26}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetRowRequest) GetTarget() *StoreTarget {
@@ -2151,7 +2537,7 @@ type GetRowResponse struct {
 
 func (x *GetRowResponse) Reset() {
 	*x = GetRowResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2163,7 +2549,7 @@ func (x *GetRowResponse) String() string {
 func (*GetRowResponse) ProtoMessage() {}
 
 func (x *GetRowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2176,7 +2562,7 @@ func (x *GetRowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRowResponse.ProtoReflect.Descriptor instead.
 func (*GetRowResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{27}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetRowResponse) GetFound() bool {
@@ -2229,7 +2615,7 @@ type ScanRowsRequest struct {
 
 func (x *ScanRowsRequest) Reset() {
 	*x = ScanRowsRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2241,7 +2627,7 @@ func (x *ScanRowsRequest) String() string {
 func (*ScanRowsRequest) ProtoMessage() {}
 
 func (x *ScanRowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2254,7 +2640,7 @@ func (x *ScanRowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRowsRequest.ProtoReflect.Descriptor instead.
 func (*ScanRowsRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{28}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ScanRowsRequest) GetTarget() *StoreTarget {
@@ -2323,7 +2709,7 @@ type ScanCursor struct {
 
 func (x *ScanCursor) Reset() {
 	*x = ScanCursor{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[29]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2335,7 +2721,7 @@ func (x *ScanCursor) String() string {
 func (*ScanCursor) ProtoMessage() {}
 
 func (x *ScanCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[29]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2348,7 +2734,7 @@ func (x *ScanCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanCursor.ProtoReflect.Descriptor instead.
 func (*ScanCursor) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{29}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ScanCursor) GetPartition() int32 {
@@ -2378,7 +2764,7 @@ type ScanRowsResponse struct {
 
 func (x *ScanRowsResponse) Reset() {
 	*x = ScanRowsResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[30]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2390,7 +2776,7 @@ func (x *ScanRowsResponse) String() string {
 func (*ScanRowsResponse) ProtoMessage() {}
 
 func (x *ScanRowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[30]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2403,7 +2789,7 @@ func (x *ScanRowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRowsResponse.ProtoReflect.Descriptor instead.
 func (*ScanRowsResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{30}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ScanRowsResponse) GetRows() []*StoreRow {
@@ -2442,7 +2828,7 @@ type StoreRow struct {
 
 func (x *StoreRow) Reset() {
 	*x = StoreRow{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[31]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2454,7 +2840,7 @@ func (x *StoreRow) String() string {
 func (*StoreRow) ProtoMessage() {}
 
 func (x *StoreRow) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[31]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2467,7 +2853,7 @@ func (x *StoreRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreRow.ProtoReflect.Descriptor instead.
 func (*StoreRow) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{31}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StoreRow) GetPartition() int32 {
@@ -2505,7 +2891,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x17proto/api/v1/apps.proto\x12\x11millstream.api.v1\"\x11\n" +
 	"\x0fListAppsRequest\"D\n" +
 	"\x10ListAppsResponse\x120\n" +
-	"\x04apps\x18\x01 \x03(\v2\x1c.millstream.api.v1.ListedAppR\x04apps\"\x99\x02\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1c.millstream.api.v1.ListedAppR\x04apps\"\xd2\x02\n" +
 	"\tListedApp\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -2517,7 +2903,8 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\fmemory_bytes\x18\a \x01(\x03R\vmemoryBytes\x12\x1d\n" +
 	"\n" +
 	"disk_bytes\x18\b \x01(\x03R\tdiskBytes\x127\n" +
-	"\bdegraded\x18\t \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\"\x85\x01\n" +
+	"\bdegraded\x18\t \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\x127\n" +
+	"\aworkers\x18\x14 \x01(\v2\x1d.millstream.api.v1.AppWorkersR\aworkers\"\x85\x01\n" +
 	"\bDegraded\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\x03R\arecords\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +
@@ -2527,7 +2914,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x12DescribeAppRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
-	"count_rows\x18\x02 \x01(\bR\tcountRows\"\x96\x03\n" +
+	"count_rows\x18\x02 \x01(\bR\tcountRows\"\xcf\x03\n" +
 	"\x13DescribeAppResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1f\n" +
@@ -2538,7 +2925,8 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x05tasks\x18\x06 \x03(\v2\x1a.millstream.api.v1.AppTaskR\x05tasks\x12!\n" +
 	"\frows_counted\x18\a \x01(\bR\vrowsCounted\x120\n" +
 	"\x05hosts\x18\b \x03(\v2\x1a.millstream.api.v1.AppHostR\x05hosts\x127\n" +
-	"\bdegraded\x18\t \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\"\x95\x01\n" +
+	"\bdegraded\x18\t \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\x127\n" +
+	"\aworkers\x18\x14 \x01(\v2\x1d.millstream.api.v1.AppWorkersR\aworkers\"\x95\x01\n" +
 	"\aAppHost\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12\x18\n" +
 	"\aworkers\x18\x02 \x01(\x05R\aworkers\x12 \n" +
@@ -2627,7 +3015,48 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\tcommitted\x18\x03 \x01(\x03R\tcommitted\x12\x10\n" +
 	"\x03end\x18\x04 \x01(\x03R\x03end\x12\x1f\n" +
 	"\vlag_records\x18\x05 \x01(\x03R\n" +
-	"lagRecords\"8\n" +
+	"lagRecords\"\xe3\x01\n" +
+	"\n" +
+	"AppWorkers\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x18\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\x12:\n" +
+	"\tconnected\x18\x04 \x03(\v2\x1c.millstream.api.v1.AppWorkerR\tconnected\x129\n" +
+	"\bfailures\x18\x05 \x03(\v2\x1d.millstream.api.v1.AppFailureR\bfailures\x12\x14\n" +
+	"\x05error\x18\x06 \x01(\tR\x05error\"\xc5\x02\n" +
+	"\tAppWorker\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
+	"\aruntime\x18\x03 \x01(\tR\aruntime\x12\x17\n" +
+	"\anode_id\x18\x04 \x01(\x04R\x06nodeId\x12\x1a\n" +
+	"\bdraining\x18\x05 \x01(\bR\bdraining\x12!\n" +
+	"\fconnected_ms\x18\x06 \x01(\x03R\vconnectedMs\x12\x1f\n" +
+	"\vcpu_seconds\x18\a \x01(\x01R\n" +
+	"cpuSeconds\x12\x1b\n" +
+	"\tcpu_cores\x18\b \x01(\x01R\bcpuCores\x12!\n" +
+	"\fmemory_bytes\x18\t \x01(\x03R\vmemoryBytes\x12\x1a\n" +
+	"\bmessages\x18\n" +
+	" \x01(\x03R\bmessages\x12\x1b\n" +
+	"\tin_flight\x18\v \x01(\x05R\binFlight\"\xf8\x02\n" +
+	"\n" +
+	"AppFailure\x12\x1d\n" +
+	"\n" +
+	"actor_type\x18\x01 \x01(\tR\tactorType\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1d\n" +
+	"\n" +
+	"error_type\x18\x03 \x01(\tR\terrorType\x12\x13\n" +
+	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\x12\x1a\n" +
+	"\bblocking\x18\x05 \x01(\bR\bblocking\x12\x14\n" +
+	"\x05topic\x18\x06 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\a \x01(\x05R\tpartition\x12\x16\n" +
+	"\x06offset\x18\b \x01(\x03R\x06offset\x12\x1a\n" +
+	"\bredacted\x18\t \x01(\bR\bredacted\x12\x19\n" +
+	"\bactor_id\x18\n" +
+	" \x01(\tR\aactorId\x12\x14\n" +
+	"\x05timer\x18\v \x01(\tR\x05timer\x12\x14\n" +
+	"\x05value\x18\f \x01(\tR\x05value\x12\x14\n" +
+	"\x05error\x18\r \x01(\tR\x05error\x12\x1c\n" +
+	"\ttraceback\x18\x0e \x01(\tR\ttraceback\"8\n" +
 	"\x0eDrawAppRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04form\x18\x02 \x01(\tR\x04form\"%\n" +
@@ -2734,7 +3163,7 @@ func file_proto_api_v1_apps_proto_rawDescGZIP() []byte {
 	return file_proto_api_v1_apps_proto_rawDescData
 }
 
-var file_proto_api_v1_apps_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_proto_api_v1_apps_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_proto_api_v1_apps_proto_goTypes = []any{
 	(*ListAppsRequest)(nil),     // 0: millstream.api.v1.ListAppsRequest
 	(*ListAppsResponse)(nil),    // 1: millstream.api.v1.ListAppsResponse
@@ -2752,65 +3181,72 @@ var file_proto_api_v1_apps_proto_goTypes = []any{
 	(*AppTimedRecord)(nil),      // 13: millstream.api.v1.AppTimedRecord
 	(*AppRestoring)(nil),        // 14: millstream.api.v1.AppRestoring
 	(*AppInput)(nil),            // 15: millstream.api.v1.AppInput
-	(*DrawAppRequest)(nil),      // 16: millstream.api.v1.DrawAppRequest
-	(*DrawAppResponse)(nil),     // 17: millstream.api.v1.DrawAppResponse
-	(*PauseAppRequest)(nil),     // 18: millstream.api.v1.PauseAppRequest
-	(*PauseAppResponse)(nil),    // 19: millstream.api.v1.PauseAppResponse
-	(*ResetAppRequest)(nil),     // 20: millstream.api.v1.ResetAppRequest
-	(*ResetAppResponse)(nil),    // 21: millstream.api.v1.ResetAppResponse
-	(*AppOffset)(nil),           // 22: millstream.api.v1.AppOffset
-	(*SkipRecordRequest)(nil),   // 23: millstream.api.v1.SkipRecordRequest
-	(*SkipRecordResponse)(nil),  // 24: millstream.api.v1.SkipRecordResponse
-	(*StoreTarget)(nil),         // 25: millstream.api.v1.StoreTarget
-	(*GetRowRequest)(nil),       // 26: millstream.api.v1.GetRowRequest
-	(*GetRowResponse)(nil),      // 27: millstream.api.v1.GetRowResponse
-	(*ScanRowsRequest)(nil),     // 28: millstream.api.v1.ScanRowsRequest
-	(*ScanCursor)(nil),          // 29: millstream.api.v1.ScanCursor
-	(*ScanRowsResponse)(nil),    // 30: millstream.api.v1.ScanRowsResponse
-	(*StoreRow)(nil),            // 31: millstream.api.v1.StoreRow
+	(*AppWorkers)(nil),          // 16: millstream.api.v1.AppWorkers
+	(*AppWorker)(nil),           // 17: millstream.api.v1.AppWorker
+	(*AppFailure)(nil),          // 18: millstream.api.v1.AppFailure
+	(*DrawAppRequest)(nil),      // 19: millstream.api.v1.DrawAppRequest
+	(*DrawAppResponse)(nil),     // 20: millstream.api.v1.DrawAppResponse
+	(*PauseAppRequest)(nil),     // 21: millstream.api.v1.PauseAppRequest
+	(*PauseAppResponse)(nil),    // 22: millstream.api.v1.PauseAppResponse
+	(*ResetAppRequest)(nil),     // 23: millstream.api.v1.ResetAppRequest
+	(*ResetAppResponse)(nil),    // 24: millstream.api.v1.ResetAppResponse
+	(*AppOffset)(nil),           // 25: millstream.api.v1.AppOffset
+	(*SkipRecordRequest)(nil),   // 26: millstream.api.v1.SkipRecordRequest
+	(*SkipRecordResponse)(nil),  // 27: millstream.api.v1.SkipRecordResponse
+	(*StoreTarget)(nil),         // 28: millstream.api.v1.StoreTarget
+	(*GetRowRequest)(nil),       // 29: millstream.api.v1.GetRowRequest
+	(*GetRowResponse)(nil),      // 30: millstream.api.v1.GetRowResponse
+	(*ScanRowsRequest)(nil),     // 31: millstream.api.v1.ScanRowsRequest
+	(*ScanCursor)(nil),          // 32: millstream.api.v1.ScanCursor
+	(*ScanRowsResponse)(nil),    // 33: millstream.api.v1.ScanRowsResponse
+	(*StoreRow)(nil),            // 34: millstream.api.v1.StoreRow
 }
 var file_proto_api_v1_apps_proto_depIdxs = []int32{
 	2,  // 0: millstream.api.v1.ListAppsResponse.apps:type_name -> millstream.api.v1.ListedApp
 	3,  // 1: millstream.api.v1.ListedApp.degraded:type_name -> millstream.api.v1.Degraded
-	7,  // 2: millstream.api.v1.DescribeAppResponse.subtopologies:type_name -> millstream.api.v1.AppSub
-	8,  // 3: millstream.api.v1.DescribeAppResponse.stores:type_name -> millstream.api.v1.AppStore
-	9,  // 4: millstream.api.v1.DescribeAppResponse.tasks:type_name -> millstream.api.v1.AppTask
-	6,  // 5: millstream.api.v1.DescribeAppResponse.hosts:type_name -> millstream.api.v1.AppHost
-	3,  // 6: millstream.api.v1.DescribeAppResponse.degraded:type_name -> millstream.api.v1.Degraded
-	14, // 7: millstream.api.v1.AppTask.restoring:type_name -> millstream.api.v1.AppRestoring
-	15, // 8: millstream.api.v1.AppTask.inputs:type_name -> millstream.api.v1.AppInput
-	10, // 9: millstream.api.v1.AppTask.passed:type_name -> millstream.api.v1.AppPassed
-	11, // 10: millstream.api.v1.AppTask.clock:type_name -> millstream.api.v1.AppClock
-	13, // 11: millstream.api.v1.AppClock.moved_by:type_name -> millstream.api.v1.AppTimedRecord
-	13, // 12: millstream.api.v1.AppClock.last_ahead:type_name -> millstream.api.v1.AppTimedRecord
-	12, // 13: millstream.api.v1.AppClock.held_by:type_name -> millstream.api.v1.AppHold
-	22, // 14: millstream.api.v1.ResetAppResponse.offsets:type_name -> millstream.api.v1.AppOffset
-	25, // 15: millstream.api.v1.GetRowRequest.target:type_name -> millstream.api.v1.StoreTarget
-	25, // 16: millstream.api.v1.ScanRowsRequest.target:type_name -> millstream.api.v1.StoreTarget
-	29, // 17: millstream.api.v1.ScanRowsRequest.from:type_name -> millstream.api.v1.ScanCursor
-	31, // 18: millstream.api.v1.ScanRowsResponse.rows:type_name -> millstream.api.v1.StoreRow
-	29, // 19: millstream.api.v1.ScanRowsResponse.next:type_name -> millstream.api.v1.ScanCursor
-	0,  // 20: millstream.api.v1.Apps.ListApps:input_type -> millstream.api.v1.ListAppsRequest
-	4,  // 21: millstream.api.v1.Apps.DescribeApp:input_type -> millstream.api.v1.DescribeAppRequest
-	16, // 22: millstream.api.v1.Apps.DrawApp:input_type -> millstream.api.v1.DrawAppRequest
-	18, // 23: millstream.api.v1.Apps.PauseApp:input_type -> millstream.api.v1.PauseAppRequest
-	20, // 24: millstream.api.v1.Apps.ResetApp:input_type -> millstream.api.v1.ResetAppRequest
-	23, // 25: millstream.api.v1.Apps.SkipRecord:input_type -> millstream.api.v1.SkipRecordRequest
-	26, // 26: millstream.api.v1.Apps.GetRow:input_type -> millstream.api.v1.GetRowRequest
-	28, // 27: millstream.api.v1.Apps.ScanRows:input_type -> millstream.api.v1.ScanRowsRequest
-	1,  // 28: millstream.api.v1.Apps.ListApps:output_type -> millstream.api.v1.ListAppsResponse
-	5,  // 29: millstream.api.v1.Apps.DescribeApp:output_type -> millstream.api.v1.DescribeAppResponse
-	17, // 30: millstream.api.v1.Apps.DrawApp:output_type -> millstream.api.v1.DrawAppResponse
-	19, // 31: millstream.api.v1.Apps.PauseApp:output_type -> millstream.api.v1.PauseAppResponse
-	21, // 32: millstream.api.v1.Apps.ResetApp:output_type -> millstream.api.v1.ResetAppResponse
-	24, // 33: millstream.api.v1.Apps.SkipRecord:output_type -> millstream.api.v1.SkipRecordResponse
-	27, // 34: millstream.api.v1.Apps.GetRow:output_type -> millstream.api.v1.GetRowResponse
-	30, // 35: millstream.api.v1.Apps.ScanRows:output_type -> millstream.api.v1.ScanRowsResponse
-	28, // [28:36] is the sub-list for method output_type
-	20, // [20:28] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	16, // 2: millstream.api.v1.ListedApp.workers:type_name -> millstream.api.v1.AppWorkers
+	7,  // 3: millstream.api.v1.DescribeAppResponse.subtopologies:type_name -> millstream.api.v1.AppSub
+	8,  // 4: millstream.api.v1.DescribeAppResponse.stores:type_name -> millstream.api.v1.AppStore
+	9,  // 5: millstream.api.v1.DescribeAppResponse.tasks:type_name -> millstream.api.v1.AppTask
+	6,  // 6: millstream.api.v1.DescribeAppResponse.hosts:type_name -> millstream.api.v1.AppHost
+	3,  // 7: millstream.api.v1.DescribeAppResponse.degraded:type_name -> millstream.api.v1.Degraded
+	16, // 8: millstream.api.v1.DescribeAppResponse.workers:type_name -> millstream.api.v1.AppWorkers
+	14, // 9: millstream.api.v1.AppTask.restoring:type_name -> millstream.api.v1.AppRestoring
+	15, // 10: millstream.api.v1.AppTask.inputs:type_name -> millstream.api.v1.AppInput
+	10, // 11: millstream.api.v1.AppTask.passed:type_name -> millstream.api.v1.AppPassed
+	11, // 12: millstream.api.v1.AppTask.clock:type_name -> millstream.api.v1.AppClock
+	13, // 13: millstream.api.v1.AppClock.moved_by:type_name -> millstream.api.v1.AppTimedRecord
+	13, // 14: millstream.api.v1.AppClock.last_ahead:type_name -> millstream.api.v1.AppTimedRecord
+	12, // 15: millstream.api.v1.AppClock.held_by:type_name -> millstream.api.v1.AppHold
+	17, // 16: millstream.api.v1.AppWorkers.connected:type_name -> millstream.api.v1.AppWorker
+	18, // 17: millstream.api.v1.AppWorkers.failures:type_name -> millstream.api.v1.AppFailure
+	25, // 18: millstream.api.v1.ResetAppResponse.offsets:type_name -> millstream.api.v1.AppOffset
+	28, // 19: millstream.api.v1.GetRowRequest.target:type_name -> millstream.api.v1.StoreTarget
+	28, // 20: millstream.api.v1.ScanRowsRequest.target:type_name -> millstream.api.v1.StoreTarget
+	32, // 21: millstream.api.v1.ScanRowsRequest.from:type_name -> millstream.api.v1.ScanCursor
+	34, // 22: millstream.api.v1.ScanRowsResponse.rows:type_name -> millstream.api.v1.StoreRow
+	32, // 23: millstream.api.v1.ScanRowsResponse.next:type_name -> millstream.api.v1.ScanCursor
+	0,  // 24: millstream.api.v1.Apps.ListApps:input_type -> millstream.api.v1.ListAppsRequest
+	4,  // 25: millstream.api.v1.Apps.DescribeApp:input_type -> millstream.api.v1.DescribeAppRequest
+	19, // 26: millstream.api.v1.Apps.DrawApp:input_type -> millstream.api.v1.DrawAppRequest
+	21, // 27: millstream.api.v1.Apps.PauseApp:input_type -> millstream.api.v1.PauseAppRequest
+	23, // 28: millstream.api.v1.Apps.ResetApp:input_type -> millstream.api.v1.ResetAppRequest
+	26, // 29: millstream.api.v1.Apps.SkipRecord:input_type -> millstream.api.v1.SkipRecordRequest
+	29, // 30: millstream.api.v1.Apps.GetRow:input_type -> millstream.api.v1.GetRowRequest
+	31, // 31: millstream.api.v1.Apps.ScanRows:input_type -> millstream.api.v1.ScanRowsRequest
+	1,  // 32: millstream.api.v1.Apps.ListApps:output_type -> millstream.api.v1.ListAppsResponse
+	5,  // 33: millstream.api.v1.Apps.DescribeApp:output_type -> millstream.api.v1.DescribeAppResponse
+	20, // 34: millstream.api.v1.Apps.DrawApp:output_type -> millstream.api.v1.DrawAppResponse
+	22, // 35: millstream.api.v1.Apps.PauseApp:output_type -> millstream.api.v1.PauseAppResponse
+	24, // 36: millstream.api.v1.Apps.ResetApp:output_type -> millstream.api.v1.ResetAppResponse
+	27, // 37: millstream.api.v1.Apps.SkipRecord:output_type -> millstream.api.v1.SkipRecordResponse
+	30, // 38: millstream.api.v1.Apps.GetRow:output_type -> millstream.api.v1.GetRowResponse
+	33, // 39: millstream.api.v1.Apps.ScanRows:output_type -> millstream.api.v1.ScanRowsResponse
+	32, // [32:40] is the sub-list for method output_type
+	24, // [24:32] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_proto_api_v1_apps_proto_init() }
@@ -2818,16 +3254,16 @@ func file_proto_api_v1_apps_proto_init() {
 	if File_proto_api_v1_apps_proto != nil {
 		return
 	}
-	file_proto_api_v1_apps_proto_msgTypes[26].OneofWrappers = []any{}
-	file_proto_api_v1_apps_proto_msgTypes[28].OneofWrappers = []any{}
 	file_proto_api_v1_apps_proto_msgTypes[29].OneofWrappers = []any{}
+	file_proto_api_v1_apps_proto_msgTypes[31].OneofWrappers = []any{}
+	file_proto_api_v1_apps_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_api_v1_apps_proto_rawDesc), len(file_proto_api_v1_apps_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   32,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
