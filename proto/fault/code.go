@@ -122,6 +122,7 @@ const (
 	RequestIDReused  // an earlier request with that id had another message
 	AppNotRunning    // the application exists, but is stopped, paused or without a worker
 	TooManyCalls     // too many calls of actors are waiting
+	WorkerReplaced   // another version of the application has taken over
 	codeCount
 )
 
@@ -261,6 +262,7 @@ var table = [codeCount]row{
 	RequestIDReused:  {"request id reused", 42, grpcAlreadyExists, 409, FamilyCaller, false},
 	AppNotRunning:    {"application is not running", 14, grpcUnavailable, 503, FamilyWait, true},
 	TooManyCalls:     {"too many calls", 89, grpcResourceExhausted, 429, FamilyLimit, true},
+	WorkerReplaced:   {"worker replaced", 42, grpcFailedPrecondition, 409, FamilyCaller, false},
 }
 
 // Kafka returns the error code of the Kafka protocol.

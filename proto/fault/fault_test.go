@@ -41,7 +41,7 @@ var borrowed = map[Code]Code{
 	UnknownQueue: GroupIDNotFound, QueueAlreadyExists: InvalidRequest, SubjectsOverlap: InvalidConfig,
 	SubjectDenied: TopicDenied, LoginUnavailable: RequestTimedOut, TransactionalIDRefused: TransactionalIDDenied,
 	UnknownActorType: InvalidRequest, ActorFailed: InvalidRequest, RequestIDReused: InvalidRequest, AppNotRunning: CoordinatorLoadInProgress,
-	TooManyCalls: ThrottlingQuotaExceeded,
+	TooManyCalls: ThrottlingQuotaExceeded, WorkerReplaced: InvalidRequest,
 }
 
 // Goal: a Kafka number names one code, and is retryable here only where clients retry it. Method: walk the
