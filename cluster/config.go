@@ -22,6 +22,7 @@ import (
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -107,6 +108,10 @@ type Config struct {
 	// Filter compiles the filter of a search in a topic over HTTP, as Filter of topology/connect/transform/expression does. Nil means
 	// searches by key and text only, so that a program without filters does not link their language.
 	Filter func(source string) (match func(*connect.Record) (bool, error), err error)
+
+	// Decode lets the console show Avro and Protobuf as plain JSON, with decimals and times: set it to Decoder of
+	// cluster/worker/schemaconvert. Nil means the JSON encodings that these languages define.
+	Decode func(s schema.Schema, find func(schema.Reference) (schema.Schema, error)) (func([]byte) (data.Value, error), error)
 
 	// SQL has the member take statements, by the HTTP door and by Member.SQL, and run the persistent queries of its cluster. Nil means
 	// no SQL. Members of a cluster should have the same.

@@ -15,6 +15,7 @@ var doors = map[string][]string{
 		"proto/access", "proto/fault", "proto/record", "topology", "topology/query",
 		"cluster/registry", "state/schema", // the schemas of records, which it shows to callers that may describe their subjects
 		"topology/connect", "topology/connect/data", // what a filter sees
+		"cluster/readable",                                    // decodes the records that the port returned
 		"cluster/observe/fanout", "cluster/observe/logbuffer", // the log lines of all nodes, which it filters by the port's ACLs
 		"cluster/observe/live", "cluster/app", "cluster/app/trace", "topology/plan", // the live feed, traces and graphs
 	},

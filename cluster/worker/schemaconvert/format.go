@@ -1,6 +1,7 @@
 package schemaconvert
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -75,6 +76,18 @@ func All(r registered.Registry) []connect.Format {
 // Auto returns the format auto, which also reads the schemas of r.
 func Auto(r registered.Registry) connect.Format {
 	return convert.Auto(func(isKey bool) convert.Decoder { return newReader(r, "", isKey).Decode })
+}
+
+// Decoder returns the decoder for the payloads of a schema, which are the bytes after the schema ID. find resolves the schema's
+// references before Decoder returns. The decoder is not safe for concurrent use.
+func Decoder(s schema.Schema, find func(schema.Reference) (schema.Schema, error)) (func(payload []byte) (data.Value, error), error) {
+	for _, l := range languages {
+		if l.kind == cmp.Or(s.Type, schema.Avro) {
+			parsed, err := l.parse(s, find)
+			return parsed.decode, err
+		}
+	}
+	return nil, schema.Refuse(schema.InvalidSchema, "no converter reads a schema of the type %.40q", s.Type)
 }
 
 // unsupportedSettings rejects the unsupported settings of Confluent's converters, with which users would get something else than they ask

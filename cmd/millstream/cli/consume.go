@@ -37,7 +37,8 @@ func (s *shell) consumeCommand() *urfave.Command {
 			&urfave.BoolFlag{Name: "read-committed", Usage: "leave aborted transactions out, and stop in front of open ones"},
 			&urfave.StringFlag{Name: "output", Usage: "`FORM`: json prints one object a line"},
 			&urfave.IntSliceFlag{Name: "partition", Usage: "only partition `P`; may be repeated"},
-			addrFlag(), timeoutFlag(),
+			&urfave.BoolFlag{Name: "decode", Usage: "print Avro and Protobuf as JSON, and windowed keys as key and window"},
+			addrFlag(), httpFlag(), timeoutFlag(),
 		},
 		Action: s.consume,
 	}
@@ -50,6 +51,8 @@ type reading struct {
 	write func(dst []byte, r *client.Record) []byte
 	meter *meter
 	sees  client.Isolation
+
+	decoder *recordDecoder // nil without --decode
 }
 
 // measure shows how far the reading is, where its end is known and what it prints goes elsewhere.
@@ -87,6 +90,9 @@ func (s *shell) consume(c *urfave.Context) error {
 	}
 	if r.write, err = recordWriter(c); err != nil {
 		return err
+	}
+	if c.Bool("decode") {
+		r.decoder = s.newRecordDecoder(c)
 	}
 	if c.IsSet("number") {
 		if r.left = c.Int64("number"); r.left < 0 {
@@ -213,7 +219,13 @@ func (s *shell) print(r *reading, records []client.Record) ([]client.Record, err
 	}
 	var out []byte
 	for i := range records {
-		if out = r.write(out, &records[i]); len(out) >= printBytes {
+		var err error
+		if r.decoder == nil {
+			out = r.write(out, &records[i])
+		} else if out, err = r.decoder.append(out, records[i], r.write); err != nil {
+			return nil, err
+		}
+		if len(out) >= printBytes {
 			if _, err := s.Stdout.Write(out); err != nil {
 				return nil, fmt.Errorf("write: %w", err)
 			}

@@ -13,6 +13,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/topology/connect/transform/expression"
 )
@@ -117,6 +118,7 @@ func (s *shell) devConfig(c *urfave.Context) cluster.Config {
 		DataDir: c.String("data"), Kafka: c.String("kafka"), GRPC: c.String("grpc"), HTTP: c.String("http"),
 		NATS: c.String("nats"), NATSOptional: !c.IsSet("nats"), Postgres: c.String("postgres"),
 		Insecure: c.Bool("insecure"), AutoCreateTopics: true, Schemas: languages.All(), SQL: allSQL(), Filter: expression.Filter,
+		Decode: schemaconvert.Decoder,
 		Logger: slog.New(slog.NewTextHandler(s.Stderr, &slog.HandlerOptions{Level: level})),
 	}
 }

@@ -43,7 +43,9 @@ func jsonBytes(b []byte) any {
 }
 
 // appendJSON writes one record as one line.
-func appendJSON(dst []byte, r *client.Record) []byte {
+func appendJSON(dst []byte, r *client.Record) []byte { return appendJSONLine(dst, jsonRecordOf(r)) }
+
+func jsonRecordOf(r *client.Record) jsonRecord {
 	j := jsonRecord{
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.TimestampMs,
 		Key: jsonBytes(r.Key), Value: jsonBytes(r.Value), Headers: []jsonHeader{},
@@ -51,6 +53,10 @@ func appendJSON(dst []byte, r *client.Record) []byte {
 	for _, h := range r.Headers {
 		j.Headers = append(j.Headers, jsonHeader{jsonBytes([]byte(h.Key)), jsonBytes(h.Value)})
 	}
+	return j
+}
+
+func appendJSONLine(dst []byte, j any) []byte {
 	var b strings.Builder
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
 	"github.com/millstream-io/millstream/cmd/millstream/awsconfig"
 	"github.com/millstream-io/millstream/proto/spelling"
 	"github.com/millstream-io/millstream/state/schema/languages"
@@ -461,7 +462,7 @@ func (s *shell) envLayer() (layer, error) {
 // typed turns settings into the configuration of a member, and reports every fault at once.
 func typed(all []origin) (*serverConfig, error) {
 	c := &serverConfig{member: cluster.Defaults()}
-	c.member.Schemas, c.member.SQL, c.member.Filter = languages.All(), allSQL(), expression.Filter
+	c.member.Schemas, c.member.SQL, c.member.Filter, c.member.Decode = languages.All(), allSQL(), expression.Filter, schemaconvert.Decoder
 	var faults []string
 	for _, o := range all {
 		if o.key == "tasks.workers" && o.given == "0" {

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
+	"github.com/millstream-io/millstream/cluster/readable"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -34,6 +35,10 @@ type shownRecord struct {
 	Headers       []shownHeader    `json:"headers"`
 	KeySchema     *decoded         `json:"key_schema,omitempty"`
 	ValueSchema   *decoded         `json:"value_schema,omitempty"`
+
+	// With the parameter decode, these replace the two above.
+	KeyDecoded   *readable.Payload `json:"key_decoded,omitempty"`
+	ValueDecoded *readable.Payload `json:"value_decoded,omitempty"`
 }
 
 type shownHeader struct {
@@ -90,6 +95,9 @@ type postedLine struct {
 	KeySchema   *decoded  `json:"key_schema"`
 	ValueSchema *decoded  `json:"value_schema"`
 	Progress    *progress `json:"progress"`
+
+	KeyDecoded   *readable.Payload `json:"key_decoded"`
+	ValueDecoded *readable.Payload `json:"value_decoded"`
 }
 
 type postedHeader struct {

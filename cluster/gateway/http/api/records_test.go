@@ -11,7 +11,9 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/schema"
 )
 
 var many = flag.Int("partitions", 300, "of the large topic; a topic may have 10000")
@@ -229,6 +231,27 @@ func TestSchemas(t *testing.T) {
 	d.want(200, "", "POST topics/numbers/records?partition=0",
 		numbered(200, `{"key":"\u0000\u0000%03d...","value":1}`)+`{"value":"\u0000\u0000\u0000\u0000\u0001*"}`, lines)
 	d.want(200, `"offset":200`, "GET topics/numbers/records?filter=value.amount==21", "")
+}
+
+// Goal: with decode, a search sees what the console shows, and its lines can be posted back; without it nothing changes.
+// Method: an Avro decimal under a JSON key, next to a record that must not match.
+func TestDecode(t *testing.T) {
+	t.Parallel()
+	d := open(t, cluster.Config{AutoCreateTopics: true, Decode: schemaconvert.Decoder})
+	_, err := d.Schemas().Register(t.Context(), "t-value", schema.Schema{Text: `{"type":"record","name":"Order","fields":[
+		{"name":"price","type":["null",{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}]}]}`})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.want(200, "", "POST topics/t/records", `{"key":{"id":42},"value":"AAAAAAECBADI","value_encoding":"base64"}
+		{"key":{"id":420},"value":"AAAAAAECAmQ=","value_encoding":"base64"}`, lines)
+	for _, query := range []string{"key=42", "contains=2.00", "filter=value.price>1.5"} {
+		got := d.want(200, `"value_decoded":{"text":"{\"price\":2.00}","format":"avro","schema_id":1}`, "GET topics/t/records?decode&"+query, "")
+		if raw := d.want(200, "", "GET topics/t/records?"+query, ""); strings.Count(got, "\n") != 1 || raw != "" {
+			t.Errorf("%s finds %s, and without decode %s", query, got, raw)
+		}
+		d.want(200, "", "POST topics/copy/records", got, lines)
+	}
 }
 
 // Goal: a topic of many partitions is written, described, read and followed. Method: a record in each; -partitions says how many.

@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
+	"github.com/millstream-io/millstream/cluster/readable"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -36,6 +37,8 @@ var openAPI []byte
 type Options struct {
 	// Registry returns the schema registry, or nil if there is none. It is not called while the node starts.
 	Registry func() *registry.Registry
+	// Decoder compiles the schemas of a read with the parameter decode. It may be nil.
+	Decoder readable.Compiler
 	// Filter compiles the filter of a search, as expression.Filter does; nil rejects filters.
 	Filter func(source string) (match func(*connect.Record) (bool, error), err error)
 	// Now is the node's clock.
@@ -83,7 +86,7 @@ func Mount(d *router.Router, o Options) {
 		"DELETE /api/v1/topics/{topic}":       r.route(call.deleteTopic),
 		"POST /api/v1/topics/{topic}/records": r.route(call.produce, "key", "partition", "header"),
 		"GET /api/v1/topics/{topic}/records": r.route(call.read,
-			"partition", "from", "until", "limit", "follow", "key", "contains", "filter", "progress"),
+			"partition", "from", "until", "limit", "follow", "key", "contains", "filter", "progress", "decode"),
 
 		"GET /api/v1/groups":                r.route(call.listGroups),
 		"GET /api/v1/groups/{group}":        r.route(call.showGroup),

@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"encoding/json"
+	"errors"
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/readable"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -39,58 +40,55 @@ func (d *decoded) or(raw []byte) []byte {
 
 // plain is like or, but returns a JSON string without its quotes.
 func (d *decoded) plain(raw []byte) []byte {
-	var text *string
-	if d != nil && json.Unmarshal([]byte(d.JSON), &text) == nil && text != nil {
-		return []byte(*text)
+	if d == nil {
+		return raw
 	}
-	return d.or(raw)
+	return []byte(readable.Unquote(d.JSON))
 }
 
 // schemas caches the schemas that one read has met, of subjects that the caller may describe.
 type schemas struct {
 	c        call
 	registry *registry.Registry // may be nil
-	known    map[schema.ID]transcoder
+	known    map[schema.ID]*readable.Schema
 	unknown  map[schema.ID]bool
 	there    map[schema.ID]bool // all ids of the registry, once unknown is full: no others are looked up then
 	since    time.Time          // when unknown was last emptied
 }
 
-type transcoder struct {
-	schema.Transcoder
-	language schema.Type
-}
-
 func (c call) newSchemas() *schemas {
-	return &schemas{c: c, registry: c.Registry(), known: map[schema.ID]transcoder{}, unknown: map[schema.ID]bool{}}
+	return &schemas{c: c, registry: c.Registry(), known: map[schema.ID]*readable.Schema{}, unknown: map[schema.ID]bool{}}
 }
 
 // decode returns nil for bytes that match no schema.
 func (s *schemas) decode(b []byte) *decoded {
-	if s.registry == nil || len(b) < frameBytes || b[0] != 0 {
+	if len(b) < frameBytes || b[0] != 0 {
 		return nil
 	}
 	id := schema.ID(binary.BigEndian.Uint32(b[1:]))
-	t, ok := s.known[id]
-	if !ok {
-		if t, ok = s.find(id); !ok {
-			return nil
-		}
-	}
-	text, err := t.PayloadJSON(b[frameBytes:])
+	found, err := s.find(id)
 	if err != nil {
 		return nil
 	}
-	return &decoded{id, t.language, string(text)}
+	text, err := found.Transcoder.PayloadJSON(b[frameBytes:])
+	if err != nil {
+		return nil
+	}
+	return &decoded{id, found.Type, string(text)}
 }
 
-func (s *schemas) find(id schema.ID) (t transcoder, ok bool) {
+var errNoSchema = errors.New("its schema is not registered, you may not describe its subject, or the registry is unavailable")
+
+func (s *schemas) find(id schema.ID) (found *readable.Schema, _ error) {
+	if s.known[id] != nil {
+		return s.known[id], nil
+	}
 	if time.Since(s.since) > forgetAfter {
 		clear(s.unknown)
 		s.there, s.since = nil, time.Now()
 	}
-	if id <= 0 || s.unknown[id] || len(s.unknown) >= maxUnknown && !s.there[id] {
-		return t, false
+	if s.registry == nil || id <= 0 || s.unknown[id] || len(s.unknown) >= maxUnknown && !s.there[id] {
+		return nil, errNoSchema
 	}
 	ctx, cancel := context.WithTimeout(s.c.Context(), lookupTimeout/4)
 	defer cancel()
@@ -108,20 +106,35 @@ func (s *schemas) find(id schema.ID) (t transcoder, ok bool) {
 		if !slices.ContainsFunc(versions, s.mayKnow) {
 			return fault.TopicDenied
 		}
-		parsed, err := r.Parse(versions[0].Schema)
-		t.Transcoder, ok = parsed.(schema.Transcoder)
-		t.language = cmp.Or(versions[0].Type, schema.Avro)
+		found, err = s.compile(r, versions[0].Schema)
 		return err
 	})
-	if err != nil || !ok {
+	if err != nil {
 		s.unknown[id] = true
-		return t, false
+		return nil, errNoSchema
 	}
 	if len(s.known) == maxKnown {
 		clear(s.known)
 	}
-	s.known[id] = t
-	return t, true
+	s.known[id] = found
+	return found, nil
+}
+
+func (s *schemas) compile(r *schema.Registry, source schema.Schema) (*readable.Schema, error) {
+	parsed, err := r.Parse(source)
+	transcoder, ok := parsed.(schema.Transcoder)
+	if err != nil || !ok {
+		return nil, errNoSchema
+	}
+	compiled := &readable.Schema{Type: cmp.Or(source.Type, schema.Avro), Transcoder: transcoder}
+	if s.c.Decoder != nil && s.c.Flag("decode") {
+		// After an error, the transcoder decodes.
+		compiled.Decode, _ = s.c.Decoder(source, func(ref schema.Reference) (schema.Schema, error) {
+			v, err := r.Version(ref.Subject, ref.Number, schema.AlsoDeleted)
+			return v.Schema, err
+		})
+	}
+	return compiled, nil
 }
 
 func (s *schemas) mayKnow(v schema.Version) bool {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
+	"github.com/millstream-io/millstream/cluster/readable"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -22,6 +23,8 @@ type search struct {
 	filter   func(*connect.Record) (bool, error) // may be nil
 	turns    chan struct{}
 	schemas  *schemas
+	decoder  *readable.Decoder // nil without the parameter decode
+	keyQuery readable.KeyQuery
 
 	failed  int64
 	failure string
@@ -30,7 +33,10 @@ type search struct {
 func (c call) newSearch(topic string) (s *search, err error) {
 	s = &search{c: c.Call, name: topic, contains: []byte(c.query.Get("contains")), turns: c.filtering, schemas: c.newSchemas()}
 	if key := c.query.Get("key"); key != "" {
-		s.key = []byte(key)
+		s.key, s.keyQuery = []byte(key), readable.NewKeyQuery(key)
+	}
+	if c.Flag("decode") {
+		s.decoder = readable.NewDecoder(s.schemas.find)
 	}
 	source := c.query.Get("filter")
 	if source == "" {
@@ -45,38 +51,80 @@ func (c call) newSearch(topic string) (s *search, err error) {
 
 // match returns nil for a record that does not match. A payload with a schema is searched both as bytes and as JSON.
 func (s *search) match(p record.Partition, r *record.Record) (*shownRecord, error) {
+	if s.decoder != nil {
+		return s.matchDecoded(p, r)
+	}
 	key := s.schemas.decode(r.Key)
 	if s.key != nil && !bytes.Equal(r.Key, s.key) && !bytes.Equal(key.plain(nil), s.key) {
 		return nil, nil
 	}
 	value := s.schemas.decode(r.Value)
-	has := func(b []byte) bool { return bytes.Contains(b, s.contains) }
-	if !has(r.Value) && !has(r.Key) && !has(value.or(nil)) && !has(key.or(nil)) &&
-		!slices.ContainsFunc(r.Headers, func(h record.Header) bool { return has(h.Value) }) {
+	if !s.containsText(r, key.or(nil), value.or(nil)) {
 		return nil, nil
 	}
-	if s.filter != nil {
-		wanted, err := s.filtered(&connect.Record{
-			Topic: s.name, Key: data.Bytes(key.plain(r.Key)), Value: data.Bytes(value.or(r.Value)), Headers: r.Headers,
-			Time: time.UnixMilli(r.TimestampMs), Place: connect.Place{Partition: connect.Partition{Topic: s.name, Number: p}, Offset: r.Offset},
-		})
-		if !wanted {
-			return nil, err
-		}
+	if wanted, err := s.filtered(p, r, key.plain(r.Key), value.or(r.Value)); !wanted {
+		return nil, err
 	}
 	shown := show(s.name, p, r)
 	shown.KeySchema, shown.ValueSchema = key, value
 	return &shown, nil
 }
 
-func (s *search) filtered(r *connect.Record) (bool, error) {
+// matchDecoded searches a record as the console shows it.
+func (s *search) matchDecoded(p record.Partition, r *record.Record) (*shownRecord, error) {
+	key := s.decoder.Key(r.Key, s.name, r.TimestampMs)
+	if s.key != nil && !bytes.Equal(r.Key, s.key) && !s.keyQuery.Matches(key) {
+		return nil, nil
+	}
+	value := s.decoder.Value(r.Value)
+	var wholeKey, plainKey, valueText []byte
+	if key != nil {
+		wholeKey, plainKey = []byte(key.String()), []byte(readable.Unquote(key.Text))
+	}
+	if value != nil {
+		valueText = []byte(value.Text)
+	}
+	if !s.containsText(r, wholeKey, valueText) {
+		return nil, nil
+	}
+	if wanted, err := s.filtered(p, r, plainKey, valueText); !wanted {
+		return nil, err
+	}
+	shown := show(s.name, p, r)
+	shown.KeyDecoded, shown.ValueDecoded = unlessVerbatim(key), unlessVerbatim(value)
+	return &shown, nil
+}
+
+// unlessVerbatim returns nil for a payload that only repeats the record's text.
+func unlessVerbatim(p *readable.Payload) *readable.Payload {
+	if p != nil && p.Window == nil && p.SchemaID == 0 && (p.Format == readable.Text || p.Format == readable.JSON) {
+		return nil
+	}
+	return p
+}
+
+// containsText searches the record's bytes, and its decoded key and value.
+func (s *search) containsText(r *record.Record, key, value []byte) bool {
+	has := func(b []byte) bool { return bytes.Contains(b, s.contains) }
+	return has(r.Value) || has(r.Key) || has(value) || has(key) ||
+		slices.ContainsFunc(r.Headers, func(h record.Header) bool { return has(h.Value) })
+}
+
+// filtered applies the filter to a record with its decoded key and value.
+func (s *search) filtered(p record.Partition, r *record.Record, key, value []byte) (bool, error) {
+	if s.filter == nil {
+		return true, nil
+	}
 	select {
 	case s.turns <- struct{}{}:
 		defer func() { <-s.turns }()
 	case <-s.c.Context().Done():
 		return false, s.c.Context().Err()
 	}
-	wanted, err := s.filter(r)
+	wanted, err := s.filter(&connect.Record{
+		Topic: s.name, Key: data.Bytes(key), Value: data.Bytes(value), Headers: r.Headers,
+		Time: time.UnixMilli(r.TimestampMs), Place: connect.Place{Partition: connect.Partition{Topic: s.name, Number: p}, Offset: r.Offset},
+	})
 	if err != nil && !errors.Is(err, fault.InvalidRequest) {
 		s.failed, s.failure = s.failed+1, err.Error()
 		return false, nil

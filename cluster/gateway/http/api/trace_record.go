@@ -23,7 +23,7 @@ type appTrace struct {
 }
 
 func (o Options) traceRecord(c *router.Call) error {
-	t, err := readable(c)
+	t, err := readableTopic(c)
 	if err != nil {
 		return err
 	}

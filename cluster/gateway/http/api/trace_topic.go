@@ -56,8 +56,8 @@ type unresponsiveNode struct {
 	Error  string          `json:"error"`
 }
 
-// readable returns the topic of the path, if the caller may read it.
-func readable(c *router.Call) (broker.Topic, error) {
+// readableTopic returns the topic of the path, if the caller may read it.
+func readableTopic(c *router.Call) (broker.Topic, error) {
 	name := c.PathValue("topic")
 	if err := c.Port.Authorize(c.Who, access.Read, access.Resource{Kind: access.Topic, Name: name}); err != nil {
 		return broker.Topic{}, err
@@ -101,7 +101,7 @@ func downstream(all []app.Report, topic string) []string {
 }
 
 func (o Options) startTracing(c *router.Call) error {
-	t, err := readable(c)
+	t, err := readableTopic(c)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (o Options) tracing(apps []string, responses []nodeTraces) tracing {
 }
 
 func (o Options) listTraces(c *router.Call) error {
-	t, err := readable(c)
+	t, err := readableTopic(c)
 	if err != nil {
 		return err
 	}
