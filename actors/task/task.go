@@ -33,6 +33,7 @@ type Ports struct {
 
 // Stopwatch measures the time that a life works. It is called by one goroutine at a time.
 type Stopwatch interface {
+	Queue() // the task waits for a worker
 	Start()
 	Stop()
 }
@@ -183,6 +184,9 @@ func (s *shell) takeCalls() {
 }
 
 func (s *shell) beforeJob(c actors.Context) {
+	if w := s.p.Stopwatch; w != nil {
+		w.Queue()
+	}
 	s.hurry.Store(false)
 	s.sent.Store(false)
 	s.slice = c.After(slice, sliceOver{})

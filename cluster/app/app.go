@@ -25,6 +25,8 @@ const (
 const (
 	Running = "running"
 	Paused  = "paused"
+	Failed  = "failed"  // of a job: its last instance has ended with an error, or has died
+	Unknown = "unknown" // of a job: its instances have not reached their new coordinator yet
 )
 
 // Report is what is told of an application that runs.
@@ -34,12 +36,21 @@ type Report struct {
 	Tasks  []Task `json:"tasks"` // by name; never null
 
 	Degraded Degraded `json:"degraded,omitzero"`
+	Job      *Job     `json:"job,omitempty"` // nil: it runs on the nodes
 
 	// What its tasks have counted since it began to run on their members: the figures fall when a member leaves.
 	Usage     Usage      `json:"usage"`
 	Operators []Operator `json:"operators"` // in the order of the plan; never null
 	Inputs    []Traffic  `json:"inputs"`    // by topic; never null
 	Outputs   []Traffic  `json:"outputs"`   // likewise; changelogs are left out, and the dead-letter topic until it has a record
+}
+
+// Job is what is reported of an application that runs in processes of its own. The members of its tasks and hosts are ids of instances.
+type Job struct {
+	State     string `json:"state"`               // Running, Paused, Failed or Unknown
+	Instances int    `json:"instances"`           // that are reporting
+	Error     string `json:"error,omitempty"`     // why it is Failed or Unknown
+	FailedMs  int64  `json:"failed_ms,omitempty"` // when it failed, in milliseconds since 1970
 }
 
 // Task is one task. Topic, Partition and Offset name the record at which its last life ended with an error, where
@@ -65,6 +76,9 @@ type Task struct {
 	// Records for which a join found no row, and rows of joined tables that are not in the partition of their key.
 	Unmatched int64 `json:"unmatched,omitempty"`
 	Misplaced int64 `json:"misplaced,omitempty"`
+
+	Load       Load        `json:"load,omitzero"`
+	LastErrors []TaskError `json:"last_errors,omitempty"` // on its current host, newest first
 
 	// Where it lives, where it is about to move, and who follows its changelogs. All are zero on a member that nobody can join.
 	Member   record.MemberID   `json:"member,omitempty"`
@@ -131,19 +145,20 @@ type Restoring struct {
 // Listing is one application of a list.
 type Listing struct {
 	Name    string `json:"name"`
-	State   string `json:"state"` // Running or Paused
+	State   string `json:"state"` // Running or Paused; see also Job
 	Tasks   int    `json:"tasks"`
 	Running int    `json:"running"` // tasks that are running or paused
 	Failed  int    `json:"failed"`
 	Usage   Usage  `json:"usage"`
 
 	Degraded Degraded `json:"degraded,omitzero"`
+	Job      *Job     `json:"job,omitempty"`
 }
 
 // Description is all that is told of an application that runs.
 type Description struct {
 	Name        string       `json:"name"`
-	State       string       `json:"state"`       // Running or Paused
+	State       string       `json:"state"`       // Running or Paused; see also Job
 	LagRecords  int64        `json:"lag_records"` // of all tasks
 	Subs        []Sub        `json:"subtopologies"`
 	Stores      []Store      `json:"stores"`
@@ -151,6 +166,8 @@ type Description struct {
 	RowsCounted bool         `json:"rows_counted"`
 	Hosts       []Host       `json:"hosts,omitempty"` // by member; none on a member that nobody can join
 	Degraded    Degraded     `json:"degraded,omitzero"`
+	Job         *Job         `json:"job,omitempty"`
+	Findings    []Finding    `json:"findings,omitempty"` // why it is slow
 }
 
 // Host is a member that runs an application.
@@ -160,6 +177,7 @@ type Host struct {
 	Fingerprint string          `json:"fingerprint"`         // of its topology: they differ while a new one is rolled out
 	CaughtUp    []string        `json:"caught_up,omitempty"` // tasks that it stands by for and has caught up with
 	Error       string          `json:"error,omitempty"`     // why it has told nothing
+	Address     string          `json:"address,omitempty"`   // that a job instance connects from
 }
 
 // Sub is one sub-topology. Its lists are sorted and never null.
@@ -196,6 +214,9 @@ type TaskDetail struct {
 	LagRecords int64   `json:"lag_records"`
 	StateBytes int64   `json:"state_bytes"` // that its stores take on the disk
 	Inputs     []Input `json:"inputs"`      // by topic; never null
+
+	// Skew is the task's recent records plus its lag, divided by the mean of its sub-topology's tasks: 1 is an even share.
+	Skew float64 `json:"skew,omitempty"`
 }
 
 // Input is the position of a task in one topic.

@@ -93,4 +93,5 @@ type DegradedEntry struct {
 	Kind     string   `json:"kind"`
 	Name     string   `json:"name"`
 	Degraded Degraded `json:"degraded"`
+	Failed   bool     `json:"failed,omitempty"` // it is a job that has failed, or has failed tasks
 }

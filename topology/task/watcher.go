@@ -32,6 +32,9 @@ type Counts struct {
 	Records int
 
 	MemoryBytes int64 // see Core.MemoryBytes, and outputs that are not acknowledged
+
+	Taken        int // input records
+	Backpressure Backpressure
 }
 
 // tally gathers the Counts of a Step.
@@ -76,6 +79,7 @@ func (c *Core) tell() {
 		t.inst.TakeCounts(t.Nodes)
 	}
 	t.MemoryBytes = c.MemoryBytes() + int64(c.out.bytes)
+	t.Taken, t.Backpressure = c.taken, c.backpressure()
 	c.cfg.watcher.Counted(&t.Counts)
 	clear(t.Nodes)
 	t.Topic, t.Records = "", 0

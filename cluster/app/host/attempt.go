@@ -7,6 +7,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/standby"
 	taskactor "github.com/millstream-io/millstream/actors/task"
+	"github.com/millstream-io/millstream/cluster/app/diagnosis"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -25,10 +26,12 @@ type life struct {
 	reported atomic.Pointer[clockReport] // nil until a record has come
 
 	memoryBytes atomic.Int64
+	load        diagnosis.Meter
+	errors      *diagnosis.ErrorLog // of its task
 }
 
 func newAttempt(v *view, p Placed, paused bool) *life {
-	l := &life{Placed: p, paused: paused}
+	l := &life{Placed: p, paused: paused, errors: new(diagnosis.ErrorLog)}
 	l.ctx, l.end = context.WithCancel(v.ctx)
 	return l
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/actors/supervise"
 	taskactor "github.com/millstream-io/millstream/actors/task"
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/app/diagnosis"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/task"
@@ -97,7 +98,7 @@ func (a *application) begin(name string, at placement.Task) {
 	p := Placed{App: a.view.graph.App, Task: name, Epoch: at.Epoch, Producer: Producer(at.Producer)}
 	a.releaseAttempt(t)
 	t.life = newAttempt(a.view, p, a.tasksPaused)
-	t.life.warm = a.standbys[name].warm
+	t.life.warm, t.life.errors = a.standbys[name].warm, t.errors
 	delete(a.standbys, name)
 	t.epoch, t.alive, t.paused, t.state = p.Epoch, true, false, app.TaskStarting
 	t.clock.Ahead, t.stopped, t.restored = 0, nil, nil
@@ -113,7 +114,7 @@ func (a *application) addTask(name string, at placement.Task) *hostedTask {
 	for range at.Crashes {
 		t.crashes.Crash(supervise.Task(), a.now, nil)
 	}
-	t.restarts = at.Crashes
+	t.restarts, t.errors = at.Crashes, new(diagnosis.ErrorLog)
 	if at.From != 0 {
 		a.log.Info("task moved", "task", a.full(name), "from", uint64(at.From), "to", uint64(at.Member), "why", at.Why)
 		a.out.moved = append(a.out.moved, name)
@@ -133,6 +134,7 @@ func (a *application) endAttempt(e ended) {
 	t.alive = false
 	a.releaseAttempt(t)
 	a.handleEnd(e.task, t, e.err)
+	t.logEnd(a.now, e.err)
 	t.show()
 	a.look()
 }

@@ -41,6 +41,9 @@ type passedNow struct {
 	dropped int64
 	last    passedBy
 	cause   *plan.RecordError
+
+	retries   int // of requests to the cluster, in a row
+	retriedAt time.Time
 }
 
 // warning limits the rate of one kind of log warning.

@@ -58,13 +58,26 @@ type watcher struct {
 	life  *life
 	began time.Time
 	now   time.Time // of the Step
+
+	taken        int64             // input records since began
+	backpressure task.Backpressure // after the last Step
 }
 
-// Start implements a task's Stopwatch. It uses the monotonic clock, because the host's clock may be set.
-func (w *watcher) Start() { w.began = time.Now() }
+// Queue implements a task's Stopwatch, which uses the monotonic clock, because the host's clock may be set.
+func (w *watcher) Queue() { w.life.load.Queued(time.Now()) }
+
+// Start implements the Stopwatch of a task.
+func (w *watcher) Start() {
+	w.began, w.taken = time.Now(), 0
+	w.life.load.Started(w.began)
+}
 
 // Stop implements the Stopwatch of a task.
-func (w *watcher) Stop() { w.view.meter.worked.Add(int64(time.Since(w.began))) }
+func (w *watcher) Stop() {
+	now := time.Now()
+	w.view.meter.worked.Add(int64(now.Sub(w.began)))
+	w.life.load.Stopped(now, w.taken, w.backpressure)
+}
 
 // Counted implements task.Watcher.
 func (w *watcher) Counted(c *task.Counts) {
@@ -81,6 +94,7 @@ func (w *watcher) Counted(c *task.Counts) {
 		m.topic(c.Topic).Add(int64(c.Records))
 	}
 	w.life.memoryBytes.Store(c.MemoryBytes)
+	w.taken, w.backpressure = w.taken+int64(c.Taken), c.Backpressure
 }
 
 // Tracing implements task.Watcher.

@@ -33,6 +33,7 @@ func (o taskObserver) Skipped(_ task.ID, n *plan.Node, why string) { o.count(n, 
 
 // Refused implements task.Observer.
 func (o taskObserver) Refused(e *plan.RecordError, d plan.Decision) {
+	o.logRefused(e, d)
 	if why := e.Passed(d); why != "" {
 		o.count(e.Node, why, e)
 	}
@@ -50,6 +51,7 @@ func (o taskObserver) Reset(id task.ID, topic string, from, to record.Offset) {
 
 // Retried implements task.Observer.
 func (o taskObserver) Retried(id task.ID, what string, err error) {
+	o.logRetried(what, err)
 	o.h.c.Logger.Warn("task tries again", "task", id.String(), "what", what, "err", err)
 }
 

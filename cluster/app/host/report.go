@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	taskactor "github.com/millstream-io/millstream/actors/task"
 	"github.com/millstream-io/millstream/cluster/app"
@@ -58,6 +59,9 @@ func Listings(reports []app.Report) []app.Listing {
 	out := []app.Listing{}
 	for _, r := range reports {
 		l := app.Listing{Name: r.Name, State: stateOf(r.Paused), Tasks: len(r.Tasks), Usage: r.Usage, Degraded: r.Degraded}
+		if r.Job != nil {
+			l.Job, l.State = r.Job, r.Job.State
+		}
 		for _, t := range r.Tasks {
 			switch t.State {
 			case app.TaskRunning, app.TaskPaused:
@@ -95,7 +99,10 @@ func Located(t app.Task, a *placement.App) app.Task {
 }
 
 func (t *shown) report(of, name string) app.Task {
-	r := app.Task{Task: name, State: t.state, Epoch: t.epoch, Restarts: t.restarts}
+	r := app.Task{Task: name, State: t.state, Epoch: t.epoch, Restarts: t.restarts, LastErrors: t.errors.Last()}
+	if t.life != nil {
+		r.Load = t.life.load.Load(time.Now())
+	}
 	if t.state == app.TaskRunning && t.paused {
 		r.State = app.TaskPaused
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/app/diagnosis"
 	"github.com/millstream-io/millstream/cluster/app/trace"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -59,6 +60,7 @@ type shown struct {
 	restored map[string]task.Restored
 	last     error // the last error that ended an attempt
 	life     *life // the running attempt, or nil
+	errors   *diagnosis.ErrorLog
 
 	passed    map[passedBy]int64 // records dropped by earlier attempts
 	joins     joinCounts         // of earlier attempts

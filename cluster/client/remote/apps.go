@@ -21,7 +21,7 @@ func (t *transport) ListApps(ctx context.Context) ([]app.Listing, error) {
 		return app.Listing{
 			Name: l.Name, State: l.State, Tasks: int(l.Tasks), Running: int(l.Running), Failed: int(l.Failed),
 			Usage:    app.Usage{CPUSeconds: l.CpuSeconds, MemoryBytes: l.MemoryBytes, DiskBytes: l.DiskBytes},
-			Degraded: degraded(l.Degraded),
+			Degraded: degraded(l.Degraded), Job: jobOf(l.State, l.Job),
 		}
 	}), nil
 }
@@ -36,6 +36,7 @@ func (t *transport) DescribeApp(ctx context.Context, name string, countRows bool
 	for _, h := range a.Hosts {
 		hosts = append(hosts, app.Host{
 			Member: record.MemberID(h.MemberId), Workers: int(h.Workers), Fingerprint: h.Fingerprint, CaughtUp: h.CaughtUp, Error: h.Error,
+			Address: h.Address,
 		})
 	}
 	return app.Description{
@@ -52,7 +53,7 @@ func (t *transport) DescribeApp(ctx context.Context, name string, countRows bool
 				Rows: s.Rows, Bytes: s.Bytes, Calendar: s.Calendar, Sliding: s.Sliding, GapMs: s.GapMs,
 			}
 		}),
-		Tasks: convert(a.Tasks, taskDetail),
+		Tasks: convert(a.Tasks, taskDetail), Job: jobOf(a.State, a.Job), Findings: findingsOf(a.Findings),
 	}, nil
 }
 
@@ -70,15 +71,21 @@ func taskDetail(t *apiv1.AppTask) app.TaskDetail {
 			Task: t.Task, State: app.TaskState(t.State), Epoch: t.Epoch, Restarts: int(t.Restarts), Error: t.Error,
 			Topic: t.Topic, Partition: record.Partition(t.Partition), Offset: record.Offset(t.Offset),
 			Late: t.Late, Skipped: t.Skipped, Clock: clockOf(t.Clock), Unmatched: t.Unmatched, Misplaced: t.Misplaced,
-			Member: record.MemberID(t.MemberId), MovesTo: record.MemberID(t.MovesTo),
+			Member: record.MemberID(t.MemberId), MovesTo: record.MemberID(t.MovesTo), Load: loadOf(t.Load),
 		},
-		LagRecords: t.LagRecords, StateBytes: t.StateBytes,
+		LagRecords: t.LagRecords, StateBytes: t.StateBytes, Skew: t.Skew,
 		Inputs: convert(t.Inputs, func(in *apiv1.AppInput) app.Input {
 			return app.Input{
 				Topic: in.Topic, Partition: record.Partition(in.Partition), Committed: record.Offset(in.Committed),
 				End: record.Offset(in.End), LagRecords: in.LagRecords,
 			}
 		}),
+	}
+	for _, e := range t.LastErrors {
+		d.LastErrors = append(d.LastErrors, app.TaskError{
+			AtMs: e.AtMs, Outcome: e.Outcome, Operator: e.Operator, Message: e.Message, Count: e.Count,
+			Topic: e.Topic, Partition: record.Partition(e.Partition), Offset: record.Offset(e.Offset),
+		})
 	}
 	for _, m := range t.Standbys {
 		d.Standbys = append(d.Standbys, record.MemberID(m))
@@ -92,6 +99,27 @@ func taskDetail(t *apiv1.AppTask) app.TaskDetail {
 		})
 	}
 	return d
+}
+
+func jobOf(state string, j *apiv1.AppJob) *app.Job {
+	if j == nil {
+		return nil
+	}
+	return &app.Job{State: state, Instances: int(j.Instances), Error: j.Error, FailedMs: j.FailedMs}
+}
+
+func findingsOf(from []*apiv1.AppFinding) (all []app.Finding) {
+	for _, f := range from {
+		all = append(all, app.Finding{Kind: f.Kind, Tasks: names(f.Tasks), Text: f.Text, Hint: f.Hint})
+	}
+	return all
+}
+
+func loadOf(l *apiv1.AppLoad) app.Load {
+	if l == nil {
+		return app.Load{}
+	}
+	return app.Load{Records: l.Records, WindowMs: l.WindowMs, Busy: l.Busy, Backpressure: l.Backpressure, Cause: l.Cause, Topic: l.Topic}
 }
 
 func clockOf(c *apiv1.AppClock) *app.Clock {

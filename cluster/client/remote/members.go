@@ -34,7 +34,7 @@ func (t *transport) ClusterState(ctx context.Context) (client.ClusterState, erro
 
 func degradedEntries(from []*apiv1.DegradedEntry) (all []app.DegradedEntry) {
 	for _, e := range from {
-		all = append(all, app.DegradedEntry{Kind: e.Kind, Name: e.Name, Degraded: degraded(e.Degraded)})
+		all = append(all, app.DegradedEntry{Kind: e.Kind, Name: e.Name, Degraded: degraded(e.Degraded), Failed: e.Failed})
 	}
 	return all
 }

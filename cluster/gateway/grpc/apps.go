@@ -30,6 +30,7 @@ func (s *apps) ListApps(ctx context.Context, _ *apiv1.ListAppsRequest) (*apiv1.L
 		out.Apps = append(out.Apps, &apiv1.ListedApp{
 			Name: a.Name, State: a.State, Tasks: int32(a.Tasks), Running: int32(a.Running), Failed: int32(a.Failed),
 			CpuSeconds: a.Usage.CPUSeconds, MemoryBytes: a.Usage.MemoryBytes, DiskBytes: a.Usage.DiskBytes, Degraded: degraded(a.Degraded),
+			Job: appJob(a.Job),
 		})
 	}
 	return out, nil
@@ -45,6 +46,10 @@ func (s *apps) DescribeApp(ctx context.Context, r *apiv1.DescribeAppRequest) (*a
 	}
 	out := &apiv1.DescribeAppResponse{
 		Name: d.Name, State: d.State, LagRecords: d.LagRecords, RowsCounted: d.RowsCounted, Degraded: degraded(d.Degraded),
+		Job: appJob(d.Job),
+	}
+	for _, f := range d.Findings {
+		out.Findings = append(out.Findings, &apiv1.AppFinding{Kind: f.Kind, Tasks: f.Tasks, Text: f.Text, Hint: f.Hint})
 	}
 	for _, sub := range d.Subs {
 		out.Subtopologies = append(out.Subtopologies, &apiv1.AppSub{
@@ -61,6 +66,7 @@ func (s *apps) DescribeApp(ctx context.Context, r *apiv1.DescribeAppRequest) (*a
 	for _, h := range d.Hosts {
 		out.Hosts = append(out.Hosts, &apiv1.AppHost{
 			MemberId: uint64(h.Member), Workers: int32(h.Workers), Fingerprint: h.Fingerprint, CaughtUp: h.CaughtUp, Error: h.Error,
+			Address: h.Address,
 		})
 	}
 	for _, t := range d.Tasks {
@@ -75,6 +81,13 @@ func appTask(t app.TaskDetail) *apiv1.AppTask {
 		Topic: t.Topic, Partition: int32(t.Partition), Offset: int64(t.Offset), LagRecords: t.LagRecords,
 		StateBytes: t.StateBytes, Late: t.Late, Skipped: t.Skipped, Clock: appClock(t.Clock),
 		MemberId: uint64(t.Member), MovesTo: uint64(t.MovesTo), Unmatched: t.Unmatched, Misplaced: t.Misplaced,
+		Load: appLoad(t.Load), Skew: t.Skew,
+	}
+	for _, e := range t.LastErrors {
+		out.LastErrors = append(out.LastErrors, &apiv1.AppTaskError{
+			AtMs: e.AtMs, Outcome: e.Outcome, Operator: e.Operator, Message: e.Message, Count: e.Count,
+			Topic: e.Topic, Partition: int32(e.Partition), Offset: int64(e.Offset),
+		})
 	}
 	for _, m := range t.Standbys {
 		out.Standbys = append(out.Standbys, uint64(m))
@@ -94,6 +107,20 @@ func appTask(t app.TaskDetail) *apiv1.AppTask {
 		})
 	}
 	return out
+}
+
+func appJob(j *app.Job) *apiv1.AppJob {
+	if j == nil {
+		return nil
+	}
+	return &apiv1.AppJob{Instances: int32(j.Instances), Error: j.Error, FailedMs: j.FailedMs}
+}
+
+func appLoad(l app.Load) *apiv1.AppLoad {
+	if l == (app.Load{}) {
+		return nil
+	}
+	return &apiv1.AppLoad{Records: l.Records, WindowMs: l.WindowMs, Busy: l.Busy, Backpressure: l.Backpressure, Cause: l.Cause, Topic: l.Topic}
 }
 
 func appClock(c *app.Clock) *apiv1.AppClock {

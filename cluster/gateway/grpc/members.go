@@ -55,7 +55,7 @@ func (s *members) DescribeState(ctx context.Context, _ *apiv1.DescribeStateReque
 	if s.d.o.Degraded != nil {
 		waits(ctx)
 		for _, e := range s.d.o.Degraded(ctx) {
-			out.Degraded = append(out.Degraded, &apiv1.DegradedEntry{Kind: e.Kind, Name: e.Name, Degraded: degraded(e.Degraded)})
+			out.Degraded = append(out.Degraded, &apiv1.DegradedEntry{Kind: e.Kind, Name: e.Name, Degraded: degraded(e.Degraded), Failed: e.Failed})
 		}
 	}
 	return out, nil

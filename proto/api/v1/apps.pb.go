@@ -104,7 +104,7 @@ func (x *ListAppsResponse) GetApps() []*ListedApp {
 type ListedApp struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// running or paused.
+	// running or paused; a job may also be failed or unknown.
 	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	Tasks int32  `protobuf:"varint,3,opt,name=tasks,proto3" json:"tasks,omitempty"`
 	// Tasks that are running or paused.
@@ -118,7 +118,9 @@ type ListedApp struct {
 	DiskBytes int64     `protobuf:"varint,8,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
 	Degraded  *Degraded `protobuf:"bytes,9,opt,name=degraded,proto3" json:"degraded,omitempty"`
 	// Only for an application of workers, whose state may also be waiting or failed.
-	Workers       *AppWorkers `protobuf:"bytes,20,opt,name=workers,proto3" json:"workers,omitempty"`
+	Workers *AppWorkers `protobuf:"bytes,20,opt,name=workers,proto3" json:"workers,omitempty"`
+	// Absent if it runs on the nodes.
+	Job           *AppJob `protobuf:"bytes,21,opt,name=job,proto3" json:"job,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -219,6 +221,13 @@ func (x *ListedApp) GetDegraded() *Degraded {
 func (x *ListedApp) GetWorkers() *AppWorkers {
 	if x != nil {
 		return x.Workers
+	}
+	return nil
+}
+
+func (x *ListedApp) GetJob() *AppJob {
+	if x != nil {
+		return x.Job
 	}
 	return nil
 }
@@ -360,7 +369,7 @@ func (x *DescribeAppRequest) GetCountRows() bool {
 type DescribeAppResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// running or paused.
+	// running or paused; a job may also be failed or unknown.
 	State         string      `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	LagRecords    int64       `protobuf:"varint,3,opt,name=lag_records,json=lagRecords,proto3" json:"lag_records,omitempty"`
 	Subtopologies []*AppSub   `protobuf:"bytes,4,rep,name=subtopologies,proto3" json:"subtopologies,omitempty"`
@@ -371,7 +380,11 @@ type DescribeAppResponse struct {
 	Hosts    []*AppHost `protobuf:"bytes,8,rep,name=hosts,proto3" json:"hosts,omitempty"`
 	Degraded *Degraded  `protobuf:"bytes,9,opt,name=degraded,proto3" json:"degraded,omitempty"`
 	// Only for an application of workers, whose state may also be waiting or failed.
-	Workers       *AppWorkers `protobuf:"bytes,20,opt,name=workers,proto3" json:"workers,omitempty"`
+	Workers *AppWorkers `protobuf:"bytes,20,opt,name=workers,proto3" json:"workers,omitempty"`
+	// Absent if it runs on the nodes.
+	Job *AppJob `protobuf:"bytes,21,opt,name=job,proto3" json:"job,omitempty"`
+	// Why it is slow.
+	Findings      []*AppFinding `protobuf:"bytes,22,rep,name=findings,proto3" json:"findings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -476,6 +489,20 @@ func (x *DescribeAppResponse) GetWorkers() *AppWorkers {
 	return nil
 }
 
+func (x *DescribeAppResponse) GetJob() *AppJob {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
+func (x *DescribeAppResponse) GetFindings() []*AppFinding {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
 // AppHost is a member that runs an application.
 type AppHost struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -486,7 +513,9 @@ type AppHost struct {
 	// Tasks that it stands by for and has caught up with.
 	CaughtUp []string `protobuf:"bytes,4,rep,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`
 	// Why it has told nothing; empty where it has.
-	Error         string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// That a job instance connects from.
+	Address       string `protobuf:"bytes,6,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -552,6 +581,13 @@ func (x *AppHost) GetCaughtUp() []string {
 func (x *AppHost) GetError() string {
 	if x != nil {
 		return x.Error
+	}
+	return ""
+}
+
+func (x *AppHost) GetAddress() string {
+	if x != nil {
+		return x.Address
 	}
 	return ""
 }
@@ -825,8 +861,13 @@ type AppTask struct {
 	MovesTo  uint64   `protobuf:"varint,18,opt,name=moves_to,json=movesTo,proto3" json:"moves_to,omitempty"`
 	Standbys []uint64 `protobuf:"varint,19,rep,packed,name=standbys,proto3" json:"standbys,omitempty"`
 	// Records for which a join found no row, and rows of joined tables that are not in the partition of their key.
-	Unmatched     int64 `protobuf:"varint,20,opt,name=unmatched,proto3" json:"unmatched,omitempty"`
-	Misplaced     int64 `protobuf:"varint,21,opt,name=misplaced,proto3" json:"misplaced,omitempty"`
+	Unmatched int64    `protobuf:"varint,20,opt,name=unmatched,proto3" json:"unmatched,omitempty"`
+	Misplaced int64    `protobuf:"varint,21,opt,name=misplaced,proto3" json:"misplaced,omitempty"`
+	Load      *AppLoad `protobuf:"bytes,22,opt,name=load,proto3" json:"load,omitempty"`
+	// Its recent records plus its lag, divided by the mean of its sub-topology's tasks.
+	Skew float64 `protobuf:"fixed64,23,opt,name=skew,proto3" json:"skew,omitempty"`
+	// On its current host, newest first.
+	LastErrors    []*AppTaskError `protobuf:"bytes,24,rep,name=last_errors,json=lastErrors,proto3" json:"last_errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1008,6 +1049,350 @@ func (x *AppTask) GetMisplaced() int64 {
 	return 0
 }
 
+func (x *AppTask) GetLoad() *AppLoad {
+	if x != nil {
+		return x.Load
+	}
+	return nil
+}
+
+func (x *AppTask) GetSkew() float64 {
+	if x != nil {
+		return x.Skew
+	}
+	return 0
+}
+
+func (x *AppTask) GetLastErrors() []*AppTaskError {
+	if x != nil {
+		return x.LastErrors
+	}
+	return nil
+}
+
+// AppJob describes an application that runs in processes of its own. The member ids of its tasks and hosts are ids of instances.
+type AppJob struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// That are reporting.
+	Instances int32 `protobuf:"varint,1,opt,name=instances,proto3" json:"instances,omitempty"`
+	// Why its state is failed or unknown.
+	Error         string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	FailedMs      int64  `protobuf:"varint,3,opt,name=failed_ms,json=failedMs,proto3" json:"failed_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppJob) Reset() {
+	*x = AppJob{}
+	mi := &file_proto_api_v1_apps_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppJob) ProtoMessage() {}
+
+func (x *AppJob) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_apps_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppJob.ProtoReflect.Descriptor instead.
+func (*AppJob) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *AppJob) GetInstances() int32 {
+	if x != nil {
+		return x.Instances
+	}
+	return 0
+}
+
+func (x *AppJob) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *AppJob) GetFailedMs() int64 {
+	if x != nil {
+		return x.FailedMs
+	}
+	return 0
+}
+
+// AppLoad says how a task has spent its last half minute.
+type AppLoad struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Records  int64                  `protobuf:"varint,1,opt,name=records,proto3" json:"records,omitempty"`
+	WindowMs int64                  `protobuf:"varint,2,opt,name=window_ms,json=windowMs,proto3" json:"window_ms,omitempty"`
+	// The shares of that time in which its operators ran, and in which it could take no record.
+	Busy         float64 `protobuf:"fixed64,3,opt,name=busy,proto3" json:"busy,omitempty"`
+	Backpressure float64 `protobuf:"fixed64,4,opt,name=backpressure,proto3" json:"backpressure,omitempty"`
+	// output, commit, calls, retry, table, alignment or cpu; and the topic that it refers to, if any.
+	Cause         string `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`
+	Topic         string `protobuf:"bytes,6,opt,name=topic,proto3" json:"topic,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppLoad) Reset() {
+	*x = AppLoad{}
+	mi := &file_proto_api_v1_apps_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppLoad) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppLoad) ProtoMessage() {}
+
+func (x *AppLoad) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_apps_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppLoad.ProtoReflect.Descriptor instead.
+func (*AppLoad) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *AppLoad) GetRecords() int64 {
+	if x != nil {
+		return x.Records
+	}
+	return 0
+}
+
+func (x *AppLoad) GetWindowMs() int64 {
+	if x != nil {
+		return x.WindowMs
+	}
+	return 0
+}
+
+func (x *AppLoad) GetBusy() float64 {
+	if x != nil {
+		return x.Busy
+	}
+	return 0
+}
+
+func (x *AppLoad) GetBackpressure() float64 {
+	if x != nil {
+		return x.Backpressure
+	}
+	return 0
+}
+
+func (x *AppLoad) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *AppLoad) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+// AppTaskError is one of the last errors of a task. Repetitions share an entry, with the time and the record of the last one.
+type AppTaskError struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	AtMs  int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	// skipped, dead letter, retried, restarted or failed.
+	Outcome  string `protobuf:"bytes,2,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	Operator string `protobuf:"bytes,3,opt,name=operator,proto3" json:"operator,omitempty"`
+	Message  string `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	Count    int64  `protobuf:"varint,5,opt,name=count,proto3" json:"count,omitempty"`
+	// The input record; the topic is empty if there was none.
+	Topic         string `protobuf:"bytes,6,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition     int32  `protobuf:"varint,7,opt,name=partition,proto3" json:"partition,omitempty"`
+	Offset        int64  `protobuf:"varint,8,opt,name=offset,proto3" json:"offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppTaskError) Reset() {
+	*x = AppTaskError{}
+	mi := &file_proto_api_v1_apps_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppTaskError) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppTaskError) ProtoMessage() {}
+
+func (x *AppTaskError) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_apps_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppTaskError.ProtoReflect.Descriptor instead.
+func (*AppTaskError) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *AppTaskError) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *AppTaskError) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *AppTaskError) GetOperator() string {
+	if x != nil {
+		return x.Operator
+	}
+	return ""
+}
+
+func (x *AppTaskError) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *AppTaskError) GetCount() int64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *AppTaskError) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *AppTaskError) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *AppTaskError) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+// AppFinding is one reason why an application is slow.
+type AppFinding struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// paused, failed, restoring, backpressure, busy, skew or watermark.
+	Kind          string   `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Tasks         []string `protobuf:"bytes,2,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	Text          string   `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	Hint          string   `protobuf:"bytes,4,opt,name=hint,proto3" json:"hint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppFinding) Reset() {
+	*x = AppFinding{}
+	mi := &file_proto_api_v1_apps_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppFinding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppFinding) ProtoMessage() {}
+
+func (x *AppFinding) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_apps_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppFinding.ProtoReflect.Descriptor instead.
+func (*AppFinding) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *AppFinding) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *AppFinding) GetTasks() []string {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+func (x *AppFinding) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *AppFinding) GetHint() string {
+	if x != nil {
+		return x.Hint
+	}
+	return ""
+}
+
 // AppPassed is how many records an operator has let pass for one reason: late, null key, "decode error, skip".
 type AppPassed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1022,7 +1407,7 @@ type AppPassed struct {
 
 func (x *AppPassed) Reset() {
 	*x = AppPassed{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[10]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1034,7 +1419,7 @@ func (x *AppPassed) String() string {
 func (*AppPassed) ProtoMessage() {}
 
 func (x *AppPassed) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[10]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1047,7 +1432,7 @@ func (x *AppPassed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppPassed.ProtoReflect.Descriptor instead.
 func (*AppPassed) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{10}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AppPassed) GetNode() string {
@@ -1097,7 +1482,7 @@ type AppClock struct {
 
 func (x *AppClock) Reset() {
 	*x = AppClock{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[11]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1494,7 @@ func (x *AppClock) String() string {
 func (*AppClock) ProtoMessage() {}
 
 func (x *AppClock) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[11]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1507,7 @@ func (x *AppClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppClock.ProtoReflect.Descriptor instead.
 func (*AppClock) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{11}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AppClock) GetStreamTimeMs() int64 {
@@ -1182,7 +1567,7 @@ type AppHold struct {
 
 func (x *AppHold) Reset() {
 	*x = AppHold{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[12]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1194,7 +1579,7 @@ func (x *AppHold) String() string {
 func (*AppHold) ProtoMessage() {}
 
 func (x *AppHold) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[12]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1207,7 +1592,7 @@ func (x *AppHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppHold.ProtoReflect.Descriptor instead.
 func (*AppHold) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{12}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AppHold) GetApp() string {
@@ -1251,7 +1636,7 @@ type AppTimedRecord struct {
 
 func (x *AppTimedRecord) Reset() {
 	*x = AppTimedRecord{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[13]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1263,7 +1648,7 @@ func (x *AppTimedRecord) String() string {
 func (*AppTimedRecord) ProtoMessage() {}
 
 func (x *AppTimedRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[13]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1276,7 +1661,7 @@ func (x *AppTimedRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppTimedRecord.ProtoReflect.Descriptor instead.
 func (*AppTimedRecord) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{13}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AppTimedRecord) GetTopic() string {
@@ -1320,7 +1705,7 @@ type AppRestoring struct {
 
 func (x *AppRestoring) Reset() {
 	*x = AppRestoring{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[14]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1717,7 @@ func (x *AppRestoring) String() string {
 func (*AppRestoring) ProtoMessage() {}
 
 func (x *AppRestoring) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[14]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1730,7 @@ func (x *AppRestoring) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppRestoring.ProtoReflect.Descriptor instead.
 func (*AppRestoring) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{14}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AppRestoring) GetStore() string {
@@ -1390,7 +1775,7 @@ type AppInput struct {
 
 func (x *AppInput) Reset() {
 	*x = AppInput{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[15]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1787,7 @@ func (x *AppInput) String() string {
 func (*AppInput) ProtoMessage() {}
 
 func (x *AppInput) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[15]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1800,7 @@ func (x *AppInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppInput.ProtoReflect.Descriptor instead.
 func (*AppInput) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{15}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AppInput) GetTopic() string {
@@ -1472,7 +1857,7 @@ type AppWorkers struct {
 
 func (x *AppWorkers) Reset() {
 	*x = AppWorkers{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1484,7 +1869,7 @@ func (x *AppWorkers) String() string {
 func (*AppWorkers) ProtoMessage() {}
 
 func (x *AppWorkers) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1497,7 +1882,7 @@ func (x *AppWorkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppWorkers.ProtoReflect.Descriptor instead.
 func (*AppWorkers) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{16}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AppWorkers) GetVersion() string {
@@ -1563,7 +1948,7 @@ type AppWorker struct {
 
 func (x *AppWorker) Reset() {
 	*x = AppWorker{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1575,7 +1960,7 @@ func (x *AppWorker) String() string {
 func (*AppWorker) ProtoMessage() {}
 
 func (x *AppWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1588,7 +1973,7 @@ func (x *AppWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppWorker.ProtoReflect.Descriptor instead.
 func (*AppWorker) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{17}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AppWorker) GetName() string {
@@ -1695,7 +2080,7 @@ type AppFailure struct {
 
 func (x *AppFailure) Reset() {
 	*x = AppFailure{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1707,7 +2092,7 @@ func (x *AppFailure) String() string {
 func (*AppFailure) ProtoMessage() {}
 
 func (x *AppFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1720,7 +2105,7 @@ func (x *AppFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppFailure.ProtoReflect.Descriptor instead.
 func (*AppFailure) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{18}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AppFailure) GetActorType() string {
@@ -1832,7 +2217,7 @@ type DrawAppRequest struct {
 
 func (x *DrawAppRequest) Reset() {
 	*x = DrawAppRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1844,7 +2229,7 @@ func (x *DrawAppRequest) String() string {
 func (*DrawAppRequest) ProtoMessage() {}
 
 func (x *DrawAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1857,7 +2242,7 @@ func (x *DrawAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrawAppRequest.ProtoReflect.Descriptor instead.
 func (*DrawAppRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{19}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DrawAppRequest) GetName() string {
@@ -1883,7 +2268,7 @@ type DrawAppResponse struct {
 
 func (x *DrawAppResponse) Reset() {
 	*x = DrawAppResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1895,7 +2280,7 @@ func (x *DrawAppResponse) String() string {
 func (*DrawAppResponse) ProtoMessage() {}
 
 func (x *DrawAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1908,7 +2293,7 @@ func (x *DrawAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrawAppResponse.ProtoReflect.Descriptor instead.
 func (*DrawAppResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{20}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DrawAppResponse) GetText() string {
@@ -1929,7 +2314,7 @@ type PauseAppRequest struct {
 
 func (x *PauseAppRequest) Reset() {
 	*x = PauseAppRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1941,7 +2326,7 @@ func (x *PauseAppRequest) String() string {
 func (*PauseAppRequest) ProtoMessage() {}
 
 func (x *PauseAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1954,7 +2339,7 @@ func (x *PauseAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseAppRequest.ProtoReflect.Descriptor instead.
 func (*PauseAppRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{21}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PauseAppRequest) GetName() string {
@@ -1979,7 +2364,7 @@ type PauseAppResponse struct {
 
 func (x *PauseAppResponse) Reset() {
 	*x = PauseAppResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1991,7 +2376,7 @@ func (x *PauseAppResponse) String() string {
 func (*PauseAppResponse) ProtoMessage() {}
 
 func (x *PauseAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2004,7 +2389,7 @@ func (x *PauseAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseAppResponse.ProtoReflect.Descriptor instead.
 func (*PauseAppResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{22}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{26}
 }
 
 type ResetAppRequest struct {
@@ -2018,7 +2403,7 @@ type ResetAppRequest struct {
 
 func (x *ResetAppRequest) Reset() {
 	*x = ResetAppRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2030,7 +2415,7 @@ func (x *ResetAppRequest) String() string {
 func (*ResetAppRequest) ProtoMessage() {}
 
 func (x *ResetAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2043,7 +2428,7 @@ func (x *ResetAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetAppRequest.ProtoReflect.Descriptor instead.
 func (*ResetAppRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{23}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ResetAppRequest) GetName() string {
@@ -2074,7 +2459,7 @@ type ResetAppResponse struct {
 
 func (x *ResetAppResponse) Reset() {
 	*x = ResetAppResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2471,7 @@ func (x *ResetAppResponse) String() string {
 func (*ResetAppResponse) ProtoMessage() {}
 
 func (x *ResetAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2484,7 @@ func (x *ResetAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetAppResponse.ProtoReflect.Descriptor instead.
 func (*ResetAppResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{24}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ResetAppResponse) GetName() string {
@@ -2149,7 +2534,7 @@ type AppOffset struct {
 
 func (x *AppOffset) Reset() {
 	*x = AppOffset{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2546,7 @@ func (x *AppOffset) String() string {
 func (*AppOffset) ProtoMessage() {}
 
 func (x *AppOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2559,7 @@ func (x *AppOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppOffset.ProtoReflect.Descriptor instead.
 func (*AppOffset) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{25}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AppOffset) GetTopic() string {
@@ -2213,7 +2598,7 @@ type SkipRecordRequest struct {
 
 func (x *SkipRecordRequest) Reset() {
 	*x = SkipRecordRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2225,7 +2610,7 @@ func (x *SkipRecordRequest) String() string {
 func (*SkipRecordRequest) ProtoMessage() {}
 
 func (x *SkipRecordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2238,7 +2623,7 @@ func (x *SkipRecordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipRecordRequest.ProtoReflect.Descriptor instead.
 func (*SkipRecordRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{26}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SkipRecordRequest) GetName() string {
@@ -2296,7 +2681,7 @@ type SkipRecordResponse struct {
 
 func (x *SkipRecordResponse) Reset() {
 	*x = SkipRecordResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2693,7 @@ func (x *SkipRecordResponse) String() string {
 func (*SkipRecordResponse) ProtoMessage() {}
 
 func (x *SkipRecordResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2706,7 @@ func (x *SkipRecordResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipRecordResponse.ProtoReflect.Descriptor instead.
 func (*SkipRecordResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{27}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SkipRecordResponse) GetFrom() int64 {
@@ -2389,7 +2774,7 @@ type StoreTarget struct {
 
 func (x *StoreTarget) Reset() {
 	*x = StoreTarget{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2401,7 +2786,7 @@ func (x *StoreTarget) String() string {
 func (*StoreTarget) ProtoMessage() {}
 
 func (x *StoreTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2414,7 +2799,7 @@ func (x *StoreTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreTarget.ProtoReflect.Descriptor instead.
 func (*StoreTarget) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{28}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StoreTarget) GetApp() string {
@@ -2467,7 +2852,7 @@ type GetRowRequest struct {
 
 func (x *GetRowRequest) Reset() {
 	*x = GetRowRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[29]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2479,7 +2864,7 @@ func (x *GetRowRequest) String() string {
 func (*GetRowRequest) ProtoMessage() {}
 
 func (x *GetRowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[29]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2492,7 +2877,7 @@ func (x *GetRowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRowRequest.ProtoReflect.Descriptor instead.
 func (*GetRowRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{29}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GetRowRequest) GetTarget() *StoreTarget {
@@ -2537,7 +2922,7 @@ type GetRowResponse struct {
 
 func (x *GetRowResponse) Reset() {
 	*x = GetRowResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[30]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2549,7 +2934,7 @@ func (x *GetRowResponse) String() string {
 func (*GetRowResponse) ProtoMessage() {}
 
 func (x *GetRowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[30]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2562,7 +2947,7 @@ func (x *GetRowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRowResponse.ProtoReflect.Descriptor instead.
 func (*GetRowResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{30}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GetRowResponse) GetFound() bool {
@@ -2615,7 +3000,7 @@ type ScanRowsRequest struct {
 
 func (x *ScanRowsRequest) Reset() {
 	*x = ScanRowsRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[31]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2627,7 +3012,7 @@ func (x *ScanRowsRequest) String() string {
 func (*ScanRowsRequest) ProtoMessage() {}
 
 func (x *ScanRowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[31]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2640,7 +3025,7 @@ func (x *ScanRowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRowsRequest.ProtoReflect.Descriptor instead.
 func (*ScanRowsRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{31}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ScanRowsRequest) GetTarget() *StoreTarget {
@@ -2709,7 +3094,7 @@ type ScanCursor struct {
 
 func (x *ScanCursor) Reset() {
 	*x = ScanCursor{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[32]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +3106,7 @@ func (x *ScanCursor) String() string {
 func (*ScanCursor) ProtoMessage() {}
 
 func (x *ScanCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[32]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +3119,7 @@ func (x *ScanCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanCursor.ProtoReflect.Descriptor instead.
 func (*ScanCursor) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{32}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ScanCursor) GetPartition() int32 {
@@ -2764,7 +3149,7 @@ type ScanRowsResponse struct {
 
 func (x *ScanRowsResponse) Reset() {
 	*x = ScanRowsResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[33]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2776,7 +3161,7 @@ func (x *ScanRowsResponse) String() string {
 func (*ScanRowsResponse) ProtoMessage() {}
 
 func (x *ScanRowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[33]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2789,7 +3174,7 @@ func (x *ScanRowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRowsResponse.ProtoReflect.Descriptor instead.
 func (*ScanRowsResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{33}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ScanRowsResponse) GetRows() []*StoreRow {
@@ -2828,7 +3213,7 @@ type StoreRow struct {
 
 func (x *StoreRow) Reset() {
 	*x = StoreRow{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[34]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2840,7 +3225,7 @@ func (x *StoreRow) String() string {
 func (*StoreRow) ProtoMessage() {}
 
 func (x *StoreRow) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[34]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2853,7 +3238,7 @@ func (x *StoreRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreRow.ProtoReflect.Descriptor instead.
 func (*StoreRow) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{34}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *StoreRow) GetPartition() int32 {
@@ -2891,7 +3276,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x17proto/api/v1/apps.proto\x12\x11millstream.api.v1\"\x11\n" +
 	"\x0fListAppsRequest\"D\n" +
 	"\x10ListAppsResponse\x120\n" +
-	"\x04apps\x18\x01 \x03(\v2\x1c.millstream.api.v1.ListedAppR\x04apps\"\xd2\x02\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1c.millstream.api.v1.ListedAppR\x04apps\"\xff\x02\n" +
 	"\tListedApp\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -2904,7 +3289,8 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\n" +
 	"disk_bytes\x18\b \x01(\x03R\tdiskBytes\x127\n" +
 	"\bdegraded\x18\t \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\x127\n" +
-	"\aworkers\x18\x14 \x01(\v2\x1d.millstream.api.v1.AppWorkersR\aworkers\"\x85\x01\n" +
+	"\aworkers\x18\x14 \x01(\v2\x1d.millstream.api.v1.AppWorkersR\aworkers\x12+\n" +
+	"\x03job\x18\x15 \x01(\v2\x19.millstream.api.v1.AppJobR\x03job\"\x85\x01\n" +
 	"\bDegraded\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\x03R\arecords\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +
@@ -2914,7 +3300,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x12DescribeAppRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
-	"count_rows\x18\x02 \x01(\bR\tcountRows\"\xcf\x03\n" +
+	"count_rows\x18\x02 \x01(\bR\tcountRows\"\xb7\x04\n" +
 	"\x13DescribeAppResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1f\n" +
@@ -2926,13 +3312,16 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\frows_counted\x18\a \x01(\bR\vrowsCounted\x120\n" +
 	"\x05hosts\x18\b \x03(\v2\x1a.millstream.api.v1.AppHostR\x05hosts\x127\n" +
 	"\bdegraded\x18\t \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\x127\n" +
-	"\aworkers\x18\x14 \x01(\v2\x1d.millstream.api.v1.AppWorkersR\aworkers\"\x95\x01\n" +
+	"\aworkers\x18\x14 \x01(\v2\x1d.millstream.api.v1.AppWorkersR\aworkers\x12+\n" +
+	"\x03job\x18\x15 \x01(\v2\x19.millstream.api.v1.AppJobR\x03job\x129\n" +
+	"\bfindings\x18\x16 \x03(\v2\x1d.millstream.api.v1.AppFindingR\bfindings\"\xaf\x01\n" +
 	"\aAppHost\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12\x18\n" +
 	"\aworkers\x18\x02 \x01(\x05R\aworkers\x12 \n" +
 	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\x12\x1b\n" +
 	"\tcaught_up\x18\x04 \x03(\tR\bcaughtUp\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error\"x\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\x12\x18\n" +
+	"\aaddress\x18\x06 \x01(\tR\aaddress\"x\n" +
 	"\x06AppSub\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x16\n" +
 	"\x06inputs\x18\x02 \x03(\tR\x06inputs\x12\x18\n" +
@@ -2955,7 +3344,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x05bytes\x18\v \x01(\x03R\x05bytes\x12\x1a\n" +
 	"\bcalendar\x18\f \x01(\tR\bcalendar\x12\x18\n" +
 	"\asliding\x18\r \x01(\bR\asliding\x12\x15\n" +
-	"\x06gap_ms\x18\x0e \x01(\x03R\x05gapMs\"\xa4\x05\n" +
+	"\x06gap_ms\x18\x0e \x01(\x03R\x05gapMs\"\xaa\x06\n" +
 	"\aAppTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -2980,7 +3369,37 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\bmoves_to\x18\x12 \x01(\x04R\amovesTo\x12\x1a\n" +
 	"\bstandbys\x18\x13 \x03(\x04R\bstandbys\x12\x1c\n" +
 	"\tunmatched\x18\x14 \x01(\x03R\tunmatched\x12\x1c\n" +
-	"\tmisplaced\x18\x15 \x01(\x03R\tmisplaced\"a\n" +
+	"\tmisplaced\x18\x15 \x01(\x03R\tmisplaced\x12.\n" +
+	"\x04load\x18\x16 \x01(\v2\x1a.millstream.api.v1.AppLoadR\x04load\x12\x12\n" +
+	"\x04skew\x18\x17 \x01(\x01R\x04skew\x12@\n" +
+	"\vlast_errors\x18\x18 \x03(\v2\x1f.millstream.api.v1.AppTaskErrorR\n" +
+	"lastErrors\"Y\n" +
+	"\x06AppJob\x12\x1c\n" +
+	"\tinstances\x18\x01 \x01(\x05R\tinstances\x12\x14\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1b\n" +
+	"\tfailed_ms\x18\x03 \x01(\x03R\bfailedMs\"\xa4\x01\n" +
+	"\aAppLoad\x12\x18\n" +
+	"\arecords\x18\x01 \x01(\x03R\arecords\x12\x1b\n" +
+	"\twindow_ms\x18\x02 \x01(\x03R\bwindowMs\x12\x12\n" +
+	"\x04busy\x18\x03 \x01(\x01R\x04busy\x12\"\n" +
+	"\fbackpressure\x18\x04 \x01(\x01R\fbackpressure\x12\x14\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x14\n" +
+	"\x05topic\x18\x06 \x01(\tR\x05topic\"\xd5\x01\n" +
+	"\fAppTaskError\x12\x13\n" +
+	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x18\n" +
+	"\aoutcome\x18\x02 \x01(\tR\aoutcome\x12\x1a\n" +
+	"\boperator\x18\x03 \x01(\tR\boperator\x12\x18\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\x12\x14\n" +
+	"\x05count\x18\x05 \x01(\x03R\x05count\x12\x14\n" +
+	"\x05topic\x18\x06 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\a \x01(\x05R\tpartition\x12\x16\n" +
+	"\x06offset\x18\b \x01(\x03R\x06offset\"^\n" +
+	"\n" +
+	"AppFinding\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05tasks\x18\x02 \x03(\tR\x05tasks\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x12\x12\n" +
+	"\x04hint\x18\x04 \x01(\tR\x04hint\"a\n" +
 	"\tAppPassed\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05place\x18\x02 \x01(\tR\x05place\x12\x10\n" +
@@ -3163,7 +3582,7 @@ func file_proto_api_v1_apps_proto_rawDescGZIP() []byte {
 	return file_proto_api_v1_apps_proto_rawDescData
 }
 
-var file_proto_api_v1_apps_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_proto_api_v1_apps_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_proto_api_v1_apps_proto_goTypes = []any{
 	(*ListAppsRequest)(nil),     // 0: millstream.api.v1.ListAppsRequest
 	(*ListAppsResponse)(nil),    // 1: millstream.api.v1.ListAppsResponse
@@ -3175,78 +3594,87 @@ var file_proto_api_v1_apps_proto_goTypes = []any{
 	(*AppSub)(nil),              // 7: millstream.api.v1.AppSub
 	(*AppStore)(nil),            // 8: millstream.api.v1.AppStore
 	(*AppTask)(nil),             // 9: millstream.api.v1.AppTask
-	(*AppPassed)(nil),           // 10: millstream.api.v1.AppPassed
-	(*AppClock)(nil),            // 11: millstream.api.v1.AppClock
-	(*AppHold)(nil),             // 12: millstream.api.v1.AppHold
-	(*AppTimedRecord)(nil),      // 13: millstream.api.v1.AppTimedRecord
-	(*AppRestoring)(nil),        // 14: millstream.api.v1.AppRestoring
-	(*AppInput)(nil),            // 15: millstream.api.v1.AppInput
-	(*AppWorkers)(nil),          // 16: millstream.api.v1.AppWorkers
-	(*AppWorker)(nil),           // 17: millstream.api.v1.AppWorker
-	(*AppFailure)(nil),          // 18: millstream.api.v1.AppFailure
-	(*DrawAppRequest)(nil),      // 19: millstream.api.v1.DrawAppRequest
-	(*DrawAppResponse)(nil),     // 20: millstream.api.v1.DrawAppResponse
-	(*PauseAppRequest)(nil),     // 21: millstream.api.v1.PauseAppRequest
-	(*PauseAppResponse)(nil),    // 22: millstream.api.v1.PauseAppResponse
-	(*ResetAppRequest)(nil),     // 23: millstream.api.v1.ResetAppRequest
-	(*ResetAppResponse)(nil),    // 24: millstream.api.v1.ResetAppResponse
-	(*AppOffset)(nil),           // 25: millstream.api.v1.AppOffset
-	(*SkipRecordRequest)(nil),   // 26: millstream.api.v1.SkipRecordRequest
-	(*SkipRecordResponse)(nil),  // 27: millstream.api.v1.SkipRecordResponse
-	(*StoreTarget)(nil),         // 28: millstream.api.v1.StoreTarget
-	(*GetRowRequest)(nil),       // 29: millstream.api.v1.GetRowRequest
-	(*GetRowResponse)(nil),      // 30: millstream.api.v1.GetRowResponse
-	(*ScanRowsRequest)(nil),     // 31: millstream.api.v1.ScanRowsRequest
-	(*ScanCursor)(nil),          // 32: millstream.api.v1.ScanCursor
-	(*ScanRowsResponse)(nil),    // 33: millstream.api.v1.ScanRowsResponse
-	(*StoreRow)(nil),            // 34: millstream.api.v1.StoreRow
+	(*AppJob)(nil),              // 10: millstream.api.v1.AppJob
+	(*AppLoad)(nil),             // 11: millstream.api.v1.AppLoad
+	(*AppTaskError)(nil),        // 12: millstream.api.v1.AppTaskError
+	(*AppFinding)(nil),          // 13: millstream.api.v1.AppFinding
+	(*AppPassed)(nil),           // 14: millstream.api.v1.AppPassed
+	(*AppClock)(nil),            // 15: millstream.api.v1.AppClock
+	(*AppHold)(nil),             // 16: millstream.api.v1.AppHold
+	(*AppTimedRecord)(nil),      // 17: millstream.api.v1.AppTimedRecord
+	(*AppRestoring)(nil),        // 18: millstream.api.v1.AppRestoring
+	(*AppInput)(nil),            // 19: millstream.api.v1.AppInput
+	(*AppWorkers)(nil),          // 20: millstream.api.v1.AppWorkers
+	(*AppWorker)(nil),           // 21: millstream.api.v1.AppWorker
+	(*AppFailure)(nil),          // 22: millstream.api.v1.AppFailure
+	(*DrawAppRequest)(nil),      // 23: millstream.api.v1.DrawAppRequest
+	(*DrawAppResponse)(nil),     // 24: millstream.api.v1.DrawAppResponse
+	(*PauseAppRequest)(nil),     // 25: millstream.api.v1.PauseAppRequest
+	(*PauseAppResponse)(nil),    // 26: millstream.api.v1.PauseAppResponse
+	(*ResetAppRequest)(nil),     // 27: millstream.api.v1.ResetAppRequest
+	(*ResetAppResponse)(nil),    // 28: millstream.api.v1.ResetAppResponse
+	(*AppOffset)(nil),           // 29: millstream.api.v1.AppOffset
+	(*SkipRecordRequest)(nil),   // 30: millstream.api.v1.SkipRecordRequest
+	(*SkipRecordResponse)(nil),  // 31: millstream.api.v1.SkipRecordResponse
+	(*StoreTarget)(nil),         // 32: millstream.api.v1.StoreTarget
+	(*GetRowRequest)(nil),       // 33: millstream.api.v1.GetRowRequest
+	(*GetRowResponse)(nil),      // 34: millstream.api.v1.GetRowResponse
+	(*ScanRowsRequest)(nil),     // 35: millstream.api.v1.ScanRowsRequest
+	(*ScanCursor)(nil),          // 36: millstream.api.v1.ScanCursor
+	(*ScanRowsResponse)(nil),    // 37: millstream.api.v1.ScanRowsResponse
+	(*StoreRow)(nil),            // 38: millstream.api.v1.StoreRow
 }
 var file_proto_api_v1_apps_proto_depIdxs = []int32{
 	2,  // 0: millstream.api.v1.ListAppsResponse.apps:type_name -> millstream.api.v1.ListedApp
 	3,  // 1: millstream.api.v1.ListedApp.degraded:type_name -> millstream.api.v1.Degraded
-	16, // 2: millstream.api.v1.ListedApp.workers:type_name -> millstream.api.v1.AppWorkers
-	7,  // 3: millstream.api.v1.DescribeAppResponse.subtopologies:type_name -> millstream.api.v1.AppSub
-	8,  // 4: millstream.api.v1.DescribeAppResponse.stores:type_name -> millstream.api.v1.AppStore
-	9,  // 5: millstream.api.v1.DescribeAppResponse.tasks:type_name -> millstream.api.v1.AppTask
-	6,  // 6: millstream.api.v1.DescribeAppResponse.hosts:type_name -> millstream.api.v1.AppHost
-	3,  // 7: millstream.api.v1.DescribeAppResponse.degraded:type_name -> millstream.api.v1.Degraded
-	16, // 8: millstream.api.v1.DescribeAppResponse.workers:type_name -> millstream.api.v1.AppWorkers
-	14, // 9: millstream.api.v1.AppTask.restoring:type_name -> millstream.api.v1.AppRestoring
-	15, // 10: millstream.api.v1.AppTask.inputs:type_name -> millstream.api.v1.AppInput
-	10, // 11: millstream.api.v1.AppTask.passed:type_name -> millstream.api.v1.AppPassed
-	11, // 12: millstream.api.v1.AppTask.clock:type_name -> millstream.api.v1.AppClock
-	13, // 13: millstream.api.v1.AppClock.moved_by:type_name -> millstream.api.v1.AppTimedRecord
-	13, // 14: millstream.api.v1.AppClock.last_ahead:type_name -> millstream.api.v1.AppTimedRecord
-	12, // 15: millstream.api.v1.AppClock.held_by:type_name -> millstream.api.v1.AppHold
-	17, // 16: millstream.api.v1.AppWorkers.connected:type_name -> millstream.api.v1.AppWorker
-	18, // 17: millstream.api.v1.AppWorkers.failures:type_name -> millstream.api.v1.AppFailure
-	25, // 18: millstream.api.v1.ResetAppResponse.offsets:type_name -> millstream.api.v1.AppOffset
-	28, // 19: millstream.api.v1.GetRowRequest.target:type_name -> millstream.api.v1.StoreTarget
-	28, // 20: millstream.api.v1.ScanRowsRequest.target:type_name -> millstream.api.v1.StoreTarget
-	32, // 21: millstream.api.v1.ScanRowsRequest.from:type_name -> millstream.api.v1.ScanCursor
-	34, // 22: millstream.api.v1.ScanRowsResponse.rows:type_name -> millstream.api.v1.StoreRow
-	32, // 23: millstream.api.v1.ScanRowsResponse.next:type_name -> millstream.api.v1.ScanCursor
-	0,  // 24: millstream.api.v1.Apps.ListApps:input_type -> millstream.api.v1.ListAppsRequest
-	4,  // 25: millstream.api.v1.Apps.DescribeApp:input_type -> millstream.api.v1.DescribeAppRequest
-	19, // 26: millstream.api.v1.Apps.DrawApp:input_type -> millstream.api.v1.DrawAppRequest
-	21, // 27: millstream.api.v1.Apps.PauseApp:input_type -> millstream.api.v1.PauseAppRequest
-	23, // 28: millstream.api.v1.Apps.ResetApp:input_type -> millstream.api.v1.ResetAppRequest
-	26, // 29: millstream.api.v1.Apps.SkipRecord:input_type -> millstream.api.v1.SkipRecordRequest
-	29, // 30: millstream.api.v1.Apps.GetRow:input_type -> millstream.api.v1.GetRowRequest
-	31, // 31: millstream.api.v1.Apps.ScanRows:input_type -> millstream.api.v1.ScanRowsRequest
-	1,  // 32: millstream.api.v1.Apps.ListApps:output_type -> millstream.api.v1.ListAppsResponse
-	5,  // 33: millstream.api.v1.Apps.DescribeApp:output_type -> millstream.api.v1.DescribeAppResponse
-	20, // 34: millstream.api.v1.Apps.DrawApp:output_type -> millstream.api.v1.DrawAppResponse
-	22, // 35: millstream.api.v1.Apps.PauseApp:output_type -> millstream.api.v1.PauseAppResponse
-	24, // 36: millstream.api.v1.Apps.ResetApp:output_type -> millstream.api.v1.ResetAppResponse
-	27, // 37: millstream.api.v1.Apps.SkipRecord:output_type -> millstream.api.v1.SkipRecordResponse
-	30, // 38: millstream.api.v1.Apps.GetRow:output_type -> millstream.api.v1.GetRowResponse
-	33, // 39: millstream.api.v1.Apps.ScanRows:output_type -> millstream.api.v1.ScanRowsResponse
-	32, // [32:40] is the sub-list for method output_type
-	24, // [24:32] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	20, // 2: millstream.api.v1.ListedApp.workers:type_name -> millstream.api.v1.AppWorkers
+	10, // 3: millstream.api.v1.ListedApp.job:type_name -> millstream.api.v1.AppJob
+	7,  // 4: millstream.api.v1.DescribeAppResponse.subtopologies:type_name -> millstream.api.v1.AppSub
+	8,  // 5: millstream.api.v1.DescribeAppResponse.stores:type_name -> millstream.api.v1.AppStore
+	9,  // 6: millstream.api.v1.DescribeAppResponse.tasks:type_name -> millstream.api.v1.AppTask
+	6,  // 7: millstream.api.v1.DescribeAppResponse.hosts:type_name -> millstream.api.v1.AppHost
+	3,  // 8: millstream.api.v1.DescribeAppResponse.degraded:type_name -> millstream.api.v1.Degraded
+	20, // 9: millstream.api.v1.DescribeAppResponse.workers:type_name -> millstream.api.v1.AppWorkers
+	10, // 10: millstream.api.v1.DescribeAppResponse.job:type_name -> millstream.api.v1.AppJob
+	13, // 11: millstream.api.v1.DescribeAppResponse.findings:type_name -> millstream.api.v1.AppFinding
+	18, // 12: millstream.api.v1.AppTask.restoring:type_name -> millstream.api.v1.AppRestoring
+	19, // 13: millstream.api.v1.AppTask.inputs:type_name -> millstream.api.v1.AppInput
+	14, // 14: millstream.api.v1.AppTask.passed:type_name -> millstream.api.v1.AppPassed
+	15, // 15: millstream.api.v1.AppTask.clock:type_name -> millstream.api.v1.AppClock
+	11, // 16: millstream.api.v1.AppTask.load:type_name -> millstream.api.v1.AppLoad
+	12, // 17: millstream.api.v1.AppTask.last_errors:type_name -> millstream.api.v1.AppTaskError
+	17, // 18: millstream.api.v1.AppClock.moved_by:type_name -> millstream.api.v1.AppTimedRecord
+	17, // 19: millstream.api.v1.AppClock.last_ahead:type_name -> millstream.api.v1.AppTimedRecord
+	16, // 20: millstream.api.v1.AppClock.held_by:type_name -> millstream.api.v1.AppHold
+	21, // 21: millstream.api.v1.AppWorkers.connected:type_name -> millstream.api.v1.AppWorker
+	22, // 22: millstream.api.v1.AppWorkers.failures:type_name -> millstream.api.v1.AppFailure
+	29, // 23: millstream.api.v1.ResetAppResponse.offsets:type_name -> millstream.api.v1.AppOffset
+	32, // 24: millstream.api.v1.GetRowRequest.target:type_name -> millstream.api.v1.StoreTarget
+	32, // 25: millstream.api.v1.ScanRowsRequest.target:type_name -> millstream.api.v1.StoreTarget
+	36, // 26: millstream.api.v1.ScanRowsRequest.from:type_name -> millstream.api.v1.ScanCursor
+	38, // 27: millstream.api.v1.ScanRowsResponse.rows:type_name -> millstream.api.v1.StoreRow
+	36, // 28: millstream.api.v1.ScanRowsResponse.next:type_name -> millstream.api.v1.ScanCursor
+	0,  // 29: millstream.api.v1.Apps.ListApps:input_type -> millstream.api.v1.ListAppsRequest
+	4,  // 30: millstream.api.v1.Apps.DescribeApp:input_type -> millstream.api.v1.DescribeAppRequest
+	23, // 31: millstream.api.v1.Apps.DrawApp:input_type -> millstream.api.v1.DrawAppRequest
+	25, // 32: millstream.api.v1.Apps.PauseApp:input_type -> millstream.api.v1.PauseAppRequest
+	27, // 33: millstream.api.v1.Apps.ResetApp:input_type -> millstream.api.v1.ResetAppRequest
+	30, // 34: millstream.api.v1.Apps.SkipRecord:input_type -> millstream.api.v1.SkipRecordRequest
+	33, // 35: millstream.api.v1.Apps.GetRow:input_type -> millstream.api.v1.GetRowRequest
+	35, // 36: millstream.api.v1.Apps.ScanRows:input_type -> millstream.api.v1.ScanRowsRequest
+	1,  // 37: millstream.api.v1.Apps.ListApps:output_type -> millstream.api.v1.ListAppsResponse
+	5,  // 38: millstream.api.v1.Apps.DescribeApp:output_type -> millstream.api.v1.DescribeAppResponse
+	24, // 39: millstream.api.v1.Apps.DrawApp:output_type -> millstream.api.v1.DrawAppResponse
+	26, // 40: millstream.api.v1.Apps.PauseApp:output_type -> millstream.api.v1.PauseAppResponse
+	28, // 41: millstream.api.v1.Apps.ResetApp:output_type -> millstream.api.v1.ResetAppResponse
+	31, // 42: millstream.api.v1.Apps.SkipRecord:output_type -> millstream.api.v1.SkipRecordResponse
+	34, // 43: millstream.api.v1.Apps.GetRow:output_type -> millstream.api.v1.GetRowResponse
+	37, // 44: millstream.api.v1.Apps.ScanRows:output_type -> millstream.api.v1.ScanRowsResponse
+	37, // [37:45] is the sub-list for method output_type
+	29, // [29:37] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_proto_api_v1_apps_proto_init() }
@@ -3254,16 +3682,16 @@ func file_proto_api_v1_apps_proto_init() {
 	if File_proto_api_v1_apps_proto != nil {
 		return
 	}
-	file_proto_api_v1_apps_proto_msgTypes[29].OneofWrappers = []any{}
-	file_proto_api_v1_apps_proto_msgTypes[31].OneofWrappers = []any{}
-	file_proto_api_v1_apps_proto_msgTypes[32].OneofWrappers = []any{}
+	file_proto_api_v1_apps_proto_msgTypes[33].OneofWrappers = []any{}
+	file_proto_api_v1_apps_proto_msgTypes[35].OneofWrappers = []any{}
+	file_proto_api_v1_apps_proto_msgTypes[36].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_api_v1_apps_proto_rawDesc), len(file_proto_api_v1_apps_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   35,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

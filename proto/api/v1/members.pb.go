@@ -257,9 +257,11 @@ func (x *HealthCheck) GetRemedy() string {
 type DegradedEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// application (which includes queries) or connector.
-	Kind          string    `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	Name          string    `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Degraded      *Degraded `protobuf:"bytes,3,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	Kind     string    `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Name     string    `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Degraded *Degraded `protobuf:"bytes,3,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	// It is a job that has failed, or has failed tasks.
+	Failed        bool `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -313,6 +315,13 @@ func (x *DegradedEntry) GetDegraded() *Degraded {
 		return x.Degraded
 	}
 	return nil
+}
+
+func (x *DegradedEntry) GetFailed() bool {
+	if x != nil {
+		return x.Failed
+	}
+	return false
 }
 
 type MemberState struct {
@@ -1634,11 +1643,12 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\x05R\x05level\x12\x12\n" +
 	"\x04says\x18\x03 \x01(\tR\x04says\x12\x16\n" +
-	"\x06remedy\x18\x04 \x01(\tR\x06remedy\"p\n" +
+	"\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x88\x01\n" +
 	"\rDegradedEntry\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x127\n" +
-	"\bdegraded\x18\x03 \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\"\xc7\x03\n" +
+	"\bdegraded\x18\x03 \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\x12\x16\n" +
+	"\x06failed\x18\x04 \x01(\bR\x06failed\"\xc7\x03\n" +
 	"\vMemberState\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12#\n" +
 	"\rkafka_address\x18\x02 \x01(\tR\fkafkaAddress\x12!\n" +
