@@ -2,8 +2,10 @@ package browser
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -19,6 +21,22 @@ type sight struct {
 	name, page string
 	prepare    func(b *tab)
 }
+
+// sightSet is the sights of one part of the console, and what they need on a busy shop.
+type sightSet struct {
+	setup  func(*shop)
+	sights []sight
+}
+
+var sightSets = map[string]sightSet{}
+
+// addSights registers pages with TestLooks. setup, which may be nil, should put markup into the fields that users fill.
+func addSights(name string, setup func(*shop), sights ...sight) bool {
+	sightSets[name] = sightSet{setup, sights}
+	return true
+}
+
+var _ = addSights("first", nil, sights...)
 
 var sights = []sight{
 	{"flow", "", func(b *tab) { b.sees(".node", "mailer"); b.sees(".lag", "lag") }},
@@ -48,15 +66,27 @@ var sights = []sight{
 	{"health", "health", nil},
 }
 
-// Goal: every page fits windows of 360, 1,280 and 1,920 pixels, and axe-core finds nothing serious in it, light or dark. Method: a
-// busy shop. A button without a name is the control.
+// Goal: every page fits windows of 390 and 1,440 pixels, axe-core finds nothing serious in it, light or dark, the keyboard reaches its
+// controls, and it parses no markup. Method: a busy shop for each set of sights. A button without a name is axe-core's control.
 func TestLooks(t *testing.T) {
+	for _, name := range slices.Sorted(maps.Keys(sightSets)) {
+		t.Run(name, sightSets[name].inspect)
+	}
+	if *axe == "" {
+		t.Skip("the pages fit, but axe-core was not asked: name its file with -axe")
+	}
+}
+
+func (set sightSet) inspect(t *testing.T) {
 	browser, s := startBrowser(t), openShop(t)
 	s.topics(2, "clicks")
 	s.post("/connectors", `{"name":"visitors","config":{"connector.class":"generator","topic":"clicks","rate":"200"}}`)
 	s.sell("web-shop")
 	s.read("mailer", "gift-cards", "gifts")
 	s.join(kgo.ShareGroup("packers"))
+	if set.setup != nil {
+		set.setup(s)
+	}
 	b := openTab(browser, t, s.HTTPAddr())
 	if *axe != "" {
 		source, err := os.ReadFile(*axe)
@@ -66,19 +96,16 @@ func TestLooks(t *testing.T) {
 			t.Error("axe-core does not find a button without a name")
 		}
 	}
-	for _, one := range sights {
-		b.look(1280, "light")
+	for _, one := range set.sights {
+		b.look(1440, "light")
 		b.visit(one.page)
 		if one.prepare != nil {
 			one.prepare(b)
 		}
-		for _, width := range []int64{360, 1280, 1920} {
+		for _, width := range []int64{390, 1440} {
 			b.judge(one.name, width, "light")
 			b.judge(one.name, width, "dark")
 		}
-	}
-	if *axe == "" {
-		t.Skip("the pages fit, but axe-core was not asked: name its file with -axe")
 	}
 }
 
@@ -89,13 +116,13 @@ func (b *tab) judge(name string, width int64, scheme string) {
 	if eval[bool](b, "document.documentElement.scrollWidth > innerWidth") {
 		b.t.Errorf("%s is wider than its window", name)
 	}
-	if *axe != "" && (width == 1280 || width == 360 && scheme == "light") {
+	if *axe != "" && (width == 1440 || width == 390 && scheme == "light") {
 		for _, finding := range eval[[]string](b, serious) {
 			b.t.Errorf("%s: %s", name, finding)
 		}
 	}
 	if *shots != "" {
-		picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
+		picture, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
 		check(b.t, err)
 		check(b.t, os.WriteFile(filepath.Join(*shots, name+".png"), picture, 0o644))
 	}

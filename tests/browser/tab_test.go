@@ -105,7 +105,7 @@ func openTabAt(browser context.Context, t *testing.T, root, first string) *tab {
 	})
 	listeners.Go(func() {
 		for r, err := range requests {
-			if err == nil && !slices.ContainsFunc([]string{root, first, "data:"}, func(own string) bool {
+			if err == nil && !slices.ContainsFunc([]string{root, first, "data:", "blob:" + root}, func(own string) bool {
 				return strings.HasPrefix(r.Request.URL, own)
 			}) {
 				b.fault("asked for " + r.Request.URL)
@@ -121,6 +121,9 @@ func openTabAt(browser context.Context, t *testing.T, root, first string) *tab {
 			}
 		}
 	})
+	if folder := os.Getenv("CONSOLE_DIR"); folder != "" {
+		b.serveFromDisk(folder, &listeners)
+	}
 	b.do(chromedp.Navigate(first))
 	return b
 }
@@ -193,6 +196,12 @@ func (b *tab) drawn() {
 func (b *tab) visit(page string) {
 	b.t.Helper()
 	eval[string](b, "location.hash = %s", "#/"+page)
+	b.loaded()
+}
+
+// loaded waits until the page has its modules and responses.
+func (b *tab) loaded() {
+	b.t.Helper()
 	b.drawn()
 	b.await("!/Loading …|Reading …/.test(document.querySelector('main').textContent)")
 }
@@ -205,7 +214,7 @@ const nameOf = `(e => (e.getAttribute('aria-label') ?? (e.labels?.[0]?.querySele
 func (b *tab) reach(name string) {
 	b.t.Helper()
 	const controls = "[...(document.querySelector('dialog[open]') ?? document)" +
-		".querySelectorAll('a, button, input, select, textarea, summary')]"
+		".querySelectorAll('a, button, input, select, textarea, summary, [role=textbox], .plot')]"
 	b.await(controls+".some(e => "+nameOf+"(e).startsWith(%s))", name)
 	for range 500 {
 		if eval[bool](b, controls+".includes(document.activeElement) && "+nameOf+"(document.activeElement).startsWith(%s)", name) {
@@ -231,7 +240,11 @@ func (b *tab) press(name string) {
 func (b *tab) fill(name, text string) {
 	b.t.Helper()
 	b.reach(name)
-	eval[bool](b, "!document.activeElement.select()")
+	if eval[bool](b, "document.activeElement.isContentEditable") {
+		b.do(chromedp.KeyEvent("a", chromedp.KeyModifiers(kb.ModifierCtrl)))
+	} else {
+		eval[bool](b, "!document.activeElement.select()")
+	}
 	b.do(chromedp.KeyEvent(kb.Backspace))
 	_, err := chromedp.Call(b.ctx, input.InsertText, input.InsertTextParams{Text: text})
 	check(b.t, err)

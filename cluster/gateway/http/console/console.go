@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"embed"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"path"
 	"strconv"
@@ -28,6 +29,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 // Package mime uses the system's table, which sometimes lists JavaScript as plain text.
 var mediaTypes = map[string]string{
 	".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8", ".svg": "image/svg+xml",
+	".txt": "text/plain; charset=utf-8",
 }
 
 // file is one file of the page, ready to be sent.
@@ -36,22 +38,27 @@ type file struct {
 	tag           string
 }
 
-// files are compressed on the first request.
-var files = sync.OnceValue(func() map[string]file {
-	entries, _ := page.ReadDir("page") // it is embedded
-	all := make(map[string]file, len(entries))
-	var packed bytes.Buffer
-	packer := gzip.NewWriter(&packed)
-	for _, e := range entries {
-		plain, _ := page.ReadFile("page/" + e.Name()) // likewise
-		packed.Reset()
-		packer.Reset(&packed)
-		_, _ = packer.Write(plain) // to memory
-		_ = packer.Close()
-		all[e.Name()] = file{plain: plain, packed: bytes.Clone(packed.Bytes()), tag: fmt.Sprintf(`W/"%.8x"`, sha256.Sum256(plain))}
-	}
+// files has the files by their path in the folder. Each is compressed on its first request, so that the first page does not wait
+// for the libraries.
+var files = sync.OnceValue(func() map[string]func() file {
+	all := map[string]func() file{}
+	_ = fs.WalkDir(page, "page", func(name string, entry fs.DirEntry, _ error) error { // it is embedded
+		if !entry.IsDir() {
+			all[strings.TrimPrefix(name, "page/")] = sync.OnceValue(func() file { return compress(name) })
+		}
+		return nil
+	})
 	return all
 })
+
+func compress(name string) file {
+	plain, _ := page.ReadFile(name) // it is embedded
+	var packed bytes.Buffer
+	packer := gzip.NewWriter(&packed)
+	_, _ = packer.Write(plain) // to memory
+	_ = packer.Close()
+	return file{plain: plain, packed: packed.Bytes(), tag: fmt.Sprintf(`W/"%.8x"`, sha256.Sum256(plain))}
+}
 
 // Console serves the page to callers that Who authenticates.
 type Console struct {
@@ -59,8 +66,9 @@ type Console struct {
 	Who func(http.ResponseWriter, *http.Request) (broker.Who, error)
 }
 
-// Mount adds the page's modules, style and icon to a mux.
+// Mount adds the page's modules, libraries, styles and icon to a mux.
 func (c Console) Mount(mux *http.ServeMux) {
+	mux.HandleFunc("GET /console/lib/{file}", func(w http.ResponseWriter, r *http.Request) { c.send(w, r, "lib/"+r.PathValue("file")) })
 	mux.HandleFunc("GET /console/{file}", func(w http.ResponseWriter, r *http.Request) {
 		if name := r.PathValue("file"); name == index { // its URLs are relative to the root
 			http.NotFound(w, r)
@@ -98,11 +106,12 @@ func (c Console) send(w http.ResponseWriter, r *http.Request, name string) {
 		http.Error(w, err.Error(), status)
 		return
 	}
-	f, ok := files()[name]
+	load, ok := files()[name]
 	if !ok {
 		http.NotFound(w, r)
 		return
 	}
+	f := load()
 	header.Set("Content-Security-Policy", policy)
 	header.Set("Referrer-Policy", "no-referrer")
 	header.Set("Cache-Control", "private, no-cache")

@@ -2,10 +2,26 @@
 import {h, redraw} from './dom.js';
 import {button, field, form, input, problem, submit} from './parts.js';
 
+/** @import {Child} from './dom.js' */
+
+/**
+ * @typedef {object} Options body, action and danger may be functions, which are called at each redraw
+ * @property {Child} title
+ * @property {Child} body
+ * @property {string | (() => string)} action the label of the button that submits
+ * @property {boolean | (() => boolean)} [danger]
+ * @property {boolean} [wide]
+ * @property {(values: Record<string, string>, form: HTMLFormElement) => unknown} run returns false to keep the dialog open
+ */
+/** @typedef {Options & {key: number, busy: boolean, error: unknown, closed?: boolean}} Dialog */
+
+/** @type {Dialog | null} */
 let open = null;
 
-// ask opens a dialog. body and action may be functions, which are called at each redraw. run is given the values of the form, and
-// returns false to keep the dialog open.
+/**
+ * ask opens a dialog.
+ * @param {Options} options
+ */
 export function ask(options) {
   open = {...options, key: (open?.key ?? 0) + 1, busy: false, error: null};
   redraw();
@@ -13,19 +29,40 @@ export function ask(options) {
 
 export function dismiss() { document.querySelector('dialog')?.close(); }
 
-// confirm guards a permanent deletion: the user has to type the name.
+/**
+ * confirm guards a permanent deletion: the user has to type the name.
+ * @param {string} title
+ * @param {string} name
+ * @param {Child} warning
+ * @param {() => unknown} run
+ */
 export function confirm(title, name, warning, run) {
   ask({
     title, danger: true, action: title,
     body: [h('p', warning), field(['Type ', h('code', name), ' to confirm'], input('name', {required: true}))],
     run(values, inputs) {
       if (values.name === name) return run();
-      inputs.elements.name.select();
+      inputs.querySelector('input')?.select();
       return false;
     },
   });
 }
 
+/**
+ * confirmAction guards a smaller loss. The focus begins on Cancel.
+ * @param {string} title
+ * @param {Child} warning
+ * @param {() => unknown} run
+ */
+export function confirmAction(title, warning, run) {
+  ask({title, danger: true, action: title, body: h('p', warning), run});
+}
+
+/**
+ * @param {Dialog} d
+ * @param {Record<string, string>} values
+ * @param {HTMLFormElement} inputs
+ */
 async function submitDialog(d, values, inputs) {
   if (d.busy) return;
   [d.busy, d.error] = [true, null];
@@ -40,12 +77,14 @@ async function submitDialog(d, values, inputs) {
 }
 
 export function dialog() {
-  const d = open, now = value => typeof value === 'function' ? value() : value;
+  const d = open, now = (/** @type {unknown} */ value) => typeof value === 'function' ? value() : value;
+  if (!d || d.closed) return null;
+  const mount = (/** @type {HTMLDialogElement} */ element) => element.showModal();
   const onclose = () => {
     d.closed = true;
     redraw();
   };
-  return d && !d.closed && h('dialog', {key: d.key, 'aria-labelledby': 'asked', mount: e => e.showModal(), onclose},
+  return h('dialog', {key: d.key, class: d.wide && 'wide', 'aria-labelledby': 'asked', mount, onclose},
     form('fields', (values, inputs) => submitDialog(d, values, inputs),
       h('h2', {id: 'asked'}, d.title), now(d.body), problem(d.error),
       h('div.actions', button('Cancel', dismiss),

@@ -1,27 +1,10 @@
 // What needs attention: nodes, partitions, applications, connectors and damage.
 import {watch} from './api.js';
 import {h} from './dom.js';
-import {count, many} from './format.js';
-import {all, live} from './live.js';
-import {stateOf} from './nodes.js';
-import {badge, card, dropped, empty, heading, link, loaded, number, table} from './parts.js';
-
-function findings(state) {
-  const {reasons = [], warnings = [], damaged} = state.health;
-  return [
-    ...reasons, ...warnings,
-    ...all(state.members).filter(m => !m.up).map(m => [`Node ${m.name} `, stateOf(m)]),
-    ...all(state.members).filter(m => m.up && m.error).map(m => `Node ${m.name} reports no metrics: ${m.error}`),
-    damaged > 0 && `Damage in ${many(damaged, 'place')}: the console of each node lists its own`,
-    ...all(state.apps).filter(a => a.failed).map(a => [link('app', a.name), `: ${many(a.failed, 'task')} failed`]),
-    ...all(state.connectors).filter(c => c.failed || /failed/i.test(c.state))
-      .map(c => [link('connector', c.name), `: ${c.error ?? 'failed'}`]),
-    ...all(state.apps).filter(dropped).map(a => [link('app', a.name), ` is degraded: ${dropped(a)}`]),
-    ...all(state.connectors).filter(dropped).map(c => [link('connector', c.name), ` is degraded: ${dropped(c)}`]),
-  ].filter(Boolean);
-}
-
-export const problemCount = state => findings(state).length;
+import {findings} from './findings.js';
+import {count} from './format.js';
+import {live} from './live.js';
+import {badge, card, empty, heading, link, loaded, number, table} from './parts.js';
 
 const damageOf = d => [
   ...d.lost.map(c => ({what: `The class ${c.class} takes no writes`, why: c.reason})),

@@ -1,63 +1,74 @@
 // Finds the page for the address, and draws what is around every page.
-import {appPage, appsPage} from './apps.js';
-import {connectorPage, connectorsPage} from './connectors.js';
 import {dialog, dismiss} from './dialog.js';
 import {h, paintWith, redraw, render} from './dom.js';
-import {flowPage} from './flow.js';
+import {findings} from './findings.js';
 import {clock, span} from './format.js';
-import {groupPage, groupsPage} from './groups.js';
-import {healthPage, problemCount} from './health.js';
 import {connect, live} from './live.js';
-import {logsPage} from './logs.js';
-import {nodesPage} from './nodes.js';
-import {badge, empty, heading, problem} from './parts.js';
-import {topicPage, topicsPage} from './topics.js';
+import {navigation} from './navigation.js';
+import {sections} from './pages.js';
+import {badge, empty, heading, loading, notLoaded, problem} from './parts.js';
+import {loadStyle} from './styles.js';
+import {route, segments} from './url.js';
 
-// A section has a list page and a detail page. A page gets a signal that aborts when the user leaves it and the rest of its URL, and
-// returns its view.
-const sections = [
-  ['', 'Flow', flowPage], ['topics', 'Topics', topicsPage, topicPage], ['groups', 'Groups', groupsPage, groupPage],
-  ['apps', 'Applications', appsPage, appPage], ['connectors', 'Connectors', connectorsPage, connectorPage],
-  ['nodes', 'Nodes', nodesPage], ['logs', 'Logs', logsPage], ['health', 'Health', healthPage],
-];
+/** @import {View} from './dom.js' */
+/** @import {Page, Section} from './pages.js' */
 
 const formerNames = new Map([['members', 'nodes']]); // bookmarks keep working
 
+/** @type {Page} */
 const notFoundPage = () => () => [
   heading('No such page'), empty('There is no page at this address. ', h('a', {href: '#/'}, 'See the flow'), '.'),
 ];
-const part = id => document.getElementById(id);
 
-let current = null;
+/** @param {string} id */
+const part = id => /** @type {HTMLElement} */ (document.getElementById(id));
 
-function words() {
+/** @type {Map<() => Promise<Page>, Page>} */
+const loadedPages = new Map();
+
+/** @type {{section?: Section, leave: AbortController, route: string, subject: string, key: number, view: View}} */
+let current = {leave: new AbortController(), route: '', subject: '', key: 0, view: loading};
+
+/**
+ * @param {() => Promise<Page>} load
+ * @param {string[]} [styles]
+ * @returns {Promise<Page>}
+ */
+async function loadPage(load, styles = []) {
   try {
-    return location.hash.replace(/^#\/?/, '').split('/').map(decodeURIComponent);
-  } catch {
-    return ['?'];
+    const [page] = await Promise.all([load(), ...styles.map(loadStyle)]);
+    loadedPages.set(load, page);
+    return page;
+  } catch (error) {
+    return () => () => notLoaded('This page', error);
   }
 }
 
-function visit() {
-  const [given, ...rest] = words(), first = formerNames.get(given) ?? given;
-  const section = sections.find(s => s[0] === first), leave = new AbortController();
-  const page = (rest[0] ? section?.[3] : section?.[2]) ?? notFoundPage, before = current;
-  before?.leave.abort();
+async function visit() {
+  const [given, ...rest] = segments() ?? ['?'], first = formerNames.get(given) ?? given;
+  const section = sections.find(s => s.path === first), load = rest[0] ? section?.detail : section?.list;
+  const before = current, leave = new AbortController(), subject = `${first}/${rest[0]}`;
+  // Between the tabs of one subject the elements stay, and so the focus stays on the tab.
+  const otherTab = before.subject === subject && before.route !== route();
+  before.leave.abort();
   dismiss();
-  current = {section, leave, subject: `${first}/${rest[0]}`, view: page(leave.signal, ...rest)};
-  document.title = [rest[0], section?.[1], 'Millstream'].filter(Boolean).join(' · ');
-  paint();
-  // Between the tabs of one subject the focus stays on the tab.
-  if (before && before.subject !== current.subject) {
+  current = {section, leave, route: route(), subject, key: before.key + (otherTab ? 0 : 1), view: loading};
+  document.title = [rest[0], section?.title, 'Millstream'].filter(Boolean).join(' · ');
+  if (before.subject && !otherTab) {
     part('page').focus({preventScroll: true});
     scrollTo(0, 0);
   }
+  if (load && !loadedPages.has(load)) paint();
+  const page = load ? loadedPages.get(load) ?? await loadPage(load, section?.styles) : notFoundPage;
+  if (leave.signal.aborted) return;
+  current.view = page(leave.signal, ...rest);
+  paint();
 }
 
 function status() {
   if (live.goneSince) return badge('down');
   if (!live.state) return null;
-  const state = problemCount(live.state) ? badge('needs attention', 'warn') : badge('live', 'good');
+  const state = findings(live.state).length ? badge('needs attention', 'warn') : badge('live', 'good');
   return h('a', {href: '#/health'}, h('span.self', `node ${live.state.member}`), state);
 }
 
@@ -69,11 +80,11 @@ function notice() {
 }
 
 function paint() {
-  render(part('pages'), sections.map(s => h('a', {href: `#/${s[0]}`, 'aria-current': s === current.section && 'page'}, s[1])));
+  render(part('navigation'), navigation(current.section));
   render(part('status'), status());
   render(part('notice'), notice());
   document.body.classList.toggle('stale', Boolean(live.goneSince));
-  render(part('page'), h('div.page', {key: current.subject}, current.view()));
+  render(part('page'), h('div.page', {key: current.key}, current.view()));
   render(part('dialog'), dialog());
 }
 

@@ -2,10 +2,9 @@
 import {ApiError, isPermanent, objects, path, persist, query, send} from './api.js';
 import {ask} from './dialog.js';
 import {h, redraw} from './dom.js';
-import {count, many, moment} from './format.js';
+import {count, many, moment, pairs} from './format.js';
 import {address, loading, button, card, changed, check, field, form, input, problem, select, submit} from './parts.js';
 import {formats, preview, payloadOf, whole} from './payload.js';
-import {pairs} from './topics.js';
 
 const maxKept = 100;
 const maxFetched = 2000; // to find the newest among those of many partitions

@@ -2,7 +2,7 @@
 import {path, send, watch} from './api.js';
 import {ask, confirm} from './dialog.js';
 import {h} from './dom.js';
-import {bytes, count, rate} from './format.js';
+import {bytes, count, pairs, rate} from './format.js';
 import {all, live, topicsOf} from './live.js';
 import {
   address, badge, button, card, changed, check, field, metrics, heading, input, link, loaded, named, number, search, table, tabs,
@@ -11,12 +11,6 @@ import {recordsView, writeRecord} from './records.js';
 import {settingsTable} from './settings.js';
 import {sizeMetrics, tieringCard, uploadProblem} from './tiering.js';
 import {traceView} from './trace.js';
-
-// pairs reads lines of name=value.
-export const pairs = text => text.split('\n').filter(line => line.trim()).map(line => {
-  const [name, ...value] = line.split('=');
-  return [name.trim(), value.join('=').trim()];
-});
 
 function createTopic() {
   ask({

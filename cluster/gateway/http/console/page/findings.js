@@ -1,0 +1,23 @@
+// What needs attention, according to the live state.
+import {clock, many} from './format.js';
+import {all} from './live.js';
+import {dropped, link} from './parts.js';
+
+/**
+ * @param {import('./live.js').State} state
+ * @returns {import('./dom.js').Child[]}
+ */
+export function findings(state) {
+  const {reasons = [], warnings = [], damaged} = state.health;
+  return [
+    ...reasons, ...warnings,
+    ...all(state.members).filter(m => !m.up).map(m => `Node ${m.name} is down${m.gone_since_ms ? ` since ${clock(m.gone_since_ms)}` : ''}`),
+    ...all(state.members).filter(m => m.up && m.error).map(m => `Node ${m.name} reports no metrics: ${m.error}`),
+    damaged > 0 && `Damage in ${many(damaged, 'place')}: the console of each node lists its own`,
+    ...all(state.apps).filter(a => a.failed).map(a => [link('app', a.name), `: ${many(a.failed, 'task')} failed`]),
+    ...all(state.connectors).filter(c => c.failed || /failed/i.test(c.state))
+      .map(c => [link('connector', c.name), `: ${c.error ?? 'failed'}`]),
+    ...all(state.apps).filter(dropped).map(a => [link('app', a.name), ` is degraded: ${dropped(a)}`]),
+    ...all(state.connectors).filter(dropped).map(c => [link('connector', c.name), ` is degraded: ${dropped(c)}`]),
+  ].filter(Boolean);
+}

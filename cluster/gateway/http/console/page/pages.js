@@ -1,0 +1,42 @@
+// The sections of the console. The browser loads a section's modules and styles when it is first opened.
+
+/** @import {View} from './dom.js' */
+
+/**
+ * A page gets a signal that aborts when the user leaves it, and the rest of its address.
+ * @typedef {(signal: AbortSignal, ...segments: string[]) => View} Page
+ */
+
+/**
+ * @typedef {object} Section
+ * @property {string} path
+ * @property {string} title
+ * @property {'Data' | 'Processing' | 'Cluster'} [group] its heading in the navigation
+ * @property {string[]} [styles]
+ * @property {() => Promise<Page>} list the page at #/PATH
+ * @property {() => Promise<Page>} [detail] the page at #/PATH/NAME and below
+ */
+
+/** @type {Section[]} */
+export const sections = [
+  {path: '', title: 'Flow', list: async () => (await import('./flow.js')).flowPage},
+  {
+    path: 'topics', title: 'Topics', group: 'Data',
+    list: async () => (await import('./topics.js')).topicsPage, detail: async () => (await import('./topics.js')).topicPage,
+  },
+  {
+    path: 'groups', title: 'Groups', group: 'Data',
+    list: async () => (await import('./groups.js')).groupsPage, detail: async () => (await import('./groups.js')).groupPage,
+  },
+  {
+    path: 'apps', title: 'Applications', group: 'Processing',
+    list: async () => (await import('./apps.js')).appsPage, detail: async () => (await import('./apps.js')).appPage,
+  },
+  {
+    path: 'connectors', title: 'Connectors', group: 'Processing',
+    list: async () => (await import('./connectors.js')).connectorsPage, detail: async () => (await import('./connectors.js')).connectorPage,
+  },
+  {path: 'nodes', title: 'Nodes', group: 'Cluster', list: async () => (await import('./nodes.js')).nodesPage},
+  {path: 'logs', title: 'Logs', group: 'Cluster', list: async () => (await import('./logs.js')).logsPage},
+  {path: 'health', title: 'Health', group: 'Cluster', list: async () => (await import('./health.js')).healthPage},
+];
