@@ -14,7 +14,7 @@ import (
 func samplerConfig(m *Member) sampler.Config {
 	return sampler.Config{
 		Self: m.id.member, ClusterID: m.id.cluster, Metadata: m.id.metadata,
-		Table: m.table.Load, NextTable: m.news.next, Replicas: m.directory.localReplicas, Directory: m.directory,
+		Table: m.table.Load, Spans: m.store.Spans, Replicas: m.directory.localReplicas, Directory: m.directory,
 		Broker: m.broker, Caller: localWho, System: m.system, Fanout: m.fanout, Metrics: m.metrics, Traffic: m.traffic,
 		Cluster: m.cluster, Apps: m.apps.Reports, Connect: m.connect, Warnings: m.warnings,
 		Status: func() *live.Part {
@@ -27,6 +27,6 @@ func samplerConfig(m *Member) sampler.Config {
 		ReplicaKinds: []string{
 			replica.KindName, readOnlyKind, streamactor.KindName, streams.WakerKind, groupactor.WakerKind, txnactor.WakerKind,
 		},
-		HideErrors: m.config.requiresAuthentication(), KeepLags: m.http != nil, Now: m.config.Now,
+		HideErrors: m.config.requiresAuthentication(), KeepHistory: m.http != nil, Now: m.config.Now,
 	}
 }

@@ -54,6 +54,8 @@ type Core struct {
 	members map[record.MemberID]*watched
 	logs    logs
 	offline int64 // partitions, in the last state
+	rated   bool  // the last state's rates are whole: no node has just begun or ceased to report
+	waits   map[reader]waits
 }
 
 // watched tracks one node across samples.
@@ -79,6 +81,7 @@ func (c *Core) Step(s Sample) *State {
 	groups := c.addGroups(is, leaving, reporting)
 	c.addApps(is, s.Apps, reporting, groups)
 	addConnectors(is, reporting)
+	c.addDelays(is, groups)
 	addClients(is, reporting)
 	return is
 }
@@ -86,10 +89,15 @@ func (c *Core) Step(s Sample) *State {
 // watch returns the nodes whose latest part is valid, and those that have only just stopped reporting.
 func (c *Core) watch(s Sample) (reporting, leaving []*rates) {
 	all := make(map[record.MemberID]*watched, len(s.Seats))
+	c.rated = true
 	for _, seat := range s.Seats {
 		w := cmp.Or(c.members[seat.ID], &watched{firstMs: s.AtMs})
 		all[seat.ID] = w
+		reported := w.reports()
 		w.update(seat, s.AtMs)
+		if w.reports() && !w.rated || reported && !w.reports() {
+			c.rated = false
+		}
 		switch {
 		case w.reports():
 			reporting = append(reporting, &w.rates)
@@ -121,25 +129,27 @@ func (w *watched) reports() bool { return w.part != nil && w.goneMs == 0 && w.mu
 // addTopics returns, by node, how many partitions it leads but has not reported.
 func (c *Core) addTopics(is *State, s Sample, reporting []*rates) (leads map[record.MemberID]int64) {
 	c.logs.begin(s.Topics)
-	rate := map[string]float64{}
+	sums := make(map[string]logSum, len(s.Topics))
 	for _, r := range reporting {
 		for i, log := range r.part.Logs {
-			if c.logs.take(log) && r.logs[i] > 0 {
-				rate[log.Topic] += r.logs[i]
+			if c.logs.take(log) {
+				sums[log.Topic] = sums[log.Topic].plus(log, r.logs[i])
 			}
 		}
 	}
 	leads = map[record.MemberID]int64{}
 	for _, shape := range s.Topics {
-		e := c.logs.topics[shape.Name]
+		e, sum := c.logs.topics[shape.Name], sums[shape.Name]
+		e.complete = true
 		t := Topic{
 			Partitions: int64(shape.Partitions), Replicas: int64(shape.Replicas), Internal: shape.Internal,
-			Records: e.records(), Rate: add(0, rate[shape.Name]),
+			Records: e.records(), Rate: add(0, sum.rate), Bytes: sum.bytes, RemoteBytes: sum.remoteBytes, Retention: shape.Retention,
 		}
 		for p := range e.partitions {
 			if e.partitions[p].round == c.logs.round {
 				continue
 			}
+			e.complete, t.Bytes = false, unknown
 			if id := s.Leader(shape.Name, record.Partition(p)); c.members[id] != nil && c.members[id].goneMs == 0 {
 				leads[id]++
 			} else {
@@ -156,13 +166,35 @@ func (c *Core) addTopics(is *State, s Sample, reporting []*rates) (leads map[rec
 	return leads
 }
 
+// logSum adds up what the leaders of a topic report.
+type logSum struct {
+	rate               float64
+	bytes, remoteBytes int64
+}
+
+func (s logSum) plus(log Log, rate float64) logSum {
+	sum := logSum{s.rate + rate, unknown, s.remoteBytes + log.RemoteBytes}
+	if log.Bytes != nil && s.bytes >= 0 {
+		sum.bytes = s.bytes + *log.Bytes
+	}
+	return sum
+}
+
+// usage returns the cores and the memory of a node's process, as far as they are known.
+func (r *rates) usage() (cpu float64, memoryBytes int64) {
+	if r.part.MemoryBytes <= 0 {
+		return unknown, unknown
+	}
+	return knownIf(r.rated, add(0, r.of(nodeCPU, "", ""))), r.part.MemoryBytes
+}
+
 func (c *Core) addMembers(is *State, s Sample, leads map[record.MemberID]int64) {
 	h := &is.Health
 	for _, seat := range s.Seats {
 		w, id := c.members[seat.ID], strconv.FormatUint(uint64(seat.ID), 10)
 		m := Member{
 			Address: seat.Address, Controller: seat.ID == s.Controller && w.goneMs == 0, Up: w.goneMs == 0, GoneSinceMs: w.goneMs,
-			Error: w.mute, Leads: leads[seat.ID], Replicas: int64(seat.Replicas), FreeBytes: -1,
+			Error: w.mute, Leads: leads[seat.ID], Replicas: int64(seat.Replicas), FreeBytes: unknown, CPU: unknown, MemoryBytes: unknown,
 		}
 		whose := ""
 		if len(s.Seats) > 1 {
@@ -175,6 +207,7 @@ func (c *Core) addMembers(is *State, s Sample, leads map[record.MemberID]int64) 
 			h.Notes = append(h.Notes, "node "+id+" reports no metrics: "+w.mute)
 		case w.reports():
 			m.FreeBytes = w.part.FreeBytes
+			m.CPU, m.MemoryBytes = w.usage()
 			for _, log := range w.part.Logs {
 				m.Leads += int64(len(log.Bounds))
 			}

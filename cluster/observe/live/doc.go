@@ -2,7 +2,8 @@
 //
 //	each node → Part ┐
 //	metadata → Shape ┴→ Core.Step → State → Diff → a JSON merge patch
-//	                  → History.Note → lags over ten minutes
+//	                  → History.Note → lags of partitions over ten minutes
+//	                  → Hour.Note → rates, lags and usage over an hour
 //
 // Invariants:
 //   - A rate is the difference between two Parts of one node, by that node's own clock. So a counter reset, a recreated topic, a

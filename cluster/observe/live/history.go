@@ -41,9 +41,7 @@ type place struct {
 type row struct {
 	seen int64 // the last step in which the group had the partition
 	lags [Steps]int64
-
-	lag    int64     // the last known lag
-	unread []arrival // oldest first
+	backlog
 }
 
 // Lags is the history of one group. Its JSON keys are stable.

@@ -2,14 +2,20 @@ package live
 
 import "slices"
 
-// maxArrivals bounds how many arrival times of unread records a row keeps.
-const maxArrivals = 16
+// maxArrivals bounds how many arrival times of unread records a backlog keeps. One more fits the slice without growing it.
+const maxArrivals = 15
 
 // arrival is the end offset of a partition at one time.
 type arrival struct{ end, atMs int64 }
 
+// backlog is the unread records of a group in a partition.
+type backlog struct {
+	lag    int64     // the last known lag
+	unread []arrival // oldest first
+}
+
 // track notes the end of the partition, and forgets the ends that the group has reached.
-func (r *row) track(nowMs, end, lag int64) {
+func (r *backlog) track(nowMs, end, lag int64) {
 	r.lag = lag
 	// A single offset may be the marker that ends a transaction, and many consumers never commit beyond their last record.
 	r.unread = slices.DeleteFunc(r.unread, func(a arrival) bool { return a.end <= end-lag+1 })

@@ -10,6 +10,7 @@ type extent struct {
 	life       uint64
 	round      uint64 // the last round in which the metadata had the topic
 	partitions []bounds
+	complete   bool // a Core's last sample has all partitions
 }
 
 type bounds struct {

@@ -21,6 +21,10 @@ type Part struct {
 	Apps       []AppPart       `json:"apps,omitempty"`
 	Connectors []ConnectorPart `json:"connectors,omitempty"`
 	Flows      []traffic.Flow  `json:"flows,omitempty"`
+
+	// Of the whole process. Older builds send neither.
+	CPUSeconds  float64 `json:"cpu_seconds,omitempty"`
+	MemoryBytes int64   `json:"memory_bytes,omitempty"`
 }
 
 // Log lists the partitions of a topic that a node leads, ascending: partition, log start offset and high watermark.
@@ -28,6 +32,9 @@ type Log struct {
 	Topic  string     `json:"topic"`
 	Life   uint64     `json:"life"` // distinguishes topics that have had the same name
 	Bounds [][3]int64 `json:"bounds"`
+
+	Bytes       *int64 `json:"bytes,omitempty"`        // on its disk; nil if not known
+	RemoteBytes int64  `json:"remote_bytes,omitempty"` // in the object store
 }
 
 // GroupPart is a group as its coordinator reports it.
@@ -97,4 +104,5 @@ type Shape struct {
 	Life                 uint64
 	Partitions, Replicas int
 	Internal             bool
+	Retention
 }

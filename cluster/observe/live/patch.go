@@ -45,6 +45,8 @@ func (a Member) diff(b Member) (o object) {
 	o.number("leads", a.Leads, b.Leads)
 	o.number("replicas", a.Replicas, b.Replicas)
 	o.number("free_bytes", a.FreeBytes, b.FreeBytes)
+	o.rate("cpu", a.CPU, b.CPU)
+	o.number("memory_bytes", a.MemoryBytes, b.MemoryBytes)
 	return o
 }
 
@@ -55,10 +57,16 @@ func (a Topic) diff(b Topic) (o object) {
 	o.number("records", a.Records, b.Records)
 	o.rate("rate", a.Rate, b.Rate)
 	o.number("offline", a.Offline, b.Offline)
+	o.number("bytes", a.Bytes, b.Bytes)
+	optional(&o, "remote_bytes", a.RemoteBytes, b.RemoteBytes)
+	o.number("retention_ms", a.RetentionMs, b.RetentionMs)
+	o.number("retention_bytes", a.RetentionBytes, b.RetentionBytes)
+	optional(&o, "compacted", a.Compacted, b.Compacted)
 	return o
 }
 
 func (a Group) diff(b Group) (o object) {
+	o.delay(a.Delay, b.Delay)
 	o.text("kind", a.Kind, b.Kind)
 	o.text("state", a.State, b.State)
 	o.number("members", a.Members, b.Members)
@@ -70,12 +78,14 @@ func (a Group) diff(b Group) (o object) {
 }
 
 func (a Reading) diff(b Reading) (o object) {
+	o.delay(a.Delay, b.Delay)
 	o.number("lag", a.Lag, b.Lag)
 	o.rate("rate", a.Rate, b.Rate)
 	return o
 }
 
 func (a App) diff(b App) (o object) {
+	o.delay(a.Delay, b.Delay)
 	o.text("state", a.State, b.State)
 	o.number("tasks", a.Tasks, b.Tasks)
 	o.number("running", a.Running, b.Running)
@@ -94,13 +104,9 @@ func (a App) diff(b App) (o object) {
 }
 
 func (a Edge) diff(b Edge) (o object) {
+	o.delay(a.Delay, b.Delay)
 	o.rate("rate", a.Rate, b.Rate)
-	switch {
-	case a.Lag != nil && b.Lag != nil:
-		o.number("lag", *a.Lag, *b.Lag)
-	case a.Lag != b.Lag:
-		o.put("lag", marshal(b.Lag))
-	}
+	o.lag(a.Lag, b.Lag)
 	optional(&o, "internal", a.Internal, b.Internal)
 	return o
 }
@@ -113,7 +119,9 @@ func (a Operator) diff(b Operator) (o object) {
 }
 
 func (a Connector) diff(b Connector) (o object) {
+	o.delay(a.Delay, b.Delay)
 	o.text("type", a.Type, b.Type)
+	o.lag(a.Lag, b.Lag)
 	o.text("class", a.Class, b.Class)
 	o.text("state", a.State, b.State)
 	o.number("tasks", a.Tasks, b.Tasks)
@@ -213,6 +221,20 @@ func (o *object) number(key string, a, b int64) {
 	if a != b {
 		*o = strconv.AppendInt(o.key(key), b, 10)
 	}
+}
+
+func (o *object) lag(a, b *int64) {
+	switch {
+	case a != nil && b != nil:
+		o.number("lag", *a, *b)
+	case a != b:
+		o.put("lag", marshal(b))
+	}
+}
+
+func (o *object) delay(a, b Delay) {
+	optional(o, "lag_since_ms", a.LagSinceMs, b.LagSinceMs)
+	optional(o, "lag_state", a.LagState, b.LagState)
 }
 
 func (o *object) rate(key string, a, b float64) {

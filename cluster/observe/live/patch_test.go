@@ -114,5 +114,8 @@ func FuzzPart(f *testing.F) {
 			t.Errorf("from %s\nby %s\nnot %s", was.JSON(), Diff(was, is), is.JSON())
 		}
 		h.Note(w.nowMs, w.topics, []*Part{&a, &b})
+		var hour Hour
+		noteAt(&hour, 1, w.topics, NodeSample{Part: &a})
+		noteAt(&hour, 2, w.topics, NodeSample{Part: &b})
 	})
 }

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// longestSpan is how far apart two parts may be to give rates.
-	longestSpan = 10 * time.Second
+	// longestSpan is how far apart two parts may be to give rates: an Hour may miss one sample.
+	longestSpan = 25 * time.Second
 	// longestCommit is the most time that the records of one commit are spread over.
 	longestCommit = 10 * time.Second
 	// commitSlack is how late the next commit may be before the rate of the last one ends.
@@ -18,6 +18,7 @@ const (
 // rates holds the per-second changes between the last two parts of one node. The zero value has seen no part.
 type rates struct {
 	part   *Part
+	rated  bool      // the last two parts give rates
 	logs   []float64 // parallel to part.Logs
 	counts map[counter]float64
 	rates  map[counter]float64
@@ -35,6 +36,7 @@ type measure uint8
 
 const (
 	appCPU measure = iota
+	nodeCPU
 	appInput
 	appOutput
 	operatorIn
@@ -57,7 +59,8 @@ func (r *rates) take(p *Part) {
 	was, counted := r.part, r.counts
 	r.part, r.counts = p, countsOf(p)
 	r.logs, r.rates = make([]float64, len(p.Logs)), map[counter]float64{}
-	if was == nil || p.Uptime <= was.Uptime || p.Uptime-was.Uptime > longestSpan { // or the node has restarted
+	r.rated = was != nil && p.Uptime > was.Uptime && p.Uptime-was.Uptime <= longestSpan // uptime falls with a restart
+	if !r.rated {
 		r.paces = nil
 		return
 	}
@@ -81,6 +84,11 @@ func (r *rates) takeGroups(was []GroupPart, span time.Duration) {
 	now := r.part.Uptime
 	for at, paces := range r.paces {
 		maps.DeleteFunc(paces, func(_ int64, p pace) bool { return now-p.moved > longestCommit+commitSlack })
+		if span > longestCommit/2 { // so long a span has its own commits, and an earlier rate would count records twice
+			for partition, p := range paces {
+				paces[partition] = pace{moved: p.moved}
+			}
+		}
 		if len(paces) == 0 {
 			delete(r.paces, at)
 		}
@@ -133,6 +141,7 @@ func countsOf(p *Part) map[counter]float64 {
 	note := func(what measure, of, item string, n int64) {
 		all[counter{what: what, of: of, item: item}] = float64(n)
 	}
+	all[counter{what: nodeCPU}] = p.CPUSeconds
 	for _, a := range p.Apps {
 		all[counter{what: appCPU, of: a.Name}] = a.CPUSeconds
 		for _, t := range a.Inputs {

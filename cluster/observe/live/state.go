@@ -34,6 +34,10 @@ type Member struct {
 	Leads       int64  `json:"leads"`
 	Replicas    int64  `json:"replicas"`
 	FreeBytes   int64  `json:"free_bytes"` // -1: not known
+
+	// Of its process; -1 if not known.
+	CPU         float64 `json:"cpu"` // cores
+	MemoryBytes int64   `json:"memory_bytes"`
 }
 
 // Topic is one topic. Records and Rate count offsets, so they include transaction markers and compacted records.
@@ -44,10 +48,22 @@ type Topic struct {
 	Records    int64   `json:"records"`
 	Rate       float64 `json:"rate"`
 	Offline    int64   `json:"offline"` // partitions without a leader
+
+	Bytes       int64 `json:"bytes"` // on the disks of its leaders; -1 if not known
+	RemoteBytes int64 `json:"remote_bytes,omitempty"`
+	Retention
+}
+
+// Retention says which records a topic keeps. -1 is no limit.
+type Retention struct {
+	RetentionMs    int64 `json:"retention_ms"`
+	RetentionBytes int64 `json:"retention_bytes"` // of each partition
+	Compacted      bool  `json:"compacted,omitempty"`
 }
 
 // Group is a consumer group, or the committed offsets of an application or a sink.
 type Group struct {
+	Delay
 	Kind    string             `json:"kind"` // classic, consumer or share
 	State   string             `json:"state"`
 	Members int64              `json:"members"`
@@ -59,12 +75,14 @@ type Group struct {
 
 // Reading is the read rate and the lag in one topic.
 type Reading struct {
+	Delay
 	Lag  int64   `json:"lag"`
 	Rate float64 `json:"rate"`
 }
 
 // App is one application. Its Rate is that of its inputs without repartition topics.
 type App struct {
+	Delay
 	State       string              `json:"state"`
 	Tasks       int64               `json:"tasks"`
 	Running     int64               `json:"running"`
@@ -85,6 +103,7 @@ type App struct {
 
 // Edge is a topic of an application or a connector.
 type Edge struct {
+	Delay
 	Rate     float64 `json:"rate"`
 	Lag      *int64  `json:"lag,omitempty"`      // nil for an output topic
 	Internal bool    `json:"internal,omitempty"` // a repartition topic
@@ -99,6 +118,7 @@ type Operator struct {
 
 // Connector is one connector.
 type Connector struct {
+	Delay
 	Type   string          `json:"type"`
 	Class  string          `json:"class"`
 	State  string          `json:"state"`
@@ -106,6 +126,7 @@ type Connector struct {
 	Failed int64           `json:"failed"`
 	Error  string          `json:"error,omitempty"`
 	Rate   float64         `json:"rate"`
+	Lag    *int64          `json:"lag,omitempty"` // of a sink
 	Topics map[string]Edge `json:"topics"`
 
 	// The records that it has lately dropped, and the reason for the last one.

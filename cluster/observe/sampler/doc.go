@@ -6,7 +6,7 @@
 //
 // Invariants:
 //   - A sample waits for no node longer than sampleTimeout. A late response goes into the next sample.
-//   - Without a viewer, only the lag history is sampled, and only once the cluster has a consumer group.
+//   - Without a viewer, a node with an HTTP listener takes one sample in ten seconds for the history; other nodes have no timer.
 //   - Sampling wakes no group and no replica: it reads published views and the state machines of logs. Share groups are the
 //     exception: only their queues know their lag.
 //

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/observe/live"
+	"github.com/millstream-io/millstream/cluster/observe/usage"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -40,6 +41,8 @@ func (l *Sampler) part(ctx context.Context) *live.Part {
 	// Counters are read last and together, so that they match the uptime.
 	p.Apps, p.Connectors, p.Flows = l.apps(), l.connectors(), l.c.Traffic.Flows()
 	p.Logs, p.Troubled = l.logs()
+	used := usage.Read()
+	p.CPUSeconds, p.MemoryBytes = used.CPU.Seconds(), used.ResidentBytes
 	p.Uptime = time.Since(l.began)
 	return p
 }
@@ -61,22 +64,28 @@ func (l *Sampler) logs() (all []live.Log, troubled int64) {
 	for i := range views {
 		views[i] = here.replicas[i].replica.View()
 	}
-	i := 0
+	i, measured := 0, l.sizes.last.Load()
+	due := time.Now().After(measured.next)
 	for _, t := range here.topics {
-		from := len(bounds)
+		from, log := len(bounds), live.Log{Topic: t.name, Life: t.life, Bytes: new(int64)}
 		for ; i < t.end; i++ {
 			v, r := views[i], &here.replicas[i]
 			if v == nil || !v.Leader || !v.Ready {
 				continue
 			}
 			bounds = append(bounds, [3]int64{int64(r.partition), int64(v.Earliest()), int64(v.HighWatermark)})
+			due = measured.addTo(&log, v) || due
 			if r.moves || v.InSync != nil && len(v.InSync) < r.copies {
 				troubled++
 			}
 		}
 		if len(bounds) > from {
-			all = append(all, live.Log{Topic: t.name, Life: t.life, Bounds: slices.Clip(bounds[from:])})
+			log.Bounds = slices.Clip(bounds[from:])
+			all = append(all, log)
 		}
+	}
+	if due {
+		l.sizes.request()
 	}
 	return all, troubled
 }
@@ -201,6 +210,7 @@ func (l *layouts) ofTable(table *placement.Table) *tableLayout {
 	for _, t := range table.TopicsByName() {
 		is.shapes = append(is.shapes, live.Shape{
 			Name: t.Name, Life: incarnationOf(t.ID), Partitions: len(t.Partitions), Replicas: t.Replicas(), Internal: t.Internal,
+			Retention: live.Retention{RetentionMs: t.Config.RetentionMs, RetentionBytes: t.Config.RetentionBytes, Compacted: t.Config.Compact},
 		})
 		for _, p := range t.Partitions {
 			for _, r := range p.All() {

@@ -21,6 +21,7 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
 )
 
 // The fan-out reports that nodes request from each other for the feed.
@@ -47,7 +48,7 @@ type Config struct {
 	Metadata  record.ReplicaID // this node's replica of the metadata log
 
 	Table     func() *placement.Table
-	NextTable func() <-chan struct{} // closed when the next table is published
+	Spans     func(record.ReplicaID, []state.Span) ([]state.Span, error) // see state.LogStore
 	Replicas  func() broker.LocalReplicas
 	Directory broker.Directory
 	Broker    *broker.Broker
@@ -65,7 +66,7 @@ type Config struct {
 
 	ReplicaKinds []string // the actor kinds that are named after a replica's id
 	HideErrors   bool     // clients authenticate, so a connector's errors are for its owner only
-	KeepLags     bool     // record the lag history in the background
+	KeepHistory  bool     // record the history in the background
 
 	Now func() time.Time
 }
@@ -79,10 +80,15 @@ type Sampler struct {
 	layouts    layouts
 	groupCache groupCache
 	shareCache shareCache
+	sizes      sizes
+
+	sampled recent[struct{}] // spaces the samples of hour
+	hourMu  sync.Mutex       // never held while waiting for a node
+	hour    live.Hour
 
 	lags       recent[live.History]
 	actors     recent[[]live.Actors]
-	end        context.CancelFunc // of recordLags; nil: it does not run
+	end        context.CancelFunc // of the background work; nil before Start
 	background sync.WaitGroup
 }
 
@@ -90,6 +96,8 @@ type Sampler struct {
 func New() *Sampler {
 	l := &Sampler{began: time.Now(), shareCache: shareCache{of: map[string]*shareProgress{}}}
 	l.lags.turn, l.actors.turn = make(chan struct{}, 1), make(chan struct{}, 1)
+	l.sampled.turn, l.sizes.wanted = make(chan struct{}, 1), make(chan struct{}, 1)
+	l.sizes.last.Store(&measuredSizes{})
 	return l
 }
 
@@ -100,10 +108,11 @@ func (l *Sampler) Start(c Config) {
 	c.Fanout.Offer(lagsReport, func(ctx context.Context, _ []byte) ([]byte, error) { return json.Marshal(l.lagsPart(ctx)) })
 	c.Fanout.Offer(ActorsReport, func(context.Context, []byte) ([]byte, error) { return json.Marshal(l.ownActors()) })
 	c.Fanout.Offer(degradedReport, func(context.Context, []byte) ([]byte, error) { return json.Marshal(l.degradedHere()) })
-	if c.KeepLags {
-		var ctx context.Context
-		ctx, l.end = context.WithCancel(context.Background())
-		l.background.Go(func() { l.recordLags(ctx) })
+	var ctx context.Context
+	ctx, l.end = context.WithCancel(context.Background())
+	l.background.Go(func() { l.measureSizes(ctx) })
+	if c.KeepHistory {
+		l.background.Go(func() { l.recordHistory(ctx) })
 	}
 	l.started.Store(true)
 }
@@ -114,32 +123,6 @@ func (l *Sampler) Close() {
 		l.end()
 	}
 	l.background.Wait()
-}
-
-// recordLags samples once in each step, so that a page shows history when it is opened. A cluster that never had a group has no
-// timer.
-func (l *Sampler) recordLags(ctx context.Context) {
-	for next := l.c.NextTable(); l.c.Table().Topics[config.OffsetsTopic] == nil; next = l.c.NextTable() {
-		select {
-		case <-ctx.Done():
-			return
-		case <-next:
-		}
-	}
-	const step = live.StepMs * time.Millisecond
-	timer := time.NewTimer(step)
-	defer timer.Stop()
-	for {
-		// In the middle of a step, where neither a late timer nor a slow node makes it miss one.
-		past := time.Duration(l.c.Now().UnixMilli()+live.StepMs/2) % live.StepMs * time.Millisecond
-		timer.Reset(step - past)
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-			_ = l.lags.use(ctx, l.sampleLags, func(*live.History) bool { return true }) // fails only when the node closes
-		}
-	}
 }
 
 func (l *Sampler) sampleLags(ctx context.Context, h *live.History) {

@@ -29,7 +29,9 @@ type watch struct {
 
 // Watch starts a series of samples. It does not block.
 func (l *Sampler) Watch() live.Watch {
-	return &watch{l: l, asked: map[record.MemberID]chan live.NodeSample{}}
+	l.hourMu.Lock()
+	defer l.hourMu.Unlock()
+	return &watch{l: l, core: l.hour.Fork(), asked: map[record.MemberID]chan live.NodeSample{}}
 }
 
 // Close implements live.Watch.
@@ -39,12 +41,18 @@ func (w *watch) Close() { w.asking.Wait() }
 func (w *watch) Sample(ctx context.Context) *live.State {
 	soon, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
-	reports := w.gather(ctx, soon)
+	s := w.sampleOf(w.gather(ctx, soon))
+	s.Warnings = w.l.c.Warnings()
+	return w.core.Step(s)
+}
+
+// sampleOf adds the metadata to the nodes' reports.
+func (w *watch) sampleOf(reports map[record.MemberID]live.NodeSample) live.Sample {
 	table := w.l.c.Table()
 	layout := w.l.layouts.ofTable(table)
 	s := live.Sample{
 		AtMs: w.l.c.Now().UnixMilli(), Cluster: w.l.c.ClusterID, Self: w.l.c.Self, Controller: w.controller(table),
-		Topics: layout.shapes, Apps: map[string]live.Placed{}, Leader: w.leader, Warnings: w.l.c.Warnings(),
+		Topics: layout.shapes, Apps: map[string]live.Placed{}, Leader: w.leader,
 	}
 	for _, is := range table.MembersByID() {
 		report := reports[is.ID]
@@ -59,7 +67,7 @@ func (w *watch) Sample(ctx context.Context) *live.State {
 			s.Apps[name] = live.Placed{Tasks: len(a.Tasks), Paused: a.Paused}
 		}
 	}
-	return w.core.Step(s)
+	return s
 }
 
 // gather collects the nodes' reports since the last sample. It waits until soon ends, but not for nodes with an older request in

@@ -16,6 +16,8 @@ type Source interface {
 	Watch() Watch
 	// Lags returns the lag history of a group, which the caller owns. Errors: fault.GroupIDNotFound, that of ctx.
 	Lags(ctx context.Context, group string) (live.Lags, error)
+	// History returns the last hour of a name of one of live's kinds, which the caller owns. Error: that of ctx.
+	History(ctx context.Context, kind, name string) (live.Series, error)
 	// Actors lists the actors of all nodes, ascending by node; read-only. Error: that of ctx.
 	Actors(ctx context.Context) ([]live.Actors, error)
 }

@@ -170,7 +170,7 @@ func TestLag(t *testing.T) {
 	}
 	var s live.State
 	r.get("live", http.StatusOK, &s)
-	if g := s.Groups["a/b"]; g.State != "Empty" || g.Topics["t"] != (live.Reading{Lag: 3}) || s.Topics["t"].Records != 5 {
+	if g := s.Groups["a/b"]; g.State != "Empty" || g.Topics["t"].Lag != 3 || g.Topics["t"].Rate != 0 || s.Topics["t"].Records != 5 {
 		t.Errorf("state: %+v", s)
 	}
 	if _, ok := s.Clients["embedded"].Writes["t"]; !ok {
@@ -256,7 +256,7 @@ func TestRightsOfTheFeed(t *testing.T) {
 	}
 	check(t, errors.Join(r.Client().SetPassword(t.Context(), "ann", password), r.Client().SetPassword(t.Context(), "bob", password)))
 	ann := r.as("ann", password)
-	for _, path := range []string{"live", "actors", history, "groups/none/lag-history"} {
+	for _, path := range []string{"live", "actors", history, "groups/none/lag-history", groupHistory, "history?kind=topic&name=t"} {
 		ann.get(path, http.StatusForbidden, nil)
 	}
 	var lags live.Lags
@@ -264,7 +264,13 @@ func TestRightsOfTheFeed(t *testing.T) {
 	if ann.get(history, http.StatusOK, &lags); len(lags.Rows) != 0 {
 		t.Errorf("without the topic: %+v", lags)
 	}
+	ann.get(groupHistory, http.StatusForbidden, nil)
 	allow("ann", access.Topic, "t")
+	ann.get(groupHistory, http.StatusOK, nil)
+	ann.get("history?kind=topic&name=t", http.StatusOK, nil)
+	for _, kind := range []string{"cluster", "node&name=1", "app&name=t", "connector&name=bad", "topic&name=other"} {
+		ann.get("history?kind="+kind, http.StatusForbidden, nil)
+	}
 	if ann.get(history, http.StatusOK, &lags); len(lags.Rows) != 1 {
 		t.Errorf("with the topic: %+v", lags)
 	}

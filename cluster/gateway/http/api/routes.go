@@ -88,6 +88,8 @@ func Mount(d *router.Router, o Options) {
 		"GET /api/v1/topics/{topic}/records": r.route(call.read,
 			"partition", "from", "until", "limit", "follow", "key", "contains", "filter", "progress", "decode"),
 
+		"GET /api/v1/history": r.route(call.showHistory, "kind", "name"),
+
 		"GET /api/v1/groups":                r.route(call.listGroups),
 		"GET /api/v1/groups/{group}":        r.route(call.showGroup),
 		"DELETE /api/v1/groups/{group}":     r.route(call.deleteGroup),

@@ -33,7 +33,7 @@ const figures = {
  * @param {Figure} figure
  */
 function draw({series, step_ms: step, until_ms: until, full}, {metric, title, format, ceiling}) {
-  if (!series[metric]) return empty(full ? 'The history of this node has no room for more series.' : 'Nothing has been measured yet.');
+  if (!series[metric]) return empty(full ? 'The history of this node has no room for more series.' : 'Measuring …');
   const first = Math.min(...Object.values(series).map(values => values.findIndex(v => v >= 0)), series[metric].length - minPoints);
   const values = series[metric].slice(first).map(v => v < 0 ? null : v);
   const x = values.map((_, i) => until - (values.length - i) * step);

@@ -4,14 +4,14 @@ import {redraw} from './dom.js';
 
 /**
  * The state, as docs/live-feed.md describes it.
- * @typedef {{lag?: number, lag_ms?: number, lag_state?: 'behind' | 'stalled' | 'inactive'}} Lagging
+ * @typedef {{lag?: number, lag_since_ms?: number, lag_state?: 'behind' | 'stalled' | 'inactive'}} Lagging
  * @typedef {{degraded?: number, degraded_reason?: string}} Degraded
  * @typedef {Lagging & {rate: number, internal?: boolean}} Edge
  * @typedef {{ok: boolean, reasons: string[], warnings: string[], notes: string[], damaged: number, troubled: number}} Health
  * @typedef {{address: string, controller: boolean, up: boolean, gone_since_ms?: number, error?: string, leads: number, replicas: number,
  *   free_bytes: number, cpu: number, memory_bytes: number}} Member
  * @typedef {{partitions: number, replicas: number, internal: boolean, records: number, rate: number, offline: number, bytes: number,
- *   retention_ms: number, retention_bytes: number, compacted?: boolean}} Topic
+ *   retention_ms: number, retention_bytes: number, compacted?: boolean, remote_bytes?: number}} Topic
  * @typedef {Lagging & {kind: string, state: string, members: number, rate: number, owner?: string, topics: Record<string, Edge>}} Group
  * @typedef {Lagging & Degraded & {state: string, tasks: number, running: number, failed: number, rate: number, cpu: number,
  *   memory_bytes: number, disk_bytes: number, inputs: Record<string, Edge>, outputs: Record<string, Edge>,
