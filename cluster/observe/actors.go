@@ -5,11 +5,12 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/cluster/observe/series"
 )
 
 // actorsMeter counts what the actor runtime does.
 type actorsMeter struct {
-	kinds   *bounded[string, kindMeter]
+	kinds   *series.Bounded[string, kindMeter]
 	waiting prometheus.Gauge
 }
 
@@ -39,7 +40,7 @@ func (m *Metrics) ActorTotals() map[string]KindTotals {
 		return int64(is.GetCounter().GetValue())
 	}
 	all := map[string]KindTotals{}
-	for _, k := range m.actors.kinds.all() {
+	for _, k := range m.actors.kinds.All() {
 		all[k.kind] = KindTotals{total(k.received), total(k.restarts)}
 	}
 	return all
@@ -55,7 +56,7 @@ func newActorsMeter(r *prometheus.Registry) *actorsMeter {
 		"Messages that reached nobody: absent, queued, stale or late.", "kind", "reason")
 	return &actorsMeter{
 		waiting: gauge(r, "millstream_actors_waiting_jobs", "Blocking jobs of actors that wait for a worker."),
-		kinds: newBounded(maxKinds, func(kind string, other bool) *kindMeter {
+		kinds: series.NewBounded(maxKinds, func(kind string, other bool) *kindMeter {
 			if other {
 				kind = otherValue
 			}
@@ -71,14 +72,14 @@ func newActorsMeter(r *prometheus.Registry) *actorsMeter {
 	}
 }
 
-func (a *actorsMeter) received(kind string) { a.kinds.of(kind).received.Inc() }
+func (a *actorsMeter) received(kind string) { a.kinds.Of(kind).received.Inc() }
 
 func (a *actorsMeter) dropped(kind string, why actors.Drop, n int) {
-	a.kinds.of(kind).dropped[why].Add(float64(n))
+	a.kinds.Of(kind).dropped[why].Add(float64(n))
 }
 
-func (a *actorsMeter) restarted(kind string) { a.kinds.of(kind).restarts.Inc() }
+func (a *actorsMeter) restarted(kind string) { a.kinds.Of(kind).restarts.Inc() }
 
-func (a *actorsMeter) timedOut(kind string) { a.kinds.of(kind).timeouts.Inc() }
+func (a *actorsMeter) timedOut(kind string) { a.kinds.Of(kind).timeouts.Inc() }
 
 func (a *actorsMeter) poolWaiting(jobs int) { a.waiting.Set(float64(jobs)) }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/millstream-io/millstream/cluster/observe/appmetrics"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 )
 
@@ -28,7 +29,7 @@ var (
 	connectLast     = perConnectorTask("millstream_connect_last_record_timestamp_seconds", "When a record was last read; omitted until then.")
 	connectLag      = perConnectorTask("millstream_connect_lag_records", "Lag of the task in records; omitted if unknown.")
 	connectBehind   = perConnectorTask("millstream_connect_lag_bytes", "Lag of the task in bytes; omitted if unknown.")
-	connectDegraded = perConnectorTask("millstream_connect_degraded_records", degradedHelp, "reason")
+	connectDegraded = perConnectorTask("millstream_connect_degraded_records", appmetrics.DegradedHelp, "reason")
 	connectWarnings = perConnectorTask("millstream_connect_warnings", "Problems that do not stop the task, such as tables that differ.")
 	connectRetained = perConnectorTask("millstream_connect_retained_wal_bytes", "WAL that PostgreSQL retains for the task's slot.")
 

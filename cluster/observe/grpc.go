@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/millstream-io/millstream/cluster/gateway/grpc"
+	"github.com/millstream-io/millstream/cluster/observe/series"
 )
 
 // grpcMeter counts what the gRPC door does.
@@ -15,7 +16,7 @@ type grpcMeter struct {
 	open                    prometheus.Gauge
 	produced, fetched       prometheus.Counter
 	throttles, throttling   prometheus.Counter
-	methods                 *bounded[string, methodMeter]
+	methods                 *series.Bounded[string, methodMeter]
 	ended                   *prometheus.CounterVec
 }
 
@@ -56,7 +57,7 @@ func newGRPCMeter(r *prometheus.Registry) *grpcMeter {
 		throttling: counter(r, "millstream_grpc_throttled_seconds_total",
 			"Time that streams waited for the member's byte budget."),
 		ended: counters(r, "millstream_grpc_ended_calls_total", "Calls and streams that ended, by status.", "api", "status"),
-		methods: newBounded(maxMethods, func(method string, other bool) *methodMeter {
+		methods: series.NewBounded(maxMethods, func(method string, other bool) *methodMeter {
 			name := method[strings.LastIndexByte(method, '.')+1:]
 			if other {
 				name = otherValue
@@ -85,11 +86,11 @@ func (g *grpcMeter) Closed() {
 func (g *grpcMeter) Refused() { g.refused.Inc() }
 
 // Began implements grpc.Observer.
-func (g *grpcMeter) Began(method string) { g.methods.of(method).open.Inc() }
+func (g *grpcMeter) Began(method string) { g.methods.Of(method).open.Inc() }
 
 // Ended implements grpc.Observer.
 func (g *grpcMeter) Ended(method, status string, took time.Duration) {
-	m := g.methods.of(method)
+	m := g.methods.Of(method)
 	m.open.Dec()
 	m.took.Observe(took.Seconds())
 	g.ended.WithLabelValues(m.name, status).Inc()
@@ -108,7 +109,7 @@ func (g *grpcMeter) Throttled(took time.Duration) {
 }
 
 // Stuck implements grpc.Observer.
-func (g *grpcMeter) Stuck(method string) { g.methods.of(method).stuck.Inc() }
+func (g *grpcMeter) Stuck(method string) { g.methods.Of(method).stuck.Inc() }
 
 // Panicked implements grpc.Observer.
-func (g *grpcMeter) Panicked(method string) { g.methods.of(method).panicked.Inc() }
+func (g *grpcMeter) Panicked(method string) { g.methods.Of(method).panicked.Inc() }

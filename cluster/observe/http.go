@@ -7,12 +7,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/millstream-io/millstream/cluster/gateway/http"
+	"github.com/millstream-io/millstream/cluster/observe/series"
 )
 
 // httpMeter counts what the HTTP door does.
 type httpMeter struct {
 	answers *prometheus.CounterVec
-	routes  *bounded[string, routeMeter]
+	routes  *series.Bounded[string, routeMeter]
 	refused prometheus.Counter
 }
 
@@ -34,7 +35,7 @@ func newHTTPMeter(r *prometheus.Registry) *httpMeter {
 			"Answered requests, by HTTP status.", "route", "status"),
 		refused: counter(r, "millstream_http_refused_connections_total",
 			"Connections that were one too many."),
-		routes: newBounded(maxRoutes, func(route string, other bool) *routeMeter {
+		routes: series.NewBounded(maxRoutes, func(route string, other bool) *routeMeter {
 			if other {
 				route = otherValue
 			}
@@ -45,7 +46,7 @@ func newHTTPMeter(r *prometheus.Registry) *httpMeter {
 
 // Answered implements http.Observer.
 func (h *httpMeter) Answered(route string, status int, took time.Duration) {
-	r := h.routes.of(route)
+	r := h.routes.Of(route)
 	r.took.Add(took.Seconds())
 	h.answers.WithLabelValues(r.name, strconv.Itoa(status)).Inc()
 }

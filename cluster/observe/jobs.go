@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/millstream-io/millstream/cluster/observe/appmetrics"
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 )
 
@@ -23,7 +24,7 @@ var (
 	jobOutput   = perInstance("millstream_app_output_records_total", "Records produced to a topic.", "topic")
 	jobNodeIn   = perInstance("millstream_app_operator_in_records_total", "Records that an operator has received.", "operator")
 	jobNodeOut  = perInstance("millstream_app_operator_out_records_total", "Records that an operator has emitted.", "operator")
-	jobDegraded = perInstance("millstream_app_degraded_records", degradedHelp, "reason")
+	jobDegraded = perInstance("millstream_app_degraded_records", appmetrics.DegradedHelp, "reason")
 
 	jobTasks      = perInstance("millstream_job_tasks", "Tasks of a job instance, by state.", "state")
 	jobRestarts   = perInstance("millstream_job_task_restarts", "Crashes of the instance's current tasks.")

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/millstream-io/millstream/cluster/gateway/kafka"
+	"github.com/millstream-io/millstream/cluster/observe/series"
 )
 
 // requestSeconds are the bounds of the time that a request took: from a record that is in memory to a wait
@@ -40,7 +41,7 @@ type kafkaMeter struct {
 	open                                   prometheus.Gauge
 	payload, copied, throttles, throttling prometheus.Counter
 	closed                                 *prometheus.CounterVec
-	apis                                   *bounded[int16, apiMeter]
+	apis                                   *series.Bounded[int16, apiMeter]
 }
 
 // apiMeter is one kind of request.
@@ -76,7 +77,7 @@ func newKafkaMeter(r *prometheus.Registry) *kafkaMeter {
 			"Time that connections waited for byte credits."),
 		closed: counters(r, "millstream_kafka_closed_connections_total",
 			"Connections that ended, by cause.", "cause"),
-		apis: newBounded(len(apiNames), func(key int16, other bool) *apiMeter {
+		apis: series.NewBounded(len(apiNames), func(key int16, other bool) *apiMeter {
 			name := apiName(key, other)
 			return &apiMeter{
 				took: took.WithLabelValues(name), in: in.WithLabelValues(name), out: out.WithLabelValues(name),
@@ -116,7 +117,7 @@ func (k *kafkaMeter) Closed(c kafka.Cause) {
 
 // Answered implements kafka.Observer.
 func (k *kafkaMeter) Answered(key, _ int16, inBytes, outBytes int, took time.Duration) {
-	a := k.apis.of(key)
+	a := k.apis.Of(key)
 	a.took.Observe(took.Seconds())
 	a.in.Add(float64(inBytes))
 	a.out.Add(float64(outBytes))
@@ -135,4 +136,4 @@ func (k *kafkaMeter) Throttled(took time.Duration) {
 }
 
 // Panicked implements kafka.Observer.
-func (k *kafkaMeter) Panicked(key int16) { k.apis.of(key).panicked.Inc() }
+func (k *kafkaMeter) Panicked(key int16) { k.apis.Of(key).panicked.Inc() }

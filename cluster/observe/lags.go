@@ -1,6 +1,10 @@
 package observe
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/millstream-io/millstream/cluster/observe/appmetrics"
+)
 
 // maxLags bounds the groups that have series on one node. Further ones share a series.
 const maxLags = 2048
@@ -21,10 +25,9 @@ var (
 	groupMembers    = describe("millstream_group_members", "Consumers in a group.", "group")
 	groupLag        = describe("millstream_group_lag_records", "Records that a group has not committed or acknowledged.", "group")
 	groupLagSeconds = describe("millstream_group_lag_seconds", "Minimum time that the oldest unread record has been in the log.", "group")
-	appLag          = describe("millstream_app_lag_records", "Records after the committed offsets of an application.", "app")
 	appLagSeconds   = describe("millstream_app_lag_seconds", "Minimum time that the oldest unread record has been in the log.", "app")
 
-	lagMetrics = []*prometheus.Desc{groupInfo, groupMembers, groupLag, groupLagSeconds, appLag, appLagSeconds}
+	lagMetrics = []*prometheus.Desc{groupInfo, groupMembers, groupLag, groupLagSeconds, appmetrics.Lag, appLagSeconds}
 )
 
 func (s sink) lags(all []Lag) {
@@ -43,7 +46,7 @@ func (s sink) lags(all []Lag) {
 
 func (s sink) lag(l Lag) {
 	if l.App {
-		s.gauge(appLag, float64(l.Records), l.Group)
+		s.gauge(appmetrics.Lag, float64(l.Records), l.Group)
 		s.gauge(appLagSeconds, l.Seconds, l.Group)
 		return
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/millstream-io/millstream/cluster/observe/appmetrics"
+	"github.com/millstream-io/millstream/cluster/observe/series"
 	"github.com/millstream-io/millstream/state/objectstore"
 )
 
@@ -17,18 +19,16 @@ const (
 	// DefaultMaxPartitions is how many partitions have series of their own: about twelve each.
 	DefaultMaxPartitions = 2000
 
-	maxKinds   = 64  // actor kinds
-	maxReasons = 64  // why an input of a replica was dropped
-	maxApps    = 256 // with state, or asked for it
-	maxSubs    = 256 // sub-topologies, over all applications
-	maxWhats   = 16  // what a task tries again
-	maxRoutes  = 64  // of the HTTP door
-	maxMethods = 64  // of the gRPC door
-
-	maxAppParts = 2048 // operators and topics, over all applications
+	maxKinds   = 64 // actor kinds
+	maxReasons = 64 // why an input of a replica was dropped
+	maxRoutes  = 64 // of the HTTP door
+	maxMethods = 64 // of the gRPC door
 
 	maxScrapes = 4 // answered at the same time
 )
+
+// otherValue is the label value of whatever came after a set was full.
+const otherValue = series.Other
 
 // Options configure the metrics of a member. The zero value is useful.
 type Options struct {
@@ -47,6 +47,8 @@ type Options struct {
 // Metrics are the metrics of one member. It is safe for concurrent use. Its methods return what the other
 // packages want to be observed by.
 type Metrics struct {
+	*appmetrics.Metrics
+
 	registry *prometheus.Registry
 	log      *slog.Logger
 
@@ -59,10 +61,6 @@ type Metrics struct {
 	postgres   *postgresMeter
 	objects    objectstore.Observer
 	partitions *partitionMeters
-	tasks      *tasksMeter
-	state      *stateMeter
-	appParts   *bounded[appPart, appPart]
-	runs       appRuns
 
 	transactions *Transactions
 	streams      *Streams
@@ -79,17 +77,13 @@ func New(o Options) *Metrics {
 	}
 	r := prometheus.NewRegistry()
 	m := &Metrics{
-		registry: r, log: o.Logger,
+		Metrics: appmetrics.New(r), registry: r, log: o.Logger,
 		actors: newActorsMeter(r), engine: newEngineMeter(r), kafka: newKafkaMeter(r), http: newHTTPMeter(r),
 		grpc:       newGRPCMeter(r),
 		nats:       newNATSMeter(r),
 		postgres:   newPostgresMeter(r),
 		objects:    newObjectStoreObserver(r),
-		tasks:      newTasksMeter(r),
-		state:      newStateMeter(r),
 		partitions: newPartitionMeters(r, o.MaxPartitions),
-		appParts:   newAppParts(),
-		runs:       appRuns{running: map[string]int{}},
 
 		transactions: newTransactions(r),
 		streams:      newStreams(r),
@@ -103,7 +97,7 @@ func New(o Options) *Metrics {
 	}
 	if o.Snapshot != nil {
 		r.MustRegister(&snapshotCollector{
-			ask: o.Snapshot, partitions: m.partitions, state: m.state, transactions: m.transactions, appParts: m.appParts,
+			ask: o.Snapshot, partitions: m.partitions, apps: m.Metrics, transactions: m.transactions,
 		})
 	}
 	return m

@@ -17,6 +17,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/gateway/kafka"
+	"github.com/millstream-io/millstream/cluster/observe/appmetrics"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -229,7 +230,7 @@ func TestLabelsAreBounded(t *testing.T) {
 	most := map[string]int{
 		"kind": (maxKinds + 1) * 4, "reason": (maxKinds + 1) * 4, "api": len(apiNames), "route": maxRoutes + 1, "cause": 8,
 		"class": int(state.ClassCount),
-		"app":   (maxSubs + 1) * (maxWhats + 1), "topic": limit + 1,
+		"app":   (appmetrics.MaxSubs + 1) * (appmetrics.MaxWhats + 1), "topic": limit + 1,
 	}
 	for _, f := range own(gather(t, m.registry)) {
 		for _, l := range f.labels {

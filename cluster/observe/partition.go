@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/millstream-io/millstream/cluster/observe/series"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -15,7 +16,7 @@ import (
 // the snapshot that names them.
 type partitionMeters struct {
 	limit   int
-	reasons *bounded[string, dropMeter]
+	reasons *series.Bounded[string, dropMeter]
 
 	mu     sync.Mutex // held to come, to go and to look; never by what a replica calls
 	at     map[record.ReplicaID]*partitionMeter
@@ -26,7 +27,7 @@ type partitionMeters struct {
 // partitionMeter counts what one replica does. The fields are written by one replica's actor, but for the
 // shared meter.
 type partitionMeter struct {
-	reasons *bounded[string, dropMeter]
+	reasons *series.Bounded[string, dropMeter]
 
 	entries, batches, bytes, stalls, leaders     atomic.Uint64
 	compactions, compactRead, compactLeft, dirty atomic.Uint64
@@ -42,7 +43,7 @@ func newPartitionMeters(r *prometheus.Registry, limit int) *partitionMeters {
 		"Inputs of replicas that were of no use, over all partitions.", "reason")
 	p := &partitionMeters{
 		limit: limit, at: map[record.ReplicaID]*partitionMeter{},
-		reasons: newBounded(maxReasons, func(why string, other bool) *dropMeter {
+		reasons: series.NewBounded(maxReasons, func(why string, other bool) *dropMeter {
 			if other {
 				why = otherValue
 			}
@@ -118,4 +119,4 @@ func (m *partitionMeter) compacted(before, after int64, behind uint64) {
 	m.dirty.Store(behind)
 }
 
-func (m *partitionMeter) dropped(why string) { m.reasons.of(why).n.Inc() }
+func (m *partitionMeter) dropped(why string) { m.reasons.Of(why).n.Inc() }

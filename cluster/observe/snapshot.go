@@ -11,6 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/observe/appmetrics"
+	"github.com/millstream-io/millstream/cluster/observe/series"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -73,12 +75,14 @@ type Partition struct {
 	OpenTransactions, AbortedTransactions int // as they count for its limits
 }
 
+// State is what the database of one task has in memory.
+type State = appmetrics.State
+
 // snapshotCollector asks for a Snapshot at each scrape.
 type snapshotCollector struct {
 	ask        func() Snapshot
 	partitions *partitionMeters
-	state      *stateMeter
-	appParts   *bounded[appPart, appPart]
+	apps       *appmetrics.Metrics
 
 	transactions *Transactions
 }
@@ -150,12 +154,12 @@ func (c *snapshotCollector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		memberInfo, ready, topics, hosted, serving, leading, unlisted, hostedTasks, jobs, free, fenced, lost, ranges, erasures,
 		logStart, watermark, stable, logEnd, epoch, isLeader, entries, batches, bytes, stalls, leaders, readOnly,
-		damaged, compactions, compactRead, compactLeft, dirty, stateMemory, stateOpen, stateIdle, openTransactions, oldestTransaction,
+		damaged, compactions, compactRead, compactLeft, dirty, openTransactions, oldestTransaction,
 		openIn, abortedIn, mostOpen, mostAborted,
 	} {
 		to <- d
 	}
-	for _, d := range slices.Concat(healthMetrics, backupMetrics, connectMetrics, appMetrics, lagMetrics) {
+	for _, d := range slices.Concat(healthMetrics, backupMetrics, connectMetrics, appmetrics.Collected, lagMetrics) {
 		to <- d
 	}
 }
@@ -164,11 +168,11 @@ func (c *snapshotCollector) Describe(to chan<- *prometheus.Desc) {
 type sink chan<- prometheus.Metric
 
 func (s sink) gauge(d *prometheus.Desc, v float64, labels ...string) {
-	s <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
+	series.Sink(s).Gauge(d, v, labels...)
 }
 
 func (s sink) counter(d *prometheus.Desc, v uint64, labels ...string) {
-	s <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
+	series.Sink(s).Counter(d, v, labels...)
 }
 
 func truth(b bool) float64 {
@@ -195,7 +199,7 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	out.health(s)
 	out.backups(s.Backups)
 	c.transactions.collect(out, s.NowMs)
-	c.collectApps(out, s.Apps)
+	c.apps.CollectApps(to, s.Apps)
 	out.lags(s.Lags)
 	for _, t := range s.Connectors {
 		out.connectorTask(t, s.NowMs)
@@ -204,7 +208,7 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 		out.gauge(lost, 1, class)
 	}
 	if s.States != nil {
-		c.state.collectStates(out, s.States)
+		c.apps.CollectStates(to, s.States)
 	}
 	var n struct{ all, serving, leading, unlisted, open, aborted, erasures int }
 	meters, shared := c.partitions.now()

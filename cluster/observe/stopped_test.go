@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/observe/appmetrics"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -19,14 +20,14 @@ func TestAppsComeAndGo(t *testing.T) {
 		m.TaskMoved(id)
 		m.QueriedRow(name, true, nil)
 		reports = []app.Report{{Name: name}}
-		for i := range maxAppParts/maxApps + 1 {
+		for i := range appmetrics.MaxAppParts/appmetrics.MaxApps + 1 {
 			reports[0].Operators = append(reports[0].Operators, app.Operator{Node: fmt.Sprint(i), In: 1})
 		}
 		return stopped
 	}
 	defer run("stays")()
 	m.AppRuns("stays")()
-	for i := range maxApps + 1 {
+	for i := range appmetrics.MaxApps + 1 {
 		name := fmt.Sprint("q", i)
 		stopped := run(name)
 		if sum(t, m, "millstream_app_operator_in_records_total", "app="+name) != float64(len(reports[0].Operators)) {
@@ -35,10 +36,10 @@ func TestAppsComeAndGo(t *testing.T) {
 		stopped()
 	}
 	for _, name := range []string{"millstream_task_steps_total", "millstream_task_moves_total", "millstream_query_rows_total"} {
-		if stays, last := sum(t, m, name, "app=stays"), sum(t, m, name, fmt.Sprint("app=q", maxApps)); stays != 1 || last != 1 {
+		if stays, last := sum(t, m, name, "app=stays"), sum(t, m, name, fmt.Sprint("app=q", appmetrics.MaxApps)); stays != 1 || last != 1 {
 			t.Errorf("%s: %v for the one that runs, %v for the last", name, stays, last)
 		}
-		if all := sum(t, m, name); all != 1+keptStopped {
+		if all := sum(t, m, name); all != 1+appmetrics.KeptStopped {
 			t.Errorf("%s tells of %v applications", name, all)
 		}
 	}

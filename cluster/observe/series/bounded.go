@@ -1,4 +1,4 @@
-package observe
+package series
 
 import (
 	"maps"
@@ -6,13 +6,13 @@ import (
 	"sync/atomic"
 )
 
-// otherValue stands for the label values that came after a set was full. No topic, application or kind is
+// Other stands for the label values that came after a set was full. No topic, application or kind is
 // named so.
-const otherValue = "(other)"
+const Other = "(other)"
 
-// bounded gives each key an entry of its own, up to a limit; later keys share one. Reading takes no lock and
+// Bounded gives each key an entry of its own, up to a limit; later keys share one. Reading takes no lock and
 // does not allocate: the map is replaced when it grows.
-type bounded[K comparable, V any] struct {
+type Bounded[K comparable, V any] struct {
 	limit int
 	make  func(k K, other bool) *V
 
@@ -22,22 +22,23 @@ type bounded[K comparable, V any] struct {
 	other *V         // made when it is first needed; under mu
 }
 
-func newBounded[K comparable, V any](limit int, build func(k K, other bool) *V) *bounded[K, V] {
-	b := &bounded[K, V]{limit: limit, make: build}
+// NewBounded returns an empty set. build makes an entry, with other for the shared one.
+func NewBounded[K comparable, V any](limit int, build func(k K, other bool) *V) *Bounded[K, V] {
+	b := &Bounded[K, V]{limit: limit, make: build}
 	b.at.Store(&map[K]*V{})
 	return b
 }
 
-// of returns the entry of a key. It is never nil, and stays the same until it is dropped.
-func (b *bounded[K, V]) of(k K) *V {
+// Of returns the entry of a key. It is never nil, and stays the same until it is dropped.
+func (b *Bounded[K, V]) Of(k K) *V {
 	if v := (*b.at.Load())[k]; v != nil {
 		return v
 	}
 	return b.add(k)
 }
 
-// all are the entries that there are, the shared one last.
-func (b *bounded[K, V]) all() []*V {
+// All are the entries that there are, the shared one last.
+func (b *Bounded[K, V]) All() []*V {
 	var all []*V
 	for _, v := range *b.at.Load() {
 		all = append(all, v)
@@ -50,8 +51,8 @@ func (b *bounded[K, V]) all() []*V {
 	return all
 }
 
-// drop gives the places of some keys back.
-func (b *bounded[K, V]) drop(gone func(K) bool) {
+// Drop gives the places of some keys back.
+func (b *Bounded[K, V]) Drop(gone func(K) bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	left := maps.Clone(*b.at.Load())
@@ -59,7 +60,7 @@ func (b *bounded[K, V]) drop(gone func(K) bool) {
 	b.at.Store(&left)
 }
 
-func (b *bounded[K, V]) add(k K) *V {
+func (b *Bounded[K, V]) add(k K) *V {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := *b.at.Load()

@@ -1,4 +1,4 @@
-package observe
+package appmetrics
 
 import (
 	"fmt"
@@ -7,9 +7,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/observe/series"
 )
 
-const degradedHelp = "Records recently dropped, skipped or dead-lettered, with the last reason; omitted after an hour without any."
+// DegradedHelp is the help text of the metrics of degraded applications and connectors.
+const DegradedHelp = "Records recently dropped, skipped or dead-lettered, with the last reason; omitted after an hour without any."
 
 // maxWatermarks bounds the tasks that have series of their own.
 const maxWatermarks = 2048
@@ -24,41 +26,47 @@ var (
 	appNodeIn  = describe("millstream_app_operator_in_records_total", "Records that an operator has received.", "app", "operator")
 	appNodeOut = describe("millstream_app_operator_out_records_total", "Records that an operator has emitted.", "app", "operator")
 
-	appDegraded   = describe("millstream_app_degraded_records", degradedHelp, "app", "reason")
+	appDegraded   = describe("millstream_app_degraded_records", DegradedHelp, "app", "reason")
 	taskWatermark = describe("millstream_task_watermark_timestamp_seconds", "Watermark of a task; omitted until it has one.", "app", "task")
 	taskHeld      = describe("millstream_task_watermark_hold_info", "Always 1; says which input holds the watermark of a task back.",
 		"app", "task", "input", "reason")
 
-	appMetrics = []*prometheus.Desc{
+	taskBusy         = describe("millstream_task_busy_ratio", "Share of the last half minute in which a task's operators ran.", "app", "task")
+	taskBackpressure = describe("millstream_task_backpressure_ratio",
+		"Share of the last half minute in which a task could take no record, with the main cause; omitted if 0.", "app", "task", "cause")
+
+	// Collected lists the metrics of CollectApps and CollectStates.
+	Collected = []*prometheus.Desc{
 		appCPU, appMemory, appDisk, appInput, appOutput, appNodeIn, appNodeOut, appDegraded, taskWatermark, taskHeld,
+		taskBusy, taskBackpressure, stateMemory, stateOpen, stateIdle,
 	}
 )
 
 // appPart is the labels of an operator or a topic of an application.
 type appPart struct{ app, name string }
 
-func newAppParts() *bounded[appPart, appPart] {
-	return newBounded(maxAppParts, func(p appPart, other bool) *appPart {
+func newAppParts() *series.Bounded[appPart, appPart] {
+	return series.NewBounded(MaxAppParts, func(p appPart, other bool) *appPart {
 		if other {
-			p = appPart{otherValue, otherValue}
+			p = appPart{series.Other, series.Other}
 		}
 		p.name = strings.ToValidUTF8(p.name, "?") // operator names are arbitrary bytes
 		return &p
 	})
 }
 
-// collectApps emits the counters of applications. Series beyond the limits are aggregated.
-func (c *snapshotCollector) collectApps(out sink, reports []app.Report) {
-	type series struct {
+// CollectApps emits the counters of applications. Series beyond the limits are aggregated.
+func (m *Metrics) CollectApps(out series.Sink, reports []app.Report) {
+	type labels struct {
 		of *prometheus.Desc
 		appPart
 	}
-	sums, usage := map[series]int64{}, map[string]*app.Report{}
+	sums, usage := map[labels]int64{}, map[string]*app.Report{}
 	add := func(d *prometheus.Desc, of, name string, records int64) {
-		sums[series{d, *c.appParts.of(appPart{of, name})}] += records
+		sums[labels{d, *m.appParts.Of(appPart{of, name})}] += records
 	}
 	for _, r := range reports {
-		label := c.state.apps.of(r.Name).app
+		label := m.state.apps.Of(r.Name).app
 		if usage[label] == nil {
 			usage[label] = &app.Report{}
 		}
@@ -76,19 +84,20 @@ func (c *snapshotCollector) collectApps(out sink, reports []app.Report) {
 	}
 	for label, r := range usage {
 		out <- prometheus.MustNewConstMetric(appCPU, prometheus.CounterValue, r.Usage.CPUSeconds, label)
-		out.gauge(appMemory, float64(r.Usage.MemoryBytes), label)
-		out.gauge(appDisk, float64(r.Usage.DiskBytes), label)
+		out.Gauge(appMemory, float64(r.Usage.MemoryBytes), label)
+		out.Gauge(appDisk, float64(r.Usage.DiskBytes), label)
 		if r.Degraded.Records > 0 {
-			out.gauge(appDegraded, float64(r.Degraded.Records), label, r.Degraded.Reason)
+			out.Gauge(appDegraded, float64(r.Degraded.Records), label, r.Degraded.Reason)
 		}
 	}
-	out.watermarks(reports)
+	watermarks(out, reports)
+	loads(out, reports)
 	for s, records := range sums {
-		out.counter(s.of, uint64(records), s.app, s.name)
+		out.Counter(s.of, uint64(records), s.app, s.name)
 	}
 }
 
-func (s sink) watermarks(reports []app.Report) {
+func watermarks(s series.Sink, reports []app.Report) {
 	room := maxWatermarks
 	for _, r := range reports {
 		for _, t := range r.Tasks {
@@ -97,12 +106,25 @@ func (s sink) watermarks(reports []app.Report) {
 			}
 			room--
 			if t.Clock.StreamTimeMs != 0 {
-				s.gauge(taskWatermark, float64(t.Clock.StreamTimeMs)/1000, r.Name, t.Task)
+				s.Gauge(taskWatermark, float64(t.Clock.StreamTimeMs)/1000, r.Name, t.Task)
 			}
 			if h := t.Clock.HeldBy; h != nil && h.Topic != "" {
-				s.gauge(taskHeld, 1, r.Name, t.Task, fmt.Sprintf("%s/%d", h.Topic, h.Partition), h.Reason)
+				s.Gauge(taskHeld, 1, r.Name, t.Task, fmt.Sprintf("%s/%d", h.Topic, h.Partition), h.Reason)
 			} else if h != nil {
-				s.gauge(taskHeld, 1, r.Name, t.Task, h.App, h.Reason)
+				s.Gauge(taskHeld, 1, r.Name, t.Task, h.App, h.Reason)
+			}
+		}
+	}
+}
+
+func loads(s series.Sink, reports []app.Report) {
+	room := maxWatermarks
+	for _, r := range reports {
+		for _, t := range r.Tasks[:min(room, len(r.Tasks))] {
+			room--
+			s.Gauge(taskBusy, t.Load.Busy, r.Name, t.Task)
+			if t.Load.Backpressure > 0 {
+				s.Gauge(taskBackpressure, t.Load.Backpressure, r.Name, t.Task, t.Load.Cause)
 			}
 		}
 	}

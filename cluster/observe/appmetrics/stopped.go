@@ -1,4 +1,4 @@
-package observe
+package appmetrics
 
 import (
 	"slices"
@@ -7,9 +7,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// keptStopped is how many applications keep their series after they have stopped. Each SQL query is an application with a new
+// KeptStopped is how many applications keep their series after they have stopped. Each SQL query is an application with a new
 // name, so stopped ones would use up the label limit.
-const keptStopped = 16
+const KeptStopped = 16
 
 // appRuns knows which applications run, and which have stopped.
 type appRuns struct {
@@ -35,7 +35,7 @@ func (m *Metrics) AppRuns(app string) (stopped func()) {
 		}
 		delete(r.running, app)
 		r.stopped = append(r.stopped, app)
-		if len(r.stopped) > keptStopped {
+		if len(r.stopped) > KeptStopped {
 			m.forgetApp(r.stopped[0])
 			r.stopped = r.stopped[1:]
 		}
@@ -43,9 +43,9 @@ func (m *Metrics) AppRuns(app string) (stopped func()) {
 }
 
 func (m *Metrics) forgetApp(app string) {
-	m.state.apps.drop(func(name string) bool { return name == app })
-	m.appParts.drop(func(p appPart) bool { return p.app == app })
-	m.tasks.subs.drop(func(s subtopology) bool { return s.app == app })
+	m.state.apps.Drop(func(name string) bool { return name == app })
+	m.appParts.Drop(func(p appPart) bool { return p.app == app })
+	m.tasks.subs.Drop(func(s subtopology) bool { return s.app == app })
 	for _, v := range m.tasks.all {
 		v.DeletePartialMatch(prometheus.Labels{"app": app})
 	}

@@ -1,10 +1,11 @@
-package observe
+package appmetrics
 
 import (
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/millstream-io/millstream/cluster/observe/series"
 	"github.com/millstream-io/millstream/state/engine/statedb"
 )
 
@@ -16,7 +17,9 @@ type State struct {
 }
 
 // stateMeter counts what applications do with their state, each application as a whole.
-type stateMeter struct{ apps *bounded[string, appState] }
+type stateMeter struct {
+	apps *series.Bounded[string, appState]
+}
 
 // appState is one application.
 type appState struct {
@@ -29,9 +32,9 @@ type appState struct {
 var _ prometheus.Collector = (*stateMeter)(nil)
 
 func newStateMeter(r *prometheus.Registry) *stateMeter {
-	s := &stateMeter{newBounded(maxApps, func(app string, other bool) *appState {
+	s := &stateMeter{series.NewBounded(MaxApps, func(app string, other bool) *appState {
 		if other {
-			app = otherValue
+			app = series.Other
 		}
 		return &appState{app: app}
 	})}
@@ -40,11 +43,11 @@ func newStateMeter(r *prometheus.Registry) *stateMeter {
 }
 
 // State is what the state databases of an application's tasks count in.
-func (m *Metrics) State(app string) *statedb.Counts { return &m.state.apps.of(app).counts }
+func (m *Metrics) State(app string) *statedb.Counts { return &m.state.apps.Of(app).counts }
 
 // QueriedRow counts a query for one row of an application that runs here.
 func (m *Metrics) QueriedRow(app string, found bool, err error) {
-	a := m.state.apps.of(app)
+	a := m.state.apps.Of(app)
 	a.rowQueries.Add(1)
 	if found {
 		a.queriedRows.Add(1)
@@ -56,7 +59,7 @@ func (m *Metrics) QueriedRow(app string, found bool, err error) {
 
 // QueriedPage counts a query for a page of rows of an application that runs here.
 func (m *Metrics) QueriedPage(app string, rows int, err error) {
-	a := m.state.apps.of(app)
+	a := m.state.apps.Of(app)
 	a.pageQueries.Add(1)
 	a.queriedRows.Add(uint64(rows))
 	if err != nil {
@@ -95,31 +98,31 @@ func (s *stateMeter) Describe(to chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (s *stateMeter) Collect(to chan<- prometheus.Metric) {
-	out := sink(to)
-	for _, a := range s.apps.all() {
+	out := series.Sink(to)
+	for _, a := range s.apps.All() {
 		c := &a.counts
 		hits := c.CacheHits.Load() // before the sum that they are part of
-		out.counter(stateHits, hits, a.app)
-		out.counter(stateGets, c.Gets.Load(), a.app)
-		out.counter(stateWalks, c.Walks.Load(), a.app)
-		out.counter(stateFlush, c.Applies.Load(), a.app)
-		out.counter(stateRows, c.Rows.Load(), a.app)
-		out.counter(stateBytes, c.Bytes.Load(), a.app)
-		out.counter(stateRests, c.Rests.Load(), a.app)
-		out.counter(stateWakes, c.Wakes.Load(), a.app)
-		out.counter(queryCalls, a.rowQueries.Load(), a.app, "row")
-		out.counter(queryCalls, a.pageQueries.Load(), a.app, "page")
-		out.counter(queryFailed, a.failedQueries.Load(), a.app)
-		out.counter(queryRows, a.queriedRows.Load(), a.app)
+		out.Counter(stateHits, hits, a.app)
+		out.Counter(stateGets, c.Gets.Load(), a.app)
+		out.Counter(stateWalks, c.Walks.Load(), a.app)
+		out.Counter(stateFlush, c.Applies.Load(), a.app)
+		out.Counter(stateRows, c.Rows.Load(), a.app)
+		out.Counter(stateBytes, c.Bytes.Load(), a.app)
+		out.Counter(stateRests, c.Rests.Load(), a.app)
+		out.Counter(stateWakes, c.Wakes.Load(), a.app)
+		out.Counter(queryCalls, a.rowQueries.Load(), a.app, "row")
+		out.Counter(queryCalls, a.pageQueries.Load(), a.app, "page")
+		out.Counter(queryFailed, a.failedQueries.Load(), a.app)
+		out.Counter(queryRows, a.queriedRows.Load(), a.app)
 	}
 }
 
-// collectStates tells what the databases of each application have in memory, by the labels that their counters have.
-func (s *stateMeter) collectStates(out sink, each func(yield func(State) bool)) {
+// CollectStates tells what the databases of each application have in memory, by the labels that their counters have.
+func (m *Metrics) CollectStates(out series.Sink, each func(yield func(State) bool)) {
 	type sum struct{ bytes, open, resting int64 }
 	sums := map[string]*sum{}
 	for d := range each {
-		app := s.apps.of(d.App).app
+		app := m.state.apps.Of(d.App).app
 		if sums[app] == nil {
 			sums[app] = &sum{}
 		}
@@ -130,8 +133,8 @@ func (s *stateMeter) collectStates(out sink, each func(yield func(State) bool)) 
 		}
 	}
 	for app, n := range sums {
-		out.gauge(stateMemory, float64(n.bytes), app)
-		out.gauge(stateOpen, float64(n.open), app)
-		out.gauge(stateIdle, float64(n.resting), app)
+		out.Gauge(stateMemory, float64(n.bytes), app)
+		out.Gauge(stateOpen, float64(n.open), app)
+		out.Gauge(stateIdle, float64(n.resting), app)
 	}
 }

@@ -1,4 +1,4 @@
-package observe
+package appmetrics
 
 import (
 	"strconv"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/millstream-io/millstream/cluster/observe/series"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
@@ -20,13 +21,13 @@ type subtopology struct {
 
 // tasksMeter counts what stream tasks do.
 type tasksMeter struct {
-	subs    *bounded[subtopology, subMeter]
+	subs    *series.Bounded[subtopology, subMeter]
 	all     []*prometheus.CounterVec
 	retried *prometheus.CounterVec
 	skipped *prometheus.CounterVec
 	moved   *prometheus.CounterVec
 	fenced  *prometheus.CounterVec
-	whats   *bounded[string, string]
+	whats   *series.Bounded[string, string]
 }
 
 // subMeter is one sub-topology.
@@ -41,8 +42,10 @@ type subMeter struct {
 func newTasksMeter(r *prometheus.Registry) *tasksMeter {
 	var all []*prometheus.CounterVec
 	bySub := func(name, help string, labels ...string) *prometheus.CounterVec {
-		all = append(all, counters(r, name, help, append([]string{"app", "subtopology"}, labels...)...))
-		return all[len(all)-1]
+		v := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, append([]string{"app", "subtopology"}, labels...))
+		r.MustRegister(v)
+		all = append(all, v)
+		return v
 	}
 	steps := bySub("millstream_task_steps_total", "Steps that tasks took.")
 	taken := bySub("millstream_task_taken_records_total", "Records taken from inputs.")
@@ -60,16 +63,16 @@ func newTasksMeter(r *prometheus.Registry) *tasksMeter {
 	fenced := bySub("millstream_task_fenced_total", "Writes, commits and trims refused because their task had moved on.", "call")
 	return &tasksMeter{
 		all: all, skipped: skipped, retried: retried, moved: moved, fenced: fenced,
-		whats: newBounded(maxWhats, func(what string, other bool) *string {
+		whats: series.NewBounded(MaxWhats, func(what string, other bool) *string {
 			if other {
-				what = otherValue
+				what = series.Other
 			}
 			return &what
 		}),
-		subs: newBounded(maxSubs, func(k subtopology, other bool) *subMeter {
+		subs: series.NewBounded(MaxSubs, func(k subtopology, other bool) *subMeter {
 			s := &subMeter{app: k.app, sub: strconv.Itoa(k.sub)}
 			if other {
-				s.app, s.sub = otherValue, ""
+				s.app, s.sub = series.Other, ""
 			}
 			s.steps, s.taken = steps.WithLabelValues(s.app, s.sub), taken.WithLabelValues(s.app, s.sub)
 			s.written, s.resets = written.WithLabelValues(s.app, s.sub), resets.WithLabelValues(s.app, s.sub)
@@ -84,7 +87,7 @@ func newTasksMeter(r *prometheus.Registry) *tasksMeter {
 	}
 }
 
-func (t *tasksMeter) of(id task.ID) *subMeter { return t.subs.of(subtopology{id.App, id.Sub}) }
+func (t *tasksMeter) of(id task.ID) *subMeter { return t.subs.Of(subtopology{id.App, id.Sub}) }
 
 // TaskMoved counts a task that has come from another member.
 func (m *Metrics) TaskMoved(id task.ID) {
@@ -143,7 +146,7 @@ func (o taskObserver) Reset(id task.ID, topic string, from, to record.Offset) {
 // is.
 func (o taskObserver) Retried(id task.ID, what string, err error) {
 	call, _, _ := strings.Cut(what, " ")
-	o.meter.retried.WithLabelValues(o.sub.app, o.sub.sub, *o.meter.whats.of(call)).Inc()
+	o.meter.retried.WithLabelValues(o.sub.app, o.sub.sub, *o.meter.whats.Of(call)).Inc()
 	if o.next != nil {
 		o.next.Retried(id, what, err)
 	}
@@ -182,7 +185,7 @@ func (o taskObserver) Late(id task.ID, n *plan.Node) {
 
 // Skipped implements task.Observer.
 func (o taskObserver) Skipped(id task.ID, n *plan.Node, why string) {
-	o.meter.skipped.WithLabelValues(o.sub.app, o.sub.sub, *o.meter.whats.of(why)).Inc()
+	o.meter.skipped.WithLabelValues(o.sub.app, o.sub.sub, *o.meter.whats.Of(why)).Inc()
 	if o.next != nil {
 		o.next.Skipped(id, n, why)
 	}
