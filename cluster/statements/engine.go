@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/internal/reconcile"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql/format"
@@ -33,7 +33,8 @@ type Engine struct {
 
 	read     atomic.Pointer[catalog]  // the newest one that was read
 	compiled atomic.Pointer[compiled] // what the reconciler has published
-	active   map[string]*run          // by application; only the reconciler's mailbox uses it
+
+	reconciler *reconcile.Reconciler
 
 	staleReports chan *hosted
 
@@ -45,7 +46,7 @@ type Engine struct {
 // New returns an engine that runs nothing until Start. The caller must call Stop.
 func New(c Config, p Ports) *Engine {
 	c.Limits = c.Limits.withDefaults()
-	e := &Engine{config: c, ports: p, formats: format.BuiltIn(), sessions: transient.New(c.Limits.Limits), active: map[string]*run{}}
+	e := &Engine{config: c, ports: p, formats: format.BuiltIn(), sessions: transient.New(c.Limits.Limits)}
 	if c.Formats != nil {
 		maps.Copy(e.formats, c.Formats(p.Registry))
 	}
@@ -53,7 +54,7 @@ func New(c Config, p Ports) *Engine {
 	e.staleReports = make(chan *hosted)
 	e.compiled.Store(&compiled{})
 	e.life, e.end = context.WithCancel(context.Background())
-	p.System.Register(actors.Kind{Name: reconcilerKind, New: e.newReconciler, Restart: reconcilerRestarts})
+	e.reconciler = e.newReconciler()
 	return e
 }
 
@@ -65,11 +66,9 @@ func (e *Engine) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	reconciler, err := e.ports.System.Activate(reconcilerKind, reconcilerName, 1)
-	if err != nil {
+	if err := e.reconciler.Start(); err != nil {
 		return err
 	}
-	e.runs.Go(func() { e.forwardChanges(reconciler) })
 	e.runs.Go(e.maintain)
 	e.runs.Go(e.renewReports)
 	return nil
@@ -79,10 +78,10 @@ func (e *Engine) Start(ctx context.Context) error {
 // owns the engine calls it.
 func (e *Engine) Stop() (wait func()) {
 	e.end()
-	stopped := e.ports.System.Stop(reconcilerKind, reconcilerName)
+	awaitQueries := e.reconciler.Stop()
 	return func() {
 		e.sessions.Close()
-		<-stopped // no run starts after this
+		awaitQueries()
 		e.runs.Wait()
 	}
 }

@@ -24,7 +24,7 @@ type panickingFormat struct {
 }
 
 func (f *panickingFormat) Writer(s format.Spec) (format.Writer, error) {
-	if f.broken.Load() && bytes.Contains(debug.Stack(), []byte("(*reconciler)")) {
+	if f.broken.Load() && bytes.Contains(debug.Stack(), []byte("desiredRuns")) {
 		f.panics.Add(1)
 		panic("a bug in a format")
 	}
