@@ -1,0 +1,16 @@
+// Package dispatch carries batches from the tasks of any node to the workers connected to any node, and their results back.
+//
+//	Run → the node with the most free capacity → (link → actor) → pool: wait for a credit → session → worker
+//	worker → session: decode, CheckResult → pool: free the credit → (link) → Run returns
+//
+// Workers are grouped by generation, a random number that stands for one version of one application. Each node announces the capacity
+// of its generations to the others. pool and CheckResult are pure; the goroutines of tasks and streams call pool under one lock.
+//
+// Invariants:
+//   - Each request gets exactly one response, and a result in it has passed CheckResult.
+//   - A worker has at most as many batches as it has asked for, and a batch waits at a node for queueTime at most. So memory is bounded
+//     by what the tasks have in flight.
+//   - Only a worker's own goroutines wait for its stream.
+//
+// It must not know definitions, ACLs or error policies.
+package dispatch

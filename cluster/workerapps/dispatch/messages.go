@@ -1,0 +1,94 @@
+package dispatch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// Reported usage beyond these bounds is ignored, so that sums stay finite.
+const (
+	maxCPUSeconds    = 1e12
+	maxResidentBytes = 1 << 48
+)
+
+const maxLogRunes = 4 << 10
+
+type cpuSample struct {
+	at      time.Time
+	seconds float64
+}
+
+// Violation is the error that ends the stream of a worker that does not follow the protocol.
+func Violation(err error) error {
+	return fault.New(fault.InvalidRequest, "protocol violation: %v", err).WithHint("see docs/worker-protocol.md")
+}
+
+// take handles one message of the worker. It ignores kinds that a later protocol may add.
+func (s *session) take(b []byte) error {
+	m, err := Decode(b)
+	if err != nil {
+		return Violation(err)
+	}
+	s.heard = time.Now()
+	switch m := m.Kind.(type) {
+	case *apiv1.WorkRequest_Result:
+		return s.takeResult(m.Result)
+	case *apiv1.WorkRequest_Register:
+		return Violation(errors.New("the worker has registered twice"))
+	case *apiv1.WorkRequest_Heartbeat:
+		s.takeHeartbeat(m.Heartbeat)
+	case *apiv1.WorkRequest_Drain:
+		s.drain(nil)
+	case *apiv1.WorkRequest_Log:
+		s.log.Log(context.Background(), logLevels[m.Log.Level], "worker log", "text", fmt.Sprintf("%.*s", maxLogRunes, m.Log.Text))
+	}
+	s.messages, s.bytes = s.messages+1, s.bytes+len(b)
+	return nil
+}
+
+// logLevels yields info for any other name.
+var logLevels = map[string]slog.Level{"debug": slog.LevelDebug, "warn": slog.LevelWarn, "error": slog.LevelError}
+
+func (s *session) takeResult(r *apiv1.WorkResult) error {
+	s.d.mu.Lock()
+	j := s.credits.find(r.BatchId)
+	s.d.mu.Unlock()
+	if j == nil {
+		return Violation(fmt.Errorf("a result names batch %d, which the worker does not have", r.BatchId))
+	}
+	actors, err := CheckResult(j.Batch, r)
+	if err != nil {
+		return Violation(err)
+	}
+	s.d.mu.Lock()
+	defer s.d.mu.Unlock()
+	for i := range actors {
+		s.report.Messages += int64(actors[i].Handled)
+	}
+	s.credits.finish(s.heard, j)
+	j.done(Response{Result: r, Took: s.heard.Sub(j.assigned)})
+	step(s.pool)
+	return nil
+}
+
+func (s *session) takeHeartbeat(h *apiv1.WorkerHeartbeat) {
+	plausible := h.CpuSeconds >= 0 && h.CpuSeconds < maxCPUSeconds && h.ResidentBytes >= 0 && h.ResidentBytes < maxResidentBytes
+	if !plausible {
+		return
+	}
+	s.d.mu.Lock()
+	defer s.d.mu.Unlock()
+	s.report.CPUSeconds, s.report.MemoryBytes = h.CpuSeconds, h.ResidentBytes
+	if elapsed := s.heard.Sub(s.sample.at); elapsed >= HeartbeatInterval/2 {
+		if !s.sample.at.IsZero() {
+			s.report.CPUCores = max(0, h.CpuSeconds-s.sample.seconds) / elapsed.Seconds()
+		}
+		s.sample = cpuSample{s.heard, h.CpuSeconds}
+	}
+}

@@ -1,0 +1,126 @@
+package dispatch
+
+import (
+	"slices"
+	"time"
+)
+
+// queueTime is how long a batch waits for a credit before its task chooses a node again.
+const queueTime = 2 * time.Second
+
+// job is a request at the node of the workers.
+type job struct {
+	Request
+	queued   time.Time
+	assigned time.Time
+	started  time.Time      // when it became its worker's oldest batch, or else when it was assigned
+	done     func(Response) // does not block
+}
+
+// created is when the job's task first asked for a worker, by this node's clock.
+func (j *job) created() time.Time { return j.queued.Add(-j.Waited) }
+
+// credits is the flow control of one worker.
+type credits struct {
+	limit    int
+	inFlight []*job // oldest first
+	draining bool
+	send     func(*job) // does not block
+}
+
+func (w *credits) accepts(j *job) bool {
+	if w.draining || len(w.inFlight) >= w.limit {
+		return false
+	}
+	return len(w.inFlight) == 0 || !j.Alone && !w.inFlight[0].Alone
+}
+
+func (w *credits) find(batch uint64) *job {
+	if i := slices.IndexFunc(w.inFlight, func(j *job) bool { return j.Batch.Id == batch }); i >= 0 {
+		return w.inFlight[i]
+	}
+	return nil
+}
+
+// finish frees the credit of j. A worker may handle its batches one by one, so the time of the next begins only now.
+func (w *credits) finish(now time.Time, j *job) {
+	i := slices.Index(w.inFlight, j)
+	w.inFlight = slices.Delete(w.inFlight, i, i+1)
+	if i == 0 && len(w.inFlight) > 0 {
+		w.inFlight[0].started = now
+	}
+}
+
+// overdue returns the batch that has exceeded its timeout, or nil.
+func (w *credits) overdue(now time.Time) *job {
+	if len(w.inFlight) > 0 && now.Sub(w.inFlight[0].started) > w.inFlight[0].Timeout {
+		return w.inFlight[0]
+	}
+	return nil
+}
+
+// pool assigns the batches of one generation to its workers on this node.
+type pool struct {
+	workers []*credits // the one that has had no batch for longest comes first
+	queue   []*job     // by creation, so a batch that asks again keeps its place
+}
+
+type assignment struct {
+	job *job
+	to  *credits
+}
+
+// capacity is the number of batches that the workers take at a time.
+func (p *pool) capacity() (n int) {
+	for _, w := range p.workers {
+		if !w.draining {
+			n += w.limit
+		}
+	}
+	return n
+}
+
+func (p *pool) enqueue(j *job) {
+	i := len(p.queue)
+	for i > 0 && p.queue[i-1].created().After(j.created()) {
+		i--
+	}
+	p.queue = slices.Insert(p.queue, i, j)
+}
+
+func (p *pool) remove(w *credits) {
+	p.workers = slices.DeleteFunc(p.workers, func(other *credits) bool { return other == w })
+}
+
+// step assigns queued batches in order, and gives up those that should look for a worker elsewhere.
+func (p *pool) step(now time.Time) (assigned []assignment, returned []*job) {
+	for len(p.queue) > 0 {
+		j := p.queue[0]
+		w := p.leastBusy(j)
+		if w == nil {
+			break
+		}
+		j.assigned, j.started = now, now
+		w.inFlight, p.queue = append(w.inFlight, j), slices.Delete(p.queue, 0, 1)
+		p.remove(w)
+		p.workers, assigned = append(p.workers, w), append(assigned, assignment{j, w})
+	}
+	empty := p.capacity() == 0
+	p.queue = slices.DeleteFunc(p.queue, func(j *job) bool {
+		expired := empty || now.Sub(j.queued) >= queueTime
+		if expired {
+			returned = append(returned, j)
+		}
+		return expired
+	})
+	return assigned, returned
+}
+
+func (p *pool) leastBusy(j *job) (best *credits) {
+	for _, w := range p.workers {
+		if w.accepts(j) && (best == nil || len(w.inFlight) < len(best.inFlight)) {
+			best = w
+		}
+	}
+	return best
+}

@@ -1,0 +1,265 @@
+package dispatch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/app"
+	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
+	"github.com/millstream-io/millstream/proto/api/wire"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// The limits of a worker.
+const (
+	HeartbeatInterval = time.Second
+	SessionTimeout    = 30 * time.Second // of a worker without batches; one with batches has their timeout
+	MaxInFlight       = 64
+
+	maxWorkers   = 256             // of one application on one node
+	closingGrace = 2 * time.Second // for the results of a worker whose node is closing
+
+	// After this many messages other than results, or their bytes, a worker's stream is not read until the next tick.
+	tickInterval    = 250 * time.Millisecond
+	messagesPerTick = 250
+	bytesPerTick    = 1 << 20
+)
+
+// Stream is the connection to a worker. Recv and Send may block until the stream ends, which it does when Serve has returned.
+type Stream interface {
+	// Recv returns the next WorkRequest, still encoded.
+	Recv() ([]byte, error)
+	Send(*apiv1.WorkResponse) error
+	// Spawn runs f on a goroutine that the stream's owner waits for. The channel gets its result.
+	Spawn(f func() error) <-chan error
+	// Closing is closed when the node begins to close.
+	Closing() <-chan struct{}
+}
+
+// Registration is a worker that has been admitted.
+type Registration struct {
+	App, Version, Name, Runtime string
+	Generation                  uint64
+	InFlight                    int
+	Response                    *apiv1.WorkerRegistered
+
+	// Retired is closed when the worker must drain. Reason then returns the error that ends its stream.
+	Retired <-chan struct{}
+	Reason  func() error
+}
+
+// session serves one worker. The dispatcher's lock guards pool, credits and report; the rest belongs to the goroutine of Serve.
+type session struct {
+	Registration
+	d   *Dispatcher
+	log *slog.Logger
+	out chan *apiv1.WorkResponse
+
+	pool    *pool
+	credits credits
+	report  app.Worker
+
+	ending          error // with which the stream ends after a drain
+	heard, beat     time.Time
+	sample          cpuSample
+	messages, bytes int // that count against the limits of a tick
+}
+
+// Serve sends batches to a worker until it has drained or is lost, and returns the error that ends its stream.
+func (d *Dispatcher) Serve(ctx context.Context, r Registration, stream Stream) (err error) {
+	now := time.Now()
+	s := &session{
+		Registration: r, d: d, log: d.o.Logger.With("app", r.App, "worker", r.Name, "version", r.Version), heard: now, beat: now,
+		out:    make(chan *apiv1.WorkResponse, r.InFlight+3), // also the registration, a heartbeat and a drain
+		report: app.Worker{Name: r.Name, Version: r.Version, Runtime: r.Runtime, Node: d.o.Self, ConnectedMs: d.o.Now().UnixMilli()},
+	}
+	s.credits = credits{limit: r.InFlight, send: func(j *job) { s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Batch{Batch: j.Batch}}) }}
+	s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Registered{Registered: r.Response}})
+	if err := s.join(); err != nil {
+		return err
+	}
+	defer func() {
+		if lost := s.leave(err); lost > 0 {
+			s.log.Warn("worker lost", "batches", lost, "err", err)
+		} else {
+			s.log.Info("worker disconnected", "err", err)
+		}
+	}()
+	s.log.Info("worker connected", "runtime", r.Runtime)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	return s.run(ctx, stream)
+}
+
+// send does not block. The channel is full only if a worker guesses the ids of batches that it has not read, and it then times out.
+func (s *session) send(m *apiv1.WorkResponse) {
+	select {
+	case s.out <- m:
+	default:
+	}
+}
+
+func (s *session) run(ctx context.Context, stream Stream) (err error) {
+	received := make(chan []byte)
+	reading := stream.Spawn(func() error { return read(ctx, stream, received) })
+	writing := stream.Spawn(func() error { return write(ctx, stream, s.out) })
+	ticker := time.NewTicker(tickInterval)
+	defer ticker.Stop()
+	retired, closing := s.Retired, stream.Closing()
+	var graceOver <-chan time.Time
+	for err == nil {
+		if s.drained() {
+			return s.ending
+		}
+		next := received
+		if s.messages >= messagesPerTick || s.bytes >= bytesPerTick {
+			next = nil
+		}
+		select {
+		case b := <-next:
+			err = s.take(b)
+		case <-ticker.C:
+			err = s.tick(time.Now())
+		case <-retired:
+			retired = nil
+			s.drain(s.Reason())
+		case <-closing:
+			closing, graceOver = nil, time.After(closingGrace)
+			s.drain(errClosing)
+		case <-graceOver:
+			err = errClosing
+		case err = <-reading:
+		case err = <-writing:
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return s.ending
+	}
+	return err
+}
+
+var errClosing = fault.New(fault.Closing, "the node is closing").WithHint("connect again, or to another node")
+
+func read(ctx context.Context, stream Stream, to chan<- []byte) error {
+	for {
+		b, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		select {
+		case to <- b:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func write(ctx context.Context, stream Stream, from <-chan *apiv1.WorkResponse) error {
+	for {
+		select {
+		case m := <-from:
+			if err := stream.Send(m); err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (s *session) join() error {
+	d := s.d
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.sessions[s.App]) >= maxWorkers {
+		return fault.New(fault.ThrottlingQuotaExceeded, "application %q has %d workers on this node, which is the limit", s.App, maxWorkers).
+			WithHint("connect to another node, or stop a worker")
+	}
+	if d.pools[s.Generation] == nil {
+		d.pools[s.Generation] = &pool{}
+	}
+	s.pool, d.sessions[s.App] = d.pools[s.Generation], append(d.sessions[s.App], s)
+	s.pool.workers = append(s.pool.workers, &s.credits)
+	d.announce()
+	d.wake()
+	step(s.pool)
+	return nil
+}
+
+// leave gives the worker's batches back, and returns their number.
+func (s *session) leave(why error) int {
+	d := s.d
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.sessions[s.App] = slices.DeleteFunc(d.sessions[s.App], func(o *session) bool { return o == s }); len(d.sessions[s.App]) == 0 {
+		delete(d.sessions, s.App)
+	}
+	if s.pool.remove(&s.credits); len(s.pool.workers) == 0 {
+		delete(d.pools, s.Generation)
+	}
+	d.announce()
+	step(s.pool)
+	for _, j := range s.credits.inFlight {
+		j.done(Response{Lost: s.describeLoss(why)})
+	}
+	return len(s.credits.inFlight)
+}
+
+// describeLoss returns "" for a loss that no batch can have caused.
+func (s *session) describeLoss(why error) string {
+	switch fault.CodeOf(why) {
+	case fault.Closing, fault.AuthenticationFailed:
+		return ""
+	case fault.RequestTimedOut, fault.InvalidRequest:
+		return fmt.Sprintf("worker %s was disconnected: %s", s.Name, fault.WordsOf(why).Message)
+	}
+	return fmt.Sprintf("worker %s has exited or lost its connection", s.Name)
+}
+
+// drain stops the batches for the worker. reason is nil if the worker has asked for that.
+func (s *session) drain(reason error) {
+	s.d.mu.Lock()
+	defer s.d.mu.Unlock()
+	if s.credits.draining {
+		return
+	}
+	s.credits.draining, s.ending = true, reason
+	s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Drain{Drain: &apiv1.WorkerDrain{Reason: wire.ErrorOf(reason)}}})
+	s.d.announce()
+	step(s.pool)
+}
+
+func (s *session) drained() bool {
+	s.d.mu.Lock()
+	defer s.d.mu.Unlock()
+	return s.credits.draining && len(s.credits.inFlight) == 0
+}
+
+// tick checks the timeouts, and sends heartbeats and announcements.
+func (s *session) tick(now time.Time) error {
+	s.messages, s.bytes = 0, max(0, s.bytes-bytesPerTick)
+	if now.Sub(s.beat) > HeartbeatInterval-tickInterval/2 && len(s.out) == 0 {
+		s.beat = now
+		s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Heartbeat{Heartbeat: &apiv1.WorkerHeartbeat{}}})
+	}
+	s.d.mu.Lock()
+	defer s.d.mu.Unlock()
+	if j := s.credits.overdue(now); j != nil {
+		return fault.New(fault.RequestTimedOut, "a batch of actor type %s has had no result for %s", j.Batch.Type, j.Timeout).
+			WithHint("look for a handler that hangs, or raise the timeout of the type")
+	}
+	if len(s.credits.inFlight) == 0 && now.Sub(s.heard) > SessionTimeout {
+		return fault.New(fault.RequestTimedOut, "the worker has sent nothing for %s", SessionTimeout).
+			WithHint("send a heartbeat every %s", HeartbeatInterval)
+	}
+	if now.Sub(s.d.announced) >= announceInterval {
+		s.d.announce()
+	}
+	step(s.pool)
+	return nil
+}
