@@ -153,6 +153,7 @@ type Listing struct {
 
 	Degraded Degraded `json:"degraded,omitzero"`
 	Job      *Job     `json:"job,omitempty"`
+	Workers  *Workers `json:"workers,omitempty"` // nil: its code does not run in workers
 }
 
 // Description is all that is told of an application that runs.
@@ -168,6 +169,7 @@ type Description struct {
 	Degraded    Degraded     `json:"degraded,omitzero"`
 	Job         *Job         `json:"job,omitempty"`
 	Findings    []Finding    `json:"findings,omitempty"` // why it is slow
+	Workers     *Workers     `json:"workers,omitempty"`  // nil: its code does not run in workers
 }
 
 // Host is a member that runs an application.

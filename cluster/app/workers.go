@@ -1,16 +1,17 @@
 package app
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The states that only an application of workers has.
-const (
-	Waiting = "waiting" // no worker of its version is connected
-	Failed  = "failed"  // an actor is blocked at a message, or its tasks cannot run
-)
+// Waiting is the state of an application of workers while no worker of its version is connected, or its tasks have not started. It is
+// Failed while an actor is blocked at a message, or its tasks cannot run.
+const Waiting = "waiting"
 
 // Workers is the status of an application whose handlers run in workers: processes that connect to the cluster.
 type Workers struct {
@@ -44,11 +45,12 @@ type WorkerFailure struct {
 	ErrorType string           `json:"error_type"`
 	AtMs      int64            `json:"at_ms"`
 	Blocking  bool             `json:"blocking"` // its actor waits at this message
-	Topic     string           `json:"topic"`
+	Topic     string           `json:"topic"`    // the mailbox
 	Partition record.Partition `json:"partition"`
-	Offset    record.Offset    `json:"offset"` // -1 for a timer
+	Offset    record.Offset    `json:"offset"`
+	Source    string           `json:"source,omitempty"` // the input record, as "topic/partition@offset"
 
-	Redacted  bool   `json:"redacted,omitempty"` // the caller may not read Topic, and the fields below are empty
+	Redacted  bool   `json:"redacted,omitempty"` // the caller may not read the record, and the fields below are empty
 	ActorID   string `json:"actor_id,omitempty"`
 	Timer     string `json:"timer,omitempty"`
 	Value     string `json:"value,omitempty"` // the beginning of the message
@@ -62,11 +64,8 @@ func (f WorkerFailure) Public() WorkerFailure {
 	return f
 }
 
-// Place names the record as `millstream app skip` takes it, or says that the message is a timer.
+// Place names the record as `millstream app skip` takes it.
 func (f WorkerFailure) Place() string {
-	if f.Offset < 0 {
-		return "a timer"
-	}
 	return fmt.Sprintf("%s/%d@%d", f.Topic, f.Partition, f.Offset)
 }
 
@@ -75,8 +74,48 @@ type NodeWorkers struct {
 	App       string          `json:"app"`
 	Connected []Worker        `json:"connected,omitempty"` // to this node
 	Served    bool            `json:"served,omitempty"`    // some node has a worker of the current version
-	Blocked   int             `json:"blocked,omitempty"`   // actors of this node's tasks
-	Failed    int64           `json:"failed,omitempty"`    // attempts, since the node started
-	Error     string          `json:"error,omitempty"`     // why this node cannot run its tasks
+	Paused    bool            `json:"paused,omitempty"`
+	Blocked   int             `json:"blocked,omitempty"` // actors of this node's tasks
+	Failed    int64           `json:"failed,omitempty"`  // messages, since the node started
+	Error     string          `json:"error,omitempty"`   // why this node cannot run its tasks
 	Failures  []WorkerFailure `json:"failures,omitempty"`
+}
+
+// Plus adds the report of another node.
+func (n NodeWorkers) Plus(other NodeWorkers) NodeWorkers {
+	return NodeWorkers{
+		App: other.App, Connected: slices.Concat(n.Connected, other.Connected), Served: n.Served || other.Served,
+		Paused: n.Paused || other.Paused, Blocked: n.Blocked + other.Blocked, Failed: n.Failed + other.Failed,
+		Error: cmp.Or(n.Error, other.Error), Failures: slices.Concat(n.Failures, other.Failures),
+	}
+}
+
+// State returns the state of the application, given that of its tasks, which is empty if there are none.
+func (n NodeWorkers) State(ofTasks string) string {
+	switch {
+	case n.Error != "" || n.Blocked > 0 && !n.Paused:
+		return Failed
+	case n.Paused || ofTasks == Paused:
+		return Paused
+	case !n.Served || ofTasks == "":
+		return Waiting
+	}
+	return ofTasks
+}
+
+// Problem says why the application does not process everything, or is empty. It quotes no record and names no topic.
+func (n NodeWorkers) Problem() string {
+	var all []string
+	if n.Error != "" {
+		all = append(all, "its tasks cannot run")
+	}
+	if n.Blocked == 1 {
+		all = append(all, "1 actor is blocked by a failed message")
+	} else if n.Blocked > 1 {
+		all = append(all, fmt.Sprintf("%d actors are blocked by failed messages", n.Blocked))
+	}
+	if !n.Served {
+		all = append(all, "no worker is connected")
+	}
+	return strings.Join(all, "; ")
 }

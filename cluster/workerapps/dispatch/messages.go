@@ -1,9 +1,11 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"time"
 
@@ -17,30 +19,60 @@ const (
 	maxResidentBytes = 1 << 48
 )
 
-const maxLogRunes = 4 << 10
+const (
+	maxRegistrationBytes = 64 << 10
+	maxLogRunes          = 4 << 10
+)
 
 type cpuSample struct {
 	at      time.Time
 	seconds float64
 }
 
-// Violation is the error that ends the stream of a worker that does not follow the protocol.
-func Violation(err error) error {
+// violation is the error that ends the stream of a worker that does not follow the protocol.
+func violation(err error) error {
 	return fault.New(fault.InvalidRequest, "protocol violation: %v", err).WithHint("see docs/worker-protocol.md")
+}
+
+// ReadRegistration waits for the first message of a stream.
+func ReadRegistration(stream Stream) (*apiv1.WorkerRegister, error) {
+	var first []byte
+	received := stream.Spawn(func() (err error) {
+		first, err = stream.Recv()
+		return err
+	})
+	select {
+	case err := <-received:
+		if err != nil && !errors.Is(err, io.EOF) {
+			return nil, err
+		}
+	case <-stream.Closing():
+		return nil, errClosing
+	case <-time.After(SessionTimeout):
+		return nil, fault.New(fault.RequestTimedOut, "the worker has not registered within %s", SessionTimeout)
+	}
+	if len(first) > maxRegistrationBytes {
+		return nil, violation(fmt.Errorf("the first message has %d bytes, and the limit is %d", len(first), maxRegistrationBytes))
+	}
+	m, err := decodeRequest(first)
+	if m.GetRegister() == nil {
+		return nil, violation(cmp.Or(err, errors.New("the first message is not a registration")))
+	}
+	return m.GetRegister(), nil
 }
 
 // take handles one message of the worker. It ignores kinds that a later protocol may add.
 func (s *session) take(b []byte) error {
-	m, err := Decode(b)
+	m, err := decodeRequest(b)
 	if err != nil {
-		return Violation(err)
+		return violation(err)
 	}
 	s.heard = time.Now()
 	switch m := m.Kind.(type) {
 	case *apiv1.WorkRequest_Result:
 		return s.takeResult(m.Result)
 	case *apiv1.WorkRequest_Register:
-		return Violation(errors.New("the worker has registered twice"))
+		return violation(errors.New("the worker has registered twice"))
 	case *apiv1.WorkRequest_Heartbeat:
 		s.takeHeartbeat(m.Heartbeat)
 	case *apiv1.WorkRequest_Drain:
@@ -60,11 +92,11 @@ func (s *session) takeResult(r *apiv1.WorkResult) error {
 	j := s.credits.find(r.BatchId)
 	s.d.mu.Unlock()
 	if j == nil {
-		return Violation(fmt.Errorf("a result names batch %d, which the worker does not have", r.BatchId))
+		return violation(fmt.Errorf("a result names batch %d, which the worker does not have", r.BatchId))
 	}
 	actors, err := CheckResult(j.Batch, r)
 	if err != nil {
-		return Violation(err)
+		return violation(err)
 	}
 	s.d.mu.Lock()
 	defer s.d.mu.Unlock()

@@ -21,8 +21,8 @@ const (
 	bytesPerElement = 8
 )
 
-// Decode decodes a message of a worker, unless it is too large or would take far more memory than any valid one.
-func Decode(b []byte) (*apiv1.WorkRequest, error) {
+// decodeRequest decodes a message of a worker, unless it is too large or would take far more memory than any valid one.
+func decodeRequest(b []byte) (*apiv1.WorkRequest, error) {
 	const envelopeBytes = 8
 	if len(b) > MaxResultBytes+envelopeBytes {
 		return nil, fmt.Errorf("a message has %d bytes, and the limit is %d", len(b), MaxResultBytes)
@@ -115,6 +115,11 @@ func applyStops(owners []*ActorResult, stops []*apiv1.WorkStop) error {
 	return nil
 }
 
+func conflict(a, b *apiv1.WorkEffect) bool {
+	const refuse = apiv1.WorkEffectKind_WORK_EFFECT_KIND_REFUSE
+	return a.Message == b.Message && (a.Kind == refuse || b.Kind == refuse)
+}
+
 func addEffect(owners []*ActorResult, e *apiv1.WorkEffect) error {
 	if uint64(e.Message) >= uint64(len(owners)) {
 		return fmt.Errorf("an effect names message %d of %d", e.Message, len(owners))
@@ -125,7 +130,9 @@ func addEffect(owners []*ActorResult, e *apiv1.WorkEffect) error {
 		return fmt.Errorf("message %d has an effect, but was not handled", e.Message)
 	case len(a.Effects) > 0 && a.Effects[len(a.Effects)-1].Message > e.Message:
 		return fmt.Errorf("an effect of message %d follows one of a later message of its actor", e.Message)
-	case e.Kind < apiv1.WorkEffectKind_WORK_EFFECT_KIND_EMIT || e.Kind > apiv1.WorkEffectKind_WORK_EFFECT_KIND_CANCEL_TIMER:
+	case len(a.Effects) > 0 && conflict(a.Effects[len(a.Effects)-1], e):
+		return fmt.Errorf("message %d is refused, and has another effect", e.Message)
+	case e.Kind < apiv1.WorkEffectKind_WORK_EFFECT_KIND_EMIT || e.Kind > apiv1.WorkEffectKind_WORK_EFFECT_KIND_REFUSE:
 		return fmt.Errorf("an effect of message %d has the unknown kind %d", e.Message, e.Kind)
 	}
 	a.Effects = append(a.Effects, e)

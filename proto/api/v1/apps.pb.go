@@ -2062,7 +2062,7 @@ type AppFailure struct {
 	AtMs      int64                  `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	// Its actor waits at this message.
 	Blocking bool `protobuf:"varint,5,opt,name=blocking,proto3" json:"blocking,omitempty"`
-	// The record; the offset is -1 for a timer.
+	// Its record in the mailbox.
 	Topic     string `protobuf:"bytes,6,opt,name=topic,proto3" json:"topic,omitempty"`
 	Partition int32  `protobuf:"varint,7,opt,name=partition,proto3" json:"partition,omitempty"`
 	Offset    int64  `protobuf:"varint,8,opt,name=offset,proto3" json:"offset,omitempty"`
@@ -2071,9 +2071,11 @@ type AppFailure struct {
 	ActorId  string `protobuf:"bytes,10,opt,name=actor_id,json=actorId,proto3" json:"actor_id,omitempty"`
 	Timer    string `protobuf:"bytes,11,opt,name=timer,proto3" json:"timer,omitempty"`
 	// The beginning of the message.
-	Value         string `protobuf:"bytes,12,opt,name=value,proto3" json:"value,omitempty"`
-	Error         string `protobuf:"bytes,13,opt,name=error,proto3" json:"error,omitempty"`
-	Traceback     string `protobuf:"bytes,14,opt,name=traceback,proto3" json:"traceback,omitempty"`
+	Value     string `protobuf:"bytes,12,opt,name=value,proto3" json:"value,omitempty"`
+	Error     string `protobuf:"bytes,13,opt,name=error,proto3" json:"error,omitempty"`
+	Traceback string `protobuf:"bytes,14,opt,name=traceback,proto3" json:"traceback,omitempty"`
+	// The input record, as "topic/partition@offset"; empty if the message is not from an input topic.
+	Source        string `protobuf:"bytes,15,opt,name=source,proto3" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2202,6 +2204,13 @@ func (x *AppFailure) GetError() string {
 func (x *AppFailure) GetTraceback() string {
 	if x != nil {
 		return x.Traceback
+	}
+	return ""
+}
+
+func (x *AppFailure) GetSource() string {
+	if x != nil {
+		return x.Source
 	}
 	return ""
 }
@@ -3456,7 +3465,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\fmemory_bytes\x18\t \x01(\x03R\vmemoryBytes\x12\x1a\n" +
 	"\bmessages\x18\n" +
 	" \x01(\x03R\bmessages\x12\x1b\n" +
-	"\tin_flight\x18\v \x01(\x05R\binFlight\"\xf8\x02\n" +
+	"\tin_flight\x18\v \x01(\x05R\binFlight\"\x90\x03\n" +
 	"\n" +
 	"AppFailure\x12\x1d\n" +
 	"\n" +
@@ -3475,7 +3484,8 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x05timer\x18\v \x01(\tR\x05timer\x12\x14\n" +
 	"\x05value\x18\f \x01(\tR\x05value\x12\x14\n" +
 	"\x05error\x18\r \x01(\tR\x05error\x12\x1c\n" +
-	"\ttraceback\x18\x0e \x01(\tR\ttraceback\"8\n" +
+	"\ttraceback\x18\x0e \x01(\tR\ttraceback\x12\x16\n" +
+	"\x06source\x18\x0f \x01(\tR\x06source\"8\n" +
 	"\x0eDrawAppRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04form\x18\x02 \x01(\tR\x04form\"%\n" +

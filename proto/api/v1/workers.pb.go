@@ -88,6 +88,10 @@ const (
 	WorkEffectKind_WORK_EFFECT_KIND_REPLY        WorkEffectKind = 3
 	WorkEffectKind_WORK_EFFECT_KIND_SET_TIMER    WorkEffectKind = 4
 	WorkEffectKind_WORK_EFFECT_KIND_CANCEL_TIMER WorkEffectKind = 5
+	// A SEND whose reply comes back as a message.
+	WorkEffectKind_WORK_EFFECT_KIND_ASK WorkEffectKind = 6
+	// Refuses the message, with the value as the reason for its caller. It must have no other effect, and not change the state.
+	WorkEffectKind_WORK_EFFECT_KIND_REFUSE WorkEffectKind = 7
 )
 
 // Enum value maps for WorkEffectKind.
@@ -99,6 +103,8 @@ var (
 		3: "WORK_EFFECT_KIND_REPLY",
 		4: "WORK_EFFECT_KIND_SET_TIMER",
 		5: "WORK_EFFECT_KIND_CANCEL_TIMER",
+		6: "WORK_EFFECT_KIND_ASK",
+		7: "WORK_EFFECT_KIND_REFUSE",
 	}
 	WorkEffectKind_value = map[string]int32{
 		"WORK_EFFECT_KIND_UNSPECIFIED":  0,
@@ -107,6 +113,8 @@ var (
 		"WORK_EFFECT_KIND_REPLY":        3,
 		"WORK_EFFECT_KIND_SET_TIMER":    4,
 		"WORK_EFFECT_KIND_CANCEL_TIMER": 5,
+		"WORK_EFFECT_KIND_ASK":          6,
+		"WORK_EFFECT_KIND_REFUSE":       7,
 	}
 )
 
@@ -507,7 +515,7 @@ type WorkerActorType struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Topics whose records are messages; the key is the actor's id.
 	Inputs []string `protobuf:"bytes,2,rep,name=inputs,proto3" json:"inputs,omitempty"`
-	// Topics that it emits to. Optional: others are added at their first use.
+	// Topics that it emits to. Optional: others are checked, and created, at their first use.
 	Outputs []string `protobuf:"bytes,3,rep,name=outputs,proto3" json:"outputs,omitempty"`
 	// How tools show the state: json, string or bytes. Empty: json.
 	StateFormat string `protobuf:"bytes,4,opt,name=state_format,json=stateFormat,proto3" json:"state_format,omitempty"`
@@ -895,7 +903,7 @@ type WorkerLog struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// debug, info, warn or error.
 	Level string `protobuf:"bytes,1,opt,name=level,proto3" json:"level,omitempty"`
-	// Cut at 4 KiB.
+	// Cut at 4,096 characters.
 	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -962,11 +970,10 @@ type WorkBatch struct {
 	// One entry for each message.
 	Values       [][]byte `protobuf:"bytes,7,rep,name=values,proto3" json:"values,omitempty"`
 	TimestampsMs []int64  `protobuf:"varint,8,rep,packed,name=timestamps_ms,json=timestampsMs,proto3" json:"timestamps_ms,omitempty"`
-	// Indexes into `sources`.
-	SourceIndexes []uint32 `protobuf:"varint,9,rep,packed,name=source_indexes,json=sourceIndexes,proto3" json:"source_indexes,omitempty"`
-	// -1 for a timer.
-	Offsets []int64           `protobuf:"varint,10,rep,packed,name=offsets,proto3" json:"offsets,omitempty"`
-	Sources []*TopicPartition `protobuf:"bytes,11,rep,name=sources,proto3" json:"sources,omitempty"`
+	// The record: that of an input topic, or else that in the mailbox. Indexes are into `sources`.
+	SourceIndexes []uint32          `protobuf:"varint,9,rep,packed,name=source_indexes,json=sourceIndexes,proto3" json:"source_indexes,omitempty"`
+	Offsets       []int64           `protobuf:"varint,10,rep,packed,name=offsets,proto3" json:"offsets,omitempty"`
+	Sources       []*TopicPartition `protobuf:"bytes,11,rep,name=sources,proto3" json:"sources,omitempty"`
 	// Only for messages that are more than a value, ascending by message.
 	Details       []*WorkDetail `protobuf:"bytes,12,rep,name=details,proto3" json:"details,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1092,14 +1099,18 @@ type WorkDetail struct {
 	Message uint32                 `protobuf:"varint,1,opt,name=message,proto3" json:"message,omitempty"`
 	// The name of the timer that is due. The value is its payload.
 	Timer string `protobuf:"bytes,2,opt,name=timer,proto3" json:"timer,omitempty"`
-	// A caller waits for the reply.
+	// A caller or an actor waits for the reply.
 	Call bool `protobuf:"varint,3,opt,name=call,proto3" json:"call,omitempty"`
 	// The value is null, not empty.
 	Null bool `protobuf:"varint,4,opt,name=null,proto3" json:"null,omitempty"`
 	// The actor that sent the message.
-	SenderType    string    `protobuf:"bytes,5,opt,name=sender_type,json=senderType,proto3" json:"sender_type,omitempty"`
-	SenderId      []byte    `protobuf:"bytes,6,opt,name=sender_id,json=senderId,proto3" json:"sender_id,omitempty"`
-	Headers       []*Header `protobuf:"bytes,7,rep,name=headers,proto3" json:"headers,omitempty"`
+	SenderType string    `protobuf:"bytes,5,opt,name=sender_type,json=senderType,proto3" json:"sender_type,omitempty"`
+	SenderId   []byte    `protobuf:"bytes,6,opt,name=sender_id,json=senderId,proto3" json:"sender_id,omitempty"`
+	Headers    []*Header `protobuf:"bytes,7,rep,name=headers,proto3" json:"headers,omitempty"`
+	// The message is the sender's reply to an ASK with this tag. If `failed` is set, the value is the text of its error.
+	Response      bool   `protobuf:"varint,8,opt,name=response,proto3" json:"response,omitempty"`
+	Tag           string `protobuf:"bytes,9,opt,name=tag,proto3" json:"tag,omitempty"`
+	Failed        bool   `protobuf:"varint,10,opt,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1183,6 +1194,27 @@ func (x *WorkDetail) GetHeaders() []*Header {
 	return nil
 }
 
+func (x *WorkDetail) GetResponse() bool {
+	if x != nil {
+		return x.Response
+	}
+	return false
+}
+
+func (x *WorkDetail) GetTag() string {
+	if x != nil {
+		return x.Tag
+	}
+	return ""
+}
+
+func (x *WorkDetail) GetFailed() bool {
+	if x != nil {
+		return x.Failed
+	}
+	return false
+}
+
 // WorkResult is what the handlers did with one batch. Results may come in any order.
 type WorkResult struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1260,16 +1292,18 @@ type WorkEffect struct {
 	// The message whose handler caused it.
 	Message uint32         `protobuf:"varint,1,opt,name=message,proto3" json:"message,omitempty"`
 	Kind    WorkEffectKind `protobuf:"varint,2,opt,name=kind,proto3,enum=millstream.api.v1.WorkEffectKind" json:"kind,omitempty"`
-	// EMIT: the topic. SEND: the actor type. SET_TIMER and CANCEL_TIMER: the timer.
+	// EMIT: the topic. SEND and ASK: the actor type. SET_TIMER and CANCEL_TIMER: the timer.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// EMIT: the key; absent: null. SEND: the actor's id.
+	// EMIT: the key; absent: null. SEND and ASK: the actor's id.
 	Key []byte `protobuf:"bytes,4,opt,name=key,proto3,oneof" json:"key,omitempty"`
 	// The record's value, the message, the reply or the timer's payload. Absent: null.
 	Value []byte `protobuf:"bytes,5,opt,name=value,proto3,oneof" json:"value,omitempty"`
 	// SET_TIMER: when it is due, in milliseconds since 1970. Add delays to WorkBatch.now_ms.
 	DueMs int64 `protobuf:"varint,6,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
 	// EMIT only.
-	Headers       []*Header `protobuf:"bytes,7,rep,name=headers,proto3" json:"headers,omitempty"`
+	Headers []*Header `protobuf:"bytes,7,rep,name=headers,proto3" json:"headers,omitempty"`
+	// ASK only.
+	Tag           string `protobuf:"bytes,8,opt,name=tag,proto3" json:"tag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1353,6 +1387,13 @@ func (x *WorkEffect) GetHeaders() []*Header {
 	return nil
 }
 
+func (x *WorkEffect) GetTag() string {
+	if x != nil {
+		return x.Tag
+	}
+	return ""
+}
+
 // WorkStop says that an actor has handled only the messages before this one. It and the later ones must have no effects.
 type WorkStop struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1361,10 +1402,12 @@ type WorkStop struct {
 	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	// Cut at 16 KiB.
 	Traceback string `protobuf:"bytes,3,opt,name=traceback,proto3" json:"traceback,omitempty"`
-	// Further attempts are useless, for example because the message cannot be decoded.
+	// Further attempts are useless.
 	Permanent bool `protobuf:"varint,4,opt,name=permanent,proto3" json:"permanent,omitempty"`
 	// The class of the error, such as "KeyError". Unlike error and traceback, it is shown to users who may not read the record.
-	ErrorType     string `protobuf:"bytes,5,opt,name=error_type,json=errorType,proto3" json:"error_type,omitempty"`
+	ErrorType string `protobuf:"bytes,5,opt,name=error_type,json=errorType,proto3" json:"error_type,omitempty"`
+	// The message cannot be decoded. If a client has sent it, that client gets the error, and the actor continues.
+	Undecodable   bool `protobuf:"varint,6,opt,name=undecodable,proto3" json:"undecodable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1432,6 +1475,13 @@ func (x *WorkStop) GetErrorType() string {
 		return x.ErrorType
 	}
 	return ""
+}
+
+func (x *WorkStop) GetUndecodable() bool {
+	if x != nil {
+		return x.Undecodable
+	}
+	return false
 }
 
 type RemoveAppRequest struct {
@@ -1614,7 +1664,7 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\aoffsets\x18\n" +
 	" \x03(\x03R\aoffsets\x12;\n" +
 	"\asources\x18\v \x03(\v2!.millstream.api.v1.TopicPartitionR\asources\x127\n" +
-	"\adetails\x18\f \x03(\v2\x1d.millstream.api.v1.WorkDetailR\adetails\"\xd7\x01\n" +
+	"\adetails\x18\f \x03(\v2\x1d.millstream.api.v1.WorkDetailR\adetails\"\x9d\x02\n" +
 	"\n" +
 	"WorkDetail\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\rR\amessage\x12\x14\n" +
@@ -1624,13 +1674,17 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\vsender_type\x18\x05 \x01(\tR\n" +
 	"senderType\x12\x1b\n" +
 	"\tsender_id\x18\x06 \x01(\fR\bsenderId\x123\n" +
-	"\aheaders\x18\a \x03(\v2\x19.millstream.api.v1.HeaderR\aheaders\"\xab\x01\n" +
+	"\aheaders\x18\a \x03(\v2\x19.millstream.api.v1.HeaderR\aheaders\x12\x1a\n" +
+	"\bresponse\x18\b \x01(\bR\bresponse\x12\x10\n" +
+	"\x03tag\x18\t \x01(\tR\x03tag\x12\x16\n" +
+	"\x06failed\x18\n" +
+	" \x01(\bR\x06failed\"\xab\x01\n" +
 	"\n" +
 	"WorkResult\x12\x19\n" +
 	"\bbatch_id\x18\x01 \x01(\x04R\abatchId\x12\x16\n" +
 	"\x06states\x18\x02 \x03(\fR\x06states\x127\n" +
 	"\aeffects\x18\x03 \x03(\v2\x1d.millstream.api.v1.WorkEffectR\aeffects\x121\n" +
-	"\x05stops\x18\x04 \x03(\v2\x1b.millstream.api.v1.WorkStopR\x05stops\"\x81\x02\n" +
+	"\x05stops\x18\x04 \x03(\v2\x1b.millstream.api.v1.WorkStopR\x05stops\"\x93\x02\n" +
 	"\n" +
 	"WorkEffect\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\rR\amessage\x125\n" +
@@ -1639,16 +1693,18 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\fH\x00R\x03key\x88\x01\x01\x12\x19\n" +
 	"\x05value\x18\x05 \x01(\fH\x01R\x05value\x88\x01\x01\x12\x15\n" +
 	"\x06due_ms\x18\x06 \x01(\x03R\x05dueMs\x123\n" +
-	"\aheaders\x18\a \x03(\v2\x19.millstream.api.v1.HeaderR\aheadersB\x06\n" +
+	"\aheaders\x18\a \x03(\v2\x19.millstream.api.v1.HeaderR\aheaders\x12\x10\n" +
+	"\x03tag\x18\b \x01(\tR\x03tagB\x06\n" +
 	"\x04_keyB\b\n" +
-	"\x06_value\"\x95\x01\n" +
+	"\x06_value\"\xb7\x01\n" +
 	"\bWorkStop\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\rR\amessage\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1c\n" +
 	"\ttraceback\x18\x03 \x01(\tR\ttraceback\x12\x1c\n" +
 	"\tpermanent\x18\x04 \x01(\bR\tpermanent\x12\x1d\n" +
 	"\n" +
-	"error_type\x18\x05 \x01(\tR\terrorType\"I\n" +
+	"error_type\x18\x05 \x01(\tR\terrorType\x12 \n" +
+	"\vundecodable\x18\x06 \x01(\bR\vundecodable\"I\n" +
 	"\x10RemoveAppRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdelete_state\x18\x02 \x01(\bR\vdeleteState\"R\n" +
@@ -1659,14 +1715,16 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\x18WORKER_ERROR_POLICY_FAIL\x10\x01\x12\x1c\n" +
 	"\x18WORKER_ERROR_POLICY_SKIP\x10\x02\x12#\n" +
 	"\x1fWORKER_ERROR_POLICY_DEAD_LETTER\x10\x03\x12\x1d\n" +
-	"\x19WORKER_ERROR_POLICY_RETRY\x10\x04*\xc7\x01\n" +
+	"\x19WORKER_ERROR_POLICY_RETRY\x10\x04*\xfe\x01\n" +
 	"\x0eWorkEffectKind\x12 \n" +
 	"\x1cWORK_EFFECT_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15WORK_EFFECT_KIND_EMIT\x10\x01\x12\x19\n" +
 	"\x15WORK_EFFECT_KIND_SEND\x10\x02\x12\x1a\n" +
 	"\x16WORK_EFFECT_KIND_REPLY\x10\x03\x12\x1e\n" +
 	"\x1aWORK_EFFECT_KIND_SET_TIMER\x10\x04\x12!\n" +
-	"\x1dWORK_EFFECT_KIND_CANCEL_TIMER\x10\x052\xae\x01\n" +
+	"\x1dWORK_EFFECT_KIND_CANCEL_TIMER\x10\x05\x12\x18\n" +
+	"\x14WORK_EFFECT_KIND_ASK\x10\x06\x12\x1b\n" +
+	"\x17WORK_EFFECT_KIND_REFUSE\x10\a2\xae\x01\n" +
 	"\aWorkers\x12K\n" +
 	"\x04Work\x12\x1e.millstream.api.v1.WorkRequest\x1a\x1f.millstream.api.v1.WorkResponse(\x010\x01\x12V\n" +
 	"\tRemoveApp\x12#.millstream.api.v1.RemoveAppRequest\x1a$.millstream.api.v1.RemoveAppResponseB8Z6github.com/millstream-io/millstream/proto/api/v1;apiv1b\x06proto3"
