@@ -125,8 +125,8 @@ func Backlog(records int) Option {
 // call delays the results after it. Use it before a repartition topic that feeds windows, where reordered results could be late.
 func InOrder() Option { return callOption(func(c *callOptions) { c.inOrder = true }, true, "") }
 
-// Permanent marks the error of an Async call as not retryable, so that it goes to the error policy at once. The error's text is
-// unchanged, and nil stays nil.
+// Permanent marks the error of an Async call or a concurrent actor as not retryable, so that it goes to the error policy at once. The
+// error's text is unchanged, and nil stays nil.
 func Permanent(err error) error {
 	if err == nil {
 		return nil
@@ -140,6 +140,9 @@ type permanentError struct {
 }
 
 func (e permanentError) Unwrap() error { return e.error }
+
+// Permanent lets other packages recognize the error.
+func (permanentError) Permanent() {}
 
 // stageOf returns the stage at which a call failed, and whether the error is permanent.
 func stageOf(err error) (s Stage, permanent bool) {

@@ -40,6 +40,7 @@ type Builder struct {
 	uses               []use
 	globals            []*global
 	internal           []*repartition
+	mailboxes          []*Mailbox
 	faults             []error
 	built              bool
 }
@@ -89,6 +90,7 @@ func (b *Builder) Build() (*Topology, error) {
 			WithHint("keep the Topology: it can be run many times"))
 		return nil, errors.Join(b.faults...)
 	}
+	b.settleMailboxes()
 	b.settleGlobals()
 	b.settleBounds()
 	b.settleUses()
@@ -128,6 +130,9 @@ func (b *Builder) checkTopics() {
 	for _, r := range b.internal {
 		owned[r.Topic] = r.sink.String()
 	}
+	for _, m := range b.mailboxes {
+		owned[m.plan.Replies.Topic] = m.node.String()
+	}
 	for _, d := range b.stores {
 		if d.Changelog != "" {
 			owned[d.Changelog] = "store " + d.Name + " of " + d.Node.String()
@@ -155,7 +160,7 @@ func (b *Builder) checkCircle(sink *node) {
 		if n == sink.Node {
 			return true
 		}
-		if seen[n.ID] {
+		if seen[n.ID] || n.Mailbox { // an actor decides whether a record goes on
 			return false
 		}
 		seen[n.ID] = true

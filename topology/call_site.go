@@ -14,8 +14,12 @@ type callSite struct {
 	line int
 }
 
-// inside is what the names of this package's functions begin with.
-var inside = reflect.TypeFor[Builder]().PkgPath() + "."
+// inside reports whether a function belongs to this package, or to those that add actors to it.
+func inside(function string) bool {
+	rest, ok := strings.CutPrefix(function, reflect.TypeFor[Builder]().PkgPath())
+	below, _, _ := strings.Cut(rest, ".")
+	return ok && (below == "" || below == "/actor" || below == "/actor/batch")
+}
 
 // maxCallDepth bounds how many frames of this package may stand between the user's call and caller.
 const maxCallDepth = 16
@@ -27,7 +31,7 @@ func caller() callSite {
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
 	for {
 		f, more := frames.Next()
-		if !strings.HasPrefix(f.Function, inside) {
+		if !inside(f.Function) {
 			return callSite{f.File, f.Line}
 		}
 		if !more {

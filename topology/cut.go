@@ -50,6 +50,7 @@ func (b *Builder) graph() *plan.Graph {
 		g.Stores = append(g.Stores, s)
 	}
 	b.addGlobals(g)
+	b.addMailboxes(g)
 	for _, r := range b.internal {
 		g.Repartitions = append(g.Repartitions, r.Repartition)
 	}

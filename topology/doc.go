@@ -26,6 +26,7 @@
 // Processors open the same handles, with Open and OpenWindow: the stores of operators beside them, or their own.
 //
 // A GlobalTable is a whole topic on every host, which any task can look into. Between gives a run an end.
+// Package actor adds virtual actors, each type as a sub-topology behind a Mailbox.
 //
 // A topology is cut at its repartition topics into sub-topologies, each with tasks of its own. A stream goes
 // through one where an operator needs all records of a key in one task and the key was changed since it was

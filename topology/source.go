@@ -44,7 +44,7 @@ func read[K, V any](b *Builder, n *node, t Topic[K, V]) *stream[K, V] {
 			keyInfo:   serde.Info{Topic: t.Name, IsKey: true},
 			valueInfo: serde.Info{Topic: t.Name},
 			partition: in.rt.Partition(),
-			keysOnly:  n.Internal && s.blind == len(s.outs),
+			keysOnly:  n.Internal && t.eventTime == nil && s.blind == len(s.outs),
 		}
 		if c.eventTime != nil {
 			return &timedSource[K, V]{c}

@@ -345,6 +345,9 @@ func (b *Builder) settleUses() {
 		case d == nil:
 			b.own(u.node, u.handle, 0)
 		case slices.Contains(u.node.Stores, d.Store):
+		case d.maker.Kind == plan.KindActor:
+			b.faults = append(b.faults, refused(u.node.at, "store %q of %s belongs to the actors of %s", d.Name, u.node.Name, d.maker.Node).
+				WithHint("let the actors emit what the processor needs"))
 		case !d.handle.same(u.handle):
 			b.fault(u.node.at, "store %q of %s is declared otherwise by %s", d.Name, u.node.Name, d.maker.Node)
 		default:

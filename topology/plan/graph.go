@@ -39,6 +39,7 @@ type Graph struct {
 
 	Stores       []*Store       // by name
 	Repartitions []*Repartition // by topic
+	Mailboxes    []*Mailbox     // in the order of their definitions
 	Globals      []*Store       // of global tables, by name; neither they nor their nodes are among the others
 }
 
@@ -64,6 +65,9 @@ type Node struct {
 	// Follows marks the sources of a foreign-key join, over which two sub-topologies feed each other. Their topics take the
 	// number of partitions of those that they meet, and a task does not wait for their records to keep the order of time.
 	Follows bool
+
+	// Mailbox marks the source and the sinks of the topic of a Mailbox.
+	Mailbox bool
 
 	Timing Timing
 }

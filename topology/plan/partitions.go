@@ -12,6 +12,8 @@ import (
 //
 //   - A repartition topic has as many as was asked for; else as many as the topics that it has to meet, if it
 //     has to meet any; else as many as the sub-topology that writes it has tasks.
+//   - A mailbox has as many as was asked for; else as many as it has; else as many as the largest input, and at least
+//     MinMailboxPartitions. Its replies topic has the same number.
 //   - A changelog has as many as its sub-topology has tasks: the most that one of its sources has.
 //
 // The error holds every fault that was found, each with both places (errors.Join of fault.InvalidRequest).
@@ -28,6 +30,9 @@ func Partitions(g *Graph, of func(topic string) int) (map[string]int, error) {
 	}
 	for _, r := range g.Repartitions {
 		c.counts[r.Topic] = c.partitions(r.Source)
+	}
+	for _, m := range g.Mailboxes {
+		c.counts[m.Replies.Topic] = c.partitions(m.Source)
 	}
 	for _, s := range g.Stores {
 		if s.Changelog != "" {
@@ -91,6 +96,9 @@ func (c *counter) fixed(n *Node) (partitions int, ok bool) {
 	r := c.repartitions[n]
 	if r == nil {
 		return c.of(n.Topic), true
+	}
+	if n.Mailbox && r.Partitions == 0 {
+		return c.mailboxPartitions(n.Topic), true
 	}
 	return r.Partitions, r.Partitions > 0
 }

@@ -33,4 +33,6 @@ const (
 )
 
 // SkipsByDesign reports whether skipping records for this reason is intended.
-func SkipsByDesign(why string) bool { return why == WhyDuplicate || why == WhyStale }
+func SkipsByDesign(why string) bool {
+	return why == WhyDuplicate || why == WhyStale || why == WhyRefused || why == WhyCancelledTimer
+}

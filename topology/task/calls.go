@@ -186,6 +186,9 @@ func (r runtimeOf) Origin() plan.Origin {
 // Resume implements plan.CallRuntime.
 func (r runtimeOf) Resume(o plan.Origin) {
 	c := r.c
+	if c.tracer.present != nil { // one result may finish several records
+		c.leave(nil)
+	}
 	c.resumed = *o.Record
 	c.resumed.Offset, c.current, c.raw = o.Offset, nil, &c.resumed
 	if i := c.inputOf(o.Topic); i >= 0 {
@@ -197,15 +200,7 @@ func (r runtimeOf) Resume(o plan.Origin) {
 }
 
 // LetGo implements plan.CallRuntime.
-func (r runtimeOf) LetGo(n *plan.Node) error {
-	c := r.c
-	e := c.recordError(c.current, c.raw.Offset, errSkipped)
-	e.Stage, e.Node, e.Record = plan.StageProcess, n, c.raw
-	c.cfg.Observer.Refused(e, plan.DeadLetter)
-	from := origin{node: n, input: c.current, offset: c.raw.Offset, dead: true, trace: c.tracer.present}
-	from.trace.note(n, FateDeadLetter, errSkipped.Error())
-	return c.sendLetter(deadLetter(e), from)
-}
+func (r runtimeOf) LetGo(n *plan.Node) error { return r.DeadLetter(plan.StageProcess, n, errSkipped) }
 
 // CountRetried implements plan.CallRuntime.
 func (r runtimeOf) CountRetried(n *plan.Node, err error) {

@@ -13,6 +13,8 @@ import (
 // records and the outputs before it are acknowledged.
 type committer struct {
 	due     time.Time // of the next snapshot
+	last    time.Time // of the previous one
+	prompt  bool      // the next one is not postponed
 	waiting *snapshot // not committed yet
 	flying  bool      // its Commit is on its way
 	retry   time.Time // not before, after an error
@@ -64,7 +66,7 @@ func (c *Core) dirty() bool {
 func (c *Core) snapshot() (taken bool, err error) {
 	k := &c.commits
 	if k.waiting != nil || !c.dirty() ||
-		c.phase == phaseRunning && c.now.Before(k.next()) && !c.stores.full() {
+		c.phase == phaseRunning && c.now.Before(k.next()) && !c.stores.full() || c.awaitsHandlers() {
 		return false, nil
 	}
 	if err := c.emitBuffered(); err != nil {
@@ -93,7 +95,7 @@ func (c *Core) snapshot() (taken bool, err error) {
 		s.positions = append(s.positions, in.position)
 		in.dirty = false
 	}
-	k.waiting, k.due = s, c.now.Add(c.cfg.CommitInterval)
+	k.waiting, k.last, k.due, k.prompt = s, c.now, c.now.Add(c.cfg.CommitInterval), false
 	return true, nil
 }
 

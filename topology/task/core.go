@@ -37,9 +37,10 @@ type Core struct {
 	openBy     time.Time        // when that is given up
 	trimDue    time.Time
 
-	calls   plan.Calls    // nil where no operator makes any
-	callsBy time.Time     // until when a graceful stop waits for them
-	resumed record.Record // the input record of a result: scratch
+	calls   plan.Calls      // nil where no operator makes any
+	mailbox mailboxInstance // nil unless the task runs actors
+	callsBy time.Time       // until when a graceful stop waits for them
+	resumed record.Record   // the input record of a result: scratch
 
 	phase   phase
 	standby bool // it never gets beyond restoring, and has no operators
@@ -91,6 +92,7 @@ func New(cfg Config) (*Core, error) {
 		return nil, fmt.Errorf("open task %s: %w", cfg.ID, err)
 	}
 	c.inst, c.tally = inst, newTally(&c.cfg, inst)
+	c.mailbox, _ = inst.(mailboxInstance)
 	if calling, ok := inst.(plan.Calling); ok {
 		c.calls = calling.Calls()
 	}
@@ -225,7 +227,7 @@ func (c *Core) take(in Input) error {
 	case Finish:
 		c.finishing.told = c.finishing.told || c.phase == phaseRunning && c.cfg.common.Run != nil && !c.finishing.outside
 	case Flush:
-		c.commits.due = c.now
+		c.commits.due, c.commits.prompt = c.now, true
 	case Pause:
 		c.pause(in.Paused)
 	case Surveyed:

@@ -114,11 +114,7 @@ func (d *dirty) size() int {
 // freeze makes what has changed until now the frozen layer, and begins a new one. Nothing may be frozen yet.
 func (d *dirty) freeze() {
 	must(d.frozen == nil && d.walks == 0, "rows are frozen twice, or within a walk")
-	ordered := d.active.ordered
 	d.frozen, d.active, d.spare = d.active, d.spare, nil
-	if ordered {
-		d.active.sort() // what is walked over is walked over again
-	}
 	d.undo.begin(d.active)
 }
 

@@ -30,6 +30,8 @@
 // Calls of an Async are effects, and their ends inputs. Positions go on past their records: a snapshot puts those that are unfinished
 // into a store, and notes the oldest with the position.
 //
+// The task of a mailbox commits early when a caller or another actor waits for what it has written.
+//
 // A Watcher is told what the operators have counted. The trace of a record is what they count while it is processed, with where its
 // outputs were acknowledged.
 //

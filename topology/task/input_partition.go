@@ -35,6 +35,7 @@ type inputPartition struct {
 	ahead   ahead
 	waiting bool // head waits for a table
 
+	siblings   int  // partitions of the topic when the task started; 0: not known
 	partitions int  // of the topic, where keys are checked; else 0
 	misplaced  bool // a key was in another partition than that of its hash
 
@@ -163,7 +164,7 @@ func (c *Core) inputOf(topic string) int {
 // rows are further than the commit, as the mark beside them says, that counts, unless the topic is another one
 // now: everything before it is acknowledged.
 func (in *inputPartition) begin(p Position, m mark) {
-	in.there, in.end = true, p.End
+	in.there, in.end, in.siblings = true, p.End, p.Partitions
 	in.committed = p.Committed
 	in.finished = Finished(p.Note, p.Committed)
 	in.noted = encodeTimes(decodeTimes(p.Note)) + encodeOpen(decodeSkips(p.Note), in.finished, p.Committed)

@@ -10,10 +10,9 @@ import (
 type layer struct {
 	index rowIndex
 	rows  []row   // in the order of their first change
-	order []int32 // the rows by key; only kept up while ordered
+	order []int32 // the first len(order) rows, by key
+	fresh []int32 // scratch of sort
 	arena arena
-
-	ordered bool
 }
 
 // row is one changed row. value is not nil unless it is deleted.
@@ -56,13 +55,6 @@ func (l *layer) begin(hash uint32, key []byte) int32 {
 	i := int32(len(l.rows))
 	l.rows = append(l.rows, row{key: l.arena.copy(key, 0)})
 	l.index.add(hash, i)
-	if l.ordered {
-		at := len(l.order)
-		if at > 0 && bytes.Compare(l.rows[l.order[at-1]].key, key) > 0 {
-			at = l.search(key)
-		}
-		l.order = slices.Insert(l.order, at, i)
-	}
 	return i
 }
 
@@ -87,26 +79,36 @@ func (l *layer) drop() {
 	l.index.remove(hashOf(l.rows[last].key), int32(last))
 	l.rows[last] = row{}
 	l.rows = l.rows[:last]
-	if l.ordered {
+	if last < len(l.order) {
 		l.order = slices.DeleteFunc(l.order, func(i int32) bool { return int(i) == last })
 	}
 }
 
-// sort makes the order good; it stays so until reset.
+// sort merges the rows that were begun since its last call into the order. Inserting each at once would move half of the order for
+// every write of a task that walks only now and then.
 func (l *layer) sort() {
-	if l.ordered {
-		return
+	sorted := len(l.order)
+	l.fresh = l.fresh[:0]
+	for i := sorted; i < len(l.rows); i++ {
+		l.fresh = append(l.fresh, int32(i))
 	}
-	l.ordered, l.order = true, l.order[:0]
-	for i := range l.rows {
-		l.order = append(l.order, int32(i))
+	slices.SortFunc(l.fresh, func(a, b int32) int { return bytes.Compare(l.rows[a].key, l.rows[b].key) })
+	l.order = append(l.order, l.fresh...)
+	for n, i := range slices.Backward(l.fresh) {
+		at, key := sorted, l.rows[i].key
+		if at > 0 && bytes.Compare(l.rows[l.order[at-1]].key, key) > 0 {
+			at = l.searchIn(l.order[:sorted], key)
+		}
+		copy(l.order[at+n+1:], l.order[at:sorted])
+		l.order[at+n], sorted = i, at
 	}
-	slices.SortFunc(l.order, func(a, b int32) int { return bytes.Compare(l.rows[a].key, l.rows[b].key) })
 }
 
 // search returns where in the order the first key begins that is not below key.
-func (l *layer) search(key []byte) int {
-	at, _ := slices.BinarySearchFunc(l.order, key, func(i int32, key []byte) int {
+func (l *layer) search(key []byte) int { return l.searchIn(l.order, key) }
+
+func (l *layer) searchIn(order []int32, key []byte) int {
+	at, _ := slices.BinarySearchFunc(order, key, func(i int32, key []byte) int {
 		return bytes.Compare(l.rows[i].key, key)
 	})
 	return at
@@ -116,7 +118,7 @@ func (l *layer) search(key []byte) int {
 func (l *layer) reset() {
 	l.index.reset()
 	clear(l.rows)
-	l.rows, l.order, l.ordered = l.rows[:0], l.order[:0], false
+	l.rows, l.order = l.rows[:0], l.order[:0]
 	l.arena.reset()
 }
 

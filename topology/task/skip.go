@@ -117,12 +117,10 @@ func (in *inputPartition) skipped(o record.Offset) bool {
 
 // letGo writes the current record to the dead-letter topic instead of processing it.
 func (c *Core) letGo(in *inputPartition) error {
-	e := c.recordError(in, in.head.Offset, errSkipped)
-	e.Record = c.raw
-	c.cfg.Observer.Refused(e, plan.DeadLetter)
-	from := origin{node: in.source, input: in, offset: in.head.Offset, dead: true, trace: c.tracer.present}
-	from.trace.note(in.source, FateDeadLetter, errSkipped.Error())
-	return c.sendLetter(deadLetter(e), from)
+	if err := (runtimeOf{c}).DeadLetter(plan.StageDecode, in.source, errSkipped); err != nil || c.mailbox == nil {
+		return err
+	}
+	return c.mailbox.Skipped(c.raw)
 }
 
 // leap jumps over an unreadable range, if that is to be skipped. Records fetched beyond it are fetched again.

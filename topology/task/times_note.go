@@ -14,6 +14,7 @@ const (
 	newestNote  = " newest="  // default: the stream time; empty: no record has arrived
 	pendingNote = " pending=" // default: nothing is pending
 	shiftNote   = " shift="   // default: 0
+	hopsNote    = " hops="    // default: 0; a count
 )
 
 // encodeTimes writes the times of an input.
@@ -29,6 +30,9 @@ func encodeTimes(t watermark.Times, streamMs int64) string {
 	}
 	if t.ShiftMs != 0 {
 		b.WriteString(shiftNote + strconv.FormatInt(t.ShiftMs, 10))
+	}
+	if t.Hops != 0 {
+		b.WriteString(hopsNote + strconv.Itoa(t.Hops))
 	}
 	return b.String()
 }
@@ -52,7 +56,7 @@ func decodeTimes(note string) (t watermark.Times, streamMs int64) {
 	}
 	return watermark.Times{
 		NewestMs: field(newestNote, streamMs, watermark.None), PendingMs: field(pendingNote, watermark.Never, watermark.Never),
-		ShiftMs: field(shiftNote, 0, 0),
+		ShiftMs: field(shiftNote, 0, 0), Hops: int(field(hopsNote, 0, 0)),
 	}, streamMs
 }
 
@@ -78,7 +82,11 @@ func (c *Core) keepTimes(s *snapshot) error {
 		streamMs = s.clock.StreamTime.UnixMilli()
 	}
 	for i, in := range c.inputs {
-		s.times[i] = encodeTimes(watermark.Times{NewestMs: c.newestOf(in), PendingMs: pending, ShiftMs: c.time.inst.Shift()}, streamMs)
+		t := watermark.Times{NewestMs: c.newestOf(in), PendingMs: pending, ShiftMs: c.time.inst.Shift()}
+		if c.mailbox != nil {
+			t.Hops = c.mailbox.Hops()
+		}
+		s.times[i] = encodeTimes(t, streamMs)
 	}
 	return err
 }

@@ -201,9 +201,9 @@ func fateOf(v *Visit, done bool, inst plan.Counting) Fate {
 		return FateWritten
 	case v.Out > 0:
 		return FatePassed
-	case kind == kindAsync && !done:
+	case (kind == kindAsync || kind == plan.KindActor) && !done:
 		return FateWaiting
-	case kind == kindProcess, kind != kindSink && !inst.Emits(v.Node):
+	case kind == kindProcess, kind == plan.KindActor, kind != kindSink && !inst.Emits(v.Node):
 		return FateConsumed
 	}
 	return FateFiltered

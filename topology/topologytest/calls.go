@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// Call is a started call of a topology.Async.
+// Call is a started call of a topology.Async, or of an actor.Concurrent handler.
 type Call struct {
 	Node    string // name of the operator
 	Key     string // the bytes of the record's key

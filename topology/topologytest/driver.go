@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/mem"
 	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 	"github.com/millstream-io/millstream/topology/watermark"
@@ -29,6 +30,8 @@ type Driver struct {
 	epoch   record.Epoch
 	events  []func()
 	calls   []*openCall
+	actors  actorCalls
+	instant int // commits in a row that took no time
 	crashIn int // events until a crash; 0: none planned
 	failure error
 	passed  map[string]int // see Passed
@@ -64,7 +67,7 @@ func New(t testing.TB, topo *topology.Topology, opts ...Option) *Driver {
 	for _, o := range opts {
 		o.apply(&d.options)
 	}
-	d.now = d.options.startAt
+	d.now, d.actors.replies = d.options.startAt, map[string]mailbox.Reply{}
 	d.log, d.states = newMemoryLog(d.options), mem.NewStates()
 	if g := topo.Graph(); len(g.Stores)+len(g.Repartitions) > 0 {
 		own, err := plan.Partitions(g, d.log.partitions)

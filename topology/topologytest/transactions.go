@@ -71,6 +71,9 @@ func (p *partitionLog) stable() record.Offset {
 // flush makes tasks commit whose outputs or watermarks would otherwise stay invisible, and reports whether there were any. So a
 // test need not advance the clock to see them.
 func (d *Driver) flush() bool {
+	if len(d.topo.Graph().Mailboxes) > 0 && d.instant >= maxInstantCommits && len(d.log.open) > 0 {
+		return false
+	}
 	for _, r := range d.tasks {
 		if t := d.log.open[r.id]; t != nil && !t.flushed && !r.over {
 			t.flushed = true
@@ -78,6 +81,9 @@ func (d *Driver) flush() bool {
 		} else if r.feeds && !r.flushed && !r.over && r.core.Uncommitted() {
 			d.deliver(r, task.Flush{})
 		}
+	}
+	if d.instant++; len(d.events) == 0 {
+		d.instant = 0
 	}
 	return len(d.events) > 0
 }

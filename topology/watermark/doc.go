@@ -9,7 +9,7 @@
 //	Tracker.Plan → the caller reads committed offsets, then end offsets → Tracker.Observe → Survey → a Queue in each reader
 //
 // Time is tracked from source to sink along the edges that carry records, not from task to task. These edges have no cycles, even
-// where sub-topologies feed each other.
+// where sub-topologies feed each other. Only actors send in cycles, and count as one writer; see cycle.
 //
 // Invariants:
 //   - After the end of a mark, no record is older than the mark's time by more than the disorder of one source partition.

@@ -49,6 +49,7 @@ type Times struct {
 	NewestMs  int64 // of the input: see Instance.Newest
 	PendingMs int64 // of the task: see Instance.Pending
 	ShiftMs   int64 // of the task: see Instance.Shift
+	Hops      int   // of a mailbox: the longest chain of sends through which its task has ever passed an event time on
 }
 
 // End holds the start and end offsets of a partition. Its End includes the records of open transactions.
@@ -64,8 +65,9 @@ type source struct {
 	node       *plan.Node
 	partitions int
 	writers    []writer
-	bounded    bool // a bounded run reads it, which waits for no other application
-	foreign    bool // other applications write it, and their watermarks are not followed
+	senders    []*source // of a mailbox whose watermark is needed; see cycle
+	bounded    bool      // a bounded run reads it, which waits for no other application
+	foreign    bool      // other applications write it, and their watermarks are not followed
 
 	ends  int    // where its partitions begin in Request.Ends
 	group *Group // nil: its committed offsets are not needed
@@ -106,6 +108,7 @@ func (t *Tracker) Plan(c Catalog) *Request {
 			}
 		}
 	}
+	p.followSenders()
 	t.flows = p.flows
 	return p.Request
 }
@@ -129,12 +132,15 @@ func (p *planner) source(g *plan.Graph, n *plan.Node) *source {
 	s := &source{flow: p.flow(g), node: n, partitions: p.catalog.Partitions(n.Topic), bounded: n.Bounds != nil && g == p.tracker.graph}
 	p.known[key] = s
 	others := p.otherWriters(g, n)
-	if s.bounded {
+	switch {
+	case s.bounded:
 		s.foreign = len(others) > 0 || len(s.flow.sinks(n.Topic)) > 0
-	} else {
+	case n.Mailbox:
+		s.writers = p.feeders(s)
+	default:
 		for _, by := range append(others, g) {
 			for _, sink := range p.flow(by).sinks(n.Topic) {
-				s.writers = append(s.writers, p.writer(by, sink, s))
+				s.writers = append(s.writers, p.writer(by, sink, s, p.flow(by).feeding(sink)))
 			}
 		}
 	}
@@ -172,13 +178,13 @@ func (p *planner) otherWriters(g *plan.Graph, n *plan.Node) (all []*plan.Graph) 
 	return all
 }
 
-func (p *planner) writer(g *plan.Graph, sink *plan.Node, reader *source) writer {
+func (p *planner) writer(g *plan.Graph, sink *plan.Node, reader *source, inputs []*plan.Node) writer {
 	f := p.flow(g)
 	w := writer{defers: f.before(sink, defers), retimes: f.before(sink, retimes)}
 	w.ordered = !w.defers && !w.retimes && sink.Internal
 	// In a cycle the pending results would wait for the time that they hold back.
 	w.defers = w.defers && (f != reader.flow || !f.cyclic(sink, reader.node))
-	for _, n := range f.feeding(sink) {
+	for _, n := range inputs {
 		if in := p.source(g, n); in.done { // otherwise applications feed each other
 			p.follow(in)
 			w.inputs = append(w.inputs, in)

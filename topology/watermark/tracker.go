@@ -32,6 +32,7 @@ type Tracker struct {
 
 	round   uint64
 	queues  map[sourceKey][]Queue
+	cycles  map[sourceKey]cycle
 	silence silence
 	last    *Survey
 }
@@ -92,7 +93,7 @@ func (t *Tracker) Observe(now time.Time, r *Request) *Survey {
 	t.round++
 	t.silence.observe(now, r)
 	survey := &Survey{Round: t.round, AtOnce: t.idle == 0, NextIdle: t.silence.next(now), marks: map[string][]Mark{}}
-	queues := map[sourceKey][]Queue{}
+	queues, cycles := map[sourceKey][]Queue{}, map[sourceKey]cycle{}
 	for _, s := range r.sources {
 		s.mark = t.common(now, s)
 		marks := make([]Mark, s.partitions)
@@ -106,7 +107,11 @@ func (t *Tracker) Observe(now time.Time, r *Request) *Survey {
 		if s.flow.graph == t.graph {
 			survey.marks[s.node.Topic] = marks
 		}
-		if key := (sourceKey{s.flow.graph.App, s.node.Topic}); s.group != nil {
+		if key := (sourceKey{s.flow.graph.App, s.node.Topic}); s.senders != nil {
+			c := t.cycles[key]
+			s.readers = []reading{c.observe(now, r, s)}
+			cycles[key] = c
+		} else if s.group != nil {
 			queues[key] = t.queues[key]
 			for p := range marks {
 				if p == len(queues[key]) {
@@ -116,7 +121,7 @@ func (t *Tracker) Observe(now time.Time, r *Request) *Survey {
 			}
 		}
 	}
-	t.queues, survey.slowest, survey.Changed = queues, t.slowest(r), t.round
+	t.queues, t.cycles, survey.slowest, survey.Changed = queues, cycles, t.slowest(r), t.round
 	if t.last != nil && maps.EqualFunc(t.last.marks, survey.marks, sameMarks) {
 		survey.Changed = t.last.Changed
 	}

@@ -125,7 +125,7 @@ func (v *view) counted(s *sizes) app.Report {
 		}
 	}
 	for topic, n := range *m.written.Load() {
-		internal := slices.ContainsFunc(g.Repartitions, func(r *plan.Repartition) bool { return r.Topic == topic })
+		internal := slices.ContainsFunc(g.Nodes, func(n *plan.Node) bool { return n.Internal && n.Topic == topic })
 		r.Outputs = append(r.Outputs, app.Traffic{Topic: topic, Records: n.Load(), Internal: internal})
 	}
 	for _, list := range [][]app.Traffic{r.Inputs, r.Outputs} {

@@ -23,6 +23,7 @@ const (
 	keyCleanup        = "cleanup.policy"
 	keyRetentionMs    = "retention.ms"
 	keyRetentionBytes = "retention.bytes"
+	keySegmentMs      = "segment.ms"
 	keyTimestampAfter = "message.timestamp.after.max.ms"
 	keyMessageBytes   = "max.message.bytes"
 )
@@ -133,7 +134,13 @@ func (h *Host) ensureInternal(ctx context.Context, v *view) error {
 		}
 	}
 	for _, r := range g.Repartitions {
-		add(r.Topic, "the repartition topic of "+r.Sink.String(), repartitionConfigs())
+		if !r.Source.Mailbox {
+			add(r.Topic, "the repartition topic of "+r.Sink.String(), repartitionConfigs())
+		}
+	}
+	for _, m := range g.Mailboxes { // callers look for the mailbox, so it comes second
+		add(m.Replies.Topic, "the replies of actor type "+m.Type, repliesConfigs())
+		add(m.Source.Topic, "the mailbox of actor type "+m.Type, repartitionConfigs())
 	}
 	for _, s := range g.Stores {
 		if s.Changelog != "" {
@@ -152,7 +159,7 @@ func (h *Host) ensureInternal(ctx context.Context, v *view) error {
 }
 
 // keepLonger raises the retention of changelogs that were created when their stores had a shorter retention. Otherwise rows would
-// be missing after a restore. A longer retention is not changed.
+// be missing after a restore. A longer retention is not changed. Mailboxes get their unlimited retention back.
 func (h *Host) keepLonger(ctx context.Context, v *view) error {
 	var raise []Retention
 	var names []string
@@ -163,6 +170,11 @@ func (h *Host) keepLonger(ctx context.Context, v *view) error {
 		}
 		if want := changelogRetention(s); t.RetentionMs < want {
 			raise, names = append(raise, Retention{Topic: s.Changelog, RetentionMs: want}), append(names, s.Changelog)
+		}
+	}
+	for _, m := range v.graph.Mailboxes {
+		if t, ok := h.c.Port.Topic(v.who, m.Source.Topic); ok && t.RetentionMs != KeepAll {
+			raise, names = append(raise, Retention{Topic: m.Source.Topic, RetentionMs: KeepAll}), append(names, m.Source.Topic)
 		}
 	}
 	if len(raise) == 0 {
@@ -184,6 +196,14 @@ func repartitionConfigs() map[string]string {
 		keyCleanup: "delete", keyRetentionMs: strconv.Itoa(KeepAll), keyRetentionBytes: strconv.Itoa(KeepAll),
 		keyTimestampAfter: anyTime,
 	}
+}
+
+// repliesRetention is how long a reply can be read by its caller. A retry gets a new copy from the actor's store.
+const repliesRetention = time.Hour
+
+func repliesConfigs() map[string]string {
+	ms := strconv.FormatInt(repliesRetention.Milliseconds(), 10)
+	return map[string]string{keyCleanup: "delete", keyRetentionMs: ms, keySegmentMs: ms, keyTimestampAfter: anyTime}
 }
 
 // changelogConfigs returns settings that keep the newest change of every row, and keep windows only for their retention.

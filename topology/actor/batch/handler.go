@@ -43,6 +43,8 @@ type Actor struct {
 type Message struct {
 	mailbox.Message
 	Offset record.Offset // in the mailbox
+
+	noticed bool // its caller knows that it is being retried
 }
 
 // Result is what an actor has made of its first len(Steps) messages. Err, if any, is the failure of the next one, which has not touched

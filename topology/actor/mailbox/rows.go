@@ -121,13 +121,6 @@ func RequestKey(m *Message) []byte {
 	return appendText(appendText(appendText(append(make([]byte, 0, 64), requestPrefix), m.ID), m.User), m.RequestID)
 }
 
-// RequestActor returns the actor's id in a RequestKey.
-func RequestActor(key []byte) string {
-	r := reader{rest: key}
-	r.take(1)
-	return r.text()
-}
-
 // Append appends the row of a RequestKey.
 func (q Request) Append(b []byte) []byte {
 	return appendBytes(appendNumber(append(appendTime(b, q.TimeMs), q.Digest[:]...), q.Status), q.Reply)

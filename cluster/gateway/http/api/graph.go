@@ -73,7 +73,11 @@ func draw(g plan.GraphJSON) drawing {
 		}
 	}
 	for _, r := range g.Repartitions {
-		d.Edges = append(d.Edges, edge{names[r.Sink], names[r.Source], r.Topic})
+		for _, n := range d.Nodes { // a mailbox has several sinks
+			if n.Kind == "sink" && slices.Contains(n.Topics, r.Topic) {
+				d.Edges = append(d.Edges, edge{n.Name, names[r.Source], r.Topic})
+			}
+		}
 	}
 	return d
 }

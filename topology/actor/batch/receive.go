@@ -1,0 +1,116 @@
+package batch
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
+	"github.com/millstream-io/millstream/topology/plan"
+)
+
+// Process implements plan.Chain.
+func (o *operator) Process(rec *record.Record) error {
+	m := &o.message
+	if m.Offset != rec.Offset {
+		m.Offset, m.noticed, o.actor.Attempt = rec.Offset, false, 0
+	}
+	if err := cmp.Or(m.Decode(rec), o.checkAddress(m, rec)); err != nil {
+		if m.Kind.FromClient() && !errors.Is(err, fault.UnsupportedVersion) {
+			return o.rt.DeadLetter(plan.StageDecode, o.plan.Source, err)
+		}
+		return o.rt.Refuse(plan.StageDecode, o.plan.Source, err)
+	}
+	o.count(o.plan.Source, o.plan.Node)
+	if err := mailbox.CheckSize("a message", mailbox.Size(m.Payload, m.Headers)); err != nil {
+		return o.fail(m, Undecodable(err))
+	}
+	o.raise(&o.streamMs, m.TimeMs)
+	if m.RequestID != "" {
+		o.requests.saw(min(m.TimeMs, o.nowMs()), o.KeepRequests)
+	}
+	// Whether a timer or an expiry still applies depends on the actor's unfinished messages.
+	if m.Kind.FromClient() || !o.backlog.has(m.ID) {
+		if shortcut, err := o.shortcutFor(m); err != nil {
+			return err
+		} else if shortcut != nil {
+			return shortcut(o, m)
+		}
+	}
+	if o.inline == nil {
+		return o.backlog.add(rec.Offset, mailbox.AppendUnfinished(make([]byte, 0, record.RecordSize(rec)+8), rec), false)
+	}
+	return o.handleInline(m)
+}
+
+// checkAddress rejects a message whose actor does not live in this task.
+func (o *operator) checkAddress(m *Message, rec *record.Record) error {
+	if err := mailbox.CheckID(m.ID); err != nil {
+		return err
+	}
+	if n := o.info.Partitions; n > 1 && record.PartitionFor(rec.Key, n) != o.rt.Partition() {
+		return fault.New(fault.InvalidRecord, "the message is not in the partition of its actor").
+			WithHint("do not write to a mailbox or add partitions to it; feed the actors from another topic")
+	}
+	return nil
+}
+
+// shortcut finishes a message without the handler.
+type shortcut func(*operator, *Message) error
+
+// shortcutFor returns nil if a message needs the handler. It changes nothing.
+func (o *operator) shortcutFor(m *Message) (shortcut, error) {
+	switch {
+	case m.Kind == mailbox.Read:
+		return (*operator).read, nil
+	case m.Kind == mailbox.Expire:
+		return (*operator).expire, nil
+	case m.Kind == mailbox.Timer:
+		if timers, err := o.timersOf(m.ID); err != nil || timers.indexOf(m) < 0 {
+			return (*operator).dropTimer, err
+		}
+	case m.RequestID != "":
+		if _, seen, err := o.system.Get(mailbox.RequestKey(&m.Message)); err != nil || seen {
+			return (*operator).repeatReply, err
+		}
+	}
+	return nil, nil
+}
+
+// read replies with the state and the timers.
+func (o *operator) read(m *Message) error {
+	timers, timersErr := o.timersOf(m.ID)
+	_, state, err := o.state(m.ID)
+	if err := cmp.Or(timersErr, err); err != nil {
+		return err
+	}
+	reply := mailbox.Reply{Payload: state}
+	if state == nil {
+		reply.Status = mailbox.NoState
+	}
+	if len(state)+len(mailbox.AppendTimers(nil, timers)) <= maxReadBytes {
+		reply.Timers = timers
+	} else {
+		reply = mailbox.Reply{Status: mailbox.BadMessage, Payload: []byte("the state and the timers do not fit into one reply: query the store")}
+	}
+	return o.replyToClient(m, reply)
+}
+
+// maxReadBytes leaves room for the key and the token in a batch of Kafka's default size.
+const maxReadBytes = 1000 << 10
+
+func (o *operator) handleInline(m *Message) (err error) {
+	a := &o.actor
+	a.ID, a.Attempt = m.ID, a.Attempt+1
+	if _, a.State, err = o.state(m.ID); err != nil {
+		return err
+	}
+	r := o.inline(o.rt.Context(), o.rt.Now(), a)
+	if r.Err == nil {
+		if r.Err, err = o.apply(a, &r, nil); r.Err == nil {
+			return err
+		}
+	}
+	return o.fail(m, r.Err)
+}

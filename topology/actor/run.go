@@ -1,0 +1,84 @@
+package actor
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/actor/batch"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
+)
+
+func (d *Definition[S, M, R]) newContext() *Context[S, M, R] {
+	return &Context[S, M, R]{definition: d, effects: effects{app: d.mailbox.App(), asks: d.asks}}
+}
+
+// run implements batch.InlineHandler. It decodes the state for each message, so a failed handler leaves no change behind.
+func (c *Context[S, M, R]) run(ctx context.Context, now time.Time, a *batch.Actor) batch.Result {
+	d := c.definition
+	if c.Context != ctx { // a goroutine of an earlier handler may still watch it
+		c.Context = ctx
+	}
+	c.message, c.now, c.attempt, c.exists = a.Messages[0], now, a.Attempt, a.State != nil
+	c.reset()
+	var err error
+	if c.State, _, err = serde.Decode(d.typ.State, a.State, d.infos.state); err != nil {
+		return batch.Result{Err: topology.Permanent(fmt.Errorf("decode the state: %w", err))}
+	}
+	if err := c.dispatch(); err != nil {
+		if _, refused := errors.AsType[*Refusal](err); refused {
+			return batch.Result{Steps: []batch.Step{{Refused: true, Reply: []byte(err.Error())}}}
+		}
+		return batch.Result{Err: err}
+	}
+	var state []byte
+	if c.exists || !reflect.ValueOf(&c.State).Elem().IsZero() {
+		state = encode(&c.effects, d.typ.State, d.infos.state, c.State)
+	}
+	if c.err != nil {
+		return batch.Result{Err: topology.Permanent(c.err)}
+	}
+	return batch.Result{Steps: c.step[:], State: state, Changed: (state == nil) != (a.State == nil) || !bytes.Equal(state, a.State)}
+}
+
+// dispatch decodes the message, and calls its handler.
+func (c *Context[S, M, R]) dispatch() error {
+	d, m := c.definition, c.message
+	if m.Kind != mailbox.Response {
+		message, err := d.decode(m)
+		if err != nil {
+			return batch.Undecodable(err)
+		}
+		return d.handle(c, message)
+	}
+	if handle := d.replies[m.From.Type]; handle != nil {
+		return handle(c)
+	}
+	return topology.Permanent(fault.New(fault.InvalidRequest, "no handler takes its reply").WithHint("add one with actor.OnReply"))
+}
+
+// decode never returns null for a client's message: a nil pointer would let any caller make the handler panic.
+func (d *Definition[S, M, R]) decode(m *batch.Message) (message M, err error) {
+	if !m.Kind.FromClient() {
+		message, _, err = serde.Decode(d.typ.Message, m.Payload, d.infos.message)
+		return message, err
+	}
+	payload := m.Payload
+	if len(payload) == 0 {
+		if _, none := any(message).(None); none {
+			return message, nil
+		}
+		payload = []byte{}
+	}
+	message, err = d.typ.Message.Decode(payload, d.infos.message)
+	if isNull := serde.IsNull(d.typ.Message); err == nil && isNull != nil && isNull(message) {
+		err = fault.New(fault.InvalidRecord, "the message is null")
+	}
+	return message, err
+}

@@ -1,0 +1,53 @@
+package task
+
+import (
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/plan"
+)
+
+// handlerGrace is how long a snapshot waits for the handlers of new messages. Without it, an idle task would commit a call as
+// unfinished, and the reply would wait for that commit.
+const handlerGrace = 10 * time.Millisecond
+
+// mailboxInstance is the instance of a plan.Mailbox, whose task has exactly one input.
+type mailboxInstance interface {
+	// Skipped receives a record that went to the dead-letter topic on request, so that its sender learns of it.
+	Skipped(r *record.Record) error
+	// Hops is watermark.Times.Hops.
+	Hops() int
+}
+
+// awaitsHandlers postpones a snapshot once, unless somebody waits for it.
+func (c *Core) awaitsHandlers() bool {
+	k := &c.commits
+	if c.mailbox == nil || k.prompt || c.phase != phaseRunning || c.full() || !c.calls.Unkept() {
+		return false
+	}
+	k.prompt, k.due = true, c.now.Add(min(handlerGrace, c.cfg.CommitInterval))
+	return true
+}
+
+// CommitEarly shortens the current commit interval. What is processed while a commit is in flight shares the next one.
+func (r runtimeOf) CommitEarly(interval time.Duration) {
+	k := &r.c.commits
+	if at := k.last.Add(interval); at.Before(k.due) {
+		k.due = at
+	}
+	k.prompt, r.c.inputs[0].dirty = true, true
+}
+
+// MailboxPartitions is the partition count of the task's mailbox when the task started; 0: not known.
+func (r runtimeOf) MailboxPartitions() int { return r.c.inputs[0].siblings }
+
+// DeadLetter writes the current record to the dead-letter topic, whatever the policy of n is.
+func (r runtimeOf) DeadLetter(s plan.Stage, n *plan.Node, why error) error {
+	c := r.c
+	e := c.recordError(c.current, c.raw.Offset, why)
+	e.Stage, e.Node, e.Record = s, n, c.raw
+	c.cfg.Observer.Refused(e, plan.DeadLetter)
+	from := origin{node: n, input: c.current, offset: c.raw.Offset, dead: true, trace: c.tracer.present}
+	from.trace.note(n, FateDeadLetter, why.Error())
+	return c.sendLetter(deadLetter(e), from)
+}
