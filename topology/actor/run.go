@@ -22,7 +22,7 @@ func (d *Definition[S, M, R]) newContext() *Context[S, M, R] {
 // run implements batch.InlineHandler. It decodes the state for each message, so a failed handler leaves no change behind.
 func (c *Context[S, M, R]) run(ctx context.Context, now time.Time, a *batch.Actor) batch.Result {
 	d := c.definition
-	if c.Context != ctx { // a goroutine of an earlier handler may still watch it
+	if c.Context == nil { // a task has only one, which a goroutine of an earlier handler may still watch
 		c.Context = ctx
 	}
 	c.message, c.now, c.attempt, c.exists = a.Messages[0], now, a.Attempt, a.State != nil

@@ -51,3 +51,10 @@ func (r runtimeOf) DeadLetter(s plan.Stage, n *plan.Node, why error) error {
 	from.trace.note(n, FateDeadLetter, why.Error())
 	return c.sendLetter(deadLetter(e), from)
 }
+
+// awaitsSnapshot reports whether the growing batch is for a mailbox, and can wait for its commit. Nobody could read it earlier, and its
+// open transaction would hold up all calls and sends after it.
+func (p *outPartition) awaitsSnapshot(o *outbox) bool {
+	from := &p.origins.runs[0]
+	return p.round == o.round && from.node != nil && from.node.Mailbox && !from.dead && !o.full()
+}

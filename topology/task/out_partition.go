@@ -173,7 +173,7 @@ func (p *outPartition) send(o *outbox, c *Core) (closed bool, err error) {
 	}
 	at := p.next(o)
 	if at < 0 {
-		if p.origins.len() == 0 || !p.open(o, p.round) {
+		if p.origins.len() == 0 || !p.open(o, p.round) || p.awaitsSnapshot(o) {
 			return false, nil
 		}
 		if err := p.close(o); err != nil {

@@ -71,14 +71,15 @@ func (p *partitionLog) stable() record.Offset {
 // flush makes tasks commit whose outputs or watermarks would otherwise stay invisible, and reports whether there were any. So a
 // test need not advance the clock to see them.
 func (d *Driver) flush() bool {
-	if len(d.topo.Graph().Mailboxes) > 0 && d.instant >= maxInstantCommits && len(d.log.open) > 0 {
+	uncommitted := func(r *running) bool { return r.feeds && !r.over && r.core.Uncommitted() }
+	if len(d.topo.Graph().Mailboxes) > 0 && d.instant >= maxInstantCommits && slices.ContainsFunc(d.tasks, uncommitted) {
 		return false
 	}
 	for _, r := range d.tasks {
 		if t := d.log.open[r.id]; t != nil && !t.flushed && !r.over {
 			t.flushed = true
 			d.deliver(r, task.Flush{})
-		} else if r.feeds && !r.flushed && !r.over && r.core.Uncommitted() {
+		} else if !r.flushed && uncommitted(r) {
 			d.deliver(r, task.Flush{})
 		}
 	}

@@ -125,7 +125,7 @@ func checkResults(b *Batch, results []Result) error {
 		}
 		if n := len(b.Actors[i].Messages); outcomes > n {
 			return fmt.Errorf("the handler has returned %d outcomes for %d messages", outcomes, n)
-		} else if outcomes > 0 {
+		} else if outcomes > 0 || r.Wait > 0 {
 			idle = nil
 		}
 	}
@@ -173,6 +173,9 @@ func (b *backlog) Finish(now time.Time) error {
 		return b.finishWithoutHandler(q)
 	case len(r.Steps) > 0:
 		return b.finishSteps(q)
+	case r.Wait > 0:
+		b.finishWait(now, q)
+		return nil
 	case r.Err != nil:
 		return b.finishError(now, q)
 	}
@@ -213,16 +216,25 @@ func (b *backlog) finishSteps(q *queue) error {
 	case violation == nil:
 		err = b.remove(q, n)
 	case n == 1:
-		r.Err = topology.Permanent(violation)
+		r.Err, r.Wait = topology.Permanent(violation), 0
 	default:
-		r.Err, q.alone = nil, n
+		r.Err, r.Wait, q.alone = nil, 0, n
 	}
-	if r.Steps = nil; r.Err != nil {
+	if r.Steps = nil; r.Err != nil || r.Wait > 0 && len(q.messages) > 0 {
 		b.done = append(b.done, q)
 	} else {
 		b.offer(q)
 	}
 	return err
+}
+
+func (b *backlog) finishWait(now time.Time, q *queue) {
+	if m, cause := &q.messages[0].Message, q.result.Err; cause != nil {
+		if q.failures++; !m.noticed {
+			b.o.notice(m, mailbox.Retrying, cause)
+		}
+	}
+	b.backOff(q, now.Add(q.result.Wait))
 }
 
 func (b *backlog) finishError(now time.Time, q *queue) error {

@@ -55,6 +55,10 @@ type Result struct {
 	Changed bool   // State replaces the actor's state
 	State   []byte // nil: it is deleted
 	Err     error  // is retried unless it is topology.Permanent or Undecodable, and then goes to the error policy
+
+	// Wait, if positive, delays the actor's other messages, for a Handler that retries by itself. Err is then only told to a waiting
+	// caller, and is neither logged nor passed to the policy.
+	Wait time.Duration
 }
 
 // Step is the effects of one message.

@@ -42,7 +42,9 @@ type Caller interface {
 type Address struct{ App, Type, ID string }
 
 // String names the actor's type and application. It omits the id, which is a record key and must not be logged.
-func (a Address) String() string { return fmt.Sprintf("actor %.100q of application %.100q", a.Type, a.App) }
+func (a Address) String() string {
+	return fmt.Sprintf("actor %.100q of application %.100q", a.Type, a.App)
+}
 
 // Request is a message for an actor.
 type Request struct {
