@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/connectors/generator"
 	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/state/serde"
@@ -45,6 +46,7 @@ func openMember(t *testing.T) *shop {
 	connectors := worker.Config{Plugins: []connect.Plugin{generator.Source()}}
 	m, err := cluster.Start(t.Context(), cluster.Config{
 		HTTP: "127.0.0.1:0", Kafka: "127.0.0.1:0", Schemas: languages.All(), Connect: &connectors, Filter: expression.Filter,
+		Decode: schemaconvert.Decoder,
 	})
 	check(t, err)
 	t.Cleanup(func() { check(t, m.Close()) })

@@ -1,18 +1,25 @@
-// The records of a topic: the newest, a search that reports its progress, a live tail; and writing one.
-import {ApiError, isPermanent, objects, path, persist, query, send} from './api.js';
+// The records of a topic: the newest, a search that is kept in the URL, a live tail; and writing one.
+import {ApiError, path, send} from './api.js';
 import {ask} from './dialog.js';
 import {h, redraw} from './dom.js';
-import {count, many, moment, pairs} from './format.js';
+import {many, moment, pairs} from './format.js';
 import {address, loading, button, card, changed, check, field, form, input, problem, select, submit} from './parts.js';
 import {formats, preview, payloadOf, whole} from './payload.js';
+import {downloadRecords} from './record-download.js';
+import {idOf, maxKept, Search} from './record-search.js';
+import {params, setParams} from './url.js';
 
-const maxKept = 100;
+/** @import {Watched} from './api.js' */
+/** @import {Request, TopicRecord} from './record-search.js' */
+
 const maxFetched = 2000; // to find the newest among those of many partitions
 
 const starts = [['newest', 'Newest'], ['earliest', 'Oldest'], ['offset', 'Offset'], ['time', 'Time']];
-const idOf = r => `${r.partition}:${r.offset}`;
-const older = (a, b) => a.rank - b.rank || a.partition - b.partition || a.offset - b.offset;
 
+/**
+ * @param {string} topic
+ * @param {() => unknown} [written]
+ */
 export function writeRecord(topic, written) {
   ask({
     title: `Write to ${topic}`, action: 'Write',
@@ -36,62 +43,14 @@ export function writeRecord(topic, written) {
   });
 }
 
-// A reading is one search or tail. asked has the parameters of the route.
-function read(signal, topic, asked) {
-  const stop = new AbortController(), both = AbortSignal.any([signal, stop.signal]), newestFirst = !asked.limit;
-  const r = {asked, found: new Map(), seen: 0, progress: null, error: null, running: true, stop: () => (stop.abort(), r.running = false)};
-  r.shown = () => {
-    const sorted = [...r.found.values()].sort(older), kept = newestFirst ? sorted.slice(-maxKept).reverse() : sorted;
-    r.found = new Map(kept.map(record => [idOf(record), record]));
-    return kept;
-  };
-  // Producers set the timestamps. So a tail is ordered by arrival, and otherwise each partition keeps its own order.
-  const latest = new Map();
-  const rankOf = ({partition, timestamp_ms: ms}) =>
-    asked.follow ? r.seen : latest.set(partition, Math.max(ms, latest.get(partition) ?? ms)).get(partition);
-  const take = record => {
-    r.found.set(idOf(record), {...record, rank: rankOf(record)});
-    r.seen++;
-  };
-  const run = async until => {
-    for await (const line of objects(path`topics/${topic}/records` + query({...asked, progress: true}), until)) {
-      r.error = null;
-      if (line.progress) r.progress = line.progress;
-      else if (!r.found.has(idOf(line))) take(line);
-      if (r.found.size > 2 * maxKept) r.shown();
-      redraw();
-    }
-  };
-  const failed = error => {
-    r.error = both.aborted ? null : error;
-    redraw();
-    return !isPermanent(error);
-  };
-  (asked.follow ? persist(both, run, failed) : run(both).catch(failed)).then(() => {
-    r.running = false;
-    redraw();
-  });
-  return r;
-}
-
-function statusText(r, shown) {
-  const p = r.progress, searching = r.asked.key || r.asked.contains || r.asked.filter;
-  if (r.asked.follow) {
-    const tally = `${many(r.seen, 'record')}${r.seen > shown ? `, the newest ${shown} are shown` : ''}`;
-    return r.running ? `Live: ${tally}` : `Stopped after ${tally}`;
-  }
-  if (!p) return r.running ? 'Reading …' : 'Nothing was read.';
-  const end = r.running ? 'still reading …' : p.done && shown < (r.asked.limit ?? Infinity) ? 'that is all' : 'there may be more';
-  if (!r.asked.limit) {
-    if (r.running || !p.done) return r.running ? 'Reading …' : 'The read did not finish.';
-    if (!shown) return p.total ? `The last ${many(p.total, 'offset')} hold no committed record.` : 'There are no records yet.';
-    return r.asked.from === `-${maxKept}` ? `The newest ${many(shown, 'record')}` : `${count(shown)} of the newest of each partition`;
-  }
-  return `Read ${count(p.read)} of ${count(p.total)}${searching ? `, ${count(shown)} found` : ''}; ${end}`;
-}
-
+/**
+ * @param {string} topic
+ * @param {TopicRecord} r
+ * @param {string} format
+ * @param {Set<string>} opened
+ */
 function recordRow(topic, r, format, opened) {
-  const ontoggle = event => {
+  const ontoggle = (/** @type {{target: HTMLDetailsElement}} */ event) => {
     opened[event.target.open ? 'add' : 'delete'](idOf(r));
     redraw();
   };
@@ -105,54 +64,113 @@ function recordRow(topic, r, format, opened) {
       h('a.button', {href: address('topic', topic, 'follow', r.partition, r.offset)}, 'Follow this record')));
 }
 
-export function recordsView(signal, topic, described) {
-  const opened = new Set();
-  let reading = null, format = 'auto', start = 'newest';
-  const begin = asked => {
-    reading?.stop();
-    opened.clear();
-    reading = read(signal, topic, asked);
-    redraw();
+/**
+ * Returns the request for the search in the URL.
+ * @param {number} partitions of the topic
+ * @returns {Request}
+ */
+function requestInURL(partitions) {
+  const {from, tail, partition, key, contains, filter} = Object.fromEntries(params());
+  const conditions = {partition, key, contains, filter};
+  const last = (/** @type {number} */ n) => `-${Math.max(1, Math.min(n, Math.floor(maxFetched / (partition ? 1 : partitions))))}`;
+  if (tail) return {...conditions, from: last(10), follow: true};
+  if (from || key || contains || filter) return {...conditions, from: from || 'earliest', limit: maxKept};
+  return {...conditions, from: last(maxKept)};
+}
+
+/**
+ * Returns the fields of the form for the start of a request.
+ * @param {Request} request
+ * @returns {{start: string, offset?: string, time?: string}}
+ */
+function startOf({from, limit}) {
+  if (!limit) return {start: 'newest'};
+  if (/^-?\d+$/.test(from)) return {start: 'offset', offset: from};
+  const at = new Date(from);
+  if (Number.isNaN(at.getTime())) return {start: 'earliest'};
+  return {start: 'time', time: new Date(at.getTime() - at.getTimezoneOffset() * 60000).toISOString().slice(0, 19)};
+}
+
+/**
+ * @param {Request} first fills the fields
+ * @param {() => void} begin starts the search that is in the URL
+ * @returns {(search: Search, partitions: number) => unknown}
+ */
+function searchForm(first, begin) {
+  const fields = startOf(first);
+  /** @type {(values: Record<string, any>, from: string | null, tail: boolean) => void} */
+  const run = ({partition, key, contains, filter}, from, tail) => {
+    setParams({from, tail, partition, key, contains, filter}, {push: true});
+    begin();
   };
-  const last = (n, partition) =>
-    `-${Math.max(1, Math.min(n, Math.floor(maxFetched / (partition ? 1 : described.data.partitions.length))))}`;
-  const conditions = ({partition, key, contains, filter}) => ({partition, key, contains, filter});
-  const find = (v, inputs) => {
+  /** @type {(values: Record<string, string>, inputs: HTMLFormElement) => void} */
+  const find = (values, inputs) => {
     // A search scans forward through the whole topic.
-    if (start === 'newest' && (v.key || v.contains || v.filter)) start = inputs.elements.start.value = 'earliest';
-    if (start === 'newest') return begin({...conditions(v), from: last(maxKept, v.partition)});
-    begin({...conditions(v), limit: maxKept, from: start === 'time' ? new Date(v.time).toISOString() : v.offset ?? start});
+    if (fields.start === 'newest' && (values.key || values.contains || values.filter)) fields.start = inputs.start.value = 'earliest';
+    const from = fields.start === 'time' ? new Date(values.time).toISOString() : values.offset ?? fields.start;
+    run(values, from === 'newest' ? null : from, false);
   };
-  const tail = ({target}) => {
-    const v = Object.fromEntries(new FormData(target.form));
-    begin({...conditions(v), from: last(10, v.partition), follow: true});
+  const tail = button('Live tail', ({target}) => run(Object.fromEntries(new FormData(target.form ?? undefined)), null, true));
+  return (search, partitions) => form('controls', find,
+    field('Start at', select('start', starts, {value: fields.start, onchange: changed(start => fields.start = start)})),
+    fields.start === 'offset' && field('Offset', input('offset', {type: 'number', min: 0, required: true, value: fields.offset})),
+    fields.start === 'time' &&
+      field('Time', input('time', {type: 'datetime-local', step: 1, required: true, value: fields.time}), {class: 'wide'}),
+    field('Partition', input('partition', {type: 'number', min: 0, max: partitions - 1, placeholder: 'all', value: first.partition})),
+    field('Key', input('key', {value: first.key})), field('Contains', input('contains', {value: first.contains})),
+    field('Filter', input('filter', {placeholder: 'value.amount > 100', value: first.filter}), {class: 'wide'}),
+    h('div.actions', submit('Search'), search.running && search.request.follow ? button('Stop the tail', () => search.stop()) : tail));
+}
+
+/**
+ * @param {Search} search
+ * @param {...unknown} actions
+ */
+function progressOf(search, ...actions) {
+  const {request, running, progress, error} = search;
+  return [
+    (error instanceof ApiError || !request.follow) && problem(error),
+    h('div.progress',
+      h('span.summary', {role: !running && 'status', class: running && request.follow && 'tailing'}, search.status()),
+      running && !request.follow && [
+        h('progress', {max: progress?.total || 1, value: progress?.read, 'aria-label': 'Read so far'}),
+        button('Stop', () => search.stop(), {class: 'small'}),
+      ],
+      actions),
+    progress?.failed ? h('p.progress', `The filter failed for ${many(progress.failed, 'record')}: ${progress.failure}`) : null,
+  ];
+}
+
+/**
+ * @param {AbortSignal} signal
+ * @param {string} topic
+ * @param {Watched} described
+ */
+export function recordsView(signal, topic, described) {
+  /** @type {Set<string>} */
+  const opened = new Set();
+  /** @type {Search | null} */
+  let current = null;
+  let format = 'auto';
+  const partitions = () => described.data?.partitions.length ?? 1;
+  const begin = (request = requestInURL(partitions())) => {
+    current?.stop();
+    opened.clear();
+    current = new Search(signal, topic, request);
+    return current;
   };
-  const controls = () => form('controls', find,
-    field('Start at', select('start', starts, {onchange: changed(v => start = v)})),
-    start === 'offset' && field('Offset', input('offset', {type: 'number', min: 0, required: true})),
-    start === 'time' && field('Time', input('time', {type: 'datetime-local', step: 1, required: true}), {class: 'wide'}),
-    field('Partition', input('partition', {type: 'number', min: 0, max: described.data.partitions.length - 1, placeholder: 'all'})),
-    field('Key', input('key')), field('Contains', input('contains')),
-    field('Filter', input('filter', {placeholder: 'value.amount > 100'}), {class: 'wide'}),
-    h('div.actions', submit('Search'), reading.running && reading.asked.follow ? button('Stop the tail', () => (reading.stop(), redraw())) :
-      button('Live tail', tail)));
+  const controls = searchForm(requestInURL(partitions()), begin);
   const view = () => {
     if (!described.data) return card('Records', null, problem(described.error) ?? loading());
-    reading ??= read(signal, topic, {from: last(maxKept)});
-    const r = reading, shown = r.shown(), p = r.progress;
-    const more = !r.running && r.asked.limit && p && (!p.done || shown.length >= r.asked.limit);
+    const search = current ?? begin(), shown = search.records(), next = search.next();
     return card('Records', field('Show as', select('format', formats, {onchange: changed(v => format = v)}), {class: 'inline'}),
-      controls(), (r.error instanceof ApiError || !r.asked.follow) && problem(r.error),
-      h('div.progress',
-        h('span.summary', {role: !r.running && 'status', class: r.running && r.asked.follow && 'tailing'}, statusText(r, shown.length)),
-        r.running && !r.asked.follow && [h('progress', {max: p?.total || 1, value: p?.read, 'aria-label': 'Read so far'}),
-          button('Stop', () => (r.stop(), redraw()), {class: 'small'})],
-        more && button('Read more', () => begin({...r.asked, from: p.cursor}), {class: 'small'})),
-      p?.failed > 0 && h('p.progress', `The filter failed for ${many(p.failed, 'record')}: ${p.failure}`),
+      controls(search, partitions()),
+      progressOf(search, next && button('Read more', () => begin({...search.request, from: next}), {class: 'small'}),
+        shown.length > 0 && button('Download', () => downloadRecords(topic, requestInURL(partitions()), shown), {class: 'small'})),
       shown.length > 0 && h('div.records',
         h('div.record.head', {'aria-hidden': 'true'}, ['Partition · offset', 'Time', 'Key', 'Value'].map(title => h('span', title))),
         shown.map(record => recordRow(topic, record, format, opened))));
   };
-  view.refresh = () => reading && !reading.asked.follow && !reading.asked.limit && begin(reading.asked);
+  view.refresh = () => current && !current.request.follow && !current.request.limit && begin();
   return view;
 }

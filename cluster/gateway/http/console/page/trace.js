@@ -13,7 +13,7 @@ const maxTries = 60; // of half a second, while an application has not reached t
 async function follow(hop, signal, budget, depth) {
   const {topic, partition, offset} = hop, onward = new Map();
   try {
-    for await (const record of objects(path`topics/${topic}/records` + query({partition, from: offset, limit: 1}), signal)) {
+    for await (const record of objects(path`topics/${topic}/records` + query({partition, from: offset, limit: 1, decode: true}), signal)) {
       if (record.offset === +offset) hop.record = record;
     }
     for (let tries = 0; tries < maxTries; tries++) {
