@@ -14,14 +14,24 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: what users stored with an earlier build opens in this one, whole, and continues. Method: the directory of each format is
-// opened, compared with what was acknowledged then, written to, closed, opened again and compared again. The control is a record
-// that differs in one byte.
-func TestStoredOpens(t *testing.T) {
-	archives, err := filepath.Glob("testdata/*.tar.zst")
+// Goal: what users stored with the first release opens in this build, whole, and continues. Method: its directories are opened,
+// compared with what was acknowledged then, written to, closed, opened again and compared again. The control is a record that
+// differs in one byte.
+func TestStoredOpens(t *testing.T) { checkOpens(t, "testdata/bf5240a*.tar.zst") }
+
+// Goal and method: those of TestStoredOpens, for the directory of every format.
+func TestEveryStoredFormatOpens(t *testing.T) {
+	integration.Only(t)
+	checkOpens(t, "testdata/*.tar.zst")
+}
+
+func checkOpens(t *testing.T, pattern string) {
+	t.Parallel()
+	archives, err := filepath.Glob(pattern)
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("%d archives: %v", len(archives), err)
 	}
