@@ -95,7 +95,7 @@ func (m *Mailbox) Emits(topic string) {
 // FromMailbox returns what the handler emits to t as a stream. The records go through a repartition topic instead of t.
 func FromMailbox[K, V any](m *Mailbox, t Topic[K, V]) Stream[K, V] {
 	b := m.b
-	r := b.repartition(nodeOptions{name: m.spec.Type + "." + t.Name})
+	r := b.repartition(nodeOptions{name: "output." + m.spec.Type + "." + t.Name})
 	if m.plan.Emits[t.Name] != nil {
 		b.faults = append(b.faults, refused(r.sink.at, "actor type %q has the output %s twice", m.spec.Type, t.Name).
 			WithHint("take its stream once, and write that to the topic with To"))

@@ -1,0 +1,137 @@
+package mailbox
+
+import (
+	"encoding/hex"
+	"errors"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// codec decodes bytes, and encodes the value again.
+type codec func([]byte) (value any, again []byte, err error)
+
+func enveloped(b []byte) *record.Record {
+	return &record.Record{Headers: []record.Header{{Key: Header, Value: b}}}
+}
+
+func messageCodec(b []byte) (any, []byte, error) {
+	var m Message
+	err := m.Decode(enveloped(b))
+	m.Headers = nil
+	return m, m.AppendEnvelope(nil), err
+}
+
+func codecOf[T any](decode func([]byte) (T, error), encode func(T, []byte) []byte) codec {
+	return func(b []byte) (any, []byte, error) {
+		v, err := decode(b)
+		return v, encode(v, nil), err
+	}
+}
+
+var someTimers = []PendingTimer{{"t", 3}}
+
+// samples are the bytes of version 1. They must never change.
+var samples = []struct {
+	hex   string
+	value any
+	codec codec
+}{
+	{"02 02 0275 0272 026b", Message{Kind: Call, User: "u", RequestID: "r", Token: []byte("k")}, messageCodec},
+	{"02 06 0274 02 04", Message{Kind: Input, Source: Position{"t", 1, 2}}, messageCodec},
+	{"02 0c 0274 0269 06 0267 02", Message{Kind: Response, From: Address{"t", "i"}, Hops: 3, Tag: "g", Status: Refused}, messageCodec},
+	{"02 0e 0274 06", Message{Kind: Timer, Timer: "t", DueMs: 3}, messageCodec},
+	{"02 10", Message{Kind: Expire}, messageCodec},
+	{"02 0e 026b 02 0274 06", Reply{Status: Stopped, Token: []byte("k"), Timers: someTimers}, codecOf(
+		func(b []byte) (Reply, error) { return DecodeReply(enveloped(b)) },
+		func(r Reply, _ []byte) []byte { return r.Record("", 0).Headers[0].Value })},
+	{"0000000000000000 02 0274 06", someTimers, codecOf(DecodeTimers, func(t []PendingTimer, b []byte) []byte { return AppendTimers(b, t) })},
+	{"74 0000000000000003 0269 0274", Message{Kind: Timer, ID: "i", Timer: "t", DueMs: 3}, codecOf(
+		func(b []byte) (Message, error) { return DecodeDue(b, AppendDue(nil, nil)) },
+		func(m Message, _ []byte) []byte { return DueKey(m.ID, PendingTimer{m.Timer, m.DueMs}) })},
+	{"0000000000000000 0270", Message{Kind: Timer, Payload: []byte("p")}, codecOf(
+		func(b []byte) (Message, error) { return DecodeDue(DueKey("", PendingTimer{}), b) },
+		func(m Message, b []byte) []byte { return AppendDue(b, m.Payload) })},
+	{"0000000000000003 ba7816bf8f01cfea 04 01", Request{3, DigestOf([]byte("abc")), Failed, nil}, codecOf(DecodeRequest, Request.Append)},
+	{"0000000000000003 0269 01 02 0268 00",
+		record.Record{TimestampMs: 3, Key: []byte("i"), Headers: []record.Header{{Key: "h", Value: []byte{}}}},
+		codecOf(DecodeUnfinished, func(r record.Record, b []byte) []byte { return AppendUnfinished(b, &r) })},
+	{"0000000000000000 02 08 06", Info{Partitions: 4, Hops: 3}, codecOf(DecodeInfo, Info.Append)},
+}
+
+func fromHex(t testing.TB, text string) []byte {
+	b, err := hex.DecodeString(strings.ReplaceAll(text, " ", ""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// Goal: the formats stay, and what is cut short or newer is rejected. Method: their bytes.
+func TestFormatsStay(t *testing.T) {
+	for _, s := range samples {
+		b := fromHex(t, s.hex)
+		if value, again, err := s.codec(b); err != nil || !reflect.DeepEqual(value, s.value) || string(again) != string(b) {
+			t.Errorf("%s is %+v, and again %x: %v", s.hex, value, again, err)
+		}
+		for n := range b {
+			if _, _, err := s.codec(b[:n]); !errors.Is(err, fault.CorruptRecord) {
+				t.Errorf("%d bytes of %s: %v", n, s.hex, err)
+			}
+		}
+	}
+	if _, _, err := messageCodec([]byte{4, 0}); !errors.Is(err, fault.UnsupportedVersion) {
+		t.Errorf("version 2: %v", err)
+	}
+	if keys := string(TimersKey("i")) + string(RequestKey(&Message{ID: "i", User: "u", RequestID: "r"})); keys != "air\x02i\x02u\x02r" {
+		t.Errorf("keys are %q", keys)
+	}
+}
+
+func checkRoundTrip(t *testing.T, b []byte) {
+	for _, s := range samples {
+		if value, again, err := s.codec(b); err == nil {
+			if second, _, err := s.codec(again); err != nil || !reflect.DeepEqual(value, second) {
+				t.Fatalf("%x: %+v comes back as %+v, %v", b, value, second, err)
+			}
+		}
+	}
+}
+
+// Goal: any bytes are rejected, or mean the same when they are written again. Method: seeded mutations of the samples.
+func TestMutatedFormats(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 0))
+	for i := range 2000 {
+		b := fromHex(t, samples[i%len(samples)].hex)
+		for range 1 + random.IntN(3) {
+			b[random.IntN(len(b))] = byte(random.IntN(256) >> random.IntN(8))
+		}
+		checkRoundTrip(t, b)
+	}
+}
+
+// Goal: as TestMutatedFormats. Method: fuzzing.
+func FuzzFormats(f *testing.F) {
+	for _, s := range samples {
+		f.Add(fromHex(f, s.hex))
+	}
+	f.Fuzz(checkRoundTrip)
+}
+
+// Goal: a mailbox's name gives its application and type, and no other topic's does. Method: names with dashes, and look-alikes.
+func TestParseTopic(t *testing.T) {
+	for _, want := range [][2]string{{"a", "b"}, {"a-b", "c-d"}, {"a-mailbox.b", "c-repartition"}} {
+		if app, actorType, ok := ParseTopic(Topic(want[0], want[1])); !ok || [2]string{app, actorType} != want {
+			t.Errorf("%q comes back as %q, %q", want, app, actorType)
+		}
+	}
+	for _, topic := range []string{"", "a-b-repartition", "a-mailbox.b", Topic("", "b"), RepliesTopic("a-mailbox.b", "c")} {
+		if _, _, ok := ParseTopic(topic); ok {
+			t.Errorf("%q is taken for a mailbox", topic)
+		}
+	}
+}
