@@ -135,9 +135,9 @@ func (r *release) build(p program, to string) error {
 	return nil
 }
 
-var licenseFile = regexp.MustCompile(`(?i)^((un)?licen[sc]e|copying|notice)([-.]|$)`)
+var licenseFile = regexp.MustCompile(`(?i)^((un)?licen[sc]es?|copying|notice)([-.]|$)`)
 
-// notices returns the licences of Go and of each module in a binary, which must be distributed with it.
+// notices returns the licences of Go, of each module in a binary and of the console's libraries, which must be distributed with it.
 func (r *release) notices(binary string) ([]byte, error) {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
@@ -153,7 +153,8 @@ func (r *release) notices(binary string) ([]byte, error) {
 		return nil, err
 	}
 	var all []byte
-	for line := range strings.SplitSeq("Go\t"+goRoot+"\n"+modules, "\n") {
+	console := "The console's libraries\t" + r.path("cluster/gateway/http/console/page/lib")
+	for line := range strings.SplitSeq("Go\t"+goRoot+"\n"+console+"\n"+modules, "\n") {
 		module, dir, _ := strings.Cut(line, "\t")
 		files, err := os.ReadDir(dir)
 		if err != nil {

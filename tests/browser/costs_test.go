@@ -106,3 +106,24 @@ func TestCosts(t *testing.T) {
 	})
 	t.Log("no page:", cost(t, address, process.Pid))
 }
+
+// Goal: figures for the first paint, and for the first graph. Method: nine tabs with an empty cache, one after the other.
+func TestCostsOfFirstPaint(t *testing.T) {
+	if !*measure {
+		t.Skip("it needs a quiet machine: ask for it with -measure")
+	}
+	browser, s := startBrowser(t), openShop(t)
+	var painted, drawn []float64
+	for range 9 {
+		t.Run("", func(t *testing.T) {
+			b := openTab(browser, t, s.HTTPAddr())
+			drawn = append(drawn, eval[float64](b, `new Promise(function poll(done) {
+				requestAnimationFrame(() => document.querySelector('.graph') ? done(performance.now()) : poll(done));
+			})`))
+			const paint = "performance.getEntriesByName('first-contentful-paint')[0]"
+			b.await(paint)
+			painted = append(painted, eval[float64](b, paint+".startTime"))
+		})
+	}
+	t.Logf("medians: first paint after %.0f ms, the graph after %.0f ms", median(painted), median(drawn))
+}

@@ -33,7 +33,7 @@ func TestKindsOfGroups(t *testing.T) {
 	b := openTab(browser, t, s.HTTPAddr())
 	b.expect("lag-history") // it is not found until the group is first sampled
 	b.visit("groups")
-	for _, row := range []string{"billingclassicempty", "shippingconsumerstable", "packerssharestable–10/s7"} {
+	for _, row := range []string{"billingclassicempty", "shippingconsumerstable", "packerssharestable–10/s"} {
 		b.sees("tbody tr", row)
 	}
 	b.press("shipping")
@@ -43,7 +43,7 @@ func TestKindsOfGroups(t *testing.T) {
 	b.sees("[aria-label=Settings]", "consumer.session.timeout.ms45000")
 
 	b.visit("groups/packers")
-	b.sees(".metrics div", "Lag7")
+	b.sees(".metrics div", "7 records")
 	b.sees("[aria-label=Offsets]", "In flight")
 	b.press("Edit share.delivery.count.limit")
 	b.fill("Value", "3")

@@ -36,7 +36,7 @@ func addSights(name string, setup func(*shop), sights ...sight) bool {
 	return true
 }
 
-var _ = addSights("first", nil, sights...)
+var _ = addSights("basics", func(s *shop) { s.read("reader"+markup, "group"+markup, "gifts") }, sights...)
 
 var sights = []sight{
 	{"flow", "", func(b *tab) { b.sees(".node", "mailer"); b.sees(".lag", "lag") }},
@@ -45,6 +45,8 @@ var sights = []sight{
 	{"records", "topics/orders", func(b *tab) { b.press(eval[string](b, "document.querySelector('summary').textContent")) }},
 	{"write", "topics/orders/partitions", func(b *tab) { b.press("Write a record") }},
 	{"follow", "topics/orders/follow", func(b *tab) { b.press("Follow the next"); b.await("document.querySelector('.steps')") }},
+	{"topic-history", "topics/orders/history", func(b *tab) { b.await("document.querySelectorAll('.uplot').length === 2") }},
+	{"readers", "topics/gifts/readers", func(b *tab) { b.sees("td", markup) }},
 	{"settings", "topics/orders/settings", nil},
 	{"groups", "groups", func(b *tab) { b.sees("tbody tr", "packerssharestable") }},
 	{"reset", "groups/billing", func(b *tab) {
@@ -98,6 +100,7 @@ func (set sightSet) inspect(t *testing.T) {
 	}
 	for _, one := range set.sights {
 		b.look(1440, "light")
+		b.visit("nowhere") // two sights of one page both begin anew
 		b.visit(one.page)
 		if one.prepare != nil {
 			one.prepare(b)
@@ -106,20 +109,32 @@ func (set sightSet) inspect(t *testing.T) {
 			b.judge(one.name, width, "light")
 			b.judge(one.name, width, "dark")
 		}
+		if missed := b.unreachable(); len(missed) > 0 {
+			t.Errorf("%s: the key Tab does not reach %q", one.name, missed)
+		}
+		if eval[bool](b, planted) {
+			t.Errorf("%s has parsed what a user wrote", one.name)
+		}
 	}
 }
 
 func (b *tab) judge(name string, width int64, scheme string) {
 	b.t.Helper()
+	b.picture(name, width, scheme)
+	if *axe != "" && (width == 1440 || width == 390 && scheme == "light") {
+		for _, finding := range eval[[]string](b, serious) {
+			b.t.Errorf("%s-%d-%s: %s", name, width, scheme, finding)
+		}
+	}
+}
+
+// picture checks that the page fits a window, and saves a screenshot if asked to.
+func (b *tab) picture(name string, width int64, scheme string) {
+	b.t.Helper()
 	b.look(width, scheme)
 	name = fmt.Sprintf("%s-%d-%s", name, width, scheme)
 	if eval[bool](b, "document.documentElement.scrollWidth > innerWidth") {
 		b.t.Errorf("%s is wider than its window", name)
-	}
-	if *axe != "" && (width == 1440 || width == 390 && scheme == "light") {
-		for _, finding := range eval[[]string](b, serious) {
-			b.t.Errorf("%s: %s", name, finding)
-		}
 	}
 	if *shots != "" {
 		picture, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))

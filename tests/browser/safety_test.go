@@ -20,6 +20,9 @@ import (
 // markup would be an element, an attribute and a script if it were parsed.
 const markup = `'"><img id=planted src=x onerror=window.planted=1>`
 
+// planted is true once the page has parsed markup, or has taken a name for a prototype.
+const planted = "Boolean(window.planted || document.getElementById('planted') || ({}).rate || ({}).lag)"
+
 // Goal: what users write is shown as text. Method: markup is stored in every field that users fill, and each page that shows one has to
 // have it in its text, and no element or script of it.
 func TestMarkupStaysText(t *testing.T) {
@@ -46,7 +49,7 @@ func TestMarkupStaysText(t *testing.T) {
 		for _, field := range fields {
 			b.sees("body", field+markup)
 		}
-		if eval[bool](b, "Boolean(window.planted || document.getElementById('planted') || ({}).rate || ({}).lag)") {
+		if eval[bool](b, planted) {
 			t.Fatalf("%q has parsed what a user wrote", page)
 		}
 	}

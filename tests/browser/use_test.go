@@ -154,7 +154,7 @@ func TestResetOfAGroup(t *testing.T) {
 	b.press("Reset")
 	b.lacks("dialog")
 	stands(2)
-	b.sees(".metrics div", "Lag5")
+	b.sees(".metrics div", "5 records")
 }
 
 // Goal: an application shows its operators with their lines, its tasks and its stores, and a record is followed through it. Method:
@@ -210,38 +210,4 @@ func TestConnector(t *testing.T) {
 	b.press("Pause")
 	b.press("Pause")
 	b.sees(".title", "paused")
-}
-
-// Goal: 1,000 topics with 10,000 partitions can be listed, searched and drawn, in a bounded number of elements. Method: a node
-// that has them.
-func TestManyTopics(t *testing.T) {
-	browser, s := startBrowser(t), openMember(t)
-	for n := range 1000 {
-		s.topics(10, fmt.Sprintf("topic-%d", n))
-	}
-	b := openTab(browser, t, s.HTTPAddr())
-	small := func() {
-		t.Helper()
-		if n := eval[int](b, "document.querySelectorAll('*').length"); n > 3000 {
-			t.Errorf("the page has %d elements", n)
-		}
-		if *measure {
-			t.Logf("%s is drawn in %.0f ms", eval[string](b, "document.title"), eval[float64](b, drawingTime))
-		}
-	}
-	b.sees("footer", "988 more")
-	small()
-	b.fill("Find in the flow", "topic-777")
-	b.sees(".node", "topic-777")
-	b.press("Topics")
-	b.sees("footer", "1–50 of 1,000")
-	small()
-	b.fill("Find a topic", "-999")
-	b.press("topic-999")
-	b.sees(".summary", "no records yet")
-	b.press("Nodes")
-	b.sees("footer", "1–50 of 10,0")
-	small()
-	b.fill("Find an actor", "topic-999/9")
-	b.sees("td", "topic-999/9")
 }

@@ -31,6 +31,7 @@ func allChecks(z *sizes) []step {
 	seed := strconv.Itoa(z.seed)
 	return []step{
 		{name: "format", run: checkFormat},
+		{name: "javascript", needs: []string{"npm", "console-tools"}, run: checkConsole},
 		{name: "build", needs: []string{"modules/."}, run: func(g *gate) error {
 			if err := g.buildBinary(); err != nil {
 				return err
@@ -60,6 +61,12 @@ func allChecks(z *sizes) []step {
 		onlyFull(fuzzStep("fuzz", "./...")),
 		{name: "cold", when: inFull, run: measureFirstBuild},
 	}
+}
+
+// checkConsole runs tsc and ESLint on the console's modules, and compares its libraries with a new build of them.
+func checkConsole(g *gate) error {
+	const tools = "cluster/gateway/http/console/tools/run"
+	return errors.Join(g.command(".", nil, tools, "check"), g.command(".", nil, tools, "verify"))
 }
 
 // buildBinary builds millstream, once for all steps.

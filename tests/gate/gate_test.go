@@ -125,13 +125,14 @@ func TestEveryTestHasASuite(t *testing.T) {
 		t.Fatal(err)
 	}
 	suites := slices.Concat(allChecks(&sizes{}), allSuites(&sizes{}))
-	// This one measures, and asserts nothing about a change.
-	if got := uncovered(t, tests, suites); !slices.Equal(got, []string{"tests/browser TestCosts"}) {
+	// These measure, and assert nothing about a change.
+	measuring := []string{"tests/browser TestCosts", "tests/browser TestCostsOfFirstPaint"}
+	if got := uncovered(t, tests, suites); !slices.Equal(got, measuring) {
 		t.Errorf("add these to a suite in tests/gate/suites.go: %q", got)
 	}
 	for _, name := range []string{"slow/engine", "faults/bits", "connectors/redis"} {
 		without := slices.DeleteFunc(slices.Clone(suites), func(s step) bool { return s.name == name })
-		if len(uncovered(t, tests, without)) < 2 {
+		if len(uncovered(t, tests, without)) <= len(measuring) {
 			t.Errorf("nothing is missed without %s", name)
 		}
 	}

@@ -83,6 +83,7 @@ func TestRelease(t *testing.T) {
 		has(t, succeed(t, exec.Command(binary, "version")), "millstream "+later)
 		has(t, succeed(t, exec.Command(binary, "gen", "compose")), `image: "millstream:`+later+`"`)
 		has(t, sh(t, `cat "$1/THIRD_PARTY_LICENSES"`, unpacked), "======== go.etcd.io/raft/v3 ")
+		has(t, sh(t, `cat "$1/THIRD_PARTY_LICENSES"`, unpacked), "==== @codemirror/view ")
 		has(t, sh(t, `go version -m "$1"`, binary), "github.com/jackc/pgx/v5") // it has the connectors
 	})
 	t.Run("the same bytes from a binary that is there", func(t *testing.T) {

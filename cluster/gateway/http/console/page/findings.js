@@ -1,7 +1,12 @@
 // What needs attention, according to the live state.
 import {clock, many} from './format.js';
+import {lagTime} from './lag.js';
 import {all} from './live.js';
 import {dropped, link} from './parts.js';
+
+/** @type {(kind: string, consumers: (import('./live.js').Lagging & {name: string})[]) => import('./dom.js').Child[]} */
+const stalled = (kind, consumers) => consumers.filter(one => one.lag_state === 'stalled')
+  .map(one => [link(kind, one.name), ` is stalled: records have waited for ${lagTime(one)}`]);
 
 /**
  * @param {import('./live.js').State} state
@@ -19,5 +24,7 @@ export function findings(state) {
       .map(c => [link('connector', c.name), `: ${c.error ?? 'failed'}`]),
     ...all(state.apps).filter(dropped).map(a => [link('app', a.name), ` is degraded: ${dropped(a)}`]),
     ...all(state.connectors).filter(dropped).map(c => [link('connector', c.name), ` is degraded: ${dropped(c)}`]),
+    ...stalled('group', all(state.groups).filter(g => !g.owner)),
+    ...stalled('app', all(state.apps)), ...stalled('connector', all(state.connectors)),
   ].filter(Boolean);
 }

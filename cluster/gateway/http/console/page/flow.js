@@ -1,29 +1,52 @@
 // The start page: clients, topics, applications, groups and connectors as one graph.
-import {line, legend} from './chart.js';
+import {legend} from './chart.js';
 import {h} from './dom.js';
-import {brief, bytes, count, cores, many, rate} from './format.js';
+import {bytes, count, cores, many, rate} from './format.js';
 import {graph} from './graph.js';
-import {all, live, sum, topicsOf, trace} from './live.js';
+import {historyCharts} from './history.js';
+import {lagMs, lagTime, lagTone} from './lag.js';
+import {all, live, sum, topicsOf} from './live.js';
 import {address, loading, card, changed, check, empty, metrics, heading, named, search} from './parts.js';
+
+/** @import {GraphEdge, GraphNode} from './graph.js' */
+/** @import {Edge, State, Transfers} from './live.js' */
+/** @typedef {{nodes: (GraphNode & {rate?: number})[], edges: GraphEdge[]}} Flow */
+/** @typedef {Record<string, Edge> | null} Topics */
 
 const maxNodes = 120; // a larger graph is unreadable
 const maxUnconnected = 12;
 
+/** @param {State} state */
 const ownTopics = state => topicsOf(state).filter(t => !t.internal);
-const written = state => sum(ownTopics(state), 'rate');
-const lagging = state => sum(all(state.apps), 'lag') + sum(all(state.groups).filter(g => !g.owner?.startsWith('app:')), 'lag');
-const [writtenTrace, lagTrace] = [trace(written), trace(lagging)];
 
-// flowOf lists all nodes and edges. A client that writes and reads is two nodes, so that the flow keeps its direction.
+/**
+ * The lag of the active consumer that is furthest behind.
+ * @param {State} state
+ */
+function longestLag(state) {
+  const [worst] = [state.apps, state.groups].flatMap(map => Object.values(map))
+    .filter(one => one.lag_since_ms && one.lag_state !== 'inactive').sort((a, b) => lagMs(b) - lagMs(a));
+  return h('span.lag', {class: lagTone(worst)}, worst ? lagTime(worst) : '0 s');
+}
+
+/**
+ * flowOf lists all nodes and edges. A client that writes and reads is two nodes, so that the flow keeps its direction.
+ * @param {State} state
+ * @param {boolean} internal
+ * @returns {Flow}
+ */
 function flowOf(state, internal) {
-  const nodes = [], edges = [];
+  /** @type {Flow} */
+  const {nodes, edges} = {nodes: [], edges: []};
   const topics = named(internal ? topicsOf(state) : ownTopics(state)), shown = new Set(topics.map(t => t.name));
+  /** @type {(node: GraphNode, reads: Topics, writes?: Topics) => void} */
   const add = (node, reads, writes) => {
-    const before = edges.length, visible = map => named(all(map)).filter(t => shown.has(t.name));
-    for (const t of visible(reads)) edges.push({from: `topic ${t.name}`, to: node.id, rate: t.rate ?? 0, lag: t.lag});
+    const before = edges.length, visible = (/** @type {Topics | undefined} */ map) => named(all(map)).filter(t => shown.has(t.name));
+    for (const t of visible(reads)) edges.push({...t, from: `topic ${t.name}`, to: node.id});
     for (const t of visible(writes)) edges.push({from: node.id, to: `topic ${t.name}`, rate: t.rate ?? 0});
     if (edges.length > before || node.look === 'app' || node.look === 'connector') nodes.push(node);
   };
+  /** @type {(look: string, kind: string, one: {name: string}, detail: string, bad?: unknown) => GraphNode} */
   const node = (look, kind, one, detail, bad) =>
     ({id: `${look} ${one.name}`, look, kind, name: one.name, detail, href: address(look, one.name), tone: bad ? 'bad' : ''});
   for (const t of topics) {
@@ -42,6 +65,7 @@ function flowOf(state, internal) {
   }
   for (const g of named(all(state.groups)).filter(g => !g.owner)) add(node('group', 'group', g, many(g.members, 'member')), g.topics);
   for (const c of named(all(state.clients))) {
+    /** @type {(kind: string, map: Transfers) => GraphNode} */
     const client = (kind, map) =>
       ({id: `${kind} ${c.name}`, look: 'client', kind, name: c.name, detail: `${bytes(sum(all(map), 'bytes_rate'))}/s`});
     add(client('producer', c.writes), null, c.writes);
@@ -50,53 +74,58 @@ function flowOf(state, internal) {
   return {nodes, edges};
 }
 
-// choose picks the search results, or else the busiest graph nodes, each with its neighbours, up to maxNodes.
+/**
+ * choose picks the search results, or else the busiest graph nodes, each with its neighbours, up to maxNodes.
+ * @param {Flow} flow
+ * @param {string} text
+ */
 function choose({nodes, edges}, text) {
-  const weight = new Map(nodes.map(n => [n.id, n.tone ? 1e12 : n.rate ?? 0])), near = new Map(nodes.map(n => [n.id, []]));
-  for (const e of edges) {
-    for (const [id, other] of [[e.from, e.to], [e.to, e.from]]) {
-      weight.set(id, weight.get(id) + e.rate + 1);
-      near.get(id).push(other);
-    }
-  }
-  // By orders of magnitude, so that the choice does not change with each second.
-  const grade = n => Math.floor(Math.log10(1 + weight.get(n.id)));
-  const chosen = new Set(), take = id => chosen.size < maxNodes && chosen.add(id);
+  const from = Map.groupBy(edges, e => e.from), to = Map.groupBy(edges, e => e.to);
+  const edgesOf = (/** @type {string} */ id) => [...from.get(id) ?? [], ...to.get(id) ?? []];
+  const near = (/** @type {string} */ id) => edgesOf(id).map(e => e.from === id ? e.to : e.from);
+  const graded = nodes.filter(n => n.name.toLowerCase().includes(text)).map(n => {
+    const own = edgesOf(n.id), troubled = n.tone || own.some(e => e.lag_state === 'stalled');
+    // By orders of magnitude, so that the choice does not change with each second.
+    return {...n, grade: troubled ? 99 : Math.floor(Math.log10(1 + (n.rate ?? 0) + sum(own, 'rate') + own.length))};
+  });
+  const chosen = new Set(), take = (/** @type {string} */ id) => chosen.size < maxNodes && chosen.add(id);
   let alone = 0;
-  for (const n of nodes.filter(n => n.name.toLowerCase().includes(text)).sort((a, b) => grade(b) - grade(a))) {
-    if (!near.get(n.id).length && n.look === 'topic' && ++alone > maxUnconnected) continue;
+  for (const n of graded.sort((a, b) => b.grade - a.grade)) {
+    if (chosen.size === maxNodes) break;
+    if (!near(n.id).length && n.look === 'topic' && ++alone > maxUnconnected) continue;
     take(n.id);
-    near.get(n.id).forEach(take);
-    if (text) near.get(n.id).flatMap(id => near.get(id)).forEach(take);
+    near(n.id).forEach(take);
+    if (text) near(n.id).flatMap(near).forEach(take);
   }
   return nodes.filter(n => chosen.has(n.id));
 }
 
-export function flowPage() {
-  const draw = graph('Flow of records');
+/** @param {AbortSignal} signal */
+export function flowPage(signal) {
+  const draw = graph('Flow of records'), charts = historyCharts(signal, 'cluster');
   let text = '', internal = false;
+  /** @param {State} state */
   const picture = state => {
     const flow = flowOf(state, internal), chosen = choose(flow, text), left = flow.nodes.length - chosen.length;
     if (!flow.nodes.length) return empty('Nothing flows yet. ', h('a', {href: '#/topics'}, 'Create a topic'), ' and write to it.');
     return [
       chosen.length ? draw(chosen, flow.edges) : empty('No name matches.'),
-      h('footer', legend(['accent', 'caught up'], ['warn', 'lagging'], ['bad', 'lagging badly']),
+      h('footer', legend(['accent', 'keeps up'], ['warn', 'behind or inactive'], ['bad', 'stalled']),
         h('span', left > 0 ? `${count(left)} more are not drawn: search for them` : 'Thicker edges carry more records')),
     ];
   };
   return () => {
     const state = live.state;
     if (!state) return [heading('Flow'), !live.error && loading()];
-    const brokers = all(state.members);
+    const brokers = all(state.members), topics = ownTopics(state);
     return [
       heading('Flow'),
-      metrics(['Written', rate(written(state))], ['Lag', brief(lagging(state))], ['Topics', count(ownTopics(state).length)],
+      metrics(['Written', rate(sum(topics, 'rate'))], ['Longest lag', longestLag(state)], ['Topics', count(topics.length)],
         ['Applications', count(all(state.apps).length)], ['Connectors', count(all(state.connectors).length)],
         ['Nodes up', `${brokers.filter(m => m.up).length} of ${brokers.length}`]),
       card('Producers, topics and consumers', h('div.actions',
         check('Internal topics', {onchange: changed(v => internal = v)}), search('Find in the flow', v => text = v)), picture(state)),
-      h('div.columns', card('Records written per second', null, line('Records written per second', writtenTrace)),
-        card('Total lag', null, line('Lag of all groups and applications', lagTrace))),
+      charts(),
     ];
   };
 }

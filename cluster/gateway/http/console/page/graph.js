@@ -1,93 +1,125 @@
-// Draws a graph whose metrics change each second: the width of an edge is its rate, and the colour its lag.
+// Draws a graph whose metrics change each second: the width of an edge is its rate, and the colour its lag. It is never wider than
+// the page.
 import {h} from './dom.js';
-import {brief, cut, rate} from './format.js';
+import {rate} from './format.js';
+import {lagMs, lagTime, lagTone} from './lag.js';
 import {arrange} from './layout.js';
-import {scrolling} from './parts.js';
+import {shorten, widthOf, wrap} from './measure.js';
 
-const phoneWidth = 560;
-const minScale = 0.8; // below it the text is too small, so the graph scrolls
+/** @import {Layout, Place, Route} from './layout.js' */
+/**
+ * @typedef {{id: string, kind: string, name: string, detail?: string, look: string, tone?: string, href?: string,
+ *   onclick?: () => unknown}} GraphNode
+ * @typedef {import('./live.js').Lagging & {from: string, to: string, rate: number}} GraphEdge
+ * @typedef {{width: number, height: number}} Box
+ * @typedef {Box & {layout: Layout, down: boolean, box: Box, names: string[][], point: (p: Place, side: number) => number[]}} Frame
+ */
 
-// lagTone grades a lag by the time that it takes to catch up at the edge's rate.
-export function lagTone(lag, perSecond) {
-  if (!(lag > 0)) return '';
-  const seconds = lag / (perSecond || 0.001);
-  return seconds > 60 && lag >= 1000 ? 'bad' : seconds > 5 ? 'warn' : '';
-}
+const nameFont = '600 13.5px', smallFont = '11.5px'; // as in style.css
+const minScale = 0.85; // below it the text is too small
+const minBox = 150, maxBox = 250, padding = 12, lineHeight = 17, minGap = 76, margin = 8;
 
-// frame turns layers into pixels: from left to right where that fits, else from the top down where that fits better.
-function frame({layers, breadth}, available) {
-  const phone = available < phoneWidth, box = {width: phone ? 136 : 164, height: 66}, margin = phone ? 8 : 20;
-  const gap = Math.max(84, Math.min(190, (available - 2 * margin - layers * box.width) / Math.max(layers - 1, 1)));
-  const wide = layers * (box.width + gap) - gap + 2 * margin;
-  const down = phone || (wide * minScale > available && breadth * (box.width + 24) < wide);
-  const [size, step, space] = down ? [box.height, box.height + 52, phone ? 10 : 24] : [box.width, box.width + gap, 22];
-  const pitch = (down ? box.width : box.height) + space;
-  const along = layers * step - (step - size) + 2 * margin, across = breadth * pitch + 2 * margin - space;
-  const point = (p, side) => {
-    const xy = [margin + p.layer * step + size * (side + 1) / 2, margin - space / 2 + p.across * pitch];
-    return down ? xy.reverse() : xy;
+/** @type {(n: number, least: number, most: number) => number} */
+const clamp = (n, least, most) => Math.max(least, Math.min(n, most));
+
+/**
+ * Lays a graph out in pixels: from left to right where that fits, else from the top down.
+ * @param {string[]} titles of the nodes
+ * @param {number[][]} pairs
+ * @param {number} available
+ * @returns {Frame}
+ */
+function frame(titles, pairs, available) {
+  const room = available - 2 * margin, wanted = clamp(Math.max(...titles.map(t => widthOf(t, nameFont))) + 2 * padding + 1, 176, maxBox);
+  const unlimited = arrange(titles.length, pairs), down = unlimited.layers * (minBox + minGap) - minGap > room / minScale;
+  const space = down ? 14 : 22;
+  const fitting = down ? room / (unlimited.breadth + 0.1) - space : (room + minGap) / unlimited.layers - minGap;
+  const width = clamp(fitting, minBox, wanted), names = titles.map(t => wrap(t, nameFont, width - 2 * padding, 3));
+  const box = {width, height: 49 + lineHeight * Math.max(1, ...names.map(lines => lines.length))};
+  const size = down ? box.height : box.width, pitch = (down ? box.width : box.height) + space;
+  const layout = down ? arrange(titles.length, pairs, Math.max(room / pitch, 1)) : unlimited;
+  const gap = down ? 52 : clamp((room - layout.layers * width) / Math.max(layout.layers - 1, 1), minGap, 150);
+  const along = layout.layers * (size + gap) - gap + 2 * margin, across = layout.breadth * pitch + 2 * margin;
+  return {
+    layout, down, box, names, width: down ? across : along, height: down ? along : across,
+    point(p, side) {
+      const xy = [margin + p.layer * (size + gap) + size * (side + 1) / 2, margin + p.across * pitch];
+      return down ? xy.reverse() : xy;
+    },
   };
-  return {down, point, box, width: down ? across : along, height: down ? along : across};
 }
 
-function edgeView(e, {points, turned}, {down, point}) {
+/**
+ * @param {GraphEdge} e
+ * @param {Route} route
+ * @param {Frame} frame
+ */
+function edgeView(e, {from, to, points, turned}, {down, point}) {
   const hops = points.slice(1).map((p, i) => [point(points[i], 1), point(p, -1)]);
+  // The label is at the end that fewer edges share.
+  const [start, end] = hops[from.after.length >= to.before.length ? hops.length - 1 : 0];
   if (turned) hops.reverse().forEach(hop => hop.reverse());
   const d = hops.map(([a, b], i) => {
     const [x, y] = [(a[0] + b[0]) / 2, (a[1] + b[1]) / 2];
     return `${i ? 'L' : 'M'}${a} C${down ? [a[0], y, b[0], y] : [x, a[1], x, b[1]]} ${b}`;
   }).join(' ');
-  const [x, y] = [0, 1].map(i => (hops[0][0][i] + hops[0][1][i]) / 2);
   const width = e.rate > 0 ? Math.min(2.5 + 1.6 * Math.log10(1 + e.rate), 12) : 1.5;
-  const key = `${e.from}\n${e.to}`, tone = lagTone(e.lag, e.rate);
-  const words = [rate(e.rate), e.lag > 0 && `lag ${brief(e.lag)}`].filter(Boolean);
+  const key = `${e.from}\n${e.to}`, tone = lagTone(e);
+  const words = lagMs(e) >= 1000 ? [rate(e.rate), `lag ${lagTime(e)}`] : [rate(e.rate)];
   const tag = {width: 10 + 6.3 * Math.max(...words.map(w => w.length)), height: 5 + 13 * words.length};
   return {
     line: h('g.edge', {key, class: `${e.rate > 0 ? 'moving' : ''} ${tone}`, style: {'--width': `${width.toFixed(1)}px`}},
       h('path.bed', {d}), h('path.stream', {d})),
-    label: h('g.label', {key, class: tone, transform: `translate(${x} ${y - tag.height / 2})`},
+    label: h('g.label', {key, class: tone, transform: `translate(${(start[0] + end[0]) / 2} ${(start[1] + end[1] - tag.height) / 2})`},
       h('rect', {...tag, x: -tag.width / 2, rx: 6}), words.map((word, i) => h('text', {y: 13 + 13 * i, class: i > 0 && 'lag'}, word))),
   };
 }
 
-function nodeView(n, [x, y], box) {
-  const props = n.onclick ? {href: location.hash, onclick: event => (event.preventDefault(), n.onclick())} : {href: n.href};
-  const text = (part, left, y) => h(`text.${part}`, {x: left, y, draw: e => shorten(e, n[part] ?? '', box.width - left - 8)});
+/**
+ * @param {GraphNode} n
+ * @param {number} index
+ * @param {Frame} frame
+ */
+function nodeView(n, index, {layout, box, names, point}) {
+  /** @param {Event} event */
+  const onclick = event => {
+    event.preventDefault();
+    n.onclick?.();
+  };
+  const props = n.onclick ? {href: location.hash, onclick} : {href: n.href};
+  const [x, y] = point(layout.places[index], 0), lines = names[index], first = box.height / 2 + 5 - lineHeight * (lines.length - 1) / 2;
   return h(props.href ? 'a.node' : 'g.node', {key: n.id, class: `${n.look} ${n.tone ?? ''}`, ...props},
     h('g', {transform: `translate(${x - box.width / 2} ${y - box.height / 2})`},
       h('title', n.name), h('rect', {...box, rx: 10}), h('circle', {cx: 16, cy: 15, r: 3.5}),
-      text('kind', 25, 19), text('name', 12, 38), text('detail', 12, 55)));
+      h('text.kind', {x: 25, y: 19}, shorten(n.kind, smallFont, box.width - 33)),
+      lines.map((line, i) => h('text.name', {x: padding, y: first + lineHeight * i}, line)),
+      h('text.detail', {x: padding, y: box.height - 11}, shorten(n.detail ?? '', smallFont, box.width - padding - 8))));
 }
 
-const shortened = new WeakMap(), ruler = document.createElement('canvas').getContext('2d');
-
-// SVG does not cut a text to its box.
-function shorten(element, text, space) {
-  if (shortened.get(element) === space + text) return;
-  shortened.set(element, space + text);
-  const style = getComputedStyle(element);
-  ruler.font = `${style.fontWeight} ${style.fontSize} ${style.fontFamily}`;
-  let most = Math.min(text.length, 40);
-  while (most > 4 && ruler.measureText(cut(text, most)).width > space) most--;
-  element.textContent = cut(text, most);
+/** The width within a card that spans the page. */
+function availableWidth() {
+  const page = document.querySelector('main') ?? document.body;
+  return page.clientWidth - 2 * (parseFloat(getComputedStyle(page).paddingLeft) || 0) - 2;
 }
 
-// graph makes a function from nodes {id, kind, name, detail, look, tone, href or onclick} and edges {from, to, rate, lag} to a
-// drawing. The layout is made again only when nodes or edges have come or gone.
+/**
+ * Makes a function that draws a graph. The layout is made again only when its nodes or edges, or the window, have changed.
+ * @param {string} label
+ * @returns {(nodes: GraphNode[], edges: GraphEdge[]) => import('./dom.js').Child}
+ */
 export function graph(label) {
-  let shape = '', layout = null;
+  /** @type {{shape: string, frame: Frame} | undefined} */
+  let last;
   return (nodes, edges) => {
-    const ids = nodes.map(n => n.id), known = new Set(ids);
-    edges = edges.filter(e => known.has(e.from) && known.has(e.to) && e.from !== e.to);
-    const page = document.getElementById('page'), padding = parseFloat(getComputedStyle(page).paddingLeft) || 0;
-    const space = page.clientWidth - 2 * padding - 2;
-    const pairs = edges.map(e => [e.from, e.to]), now = JSON.stringify([ids, pairs, space < phoneWidth]);
-    if (now !== shape) [shape, layout] = [now, arrange(ids, pairs, space < phoneWidth)];
-    const f = frame(layout, space), scale = Math.max(Math.min(space / f.width, 1), minScale);
-    const drawn = edges.map((e, i) => edgeView(e, layout.routes[i], f)), at = n => layout.places.get(n.id);
-    const inOrder = nodes.toSorted((a, b) => at(a).layer - at(b).layer || at(a).across - at(b).across); // of the Tab key
-    const size = {width: Math.floor(f.width * scale), height: Math.ceil(f.height * scale), viewBox: `0 0 ${f.width} ${f.height}`};
-    return scrolling(label, h('svg.graph', size,
-      drawn.map(e => e.line), inOrder.map(n => nodeView(n, f.point(at(n), 0), f.box)), drawn.map(e => e.label)));
+    if (!nodes.length) return null;
+    const indexes = new Map(nodes.map((n, i) => [n.id, i]));
+    edges = edges.filter(e => indexes.has(e.from) && indexes.has(e.to) && e.from !== e.to);
+    const pairs = edges.map(e => [e.from, e.to].map(id => indexes.get(id) ?? 0)), titles = nodes.map(n => n.name);
+    const available = availableWidth(), shape = JSON.stringify([titles, pairs, available]);
+    if (last?.shape !== shape) last = {shape, frame: frame(titles, pairs, available)};
+    const f = last.frame, {places, routes} = f.layout, drawn = edges.map((e, i) => edgeView(e, routes[i], f));
+    const tabOrder = [...nodes.keys()].sort((a, b) => places[a].layer - places[b].layer || places[a].across - places[b].across);
+    return h('div.drawing', {role: 'group', 'aria-label': label}, h('svg.graph', {width: f.width, viewBox: `0 0 ${f.width} ${f.height}`},
+      drawn.map(e => e.line), tabOrder.map(i => nodeView(nodes[i], i, f)), drawn.map(e => e.label)));
   };
 }

@@ -4,25 +4,48 @@ import {heat, legend} from './chart.js';
 import {ask, confirm} from './dialog.js';
 import {h} from './dom.js';
 import {count, moment, rate} from './format.js';
+import {historyCharts} from './history.js';
+import {lag, lagColumn} from './lag.js';
 import {all, live} from './live.js';
 import {
   badge, button, card, changed, empty, field, metrics, heading, input, link, loaded, named, number, search, select, table,
 } from './parts.js';
 import {settingsTable} from './settings.js';
 
+/** @import {Watched} from './api.js' */
+/** @import {Column} from './parts.js' */
+/**
+ * @typedef {{kind: 'classic' | 'consumer' | 'share', state: string, lag: number, members: number, generation: number,
+ *   offsets: {topic: string}[], assignments: object[], journal: object[]}} Described
+ */
+
 const heatMs = 10 * 60 * 1000;
 
+/**
+ * The application or connector whose offsets a group holds.
+ * @param {string} group
+ */
 function ownerOf(group) {
-  const [, kind, name] = /^(app|connector):(.*)$/s.exec(group?.owner ?? '') ?? [];
-  return kind ? link(kind, name) : '–';
+  const [, kind, name] = /^(app|connector):(.*)$/s.exec(live.state?.groups[group]?.owner ?? '') ?? [];
+  const owner = kind ? live.state?.[kind === 'app' ? 'apps' : 'connectors'][name] : undefined;
+  return owner && {link: link(kind, name), state: owner.failed ? 'failed' : owner.state};
 }
 
+/**
+ * Tasks commit without joining their group, so its own state says little about them.
+ * @type {(group: {name: string, state: string}) => string}
+ */
+const stateOf = ({name, state}) => ownerOf(name)?.state ?? state;
+
+/** @param {AbortSignal} signal */
 export function groupsPage(signal) {
-  let text = '', listed = null;
+  /** @type {Watched | undefined} */
+  let listed;
+  let text = '';
   const list = table('Groups', g => g.name, [
-    ['Name', 'name', g => link('group', g.name)], ['Kind', 'kind', null, 'minor'], ['State', 'state', g => badge(g.state)],
-    ['Belongs to', 'owner', ownerOf, 'minor'],
-    number('Members', 'members', count, true), number('Read', 'rate', n => n == null ? '–' : rate(n), true), number('Lag', 'lag'),
+    ['Name', 'name', g => link('group', g.name)], ['Kind', 'kind', null, 'minor'], ['State', stateOf, g => badge(stateOf(g))],
+    ['Belongs to', 'owner', g => ownerOf(g.name)?.link ?? '–', 'minor'],
+    number('Members', 'members', count, true), number('Read', 'rate', n => n == null ? '–' : rate(n), true), lagColumn(),
   ], 'No group to show.');
   return () => [
     heading('Groups'),
@@ -34,12 +57,19 @@ export function groupsPage(signal) {
 
 const targets = [['earliest', 'The start'], ['latest', 'The end'], ['time', 'A time'], ['offset', 'An offset'], ['shift', 'A shift by N']];
 
-// reset shows what would move first. Any change of the form makes it a dry run again.
+/**
+ * reset shows what would move first. Any change of the form makes it a dry run again.
+ * @param {string} name
+ * @param {Watched<Described>} group
+ */
 function reset(name, group) {
-  let target = 'earliest', plan = null;
+  /** @type {{offsets: {from: number, to: number}[]} | null} */
+  let plan = null;
+  let target = 'earliest';
   const moves = table('Offsets that would move', o => `${o.topic} ${o.partition}`, [
     ['Topic', 'topic'], number('Partition', 'partition'), number('From', 'from'), number('To', 'to'),
   ], 'No offset would move.');
+  /** @param {Record<string, string>} v */
   const toOf = v => target === 'time' ? new Date(v.time).toISOString() : v.offset ?? v.shift?.replace(/^\d/, '+$&') ?? target;
   ask({
     title: 'Reset offsets', action: () => plan ? 'Reset' : 'Dry run', danger: () => Boolean(plan),
@@ -62,6 +92,7 @@ function reset(name, group) {
   });
 }
 
+/** @param {{rows: {topic: string, partition: number, lags: number[]}[], unlisted: number, step_ms: number}} history */
 function heatMap({rows, unlisted, step_ms: step}) {
   if (!rows.length) return empty('No lag has been seen yet.');
   const lags = rows.map(r => ({name: `${r.topic}/${r.partition}`, values: r.lags}));
@@ -95,7 +126,10 @@ function assignmentText(member) {
  */
 function tablesOf(kind) {
   const classic = kind === 'classic', share = kind === 'share', epoch = classic ? 'Generation' : 'Group epoch';
+  /** @param {{error?: string}} o */
   const unavailable = o => o.error && h('span', {title: o.error}, badge('offline'));
+  /** @type {Column} */
+  const subscription = ['Subscription', m => [...m.topics ?? [], ...m.pattern ? [`/${m.pattern}/`] : []].join(', '), null, 'minor wrap'];
   return {
     epoch,
     offsets: table('Offsets', o => `${o.topic} ${o.partition}`, [
@@ -109,10 +143,7 @@ function tablesOf(kind) {
     members: table('Members', m => m.member, [
       ['Member', 'member', m => [m.member, m.classic && badge('classic')], 'wrap'], ['Client', 'client', null, 'minor'],
       ['Host', 'host', null, 'minor'],
-      ...classic ? [] : [
-        number('Epoch', 'epoch', count, true),
-        ['Subscription', m => [...m.topics ?? [], ...m.pattern ? [`/${m.pattern}/`] : []].join(', '), null, 'minor wrap'],
-      ],
+      ...classic ? [] : [number('Epoch', 'epoch', count, true), subscription],
       ['Partitions', assignmentText, null, 'wrap'],
     ], 'The group has no members now.'),
     journal: table('Journal', e => e.line, [
@@ -129,27 +160,37 @@ function tablesOf(kind) {
  * @returns {(kind: 'consumer' | 'share') => unknown}
  */
 function settingsView(signal, name) {
-  const route = path`groups/${name}/configs`, settings = watch(route, signal, 10000), list = settingsTable(route, settings.refresh);
+  const route = path`groups/${name}/configs`;
+  /** @type {Watched<{configs: import('./settings.js').Setting[]}>} */
+  const settings = watch(route, signal, 10000);
+  const list = settingsTable(route, settings.refresh);
   return kind => card('Settings', null,
     loaded(settings, s => list(s.configs.filter(c => c.name.startsWith('consumer.') === (kind === 'consumer')))));
 }
 
+/** @type {import('./pages.js').Page} */
 export function groupPage(signal, name) {
   const group = watch(path`groups/${name}`, signal), history = watch(path`groups/${name}/lag-history`, signal, 3000);
+  const charts = historyCharts(signal, 'group', name);
+  /** @type {Record<string, ReturnType<typeof tablesOf>>} */
   const tables = {};
-  let settings = null;
+  /** @type {ReturnType<typeof settingsView> | undefined} */
+  let settings;
   const lost = () => group.data.kind === 'share' ? 'Its queues and their acknowledgements are lost.' : 'Its committed offsets are lost.';
   const remove = () => confirm('Delete group', name, lost(), async () => {
     await send('DELETE', path`groups/${name}`);
     location.hash = '#/groups';
   });
+  /** @param {Described} g */
   const view = g => {
     const {epoch, offsets, members, journal} = tables[g.kind] ??= tablesOf(g.kind);
+    const now = live.state?.groups[name], owner = ownerOf(name);
     const cards = [card('Offsets', null, offsets(g.offsets)), card('Members', null, members(g.assignments))];
     return [
-      metrics(['Lag', count(g.lag)], ['Read', rate(live.state?.groups[name]?.rate)], ['Members', count(g.members)],
-        [epoch, count(g.generation)]),
-      card('Lag over ten minutes', legend(['sunken', 'not known'], ['calm', 'none'], ['heat', 'most']), loaded(history, heatMap)),
+      metrics(['Lag', lag(now ?? g)], ['Read', now ? rate(now.rate) : '–'], ['Members', count(g.members)],
+        owner ? ['Belongs to', owner.link] : [epoch, count(g.generation)]),
+      charts(),
+      card('Lag of each partition', legend(['sunken', 'not known'], ['calm', 'none'], ['heat', 'most']), loaded(history, heatMap)),
       g.kind === 'classic' ? h('div.columns', cards) : cards,
       card('Journal', null, journal(g.journal.map((e, line) => ({...e, line})).reverse())),
       g.kind !== 'classic' && (settings ??= settingsView(signal, name))(g.kind),
@@ -157,7 +198,7 @@ export function groupPage(signal, name) {
   };
   return () => [
     heading(name, {
-      within: ['Groups', '#/groups'], beside: group.data && [badge(group.data.state), badge(`${group.data.kind} group`)],
+      within: ['Groups', '#/groups'], beside: group.data && [badge(stateOf({...group.data, name})), badge(`${group.data.kind} group`)],
       actions: group.data && [
         button('Delete', remove, {class: 'danger'}), button('Reset offsets', () => reset(name, group), {class: 'primary'}),
       ],

@@ -6,6 +6,13 @@ import {count} from './format.js';
 import {live} from './live.js';
 import {badge, card, empty, heading, link, loaded, number, table} from './parts.js';
 
+/** @import {Watched} from './api.js' */
+/**
+ * @typedef {{lost: {class: string, reason: string}[], read_only: {error: string}[], ranges: {from: number, to: number, error: string}[],
+ *   unlisted: number}} Damage
+ */
+
+/** @param {Damage} d */
 const damageOf = d => [
   ...d.lost.map(c => ({what: `The class ${c.class} takes no writes`, why: c.reason})),
   ...d.read_only.map(p => ({...p, what: 'Takes no writes', why: p.error})),
@@ -14,8 +21,13 @@ const damageOf = d => [
   })),
 ].map((one, line) => ({...one, line}));
 
+/** @param {AbortSignal} signal */
 export function healthPage(signal) {
-  const cluster = watch('cluster', signal), damage = watch('/damage', signal, 5000);
+  /** @type {Watched<{checks: object[], troubled: object[]}>} */
+  const cluster = watch('cluster', signal);
+  /** @type {Watched<Damage>} */
+  const damage = watch('/damage', signal, 5000);
+  /** @type {import('./parts.js').Column[]} */
   const place = [['Topic', 'topic', p => p.topic ? link('topic', p.topic) : '–'], number('Partition', 'partition')];
   const partitions = table('Partitions in trouble', p => `${p.topic} ${p.partition}`, [...place, ['What is wrong', 'what', null, 'wrap']],
     'Every partition has a leader, and its replicas are in sync.');
@@ -25,6 +37,7 @@ export function healthPage(signal) {
     ['Check', 'check'], ['State', 'state', c => badge(c.state, c.state === 'ok' ? undefined : c.state)], ['Finding', 'says', null, 'wrap'],
     ['What to do', 'remedy', c => c.remedy ?? '–', 'wrap minor'],
   ]);
+  /** @param {import('./live.js').State} state */
   const summary = state => {
     const [found, notes] = [findings(state), state.health.notes ?? []];
     return card('Now', found.length ? badge('needs attention', 'warn') : badge('healthy'),

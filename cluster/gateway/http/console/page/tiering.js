@@ -11,7 +11,7 @@ import {badge, card, number, table} from './parts.js';
  */
 
 /** @type {(partitions?: Partition[]) => (Partition & Tiering)[]} */
-const tiered = (partitions = []) => partitions.filter(p => p.tiering).map(p => ({...p, ...p.tiering}));
+const tiered = (partitions = []) => partitions.flatMap(p => p.tiering ? [{...p, ...p.tiering}] : []);
 
 /** @type {(size: number, ms: number) => string} */
 const lag = (size, ms) => size > 0 ? `${bytes(size)}, ${span(ms)}` : 'none';

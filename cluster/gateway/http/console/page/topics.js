@@ -2,7 +2,9 @@
 import {path, send, watch} from './api.js';
 import {ask, confirm} from './dialog.js';
 import {h} from './dom.js';
-import {bytes, count, pairs, rate} from './format.js';
+import {bytes, count, pairs, rate, span} from './format.js';
+import {historyCharts} from './history.js';
+import {lagColumn} from './lag.js';
 import {all, live, topicsOf} from './live.js';
 import {
   address, badge, button, card, changed, check, field, metrics, heading, input, link, loaded, named, number, search, table, tabs,
@@ -11,6 +13,20 @@ import {recordsView, writeRecord} from './records.js';
 import {settingsTable} from './settings.js';
 import {sizeMetrics, tieringCard, uploadProblem} from './tiering.js';
 import {traceView} from './trace.js';
+
+/** @import {Watched} from './api.js' */
+/** @import {Edge, Topic} from './live.js' */
+/** @typedef {(name: string, topic: Watched, signal: AbortSignal) => import('./dom.js').View} Tab */
+
+/** @param {Topic} [topic] */
+function retention(topic) {
+  if (topic?.retention_ms === undefined) return '–';
+  const {compacted, retention_ms: ms, retention_bytes: size} = topic;
+  return [compacted && 'compacted', ms >= 0 && span(ms), size >= 0 && `${bytes(size)} a partition`].filter(Boolean).join(', ') || 'forever';
+}
+
+/** @param {Topic} topic */
+const sizeOf = topic => [bytes(topic.bytes), !!topic.remote_bytes && h('div.faint', `${bytes(topic.remote_bytes)} remote`)];
 
 function createTopic() {
   ask({
@@ -29,14 +45,19 @@ function createTopic() {
   });
 }
 
+/** @param {AbortSignal} signal */
 export function topicsPage(signal) {
-  // A user who may not see the feed can still list their own topics.
-  let text = '', internal = false, listed = null;
+  /** @type {Watched | undefined} a user who may not see the feed can still list their own topics */
+  let listed;
+  let text = '', internal = false;
   const list = table('Topics', t => t.name, [
     ['Name', 'name', t => [link('topic', t.name), t.internal && badge('internal'), t.offline > 0 && badge('offline')]],
-    number('Partitions', 'partitions', count, true), number('Replicas', 'replicas', count, true), number('Records', 'records'),
+    number('Partitions', 'partitions', count, true), number('Replicas', 'replicas', count, true), number('Records', 'records', count, true),
+    ['Size', 'bytes', sizeOf, 'number'],
+    ['Retention', t => t.retention_ms < 0 ? Number.MAX_VALUE : t.retention_ms, retention, 'number minor'],
     number('Written', 'rate', n => n == null ? '–' : rate(n)),
   ], 'No topic to show.');
+  /** @param {{name: string, internal: boolean}[]} topics */
   const shown = topics => list(named(topics.filter(t => internal || !t.internal), text));
   return () => [
     heading('Topics', {actions: button('New topic', createTopic, {class: 'primary'})}),
@@ -45,6 +66,7 @@ export function topicsPage(signal) {
   ];
 }
 
+/** @type {Tab} */
 function partitionsView(name, topic) {
   const list = table('Partitions', p => p.partition, [
     ['Partition', 'partition'], ['Leader', 'leader', p => p.leader > 0 ? `node ${p.leader}` : badge('offline')],
@@ -66,18 +88,21 @@ function partitionsView(name, topic) {
   ];
 }
 
+/** @type {Tab} */
 function readersView(name) {
   const list = table('Readers', r => `${r.kind} ${r.name}`, [
     ['Name', 'name', r => link(r.kind, r.name)], ['Kind', r => r.kind === 'app' ? 'application' : r.kind],
-    number('Read', 'rate', rate), number('Lag', 'lag'),
+    number('Read', 'rate', rate), lagColumn(),
   ], 'No group, application or connector reads this topic.');
-  const of = (kind, some, map) => some.filter(one => one[map]?.[name]).map(one => ({...one[map][name], kind, name: one.name}));
+  /** @type {<T extends {name: string}>(kind: string, some: T[], topics: (one: T) => Record<string, Edge>) => {name: string}[]} */
+  const of = (kind, some, topics) => some.filter(one => topics(one)[name]).map(one => ({...topics(one)[name], kind, name: one.name}));
   return () => card('Readers', null, live.state && list(named([
-    ...of('app', all(live.state.apps), 'inputs'), ...of('group', all(live.state.groups).filter(g => !g.owner), 'topics'),
-    ...of('connector', all(live.state.connectors).filter(c => c.type === 'sink'), 'topics'),
+    ...of('app', all(live.state.apps), a => a.inputs), ...of('group', all(live.state.groups).filter(g => !g.owner), g => g.topics),
+    ...of('connector', all(live.state.connectors).filter(c => c.type === 'sink'), c => c.topics),
   ])));
 }
 
+/** @type {Tab} */
 function settingsView(name, topic) {
   const list = settingsTable(path`topics/${name}`, topic.refresh);
   const remove = () => confirm('Delete topic', name, 'All its records are lost.', async () => {
@@ -87,12 +112,16 @@ function settingsView(name, topic) {
   return () => card('Settings', button('Delete topic', remove, {class: 'danger'}), loaded(topic, t => list(t.configs)));
 }
 
-const views = new Map([['partitions', partitionsView], ['readers', readersView], ['settings', settingsView]]);
+/** @type {Tab} */
+const historyView = (name, _, signal) => historyCharts(signal, 'topic', name);
 
+const views = new Map([['history', historyView], ['partitions', partitionsView], ['readers', readersView], ['settings', settingsView]]);
+
+/** @type {import('./pages.js').Page} */
 export function topicPage(signal, name, tab = 'records', ...place) {
   const topic = watch(path`topics/${name}`, signal, 3000);
-  const records = !views.has(tab) && tab !== 'follow' && recordsView(signal, name, topic);
-  const view = records || (tab === 'follow' ? traceView(signal, name, ...place) : views.get(tab)(name, topic));
+  const records = views.has(tab) || tab === 'follow' ? null : recordsView(signal, name, topic);
+  const view = records ?? views.get(tab)?.(name, topic, signal) ?? traceView(signal, name, place[0], place[1]);
   return () => {
     const now = live.state?.topics[name], partitions = topic.data?.partitions;
     return [
@@ -100,10 +129,10 @@ export function topicPage(signal, name, tab = 'records', ...place) {
         within: ['Topics', '#/topics'], beside: topic.data?.internal && badge('internal'),
         actions: button('Write a record', () => writeRecord(name, records?.refresh), {class: 'primary'}),
       }),
-      metrics(['Records', count(now?.records)], ['Written', rate(now?.rate)], ['Partitions', count(partitions?.length)],
-        ...sizeMetrics(partitions)),
+      metrics(['Records', count(now?.records)], ['Written', now ? rate(now.rate) : '–'], ['Partitions', count(partitions?.length)],
+        ...sizeMetrics(partitions), ['Retention', retention(now)]),
       uploadProblem(partitions),
-      tabs('topic', name, tab, ['Records', 'Follow', 'Partitions', 'Readers', 'Settings']),
+      tabs('topic', name, tab, ['Records', 'Follow', 'History', 'Partitions', 'Readers', 'Settings']),
       h('div.page', {key: tab}, view()),
     ];
   };
