@@ -6,8 +6,10 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/backup/service"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/calls"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
+	"github.com/millstream-io/millstream/cluster/gateway/http/actorapi"
 	"github.com/millstream-io/millstream/cluster/gateway/http/api"
 	"github.com/millstream-io/millstream/cluster/gateway/http/backups"
 	"github.com/millstream-io/millstream/cluster/gateway/http/connect"
@@ -56,6 +58,7 @@ func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() br
 		Registry:  func(who broker.Who) registered.Registry { return m.schemasAs(who, port()) },
 		Languages: m.config.Schemas, Instances: &m.instances, Address: m.config.AdvertisedHTTP,
 	})
+	actorapi.Mount(x, func() *calls.Service { return m.calls })
 	backups.Mount(x, backups.Options{Service: func() *service.Service { return m.backups }, Audit: m.protection.note})
 	api.Mount(x, api.Options{
 		Registry: schemas, Filter: m.config.Filter, Decoder: m.config.Decode, Now: m.config.Now, Source: m.sampler,
@@ -70,11 +73,12 @@ func toClusterRoute(w nethttp.ResponseWriter, _ *nethttp.Request) {
 	w.WriteHeader(nethttp.StatusTemporaryRedirect)
 }
 
-// httpConnections is the HTTP listener's connection limit. Streams and SQL queries add to the default, so that they leave room for
-// probes and the registry.
+// httpConnections is the HTTP listener's connection limit. Streams, calls of actors and SQL queries add to the default, so that they
+// leave room for probes and the registry.
 func httpConnections(c Config) int {
+	limit := http.DefaultMaxConnections + router.DefaultStreams + min(calls.MaxRequests, openFiles()/8)
 	if c.SQL == nil {
-		return http.DefaultMaxConnections + router.DefaultStreams
+		return limit
 	}
-	return http.DefaultMaxConnections + router.DefaultStreams + cmp.Or(c.SQL.Limits.Sessions, transient.DefaultSessions)
+	return limit + cmp.Or(c.SQL.Limits.Sessions, transient.DefaultSessions)
 }

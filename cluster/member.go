@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors/tiering"
+	"github.com/millstream-io/millstream/cluster/calls"
 	"github.com/millstream-io/millstream/cluster/crashloop"
 	"github.com/millstream-io/millstream/cluster/remotelog"
 
@@ -77,6 +78,7 @@ type Member struct {
 	clocks        clocks
 	directory     *directory
 	apps          *host.Host
+	calls         *calls.Service // of virtual actors
 	table         atomic.Pointer[placement.Table]
 	news          tableNews
 	broker        *broker.Broker
@@ -284,6 +286,7 @@ func (m *Member) populate(ctx context.Context, kafka string) (grpc net.Listener,
 	if err := m.openActors(ctx); err != nil {
 		return nil, err
 	}
+	m.openCalls()
 	if err := m.register(ctx, kafka); err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/cluster/gateway/nats"
+	"github.com/millstream-io/millstream/cluster/gateway/nats/actorapi"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/jetstream"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/record"
@@ -76,7 +77,11 @@ func (m *Member) openNATS() error {
 	if o.Security.Authenticator != nil {
 		o.Rules, streams.Unguarded = port, m.port()
 	}
-	o.Service = func(s router.Sender) router.Service { return jetstream.New(port, s, streams) }
+	o.Service = func(s router.Sender) router.Service {
+		return actorapi.New(jetstream.New(port, s, streams), actorapi.Options{
+			Actors: m.calls, ACLs: port, Quotas: streams.Quotas, Logger: m.config.Logger,
+		})
+	}
 	if m.config.linked() {
 		o.Cluster, o.Advertised = m.id.cluster, reachable(m.nats.listens, m.linkAddress)
 	}

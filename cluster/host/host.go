@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	apphost "github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/calls"
 	"github.com/millstream-io/millstream/cluster/host/assignor"
 	"github.com/millstream-io/millstream/cluster/host/kafka"
 	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
@@ -72,6 +73,7 @@ type Host struct {
 	pools   []*pool.Pool
 	apps    *apphost.Host
 	peers   *peers
+	calls   *calls.Service
 	closing context.Context
 	shut    context.CancelFunc
 	close   func() error
@@ -131,6 +133,7 @@ func (h *Host) start(ctx context.Context, name string) (err error) {
 	h.groups.kafka, h.groups.changed = h.kafka, h.apps.Changed
 	h.groups.logs, h.groups.report = h.logs, h.Report
 	port.Port = h.kafka
+	h.openCalls()
 	h.peers.serve(h.closing, h.dataDir.id, h.apps)
 	return nil
 }
@@ -264,6 +267,7 @@ func (h *Host) shutdown() error {
 		h.apps.Close()
 		h.groups.close()
 	}
+	h.calls.Close()
 	if h.peers != nil {
 		h.peers.close()
 	}

@@ -14,6 +14,7 @@ var goroutineFolders = []string{
 	"cluster/client/...", "cluster/host/...", "cluster/membership", "cmd/...", "tests/...", "benchmarks/...",
 	"cluster/security/login", "cluster/statements", "cluster/worker/...", "cluster/connectors/...", "cluster/observe/sampler",
 	"cluster/backup/...", "cluster/internal/reconcile", "cluster/workerapps",
+	"cluster/calls",
 	"cluster/remotelog",
 }
 

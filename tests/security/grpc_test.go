@@ -26,11 +26,12 @@ import (
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/tests/counter"
 	"github.com/millstream-io/millstream/topology"
 )
 
 // rpcRow says what one method takes. In names, "@" is "there" for what exists and "ghost" for what does not: topic t@, group g@,
-// queue q@, transactional id x@, application a@.
+// queue q@, transactional id x@, application a@, and v@ with virtual actors.
 type rpcRow struct {
 	method  string
 	request string     // in JSON; of a stream the first
@@ -44,6 +45,7 @@ const (
 	rpcCommit = `{"group":"g@","offsets":[{"topic":"t@","offset":"1"}]}`
 	rpcQueue  = `{"topic":"t@","name":"q@"`
 	rpcStore  = `{"target":{"app":"a@","store":"s"}`
+	rpcActor  = `{"actor":{"app":"v@","type":"counter","id":"i"}`
 	rpcRule   = `{"principal":"User:u@","host":"*","permission":3,"operation":3,"kind":2,"name":"t@","pattern":3}`
 	rpcTx     = `"transactor":{"transactionalId":"x@","producerId":"987654"}`
 
@@ -151,6 +153,12 @@ var rpcTable = []rpcRow{
 	{method: "Operations/AlterBalancer", request: `{"mode":"on"}`, needs: "alter cluster", fails: fault.InvalidRequest},
 	{method: "Operations/RecoverPartition", request: `{"topic":"t@"}`, needs: "alter cluster, delete topic t@", fails: fault.InvalidRequest},
 
+	{method: "Actors/ListActorTypes", needs: "describe topic v@-", lists: true},
+	{method: "Actors/CallActor", request: rpcActor + `,"message":"e30="}`, needs: "write topic v@-calls.counter"},
+	{method: "Actors/SendToActor", request: rpcActor + `,"message":"e30="}`, needs: "write topic v@-calls.counter"},
+	{method: "Actors/GetActorState", request: rpcActor + `}`, needs: "read topic v@-counter-changelog"},
+	{method: "Actors/ListActors", request: `{"app":"v@","type":"counter"}`, needs: "read topic v@-counter-changelog"},
+
 	{method: "Apps/ListApps", needs: "describe topic a@-", lists: true},
 	{method: "Apps/DescribeApp", request: `{"name":"a@"}`, needs: "describe topic a@-"},
 	{method: "Apps/DrawApp", request: `{"name":"a@","form":"text"}`, needs: "describe topic a@-"},
@@ -198,6 +206,7 @@ func newRPCScene(t *testing.T) *rpcScene {
 	check(t, c.Queue("tthere", "qthere").Ensure(ctx, client.QueueConfig{}))
 	check(t, c.Claim(ctx, "xthere"))
 	s.runCounting(t, "athere")
+	counter.Run(t, "vthere", s.Member)
 
 	ask, err := reflectionv1.NewServerReflectionClient(s.grpcConn(t, s.certificateOf(t, "nobody"))).ServerReflectionInfo(ctx)
 	check(t, err)

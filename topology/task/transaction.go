@@ -119,6 +119,7 @@ func (c *Core) applyEnded(s *snapshot) error {
 		return err
 	}
 	c.view.behind.Store(nil)
+	c.view.commits.Add(1)
 	c.commits.waiting = nil
 	c.rest()
 	return nil

@@ -16,6 +16,7 @@ import (
 type View struct {
 	disk, memory state.StateDB
 	behind       atomic.Pointer[map[string]record.Offset] // by input, where the rows are while a transaction ends; else nil
+	commits      atomic.Uint64                            // transactions whose rows have been applied
 }
 
 // NewView makes the view of rows on the disk and of rows in memory; nil where there are none.
@@ -28,6 +29,16 @@ func (v *View) Applied(topic string, committed record.Offset) record.Offset {
 		return min(committed, (*at)[topic])
 	}
 	return committed
+}
+
+// CommitInFlight returns nil unless consumers may already see a transaction whose rows are missing here. Otherwise it returns a
+// function that reports whether they have been applied since.
+func (v *View) CommitInFlight() (applied func() bool) {
+	before := v.commits.Load()
+	if v.behind.Load() == nil {
+		return nil
+	}
+	return func() bool { return v.commits.Load() != before }
 }
 
 // Get appends the value of a row of a store to dst, and reports whether there is such a row. It may read the disk.

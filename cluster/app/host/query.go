@@ -26,16 +26,16 @@ func (h *Host) QueryRow(ctx context.Context, _ caller.Who, g query.Get) (query.G
 	if err != nil {
 		return query.Got{}, err
 	}
-	return h.readRow(t, g)
+	return h.readRow(ctx, t, g)
 }
 
-func (h *Host) readRow(t *queried, g query.Get) (query.Got, error) {
+func (h *Host) readRow(ctx context.Context, t *queried, g query.Get) (query.Got, error) {
 	p := g.Partition
 	if p == query.AnyPartition {
 		p = t.owner(g.Owner)
 	}
 	got := query.Got{Partition: p, Window: t.windowSize(g.Row)}
-	view, err := t.view(p)
+	view, err := t.currentView(ctx, p)
 	if err == nil {
 		got.Value, got.Found, err = view.Get(t.store, nil, g.Row)
 	}
@@ -58,7 +58,7 @@ func (h *Host) QueryRows(ctx context.Context, _ caller.Who, gets []query.Get) it
 			for bytes := 0; next < len(gets) && bytes < partBytes; next++ {
 				a := query.Answer{Index: next, Err: err}
 				if err == nil {
-					a.Got, a.Err = h.readRow(t, gets[next])
+					a.Got, a.Err = h.readRow(ctx, t, gets[next])
 				}
 				bytes += len(a.Got.Value)
 				if a.Err != nil {

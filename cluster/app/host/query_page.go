@@ -89,7 +89,7 @@ type pager struct {
 
 // take adds rows of one task from behind a row key on, nil: from the first.
 func (p *pager) take(at record.Partition, after []byte) error {
-	view, err := p.t.view(at)
+	view, err := p.t.currentView(p.ctx, at)
 	if err != nil {
 		return err
 	}

@@ -38,6 +38,7 @@ type transport struct {
 	access     apiv1.AccessClient
 	settings   apiv1.SettingsClient
 	shares     apiv1.ShareGroupsClient
+	actors     apiv1.ActorsClient
 
 	failure atomic.Pointer[error] // the last of a handshake
 

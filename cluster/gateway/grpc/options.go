@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 
+	"github.com/millstream-io/millstream/cluster/calls"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/subscription"
@@ -42,6 +43,8 @@ type Options struct {
 	Security listener.Security
 	// Memberships are where clients of Consume are members of their groups; nil: the service is not offered.
 	Memberships *subscription.Host
+	// Actors calls virtual actors; nil: the service is not offered.
+	Actors *calls.Service
 	// Ready says why the member should get no traffic now; none means that it should, and nil that it always should. It may
 	// block until ctx ends. The health service answers with it.
 	Ready func(ctx context.Context) []string

@@ -59,9 +59,9 @@ func (d *door) meter(ctx context.Context, method string, req any, call func(cont
 	}
 	who, least := whoOf(ctx), aCall
 	switch req.(type) { // Read is charged by its reader
-	case *apiv1.PublishRequest:
+	case *apiv1.PublishRequest, *apiv1.CallActorRequest, *apiv1.SendToActorRequest:
 		least = aWrite
-	case *apiv1.TakeRequest, *apiv1.GetRowRequest, *apiv1.ScanRowsRequest:
+	case *apiv1.TakeRequest, *apiv1.GetRowRequest, *apiv1.ScanRowsRequest, *apiv1.GetActorStateRequest, *apiv1.ListActorsRequest:
 		least = aRead
 	}
 	if err := d.payUp(ctx, who, least); err != nil {

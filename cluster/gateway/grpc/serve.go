@@ -112,6 +112,9 @@ func (d *door) server() (*rpc.Server, *health) {
 	}
 	apiv1.RegisterAppsServer(s, &apps{d: d})
 	apiv1.RegisterRowsServer(s, &rows{d: d})
+	if d.o.Actors != nil {
+		apiv1.RegisterActorsServer(s, &actorCalls{d: d})
+	}
 	apiv1.RegisterTransactionsServer(s, &transactions{d: d})
 	apiv1.RegisterMembersServer(s, &members{d: d})
 	apiv1.RegisterOperationsServer(s, &operations{d: d})

@@ -37,7 +37,7 @@ const (
 
 // reservedPrefixes has the prefixes of subjects reserved for the node. One user's requests, acknowledgements, keys and objects must not
 // reach other subscribers, and clients must not forge messages on these subjects.
-var reservedPrefixes = [][]byte{[]byte("$JS."), []byte("$KV."), []byte("$O."), []byte("$SYS.")}
+var reservedPrefixes = [][]byte{[]byte("$JS."), []byte("$KV."), []byte("$O."), []byte("$SYS."), []byte("$ACTOR.")}
 
 // user is the authorization state of an authenticated connection.
 type user struct {

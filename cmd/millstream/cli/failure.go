@@ -121,11 +121,12 @@ func behindTimeout(err error) *fault.Error {
 func exitOf(err error) int {
 	switch code := fault.CodeOf(err); code {
 	case fault.UnknownTopicOrPartition, fault.UnknownTopicID, fault.InconsistentTopicID, fault.GroupIDNotFound,
-		fault.UnknownApp, fault.UnknownStore, fault.TransactionalIDNotFound, fault.UnknownQueue, fault.ResourceNotFound:
+		fault.UnknownApp, fault.UnknownStore, fault.TransactionalIDNotFound, fault.UnknownQueue, fault.ResourceNotFound,
+		fault.UnknownActorType:
 		return exitNotFound
 	case fault.TopicAlreadyExists, fault.NonEmptyGroup, fault.GroupSubscribedToTopic, fault.UnknownMember,
 		fault.RebalanceInProgress, fault.IllegalGeneration, fault.InconsistentGroupProtocol, fault.InvalidTransactionState,
-		fault.QueueAlreadyExists:
+		fault.QueueAlreadyExists, fault.RequestIDReused:
 		return exitConflict
 	case fault.AuthenticationFailed:
 		return exitDenied

@@ -238,6 +238,7 @@ func TestEveryJSONIsGolden(t *testing.T) {
 		"connect plugins":        "connect.txt", "connect ls": "connect.txt", "connect create": "connect.txt", "connect describe": "connect.txt",
 		"connect validate": "connect.txt", "connect preview": "connect.txt", "connect offsets": "connect.txt",
 		"group config": "dynamic_config.txt", "cluster config": "dynamic_config.txt",
+		"actor types": "actor.txt", "actor ls": "actor.txt", "actor state": "actor.txt",
 		"app logs": "app_logs.txt", "txn ls": "txn.txt", "txn describe": "txn.txt",
 		"schema ls": "schema_life.txt", "schema get": "schema_life.txt", "schema register": "schema_life.txt", "sql": "sql.json",
 		"user ls": "access.txt", "user whoami": "access.txt", "acl ls": "access.txt", "acl why": "access.txt", "quota ls": "access.txt",

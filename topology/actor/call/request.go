@@ -1,6 +1,7 @@
 package call
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
 )
 
 const (
@@ -34,7 +36,7 @@ type Caller interface {
 	ActorState(ctx context.Context, a Address) (Snapshot, error)
 	// ActorTypes lists the actor types of an application, or of all for "", sorted by application and name.
 	ActorTypes(ctx context.Context, app string) ([]Type, error)
-	// ListActors reads one page of the actors of a type that have state or timers. Only a job itself can list its actors.
+	// ListActors reads one page of the actors of a type that have state. Only a job itself can list its actors.
 	ListActors(ctx context.Context, s Scan) (Page, error)
 }
 
@@ -46,6 +48,9 @@ func (a Address) String() string {
 	return fmt.Sprintf("actor %.100q of application %.100q", a.Type, a.App)
 }
 
+// Check validates the type and the id. Error: fault.InvalidRequest.
+func (a Address) Check() error { return cmp.Or(mailbox.CheckType(a.Type), mailbox.CheckID(a.ID)) }
+
 // Request is a message for an actor.
 type Request struct {
 	To      Address
@@ -54,6 +59,11 @@ type Request struct {
 	// RequestID makes retries safe: a second request with it, by the same user to the same actor, has no effect and gets the first
 	// one's reply. Empty means a random one.
 	RequestID string
+}
+
+// Check validates the request. Errors: fault.InvalidRequest, fault.RecordTooLarge.
+func (r Request) Check() error {
+	return cmp.Or(r.To.Check(), CheckRequestID(r.RequestID), mailbox.CheckSize("the message", len(r.Message)))
 }
 
 // NewRequestID returns a random request id.

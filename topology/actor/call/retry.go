@@ -1,8 +1,10 @@
 package call
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/backoff"
@@ -15,52 +17,139 @@ type UnknownOutcomeError struct {
 	Cause     error
 }
 
+const unknownPrefix = "the outcome is unknown: "
+
 // Error says how to retry.
 func (e *UnknownOutcomeError) Error() string { return e.Unwrap().Error() }
 
 // Unwrap returns the error as a *fault.Error that wraps Cause.
 func (e *UnknownOutcomeError) Unwrap() error {
-	return fault.New(fault.RequestTimedOut, "the outcome is unknown: %w", e.Cause).
+	return fault.New(fault.RequestTimedOut, unknownPrefix+"%w", e.Cause).
 		WithHint("retry with the request id %s, which cannot take effect twice", e.RequestID)
 }
 
 var retryBackoff = backoff.Policy{Min: 10 * time.Millisecond, Max: 500 * time.Millisecond, Jitter: 0.2}
 
-// Retry is for implementations of Caller. It repeats attempt with one request id until the outcome is known, an error is final, or
-// ctx ends. An application that is not running ends it at once, unless an earlier attempt may have been delivered.
-func Retry(ctx context.Context, r Request, attempt func(context.Context, Request) error) error {
-	if r.RequestID == "" {
-		r.RequestID = NewRequestID()
+// WithRetries is for implementations of Caller. It repeats the attempts of c until the outcome is known, an error is final, or the
+// request's context or open ends. An application that is not running ends a request at once, unless an earlier attempt may have
+// been delivered.
+func WithRetries(open context.Context, c Caller) Caller { return retrying{open, c} }
+
+type retrying struct {
+	open    context.Context
+	attempt Caller
+}
+
+// CallActor implements Caller.
+func (c retrying) CallActor(ctx context.Context, r Request) (reply []byte, err error) {
+	err = c.deliver(ctx, r, func(ctx context.Context, r Request) (err error) {
+		reply, err = c.attempt.CallActor(ctx, r)
+		return err
+	})
+	return reply, err
+}
+
+// SendToActor implements Caller.
+func (c retrying) SendToActor(ctx context.Context, r Request) error {
+	return c.deliver(ctx, r, c.attempt.SendToActor)
+}
+
+// ActorState implements Caller.
+func (c retrying) ActorState(ctx context.Context, a Address) (Snapshot, error) {
+	if err := a.Check(); err != nil {
+		return Snapshot{}, err
 	}
-	if err := errors.Join(ctx.Err(), CheckRequestID(r.RequestID)); err != nil {
+	return read(ctx, c, a, c.attempt.ActorState)
+}
+
+// ActorTypes implements Caller.
+func (c retrying) ActorTypes(ctx context.Context, app string) ([]Type, error) {
+	return read(ctx, c, app, c.attempt.ActorTypes)
+}
+
+// ListActors implements Caller.
+func (c retrying) ListActors(ctx context.Context, s Scan) (Page, error) {
+	return read(ctx, c, s, c.attempt.ListActors)
+}
+
+func (c retrying) retry(ctx context.Context, try func(context.Context) (bool, error)) error {
+	if c.open.Err() != nil {
+		return fault.New(fault.Closing, "the client is closed")
+	}
+	if err := ctx.Err(); err != nil {
 		return err
 	}
 	ctx, cancel := WithTimeout(ctx)
 	defer cancel()
-	uncertain := false
-	err := backoff.Retry(ctx, retryBackoff, func() (bool, error) {
-		err := attempt(ctx, r)
-		switch code := fault.CodeOf(err); code {
-		case fault.None, fault.ActorFailed, fault.InvalidRecord, fault.RequestIDReused:
-			uncertain = false
-			return false, err
-		case fault.AppNotRunning:
-			return uncertain, err
-		case fault.TooManyCalls, fault.ThrottlingQuotaExceeded:
-			return true, err
-		default:
-			uncertain = uncertain || code.Retryable() || code == fault.Unknown
-			return code.Retryable(), err
-		}
+	defer context.AfterFunc(c.open, cancel)()
+	return backoff.Retry(ctx, retryBackoff, func() (bool, error) { return try(ctx) })
+}
+
+func read[Q, R any](ctx context.Context, c retrying, q Q, attempt func(context.Context, Q) (R, error)) (result R, err error) {
+	err = c.retry(ctx, func(ctx context.Context) (_ bool, err error) {
+		result, err = attempt(ctx, q)
+		code := fault.CodeOf(err)
+		return code.Retryable() && code != fault.AppNotRunning, err
 	})
-	if !uncertain {
+	return result, err
+}
+
+func (c retrying) deliver(ctx context.Context, r Request, attempt func(context.Context, Request) error) error {
+	if r.RequestID == "" {
+		r.RequestID = NewRequestID()
+	}
+	if err := r.Check(); err != nil {
 		return err
 	}
+	var progress delivery
+	err := c.retry(ctx, func(ctx context.Context) (bool, error) {
+		err := attempt(ctx, r)
+		return progress.retryAfter(err), err
+	})
+	if progress.doubt != nil {
+		return &UnknownOutcomeError{RequestID: r.RequestID, Cause: progress.doubt}
+	}
+	return err
+}
+
+// stoppedAttempts is how often a request with an unknown outcome finds its application not running before it gives up. That takes
+// some seconds, in which a restarted node starts its applications.
+const stoppedAttempts = 10
+
+// delivery is what the attempts of a request have shown.
+type delivery struct {
+	doubt     error // why the outcome is unknown; nil if it is known
+	explained bool  // doubt comes from a node, and says more than later errors
+	stopped   int
+}
+
+func (d *delivery) retryAfter(err error) bool {
+	switch code := fault.CodeOf(err); {
+	case err == nil, code == fault.ActorFailed, code == fault.InvalidRecord, code == fault.RequestIDReused:
+		d.doubt = nil
+		return false
+	case code == fault.AppNotRunning:
+		d.stopped++
+		return d.doubt != nil && d.stopped < stoppedAttempts
+	case code == fault.TooManyCalls, code == fault.ThrottlingQuotaExceeded:
+		return true
+	case code.Retryable(), code == fault.Unknown:
+		if !d.explained {
+			cause := causeOf(err)
+			d.doubt, d.explained = cmp.Or(cause, err), cause != nil
+		}
+		return code.Retryable()
+	}
+	return false
+}
+
+// causeOf returns the Cause of an UnknownOutcomeError, also of one that has arrived as text. For any other error it is nil.
+func causeOf(err error) error {
 	if unknown, ok := errors.AsType[*UnknownOutcomeError](err); ok {
-		return unknown
+		return unknown.Cause
 	}
-	if errors.Is(err, fault.RequestTimedOut) && ctx.Err() != nil { // the node's own text would say everything twice
-		err = ctx.Err()
+	if f, ok := errors.AsType[*fault.Error](err); ok && strings.HasPrefix(f.Message, unknownPrefix) {
+		return errors.New(f.Message[len(unknownPrefix):])
 	}
-	return &UnknownOutcomeError{RequestID: r.RequestID, Cause: err}
+	return nil
 }

@@ -2,7 +2,6 @@ package call
 
 import (
 	"encoding/json"
-	"time"
 	"unicode/utf8"
 )
 
@@ -15,24 +14,30 @@ type Snapshot struct {
 
 // Timer is a timer that has not fired yet.
 type Timer struct {
-	Name string    `json:"name"`
-	Due  time.Time `json:"due"`
+	Name  string `json:"name"`
+	DueMs int64  `json:"due_ms"` // Unix milliseconds
 }
 
-// MarshalJSON writes a JSON state as "state", and any other as "state_base64".
-func (s Snapshot) MarshalJSON() ([]byte, error) {
-	shown := struct {
-		ID     string          `json:"id"`
-		Found  bool            `json:"found"`
-		JSON   json.RawMessage `json:"state,omitzero"`
-		Binary []byte          `json:"state_base64,omitzero"`
-		Timers []Timer         `json:"timers"`
-	}{ID: s.ID, Found: s.State != nil, Binary: s.State, Timers: append([]Timer{}, s.Timers...)}
-	if utf8.Valid(s.State) && json.Valid(s.State) {
-		shown.JSON, shown.Binary = s.State, nil
-	}
-	return json.Marshal(shown)
+// SnapshotJSON is a Snapshot in the HTTP and NATS APIs.
+type SnapshotJSON struct {
+	ID     string          `json:"id"`
+	Found  bool            `json:"found"`
+	State  json.RawMessage `json:"state,omitzero"`
+	Base64 []byte          `json:"state_base64,omitzero"`
+	Timers []Timer         `json:"timers"`
 }
+
+// JSON embeds a state that is JSON, unless base64 is set. Any other state is in base64.
+func (s Snapshot) JSON(base64 bool) SnapshotJSON {
+	shown := SnapshotJSON{ID: s.ID, Found: s.State != nil, Base64: s.State, Timers: append([]Timer{}, s.Timers...)}
+	if !base64 && utf8.Valid(s.State) && json.Valid(s.State) {
+		shown.State, shown.Base64 = s.State, nil
+	}
+	return shown
+}
+
+// MarshalJSON implements json.Marshaler.
+func (s Snapshot) MarshalJSON() ([]byte, error) { return json.Marshal(s.JSON(false)) }
 
 // Status says whether an application handles messages.
 type Status string
@@ -70,6 +75,6 @@ type Scan struct {
 
 // Page has actors in the order of their partitions, and by id within each. It may have fewer than the limit, even if more follow.
 type Page struct {
-	Actors []Snapshot `json:"actors"`
-	Next   string     `json:"cursor"` // empty after the last page
+	Actors []Snapshot
+	Next   string // empty after the last page
 }

@@ -1,0 +1,121 @@
+package calls
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/actor/call"
+)
+
+// The limits on requests in progress. They leave room for other requests in the gRPC and HTTP listeners.
+const (
+	MaxRequests    = 3072
+	MaxAppRequests = 1024
+	maxBytes       = 96 << 20
+	maxAppBytes    = 32 << 20
+)
+
+// self is who reads and writes the topics of actors. Their callers have no ACLs for those.
+var self = caller.Local("actor-calls")
+
+var errClosed = fault.New(fault.Closing, "the node or job is shutting down").WithHint("retry on another")
+
+// Log has the mailboxes and the replies.
+type Log interface {
+	host.Topics
+	host.Records
+}
+
+// Config is what a Service needs.
+type Config struct {
+	Log    Log
+	Stores topology.Querier
+	Now    func() time.Time
+
+	// RefreshTopics updates the topics of a Log that caches them. It is nil on a node.
+	RefreshTopics func(context.Context) error
+	// NodeStatus is the status of an application on the nodes. It does not block, and is nil in a job.
+	NodeStatus func(app string) call.Status
+	// GroupStatus asks the coordinator of an application's group whether it runs, and whether as a job.
+	GroupStatus func(ctx context.Context, app string) (runs, job bool, err error)
+}
+
+// Service calls actors. It is safe for concurrent use, and has no goroutine while it is idle.
+type Service struct {
+	c       Config
+	open    context.Context
+	stop    context.CancelFunc
+	running sync.WaitGroup
+
+	mu     sync.Mutex // also guards the lanes and their requests
+	lanes  map[host.Partition]*lane
+	groups map[string]cachedStatus
+	byApp  map[string]usage
+	total  usage
+}
+
+type usage struct{ requests, bytes int }
+
+// New returns a service, which must be closed.
+func New(c Config) *Service {
+	s := &Service{c: c, lanes: map[host.Partition]*lane{}, groups: map[string]cachedStatus{}, byApp: map[string]usage{}}
+	s.open, s.stop = context.WithCancel(context.Background())
+	return s
+}
+
+// Close fails the requests in progress, and waits for the service's goroutines. It is idempotent, and s may be nil.
+func (s *Service) Close() {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	s.stop()
+	s.mu.Unlock()
+	s.running.Wait()
+}
+
+// admit counts a request until release is called.
+func (s *Service) admit(app string, bytes int) (release func(), _ error) {
+	const hint = "retry with backoff; `millstream app describe` shows whether the application keeps up"
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch used := s.byApp[app]; {
+	case used.requests >= MaxAppRequests || used.bytes+bytes > maxAppBytes:
+		return nil, fault.New(fault.TooManyCalls, "%d requests with %d bytes already wait for application %q", used.requests, used.bytes, app).
+			WithHint(hint)
+	case s.total.requests >= MaxRequests || s.total.bytes+bytes > maxBytes:
+		return nil, fault.New(fault.TooManyCalls, "%d requests with %d bytes already wait for actors", s.total.requests, s.total.bytes).
+			WithHint(hint)
+	}
+	s.count(app, 1, bytes)
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.count(app, -1, -bytes)
+	}, nil
+}
+
+func (s *Service) count(app string, requests, bytes int) {
+	s.total = usage{s.total.requests + requests, s.total.bytes + bytes}
+	s.byApp[app] = usage{s.byApp[app].requests + requests, s.byApp[app].bytes + bytes}
+	if s.byApp[app].requests == 0 {
+		delete(s.byApp, app)
+	}
+}
+
+// ParseTimeout parses the time-out of a request in a text protocol; empty is the default. Error: fault.InvalidRequest.
+func ParseTimeout(text string) (time.Duration, error) {
+	if text == "" {
+		return call.DefaultTimeout, nil
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d <= 0 || d > call.MaxTimeout {
+		return 0, fault.New(fault.InvalidRequest, "the timeout %.40q is invalid", text).WithHint("use a duration such as 5s, up to %s", call.MaxTimeout)
+	}
+	return d, nil
+}

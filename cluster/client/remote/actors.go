@@ -1,0 +1,64 @@
+package remote
+
+import (
+	"context"
+
+	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
+	"github.com/millstream-io/millstream/topology/actor/call"
+)
+
+// Actors implements client.ActorTransport.
+func (t *transport) Actors() call.Caller { return t }
+
+// CallActor implements call.Caller.
+func (t *transport) CallActor(ctx context.Context, r call.Request) ([]byte, error) {
+	a, err := t.actors.CallActor(t.with(ctx), &apiv1.CallActorRequest{Actor: actorAddress(r.To), Message: r.Message, RequestId: r.RequestID})
+	return a.GetReply(), t.refusal(ctx, err)
+}
+
+// SendToActor implements call.Caller.
+func (t *transport) SendToActor(ctx context.Context, r call.Request) error {
+	request := &apiv1.SendToActorRequest{Actor: actorAddress(r.To), Message: r.Message, RequestId: r.RequestID}
+	_, err := t.actors.SendToActor(t.with(ctx), request)
+	return t.refusal(ctx, err)
+}
+
+// ActorState implements call.Caller.
+func (t *transport) ActorState(ctx context.Context, of call.Address) (call.Snapshot, error) {
+	a, err := t.actors.GetActorState(t.with(ctx), &apiv1.GetActorStateRequest{Actor: actorAddress(of)})
+	return actorSnapshot(a.GetActor()), t.refusal(ctx, err)
+}
+
+// ActorTypes implements call.Caller.
+func (t *transport) ActorTypes(ctx context.Context, app string) ([]call.Type, error) {
+	a, err := t.actors.ListActorTypes(t.with(ctx), &apiv1.ListActorTypesRequest{App: app})
+	if err != nil {
+		return nil, t.refusal(ctx, err)
+	}
+	return convert(a.Types, func(l *apiv1.ListedActorType) call.Type {
+		return call.Type{App: l.App, Name: l.Type, Partitions: int(l.Partitions), Status: call.Status(l.Status), Job: l.Job}
+	}), nil
+}
+
+// ListActors implements call.Caller.
+func (t *transport) ListActors(ctx context.Context, s call.Scan) (call.Page, error) {
+	a, err := t.actors.ListActors(t.with(ctx), &apiv1.ListActorsRequest{
+		App: s.App, Type: s.Type, Prefix: s.Prefix, Cursor: s.Cursor, Limit: int32(min(s.Limit, call.MaxLimit)),
+	})
+	if err != nil {
+		return call.Page{}, t.refusal(ctx, err)
+	}
+	return call.Page{Actors: convert(a.Actors, actorSnapshot), Next: a.Next}, nil
+}
+
+func actorAddress(a call.Address) *apiv1.ActorAddress {
+	return &apiv1.ActorAddress{App: a.App, Type: a.Type, Id: a.ID}
+}
+
+func actorSnapshot(a *apiv1.ActorSnapshot) call.Snapshot {
+	s := call.Snapshot{ID: a.GetId(), State: a.GetState()}
+	for _, t := range a.GetTimers() {
+		s.Timers = append(s.Timers, call.Timer{Name: t.Name, DueMs: t.DueMs})
+	}
+	return s
+}
