@@ -33,6 +33,10 @@ export const sections = [
     list: async () => (await import('./apps.js')).appsPage, detail: async () => (await import('./apps.js')).appPage,
   },
   {
+    path: 'actors', title: 'Actors', group: 'Processing', styles: ['actors.css'],
+    list: async () => (await import('./actors.js')).actorTypesPage, detail: async () => (await import('./actors.js')).actorsPage,
+  },
+  {
     path: 'connectors', title: 'Connectors', group: 'Processing',
     list: async () => (await import('./connectors.js')).connectorsPage, detail: async () => (await import('./connectors.js')).connectorPage,
   },
