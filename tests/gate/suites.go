@@ -48,7 +48,7 @@ func names(words ...string) string { return "^Test(" + strings.Join(words, "|") 
 
 // allSuites has every test that go test ./... leaves out, and the simulations with more seeds.
 func allSuites(z *sizes) []step {
-	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), protocolSuites(z), groupSuites(),
+	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), protocolSuites(z), groupSuites(), actorCallSuites(z),
 		connectorSuites(z), programSuites(z))
 }
 
@@ -209,6 +209,22 @@ func faultSuites(z *sizes) []step {
 		suite("operator/upgrade", 130, core+node+real3, []string{"commit/" + release2}, real(names("OperatorUpgrades"), "", victims)),
 		// The last commit without transactions: its nodes must hold back what they do not know.
 		onlyFull(suite("upgrade/no-transactions", 0, "", []string{"commit/8434e65"}, real(names("RollingUpgrade"), "", "-upgrade-from=8434e65"))),
+	}
+}
+
+// actorCallSuites call virtual actors from outside, also while what runs them is killed.
+func actorCallSuites(z *sizes) []step {
+	const folders = "topology/actor/... cluster/calls "
+	const gateways = "cluster/gateway/http/actorapi cluster/gateway/nats/actorapi "
+	bank := func(word string) goTest {
+		args := []string{"-bank-seed=" + strconv.Itoa(z.seed), "-bank-crashes=" + z.count("BANK_CRASHES", 4, 40)}
+		return goTest{packages: "./tests/bank", run: names(word), args: args}
+	}
+	return []step{
+		suite("actors/calls", 50, folders+gateways+"tests/calls tests/counter", java,
+			goTest{packages: "./tests/calls"}, goTest{packages: "./tests/security", run: names("ActorCalls")}),
+		suite("actors/bank-nodes", 50, folders+tasks+"tests/bank", nil, bank("Nodes")),
+		suite("actors/bank-jobs", 90, folders+tasks+"tests/bank", java, bank("JobOn")),
 	}
 }
 

@@ -20,6 +20,7 @@ type Cluster struct {
 	Link    [3]string // where each listens for the others
 	Kafka   [3]string
 	NATS    [3]string   // empty unless the test names addresses
+	GRPC    [3]string   // likewise; otherwise a restart changes the address
 	Options []string    // additional options for all nodes
 	Through [3][]string // a wrapper command that precedes the node's command line; empty: none
 	Servers [3]*Server
@@ -74,6 +75,9 @@ func (c *Cluster) TryMember(i int, dir string) (*Server, error) {
 	options := append([]string{
 		"--join", strings.Join(c.Link[:], ","), "--link-listen", c.Link[i], "--kafka-listen", c.Kafka[i],
 	}, c.Options...)
+	if c.GRPC[i] != "" {
+		options = append(options, "--grpc-listen", c.GRPC[i])
+	}
 	if c.NATS[i] != "" {
 		options = append(options, "--nats-listen", c.NATS[i])
 	}
