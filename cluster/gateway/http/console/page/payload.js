@@ -16,7 +16,7 @@ export const payloadOf = (record, part) => ({text: record[part], encoding: recor
  * Escapes bidirectional and control characters, which would make a value look like another.
  * @param {string} text
  */
-const visible = text => text.replace(/(?![\t\n])[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, c =>
+export const visible = text => text.replace(/(?![\t\n])[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, c =>
   `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
 /** @type {(text: string, encoding?: string) => string} */
