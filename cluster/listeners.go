@@ -86,7 +86,7 @@ func (m *Member) openKafka(l net.Listener) {
 func (m *Member) serveKafka(d *door, l net.Listener, name string) {
 	o := kafka.Options{
 		Logger: m.loggerOf(loglevel.Kafka), Advertised: d.advertised, Listener: name, Now: m.config.Now,
-		MemberBytes: m.inFlight, DrainTimeout: closeTimeout, Bulletins: m.jobReports,
+		MemberBytes: m.inFlight, DrainTimeout: closeTimeout, Bulletins: m.jobReports, Jobs: m.jobService,
 		Observer: m.config.doorObserver, Security: m.protection.forListener("kafka"), CommitByTopicID: m.config.KafkaCommitByTopicID,
 	}
 	if o.Observer == nil {

@@ -49,3 +49,8 @@ func (l local) SkipRecord(ctx context.Context, name, topic string, p record.Part
 ) {
 	return l.port().SkipRecord(ctx, l.who(), name, topic, p, at, execute)
 }
+
+// ForgetJob implements client.JobForgetter.
+func (l local) ForgetJob(ctx context.Context, name string) error {
+	return l.port().ForgetJob(ctx, l.who(), name)
+}

@@ -15,6 +15,8 @@ import (
 	"github.com/millstream-io/millstream/actors/tiering"
 	"github.com/millstream-io/millstream/cluster/calls"
 	"github.com/millstream-io/millstream/cluster/crashloop"
+	"github.com/millstream-io/millstream/cluster/jobs"
+	"github.com/millstream-io/millstream/cluster/relay"
 	"github.com/millstream-io/millstream/cluster/remotelog"
 
 	"github.com/millstream-io/millstream/actors"
@@ -103,6 +105,8 @@ type Member struct {
 	logs          *logbuffer.Buffer // has what config.Logger was told
 	levels        *loglevel.Levels
 	jobReports    *jobreport.Store // of jobs in processes of their own
+	jobService    *jobs.Service
+	relay         *relay.Relay // inside cluster; nil: nobody can join
 	tiering       tiering.Service
 	protection    protection
 
@@ -276,6 +280,7 @@ func (m *Member) startBackgroundWork() error {
 		return err
 	}
 	m.startBackups()
+	m.jobService.Start()
 	m.sampler.Start(samplerConfig(m))
 	return nil
 }
@@ -378,8 +383,7 @@ func (m *Member) shutdown() error {
 	faults := []error{m.closeDoors()}
 	m.protection.close()
 	m.tiering.Close()
-	m.sampler.Close()
-	m.fanout.Close()
+	m.closeReports()
 	if m.router != nil {
 		m.router.Close()
 	}

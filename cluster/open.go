@@ -117,7 +117,6 @@ func (m *Member) openActors(ctx context.Context) error {
 	})
 	port := &hostlocal.Port{Shared: m.config.linked()}
 	m.apps = m.newApps(port)
-	offerTraces(m.fanout, m.apps.Traces)
 	groups, err := newGroupHost(m)
 	if err != nil {
 		return err
@@ -134,7 +133,7 @@ func (m *Member) openActors(ctx context.Context) error {
 		Serves: func(r placement.Replica) bool { return m.peers.serves(r) }, Cluster: func() broker.Inner { return m.cluster },
 		Now: m.config.Now, Ahead: m.clocks.ahead, AutoCreate: m.config.AutoCreateTopics, OnlyKnownTopics: m.config.OnlyKnownTopics,
 		MemberConfig: m.describe, Loggers: m.levels, Volume: m.volume, Tiering: m.tieringOf, Logger: m.config.Logger,
-		Apps: m.apps, Runs: m.apps.Runs, Damage: m.Damage, Traffic: m.traffic, Settle: m.settled,
+		Apps: m.apps, Runs: m.apps.Runs, Hosted: hostedGroups{m}, Damage: m.Damage, Traffic: m.traffic, Settle: m.settled,
 		LeaderOf: func(tp record.TopicPartition) (actors.Ref, bool) { return m.peers.leader(tp) },
 	})
 	if err := m.openRelay(); err != nil {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"time"
 
+	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/relay"
@@ -12,18 +13,15 @@ import (
 // openRelay creates the relay, which forwards clients' requests to other nodes and serves those that they forward. A single node
 // needs none.
 func (m *Member) openRelay() (err error) {
-	m.cluster = m.broker
-	if !m.config.linked() {
-		return m.fanout.Open(m.id.member, m.table.Load, nil)
+	var others *actors.System
+	if m.cluster = m.broker; m.config.linked() {
+		if m.relay, err = relay.New(relay.Options{Self: m.id.member, Port: m.broker, System: m.system, Now: m.config.Now}); err != nil {
+			return err
+		}
+		m.cluster, others = m.relay, m.system
 	}
-	if err := m.fanout.Open(m.id.member, m.table.Load, m.system); err != nil {
-		return err
-	}
-	r, err := relay.New(relay.Options{Self: m.id.member, Port: m.broker, System: m.system, Now: m.config.Now})
-	if err == nil {
-		m.cluster = r
-	}
-	return err
+	m.openJobs()
+	return m.fanout.Open(m.id.member, m.table.Load, others)
 }
 
 // settled calls done when the local table is as new as the controller's, or the controller could not be reached.
@@ -33,14 +31,13 @@ func (m *Member) settled(deadline time.Time, done func()) {
 
 // catchUp calls done once the local table has every change that was committed before the call, or with false.
 func (m *Member) catchUp(deadline time.Time, done func(caughtUp bool)) {
-	r, linked := m.cluster.(*relay.Relay)
-	if _, here := m.system.Lookup(controller.KindName, controllerName); here || !linked {
+	if _, here := m.system.Lookup(controller.KindName, controllerName); here || m.relay == nil {
 		done(true)
 		return
 	}
 	if v := m.directory.here.Load().byID[m.id.metadata].view.Load(); v != nil {
 		if on, ok := m.peers.on(record.TopicPartition{}, v.LeaderReplica); ok {
-			r.CatchUp(on, deadline, done)
+			m.relay.CatchUp(on, deadline, done)
 			return
 		}
 	}
@@ -49,8 +46,8 @@ func (m *Member) catchUp(deadline time.Time, done func(caughtUp bool)) {
 
 // closeRelay ends the relay's retries.
 func (m *Member) closeRelay() {
-	if r, ok := m.cluster.(*relay.Relay); ok {
-		r.Close()
+	if m.relay != nil {
+		m.relay.Close()
 	}
 }
 

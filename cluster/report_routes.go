@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app/trace"
 	"github.com/millstream-io/millstream/cluster/gateway/http/api"
+	"github.com/millstream-io/millstream/cluster/jobs"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
@@ -46,15 +47,22 @@ func offerMetrics(reports *fanout.Registry, metrics *observe.Metrics, jobs *jobr
 	reports.Offer(metricsReport, func(context.Context, []byte) ([]byte, error) { return metrics.Part(jobs.Copies(now())) })
 }
 
-// offerTraces serves the traces of this node's tasks to all nodes.
-func offerTraces(reports *fanout.Registry, traces func(trace.Request) []trace.Response) {
-	reports.Offer(traceReport, func(_ context.Context, request []byte) ([]byte, error) {
+// offerTraces serves the traces of this node's tasks, and of the jobs that it coordinates, to all nodes.
+func offerTraces(reports *fanout.Registry, traces func(trace.Request) []trace.Response, ofJobs *jobs.Service) {
+	reports.OfferWaiting(traceReport, func(ctx context.Context, request []byte) ([]byte, error) {
 		var q trace.Request
 		if err := json.Unmarshal(request, &q); err != nil {
 			return nil, fmt.Errorf("decode a request for traces: %w", err)
 		}
-		return json.Marshal(traces(q))
+		return json.Marshal(append(traces(q), ofJobs.Traces(ctx, q)...))
 	})
+}
+
+// closeReports ends everything that samples the node, or reports on it to other nodes.
+func (m *Member) closeReports() {
+	m.jobService.Close()
+	m.sampler.Close()
+	m.fanout.Close()
 }
 
 // requestAll returns a function that sends the fan-out request of that name to all nodes.

@@ -28,6 +28,8 @@ type Applications interface {
 	// ResetApp deletes the state of an application. Without execute it only reports what it would delete. Error for a running
 	// application: fault.NonEmptyGroup.
 	ResetApp(ctx context.Context, who Who, name string, execute bool) (app.Reset, error)
+	// ForgetJob removes a failed job from the list of applications. Error for a running one: fault.NonEmptyGroup.
+	ForgetJob(ctx context.Context, who Who, name string) error
 	// WipeRows is the part of a reset that each node does locally. It returns the tasks that had rows.
 	WipeRows(who Who, name string, execute bool) ([]string, error)
 	// SkipRecord makes an application skip a record that it cannot process. Without execute it only reports what it would skip.

@@ -57,6 +57,8 @@ type Config struct {
 
 	// Runs reports whether this member runs an application. It must not block. Nil: it runs none.
 	Runs func(app string) bool
+	// Hosted supplies the members that the groups of applications and sinks show. It may be nil.
+	Hosted HostedGroups
 
 	// Ahead is how far the clock of this member is ahead of what most members say, when it says now. nil: not at all.
 	Ahead func(now time.Time) time.Duration

@@ -25,6 +25,8 @@ type GroupReport struct {
 	// Kind is "classic", "consumer" (KIP-848) or "share" (KIP-932). For the last two, Generation is the group epoch.
 	Kind            string `json:"kind,omitempty"`
 	AssignmentEpoch int32  `json:"assignment_epoch,omitzero"` // the group epoch for which the target assignment was computed
+
+	Hosted bool `json:"hosted,omitempty"` // its members stand for the nodes that run an application or a sink
 }
 
 // GroupAssignment is one group member and its partitions by topic, ascending. The partitions are nil during a rebalance, and for
@@ -85,7 +87,7 @@ func Inspect(ctx context.Context, p Groups, now time.Time, who Who, name string)
 func reportOf(d DescribedGroup) GroupReport {
 	r := GroupReport{
 		Name: d.Name, State: d.State.String(), Type: d.ProtocolType, Protocol: d.Protocol, Generation: d.Generation,
-		Members: len(d.Members), Positions: d.Positions, Kind: d.Kind.String(), AssignmentEpoch: d.AssignmentEpoch,
+		Members: len(d.Members), Positions: d.Positions, Kind: d.Kind.String(), AssignmentEpoch: d.AssignmentEpoch, Hosted: d.Hosted(),
 		Assignments: make([]GroupAssignment, len(d.Members)), Journal: make([]GroupEvent, len(d.Journal)),
 	}
 	for i, of := range d.Members {

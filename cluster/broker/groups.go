@@ -345,6 +345,7 @@ func (b *Broker) DescribeGroups(_ Who, names []string, deadline time.Time, done 
 				out[i].Err, r.Answer = nil, group.Description{State: group.Dead}
 			}
 			out[i].Description, _ = r.Answer.(group.Description)
+			b.describeHosted(&out[i])
 		}
 		done(out)
 	})
@@ -398,6 +399,9 @@ func (b *Broker) ListGroups(_ Who, deadline time.Time, done func([]ListedGroup, 
 			if s.State != group.Dead {
 				list = append(list, ListedGroup{name, s})
 			}
+		}
+		for i := range list {
+			b.listHosted(&list[i])
 		}
 		slices.SortFunc(list, func(a, b ListedGroup) int { return strings.Compare(a.Name, b.Name) })
 		done(list, nil)

@@ -149,3 +149,19 @@ func (c *Client) SkipRecord(ctx context.Context, name, topic string, p record.Pa
 	})
 	return s, err
 }
+
+// JobForgetter is a Transport that can remove a failed job from the list of applications.
+type JobForgetter interface {
+	// ForgetJob is Client.ForgetJob without retries.
+	ForgetJob(ctx context.Context, name string) error
+}
+
+// ForgetJob removes a failed job from the list of applications, until it runs again. Its offsets and topics stay. Errors:
+// fault.UnknownApp, and fault.NonEmptyGroup while an instance runs.
+func (c *Client) ForgetJob(ctx context.Context, name string) error {
+	t, ok := c.t.(JobForgetter)
+	if !ok {
+		return fault.New(fault.UnsupportedVersion, "the transport of this client cannot remove jobs")
+	}
+	return c.retry(ctx, func() error { return t.ForgetJob(ctx, name) })
+}

@@ -41,6 +41,9 @@ type Config struct {
 	// Advertise is the address at which other copies reach Listen. "" means Listen itself, with this machine's name if Listen has
 	// no host.
 	Advertise string
+	// HTTP is the "host:port" on which this copy serves Prometheus metrics at /metrics, and health checks at /healthz and /readyz. It has
+	// neither authentication nor encryption, and shows no record. "" opens no listener.
+	HTTP string
 
 	// Workers is how many tasks may run user code at the same time. It also weights this copy's share of the tasks. 0 means
 	// GOMAXPROCS.
@@ -58,8 +61,8 @@ type Config struct {
 
 	// Logger receives the host's log. Nil discards it.
 	Logger *slog.Logger
-	// NoReports keeps metrics and log lines in this process. Otherwise they are sent to a Millstream cluster with the heartbeats,
-	// even without a Logger, for `millstream app logs` and /metrics/cluster. They are never sent to Apache Kafka.
+	// NoReports hides the job from a Millstream cluster, which then sees only a consumer group. Otherwise the cluster gets the job's
+	// status, metrics and log lines, even without a Logger, and can query and pause it. Nothing of this is ever sent to Apache Kafka.
 	NoReports bool
 
 	// For tests only.
@@ -95,6 +98,7 @@ func (c Config) Validate() error {
 		check(isAddress(seed), "Address", "%q is not host:port, as in \"localhost:9092\"", seed)
 	}
 	check(c.Listen == "" || isAddress(c.Listen), "Listen", "%q is not host:port", c.Listen)
+	check(c.HTTP == "" || isAddress(c.HTTP), "HTTP", "%q is not host:port", c.HTTP)
 	check(c.Advertise == "" || isAddress(c.Advertise), "Advertise", "%q is not host:port", c.Advertise)
 	check(c.Advertise == "" || c.Listen != "", "Advertise", "nothing listens there without Listen")
 	check(c.SASL.problem() == "", "SASL", "%s", c.SASL.problem())

@@ -11,6 +11,7 @@
 //	                    ↕ heartbeats, task assignments
 //	           assignor.Member → JoinGroup, SyncGroup, Heartbeat, LeaveGroup
 //	           reporter → metrics and log lines, in a tagged field of Heartbeat
+//	           control ↔ status and commands (describe, query, pause, skip, trace), in another one
 //
 // Invariants: it uses only the Kafka protocol to reach the cluster; it opens no listener unless configured; Close returns when
 // everything that it started has stopped.

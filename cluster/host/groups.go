@@ -136,10 +136,8 @@ func (g *groups) Offer(_ caller.Who, o placement.Offer, _ time.Time, done func(u
 	}
 }
 
-// Pause implements apphost.Placement.
-func (g *groups) Pause(_ caller.Who, app string, _ bool, _ time.Time, done func(error)) {
-	done(fault.New(fault.InvalidRequest, "application %q runs in processes of its own, which cannot be paused", app).WithHint("stop them"))
-}
+// Pause implements apphost.Placement. membership.setPaused has already changed the table.
+func (g *groups) Pause(_ caller.Who, _ string, _ bool, _ time.Time, done func(error)) { done(nil) }
 
 // Clear implements apphost.Placement. A group without hosts has no table.
 func (g *groups) Clear(_ caller.Who, _ string, _ time.Time, done func(error)) { done(nil) }

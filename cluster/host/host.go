@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -74,6 +73,7 @@ type Host struct {
 	apps    *apphost.Host
 	peers   *peers
 	calls   *calls.Service
+	monitor *monitor // nil without Config.HTTP
 	closing context.Context
 	shut    context.CancelFunc
 	close   func() error
@@ -97,7 +97,7 @@ func open(ctx context.Context, c Config, name string) (*Host, error) {
 	if err := h.start(ctx, name); err != nil {
 		return nil, errors.Join(err, h.Close())
 	}
-	h.c.Logger.Info("host open", "member", uint64(h.dataDir.id), "dir", h.dataDir.dir, "address", h.peers.address)
+	h.c.Logger.Info("host open", "member", uint64(h.dataDir.id), "dir", h.dataDir.dir, "address", h.peers.address, "http", h.HTTPAddr())
 	return h, nil
 }
 
@@ -109,8 +109,11 @@ func (h *Host) start(ctx context.Context, name string) (err error) {
 	if h.dataDir, err = lockDataDir(c.Dir, name); err != nil {
 		return err
 	}
+	if h.monitor, err = newMonitor(h); err != nil {
+		return err
+	}
 	h.states, err = statedb.OpenStates(statedb.Options{
-		Dir: filepath.Join(h.dataDir.dir, stateDir), Logger: c.Logger, MemoryBytes: c.StateBytes,
+		Dir: filepath.Join(h.dataDir.dir, stateDir), Logger: c.Logger, MemoryBytes: c.StateBytes, Counts: h.monitor.stateCounts(),
 	})
 	if err != nil {
 		return fmt.Errorf("open the state of tasks in %s: %w", h.dataDir.dir, err)
@@ -135,6 +138,7 @@ func (h *Host) start(ctx context.Context, name string) (err error) {
 	port.Port = h.kafka
 	h.openCalls()
 	h.peers.serve(h.closing, h.dataDir.id, h.apps)
+	h.monitor.serve()
 	return nil
 }
 
@@ -156,7 +160,7 @@ func (h *Host) startApps(p *port) error {
 	h.apps = apphost.New(apphost.Config{
 		Port: p, System: h.system, States: h.states, Self: h.dataDir.id, Shared: true, Job: true, Workers: c.Workers,
 		Now: time.Now, Logger: c.Logger, CommitInterval: c.CommitInterval, RequestTime: requestTime,
-		CleanupDelay: c.StateCleanupDelay, OnlyKnownTopics: c.OnlyKnownTopics, StateMemory: h.stateMemory,
+		CleanupDelay: c.StateCleanupDelay, OnlyKnownTopics: c.OnlyKnownTopics, StateMemory: h.stateMemory, Observer: h.monitor.observer(),
 	})
 	h.system.Register(taskactor.Kind(h.apps.Open, h.newPool("task", taskactor.LongStep).Submit))
 	h.system.Register(standby.Kind(h.apps.OpenStandby, h.newPool("standby", 0).Submit))
@@ -167,8 +171,7 @@ func (h *Host) startApps(p *port) error {
 func (h *Host) stateMemory() map[string]int64 {
 	bytes := map[string]int64{}
 	for _, d := range h.states.InMemory() {
-		of, _, _ := strings.Cut(d.Task, "/")
-		bytes[of] += d.MemTable + d.CacheBytes
+		bytes[appOf(d.Task)] += d.MemTable + d.CacheBytes
 	}
 	return bytes
 }
@@ -206,6 +209,22 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 		return err
 	}
 	defer h.groups.remove(g)
+	control, err := h.startControl(t.Graph(), g)
+	if err != nil {
+		return err
+	}
+	h.monitor.setFailed(t.App(), false)
+	err = h.run(ctx, t)
+	failure := err
+	if errors.Is(err, ErrClosed) || errors.Is(err, ctx.Err()) { // it was stopped on purpose
+		failure = nil
+	}
+	h.monitor.setFailed(t.App(), failure != nil)
+	control.stop(failure)
+	return err
+}
+
+func (h *Host) run(ctx context.Context, t *topology.Topology) error {
 	if err := h.watch(ctx, topicsOf(t.Graph())); err != nil && h.closing.Err() == nil {
 		return notBegun(ctx, t, err)
 	}
@@ -268,6 +287,7 @@ func (h *Host) shutdown() error {
 		h.groups.close()
 	}
 	h.calls.Close()
+	h.monitor.close()
 	if h.peers != nil {
 		h.peers.close()
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/host/assignor"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -20,6 +21,9 @@ type membership struct {
 	log      *slog.Logger
 	changed  func()
 	standing atomic.Pointer[assignor.Standing]
+
+	admitted   atomic.Bool   // it has had a table
+	reassigned chan struct{} // signals a new table to the control connection
 
 	offers  chan offer // an application has one offer in flight at a time
 	answers chan any
@@ -34,6 +38,7 @@ type offer struct {
 
 func startMembership(core *assignor.Member, to *coordinator, log *slog.Logger, changed func()) *membership {
 	m := &membership{core: core, to: to, log: log, changed: changed, offers: make(chan offer, 1), answers: make(chan any)}
+	m.reassigned = make(chan struct{}, 1)
 	m.standing.Store(core.Standing())
 	ctx, end := context.WithCancel(context.Background())
 	m.end = end
@@ -51,6 +56,35 @@ func (m *membership) offer(o placement.Offer, done func(uint64, error)) bool {
 		return true
 	default:
 		return false
+	}
+}
+
+// maxPauseRounds is how many tables may ignore a request to pause. A leader of an earlier build ignores all.
+const maxPauseRounds = 5
+
+// setPaused returns when the group's table has the given pause. That takes a rebalance.
+func (m *membership) setPaused(ctx context.Context, paused bool) error {
+	var asked *placement.App
+	for rounds := 0; ; {
+		switch t := m.standing.Load().Table; {
+		case len(t.Hosts) == 0:
+			return fault.New(fault.TaskNotRunning, "an instance of %q is not in its group now", m.to.group)
+		case t.Paused == paused:
+			return nil
+		case t == asked:
+		case rounds == maxPauseRounds:
+			return fault.New(fault.UnsupportedVersion, "the leader of group %q ignores the request", m.to.group).
+				WithHint("build all instances of the job with this release")
+		default:
+			asked, rounds = t, rounds+1
+			select {
+			case m.answers <- assignor.Pause{Paused: paused}:
+			case <-ctx.Done():
+			}
+		}
+		if backoff.Sleep(ctx, waitPause) != nil {
+			return fault.New(fault.RequestTimedOut, "group %q is still rebalancing; the request may take effect afterwards", m.to.group)
+		}
 	}
 }
 
@@ -143,7 +177,11 @@ func (m *membership) publish(s *assignor.Standing) {
 		m.log.Info("tasks of this copy", "app", m.to.group, "tasks", now, "came", without(now, before), "went", without(before, now),
 			"of", len(s.Table.Tasks), "copies", len(s.Table.Hosts), "generation", s.Generation)
 	}
+	if s.Table.Hosts != nil {
+		m.admitted.Store(true)
+	}
 	m.changed()
+	signal(m.reassigned)
 }
 
 func tasksHere(s *assignor.Standing) (names []string) {

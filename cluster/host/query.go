@@ -1,12 +1,10 @@
 package host
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"time"
 
-	"github.com/millstream-io/millstream/partition/placement"
+	apphost "github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -24,7 +22,7 @@ const waitPause = 20 * time.Millisecond
 // fault.InvalidConfig if that copy has no Config.Listen.
 func (h *Host) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
 	return retryWhileStarting(ctx, h, g.Wait, func() (query.Got, error) {
-		if at := h.placeOf(g.Target, g.Partition, g.Owner); at.member != 0 {
+		if at := h.placeOf(g.App, h.router(g.App).OfGet(g)); at.member != 0 {
 			return askPeer[query.Got](ctx, h.peers, at, rowPath, g)
 		}
 		return h.apps.QueryRow(ctx, local, g)
@@ -34,12 +32,8 @@ func (h *Host) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
 // QueryPage reads one page of committed rows; topology.Scan is the typed form. A page never spans the tasks of two copies. Errors
 // are those of QueryRow.
 func (h *Host) QueryPage(ctx context.Context, s query.Scan) (query.Page, error) {
-	first := s.Partition
-	if first == query.AnyPartition && s.Of == nil {
-		first = max(s.From.Partition, 0)
-	}
 	return retryWhileStarting(ctx, h, s.Wait, func() (query.Page, error) {
-		if at := h.placeOf(s.Target, first, s.Of); at.member != 0 {
+		if at := h.placeOf(s.App, h.router(s.App).OfScan(s)); at.member != 0 {
 			return askPeer[query.Page](ctx, h.peers, at, pagePath, s)
 		}
 		return h.apps.QueryPage(ctx, local, s)
@@ -68,26 +62,18 @@ type place struct {
 	address string
 }
 
-// placeOf finds the task that has a partition or a key of a store.
-func (h *Host) placeOf(of query.Target, p record.Partition, key []byte) place {
-	s := h.groups.standing(of.App)
-	for n, sub := range s.Table.Subs {
-		i := slices.IndexFunc(sub.Stores, func(s placement.Store) bool { return s.Name == of.Store })
-		if i < 0 {
-			continue
-		}
-		if p == query.AnyPartition {
-			spread := 0
-			for _, name := range sub.Stores[i].Feeds {
-				t, _ := h.kafka.Topic(local, name)
-				spread = max(spread, t.Partitions)
-			}
-			p = record.PartitionFor(key, cmp.Or(spread, sub.Tasks, 1))
-		}
-		name := placement.TaskName(n, p)
-		if m := s.Table.Tasks[name].Member; m != s.Self {
-			return place{of.App + "/" + name, m, s.Addresses[m]}
-		}
+func (h *Host) router(app string) apphost.Router {
+	return apphost.Router{Subs: h.groups.standing(app).Table.Subs, Partitions: func(name string) int {
+		t, _ := h.kafka.Topic(local, name)
+		return t.Partitions
+	}}
+}
+
+// placeOf finds the copy that has a task.
+func (h *Host) placeOf(app, task string) place {
+	s := h.groups.standing(app)
+	if m := s.Table.Tasks[task].Member; m != s.Self {
+		return place{app + "/" + task, m, s.Addresses[m]}
 	}
 	return place{}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/topology/plan"
 )
 
 // reportTimeout is how long a host may take to report what it has in memory.
@@ -162,7 +161,7 @@ func (r *Relay) DescribeApp(ctx context.Context, who broker.Who, name string, co
 		case part.err != nil:
 			return app.Description{}, part.err
 		default:
-			h.CaughtUp = addPart(&d, part.a)
+			h.CaughtUp = host.AddDescription(&d, part.a)
 		}
 		for _, t := range parts[m].a.Tasks {
 			if i, ok := owned(tasks, t.Task.Task, m); ok {
@@ -176,24 +175,4 @@ func (r *Relay) DescribeApp(ctx context.Context, who broker.Who, name string, co
 		return app.Description{}, parts[hosts[0]].err
 	}
 	return d, nil
-}
-
-// addPart merges a host's description of the application as a whole, and returns the host's standbys that have caught up.
-func addPart(d *app.Description, part app.Description) (caughtUp []string) {
-	if d.Name == "" {
-		d.Name, d.State, d.Subs, d.Stores, d.RowsCounted = part.Name, part.State, part.Subs, part.Stores, part.RowsCounted
-	} else if d.RowsCounted {
-		for i := range min(len(d.Stores), len(part.Stores)) {
-			if d.Stores[i].Kind == plan.GlobalKind { // every host has the same rows
-				continue
-			}
-			d.Stores[i].Rows += part.Stores[i].Rows
-			d.Stores[i].Bytes += part.Stores[i].Bytes
-		}
-	}
-	d.Degraded = d.Degraded.Plus(part.Degraded)
-	for _, h := range part.Hosts {
-		caughtUp = h.CaughtUp
-	}
-	return caughtUp
 }

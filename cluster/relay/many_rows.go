@@ -48,7 +48,7 @@ func (r *Relay) QueryRows(ctx context.Context, who broker.Who, gets []query.Get)
 		t, all := r.Table(), make([]int, len(gets))
 		m := &manyRows{r: r, who: who, app: t.App(gets[0].App), gets: gets, tasks: make([]string, len(gets))}
 		for i, g := range gets {
-			all[i], m.tasks[i] = i, taskOf(t, g.Target, g.Partition, g.Owner)
+			all[i], m.tasks[i] = i, routerOf(t, g.App).OfGet(g)
 		}
 		m.gather(ctx, shareOut(all, func(i int) record.MemberID { return r.hostOf(m.app, m.tasks[i]) }), yield)
 	}

@@ -1,14 +1,12 @@
 package relay
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/placement"
-	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/query"
 )
 
@@ -28,7 +26,7 @@ func (q queryRow) run(ctx context.Context, p broker.Inner) any {
 // QueryRow implements broker.Applications.
 func (r *Relay) QueryRow(ctx context.Context, who broker.Who, g query.Get) (query.Got, error) {
 	t := r.Table()
-	return atTask[query.Got](ctx, r, t.App(g.App), taskOf(t, g.Target, g.Partition, g.Owner), queryRow{who, g, r.deadlineOf(ctx)})
+	return atTask[query.Got](ctx, r, t.App(g.App), routerOf(t, g.App).OfGet(g), queryRow{who, g, r.deadlineOf(ctx)})
 }
 
 // queryPage is the forwarded form of Applications.QueryPage.
@@ -46,30 +44,9 @@ func (q queryPage) run(ctx context.Context, p broker.Inner) any {
 
 // QueryPage implements broker.Applications. A page holds only rows of tasks on one node.
 func (r *Relay) QueryPage(ctx context.Context, who broker.Who, s query.Scan) (query.Page, error) {
-	t, first := r.Table(), s.Partition
-	if first == query.AnyPartition && s.Of == nil {
-		first = max(s.From.Partition, 0)
-	}
-	return atTask[query.Page](ctx, r, t.App(s.App), taskOf(t, s.Target, first, s.Of), queryPage{who, s, r.deadlineOf(ctx)})
+	t := r.Table()
+	return atTask[query.Page](ctx, r, t.App(s.App), routerOf(t, s.App).OfScan(s), queryPage{who, s, r.deadlineOf(ctx)})
 }
 
-// taskOf names the task that has a partition or a key of a state store; "" if there is no such store.
-func taskOf(t *placement.Table, of query.Target, p record.Partition, key []byte) string {
-	for n, sub := range t.App(of.App).Subs {
-		i := slices.IndexFunc(sub.Stores, func(s placement.Store) bool { return s.Name == of.Store })
-		if i < 0 {
-			continue
-		}
-		if p == query.AnyPartition {
-			spread := 0
-			for _, name := range sub.Stores[i].Feeds {
-				if topic, ok := t.Topic(name); ok {
-					spread = max(spread, len(topic.Partitions))
-				}
-			}
-			p = record.PartitionFor(key, cmp.Or(spread, sub.Tasks, 1))
-		}
-		return placement.TaskName(n, p)
-	}
-	return ""
-}
+// routerOf finds the tasks of an application on the nodes.
+func routerOf(t *placement.Table, app string) host.Router { return host.RouterFor(t, t.App(app).Subs) }

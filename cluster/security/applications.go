@@ -80,6 +80,17 @@ func (g *Guard) PauseApp(ctx context.Context, who broker.Who, name string, pause
 	return err
 }
 
+// ForgetJob needs Alter on the application.
+func (g *Guard) ForgetJob(ctx context.Context, who broker.Who, name string) error {
+	a := g.authorization(who)
+	if err := a.need(access.Alter, application(name)); err != nil {
+		return err
+	}
+	err := g.port.ForgetJob(ctx, who, name)
+	a.changed(change{"forget job", "application", name, ""}, err)
+	return err
+}
+
 // needOffsets checks the permissions to move an application's committed offsets. They belong to the group of its name, which
 // could also be an ordinary consumer group.
 func (a authorization) needOffsets(name string) error {

@@ -428,6 +428,7 @@ func (b *behind) App(_ who, name string) (app.Report, error) {
 }
 func (b *behind) DrawApp(_ who, name, _ string) (string, error)     { return say(b, "DrawApp", name, "") }
 func (b *behind) PauseApp(context.Context, who, string, bool) error { return b.do("PauseApp", nil) }
+func (b *behind) ForgetJob(context.Context, who, string) error      { return b.do("ForgetJob", nil) }
 func (b *behind) WipeRows(who, string, bool) ([]string, error)      { return nil, b.do("WipeRows", nil) }
 
 func (b *behind) DescribeApp(context.Context, who, string, bool) (app.Description, error) {

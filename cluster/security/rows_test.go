@@ -250,6 +250,7 @@ var appRows = []row{
 	{method: "PauseApp", args: args("shop", true), least: least(onApp(alter)), traits: changes},
 	{method: "ResetApp", args: args("shop", true), least: resetter, traits: changes | filters},
 	{method: "ResetApp to try", args: args("shop", false), least: resetter, traits: filters},
+	{method: "ForgetJob", args: args("shop"), least: least(onApp(alter)), traits: changes},
 	{method: "WipeRows", args: args("shop", true), least: resetter, traits: changes},
 	{
 		method: "SkipRecord", args: args("shop", "orders", 0, 7, true),

@@ -30,6 +30,9 @@ func appName(sink string, number uint64) string { return fmt.Sprintf("sql-%s-%d"
 
 var appPattern = regexp.MustCompile(`^sql-[a-z0-9_]*-([0-9]+)$`)
 
+// IsQueryApp reports whether a name has the form of a query's application.
+func IsQueryApp(name string) bool { return appPattern.MatchString(name) }
+
 // gave reports whether an application name may have been assigned to a query of this catalog.
 func (c *catalog) gave(app string) bool {
 	m := appPattern.FindStringSubmatch(app)

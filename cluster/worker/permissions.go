@@ -189,7 +189,7 @@ func (w *Worker) groupInUse(ctx context.Context, name string) (bool, error) {
 	if err != nil || errors.Is(groups[0].Err, fault.GroupIDNotFound) {
 		return false, err
 	}
-	return len(groups[0].Members) > 0, wrapped(groups[0].Err, "look at group "+name)
+	return groups[0].Joined() > 0, wrapped(groups[0].Err, "look at group "+name)
 }
 
 func wrapped(err error, doing string) error {

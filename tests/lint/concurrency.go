@@ -13,7 +13,7 @@ var goroutineFolders = []string{
 	"actors/pool/...", "actors/link/...", "state/engine/...", "state/statetest", "cluster", "cluster/gateway/...",
 	"cluster/client/...", "cluster/host/...", "cluster/membership", "cmd/...", "tests/...", "benchmarks/...",
 	"cluster/security/login", "cluster/statements", "cluster/worker/...", "cluster/connectors/...", "cluster/observe/sampler",
-	"cluster/backup/...", "cluster/internal/reconcile", "cluster/workerapps",
+	"cluster/backup/...", "cluster/jobs", "cluster/internal/reconcile", "cluster/workerapps",
 	"cluster/calls",
 	"cluster/remotelog",
 }

@@ -39,3 +39,24 @@ func (h *Host) Backlog(ctx context.Context, who caller.Who, g *plan.Graph) (wait
 	}
 	return waiting, text.String(), nil
 }
+
+// Lag sums the records that an application has yet to read in some topics. The application need not run. It blocks on the coordinator of
+// the offsets.
+func (h *Host) Lag(ctx context.Context, who caller.Who, name string, topics []string) (records int64, err error) {
+	var parts []Partition
+	for _, topic := range topics {
+		for p := range record.Partition(h.partitions(topic)) {
+			parts = append(parts, Partition{topic, p})
+		}
+	}
+	committed, bounds, err := h.positions(ctx, who, name, parts)
+	if err != nil {
+		return 0, fmt.Errorf("read the offsets of application %s: %w", name, err)
+	}
+	for i, at := range committed {
+		if b := bounds[i]; b.Err == nil {
+			records += int64(max(0, b.End-max(task.Finished(at.Note, at.Offset), b.Start)))
+		}
+	}
+	return records, nil
+}

@@ -94,6 +94,26 @@ func (h *Host) DescribeApp(ctx context.Context, who caller.Who, name string, cou
 	return d, err
 }
 
+// AddDescription merges a host's description of the application as a whole, and returns the host's standbys that have caught up.
+func AddDescription(d *app.Description, part app.Description) (caughtUp []string) {
+	if d.Name == "" {
+		d.Name, d.State, d.Subs, d.Stores, d.RowsCounted = part.Name, part.State, part.Subs, part.Stores, part.RowsCounted
+	} else if d.RowsCounted {
+		for i := range min(len(d.Stores), len(part.Stores)) {
+			if d.Stores[i].Kind == plan.GlobalKind { // every host has the same rows
+				continue
+			}
+			d.Stores[i].Rows += part.Stores[i].Rows
+			d.Stores[i].Bytes += part.Stores[i].Bytes
+		}
+	}
+	d.Degraded = d.Degraded.Plus(part.Degraded)
+	for _, h := range part.Hosts {
+		caughtUp = h.CaughtUp
+	}
+	return caughtUp
+}
+
 func orEmpty(names []string) []string {
 	if names == nil {
 		return []string{}

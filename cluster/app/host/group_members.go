@@ -21,6 +21,18 @@ const groupMembersTime = 2 * time.Second
 // Runs reports whether an application runs here. It does not block.
 func (h *Host) Runs(app string) bool { return h.find(app) != nil }
 
+// Leased reports whether an application runs here with a valid lease, without which it processes nothing. It does not block.
+func (h *Host) Leased(app string) bool {
+	v := h.find(app)
+	return v != nil && (!v.shared || h.c.Now().Before(*v.lease.Load()))
+}
+
+// ForgetJob returns why there is nothing to forget: no application of a node is a job. Package jobs handles those that are.
+func (h *Host) ForgetJob(_ context.Context, _ caller.Who, name string) error {
+	return fault.New(fault.UnknownApp, "there is no job %.300q", name).
+		WithHint("check the name; an application on the nodes leaves the list when it stops")
+}
+
 // checkNoGroupMembers rejects an operation that would take an application's committed offsets away from the members of its group.
 func (h *Host) checkNoGroupMembers(ctx context.Context, who caller.Who, app string) error {
 	port, ok := h.c.Port.(GroupMembers)

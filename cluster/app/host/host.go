@@ -33,7 +33,7 @@ type Config struct {
 
 	Self         record.MemberID
 	Shared       bool          // other hosts may run the same applications
-	Job          bool          // a process of its own, which the commands of a node cannot reach
+	Job          bool          // a process of its own, whose cluster may be Apache Kafka
 	Workers      int           // that run tasks
 	CleanupDelay time.Duration // how long the state of tasks that have moved away is kept
 

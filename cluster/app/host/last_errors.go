@@ -55,6 +55,6 @@ func (t *hostedTask) logEnd(now time.Time, err error) {
 	if t.state == app.TaskFailed {
 		e.Outcome = app.OutcomeFailed
 	}
-	e.Topic, e.Partition, e.Offset = failedAt(err)
+	e.Topic, e.Partition, e.Offset = FailedAt(err)
 	t.errors.Add(e)
 }

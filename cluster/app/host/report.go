@@ -118,12 +118,12 @@ func (t *shown) report(of, name string) app.Task {
 		return r
 	}
 	r.Error = t.last.Error()
-	r.Topic, r.Partition, r.Offset = failedAt(t.last)
+	r.Topic, r.Partition, r.Offset = FailedAt(t.last)
 	return r
 }
 
-// failedAt returns the record at which an attempt failed. topic is empty if there was none.
-func failedAt(err error) (topic string, p record.Partition, at record.Offset) {
+// FailedAt returns the record at which an attempt failed. topic is empty if there was none.
+func FailedAt(err error) (topic string, p record.Partition, at record.Offset) {
 	var crash *taskactor.Crash
 	var refused *plan.RecordError
 	switch {
@@ -137,13 +137,13 @@ func failedAt(err error) (topic string, p record.Partition, at record.Offset) {
 
 // withSkipHint appends to a record's error how the application can get past that record.
 func (v *view) withSkipHint(err error) error {
-	topic, p, at := failedAt(err)
+	topic, p, at := FailedAt(err)
 	if topic == "" {
 		return err
 	}
 	if v.job {
-		return fmt.Errorf("%w; to go on after the record: stop all copies and set the offset of group %s in %s/%d to %d, "+
-			"or topology.OnError for all like it", err, v.graph.App, topic, p, at+1)
+		return fmt.Errorf("%w; to go on after the record: `millstream app skip %s %s/%d@%d` (on Apache Kafka: stop all instances and "+
+			"set the offset of group %[2]s in %[3]s/%[4]d to %[6]d), or topology.OnError for all like it", err, v.graph.App, topic, p, at, at+1)
 	}
 	return fmt.Errorf("%w; to go on after the record: `millstream app skip %s %s/%d@%d`, or topology.OnError for all like it",
 		err, v.graph.App, topic, p, at)

@@ -204,10 +204,14 @@ func recordAt(chunk []byte, at record.Offset) (next record.Offset, found bool, e
 func (k *skipper) note(ctx context.Context) error {
 	s := k.skip
 	span := task.Span{From: s.From, To: s.To}
+	var told attemptOf
 	for {
 		life := k.newest(k.task)
 		if on := k.h.c.Port.App(s.App).Tasks[k.task].Member; on != 0 && on != k.h.c.Self {
 			return fault.New(fault.TaskNotRunning, "task %s has moved to node %d", k.task, on).WithHint("ask again")
+		}
+		if k.h.c.Job && !k.h.Leased(s.App) {
+			return fault.New(fault.TaskNotRunning, "this instance is not in its group now").WithHint("ask again")
 		}
 		stands, err := k.committed(ctx)
 		if err != nil || task.Finished(stands.Note, stands.Offset) >= s.To {
@@ -217,10 +221,13 @@ func (k *skipper) note(ctx context.Context) error {
 		switch {
 		case life.alive && noted && stands.Generation == int32(life.epoch):
 			return nil
+		case life.alive && noted && stands.Guarded && told == life: // a job's group does not say which attempt has committed
+			return nil
 		case life.alive:
 			k.held = time.Time{}
 			if ref, ok := k.h.c.System.Lookup(taskactor.KindName, s.App+"/"+k.task); ok {
 				ref.Tell(task.Skip{Topic: s.Topic, Span: span})
+				told = life
 			}
 		case stands.Unstable: // the last attempt has left a transaction, which may still commit
 			if err := k.settle(ctx); err != nil {
@@ -316,7 +323,9 @@ func (k *skipper) commit(ctx context.Context, stands Position, span task.Span) e
 		return fault.New(fault.PolicyViolation, "%d other ranges of the partition are to be skipped", task.MaxSkips).
 			WithHint("run the application, which passes them")
 	}
-	stands.Note = note
+	if stands.Note = note; stands.Guarded { // a job commits as the task's current attempt
+		stands.Generation = int32(k.h.c.Port.App(k.skip.App).Tasks[k.task].Epoch)
+	}
 	c := Commit{Group: k.skip.App, Generation: stands.Generation, Positions: []Position{stands}}
 	return wait(ctx, func(done func(error)) { k.h.c.Port.Commit(k.who, c, k.h.by(ctx), done) })
 }

@@ -29,6 +29,9 @@ type Response struct {
 	Kept   bool     `json:"kept"`             // tracing was on, and its traces are still buffered
 	Record *Record  `json:"record,omitempty"` // nil: it has no trace here
 	Newest []Recent `json:"newest,omitempty"` // at most MaxRecent of each queue
+
+	Instance record.MemberID `json:"instance,omitempty"` // of a job, which has one Response for each
+	Error    string          `json:"error,omitempty"`    // why that instance has not responded
 }
 
 // Recent is a record that has a trace.

@@ -160,6 +160,12 @@ func (t *transport) PauseApp(ctx context.Context, name string, paused bool) erro
 	return t.refusal(ctx, err)
 }
 
+// ForgetJob implements client.JobForgetter.
+func (t *transport) ForgetJob(ctx context.Context, name string) error {
+	_, err := apiv1.NewJobsClient(t.conn).ForgetJob(t.with(ctx), &apiv1.ForgetJobRequest{Name: name})
+	return t.refusal(ctx, err)
+}
+
 // ResetApp implements client.Transport.
 func (t *transport) ResetApp(ctx context.Context, name string, execute bool) (app.Reset, error) {
 	a, err := t.apps.ResetApp(t.with(ctx), &apiv1.ResetAppRequest{Name: name, Execute: execute})

@@ -50,7 +50,7 @@ func (s *groups) resettable(ctx context.Context, name string) (group.Kind, error
 		return 0, err
 	case a[0].Err != nil:
 		return 0, a[0].Err
-	case len(a[0].Members) > 0:
+	case a[0].Joined() > 0:
 		return 0, fault.New(fault.NonEmptyGroup, "group %q has %d members, which commit offsets of their own", name, len(a[0].Members)).
 			WithHint("stop its members first")
 	}

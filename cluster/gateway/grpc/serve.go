@@ -110,6 +110,7 @@ func (d *door) server() (*rpc.Server, *health) {
 	if d.o.Memberships != nil {
 		apiv1.RegisterConsumerServer(s, &consumer{d: d})
 	}
+	apiv1.RegisterJobsServer(s, &jobs{d: d})
 	apiv1.RegisterAppsServer(s, &apps{d: d})
 	apiv1.RegisterRowsServer(s, &rows{d: d})
 	if d.o.Actors != nil {

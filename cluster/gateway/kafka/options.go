@@ -62,6 +62,8 @@ type Options struct {
 	Now func() time.Time
 	// Bulletins takes what jobs add to their heartbeats; nil passes over that.
 	Bulletins *jobreport.Store
+	// Jobs serves the control connections of jobs; nil treats their requests as heartbeats.
+	Jobs jobreport.Coordinator
 	// Observer is told what happens; nil means nobody.
 	Observer Observer
 }

@@ -43,6 +43,7 @@ func Assign(app string, generation int32, entries []Entry) []Assigned {
 	was, lost := present(was, bids)
 	offers, refused := admit(app, was, bids)
 	is := plan(app, was, placement.Heard{Offers: offers, Lost: lost}, revision)
+	is.Paused = requestedPause(bids, was.Revision, is.Paused)
 	addresses := map[record.MemberID]string{}
 	for m := range is.Hosts {
 		if at := bids[m].Address; at != "" {
@@ -59,6 +60,17 @@ func Assign(app string, generation int32, entries []Entry) []Assigned {
 		}
 	}
 	return all
+}
+
+// requestedPause returns the pause that a host asks for, or else the current one. A request counts only if it was made under the newest
+// table, because the leader may be shown the previous subscription of a member whose join is late.
+func requestedPause(bids map[record.MemberID]Bid, revision uint64, current bool) bool {
+	for _, b := range bids {
+		if b.Pause != nil && *b.Pause != current && b.Table != nil && b.Table.Revision == revision {
+			return *b.Pause
+		}
+	}
+	return current
 }
 
 // read decodes the subscriptions, and rejects the unusable ones.

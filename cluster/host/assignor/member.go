@@ -63,6 +63,8 @@ type (
 	Left struct{}
 	// Timeout signals that the time of Effects.Wake has come.
 	Timeout struct{}
+	// Pause asks for a rebalance that pauses or resumes the application. It is tried once: the next table shows the result.
+	Pause struct{ Paused bool }
 )
 
 // Effects are the actions that a Step requests.
@@ -124,6 +126,7 @@ type Member struct {
 	answer    time.Time // the deadline of the offer's response; zero: it was sent
 	leaderErr error     // the leader's error, until the next generation
 	failure   error     // permanent
+	wish      *bool     // of a Pause, until the next table
 
 	mustJoin      bool      // a join is required
 	joinAt        time.Time // the earliest next join
@@ -167,6 +170,10 @@ func (m *Member) Step(now time.Time, in any) Effects {
 		m.takeSynced(in)
 	case HeartbeatResponse:
 		m.takeHeartbeat(in)
+	case Pause:
+		if m.table != nil && m.table.Paused != in.Paused {
+			m.wish, m.mustJoin = &in.Paused, m.mustJoin || m.phase == settled
+		}
 	case Left:
 		m.phase = left
 	}
@@ -207,7 +214,7 @@ func (m *Member) join() {
 		}
 		maps.Copy(o.Rows, m.offer.Rows)
 	}
-	m.out.Join = &Join{ID: m.who.ID, Bid: Bid{Turn: m.token(), Offer: o, Address: m.c.Address, Table: m.table, Floor: m.floor}}
+	m.out.Join = &Join{ID: m.who.ID, Bid: Bid{Turn: m.token(), Offer: o, Address: m.c.Address, Table: m.table, Floor: m.floor, Pause: m.wish}}
 }
 
 // token identifies the last join among all runs of this host.
@@ -270,7 +277,7 @@ func (m *Member) takeSynced(a Synced) {
 		m.phase, m.leaderErr = settled, s.Refusal.Err()
 	default:
 		m.hear(m.asked)
-		m.synced = m.who
+		m.synced, m.wish = m.who, nil
 		m.phase, m.table, m.floor, m.had, m.leaderErr, m.pause = settled, s.Table, s.Table.Revision, nil, nil, 0
 		m.shown.Table, m.shown.Addresses = withProducers(s.Table, m.c.Self), s.Addresses
 	}

@@ -21,6 +21,7 @@ type Bid struct {
 	Address string         // where the host serves interactive queries; "": nowhere
 	Table   *placement.App // the last table received under this member id; nil: none
 	Floor   uint64         // the highest revision that the host has ever seen
+	Pause   *bool          `json:",omitempty"` // asks the leader to pause or resume the application
 }
 
 // Share is a host's assignment, the leader's response to a Bid: a table, or an error.

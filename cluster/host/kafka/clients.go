@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -25,9 +26,7 @@ const (
 	askingLanes = 4
 
 	probeTimeout = 5 * time.Second
-	// clientID has ten characters, so its length is a line feed on the wire: an HTTP server rejects the request at once instead
-	// of waiting for more.
-	clientID = "millstream"
+	clientID     = jobreport.ClientID
 )
 
 // clients are the lanes. They connect when they are first used.

@@ -69,7 +69,11 @@ func (k handler) Receive(c actors.Context, m any) {
 
 func (k handler) take(c actors.Context, q reportRequest) {
 	d, to, post := k.registry, c.Asker(), c.Post()
-	err := d.work.Submit(func() {
+	workers := d.work
+	if _, waits := d.waits.Load(q.Name); waits {
+		workers = d.blocked
+	}
+	err := workers.Submit(func() {
 		ctx, cancel := context.WithTimeout(d.ctx, q.Deadline.Sub(d.o.Now()))
 		defer cancel()
 		if ctx.Err() != nil { // the deadline has passed or the node is closing; the caller notices either by itself

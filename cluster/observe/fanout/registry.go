@@ -25,8 +25,9 @@ const (
 	// DefaultTimeout is how long nodes may take if the context has no deadline.
 	DefaultTimeout = 2 * time.Second
 
-	maxWorking = 8   // reports that a node builds concurrently for other nodes
-	maxWaiting = 256 // requests queued after those
+	maxWorking = 8    // reports that a node builds concurrently for other nodes
+	maxWaiting = 256  // requests queued after those
+	maxBlocked = 4096 // concurrent reports of OfferWaiting
 )
 
 // Reporter builds this node's report. It runs concurrently on any goroutine, and may block until ctx ends. It must not modify the
@@ -52,6 +53,8 @@ type Registry struct {
 	o         Options
 	reporters sync.Map // name → Reporter
 	work      *pool.Pool
+	waits     sync.Map        // the names of OfferWaiting
+	blocked   *pool.Pool      // for those
 	ctx       context.Context // ends with Close
 	end       context.CancelFunc
 
@@ -63,12 +66,19 @@ type Registry struct {
 // New returns an empty Registry. It starts nothing.
 func New(o Options) *Registry {
 	d := &Registry{o: o, work: pool.New(pool.Options{Size: maxWorking, Limit: maxWaiting})}
+	d.blocked = pool.New(pool.Options{Size: maxBlocked, Limit: maxBlocked})
 	d.ctx, d.end = context.WithCancel(context.Background())
 	return d
 }
 
 // Offer registers r as the reporter for a name. It may be called at any time.
 func (d *Registry) Offer(name string, r Reporter) { d.reporters.Store(name, r) }
+
+// OfferWaiting is Offer for a reporter that waits for a client. It runs on separate workers, so that it delays no other report.
+func (d *Registry) OfferWaiting(name string, r Reporter) {
+	d.waits.Store(name, true)
+	d.Offer(name, r)
+}
 
 // Open sets the id of this node. Call it once, before the first request. system reaches the other nodes; it is nil if none can
 // join.
@@ -88,6 +98,7 @@ func (d *Registry) Open(self record.MemberID, table func() *placement.Table, sys
 func (d *Registry) Close() {
 	d.end()
 	d.work.Close()
+	d.blocked.Close()
 }
 
 // AskAll queries all nodes concurrently, and returns their responses sorted by node. It blocks until all have responded or ctx

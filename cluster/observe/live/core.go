@@ -83,6 +83,7 @@ func (c *Core) Step(s Sample) *State {
 	addConnectors(is, reporting)
 	c.addDelays(is, groups)
 	addClients(is, reporting)
+	dropJobTraffic(is, reporting)
 	return is
 }
 

@@ -65,6 +65,7 @@ type AppPart struct {
 	Inputs      []TopicPart    `json:"inputs,omitempty"` // ascending
 	Outputs     []TopicPart    `json:"outputs,omitempty"`
 	Operators   []OperatorPart `json:"operators,omitempty"`
+	Job         *JobPart       `json:"job,omitempty"`
 	Degraded    app.Degraded   `json:"degraded,omitzero"`
 }
 

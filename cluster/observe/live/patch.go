@@ -100,6 +100,8 @@ func (a App) diff(b App) (o object) {
 	o.within("operators", diffEach(a.Operators, b.Operators, Operator.diff))
 	optional(&o, "degraded", a.Degraded, b.Degraded)
 	optional(&o, "degraded_reason", a.DegradedReason, b.DegradedReason)
+	optional(&o, "job", a.Job, b.Job)
+	optional(&o, "instances", a.Instances, b.Instances)
 	return o
 }
 

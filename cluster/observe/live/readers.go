@@ -72,6 +72,7 @@ func (c *Core) addApps(is *State, placed map[string]Placed, reporting []*rates, 
 				a = newApp()
 			}
 			a.add(part, r)
+			a.addJob(part.Job)
 			d := degraded[part.Name].Plus(part.Degraded)
 			degraded[part.Name], a.Degraded, a.DegradedReason = d, d.Records, d.Reason
 			c.addInputs(&a, part, r, groups[part.Name])

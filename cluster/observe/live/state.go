@@ -96,6 +96,9 @@ type App struct {
 	Outputs     map[string]Edge     `json:"outputs"`
 	Operators   map[string]Operator `json:"operators"`
 
+	Job       bool  `json:"job,omitempty"` // it runs in processes of its own, and its State may also be failed or unknown
+	Instances int64 `json:"instances,omitempty"`
+
 	// The records that it has lately dropped, and the reason for the last one.
 	Degraded       int64  `json:"degraded,omitempty"`
 	DegradedReason string `json:"degraded_reason,omitempty"`

@@ -12,10 +12,14 @@ import (
 // degradedReport is the fan-out report for the cluster's health: a list of app.DegradedEntry.
 const degradedReport = "degraded"
 
-// degradedHere lists the applications and the tasks of connectors that have lately dropped records on this node.
+// degradedHere lists the applications and the tasks of connectors that have lately dropped records on this node, and failed jobs.
 func (l *Sampler) degradedHere() (all []app.DegradedEntry) {
 	for _, r := range l.c.Apps() {
 		all = append(all, app.DegradedEntry{Kind: app.KindApplication, Name: r.Name, Degraded: r.Degraded.Public()})
+	}
+	for _, j := range l.c.Jobs() {
+		failed := j.Job.State == app.Failed || slices.ContainsFunc(j.Tasks, func(t app.Task) bool { return t.State == app.TaskFailed })
+		all = append(all, app.DegradedEntry{Kind: app.KindApplication, Name: j.Name, Degraded: j.Degraded.Public(), Failed: failed})
 	}
 	if l.c.Connect != nil {
 		for _, c := range l.c.Connect.Here() {
@@ -24,7 +28,7 @@ func (l *Sampler) degradedHere() (all []app.DegradedEntry) {
 			}
 		}
 	}
-	return slices.DeleteFunc(all, func(e app.DegradedEntry) bool { return !e.Degraded.Any() })
+	return slices.DeleteFunc(all, func(e app.DegradedEntry) bool { return !e.Degraded.Any() && !e.Failed })
 }
 
 // Degraded sums what the responding nodes have dropped lately, by kind and name. It returns nil before Start.

@@ -154,3 +154,15 @@ func (l *Sampler) withRunning(ctx context.Context, groups []live.GroupPart) []li
 	}
 	return groups
 }
+
+// addHosts shows the groups of running applications and sinks as a listing of groups does.
+func (l *Sampler) addHosts(groups []live.GroupPart) {
+	for i, g := range groups {
+		if g.Members > 0 || g.Kind != group.KindClassic.String() {
+			continue
+		}
+		if nodes := l.c.Broker.HostsOf(g.Name); len(nodes) > 0 {
+			groups[i].State, groups[i].Members = group.Stable.String(), int64(len(nodes))
+		}
+	}
+}

@@ -33,6 +33,7 @@ func (l *Sampler) part(ctx context.Context) *live.Part {
 	defer cancel()
 	groups, leftOut := l.storedGroups(ctx)
 	groups = l.withRunning(ctx, groups)
+	l.addHosts(groups)
 	p := l.c.Status()
 	p.Groups = groups
 	if leftOut > 0 {
@@ -96,28 +97,37 @@ func incarnationOf(id record.TopicID) uint64 {
 
 func (l *Sampler) apps() (all []live.AppPart) {
 	for _, r := range l.c.Apps() {
-		a := live.AppPart{
-			Name: r.Name, Paused: r.Paused, CPUSeconds: r.Usage.CPUSeconds, MemoryBytes: r.Usage.MemoryBytes, DiskBytes: r.Usage.DiskBytes,
-			Inputs: topicParts(r.Inputs), Outputs: topicParts(r.Outputs), Degraded: r.Degraded.Public(),
-		}
-		for _, o := range r.Operators {
-			a.Operators = append(a.Operators, live.OperatorPart{Node: o.Node, In: o.In, Out: o.Out})
-		}
-		for _, t := range r.Tasks {
-			if t.Member != 0 && t.Member != l.c.Self {
-				continue
-			}
-			a.Tasks++
-			switch t.State {
-			case app.TaskRunning, app.TaskPaused:
-				a.Running++
-			case app.TaskFailed:
-				a.Failed++
-			}
-		}
+		all = append(all, l.appPart(r))
+	}
+	for _, j := range l.c.Jobs() {
+		a := l.appPart(j.Report)
+		a.Job = &live.JobPart{State: j.Job.State, Instances: int64(j.Job.Instances), Globals: j.Globals}
 		all = append(all, a)
 	}
 	return all
+}
+
+func (l *Sampler) appPart(r app.Report) live.AppPart {
+	a := live.AppPart{
+		Name: r.Name, Paused: r.Paused, CPUSeconds: r.Usage.CPUSeconds, MemoryBytes: r.Usage.MemoryBytes, DiskBytes: r.Usage.DiskBytes,
+		Inputs: topicParts(r.Inputs), Outputs: topicParts(r.Outputs), Degraded: r.Degraded.Public(),
+	}
+	for _, o := range r.Operators {
+		a.Operators = append(a.Operators, live.OperatorPart{Node: o.Node, In: o.In, Out: o.Out})
+	}
+	for _, t := range r.Tasks {
+		if r.Job == nil && t.Member != 0 && t.Member != l.c.Self {
+			continue
+		}
+		a.Tasks++
+		switch t.State {
+		case app.TaskRunning, app.TaskPaused:
+			a.Running++
+		case app.TaskFailed:
+			a.Failed++
+		}
+	}
+	return a
 }
 
 // topicParts sums up what several source operators read of one topic. all ascends by topic.

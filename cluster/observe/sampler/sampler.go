@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/jobs"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/worker"
 
@@ -60,9 +61,10 @@ type Config struct {
 	Traffic   *traffic.Table
 
 	Apps     func() []app.Report
-	Connect  *worker.Worker    // nil without connectors
-	Status   func() *live.Part // a new Part with only FreeBytes, Reasons, Notes and Damaged
-	Warnings func() []string   // of the cluster's health
+	Jobs     func() []jobs.Sampled // that this node coordinates
+	Connect  *worker.Worker        // nil without connectors
+	Status   func() *live.Part     // a new Part with only FreeBytes, Reasons, Notes and Damaged
+	Warnings func() []string       // of the cluster's health
 
 	ReplicaKinds []string // the actor kinds that are named after a replica's id
 	HideErrors   bool     // clients authenticate, so a connector's errors are for its owner only

@@ -38,12 +38,23 @@ func (p *part) name() connect.Partition {
 
 func (p *part) same(o *part) bool { return p.topic.ID == o.topic.ID && p.number == o.number }
 
+// ByPattern is the index of a topic that a sink reads because it matches a pattern.
+const ByPattern = -1
+
+// TaskOf returns which of a sink's tasks reads a partition. index is that of the topic among the sink's sorted topics, or ByPattern.
+func TaskOf(topic string, index, partition, tasks int) int {
+	if index == ByPattern {
+		index = int(record.PartitionFor([]byte(topic), tasks))
+	}
+	return (index + partition) % tasks
+}
+
 // assign returns this task's partitions. Every task computes the same assignment by itself, and a new topic or partition moves no
 // other.
 func (s *taskEnv) assign(table *placement.Table) (parts []*part, err error) {
-	share := func(t *placement.Topic, first int) {
+	share := func(t *placement.Topic, index int) {
 		for p := range t.Partitions {
-			if (first+p)%s.Task.Count == s.Task.Number {
+			if TaskOf(t.Name, index, p, s.Task.Count) == s.Task.Number {
 				parts = append(parts, &part{topic: t, number: p})
 			}
 		}
@@ -52,7 +63,7 @@ func (s *taskEnv) assign(table *placement.Table) (parts []*part, err error) {
 		for _, t := range table.TopicsByName() {
 			// Its own dead letters would go round for ever.
 			if !t.Internal && t.Name != s.Errors.Topic && s.Pattern.MatchString(t.Name) && s.Allow(ReadTopic, t.Name) == nil {
-				share(t, int(record.PartitionFor([]byte(t.Name), s.Task.Count)))
+				share(t, ByPattern)
 			}
 		}
 		return parts, nil

@@ -13,14 +13,14 @@ import (
 
 func (s *shell) appCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "app", Usage: "look into the applications that members run, pause and reset them, skip a record, query their stores",
+		Name: "app", Usage: "look into applications, on nodes or as jobs: pause and reset them, skip a record, query their stores",
 		Description: "An application is a topology that a program runs. Its member is asked at its gRPC door, for logs at its HTTP door.",
 		Subcommands: []*urfave.Command{
 			s.appListCommand(), s.appDescribeCommand(), s.appTopologyCommand(), s.appTasksCommand(), s.appLogsCommand(), s.appDiffCommand(),
 			s.appPauseCommand("pause", "have the tasks take no more records; their stores can be read",
 				(*client.Client).PauseApp),
 			s.appPauseCommand("resume", "end a pause", (*client.Client).ResumeApp),
-			s.appSkipCommand(), s.appResetCommand(), s.appQueryCommand(),
+			s.appSkipCommand(), s.appForgetCommand(), s.appResetCommand(), s.appQueryCommand(),
 		},
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 	}
@@ -45,7 +45,7 @@ func (s *shell) appList(c *urfave.Context) error {
 		if err != nil {
 			return refused("the applications could not be listed", err)
 		}
-		l := listing{columns: []string{"name", "state", "tasks", "running", "failed", "cpu", "memory", "disk", "degraded"}, value: apps}
+		l := listing{columns: []string{"name", "state", "tasks", "running", "failed", "cpu", "memory", "disk", "degraded", "runs-on"}, value: apps}
 		if len(apps) == 0 {
 			l.value = []app.Listing{} // an empty list is [] in JSON
 		}
@@ -54,7 +54,7 @@ func (s *shell) appList(c *urfave.Context) error {
 			l.rows = append(l.rows, []string{
 				a.Name, a.State, strconv.Itoa(a.Tasks), strconv.Itoa(a.Running), strconv.Itoa(a.Failed),
 				fmt.Sprintf("%.2fs", a.Usage.CPUSeconds), smallVolume(a.Usage.MemoryBytes), smallVolume(a.Usage.DiskBytes),
-				orDash(a.Degraded.Public().String()),
+				orDash(a.Degraded.Public().String()), runsOn(a.Job),
 			})
 		}
 		return s.show(c.String("output"), l)

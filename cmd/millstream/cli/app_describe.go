@@ -16,7 +16,7 @@ import (
 
 func (s *shell) appDescribeCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "describe", Usage: "show an application's sub-topologies, stores and tasks, and how far they are behind",
+		Name: "describe", Usage: "show an application's sub-topologies, stores and tasks, how far they are behind, and why",
 		ArgsUsage: "NAME",
 		Flags: []urfave.Flag{
 			&urfave.BoolFlag{Name: "rows", Usage: "count the rows of its stores, which reads all of them"},
@@ -65,7 +65,7 @@ func (s *shell) showApp(d app.Description) error {
 	for _, t := range d.Tasks {
 		late, skipped, unmatched, misplaced = late+t.Late, skipped+t.Skipped, unmatched+t.Unmatched, misplaced+t.Misplaced
 	}
-	more := ""
+	more := jobLines(d.Job)
 	if unmatched > 0 {
 		more += fmt.Sprintf("unmatched   %s found no row in a join\n", count(unmatched, "record"))
 	}
@@ -85,7 +85,10 @@ func (s *shell) showApp(d app.Description) error {
 	_, err := fmt.Fprintf(s.Stdout,
 		"application %s\nstate       %s\ntasks       %d\nlag         %s\nlate        %s\nskipped     %s\n%s",
 		d.Name, d.State, len(d.Tasks), count(d.LagRecords, "record"), count(late, "record"), count(skipped, "record"), more)
-	for _, l := range []listing{hostsListing(d), subs, storesListing(d), tasksListing(d.Tasks), timesListing(d.Tasks)} {
+	for _, l := range []listing{
+		findingsListing(d.Findings), hostsListing(d), subs, storesListing(d), tasksListing(d.Tasks), loadListing(d.Tasks),
+		timesListing(d.Tasks), errorsListing(d.Tasks),
+	} {
 		if err != nil {
 			return err
 		}
@@ -211,9 +214,15 @@ func hostsListing(d app.Description) listing {
 			}
 		}
 		l.rows = append(l.rows, []string{
-			fmt.Sprint(h.Member), strconv.Itoa(h.Workers), strconv.Itoa(tasks), strconv.Itoa(len(h.CaughtUp)), h.Fingerprint,
+			fmt.Sprint(h.Member), strconv.Itoa(h.Workers), strconv.Itoa(tasks), strconv.Itoa(len(h.CaughtUp)), orDash(h.Fingerprint),
 			orDash(oneLine(h.Error)),
 		})
+	}
+	if d.Job != nil {
+		l.columns = slices.Replace(l.columns, 0, 1, "instance", "address")
+		for i, h := range d.Hosts {
+			l.rows[i] = slices.Insert(l.rows[i], 1, h.Address)
+		}
 	}
 	return l
 }

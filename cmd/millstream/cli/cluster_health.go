@@ -39,7 +39,7 @@ func (s *shell) clusterHealth(c *urfave.Context) error {
 	})
 }
 
-// healthOf lists the cluster's health checks, and everything that has recently dropped records.
+// healthOf lists the cluster's health checks, failed jobs, and everything that has recently dropped records.
 func healthOf(s client.ClusterState) []check {
 	e := &examination{}
 	for _, k := range withHealthChecks(s).Checks {
@@ -47,6 +47,15 @@ func healthOf(s client.ClusterState) []check {
 		e.checks = append(e.checks, check{Check: printable(k.Name), State: level.String(), Says: printable(k.Says), Mend: printable(k.Remedy)})
 	}
 	for _, d := range s.Degraded { // the cluster itself is healthy, so the exit code does not change
+		if name := printable(d.Name); d.Failed {
+			e.add(check{
+				Check: "job", State: checkWarn, Says: "job " + name + " has failed, or has failed tasks", Mend: "millstream app describe " + name,
+				advisory: true,
+			})
+		}
+		if !d.Degraded.Any() {
+			continue
+		}
 		has := "has lately dropped"
 		if d.Degraded.Warnings > 0 {
 			has = "has"

@@ -32,6 +32,8 @@ type check struct {
 	Says   string                 `json:"says"`
 	Mend   string                 `json:"mend,omitempty"`
 	Damage []cluster.DamagedRange `json:"damage,omitempty"`
+
+	advisory bool // it does not change the exit code
 }
 
 func (s *shell) doctorCommand() *urfave.Command {
@@ -129,6 +131,7 @@ func (s *shell) showChecks(form string, checks []check) error {
 	worst, code := checkOK, exitOK
 	for _, k := range checks {
 		switch {
+		case k.advisory:
 		case k.State == checkBad:
 			worst, code = checkBad, doctorBad
 		case k.State == checkWarn && code == exitOK:

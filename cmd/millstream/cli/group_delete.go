@@ -6,6 +6,7 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -110,7 +111,7 @@ func contentsOf(ctx context.Context, cl *client.Client, g client.GroupDescriptio
 // idleGroup returns a group that nobody is in, or the failure that says who is.
 func idleGroup(ctx context.Context, cl *client.Client, name, done string) (client.GroupDescription, error) {
 	g, err := groupOf(ctx, cl, name)
-	if err == nil && len(g.Members) > 0 {
+	if err == nil && len(g.Members) > 0 && g.Protocol != broker.HostedProtocol {
 		m := g.Members[0]
 		err = fail(exitConflict, fmt.Sprintf("group %q was not %s", name, done)).
 			because("it is %s with %s, as client %q on %s", g.State, count(int64(len(g.Members)), "member"),

@@ -145,7 +145,7 @@ func (s *shell) reconcile(ctx context.Context, cl *client.Client, p client.Topic
 		}
 		for _, o := range slices.DeleteFunc(offsets, func(o client.GroupOffset) bool { return o.Offset <= end }) {
 			back := client.GroupOffset{TopicPartition: p, Offset: end, LeaderEpoch: record.NoEpoch, Metadata: o.Metadata}
-			if g.Members > 0 || o.OfTask || cl.SetGroupOffsets(ctx, g.Name, back) != nil {
+			if o.OfTask || cl.SetGroupOffsets(ctx, g.Name, back) != nil {
 				ahead = append(ahead, printable(g.Name))
 				continue
 			}

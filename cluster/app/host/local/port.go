@@ -260,7 +260,7 @@ func (p *Port) Groups(who caller.Who, deadline time.Time, done func(host.Groups)
 
 // Members implements host.GroupMembers.
 func (p *Port) Members(who caller.Who, name string, deadline time.Time, done func(int)) {
-	p.Cluster.DescribeGroups(who, []string{name}, deadline, func(g []broker.DescribedGroup) { done(len(g[0].Members)) })
+	p.Cluster.DescribeGroups(who, []string{name}, deadline, func(g []broker.DescribedGroup) { done(g[0].Joined()) })
 }
 
 // App implements host.Port.

@@ -3,6 +3,8 @@ package api
 import (
 	"net/http"
 	"slices"
+
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 func (c call) listApps() error {
@@ -45,4 +47,32 @@ func (c call) resetApp() error {
 	}
 	r.Topics, r.States, r.Offsets = listed(r.Topics), listed(r.States), listed(r.Offsets)
 	return c.JSON(http.StatusOK, r)
+}
+
+func (c call) skipRecord() error {
+	const example = `{"topic":"orders","partition":0,"offset":17,"execute":true}`
+	var body struct {
+		Topic     string            `json:"topic"`
+		Partition *record.Partition `json:"partition"`
+		Offset    *record.Offset    `json:"offset"`
+		Execute   bool              `json:"execute"`
+	}
+	if err := c.Decode(&body, example); err != nil {
+		return err
+	}
+	if body.Topic == "" || body.Partition == nil || body.Offset == nil || *body.Offset < 0 {
+		return invalid("the body must name a record by its topic, partition and offset").WithHint("%s", example)
+	}
+	s, err := c.Port.SkipRecord(c.Context(), c.Who, c.PathValue("app"), body.Topic, *body.Partition, *body.Offset, body.Execute)
+	if err != nil {
+		return err
+	}
+	return c.JSON(http.StatusOK, s)
+}
+
+func (c call) forgetJob() error {
+	if err := c.Port.ForgetJob(c.Context(), c.Who, c.PathValue("app")); err != nil {
+		return err
+	}
+	return c.Done()
 }

@@ -86,7 +86,7 @@ func (c call) resettable(name string, mayBeNew bool) (map[broker.PartitionName]b
 	switch {
 	case err != nil && (!mayBeNew || !errors.Is(err, fault.GroupIDNotFound)):
 		return nil, nil, err
-	case report.Members > 0:
+	case report.Members > 0 && !report.Hosted:
 		return nil, nil, fault.New(fault.NonEmptyGroup, "group %q has members, which commit offsets of their own", name).
 			WithHint("stop its members first")
 	case isShare(report):

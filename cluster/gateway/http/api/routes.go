@@ -105,6 +105,8 @@ func Mount(d *router.Router, o Options) {
 		"POST /api/v1/apps/{app}/pause":  r.route(func(c call) error { return c.pauseApp(true) }),
 		"POST /api/v1/apps/{app}/resume": r.route(func(c call) error { return c.pauseApp(false) }),
 		"POST /api/v1/apps/{app}/reset":  r.route(call.resetApp),
+		"POST /api/v1/apps/{app}/skip":   r.route(call.skipRecord),
+		"POST /api/v1/apps/{app}/forget": r.route(call.forgetJob),
 		"GET /api/v1/apps/{app}/stores/{store}/rows": r.route(call.readRows,
 			"key", "prefix", "from", "to", "since", "until", "partition", "limit", "cursor"),
 

@@ -120,6 +120,8 @@ func (s appProgress) explain(r *trace.Record, at record.Offset, responses []node
 	notYet := fmt.Sprintf("task %s is %s and has not committed it yet", s.task.Task, s.task.State)
 	told, err := reportedBy(responses, s.task.Member, name)
 	switch {
+	case told.Error != "":
+		return trace.Untraced(trace.Unknown, told.Error)
 	case err != nil:
 		return trace.Untraced(trace.Unknown, fmt.Sprintf("node %d, which runs its task, did not respond: %v", s.task.Member, err))
 	case !passed && told.LeftMs > 0:
@@ -133,8 +135,15 @@ func (s appProgress) explain(r *trace.Record, at record.Offset, responses []node
 	return trace.Untraced(trace.Unknown, "it has no trace: switch tracing on before a record is written")
 }
 
-// reportedBy returns what a node has reported about an application. Node 0 means the only node.
+// reportedBy returns what a job instance or a node has reported about an application. Node 0 means the only node.
 func reportedBy(responses []nodeTraces, member record.MemberID, name string) (trace.Response, error) {
+	for _, a := range responses {
+		for _, t := range a.Apps {
+			if t.App == name && t.Instance != 0 && t.Instance == member {
+				return t, nil
+			}
+		}
+	}
 	for _, a := range responses {
 		if a.Member != member && member != 0 {
 			continue

@@ -116,6 +116,10 @@ func (o Options) tracing(apps []string, responses []nodeTraces) tracing {
 			t.Untold = append(t.Untold, unresponsiveNode{a.Member, a.Err.Error()})
 		}
 		for _, told := range a.Apps {
+			if told.Error != "" {
+				t.Untold = append(t.Untold, unresponsiveNode{told.Instance, told.Error})
+				continue
+			}
 			left = append(left, told.LeftMs)
 		}
 	}
