@@ -31,6 +31,7 @@ type Builder struct {
 	bounds      *plan.Bounds  // of sources without their own; nil: a run has no end
 	at          callSite
 	place       callSite // of the nodes to come; zero: their calls
+	label       string   // of the nodes to come
 
 	exactlyOnce        bool
 	transactionTimeout time.Duration // 0: the default
@@ -201,7 +202,7 @@ const (
 func (b *Builder) add(kind string, o nodeOptions, knows special) *node {
 	at := cmp.Or(b.place, caller())
 	n := &node{at: at, Node: &plan.Node{
-		ID: len(b.nodes), Name: o.name, Kind: kind, File: at.file, Line: at.line,
+		ID: len(b.nodes), Name: o.name, Label: b.label, Kind: kind, File: at.file, Line: at.line,
 		OnError: o.onError, Start: o.start, Bounds: o.bounds, Timing: plan.Timing{WrittenBy: o.writtenBy},
 	}}
 	if n.Name == "" {

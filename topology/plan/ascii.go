@@ -26,11 +26,11 @@ func ASCII(g *Graph) string {
 
 func drawTree(s *strings.Builder, n *Node, first, rest string, drawn map[*Node]bool) {
 	if drawn[n] {
-		fmt.Fprintf(s, "%s^%d %s\n", first, n.ID, n.Name)
+		fmt.Fprintf(s, "%s^%d %s\n", first, n.ID, n.Title())
 		return
 	}
 	drawn[n] = true
-	fmt.Fprintf(s, "%s%d %s", first, n.ID, n.Name)
+	fmt.Fprintf(s, "%s%d %s", first, n.ID, n.Title())
 	switch {
 	case n.Kind == "source":
 		fmt.Fprintf(s, " <== %s", n.Topic)

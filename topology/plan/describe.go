@@ -26,6 +26,7 @@ type SubJSON struct {
 type NodeJSON struct {
 	ID       int      `json:"id"`
 	Name     string   `json:"name"`
+	Label    string   `json:"label,omitempty"`
 	Kind     string   `json:"kind"`
 	Place    string   `json:"place"` // file.go:line
 	Topic    string   `json:"topic,omitempty"`
@@ -85,7 +86,7 @@ func describeSub(sub *Sub) SubJSON {
 	out := SubJSON{ID: sub.ID, Stores: []StoreJSON{}, CoPartitioned: [][]string{}}
 	for _, n := range sub.Nodes {
 		node := NodeJSON{
-			ID: n.ID, Name: n.Name, Kind: n.Kind, Place: n.Place(), Topic: n.Topic, Internal: n.Internal,
+			ID: n.ID, Name: n.Name, Label: n.Label, Kind: n.Kind, Place: n.Place(), Topic: n.Topic, Internal: n.Internal,
 			Dynamic: n.Dynamic, Stores: storeNames(n.Stores), Next: []int{}, FromLatest: n.Start == StartLatest,
 		}
 		if n.Bounds != nil {

@@ -36,7 +36,7 @@ type diagram struct {
 func diagramOf(g *Graph) *diagram {
 	d := &diagram{topics: map[string]string{}}
 	for _, n := range g.Nodes {
-		d.vertices = append(d.vertices, vertex{nodeID(n), n.Name + "\n" + n.Place(), shapeNode, n.Sub})
+		d.vertices = append(d.vertices, vertex{nodeID(n), n.Title() + "\n" + n.Place(), shapeNode, n.Sub})
 	}
 	for i, s := range g.Stores {
 		d.vertices = append(d.vertices, vertex{fmt.Sprintf("s%d", i), s.Name, shapeStore, s.Sub})

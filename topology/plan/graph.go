@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -53,6 +54,9 @@ type Node struct {
 	Next []*Node // who receives what it emits
 	Sub  int     // ID of its sub-topology
 
+	// Label is shown instead of Name and Kind, such as the clause of a SQL statement. It may be empty, and need not be unique.
+	Label string
+
 	Topic    string   // of sources and sinks; what a dynamic sink falls back on, or ""
 	Internal bool     // a source or sink whose topic belongs to the application: a repartition topic
 	Dynamic  bool     // a sink that chooses its topic per record
@@ -100,8 +104,11 @@ type Sub struct {
 // Place returns "file.go:line" of the user's call, with the last element of the path only.
 func (n *Node) Place() string { return fmt.Sprintf("%s:%d", filepath.Base(n.File), n.Line) }
 
-// String returns "name (file.go:line)".
-func (n *Node) String() string { return n.Name + " (" + n.Place() + ")" }
+// Title returns the label, or the name if there is none.
+func (n *Node) Title() string { return cmp.Or(n.Label, n.Name) }
+
+// String returns "title (file.go:line)".
+func (n *Node) String() string { return n.Title() + " (" + n.Place() + ")" }
 
 // SourceTopics returns the names of the topics that the sub-topology reads, repartition topics too, sorted.
 func (s *Sub) SourceTopics() []string { return topicsOf(s.Nodes, "source", true) }

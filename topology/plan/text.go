@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -30,7 +31,7 @@ func Text(g *Graph) string {
 }
 
 func textOf(s *strings.Builder, n *Node) {
-	fmt.Fprintf(s, "  %d %s %s", n.ID, n.Kind, n.Name)
+	fmt.Fprintf(s, "  %d %s", n.ID, cmp.Or(n.Label, n.Kind+" "+n.Name))
 	switch {
 	case n.Dynamic && n.Topic == "":
 		s.WriteString(" topic=<per record>")

@@ -259,6 +259,25 @@ func TestKeyOfAFullJoin(t *testing.T) {
 	b.expect(`k {"name":null}`)
 }
 
+// Goal: the nodes of 0.2.0's planner have the names of their clauses. Method: the labels of a join with an aggregate.
+func TestLabels(t *testing.T) {
+	p, err := declared(t).compile("CREATE TABLE out AS SELECT c.name, count(*) FROM customers c LEFT JOIN suppliers s ON c.id = s.id " +
+		"WHERE c.name <> 'x' GROUP BY c.name HAVING count(*) > 1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var labels []string
+	for _, n := range p.Topology.Graph().Nodes {
+		if n.Label != "REPARTITION" {
+			labels = append(labels, n.Label)
+		}
+	}
+	const want = "FROM customers | FROM suppliers | LEFT JOIN suppliers | WHERE | GROUP BY | HAVING | SELECT | INTO out"
+	if got := strings.Join(slices.Compact(labels), " | "); got != want || strings.Contains(p.Topology.String(), "tryMapValues") {
+		t.Fatalf("%s\n%s", got, p.Topology)
+	}
+}
+
 // Goal: nodes point into the statement. Method: look at the graph of one with three lines.
 func TestPlaces(t *testing.T) {
 	p, err := declared(t).compile("CREATE STREAM out AS SELECT id\nFROM visits\nWHERE id > 1")

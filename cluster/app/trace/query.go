@@ -68,6 +68,7 @@ func Untraced(state, why string) *Record {
 // Step is a task.Visit with names in place of pointers.
 type Step struct {
 	Node     string    `json:"node"`
+	Label    string    `json:"label,omitempty"`
 	Kind     string    `json:"kind"`
 	Place    string    `json:"place"`
 	Fate     task.Fate `json:"fate"`
@@ -131,7 +132,7 @@ func (e *entry) record() *Record {
 	}
 	for _, v := range t.Visits {
 		n := v.Node
-		r.Steps = append(r.Steps, Step{n.Name, n.Kind, n.Place(), v.Fate, v.Why, v.In, v.Out, v.Released})
+		r.Steps = append(r.Steps, Step{n.Name, n.Label, n.Kind, n.Place(), v.Fate, v.Why, v.In, v.Out, v.Released})
 	}
 	for _, s := range t.Stores {
 		r.Stores = append(r.Stores, s.Name)

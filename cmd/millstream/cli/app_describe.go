@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/topology/plan"
 )
 
 func (s *shell) appDescribeCommand() *urfave.Command {
@@ -23,11 +24,11 @@ func (s *shell) appDescribeCommand() *urfave.Command {
 			outputFlag(), addrFlag(), timeoutFlag(),
 		},
 		Action: func(c *urfave.Context) error {
-			return s.describeApp(c, c.Bool("rows"), func(form string, d app.Description) error {
+			return s.describeApp(c, c.Bool("rows"), func(form string, d app.Description, graph func() plan.GraphJSON) error {
 				if form != "table" {
 					return s.show(form, listing{names: []string{d.Name}, value: d})
 				}
-				return s.showApp(d)
+				return s.showApp(d, graph())
 			})
 		},
 	}
@@ -38,14 +39,14 @@ func (s *shell) appTasksCommand() *urfave.Command {
 		Name: "tasks", Usage: "list an application's tasks: state, lag, and why one does not run", ArgsUsage: "NAME",
 		Flags: []urfave.Flag{outputFlag(), addrFlag(), timeoutFlag()},
 		Action: func(c *urfave.Context) error {
-			return s.describeApp(c, false, func(form string, d app.Description) error {
+			return s.describeApp(c, false, func(form string, d app.Description, _ func() plan.GraphJSON) error {
 				return s.show(form, tasksListing(d.Tasks))
 			})
 		},
 	}
 }
 
-func (s *shell) describeApp(c *urfave.Context, rows bool, show func(form string, d app.Description) error) error {
+func (s *shell) describeApp(c *urfave.Context, rows bool, show func(form string, d app.Description, graph func() plan.GraphJSON) error) error {
 	name, form, err := nameAndForm(c)
 	if err != nil {
 		return err
@@ -55,12 +56,13 @@ func (s *shell) describeApp(c *urfave.Context, rows bool, show func(form string,
 		if err != nil {
 			return refused(fmt.Sprintf("application %q could not be described", name), err)
 		}
-		return show(form, d)
+		return show(form, d, func() plan.GraphJSON { return graphOf(ctx, cl, name) })
 	})
 }
 
 // showApp shows a description for the eye.
-func (s *shell) showApp(d app.Description) error {
+func (s *shell) showApp(d app.Description, g plan.GraphJSON) error {
+	useLabels(&d, g)
 	var late, skipped, unmatched, misplaced int64
 	for _, t := range d.Tasks {
 		late, skipped, unmatched, misplaced = late+t.Late, skipped+t.Skipped, unmatched+t.Unmatched, misplaced+t.Misplaced
@@ -86,8 +88,8 @@ func (s *shell) showApp(d app.Description) error {
 		"application %s\nstate       %s\ntasks       %d\nlag         %s\nlate        %s\nskipped     %s\n%s",
 		d.Name, d.State, len(d.Tasks), count(d.LagRecords, "record"), count(late, "record"), count(skipped, "record"), more)
 	for _, l := range []listing{
-		findingsListing(d.Findings), hostsListing(d), subs, storesListing(d), tasksListing(d.Tasks), loadListing(d.Tasks),
-		timesListing(d.Tasks), errorsListing(d.Tasks),
+		findingsListing(d.Findings), hostsListing(d), subs, operatorsListing(g), storesListing(d), tasksListing(d.Tasks),
+		loadListing(d.Tasks), timesListing(d.Tasks), errorsListing(d.Tasks),
 	} {
 		if err != nil {
 			return err

@@ -190,7 +190,7 @@ func (l *lowering) lowerTimed(n *rel.Node) (f flow, ok bool, err error) {
 			return f, false, err
 		}
 	}
-	switch l.at(n.Pos); op := n.Op.(type) {
+	switch l.at(n); op := n.Op.(type) {
 	case *rel.Window:
 		f, err = l.window(n, op, f)
 		return f, true, err

@@ -95,7 +95,7 @@ func (l *lowering) intervalJoin(n *rel.Node, sides [2]flow, times [2]eventTime, 
 	if err != nil {
 		return flow{}, err
 	}
-	l.at(n.Pos)
+	l.at(n)
 	name, keys := l.name("join"), keyColumns(op.Keys)
 	graceMs, declared := times[0].with(times[1]).grace(bounds.GraceMs)
 	m := topology.Matching[row.Row, row.Row]{

@@ -128,7 +128,7 @@ func (l *lowering) keyedTable(n *rel.Node, layout tableLayout) (t keyedTable, er
 		}
 	}
 	t = in[0]
-	switch l.at(n.Pos); op := n.Op.(type) {
+	switch l.at(n); op := n.Op.(type) {
 	case *rel.Scan:
 		table := l.inputs[op.Source.Topic]
 		t, err = l.storedTable(table, layout, n.Pos)

@@ -25,7 +25,7 @@ func (l *lowering) lookupJoin(n *rel.Node, op *rel.Join, left flow) (flow, error
 	if err != nil {
 		return left, err
 	}
-	l.at(n.Pos)
+	l.at(n)
 	name := l.name("join")
 	l.note(name, l.lineage(n), l.lineage(n.Inputs[1]))
 	sides := l.coPartitioned([2]flow{left, right.leaving(!right.stage.plain())}, keyColumns(op.Keys), name)
@@ -49,7 +49,7 @@ func (l *lowering) lookUpByKey(n *rel.Node, f flow, historyMs int64, wait topolo
 	if err != nil {
 		return f, err
 	}
-	l.at(n.Pos)
+	l.at(n)
 	name, key := l.name("join"), &j.Keys[0]
 	l.note(name, l.lineage(n).rows, l.lineage(n.Inputs[0]))
 	table.stage.root().timed = table.stage.root().timed || historyMs > 0
@@ -103,6 +103,7 @@ func (l *lowering) temporalJoin(n *rel.Node, op *rel.Join, left flow) (flow, err
 func (l *lowering) versionsJoin(n *rel.Node, op rel.Join, left flow) (flow, error) {
 	scan := scansOf(n.Inputs[1])[0]
 	in, name := l.inputs[scan.Source.Topic], l.name("versions")
+	l.at(n)
 	f, err := l.open(in, n.Pos)
 	if err != nil {
 		return f, err

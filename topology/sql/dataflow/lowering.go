@@ -36,6 +36,7 @@ type lowering struct {
 	lineages map[*rel.Node]lineage
 	counts   map[string]int
 	notes    []string
+	label    string // of the next nodes
 
 	upserted    *rel.Node // its only reader is a sink that replaces rows by key, so its flow has new results as inserts
 	times       map[*rel.Node]eventTime
@@ -97,7 +98,7 @@ func (l *lowering) lowerNode(n *rel.Node) (_ flow, err error) {
 
 // apply adds a node's operator to the flows of its inputs.
 func (l *lowering) apply(n *rel.Node, in ...flow) (flow, error) {
-	l.at(n.Pos)
+	l.at(n)
 	switch op := n.Op.(type) {
 	case *rel.Scan:
 		return l.scan(n, op)
@@ -124,9 +125,6 @@ func (l *lowering) apply(n *rel.Node, in ...flow) (flow, error) {
 	}
 	return flow{}, unsupported(n.Pos, "this part of the query cannot be kept up to date; run it as a plain SELECT")
 }
-
-// at labels the following nodes with their position in the statement.
-func (l *lowering) at(pos syntax.Pos) { l.b.Place("statement", pos.Line) }
 
 // name returns the name of the next operator of a kind, such as join-2.
 func (l *lowering) name(kind string) string {

@@ -40,6 +40,7 @@ func (l *lowering) grouped(f flow, columns []int, name string) flow {
 
 // repartition sends f through a topic, keyed by the partitionKey of the columns. Without columns that has one partition.
 func (l *lowering) repartition(f flow, columns []int, name string, partitions int) flow {
+	defer l.setLabel(l.setLabel(repartitionLabel(f, columns)))
 	key := operator.NewKey(f.columns, columns)
 	emit := func(t *operator.Task, c operator.Change) {
 		t.Key = partitionKey(&key, c.Row()).Text
@@ -61,6 +62,7 @@ func (l *lowering) repartition(f flow, columns []int, name string, partitions in
 
 // exchange is repartition for records that have their keys.
 func (l *lowering) exchange(f flow, columns []int, name string, partitions int) flow {
+	defer l.setLabel(l.setLabel(repartitionLabel(f, columns)))
 	l.note("repartition", name, partitions)
 	f.stream = f.stream.WithSerdes(source.Keys, changeSerde(len(f.columns))).Repartition(name, topology.Partitions(partitions))
 	if partitions == 1 && !l.ksql {

@@ -20,7 +20,7 @@ func (l *lowering) lowerResult() error {
 	if err != nil {
 		return err
 	}
-	l.at(root.Pos)
+	l.atResult()
 	key, id := q.Key, []int{len(f.columns)}
 	switch l.plan.Upsert = !l.transient || !f.appendOnly; {
 	case !l.plan.Upsert:

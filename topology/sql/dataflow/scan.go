@@ -105,6 +105,7 @@ func (l *lowering) open(in *input, at syntax.Pos) (_ flow, err error) {
 	if in.decoder, err = source.NewDecoder(in.Source, l.env.Formats, in.Slots(in.fields), len(in.fields)); err != nil {
 		return flow{}, syntax.Errorf(at, "%s cannot be read: %v", syntax.QuoteName(in.Name), err)
 	}
+	defer l.setLabel(l.setLabel("FROM " + in.Name))
 	l.note("source", in.Topic, in.Table, in.Timestamp, in.TimestampFormat)
 	f := flow{stream: source.Open(l.b, in.decoder, source.OpenOptions{Latest: in.latest}), columns: pick(in.Fields(), in.fields)}
 	f.placement = placement{stage: &stage{}, partitions: max(in.Partitions, 1)}

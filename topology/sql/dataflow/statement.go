@@ -84,7 +84,7 @@ func (l *lowering) lowerStatement() error {
 	if err != nil {
 		return err
 	}
-	l.at(root.Pos)
+	l.atResult()
 	if l.plan.Upsert = st.Upsert; l.transient {
 		l.push(f, operator.NewKey(f.columns, key))
 		return nil
@@ -168,7 +168,7 @@ func (l *lowering) tableRows(key []int) (flow, error) {
 	}
 	base, _ := selected(root)
 	ordered := f.unique.through(copiedColumns(project)).within(key) || l.joinsByKey(base) || l.upserted != nil
-	if l.at(root.Pos); !ordered {
+	if l.at(&rel.Node{Op: project, Columns: root.Columns, Pos: root.Pos}); !ordered {
 		l.note("result", l.lineage(root))
 		if f, err = l.project(root, project, f); err != nil {
 			return f, err

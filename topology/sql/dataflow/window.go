@@ -86,7 +86,7 @@ func (l *lowering) timedAggregate(written *rel.Node) (f flow, ok bool, err error
 	}
 	l.note("window", g.graceMs, l.final(), g.window != nil)
 	f = f.leaving(f.stage.root().mixed)
-	if l.at(n.Pos); clause.Session {
+	if l.at(n); clause.Session {
 		f = l.sessionAggregate(g, f)
 	} else {
 		f = l.windowAggregate(g, f)

@@ -17,7 +17,7 @@ const groupsStore = "groups"
 // aggregate adds the topology nodes for GROUP BY, HAVING and SELECT. It returns the stream of result changes.
 func (p *planner) aggregate(f flow) stream {
 	g := p.grouping
-	p.at(g.by[0].Position())
+	p.at(g.by[0].Position(), "GROUP BY")
 	p.note(groupsStore, g.texts, g.keyTypes, g.arguments.names, g.state.names)
 	p.kept = &kept{keyTypes: g.keyTypes, partitions: f.partitions, spread: true, present: g.present}
 	begin := func() row.Row { return make(row.Row, g.state.width) }
@@ -32,7 +32,7 @@ func (p *planner) aggregate(f flow) stream {
 	default:
 		changes = p.windowed(p.grouped(f, narrow), begin, add)
 	}
-	p.at(p.Pos)
+	p.at(p.Pos, "SELECT")
 	return topology.TryMapValues(changes, func(_ context.Context, r record) (row.Row, error) {
 		frame, err := g.frameOf(r.Key, r.Value)
 		if err != nil {
@@ -64,7 +64,7 @@ func (p *planner) grouped(f flow, narrow func(row.Row) row.Row) topology.Grouped
 
 func (p *planner) having(t table) stream {
 	if g := p.grouping; g.having != nil {
-		p.at(p.Having.Position())
+		p.at(p.Having.Position(), "HAVING")
 		t = t.Filter(func(k key, state row.Row) bool { return g.passes(k, 0, state) })
 	}
 	return t.ToStream()
@@ -72,7 +72,7 @@ func (p *planner) having(t table) stream {
 
 func (p *planner) windowed(grouped topology.Grouped[key, row.Row], begin func() row.Row, add func(key, row.Row, row.Row) row.Row) stream {
 	g, w := p.grouping, p.Window
-	p.at(w.Pos)
+	p.at(w.Pos, "WINDOW")
 	p.note(w.Size, w.Advance, graceOf(w.Grace), g.windows().Kept(), p.Emit == syntax.EmitFinal)
 	var storeOpts []topology.WindowStoreOption
 	for _, o := range p.storeOptions() {
@@ -86,7 +86,7 @@ func (p *planner) windowed(grouped topology.Grouped[key, row.Row], begin func() 
 	}
 	t := topology.AggregateWindowed(grouped, g.windows(), begin, add, store, opts...).Table
 	if g.having != nil {
-		p.at(p.Having.Position())
+		p.at(p.Having.Position(), "HAVING")
 		t = t.Filter(func(k topology.Windowed[key], state row.Row) bool { return g.passes(k.Key, k.Start.UnixMilli(), state) })
 	}
 	return topology.SelectKey(t.ToStream(), keys, func(k topology.Windowed[key], _ row.Row) key {

@@ -143,10 +143,11 @@ func (r *relation) ownKey() []string {
 	return nil
 }
 
+var joinClauses = map[syntax.JoinKind]string{syntax.InnerJoin: "INNER JOIN ", syntax.LeftJoin: "LEFT JOIN ", syntax.FullJoin: "FULL JOIN "}
+
 // join adds the nodes of a join.
 func (p *planner) join(left flow, i int) (flow, error) {
 	j, r := p.joins[i], p.from[i+1]
-	p.at(j.Pos)
 	name, leftWidth, width := fmt.Sprintf("join-%d", i+1), r.offset, r.offset+r.used.width
 	p.note(name, j.Kind, j.left.text, j.right.text, j.keyType, leftWidth, width)
 	both := func(l, r row.Row) row.Row {
@@ -167,6 +168,7 @@ func (p *planner) join(left flow, i int) (flow, error) {
 	if err != nil {
 		return out, err
 	}
+	p.at(j.Pos, joinClauses[j.Kind]+r.Name)
 	switch {
 	case !p.from[0].Table && j.Kind == syntax.LeftJoin:
 		out.stream = topology.LeftJoinTable(p.keyed(left, j.left, name+"-left", &out), right.table, either, topology.TableFirst())
@@ -193,7 +195,7 @@ func (p *planner) joinStreams(left, out flow, i int, either func(l, r row.Row, o
 	if err != nil {
 		return out, err
 	}
-	if p.at(j.Pos); !left.has(j.left) && right.has(j.right) {
+	if p.at(j.Pos, joinClauses[j.Kind]+r.Name); !left.has(j.left) && right.has(j.right) {
 		out.partitions = right.partitions
 	}
 	window := topology.Within(*j.Within).Grace(graceOf(j.Grace))

@@ -222,7 +222,7 @@ func (o *output) placesOf(q *query, i *syntax.Insert) (places []int, err error) 
 
 // write adds the nodes that emit results.
 func (p *planner) write(results stream, o *output) {
-	p.at(p.Pos)
+	p.at(p.Pos, "INTO "+cmp.Or(o.sink.Name, "the response"))
 	if o.encoder == nil {
 		topology.TryForEach(results, func(_ context.Context, r record) error { return p.emit(r, o) })
 		return

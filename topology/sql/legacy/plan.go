@@ -115,6 +115,7 @@ type planner struct {
 	tables    map[string]flow
 	state     []string
 	kept      *kept
+	clause    string // the label of the next nodes
 }
 
 // flow is the rows between nodes: a stream or a table, like the first relation.
@@ -166,8 +167,12 @@ func (p *planner) builderOptions() []topology.BuilderOption {
 	return opts
 }
 
-// at labels the following nodes with their position in the statement.
-func (p *planner) at(pos syntax.Pos) { p.b.Place("statement", pos.Line) }
+// at labels the following nodes with their clause, and its position in the statement.
+func (p *planner) at(pos syntax.Pos, clause string) {
+	p.clause = clause
+	p.b.Place("statement", pos.Line)
+	p.b.Label(clause)
+}
 
 // note adds to Plan.State.
 func (p *planner) note(facts ...any) {
@@ -187,6 +192,8 @@ func (p *planner) store(name string, width int) topology.Store[key, row.Row] {
 
 // spread sends a stream through a repartition topic.
 func (p *planner) spread(s stream, name string, partitions int) stream {
+	p.b.Label("REPARTITION")
+	defer p.b.Label(p.clause)
 	if p.note("repartition", name, partitions); partitions > 0 {
 		return s.Repartition(name, topology.Partitions(partitions))
 	}
@@ -213,7 +220,7 @@ func (p *planner) results() (_ stream, err error) {
 	}
 	keep := func(_ key, r row.Row) bool { kept, _ := p.passesWhere(r); return kept } // an error is counted as the expression's failure
 	if p.where != nil {
-		if p.at(p.Where.Position()); first.Table {
+		if p.at(p.Where.Position(), "WHERE"); first.Table {
 			p.note(p.from.canonical(p.Where)) // it decides which rows are retracted when they change
 			f.table = f.table.Filter(keep)
 		} else {
@@ -223,7 +230,7 @@ func (p *planner) results() (_ stream, err error) {
 	if p.grouping != nil {
 		return p.aggregate(f), nil
 	}
-	if p.at(p.Pos); first.Table {
+	if p.at(p.Pos, "SELECT"); first.Table {
 		f.stream = f.table.ToStream()
 	}
 	if first.Table && len(p.joins) == 0 && first.WindowMs == 0 {
@@ -253,7 +260,7 @@ func (p *planner) scan(r *relation) (stream, error) {
 		}
 		return k, err
 	})
-	p.at(p.Pos)
+	p.at(p.Pos, "SELECT")
 	return topology.TryMapValues(s, func(_ context.Context, r record) (row.Row, error) {
 		if kept, err := p.passesWhere(r.Value); !kept {
 			return nil, err
@@ -264,7 +271,7 @@ func (p *planner) scan(r *relation) (stream, error) {
 
 // open adds the source of a relation.
 func (p *planner) open(r *relation, mayBeLatest bool) (stream, error) {
-	p.at(r.name.Pos)
+	p.at(r.name.Pos, "FROM "+r.Name)
 	if p.note("source", r.number, r.Topic, r.Table, r.Timestamp, r.TimestampFormat); r.Table || len(p.joins) > 0 {
 		p.note(r.used.names) // such rows are stored
 	}

@@ -17,6 +17,7 @@ type drawing struct {
 
 type node struct {
 	Name     string   `json:"name"`
+	Label    string   `json:"label,omitempty"`
 	Kind     string   `json:"kind"`
 	Sub      int      `json:"subtopology"` // -1: a global table
 	Place    string   `json:"place"`
@@ -59,7 +60,7 @@ func draw(g plan.GraphJSON) drawing {
 	}
 	for _, sub := range g.Subs {
 		for _, n := range sub.Nodes {
-			drawn := node{n.Name, n.Kind, sub.ID, n.Place, []string{}, append([]string{}, n.Stores...), n.Internal, n.Dynamic}
+			drawn := node{n.Name, n.Label, n.Kind, sub.ID, n.Place, []string{}, append([]string{}, n.Stores...), n.Internal, n.Dynamic}
 			if n.Topic != "" {
 				drawn.Topics = []string{n.Topic}
 			}
