@@ -40,6 +40,7 @@ func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() br
 	}
 	if m.config.SQL != nil {
 		ksql.Mount(x, ksql.Options{Engine: func() ksql.Engine { return m.SQL() }, ClusterID: clusterID, Healthy: healthy})
+		ksql.MountEditor(x, func() ksql.Catalog { return m.SQL() })
 	}
 	page := console.Console{Who: who}
 	page.Mount(mux)

@@ -73,6 +73,7 @@ type SourceReport struct {
 	sql.Source
 	Statement          string
 	View, Materialized bool     // both are set for a materialized view; any other view has no topic
+	Undeclared         bool     // only Engine.Sources lists such a source
 	Readers, Writers   []string // ids of persistent queries
 	Records            int64    // in its topic; with EXTENDED only
 	RecordsPerSecond   float64  // of the last minute; with EXTENDED only

@@ -20,6 +20,8 @@ var sqlRouteTable = []sqlRouteRow{
 	{"POST /query-stream", "SELECT * FROM sthere;", "read topic s@"},
 	{"POST /inserts-stream", `{"target":"sthere"}` + "\n" + `{"n":2}`, "write topic s@"},
 	{"POST /close-query", `{"queryId":"none"}`, aLogin},
+	{"GET /api/v1/sql/catalog", "", aLogin},
+	{"POST /api/v1/sql/parse", `{"sql":"SELECT 1"}`, aLogin},
 	{"GET /info", "", aLogin},
 	{"GET /healthcheck", "", "anybody"},
 }

@@ -171,6 +171,7 @@ type Header struct {
 // Ending says how a query ended, if its response was not cut off.
 type Ending struct {
 	Message  string    `json:"finalMessage"`
+	Closed   bool      `json:"closed,omitempty"` // by TERMINATE or /close-query, so rows may be missing; only in an event stream
 	Warnings []Warning `json:"warnings,omitempty"`
 }
 
@@ -183,6 +184,16 @@ type Error struct {
 	Reason   string   `json:"reason,omitempty"` // as fault.Code.Reason gives it
 	SQLState string   `json:"sqlState,omitempty"`
 	Entities []Entity `json:"entities,omitempty"` // results of the statements that succeeded before
+
+	Positions []Position `json:"positions,omitempty"` // of the errors in Message
+}
+
+// Position is an error at a place in the text of a request.
+type Position struct {
+	Offset  int    `json:"offset"` // in bytes, from 0
+	Line    int    `json:"line"`   // from 1
+	Column  int    `json:"column"` // in characters, from 1
+	Message string `json:"message"`
 }
 
 // Error returns the message.

@@ -21,6 +21,13 @@ type Rows interface {
 	Flush() error
 }
 
+// KeyedRows is Rows that wants to know which earlier row a result replaces or deletes. The selected columns need not tell that.
+type KeyedRows interface {
+	Rows
+	// Key precedes each Row of a query with Header.Retracts. The bytes identify the row within this query, and may be empty.
+	Key(key string)
+}
+
 // Ending describes how a query has ended, unless it was interrupted.
 type Ending struct {
 	Message string   // for example, that the limit was reached, or that EMIT CHANGES would continue

@@ -48,7 +48,13 @@ func (s *session) selectRows() (message string, err error) {
 func (s *session) push() error {
 	o := s.Options
 	o.App, o.Latest, o.Unread = "sql-"+s.entry.ID, !s.Earliest, s.tally.unread
-	o.Emit = func(_ string, r row.Row, deleted bool) error { return s.give(r, deleted) }
+	keyed, wantsKeys := s.out.(KeyedRows)
+	o.Emit = func(key string, r row.Row, deleted bool) error {
+		if wantsKeys && s.Retracts {
+			keyed.Key(key)
+		}
+		return s.give(r, deleted)
+	}
 	t, err := s.Push(s.Scope, s.Parameters, o)
 	if err != nil {
 		return err

@@ -238,7 +238,7 @@ func ksqlError(ctx context.Context, err error) *ksql.Error {
 		}
 	}
 	if all := syntax.Errors(err); len(all) > 0 {
-		failure.SQLState = all[0].Code
+		failure.SQLState, failure.Positions = all[0].Code, positionsOf(err)
 	}
 	if code.HTTP() == http.StatusBadRequest {
 		failure.Type, failure.Code = statementError, 40001

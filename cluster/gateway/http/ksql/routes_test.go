@@ -51,10 +51,14 @@ func script(t *testing.T, stall time.Duration) *scripted {
 	s.check(err)
 	s.addr = l.Addr().String()
 	o := door.Options{WriteTimeout: doorTimeout, Routes: func(mux *http.ServeMux, who door.Who) {
-		ksql.Mount(router.New(mux, router.Options{
+		x := router.New(mux, router.Options{
 			Gate: &router.Gate{Who: who}, Port: func() broker.Port { return struct{ broker.Port }{} },
 			Pace: router.Pace{Closing: s.closing, KeepAlive: 2 * doorTimeout, Stall: stall},
-		}), ksql.Options{Engine: func() ksql.Engine { return s }, ClusterID: func() string { return "c1" }, Healthy: func() bool { return true }})
+		})
+		ksql.Mount(x, ksql.Options{
+			Engine: func() ksql.Engine { return s }, ClusterID: func() string { return "c1" }, Healthy: func() bool { return true },
+		})
+		ksql.MountEditor(x, nil)
 	}}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = door.Serve(t.Context(), l, func() broker.Port { return nil }, o) })

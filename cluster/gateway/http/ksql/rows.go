@@ -2,6 +2,7 @@ package ksql
 
 import (
 	"cmp"
+	"encoding/base64"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/client/ksql"
@@ -76,7 +77,11 @@ func (c *call) query(r statements.Request, f *framing) error {
 		return err
 	}
 	a := &rows{c: c, f: f}
-	ending, err := c.engine.Query(c.Context(), r, a)
+	var out statements.Rows = a
+	if f == &events && c.Flag("keys") {
+		out = keyedEvents{a}
+	}
+	ending, err := c.engine.Query(c.Context(), r, out)
 	if a.stop == nil {
 		return err
 	}
@@ -85,7 +90,9 @@ func (c *call) query(r statements.Request, f *framing) error {
 	case err != nil:
 		a.add(f.failure, ksqlError(c.Context(), err))
 	case f.ending != nil:
-		a.add(*f.ending, ksql.Ending{Message: cmp.Or(ending.Message, "the query has ended"), Warnings: warnings(ending.Notes)})
+		a.add(*f.ending, ksql.Ending{
+			Message: cmp.Or(ending.Message, "the query has ended"), Closed: ending.Closed && f == &events, Warnings: warnings(ending.Notes),
+		})
 	default:
 		a.held = append(a.held, f.last...)
 	}
@@ -140,4 +147,12 @@ func (a *rows) Flush() error {
 	err = cmp.Or(a.c.Out.Send(a.held), err) // a canceled request still gets its error message
 	a.held = a.held[:0]
 	return err
+}
+
+// keyedEvents adds the field key to the events of rows that can change.
+type keyedEvents struct{ *rows }
+
+// Key implements transient.KeyedRows.
+func (a keyedEvents) Key(key string) {
+	a.held = append(base64.StdEncoding.AppendEncode(append(a.held, "key: "...), []byte(key)), '\n')
 }
