@@ -4,6 +4,7 @@
 //	Create, Put, Pause … → settings are validated → a definition with its owner
 //	the table changes → catalog → desired states → actors/connector → a task attempt: secrets, ACLs, converters → package runner
 //	Status → the host actor of each node → the counters of its tasks
+//	Resend → dead letters → runner.Resender → their topics, and a definition with the offsets that were sent
 //
 // Invariants:
 //   - Every change is a compare-and-set of the definition, so it never overwrites a version that it has not seen.

@@ -15,7 +15,7 @@ import (
 // maxTableBytes is above the longest SCHEMA.TABLE of any database.
 const maxTableBytes = 600
 
-// Snapshotter is the one call of a Worker that is not in API, because programs implement API.
+// Snapshotter is a call of a Worker that is not in API, because programs implement API.
 type Snapshotter interface {
 	// Snapshot has a source read a table again. It returns when the request is stored; the task restarts and follows it.
 	Snapshot(ctx context.Context, who caller.Who, name string, r report.Snapshot) error

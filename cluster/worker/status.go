@@ -97,6 +97,8 @@ func (w *Worker) status(d *defined, heard map[record.MemberID]told) report.Statu
 		Name: d.name, Type: d.kind(), Plugin: d.Plugin, Guarantee: d.Guarantee, Tasks: []report.TaskState{},
 		Connector: report.ConnectorState{State: d.Target, WorkerID: workerID(w.ports.Self)}, Warnings: w.warnings(d),
 	}
+	plugin, _ := w.plugin(d.Plugin)
+	s.Snapshots = plugin.Snapshots
 	t := w.ports.Port.Table()
 	// A user who sees PAUSED or STOPPED relies on nothing being read or written any more.
 	switch ending := d.Target != report.Running && len(t.App(placement.ConnectorApp(d.name)).Tasks) > 0; {

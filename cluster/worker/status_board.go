@@ -166,7 +166,7 @@ func (s *slot) tell(now time.Time, withTopics bool) (t nodeTaskState, stable boo
 	defer s.mu.Unlock()
 	p := s.progress.Status()
 	t.TaskState = report.TaskState{Reason: s.held, Records: p.Out, DeadLetters: p.Dead, LastRecord: p.LastRecord, Figures: p.Figures}
-	t.Degraded, t.Warnings = p.Degraded.AsOf(now), p.Warnings
+	t.Degraded, t.Warnings, t.Snapshot = p.Degraded.AsOf(now), p.Warnings, p.Snapshot
 	t.Degraded.Warnings = int64(len(p.Warnings))
 	t.Opening = !s.began.IsZero() && !p.Opened
 	if p.LastDead != "" {

@@ -12,6 +12,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/state/serde/registered"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -63,10 +65,18 @@ func (w *Worker) newTrial(ctx context.Context, who caller.Who, plugin string, co
 	t := &trial{requester: a, aclCheck: w.newACLCheck(a.owner, nil), given: given}
 	named := maps.Clone(given)
 	named[keyName] = cmp.Or(name, "trial")
-	t.setup = w.prepare(p, named, w.formatsOver(t.registry()))
+	t.setup = w.prepare(p, named, w.formatsOver(checkedRegistry{previewRegistry{w.ports.Registry(a.owner)}, t.aclCheck}))
 	w.limit(t.setup)
 	t.setup.problems = append(problems, t.setup.problems...)
 	return t, nil
+}
+
+// previewRegistry accepts every schema without storing it. The id that it makes up is in no record that is written or shown.
+type previewRegistry struct{ registered.Registry }
+
+// Register implements registered.Registry.
+func (previewRegistry) Register(_ context.Context, subject string, s schema.Schema) (schema.Version, error) {
+	return schema.Version{Subject: subject, ID: 1, Schema: s}, nil
 }
 
 // try lets a plugin contact the external system. The caller must report the plugin's errors and panics.
@@ -84,6 +94,21 @@ func (w *Worker) try(ctx context.Context, limit time.Duration, do func(context.C
 		return nil, errClosed
 	}
 	return tried, nil
+}
+
+// SettingsChecker is not a part of API, because programs implement that.
+type SettingsChecker interface {
+	// CheckSettings is API.Validate without contacting the external system, so a form can call it while the user types.
+	CheckSettings(ctx context.Context, who caller.Who, plugin string, config map[string]string) (report.Validation, error)
+}
+
+// CheckSettings implements SettingsChecker.
+func (w *Worker) CheckSettings(ctx context.Context, who caller.Who, plugin string, config map[string]string) (report.Validation, error) {
+	t, err := w.newTrial(ctx, who, plugin, config)
+	if err != nil {
+		return report.Validation{}, err
+	}
+	return validation(t.setup, t.given, t.setup.problems), nil
 }
 
 // Validate implements API.

@@ -19,7 +19,7 @@ const (
 	toConnect = "create cluster, write topic cthere"
 )
 
-const generated = `{"connector.class":"generator","topic":"cthere","rate":"0","count":"5"}`
+const generated = `{"connector.class":"generator","topic":"cthere","rate":"0","count":"5","errors.deadletterqueue.topic.name":"cdead"}`
 
 // connectRouteRow is a route of connectors, what stands for its {name}, a body for it, and what that takes.
 type connectRouteRow struct{ route, name, body, needs string }
@@ -48,6 +48,8 @@ var connectRouteTable = []connectRouteRow{
 	{"POST /connectors/{name}/tasks/{task}/restart", "", "", toOwn},
 	{"POST /connectors/{name}/restart", "", "", toOwn},
 	{"POST /connectors/{name}/snapshot", "", `{"table":"shop.items"}`, toOwn},
+	{"GET /connectors/{name}/dead-letters", "", "", toOwn},
+	{"POST /connectors/{name}/dead-letters/resend", "", "{}", toOwn},
 	{"GET /connectors/{name}/topics", "", "", toOwn},
 	{"PUT /connectors/{name}/topics/reset", "", "", toOwn},
 	{"PUT /connectors/{name}/pause", "", "", toOwn},
@@ -73,6 +75,8 @@ func TestConnectEveryRoute(t *testing.T) {
 		c.Connect = &worker.Config{Plugins: []connect.Plugin{source, httpconnectors.Webhook()}}
 	})
 	w.addTopic(t, "cthere")
+	w.addTopic(t, "cdead")
+	check(t, w.Client().CreateRules(within(t), rpcRow{needs: "read topic cdead, write topic cdead"}.rules(t, "owner", -1)...))
 	check(t, w.Client().CreateRules(within(t), rpcRow{needs: toConnect}.rules(t, "owner", -1)...))
 	check(t, w.Client().CreateRules(within(t), rpcRow{needs: "alter cluster"}.rules(t, "operator", -1)...))
 	nobody, owner, operator := w.certificateOf(t, "nobody"), w.certificateOf(t, "owner"), w.certificateOf(t, "operator")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -66,7 +67,8 @@ func (s *source) snapshot(ctx context.Context) error {
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	s.catalog = nil // it is older than the initial facts of these tables
+	s.catalog = nil       // it is older than the initial facts of these tables
+	s.publishScans(names) // the view may have to wait for open transactions
 	view, catalog, err := s.freeze(ctx, names)
 	if err != nil {
 		return err
@@ -75,13 +77,16 @@ func (s *source) snapshot(ctx context.Context) error {
 	if err := s.catchUp(ctx, view, names, catalog); err != nil {
 		return err
 	}
+	scans := s.publishScans(names)
 	for i, n := range names {
-		if err := s.scan(ctx, view, s.tables[n], i+1); err != nil {
+		scans[i].started.Store(true)
+		if err := s.scan(ctx, view, s.tables[n], i+1, &scans[i].rows); err != nil {
 			return fmt.Errorf("snapshot of %q: %w", n, err)
 		}
 		if err := s.finish(ctx, n); err != nil {
 			return err
 		}
+		scans[i].done.Store(true)
 	}
 	s.task.Logger.Info("snapshot read", "tables", len(names))
 	return s.settle(ctx)
@@ -243,11 +248,12 @@ func (s *source) beginPass(ctx context.Context, view View, n Name, truncate, cha
 }
 
 // scan reads the rows that are not covered. rank is the table's number in the snapshot.
-func (s *source) scan(ctx context.Context, view View, p *progress, rank int) error {
+func (s *source) scan(ctx context.Context, view View, p *progress, rank int, rows *atomic.Int64) error {
 	t, headers := p.table, []record.Header{origin.SnapshotHeader(view.Point().At, rank)}
 	at := connect.Position{Where: t.Name.wherePass(p.pass), At: connect.Mark{inherits}}
 	e := Event{Op: change.OpRead, Time: s.task.Now(), Origin: view.Origin(t)}
 	return view.Scan(ctx, t, p.cursor, func(row Row) error {
+		rows.Add(1)
 		key := t.Key(row)
 		h := hashOf(key)
 		at.At, at.Note = connect.Mark{at.At[0] + 1, h[0], h[1]}, cursorNote(p.layout, key)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/topology/connect"
@@ -28,7 +29,8 @@ type source struct {
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
 	warnings warnings
-	beat     time.Time // of the last heartbeat
+	scans    atomic.Pointer[[]*tableScan] // of the latest snapshot
+	beat     time.Time                    // of the last heartbeat
 
 	// The remaining fields belong to that goroutine.
 	tables  progresses

@@ -28,6 +28,8 @@ type Table struct {
 
 	// KeyOnly means that the row before a change has only the key.
 	KeyOnly bool
+	// EstimatedRows is set by a View, from the database's statistics; 0: unknown.
+	EstimatedRows int64
 
 	records *change.Table
 	shown   []int    // indexes of the columns that records include

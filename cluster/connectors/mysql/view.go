@@ -108,7 +108,13 @@ func (v *view) Table(_ context.Context, name capture.Name) (*capture.Table, erro
 	} else if len(columns) == 0 {
 		return nil, errors.New("the table has been dropped since the snapshot began, which will go on from a newer one")
 	}
+	statistics, err := v.conn.ask(fmt.Sprintf("SELECT table_rows FROM information_schema.tables WHERE table_schema = %s AND table_name = %s",
+		literal("utf8", []byte(name.Space)), literal("utf8", []byte(name.Table))))
+	if err != nil {
+		return nil, err
+	}
 	t := newTable(name, columns, order)
+	t.EstimatedRows = int64(statistics.number(0, 0))
 	for _, i := range order {
 		t.Collation += columns[i].sorted() + columns[i].literal(nil)
 	}

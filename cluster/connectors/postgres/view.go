@@ -14,8 +14,9 @@ import (
 
 var errChanged = errors.New("the table has been written anew or dropped since the snapshot began, which will go on from a newer one")
 
-// viewTable selects a table's OID, whether it is partitioned, and the publication's row filter, if any.
-const viewTable = `SELECT c.oid, c.relkind = 'p', to_jsonb(p)->>'rowfilter', to_jsonb(p)->'attnames'
+// viewTable selects a table's OID, whether it is partitioned, the publication's row filter and columns, and an estimate of its rows.
+const viewTable = `SELECT c.oid, c.relkind = 'p', to_jsonb(p)->>'rowfilter', to_jsonb(p)->'attnames',
+	coalesce(nullif(greatest(c.reltuples, 0), 0)::bigint, pg_stat_get_live_tuples(c.oid))
 	FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 	LEFT JOIN pg_publication_tables p ON p.pubname = $3 AND p.schemaname = $1 AND p.tablename = $2
 	WHERE n.nspname = $1 AND c.relname = $2 AND c.oid = to_regclass(format('%I.%I', $1, $2))`
@@ -110,6 +111,9 @@ func (v *view) Table(ctx context.Context, name capture.Name) (*capture.Table, er
 	}
 	if found.yes(0, 1) {
 		s.from = qualified(name)
+	}
+	if s.filter == "" {
+		s.EstimatedRows = found.number(0, 4)
 	}
 	s.takeKey(key)
 	for _, i := range s.Order {

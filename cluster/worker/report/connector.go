@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // State is one of the six states that clients of Kafka Connect know.
@@ -80,6 +81,7 @@ type Status struct {
 
 	Plugin    string `json:"plugin,omitempty"`
 	Guarantee string `json:"guarantee,omitempty"`
+	Snapshots bool   `json:"snapshots,omitempty"` // it can read a table again
 
 	Degraded app.Degraded `json:"degraded,omitzero"`  // of all tasks
 	Warnings []string     `json:"warnings,omitempty"` // about the settings; they do not make it degraded
@@ -117,6 +119,8 @@ type TaskState struct {
 	Figures      map[string]int64 `json:"figures,omitempty"` // the plugin's own metrics
 	Degraded     app.Degraded     `json:"degraded,omitzero"`
 	Warnings     []string         `json:"warnings,omitempty"` // what the task is skipping, and what to do
+
+	Snapshot []connect.TableProgress `json:"snapshot,omitempty"` // the latest one since the task has started
 }
 
 // Snapshot asks a source to read a table again.

@@ -32,7 +32,7 @@ func Preview(ctx context.Context, l Attempt, n int) ([]Previewed, error) {
 	return p.records, err
 }
 
-var errEnough = errors.New("the preview has its records")
+var errEnough = errors.New("enough records are read")
 
 type preview struct {
 	*taskEnv

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // maxReportedTopics limits Status.Topics, because a routing transform can produce any number of topic names.
@@ -39,9 +40,10 @@ type Status struct {
 	Degraded   app.Degraded
 	// LagRecords and LagBytes are -1 if unknown. The plugin's own metrics take precedence.
 	LagRecords, LagBytes int64
-	Figures              map[string]int64 // the plugin's metrics; read-only
-	Warnings             []string         // of a connect.Warner; read-only. They stay between attempts
-	Topics               []string         // that were read or written, ascending
+	Figures              map[string]int64        // the plugin's metrics; read-only
+	Warnings             []string                // of a connect.Warner; read-only. They stay between attempts
+	Snapshot             []connect.TableProgress // of a connect.SnapshotReporter; read-only
+	Topics               []string                // that were read or written, ascending
 }
 
 // Status does not wait for the attempt.

@@ -26,7 +26,7 @@ func Run(ctx context.Context, l Attempt) error {
 	s := newTaskEnv(l)
 	s.Task.Cluster = &cluster{taskEnv: s}
 	s.Progress.change(func(st *Status) {
-		st.Opened, st.Finished, st.LagRecords, st.LagBytes, st.Figures = false, false, -1, -1, nil
+		st.Opened, st.Finished, st.LagRecords, st.LagBytes, st.Figures, st.Snapshot = false, false, -1, -1, nil, nil
 	})
 	defer s.Progress.change(func(st *Status) { st.Opened = false })
 
@@ -139,8 +139,12 @@ func (s *taskEnv) measure(plugin any, lag int64, warnings ...string) {
 		warnings = append(warnings, w.Warnings()...)
 	}
 	warnings = s.shown(warnings)
+	var snapshot []connect.TableProgress
+	if r, ok := plugin.(connect.SnapshotReporter); ok {
+		snapshot = r.SnapshotProgress()
+	}
 	s.Progress.change(func(st *Status) {
-		st.Opened, st.Figures, st.LagRecords, st.LagBytes, st.Warnings = true, figures, lag, -1, warnings
+		st.Opened, st.Figures, st.LagRecords, st.LagBytes, st.Warnings, st.Snapshot = true, figures, lag, -1, warnings, snapshot
 		if n, ok := figures["lag_records"]; ok {
 			st.LagRecords = n
 		}

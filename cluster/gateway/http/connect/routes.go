@@ -15,7 +15,7 @@ import (
 // dialect is the Kafka Connect version whose API this is. Clients use it to decide which requests they may send.
 const dialect = "4.0.0"
 
-// routes are Kafka Connect's, except preview and snapshot.
+// routes are Kafka Connect's, except preview, snapshot and dead-letters.
 var routes = map[string]func(*call) (any, error){
 	"GET /{$}": func(c *call) (any, error) {
 		return map[string]string{"version": dialect, "commit": "millstream", "kafka_cluster_id": c.clusterID}, nil
@@ -37,6 +37,9 @@ var routes = map[string]func(*call) (any, error){
 	"PUT /connectors/{name}/stop":      func(c *call) (any, error) { return done, c.api.Stop(c.Context(), c.Who, c.name()) },
 	"POST /connectors/{name}/restart":  (*call).restart,
 	"POST /connectors/{name}/snapshot": (*call).snapshot,
+
+	"GET /connectors/{name}/dead-letters":         (*call).deadLetters,
+	"POST /connectors/{name}/dead-letters/resend": (*call).resend,
 
 	"GET /connectors/{name}/tasks":                 (*call).tasks,
 	"GET /connectors/{name}/tasks/{task}/status":   (*call).taskStatus,
@@ -228,6 +231,9 @@ func (c *call) validate() (any, error) {
 	config, err := c.settings()
 	if err != nil {
 		return nil, err
+	}
+	if checker, ok := c.api.(worker.SettingsChecker); ok && c.IsTrue("offline") {
+		return checker.CheckSettings(c.Context(), c.Who, c.name(), config)
 	}
 	return c.api.Validate(c.Context(), c.Who, c.name(), config)
 }
