@@ -13,6 +13,8 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/connectors/generator"
+	httpconnectors "github.com/millstream-io/millstream/cluster/connectors/http"
+	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
 	"github.com/millstream-io/millstream/proto/record"
@@ -43,10 +45,11 @@ func countOrders() (*topology.Topology, error) {
 
 func openMember(t *testing.T) *shop {
 	t.Helper()
-	connectors := worker.Config{Plugins: []connect.Plugin{generator.Source()}}
+	connectors := worker.Config{Plugins: []connect.Plugin{generator.Source(), httpconnectors.Sink()}}
 	m, err := cluster.Start(t.Context(), cluster.Config{
 		HTTP: "127.0.0.1:0", Kafka: "127.0.0.1:0", Schemas: languages.All(), Connect: &connectors, Filter: expression.Filter,
 		Decode: schemaconvert.Decoder,
+		SQL:    &statements.Config{},
 	})
 	check(t, err)
 	t.Cleanup(func() { check(t, m.Close()) })

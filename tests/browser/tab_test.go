@@ -21,6 +21,7 @@ import (
 
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/integration"
+	"github.com/millstream-io/millstream/tests/servers"
 )
 
 var (
@@ -33,6 +34,7 @@ const patience = time.Minute
 
 func TestMain(m *testing.M) {
 	code := m.Run()
+	servers.StopAll()
 	harness.Remove()
 	os.Exit(code)
 }
@@ -255,7 +257,7 @@ func (b *tab) choose(name, choice string) {
 	b.t.Helper()
 	b.reach(name)
 	b.do(chromedp.KeyEvent(kb.Home))
-	for range 20 {
+	for range 100 {
 		if eval[bool](b, "document.activeElement.selectedOptions[0].text.startsWith(%s)", choice) {
 			b.drawn()
 			return

@@ -154,7 +154,7 @@ export const isPermanent = error => error instanceof ApiError && error.status < 
 /**
  * watch keeps {data, error} of an address fresh until signal ends. The last data stay while the node is down.
  * @template [T=any]
- * @param {string} address
+ * @param {string | (() => Promise<T>)} address or a function that sends another request than GET
  * @param {AbortSignal} signal
  * @param {number} [everyMs]
  * @returns {Watched<T>}
@@ -168,7 +168,7 @@ export function watch(address, signal, everyMs = 2000) {
     async refresh() {
       const turn = ++asked;
       try {
-        const data = await get(address, signal);
+        const data = await (typeof address === 'string' ? get(address, signal) : address());
         if (turn > shown) [known.data, known.error, shown] = [data, null, turn];
       } catch (e) {
         if (e instanceof ApiError) known.error = e;

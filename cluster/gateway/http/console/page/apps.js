@@ -10,6 +10,7 @@ import {logsView} from './logs.js';
 import {
   loading, badge, button, card, dropped, metrics, heading, link, links, loaded, named, number, problem, search, table, tabs,
 } from './parts.js';
+import {statementCard} from './query-statement.js';
 import {storesView} from './stores.js';
 
 export function appsPage(signal) {
@@ -33,13 +34,13 @@ function operatorView(node, counted, app) {
     passed.set(p.why, (passed.get(p.why) ?? 0) + p.records);
   }
   const fact = (name, value) => h('div', h('dt', name), h('dd', value));
-  return h('dl.facts', fact('Operator', node.name), fact('Written at', h('code', node.place || '–')),
+  return h('dl.facts', fact('Operator', node.label ?? node.name), fact('Written at', h('code', node.place || '–')),
     fact('In', rate(counted?.in)), fact('Out', rate(counted?.out)), fact('Records', count(counted?.records ?? 0)),
     node.topics.length > 0 && fact('Topics', links('topic', node.topics)), node.stores.length > 0 && fact('Stores', node.stores.join(', ')),
     [...passed].map(([why, n]) => fact(`Not processed: ${why}`, count(n))));
 }
 
-function topologyView(signal, name, app) {
+export function topologyView(signal, name, app) {
   const plan = watch(path`apps/${name}/graph`, signal, 10000), draw = graph('Topology');
   const [rates, lags] = ['rate', 'lag'].map(metric => trace(state => state.apps[name]?.[metric], signal));
   const titleOf = n => n.internal && n.topics.length ? 'repartition' : n.topics[0] ?? n.stores[0] ?? n.name;
@@ -50,7 +51,8 @@ function topologyView(signal, name, app) {
     const rateOf = e => edges.some(o => o !== e && o.to === e.to) ? counts[e.from]?.out : counts[e.to]?.in;
     return [
       draw(nodes.map(n => ({
-        id: n.name, kind: n.kind, name: titleOf(n), detail: n.place, look: n.topics.length ? 'topic' : 'app',
+        id: n.name, kind: n.label && !n.topics.length ? 'SQL' : n.kind, name: n.label ?? titleOf(n), detail: n.place,
+        look: n.topics.length ? 'topic' : 'app',
         tone: n === node ? 'chosen' : '', onclick: () => (chosen = n.name, redraw()),
       })), edges.map(e => ({...e, rate: rateOf(e) ?? 0}))),
       node ? operatorView(node, counts[node.name], app.data) : h('footer', 'Choose an operator to see its metrics'),
@@ -79,6 +81,7 @@ const views = new Map([['tasks', tasksView], ['stores', storesView], ['logs', (s
 
 export function appPage(signal, name, tab = 'topology') {
   const app = watch(path`apps/${name}`, signal), view = (views.get(tab) ?? topologyView)(signal, name, app);
+  const statement = statementCard(signal, name);
   const control = (action, what) => button(action, () => ask({
     title: `${action} ${name}`, action, body: h('p', what),
     run: () => send('POST', path`apps/${name}/${action.toLowerCase()}`).then(app.refresh),
@@ -97,7 +100,7 @@ export function appPage(signal, name, tab = 'topology') {
       problem(app.error), dropped(now) && h('p.problem', dropped(now), h('span.hint', app.data?.degraded?.detail)),
       metrics(['Read', rate(now?.rate)], ['Lag', count(now?.lag ?? app.data?.lag_records)], ['Tasks', count(app.data?.tasks.length)],
         ['CPU', cores(now?.cpu)], ['Memory', bytes(now?.memory_bytes)], ['Disk', bytes(now?.disk_bytes)]),
-      tabs('app', name, tab, ['Topology', 'Tasks', 'Stores', 'Logs']),
+      statement(), tabs('app', name, tab, ['Topology', 'Tasks', 'Stores', 'Logs']),
       h('div.page', {key: tab}, view()),
     ];
   };

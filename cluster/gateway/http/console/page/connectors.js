@@ -1,74 +1,135 @@
-// Connectors and their tasks, through the routes of Kafka Connect.
+// Connectors, through the routes of Kafka Connect.
 import {path, send, watch} from './api.js';
-import {line} from './chart.js';
-import {ask} from './dialog.js';
+import {deadLettersView} from './connector-dead-letters.js';
+import {createPage, editPage, pluginsPage} from './connector-form.js';
+import {overview, reportedLag} from './connector-overview.js';
+import {ask, confirm} from './dialog.js';
 import {h} from './dom.js';
 import {count, many, rate} from './format.js';
-import {all, live, sum, trace} from './live.js';
+import {lag} from './lag.js';
+import {live, sum} from './live.js';
 import {logsView} from './logs.js';
-import {
-  badge, button, card, dotted, dropped, heading, link, links, loaded, loading, metrics, named, number, search, table,
-} from './parts.js';
+import {address, badge, button, card, check, dropped, heading, link, links, loaded, metrics, named, search, table, tabs} from './parts.js';
+import {params} from './url.js';
 
-/**
- * Says why a connector of the live state is degraded.
- * @param {{warnings?: number, degraded?: number, degraded_reason?: string}} [one]
- * @returns {string | false}
- */
-const degraded = one => one?.warnings > 0 ? many(one.warnings, 'warning') : dropped(one);
+/** @import {Watched} from './api.js' */
+/** @import {Status} from './connector-overview.js' */
+/** @import {Page} from './pages.js' */
 
-export function connectorsPage() {
+/** @type {string[]} what the last deletion could not clean up, until the list has shown it */
+const leftovers = [];
+
+/** @param {Status} s */
+function stateOf(s) {
+  if (s.tasks.some(t => t.state === 'FAILED')) return 'failed';
+  return s.tasks.some(t => t.failing_since) ? 'retrying' : s.connector.state;
+}
+
+/** @param {Status} s */
+const droppedBy = s => dropped({degraded: s.degraded?.records, degraded_reason: s.degraded?.reason});
+
+/** @param {Status} s */
+function degradation(s) {
+  const warnings = s.tasks.flatMap(t => t.warnings ?? []).length;
+  return warnings ? many(warnings, 'warning') : droppedBy(s);
+}
+
+/** @param {Status} s */
+const badges = s => [badge(stateOf(s), stateOf(s) === 'retrying' ? 'warn' : undefined), degradation(s) && [' ', badge('degraded')]];
+
+/** @param {Status} s */
+const errorOf = s => s.tasks.map(t => t.trace ?? (t.failing_since && t.last_error)).find(Boolean);
+
+/** @param {Status} s */
+const rateOf = s => live.state?.connectors[s.name]?.rate ?? sum(s.tasks, 'records_per_second');
+
+/** @param {Status} s */
+function lagOf(s) {
+  const now = live.state?.connectors[s.name];
+  return s.type === 'sink' && now?.lag != null ? lag(now) : reportedLag(s.tasks);
+}
+
+/** @param {Status} s */
+const topicsOf = s => Object.keys(live.state?.connectors[s.name]?.topics ?? {}).slice(0, 5);
+
+/** @type {Page} */
+export function connectorsPage(signal) {
+  const plugin = params().get('new'); // a parameter, because "new" may be the name of a connector
+  if (plugin !== null) return plugin ? createPage(signal, plugin) : pluginsPage(signal);
+  /** @type {Watched<Record<string, {status: Status}>>} */
+  const listing = watch('/connectors?expand=status', signal);
+  const warnings = leftovers.splice(0);
   let text = '';
-  const list = table('Connectors', c => c.name, [
-    ['Name', 'name', c => link('connector', c.name)],
-    ['State', 'state', c => [
-      badge(c.failed ? 'failed' : c.state), degraded(c) && [badge('degraded'), h('div.faint', degraded(c))],
-      c.error && h('div.error', c.error),
-    ], 'wrap'],
-    ['Kind', c => `${c.class} (${c.type})`, null, 'minor'],
-    ['Topics', c => Object.keys(c.topics ?? {})[0], c => links('topic', Object.keys(c.topics ?? {}).slice(0, 5)), 'minor wrap'],
-    number('Tasks', 'tasks', count, true), number('Records', 'rate', rate),
-  ], ['No connector to show. ', h('code', 'millstream connect create'), ' creates one.']);
+  const list = table('Connectors', (/** @type {Status} */ s) => s.name, [
+    ['Name', 'name', s => link('connector', s.name)],
+    ['State', stateOf, s => [badges(s), h('div.faint', degradation(s)), errorOf(s) && h('div.error', errorOf(s))], 'wrap'],
+    ['Kind', s => `${s.plugin} (${s.type})`, null, 'minor'],
+    ['Topics', s => topicsOf(s)[0], s => links('topic', topicsOf(s)), 'minor wrap'],
+    ['Tasks', s => s.tasks.length, null, 'number minor'], ['Lag', s => sum(s.tasks, 'lag_records'), lagOf, 'number minor'],
+    ['Records', rateOf, s => rate(rateOf(s)), 'number'],
+  ], 'No connector to show. A connector moves records between topics and another system.');
   return () => [
-    heading('Connectors'),
+    heading('Connectors', {actions: button('New connector', () => location.hash = '#/connectors?new', {class: 'primary'})}),
+    warnings.map(warning => h('p.problem', {role: 'alert'}, warning)),
     card('All connectors', search('Find a connector', v => text = v),
-      live.state ? list(named(all(live.state.connectors), text)) : !live.error && loading()),
+      loaded(listing, all => list(named(Object.values(all).map(c => c.status), text)))),
   ];
 }
 
-export function connectorPage(signal, name) {
-  const at = path`/connectors/${name}`, status = watch(`${at}/status`, signal), config = watch(`${at}/config`, signal, 10000);
-  const rates = trace(state => state.connectors[name]?.rate, signal), log = logsView(signal, {connector: name});
-  const control = (action, method, route, what) => button(action, () => ask({
-    title: `${action} ${name}`, action, body: h('p', what), run: () => send(method, at + route).then(status.refresh),
+/** @param {string} name */
+function askToDelete(name) {
+  let keep = false;
+  const warning = [
+    'This also deletes its offsets, and what the external system keeps for it, such as a replication slot. Its topics stay.',
+    check('Keep those for a new connector with this name', {onchange: () => keep = !keep}),
+  ];
+  confirm('Delete connector', name, warning, async () => {
+    const left = await send('DELETE', path`/connectors/${name}` + (keep ? '?keep=positions' : ''));
+    for (const text of left?.warnings ?? []) leftovers.push(`${name} is deleted, but not all is cleaned up: ${text}`);
+    location.hash = '#/connectors';
+  });
+}
+
+/**
+ * @param {Status} status
+ * @param {() => unknown} refresh
+ */
+function actions({name, connector}, refresh) {
+  /** @type {(action: string, method: string, route: string, effect: string) => unknown} */
+  const control = (action, method, route, effect) => button(action, () => ask({
+    title: `${action} ${name}`, action, body: h('p', effect), run: () => send(method, path`/connectors/${name}` + route).then(refresh),
   }));
-  const tasks = table('Tasks', t => t.id, [
-    ['Task', 'id'], ['State', 'state', t => [badge(t.state), t.trace && h('div.error', t.trace)], 'wrap'], ['Runs on', 'worker_id'],
-  ], 'It has no tasks now.');
-  const settings = table('Settings', s => s[0], [
-    ['Setting', s => s[0], s => dotted(s[0]), 'wrap'], ['Value', s => s[1], s => h('code', s[1]), 'wrap'],
-  ]);
+  return [
+    h('a.button', {href: address('connector', name, 'edit')}, 'Edit'),
+    control('Restart', 'POST', '/restart?includeTasks=true', 'The connector and its tasks restart from their committed offsets.'),
+    /paused|stopped/i.test(connector.state) ? control('Resume', 'PUT', '/resume', 'Its tasks continue from their committed offsets.') :
+      control('Pause', 'PUT', '/pause', 'Its tasks move no records until they are resumed.'),
+    button('Delete', () => askToDelete(name), {class: 'danger'}),
+  ];
+}
+
+/** @param {Status} s */
+const summary = s => [
+  [s.connector.trace, s.connector.reason, ...[s, ...s.tasks].flatMap(one => one.warnings ?? [])].map(text => text && h('p.problem', text)),
+  droppedBy(s) && h('p.problem', droppedBy(s), h('span.hint', s.degraded?.detail)),
+  metrics([`Plugin (${s.type}, ${s.guarantee})`, s.plugin],
+    ['Records', rate(rateOf(s))], ['Lag', lagOf(s)], ['Tasks', count(s.tasks.length)]),
+];
+
+/** @type {Map<string, typeof overview>} */
+const views = new Map([['dead letters', deadLettersView], ['log', (signal, connector) => logsView(signal, {connector})]]);
+
+/** @type {Page} */
+export function connectorPage(signal, name, tab = 'overview') {
+  if (tab === 'edit') return editPage(signal, name);
+  /** @type {Watched<Status>} */
+  const status = watch(path`/connectors/${name}/status`, signal, 1000);
+  const view = (views.get(tab) ?? overview)(signal, name, status);
   return () => {
-    const now = live.state?.connectors[name], state = status.data?.connector.state;
+    const s = status.data;
     return [
-      heading(name, {
-        within: ['Connectors', '#/connectors'], beside: state && [badge(state), degraded(now) && badge('degraded')],
-        actions: state && [
-          control('Restart', 'POST', '/restart?includeTasks=true', 'The connector and its tasks restart from their committed offsets.'),
-          /paused|stopped/i.test(state) ? control('Resume', 'PUT', '/resume', 'Its tasks continue from their committed offsets.') :
-            control('Pause', 'PUT', '/pause', 'Its tasks move no records until they are resumed.'),
-        ],
-      }),
-      loaded(status, s => [
-        s.connector.trace && h('p.problem', s.connector.trace),
-        s.connector.reason && h('p.problem', s.connector.reason),
-        dropped(now) && h('p.problem', dropped(now), h('span.hint', s.degraded?.detail)),
-        [s, ...s.tasks].flatMap(one => one.warnings ?? []).map(warning => h('p.problem', warning)),
-        metrics(['Direction', s.type], ['Records', rate(now?.rate)], ['Tasks', count(s.tasks.length)],
-          s.type === 'sink' ? ['Lag', count(sum(all(now?.topics), 'lag'))] : ['Topics', count(all(now?.topics).length)]),
-        h('div.columns', card('Tasks', null, tasks(s.tasks)), card('Records per second', null, line('Records per second', rates))),
-        card('Settings', null, loaded(config, c => settings(Object.entries(c)))), log(),
-      ]),
+      heading(name, {within: ['Connectors', '#/connectors'], beside: s && badges(s), actions: s && actions(s, status.refresh)}),
+      loaded(status, summary), tabs('connector', name, tab, ['Overview', 'Dead letters', 'Log']), s && h('div.page', {key: tab}, view()),
     ];
   };
 }

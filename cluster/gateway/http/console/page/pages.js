@@ -29,7 +29,7 @@ export const sections = [
     list: async () => (await import('./groups.js')).groupsPage, detail: async () => (await import('./groups.js')).groupPage,
   },
   {
-    path: 'apps', title: 'Applications', group: 'Processing',
+    path: 'apps', title: 'Applications', group: 'Processing', styles: ['sql.css'],
     list: async () => (await import('./apps.js')).appsPage, detail: async () => (await import('./apps.js')).appPage,
   },
   {
@@ -37,7 +37,15 @@ export const sections = [
     list: async () => (await import('./actors.js')).actorTypesPage, detail: async () => (await import('./actors.js')).actorsPage,
   },
   {
-    path: 'connectors', title: 'Connectors', group: 'Processing',
+    path: 'sql', title: 'SQL', group: 'Processing', styles: ['sql.css'],
+    list: async () => (await import('./sql.js')).sqlPage,
+  },
+  {
+    path: 'queries', title: 'Queries', group: 'Processing', styles: ['sql.css'],
+    list: async () => (await import('./queries.js')).queriesPage, detail: async () => (await import('./queries.js')).queryPage,
+  },
+  {
+    path: 'connectors', title: 'Connectors', group: 'Processing', styles: ['connectors.css'],
     list: async () => (await import('./connectors.js')).connectorsPage, detail: async () => (await import('./connectors.js')).connectorPage,
   },
   {path: 'nodes', title: 'Nodes', group: 'Cluster', list: async () => (await import('./nodes.js')).nodesPage},

@@ -37,7 +37,7 @@ async function follow(hop, signal, budget, depth) {
   }
 }
 
-const stepView = step => h('li', h('span.name', step.node), badge(step.fate), h('code.faint', step.place),
+const stepView = step => h('li', h('span.name', step.label ?? step.node), badge(step.fate), h('code.faint', step.place),
   step.why && h('span.faint', step.why), step.released && h('span.faint', 'released by the timestamp of this record'));
 
 const hopView = hop => h('div.hop',
