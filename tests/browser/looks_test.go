@@ -137,6 +137,7 @@ func (b *tab) picture(name string, width int64, scheme string) {
 		b.t.Errorf("%s is wider than its window", name)
 	}
 	if *shots != "" {
+		eval[bool](b, "!void scrollTo(0, 0)")
 		picture, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
 		check(b.t, err)
 		check(b.t, os.WriteFile(filepath.Join(*shots, name+".png"), picture, 0o644))

@@ -32,6 +32,7 @@ type sizes struct {
 type measuredSizes struct {
 	logs map[record.ReplicaID]*measuredLog
 	next time.Time // before it, only new logs are measured
+	paid time.Time // when the pauses for all rounds so far end; in the past while rounds are cheap
 }
 
 type measuredLog struct {
@@ -83,7 +84,7 @@ func (l *Sampler) measureSizes(ctx context.Context) {
 
 // measureRound measures all new logs, and after the pause some of those that have changed, the least recently measured first.
 func (l *Sampler) measureRound(ctx context.Context, was *measuredSizes) *measuredSizes {
-	is, now := &measuredSizes{logs: make(map[record.ReplicaID]*measuredLog, len(was.logs)), next: was.next}, time.Now()
+	is, now := &measuredSizes{logs: make(map[record.ReplicaID]*measuredLog, len(was.logs)), next: was.next, paid: was.paid}, time.Now()
 	var stale []*segment.View
 	for _, r := range l.layouts.ofReplicas(l.c.Table(), l.c.Replicas()).replicas {
 		v := r.replica.View()
@@ -108,7 +109,9 @@ func (l *Sampler) measureRound(ctx context.Context, was *measuredSizes) *measure
 			break
 		}
 	}
-	is.next = time.Now().Add(min(max(sizingPause*time.Since(began), minSizingPause), sizeLifetime))
+	// The node saves up unused time, so that one round that a busy machine has delayed does not leave the sizes stale.
+	owed := min(max(was.paid.Sub(now), -sizeLifetime)+sizingPause*time.Since(began), sizeLifetime)
+	is.paid, is.next = now.Add(owed), now.Add(max(owed, minSizingPause))
 	return is
 }
 

@@ -49,20 +49,30 @@ function frame(titles, pairs, available) {
   };
 }
 
+/** @type {(a: number[], b: number[], t: number) => number[]} */
+const between = (a, b, t) => a.map((n, i) => n + (b[i] - n) * t);
+
+/**
+ * A point of a Bézier curve, by de Casteljau's algorithm.
+ * @type {(curve: number[][], t: number) => number[]}
+ */
+const onCurve = (curve, t) => curve.length === 1 ? curve[0] : onCurve(curve.slice(1).map((p, i) => between(curve[i], p, t)), t);
+
 /**
  * @param {GraphEdge} e
  * @param {Route} route
  * @param {Frame} frame
  */
 function edgeView(e, {from, to, points, turned}, {down, point}) {
-  const hops = points.slice(1).map((p, i) => [point(points[i], 1), point(p, -1)]);
-  // The label is at the end that fewer edges share.
-  const [start, end] = hops[from.after.length >= to.before.length ? hops.length - 1 : 0];
-  if (turned) hops.reverse().forEach(hop => hop.reverse());
-  const d = hops.map(([a, b], i) => {
-    const [x, y] = [(a[0] + b[0]) / 2, (a[1] + b[1]) / 2];
-    return `${i ? 'L' : 'M'}${a} C${down ? [a[0], y, b[0], y] : [x, a[1], x, b[1]]} ${b}`;
-  }).join(' ');
+  // An edge bends near the end that it shares with others, and has its label near the other end.
+  const fan = Math.sign(from.after.length - to.before.length), bend = 0.5 - 0.35 * fan;
+  const curves = points.slice(1).map((p, i) => {
+    const a = point(points[i], 1), b = point(p, -1), [x, y] = between(a, b, bend);
+    return down ? [a, [a[0], y], [b[0], y], b] : [a, [x, a[1]], [x, b[1]], b];
+  });
+  const [x, y] = onCurve(curves[fan < 0 ? 0 : curves.length - 1], 0.5 + 0.27 * fan);
+  if (turned) curves.reverse().forEach(curve => curve.reverse());
+  const d = curves.map(([start, ...rest], i) => `${i ? 'L' : 'M'}${start} C${rest}`).join(' ');
   const width = e.rate > 0 ? Math.min(2.5 + 1.6 * Math.log10(1 + e.rate), 12) : 1.5;
   const key = `${e.from}\n${e.to}`, tone = lagTone(e);
   const words = lagMs(e) >= 1000 ? [rate(e.rate), `lag ${lagTime(e)}`] : [rate(e.rate)];
@@ -70,7 +80,7 @@ function edgeView(e, {from, to, points, turned}, {down, point}) {
   return {
     line: h('g.edge', {key, class: `${e.rate > 0 ? 'moving' : ''} ${tone}`, style: {'--width': `${width.toFixed(1)}px`}},
       h('path.bed', {d}), h('path.stream', {d})),
-    label: h('g.label', {key, class: tone, transform: `translate(${(start[0] + end[0]) / 2} ${(start[1] + end[1] - tag.height) / 2})`},
+    label: h('g.label', {key, class: tone, transform: `translate(${x} ${y - tag.height / 2})`},
       h('rect', {...tag, x: -tag.width / 2, rx: 6}), words.map((word, i) => h('text', {y: 13 + 13 * i, class: i > 0 && 'lag'}, word))),
   };
 }

@@ -45,7 +45,8 @@ export function groupsPage(signal) {
   const list = table('Groups', g => g.name, [
     ['Name', 'name', g => link('group', g.name)], ['Kind', 'kind', null, 'minor'], ['State', stateOf, g => badge(stateOf(g))],
     ['Belongs to', 'owner', g => ownerOf(g.name)?.link ?? '–', 'minor'],
-    number('Members', 'members', count, true), number('Read', 'rate', n => n == null ? '–' : rate(n), true), lagColumn(),
+    ['Members', 'members', g => g.owner && !g.members ? '–' : count(g.members), 'number minor'],
+    number('Read', 'rate', n => n == null ? '–' : rate(n), true), lagColumn(),
   ], 'No group to show.');
   return () => [
     heading('Groups'),
@@ -185,10 +186,10 @@ export function groupPage(signal, name) {
   const view = g => {
     const {epoch, offsets, members, journal} = tables[g.kind] ??= tablesOf(g.kind);
     const now = live.state?.groups[name], owner = ownerOf(name);
-    const cards = [card('Offsets', null, offsets(g.offsets)), card('Members', null, members(g.assignments))];
+    const cards = [card('Offsets', null, offsets(g.offsets)), (!owner || g.members > 0) && card('Members', null, members(g.assignments))];
     return [
-      metrics(['Lag', lag(now ?? g)], ['Read', now ? rate(now.rate) : '–'], ['Members', count(g.members)],
-        owner ? ['Belongs to', owner.link] : [epoch, count(g.generation)]),
+      metrics(['Lag', lag(now ?? g)], ['Read', now ? rate(now.rate) : '–'],
+        ...owner ? [['Belongs to', owner.link]] : [['Members', count(g.members)], [epoch, count(g.generation)]]),
       charts(),
       card('Lag of each partition', legend(['sunken', 'not known'], ['calm', 'none'], ['heat', 'most']), loaded(history, heatMap)),
       g.kind === 'classic' ? h('div.columns', cards) : cards,

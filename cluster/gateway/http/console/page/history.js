@@ -28,13 +28,14 @@ const figures = {
 };
 
 /**
- * Draws one metric from the first step of which anything is known, so that a short history fills its chart too.
+ * Draws one metric from just before the first step of which anything is known, so that a short history fills its chart too.
  * @param {History} history
  * @param {Figure} figure
  */
 function draw({series, step_ms: step, until_ms: until, full}, {metric, title, format, ceiling}) {
   if (!series[metric]) return empty(full ? 'The history of this node has no room for more series.' : 'Measuring …');
-  const first = Math.min(...Object.values(series).map(values => values.findIndex(v => v >= 0)), series[metric].length - minPoints);
+  const known = Math.min(...Object.values(series).map(values => values.findIndex(v => v >= 0)));
+  const first = Math.max(Math.min(known - 1, series[metric].length - minPoints), 0);
   const values = series[metric].slice(first).map(v => v < 0 ? null : v);
   const x = values.map((_, i) => until - (values.length - i) * step);
   return chart(title, {x, series: [{name: title, values}], format, ceiling});

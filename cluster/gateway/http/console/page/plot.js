@@ -7,6 +7,8 @@ import {uPlot} from './lib/uplot.js';
 const height = 170;
 const palette = ['accent', 'app', 'heat', 'good', 'connector', 'group', 'warn', 'edge'];
 
+const decimalIncrements = Array.from({length: 28}, (_, i) => [1, 2, 5].map(digit => Number(`${digit}e${i - 9}`))).flat();
+
 /** @type {Map<unknown, number[]>} the distances between grid lines that are round in a format */
 const increments = new Map();
 increments.set(bytes, Array.from({length: 53}, (_, i) => 2 ** i));
@@ -69,7 +71,7 @@ function optionsOf(element, latest) {
     scales: {x: x.scale, y: {range: (_, min, max) => [Math.min(min, 0) * 1.1, Math.max(max * 1.1, ceiling) || 1]}},
     axes: [
       {...axis, ...x.axis, size: 26, space: 84, grid: {show: false}},
-      {...axis, size: 64, incrs: increments.get(format), values: (_, ticks) => ticks.map(signed)},
+      {...axis, size: 64, incrs: increments.get(format) ?? decimalIncrements, values: (_, ticks) => ticks.map(signed)},
     ],
     series: [{label: 'At', value: readout(x.text)}, ...series.map(({name}, i) => {
       const stroke = colour(palette[i % palette.length]);
