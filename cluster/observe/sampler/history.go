@@ -28,12 +28,16 @@ func (l *Sampler) recordHistory(ctx context.Context) {
 
 // History is the last hour of a topic, a group or another of live's kinds; the caller owns it. Error: the end of ctx.
 func (l *Sampler) History(ctx context.Context, kind, name string) (live.Series, error) {
-	if err := l.refreshHistory(ctx); err != nil {
-		return live.Series{}, err
+	read := func() live.Series {
+		l.hourMu.Lock()
+		defer l.hourMu.Unlock()
+		return l.hour.Of(kind, validName(name))
 	}
-	l.hourMu.Lock()
-	defer l.hourMu.Unlock()
-	return l.hour.Of(kind, validName(name)), nil
+	if s := read(); s.Full || s.Series["rate"] != nil || s.Series["cpu"] != nil {
+		return s, nil
+	}
+	err := l.refreshHistory(ctx) // what is new would otherwise have no rate for two steps
+	return read(), err
 }
 
 // refreshHistory takes a sample, unless the last is younger than cacheTime.

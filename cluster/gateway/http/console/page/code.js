@@ -9,7 +9,8 @@ const theme = EditorView.theme({
   '&': {border: '1px solid var(--control)', borderRadius: '7px', background: 'var(--card)', maxHeight: '60vh'},
   '&.cm-focused': {outline: '2px solid var(--accent)', outlineOffset: '-1px'},
   '.cm-scroller': {font: '13px/1.55 var(--mono)', borderRadius: '7px'},
-  '.cm-content': {minHeight: '130px', caretColor: 'var(--text)'},
+  '.cm-content, .cm-gutter': {minHeight: '130px'},
+  '.cm-content': {caretColor: 'var(--text)'},
   '.cm-gutters': {background: 'var(--sunken)', color: 'var(--faint)', border: 'none'},
   '.cm-placeholder': {color: 'var(--faint)'},
   // CodeMirror underlines with a data: image, which the content security policy blocks.

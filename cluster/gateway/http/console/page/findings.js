@@ -9,6 +9,15 @@ const stalled = (kind, consumers) => consumers.filter(one => one.lag_state === '
   .map(one => [link(kind, one.name), ` is stalled: records have waited for ${lagTime(one)}`]);
 
 /**
+ * Says what is wrong with an application, if anything.
+ * @param {import('./live.js').App} app
+ */
+export function appFailure({failed, state}) {
+  if (failed) return `${many(failed, 'task')} failed`;
+  return state === 'unknown' ? 'no instance responds' : state === 'failed' && 'failed';
+}
+
+/**
  * @param {import('./live.js').State} state
  * @returns {import('./dom.js').Child[]}
  */
@@ -19,7 +28,7 @@ export function findings(state) {
     ...all(state.members).filter(m => !m.up).map(m => `Node ${m.name} is down${m.gone_since_ms ? ` since ${clock(m.gone_since_ms)}` : ''}`),
     ...all(state.members).filter(m => m.up && m.error).map(m => `Node ${m.name} reports no metrics: ${m.error}`),
     damaged > 0 && `Damage in ${many(damaged, 'place')}: the console of each node lists its own`,
-    ...all(state.apps).filter(a => a.failed).map(a => [link('app', a.name), `: ${many(a.failed, 'task')} failed`]),
+    ...all(state.apps).filter(appFailure).map(a => [link('app', a.name), `: ${appFailure(a)}`]),
     ...all(state.connectors).filter(c => c.failed || /failed/i.test(c.state))
       .map(c => [link('connector', c.name), `: ${c.error ?? 'failed'}`]),
     ...all(state.apps).filter(dropped).map(a => [link('app', a.name), ` is degraded: ${dropped(a)}`]),

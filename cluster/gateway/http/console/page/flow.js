@@ -1,6 +1,7 @@
 // The start page: clients, topics, applications, groups and connectors as one graph.
 import {legend} from './chart.js';
 import {h} from './dom.js';
+import {appFailure} from './findings.js';
 import {bytes, count, cores, many, rate} from './format.js';
 import {graph} from './graph.js';
 import {historyCharts} from './history.js';
@@ -55,8 +56,8 @@ function flowOf(state, internal) {
   }
   for (const a of named(all(state.apps))) {
     const work = /paused/i.test(a.state) ? 'paused' : `${many(a.tasks, 'task')} · ${cores(a.cpu)}`;
-    const detail = a.failed ? `${many(a.failed, 'task')} failed` : a.degraded ? `degraded · ${work}` : work;
-    add(node('app', 'application', a, detail, a.failed), a.inputs, a.outputs);
+    const detail = appFailure(a) || (a.degraded ? `degraded · ${work}` : work);
+    add(node('app', a.job ? 'job' : 'application', a, detail, appFailure(a)), a.inputs, a.outputs);
   }
   for (const c of named(all(state.connectors))) {
     const [reads, writes] = c.type === 'sink' ? [c.topics] : [null, c.topics], failed = c.failed || /failed/i.test(c.state);

@@ -15,7 +15,7 @@ import {redraw} from './dom.js';
  * @typedef {Lagging & {kind: string, state: string, members: number, rate: number, owner?: string, topics: Record<string, Edge>}} Group
  * @typedef {Lagging & Degraded & {state: string, tasks: number, running: number, failed: number, rate: number, cpu: number,
  *   memory_bytes: number, disk_bytes: number, inputs: Record<string, Edge>, outputs: Record<string, Edge>,
- *   operators: Record<string, {in: number, out: number, records: number}>}} App
+ *   operators: Record<string, {in: number, out: number, records: number}>, job?: boolean, instances?: number}} App
  * @typedef {Lagging & Degraded & {type: string, class: string, state: string, tasks: number, failed: number, error?: string, rate: number,
  *   topics: Record<string, Edge>, warnings?: number}} Connector
  * @typedef {Record<string, {rate: number, bytes_rate: number}>} Transfers

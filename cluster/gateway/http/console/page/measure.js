@@ -2,10 +2,12 @@
 
 const ruler = /** @type {CanvasRenderingContext2D} */ (document.createElement('canvas').getContext('2d'));
 const family = getComputedStyle(document.body).fontFamily;
+let current = '';
 
 /** @type {(text: string, font: string) => number} */
 export function widthOf(text, font) {
-  ruler.font = `${font} ${family}`;
+  if (font !== current) ruler.font = `${font} ${family}`; // parsing it costs more than measuring
+  current = font;
   return ruler.measureText(text).width;
 }
 
