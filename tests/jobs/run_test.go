@@ -164,9 +164,14 @@ func (r *run) start(dir string, options ...string) job {
 	r.t.Helper()
 	path, err := jobProgram()
 	ok(r.t, err)
+	return r.startProgram(path, dir, options...)
+}
+
+func (r *run) startProgram(path, dir string, options ...string) job {
+	r.t.Helper()
 	cmd := exec.Command(path, append(options, "-address", r.address, "-app", r.app, "-dir", dir,
 		"-session", session.String(), fmt.Sprint("-exact=", r.exact))...)
-	_, err = cmd.StdinPipe() // open for as long as both processes live
+	_, err := cmd.StdinPipe() // open for as long as both processes live
 	ok(r.t, err)
 	j := job{harness.LaunchProgram(r.t, cmd), r.t, dir}
 	r.t.Cleanup(func() {

@@ -230,3 +230,28 @@ func FuzzMessages(f *testing.F) {
 		}
 	})
 }
+
+// Goal: a requested pause gets into the table, and reaches a new host; an old request does not undo a resume. Method: the leader is
+// shown the subscription with the request a second time, as for a frozen static member.
+func TestPauseIsInTheTable(t *testing.T) {
+	table := assign(1, bidOf(1, nil), bidOf(2, nil))[0].Share.Table
+	asks := func(m record.MemberID, paused bool) Bid {
+		b := bidOf(m, table)
+		b.Pause = &paused
+		return b
+	}
+	frozen := asks(1, true)
+	for i, step := range []struct {
+		bids func() []Bid
+		want bool
+	}{
+		{func() []Bid { return []Bid{bidOf(2, table)} }, true},
+		{func() []Bid { return []Bid{bidOf(3, nil), bidOf(2, table)} }, true},
+		{func() []Bid { return []Bid{asks(2, false)} }, false},
+		{func() []Bid { return []Bid{bidOf(2, table)} }, false},
+	} {
+		if table = assign(int32(i+2), append(step.bids(), frozen)...)[0].Share.Table; table.Paused != step.want {
+			t.Errorf("step %d: paused is %t", i, table.Paused)
+		}
+	}
+}

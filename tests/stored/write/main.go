@@ -26,7 +26,7 @@ const everything = "markers erasure access schemas sql connect streams transacti
 var features = map[string]string{
 	"tiered": "tiered",
 	"linked": "linked", "transactions": "transactions", "streams": "streams", "markers": "markers streams", "erasure": "erasure streams",
-	"shares": "shares",
+	"shares": "shares", "jobs": "jobs",
 	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect", "node": everything, "cluster": everything + " three",
 	"operations": "linked operations", "capture": "capture", "views": "views", "consumers": "consumers", "settings": "settings",
 }
@@ -100,7 +100,7 @@ func (c contents) config(dir, files string) cluster.Config {
 			config.GRPC = "127.0.0.1:0"
 		case "consumers":
 			config.Kafka = "127.0.0.1:0"
-		case "shares":
+		case "shares", "jobs":
 			config.Kafka = "127.0.0.1:0"
 		case "streams":
 			config.NATS = "127.0.0.1:0"
@@ -130,6 +130,8 @@ func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (st
 			err = beginHandover(ctx, m)
 		case "shares":
 			err = shareRecords(ctx, m)
+		case "jobs":
+			err = startJob(ctx, m, files)
 		case "markers":
 			err = mark(ctx, m, &w)
 		case "erasure":
