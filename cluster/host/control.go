@@ -72,7 +72,7 @@ func (c *control) stop(failure error) {
 	defer c.to.client.Close()
 	c.cancel()
 	c.work.Wait()
-	if !c.group.admitted.Load() || c.group.to.reporter.coordinator.Load() == noReports {
+	if !c.group.admitted.Load() || !c.group.to.reporter.everAccepted.Load() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), finalStatusTime)

@@ -38,9 +38,10 @@ type reporter struct {
 	number    uint64
 	read      logbuffer.Cursor
 
-	coordinator atomic.Int32           // whether it accepts reports, by its last response
-	ready       atomic.Pointer[[]byte] // the report that is waiting to be sent
-	lastWarning sync.Once
+	coordinator  atomic.Int32           // whether it accepts reports, by its last response
+	ready        atomic.Pointer[[]byte] // the report that is waiting to be sent
+	everAccepted atomic.Bool            // the cluster is Millstream
+	lastWarning  sync.Once
 }
 
 // Whether a coordinator accepts reports.
@@ -104,6 +105,7 @@ func (t *reporter) load(q *kmsg.HeartbeatRequest) (heard func(*kmsg.HeartbeatRes
 			if shown = acceptsReports; len(problem) > 0 {
 				t.lastWarning.Do(func() { t.log.Warn("the cluster does not take all reports", "app", t.app, "err", string(problem)) })
 			}
+			t.everAccepted.Store(true)
 			t.ready.CompareAndSwap(sent, nil)
 		})
 		t.coordinator.Store(shown)

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -26,6 +27,36 @@ func eachCounter(r *app.Report, visit func(counter, *int64)) {
 	micros := int64(r.Usage.CPUSeconds * 1e6)
 	visit(counter{kind: "cpu"}, &micros)
 	r.Usage.CPUSeconds = float64(micros) / 1e6
+}
+
+// sumCounts sets the counts of r to the sums of parts. Report.AddCounts would take quadratic time for parts with different names.
+func sumCounts(r *app.Report, parts []app.Report) {
+	var operators []app.Operator
+	var inputs, outputs []app.Traffic
+	sums := map[counter]int64{}
+	for _, part := range parts {
+		r.AddCounts(app.Report{Usage: part.Usage, Degraded: part.Degraded})
+		operators, inputs, outputs = append(operators, part.Operators...), append(inputs, part.Inputs...), append(outputs, part.Outputs...)
+		eachCounter(&part, func(c counter, n *int64) { sums[c] = min(sums[c]+*n, maxCount) })
+	}
+	topic := func(t app.Traffic) string { return t.Topic }
+	r.Operators = distinct(operators, maxOperators, func(o app.Operator) string { return o.Node })
+	r.Inputs, r.Outputs = distinct(inputs, maxTopics, topic), distinct(outputs, maxTopics, topic)
+	for _, list := range [][]app.Traffic{r.Inputs, r.Outputs} {
+		slices.SortFunc(list, func(a, b app.Traffic) int { return cmp.Compare(a.Topic, b.Topic) })
+	}
+	eachCounter(r, func(c counter, n *int64) { *n = sums[c] })
+}
+
+// distinct returns the first n items that have different names. It is never nil.
+func distinct[T any](all []T, n int, name func(T) string) []T {
+	some, seen := []T{}, map[string]bool{}
+	for _, item := range all {
+		if len(some) < n && !seen[name(item)] {
+			some, seen[name(item)] = append(some, item), true
+		}
+	}
+	return some
 }
 
 // freshUptime is the age up to which an instance's first status counts as recent work.

@@ -200,7 +200,7 @@ func (j *job) report(now time.Time, e entry, smooth bool) app.Report {
 	if r.Tasks = j.tasks(now); len(responsive) == 0 {
 		return r
 	}
-	r.Inputs, r.Outputs = []app.Traffic{}, []app.Traffic{}
+	var parts []app.Report
 	for i := range j.instances {
 		in := &j.instances[i]
 		if in.over(now) {
@@ -211,10 +211,9 @@ func (j *job) report(now time.Time, e entry, smooth bool) app.Report {
 			part = in.smooth.apply(now, part)
 		}
 		r.Paused = r.Paused || part.Paused && in.responsive(now)
-		r.AddCounts(part)
-		// Instances may differ, and merging different lists takes quadratic time.
-		r.Operators, r.Inputs, r.Outputs = first(r.Operators, maxOperators), first(r.Inputs, maxTopics), first(r.Outputs, maxTopics)
+		parts = append(parts, part)
 	}
+	sumCounts(&r, parts)
 	if r.Job = (&app.Job{State: app.Running, Instances: len(responsive)}); r.Paused {
 		r.Job.State = app.Paused
 	}

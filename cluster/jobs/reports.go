@@ -3,6 +3,8 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
@@ -22,6 +24,7 @@ const (
 const (
 	maxDescriptionBytes = 8 << 20
 	maxTraceBytes       = 512 << 10
+	maxAllTraceBytes    = 4 << 20 // of all jobs, as JSON; the traces of the node's own tasks are in the same message
 )
 
 func (s *Service) report(j *job, e entry, smooth bool) app.Report {
@@ -127,18 +130,27 @@ func (s *Service) Traces(ctx context.Context, q trace.Request) (all []trace.Resp
 			asked = append(asked, send(ctx, j, j.responsive(s.c.Now()), jobreport.Command{Trace: &q}, maxTraceBytes)...)
 		}
 	}
+	room := maxAllTraceBytes
 	for _, p := range asked {
 		reply, err := s.await(ctx, p)
-		t := reply.Trace
+		t := boundedTrace(reply.Trace)
+		text, _ := json.Marshal(t) // it has no floats
+		if len(text) > room {
+			err = fmt.Errorf("the traces of instance %d of job %q are too large", p.to.id, p.job)
+		}
 		if err != nil {
-			t = trace.Response{Error: err.Error()}
+			t, text = trace.Response{Error: shorten(err.Error(), maxNameBytes)}, nil
 		}
-		t.App, t.Instance, t.Newest = p.job, p.to.id, first(t.Newest, 2*trace.MaxRecent)
-		t.LeftMs = min(max(t.LeftMs, 0), trace.While.Milliseconds())
-		if r := t.Record; r != nil {
-			r.Steps, r.Stores, r.Outputs = orEmpty(first(r.Steps, maxOperators)), orEmpty(r.Stores), orEmpty(first(r.Outputs, maxOperators))
-		}
-		all = append(all, t)
+		t.App, t.Instance = p.job, p.to.id
+		all, room = append(all, t), room-len(text)
 	}
 	return all
+}
+
+func boundedTrace(t trace.Response) trace.Response {
+	t.Newest, t.LeftMs = first(t.Newest, 2*trace.MaxRecent), min(max(t.LeftMs, 0), trace.While.Milliseconds())
+	if r := t.Record; r != nil {
+		r.Steps, r.Stores, r.Outputs = orEmpty(r.Steps), orEmpty(r.Stores), orEmpty(r.Outputs)
+	}
+	return t
 }

@@ -17,12 +17,13 @@ import (
 
 // The limits of what a job sends.
 const (
-	maxElements  = 32 << 10 // of all arrays together: a decoded "{}" takes hundreds of bytes
-	maxDepth     = 32
-	maxTextBytes = 2000
-	maxNameBytes = 300 // of an operator
-	maxFloat     = 1e12
-	maxCount     = 1 << 53 // sums over all instances must not overflow
+	maxElements     = 32 << 10 // of all arrays together: a decoded "{}" takes hundreds of bytes
+	bytesPerElement = 48       // a message with a lower limit on its bytes may also have fewer elements
+	maxDepth        = 32
+	maxTextBytes    = 2000
+	maxNameBytes    = 300 // of an operator
+	maxFloat        = 1e12
+	maxCount        = 1 << 53 // sums over all instances must not overflow
 
 	maxTasks     = 20_000
 	maxTopics    = 512 // inputs, outputs and global tables each
@@ -35,7 +36,7 @@ func invalid(format string, args ...any) error {
 
 // decode reads JSON from a job. Afterwards every string is short and free of control characters, and every float is small.
 func decode(text []byte, maxBytes int, into any) error {
-	if len(text) > maxBytes || !fewElements(text) {
+	if len(text) > maxBytes || !fewElements(text, min(maxElements, maxBytes/bytesPerElement)) {
 		return fault.New(fault.RecordTooLarge, "a job's message of %d bytes is too large", len(text))
 	}
 	if err := json.Unmarshal(text, into); err != nil {
@@ -45,8 +46,8 @@ func decode(text []byte, maxBytes int, into any) error {
 	return nil
 }
 
-// fewElements reports whether valid JSON is within maxElements and maxDepth. It allocates nothing.
-func fewElements(text []byte) bool {
+// fewElements reports whether valid JSON has at most limit array elements, and is within maxDepth. It allocates nothing.
+func fewElements(text []byte, limit int) bool {
 	var inArray [maxDepth + 1]bool
 	depth, elements, quoted := 0, 0, false
 	for i := 0; i < len(text); i++ {
@@ -69,7 +70,7 @@ func fewElements(text []byte) bool {
 			elements++
 		}
 	}
-	return elements <= maxElements
+	return elements <= limit
 }
 
 // sanitize works by reflection, so that it also covers the fields that reports gain later.
@@ -184,7 +185,7 @@ func checkDrawing(name, form string, text []byte) ([]byte, error) {
 		}, text), nil
 	}
 	var g plan.GraphJSON
-	if err := decode(text, len(text), &g); err != nil {
+	if err := decode(text, maxDrawingBytes, &g); err != nil {
 		return nil, err
 	}
 	g.App = name

@@ -154,7 +154,7 @@ func TestElementsAreBounded(t *testing.T) {
 		`["\"` + strings.Repeat("[,", maxElements) + `"]`:             true,
 		strings.Repeat("[", maxDepth+1):                               false,
 	} {
-		if fewElements([]byte(text)) != want {
+		if fewElements([]byte(text), maxElements) != want {
 			t.Errorf("%.30s…: want %t", text, want)
 		}
 	}

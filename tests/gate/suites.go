@@ -361,7 +361,12 @@ func programSuites(z *sizes) []step {
 	}
 	const consoleAPI = "cluster/gateway/http/console/... cluster/gateway/http/api/... cluster/observe/live/... tests/browser"
 	return []step{
-		suite("jobs/programs", 140, tasks+"tests/jobs/...", slices.Concat(java, python), jobs("", names("MemberIsLost"))),
+		suite("jobs/programs", 140, tasks+"tests/jobs/...", slices.Concat(java, python),
+			jobs("", "^Test(MemberIsLost|Application.*|JobsOfTheLastRelease)$")),
+		suite("jobs/applications", 90, tasks+"cluster/jobs cluster/observe/... tests/jobs/...",
+			slices.Concat(java, []string{"clients/tools/4.4.0", "promtool"}), jobs("^TestApplication", "")),
+		suite("jobs/last-release", 60, "cluster/host/... cluster/jobs cluster/observe/jobreport", []string{"commit/" + release2},
+			jobs(names("JobsOfTheLastRelease"), "")),
 		suite("jobs/kafka", 30, "cluster/host/... cmd/millstream/load", java, goTest{packages: "./cluster/host/kafka ./cmd/millstream/load"}),
 		onlyFull(suite("jobs/lost-nodes", 0, "", nil, jobs(names("MemberIsLost"), "", "-lose-members"))),
 		suite("browser", 110, consoleAPI, []string{"modules/tests/browser", "chromium", "npm", "clients/axe"}, goTest{

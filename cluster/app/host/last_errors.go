@@ -27,7 +27,7 @@ func (o taskObserver) logRefused(e *plan.RecordError, d plan.Decision) {
 		outcome = app.OutcomeDeadLetter
 	}
 	o.life.errors.Add(app.TaskError{
-		AtMs: o.h.c.Now().UnixMilli(), Outcome: outcome, Operator: e.Node.Name, Message: e.Err.Error(),
+		AtMs: o.h.c.Now().UnixMilli(), Outcome: outcome, Operator: e.Node.Title(), Message: e.Err.Error(),
 		Topic: e.Topic, Partition: e.Partition, Offset: e.Offset,
 	})
 }

@@ -52,6 +52,7 @@ func (l *Sampler) part(ctx context.Context) *live.Part {
 func (l *Sampler) lagsPart(ctx context.Context) *live.Part {
 	p := &live.Part{}
 	p.Groups, _ = l.storedGroups(ctx)
+	l.addHosts(p.Groups)
 	p.Logs, _ = l.logs()
 	return p
 }

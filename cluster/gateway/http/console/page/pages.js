@@ -29,7 +29,7 @@ export const sections = [
     list: async () => (await import('./groups.js')).groupsPage, detail: async () => (await import('./groups.js')).groupPage,
   },
   {
-    path: 'apps', title: 'Applications', group: 'Processing', styles: ['sql.css'],
+    path: 'apps', title: 'Applications', group: 'Processing', styles: ['apps.css'], styles: ['sql.css'],
     list: async () => (await import('./apps.js')).appsPage, detail: async () => (await import('./apps.js')).appPage,
   },
   {

@@ -1,6 +1,6 @@
 // SQL queries: the persistent ones of the cluster, and the push queries of this node.
 import {path, query as parameters, watch} from './api.js';
-import {topologyView} from './apps.js';
+import {topologyView} from './app-topology.js';
 import {ask, confirm, confirmAction} from './dialog.js';
 import {h} from './dom.js';
 import {count, cut, many, rate} from './format.js';

@@ -5,11 +5,26 @@ import {count, moment} from './format.js';
 import {address, badge, button, card, empty, link, problem} from './parts.js';
 import {preview, payloadOf} from './payload.js';
 
+/** @import {Child, View} from './dom.js' */
+
+/**
+ * @typedef {{node: string, label?: string, fate: string, place: string, why?: string, released?: boolean}} Step
+ * @typedef {{app: string, state: string, why?: string, steps: Step[], outputs: Hop[]}} AppTrace
+ * @typedef {{topic: string, partition: string | number, offset: string | number, record?: any, apps?: AppTrace[], error?: unknown}} Hop
+ * @typedef {{partition: number, offset: number}} Place
+ */
+
 const maxHops = 8; // a topology may write to what it reads
 const maxRecords = 40;
 const maxTries = 60; // of half a second, while an application has not reached the record
 
-// follow fills a hop {topic, partition, offset} with its record and with the traces of the applications, as they arrive.
+/**
+ * Fills a hop with its record and with the traces of the applications, as they arrive.
+ * @param {Hop} hop
+ * @param {AbortSignal} signal
+ * @param {{left: number}} budget of records to follow
+ * @param {number} depth
+ */
 async function follow(hop, signal, budget, depth) {
   const {topic, partition, offset} = hop, onward = new Map();
   try {
@@ -17,7 +32,9 @@ async function follow(hop, signal, budget, depth) {
       if (record.offset === +offset) hop.record = record;
     }
     for (let tries = 0; tries < maxTries; tries++) {
-      ({applications: hop.apps} = await get(path`topics/${topic}/partitions/${partition}/records/${offset}/trace`, signal));
+      /** @type {{applications: AppTrace[]}} */
+      const traces = await get(path`topics/${topic}/partitions/${partition}/records/${offset}/trace`, signal);
+      hop.apps = traces.applications;
       for (const app of hop.apps) {
         app.outputs = app.outputs.map(output => {
           const id = `${output.topic} ${output.partition} ${output.offset}`;
@@ -37,9 +54,11 @@ async function follow(hop, signal, budget, depth) {
   }
 }
 
+/** @param {Step} step */
 const stepView = step => h('li', h('span.name', step.label ?? step.node), badge(step.fate), h('code.faint', step.place),
   step.why && h('span.faint', step.why), step.released && h('span.faint', 'released by the timestamp of this record'));
 
+/** @type {(hop: Hop) => Child} */
 const hopView = hop => h('div.hop',
   h('div.arrival',
     h('div', link('topic', hop.topic), h('a.faint', {href: address('topic', hop.topic, 'follow', hop.partition, hop.offset)},
@@ -51,21 +70,29 @@ const hopView = hop => h('div.hop',
     h('div', link('app', app.app), app.state !== 'done' && badge(app.state), app.why && h('span.faint', app.why)),
     app.steps.length > 0 && h('ol.steps', app.steps.map(stepView)), app.outputs.map(hopView))));
 
+/** @type {(signal: AbortSignal, topic: string, partition?: string, offset?: string) => View} */
 export function traceView(signal, topic, partition, offset) {
-  const hop = offset === undefined ? null : {topic, partition, offset};
-  let waiting = false, error = null;
+  /** @type {Hop | null} */
+  const hop = partition === undefined || offset === undefined ? null : {topic, partition, offset};
+  let waiting = false;
+  /** @type {unknown} */
+  let error = null;
   if (hop) follow(hop, signal, {left: maxRecords}, 0);
   const next = async () => {
     if (waiting) return;
     [waiting, error] = [true, null];
     redraw();
     try {
-      const at = path`topics/${topic}/trace`, idOf = r => `${r.partition}:${r.offset}`;
-      const before = new Set((await get(at, signal)).records.map(idOf));
+      const at = path`topics/${topic}/trace`, idOf = (/** @type {Place} */ r) => `${r.partition}:${r.offset}`;
+      /** @type {() => Promise<Place[]>} */
+      const traced = async () => (await get(at, signal)).records;
+      const before = new Set((await traced()).map(idOf));
       for (let tries = 0; !signal.aborted; tries++, await sleep(500)) {
         if (tries % 40 === 0) await send('POST', at);
-        const record = (await get(at, signal)).records.find(r => !before.has(idOf(r)));
-        if (record) return location.hash = address('topic', topic, 'follow', record.partition, record.offset);
+        const record = (await traced()).find(r => !before.has(idOf(r)));
+        if (!record) continue;
+        location.hash = address('topic', topic, 'follow', record.partition, record.offset);
+        return;
       }
     } catch (e) {
       [waiting, error] = [false, e];
