@@ -87,6 +87,7 @@ func pausedBy(ctx context.Context, cl *client.Client, topic string, total int) (
 	if err != nil {
 		return nil, err
 	}
+	apps = slices.DeleteFunc(apps, func(a app.Listing) bool { return a.Job != nil && a.Job.Instances == 0 }) // those are at rest
 	for _, a := range apps {
 		d, err := cl.DescribeApp(ctx, a.Name, false)
 		if fault.CodeOf(err) == fault.UnknownApp {
