@@ -52,8 +52,10 @@ func (m *Member) nodeAppStatus(name string) call.Status {
 	switch {
 	case len(placed.Hosts) == 0 && !m.apps.Runs(name):
 		return call.Stopped
-	case placed.Paused || m.apps.Paused(name):
+	case placed.Paused || m.apps.Paused(name) || m.workerApps.Paused(name):
 		return call.Paused
+	case m.workerApps.WaitsForWorker(name):
+		return call.Waiting
 	}
 	return call.Running
 }

@@ -81,7 +81,7 @@ func (m *Member) DrawApp(name, form string) (string, error) {
 // every row of the state stores. It blocks on the disk and on the application's group coordinator. Errors: fault.UnknownApp, the
 // coordinator's error, and the end of ctx.
 func (m *Member) DescribeApp(ctx context.Context, name string, countRows bool) (app.Description, error) {
-	return m.cluster.DescribeApp(ctx, localWho, name, countRows)
+	return m.port().DescribeApp(ctx, localWho, name, countRows)
 }
 
 // PauseApp makes the tasks of an application stop taking records and running punctuations; see ResumeApp. It returns when every
@@ -89,12 +89,12 @@ func (m *Member) DescribeApp(ctx context.Context, name string, countRows bool) (
 // committed, and the state stores can be read. A pause lasts as long as any node runs the application, also across crashes and
 // moves of tasks. Error: fault.UnknownApp.
 func (m *Member) PauseApp(ctx context.Context, name string) error {
-	return m.cluster.PauseApp(ctx, localWho, name, true)
+	return m.port().PauseApp(ctx, localWho, name, true)
 }
 
 // ResumeApp ends a pause; see PauseApp. It has no effect on an application that is not paused.
 func (m *Member) ResumeApp(ctx context.Context, name string) error {
-	return m.cluster.PauseApp(ctx, localWho, name, false)
+	return m.port().PauseApp(ctx, localWho, name, false)
 }
 
 // ResetApp deletes all state of an application: its repartition topics and changelogs, its state stores on all nodes, and its
@@ -104,7 +104,7 @@ func (m *Member) ResumeApp(ctx context.Context, name string) error {
 // with this one's. An error may leave a part undone: calling it again does the rest. Errors: fault.NonEmptyGroup if the
 // application runs, fault.UnknownApp if nothing of it is left, and the error of a part that failed.
 func (m *Member) ResetApp(ctx context.Context, name string, execute bool) (app.Reset, error) {
-	return m.cluster.ResetApp(ctx, localWho, name, execute)
+	return m.port().ResetApp(ctx, localWho, name, execute)
 }
 
 // SkipRecord makes an application skip one record that it cannot process: the record goes to the application's dead letter topic,

@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/actors/plain"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/relay"
+	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
 	"github.com/millstream-io/millstream/partition"
 	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
 )
@@ -18,7 +19,7 @@ import (
 // codecs lists the messages that actors of two nodes exchange. A number stands for one type for ever: 23 and 24 are retired.
 // Field names are wire format; testdata/promised_messages.txt pins them.
 func codecs(now func() time.Time) []actors.Codec {
-	return slices.Concat(relay.Codecs(now), connector.Codecs(now), fanout.Codecs(now), []actors.Codec{
+	return slices.Concat(relay.Codecs(now), connector.Codecs(now), fanout.Codecs(now), dispatch.Codecs(now), []actors.Codec{
 		plain.Message[partition.Dismissed](1, now),
 		plain.Message[partition.ChangeMembers](2, now),
 		plain.Message[partition.Reply](3, now),

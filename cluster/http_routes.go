@@ -64,7 +64,7 @@ func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() br
 	api.Mount(x, api.Options{
 		Registry: schemas, Filter: m.config.Filter, Decoder: m.config.Decode, Now: m.config.Now, Source: m.sampler,
 		Logs: requestAll(m.fanout, logsReport), Traces: requestAll(m.fanout, traceReport), Metrics: clusterMetrics(m.fanout, m.metrics),
-		AuditTopic: audit.Topic,
+		AuditTopic: audit.Topic, RemoveApp: m.removeApp,
 	})
 }
 

@@ -115,7 +115,7 @@ func (m *Member) openGRPC(l net.Listener) {
 	m.grpc.advertised = cmp.Or(m.config.AdvertisedGRPC, m.grpc.listens)
 	o := grpc.Options{
 		Logger: m.config.Logger, Now: m.config.Now, MemberBytes: m.inFlight, DrainTimeout: closeTimeout,
-		ReadBytes: m.config.RequestBytes / 4, Degraded: m.sampler.Degraded, Actors: m.calls,
+		ReadBytes: m.config.RequestBytes / 4, Degraded: m.sampler.Degraded, Actors: m.calls, Workers: m.workerApps,
 		Observer: m.metrics.GRPC(), Memberships: m.memberships, Ready: m.unready, Security: m.protection.forListener("grpc"),
 	}
 	m.serve(m.grpc, "grpc", func(ctx context.Context) error { return grpc.Serve(ctx, l, m.protection.guard(m.port()), o) })

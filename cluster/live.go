@@ -20,7 +20,7 @@ func samplerConfig(m *Member) sampler.Config {
 		Status: func() *live.Part {
 			d := m.Damage()
 			return &live.Part{
-				FreeBytes: m.store.Free(), Reasons: m.unhealthy(), Notes: m.notes(),
+				FreeBytes: m.store.Free(), Reasons: m.unhealthy(), Notes: m.notes(), Workers: m.workerApps.Local(),
 				Damaged: int64(len(d.Lost) + len(d.ReadOnly) + len(d.Ranges) + d.Unlisted),
 			}
 		},

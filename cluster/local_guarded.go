@@ -21,7 +21,7 @@ func (l local) port() broker.Port {
 	if l.as != nil {
 		return l.as.guarded
 	}
-	return l.m.cluster
+	return l.m.port()
 }
 
 func (l local) who() broker.Who {

@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/jobs"
 	"github.com/millstream-io/millstream/cluster/relay"
 	"github.com/millstream-io/millstream/cluster/remotelog"
+	"github.com/millstream-io/millstream/cluster/workerapps"
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/pool"
@@ -84,6 +85,7 @@ type Member struct {
 	table         atomic.Pointer[placement.Table]
 	news          tableNews
 	broker        *broker.Broker
+	clientPort    broker.Port      // cluster, with the applications of workers
 	cluster       broker.Inner     // leads to all members; the broker where there is one
 	fanout        *fanout.Registry // Offer a report at any time; AskAll members for theirs once the member is ready
 	client        *client.Client
@@ -91,6 +93,7 @@ type Member struct {
 	registry      *registry.Registry  // of schemas; nil: there is none
 	sql           *statements.Engine  // nil: there is none
 	connect       *worker.Worker      // nil: there is none
+	workerApps    *workerapps.Service // applications whose handlers run in workers
 	memberships   *subscription.Host  // of groups, for clients
 	instances     restproxy.Instances // the consumers of the REST proxy
 	inFlight      *budget.Bytes       // bytes of requests and answers, over all doors
@@ -279,6 +282,9 @@ func (m *Member) startBackgroundWork() error {
 	if err := m.startTiering(); err != nil {
 		return err
 	}
+	if err := m.workerApps.Start(m.workerAddress()); err != nil {
+		return err
+	}
 	m.startBackups()
 	m.jobService.Start()
 	m.sampler.Start(samplerConfig(m))
@@ -379,7 +385,7 @@ func (m *Member) shutdown() error {
 	m.backups.Close()
 	m.handOverAll()
 	m.postgres.drain() // before SQL stops, so that its clients are told to reconnect
-	awaitSQL, awaitConnect := m.stopSQL(), m.stopConnect()
+	awaitSQL, awaitConnect, awaitWorkerApps := m.stopSQL(), m.stopConnect(), m.workerApps.Stop()
 	faults := []error{m.closeDoors()}
 	m.protection.close()
 	m.tiering.Close()
@@ -392,6 +398,7 @@ func (m *Member) shutdown() error {
 	}
 	awaitSQL()
 	awaitConnect()
+	awaitWorkerApps()
 	m.instances.Close()
 	m.memberships.Close(closeTimeout)
 	faults = append(faults, m.clients.close())

@@ -136,7 +136,7 @@ func (m *Member) openActors(ctx context.Context) error {
 		Apps: m.apps, Runs: m.apps.Runs, Hosted: hostedGroups{m}, Damage: m.Damage, Traffic: m.traffic, Settle: m.settled,
 		LeaderOf: func(tp record.TopicPartition) (actors.Ref, bool) { return m.peers.leader(tp) },
 	})
-	if err := m.openRelay(); err != nil {
+	if err := errors.Join(m.openRelay(), m.openWorkerApps()); err != nil {
 		return err
 	}
 	port.Broker, port.Cluster = m.broker, m.cluster

@@ -53,4 +53,4 @@ func (m *Member) closeRelay() {
 
 // port is all that a gateway gets of the node: an interface that reaches every node. The Kafka gateway gets the local broker
 // instead, because its clients route their own requests.
-func (m *Member) port() broker.Port { return m.cluster }
+func (m *Member) port() broker.Port { return m.clientPort }

@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/app/trace"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/cluster/observe/sampler"
+	"github.com/millstream-io/millstream/cluster/workerapps"
 	"github.com/millstream-io/millstream/proto/promise"
 )
 
@@ -17,6 +19,7 @@ func TestWireFormatStays(t *testing.T) {
 	messages := []promise.Message{
 		promise.JSON[live.Part](sampler.LiveReport), promise.JSON[live.Actors](sampler.ActorsReport),
 		promise.JSON[trace.Request](traceReport + "-request"), promise.JSON[[]trace.Response](traceReport),
+		promise.JSON[[]app.NodeWorkers](workerapps.StatusReport),
 	}
 	for _, c := range codecs(promise.Now) {
 		m := promise.Message{Name: fmt.Sprint(c.Number), Type: c.Type, Encode: c.Encode, Decode: c.Decode}

@@ -52,6 +52,8 @@ type Snapshot struct {
 
 	// Apps are the applications that run here, with what was counted here.
 	Apps []app.Report
+	// Workers are the applications of workers, with those connected here.
+	Workers []app.NodeWorkers
 
 	// Lags are those of the groups that are coordinated here. No two have the same name.
 	Lags []Lag
@@ -159,7 +161,7 @@ func (c *snapshotCollector) Describe(to chan<- *prometheus.Desc) {
 	} {
 		to <- d
 	}
-	for _, d := range slices.Concat(healthMetrics, backupMetrics, connectMetrics, appmetrics.Collected, lagMetrics) {
+	for _, d := range slices.Concat(healthMetrics, backupMetrics, connectMetrics, appmetrics.Collected, workerMetrics, lagMetrics) {
 		to <- d
 	}
 }
@@ -200,6 +202,7 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	out.backups(s.Backups)
 	c.transactions.collect(out, s.NowMs)
 	c.apps.CollectApps(to, s.Apps)
+	out.workers(s.Workers)
 	out.lags(s.Lags)
 	for _, t := range s.Connectors {
 		out.connectorTask(t, s.NowMs)

@@ -55,7 +55,9 @@ func (g *Guard) DescribeApp(ctx context.Context, who broker.Who, name string, co
 	if err := g.authorization(who).need(access.Describe, application(name)); err != nil {
 		return app.Description{}, err
 	}
-	return g.port.DescribeApp(ctx, who, name, countRows)
+	d, err := g.port.DescribeApp(ctx, who, name, countRows)
+	d.Workers = g.authorization(who).redactFailures(d.Workers)
+	return d, err
 }
 
 // DrawApp needs Describe on the application.

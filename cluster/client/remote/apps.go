@@ -21,7 +21,7 @@ func (t *transport) ListApps(ctx context.Context) ([]app.Listing, error) {
 		return app.Listing{
 			Name: l.Name, State: l.State, Tasks: int(l.Tasks), Running: int(l.Running), Failed: int(l.Failed),
 			Usage:    app.Usage{CPUSeconds: l.CpuSeconds, MemoryBytes: l.MemoryBytes, DiskBytes: l.DiskBytes},
-			Degraded: degraded(l.Degraded), Job: jobOf(l.State, l.Job),
+			Degraded: degraded(l.Degraded), Workers: appWorkers(l.Workers), Job: jobOf(l.State, l.Job),
 		}
 	}), nil
 }
@@ -53,7 +53,7 @@ func (t *transport) DescribeApp(ctx context.Context, name string, countRows bool
 				Rows: s.Rows, Bytes: s.Bytes, Calendar: s.Calendar, Sliding: s.Sliding, GapMs: s.GapMs,
 			}
 		}),
-		Tasks: convert(a.Tasks, taskDetail), Job: jobOf(a.State, a.Job), Findings: findingsOf(a.Findings),
+		Tasks: convert(a.Tasks, taskDetail), Workers: appWorkers(a.Workers), Job: jobOf(a.State, a.Job), Findings: findingsOf(a.Findings),
 	}, nil
 }
 
@@ -172,12 +172,16 @@ func (t *transport) ResetApp(ctx context.Context, name string, execute bool) (ap
 	if err != nil {
 		return app.Reset{}, t.refusal(ctx, err)
 	}
+	return appReset(a), nil
+}
+
+func appReset(a *apiv1.ResetAppResponse) app.Reset {
 	return app.Reset{
 		App: a.Name, Done: a.Done, Topics: names(a.Topics), States: names(a.States),
 		Offsets: convert(a.Offsets, func(o *apiv1.AppOffset) app.Offset {
 			return app.Offset{Topic: o.Topic, Partition: record.Partition(o.Partition), Offset: record.Offset(o.Offset)}
 		}),
-	}, nil
+	}
 }
 
 // SkipRecord implements client.RecordSkipper.

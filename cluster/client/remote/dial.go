@@ -124,6 +124,7 @@ func open(addr string, o options) (*transport, error) {
 	t.conn, t.records, t.topics = conn, apiv1.NewRecordsClient(conn), apiv1.NewTopicsClient(conn)
 	t.groups, t.consumer = apiv1.NewGroupsClient(conn), apiv1.NewConsumerClient(conn)
 	t.settings, t.shares = apiv1.NewSettingsClient(conn), apiv1.NewShareGroupsClient(conn)
+	t.workers = apiv1.NewWorkersClient(conn)
 	t.apps, t.members, t.operations = apiv1.NewAppsClient(conn), apiv1.NewMembersClient(conn), apiv1.NewOperationsClient(conn)
 	t.txns, t.queues = apiv1.NewTransactionsClient(conn), apiv1.NewQueueClient(conn)
 	t.access, t.actors = apiv1.NewAccessClient(conn), apiv1.NewActorsClient(conn)

@@ -31,6 +31,7 @@ type transport struct {
 	groups     apiv1.GroupsClient
 	consumer   apiv1.ConsumerClient
 	apps       apiv1.AppsClient
+	workers    apiv1.WorkersClient
 	members    apiv1.MembersClient
 	operations apiv1.OperationsClient
 	txns       apiv1.TransactionsClient

@@ -30,7 +30,8 @@ func (s *apps) ListApps(ctx context.Context, _ *apiv1.ListAppsRequest) (*apiv1.L
 		out.Apps = append(out.Apps, &apiv1.ListedApp{
 			Name: a.Name, State: a.State, Tasks: int32(a.Tasks), Running: int32(a.Running), Failed: int32(a.Failed),
 			CpuSeconds: a.Usage.CPUSeconds, MemoryBytes: a.Usage.MemoryBytes, DiskBytes: a.Usage.DiskBytes, Degraded: degraded(a.Degraded),
-			Job: appJob(a.Job),
+			Workers: appWorkers(a.Workers),
+			Job:     appJob(a.Job),
 		})
 	}
 	return out, nil
@@ -46,7 +47,8 @@ func (s *apps) DescribeApp(ctx context.Context, r *apiv1.DescribeAppRequest) (*a
 	}
 	out := &apiv1.DescribeAppResponse{
 		Name: d.Name, State: d.State, LagRecords: d.LagRecords, RowsCounted: d.RowsCounted, Degraded: degraded(d.Degraded),
-		Job: appJob(d.Job),
+		Workers: appWorkers(d.Workers),
+		Job:     appJob(d.Job),
 	}
 	for _, f := range d.Findings {
 		out.Findings = append(out.Findings, &apiv1.AppFinding{Kind: f.Kind, Tasks: f.Tasks, Text: f.Text, Hint: f.Hint})
@@ -179,13 +181,17 @@ func (s *apps) ResetApp(ctx context.Context, r *apiv1.ResetAppRequest) (*apiv1.R
 	if err != nil {
 		return nil, err
 	}
+	return appReset(d), nil
+}
+
+func appReset(d app.Reset) *apiv1.ResetAppResponse {
 	out := &apiv1.ResetAppResponse{Name: d.App, Done: d.Done, Topics: d.Topics, States: d.States}
 	for _, o := range d.Offsets {
 		out.Offsets = append(out.Offsets, &apiv1.AppOffset{
 			Topic: o.Topic, Partition: int32(o.Partition), Offset: int64(o.Offset),
 		})
 	}
-	return out, nil
+	return out
 }
 
 // SkipRecord implements apiv1.AppsServer.

@@ -58,6 +58,7 @@ func (s *members) DescribeState(ctx context.Context, _ *apiv1.DescribeStateReque
 			out.Degraded = append(out.Degraded, &apiv1.DegradedEntry{Kind: e.Kind, Name: e.Name, Degraded: degraded(e.Degraded), Failed: e.Failed})
 		}
 	}
+	out.Checks = append(out.Checks, s.d.workerChecks(ctx)...)
 	return out, nil
 }
 

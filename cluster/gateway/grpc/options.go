@@ -45,6 +45,8 @@ type Options struct {
 	Memberships *subscription.Host
 	// Actors calls virtual actors; nil: the service is not offered.
 	Actors *calls.Service
+	// Workers serves the streams of workers; nil: the service is not offered.
+	Workers Workers
 	// Ready says why the member should get no traffic now; none means that it should, and nil that it always should. It may
 	// block until ctx ends. The health service answers with it.
 	Ready func(ctx context.Context) []string

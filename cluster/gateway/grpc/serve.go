@@ -111,6 +111,9 @@ func (d *door) server() (*rpc.Server, *health) {
 		apiv1.RegisterConsumerServer(s, &consumer{d: d})
 	}
 	apiv1.RegisterJobsServer(s, &jobs{d: d})
+	if d.o.Workers != nil {
+		apiv1.RegisterWorkersServer(s, &workers{d: d})
+	}
 	apiv1.RegisterAppsServer(s, &apps{d: d})
 	apiv1.RegisterRowsServer(s, &rows{d: d})
 	if d.o.Actors != nil {

@@ -25,6 +25,8 @@ type Part struct {
 	// Of the whole process. Older builds send neither.
 	CPUSeconds  float64 `json:"cpu_seconds,omitempty"`
 	MemoryBytes int64   `json:"memory_bytes,omitempty"`
+
+	Workers []app.NodeWorkers `json:"workers,omitempty"`
 }
 
 // Log lists the partitions of a topic that a node leads, ascending: partition, log start offset and high watermark.

@@ -20,7 +20,7 @@ func (s *shell) appCommand() *urfave.Command {
 			s.appPauseCommand("pause", "have the tasks take no more records; their stores can be read",
 				(*client.Client).PauseApp),
 			s.appPauseCommand("resume", "end a pause", (*client.Client).ResumeApp),
-			s.appSkipCommand(), s.appForgetCommand(), s.appResetCommand(), s.appQueryCommand(),
+			s.appSkipCommand(), s.appForgetCommand(), s.appResetCommand(), s.appRemoveCommand(), s.appQueryCommand(),
 		},
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 	}
@@ -72,8 +72,9 @@ func smallVolume(bytes int64) string {
 func (s *shell) appPauseCommand(name, usage string, do func(*client.Client, context.Context, string) error) *urfave.Command {
 	return &urfave.Command{
 		Name: name, Usage: usage, ArgsUsage: "NAME",
-		Description: "A pause ends with the run of the application at the latest: it is not kept over a restart.",
-		Flags:       []urfave.Flag{addrFlag(), timeoutFlag()},
+		Description: "A pause ends with the run of the application at the latest: it is not kept over a restart.\n" +
+			"An application of workers stays paused until it is resumed, which also retries its blocked actors.",
+		Flags: []urfave.Flag{addrFlag(), timeoutFlag()},
 		Action: func(c *urfave.Context) error {
 			of, err := oneArgument(c, "NAME")
 			if err != nil {

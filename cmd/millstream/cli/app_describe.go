@@ -67,7 +67,7 @@ func (s *shell) showApp(d app.Description, g plan.GraphJSON) error {
 	for _, t := range d.Tasks {
 		late, skipped, unmatched, misplaced = late+t.Late, skipped+t.Skipped, unmatched+t.Unmatched, misplaced+t.Misplaced
 	}
-	more := jobLines(d.Job)
+	more := jobLines(d.Job) + workersSummary(d.Workers)
 	if unmatched > 0 {
 		more += fmt.Sprintf("unmatched   %s found no row in a join\n", count(unmatched, "record"))
 	}
@@ -88,8 +88,8 @@ func (s *shell) showApp(d app.Description, g plan.GraphJSON) error {
 		"application %s\nstate       %s\ntasks       %d\nlag         %s\nlate        %s\nskipped     %s\n%s",
 		d.Name, d.State, len(d.Tasks), count(d.LagRecords, "record"), count(late, "record"), count(skipped, "record"), more)
 	for _, l := range []listing{
-		findingsListing(d.Findings), hostsListing(d), subs, operatorsListing(g), storesListing(d), tasksListing(d.Tasks),
-		loadListing(d.Tasks), timesListing(d.Tasks), errorsListing(d.Tasks),
+		findingsListing(d.Findings), workersListing(d.Workers), hostsListing(d), subs, operatorsListing(g), storesListing(d),
+		tasksListing(d.Tasks), loadListing(d.Tasks), timesListing(d.Tasks), errorsListing(d.Tasks),
 	} {
 		if err != nil {
 			return err
@@ -100,6 +100,9 @@ func (s *shell) showApp(d app.Description, g plan.GraphJSON) error {
 		if _, err = fmt.Fprintln(s.Stdout); err == nil {
 			err = s.show("table", l)
 		}
+	}
+	if err == nil {
+		_, err = fmt.Fprint(s.Stdout, workerFailures(d))
 	}
 	return err
 }

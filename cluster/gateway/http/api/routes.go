@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
@@ -41,6 +42,8 @@ type Options struct {
 	Decoder readable.Compiler
 	// Filter compiles the filter of a search, as expression.Filter does; nil rejects filters.
 	Filter func(source string) (match func(*connect.Record) (bool, error), err error)
+	// RemoveApp removes an application of workers, and checks the ACLs itself.
+	RemoveApp func(ctx context.Context, who broker.Who, name string, deleteState bool) (app.Reset, error)
 	// Now is the node's clock.
 	Now func() time.Time
 
@@ -102,6 +105,7 @@ func Mount(d *router.Router, o Options) {
 
 		"GET /api/v1/apps":               r.route(call.listApps),
 		"GET /api/v1/apps/{app}":         r.route(call.showApp, "rows"),
+		"DELETE /api/v1/apps/{app}":      r.route(call.removeApp, "state"),
 		"POST /api/v1/apps/{app}/pause":  r.route(func(c call) error { return c.pauseApp(true) }),
 		"POST /api/v1/apps/{app}/resume": r.route(func(c call) error { return c.pauseApp(false) }),
 		"POST /api/v1/apps/{app}/reset":  r.route(call.resetApp),

@@ -1,0 +1,34 @@
+package live
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/app"
+)
+
+// addWorkers adds the state, CPU and memory of workers to their applications, and their problems to the health notes.
+func addWorkers(is *State, reporting []*rates) {
+	sums := map[string]app.NodeWorkers{}
+	for _, r := range reporting {
+		for _, part := range r.part.Workers {
+			sums[part.App] = sums[part.App].Plus(part)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(sums)) {
+		sum := sums[name]
+		a, known := is.Apps[name]
+		state := sum.State(a.State)
+		if !known {
+			a = newApp()
+		}
+		a.State = state
+		for _, w := range sum.Connected {
+			a.CPU, a.MemoryBytes = add(a.CPU, w.CPUCores), a.MemoryBytes+w.MemoryBytes
+		}
+		is.Apps[name] = a
+		if problem := sum.Problem(); problem != "" {
+			is.Health.Notes = append(is.Health.Notes, "application "+name+": "+problem)
+		}
+	}
+}

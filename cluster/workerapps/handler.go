@@ -1,0 +1,116 @@
+package workerapps
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
+	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/actor/batch"
+)
+
+// handler connects the tasks of one actor type with the workers.
+type handler struct {
+	program *program
+	of      actorType
+}
+
+// handle implements batch.Handler. The task delivers again whatever the results leave unhandled.
+func (h *handler) handle(ctx context.Context, b *batch.Batch) ([]batch.Result, error) {
+	a, results := h.program.app, make([]batch.Result, len(b.Actors))
+	r := a.s.revision(a.name)
+	if r == nil || r.program != h.program || r.held != nil || r.Paused {
+		for i := range results {
+			results[i].Wait = recheckDelay
+		}
+		return results, nil
+	}
+	var s selection
+	a.withLedger(func(l *ledger) { s = l.start(time.Now(), b) })
+	defer a.withLedger(func(l *ledger) { l.end(time.Now(), b, s) })
+	for _, i := range s.blocked {
+		results[i].Wait = recheckDelay
+	}
+	if s.messages == 0 {
+		return results, nil
+	}
+	request := dispatch.Request{Generation: r.Generation, Timeout: h.of.timeout(), Alone: s.alone, Batch: encodeBatch(b, s)}
+	switch response := a.s.dispatcher.Run(ctx, r.stale, request); {
+	case response.Lost != "":
+		results[s.picks[0].actor].Err = h.workerLost(r, b, s, response.Lost)
+	case response.Result != nil:
+		a.withLedger(func(l *ledger) { l.succeeded(b, s, response.Took, request.Timeout) })
+		parts, err := dispatch.CheckResult(request.Batch, response.Result)
+		if err != nil {
+			return nil, err
+		}
+		outputs := map[string]error{}
+		for i, p := range s.picks {
+			results[p.actor] = r.actorResult(ctx, b, &b.Actors[p.actor], parts[i], outputs)
+		}
+	}
+	return results, nil
+}
+
+func (a *application) withLedger(use func(*ledger)) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	use(&a.ledger)
+}
+
+// workerLost returns the error of the first message, once the loss is blamed on it. Until then the loss is only shown in the status.
+func (h *handler) workerLost(r *revision, b *batch.Batch, s selection, how string) (err error) {
+	first := b.Actors[s.picks[0].actor].Messages[0]
+	e := r.newError(workerLostType, how+"; it had this message")
+	if s.messages > 1 {
+		e.text = fmt.Sprintf("%s and %d more", e.text, s.messages-1)
+	}
+	r.app.withLedger(func(l *ledger) {
+		if l.round == r.round() && l.lost(b, s) {
+			e.text = fmt.Sprintf("%d workers were lost with this message, the last ones with no other; %s", failAfter, how)
+			err = topology.Permanent(e)
+			return
+		}
+		l.note(h.failure(e, positionOf(b, first), &first.Message))
+	})
+	return err
+}
+
+// actorResult translates an actor's part of a result. outputs caches the checks of topics.
+func (r *revision) actorResult(
+	ctx context.Context, b *batch.Batch, a *batch.Actor, part dispatch.ActorResult, outputs map[string]error,
+) (result batch.Result) {
+	for _, e := range part.Effects {
+		if e.Kind != apiv1.WorkEffectKind_WORK_EFFECT_KIND_EMIT {
+			continue
+		}
+		err, checked := outputs[e.Name]
+		if !checked {
+			err = r.checkOutput(ctx, e.Name)
+			outputs[e.Name] = err
+		}
+		switch index := int(e.Message) - part.First; {
+		case err == nil:
+		case ctx.Err() != nil || fault.CodeOf(err).Retryable():
+			r.app.s.ports.Logger.Warn("output topic is not ready", "app", r.app.name, "topic", e.Name, "err", err)
+			return batch.Result{Wait: recheckDelay}
+		case index > 0: // the state includes this message, so the earlier ones must run again without it
+			r.app.withLedger(func(l *ledger) { l.isolate(positionOf(b, a.Messages[index])) })
+			return batch.Result{}
+		default:
+			return batch.Result{Err: topology.Permanent(r.newError(effectRefusedType, err.Error()))}
+		}
+	}
+	result.Steps = decodeSteps(part)
+	if result.Changed = part.Handled > 0 && !bytes.Equal(part.State, a.State); result.Changed && len(part.State) > 0 {
+		result.State = part.State
+	}
+	if part.Failure != nil {
+		result.Err = r.exception(part.Failure, a.Messages[part.Handled])
+	}
+	return result
+}

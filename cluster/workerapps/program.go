@@ -1,0 +1,59 @@
+package workerapps
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/actor/batch"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
+)
+
+// batchesPerTask lets a task prepare and apply batches while workers have others.
+const batchesPerTask = 4
+
+// program is the topology of a set of actor types. It is immutable.
+type program struct {
+	app             *application
+	topology        *topology.Topology
+	inputs, outputs []string // declared, sorted
+	internal        []string // mailboxes, replies and changelogs, sorted
+}
+
+func compile(a *application, types []actorType) (*program, error) {
+	p, b := &program{app: a}, topology.NewBuilder(a.name, topology.ExactlyOnce())
+	var names []string
+	for _, t := range types {
+		names = append(names, t.Name)
+	}
+	inputs := map[string]topology.Stream[string, []byte]{}
+	for i, t := range types {
+		b.Place(t.Name, i+1)
+		h := &handler{p, t}
+		actors := batch.Define(b, batch.Config{
+			Type: t.Name, StateFormat: t.StateFormat, Partitions: t.Partitions, Handle: h.handle, OnError: h.onError,
+			Asks: names, Emits: t.Outputs, EmitsAny: true, ExpireAfter: time.Duration(t.ExpireAfterMs) * time.Millisecond,
+			InFlight: batchesPerTask, BatchMessages: t.MaxBatch, Attempts: t.Attempts, Timeout: batch.NoTimeout,
+		})
+		for _, topic := range t.Inputs {
+			if _, read := inputs[topic]; !read {
+				inputs[topic] = topology.From(b, topology.NewTopic(topic, serde.String, serde.Bytes))
+			}
+			batch.Feed(actors, inputs[topic], serde.Bytes)
+		}
+		p.inputs, p.outputs = append(p.inputs, t.Inputs...), append(p.outputs, t.Outputs...)
+		p.internal = append(p.internal, mailbox.Topic(a.name, t.Name), mailbox.RepliesTopic(a.name, t.Name))
+	}
+	var err error
+	if p.topology, err = b.Build(); err != nil {
+		return nil, invalid("application %q: %v", a.name, err)
+	}
+	for _, s := range p.topology.Graph().Stores {
+		p.internal = append(p.internal, s.Changelog)
+	}
+	p.inputs, p.outputs, p.internal = sortedSet(p.inputs), sortedSet(p.outputs), sortedSet(p.internal)
+	return p, nil
+}
+
+func (p *program) declaredTopics() []string { return sortedSet(slices.Concat(p.inputs, p.outputs)) }
