@@ -65,6 +65,8 @@ func (l *Sampler) sampleHistory(ctx context.Context, _ *struct{}) {
 	l.hourMu.Lock()
 	l.hour.Note(s)
 	l.hourMu.Unlock()
+	stored, _ := l.storedGroups(soon) // as in lagsPart: the metrics must not depend on which sample was the last
+	parts[0] = &live.Part{Logs: parts[0].Logs, Groups: stored}
 	note := func(_ context.Context, h *live.History) { h.Note(s.AtMs, s.Topics, parts) }
 	_ = l.lags.use(ctx, note, func(*live.History) bool { return true }) // the caller sees the end of ctx too
 }
