@@ -62,8 +62,8 @@ const mostMarkBytes = wholeBytes
 func (d *DB) write(version uint64, rows []state.StateRow, mark []byte) error {
 	b := &d.batch
 	b.begin(d, version, len(rows))
-	for _, r := range rows {
-		if err := d.put(b, r); err != nil {
+	for _, at := range writeOrder(rows) {
+		if err := d.put(b, rows[at.index]); err != nil {
 			return errors.Join(err, b.wait())
 		}
 	}

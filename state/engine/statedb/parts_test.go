@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/millstream-io/millstream/state"
 )
 
 // Goal: the cache answers with what was put last, or not at all, stays within its bytes, and gives them back. Method:
@@ -14,6 +16,7 @@ func TestRowCache(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))
 	c, model := newRowCache(), map[string][]byte{}
+	c.first -= 100 * segmentPlaces // so that the places wrap around
 	hits, most := 0, 1<<20
 	c.resize(most)
 	for i := range 200_000 {
@@ -22,17 +25,21 @@ func TestRowCache(t *testing.T) {
 			most = rng.IntN(1 << 20)
 			c.resize(most)
 		}
+		write := c.put
+		if i%4 == 0 {
+			write = c.replace
+		}
 		switch rng.IntN(3) {
 		case 0:
 			value := bytes.Repeat([]byte{byte(i)}, rng.IntN(400))
 			if rng.IntN(500) == 0 {
 				value = make([]byte, mostCachedRow)
 			}
-			c.put(key, value, true)
+			write(key, value, true)
 			model[string(key)] = value
 		case 1:
 			if rng.IntN(5) == 0 {
-				c.put(key, nil, false)
+				write(key, nil, false)
 				delete(model, string(key))
 			}
 		}
@@ -73,6 +80,37 @@ func TestRowCacheKeepsWhatIsUsed(t *testing.T) {
 	}
 	if _, _, known := c.get([]byte("unused")); known {
 		t.Error("what nobody asked for is still there")
+	}
+}
+
+// Goal: rows that fit stay, however often others change. Method: many times the cache's size in updates.
+func TestRowCacheUpdatesInPlace(t *testing.T) {
+	t.Parallel()
+	c := newRowCache()
+	c.resize(8 * segmentBytes)
+	c.put([]byte("quiet"), []byte("v"), true)
+	c.put([]byte("busy"), nil, false)
+	for i := range 50_000 {
+		c.replace([]byte("busy"), fmt.Append(nil, i), true)
+	}
+	_, _, known := c.get([]byte("quiet"))
+	if v, _, _ := c.get([]byte("busy")); !known || string(v) != "49999" {
+		t.Errorf("quiet is known: %v; busy is %q", known, v)
+	}
+}
+
+// Goal: of two rows with one key, the later is written later. Method: enough rows to be sorted, with short and long keys.
+func TestWriteOrderIsStable(t *testing.T) {
+	t.Parallel()
+	rows := make([]state.StateRow, 3*transactionRows)
+	for i := range rows {
+		rows[i].Key = fmt.Appendf(nil, "%*d", i%12, i%50)
+	}
+	order := writeOrder(rows)
+	for i, next := range order[1:] {
+		if c := bytes.Compare(rows[order[i].index].Key, rows[next.index].Key); c > 0 || c == 0 && order[i].index >= next.index {
+			t.Fatalf("row %d comes before row %d", order[i].index, next.index)
+		}
 	}
 }
 
