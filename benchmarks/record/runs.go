@@ -46,6 +46,7 @@ var runs = []run{
 	{"groups", "groups", nil},
 	{"nexmark", "nexmark", nil},
 	{"eventtime", "eventtime", []string{"-n", "3"}},
+	{"actors", "actors", []string{"-n", "3"}},
 }
 
 // run runs what is asked for. start runs one program and writes its output.

@@ -128,6 +128,9 @@ func simulationSuites(z *sizes) []step {
 			goTest{packages: "./partition/placement", run: "^TestBalancerComesToRest$",
 				args: []string{"-balance-seeds=" + z.count("BALANCE_SEEDS", 300, 5000)}},
 			inFakeTime(goTest{run: "^TestQuietHour$"})),
+		suite("sim/actors", 20, "topology/...", nil, goTest{
+			packages: "./topology/actor", run: "^TestRandom", args: []string{first, "-seeds=" + z.count("ACTOR_SEEDS", 100, 3000)},
+		}),
 		suite("sim/lease", 20, "partition/placement/... actors/controller", nil, goTest{
 			packages: "./partition/placement/lease", run: "^TestSeeds$", args: []string{first, "-seeds=" + z.count("LEASE_SEEDS", 500, 10_000)},
 		}),
@@ -223,6 +226,7 @@ func actorCallSuites(z *sizes) []step {
 	return []step{
 		suite("actors/calls", 50, folders+gateways+"tests/calls tests/counter", java,
 			goTest{packages: "./tests/calls"}, goTest{packages: "./tests/security", run: names("ActorCalls")}),
+		suite("actors/operations", 20, folders+tasks+"tests/actorops", nil, goTest{packages: "./tests/actorops"}),
 		suite("actors/bank-nodes", 50, folders+tasks+"tests/bank", nil, bank("Nodes")),
 		suite("actors/bank-jobs", 90, folders+tasks+"tests/bank", java, bank("JobOn")),
 	}

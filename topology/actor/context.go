@@ -54,7 +54,7 @@ func (c *Context[S, M, R]) Reply(reply R) {
 	}
 }
 
-// SetTimer delivers a message to this actor after a time on the wall clock, and at least a millisecond. It replaces a timer of the
+// SetTimer delivers a message to this actor at Now plus after, and no sooner than in a millisecond. It replaces a timer of the
 // same name, even one that is already due.
 func (c *Context[S, M, R]) SetTimer(name string, after time.Duration, message M) {
 	c.SetTimerAt(name, c.now.Add(after), message)

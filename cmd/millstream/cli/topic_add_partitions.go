@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
 )
 
 func (s *shell) topicAddPartitionsCommand() *urfave.Command {
@@ -111,7 +112,8 @@ func keepsBy(d app.Description, topic string, total int) bool {
 		return slices.Contains(sub.Inputs, topic) && total > sub.Tasks && (slices.ContainsFunc(d.Stores, func(st app.Store) bool {
 			return st.Sub == sub.ID && st.Changelog != ""
 		}) || slices.ContainsFunc(sub.Outputs, func(out string) bool {
-			return strings.HasPrefix(out, d.Name+"-") && strings.HasSuffix(out, "-repartition")
+			_, _, keepsCount := mailbox.ParseTopic(out)
+			return !keepsCount && strings.HasPrefix(out, d.Name+"-") && strings.HasSuffix(out, "-repartition")
 		}))
 	})
 }

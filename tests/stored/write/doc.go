@@ -13,6 +13,7 @@
 // file. operations: a node that was recovered from a cluster of three, with balancer settings. capture: a source with a warning
 // for one table, and a snapshot request for another. views: queries with stored plans, and state of each kind of operator.
 // settings: group settings and cluster-wide defaults.
+// actors: virtual actors with timers, a request id, and unfinished messages.
 //
 // A release gets all features at once: the argument node writes them on one node, and cluster on three.
 package main

@@ -26,7 +26,7 @@ const everything = "markers erasure access schemas sql connect streams transacti
 var features = map[string]string{
 	"tiered": "tiered",
 	"linked": "linked", "transactions": "transactions", "streams": "streams", "markers": "markers streams", "erasure": "erasure streams",
-	"shares": "shares", "jobs": "jobs",
+	"shares": "shares", "jobs": "jobs", "actors": "actors",
 	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect", "node": everything, "cluster": everything + " three",
 	"operations": "linked operations", "capture": "capture", "views": "views", "consumers": "consumers", "settings": "settings",
 }
@@ -132,6 +132,8 @@ func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (st
 			err = shareRecords(ctx, m)
 		case "jobs":
 			err = startJob(ctx, m, files)
+		case "actors":
+			err = leaveActors(ctx, m)
 		case "markers":
 			err = mark(ctx, m, &w)
 		case "erasure":
