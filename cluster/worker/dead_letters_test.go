@@ -128,3 +128,21 @@ func TestResendPermissions(t *testing.T) {
 		w.equal(ann.resend("out", report.Resend{}).Targets, "[{n 1 [{connector out}] 1}]")
 	})
 }
+
+// Goal: more dead letters than one request takes are all sent, once each. Method: 10,001 of them, and requests until none is left.
+func TestResendInParts(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const n = 10_001
+		w.far.last.Store(n)
+		w.create("in", "class=numbers topic=n say=x value.converter=string")
+		w.create("out", "class=list topics=n value.converter=json")
+		w.becomes(func() any { return w.status("out").Degraded.Records }, fmt.Sprint(n))
+		w.ok(w.api().Pause(w.ctx, w.who, "out"))
+		w.is("out", "PAUSED PAUSED")
+		for _, want := range []string{"10000 true", "1 false", "0 false"} {
+			done := w.resend("out", report.Resend{Execute: true})
+			w.equal(fmt.Sprint(len(done.Offsets), done.More), want)
+		}
+		w.equal(len(w.records("n")), fmt.Sprint(2*n))
+	})
+}

@@ -177,3 +177,24 @@ func TestSQLAndConnectorsOfAUser(t *testing.T) {
 		b.sees("main :is(.problem, .empty)", text)
 	}
 }
+
+// Goal: every plugin of the binary has a form, and a pasted configuration keeps its numbers. Method: open each; none is submitted.
+func TestConnectorFormOfEachPlugin(t *testing.T) {
+	b := openTab(startBrowser(t), t, harness.StartServer(t, t.TempDir()).HTTP())
+	b.visit("connectors?new")
+	b.sees(".plugins", "postgres-cdc")
+	for _, plugin := range eval[[]string](b, "[...document.querySelectorAll('.plugins strong')].map(e => e.textContent)") {
+		b.visit("connectors?new=" + plugin)
+		b.sees(".card:has(.setting) h2", plugin)
+		b.lacks(".problem, [aria-invalid]")
+	}
+	b.visit("connectors?new=generator")
+	b.press("Edit as JSON")
+	b.fill("Settings", `{"name": "n", "config": {"seed": 9007199254740993, "topik": "t 1"}}`)
+	b.press("Apply")
+	b.sees(".setting:has([name=topik]) .error", "did you mean topic?")
+	b.await("document.querySelector('[name=seed]').value === '9007199254740993'")
+	b.press("Cancel")
+	b.press("Discard changes")
+	b.sees("h1", "Connectors")
+}

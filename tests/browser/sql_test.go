@@ -26,7 +26,17 @@ var _ = addSights("sql",
 		b.runSQL("SELECT kind, count(*), sum(amount), " + syntax.QuoteString(markup) + " AS note\nFROM orders GROUP BY kind EMIT CHANGES;")
 		b.sees(".sql-step td", markup)
 	}},
-	sight{"sql-chart", "sql", func(b *tab) { b.press("Chart"); b.await("document.querySelector('.plot canvas')") }},
+	sight{"sql-chart", "sql", func(b *tab) {
+		b.runSQL("SELECT * FROM revenue EMIT CHANGES;")
+		b.press("Chart")
+		b.await("document.querySelector('.plot canvas')")
+	}},
+	sight{"sql-lines", "sql", func(b *tab) {
+		b.runSQL("SELECT ROWTIME, kind, amount FROM orders EMIT CHANGES LIMIT 60;")
+		b.sees(".sql-note", "Limit reached")
+		b.press("Chart")
+		b.sees(".u-legend", "gift")
+	}},
 	sight{"sql-error", "sql", func(b *tab) {
 		b.expect("status of 400")
 		b.runSQL("DESCRIBE orders;\nSELECT amont FROM orders;\nSHOW VIEWS;")
@@ -150,6 +160,11 @@ func TestSQLEditor(t *testing.T) {
 		b.do(chromedp.KeyEvent(kb.Enter))
 		b.sees(".cm-content", c[0]+c[2])
 	}
+
+	b.fill("Statements", "SELECT * FROM payments ")
+	b.do(chromedp.KeyEvent(" ", chromedp.KeyModifiers(kb.ModifierCtrl)))
+	b.sees(".cm-tooltip-autocomplete", "customer")
+	b.reach("Run") // also an open list lets Tab pass
 
 	b.runSQL("SELECT 'é😀;' FROM payments;\nSELECT '😀ü', custmer FROM payments; SHOW TOPICS")
 	b.sees(".problem", "Line 2, column 14")

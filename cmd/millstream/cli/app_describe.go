@@ -46,7 +46,10 @@ func (s *shell) appTasksCommand() *urfave.Command {
 	}
 }
 
-func (s *shell) describeApp(c *urfave.Context, rows bool, show func(form string, d app.Description, graph func() plan.GraphJSON) error) error {
+// showDescription prints a description. graph sends a further request.
+type showDescription func(form string, d app.Description, graph func() plan.GraphJSON) error
+
+func (s *shell) describeApp(c *urfave.Context, rows bool, show showDescription) error {
 	name, form, err := nameAndForm(c)
 	if err != nil {
 		return err

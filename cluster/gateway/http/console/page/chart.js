@@ -10,6 +10,7 @@ import {loadStyle} from './styles.js';
  * @property {{name: string, values: (number | null)[]}[]} series null is a gap
  * @property {boolean} [time] false if x has plain numbers
  * @property {boolean} [bars]
+ * @property {boolean} [spanGaps] lines continue over null
  * @property {(n: number) => string} [format]
  * @property {number} [ceiling] the vertical axis reaches at least this, so that noise stays flat
  */

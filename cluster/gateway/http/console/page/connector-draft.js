@@ -28,6 +28,8 @@ export class Draft {
   revision = 0;
   /** Empty fields show their errors only from the first validation that the user asks for. */
   submitted = false;
+  /** @type {Setting[]} the field that was edited last, which must not vanish when it is emptied */
+  #editing = [];
   #timer = 0;
   #requests = 0;
 
@@ -54,6 +56,7 @@ export class Draft {
    * @param {string} value empty: the setting is removed
    */
   set(name, value) {
+    this.#editing = this.settings.filter(s => s.name === name);
     if (value) this.values.set(name, value);
     else this.values.delete(name);
     this.#edited();
@@ -84,7 +87,8 @@ export class Draft {
   /** @returns {Setting[]} those that the node describes, and any other that has a value */
   get settings() {
     const described = this.validation.data?.configs.map(c => c.definition) ?? [], names = new Set(described.map(s => s.name));
-    return [...described, ...[...this.values.keys()].filter(name => !names.has(name)).map(name => ({name}))];
+    const others = new Map([...[...this.values.keys()].map(name => ({name})), ...this.#editing].map(s => [s.name, s]));
+    return [...described, ...[...others.values()].filter(s => !names.has(s.name))];
   }
 
   /** @param {string} name */

@@ -5,10 +5,11 @@ import {createPage, editPage, pluginsPage} from './connector-form.js';
 import {overview, reportedLag} from './connector-overview.js';
 import {ask, confirm} from './dialog.js';
 import {h} from './dom.js';
-import {count, many, rate} from './format.js';
+import {many, rate} from './format.js';
 import {lag} from './lag.js';
 import {live, sum} from './live.js';
 import {logsView} from './logs.js';
+import {loadedIfEnabled} from './optional.js';
 import {address, badge, button, card, check, dropped, heading, link, links, loaded, metrics, named, search, table, tabs} from './parts.js';
 import {params} from './url.js';
 
@@ -72,7 +73,7 @@ export function connectorsPage(signal) {
     heading('Connectors', {actions: button('New connector', () => location.hash = '#/connectors?new', {class: 'primary'})}),
     warnings.map(warning => h('p.problem', {role: 'alert'}, warning)),
     card('All connectors', search('Find a connector', v => text = v),
-      loaded(listing, all => list(named(Object.values(all).map(c => c.status), text)))),
+      loadedIfEnabled('connectors', listing, all => list(named(Object.values(all).map(c => c.status), text)))),
   ];
 }
 
@@ -112,8 +113,7 @@ function actions({name, connector}, refresh) {
 const summary = s => [
   [s.connector.trace, s.connector.reason, ...[s, ...s.tasks].flatMap(one => one.warnings ?? [])].map(text => text && h('p.problem', text)),
   droppedBy(s) && h('p.problem', droppedBy(s), h('span.hint', s.degraded?.detail)),
-  metrics([`Plugin (${s.type}, ${s.guarantee})`, s.plugin],
-    ['Records', rate(rateOf(s))], ['Lag', lagOf(s)], ['Tasks', count(s.tasks.length)]),
+  metrics(['Plugin', s.plugin], ['Delivery', s.guarantee], ['Records', rate(rateOf(s))], ['Lag', lagOf(s)]),
 ];
 
 /** @type {Map<string, typeof overview>} */

@@ -57,7 +57,7 @@ const isolated = (plot, series) =>
  * @returns {uPlot.Options}
  */
 function optionsOf(element, latest) {
-  const {series, bars, format = brief, ceiling = 0} = latest(), x = horizontal(latest), style = getComputedStyle(element);
+  const {series, bars, spanGaps, format = brief, ceiling = 0} = latest(), x = horizontal(latest), style = getComputedStyle(element);
   const colour = (/** @type {string} */ name) => style.getPropertyValue(`--${name}`);
   const axis = {stroke: colour('faint'), font: `11px ${style.fontFamily}`, ticks: {show: false}, grid: {stroke: colour('line'), width: 1}};
   const signed = (/** @type {number} */ n) => n < 0 ? `-${format(-n)}` : format(n);
@@ -76,7 +76,7 @@ function optionsOf(element, latest) {
     series: [{label: 'At', value: readout(x.text)}, ...series.map(({name}, i) => {
       const stroke = colour(palette[i % palette.length]);
       const look = bars ? {paths: uPlot.paths.bars?.({size: [0.7, 60]}), fill: `${stroke}99`, points: {show: false}} :
-        {width: 2, fill: series.length === 1 ? `${stroke}1f` : undefined, points: {show: false, filter: isolated, fill: stroke}};
+        {width: 2, spanGaps, fill: series.length === 1 ? `${stroke}1f` : undefined, points: {show: false, filter: isolated, fill: stroke}};
       return {label: name, stroke, value: readout(signed), ...look};
     })],
   };

@@ -1,12 +1,14 @@
 // SQL queries: the persistent ones of the cluster, and the push queries of this node.
-import {path, query as parameters, watch} from './api.js';
-import {topologyView} from './app-topology.js';
+import {query as parameters} from './api.js';
 import {ask, confirm, confirmAction} from './dialog.js';
 import {h} from './dom.js';
 import {count, cut, many, rate} from './format.js';
+import {historyCharts} from './history.js';
 import {lag, lagColumn} from './lag.js';
 import {live} from './live.js';
+import {loadedIfEnabled} from './optional.js';
 import {button, card, heading, link, links, loaded, metrics, search, table} from './parts.js';
+import {operatorsCard} from './query-graph.js';
 import {statementView} from './query-statement.js';
 import {execute, quoted, watchStatement} from './sql-api.js';
 import {planView, queryState} from './sql-entities.js';
@@ -38,7 +40,7 @@ export function queriesPage(signal) {
   ], 'No client runs a query on this node.');
   return () => [
     heading('Queries', {actions: h('a.button', {href: '#/sql'}, 'Write SQL')}),
-    loaded(listing, ({queries, warnings}) => {
+    loadedIfEnabled('SQL', listing, ({queries, warnings}) => {
       const found = /** @type {Entity[]} */ (queries).filter(q => `${q.id} ${q.queryString}`.toLowerCase().includes(wanted));
       return [
         warnings.map((/** @type {Entity} */ w) => h('p.problem', w.message)),
@@ -78,18 +80,18 @@ const troubles = q => [
   q.degraded?.records > 0 && h('p.problem', `${many(q.degraded.records, 'record')} dropped lately, last: ${q.degraded.reason}. `,
     'Dead letters go to ', link('topic', q.deadLetterTopic), '.', h('span.hint', q.degraded.detail)),
   q.failures?.map((/** @type {Entity} */ f) =>
-    h('p.problem', `Line ${f.line}, column ${f.column} gave NULL ${many(f.count, 'time')} on this node: ${f.why}`)),
+    h('p.problem', `Line ${f.line}, column ${f.column} of its script gave NULL ${many(f.count, 'time')} on this node: ${f.why}`)),
 ];
 
 /** @type {Page} */
 export function queryPage(signal, id) {
   const explained = watchStatement(`EXPLAIN ${quoted(id)}`, signal);
-  /** @type {View | undefined} */
-  let operators;
+  /** @type {View[] | undefined} */
+  let running;
   /** @param {Entity} entity */
   const body = ({queryDescription: q}) => {
     const app = q.application, now = live.state?.apps[app];
-    if (q.topology) operators ??= topologyView(signal, app, watch(path`apps/${app}`, signal));
+    if (q.topology) running ??= [operatorsCard(signal, app), historyCharts(signal, 'app', app)];
     return [
       troubles(q),
       metrics(['Read', now ? rate(now.rate) : '–'], ['Lag', lag(now ?? {lag: q.lagRecords ?? 0})], ['Late', count(q.lateRecords ?? 0)],
@@ -97,7 +99,7 @@ export function queryPage(signal, id) {
       card('Statement', null, statementView(q),
         h('p.sql-note', `Reads ${q.sources.join(', ')} · Writes `, links('topic', q.sinkKafkaTopics), q.owner && ` · Runs as ${q.owner}`,
           ' · Tasks, stores and log: ', link('app', app))),
-      operators?.(), q.relationalPlan && card('Plan and state', null, planView(q)),
+      running?.map(view => view()), q.relationalPlan && card('Plan and state', null, planView(q)),
     ];
   };
   return () => {

@@ -5,14 +5,8 @@ import {watchStatement} from './sql-api.js';
 
 /** @import {Entity} from './sql-api.js' */
 
-/**
- * Numbers the lines, to which operators refer.
- * @param {Entity} query
- */
-export function statementView(query) {
-  const lines = String(query.queryString).split(/\r\n?|\n/);
-  return h('div.sql-text', h('pre.numbered', {tabindex: 0}, lines.map(line => h('span', `${line}\n`))));
-}
+/** @param {Entity} query */
+export const statementView = query => h('div.sql-text', h('pre', {tabindex: 0}, query.queryString));
 
 /**
  * Shows nothing unless the application runs a query that the user may see.

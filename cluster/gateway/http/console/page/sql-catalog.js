@@ -2,6 +2,7 @@
 import {watch} from './api.js';
 import {h, redraw} from './dom.js';
 import {count} from './format.js';
+import {loadedIfEnabled} from './optional.js';
 import {button, card, empty, link, loaded, named, search} from './parts.js';
 import {execute, quoted, watchStatement} from './sql-api.js';
 import {identifier} from './sql-language.js';
@@ -85,7 +86,7 @@ export function catalogView(catalog, editor) {
     shown += pageSize;
     redraw();
   };
-  return () => card('Catalog', search('Find a source', text => wanted = text), loaded(catalog.listing, () => {
+  return () => card('Catalog', search('Find a source', text => wanted = text), loadedIfEnabled('SQL', catalog.listing, () => {
     const found = named(catalog.sources, wanted).sort((a, b) => Number(a.kind === 'topic') - Number(b.kind === 'topic'));
     return [
       found.length ? h('ul.sql-list', found.slice(0, shown).map(sourceView)) : empty('No stream, table or topic to show.'),

@@ -46,7 +46,7 @@ function plotted(result, axes) {
   const x = bars ? [...positions] : [...positions].sort((a, b) => a - b);
   const series = [...lines].map(([name, points]) => ({name, values: x.map(at => points.get(at) ?? null)}));
   const omitted = [...lines.values()].reduce((rest, points) => rest - points.size, result.size);
-  return {x, series, bars, time: Boolean(along) && isTime(along), format, omitted};
+  return {x, series, bars, time: Boolean(along) && isTime(along), spanGaps: true, format, omitted};
 }
 
 /**

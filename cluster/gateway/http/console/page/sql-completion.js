@@ -7,6 +7,7 @@ import {identifier, keywords, pseudocolumns, types} from './sql-language.js';
 
 const token = /--.*|\/\*[^]*?\*\/|'[^']*'|(?:"[^"]*")+|`[^`]*`|[\p{L}\p{N}_]+|\S/gu;
 const beforeSource = /^(from|join|into|describe|print|table|stream|view)$/;
+const maxAlias = 2; // letters of a usual table alias
 
 const fixed = [...keywords, 'null', 'true', 'false', ...types, ...pseudocolumns].map(word => ({label: word.toUpperCase()}));
 
@@ -50,17 +51,28 @@ async function columnOptions(catalog, sources) {
 
 /**
  * @param {Catalog} catalog
+ * @param {{words: string[], before: string[]}} statement
+ * @returns {Promise<Completion[]>}
+ */
+async function optionsFor(catalog, {words, before}) {
+  if (before.at(-1) === '.') return columnOptions(catalog, sourcesIn(catalog.sources, words, before.at(-2)));
+  const sources = catalog.sources.map(s => ({label: s.name, apply: identifier(s.name), detail: s.kind, boost: 1}));
+  if (beforeSource.test(before.at(-1) ?? '')) return sources;
+  const functions = catalog.functions.map(f => ({label: f.name, apply: `${f.name}(`, detail: 'function', info: f.description, boost: -1}));
+  return [...await columnOptions(catalog, sourcesIn(catalog.sources, words)), ...sources, ...fixed, ...functions];
+}
+
+/**
+ * Enter accepts a completion, so none appears unasked where a line may end: after a complete word, or after an alias.
+ * @param {Catalog} catalog
  * @returns {CompletionSource}
  */
 export const completions = catalog => async context => {
   if (/String|Comment|Quoted|Number/.test(syntaxTree(context.state).resolveInner(context.pos, -1).name)) return null;
-  const from = context.matchBefore(/[\w\u00c0-\uffff]+/)?.from ?? context.pos, {words, before} = statementAt(context, from);
-  const qualifier = before.at(-1) === '.' ? before.at(-2) : undefined;
-  if (from === context.pos && !qualifier && !context.explicit) return null;
-  const sources = catalog.sources.map(s => ({label: s.name, apply: identifier(s.name), detail: s.kind, boost: 1}));
-  if (beforeSource.test(before.at(-1) ?? '')) return {from, options: sources};
-  const columns = await columnOptions(catalog, sourcesIn(catalog.sources, words, qualifier));
-  if (qualifier) return {from, options: columns};
-  const functions = catalog.functions.map(f => ({label: f.name, apply: `${f.name}(`, detail: 'function', info: f.description, boost: -1}));
-  return {from, options: [...columns, ...sources, ...fixed, ...functions], validFor: /^\w+$/};
+  const typed = context.matchBefore(/[\w\u00c0-\uffff]+/)?.text ?? '', from = context.pos - typed.length;
+  const statement = statementAt(context, from), previous = statement.before.at(-1) ?? '';
+  const expected = previous === '.' || (previous !== 'as' && typed.length > (beforeSource.test(previous) ? 0 : maxAlias));
+  if (!expected && !context.explicit) return null;
+  const options = await optionsFor(catalog, statement);
+  return context.explicit || !options.some(o => o.label.toLowerCase() === typed.toLowerCase()) ? {from, options} : null;
 };

@@ -38,7 +38,9 @@ const functions = e => listed('Functions', e.functions, [
 
 /** @param {Entity} e */
 function described({sourceDescription: s}) {
-  const columns = listed('Columns', s.fields, [['Column', 'name'], ['Type', f => f.schema.sql], ['Key', f => f.type ? 'key' : '']]);
+  const columns = listed('Columns', s.fields, [
+    ['Column', 'name', null, 'wrap'], ['Type', f => f.schema.sql, null, 'wrap'], ['Key', f => f.type ? 'key' : ''],
+  ]);
   /** @param {Entity[]} [all] */
   const queries = all => links('queries', all?.map(q => q.id));
   return () => [

@@ -98,6 +98,9 @@ export class ScriptRun {
   /** True while stop cannot take effect at once. */
   get busy() { return this.running && !this.#steps.at(-1)?.statement.query; }
 
+  /** True while a statement may still read or change the session. */
+  get needsSession() { return this.busy || (this.running && this.#steps.length < this.statements.length); }
+
   /**
    * Runs until the first error.
    * @param {Session} session

@@ -62,7 +62,7 @@ export function sqlPage(signal) {
   const page = {};
   const catalog = new Catalog(signal), editor = new SQLEditor(signal, session, catalog, submit), sources = catalogView(catalog, editor);
   const history = () => catalog.listing.data && (page.history ??= sqlHistory(catalog.listing.data.user, entry => {
-    if (!page.run?.running) session.properties.dialect = entry.dialect;
+    if (!page.run?.needsSession) session.properties.dialect = entry.dialect;
     editor.append(entry.text);
     redraw();
   }));
@@ -71,7 +71,9 @@ export function sqlPage(signal) {
   async function start(text, statements) {
     page.run?.stop();
     const run = page.run = new ScriptRun(statements);
-    history()?.add(statements, session.properties.dialect);
+    const {dialect} = session.properties, remember = () => history()?.add(statements, dialect);
+    if (history()) remember();
+    else catalog.refresh().then(remember); // the catalog names the user
     const marks = await run.start(session);
     if (run !== page.run || signal.aborted) return;
     editor.showErrors(text, marks);
@@ -107,7 +109,7 @@ export function sqlPage(signal) {
           h('div.controls',
             h('div.actions', button('Run', submit, {'class': 'primary', 'aria-disabled': String(Boolean(page.run?.busy))}),
               button('Stop', () => page.run?.stop(), {'aria-disabled': String(!page.run?.running)})),
-            settingsView(Boolean(page.run?.running))),
+            settingsView(Boolean(page.run?.needsSession))),
           h('footer', 'Ctrl+Enter runs the selection, or else everything. Ctrl+Space completes. Tab leaves the editor.')),
         page.run?.view()),
       h('div.page', sources(), history()?.view())),
