@@ -31,7 +31,13 @@ type creation struct {
 
 // Create blocks until a backup is complete. After the failure of a node or a request it takes a new cut, and reuses the uploads.
 func (s *Service) Create(ctx context.Context, o backup.Options) (backup.Summary, error) {
-	o.URL, o.Rate, o.Progress = cmp.Or(o.URL, s.Config.URL), cmp.Or(o.Rate, s.Config.Rate), orDiscard(o.Progress)
+	o, end := s.track(o)
+	defer end()
+	return s.create(ctx, o)
+}
+
+func (s *Service) create(ctx context.Context, o backup.Options) (backup.Summary, error) {
+	o.URL, o.Rate = cmp.Or(o.URL, s.Config.URL), cmp.Or(o.Rate, s.Config.Rate)
 	c := &creation{Service: s, Options: o}
 	err := s.withLocation(ctx, o.URL, o.Rate, func(ctx context.Context, store objectstore.Store) error {
 		c.store = store
@@ -39,6 +45,7 @@ func (s *Service) Create(ctx context.Context, o backup.Options) (backup.Summary,
 	})
 	if err != nil {
 		s.failures.Add(1)
+		s.recordFailure(err)
 		s.Logger.Warn("backup failed", "err", err)
 		return backup.Summary{}, err
 	}

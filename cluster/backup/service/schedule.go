@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/backup"
@@ -78,6 +79,7 @@ func (s *Service) schedule() {
 		}
 		delay = 0
 		if err := s.prune(made.Cluster); err != nil && s.life.Err() == nil {
+			s.recordFailure(fmt.Errorf("prune old backups: %w", err))
 			s.Logger.Warn("old backups were not pruned", "err", err)
 		}
 	}

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"encoding/json"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -45,6 +46,7 @@ type Service struct {
 	stop     context.CancelCauseFunc
 	running  sync.WaitGroup
 	failures atomic.Int64
+	activity localActivity
 
 	mu       sync.Mutex // also orders running.Go before Close
 	sessions map[kind]*session
@@ -58,6 +60,7 @@ func Start(p Ports) *Service {
 	s := &Service{Ports: p, sessions: map[kind]*session{}, uploaded: map[record.TopicPartition]uploadedLog{}}
 	s.life, s.stop = context.WithCancelCause(context.Background())
 	p.Nodes.Offer(requestName, s.serve)
+	p.Nodes.Offer(activityName, func(context.Context, []byte) ([]byte, error) { return json.Marshal(s.activity.snapshot()) })
 	if p.Config.Interval > 0 {
 		s.running.Go(s.schedule)
 	}
