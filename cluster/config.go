@@ -228,6 +228,9 @@ type Config struct {
 	// partitions, in bytes. Each partition takes an equal share when it starts, at most 4 MiB.
 	TailCacheBytes int64
 
+	// Program is the version and further settings of the program that runs the node, for the console.
+	Program Program
+
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
 

@@ -62,6 +62,7 @@ func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() br
 	actorapi.Mount(x, func() *calls.Service { return m.calls })
 	backups.Mount(x, backups.Options{Service: func() *service.Service { return m.backups }, Audit: m.protection.note})
 	api.Mount(x, api.Options{
+		Admin:    m.adminRoutes(),
 		Registry: schemas, Filter: m.config.Filter, Decoder: m.config.Decode, Now: m.config.Now, Source: m.sampler,
 		Logs: requestAll(m.fanout, logsReport), Traces: requestAll(m.fanout, traceReport), Metrics: clusterMetrics(m.fanout, m.metrics),
 		AuditTopic: audit.Topic, RemoveApp: m.removeApp,

@@ -163,6 +163,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	m.fanout = fanout.New(fanout.Options{Now: m.config.Now, Logger: m.config.Logger})
 	offerLogs(m.fanout, m.logs, &m.id.member, m.config.Now)
 	offerMetrics(m.fanout, m.metrics, m.jobReports, m.config.Now)
+	offerNodeReport(m.fanout, m.config)
 	m.sampler = sampler.New()
 	starting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)

@@ -150,6 +150,8 @@ func slowSuites() []step {
 		suite("slow/engine", 25, storage, nil, goTest{packages: "./state/engine/...", onlyMarked: true}),
 		suite("slow/gateways", 40, gateways+" cluster/client", []string{"kcat"},
 			goTest{packages: "./" + strings.ReplaceAll(gateways, " ", " ./"), onlyMarked: true}),
+		suite("slow/http-api", 30, "cluster/gateway/http/api cluster/gateway/http/backups cluster/security", nil,
+			goTest{packages: "./cluster/gateway/http/api", onlyMarked: true}),
 		suite("slow/cli", 40, "cmd/millstream cmd/millstream/cli", nil,
 			goTest{packages: "./cmd/millstream ./cmd/millstream/cli", onlyMarked: true}),
 		suite("objectstore", 40, "state/objectstore/... tests/servers", []string{"weed"}, goTest{packages: "./state/objectstore/s3"}),

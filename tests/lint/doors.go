@@ -18,6 +18,8 @@ var doors = map[string][]string{
 		"cluster/readable",                                    // decodes the records that the port returned
 		"cluster/observe/fanout", "cluster/observe/logbuffer", // the log lines of all nodes, which it filters by the port's ACLs
 		"cluster/observe/live", "cluster/app", "cluster/app/trace", "topology/plan", // the live feed, traces and graphs
+		"cluster/queues", "cluster/client", "partition/queue", "partition/stream", "proto/nats", // queues and streams, through the port
+		"partition/permit", // validates ACLs, and predicts whether a change locks its caller out
 	},
 	"cluster/gateway/budget":   {},
 	"cluster/gateway/listener": {"cluster/caller", "proto/fault"},
@@ -57,6 +59,7 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/http/backups": {
 		"cluster/gateway/http/router", "cluster/backup", "cluster/backup/service", "cluster/security/audit", "proto/access",
+		"cluster/caller", "cluster/internal/redact", "proto/record",
 	},
 	"cluster/gateway/http/connect": {
 		"cluster/gateway/http/internal/confluent", "cluster/gateway/http/router", "proto/fault", "state/schema",

@@ -73,7 +73,7 @@ func (s *shell) dev(c *urfave.Context) error {
 	config := s.devConfig(c)
 	config.Connect = s.connectors(reach)
 	config.ObjectStore = cluster.ObjectStore{URL: objects, Drivers: s.objectDrivers(s3)}
-	config.Backup.URL = c.String("backup-url")
+	config.Backup.URL, config.Program = c.String("backup-url"), describeProgram(nil)
 	if err := s.headless(config.SQL, c.String("sql-file")); err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func (s *shell) configured(all []origin) (*serverConfig, error) {
 	}
 	config.member.Connect = s.connectors(config.connect)
 	config.member.ObjectStore.URL, config.member.ObjectStore.Drivers = config.objectStoreURL, s.objectDrivers(config.s3)
-	config.member.Backup = config.backup
+	config.member.Backup, config.member.Program = config.backup, describeProgram(all)
 	s.proxyKeys(&config.member.Security.OAuth)
 	if err := config.member.Validate(); err != nil {
 		return nil, usage("the configuration does not hold").because("%v", err)

@@ -6,6 +6,7 @@
 //	logs:         ACLs → request to all nodes → their log buffers → merged by time; with follow, twice a second from each node's cursor
 //	graph:        the guarded port draws the plan, on whichever node runs the application → operators and edges by name
 //	trace:        ACLs → the applications that read the topic → request to all nodes → the trace, or why there is none
+//	admin lists:  names that the caller may describe → contains, offset, limit → only that page is described (admin_openapi.json)
 //
 // Invariants:
 //   - Every request goes to the guarded port as the caller, so any node serves the whole cluster.

@@ -38,28 +38,42 @@ func (c call) resetGroup() error {
 	if err := c.Decode(&body, `{"to":"earliest","topic":"orders","execute":false}`); err != nil {
 		return err
 	}
-	to, ok := c.position(string(body.To))
-	if !ok {
-		return invalid("to=%.60q is not an offset or a time", body.To).
-			WithHint(`"earliest", "latest", an offset, "+10" or "-10" (from where the group is), "-1h" or "2026-01-31T12:00:00Z"`)
-	}
-	shift, err := strconv.ParseInt(string(body.To), 10, 64)
-	shifts := err == nil && strings.ContainsAny(string(body.To), "+-")
 	committed, store, err := c.resettable(name, body.Topic != "")
 	if err != nil {
 		return err
 	}
-	wanted, err := c.toReset(name, body, committed, shifts)
+	moves, err := c.planReset(name, body, committed)
 	if err != nil {
 		return err
+	}
+	if body.Execute {
+		if err := store(name, moves); err != nil {
+			return err
+		}
+	}
+	return c.JSON(http.StatusOK, map[string]any{"done": body.Execute, "offsets": moves})
+}
+
+// planReset returns where a reset moves the offsets of a group or a queue.
+func (c call) planReset(name string, body resetBody, committed map[broker.PartitionName]broker.CommitOffset) ([]move, error) {
+	to, ok := c.position(string(body.To))
+	if !ok {
+		return nil, invalid("to=%.60q is not an offset or a time", body.To).
+			WithHint(`"earliest", "latest", an offset, "+10" or "-10" (from where the group is), "-1h" or "2026-01-31T12:00:00Z"`)
+	}
+	shift, err := strconv.ParseInt(string(body.To), 10, 64)
+	shifts := err == nil && strings.ContainsAny(string(body.To), "+-")
+	wanted, err := c.toReset(name, body, committed, shifts)
+	if err != nil {
+		return nil, err
 	}
 	held, err := c.knownExtents(wanted, false)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	offsets, err := c.offsetsAt(to, wanted, held)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	moves := make([]move, len(wanted))
 	for i, p := range wanted {
@@ -71,12 +85,7 @@ func (c call) resetGroup() error {
 			moves[i].To = seek.Shift(moves[i].From, shift, held[i].start, held[i].end)
 		}
 	}
-	if body.Execute {
-		if err := store(name, moves); err != nil {
-			return err
-		}
-	}
-	return c.JSON(http.StatusOK, map[string]any{"done": body.Execute, "offsets": moves})
+	return moves, nil
 }
 
 // resettable returns the offsets of a group that is not in use, and the function that stores new ones.

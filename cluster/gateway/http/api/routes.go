@@ -57,6 +57,8 @@ type Options struct {
 	Metrics func(context.Context) http.Handler
 	// AuditTopic is the topic that a caller must be allowed to read to see log lines about denied requests, which repeat its records.
 	AuditTopic string
+
+	Admin Admin
 }
 
 type routes struct {
@@ -117,6 +119,7 @@ func Mount(d *router.Router, o Options) {
 		"GET /api/v1/cluster":                             r.route(call.showCluster),
 		"GET /api/v1/cluster/members/{member}/ok-to-stop": r.route(call.okToStop),
 	}})
+	r.mountAdmin(d)
 	// The monitoring routes have the default timeout, and ignore unknown parameters.
 	d.Mount(router.Set{Routes: map[string]router.Route{
 		"GET /api/v1/live":                       r.live,

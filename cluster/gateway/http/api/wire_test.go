@@ -9,5 +9,6 @@ import (
 
 // Goal: nodes of different builds read each other's logs. Method: committed samples are decoded and encoded again.
 func TestWireFormatStays(t *testing.T) {
-	promise.KeepMessages(t, "testdata/promised_messages.txt", promise.JSON[logRequest]("logs-request"), promise.JSON[logbuffer.Page]("logs"))
+	promise.KeepMessages(t, "testdata/promised_messages.txt", promise.JSON[logRequest]("logs-request"), promise.JSON[logbuffer.Page]("logs"),
+		promise.JSON[NodeReport]("node"))
 }

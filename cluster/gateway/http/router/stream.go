@@ -12,6 +12,7 @@ import (
 type Stream struct {
 	*StreamWriter
 	events bool
+	file   bool // a Download, which has no place for an error
 	held   []byte
 	stop   func()
 }
@@ -37,15 +38,26 @@ func (c *Call) Stream(contentType string) (*Stream, error) { return c.open(conte
 // Duplex is Stream for a route that reads c.Records while it responds. The route bounds what it reads.
 func (c *Call) Duplex(contentType string) (*Stream, error) { return c.open(contentType, true) }
 
-func (c *Call) open(contentType string, duplex bool) (*Stream, error) {
+// newStream counts the call as a streaming response, and removes its deadline.
+func (c *Call) newStream() (*Stream, error) {
 	if c.d.streams.Add(1) > int64(c.d.o.Streams) {
 		c.d.streams.Add(-1)
 		return nil, fault.New(fault.ThrottlingQuotaExceeded, "this node has reached its limit of %d streaming responses", c.d.o.Streams).
 			WithHint("end one, or use another node")
 	}
 	ctx, out := openStreamWriter(c.Writer, c.noDeadline, c.d.o.Pace)
-	s := &Stream{StreamWriter: out, events: contentType == EventsType, stop: func() {}}
+	s := &Stream{StreamWriter: out, stop: func() {}}
 	c.Request, c.stream = c.WithContext(ctx), s
+	return s, nil
+}
+
+func (c *Call) open(contentType string, duplex bool) (*Stream, error) {
+	s, err := c.newStream()
+	if err != nil {
+		return nil, err
+	}
+	out := s.StreamWriter
+	s.events = contentType == EventsType
 	if duplex {
 		c.MarkStreamed()
 		out.Duplex()
@@ -98,6 +110,9 @@ func AppendEvent(dst []byte, name string, v any) []byte {
 
 // fail sends err as the last line. The event has no name, because browsers use "error" for a lost connection.
 func (s *Stream) fail(err error) {
+	if s.file {
+		return
+	}
 	_, e := StatusOf(err)
 	_ = s.Add("", failure{e}) // the client has disconnected
 }
