@@ -40,7 +40,9 @@ func (s *shop) runJob(name string, login host.SASL) {
 		}
 		return r.Value, nil
 	}
-	policy := func(_ context.Context, e *topology.RecordError) topology.Decision { return decisions[string(e.Record.Value)] }
+	policy := func(_ context.Context, e *topology.RecordError) topology.Decision {
+		return decisions[string(e.Record.Value)]
+	}
 	b, dir := topology.NewBuilder(name), s.t.TempDir()
 	topology.TryMapValues(topology.From(b, topology.NewTopic(name+".in", serde.String, serde.String)), validate, topology.OnError(policy)).
 		GroupByKey().Count(topology.KV("parcels", serde.String, serde.Int64)).ToStream().

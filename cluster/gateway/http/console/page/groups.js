@@ -1,15 +1,14 @@
 // Classic, consumer and share groups: their members, journal, lag and settings, and resetting their offsets.
 import {path, send, watch} from './api.js';
 import {heat, legend} from './chart.js';
-import {ask, confirm} from './dialog.js';
+import {confirm} from './dialog.js';
 import {h} from './dom.js';
 import {count, moment, rate} from './format.js';
 import {historyCharts} from './history.js';
 import {lag, lagColumn} from './lag.js';
 import {all, live} from './live.js';
-import {
-  badge, button, card, changed, empty, field, metrics, heading, input, link, loaded, named, number, search, select, table,
-} from './parts.js';
+import {badge, button, card, empty, metrics, heading, link, loaded, named, number, search, table} from './parts.js';
+import {resetOffsets} from './reset.js';
 import {settingsTable} from './settings.js';
 
 /** @import {Watched} from './api.js' */
@@ -56,42 +55,10 @@ export function groupsPage(signal) {
   ];
 }
 
-const targets = [['earliest', 'The start'], ['latest', 'The end'], ['time', 'A time'], ['offset', 'An offset'], ['shift', 'A shift by N']];
-
-/**
- * reset shows what would move first. Any change of the form makes it a dry run again.
- * @param {string} name
- * @param {Watched<Described>} group
- */
-function reset(name, group) {
-  /** @type {{offsets: {from: number, to: number}[]} | null} */
-  let plan = null;
-  let target = 'earliest';
-  const moves = table('Offsets that would move', o => `${o.topic} ${o.partition}`, [
-    ['Topic', 'topic'], number('Partition', 'partition'), number('From', 'from'), number('To', 'to'),
-  ], 'No offset would move.');
-  /** @param {Record<string, string>} v */
-  const toOf = v => target === 'time' ? new Date(v.time).toISOString() : v.offset ?? v.shift?.replace(/^\d/, '+$&') ?? target;
-  ask({
-    title: 'Reset offsets', action: () => plan ? 'Reset' : 'Dry run', danger: () => Boolean(plan),
-    body: () => [
-      h('div.fields', {oninput: changed(() => plan = null)},
-        h('div.row', field('To', select('target', targets, {onchange: changed(v => target = v)})),
-          field('Topic', select('topic', [['', 'All'], ...new Set(group.data?.offsets.map(o => o.topic))]))),
-        target === 'time' && field('Time', input('time', {type: 'datetime-local', step: 1, required: true})),
-        target === 'offset' && field('Offset', input('offset', {type: 'number', min: 0, required: true})),
-        target === 'shift' && field('Records; below 0 goes back', input('shift', {type: 'number', required: true}))),
-      plan ? h('div.plan', h('p', {role: 'status'}, 'Dry run: nothing has moved yet.'), moves(plan.offsets.filter(o => o.from !== o.to))) :
-        h('p.faint', 'A dry run shows what would move. The group must have no members.'),
-    ],
-    async run(v) {
-      const response = await send('POST', path`groups/${name}/reset`, {to: toOf(v), topic: v.topic || undefined, execute: Boolean(plan)});
-      if (response.done) return group.refresh();
-      plan = response;
-      return false;
-    },
-  });
-}
+/** @type {(name: string, group: Watched<Described>) => void} */
+const reset = (name, group) => resetOffsets(path`groups/${name}/reset`, {
+  note: 'The group must have no members.', refresh: group.refresh, topics: group.data?.offsets.map(o => o.topic) ?? [],
+});
 
 /** @param {{rows: {topic: string, partition: number, lags: number[]}[], unlisted: number, step_ms: number}} history */
 function heatMap({rows, unlisted, step_ms: step}) {

@@ -3,6 +3,7 @@ import {dialog, dismiss} from './dialog.js';
 import {h, paintWith, redraw, render} from './dom.js';
 import {findings} from './findings.js';
 import {clock, span} from './format.js';
+import {identify, signedIn} from './identity.js';
 import {connect, live} from './live.js';
 import {navigation} from './navigation.js';
 import {sections} from './pages.js';
@@ -81,7 +82,7 @@ function notice() {
 
 function paint() {
   render(part('navigation'), navigation(current.section));
-  render(part('status'), status());
+  render(part('status'), status(), signedIn());
   render(part('notice'), notice());
   document.body.classList.toggle('stale', Boolean(live.goneSince));
   render(part('page'), h('div.page', {key: current.key}, current.view()));
@@ -93,4 +94,5 @@ addEventListener('hashchange', visit);
 addEventListener('resize', redraw);
 matchMedia('(prefers-color-scheme: dark)').addEventListener('change', redraw);
 connect();
+identify();
 visit();

@@ -1,61 +1,112 @@
-// The nodes of the cluster, and the actors that run on them.
-import {watch} from './api.js';
-import {cells, legend} from './chart.js';
+// The nodes of the cluster, and one node with its resources and settings.
+import {path, watch} from './api.js';
+import {caution, msSince, properties} from './details.js';
 import {h} from './dom.js';
-import {bytes, clock, count, many, span} from './format.js';
-import {all, live} from './live.js';
-import {loading, badge, card, heading, loaded, named, number, search, table} from './parts.js';
+import {bytes, clock, cores, count, span} from './format.js';
+import {historyCharts} from './history.js';
+import {live} from './live.js';
+import {actorsView} from './node-actors.js';
+import {drainControl} from './node-drain.js';
+import {address, badge, card, dotted, empty, heading, loaded, metrics, named, number, search, table, tabs} from './parts.js';
+import {settingsTable} from './settings.js';
 
-const colourOf = a => a.restarts ? 'bad' : a.mailbox > 10 ? 'warn' : a.role === 'follower' ? 'calm' : a.role ? 'accent' : 'app';
+/** @import {Watched} from './api.js' */
+/** @import {ClusterNode, Nodes} from './node-drain.js' */
+/** @import {Page} from './pages.js' */
+/** @import {Setting} from './settings.js' */
 
-export const stateOf = m => m.up ? badge('up') : badge(m.gone_since_ms ? `down since ${clock(m.gone_since_ms)}` : 'down', 'bad');
-
-function nodeCells(m) {
-  const list = m.actors.map(a => ({
-    colour: colourOf(a), title: `${a.kind} ${a.name}: ${count(a.mailbox)} in its mailbox, ${many(a.restarts, 'restart')}`,
-  }));
-  return h('div.cells', {key: m.member},
-    h('h3', `Node ${m.member}`, h('span', m.error || many(m.actors.length + m.unlisted, 'actor')),
-      m.unlisted > 0 && h('span', `${count(m.unlisted)} are not listed`)),
-    list.length > 0 && cells(`The actors of node ${m.member}; the table below lists them`, list));
+/** @param {ClusterNode} n */
+function stateOf(n) {
+  const since = live.state?.members[n.id]?.gone_since_ms;
+  return h('span.actions',
+    n.up ? badge('up') : badge(since ? `down since ${clock(since)}` : 'down', 'bad'),
+    n.state !== 'active' && badge(n.state, 'warn'), n.controller && badge('controller', 'info'));
 }
 
+/** @param {ClusterNode} n */
+const cpuOf = n => (n.process && live.state?.members[n.id]?.cpu) ?? -1;
+
+/** @param {ClusterNode} n */
+const cpuText = n => cpuOf(n) < 0 ? '–' : cores(cpuOf(n));
+
+/** @param {ClusterNode} n */
+function diskOf({up, disk_free_bytes: free, disk_total_bytes: total}) {
+  if (!up || free < 0) return '–';
+  const share = total > 0 ? free / total : 1;
+  return h('span.lag', {class: share < 0.05 ? 'bad' : share < 0.2 && 'warn'},
+    bytes(free), total > 0 && [' ', h('small', `of ${bytes(total)}`)]);
+}
+
+/** @param {Nodes} data */
+const controllerNote = ({note}) => note && caution(`The controller has not reported, so this may be out of date: ${note}`);
+
+/** @type {Page} */
 export function nodesPage(signal) {
-  const actors = watch('actors', signal, 1000);
-  let text = '';
-  const nodes = table('Nodes', m => m.name, [
-    ['Node', 'name', m => [m.name, m.controller && badge('controller', 'info')]], ['State', m => +m.up, stateOf],
-    ['Address', 'address', m => m.address || '–', 'minor'], number('Leaders', 'leads', count, true),
-    number('Replicas', 'replicas', count, true), number('Free on disk', 'free_bytes', bytes),
+  /** @type {Watched<Nodes>} */
+  const known = watch('nodes', signal);
+  const actors = actorsView(signal);
+  const list = table('Nodes', (/** @type {ClusterNode} */ n) => n.id, [
+    ['Node', 'id', n => h('a.name', {href: address('nodes', n.id)}, `Node ${n.id}`)], ['State', n => +n.up, stateOf],
+    ['Address', 'kafka', n => n.kafka || '–', 'minor'], ['Version', n => n.process?.version ?? '–', null, 'wrap minor'],
+    ['CPU', cpuOf, cpuText, 'number minor'],
+    ['Memory', n => n.process?.memory_bytes ?? -1, n => bytes(n.process?.memory_bytes), 'number minor'],
+    ['Free on disk', 'disk_free_bytes', diskOf, 'number'],
+    number('Leaders', 'leads', count, true), number('Replicas', 'replicas', count, true),
   ]);
-  const kinds = table('Kinds of actors', k => `${k.member} ${k.kind}`, [
-    ['Kind', 'kind'], ['Node', 'member', null, 'minor'], number('Actors', 'count'), number('Messages', 'received', count, true),
-    number('Mailbox', 'mailbox'), number('Restarts', 'restarts'),
-  ]);
-  const list = table('Actors', a => `${a.member} ${a.kind} ${a.name}`, [
-    ['Name', 'name', null, 'wrap'], ['Kind', a => [a.kind, a.role].filter(Boolean).join(', '), null, 'minor'],
-    ['Node', 'member', null, 'minor'],
-    ['Uptime', a => -a.since_ms, a => span((live.state?.at_ms ?? Date.now()) - a.since_ms), 'number minor'],
-    number('Mailbox', 'mailbox'), number('Restarts', 'restarts'),
-  ], 'No actor matches.');
-  // Thousands of rows are built once for each response, not for each redraw.
-  let made = {};
-  const rowsOf = data => {
-    if (made.data !== data || made.text !== text) {
-      const of = part => data.members.flatMap(m => m[part].map(one => ({...one, member: m.member})));
-      made = {data, text, kinds: of('kinds'), actors: of('actors').filter(a => `${a.kind} ${a.name}`.toLowerCase().includes(text))};
-    }
-    return made;
-  };
   return () => [
     heading('Nodes'),
-    card('Cluster', h('code.faint', live.state?.cluster),
-      live.state ? nodes(named(all(live.state.members))) : !live.error && loading()),
-    loaded(actors, data => [
-      card('Actors', legend(['accent', 'leader'], ['calm', 'follower'], ['app', 'other'], ['warn', 'backlog'], ['bad', 'has restarted']),
-        data.members.map(nodeCells)),
-      card('By kind', null, kinds(rowsOf(data).kinds)),
-      card('All actors', search('Find an actor', v => text = v), list(rowsOf(data).actors)),
-    ]),
+    known.data && controllerNote(known.data),
+    card('Cluster', h('code.faint', live.state?.cluster), loaded(known, data => list(data.nodes))),
+    known.error?.status !== 403 && actors(),
   ];
+}
+
+/** @type {Page} */
+function settingsView(signal, id) {
+  /** @type {Watched<{settings: Record<string, string>}>} */
+  const known = watch(path`nodes/${id}/settings`, signal, 30000);
+  let text = '';
+  const list = table('Settings', s => s.name, [
+    ['Setting', 'name', s => dotted(s.name), 'wrap'],
+    ['Value', 'value', s => s.value ? h('code', s.value) : h('span.null', 'not set'), 'wrap'],
+  ], 'No setting matches.');
+  return () => card('Settings at startup, without secrets', search('Find a setting', v => text = v),
+    loaded(known, ({settings}) => list(named(Object.entries(settings).map(([name, value]) => ({name, value})), text))));
+}
+
+/** @type {Page} */
+function defaultsView(signal) {
+  /** @type {Watched<{configs: (Setting & {read_only: boolean})[]}>} */
+  const known = watch('cluster/configs', signal, 10000);
+  const list = settingsTable('cluster/configs', known.refresh);
+  return () => card('Defaults that all nodes share', null, loaded(known, ({configs}) => list(configs.filter(c => !c.read_only))));
+}
+
+/** @param {ClusterNode} n */
+const nodeMetrics = n => metrics(['CPU', cpuText(n)], ['Memory', bytes(n.process?.memory_bytes)], ['Free on disk', diskOf(n)],
+  ['Leaders', count(n.leads)], ['Replicas', count(n.replicas)], ['Tasks', count(n.tasks)]);
+
+/** @param {ClusterNode} n */
+const nodeDetails = ({process: p, kafka, grpc, link, rack, needed, up}) => card('Details', null, properties(
+  p && ['Version', p.version], p && ['Platform', p.platform], p && ['Uptime', span(msSince(p.started_ms))], p && ['Cores', p.cores],
+  p && ['Go heap', bytes(p.heap_bytes)], kafka && ['Kafka', kafka], grpc && ['gRPC', grpc], link && ['Link', link], rack && ['Rack', rack],
+  up && ['Safe to stop', needed.length ? `No: ${needed.join('; ')}` : 'Yes: everything stays writable'],
+));
+
+/** @type {Page} */
+export function nodePage(signal, id, tab = 'overview') {
+  /** @type {Watched<Nodes>} */
+  const known = watch('nodes', signal, 1000);
+  const other = new Map([['settings', settingsView], ['defaults', defaultsView]]).get(tab);
+  const view = other ? other(signal, id) : historyCharts(signal, 'node', id), drain = drainControl(signal, known);
+  return () => {
+    const n = known.data?.nodes.find(one => String(one.id) === id);
+    return [
+      heading(`Node ${id}`, {within: ['Nodes', '#/nodes'], beside: n && stateOf(n), actions: n && drain.button(n)}),
+      loaded(known, data => !n ? empty('The cluster has no such node.') :
+        [controllerNote(data), n.error && caution(`The node has not reported: ${n.error}`), nodeMetrics(n), drain.progress(n)]),
+      tabs('nodes', id, tab, ['Overview', 'Settings', 'Defaults']),
+      other ? view() : n && [view(), nodeDetails(n)],
+    ];
+  };
 }

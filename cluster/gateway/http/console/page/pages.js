@@ -29,7 +29,28 @@ export const sections = [
     list: async () => (await import('./groups.js')).groupsPage, detail: async () => (await import('./groups.js')).groupPage,
   },
   {
-    path: 'apps', title: 'Applications', group: 'Processing', styles: ['apps.css'], styles: ['sql.css'],
+    path: 'schemas', title: 'Schemas', group: 'Data', styles: ['admin.css'],
+    list: async () => (await import('./schemas.js')).schemasPage, detail: async () => (await import('./schemas.js')).subjectPage,
+  },
+  {
+    path: 'queues', title: 'Queues', group: 'Data', styles: ['admin.css'],
+    list: async () => (await import('./queues.js')).queuesPage, detail: async () => (await import('./queues.js')).queuePage,
+  },
+  {
+    path: 'streams', title: 'NATS streams', group: 'Data', styles: ['admin.css'],
+    list: async () => (await import('./streams.js')).streamsPage, detail: async () => (await import('./streams.js')).streamPage,
+  },
+  {
+    path: 'buckets', title: 'Buckets', group: 'Data', styles: ['admin.css'],
+    list: async () => (await import('./buckets.js')).bucketsPage, detail: async () => (await import('./buckets.js')).bucketPage,
+  },
+  {
+    path: 'transactions', title: 'Transactions', group: 'Data', styles: ['admin.css'],
+    list: async () => (await import('./transactions.js')).transactionsPage,
+    detail: async () => (await import('./transactions.js')).transactionPage,
+  },
+  {
+    path: 'apps', title: 'Applications', group: 'Processing', styles: ['apps.css', 'sql.css'],
     list: async () => (await import('./apps.js')).appsPage, detail: async () => (await import('./apps.js')).appPage,
   },
   {
@@ -48,7 +69,22 @@ export const sections = [
     path: 'connectors', title: 'Connectors', group: 'Processing', styles: ['connectors.css'],
     list: async () => (await import('./connectors.js')).connectorsPage, detail: async () => (await import('./connectors.js')).connectorPage,
   },
-  {path: 'nodes', title: 'Nodes', group: 'Cluster', list: async () => (await import('./nodes.js')).nodesPage},
+  {
+    path: 'nodes', title: 'Nodes', group: 'Cluster', styles: ['admin.css'],
+    list: async () => (await import('./nodes.js')).nodesPage, detail: async () => (await import('./nodes.js')).nodePage,
+  },
+  {
+    path: 'balancer', title: 'Balancer', group: 'Cluster', styles: ['admin.css'],
+    list: async () => (await import('./balancer.js')).balancerPage,
+  },
+  {
+    path: 'backups', title: 'Backups', group: 'Cluster', styles: ['admin.css'],
+    list: async () => (await import('./backups.js')).backupsPage,
+  },
+  {
+    path: 'access', title: 'Access', group: 'Cluster', styles: ['admin.css'],
+    list: async () => (await import('./access.js')).accessPage, detail: async () => (await import('./access.js')).accessPage,
+  },
   {path: 'logs', title: 'Logs', group: 'Cluster', list: async () => (await import('./logs.js')).logsPage},
   {path: 'health', title: 'Health', group: 'Cluster', list: async () => (await import('./health.js')).healthPage},
 ];
