@@ -49,7 +49,7 @@ func names(words ...string) string { return "^Test(" + strings.Join(words, "|") 
 // allSuites has every test that go test ./... leaves out, and the simulations with more seeds.
 func allSuites(z *sizes) []step {
 	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), protocolSuites(z), groupSuites(), actorCallSuites(z),
-		connectorSuites(z), programSuites(z))
+		connectorSuites(z), programSuites(z), browserSuites())
 }
 
 // inFakeTime runs tests of whole clusters in one process. No power is cut there, and their many fsyncs take most of the time on some
@@ -365,7 +365,6 @@ func programSuites(z *sizes) []step {
 				"go", "build", "-o", os.DevNull, "./cmd/millstream", "./cluster/...", "./topology/...", "./state/...")
 		}}
 	}
-	const consoleAPI = "cluster/gateway/http/console/... cluster/gateway/http/api/... cluster/observe/live/... tests/browser"
 	return []step{
 		suite("jobs/programs", 140, tasks+"tests/jobs/...", slices.Concat(java, python),
 			jobs("", "^Test(MemberIsLost|Application.*|JobsOfTheLastRelease)$")),
@@ -375,9 +374,6 @@ func programSuites(z *sizes) []step {
 			jobs(names("JobsOfTheLastRelease"), "")),
 		suite("jobs/kafka", 30, "cluster/host/... cmd/millstream/load", java, goTest{packages: "./cluster/host/kafka ./cmd/millstream/load"}),
 		onlyFull(suite("jobs/lost-nodes", 0, "", nil, jobs(names("MemberIsLost"), "", "-lose-members"))),
-		suite("browser", 110, consoleAPI, []string{"modules/tests/browser", "chromium", "npm", "clients/axe"}, goTest{
-			dir: "tests/browser", packages: ".", skip: names("Costs"), args: []string{"-axe=" + os.Getenv("FOREIGN_CLIENTS") + "/axe/axe.min.js"},
-		}),
 		suite("release/deploy", 20, "cmd/millstream/deploy/... cluster/observe/...",
 			[]string{"promtool", "docker-compose", "python3", "kubernetes-validate", "systemd-analyze"},
 			goTest{packages: "./cmd/millstream/deploy"}),

@@ -63,9 +63,6 @@ function write(pen, text, x, y, align) {
   pen.fillText(text, x, y);
 }
 
-/** @type {(label: string, points: number[][]) => unknown} */
-export const line = (label, points) => chart(label, {x: points.map(p => p[0]), series: [{name: label, values: points.map(p => p[1])}]});
-
 const mostRows = 300;
 
 /**

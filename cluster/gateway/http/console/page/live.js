@@ -1,4 +1,4 @@
-// The state of the cluster from the live feed, and its last five minutes for charts.
+// The state of the cluster from the live feed.
 import {ApiError, lines, persist} from './api.js';
 import {redraw} from './dom.js';
 
@@ -24,7 +24,6 @@ import {redraw} from './dom.js';
  *   clients: Record<string, {writes: Transfers, reads: Transfers}>}} State
  */
 
-const keptPoints = 300;
 const silenceMs = 5000; // a node sends an event each second
 
 /** @type {{state: State | null, receivedAt: number | null, goneSince: number | null, error: ApiError | null}} */
@@ -70,23 +69,6 @@ export function topicsOf(state) {
   return all(state.topics).map(t => ({...t, internal: t.internal || kept(t.name)}));
 }
 
-const traces = new Set();
-
-// trace records a metric each second from now on, until signal ends.
-export function trace(metric, signal) {
-  const t = {metric, points: []};
-  traces.add(t);
-  signal?.addEventListener('abort', () => traces.delete(t));
-  if (live.state) note(t);
-  return t.points;
-}
-
-function note({metric, points}) {
-  if (live.state.at_ms - points.at(-1)?.[0] > silenceMs) points.length = 0; // the values in the gap are unknown
-  points.push([live.state.at_ms, metric(live.state) ?? 0]);
-  if (points.length > keptPoints) points.shift();
-}
-
 /** @param {AbortSignal} signal */
 async function listen(signal) {
   const silent = new AbortController();
@@ -101,7 +83,6 @@ async function listen(signal) {
       live.state = merge(event === 'snapshot' ? null : live.state, JSON.parse(line.slice(5)));
       live.receivedAt = Date.now();
       live.goneSince = live.error = null;
-      if (event === 'change') traces.forEach(note); // a first snapshot has no rates yet
       redraw();
     }
   } finally {

@@ -1,0 +1,32 @@
+package main
+
+import "os"
+
+// browserSuites divides the tests of the console. browser/pages has all that no other part names.
+func browserSuites() []step {
+	const (
+		console = "cluster/gateway/http/console/... cluster/gateway/http/api/... tests/browser "
+		feed    = "cluster/observe/live cluster/observe/sampler"
+		editors = "cluster/gateway/http/ksql cluster/gateway/http/connect cluster/worker docs/tutorial.md"
+
+		sql   = "SQL|QueryPage|ConnectorForm|TutorialInTheConsole|SnapshotProgress"
+		nodes = "DemoMoves|MemberGoesAndComes|AnotherMemberIsGone|ReadmeScreenshot|ManyTopics"
+	)
+	part := func(name string, seconds int, folders string, t goTest, needs ...string) step {
+		t.dir, t.packages = "tests/browser", "."
+		return suite("browser/"+name, seconds, console+folders, append([]string{"modules/tests/browser", "chromium"}, needs...), t)
+	}
+	// The sets of sights are divided by their initials, so that a new one is in some part.
+	looks := func(name, initials string) step {
+		axe := "-axe=" + os.Getenv("FOREIGN_CLIENTS") + "/axe/axe.min.js"
+		return part(name, 80, "", goTest{run: "^TestLooks$/^" + initials, args: []string{axe}}, "npm", "clients/axe")
+	}
+	return []step{
+		part("pages", 80, feed, goTest{skip: names("Costs", "Looks", "Admin", "WhyItIsSlow", sql, nodes)}),
+		part("sql", 80, editors, goTest{run: names(sql)}, "postgres"),
+		part("admin", 60, "", goTest{run: names("Admin")}),
+		part("nodes", 60, feed, goTest{run: names(nodes)}),
+		part("history", 80, feed, goTest{run: names("WhyItIsSlow")}),
+		looks("looks-1", "[ab]"), looks("looks-2", "[c-p]"), looks("looks-3", "[^a-p]"),
+	}
+}
