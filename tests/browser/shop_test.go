@@ -50,7 +50,7 @@ func openMember(t *testing.T) *shop {
 		HTTP: "127.0.0.1:0", Kafka: "127.0.0.1:0", Schemas: languages.All(), Connect: &connectors, Filter: expression.Filter,
 		Decode: schemaconvert.Decoder,
 		SQL:    &statements.Config{},
-		NATS:   "127.0.0.1:0",
+		NATS:   "127.0.0.1:0", GRPC: "127.0.0.1:0",
 	})
 	check(t, err)
 	t.Cleanup(func() { check(t, m.Close()) })

@@ -12,8 +12,13 @@
  * @typedef {{state: string, instances: number, error?: string, failed_ms?: number}} Job
  * @typedef {{member: number, address?: string, workers: number, fingerprint: string, error?: string}} Host
  * @typedef {{name: string, kind: string, window_ms: number, in_memory: boolean, changelog: string}} Store
+ * @typedef {{name: string, version: string, runtime: string, node: number, draining: boolean, connected_ms: number}} ConnectedWorker
+ * @typedef {RecordPlace & {actor_type: string, version: string, error_type: string, at_ms: number, blocking: boolean, source?: string,
+ *   redacted?: boolean, actor_id?: string, timer?: string, value?: string, error?: string, traceback?: string}} WorkerFailure
+ * @typedef {{version: string, owner?: string, problem?: string, error?: string, connected: ConnectedWorker[],
+ *   failures: WorkerFailure[]}} Workers
  * @typedef {{name: string, state: string, lag_records: number, tasks: Task[], stores: Store[], hosts?: Host[], job?: Job,
- *   findings?: Finding[], degraded?: {detail?: string}}} Application
+ *   findings?: Finding[], workers?: Workers, degraded?: {detail?: string}}} Application
  * @typedef {import('./api.js').Watched<Application>} WatchedApp
  * @typedef {(signal: AbortSignal, name: string, app: WatchedApp) => import('./dom.js').View} AppTab
  */

@@ -3,6 +3,7 @@ import {path, watch} from './api.js';
 import {appActions, skipButton} from './app-actions.js';
 import {findingsCard, instancesView, tasksView} from './app-tasks.js';
 import {topologyView} from './app-topology.js';
+import {removeButton, workersProblem, workersView} from './app-workers.js';
 import {h} from './dom.js';
 import {bytes, cores, count, many, moment, rate} from './format.js';
 import {lag, lagColumn} from './lag.js';
@@ -62,6 +63,7 @@ function jobProblem(name, app) {
 /** @type {Map<string, AppTab>} */
 const views = new Map([
   ['tasks', tasksView], ['instances', instancesView], ['stores', storesView], ['logs', (signal, app) => logsView(signal, {app})],
+  ['workers', workersView],
 ]);
 
 /** @type {Page} */
@@ -73,17 +75,18 @@ export function appPage(signal, name, tab = 'topology') {
     const now = live.state?.apps[name], job = app.data?.job, failed = app.data?.tasks.filter(t => t.state === 'failed').length ?? 0;
     return [
       heading(name, {
-        within: ['Applications', '#/apps'], actions: appActions(name, app),
+        within: ['Applications', '#/apps'], actions: [appActions(name, app), app.data?.workers && removeButton(name)],
         beside: app.data && [
           job && badge('job'), stateBadge(app.data.state), dropped(now) && badge('degraded'),
           failed > 0 && app.data.state !== 'failed' && badge(`${many(failed, 'task')} failed`, 'bad'),
         ],
       }),
       problem(app.error), jobProblem(name, app), dropped(now) && h('p.problem', dropped(now), h('span.hint', app.data?.degraded?.detail)),
+      workersProblem(name, app, tab),
       metrics(['Read', rate(now?.rate)], ['Lag', lag(now ?? {lag: app.data?.lag_records})], ['Tasks', count(app.data?.tasks.length)],
         ['CPU', cores(now?.cpu)], ['Memory', bytes(now?.memory_bytes)], ['Disk', bytes(now?.disk_bytes)]),
       findingsCard(app.data), statement(),
-      tabs('app', name, tab, ['Topology', 'Tasks', ...job ? ['Instances'] : [], 'Stores', 'Logs']),
+      tabs('app', name, tab, ['Topology', 'Tasks', ...job ? ['Instances'] : [], ...app.data?.workers ? ['Workers'] : [], 'Stores', 'Logs']),
       h('div.page', {key: tab}, view()),
     ];
   };
