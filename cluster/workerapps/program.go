@@ -10,8 +10,15 @@ import (
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
 )
 
-// batchesPerTask lets a task prepare and apply batches while workers have others.
-const batchesPerTask = 4
+// The bytes of states and messages in a batch, and in all batches of a task.
+const (
+	bytesPerBatch = 1 << 20
+	bytesPerTask  = 8 << 20
+)
+
+// batchesPerTask lets a task prepare one batch while a worker has another. More large ones would only wait, and a task must store
+// every message that is unfinished at a commit.
+func batchesPerTask(t actorType) int { return min(max(2048/t.MaxBatch, 2), 64) }
 
 // program is the topology of a set of actor types. It is immutable.
 type program struct {
@@ -34,7 +41,8 @@ func compile(a *application, types []actorType) (*program, error) {
 		actors := batch.Define(b, batch.Config{
 			Type: t.Name, StateFormat: t.StateFormat, Partitions: t.Partitions, Handle: h.handle, OnError: h.onError,
 			Asks: names, Emits: t.Outputs, EmitsAny: true, ExpireAfter: time.Duration(t.ExpireAfterMs) * time.Millisecond,
-			InFlight: batchesPerTask, BatchMessages: t.MaxBatch, Attempts: t.Attempts, Timeout: batch.NoTimeout,
+			InFlight: batchesPerTask(t), BatchMessages: t.MaxBatch, BatchBytes: min(bytesPerTask/batchesPerTask(t), bytesPerBatch),
+			Attempts: t.Attempts, Timeout: batch.NoTimeout,
 		})
 		for _, topic := range t.Inputs {
 			if _, read := inputs[topic]; !read {

@@ -72,6 +72,7 @@ var doors = map[string][]string{
 		"proto/record",
 	},
 	"cluster/gateway/grpc": {
+		"cluster/workerapps/dispatch", // the stream of a worker
 		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/listener",
 		"cluster/caller",
 		"cluster/health",       // evaluates the port's reports

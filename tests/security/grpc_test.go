@@ -176,6 +176,12 @@ var rpcTable = []rpcRow{
 		fails: fault.NonEmptyGroup,
 	},
 
+	{
+		method: "Workers/Work", request: `{"register":{"app":"w@","version":"1","types":[{"name":"n","inputs":["t@"]}]}}`,
+		needs: "alter topic w@-, read topic w@-…, write topic w@-…, read group w@, read topic t@",
+	},
+	{method: "Workers/RemoveApp", request: `{"name":"w@"}`, needs: "alter topic w@-, delete topic w@-"},
+
 	{method: "Queue/DeleteQueue", request: rpcQueue + `}`, needs: "read topic t@, delete group q@"},
 	{method: "Groups/DeleteOffsets", request: `{"group":"g@","partitions":[` + rpcPart + `]}`, needs: "delete group g@, read topic t@"},
 	{method: "Groups/DeleteGroups", request: `{"names":["d@"]}`, needs: "delete group d@"},

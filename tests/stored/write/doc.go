@@ -14,6 +14,7 @@
 // for one table, and a snapshot request for another. views: queries with stored plans, and state of each kind of operator.
 // settings: group settings and cluster-wide defaults.
 // actors: virtual actors with timers, a request id, and unfinished messages.
+// workers: an application of workers with two versions.
 //
 // A release gets all features at once: the argument node writes them on one node, and cluster on three.
 package main

@@ -24,7 +24,7 @@ const everything = "markers erasure access schemas sql connect streams transacti
 
 // features maps a command-line argument to what an archive holds in addition to the records and the application of stored.Fill.
 var features = map[string]string{
-	"tiered": "tiered",
+	"tiered": "tiered", "workers": "workers",
 	"linked": "linked", "transactions": "transactions", "streams": "streams", "markers": "markers streams", "erasure": "erasure streams",
 	"shares": "shares", "jobs": "jobs", "actors": "actors",
 	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect", "node": everything, "cluster": everything + " three",
@@ -96,7 +96,7 @@ func (c contents) config(dir, files string) cluster.Config {
 		switch feature {
 		case "linked":
 			config.Link = "127.0.0.1:0"
-		case "transactions":
+		case "transactions", "workers":
 			config.GRPC = "127.0.0.1:0"
 		case "consumers":
 			config.Kafka = "127.0.0.1:0"
@@ -134,6 +134,8 @@ func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (st
 			err = startJob(ctx, m, files)
 		case "actors":
 			err = leaveActors(ctx, m)
+		case "workers":
+			err = registerWorkers(ctx, m)
 		case "markers":
 			err = mark(ctx, m, &w)
 		case "erasure":

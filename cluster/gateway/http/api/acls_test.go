@@ -79,7 +79,8 @@ func TestRights(t *testing.T) {
 		"GET topics/t/records": "", "GET topics/ghost": "", "GET topics/ghost/records": "", "POST topics/ghost/records": "x",
 		"GET groups/g": "", "GET groups/ghost": "", "DELETE groups/g": "", "POST groups/g/reset": reset, "GET apps/shop": "",
 		"POST apps/shop/skip": `{"topic":"t","partition":0,"offset":0}`, "POST apps/shop/forget": "",
-		"POST apps/shop/pause": "", "POST apps/shop/resume": "", "POST apps/shop/reset": "", "GET apps/shop/stores/all/rows": "",
+		"DELETE apps/shop?state=keep": "",
+		"POST apps/shop/pause":        "", "POST apps/shop/resume": "", "POST apps/shop/reset": "", "GET apps/shop/stores/all/rows": "",
 		"GET cluster": "",
 	} {
 		ann.want(403, "AUTHORIZATION_FAILED", request, body)
