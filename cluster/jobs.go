@@ -3,6 +3,7 @@ package cluster
 import (
 	"github.com/millstream-io/millstream/cluster/jobs"
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/cluster/workerapps"
 	"github.com/millstream-io/millstream/partition/placement"
 )
 
@@ -23,5 +24,6 @@ func (m *Member) openJobs() {
 // reservedApp reports whether no job may have a name. That includes stopped queries, whose state stores SQL would read from the job.
 func (m *Member) reservedApp(name string) bool {
 	_, connector := placement.ConnectorOf(name)
-	return connector || statements.IsQueryApp(name) || m.apps.Runs(name) || len(m.table.Load().App(name).Hosts) > 0
+	t := m.table.Load()
+	return connector || statements.IsQueryApp(name) || workerapps.Defined(t, name) || m.apps.Runs(name) || len(t.App(name).Hosts) > 0
 }

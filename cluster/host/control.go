@@ -58,7 +58,9 @@ func (h *Host) startControl(g *plan.Graph, group *membership) (*control, error) 
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	c := &control{h: h, graph: g, group: group, to: to, run: rand.Uint64(), began: time.Now(), accepted: make(chan struct{}, 1), cancel: cancel}
+	c := &control{
+		h: h, graph: g, group: group, to: to, run: rand.Uint64(), began: time.Now(), accepted: make(chan struct{}, 1), cancel: cancel,
+	}
 	c.work.Go(func() { c.sendStatuses(ctx) })
 	c.work.Go(func() { c.poll(ctx) })
 	return c, nil

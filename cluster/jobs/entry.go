@@ -113,7 +113,8 @@ func (j *job) judge(now time.Time, e entry) (entry, bool) {
 			return e, true
 		}
 		t := cmp.Or(s.Failure, &app.Task{})
-		e.Failure = failure{last.heard.UnixMilli(), last.problem(now), t.Task, app.Offset{Topic: t.Topic, Partition: t.Partition, Offset: t.Offset}}
+		at := app.Offset{Topic: t.Topic, Partition: t.Partition, Offset: t.Offset}
+		e.Failure = failure{last.heard.UnixMilli(), last.problem(now), t.Task, at}
 	case e.failed():
 	case now.Sub(j.since) <= deadAfter:
 		return e, true

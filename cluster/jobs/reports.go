@@ -97,7 +97,9 @@ func (s *Service) describe(ctx context.Context, j *job, e entry, c jobreport.Com
 }
 
 func (in *instance) host(now time.Time) app.Host {
-	return app.Host{Member: in.id, Workers: in.status.Workers, Fingerprint: in.status.Fingerprint, Address: in.from.Host, Error: in.problem(now)}
+	return app.Host{
+		Member: in.id, Workers: in.status.Workers, Fingerprint: in.status.Fingerprint, Address: in.from.Host, Error: in.problem(now),
+	}
 }
 
 // addTasks replaces the tasks of d by an instance's details of the same attempts, or of newer ones.

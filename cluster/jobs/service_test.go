@@ -178,5 +178,6 @@ func TestRatesAreSteady(t *testing.T) {
 // Goal: nodes read the entries and requests of other builds. Method: committed samples are decoded and encoded again.
 func TestWireFormatStays(t *testing.T) {
 	promise.KeepMessages(t, "testdata/promised_messages.txt", promise.JSON[entry]("job-entry"), promise.JSON[forwarded]("job-command"),
-		promise.JSON[jobreport.Status]("job-status"), promise.JSON[jobreport.Reply]("job-reply"), promise.JSON[jobreport.Response]("job-response"))
+		promise.JSON[jobreport.Status]("job-status"), promise.JSON[jobreport.Reply]("job-reply"),
+		promise.JSON[jobreport.Response]("job-response"))
 }

@@ -22,7 +22,9 @@ import (
 
 // fill sets a value at random, with a liking for extremes and for the names of others.
 func fill(rng *rand.Rand, v reflect.Value) {
-	texts := []string{"", "0_0", "0_1", "rows", "bank", "bank.in", "shop.in", "running", "\x1b[2J", "NOT_COORDINATOR", strings.Repeat("<é", 900)}
+	texts := []string{
+		"", "0_0", "0_1", "rows", "bank", "bank.in", "shop.in", "running", "\x1b[2J", "NOT_COORDINATOR", strings.Repeat("<é", 900),
+	}
 	switch {
 	case rng.IntN(8) == 0:
 	case v.Kind() == reflect.Pointer && rng.IntN(2) == 0:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/placement"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -23,6 +24,12 @@ const (
 	definitionKind = "workers"
 	formatVersion  = 1
 )
+
+// Defined reports whether workers have registered an application of this name, even if no node runs it now.
+func Defined(t *placement.Table, name string) bool {
+	_, found := t.Definition(definitionKind, name)
+	return found
+}
 
 // The limits of a registration.
 const (

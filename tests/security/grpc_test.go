@@ -169,7 +169,7 @@ var rpcTable = []rpcRow{
 		method: "Apps/SkipRecord", request: `{"name":"a@","topic":"t@"}`, needs: "alter topic a@-, read group a@, read topic t@",
 		fails: fault.InvalidRequest,
 	},
-	{method: "Jobs/ForgetJob", request: `{"name":"a@"}`, needs: "alter topic a@-"},
+	{method: "Jobs/ForgetJob", request: `{"name":"a@"}`, needs: "alter topic a@-", fails: fault.UnknownApp}, // a@ is no job
 	{method: "Apps/PauseApp", request: `{"name":"a@","paused":true}`, needs: "alter topic a@-"},
 	{
 		method: "Apps/ResetApp", request: `{"name":"a@"}`, needs: "alter topic a@-, delete topic a@-…, read group a@",

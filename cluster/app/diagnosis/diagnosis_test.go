@@ -43,7 +43,8 @@ func TestErrorLog(t *testing.T) {
 	}
 	got := l.Last()
 	dead := got[len(got)-1]
-	if len(got) != keptPerOutcome+1 || got[0].Message != "99" || dead.Count != 2 || len(dead.Message) > 510 || !utf8.ValidString(dead.Message) {
+	if len(got) != keptPerOutcome+1 || got[0].Message != "99" || dead.Count != 2 ||
+		len(dead.Message) > 510 || !utf8.ValidString(dead.Message) {
 		t.Errorf("%+v", got)
 	}
 }
@@ -65,5 +66,9 @@ func TestExplain(t *testing.T) {
 	}
 	if got != "2.67 0 1 backpressure[0_0 0_1] skew[0_0]" {
 		t.Error(got)
+	}
+	d.Tasks[0].Load.Cause = app.CauseRetry
+	if Explain(&d); d.Findings[len(d.Findings)-1].Kind == "skew" {
+		t.Errorf("a task that waits for a retry is said to have a hot key: %+v", d.Findings)
 	}
 }

@@ -97,6 +97,9 @@ func (s *shop) describesAlike() {
 		got, err := c.DescribeApp(ctx, "shop", true)
 		for i := range got.Tasks {
 			got.Tasks[i].StateBytes = want.Tasks[i].StateBytes // files come and go
+			if got.Tasks[i].Load.WindowMs > 0 {                // a window that moves with the clock
+				got.Tasks[i].Load, got.Tasks[i].Skew = want.Tasks[i].Load, want.Tasks[i].Skew
+			}
 		}
 		if err != nil || !reflect.DeepEqual(got, want) {
 			s.t.Errorf("%s describes\n%+v, %v, want\n%+v", way, got, err, want)

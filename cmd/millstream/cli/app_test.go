@@ -103,7 +103,9 @@ func TestAppCommands(t *testing.T) {
 		regexp.MustCompile(`(repartition/\d@)\d+`), regexp.MustCompile(`("offset": )\d+`),
 		regexp.MustCompile(`(repartition",\s+"partition": 0,\s+"committed": )\d+,\s+"end": \d+`), // each commit in front adds a marker
 		regexp.MustCompile(`(?m)("epoch": )\d+`), regexp.MustCompile(`(?m)(^\d_\d\t[a-z]+\t)\d+`),
+		regexp.MustCompile(`(?m)(^\d_\d\t)[-.\d]+\t[-.\d]+\t\d+%\t\d+%\t.*`), regexp.MustCompile(`("load": )\{[^}]*\}`),
 	}
+	skew := regexp.MustCompile(`,\s+"skew": [.\d]+`) // absent once the records are half a minute old
 	tell := func(lines ...string) {
 		for _, line := range lines {
 			o := cmd(line).must(t, 0)
@@ -114,7 +116,7 @@ func TestAppCommands(t *testing.T) {
 			for _, b := range masks {
 				text = b.ReplaceAllString(text, "${1}N")
 			}
-			said.WriteString(text)
+			said.WriteString(skew.ReplaceAllString(text, ""))
 		}
 	}
 	tell("app ls", "app ls --output json", "app ls --output name", "app describe shop", "app describe shop --rows",

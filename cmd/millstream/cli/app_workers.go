@@ -14,7 +14,8 @@ import (
 func (s *shell) appRemoveCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "remove", Aliases: []string{"rm"}, Usage: "remove an application of workers, and disconnect them", ArgsUsage: "NAME",
-		Description: "Without an option it asks what happens to the state. Output topics and dead letters stay.",
+		Description: "Without an option it asks what happens to the state. Output topics and dead letters stay.\n" +
+			"For a job that has ended, see 'app forget'.",
 		Flags: []urfave.Flag{
 			&urfave.BoolFlag{Name: "keep-state", Usage: "the next worker continues with the states, timers and offsets"},
 			&urfave.BoolFlag{Name: "delete-state", Usage: "delete the states, timers, waiting messages and offsets"},

@@ -25,7 +25,7 @@ import {storesView} from './stores.js';
 const stateBadge = state => badge(state, state === 'unknown' ? 'warn' : undefined);
 
 /** @param {Row} a */
-const stateOf = a => [stateBadge(a.failed ? 'failed' : a.state), dropped(a) && [badge('degraded'), h('div.faint', dropped(a))]];
+const stateOf = a => [stateBadge(a.failed ? 'failed' : a.state), dropped(a) && [' ', badge('degraded'), h('div.faint', dropped(a))]];
 
 /** @type {(a: Listed) => Row} */
 const rowOf = a => ({...a, job: Boolean(a.job), instances: a.job?.instances});
@@ -38,7 +38,7 @@ export function appsPage(signal) {
   const list = table('Applications', (/** @type {Row} */ a) => a.name, [
     ['Name', 'name', a => link('app', a.name)], ['State', 'state', stateOf, 'wrap'],
     ['Runs on', a => a.job ? many(a.instances ?? 0, 'job instance') : 'nodes', null, 'minor'],
-    ['Tasks', 'tasks', a => `${a.running} of ${a.tasks}`, 'number minor'], number('Read', 'rate', rate, true), lagColumn(),
+    ['Tasks', 'tasks', a => a.job && !a.instances ? '–' : `${a.running} of ${a.tasks}`, 'number minor'], number('Read', 'rate', rate, true), lagColumn(),
     number('CPU', 'cpu', cores, true), number('Memory', 'memory_bytes', bytes, true), number('Disk', 'disk_bytes', bytes, true),
   ], 'No application to show. A query in SQL is one, and so is a topology in Go, on the nodes or as a job.');
   const rows = () => {
