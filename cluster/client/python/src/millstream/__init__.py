@@ -1,0 +1,31 @@
+"""Virtual actors on Millstream: a handler for each key, with durable state, timers and exactly-once messages.
+
+`App` declares and runs handlers, `Client` calls actors, and `millstream.testing.Driver` runs them without a server.
+"""
+
+from .actor import Actor, ActorOptions, Reply
+from .app import App
+from .client import Client
+from .context import Address, Context, Source
+from .errors import EncodingError, InvalidMessageError, LimitError, MillstreamError, PermanentError, RefusedError, ServerError, UsageError
+from .security import Security
+
+__all__ = [
+    "Actor",
+    "ActorOptions",
+    "Address",
+    "App",
+    "Client",
+    "Context",
+    "EncodingError",
+    "InvalidMessageError",
+    "LimitError",
+    "MillstreamError",
+    "PermanentError",
+    "RefusedError",
+    "Reply",
+    "Security",
+    "ServerError",
+    "Source",
+    "UsageError",
+]

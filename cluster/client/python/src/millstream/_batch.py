@@ -1,0 +1,280 @@
+"""Turns a WorkBatch into handler calls, and their outcomes into a WorkResult. The worker and the test driver both use it.
+
+A batch splits into jobs, which may run concurrently. A job yields steps, one after the other. Whoever runs a step invokes `call`,
+and then exactly one of `commit` and `fail`.
+"""
+
+import functools
+import itertools
+import logging
+import threading
+import traceback
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from ._activation import Activation
+from ._proto import workers_pb2 as pb
+from .actor import Actor, Handler, Reply
+from .context import Context
+from .errors import EncodingError, InvalidMessageError, LimitError, PermanentError, RefusedError, UsageError
+
+log = logging.getLogger("millstream")
+
+_FRAMING_BYTES = 16  # at least what tags, lengths and an empty WorkStop add to an entry of the result
+_TRACEBACK_BYTES = 16 << 10
+_ERROR_BYTES = 2 << 10
+
+
+@dataclass(frozen=True, slots=True)
+class Limits:
+    """WorkerLimits, with attributes that are faster to read. The defaults are those of a node."""
+
+    state_bytes: int = 900 << 10
+    message_bytes: int = 900 << 10
+    effects: int = 10_000
+    id_bytes: int = 1024
+    timer_name_bytes: int = 256
+    result_bytes: int = 8 << 20
+
+
+class Batch:
+    """The messages of one WorkBatch, and the result so far."""
+
+    def __init__(self, request: pb.WorkBatch, types: Mapping[str, Actor], limits: Limits) -> None:
+        self.request = request
+        self.types = types
+        self.limits = limits
+        self.actor = types[request.type]
+        self.details = {detail.message: detail for detail in request.details}
+        self.timers_and_replies = {index for index, detail in self.details.items() if detail.timer or detail.response}
+        self.values: list[bytes | None] = list(request.values)
+        for index, detail in self.details.items():
+            if detail.null:
+                self.values[index] = None
+        states, bounds = list(request.states), [0, *itertools.accumulate(request.counts)]
+        self._activations = list(map(Activation, itertools.repeat(self.actor.state), request.ids, states, bounds, bounds[1:]))
+        self.effects: list[pb.WorkEffect] = []
+        self.errors: dict[int, BaseException] = {}
+        self.progressed = False
+        """Whether a message has been handled or has failed, which every result needs."""
+        self.closed = False
+        """Once set, no more steps begin. The cluster delivers the remaining messages again."""
+        self._failures: dict[int, pb.WorkStop] = {}
+        self._free_bytes = limits.result_bytes - sum(map(len, states)) - _FRAMING_BYTES * len(bounds)
+        self._lock = threading.Lock()
+
+    def jobs(self) -> list["Job"]:
+        if self.actor.batch:
+            return [self._rounds()]
+        if self.actor.concurrency == 1:
+            return [self._steps(self._activations)]
+        return [self._steps([activation]) for activation in self._activations]
+
+    def result(self) -> pb.WorkResult:
+        """Returns the result, once all jobs have ended."""
+        unhandled = [activation.next for activation in self._activations if activation.next < activation.end]
+        return pb.WorkResult(
+            batch_id=self.request.id,
+            states=[activation.stored for activation in self._activations],
+            effects=self.effects,
+            stops=[self._failures.get(index) or pb.WorkStop(message=index) for index in unhandled],
+        )
+
+    def timer_handler(self, name: str) -> Handler:
+        handlers = self.actor.timer_handlers
+        if not handlers:
+            return Handler(lambda *_: _warn_of_unhandled_timers(self.actor), lambda payload: payload)
+        if handler := handlers.get(name) or handlers.get(None):
+            return handler
+        raise UsageError(f"the timer {name!r} has no handler; add one with @{self.actor.name}.on_timer({name!r})")
+
+    def reply_handler(self, asked: str) -> Handler:
+        if handler := self.actor.reply_handlers.get(asked):
+            return handler
+        raise UsageError(f"replies from {asked} have no handler; add one with @{self.actor.name}.on_reply({asked!r})")
+
+    def reserve(self, size: int) -> None:
+        """Accounts for growth of the result."""
+        with self._lock:
+            if size > self._free_bytes:
+                raise _ResultFullError(f"the state and the effects of one message exceed {self.limits.result_bytes} bytes")
+            self._free_bytes -= size
+            self.progressed = True
+
+    def fail(self, activation: Activation, error: BaseException) -> None:
+        """Records that an actor's next message has raised. Unless it was refused, the actor handles no more of this batch."""
+        index = activation.next
+        try:
+            if isinstance(error, _ResultFullError) and self.progressed:
+                self.closed = True
+            elif isinstance(error, RefusedError):
+                refusal = pb.WorkEffect(message=index, kind=pb.WORK_EFFECT_KIND_REFUSE, value=_clip(str(error), _ERROR_BYTES).encode())
+                self.reserve(_size([refusal]))
+                self.effects.append(refusal)
+                activation.next += 1
+            else:
+                failure = _failure(index, error)
+                self.reserve(failure.ByteSize())
+                self._failures[index], self.errors[index] = failure, error
+                activation.stopped = True
+        except _ResultFullError:
+            self.closed = True
+
+    def _steps(self, activations: list[Activation]) -> "Job":
+        for activation in activations:
+            while activation.next < activation.end and not (activation.stopped or self.closed):
+                yield MessageStep(self, activation)
+
+    def _rounds(self) -> "Job":
+        """Yields the steps of a batch handler. Timers and replies go to their own handlers, in their place among an actor's messages."""
+        active = self._activations
+        while not self.closed and (active := [each for each in active if each.next < each.end and not each.stopped]):
+            messages: list[tuple[Activation, int]] = []
+            for activation in active:
+                if activation.next in self.timers_and_replies and not self.closed:
+                    yield MessageStep(self, activation)
+                    continue
+                for index in range(activation.next, activation.next + 1 if self.actor.distinct else activation.end):
+                    if index in self.timers_and_replies:
+                        break
+                    messages.append((activation, index))
+            yield from self._bisect(messages)
+
+    def _bisect(self, messages: list[tuple[Activation, int]]) -> "Job":
+        """Yields one step for all messages, and if that fails, steps for their halves, until the failing ones are alone."""
+        messages = [message for message in messages if not message[0].stopped]
+        if messages and not self.closed:
+            step = GroupStep(self, messages)
+            yield step
+            if step.failed and len(messages) > 1:
+                yield from self._bisect(messages[: len(messages) // 2])
+                yield from self._bisect(messages[len(messages) // 2 :])
+
+
+class MessageStep:
+    """A handler call for an actor's next message, timer or reply."""
+
+    __slots__ = ("_context",)
+
+    def __init__(self, batch: Batch, activation: Activation) -> None:
+        self._context: Context[Any] = Context(batch, activation, activation.next)
+
+    def call(self) -> Any:
+        context = self._context
+        batch, index = context._batch, context._index
+        handler, value = batch.actor.handler, batch.values[index]
+        if index not in batch.timers_and_replies:
+            return handler.function(context, handler.decode(value))
+        detail = batch.details[index]
+        if detail.timer:
+            handler = batch.timer_handler(detail.timer)
+            return handler.function(context, handler.decode(value or None)) if handler.takes_value else handler.function(context)
+        handler = batch.reply_handler(detail.sender_type)
+        if detail.failed:
+            return handler.function(context, Reply(detail.tag, None, (value or b"").decode(errors="replace")))
+        return handler.function(context, Reply(detail.tag, handler.decode(value) if value else None, None))
+
+    def commit(self, returned: object) -> None:
+        context = self._context
+        batch, activation, effects = context._batch, context._activation, context._effects
+        context._open = False
+        try:
+            if returned is not None:
+                raise _returned_value(returned)
+            state = activation.prepare(batch.limits.state_bytes)
+            batch.reserve(len(state) - len(activation.stored) + (_size(effects) if effects else 0))
+        except Exception as error:
+            self.fail(error)
+        else:
+            activation.stored = state
+            activation.next += 1
+            batch.effects.extend(effects)
+
+    def fail(self, error: BaseException) -> None:
+        self._context._open = False
+        self._context._activation.roll_back()
+        self._context._batch.fail(self._context._activation, error)
+
+
+class GroupStep:
+    """A call of a batch handler. It succeeds or fails for all of its messages."""
+
+    def __init__(self, batch: Batch, messages: list[tuple[Activation, int]]) -> None:
+        self.failed = False
+        self._batch = batch
+        self._contexts: list[Context[Any]] = [Context(batch, activation, index) for activation, index in messages]
+        self._last = dict(messages)
+
+    def call(self) -> Any:
+        handler, values = self._batch.actor.handler, self._batch.values
+        return handler.function(list(self._contexts), [handler.decode(values[context._index]) for context in self._contexts])
+
+    def commit(self, returned: object) -> None:
+        self._close()
+        effects = [effect for context in self._contexts for effect in context._effects]
+        try:
+            if returned is not None:
+                raise _returned_value(returned)
+            states = [activation.prepare(self._batch.limits.state_bytes) for activation in self._last]
+            self._batch.reserve(sum(map(len, states)) - sum(len(activation.stored) for activation in self._last) + _size(effects))
+        except Exception as error:
+            self.fail(error)
+        else:
+            for (activation, index), state in zip(self._last.items(), states, strict=True):
+                activation.stored, activation.next = state, index + 1
+            self._batch.effects.extend(effects)
+
+    def fail(self, error: BaseException) -> None:
+        self._close()
+        self.failed = True
+        for activation in self._last:
+            activation.roll_back()
+        if len(self._contexts) == 1:
+            self._batch.fail(self._contexts[0]._activation, error)
+
+    def _close(self) -> None:
+        for context in self._contexts:
+            context._open = False
+
+
+Step = MessageStep | GroupStep
+Job = Iterator[Step]
+
+
+class _ResultFullError(LimitError):
+    pass
+
+
+def _size(effects: list[pb.WorkEffect]) -> int:
+    return sum(map(pb.WorkEffect.ByteSize, effects)) + _FRAMING_BYTES * len(effects)
+
+
+def _returned_value(value: object) -> UsageError:
+    return UsageError(f"the handler returned a {type(value).__name__}, which would be lost; use ctx.reply, ctx.emit or ctx.state")
+
+
+def _failure(index: int, error: BaseException) -> pb.WorkStop:
+    frames = error.__traceback__
+    while frames and frames.tb_frame.f_globals.get("__package__") == __package__:
+        frames = frames.tb_next  # begin at the user's code
+    report = traceback.TracebackException(type(error), error, frames)
+    return pb.WorkStop(
+        message=index,
+        error=_clip(f"{type(error).__name__}: {report}", _ERROR_BYTES),
+        error_type=type(error).__name__,
+        traceback=_clip("".join(report.format()), _TRACEBACK_BYTES),
+        permanent=isinstance(error, (PermanentError, EncodingError, LimitError, UsageError)),
+        undecodable=isinstance(error, InvalidMessageError),
+    )
+
+
+def _clip(text: str, limit: int) -> str:
+    """Returns valid UTF-8 of at most `limit` bytes, with the middle left out."""
+    data, half = text.encode(errors="backslashreplace"), limit // 2 - 3
+    return (data if len(data) <= limit else data[:half] + b" ... " + data[-half:]).decode(errors="ignore")
+
+
+@functools.cache
+def _warn_of_unhandled_timers(actor: Actor) -> None:
+    log.warning("the timers of %s fire without effect; add a handler with @%s.on_timer", actor.name, actor.name)

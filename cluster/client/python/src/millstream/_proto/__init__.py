@@ -1,0 +1,1 @@
+"""The messages of proto/api/v1, written by scripts/generate.py."""

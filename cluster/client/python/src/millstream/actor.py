@@ -1,0 +1,205 @@
+"""Actor types: their options, and what the signatures of their handlers declare."""
+
+import inspect
+import typing
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Any, Generic, Literal, TypedDict, TypeVar, overload
+
+from ._codec import decoder
+from ._proto import workers_pb2 as pb
+from ._state import StateCodec
+from ._times import duration_ms
+from .errors import InvalidMessageError, UsageError
+
+Function = Callable[..., Awaitable[None] | None]
+F = TypeVar("F", bound=Function)
+T = TypeVar("T")
+
+_POLICIES = {
+    "fail": pb.WORKER_ERROR_POLICY_FAIL,
+    "skip": pb.WORKER_ERROR_POLICY_SKIP,
+    "dead_letter": pb.WORKER_ERROR_POLICY_DEAD_LETTER,
+    "retry": pb.WORKER_ERROR_POLICY_RETRY,
+}
+
+
+class ActorOptions(TypedDict, total=False):
+    """The keyword arguments of `App.actor` and `App.batch_actor`. A duration is a timedelta or seconds."""
+
+    name: str
+    """The actor type, under which state is stored. Default: the function's name."""
+    topics: Sequence[str]
+    """Topics whose records are messages. A record's key is the actor's id."""
+    outputs: Sequence[str]
+    """Topics that the handler emits to. Others are checked and created at their first use."""
+    state: Any
+    """The type of `ctx.state`. Default: the S of the annotation `Context[S]`, or no state."""
+    initial: Callable[[], Any]
+    """Returns the state of a new actor. Default: `state()`."""
+    unknown_fields: Literal["keep", "drop"]
+    """What happens to stored fields that `state` does not declare. Default: keep."""
+    expire_after: timedelta | float
+    """Deletes the state of an actor that has no timers, and has had no message for this long. Default: never."""
+    on_error: Literal["fail", "skip", "dead_letter", "retry"]
+    """What happens to a message after its last attempt. Default: fail."""
+    attempts: int
+    """Attempts for a message before `on_error` applies. Default: 3."""
+    timeout: timedelta | float
+    """A handler that runs longer fails. Default: 30 seconds."""
+    concurrency: int
+    """Handlers that run at a time in one worker. Default: 1 for `def`, 64 for `async def`."""
+    max_batch: int
+    """Messages in one batch from the cluster. Default: 1,000."""
+    partitions: int
+    """Partitions of the mailbox topic, when it is created."""
+
+
+@dataclass(frozen=True)
+class Reply(Generic[T]):
+    """The outcome of `Context.ask`. `ctx.sender` is the actor that was asked."""
+
+    tag: str
+    value: T | None
+    """None if the handler did not reply, or if there is an error."""
+    error: str | None
+    """Why the message was refused, skipped or became a dead letter."""
+
+
+@dataclass(frozen=True, slots=True)
+class Handler:
+    """A user's function, and the decoder of its second argument."""
+
+    function: Function
+    decode: Callable[[bytes | None], Any]
+    takes_value: bool = True
+
+
+class Actor:
+    """An actor type, as returned by `App.actor`. Pass it to `Context.send`, and add timer handlers with `on_timer`."""
+
+    def __init__(self, function: Function, options: ActorOptions, *, batch: bool = False, distinct: bool = True) -> None:
+        annotations = _annotations(function, (2,), "(contexts, messages)" if batch else "(ctx, message)")
+        context, message = map(_item_type, annotations) if batch else annotations
+        _validate(options)
+        self.name = options.get("name") or function.__name__
+        self.batch = batch
+        self.distinct = distinct
+        self.is_async = inspect.iscoroutinefunction(function)
+        self.concurrency = options.get("concurrency", 64 if self.is_async else 1)
+        self.handler = Handler(function, decoder(message, "the message", InvalidMessageError))
+        self.timer_handlers: dict[str | None, Handler] = {}
+        self.reply_handlers: dict[str, Handler] = {}
+        self.timeout_ms = duration_ms(options.get("timeout", 30), "timeout")
+
+        state = options.get("state", next(iter(typing.get_args(context)), None))
+        self.state: StateCodec | None = None
+        if state not in (None, type(None), Any) or "initial" in options:
+            keep = options.get("unknown_fields") != "drop"
+            self.state = StateCodec(type(options["initial"]()) if state is None else state, options.get("initial"), keep_unknown=keep)
+        self.definition = pb.WorkerActorType(
+            name=self.name,
+            inputs=options.get("topics"),
+            outputs=options.get("outputs"),
+            state_format="bytes" if state is bytes else "json",
+            expire_after_ms=duration_ms(options.get("expire_after", 0), "expire_after"),
+            on_error=_POLICIES[options.get("on_error", "fail")],
+            attempts=options.get("attempts", 3),
+            # The worker's own time-out comes first, because only the worker can say which message hangs, and where.
+            timeout_ms=self.timeout_ms + 5000,
+            max_batch=options.get("max_batch", 1000),
+            partitions=options.get("partitions"),
+        )
+
+    @overload
+    def on_timer(self, name: str | None = None, /) -> Callable[[F], F]: ...
+    @overload
+    def on_timer(self, function: F, /) -> F: ...
+    def on_timer(self, name: str | Function | None = None, /) -> Any:
+        """Decorates the handler of the named timer, or without a name of all others. It takes (ctx) or (ctx, payload)."""
+        if callable(name):
+            return self.on_timer()(name)
+
+        def register(function: F) -> F:
+            annotations = _annotations(function, (1, 2), "(ctx) or (ctx, payload)")
+            if name in self.timer_handlers:
+                raise UsageError(f"{self.name} already has a handler for {f'the timer {name!r}' if name else 'all timers'}")
+            self._check_async(function)
+            takes_payload = len(annotations) == 2
+            decode = decoder(annotations[1] if takes_payload else Any, "the timer's payload")
+            self.timer_handlers[name] = Handler(function, decode, takes_payload)
+            return function
+
+        return register
+
+    def on_reply(self, asked: "Actor | str", /) -> Callable[[F], F]:
+        """Decorates the handler of replies from an actor type to `Context.ask`. It takes (ctx, reply: Reply[T])."""
+        name = asked.name if isinstance(asked, Actor) else asked
+        if not isinstance(name, str) or name in self.reply_handlers:
+            raise UsageError(f'declare one handler for each actor type that replies, as in @{self.name}.on_reply("stock")')
+
+        def register(function: F) -> F:
+            annotation = _annotations(function, (2,), "(ctx, reply)")[1]
+            if (typing.get_origin(annotation) or annotation) not in (Any, Reply):
+                raise UsageError(f"the second argument of {function.__name__} is a Reply, as in `reply: Reply[int]`")
+            self._check_async(function)
+            self.reply_handlers[name] = Handler(function, decoder(next(iter(typing.get_args(annotation)), Any), "the reply"))
+            return function
+
+        return register
+
+    def _check_async(self, function: Function) -> None:
+        if inspect.iscoroutinefunction(function) and not self.is_async:
+            raise UsageError(f"{function.__name__} can be `async def` only if {self.name} is")
+
+    def __repr__(self) -> str:
+        return f"<actor type {self.name}>"
+
+
+def _annotations(function: Function, counts: tuple[int, ...], expected: str) -> list[Any]:
+    """Returns the types of the arguments that a handler gets; Any for those without an annotation."""
+    if not inspect.isroutine(function):
+        raise UsageError(f'a handler must be a function, not {function!r}; options have names, as in @app.actor(topics=["a"])')
+    signature = inspect.signature(function)
+    names = list(signature.parameters)[:2]
+    try:
+        signature.bind(*names)
+        if len(names) not in counts:
+            raise TypeError
+    except TypeError:
+        raise UsageError(f"{function.__name__} must take {expected}, not ({', '.join(signature.parameters)})") from None
+    try:
+        hints = typing.get_type_hints(function, include_extras=True)
+    except NameError as error:
+        raise UsageError(f"the annotations of {function.__name__}: {error}; define it at module level, above the handler") from None
+    return [hints.get(name, Any) for name in names]
+
+
+def _item_type(annotation: Any) -> Any:
+    if annotation in (Any, list):
+        return Any
+    if typing.get_origin(annotation) not in (list, Sequence):
+        raise UsageError("a batch handler takes two lists, as in (contexts: list[Context[State]], messages: list[Message])")
+    return typing.get_args(annotation)[0]
+
+
+def _validate(options: ActorOptions) -> None:
+    choices = {"on_error": list(_POLICIES), "unknown_fields": ["keep", "drop"]}
+    for name, value in typing.cast(dict[str, Any], options).items():
+        if name not in ActorOptions.__annotations__:
+            raise UsageError(f"there is no option {name}; the options are {', '.join(ActorOptions.__annotations__)}")
+        if name in choices and value not in choices[name]:
+            raise UsageError(f"{name} must be one of {', '.join(choices[name])}, not {value!r}")
+        if name in ("topics", "outputs") and isinstance(value, str):
+            raise UsageError(f"{name} must be a list: {name}=[{value!r}]")
+        if name in ("attempts", "concurrency", "max_batch", "partitions") and (not isinstance(value, int) or value < 1):
+            raise UsageError(f"{name} must be a positive integer, not {value!r}")
+        if name == "timeout" and duration_ms(value, name) <= 0:
+            raise UsageError("timeout must be positive")
+        if name == "expire_after" and duration_ms(value, name) < 1000:
+            raise UsageError("expire_after must be at least a second")
+        if name == "state" and not (value is None or callable(value) or typing.get_origin(value)):
+            raise UsageError(f"state must be a type, not a value: state={type(value).__name__}")
+        if name == "initial" and not callable(value):
+            raise UsageError("initial must be a function, so that actors do not share one state: initial=lambda: ...")

@@ -1,0 +1,214 @@
+"""What a handler can read and do."""
+
+from collections.abc import Mapping, Sequence
+from datetime import datetime, timedelta
+from types import EllipsisType
+from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
+
+from ._codec import encode
+from ._proto import workers_pb2 as pb
+from ._proto.record_pb2 import Header
+from ._times import duration_ms, from_ms, time_ms
+from .actor import Actor
+from .errors import LimitError, UsageError
+
+if TYPE_CHECKING:
+    from ._activation import Activation
+    from ._batch import Batch
+
+S = TypeVar("S")
+Headers = Mapping[str, str | bytes | None] | Sequence[tuple[str, str | bytes | None]]
+
+_NO_DETAIL = pb.WorkDetail()
+_ENDED = "the handler of this context has ended; use ctx only while it runs, and set a timer for later work"
+
+
+class Address(NamedTuple):
+    """An actor of the same application."""
+
+    type: str
+    id: str
+
+
+class Source(NamedTuple):
+    """Where a message is stored. It is the same in every attempt, so it can serve as an idempotency key."""
+
+    topic: str
+    partition: int
+    offset: int
+
+
+class Context(Generic[S]):
+    """One actor handling one message. The state change and all effects are committed together, or not at all if the handler raises."""
+
+    __slots__ = ("_activation", "_batch", "_effects", "_index", "_open")
+
+    def __init__(self, batch: "Batch", activation: "Activation", index: int) -> None:
+        self._batch = batch
+        self._activation = activation
+        self._index = index
+        self._effects: list[pb.WorkEffect] = []
+        self._open = True
+
+    @property
+    def id(self) -> str:
+        """The actor's id."""
+        return self._activation.id.decode()
+
+    @property
+    def state(self) -> S:
+        """The actor's state: change it in place, or assign it. Its first use creates it."""
+        if not self._open:
+            raise UsageError(_ENDED)
+        state: S = self._activation.get()
+        return state
+
+    @state.setter
+    def state(self, state: S) -> None:
+        if not self._open:
+            raise UsageError(_ENDED)
+        self._activation.set(state)
+
+    @property
+    def has_state(self) -> bool:
+        """Whether the state exists. Unlike `state`, this does not create it."""
+        return self._activation.exists()
+
+    def delete_state(self) -> None:
+        """Deletes the state. Timers stay."""
+        if not self._open:
+            raise UsageError(_ENDED)
+        self._activation.delete()
+
+    @property
+    def now(self) -> datetime:
+        """The cluster's clock when it sent the message, in UTC. In the test driver it is the fake time."""
+        return from_ms(self._batch.request.now_ms)
+
+    @property
+    def timestamp(self) -> datetime:
+        """The timestamp of the message's record, in UTC."""
+        return from_ms(self._batch.request.timestamps_ms[self._index])
+
+    @property
+    def source(self) -> Source:
+        """The message's record: in its input topic, or else in the mailbox."""
+        request = self._batch.request
+        source = request.sources[request.source_indexes[self._index]]
+        return Source(source.topic, source.partition, request.offsets[self._index])
+
+    @property
+    def headers(self) -> list[tuple[str, bytes | None]]:
+        """The headers of the message's record. Names may repeat."""
+        return header_pairs(self._detail.headers)
+
+    @property
+    def sender(self) -> Address | None:
+        """The actor that sent the message, if one did."""
+        detail = self._detail
+        return Address(detail.sender_type, detail.sender_id.decode()) if detail.sender_type else None
+
+    @property
+    def is_call(self) -> bool:
+        """Whether a caller or an asking actor waits for `reply`."""
+        return self._detail.call
+
+    @property
+    def timer_name(self) -> str:
+        """The name of the timer that is due; empty for a message."""
+        return self._detail.timer
+
+    def emit(self, topic: str, value: object, *, key: str | bytes | EllipsisType | None = ..., headers: Headers = ()) -> None:
+        """Writes a record to a topic. The key defaults to the actor's id. A value of None is a tombstone."""
+        if not isinstance(topic, str) or not topic:
+            raise UsageError('emit takes the name of a topic first, as in ctx.emit("alerts", value)')
+        raw_key = self._activation.id if key is ... else None if key is None else key_bytes(key)
+        self._add(pb.WORK_EFFECT_KIND_EMIT, topic, raw_key, value, header_messages(headers) if headers else None)
+
+    def send(self, to: Actor | str, id: str, message: object) -> None:
+        """Sends a message to an actor of this application, and does not wait for it."""
+        self._add(pb.WORK_EFFECT_KIND_SEND, *self._recipient(to, id), message)
+
+    def ask(self, to: Actor | str, id: str, message: object, *, tag: str = "") -> None:
+        """Is `send`, but the outcome comes back with the tag, to the handler that `Actor.on_reply` declares."""
+        name, raw_id = self._recipient(to, id)
+        self._batch.reply_handler(name)
+        if tag != "":
+            self._check_name(tag, "a tag")
+        self._add(pb.WORK_EFFECT_KIND_ASK, name, raw_id, message).tag = tag
+
+    def reply(self, value: object) -> None:
+        """Sets the reply, which the caller gets after the commit. Without a caller it does nothing."""
+        if self.is_call:
+            if any(effect.kind == pb.WORK_EFFECT_KIND_REPLY for effect in self._effects):
+                raise UsageError("a handler can reply only once")
+            self._add(pb.WORK_EFFECT_KIND_REPLY, "", None, value)
+
+    def timer(self, name: str, *, after: timedelta | float | None = None, at: datetime | None = None, payload: object = None) -> None:
+        """Sets a durable timer, replacing this actor's timer of the same name. `Actor.on_timer` declares its handler."""
+        if after is not None and at is None:
+            due_ms = self._batch.request.now_ms + duration_ms(after, "after")
+        elif at is not None and after is None:
+            due_ms = time_ms(at, "at")
+        else:
+            raise UsageError("a timer needs either after= or at=")
+        self._check_name(name, "a timer's name")
+        self._batch.timer_handler(name)  # a misspelled name fails now, not when the timer is due
+        self._add(pb.WORK_EFFECT_KIND_SET_TIMER, name, None, payload).due_ms = due_ms
+
+    def cancel_timer(self, name: str) -> None:
+        """Cancels a timer, if it is set."""
+        self._check_name(name, "a timer's name")
+        self._add(pb.WORK_EFFECT_KIND_CANCEL_TIMER, name, None, None)
+
+    @property
+    def _detail(self) -> pb.WorkDetail:
+        return self._batch.details.get(self._index, _NO_DETAIL)
+
+    def _recipient(self, to: Actor | str, id: str) -> tuple[str, bytes]:
+        name = to.name if isinstance(to, Actor) else to
+        if name not in self._batch.types:
+            raise UsageError(f"there is no actor type {name!r}; this application has {', '.join(self._batch.types)}")
+        raw_id = key_bytes(id)
+        if not 0 < len(raw_id) <= self._batch.limits.id_bytes:
+            raise LimitError(f"an actor's id must have 1 to {self._batch.limits.id_bytes} bytes, not {len(raw_id)}")
+        return name, raw_id
+
+    def _check_name(self, name: str, what: str) -> None:
+        if not isinstance(name, str) or not 0 < len(name.encode()) <= self._batch.limits.timer_name_bytes:
+            raise LimitError(f"{what} must be a str of 1 to {self._batch.limits.timer_name_bytes} bytes")
+
+    def _add(
+        self, kind: pb.WorkEffectKind, name: str, key: bytes | None, value: object, headers: list[Header] | None = None
+    ) -> pb.WorkEffect:
+        if not self._open:
+            raise UsageError(_ENDED)
+        limits = self._batch.limits
+        if len(self._effects) >= limits.effects:
+            raise LimitError(f"one message may cause {limits.effects} effects; send the rest of the work to this actor as a message")
+        data = None if value is None else encode(value)
+        size = len(key or b"") + len(data or b"")
+        if headers:
+            size += sum(len(header.key.encode()) + len(header.value) for header in headers)
+        if size > limits.message_bytes:
+            raise LimitError(f"the message has {size} bytes, and the limit is {limits.message_bytes}")
+        effect = pb.WorkEffect(message=self._index, kind=kind, name=name, key=key, value=data, headers=headers)
+        self._effects.append(effect)
+        return effect
+
+
+def key_bytes(key: str | bytes) -> bytes:
+    if isinstance(key, str):
+        return key.encode()
+    if not isinstance(key, bytes):
+        raise UsageError(f"an id or a key must be str or bytes, not {type(key).__name__}; convert it with str()")
+    return key
+
+
+def header_messages(headers: Headers) -> list[Header]:
+    pairs = headers.items() if isinstance(headers, Mapping) else headers
+    return [Header(key=name, value=value.encode() if isinstance(value, str) else value) for name, value in pairs]
+
+
+def header_pairs(headers: Sequence[Header]) -> list[tuple[str, bytes | None]]:
+    return [(header.key, header.value if header.HasField("value") else None) for header in headers]

@@ -1,0 +1,200 @@
+"""Goal: a worker survives, stops and reports as documented. Method: real nodes, real processes and real signals."""
+
+import asyncio
+import json
+import signal
+import socket
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from processes import PATIENCE, Node, Process, Processes, until
+
+from millstream import App, Client, Context, Security, ServerError
+
+pytestmark = pytest.mark.node
+
+COUNTER = Path(__file__).with_name("counter.py")
+
+
+def start(processes: Processes, address: str, *arguments: str) -> Process:
+    worker = processes.python(COUNTER, *arguments, MILLSTREAM_ADDR=address)
+    worker.await_line("is connected")
+    return worker
+
+
+@pytest.fixture
+def client(node: Node) -> Iterator[Client]:
+    with node.client("counter") as client:
+        yield client
+
+
+@pytest.fixture
+def computing(processes: Processes, node: Node, client: Client) -> Process:
+    """A worker whose handler computes until the file `finish` exists."""
+    worker = start(processes, node.address, "1")
+    client.send("count", "a", "compute")
+    worker.await_line("computing")
+    return worker
+
+
+@pytest.fixture
+def refusing() -> Iterator[str]:
+    """An address that this test owns, and on which nothing listens."""
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        yield f"127.0.0.1:{reserved.getsockname()[1]}"
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+def test_signal_drains(computing: Process, client: Client, tmp_path: Path, number: int) -> None:
+    computing.send_signal(number)
+    computing.await_line("stopping")
+    (tmp_path / "finish").touch()
+    assert computing.wait(PATIENCE) == 0
+    assert until(lambda: client.state("count", "a")) == 1
+
+
+def test_second_signal_does_not_wait(computing: Process) -> None:
+    computing.send_signal(signal.SIGINT)
+    computing.await_line("stopping")
+    computing.send_signal(signal.SIGINT)
+    assert computing.wait(PATIENCE) == -signal.SIGINT
+
+
+@pytest.mark.usefixtures("computing")
+def test_reports_while_a_handler_computes(node: Node) -> None:
+    def report() -> dict[str, float]:
+        return json.loads(node.cli("app", "describe", "counter", "--output", "json"))["workers"]["connected"][0]
+
+    first = until(lambda: report()["cpu_seconds"])
+    until(lambda: report()["cpu_seconds"] > first + 0.3)
+    assert report()["memory_bytes"] > 10 << 20
+    until(lambda: "computing" in node.cli("app", "logs", "counter", "--http", node.http))
+
+
+def test_replacement_and_rollback(processes: Processes, node: Node, client: Client, computing: Process) -> None:
+    second = start(processes, node.address, "2")
+    (processes.folder / "finish").touch()
+    assert computing.wait(PATIENCE) == 0
+    assert client.call("count", "a", "") == ["2", 2]
+    assert "computing" not in second.log
+
+    stale = processes.python(COUNTER, "1", MILLSTREAM_ADDR=node.address)
+    assert stale.wait(PATIENCE) == 1
+    assert "rollback" in stale.await_line("WORKER_REPLACED")
+    start(processes, node.address, "1", "rollback")
+    assert second.wait(PATIENCE) == 0
+    assert client.call("count", "a", "") == ["1", 3]
+
+
+def test_traceback_is_shown_and_a_new_version_continues(processes: Processes, node: Node, client: Client) -> None:
+    start(processes, node.address, "1")
+    client.send("count", "a", "bug")
+    until(lambda: "ctx.state //= 0" in node.cli("app", "describe", "counter"))
+    start(processes, node.address, "2")
+    assert until(lambda: client.state("count", "a")) == 1
+
+
+def test_reconnects_and_repeats_no_call(processes: Processes, node: Node, refusing: str) -> None:
+    worker = start(processes, f"{refusing},{node.address}", "1")
+    assert "check that a node runs" in worker.log
+    with Client("counter", [refusing, node.address], timeout=PATIENCE) as client:
+        assert client.call("count", "a", "", request_id="first") == ["1", 1]
+        node.process.kill()
+        node.process.wait()
+        node.start()
+        assert until(lambda: client.call("count", "a", "", request_id="first")) == ["1", 1]
+        assert client.call("count", "a", "") == ["1", 2]
+
+
+def test_time_out_names_the_request_id(refusing: str) -> None:
+    with Client("counter", refusing, timeout=0.2) as client, pytest.raises(ServerError, match="REQUEST_TIMED_OUT") as raised:
+        client.call("count", "a", "")
+    assert raised.value.request_id
+
+
+def test_tls_and_password(processes: Processes, monkeypatch: pytest.MonkeyPatch) -> None:
+    node = Node(processes, "--secure")
+    monkeypatch.setenv("MILLSTREAM_TLS_CA", str(node.data / "security/ca.pem"))
+    monkeypatch.setenv("MILLSTREAM_USER", "admin")
+    rejected = processes.python(COUNTER, "1", MILLSTREAM_ADDR=node.address, MILLSTREAM_PASSWORD="wrong-secret")
+    assert rejected.wait(PATIENCE) == 1
+    assert "AUTHENTICATION_FAILED" in rejected.log
+    assert "wrong-secret" not in rejected.log
+
+    monkeypatch.setenv("MILLSTREAM_PASSWORD_FILE", str(node.data / "security/admin.password"))
+    start(processes, node.address, "1")
+    with node.client("counter") as client:
+        assert client.call("count", "a", "") == ["1", 1]
+    anonymous = Security(tls_ca=node.data / "security/ca.pem")
+    with Client("counter", node.address, security=anonymous) as client, pytest.raises(ServerError, match="AUTHENTICATION_FAILED"):
+        client.state("count", "a")
+
+
+def test_slow_handlers_overlap(node: Node) -> None:
+    """No handler can end before all 16 of its type have begun."""
+    app, barrier, arrived, complete = App("slow"), threading.Barrier(16, timeout=PATIENCE), set(), asyncio.Event()
+
+    @app.actor(concurrency=16, timeout=PATIENCE)
+    def blocking(ctx: Context[bool], _: int) -> None:
+        barrier.wait()
+        ctx.state = True
+
+    @app.actor(timeout=PATIENCE)
+    async def awaiting(ctx: Context[bool], _: int) -> None:
+        arrived.add(ctx.id)
+        if len(arrived) == 16:
+            complete.set()
+        await complete.wait()
+        ctx.state = True
+
+    actors = [(actor, str(n)) for actor in (blocking, awaiting) for n in range(16)]
+    with node.serving(app) as client:
+        for actor in actors:
+            client.send(*actor, 0)
+        until(lambda: all(client.state(*actor) for actor in actors))
+
+
+def test_hanging_handler_fails_only_its_message(node: Node, caplog: pytest.LogCaptureFixture) -> None:
+    app, release = App("hang"), threading.Event()
+
+    @app.actor(timeout=1.5, attempts=1, on_error="skip")
+    def blocking(ctx: Context[list[bool]], hang: bool) -> None:
+        ctx.state.append(hang)
+        if hang:
+            release.wait()
+
+    @app.actor(timeout=1.5, attempts=1, on_error="skip")
+    async def awaiting(ctx: Context[list[bool]], hang: bool) -> None:
+        ctx.state.append(hang)
+        if hang:
+            await asyncio.Event().wait()
+
+    with node.serving(app) as client:
+        for actor, line in ((blocking, "release.wait()"), (awaiting, "await asyncio.Event().wait()")):
+            with pytest.raises(ServerError, match="ACTOR_FAILED"):
+                client.call(actor, "a", True)
+            client.call(actor, "a", False)
+            release.set()
+            assert client.state(actor, "a") == [False]
+            assert line in caplog.text
+
+
+def test_run_async_uses_the_callers_loop(node: Node) -> None:
+    app = App("loop")
+
+    @app.actor
+    async def which(ctx: Context, _: int) -> None:
+        ctx.reply(id(asyncio.get_running_loop()))
+
+    async def main(client: Client) -> None:
+        serving = asyncio.create_task(app.run_async(node.address))
+        assert await asyncio.to_thread(until, lambda: client.call(which, "a", 0)) == id(asyncio.get_running_loop())
+        serving.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await serving
+
+    with node.client("loop") as client:
+        asyncio.run(main(client))
