@@ -2,7 +2,8 @@
 //
 //	                                            ┌→ guessing ┐
 //	detectors-raw → upstream → detectors-logins ┼→ travel   ┼→ detectors-alerts → downstream → detectors-risks
-//	                                            └→ robots   ┘
+//	                                            ├→ robots   ┤
+//	                                            └→ volume   ┘
 //
 // Each job is an application with its own consumer group and state stores, so its lag can be measured separately. Here they share
 // a process; as separate programs they would have the same topologies. A new detector starts from the oldest login. A detector
@@ -10,5 +11,8 @@
 //
 //	go run ./cmd/examples/detectors -address localhost:9092
 //
-// With -python, the detector robots also runs: detector.py, which needs python3 with the package confluent-kafka.
+// With -python, the detectors robots.py and volume.py run as workers, and volume.py is replaced under load. They need Millstream:
+//
+//	pip install ./cluster/client/python
+//	go run ./cmd/examples/detectors -python -reset
 package main

@@ -3,12 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
-	_ "embed"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
-	"os/exec"
 	"slices"
 
 	"github.com/millstream-io/millstream/cmd/examples/venue"
@@ -18,11 +15,6 @@ import (
 
 // partitions of every topic.
 const partitions = 2
-
-var python = flag.Bool("python", false, "add a detector in Python; it needs python3 with the package confluent-kafka")
-
-//go:embed detector.py
-var robots string
 
 func main() { venue.Main("detectors", run) }
 
@@ -67,13 +59,15 @@ func run(ctx context.Context, v *venue.Venue, out io.Writer) error {
 		}, []Login{guess, {"grace", "US", "Safari", false}}, 2},
 		{"travel is removed", func() error { return stopTravel() }, []Login{{"grace", "JP", "Safari", false}, guess}, 1},
 	}
-	if *python {
-		acts = append(acts, act{"robots is added, in Python", func() error {
-			v.Process(ctx, "detector.py", exec.Command("python3", "-c", robots, v.Address()), false)
-			return nil
-		}, []Login{{"grace", "JP", "python-requests/2.32", false}}, 2})
+	reader, err := venue.Follow(v, Risks)
+	if err != nil {
+		return err
 	}
-	return play(ctx, v, out, acts)
+	defer reader.Close()
+	if err := play(ctx, v, reader, out, acts); err != nil || !*python {
+		return err
+	}
+	return playPython(ctx, v, reader, out)
 }
 
 // changes returns what `millstream app diff` would report.
@@ -87,12 +81,7 @@ func changes(old, next *topology.Topology) string {
 }
 
 // play runs the steps in turn, and prints the output of the downstream job.
-func play(ctx context.Context, v *venue.Venue, out io.Writer, acts []act) error {
-	reader, err := venue.Follow(v, Risks)
-	if err != nil {
-		return err
-	}
-	defer reader.Close()
+func play(ctx context.Context, v *venue.Venue, reader *venue.Reader[string, Risk], out io.Writer, acts []act) error {
 	for _, a := range acts {
 		fmt.Fprintln(out, a.title)
 		if err := a.change(); err != nil {

@@ -1,0 +1,55 @@
+//go:build integration
+
+package bank
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/tests/harness"
+)
+
+// Goal: as TestNodes, for handlers in Python. Method: two workers and the nodes are killed in turn.
+func TestPython(t *testing.T) { expectNone(t, Run(t, Scenario{Start: startWorkers})) }
+
+// Goal: a run with workers notices a retry with a second effect. Method: the callers do not keep their request ids.
+func TestPythonNegativeControl(t *testing.T) {
+	violations := strings.Join(Run(t, Scenario{Start: startWorkers, Fault: FreshRequestIDs}), "\n")
+	if !strings.Contains(violations, "has the events") {
+		t.Errorf("no transfer was found twice: %q", violations)
+	}
+}
+
+// workers is two processes of accounts.py. They begin on different nodes, and one runs its handlers on several threads.
+type workers struct {
+	t         *testing.T
+	cluster   *Cluster
+	processes [2]*harness.Server
+}
+
+func startWorkers(t *testing.T, c *Cluster) Runner {
+	w := &workers{t: t, cluster: c}
+	for i := range w.processes {
+		w.start(i)
+	}
+	return w
+}
+
+func (w *workers) start(i int) {
+	addresses := strings.Join(slices.Concat(w.cluster.GRPC[i:], w.cluster.GRPC[:i]), ",")
+	w.processes[i] = harness.LaunchProgram(w.t, harness.Python(w.t, "accounts.py", addresses, []string{"1", "4"}[i]))
+}
+
+// Crash implements Runner.
+func (w *workers) Crash(r *rand.Rand) {
+	for i, process := range w.processes {
+		if !process.Running() {
+			w.t.Fatalf("worker %d has ended by itself", i)
+		}
+	}
+	i := r.IntN(len(w.processes))
+	w.processes[i].Kill()
+	w.start(i)
+}
