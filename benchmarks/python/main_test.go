@@ -11,7 +11,7 @@ import (
 )
 
 // Goal: all subjects compute the right totals, and the ratios are printed. Method: one small repetition.
-func TestQuick(t *testing.T) {
+func TestPythonQuick(t *testing.T) {
 	if err := installed(); err != nil {
 		t.Skip(err)
 	}

@@ -39,6 +39,7 @@ func allChecks(z *sizes) []step {
 			return g.command(".", compilerMemory, "go", "vet", "-tags=integration", "./...")
 		}},
 		{name: "gen", needs: []string{"modules/proto/gen"}, run: checkGenerated},
+		{name: "python/check", needs: pythonTools, run: checkPython},
 		{name: "test", uses: defaultTools, tests: []goTest{{packages: "./...", untagged: true}}},
 		// With the kills of go test ./..., these are the faults of the real binary in every run.
 		{name: "smoke/failover", tests: []goTest{{packages: "./tests/real", run: "^TestKillMembersOfCluster$", args: []string{"-kills=2"}}}},

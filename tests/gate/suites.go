@@ -49,7 +49,7 @@ func names(words ...string) string { return "^Test(" + strings.Join(words, "|") 
 // allSuites has every test that go test ./... leaves out, and the simulations with more seeds.
 func allSuites(z *sizes) []step {
 	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), protocolSuites(z), groupSuites(), actorCallSuites(z),
-		connectorSuites(z), programSuites(z), browserSuites())
+		connectorSuites(z), programSuites(z), browserSuites(), pythonSuites(z))
 }
 
 // inFakeTime runs tests of whole clusters in one process. No power is cut there, and their many fsyncs take most of the time on some
@@ -158,7 +158,7 @@ func slowSuites() []step {
 		suite("slow/gate", 15, "tests/gate tests/integration .ci", []string{"gcc"}, goTest{packages: "./tests/gate", onlyMarked: true}),
 		suite("race/cluster", 240, "cluster", []string{"gcc"}, underRace(inFakeTime(goTest{onlyMarked: true}))),
 		onlyFull(suite("race/suites", 0, "", slices.Concat(diskTools, servers, []string{"gcc", "kcat"}), underRace(goTest{
-			packages: "./...", env: []string{"FOREIGN_CLIENTS="}, // programs in other languages show the detector nothing
+			packages: "./...", skip: names("Python"), env: []string{"FOREIGN_CLIENTS="}, // programs in other languages show the detector nothing
 		}))),
 	}
 }
@@ -381,12 +381,13 @@ func programSuites(z *sizes) []step {
 			goTest{packages: "./cmd/millstream/deploy"}),
 		suite("release/packages", 70, "cmd/release/... cmd/millstream/deploy/... tests/release", []string{"root", "modules/cmd/release"},
 			goTest{packages: "./tests/release", args: []string{"-release"}}),
-		suite("examples", 120, "cmd/examples/...", []string{"python3", "postgres", "pgbouncer"}, goTest{packages: "./cmd/examples/..."}),
+		suite("examples", 120, "cmd/examples/...", []string{"python3", "postgres", "pgbouncer"},
+			goTest{packages: "./cmd/examples/...", skip: names("Python")}),
 		suite("tutorial", 30,
 			"docs/tutorial.md tests/tutorial cmd/millstream/cli cluster/connectors/postgres cluster/statements/... cluster/host/...",
 			[]string{"postgres"}, goTest{packages: "./tests/tutorial"}),
 		suite("benchmarks/own", 210, "benchmarks/... cmd/millstream/load", slices.Concat(connectJVM, []string{"root", "postgres", "weed"}),
-			goTest{packages: "./benchmarks/..."}),
+			goTest{packages: "./benchmarks/...", skip: names("Python")}),
 		suite("benchmarks/peers", 270, "benchmarks/peers/... cmd/millstream/load",
 			slices.Concat(java, []string{"clients/tools/4.4.0", "modules/benchmarks/peers", "redis-server"}),
 			goTest{dir: "benchmarks/peers", packages: "./..."}),

@@ -250,7 +250,7 @@ class Driver:
             case pb.WORK_EFFECT_KIND_REPLY:
                 cause.reply = effect.value
             case pb.WORK_EFFECT_KIND_REFUSE:
-                cause.reply = ServerError("ACTOR_FAILED", effect.value.decode())
+                cause.reply = ServerError("ACTOR_FAILED", "refused: " + effect.value.decode())
             case pb.WORK_EFFECT_KIND_SET_TIMER:
                 self._set_timer(cause.to, effect.name, max(effect.due_ms, self._now_ms + 1), effect.value)
             case pb.WORK_EFFECT_KIND_CANCEL_TIMER:
@@ -286,7 +286,7 @@ class Driver:
         if message.detail.call and not message.from_client:
             asker, reply = Address(message.detail.sender_type, message.detail.sender_id.decode()), message.reply
             detail = pb.WorkDetail(response=True, tag=message.detail.tag, failed=isinstance(reply, ServerError))
-            self._forward(message, asker, reply.message.encode() if isinstance(reply, ServerError) else reply, detail)
+            self._forward(message, asker, reply.message.removeprefix("refused: ").encode() if isinstance(reply, ServerError) else reply, detail)
 
     def _forward(self, cause: _Message, to: Address, value: bytes | None, detail: pb.WorkDetail) -> None:
         detail.sender_type, detail.sender_id = cause.to.type, cause.to.id.encode()
