@@ -30,7 +30,7 @@ app = Application(
     processing_guarantee=sys.argv[5],
     # With the default of a second, librdkafka would leave the application idle whenever its queue has been full.
     consumer_extra_config={"fetch.queue.backoff.ms": 10},
-    producer_extra_config={"transaction.timeout.ms": 600_000},
+    producer_extra_config={"linger.ms": 100, "transaction.timeout.ms": 600_000},
     loglevel="WARNING",
 )
 totals = app.dataframe(app.topic("payments")).apply(card, stateful=True)
