@@ -25,7 +25,7 @@ class Message:
 app = App("bank", version="1")
 
 
-@app.actor(concurrency=int(sys.argv[2]), partitions=6)
+@app.actor(concurrency=int(sys.argv[2]), max_batch=250, partitions=6)
 def account(ctx: Context[Account], message: Message) -> None:
     event = "rejected"
     if message.op == "credit":

@@ -57,7 +57,7 @@ def test_manual_on_a_node(processes: Processes, node: Node) -> None:
 
     # An edit is a new version, and so is undoing it.
     file = processes.folder / "fraud.py"
-    for text in (file.read_text().replace("3", "5"), file.read_text()):
+    for text in (file.read_text().replace("attempts > 3", "attempts > 5"), file.read_text()):
         file.write_text(text)
         previous, first = first, processes.python("fraud.py")
         assert previous.wait(PATIENCE) == 0

@@ -5,6 +5,7 @@ import json
 import signal
 import socket
 import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -155,6 +156,25 @@ def test_slow_handlers_overlap(node: Node) -> None:
         for actor in actors:
             client.send(*actor, 0)
         until(lambda: all(client.state(*actor) for actor in actors))
+
+
+@pytest.mark.parametrize("concurrency", [1, 4])
+def test_slow_batch_commits_in_parts(node: Node, concurrency: int) -> None:
+    """Fast messages make the batches large. The slow ones after them would take far longer than a batch's time-out."""
+    app, handled = App("parts"), []
+
+    @app.actor(topics=["in"], concurrency=concurrency, max_batch=1000, partitions=1)
+    def wait(ctx: Context[int], seconds: float) -> None:
+        time.sleep(seconds)
+        ctx.state += 1
+        handled.append(ctx.id)
+
+    node.cli("topic", "create", "in", "--partitions", "1")
+    node.publish("in", [(str(n), 0 if n < 1000 else 0.5) for n in range(5000)])
+    with node.serving(app) as client:
+        slow = until(lambda: next((id for id in handled if int(id) >= 1000), None))
+        until(lambda: client.state(wait, slow))
+    assert len(handled) == len(set(handled))
 
 
 def test_hanging_handler_fails_only_its_message(node: Node, caplog: pytest.LogCaptureFixture) -> None:

@@ -56,10 +56,12 @@ class Batch:
         self._activations = list(map(Activation, itertools.repeat(self.actor.state), request.ids, states, bounds, bounds[1:]))
         self.effects: list[pb.WorkEffect] = []
         self.errors: dict[int, BaseException] = {}
-        self.progressed = False
-        """Whether a message has been handled or has failed, which every result needs."""
+        self._progressed = False  # a message has been handled or has failed, which every result needs
         self.closed = False
         """Once set, no more steps begin. The cluster delivers the remaining messages again."""
+        self.overdue = False
+        """Once set, only the steps begin that are needed to handle or fail one message."""
+        self._started = False
         self._failures: dict[int, pb.WorkStop] = {}
         self._free_bytes = limits.result_bytes - sum(map(len, states)) - _FRAMING_BYTES * len(bounds)
         self._lock = threading.Lock()
@@ -100,13 +102,13 @@ class Batch:
             if size > self._free_bytes:
                 raise _ResultFullError(f"the state and the effects of one message exceed {self.limits.result_bytes} bytes")
             self._free_bytes -= size
-            self.progressed = True
+            self._progressed = True
 
     def fail(self, activation: Activation, error: BaseException) -> None:
         """Records that an actor's next message has raised. Unless it was refused, the actor handles no more of this batch."""
         index = activation.next
         try:
-            if isinstance(error, _ResultFullError) and self.progressed:
+            if isinstance(error, _ResultFullError) and self._progressed:
                 self.closed = True
             elif isinstance(error, RefusedError):
                 refusal = pb.WorkEffect(message=index, kind=pb.WORK_EFFECT_KIND_REFUSE, value=_clip(str(error), _ERROR_BYTES).encode())
@@ -123,16 +125,20 @@ class Batch:
 
     def _steps(self, activations: list[Activation]) -> "Job":
         for activation in activations:
-            while activation.next < activation.end and not (activation.stopped or self.closed):
+            while activation.next < activation.end and not (activation.stopped or self.closed or (self.overdue and self._started)):
+                self._started = True
                 yield MessageStep(self, activation)
+
+    def _continues(self) -> bool:
+        return not (self.closed or (self.overdue and self._progressed))
 
     def _rounds(self) -> "Job":
         """Yields the steps of a batch handler. Timers and replies go to their own handlers, in their place among an actor's messages."""
         active = self._activations
-        while not self.closed and (active := [each for each in active if each.next < each.end and not each.stopped]):
+        while self._continues() and (active := [each for each in active if each.next < each.end and not each.stopped]):
             messages: list[tuple[Activation, int]] = []
             for activation in active:
-                if activation.next in self.timers_and_replies and not self.closed:
+                if activation.next in self.timers_and_replies and self._continues():
                     yield MessageStep(self, activation)
                     continue
                 for index in range(activation.next, activation.next + 1 if self.actor.distinct else activation.end):
@@ -144,7 +150,7 @@ class Batch:
     def _bisect(self, messages: list[tuple[Activation, int]]) -> "Job":
         """Yields one step for all messages, and if that fails, steps for their halves, until the failing ones are alone."""
         messages = [message for message in messages if not message[0].stopped]
-        if messages and not self.closed:
+        if messages and self._continues():
             step = GroupStep(self, messages)
             yield step
             if step.failed and len(messages) > 1:

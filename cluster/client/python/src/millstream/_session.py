@@ -53,8 +53,7 @@ class Session:
     def tick(self) -> None:
         now = time.monotonic()
         for batch, received_at in self._received_at.copy().items():
-            if batch.progressed and (self._draining or now - received_at > _SLICE_SECONDS):
-                batch.closed = True
+            batch.overdue = self._draining or now - received_at > _SLICE_SECONDS
         if self.registered and now >= self._next_heartbeat:
             self._next_heartbeat = now + self.registered.heartbeat_interval_ms / 1000
             heartbeat = pb.WorkerHeartbeat(cpu_seconds=time.process_time(), resident_bytes=psutil.Process().memory_info().rss)

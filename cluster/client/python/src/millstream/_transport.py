@@ -65,7 +65,7 @@ def server_error(error: grpc.RpcError, address: str) -> ServerError:
     code = error.code().name
     hints = {
         "UNAVAILABLE": "check that a node runs, as with `millstream dev`, that this is its gRPC port, and that both use TLS or neither",
-        "UNIMPLEMENTED": "this is no Millstream node, or one that is too old for actors",
+        "UNIMPLEMENTED": "this is not the gRPC port of a node, or the node is too old for actors",
     }
     return ServerError(code, f"{address}: {message}", hints.get(code, ""), code not in _FINAL)
 

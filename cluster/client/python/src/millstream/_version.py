@@ -8,14 +8,14 @@ import sysconfig
 from collections.abc import Iterable
 from pathlib import Path
 
+from ._proto import workers_pb2 as pb
 from .actor import Actor
 
 
-def source_version(actors: Iterable[Actor]) -> str:
+def source_version(actors: Iterable[Actor], register: pb.WorkerRegister) -> str:
     """Hashes the actor types' options, their handlers' files, and the imported modules in or below the folders of those files."""
-    parts, files = set[bytes](), set[Path]()
+    parts, files = {each.SerializeToString(deterministic=True) for each in register.types}, set[Path]()
     for actor in actors:
-        parts.add(actor.definition.SerializeToString(deterministic=True))
         for handler in (actor.handler, *actor.timer_handlers.values(), *actor.reply_handlers.values()):
             code = inspect.unwrap(handler.function).__code__
             if Path(code.co_filename).is_file():

@@ -51,7 +51,7 @@ class ActorOptions(TypedDict, total=False):
     concurrency: int
     """Handlers that run at a time in one worker. Default: 1 for `def`, 64 for `async def`."""
     max_batch: int
-    """Messages in one batch from the cluster. Default: 1,000."""
+    """Messages in one batch from the cluster. Default: 1,000; fewer for concurrent handlers."""
     partitions: int
     """Partitions of the mailbox topic, when it is created."""
 
@@ -106,9 +106,8 @@ class Actor:
             expire_after_ms=duration_ms(options.get("expire_after", 0), "expire_after"),
             on_error=_POLICIES[options.get("on_error", "fail")],
             attempts=options.get("attempts", 3),
-            # The worker's own time-out comes first, because only the worker can say which message hangs, and where.
-            timeout_ms=self.timeout_ms + 5000,
-            max_batch=options.get("max_batch", 1000),
+            # A slow message delays the results of its batch, and a task has more batches in flight if they are small.
+            max_batch=options.get("max_batch", 1000 if batch else max(32, 1000 // self.concurrency)),
             partitions=options.get("partitions"),
         )
 

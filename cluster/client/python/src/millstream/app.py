@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import logging
+import math
 import os
 import platform
 import signal
@@ -22,6 +23,8 @@ from .security import Security
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
+
+_MAX_BATCH_TIMEOUT_MS = 3_600_000  # that a node accepts
 
 
 class App:
@@ -97,15 +100,9 @@ class App:
         self.types[actor.name] = actor
         return actor
 
-    @contextlib.contextmanager
-    def _serving(self, address: str | Sequence[str] | None, security: Security | None, rollback: bool) -> Iterator[Worker]:
-        if not self.types:
-            raise UsageError(f"{self.name} has no actor types; decorate a handler with @app.actor(...) before app.run()")
-        if self._worker:
-            raise UsageError(f"{self.name} already runs in this process; for more throughput start more processes")
+    def _registration(self, rollback: bool) -> pb.WorkerRegister:
         register = pb.WorkerRegister(
             app=self.name,
-            version=self.version or source_version(self.types.values()),
             types=[actor.definition for actor in self.types.values()],
             worker_name=f"{socket.gethostname()[:100]}:{os.getpid()}",
             runtime=f"python {platform.python_version()}",
@@ -113,8 +110,22 @@ class App:
             rollback=rollback or not self.version,  # undoing an edit restores an earlier hash
             dropped_types=self._dropped_types,
         )
+        for actor, definition in zip(self.types.values(), register.types, strict=True):
+            # A batch may wait for a handler of each batch before it. The worker's own time-out must come first, because only the
+            # worker can say which message hangs, and where.
+            turns = 1 + math.ceil((register.max_in_flight - 1) / actor.concurrency)
+            definition.timeout_ms = min(turns * actor.timeout_ms + 5000, max(actor.timeout_ms, _MAX_BATCH_TIMEOUT_MS))
+        register.version = self.version or source_version(self.types.values(), register)
+        return register
+
+    @contextlib.contextmanager
+    def _serving(self, address: str | Sequence[str] | None, security: Security | None, rollback: bool) -> Iterator[Worker]:
+        if not self.types:
+            raise UsageError(f"{self.name} has no actor types; decorate a handler with @app.actor(...) before app.run()")
+        if self._worker:
+            raise UsageError(f"{self.name} already runs in this process; for more throughput start more processes")
         _log_to_stderr_by_default()
-        self._worker = Worker(Nodes(address, security), register, self.types, self.log)
+        self._worker = Worker(Nodes(address, security), self._registration(rollback), self.types, self.log)
         try:
             with _on_first_signal(self.stop):
                 yield self._worker

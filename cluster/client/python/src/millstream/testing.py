@@ -286,7 +286,9 @@ class Driver:
         if message.detail.call and not message.from_client:
             asker, reply = Address(message.detail.sender_type, message.detail.sender_id.decode()), message.reply
             detail = pb.WorkDetail(response=True, tag=message.detail.tag, failed=isinstance(reply, ServerError))
-            self._forward(message, asker, reply.message.removeprefix("refused: ").encode() if isinstance(reply, ServerError) else reply, detail)
+            self._forward(
+                message, asker, reply.message.removeprefix("refused: ").encode() if isinstance(reply, ServerError) else reply, detail
+            )
 
     def _forward(self, cause: _Message, to: Address, value: bytes | None, detail: pb.WorkDetail) -> None:
         detail.sender_type, detail.sender_id = cause.to.type, cause.to.id.encode()
