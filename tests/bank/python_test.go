@@ -26,18 +26,20 @@ func TestPythonNegativeControl(t *testing.T) {
 // Goal: a worker authenticates with a certificate, or with a token that it renews. Method: a secured node, and short-lived tokens.
 func TestPythonCredentials(t *testing.T) {
 	keys := harness.NewKeys(t)
-	node := harness.StartServer(t, t.TempDir(), keys.Options()...)
-	renew := func() string { return keys.Write("token", []byte(keys.Token("admin", 10*time.Second)+"\n")) }
+	node := harness.StartServer(t, t.TempDir(), append(keys.Options(), "--security-super-users", "ada")...)
+	renew := func() string { return keys.Write("token", []byte(keys.Token("ada", 10*time.Second)+"\n")) }
 	connects := func(times int, credentials ...string) {
 		cmd := harness.Python(t, "accounts.py", node.GRPC(), "1")
 		cmd.Env = slices.Concat(cmd.Env, credentials, []string{"MILLSTREAM_TLS_CA=" + keys.CA})
 		worker := harness.LaunchProgram(t, cmd)
 		harness.Await(t, 2*time.Minute, func() bool {
-			renew()
+			if renew(); !worker.Running() {
+				t.Fatal("the worker has ended")
+			}
 			return strings.Count(worker.Log(), "is connected") >= times
 		}, "%d connections with %v", times, credentials)
 	}
-	cert, key := keys.Client("admin")
+	cert, key := keys.Client("ada")
 	connects(1, "MILLSTREAM_CLIENT_CERT="+cert, "MILLSTREAM_CLIENT_KEY="+key)
 	connects(2, "MILLSTREAM_TOKEN_FILE="+renew())
 }
