@@ -209,3 +209,20 @@ func TestEndlessActorsStarveNobody(t *testing.T) {
 	n.ok(n.PauseApp(n.ctx, "app"))
 	n.ok(n.ResumeApp(n.ctx, "app"))
 }
+
+// Goal: a message in the wrong partition starts no second actor, and is reported. Method: a producer writes one id to both partitions.
+func TestMisplacedMessageIsDeadLetter(t *testing.T) {
+	n := start(t)
+	n.run(n.topology(nil, actor.Partitions(2)))
+	n.call("a", "x")
+	r := client.Record{Topic: mailbox, Key: []byte("a"), Value: []byte("y")}
+	for _, r := range []client.Record{r.At(0), r.At(1)} {
+		_, err := n.Client().Produce(n.ctx, r)
+		n.ok(err)
+	}
+	n.awaitState("a", "xy")
+	harness.Await(t, limit, func() bool {
+		r, err := n.AppReport("app")
+		return err == nil && strings.Contains(r.Degraded.Detail, "not in the partition of its actor")
+	}, "the report of the dead letter")
+}

@@ -23,12 +23,13 @@ func (h *history) throughActors(handled *atomic.Int64, opts ...topology.BuilderO
 	pages, sections := actor.NewType[actor.None, string, actor.None]("page"), actor.NewType[actor.None, string, actor.None]("section")
 	b, sites := topology.NewBuilder(h.app, opts...), topology.NewTopic("sites", serde.String, serde.String)
 	visits := topology.From(b, topology.NewTopic(h.app+"-visits", serde.String, serde.String))
+	byPage := topology.SelectKey(visits, serde.String, func(_, page string) string { return page })
 	actor.Define(b, pages, func(ctx *context, page string) error {
 		n, _ := strconv.Atoi(page)
 		handled.Add(1)
 		actor.Tell(ctx, sections, strconv.Itoa(n%historySections), "")
 		return backoff.Sleep(ctx, time.Duration(n%20)*time.Millisecond)
-	}, actor.Concurrent(8), actor.SendsTo(sections)).Feed(topology.SelectKey(visits, serde.String, func(_, page string) string { return page }))
+	}, actor.Concurrent(8), actor.SendsTo(sections)).Feed(byPage)
 	emitters := actor.Define(b, sections, func(ctx *context, _ string) error {
 		n, err := strconv.Atoi(ctx.ID())
 		actor.Emit(ctx, sites, strconv.Itoa(n%7), "")

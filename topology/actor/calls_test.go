@@ -108,3 +108,28 @@ func TestAttemptsBeforePolicy(t *testing.T) {
 	wantFailure(t, callNotes(d, "a", "x"), fault.ActorFailed, "deadline exceeded")
 	equal(t, "seconds", started, []time.Duration{0, 11, 23, 36})
 }
+
+// Goal: a backlog shares rows, and survives crashes while parts of those finish. Method: three actors of different speeds with 600
+// messages, which arrive at once.
+func TestBacklogSharesRows(t *testing.T) {
+	d := tt.New(t, notesTopology(t, appendText, actor.Concurrent(3)), tt.CallTime(func(c tt.Call) time.Duration {
+		return time.Duration(c.Key[0]-'0'+1) * 10 * time.Millisecond
+	}))
+	records, want := make([]topology.Record[string, string], 600), map[string]string{}
+	for i := range records {
+		records[i].Key, records[i].Value = strconv.Itoa(i%3), strconv.Itoa(i)
+		want[records[i].Key] += records[i].Value
+	}
+	tt.SendBatch(d, input, records...)
+	if rows := systemRows(d); rows < 3 || rows > 10 {
+		t.Errorf("%d rows", rows)
+	}
+	for range 10 {
+		d.Advance(777 * time.Millisecond)
+		d.LoseState()
+	}
+	for id, state := range want {
+		wantState(t, d, id, state)
+	}
+	equal(t, "rows besides the info", systemRows(d)-1, 0)
+}

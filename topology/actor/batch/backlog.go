@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"bytes"
 	"cmp"
 	"container/list"
 	"slices"
@@ -20,6 +19,7 @@ type backlog struct {
 	o        *operator
 	order    list.List // of *pending, by offset; those that are in the store come first
 	bytes    int
+	outdated []*chunk
 	queues   map[string]*queue
 	requests map[string]int // how many messages have a mailbox.RequestKey
 
@@ -41,8 +41,8 @@ type pending struct {
 	row     []byte // never changes; Message and rec point into it
 	rec     record.Record
 	element *list.Element
-	stored  bool
-	skipped bool // on request
+	chunk   *chunk // nil: it is not in the store
+	skipped bool   // on request
 }
 
 // queue is the unfinished messages of one actor.
@@ -66,15 +66,18 @@ func (b *backlog) has(id string) bool { return b.queues[id] != nil }
 
 func (b *backlog) hasRequest(key []byte) bool { return b.requests[string(key)] > 0 }
 
-// add queues a message, and keeps its row.
-func (b *backlog) add(offset record.Offset, row []byte, stored bool) (err error) {
-	p := &pending{Message: Message{Offset: offset}, row: row, stored: stored}
+// add queues a message, and keeps its row. in is nil unless it comes from the store.
+func (b *backlog) add(offset record.Offset, row []byte, in *chunk) (err error) {
+	p := &pending{Message: Message{Offset: offset}, row: row}
 	p.Source.Topic = b.o.message.Source.Topic // saves Decode an allocation
 	p.rec, err = mailbox.DecodeUnfinished(row)
 	if err := cmp.Or(err, p.Decode(&p.rec)); err != nil {
 		return err
 	}
 	p.element, b.bytes = b.order.PushBack(p), b.bytes+len(row)
+	if in != nil {
+		in.add(p)
+	}
 	if p.RequestID != "" {
 		b.requests[string(mailbox.RequestKey(&p.Message.Message))]++
 	}
@@ -112,7 +115,7 @@ func (b *backlog) backOff(q *queue, until time.Time) {
 }
 
 // remove drops the first n messages of a queue, which are finished.
-func (b *backlog) remove(q *queue, n int) error {
+func (b *backlog) remove(q *queue, n int) {
 	for range n {
 		p := pop(&q.messages)
 		b.order.Remove(p.element)
@@ -123,35 +126,15 @@ func (b *backlog) remove(q *queue, n int) error {
 				delete(b.requests, key)
 			}
 		}
-		if p.stored {
-			if err := b.o.system.Delete(p.key()); err != nil {
-				return err
-			}
-		}
+		b.unstore(p)
 	}
 	q.failures, q.alone = 0, max(0, q.alone-n)
-	return nil
 }
 
 func pop[T any](fifo *[]*T) *T {
 	first := (*fifo)[0]
 	(*fifo)[0], *fifo = nil, (*fifo)[1:]
 	return first
-}
-
-func (p *pending) key() []byte { return mailbox.OrderedKey(mailbox.UnfinishedPrefix, int64(p.Offset)) }
-
-// load reads the messages that an earlier task attempt has left.
-func (b *backlog) load() error {
-	var damaged error
-	err := b.o.system.Range([]byte{mailbox.UnfinishedPrefix}, []byte{mailbox.UnfinishedPrefix + 1}, false, func(key, row []byte) bool {
-		var offset int64
-		if offset, _, damaged = mailbox.SplitOrderedKey(key); damaged == nil {
-			damaged = b.add(record.Offset(offset), bytes.Clone(row), true)
-		}
-		return damaged == nil
-	})
-	return cmp.Or(err, damaged)
 }
 
 // Settle implements plan.Calls. Nothing fails after a message has been added.
@@ -169,21 +152,6 @@ func (b *backlog) Full() bool {
 	c, n := &b.o.Config, b.order.Len()
 	return n > 0 && (c.Inline != nil || n >= c.Backlog || b.bytes >= maxBacklogBytes ||
 		b.weight >= (2*c.InFlight-len(b.running))*c.BatchMessages)
-}
-
-// Unkept implements plan.Calls.
-func (b *backlog) Unkept() bool { return b.order.Len() > 0 && !b.order.Back().Value.(*pending).stored }
-
-// Keep implements plan.Calls.
-func (b *backlog) Keep() error {
-	for e := b.order.Back(); e != nil && !e.Value.(*pending).stored; e = e.Prev() {
-		p := e.Value.(*pending)
-		if err := b.o.system.Put(p.key(), p.row); err != nil {
-			return err
-		}
-		p.stored = true
-	}
-	return nil
 }
 
 // Oldest implements plan.Calls.

@@ -196,7 +196,7 @@ func (b *backlog) finishWithoutHandler(q *queue) error {
 	}
 	if err == nil && shortcut != nil {
 		if err = shortcut(o, &p.Message); err == nil {
-			err = b.remove(q, 1)
+			b.remove(q, 1)
 		}
 	}
 	b.offer(q)
@@ -214,7 +214,7 @@ func (b *backlog) finishSteps(q *queue) error {
 	case err != nil:
 		return err
 	case violation == nil:
-		err = b.remove(q, n)
+		b.remove(q, n)
 	case n == 1:
 		r.Err, r.Wait = topology.Permanent(violation), 0
 	default:
@@ -225,7 +225,7 @@ func (b *backlog) finishSteps(q *queue) error {
 	} else {
 		b.offer(q)
 	}
-	return err
+	return nil
 }
 
 func (b *backlog) finishWait(now time.Time, q *queue) {
@@ -250,7 +250,7 @@ func (b *backlog) finishError(now time.Time, q *queue) error {
 		return nil
 	}
 	if err == nil {
-		err = b.remove(q, 1)
+		b.remove(q, 1)
 	}
 	b.offer(q)
 	return err

@@ -39,7 +39,7 @@ func (o *operator) Process(rec *record.Record) error {
 		}
 	}
 	if o.inline == nil {
-		return o.backlog.add(rec.Offset, mailbox.AppendUnfinished(make([]byte, 0, record.RecordSize(rec)+8), rec), false)
+		return o.backlog.add(rec.Offset, mailbox.AppendUnfinished(make([]byte, 0, record.RecordSize(rec)+8), rec), nil)
 	}
 	return o.handleInline(m)
 }

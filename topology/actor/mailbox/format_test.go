@@ -92,7 +92,28 @@ func TestFormatsStay(t *testing.T) {
 	}
 }
 
+// Goal: the row of several unfinished messages stays. Method: its bytes, whole and cut.
+func TestUnfinishedRowStays(t *testing.T) {
+	const message = "0000000000000003 0269 01 00"
+	one, row := fromHex(t, message), fromHex(t, message+"0e"+message)
+	offsets, messages, err := SplitUnfinished(5, row)
+	got := []any{offsets, messages, err, JoinUnfinished(JoinUnfinished(nil, 5, one), 7, one)}
+	if !reflect.DeepEqual(got, []any{[]record.Offset{5, 7}, [][]byte{one, one}, nil, row}) {
+		t.Errorf("%v", got)
+	}
+	for n := range row {
+		if _, _, err := SplitUnfinished(5, row[:n]); (err == nil) != (n == len(one)) {
+			t.Errorf("%d bytes: %v", n, err)
+		}
+	}
+}
+
 func checkRoundTrip(t *testing.T, b []byte) {
+	if _, messages, err := SplitUnfinished(0, b); err == nil {
+		if _, err := DecodeUnfinished(messages[len(messages)-1]); err != nil {
+			t.Fatalf("%x: %v", b, err)
+		}
+	}
 	for _, s := range samples {
 		if value, again, err := s.codec(b); err == nil {
 			if second, _, err := s.codec(again); err != nil || !reflect.DeepEqual(value, second) {

@@ -10,7 +10,7 @@ import (
 // The first bytes of the keys in a SystemStore. As in every store, a value begins with a time of 8 bytes, which is 0 if unused.
 const (
 	timersPrefix     = 'a' // id → the actor's pending timers
-	UnfinishedPrefix = 'm' // offset → a message that is behind the committed offset and not handled yet
+	UnfinishedPrefix = 'm' // offset of the first → messages that are before the committed offset and not handled yet
 	RequestAgePrefix = 'q' // time, the key of a request → nothing
 	requestPrefix    = 'r' // id, user, request id → Request
 	DuePrefix        = 't' // due time, id, name → the timer's payload
@@ -135,7 +135,7 @@ func DecodeRequest(row []byte) (Request, error) {
 	return q, r.end("the stored reply of an actor")
 }
 
-// AppendUnfinished appends the row of an unfinished message: timestamp, key, value and headers of its record.
+// AppendUnfinished appends an unfinished message: timestamp, key, value and headers of its record.
 func AppendUnfinished(b []byte, rec *record.Record) []byte {
 	b = appendNumber(appendBytes(appendBytes(appendTime(b, rec.TimestampMs), rec.Key), rec.Value), len(rec.Headers))
 	for _, h := range rec.Headers {
@@ -147,11 +147,37 @@ func AppendUnfinished(b []byte, rec *record.Record) []byte {
 // DecodeUnfinished is the inverse of AppendUnfinished, and shares the bytes of row. Error: fault.CorruptRecord.
 func DecodeUnfinished(row []byte) (record.Record, error) {
 	r := reader{rest: row}
+	rec := r.unfinished()
+	return rec, r.end("an unfinished message of an actor")
+}
+
+// JoinUnfinished adds a result of AppendUnfinished to a row. Each but the first is preceded by its offset.
+func JoinUnfinished(row []byte, offset record.Offset, message []byte) []byte {
+	if len(row) > 0 {
+		row = appendNumber(row, offset)
+	}
+	return append(row, message...)
+}
+
+// SplitUnfinished is the inverse of JoinUnfinished, and shares the bytes of row. Error: fault.CorruptRecord.
+func SplitUnfinished(first record.Offset, row []byte) (offsets []record.Offset, messages [][]byte, err error) {
+	r := reader{rest: row}
+	for offset := first; ; offset = record.Offset(r.number()) {
+		from := r.rest
+		r.unfinished()
+		offsets, messages = append(offsets, offset), append(messages, from[:len(from)-len(r.rest)])
+		if r.broken || len(r.rest) == 0 {
+			return offsets, messages, r.end("a row of unfinished messages")
+		}
+	}
+}
+
+func (r *reader) unfinished() record.Record {
 	rec := record.Record{TimestampMs: r.time(), Key: r.bytes(), Value: r.bytes()}
 	for n := r.upTo(math.MaxInt32); n > 0 && !r.broken; n-- {
 		rec.Headers = append(rec.Headers, record.Header{Key: r.textLike(Header), Value: r.bytes()})
 	}
-	return rec, r.end("an unfinished message of an actor")
+	return rec
 }
 
 // Info describes a task's stores. Its row also has their Version.
