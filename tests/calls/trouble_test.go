@@ -12,9 +12,12 @@ import (
 
 	"github.com/nats-io/nats.go/micro"
 
+	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/calls"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/counter"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/topology/actor"
 	"github.com/millstream-io/millstream/topology/actor/call"
 )
@@ -115,5 +118,29 @@ func TestFailureStopsTheApplication(t *testing.T) {
 	expectError(t, err, fault.RequestTimedOut, "broken")
 	if unknown, ok := errors.AsType[*call.UnknownOutcomeError](err); !ok || unknown.RequestID != "r" || running.Stop() == nil {
 		t.Errorf("the call returns %#v, and Run %v", err, running.Stop())
+	}
+}
+
+// Goal: the transaction that a task begins for the next call ends by a commit if none comes, and when the task stops. Method: its
+// state at the coordinator; a commit interval that never ends it.
+func TestEarlyTransactionEnds(t *testing.T) {
+	m, err := cluster.Start(t.Context(), cluster.Config{CommitInterval: time.Hour})
+	check(t, err)
+	t.Cleanup(func() { check(t, m.Close()) })
+	running := counter.Run(t, app, m)
+	id := fmt.Sprint(app, "/0_", record.PartitionFor([]byte("a"), counter.Partitions))
+	state := func() string {
+		transaction, err := m.Client().DescribeTransaction(t.Context(), id)
+		check(t, err)
+		return transaction.State
+	}
+	for _, then := range []func() error{func() error { return nil }, running.Stop} {
+		harness.Await(t, patience, func() bool {
+			expectCount(t, m, "a", 0)
+			_, _, err := actor.State(t.Context(), m, app, counter.Type, "a") // waits for the end of the call's transaction
+			return err == nil && state() == "Ongoing"
+		}, "a transaction has begun early")
+		check(t, then())
+		harness.Await(t, patience, func() bool { return state() == "CompleteCommit" }, "it is committed")
 	}
 }

@@ -20,6 +20,9 @@ type committer struct {
 	retry   time.Time // not before, after an error
 	endBy   time.Time // when what was written since the last snapshot is overdue; zero: nothing was, or not within a transaction
 	overdue bool      // user code waits for the end of a transaction
+
+	awaited    bool      // a caller waits for the next snapshot
+	earlyUntil time.Time // when a transaction that has begun early must end; zero: there is none
 }
 
 // snapshot is the positions at one moment. Outputs that were written before it have a round up to its own.
@@ -37,16 +40,22 @@ type snapshot struct {
 	ending *Commit   // that ends its transaction; nil until its rows are staged
 	proof  string    // in the notes of its positions, where staged rows depend on it
 	ended  bool
+
+	awaited    bool // by a caller
+	begunEarly bool // so its transaction must end, even if nothing has changed
 }
 
 func (k *committer) busy() bool { return k.waiting != nil }
 
 // next is when a snapshot is due. However long the interval is, a transaction does not wait for it until its timeout.
 func (k *committer) next() time.Time {
-	if !k.endBy.IsZero() && k.endBy.Before(k.due) {
-		return k.endBy
+	next := k.due
+	for _, t := range [...]time.Time{k.endBy, k.earlyUntil} {
+		if !t.IsZero() && t.Before(next) {
+			next = t
+		}
 	}
-	return k.due
+	return next
 }
 
 func (c *Core) dirty() bool {
@@ -55,7 +64,7 @@ func (c *Core) dirty() bool {
 			return true
 		}
 	}
-	if c.calls != nil && c.calls.Unkept() {
+	if c.calls != nil && c.calls.Unkept() || c.earlyTransactionDue() {
 		return true
 	}
 	return c.stores.changed() || c.out.wrote // nobody would read what a punctuation has written
@@ -72,7 +81,7 @@ func (c *Core) snapshot() (taken bool, err error) {
 	if err := c.emitBuffered(); err != nil {
 		return false, err
 	}
-	s := &snapshot{clock: c.Clock(), last: c.finished()}
+	s := &snapshot{clock: c.Clock(), last: c.finished(), begunEarly: !k.earlyUntil.IsZero()}
 	c.observeClock(s.clock)
 	if err := c.keepCalls(s); err != nil {
 		return false, err
@@ -96,6 +105,8 @@ func (c *Core) snapshot() (taken bool, err error) {
 		in.dirty = false
 	}
 	k.waiting, k.last, k.due, k.prompt = s, c.now, c.now.Add(c.cfg.CommitInterval), false
+	s.awaited, k.awaited, k.earlyUntil = k.awaited, false, time.Time{}
+	c.addOffsetsEarly(s)
 	return true, nil
 }
 
@@ -148,7 +159,7 @@ func (c *Core) commitOf(s *snapshot) *Commit {
 	for i, in := range c.inputs {
 		next := s.positions[i]
 		in.noting = c.noteRun(s, in) + s.times[i] + encodeOpen(in.skips, s.finished(i), next)
-		if in.there && (in.committed != next || in.noted != in.noting || s.proof != "") {
+		if in.there && (in.committed != next || in.noted != in.noting || s.proof != "" || s.begunEarly) {
 			commit.Offsets = append(commit.Offsets, Committable{
 				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Next: next,
 				Note: noteFor(s.clock, in.source.Topic, s.times[i] != "") + s.proof + in.noting,
@@ -237,7 +248,9 @@ func (c *Core) commitWake() time.Time {
 	switch k := &c.commits; {
 	case k.waiting == nil && c.dirty():
 		return k.next()
-	case k.waiting != nil && !k.flying:
+	case k.waiting == nil:
+		return k.earlyUntil
+	case !k.flying:
 		return k.retry
 	}
 	return time.Time{}

@@ -36,6 +36,7 @@ func (r runtimeOf) CommitEarly(interval time.Duration) {
 		k.due = at
 	}
 	k.prompt, r.c.inputs[0].dirty = true, true
+	k.awaited = k.awaited || interval == 0
 }
 
 // MailboxPartitions is the partition count of the task's mailbox when the task started; 0: not known.

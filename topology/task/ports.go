@@ -58,6 +58,10 @@ type Effects struct {
 	Trim     []Trim
 	Survey   *Survey
 
+	// For EarlyPorts. EarlyOffsets is carried out before a Commit of the same Step.
+	BeginEarly   bool
+	EarlyOffsets *Commit
+
 	// Call is user code to run beside the task, all at once, each with a context that ends at its Timeout and with the life of
 	// the task. Called answers.
 	Call []plan.Call
@@ -267,6 +271,7 @@ func Carry(p Ports, id ID, e Effects, deliver func(Input)) {
 	for _, f := range e.Fetch {
 		p.Fetch(id, f, func(a Fetched) { deliver(a) })
 	}
+	carryEarly(p, id, e)
 	for _, s := range e.Send {
 		p.Send(id, s, func(a Sent) { deliver(a) })
 	}

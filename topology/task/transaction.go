@@ -111,6 +111,7 @@ func (c *Core) endTransaction(s *snapshot) error {
 			l.next, l.marker = l.next+1, false
 		}
 	}
+	c.beginEarly(s)
 	return c.applyEnded(s)
 }
 

@@ -22,8 +22,9 @@ type output struct {
 
 	transactor atomic.Pointer[Transactor] // the transactional producer; nil without transactions
 	nextWithin map[Partition]*record.Sequence
-	open       atomic.Bool // its transaction may be open
-	ending     bool        // the offsets have been added to it
+	open       atomic.Bool   // its transaction may be open
+	ending     bool          // the offsets have been added to it
+	early      *earlyOffsets // until the task commits
 }
 
 func newOutput(p Producer) *output {

@@ -173,19 +173,24 @@ func gapless(from record.Offset, a Fetched) bool {
 
 // Commit implements task.Ports.
 func (p *taskPorts) Commit(id task.ID, c task.Commit, done func(task.Committed)) {
+	commit := commitOf(id, c)
+	respond := func(err error) {
+		p.countFenced(id, "commit", err)
+		done(task.Committed{Err: err})
+	}
+	if by := p.out.transactor.Load(); by != nil {
+		p.afterEarlyOffsets(func() { p.commitWithin(*by, commit, respond) })
+		return
+	}
+	p.port.Commit(p.who, commit, p.deadline(), respond)
+}
+
+func commitOf(id task.ID, c task.Commit) Commit {
 	commit := Commit{Group: id.App, Generation: int32(c.Epoch)}
 	for _, o := range c.Offsets {
 		commit.Positions = append(commit.Positions, Position{
 			Partition: Partition{o.Topic, o.Partition}, Offset: o.Next, LeaderEpoch: record.NoEpoch, Note: o.Note,
 		})
 	}
-	respond := func(err error) {
-		p.countFenced(id, "commit", err)
-		done(task.Committed{Err: err})
-	}
-	if by := p.out.transactor.Load(); by != nil {
-		p.commitWithin(*by, commit, respond)
-		return
-	}
-	p.port.Commit(p.who, commit, p.deadline(), respond)
+	return commit
 }

@@ -221,6 +221,14 @@ func (p *Port) TakeOver(who caller.Who, id string, timeout time.Duration, deadli
 	p.Cluster.InitProducer(ask, func(a broker.InitedProducer) { done(host.Transactor{ID: id, Producer: a.ID, Epoch: a.Epoch}, a.Err) })
 }
 
+var _ host.EarlyTransactions = (*Port)(nil)
+
+// Begin implements host.EarlyTransactions.
+func (p *Port) Begin(who caller.Who, t host.Transactor, group string, deadline time.Time, done func(error)) {
+	add := broker.AddToTransaction{Who: who, Transactor: broker.Transactor(t), Group: group, Bump: true, Deadline: deadline}
+	p.Cluster.AddToTransaction(add, done)
+}
+
 // End implements host.Port.
 func (p *Port) End(who caller.Who, t host.Transactor, commit bool, deadline time.Time, done func(host.Transactor, error)) {
 	ask := broker.EndTransaction{Who: who, Transactor: broker.Transactor(t), Commit: commit, Bump: true, Await: true, Deadline: deadline}
