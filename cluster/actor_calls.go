@@ -60,13 +60,21 @@ func (m *Member) nodeAppStatus(name string) call.Status {
 	return call.Running
 }
 
-// jobStatus reports whether the consumer group of an application has members, which are the instances of a job.
-func (m *Member) jobStatus(ctx context.Context, name string) (runs, job bool, _ error) {
+// jobStatus is the status of an application that no node runs. The members of its consumer group are the instances of a job.
+func (m *Member) jobStatus(ctx context.Context, name string) (status call.Status, job bool, _ error) {
 	groups, err := broker.Await(ctx, func(done func([]broker.DescribedGroup)) {
 		m.cluster.DescribeGroups(localWho, []string{name}, m.by(ctx), done)
 	})
-	if err != nil {
-		return false, false, err
+	switch {
+	case err != nil:
+		return "", false, err
+	case groups[0].Hosted(): // this node's metadata is behind
+		return call.Running, false, nil
+	case len(groups[0].Members) == 0:
+		return call.Stopped, false, groups[0].Err
 	}
-	return len(groups[0].Members) > 0, true, groups[0].Err
+	if report, err := m.cluster.App(localWho, name); err == nil && report.Paused { // a job need not send reports
+		return call.Paused, true, nil
+	}
+	return call.Running, true, nil
 }

@@ -39,7 +39,7 @@ func (c Session) ListActors(ctx context.Context, scan call.Scan) (call.Page, err
 	}
 	page, err := l.page(ctx)
 	if !is.queryable && errors.Is(err, fault.UnknownApp) {
-		return page, fault.New(fault.InvalidRequest, "application %q runs in other processes, and only those can list its actors", t.App).
+		return page, fault.New(fault.InvalidRequest, "the stores of application %q cannot be reached from here", t.App).
 			WithHint("read an actor by its id")
 	}
 	return page, queryError(t, err)

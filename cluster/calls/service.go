@@ -42,7 +42,7 @@ type Config struct {
 	// NodeStatus is the status of an application on the nodes. It does not block, and is nil in a job.
 	NodeStatus func(app string) call.Status
 	// GroupStatus asks the coordinator of an application's group whether it runs, and whether as a job.
-	GroupStatus func(ctx context.Context, app string) (runs, job bool, err error)
+	GroupStatus func(ctx context.Context, app string) (status call.Status, job bool, err error)
 }
 
 // Service calls actors. It is safe for concurrent use, and has no goroutine while it is idle.
@@ -115,7 +115,8 @@ func ParseTimeout(text string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d <= 0 || d > call.MaxTimeout {
-		return 0, fault.New(fault.InvalidRequest, "the timeout %.40q is invalid", text).WithHint("use a duration such as 5s, up to %s", call.MaxTimeout)
+		return 0, fault.New(fault.InvalidRequest, "the timeout %.40q is invalid", text).
+			WithHint("use a duration such as 5s, up to %s", call.MaxTimeout)
 	}
 	return d, nil
 }

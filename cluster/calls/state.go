@@ -23,7 +23,7 @@ func (c Session) ActorState(ctx context.Context, a call.Address) (call.Snapshot,
 		return call.Snapshot{}, err
 	}
 	is := c.s.status(ctx, a.App)
-	if is.queryable {
+	if is.queryable || is.status == call.Paused { // a job that a node has paused also serves its queries
 		snapshot, err := c.s.queryState(ctx, t, a.ID)
 		return snapshot, queryError(t, err)
 	}
@@ -50,7 +50,7 @@ func (s *Service) queryState(ctx context.Context, t call.Type, id string) (call.
 	return snapshot, err
 }
 
-// requestState asks the actor's task, whose stores are out of reach.
+// requestState asks the actor's task, whose stores may be out of reach.
 func (s *Service) requestState(ctx context.Context, t call.Type, id string) (call.Snapshot, error) {
 	p, err := s.submit(t, mailbox.Message{Kind: mailbox.Read, ID: id})
 	if err != nil {

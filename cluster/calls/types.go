@@ -68,7 +68,8 @@ func (s *Service) lookUp(app, name string) (call.Type, bool) {
 // resolve authorizes an operation on a type, and then finds it, so that a denial does not reveal what exists.
 func (c Session) resolve(ctx context.Context, app, name string, op access.Operation) (call.Type, error) {
 	if app == "" || len(app) > maxAppNameBytes {
-		return call.Type{}, fault.New(fault.InvalidRequest, "the application's name has %d bytes, and must have 1 to %d", len(app), maxAppNameBytes)
+		return call.Type{}, fault.New(fault.InvalidRequest, "the application's name has %d bytes, and must have 1 to %d",
+			len(app), maxAppNameBytes)
 	}
 	if err := mailbox.CheckType(name); err != nil {
 		return call.Type{}, err
@@ -106,7 +107,7 @@ func unknownApp(app string) error {
 type appStatus struct {
 	status    call.Status
 	job       bool
-	queryable bool // Config.Stores reaches all its stores
+	queryable bool // it runs on the nodes, so Config.Stores is sure to reach it
 }
 
 type cachedStatus struct {
@@ -129,9 +130,9 @@ func (s *Service) status(ctx context.Context, app string) appStatus {
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTime)
 	defer cancel()
-	runs, job, err := s.c.GroupStatus(ctx, app)
-	if err == nil && !runs {
-		return appStatus{status: call.Stopped}
+	status, job, err := s.c.GroupStatus(ctx, app)
+	if err == nil && status != call.Running {
+		return appStatus{status: status, job: job}
 	}
 	now, is := s.c.Now(), appStatus{status: call.Running, job: job || err != nil}
 	s.mu.Lock()

@@ -174,7 +174,7 @@ func (d *driver) retry(ctx context.Context, what string, attempt func(context.Co
 	limited, cancel := context.WithTimeout(ctx, patience-10*time.Second) // its error says more than that of awaitProgress
 	defer cancel()
 	err := backoff.Retry(limited, backoff.Policy{Min: 20 * time.Millisecond, Max: time.Second, Jitter: 0.5}, func() (bool, error) {
-		ctx, cancel := context.WithTimeout(limited, attemptTime)
+		ctx, cancel := context.WithTimeout(limited, rand.N(attemptTime)) // some give up while their message is in flight
 		defer cancel()
 		err := attempt(ctx, d.callers[rand.IntN(len(d.callers))])
 		if errors.As(err, new(*call.UnknownOutcomeError)) {

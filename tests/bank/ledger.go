@@ -31,9 +31,15 @@ func (d *driver) createLedger(brokers string) {
 	}
 }
 
-// awaitSettlement reads the ledger until every debit has its credit and its timer. If that does not happen, the checker names them.
+// awaitSettlement reads the ledger until it has the credits and timers of the accepted transfers. The checker names missing ones.
 func (d *driver) awaitSettlement() {
 	d.kafka.AddConsumeTopics(Ledger)
+	accepted := 0
+	for _, t := range d.transfers {
+		if t.replies[0].Accepted {
+			accepted++
+		}
+	}
 	ctx, cancel := context.WithTimeout(d.t.Context(), settlementTime)
 	defer cancel()
 	_ = backoff.Retry(ctx, backoff.Policy{Min: 200 * time.Millisecond, Max: time.Second}, func() (bool, error) {
@@ -44,7 +50,7 @@ func (d *driver) awaitSettlement() {
 				count[e.Event]++
 			}
 		}
-		return count[debited]+count[rejected] < len(d.transfers) || min(count[credited], count[released]) < count[debited], nil
+		return count[debited]+count[rejected] < len(d.transfers) || min(count[credited], count[released]) < accepted, nil
 	})
 }
 

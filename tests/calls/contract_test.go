@@ -61,8 +61,17 @@ func TestJobOnMillstream(t *testing.T) {
 	m := startNode(t)
 	h := openHost(t, m.KafkaAddr())
 	running := counter.Run(t, app, h)
-	_, err := m.ListActors(t.Context(), call.Scan{App: app, Type: counter.Type.Name})
-	expectError(t, err, fault.InvalidRequest, "by its id")
+	check(t, actor.Send(t.Context(), m, app, counter.Type, "listed", counter.Change{Add: 1, Timer: "later"}))
+	harness.Await(t, patience, func() bool {
+		page, err := m.ListActors(t.Context(), call.Scan{App: app, Type: counter.Type.Name})
+		return err == nil && len(page.Actors) == 1 && len(page.Actors[0].Timers) == 1
+	}, "the node lists the job's actor")
+	check(t, m.PauseApp(t.Context(), app))
+	awaitType(t, protocol{"the node", m}, call.Paused, true)
+	if state, _, err := actor.State(t.Context(), m, app, counter.Type, "listed"); err != nil || state.N != 1 {
+		t.Errorf("the state during the pause: %v, %v", state, err)
+	}
+	check(t, m.ResumeApp(t.Context(), app))
 	checkContract(t, running, true, append(protocolsOf(t, m), protocol{"job", h}))
 }
 

@@ -57,6 +57,7 @@ var doors = map[string][]string{
 		"cluster/broker", "cluster/gateway/http/internal/confluent", "cluster/gateway/http/router", "proto/fault", "state/schema",
 		"cluster/statements", "cluster/client/ksql", "topology/sql", "topology/sql/row", "topology/sql/syntax", // SQL, and its JSON
 	},
+	"cluster/gateway/http/actorapi": {"cluster/gateway/http/router", "cluster/calls", "proto/fault", "topology/actor/call"},
 	"cluster/gateway/http/backups": {
 		"cluster/gateway/http/router", "cluster/backup", "cluster/backup/service", "cluster/security/audit", "proto/access",
 		"cluster/caller", "cluster/internal/redact", "proto/record",
@@ -66,13 +67,18 @@ var doors = map[string][]string{
 		"cluster/worker", "cluster/worker/report", "topology/connect", // connectors, their JSON, and the request to a webhook
 	},
 	"cluster/gateway/nats/router": {"cluster/caller", "proto/fault", "proto/nats", "proto/record"},
+	"cluster/gateway/nats/actorapi": {
+		"cluster/calls", "cluster/gateway/listener", "cluster/gateway/nats/router", "proto/fault", "proto/nats", "proto/record",
+		"topology/actor/call",
+	},
 	"cluster/gateway/nats/jetstream": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/nats/router",
 		"partition/config", "partition/queue", "partition/stream", "proto/access", "proto/fault", "proto/nats", "proto/nats/jsapi",
 		"proto/record",
 	},
 	"cluster/gateway/grpc": {
-		"cluster/workerapps/dispatch", // the stream of a worker
+		"cluster/workerapps/dispatch",          // the stream of a worker
+		"cluster/calls", "topology/actor/call", // calls of virtual actors, which the port authorizes
 		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/listener",
 		"cluster/caller",
 		"cluster/health",       // evaluates the port's reports

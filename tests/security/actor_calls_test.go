@@ -119,7 +119,9 @@ func TestActorCallsAreAuthorized(t *testing.T) {
 // TestGRPCQuotasHold.
 func TestActorCallsKeepQuotas(t *testing.T) {
 	integration.Only(t)
-	limits := map[string]string{"call": access.ProduceBytes, "send": access.ProduceBytes, "reply": access.FetchBytes, "state": access.FetchBytes}
+	limits := map[string]string{
+		"call": access.ProduceBytes, "send": access.ProduceBytes, "reply": access.FetchBytes, "state": access.FetchBytes,
+	}
 	for name, connect := range actorProtocols {
 		for use, limit := range limits {
 			t.Run(name+"/"+use, func(t *testing.T) {

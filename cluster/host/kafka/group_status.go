@@ -6,36 +6,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/actor/call"
 )
 
-// GroupStatus reports whether an application runs, and whether as a job, whose instances are the members of its group. It blocks.
-func (p *Port) GroupStatus(ctx context.Context, app string) (runs, job bool, _ error) {
+// nodesProtocol is the assignor that Millstream shows for an application that runs on its nodes.
+const nodesProtocol = "millstream-nodes"
+
+// GroupStatus reports whether an application runs, and whether as a job. It blocks.
+func (p *Port) GroupStatus(ctx context.Context, app string) (status call.Status, job bool, _ error) {
 	describe := kmsg.NewPtrDescribeGroupsRequest()
 	describe.Groups = []string{app}
 	described, err := ask[*kmsg.DescribeGroupsResponse](ctx, p, anyBroker, describe)
 	if err != nil {
-		return false, false, err
+		return "", false, err
 	}
 	for _, g := range described.Groups {
 		if len(g.Members) > 0 {
-			return true, true, nil
+			return call.Running, g.Protocol != nodesProtocol, nil
 		}
 		if err := brokerError(g.ErrorCode, nil, "describe group %q", app); err != nil && fault.CodeOf(err) != fault.GroupIDNotFound {
-			return false, false, err
+			return "", false, err
 		}
 	}
-	// An application on Millstream's nodes has no members. Its coordinator tells every member to rejoin, even an unknown one.
-	heartbeat := kmsg.NewPtrHeartbeatRequest()
-	heartbeat.Group, heartbeat.MemberID = app, "millstream-status"
-	response, err := ask[*kmsg.HeartbeatResponse](ctx, p, anyBroker, heartbeat)
-	if err == nil {
-		err = brokerError(response.ErrorCode, nil, "ask for the status of group %q", app)
-	}
-	switch fault.CodeOf(err) {
-	case fault.RebalanceInProgress:
-		return true, false, nil
-	case fault.UnknownMember, fault.GroupIDNotFound:
-		return false, false, nil
-	}
-	return false, false, err
+	return call.Stopped, false, nil
 }

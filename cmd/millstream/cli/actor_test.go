@@ -40,7 +40,8 @@ func TestActor(t *testing.T) {
 	cmd("state bank counter ada").must(t, exitNotFound).says(t, "actor types")
 	cmd("call shop counter ada {} --request-id r").must(t, exitConflict).says(t, "another message")
 	cmd(`call shop counter ada {"refuse":"closed"}`).must(t, exitFailure).says(t, "closed")
-	if f := actorFailure("", &call.UnknownOutcomeError{RequestID: "r7"}); f.code != exitUnreachable || !strings.Contains(f.try, "--request-id r7") {
+	f := actorFailure("", &call.UnknownOutcomeError{RequestID: "r7"})
+	if f.code != exitUnreachable || !strings.Contains(f.try, "--request-id r7") {
 		t.Errorf("after a time-out: %v", f)
 	}
 }

@@ -600,7 +600,7 @@ type ListedActorType struct {
 	App        string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
 	Type       string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
 	Partitions int32                  `protobuf:"varint,3,opt,name=partitions,proto3" json:"partitions,omitempty"`
-	// Of the application: running, paused or stopped.
+	// Of the application: running, paused, waiting (for a worker) or stopped.
 	Status string `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`
 	// The application runs as a standalone job.
 	Job           bool `protobuf:"varint,5,opt,name=job,proto3" json:"job,omitempty"`

@@ -47,7 +47,7 @@ type ActorsClient interface {
 	GetActorState(ctx context.Context, in *GetActorStateRequest, opts ...grpc.CallOption) (*GetActorStateResponse, error)
 	// ListActorTypes lists the actor types that the user may describe, by application and name.
 	ListActorTypes(ctx context.Context, in *ListActorTypesRequest, opts ...grpc.CallOption) (*ListActorTypesResponse, error)
-	// ListActors reads one page of the actors of a type that have state. It is not available for jobs.
+	// ListActors reads one page of the actors of a type that have state.
 	ListActors(ctx context.Context, in *ListActorsRequest, opts ...grpc.CallOption) (*ListActorsResponse, error)
 }
 
@@ -130,7 +130,7 @@ type ActorsServer interface {
 	GetActorState(context.Context, *GetActorStateRequest) (*GetActorStateResponse, error)
 	// ListActorTypes lists the actor types that the user may describe, by application and name.
 	ListActorTypes(context.Context, *ListActorTypesRequest) (*ListActorTypesResponse, error)
-	// ListActors reads one page of the actors of a type that have state. It is not available for jobs.
+	// ListActors reads one page of the actors of a type that have state.
 	ListActors(context.Context, *ListActorsRequest) (*ListActorsResponse, error)
 	mustEmbedUnimplementedActorsServer()
 }

@@ -36,7 +36,7 @@ type Caller interface {
 	ActorState(ctx context.Context, a Address) (Snapshot, error)
 	// ActorTypes lists the actor types of an application, or of all for "", sorted by application and name.
 	ActorTypes(ctx context.Context, app string) ([]Type, error)
-	// ListActors reads one page of the actors of a type that have state. Only a job itself can list its actors.
+	// ListActors reads one page of the actors of a type that have state. A job can list only its own.
 	ListActors(ctx context.Context, s Scan) (Page, error)
 }
 

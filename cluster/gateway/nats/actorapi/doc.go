@@ -4,7 +4,7 @@
 //
 // Invariants:
 //   - The messages of one connection reach an actor in the order in which they were published.
-//   - A connection has a bounded number of requests in progress; then its reader waits.
+//   - With too many sends or reads in progress, the connection's reader waits. Too many calls are rejected, and hold up nothing.
 //   - Errors have the headers of NATS services (ADR-32). An error without a reply subject is logged.
 //
 // It only translates: package calls validates and authorizes.

@@ -24,9 +24,8 @@ import (
 )
 
 const (
-	// maxInProgress bounds the requests of one connection. It is above the service's limit, so that calls to a slow application
-	// are rejected there, and do not stop the reader.
-	maxInProgress = calls.MaxRequests + 64
+	// maxReads bounds the reads of one connection that are in progress. Package calls bounds calls and sends.
+	maxReads = 32
 	// warningInterval is the least time between two log lines about errors that no client receives.
 	warningInterval = 10 * time.Second
 )
@@ -62,7 +61,7 @@ func New(next router.Service, o Options) router.Service {
 // Open implements router.Service.
 func (s *service) Open(c router.Client) router.Session {
 	return &session{
-		Session: s.next.Open(c), s: s, client: c, actors: s.o.Actors.As(c.Who(), s.o.ACLs), slots: make(chan struct{}, maxInProgress),
+		Session: s.next.Open(c), s: s, client: c, actors: s.o.Actors.As(c.Who(), s.o.ACLs), reads: make(chan struct{}, maxReads),
 	}
 }
 
@@ -78,7 +77,7 @@ type session struct {
 	s      *service
 	client router.Client
 	actors calls.Session
-	slots  chan struct{}
+	reads  chan struct{}
 }
 
 // Publish implements router.Session.
@@ -96,14 +95,19 @@ func (c *session) Publish(m *nats.Message) bool {
 		owed := func() time.Duration { return c.charge(listener.Use{Fetched: 1}) }
 		listener.Throttle(c.client.Gone(), nil, owed(), owed)
 	}
+	isRead := r.verb == verbState || r.verb == verbTypes
+	if isRead {
+		c.reads <- struct{}{}
+	}
 	ctx, cancel := context.WithTimeout(c.s.open, r.timeout)
-	c.slots <- struct{}{}
 	finish := c.begin(ctx, r, len(inbox) > 0)
 	c.s.running.Go(func() {
 		defer cancel()
 		payload, err := finish()
 		c.respond(inbox, r.RequestID, payload, err)
-		<-c.slots
+		if isRead {
+			<-c.reads
+		}
 	})
 	return true
 }
