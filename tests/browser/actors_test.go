@@ -25,7 +25,7 @@ var _ = addSights("actors", func(s *shop) { s.runCounters(6) },
 func (s *shop) runCounters(n int) counter.App {
 	app := counter.Run(s.t, "loyalty", s.Member)
 	changes := map[string]counter.Change{markup: {Note: markup, Timer: markup}}
-	for i := range n {
+	for i := 1; i <= n; i++ {
 		changes[fmt.Sprint("customer-", i)] = counter.Change{Add: int64(i)}
 	}
 	for id, change := range changes {
@@ -90,7 +90,7 @@ func TestVirtualActorsNeedACLs(t *testing.T) {
 	b.press("counter")
 	b.sees(".problem", "loyalty-counter-changelog")
 	b.lacks("td")
-	b.fill("Id", "customer-0")
+	b.fill("Id", "customer-1")
 	b.press("Open")
 	b.press("Send")
 	b.sees(".outcome .problem", "loyalty-calls.counter")
