@@ -52,7 +52,7 @@ func TestVirtualActors(t *testing.T) {
 	b.sees("footer", "Page 1: 1 actor")
 	b.sees("td code", `{"n":42}`)
 
-	b.fill("Id", "..")
+	b.fill("Actor id", "..")
 	b.press("Open")
 	b.sees(".empty", "has no state")
 	send := func(message string) {
@@ -90,7 +90,7 @@ func TestVirtualActorsNeedACLs(t *testing.T) {
 	b.press("counter")
 	b.sees(".problem", "loyalty-counter-changelog")
 	b.lacks("td")
-	b.fill("Id", "customer-1")
+	b.fill("Actor id", "customer-1")
 	b.press("Open")
 	b.press("Send")
 	b.sees(".outcome .problem", "loyalty-calls.counter")

@@ -231,7 +231,7 @@ func actorCallSuites(z *sizes) []step {
 		suite("actors/operations", 20, folders+tasks+"tests/actorops", nil, goTest{packages: "./tests/actorops"}),
 		suite("actors/workers", 45, folders+"cluster/workerapps/... cluster/internal/reconcile tests/workers/...", nil,
 			goTest{packages: "./tests/workers", flags: []string{"-parallel=4"}}),
-		suite("actors/bank-nodes", 50, folders+tasks+"tests/bank", nil, bank("Nodes")),
+		suite("actors/bank-nodes", 50, folders+tasks+"tests/bank", nil, bank("Nodes|Checker")),
 		suite("actors/bank-jobs", 90, folders+tasks+"tests/bank", java, bank("JobOn")),
 	}
 }

@@ -48,7 +48,7 @@ function typePage(signal, app, type) {
     return [
       heading(type, {within: ['Actors', '#/actors'], beside: [h('span.faint', app), described && statusOf(described)]}),
       card('Look up', null, form('controls', ({id}) => location.assign(address('actors', app, type, id)),
-        field('Id', input('id', {required: true}), {class: 'wide'}), h('div.actions', submit('Open')))),
+        field('Actor id', input('id', {required: true}), {class: 'wide'}), h('div.actions', submit('Open')))),
       card('Actors with state', null, list()),
     ];
   };
