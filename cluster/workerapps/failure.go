@@ -93,10 +93,11 @@ func (h *handler) onError(_ context.Context, failed *plan.RecordError) plan.Deci
 		_ = m.Decode(failed.Record) // a damaged envelope leaves fields out of the status
 	}
 	f := h.failure(e, mailbox.Position{Topic: failed.Topic, Partition: failed.Partition, Offset: failed.Offset}, &m)
-	if !e.private && e.traceback != "" {
+	var repeated bool
+	a.withLedger(func(l *ledger) { repeated = l.note(f) })
+	if !e.private && !repeated && e.traceback != "" {
 		a.s.ports.Logger.Error("handler failed", "app", a.name, "type", h.of.Name, "record", f.Place(), "err", e, "stack", e.traceback)
 	}
-	a.withLedger(func(l *ledger) { l.note(f) })
 	switch policy := h.of.OnError; {
 	case policy == policySkip:
 		return topology.Skip

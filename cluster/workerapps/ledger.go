@@ -148,11 +148,13 @@ func failedAt(f app.WorkerFailure) mailbox.Position {
 	return mailbox.Position{Topic: f.Topic, Partition: f.Partition, Offset: f.Offset}
 }
 
-// note keeps a failure for the status.
-func (l *ledger) note(f app.WorkerFailure) {
+// note keeps a failure for the status, and reports whether a recent one has the same traceback.
+func (l *ledger) note(f app.WorkerFailure) (repeated bool) {
+	repeated = slices.ContainsFunc(l.recent, func(o app.WorkerFailure) bool { return o.Traceback == f.Traceback })
 	l.failed++
 	l.recent = append(slices.DeleteFunc(l.recent, func(o app.WorkerFailure) bool { return failedAt(o) == failedAt(f) }), f)
 	l.recent = slices.Delete(l.recent, 0, max(0, len(l.recent)-maxReported))
+	return repeated
 }
 
 // block keeps a message from the workers for the rest of the round in which it has failed.

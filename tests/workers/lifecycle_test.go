@@ -44,7 +44,7 @@ func TestEffectsAndReports(t *testing.T) {
 	w.has(w.request("GET", "/api/v1/apps/a"), `"cpu_seconds":12.5`, `"error_type":"Undeliverable"`)
 	w.has(w.request("GET", "/metrics"), `millstream_worker_cpu_seconds_total{app="a",version="v1",worker="worker-v1"} 12.5`)
 	live := func() string { return w.request("GET", "/api/v1/live") }
-	w.eventually(live, `"a":{"state":"running"`, `"alerts":{"rate"`, `"a.in":{"rate"`)
+	w.eventually(live, `"state":"running","tasks"`, `"alerts":{"rate"`, `"a.in":{"rate"`)
 
 	worker.Kill()
 	worker = w.connect(rawworker.Registration("a", "v1"))
@@ -53,7 +53,7 @@ func TestEffectsAndReports(t *testing.T) {
 	w.produce("a.in", "e=")
 	harness.Await(t, patience, func() bool { return w.state("a", app.Waiting).LagRecords > 0 }, "the waiting message counts as lag")
 	w.has(w.run("cluster health"), "application a: no worker is connected")
-	w.eventually(live, `"a":{"state":"waiting"`, "application a: no worker is connected")
+	w.eventually(live, `"state":"waiting","tasks"`, "application a: no worker is connected")
 }
 
 // Goal: a new version gets the new batches while the old one drains, only a rollback brings the old one back, and no task restarts.
