@@ -407,7 +407,7 @@ type WorkerRegister struct {
 	// Batches that may await their results at a time. 0: 2; at most 64.
 	MaxInFlight uint32 `protobuf:"varint,6,opt,name=max_in_flight,json=maxInFlight,proto3" json:"max_in_flight,omitempty"`
 	// This process was registered before. It then never changes the definition: it gets WORKER_REPLACED if its version is not
-	// the current one, and UNKNOWN_APP if the application was removed.
+	// the current one, and UNKNOWN_APPLICATION if the application was removed.
 	Reconnect bool `protobuf:"varint,7,opt,name=reconnect,proto3" json:"reconnect,omitempty"`
 	// A version that was replaced becomes the current one again. Without this, it gets WORKER_REPLACED.
 	Rollback bool `protobuf:"varint,8,opt,name=rollback,proto3" json:"rollback,omitempty"`

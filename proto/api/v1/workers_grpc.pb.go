@@ -33,7 +33,7 @@ type WorkersClient interface {
 	// Work is the stream of one worker, to any one node. The worker sends `register`, and then results and heartbeats. The stream
 	// ends with OK after a drain that the worker asked for, and otherwise with a status: reconnect if it is retryable.
 	Work(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WorkRequest, WorkResponse], error)
-	// RemoveApp stops an application of workers, and deletes its definition. Its workers get UNKNOWN_APP.
+	// RemoveApp stops an application of workers, and deletes its definition. Its workers get UNKNOWN_APPLICATION.
 	RemoveApp(ctx context.Context, in *RemoveAppRequest, opts ...grpc.CallOption) (*RemoveAppResponse, error)
 }
 
@@ -78,7 +78,7 @@ type WorkersServer interface {
 	// Work is the stream of one worker, to any one node. The worker sends `register`, and then results and heartbeats. The stream
 	// ends with OK after a drain that the worker asked for, and otherwise with a status: reconnect if it is retryable.
 	Work(grpc.BidiStreamingServer[WorkRequest, WorkResponse]) error
-	// RemoveApp stops an application of workers, and deletes its definition. Its workers get UNKNOWN_APP.
+	// RemoveApp stops an application of workers, and deletes its definition. Its workers get UNKNOWN_APPLICATION.
 	RemoveApp(context.Context, *RemoveAppRequest) (*RemoveAppResponse, error)
 	mustEmbedUnimplementedWorkersServer()
 }
