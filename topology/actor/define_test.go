@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/actor"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -40,6 +41,28 @@ func TestBuildFaults(t *testing.T) {
 			t.Errorf("want %q, got %v", want, err)
 		}
 	}
+}
+
+// Goal: the default JSON loses no field in silence. Method: a nested unexported field, and each way to allow one.
+func TestUnexportedFieldsAreRefused(t *testing.T) {
+	type inner struct{ Count, seen int }
+	type lossy struct{ All map[string][]*inner }
+	type base struct{ At time.Time }
+	type fine struct {
+		base
+		Next  *fine
+		Cache inner `json:"-"`
+	}
+	b, typ := topology.NewBuilder("app"), actor.NewType[lossy, inner, fine]("a")
+	actor.Define(b, typ, func(ctx *actor.Context[lossy, inner, fine], m inner) error {
+		ctx.Reply(fine{base: base{ctx.Now()}, Cache: inner{Count: m.seen}})
+		return nil
+	})
+	_, err := b.Build()
+	if err == nil || !strings.Contains(err.Error(), "field All.seen of the state") || !strings.Contains(err.Error(), "seen of the message") {
+		t.Errorf("got %v", err)
+	}
+	equal(t, "with named serdes", typ.WithSerdes(serde.JSON[lossy](), serde.JSON[inner](), nil).Check(), nil)
 }
 
 // Goal: diagrams show the mailbox with all its writers. Method: the text, and the edges for Mermaid.

@@ -22,9 +22,10 @@ type Type[S, M, R any] struct {
 // None is the state of actors that have none, or the reply of those that give none.
 type None = struct{}
 
-// NewType returns a type with the built-in serdes of S, M and R, and JSON where there is none.
+// NewType returns a type with the built-in serdes of S, M and R, and JSON where there is none. A type with unexported fields, which
+// JSON would drop, gets no serde unless they are tagged `json:"-"`; Build reports that.
 func NewType[S, M, R any](name string) Type[S, M, R] {
-	return Type[S, M, R]{Name: name, State: orDefault[S](nil), Message: orDefault[M](nil), Reply: orDefault[R](nil)}
+	return Type[S, M, R]{Name: name, State: losslessDefault[S](), Message: losslessDefault[M](), Reply: losslessDefault[R]()}
 }
 
 // WithSerdes returns the type with other serdes. nil keeps the one that is there.
@@ -75,6 +76,10 @@ func orDefault[T any](s serde.Serde[T]) serde.Serde[T] {
 func needSerde[T any](s serde.Serde[T], what string) error {
 	if s != nil {
 		return nil
+	}
+	if field := hiddenField[T](); field != "" {
+		return fault.New(fault.InvalidRequest, "JSON would lose the unexported field %s of the %s, a %s", field, what, reflect.TypeFor[T]()).
+			WithHint("export it, tag it `json:\"-\"`, or name a serde with WithSerdes")
 	}
 	return fault.New(fault.InvalidRequest, "there is no serde for the %s, a %s", what, reflect.TypeFor[T]()).
 		WithHint("export the fields of a struct for JSON, or name a serde")
