@@ -59,6 +59,7 @@ func (m *Member) adminRoutes() api.Admin {
 		Nodes: func(ctx context.Context, nodes []record.MemberID) []fanout.Response {
 			return m.fanout.Ask(ctx, nodes, nodeReport, nil)
 		},
+		Volume:  m.volume,
 		Hanging: func(ctx context.Context) ([]client.OpenTransaction, error) { return m.client.HangingTransactions(ctx) },
 	}
 }

@@ -1,7 +1,6 @@
 package browser
 
 import (
-	"crypto/rand"
 	"errors"
 	"os"
 	"path/filepath"
@@ -17,7 +16,7 @@ import (
 )
 
 var _ = addSights("nodes", nil,
-	sight{"node", "nodes/1", nil},
+	sight{"node", "nodes/1", func(b *tab) { b.sees(".metrics", "iB of ") }},
 	sight{"node-settings", "nodes/1/settings", nil},
 	sight{"node-defaults", "nodes/1/defaults", func(b *tab) { b.sees("td", "log.retention.ms") }},
 	sight{"balancer", "balancer", nil},
@@ -112,7 +111,9 @@ func TestAdminBackups(t *testing.T) {
 	listed("2")
 	s.succeeds(cluster.BackupStore{URL: location}.Verify(t.Context(), "", nil))
 
-	s.write("orders", "k", strings.Repeat(rand.Text(), 1000))
+	for _, topic := range []string{"orders", "gifts"} { // the second upload waits for hours
+		s.write(topic, "k", strings.Repeat("x", 10_000))
+	}
 	s.post("/api/v1/backups/start", `{"rate":1}`)
 	b.sees("h2", "Running on node 1")
 	b.pictureBothWidths("backups")

@@ -43,7 +43,7 @@ var _ = addSights("queues", (*shop).prepareQueue,
 	sight{"queues", "queues", nil},
 	sight{"new-queue", "queues", func(b *tab) { b.press("New queue") }},
 	sight{"queue", "queues/invoices/orders", func(b *tab) { b.sees("td", markup) }},
-	sight{"transactions", "transactions", func(b *tab) { b.sees("td", markup) }},
+	sight{"transactions", "transactions?find=refunds", func(b *tab) { b.sees("td", markup) }},
 	sight{"transaction", "transactions/refunds", func(b *tab) { b.sees("dd", "gift-cards") }},
 )
 

@@ -17,6 +17,8 @@ var adminOpenAPI []byte
 type Admin struct {
 	// Nodes requests the JSON of a NodeReport from each of the nodes.
 	Nodes func(context.Context, []record.MemberID) []fanout.Response
+	// Volume measures the disk of this node's logs.
+	Volume func() (path string, total, usable int64)
 	// Hanging finds the transactions that no coordinator knows of. It needs the node's own permissions: to a caller who sees only
 	// some transactional ids, the transactions of all others would seem to hang.
 	Hanging func(context.Context) ([]client.OpenTransaction, error)

@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -55,7 +56,8 @@ func objectName(encoded string) string {
 }
 
 func parseObjectInfo(r *record.Record) (info objectInfo, _ error) {
-	if json.Unmarshal(r.Value, &info) != nil || info.Size < 0 {
+	err := json.Unmarshal(r.Value, &info)
+	if link := info.Options.Link; err != nil || info.Size < 0 || link != nil && len(link.Bucket)+len(link.Name) > nats.MaxLineBytes {
 		return objectInfo{Size: -1}, fault.New(fault.InvalidRecord, "message %d does not describe an object", r.Offset+1)
 	}
 	return info, nil

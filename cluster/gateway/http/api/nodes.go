@@ -78,6 +78,9 @@ func (c call) listNodes() error {
 			nodes[i].Process, nodes[i].Up = &report.Process, true
 		}
 	}
+	if len(nodes) == 1 && nodes[0].TotalBytes < 0 { // a standalone node sends no heartbeats, which measure it
+		_, nodes[0].TotalBytes, _ = c.Admin.Volume()
+	}
 	response := map[string]any{"node": o.Self, "nodes": nodes}
 	if o.Err != nil {
 		response["note"] = o.Err.Error()

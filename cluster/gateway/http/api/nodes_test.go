@@ -1,7 +1,6 @@
 package api_test
 
 import (
-	"crypto/rand"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -86,8 +85,23 @@ func TestAdminCluster(t *testing.T) {
 	second.until(`"running":[]`, "GET backups/status")
 	first.until(`"last_ms":1`, "GET backups/status")
 
-	first.want(200, "", "POST topics/t/records", numbered(2000, `{"value":"`+rand.Text()+`%d"}`), lines)
-	second.want(204, "", "POST backups/start", `{"rate":1}`) // it lasts until the nodes close
+	first.want(200, "", "POST topics/t/records", numbered(6, `{"value":"`+strings.Repeat("x", 10_000)+`","partition":%d}`), lines)
+	second.want(204, "", "POST backups/start", `{"rate":1}`) // a node's second upload waits for hours
 	first.until(`"running":[{"node":2`, "GET backups/status")
 	second.want(412, "already running", "POST backups/start", "")
+}
+
+// Goal: the error of a backup, which may name anything, needs alter on the cluster. Method: it names the location.
+func TestAdminBackupErrorsNeedAlter(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	location := t.TempDir()
+	admin := openAsAdmin(t, cluster.Config{Backup: backup.Config{URL: location}})
+	check(t, os.WriteFile(filepath.Join(location, "obstacle"), nil, 0o600))
+	admin.want(204, "", "POST backups/start", fmt.Sprintf(`{"url":%q}`, location+"/obstacle"))
+	admin.until("obstacle", "GET backups/status")
+	ann := admin.newUser("ann", "describe cluster")
+	if got := ann.want(200, `"failures":[{"node":1`, "GET backups/status", ""); strings.Contains(got, location) {
+		t.Error(got)
+	}
 }

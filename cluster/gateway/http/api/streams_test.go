@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -152,4 +153,17 @@ func TestAdminObjectBuckets(t *testing.T) {
 			t.Errorf("the damaged object %s is downloaded with %d bytes", name, len(got))
 		}
 	}
+}
+
+// Goal: a list says what it leaves out of a large bucket, and a pattern still finds that. Method: five keys more than are listed.
+func TestAdminLargeBucket(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	d := open(t, cluster.Config{NATS: loopback})
+	d.succeeds(d.jetStream().CreateKeyValue(d.ctx, jetstream.KeyValueConfig{Bucket: "users"}))
+	d.want(200, "", "POST topics/KV_users/records", numbered(100_005, `{"key":"user.%06d","value":"x"}`), lines)
+	d.want(200, `[{"key":"user.100004"`, "GET buckets/kv/users/keys?pattern=*.100004", "")
+	began := time.Now()
+	d.want(200, `"total":100000,"unlisted":5`, "GET buckets/kv/users/keys?limit=50", "")
+	t.Logf("a page took %s", time.Since(began))
 }

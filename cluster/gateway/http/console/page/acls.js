@@ -46,6 +46,9 @@ function resourceOf({resource_type: type, name, prefix}) {
 const scopeOf = acl => resourceOf(acl) + (acl.host === '*' ? '' : `, from ${acl.host}`);
 
 /** @param {ACL} acl */
+const permissionOf = acl => badge(`${acl.permission} ${acl.operation}`, acl.permission === 'allow' ? 'good' : 'bad');
+
+/** @param {ACL} acl */
 const sentence = acl => `${acl.permission} ${userOf(acl)} ${acl.operation} on ${scopeOf(acl)}`;
 
 /** @type {(user: string, refresh: () => unknown) => void} */
@@ -108,13 +111,12 @@ export function aclsView(signal) {
   let type = params().get('type') ?? '';
   /** @type {Listing<ACL>} */
   const list = new Listing(signal, {
-    title: user ? `ACLs that name ${user}` : 'All ACLs', route: 'acls', find: 'Find a user or a name', everyMs: 5000,
+    title: user ? `ACLs that name ${user}` : 'All ACLs', route: 'acls', find: 'Find an ACL', everyMs: 5000,
     key: acl => JSON.stringify(acl), filter: contains => ({contains, user, resource_type: type}),
     none: 'No ACLs. With security on, a user may do only what an ACL allows.',
     fields: [
       ['User', userOf, 'wrap'],
-      ['Permission', acl => badge(`${acl.permission} ${acl.operation}`, acl.permission === 'allow' ? 'good' : 'bad')],
-      ['On', acl => [scopeOf(acl), errorLine(acl.warning)], 'wrap'],
+      ['Permission', acl => [permissionOf(acl), ' on ', scopeOf(acl), errorLine(acl.warning)], 'wrap'],
       ['', acl => rowButton('Delete', sentence(acl), () => deleteACL(acl, list.refresh)), 'number'],
     ],
   });

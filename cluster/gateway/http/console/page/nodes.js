@@ -19,7 +19,7 @@ import {settingsTable} from './settings.js';
 function stateOf(n) {
   const since = live.state?.members[n.id]?.gone_since_ms;
   return h('span.actions',
-    n.up ? badge('up') : badge(since ? `down since ${clock(since)}` : 'down', 'bad'),
+    n.up && !since ? badge('up') : badge(since ? `down since ${clock(since)}` : 'down', 'bad'),
     n.state !== 'active' && badge(n.state, 'warn'), n.controller && badge('controller', 'info'));
 }
 

@@ -1,8 +1,10 @@
 // The dialogs that create and change a queue.
 import {path, send} from './api.js';
+import {caution} from './details.js';
 import {ask, confirm} from './dialog.js';
 import {h} from './dom.js';
-import {address, button, field, input, select} from './parts.js';
+import {live} from './live.js';
+import {address, button, field, input, link, select} from './parts.js';
 import {resetOffsets} from './reset.js';
 
 /**
@@ -41,8 +43,8 @@ export const createQueue = () => ask({
   title: 'New queue', action: 'Create',
   body: [
     h('div.row', field('Name', input('name', {required: true})), field('Topic', input('topic', {required: true}))),
-    h('div.row', field('Start with', select('start', [['earliest', 'The oldest record'], ['latest', 'New records']])),
-      field('Key patterns', input('filters', {placeholder: 'all; or eu.> us.*.paid'}))),
+    h('div.row', field('Start with', select('start', [['earliest', 'All records'], ['latest', 'New records']])),
+      field('Key patterns', input('filters', {placeholder: 'all; or eu.> us.*'}))),
     settingsFields(),
   ],
   async run(v) {
@@ -56,7 +58,12 @@ export const createQueue = () => ask({
 
 /** @type {Action} */
 const edit = (q, refresh) => ask({
-  title: 'Edit settings', action: 'Save', body: settingsFields(q.settings),
+  title: 'Edit settings', action: 'Save',
+  body: [
+    live.state?.groups[q.name]?.kind === 'share' && caution('Prefer the settings of the share group ', link('group', q.name),
+      '. A change here makes it an ordinary queue, which delivers only committed records and honours delay and TTL headers.'),
+    settingsFields(q.settings),
+  ],
   run: values => send('PATCH', routeOf(q), {settings: enteredSettings(values)}).then(refresh),
 });
 

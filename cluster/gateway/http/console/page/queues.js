@@ -13,6 +13,7 @@ import {deadLettersView} from './queue-dead-letters.js';
 /** @import {Queue} from './queue-actions.js' */
 
 const yearMs = 365 * 24 * 3600 * 1000;
+const noWaitingWorker = 'nobody asks for records';
 
 /** @param {Queue} q */
 const stateOf = q => badge(q.state, {active: 'good', unknown: 'bad'}[q.state]);
@@ -36,9 +37,10 @@ export function queuesPage(signal) {
 /** @param {Queue} q */
 function warnings(q) {
   const until = q.paused_until_ms > Date.now() + yearMs ? 'it is resumed' : timeOf(q.paused_until_ms);
+  const held = q.backlog > 0 && q.hold && !(q.hold === noWaitingWorker && q.in_flight > 0); // busy workers are no cause for concern
   return [
     q.error && caution(`The counts lack some partitions: ${q.error}`),
-    q.paused_until_ms > 0 ? caution(`Paused until ${until}.`) : q.backlog > 0 && q.hold && caution(`Nothing is delivered now: ${q.hold}.`),
+    q.paused_until_ms > 0 ? caution(`Paused until ${until}.`) : held && caution(`Nothing is delivered now: ${q.hold}.`),
     q.dropped > 0 && caution(`${many(q.dropped, 'record')} reached the delivery limit without a dead-letter topic.`),
     q.removed > 0 && caution(`Retention deleted ${many(q.removed, 'record')} that had not been acknowledged.`),
   ];

@@ -6,7 +6,6 @@ import {bytes} from './format.js';
 import {Listing, rowButton} from './listing.js';
 import {button, changed, field, input, select} from './parts.js';
 
-/** @import {Field} from './listing.js' */
 /** @typedef {{user: string, default_user: boolean, client_id: string, default_client_id: boolean, limits: Record<string, number>}} Quota */
 
 const byteRate = {unit: 'KiB/s', scale: 1024, format: (/** @type {number} */ n) => `${bytes(n)}/s`};
@@ -21,6 +20,9 @@ const entityOf = q => [
   q.default_user && 'each user', q.user && `user ${q.user}`,
   q.default_client_id && 'each client id', q.client_id && `client id ${q.client_id}`,
 ].filter(Boolean).join(', ');
+
+/** @param {Quota} q */
+const limitsOf = q => limits.map(({key, title, format}) => key in q.limits && h('div', h('span.faint', title), ' ', format(q.limits[key])));
 
 /** @param {Record<string, number>} current */
 const limitFields = current => [
@@ -41,7 +43,7 @@ const noLimits = Object.fromEntries(limits.map(({key}) => [key, null]));
 /** @param {() => unknown} refresh */
 function createQuota(refresh) {
   const scopes = {user: 'one', client_id: 'none'};
-  const choices = [['one', 'One'], ['each', 'Each, by default'], ['none', 'Regardless']];
+  const choices = [['one', 'One'], ['each', 'Each, by default'], ['none', 'All together']];
   /** @type {(part: 'user' | 'client_id', plural: string, label: string) => unknown} */
   const party = (part, plural, label) => h('div.row',
     field(`Which ${plural}`, select('', choices, {value: scopes[part], onchange: changed(v => scopes[part] = v)})),
@@ -68,14 +70,12 @@ const removeQuota = (quota, refresh) => confirmAction('Remove quota', `All limit
 
 /** @param {AbortSignal} signal */
 export function quotasView(signal) {
-  /** @type {Field<Quota>[]} */
-  const limitColumns = limits.map(({key, title, format}) => [title, q => key in q.limits ? format(q.limits[key]) : '–', 'number']);
   /** @type {Listing<Quota>} */
   const list = new Listing(signal, {
-    title: 'All quotas', route: 'quotas', find: 'Find a user or a client id', key: q => JSON.stringify({...q, limits: null}),
+    title: 'All quotas', route: 'quotas', find: 'Find a quota', key: q => JSON.stringify({...q, limits: null}),
     none: 'No quotas. No client is throttled.',
     fields: [
-      ['Applies to', entityOf, 'wrap'], ...limitColumns,
+      ['Applies to', entityOf, 'wrap'], ['Limits', limitsOf],
       ['', q => h('div.actions',
         rowButton('Edit', entityOf(q), () => editQuota(q, list.refresh)),
         rowButton('Remove', entityOf(q), () => removeQuota(q, list.refresh)))],
