@@ -111,8 +111,8 @@ func TestAdminBackups(t *testing.T) {
 	listed("2")
 	s.succeeds(cluster.BackupStore{URL: location}.Verify(t.Context(), "", nil))
 
-	for _, topic := range []string{"orders", "gifts"} { // the second upload waits for hours
-		s.write(topic, "k", strings.Repeat("x", 10_000))
+	for _, topic := range []string{"orders", "gifts"} { // more than the rate limit lets through at once
+		s.write(topic, "k", strings.Repeat("x", 900_000))
 	}
 	s.post("/api/v1/backups/start", `{"rate":1}`)
 	b.sees("h2", "Running on node 1")

@@ -12,12 +12,13 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/worker"
 )
 
 // Goal: the console shows each setting of a server under its key, and no secret. Method: a node is configured as the server does it.
 func TestEverySettingIsShown(t *testing.T) {
 	t.Parallel()
-	s := &shell{Process: Process{Environ: []string{
+	s := &shell{Process: Process{Connect: &worker.Config{}, Environ: []string{
 		"MILLSTREAM_DATA=" + t.TempDir(), "MILLSTREAM_HTTP_LISTEN=" + freePort, "MILLSTREAM_KAFKA_LISTEN=", "MILLSTREAM_GRPC_LISTEN=",
 		"MILLSTREAM_NATS_LISTEN=", "MILLSTREAM_S3_ACCESS_KEY_ID=hush", "MILLSTREAM_S3_SECRET_ACCESS_KEY=hush",
 		"MILLSTREAM_S3_ENDPOINT=http://ann:hush@127.0.0.1:1", "MILLSTREAM_CONNECT_PROGRAMS=load=true hush",

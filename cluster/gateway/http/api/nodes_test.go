@@ -85,8 +85,8 @@ func TestAdminCluster(t *testing.T) {
 	second.until(`"running":[]`, "GET backups/status")
 	first.until(`"last_ms":1`, "GET backups/status")
 
-	first.want(200, "", "POST topics/t/records", numbered(6, `{"value":"`+strings.Repeat("x", 10_000)+`","partition":%d}`), lines)
-	second.want(204, "", "POST backups/start", `{"rate":1}`) // a node's second upload waits for hours
+	first.want(200, "", "POST topics/t/records", numbered(6, `{"value":"`+strings.Repeat("x", 900_000)+`","partition":%d}`), lines)
+	second.want(204, "", "POST backups/start", `{"rate":1}`) // beyond its first burst, the upload takes days
 	first.until(`"running":[{"node":2`, "GET backups/status")
 	second.want(412, "already running", "POST backups/start", "")
 }
