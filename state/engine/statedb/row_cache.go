@@ -23,25 +23,23 @@ const (
 type rowCache struct {
 	most     int // bytes
 	seed     maphash.Seed
-	at       cacheIndex
-	segments [][]byte   // the oldest first
-	first    cachePlace // of the oldest
+	at       map[uint32]cachePlace // by hash of the key; of two keys with one hash, only one is cached
+	segments [][]byte              // the oldest first
+	first    cachePlace            // of the oldest
 }
 
 // cachePlace is where a row stands, in units of cacheAlign over all segments. It wraps around.
 type cachePlace uint32
 
 func newRowCache() *rowCache {
-	c := &rowCache{seed: maphash.MakeSeed()}
-	c.at.fit()
-	return c
+	return &rowCache{seed: maphash.MakeSeed(), at: map[uint32]cachePlace{}}
 }
 
-func (c *rowCache) hash(key []byte) uint32 { return max(1, uint32(maphash.Bytes(c.seed, key))) }
+func (c *rowCache) hash(key []byte) uint32 { return uint32(maphash.Bytes(c.seed, key)) }
 
 // find returns the row with the hash of key, or nil.
 func (c *rowCache) find(key []byte) cachedRow {
-	p, in := c.at.get(c.hash(key))
+	p, in := c.at[c.hash(key)]
 	if !in {
 		return nil
 	}
@@ -63,7 +61,7 @@ func (c *rowCache) get(key []byte) (value []byte, ok, known bool) {
 func (c *rowCache) put(key, value []byte, ok bool) {
 	size := (cacheHeader + len(key) + len(value) + cacheAlign - 1) &^ (cacheAlign - 1)
 	if size > mostCachedRow || c.most == 0 {
-		c.at.remove(c.hash(key))
+		delete(c.at, c.hash(key))
 		return
 	}
 	for tries := 0; len(c.segments) == 0 || len(c.segments[len(c.segments)-1])+size > segmentBytes; tries++ {
@@ -88,7 +86,7 @@ func (c *rowCache) replace(key, value []byte, ok bool) {
 func (c *rowCache) add(hash uint32, size int) cachedRow {
 	last := len(c.segments) - 1
 	b := c.segments[last]
-	c.at.set(hash, c.first+cachePlace(last)*segmentPlaces+cachePlace(len(b)/cacheAlign))
+	c.at[hash] = c.first + cachePlace(last)*segmentPlaces + cachePlace(len(b)/cacheAlign)
 	c.segments[last] = b[:len(b)+size]
 	return c.segments[last][len(b):]
 }
@@ -112,13 +110,13 @@ func (c *rowCache) drop(keepRead bool) {
 	for len(b) > 0 {
 		r := firstCachedRow(b)
 		hash := c.hash(r.key())
-		switch p, in := c.at.get(hash); {
+		switch p, in := c.at[hash]; {
 		case !in || p != place: // it was replaced
 		case keepRead && r[readAt] == 1:
 			r[readAt] = 0
 			copy(c.add(hash, len(r)), r)
 		default:
-			c.at.remove(hash)
+			delete(c.at, hash)
 		}
 		b, place = b[len(r):], place+cachePlace(len(r)/cacheAlign)
 	}
@@ -136,11 +134,16 @@ func (c *rowCache) resize(most int) {
 		c.most = 0
 	}
 	c.shrink()
-	c.at.fit()
+	if len(c.segments) == 0 {
+		c.at = map[uint32]cachePlace{} // a map keeps its memory otherwise
+	}
 }
 
 // bytes is what the cache takes, about.
-func (c *rowCache) bytes() int { return len(c.segments)*segmentBytes + c.at.used*placeBytes }
+func (c *rowCache) bytes() int { return len(c.segments)*segmentBytes + len(c.at)*placeBytes }
+
+// placeBytes is what an entry of the map takes, about.
+const placeBytes = 16
 
 // cachedRow is a row in a segment: size(2) | length of its key(2) | of its value(2) | exists(1) | was read(1) | key | value | padding.
 type cachedRow []byte
