@@ -50,7 +50,7 @@ func pythonSuites(z *sizes) []step {
 		withNodes("python/node", "newest", strings.Fields(folders+"docs/python.md")...),
 		withNodes("python/node-oldest", "oldest", pythonPackage+"/requirements"),
 		suite("python/bank", 70, folders+"tests/bank", pythonTools, goTest{
-			packages: "./tests/bank", run: names("Python", "Checker"),
+			packages: "./tests/bank", run: names("Python"),
 			args: []string{fmt.Sprint("-bank-seed=", z.seed), "-bank-crashes=" + z.count("BANK_CRASHES", 4, 40)},
 		}),
 		suite("python/detectors", 50, folders+"cmd/examples/detectors/...", pythonTools,

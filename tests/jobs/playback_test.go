@@ -16,7 +16,7 @@ func TestPlaybackFromObjectStore(t *testing.T) {
 	source, built := filepath.Join(harness.Root(), "cmd", "examples", "playback"), t.TempDir()
 	ok(t, build(built, "-ldflags=-s -w", source))
 	server := harness.StartServer(t, t.TempDir(), "--object-store-url", t.TempDir())
-	prints(t, filepath.Join(source, "testdata", "output.txt"), filepath.Join(built, "playback"), "-address", server.Kafka())
+	prints(t, filepath.Join(source, "testdata", "output.txt"), nil, filepath.Join(built, "playback"), "-address", server.Kafka())
 	admin, err := remote.Dial(t.Context(), server.GRPC())
 	ok(t, err)
 	defer func() { ok(t, admin.Close()) }()

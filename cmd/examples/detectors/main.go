@@ -3,9 +3,12 @@ package main
 import (
 	"cmp"
 	"context"
+	_ "embed"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
+	"os/exec"
 	"slices"
 
 	"github.com/millstream-io/millstream/cmd/examples/venue"
@@ -15,6 +18,11 @@ import (
 
 // partitions of every topic.
 const partitions = 2
+
+var python = flag.Bool("python", false, "add a detector in Python; it needs python3 with the package confluent-kafka")
+
+//go:embed detector.py
+var robots string
 
 func main() { venue.Main("detectors", run) }
 
@@ -28,6 +36,9 @@ type act struct {
 
 // run is the whole program. Upstream and downstream run from its beginning to its end.
 func run(ctx context.Context, v *venue.Venue, out io.Writer) error {
+	if *python && *workers {
+		return errors.New("give either -python or -workers")
+	}
 	upstream, err1 := Upstream()
 	downstream, err2 := Downstream()
 	guessing1, err3 := Guessing(1)
@@ -59,15 +70,21 @@ func run(ctx context.Context, v *venue.Venue, out io.Writer) error {
 		}, []Login{guess, {"grace", "US", "Safari", false}}, 2},
 		{"travel is removed", func() error { return stopTravel() }, []Login{{"grace", "JP", "Safari", false}, guess}, 1},
 	}
+	if *python {
+		acts = append(acts, act{"robots is added, in Python", func() error {
+			v.Process(ctx, "detector.py", exec.Command("python3", "-c", robots, v.Address()), false)
+			return nil
+		}, []Login{{"grace", "JP", "python-requests/2.32", false}}, 2})
+	}
 	reader, err := venue.Follow(v, Risks)
 	if err != nil {
 		return err
 	}
 	defer reader.Close()
-	if err := play(ctx, v, reader, out, acts); err != nil || !*python {
+	if err := play(ctx, v, reader, out, acts); err != nil || !*workers {
 		return err
 	}
-	return playPython(ctx, v, reader, out)
+	return playWorkers(ctx, v, reader, out)
 }
 
 // changes returns what `millstream app diff` would report.

@@ -18,24 +18,24 @@ import (
 )
 
 var (
-	python = flag.Bool("python", false, "add two detectors in Python; needs Millstream, and the package in cluster/client/python")
-	grpc   = flag.String("grpc", "localhost:7070", "`host:port` of Millstream's gRPC listener, for -python")
+	workers = flag.Bool("workers", false, "add two detectors in Python; needs Millstream, and the package in cluster/client/python")
+	grpc    = flag.String("grpc", "localhost:7070", "`host:port` of Millstream's gRPC listener, for -workers")
 )
 
 var (
-	//go:embed robots.py
-	robots string
+	//go:embed agents.py
+	agents string
 	//go:embed volume.py
 	volume string
 )
 
-// playPython adds two detectors in Python, replaces one of them under load, and removes both.
-func playPython(ctx context.Context, v *venue.Venue, risks *venue.Reader[string, Risk], out io.Writer) error {
+// playWorkers adds two detectors in Python, replaces one of them under load, and removes both.
+func playWorkers(ctx context.Context, v *venue.Venue, risks *venue.Reader[string, Risk], out io.Writer) error {
 	if err := removeWorkerApps(ctx); err != nil { // of an interrupted run
 		return err
 	}
-	added := act{"robots and volume are added, in Python", func() error {
-		startWorker(ctx, v, "robots.py", robots)
+	added := act{"agents and volume are added, in Python", func() error {
+		startWorker(ctx, v, "agents.py", agents)
 		startWorker(ctx, v, "volume.py", volume, "1")
 		return nil
 	}, []Login{{"grace", "JP", "python-requests/2.32", false}}, 2}
@@ -94,7 +94,7 @@ func removeWorkerApps(ctx context.Context) (err error) {
 		return fmt.Errorf("-grpc %s: %w", *grpc, err)
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	for _, name := range []string{"detectors-robots", "detectors-volume"} {
+	for _, name := range []string{"detectors-agents", "detectors-volume"} {
 		if _, err := c.RemoveApp(ctx, name, true); err != nil && !errors.Is(err, fault.UnknownApp) {
 			return fmt.Errorf("remove %s: %w", name, err)
 		}

@@ -41,14 +41,14 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// Goal: the example prints what it should with -python, also when it is repeated. Method: run it twice on one node.
+// Goal: the example prints what it should with -workers, also when it is repeated. Method: run it twice on one node.
 func TestPythonExample(t *testing.T) {
 	interpreter, node := harness.Python(t), harness.StartServer(t, t.TempDir())
-	want, err := os.ReadFile("testdata/output-python.txt")
+	want, err := os.ReadFile("testdata/output-workers.txt")
 	must(t, err)
 	for range 2 {
 		var log strings.Builder
-		cmd := exec.Command(os.Args[0], "-python", "-reset", "-address", node.Kafka(), "-grpc", node.GRPC())
+		cmd := exec.Command(os.Args[0], "-workers", "-reset", "-address", node.Kafka(), "-grpc", node.GRPC())
 		cmd.Env, cmd.Stderr = append(interpreter.Environ(), mainVariable+"=1", "PATH="+filepath.Dir(interpreter.Path)), &log
 		if got, err := cmd.Output(); err != nil || string(got) != string(want) {
 			t.Fatalf("it ended with %v and printed\n%s\nits log:\n%s", err, got, &log)
@@ -61,23 +61,23 @@ func TestPythonExample(t *testing.T) {
 // the alerts and risks with a batch computation.
 func TestPythonChangesUnderLoad(t *testing.T) {
 	d := startDiamond(t)
-	robots := d.worker("robots.py")
-	d.keepsUp("travel", "robots")
-	epochs := d.epochs("robots", "travel", "upstream", "downstream")
+	agents := d.worker("agents.py")
+	d.keepsUp("travel", "agents")
+	epochs := d.epochs("agents", "travel", "upstream", "downstream")
 
 	first := d.worker("volume.py", "1")
-	d.keepsUp("travel", "robots", "volume")
+	d.keepsUp("travel", "agents", "volume")
 	epochs += d.epochs("volume")
 
 	first.Pause()
-	d.keepsUp("travel", "robots")
+	d.keepsUp("travel", "agents")
 	second := d.worker("volume.py", "2")
-	d.keepsUp("travel", "robots")
+	d.keepsUp("travel", "agents")
 	first.Resume()
 	if first.End() != 0 {
 		t.Fatalf("version 1 has failed:\n%s", first.Log())
 	}
-	d.keepsUp("travel", "robots", "volume")
+	d.keepsUp("travel", "agents", "volume")
 	updated := d.epochs("volume")
 
 	_, err := d.client.RemoveApp(t.Context(), "detectors-volume", false)
@@ -85,16 +85,16 @@ func TestPythonChangesUnderLoad(t *testing.T) {
 	if second.End() != 0 {
 		t.Fatalf("version 2 has failed:\n%s", second.Log())
 	}
-	d.keepsUp("travel", "robots")
+	d.keepsUp("travel", "agents")
 	d.worker("volume.py", "3") // continues where the removed one stopped
 	d.stopLoad()
-	d.keepsUp("travel", "robots", "volume")
+	d.keepsUp("travel", "agents", "volume")
 
-	if after := d.epochs("robots", "travel", "upstream", "downstream") + updated; after != epochs {
+	if after := d.epochs("agents", "travel", "upstream", "downstream") + updated; after != epochs {
 		t.Errorf("tasks have restarted:\n%s\nwere\n%s", after, epochs)
 	}
-	if !robots.Running() || strings.Count(robots.Log(), "is connected") != 1 {
-		t.Errorf("robots was disconnected:\n%s", robots.Log())
+	if !agents.Running() || strings.Count(agents.Log(), "is connected") != 1 {
+		t.Errorf("agents was disconnected:\n%s", agents.Log())
 	}
 	if want := batchAlerts(d.logins); !maps.EqualFunc(d.alerts, want, slices.Equal) {
 		t.Errorf("the alerts are\n%.2000s\nexpected\n%.2000s", fmt.Sprint(d.alerts), fmt.Sprint(want))
@@ -123,7 +123,7 @@ func batchAlerts(logins []Login) map[series][]string {
 			add("travel", "from "+before[len(before)-1].Country+" to "+l.Country)
 		}
 		if !slices.ContainsFunc(before, func(b Login) bool { return b.Agent == l.Agent }) {
-			add("robots", "logs in with "+l.Agent)
+			add("agents", "logs in with "+l.Agent)
 		}
 		if earlier[l.User] = append(before, l); len(earlier[l.User])%10 == 0 {
 			add("volume", fmt.Sprint(len(earlier[l.User]), " logins"))
