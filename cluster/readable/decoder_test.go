@@ -56,7 +56,8 @@ var examples = []struct {
 }{
 	{"t", framed(1, "\x02\x04\x00\xc8"+"\x02"+"\x02"+"\x02\x02a\x06\x00\x02\x02x\x04\x54\x00\x00"),
 		`{"price":2.00,"day":"1970-01-02","at":"1970-01-01T00:00:00.000001Z","tags":{"a":[null,"x",42]}}`, readable.Avro},
-	{"t", framed(2, "\x00"+"\x08\xff\xff\xff\xff\xff\xff\xff\xff\x7f"+"\x12\x06\x0a\x02\x00\xc8\x18\x02"+"\x1a\x07\x08\xea\x0f\x10\x01\x18\x1f"),
+	{"t", framed(2, "\x00"+"\x08\xff\xff\xff\xff\xff\xff\xff\xff\x7f"+"\x12\x06\x0a\x02\x00\xc8\x18\x02"+
+		"\x1a\x07\x08\xea\x0f\x10\x01\x18\x1f"),
 		`{"order_id":9223372036854775807,"price":2.00,"day":"2026-01-31"}`, readable.Protobuf},
 	{"t", framed(2, "\x00\x1a\x03\x08\xea\x0f"), `{"orderId":"0","day":{"year":2026,"month":0,"day":0}}`, readable.Protobuf},
 	{"t", framed(3, `{"id": 1, "more": 2.50}`), `{"id":1,"more":2.50}`, readable.JSONSchema},
