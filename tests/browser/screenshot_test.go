@@ -55,13 +55,13 @@ func TestReadmeScreenshot(t *testing.T) {
 		b.sees(".node", name)
 	}
 
-	b.look(1280, "light")
+	b.look(1440, "light")
 	b.await(ordersWritten + " > 500") // ten seconds: the demo has finished its first, fast pass over the book
 	b.await("![...document.querySelectorAll('.graph text')].some(e => e.textContent === '0/s')")
 	if *updateScreenshot {
-		height := eval[float64](b, "document.querySelector('.graph').closest('section').getBoundingClientRect().bottom")
-		b.do(chromedp.EmulateViewport(1280, int64(height)+14))
-		b.drawn()
+		for _, orders := range []string{"2000", "4000", "5500"} { // two minutes fill the charts
+			b.await(ordersWritten + " > " + orders)
+		}
 		picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 		check(t, err)
 		check(t, os.WriteFile(filepath.Join(harness.Root(), "docs/images/console.png"), picture, 0o644))

@@ -9,7 +9,7 @@ import (
 
 // The values of Delay.LagState. A consumer that keeps up has none.
 const (
-	LagBehind   = "behind"   // it makes progress, but a record has waited for behindMs
+	LagBehind   = "behind"   // a record has waited for behindMs
 	LagInactive = "inactive" // it is stalled because it is paused or has no members
 	LagStalled  = "stalled"  // records wait in a partition whose committed offset has not moved for stalledMs
 )

@@ -117,9 +117,7 @@ export function cells(label, list) {
   return canvas(label, width => Math.ceil(list.length / across(width)) * pitch, (pen, width, colour) => list.forEach((cell, i) => {
     const side = pitch - Math.ceil(pitch / 8);
     pen.fillStyle = colour(cell.colour);
-    pen.beginPath();
-    pen.roundRect(i % across(width) * pitch, Math.floor(i / across(width)) * pitch, side, side, pitch / 6);
-    pen.fill();
+    pen.fillRect(i % across(width) * pitch, Math.floor(i / across(width)) * pitch, side, side);
   }), {onmousemove});
 }
 

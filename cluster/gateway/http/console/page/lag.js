@@ -7,7 +7,7 @@ import {live} from './live.js';
 /** @import {Column} from './parts.js' */
 
 const verdicts = {
-  behind: {tone: 'warn', title: 'It makes progress, but records have waited for more than half a minute'},
+  behind: {tone: 'warn', title: 'Records have waited for more than half a minute'},
   stalled: {tone: 'bad', title: 'Records wait in a partition in which it has made no progress for more than a minute'},
   inactive: {tone: 'warn', title: 'Records wait because it is paused or has no members'},
 };

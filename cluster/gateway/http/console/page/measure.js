@@ -41,6 +41,7 @@ export function wrap(text, font, width, lines) {
   const characters = [...text];
   if (lines === 1) return [`…${characters.slice(-fitting(characters.toReversed(), font, width - widthOf('…', font))).join('')}`];
   const most = fitting(characters, font, width), afterWord = characters.slice(0, most).findLastIndex(c => /[-_./: ]/.test(c)) + 1;
-  const at = afterWord > most / 3 ? afterWord : most;
+  const restFits = widthOf(characters.slice(afterWord).join(''), font) <= width;
+  const at = restFits || afterWord > most / 3 ? afterWord : most;
   return [characters.slice(0, at).join(''), ...wrap(characters.slice(at).join(''), font, width, lines - 1)];
 }
