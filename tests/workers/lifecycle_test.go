@@ -52,7 +52,8 @@ func TestEffectsAndReports(t *testing.T) {
 	w.ok(<-worker.Serve(rawworker.Count))
 	w.produce("a.in", "e=")
 	harness.Await(t, patience, func() bool { return w.state("a", app.Waiting).LagRecords > 0 }, "the waiting message counts as lag")
-	w.has(w.run("cluster health"), "application a: no worker is connected")
+	w.has(w.run("cluster health"), "warn  workers", "application a: no worker is connected", "exit: <nil>")
+	w.has(w.run("app ls"), "0 workers")
 	w.eventually(live, `"state":"waiting","tasks"`, "application a: no worker is connected")
 }
 

@@ -55,7 +55,7 @@ func (s *shell) appList(c *urfave.Context) error {
 			l.rows = append(l.rows, []string{
 				a.Name, a.State, strconv.Itoa(a.Tasks), strconv.Itoa(a.Running), strconv.Itoa(a.Failed),
 				fmt.Sprintf("%.2fs", a.Usage.CPUSeconds), smallVolume(a.Usage.MemoryBytes), smallVolume(a.Usage.DiskBytes),
-				orDash(a.Degraded.Public().String()), runsOn(a.Job),
+				orDash(a.Degraded.Public().String()), runsOn(a.Job, a.Workers),
 			})
 		}
 		return s.show(c.String("output"), l)

@@ -32,7 +32,10 @@ func (s *shell) appForgetCommand() *urfave.Command {
 }
 
 // runsOn says where an application runs.
-func runsOn(j *app.Job) string {
+func runsOn(j *app.Job, w *app.Workers) string {
+	if w != nil {
+		return count(int64(len(w.Connected)), "worker")
+	}
 	if j == nil {
 		return "nodes"
 	}
@@ -44,7 +47,7 @@ func jobLines(j *app.Job) string {
 	if j == nil {
 		return ""
 	}
-	lines := fmt.Sprintf("runs on     %s\n", runsOn(j))
+	lines := fmt.Sprintf("runs on     %s\n", runsOn(j, nil))
 	if j.FailedMs != 0 {
 		lines += fmt.Sprintf("failed at   %s\n", timeOf(j.FailedMs))
 	}

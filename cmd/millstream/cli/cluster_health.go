@@ -44,7 +44,11 @@ func healthOf(s client.ClusterState) []check {
 	e := &examination{}
 	for _, k := range withHealthChecks(s).Checks {
 		level := health.Level(min(max(k.Level, int(health.Well)), int(health.Bad)))
-		e.checks = append(e.checks, check{Check: printable(k.Name), State: level.String(), Says: printable(k.Says), Mend: printable(k.Remedy)})
+		found := check{Check: printable(k.Name), State: level.String(), Says: printable(k.Says), Mend: printable(k.Remedy)}
+		if k.Name == "workers" { // an application's problem: its level is that of the cluster, which decides the exit code
+			found.State, found.advisory = checkWarn, true
+		}
+		e.checks = append(e.checks, found)
 	}
 	for _, d := range s.Degraded { // the cluster itself is healthy, so the exit code does not change
 		if name := printable(d.Name); d.Failed {
