@@ -38,7 +38,8 @@ export function appsPage(signal) {
   const list = table('Applications', (/** @type {Row} */ a) => a.name, [
     ['Name', 'name', a => link('app', a.name)], ['State', 'state', stateOf, 'wrap'],
     ['Runs on', a => a.job ? many(a.instances ?? 0, 'job instance') : 'nodes', null, 'minor'],
-    ['Tasks', 'tasks', a => a.job && !a.instances ? '–' : `${a.running} of ${a.tasks}`, 'number minor'], number('Read', 'rate', rate, true), lagColumn(),
+    ['Tasks', 'tasks', a => a.job && !a.instances ? '–' : `${a.running} of ${a.tasks}`, 'number minor'],
+    number('Read', 'rate', rate, true), lagColumn(),
     number('CPU', 'cpu', cores, true), number('Memory', 'memory_bytes', bytes, true), number('Disk', 'disk_bytes', bytes, true),
   ], 'No application to show. A query in SQL is one, and so is a topology in Go, on the nodes or as a job.');
   const rows = () => {
