@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
 	"github.com/millstream-io/millstream/cluster/relay"
+	"github.com/millstream-io/millstream/cluster/security"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
@@ -106,14 +107,14 @@ func readAll(ctx context.Context, t *testing.T, c *client.Client, topic string, 
 	return got
 }
 
-// Goal: a node alone costs its clients nothing more than before. Method: what they get is the broker itself, and no handler
+// Goal: a node alone costs its clients nothing more than before. Method: it has no relay and no authorizer, and no handler
 // serves other nodes.
 func TestNoRelayAlone(t *testing.T) {
 	m, err := Start(t.Context(), Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m.port() != broker.Port(m.broker) || len(m.system.Living(relay.KindName)) > 0 {
+	if _, guarded := m.port().(*security.Guard); guarded || m.relay != nil || len(m.system.Living(relay.KindName)) > 0 {
 		t.Errorf("clients get %T", m.port())
 	}
 	if err := m.Close(); err != nil {

@@ -111,7 +111,7 @@ func TestComplete(t *testing.T) {
 		"bench consume o":    "other",
 		"consume -o ":        "end start",
 		"topic create ":      "",
-		"consume text-input -": "--addr --context --exit-at-end --format --group --help --number --offset --output --partition " +
+		"consume text-input -": "--addr --context --decode --exit-at-end --format --group --help --http --number --offset --output --partition " +
 			"--password-file --queue --quiet --read-committed --timeout --tls --tls-ca --tls-cert --tls-key --token-file --user",
 	} {
 		o := commandLine(t, "", env, append([]string{"__complete"}, strings.Split(line, " ")...)...).must(t, 0)
