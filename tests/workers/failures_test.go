@@ -87,7 +87,7 @@ func TestRecordThatKillsWorkers(t *testing.T) {
 	r := rawworker.Registration("a", "v1")
 	r.MaxInFlight = 1 // so that each exit is one loss
 	for range 4 {
-		<-w.connect(r).Serve(handle)
+		t.Log("the worker has ended:", <-w.connect(r).Serve(handle))
 		w.state("a", "", "WorkerLost", "no worker")
 	}
 	w.connect(r).Serve(handle)

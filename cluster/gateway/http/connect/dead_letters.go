@@ -23,7 +23,7 @@ func (c *call) resend() (any, error) {
 		return nil, errNoDeadLetters
 	}
 	var r report.Resend
-	if err := c.Call.Decode(&r, `{"partition":0,"offsets":[3,4],"execute":true}`); err != nil {
+	if err := c.Decode(&r, `{"partition":0,"offsets":[3,4],"execute":true}`); err != nil {
 		return nil, err
 	}
 	if r.Offsets != nil && len(r.Offsets) == 0 {
