@@ -127,6 +127,9 @@ func openTabAt(browser context.Context, t *testing.T, root, first string) *tab {
 		b.serveFromDisk(folder, &listeners)
 	}
 	b.do(chromedp.Navigate(first))
+	if strings.Contains(first, "@") { // with credentials in the URL, leaving the first page while it loads seems to fail its modules
+		b.await("document.querySelector('main h1')")
+	}
 	return b
 }
 
