@@ -60,7 +60,9 @@ func TestResendOfASink(t *testing.T) {
 		w.ok(w.api().Resume(w.ctx, w.who, "out"))
 		w.taken("1 y x y")
 		all := w.records("n")
-		shown := func(r client.Record) string { return fmt.Sprintf("%d %q %q %v", r.Partition, r.Key, r.Value, r.Headers) }
+		shown := func(r client.Record) string {
+			return fmt.Sprintf("%d %q %q %v", r.Partition, r.Key, r.Value, r.Headers)
+		}
 		w.equal(shown(all[3]), shown(all[2]))
 	})
 }
