@@ -15,6 +15,7 @@ import (
 const (
 	release1 = "bf5240a"  // 0.1.0
 	release2 = "4b05a995" // 0.2.0
+	release3 = "6a023fc3" // 0.3.0
 )
 
 // defaultTools are the programs that some tests of go test ./... use where they are installed.

@@ -12,7 +12,7 @@ import (
 )
 
 // release is the version of this tree, for builds that nothing else is known of.
-const release = "0.3.0-dev"
+const release = "0.4.0-dev"
 
 // stamped is the version of a release. The linker sets it, for cmd/release.
 var stamped string
@@ -35,7 +35,7 @@ func (s *shell) versionCommand() *urfave.Command {
 var untagged = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})$`)
 
 // versionOf names the version that a binary was built from, and the commit where it is known: "0.1.0" of a build by `go
-// install …@v0.1.0`, "0.3.0-dev (abcdef012345, changed)" of one in a working tree.
+// install …@v0.1.0`, "0.4.0-dev (abcdef012345, changed)" of one in a working tree.
 func versionOf(info *debug.BuildInfo) string {
 	if info == nil {
 		return release
