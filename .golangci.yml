@@ -6,5 +6,5 @@ linters:
   exclusions:
     presets: [std-error-handling]
 run:
-  build-tags: [integration]
+  build-tags: [node, integration]
   allow-parallel-runners: true

@@ -37,11 +37,12 @@ func allChecks(z *sizes) []step {
 			if err := g.buildBinary(); err != nil {
 				return err
 			}
-			return g.command(".", compilerMemory, "go", "vet", "-tags=integration", "./...")
+			return g.command(".", compilerMemory, "go", "vet", allTags.flag(), "./...")
 		}},
 		{name: "gen", needs: []string{"modules/proto/gen"}, run: checkGenerated},
 		{name: "python/check", needs: pythonTools, run: checkPython},
-		{name: "test", uses: defaultTools, tests: []goTest{{packages: "./...", untagged: true}}},
+		{name: "test", uses: defaultTools, tests: []goTest{{packages: "./...", tags: noTags}}},
+		{name: "node", uses: defaultTools, tests: []goTest{{packages: "./...", tags: nodeTag, onlyAdded: true}}},
 		// With the kills of go test ./..., these are the faults of the real binary in every run.
 		{name: "smoke/failover", tests: []goTest{{packages: "./tests/real", run: "^TestKillMembersOfCluster$", args: []string{"-kills=2"}}}},
 		{name: "smoke/power-cut", needs: diskTools, tests: []goTest{

@@ -107,10 +107,10 @@ func uncovered(t *testing.T, tests []testFunc, steps []step) (names []string) {
 			return bytes.Contains(text, []byte(`tests/servers"`+"\n")) || bytes.Contains(text, []byte(`tests/kafkaserver"`+"\n"))
 		}
 		covered := slices.ContainsFunc(steps, func(s step) bool {
-			return !strings.HasPrefix(s.name, "race") && slices.ContainsFunc(s.tests, func(r goTest) bool { return !r.untagged && r.runs(f) })
+			return !strings.HasPrefix(s.name, "race") && slices.ContainsFunc(s.tests, func(r goTest) bool { return r.tags == allTags && r.runs(f) })
 		})
 		ownModule := slices.ContainsFunc(modules[1:], func(m string) bool { return inFolder(f.dir, m+"/...") })
-		if !covered && (f.tagged || f.marked || ownModule || slices.ContainsFunc(sources, startsServers)) {
+		if !covered && (!f.builtWith(nodeTag) || f.marked || ownModule || slices.ContainsFunc(sources, startsServers)) {
 			names = append(names, f.dir+" "+f.name)
 		}
 	}

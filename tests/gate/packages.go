@@ -30,7 +30,7 @@ func packageSteps(changed changes) (race, fuzz []step, err error) {
 	}
 	var raced []string
 	for _, dir := range changedPackages(packages, changed) {
-		if slices.ContainsFunc(tests, func(f testFunc) bool { return f.dir == dir && !f.tagged }) {
+		if slices.ContainsFunc(tests, func(f testFunc) bool { return f.dir == dir && f.builtWith(nodeTag) }) {
 			raced = append(raced, dir)
 		}
 		if len(fuzzTargets(tests, dir)) > 0 {
@@ -57,12 +57,12 @@ func packageStep(name string) (s step, ok bool) {
 
 // packagesOf lists the packages of the module in a folder, as folders from the top of the checkout.
 func packagesOf(dir string) ([]string, error) {
-	text, err := output(dir, "go", "list", "-tags=integration", "./...")
+	text, err := output(dir, "go", "list", allTags.flag(), "./...")
 	return strings.Fields(strings.ReplaceAll(text, module, "")), err
 }
 
 func raceStep(name string, dirs ...string) step {
-	t := underRace(goTest{packages: "./" + strings.Join(dirs, " ./"), untagged: true})
+	t := underRace(goTest{packages: "./" + strings.Join(dirs, " ./"), tags: nodeTag})
 	return step{name: name, needs: []string{"gcc"}, uses: defaultTools, tests: []goTest{t}}
 }
 
@@ -108,7 +108,7 @@ func (g *gate) fuzzFolders(limit, pattern string) error {
 // fuzz builds a package once, and gives each of its targets one CPU for a time.
 func (g *gate) fuzz(dir string, targets []string, limit string) error {
 	binary := filepath.Join(g.work, "fuzz.test")
-	build := slices.Concat([]string{"go", "test", "-c", "-fuzz=.", "-vet=off", "-tags=integration", "-o", binary}, lean, []string{"./" + dir})
+	build := slices.Concat([]string{"go", "test", "-c", "-fuzz=.", "-vet=off", allTags.flag(), "-o", binary}, lean, []string{"./" + dir})
 	if err := g.command(".", compilerMemory, build...); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,14 +14,13 @@ import (
 // testFunc is a test, a fuzz target or an example, as the sources show it.
 type testFunc struct {
 	dir, name string
-	tagged    bool // its file has the build tag integration
-	marked    bool // it begins with integration.Only
+	builds    []tags // with which its file is compiled
+	marked    bool   // it begins with integration.Only
 }
 
-var (
-	testDeclaration = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)\w*)\((?:\w+ \*testing\.[TF])?\) \{(\n\tintegration\.Only\()?`)
-	buildTag        = regexp.MustCompile(`^//go:build (.* )?integration\b`)
-)
+func (f testFunc) builtWith(t tags) bool { return slices.Contains(f.builds, t) }
+
+var testDeclaration = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)\w*)\((?:\w+ \*testing\.[TF])?\) \{(\n\tintegration\.Only\()?`)
 
 // readTests finds the tests of all modules below root.
 func readTests(root string) (tests []testFunc, err error) {
@@ -31,9 +31,13 @@ func readTests(root string) (tests []testFunc, err error) {
 		if err != nil || !strings.HasSuffix(name, "_test.go") {
 			return err
 		}
+		builds, err := buildsOf(filepath.Join(root, filepath.Dir(name)), d.Name())
+		if err != nil {
+			return err
+		}
 		text, err := os.ReadFile(filepath.Join(root, name))
 		for _, m := range testDeclaration.FindAllSubmatch(text, -1) {
-			tests = append(tests, testFunc{filepath.ToSlash(filepath.Dir(name)), string(m[1]), buildTag.Match(text), len(m[2]) > 0})
+			tests = append(tests, testFunc{filepath.ToSlash(filepath.Dir(name)), string(m[1]), builds, len(m[2]) > 0})
 		}
 		return err
 	})
@@ -46,24 +50,46 @@ func (t goTest) runs(f testFunc) bool {
 		return inFolder(f.dir, filepath.ToSlash(filepath.Join(t.dir, p))) || t.dir == "" && p == "./..."
 	})
 	run, _, _ := strings.Cut(t.run, "/")
-	return inPackage && (f.marked || !t.onlyMarked) && (!t.untagged || !f.tagged && !f.marked) &&
+	enabled := f.builtWith(t.tags) && (!f.marked || t.tags == allTags)
+	narrowedOut := t.onlyMarked && !f.marked || t.onlyAdded && f.builtWith(noTags)
+	return inPackage && enabled && !narrowedOut &&
 		regexp.MustCompile(run).MatchString(f.name) && (t.skip == "" || !regexp.MustCompile(t.skip).MatchString(f.name))
 }
 
-// markedPattern names the tests of a run with onlyMarked, for -run.
-func markedPattern(root string, t goTest) (string, error) {
-	tests, err := readTests(root)
-	if err != nil {
-		return "", err
-	}
-	var names []string
+// narrow turns a run with onlyMarked or onlyAdded into runs that name their packages and tests. A pattern of -run holds for all
+// packages of a run, so a package gets a run of its own if the pattern would match one of its other tests.
+func (t goTest) narrow(tests []testFunc) (runs []goTest, err error) {
+	wanted := map[string][]string{} // the names of tests, by folder
+	anywhere := map[string]bool{}
 	for _, f := range tests {
 		if t.runs(f) {
-			names = append(names, f.name)
+			wanted[f.dir] = append(wanted[f.dir], f.name)
+			anywhere[f.name] = true
 		}
 	}
-	if len(names) == 0 {
-		return "", fmt.Errorf("no test of %s begins with integration.Only", t.packages)
+	if len(wanted) == 0 && t.onlyMarked {
+		return nil, fmt.Errorf("%s has no test that go test ./... leaves to this step", t.packages)
 	}
-	return "^(" + strings.Join(names, "|") + ")$", nil
+	of := func(dirs ...string) goTest {
+		var names []string
+		for _, dir := range dirs {
+			names = append(names, wanted[dir]...)
+		}
+		run := t
+		run.packages, run.run = "./"+strings.Join(dirs, " ./"), "^("+strings.Join(names, "|")+")$"
+		return run
+	}
+	var together []string
+	for _, dir := range slices.Sorted(maps.Keys(wanted)) {
+		isNamesake := func(f testFunc) bool { return f.dir == dir && anywhere[f.name] && f.builtWith(t.tags) && !t.runs(f) }
+		if slices.ContainsFunc(tests, isNamesake) {
+			runs = append(runs, of(dir))
+		} else {
+			together = append(together, dir)
+		}
+	}
+	if len(together) > 0 {
+		runs = append(runs, of(together...))
+	}
+	return runs, nil
 }

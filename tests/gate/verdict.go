@@ -14,12 +14,12 @@ import (
 
 // goTest is one run of go test.
 type goTest struct {
-	dir      string // of a module other than the main one
-	packages string // separated by spaces
-	// run and skip are the patterns of go test. onlyMarked narrows them to the tests that call integration.Only.
-	run, skip  string
-	onlyMarked bool
-	untagged   bool     // without the build tag integration
+	dir        string // of a module other than the main one
+	packages   string // separated by spaces
+	run, skip  string // the patterns of go test
+	onlyMarked bool   // only the tests that begin with integration.Only
+	onlyAdded  bool   // only the tests that go test ./... does not compile
+	tags       tags
 	flags      []string // of go test
 	args       []string // of the test binary
 	env        []string // of go test
@@ -28,14 +28,22 @@ type goTest struct {
 
 // test runs go test and checks its results. A test whose set-up has timed out runs again, alone; nothing else does.
 func (g *gate) test(step string, t goTest) (err error) {
-	if t.onlyMarked {
-		if t.run, err = markedPattern(".", t); err != nil {
+	runs := []goTest{t}
+	if t.onlyMarked || t.onlyAdded {
+		tests, err := readTests(".")
+		if err != nil {
+			return err
+		}
+		if runs, err = t.narrow(tests); err != nil {
 			return err
 		}
 	}
-	timedOut, err := g.testOnce(step, t)
-	for _, s := range timedOut {
-		err = errors.Join(err, g.retry(step, t, s))
+	for _, run := range runs {
+		timedOut, failure := g.testOnce(step, run)
+		err = errors.Join(err, failure)
+		for _, s := range timedOut {
+			err = errors.Join(err, g.retry(step, run, s))
+		}
 	}
 	return err
 }
@@ -80,7 +88,8 @@ func (g *gate) testOnce(step string, t goTest) (timedOut []skip, err error) {
 			err = errors.Join(err, fmt.Errorf("%s was skipped, which %s does not allow: %s", s.unit, skipsFile, s.reason))
 		}
 	}
-	if err == nil && r.passed+len(r.skips) == 0 && !t.untagged {
+	// The race detector leaves out simulations, and a package may have nothing else.
+	if err == nil && r.passed+len(r.skips) == 0 && (t.tags == allTags || t.run != "") {
 		err = fmt.Errorf("no test of %s matches %q", t.packages, t.run)
 	}
 	return timedOut, err
@@ -90,8 +99,8 @@ func (g *gate) testOnce(step string, t goTest) (timedOut []skip, err error) {
 func (g *gate) goTest(t goTest) (*results, error) {
 	// The step build has vetted everything.
 	words := append([]string{"test", "-count=1", "-vet=off", "-timeout=" + g.size.choose("30m", "6h")}, t.flags...)
-	if !t.untagged {
-		words = append(words, "-tags=integration")
+	if t.tags != noTags {
+		words = append(words, t.tags.flag())
 	}
 	if len(t.testEnv) > 0 {
 		words = append(words, "-exec=env "+strings.Join(t.testEnv, " "))
@@ -106,7 +115,7 @@ func (g *gate) goTest(t goTest) (*results, error) {
 	if len(t.args) > 0 {
 		words = append(append(words, "-args"), t.args...)
 	}
-	g.printf("go %s\n", strings.Join(words, " "))
+	g.printf("go %s\n", abbreviate(words))
 	cmd := exec.Command("go", slices.Insert(words, 1, "-json")...)
 	cmd.Dir, cmd.Stderr = t.dir, os.Stderr
 	cmd.Env = slices.Concat(os.Environ(), t.env, []string{integration.RetryVariable + "=1", integration.BinaryVariable + "=" + g.binary})
@@ -122,4 +131,16 @@ func (g *gate) goTest(t goTest) (*results, error) {
 		return r, fmt.Errorf("go test: %w", err)
 	}
 	return r, nil
+}
+
+// abbreviate joins the words of a command, and cuts a pattern that names hundreds of tests.
+func abbreviate(words []string) string {
+	const longest = 1000
+	shown := slices.Clone(words)
+	for i, word := range shown {
+		if len(word) > longest {
+			shown[i] = word[:longest/10] + "…"
+		}
+	}
+	return strings.Join(shown, " ")
 }
