@@ -10,6 +10,8 @@
 // only turns one way: an exception that no longer matches anything fails the test too, so the list shrinks by
 // itself.
 //
+// ceilings.txt bounds five counts in the same way: a ceiling follows its count down, and rises only with a reason.
+//
 // Invariants: every rule has a negative control, a source text that it must catch (negative_control_test.go);
 // rules see syntax only and need no network; generated files are exempt from the rules about shape.
 //

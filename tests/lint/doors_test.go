@@ -8,14 +8,7 @@ import (
 // Goal: the list of what doors may import is no longer than they need. Method: look for an import behind each entry; a tree
 // with one door that needs little shows that the search finds what is idle.
 func TestDoorsNeedWhatTheyMay(t *testing.T) {
-	dir, err := root()
-	if err != nil {
-		t.Fatal(err)
-	}
-	all, err := load(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	_, all := moduleSources(t)
 	for _, entry := range idle(all) {
 		t.Errorf("doors.go: %s is not needed any more: delete it", entry)
 	}

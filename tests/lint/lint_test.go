@@ -2,24 +2,38 @@ package lint
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 )
+
+var loadOnce = sync.OnceValues(func() ([]*source, error) {
+	dir, err := root()
+	if err != nil {
+		return nil, err
+	}
+	return load(dir)
+})
+
+// moduleSources returns the module's folder and its files, which are parsed once for all tests.
+func moduleSources(t *testing.T) (string, []*source) {
+	t.Helper()
+	dir, err1 := root()
+	all, err2 := loadOnce()
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatal(err)
+	}
+	return dir, all
+}
 
 // Goal: every rule holds in the whole module, save the exceptions with a reason. Method: parse every file,
 // run every rule, settle with ratchet.txt; what is left fails, and so does an exception that matches nothing.
 func TestHouseRules(t *testing.T) {
-	dir, err := root()
-	if err != nil {
-		t.Fatal(err)
-	}
-	all, err := load(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir, all := moduleSources(t)
 	if len(all) < 10 {
 		t.Fatalf("only %d Go files found in %s: the walk is broken", len(all), dir)
 	}
@@ -28,12 +42,13 @@ func TestHouseRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	var found []finding
-	why := map[string]string{"link": "a link in a document leads somewhere"}
+	why := map[string]string{"link": "a link in a document leads somewhere", "new-package": whyInternal}
 	for _, r := range rules() {
 		why[r.name] = r.why
 		found = append(found, r.check(all)...)
 	}
 	found = append(found, documents(t, dir)...)
+	found = append(found, newPackages(all, entries(t, releasedPackages), entries(t, "../compatibility/public.txt"))...)
 	left, stale := settle(found, known)
 	for _, f := range left {
 		t.Errorf("%s\n\trule: %s", f, why[f.rule])

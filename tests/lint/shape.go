@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -170,6 +171,8 @@ func docGo(all []*source) []finding {
 // unfinishedWords are put together here so that this file does not contain them.
 var unfinishedWords = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|X` + `XX)\b|(?i:not ` + `implemented)`)
 
+var unfinishedInLowerCase = []string{"todo", "fixme", "xxx", "not " + "implemented"}
+
 // What gRPC generates says of every call that a server leaves out that it is not there.
 func unfinished(s *source) []finding {
 	if s.generated {
@@ -180,6 +183,10 @@ func unfinished(s *source) []finding {
 
 // unfinishedText also serves documents, scripts and configuration.
 func unfinishedText(name, text string) []finding {
+	lower := strings.ToLower(text) // the regular expression is too slow for every file
+	if !slices.ContainsFunc(unfinishedInLowerCase, func(w string) bool { return strings.Contains(lower, w) }) {
+		return nil
+	}
 	var out []finding
 	for i, l := range strings.Split(text, "\n") {
 		if w := unfinishedWords.FindString(l); w != "" {
