@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/benchmarks/standalone"
 	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
 const (
@@ -74,7 +75,7 @@ func run(c settings, w io.Writer) error {
 			t.Cleanup(servers.StopAll)
 			ctx, cancel := context.WithTimeout(context.Background(), partLimit)
 			defer cancel()
-			parts[name](&bench{settings: c, t: t, out: out, dir: dir, weed: servers.SharedSeaweedFS(t)}, ctx)
+			parts[name](&bench{settings: c, t: t, out: out, dir: dir, weed: seaweedfs.Shared(t)}, ctx)
 			return nil
 		})
 		if errors.Is(err, standalone.ErrMissing) {

@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
 	"github.com/millstream-io/millstream/proto/backoff"
-	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
 const (
@@ -32,7 +32,7 @@ type bench struct {
 	t    *standalone.TB
 	out  *measure.Results
 	dir  string
-	weed *servers.SeaweedFS
+	weed *seaweedfs.Server
 }
 
 func (b *bench) check(err error) {
@@ -67,7 +67,7 @@ func (b *bench) newNode(ctx context.Context, url string, options ...string) *nod
 }
 
 // start gives the node no environment but the way to the store, so that the user's AWS settings play no part.
-func (n *node) start(ctx context.Context, through servers.S3) {
+func (n *node) start(ctx context.Context, through seaweedfs.S3) {
 	process, err := server.Start(slices.Concat([]string{"env", "-i"}, through.Environ(), server.Member(n.binary, n.data, n.options...)))
 	n.check(err)
 	n.Process = process

@@ -15,7 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/state/objectstore"
-	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
 const (
@@ -46,7 +46,7 @@ func (b *bench) scan(ctx context.Context) {
 	narrow.SetFaults(sharedLink(125 * megabyte))
 	for _, way := range []struct {
 		name string
-		servers.S3
+		seaweedfs.S3
 	}{{"direct", b.weed.S3}, {"30ms", slow.S3}, {"30ms-1gbit", narrow.S3}} {
 		store := way.Open(b.t, n.url)
 		b.plainGets(ctx, store) // warms the store for both
@@ -63,10 +63,10 @@ func (b *bench) scan(ctx context.Context) {
 
 // sharedLink delays each range request until a link of limited bandwidth would have carried it. On loopback the limit is otherwise the
 // CPUs, which the store, the node and the consumer share.
-func sharedLink(bytesPerSecond int64) func(*http.Request) servers.Fault {
+func sharedLink(bytesPerSecond int64) func(*http.Request) seaweedfs.Fault {
 	var mu sync.Mutex
 	var free time.Time
-	return func(r *http.Request) servers.Fault {
+	return func(r *http.Request) seaweedfs.Fault {
 		var first, last int64
 		_, _ = fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-%d", &first, &last) // other requests are small
 		mu.Lock()
@@ -74,7 +74,7 @@ func sharedLink(bytesPerSecond int64) func(*http.Request) servers.Fault {
 		free = time.Now().Add(wait)
 		mu.Unlock()
 		_ = backoff.Sleep(r.Context(), wait)
-		return servers.NoFault
+		return seaweedfs.NoFault
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/backup/archive"
 	"github.com/millstream-io/millstream/state/objectstore"
 	"github.com/millstream-io/millstream/tests/harness"
-	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
 // Goal: a killed backup or restore is never taken for complete and can be run again, and damage is named. Method: the binary and
@@ -21,18 +21,18 @@ import (
 // begin once the other nodes' sessions have expired.
 func TestInterruptedAndDamaged(t *testing.T) {
 	t.Parallel()
-	weed := servers.SharedSeaweedFS(t)
+	weed := seaweedfs.Shared(t)
 	proxy, url, dir := weed.Proxy(t), weed.NewURL(), t.TempDir()
 	killAt := func(method, path string, kill func()) {
-		proxy.SetFaults(func(r *http.Request) servers.Fault {
+		proxy.SetFaults(func(r *http.Request) seaweedfs.Fault {
 			if r.Method != method || !strings.Contains(r.URL.Path, path) {
-				return servers.NoFault
+				return seaweedfs.NoFault
 			}
 			kill()
-			return servers.DropRequest
+			return seaweedfs.DropRequest
 		})
 	}
-	c := newProcesses(t, proxy.S3, "--backup-allowed", "s3://"+servers.S3Bucket)
+	c := newProcesses(t, proxy.S3, "--backup-allowed", "s3://"+seaweedfs.S3Bucket)
 	c.Found()
 	createTopic(t, c.Brokers(), "log", 3)
 	for p := range int32(3) {

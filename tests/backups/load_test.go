@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/tests/harness"
-	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
 // Goal: a backup under load, with a node killed in the middle and a failing store, restores on one node and on three with whole
@@ -26,7 +26,7 @@ import (
 // upload. TestCut has the controls of the audit.
 func TestUnderLoad(t *testing.T) {
 	t.Parallel()
-	proxy := servers.SharedSeaweedFS(t).Proxy(t)
+	proxy := seaweedfs.Shared(t).Proxy(t)
 	url := proxy.NewURL()
 	c := newProcesses(t, proxy.S3, "--backup-url", url)
 	c.Found()
@@ -42,9 +42,9 @@ func TestUnderLoad(t *testing.T) {
 	run(t, proxy.S3, "backup", "create", "--http", c.Servers[0].HTTP())
 
 	acknowledged := b.awaitMore(t)
-	faults, kill := servers.EveryNth(7, servers.SlowDown, servers.ShortBody, servers.DropResponse), sync.OnceFunc(c.Servers[2].Kill)
+	faults, kill := seaweedfs.EveryNth(7, seaweedfs.SlowDown, seaweedfs.ShortBody, seaweedfs.DropResponse), sync.OnceFunc(c.Servers[2].Kill)
 	proxy.SetDelay(2 * time.Millisecond)
-	proxy.SetFaults(func(r *http.Request) servers.Fault {
+	proxy.SetFaults(func(r *http.Request) seaweedfs.Fault {
 		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/data/") {
 			kill()
 		}
@@ -80,7 +80,7 @@ func TestUnderLoad(t *testing.T) {
 	})
 }
 
-func checkBank(t *testing.T, s3 servers.S3, node *harness.Server, acknowledged [tellers]int64) {
+func checkBank(t *testing.T, s3 seaweedfs.S3, node *harness.Server, acknowledged [tellers]int64) {
 	brokers := node.Kafka()
 	if faults := audit(t, brokers, acknowledged); len(faults) > 0 {
 		t.Fatal(faults)
@@ -109,7 +109,7 @@ func checkBank(t *testing.T, s3 servers.S3, node *harness.Server, acknowledged [
 	await(t, fmt.Sprint("the sums ", want), func() bool { return maps.Equal(totals(t, s3, node), want) })
 }
 
-func totals(t *testing.T, s3 servers.S3, node *harness.Server) map[int32]int64 {
+func totals(t *testing.T, s3 seaweedfs.S3, node *harness.Server) map[int32]int64 {
 	out, _ := command(t, s3, "sql", "--http", node.HTTP(), "--output", "json", "-e", "SELECT * FROM totals").Output() // it may be starting
 	sums := map[int32]int64{}
 	for line := range bytes.Lines(out) {

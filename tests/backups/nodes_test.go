@@ -19,6 +19,7 @@ import (
 	"github.com/millstream-io/millstream/state/objectstore/objectstoretest"
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
 // limit is generous, because the machine may be busy.
@@ -132,13 +133,13 @@ func backUp(t *testing.T, m *cluster.Member) backup.Summary {
 }
 
 // command runs the binary against an S3 server on loopback, without the settings of whoever runs the test.
-func command(t *testing.T, s3 servers.S3, args ...string) *exec.Cmd {
+func command(t *testing.T, s3 seaweedfs.S3, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), harness.Binary(t), args...)
 	cmd.Env = append(s3.Environ(), "HOME="+t.TempDir())
 	return cmd
 }
 
-func run(t *testing.T, s3 servers.S3, args ...string) string {
+func run(t *testing.T, s3 seaweedfs.S3, args ...string) string {
 	t.Helper()
 	out, err := command(t, s3, args...).CombinedOutput()
 	if err != nil {
@@ -148,7 +149,7 @@ func run(t *testing.T, s3 servers.S3, args ...string) string {
 }
 
 // newProcesses prepares three nodes of the binary that reach an S3 server.
-func newProcesses(t *testing.T, s3 servers.S3, options ...string) *harness.Cluster {
+func newProcesses(t *testing.T, s3 seaweedfs.S3, options ...string) *harness.Cluster {
 	c := harness.NewCluster(t)
 	c.Options = append(options, "--groups-rebalance-delay", "10ms")
 	for i := range c.Through {

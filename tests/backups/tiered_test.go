@@ -14,20 +14,20 @@ import (
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/objectstore/objectstoretest"
-	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
 // Goal: a backup has its own server-side copies of remote segments, and restores them to a new cluster's prefix, into a running
 // cluster, or to the disks. Method: SeaweedFS; enough segments for pages, with aborted transactions; the original's are deleted.
 func TestTiered(t *testing.T) {
 	t.Parallel()
-	ctx, proxy := within(t), servers.SharedSeaweedFS(t).Proxy(t)
+	ctx, proxy := within(t), seaweedfs.Shared(t).Proxy(t)
 	var copies atomic.Int64
-	proxy.SetFaults(func(r *http.Request) servers.Fault {
+	proxy.SetFaults(func(r *http.Request) seaweedfs.Fault {
 		if r.Header.Get("X-Amz-Copy-Source") != "" {
 			copies.Add(1)
 		}
-		return servers.NoFault
+		return seaweedfs.NoFault
 	})
 	store := cluster.BackupStore{URL: proxy.NewURL(), Drivers: proxy.Drivers()}
 	c := cluster.Config{ObjectStore: cluster.ObjectStore{URL: proxy.NewURL(), Drivers: store.Drivers}, Backup: backup.Config{URL: store.URL}}

@@ -7,12 +7,12 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/tests/servers/mongoserver"
 )
 
 // A collection becomes a topic and that another collection, which in the end has every document once, and none that was deleted.
 var _ = scenario("mongodb", func(t *testing.T, w *world) {
-	db := servers.Mongo(t)
+	db := mongoserver.New(t)
 	from, sent := db.Collection("from"), 0
 	// Each call leaves a document with a negative number, which the next one deletes.
 	add := func(n int) {

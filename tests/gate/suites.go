@@ -154,7 +154,7 @@ func slowSuites() []step {
 			goTest{packages: "./cluster/gateway/http/api", onlyMarked: true}),
 		suite("slow/cli", 40, "cmd/millstream cmd/millstream/cli", nil,
 			goTest{packages: "./cmd/millstream ./cmd/millstream/cli", onlyMarked: true}),
-		suite("objectstore", 40, "state/objectstore/... tests/servers", []string{"weed"}, goTest{packages: "./state/objectstore/s3"}),
+		suite("objectstore", 40, "state/objectstore/... tests/servers/...", []string{"weed"}, goTest{packages: "./state/objectstore/s3"}),
 		suite("slow/gate", 15, "tests/gate tests/integration .ci", []string{"gcc"}, goTest{packages: "./tests/gate", onlyMarked: true}),
 		suite("race/cluster", 240, "cluster", []string{"gcc"}, underRace(inFakeTime(goTest{onlyMarked: true}))),
 		onlyFull(suite("race/suites", 0, "", slices.Concat(diskTools, servers, []string{"gcc", "kcat"}), underRace(goTest{
@@ -307,7 +307,7 @@ func protocolSuites(z *sizes) []step {
 // connectorSuites give each connector its own server only: its tests, and its scenario under kills of the node.
 func connectorSuites(z *sizes) (suites []step) {
 	const (
-		pipelines = "tests/connect tests/servers tests/capturing cmd/millstream/plugins "
+		pipelines = "tests/connect tests/servers/... tests/capturing cmd/millstream/plugins "
 		copying   = "cluster/connectors/capture cluster/connectors/postgres cluster/connectors/mysql cluster/connectors/sql/..."
 	)
 	kills := []string{"-kills=" + z.count("CONNECT_KILLS", 8, 50)}

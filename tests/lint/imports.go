@@ -27,7 +27,7 @@ var testPackages = []string{
 // realServers start the real binary and other systems, and check what those hold. Any test and any benchmark may use them.
 var realServers = []string{
 	"tests/harness", "tests/servers", "tests/kafkaserver", "tests/connectworker", "tests/capturing", "tests/integration",
-	"tests/counter",
+	"tests/counter", "tests/servers/mongoserver", "tests/servers/seaweedfs",
 }
 
 // clientState is what topology may know of state: it links no engine.
@@ -73,9 +73,9 @@ var owners = []owner{
 	}},
 	{what: "github.com/go-mysql-org/go-mysql", may: []string{"cluster/connectors/mysql"}},
 	{what: "modernc.org", tests: true, may: []string{"cluster/connectors/sql/...", "cmd/examples/..."}},
-	{what: "go.mongodb.org", tests: true, may: []string{"cluster/connectors/mongodb", "tests/servers"}},
+	{what: "go.mongodb.org", tests: true, may: []string{"cluster/connectors/mongodb", "tests/servers/mongoserver"}},
 	{what: "github.com/minio/minio-go", tests: true, may: []string{
-		"cluster/connectors/s3", "state/objectstore/s3", "state/objectstore/s3client", "tests/servers",
+		"cluster/connectors/s3", "state/objectstore/s3", "state/objectstore/s3client", "tests/servers/seaweedfs",
 	}},
 	{what: "github.com/johannesboyne/gofakes3", tests: true, may: []string{"tests/..."}},
 	{what: "github.com/eclipse/paho.golang", tests: true, may: []string{"cluster/connectors/mqtt"}},

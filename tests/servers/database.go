@@ -51,7 +51,7 @@ func (d *Database) Again(t testing.TB) {
 // certificate that signed the server's certificate for 127.0.0.1.
 func (d *Database) WithTLS(t testing.TB) (ca string) {
 	t.Helper()
-	ca = d.secure(t).CA
+	ca = d.Secure(t).CA
 	d.Stop()
 	d.start(t, d.secured...)
 	t.Cleanup(func() {

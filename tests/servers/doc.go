@@ -3,5 +3,7 @@
 //
 // A server is started once for all tests of a package, whose TestMain calls StopAll.
 //
+// MongoDB and SeaweedFS are in packages below this one, so that only their own tests link their large clients.
+//
 // It must not depend on a connector.
 package servers

@@ -77,7 +77,7 @@ func (d *Database) likeMySQL(t testing.TB, server, options string) *Database {
 	d.connect = func(database string) (*Session, error) {
 		c := mysql.NewConfig()
 		c.User, c.Passwd, c.Net, c.Addr, c.DBName = d.User, DatabasePassword, "tcp", d.Address, database
-		c.MultiStatements, c.Logger, c.Timeout = true, &mysql.NopLogger{}, startLimit
+		c.MultiStatements, c.Logger, c.Timeout = true, &mysql.NopLogger{}, StartLimit
 		return mysqlSession(c)
 	}
 	d.secured = []string{"--ssl-cert=" + filepath.Join(d.Dir, "server.pem"), "--ssl-key=" + filepath.Join(d.Dir, "server.key")}

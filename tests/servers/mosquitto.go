@@ -23,7 +23,7 @@ func SharedMosquitto(t testing.TB) *Mosquitto {
 	program, passwd := Find(t, "mosquitto"), Find(t, "mosquitto_passwd")
 	return Shared("mosquitto", func() *Mosquitto {
 		m := &Mosquitto{Server: New(t)}
-		m.Secured = m.secure(t)
+		m.Secured = m.Secure(t)
 		_, tlsPort, _ := net.SplitHostPort(m.Secured.Address)
 		m.Run(t, passwd, "-c", "-b", "passwords", m.Secured.User, m.Secured.Password)
 		running := func() bool { return strings.Contains(m.Output(), " running") }

@@ -101,7 +101,7 @@ func newPostgres(t testing.TB, initdb, postgres string) *Database {
 }
 
 func postgresSession(url string) (*Session, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), startLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), StartLimit)
 	defer cancel()
 	config, err := pgconn.ParseConfig(url)
 	if err != nil {

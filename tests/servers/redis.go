@@ -18,7 +18,7 @@ func SharedRedis(t testing.TB) *Redis {
 	program := Find(t, "redis-server")
 	return Shared("redis", func() *Redis {
 		r := &Redis{Server: New(t)}
-		r.Secured = r.secure(t)
+		r.Secured = r.Secure(t)
 		_, tlsPort, _ := net.SplitHostPort(r.Secured.Address)
 		r.Start(t, nil, program, r.Write(t, "redis.conf", fmt.Sprintf(`bind 127.0.0.1
 port %s

@@ -14,8 +14,8 @@ type Secured struct {
 	User, Password string
 }
 
-// secure finds its port, and writes ca.pem, server.pem and server.key into the server's folder.
-func (s *Server) secure(t testing.TB) Secured {
+// Secure finds the port of a second listener, and writes ca.pem, server.pem and server.key into the server's folder.
+func (s *Server) Secure(t testing.TB) Secured {
 	t.Helper()
 	authority, err := certs.NewAuthority("of a test")
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
-// startLimit is generous, because the machine may be busy.
-const startLimit = 3 * time.Minute
+// StartLimit is how long a server may take to be ready. It is generous, because the machine may be busy.
+const StartLimit = 3 * time.Minute
 
 var all struct {
 	sync.Mutex
@@ -66,11 +66,12 @@ type Server struct {
 	Port    string
 	// StopWith ends it quickly and with its children. nil: it is killed.
 	StopWith os.Signal
+	// Leftovers are the files that it creates outside Dir. StopAll removes them.
+	Leftovers []string
 
-	starting  sync.Mutex // tests that run concurrently may all find it stopped
-	cmd       *exec.Cmd
-	ended     chan struct{}
-	leftovers []string // files that it creates outside Dir
+	starting sync.Mutex // tests that run concurrently may all find it stopped
+	cmd      *exec.Cmd
+	ended    chan struct{}
 }
 
 // New makes the folder and finds the port. Both last until StopAll.
@@ -143,20 +144,21 @@ func (s *Server) Start(t testing.TB, ready func() bool, program string, args ...
 		close(ended)
 	}()
 	if ready == nil {
-		ready = s.listens
+		ready = s.Listens
 	}
-	for deadline := time.After(startLimit); !ready(); {
+	for deadline := time.After(StartLimit); !ready(); {
 		select {
 		case <-ended:
 			t.Fatalf("%s has ended:\n%s", program, s.Output())
 		case <-deadline:
-			integration.SetupTimedOut(t, "%s was not ready within %s:\n%s", program, startLimit, s.Output())
+			integration.SetupTimedOut(t, "%s was not ready within %s:\n%s", program, StartLimit, s.Output())
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
 }
 
-func (s *Server) listens() bool {
+// Listens reports whether its port takes connections.
+func (s *Server) Listens() bool {
 	conn, err := net.Dial("tcp", s.Address)
 	return err == nil && conn.Close() == nil
 }
@@ -179,7 +181,7 @@ func (s *Server) Stop() {
 		_ = s.cmd.Process.Signal(s.StopWith) // it may have ended
 		select {
 		case <-s.ended:
-		case <-time.After(startLimit):
+		case <-time.After(StartLimit):
 		}
 	}
 	_ = s.cmd.Process.Kill()
@@ -194,7 +196,7 @@ func StopAll() {
 	for _, s := range all.servers {
 		s.Stop()
 		_ = os.RemoveAll(s.Dir)
-		for _, name := range s.leftovers {
+		for _, name := range s.Leftovers {
 			_ = os.Remove(name)
 		}
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/millstream-io/millstream/state/objectstore"
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -57,14 +58,14 @@ func limited(t *testing.T) context.Context {
 
 // bucket is an empty store, which nodes reach through a proxy.
 type bucket struct {
-	*servers.FaultProxy
+	*seaweedfs.FaultProxy
 	url    string
 	direct objectstore.Store
 	files  string // the folder of file connectors
 }
 
 func newBucket(t *testing.T) *bucket {
-	server := servers.SharedSeaweedFS(t)
+	server := seaweedfs.Shared(t)
 	b := &bucket{FaultProxy: server.Proxy(t), url: server.NewURL(), files: t.TempDir()}
 	b.direct = server.Open(t, b.url)
 	for _, variable := range b.Environ() {
@@ -81,8 +82,8 @@ func (b *bucket) options() []string {
 // misbehave fails some requests, and delays others for longer than most fetches wait.
 func (b *bucket) misbehave() {
 	var count atomic.Int64
-	faults := servers.EveryNth(17, servers.SlowDown, servers.ShortBody, servers.DropRequest, servers.DropResponse)
-	b.SetFaults(func(r *http.Request) servers.Fault {
+	faults := seaweedfs.EveryNth(17, seaweedfs.SlowDown, seaweedfs.ShortBody, seaweedfs.DropRequest, seaweedfs.DropResponse)
+	b.SetFaults(func(r *http.Request) seaweedfs.Fault {
 		if r.Method == http.MethodGet && count.Add(1)%23 == 0 {
 			_ = backoff.Sleep(r.Context(), 600*time.Millisecond)
 		}

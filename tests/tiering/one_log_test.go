@@ -24,7 +24,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/harness"
-	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -82,11 +82,11 @@ func TestThreeNodes(t *testing.T) {
 	n.awaitHealth(t, `"health":"ok"`)
 
 	var kill sync.Once
-	b.SetFaults(func(r *http.Request) servers.Fault {
+	b.SetFaults(func(r *http.Request) seaweedfs.Fault {
 		if r.Method == http.MethodGet {
 			kill.Do(c.Servers[2].Kill)
 		}
-		return servers.NoFault
+		return seaweedfs.NoFault
 	})
 	each(t, []string{"kafka_committed", "consumer", "http"}, func(t *testing.T, name string) {
 		check(t, h.read(limited(t), n, name, "failover"))

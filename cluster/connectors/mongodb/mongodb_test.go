@@ -21,6 +21,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/mongodb"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/tests/servers/mongoserver"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/connecttest"
@@ -36,14 +37,14 @@ func TestMain(m *testing.M) {
 var source, sink = mongodb.Source(), mongodb.Sink()
 
 type database struct {
-	servers.MongoDB
+	mongoserver.Database
 
 	t *testing.T
 }
 
 func newDatabase(t *testing.T) database {
 	t.Parallel()
-	return database{servers.Mongo(t), t}
+	return database{mongoserver.New(t), t}
 }
 
 func (d database) task(p connect.Plugin, c connect.Config) connect.Task {

@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/state/objectstore/objectstoretest"
 	"github.com/millstream-io/millstream/state/objectstore/s3"
 	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
 const twoParts = 18 << 20
@@ -29,7 +30,7 @@ func TestMain(m *testing.M) {
 
 // Goal: S3 keeps the contract. Method: SeaweedFS, with multipart uploads and listings of two pages.
 func TestContract(t *testing.T) {
-	weed := servers.SharedSeaweedFS(t)
+	weed := seaweedfs.Shared(t)
 	objectstoretest.Contract(t, objectstoretest.Scale{ObjectBytes: twoParts, Objects: 1100}, func(t *testing.T) objectstore.Store {
 		return weed.Open(t, weed.NewURL())
 	})
@@ -37,9 +38,9 @@ func TestContract(t *testing.T) {
 
 // Goal: retries hide a bad network. Method: the contract through a proxy that delays all requests and spoils every third.
 func TestContractWithFaults(t *testing.T) {
-	proxy := servers.SharedSeaweedFS(t).Proxy(t)
+	proxy := seaweedfs.Shared(t).Proxy(t)
 	proxy.SetDelay(time.Millisecond)
-	proxy.SetFaults(servers.EveryNth(3, servers.DropRequest, servers.SlowDown, servers.ShortBody, servers.DropResponse))
+	proxy.SetFaults(seaweedfs.EveryNth(3, seaweedfs.DropRequest, seaweedfs.SlowDown, seaweedfs.ShortBody, seaweedfs.DropResponse))
 	objectstoretest.Contract(t, objectstoretest.Scale{ObjectBytes: 1 << 20, Objects: 10}, func(t *testing.T) objectstore.Store {
 		return proxy.Open(t, proxy.NewURL())
 	})
@@ -50,14 +51,14 @@ func TestContractWithFaults(t *testing.T) {
 
 // Goal: every step of an upload survives each fault, and a flipped bit is never stored. Method: fail each first attempt.
 func TestUploadsWithFaults(t *testing.T) {
-	weed := servers.SharedSeaweedFS(t)
-	for _, fault := range []servers.Fault{servers.DropResponse, servers.SlowDown, servers.ShortBody, servers.CorruptUpload} {
+	weed := seaweedfs.Shared(t)
+	for _, fault := range []seaweedfs.Fault{seaweedfs.DropResponse, seaweedfs.SlowDown, seaweedfs.ShortBody, seaweedfs.CorruptUpload} {
 		for _, size := range []int{1000, twoParts} {
 			proxy, url, data := weed.Proxy(t), weed.NewURL(), objectstoretest.RandomBytes(size)
-			alternate := servers.EveryNth(2, fault)
-			proxy.SetFaults(func(r *http.Request) servers.Fault {
-				if fault == servers.CorruptUpload && r.Method != http.MethodPut {
-					return servers.NoFault
+			alternate := seaweedfs.EveryNth(2, fault)
+			proxy.SetFaults(func(r *http.Request) seaweedfs.Fault {
+				if fault == seaweedfs.CorruptUpload && r.Method != http.MethodPut {
+					return seaweedfs.NoFault
 				}
 				return alternate(r)
 			})
@@ -72,17 +73,17 @@ func TestUploadsWithFaults(t *testing.T) {
 
 // Goal: a lasting failure ends, names the object, and is not taken for a loss. Method: the same fault for every attempt.
 func TestLastingFaults(t *testing.T) {
-	weed := servers.SharedSeaweedFS(t)
+	weed := seaweedfs.Shared(t)
 	proxy, url := weed.Proxy(t), weed.NewURL()
 	check(t, objectstore.PutBytes(t.Context(), weed.Open(t, url), "key", make([]byte, 1000)))
-	for fault, want := range map[servers.Fault]string{
-		servers.DropRequest: "reachable", servers.SlowDown: "SlowDown", servers.ShortBody: "500 of 1000 bytes", servers.StallBody: "timeout",
+	for fault, want := range map[seaweedfs.Fault]string{
+		seaweedfs.DropRequest: "reachable", seaweedfs.SlowDown: "SlowDown", seaweedfs.ShortBody: "500 of 1000 bytes", seaweedfs.StallBody: "timeout",
 	} {
 		config := proxy.Config()
-		if config.Attempts = 2; fault == servers.StallBody {
+		if config.Attempts = 2; fault == seaweedfs.StallBody {
 			config.StallTimeout = 200 * time.Millisecond
 		}
-		proxy.SetFaults(servers.EveryNth(1, fault))
+		proxy.SetFaults(seaweedfs.EveryNth(1, fault))
 		err := open(t, config, url).Get(t.Context(), "key", 0, make([]byte, 1000))
 		if says(t, err, url+"/key", want); errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrDamaged) {
 			t.Errorf("fault %d is taken for a loss: %v", fault, err)
@@ -92,7 +93,7 @@ func TestLastingFaults(t *testing.T) {
 
 // Goal: a copy within a server moves no data through the node. Method: count the requests.
 func TestCopyIsOneRequest(t *testing.T) {
-	proxy := servers.SharedSeaweedFS(t).Proxy(t)
+	proxy := seaweedfs.Shared(t).Proxy(t)
 	from, to := proxy.Open(t, proxy.NewURL()), proxy.Open(t, proxy.NewURL())
 	check(t, objectstore.PutBytes(t.Context(), from, "key", make([]byte, 1<<20)))
 	if check(t, to.Copy(t.Context(), "key", from, "key")); proxy.Requests() != 2 {
@@ -102,12 +103,12 @@ func TestCopyIsOneRequest(t *testing.T) {
 
 // Goal: a cancelled upload frees its parts. Method: cancel after the first part, and wait for the abort at the proxy.
 func TestCancelledUploadIsAborted(t *testing.T) {
-	proxy, aborted := servers.SharedSeaweedFS(t).Proxy(t), make(chan struct{}, 10)
-	proxy.SetFaults(func(r *http.Request) servers.Fault {
+	proxy, aborted := seaweedfs.Shared(t).Proxy(t), make(chan struct{}, 10)
+	proxy.SetFaults(func(r *http.Request) seaweedfs.Fault {
 		if r.Method == http.MethodDelete && r.URL.Query().Has("uploadId") {
 			aborted <- struct{}{}
 		}
-		return servers.NoFault
+		return seaweedfs.NoFault
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	says(t, proxy.Open(t, proxy.NewURL()).Put(ctx, "key", func(w io.Writer) error {
@@ -120,7 +121,7 @@ func TestCancelledUploadIsAborted(t *testing.T) {
 
 // Goal: each usual mistake gets its hint, and no secret is shown. Method: make them against SeaweedFS.
 func TestMistakes(t *testing.T) {
-	weed := servers.SharedSeaweedFS(t)
+	weed := seaweedfs.Shared(t)
 	put := func(endpoint, key, secret string, trust *tls.Config) error {
 		config := s3.Config{Endpoint: endpoint, TLS: trust, Credentials: s3.StaticKeys(s3.Keys{AccessKeyID: key, SecretAccessKey: secret})}
 		err := objectstore.PutBytes(t.Context(), open(t, config, weed.NewURL()), "key", []byte("value"))
@@ -129,13 +130,13 @@ func TestMistakes(t *testing.T) {
 		}
 		return err
 	}
-	says(t, put(weed.Endpoint, "unknown", servers.S3SecretKey, nil), "check the access key")
-	says(t, put(weed.Endpoint, servers.S3AccessKey, "mistyped", nil), "its secret")
-	says(t, put(weed.Endpoint, servers.S3ReadOnlyKey, servers.S3SecretKey, nil), "s3:PutObject")
-	says(t, put("https://"+weed.Secured.Address, servers.S3AccessKey, servers.S3SecretKey, nil), "s3.ca")
+	says(t, put(weed.Endpoint, "unknown", seaweedfs.S3SecretKey, nil), "check the access key")
+	says(t, put(weed.Endpoint, seaweedfs.S3AccessKey, "mistyped", nil), "its secret")
+	says(t, put(weed.Endpoint, seaweedfs.S3ReadOnlyKey, seaweedfs.S3SecretKey, nil), "s3:PutObject")
+	says(t, put("https://"+weed.Secured.Address, seaweedfs.S3AccessKey, seaweedfs.S3SecretKey, nil), "s3.ca")
 	trust := &tls.Config{RootCAs: x509.NewCertPool()}
 	trust.RootCAs.AppendCertsFromPEM([]byte(weed.Secured.CA))
-	check(t, put("https://"+weed.Secured.Address, servers.S3AccessKey, servers.S3SecretKey, trust))
+	check(t, put("https://"+weed.Secured.Address, seaweedfs.S3AccessKey, seaweedfs.S3SecretKey, trust))
 	var err error
 	for _, err = range weed.Open(t, "s3://no-such-bucket").List(t.Context(), "") {
 		break

@@ -1,8 +1,9 @@
-package servers
+package mongoserver
 
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,26 +12,30 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/servers"
 )
 
-// MongoDB is an empty database of one test.
-type MongoDB struct {
+// databases numbers the databases of this process.
+var databases atomic.Int64
+
+// Database is an empty database of one test.
+type Database struct {
 	*mongo.Database
 
 	URI string // of the server, which asks for no password
 }
 
-// Mongo is a new database on a replica set of one.
-func Mongo(t testing.TB) MongoDB {
+// New returns a new database on a replica set of one.
+func New(t testing.TB) Database {
 	t.Helper()
-	uri := "mongodb://" + Shared("mongo", func() *Server { return newMongo(t) }).Address
+	uri := "mongodb://" + servers.Shared("mongo", func() *servers.Server { return newMongo(t) }).Address
 	client := mongoClient(t, uri)
-	return MongoDB{client.Database(fmt.Sprintf("test%d", databases.Add(1))), uri}
+	return Database{client.Database(fmt.Sprintf("test%d", databases.Add(1))), uri}
 }
 
 func mongoClient(t testing.TB, uri string) *mongo.Client {
 	t.Helper()
-	client, err := mongo.Connect(options.Client().ApplyURI(uri).SetDirect(true).SetTimeout(startLimit))
+	client, err := mongo.Connect(options.Client().ApplyURI(uri).SetDirect(true).SetTimeout(servers.StartLimit))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,10 +47,10 @@ func mongoClient(t testing.TB, uri string) *mongo.Client {
 	return client
 }
 
-func newMongo(t testing.TB) *Server {
+func newMongo(t testing.TB) *servers.Server {
 	t.Helper()
-	mongod := Find(t, "mongod")
-	s := New(t)
+	mongod := servers.Find(t, "mongod")
+	s := servers.New(t)
 	s.Start(t, nil, mongod, "--dbpath", s.Dir, "--bind_ip", "127.0.0.1", "--port", s.Port, "--nounixsocket", "--replSet", "tests",
 		"--oplogSize", "64", "--wiredTigerCacheSizeGB", "0.25", "--quiet", "--setParameter", "diagnosticDataCollectionEnabled=false")
 	admin := mongoClient(t, "mongodb://"+s.Address).Database("admin")
@@ -53,7 +58,7 @@ func newMongo(t testing.TB) *Server {
 	if err := admin.RunCommand(t.Context(), bson.M{"replSetInitiate": set}).Err(); err != nil {
 		t.Fatal(err)
 	}
-	harness.Await(t, startLimit, func() bool {
+	harness.Await(t, servers.StartLimit, func() bool {
 		var hello struct {
 			Primary bool `bson:"isWritablePrimary"`
 		}

@@ -1,4 +1,4 @@
-package servers
+package seaweedfs
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/state/objectstore/s3"
 	"github.com/millstream-io/millstream/state/objectstore/s3client"
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/servers"
 )
 
 // The bucket and the keys of SeaweedFS. The key S3ReadOnlyKey has the same secret, and may only read and list.
@@ -59,25 +60,25 @@ func (s S3) Open(t testing.TB, url string) objectstore.Store {
 	return store
 }
 
-// SeaweedFS is an S3 server with one bucket. It requires signed requests, listens on loopback only, and sends no telemetry.
-type SeaweedFS struct {
-	*Server
+// Server is an S3 server with one bucket. It requires signed requests, listens on loopback only, and sends no telemetry.
+type Server struct {
+	*servers.Server
 	S3
-	Secured Secured // its user and password are not used
+	Secured servers.Secured // its user and password are not used
 }
 
-// SharedSeaweedFS starts it, or returns the one that runs.
-func SharedSeaweedFS(t testing.TB) *SeaweedFS {
+// Shared starts it, or returns the one that runs.
+func Shared(t testing.TB) *Server {
 	t.Helper()
-	program := Find(t, "weed")
-	return Shared("seaweedfs", func() *SeaweedFS {
-		s := &SeaweedFS{Server: New(t)}
-		s.Endpoint, s.Secured = "http://"+s.Address, s.secure(t)
+	program := servers.Find(t, "weed")
+	return servers.Shared("seaweedfs", func() *Server {
+		s := &Server{Server: servers.New(t)}
+		s.Endpoint, s.Secured = "http://"+s.Address, s.Secure(t)
 		client := s.Client(t)
 		// The master lets the first write through, and holds later ones until it has run for 15 seconds.
 		writes := 0
 		ready := func() bool {
-			if s.listens() && takesWrites(client) {
+			if s.Listens() && takesWrites(client) {
 				writes++
 			}
 			return writes == 2
@@ -87,7 +88,7 @@ func SharedSeaweedFS(t testing.TB) *SeaweedFS {
 	})
 }
 
-func (s *SeaweedFS) arguments(t testing.TB) []string {
+func (s *Server) arguments(t testing.TB) []string {
 	identities := s.Write(t, "s3.json", fmt.Sprintf(`{"identities": [
 		{"name": "admin", "credentials": [{"accessKey": %[1]q, "secretKey": %[3]q}], "actions": ["Admin", "Read", "List", "Write"]},
 		{"name": "reader", "credentials": [{"accessKey": %[2]q, "secretKey": %[3]q}], "actions": ["Read", "List"]}]}`,
@@ -106,14 +107,14 @@ func (s *SeaweedFS) arguments(t testing.TB) []string {
 		_, port, _ := net.SplitHostPort(harness.FreeAddress(t))
 		args = append(args, "-"+flag+"="+port)
 		if part, ok := strings.CutSuffix(flag, ".port.grpc"); ok {
-			s.leftovers = append(s.leftovers, "/tmp/seaweedfs-"+part+"-grpc-"+port+".sock")
+			s.Leftovers = append(s.Leftovers, "/tmp/seaweedfs-"+part+"-grpc-"+port+".sock")
 		}
 	}
 	return args
 }
 
 // Client returns a plain client until the test ends, for what objectstore.Store does not show.
-func (s *SeaweedFS) Client(t testing.TB) s3client.Client {
+func (s *Server) Client(t testing.TB) s3client.Client {
 	t.Helper()
 	client, err := s3client.New(s3client.Options{
 		Address: s.Address, Region: "us-east-1", Credentials: credentials.NewStaticV4(S3AccessKey, S3SecretKey, ""),
