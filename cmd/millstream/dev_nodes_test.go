@@ -7,10 +7,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
@@ -19,7 +21,7 @@ import (
 func TestDevNodes(t *testing.T) {
 	integration.Only(t)
 	binary := filepath.Join(t.TempDir(), "millstream")
-	bash(t, nil, "go build -o "+binary+" ./cmd/millstream")
+	harness.Bash(t, nil, "go build -o "+binary+" ./cmd/millstream")
 	tmp := t.TempDir()
 	cmd := exec.Command(binary, "dev", "--nodes", "3", "--kafka", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--http", "127.0.0.1:0",
 		"--postgres", "127.0.0.1:0", "--nats", "127.0.0.1:0")
@@ -55,14 +57,14 @@ func TestDevNodes(t *testing.T) {
 		processes = append(processes, pid)
 	}
 	says(`(Ctrl-C) ends`)
-	contains("3 nodes, all there")(t, bash(t, env, "until millstream cluster health; do :; done"))
-	bash(t, env, "millstream topic create t") // with three replicas: else nobody could take over
-	contains("node 2 leads t/0")(t, bash(t, env, "millstream cluster transfer-leader t/0 2"))
+	contains("3 nodes, all there")(t, harness.Bash(t, env, "until millstream cluster health; do :; done"))
+	harness.Bash(t, env, "millstream topic create t") // with three replicas: else nobody could take over
+	contains("node 2 leads t/0")(t, harness.Bash(t, env, "millstream cluster transfer-leader t/0 2"))
 	if err := syscall.Kill(processes[1], syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	says(`node 2 has (gone)`)
-	contains("not keep up")(t, bash(t, env, "until millstream cluster health | grep -F 't/0 (node 2)'; do :; done"))
+	contains("not keep up")(t, harness.Bash(t, env, "until millstream cluster health | grep -F 't/0 (node 2)'; do :; done"))
 	again, err := strconv.Atoi(says(`node 2 is back after .*: kill -9 (\d+)`))
 	if err != nil {
 		t.Fatal(err)
@@ -82,5 +84,15 @@ func TestDevNodes(t *testing.T) {
 	}
 	if left, _ := os.ReadDir(tmp); len(left) > 0 {
 		t.Errorf("it left %s behind", left[0].Name())
+	}
+}
+
+func contains(texts ...string) func(*testing.T, string) {
+	return func(t *testing.T, out string) {
+		for _, text := range texts {
+			if !strings.Contains(out, text) {
+				t.Errorf("%q is not in:\n%s", text, out)
+			}
+		}
 	}
 }

@@ -17,18 +17,9 @@ import (
 
 	"github.com/millstream-io/millstream/cmd/millstream/cli"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/integration"
 )
-
-// page reads a document by its path in the repository.
-func page(t *testing.T, name string) string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(repository, name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
-}
 
 // userPages are the documents that tell users what to type.
 func userPages(t *testing.T) map[string]string {
@@ -37,29 +28,19 @@ func userPages(t *testing.T) map[string]string {
 	if err != nil || len(names) < 5 {
 		t.Fatalf("%d pages in docs: %v", len(names), err)
 	}
-	pages := map[string]string{"README.md": page(t, "README.md"), "SECURITY.md": page(t, "SECURITY.md")}
+	pages := map[string]string{"README.md": harness.Page(t, "README.md"), "SECURITY.md": harness.Page(t, "SECURITY.md")}
 	for _, n := range names {
 		name := "docs/" + filepath.Base(n)
-		pages[name] = page(t, name)
+		pages[name] = harness.Page(t, name)
 	}
 	return pages
-}
-
-// blocks returns the fenced blocks of a language.
-func blocks(text, language string) []string {
-	var out []string
-	for _, part := range strings.Split(text, "\n```"+language+"\n")[1:] {
-		block, _, _ := strings.Cut(part, "\n```")
-		out = append(out, block+"\n")
-	}
-	return out
 }
 
 // firstCells returns what stands in backticks in the first cell of each row of the tables under a heading, up to the
 // next heading.
 func firstCells(t *testing.T, name, heading string) []string {
 	t.Helper()
-	_, rest, ok := strings.Cut(page(t, name), "\n"+heading+"\n")
+	_, rest, ok := strings.Cut(harness.Page(t, name), "\n"+heading+"\n")
 	if !ok {
 		t.Fatalf("%s has no heading %q", name, heading)
 	}
@@ -82,7 +63,7 @@ var inCode = regexp.MustCompile("`([^`\n]+)`")
 func TestProgramsInDocuments(t *testing.T) {
 	programs := 0
 	for name, text := range userPages(t) {
-		for _, program := range blocks(text, "go") {
+		for _, program := range harness.Blocks(text, "go") {
 			if !strings.HasPrefix(program, "package main\n") {
 				continue
 			}
@@ -92,7 +73,7 @@ func TestProgramsInDocuments(t *testing.T) {
 			if name == "README.md" {
 				verb, want = "run", "key A LINE\n"
 			}
-			if out := bash(t, []string{"GOPROXY=off", "GOWORK=" + filepath.Join(dir, "go.work")}, "cd "+dir+" && go "+verb+" ."); out != want {
+			if out := harness.Bash(t, []string{"GOPROXY=off", "GOWORK=" + filepath.Join(dir, "go.work")}, "cd "+dir+" && go "+verb+" ."); out != want {
 				t.Errorf("the program in %s prints %q", name, out)
 			}
 		}
@@ -110,7 +91,7 @@ func moduleWith(t *testing.T, program string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	goLine := regexp.MustCompile(`(?m)^go .*\n`).FindString(page(t, "go.mod"))
+	goLine := regexp.MustCompile(`(?m)^go .*\n`).FindString(harness.Page(t, "go.mod"))
 	mod, work := "module example.com/hello\n"+goLine, fmt.Sprintf("%suse .\nuse %q\n", goLine, here)
 	dir := t.TempDir()
 	for file, text := range map[string]string{"go.mod": mod, "go.work": work, "main.go": program} {
@@ -170,7 +151,7 @@ func TestDocumentsNameWhatIsThere(t *testing.T) {
 	checked := 0
 	for name, text := range userPages(t) {
 		var typed []string
-		for _, block := range blocks(text, "sh") {
+		for _, block := range harness.Blocks(text, "sh") {
 			for line := range strings.Lines(block) {
 				typed = append(typed, strings.Split(line, " | ")...)
 			}
@@ -305,20 +286,20 @@ func TestDocumentsHaveEverySetting(t *testing.T) {
 func TestDocumentsOnARunningMember(t *testing.T) {
 	integration.Only(t)
 	bin := t.TempDir()
-	bash(t, nil, "go build -o "+bin+"/millstream ./cmd/millstream")
-	doors := startDemo(t, filepath.Join(bin, "millstream"))
+	harness.Bash(t, nil, "go build -o "+bin+"/millstream ./cmd/millstream")
+	doors := harness.StartDemo(t, filepath.Join(bin, "millstream"))
 	env := []string{
 		"PATH=" + bin + ":" + os.Getenv("PATH"), "XDG_CONFIG_HOME=" + t.TempDir(),
 		"MILLSTREAM_ADDR=" + doors["gRPC"], "MILLSTREAM_BROKERS=" + doors["Kafka"],
 	}
 	staging := strings.NewReplacer("staging:9092", doors["Kafka"], "staging:7070", doors["gRPC"], "staging:8080", doors["HTTP"])
-	for _, block := range blocks(page(t, "docs/command-line.md"), "sh") {
+	for _, block := range harness.Blocks(harness.Page(t, "docs/command-line.md"), "sh") {
 		for line := range strings.Lines(block) {
 			line = staging.Replace(strings.TrimSpace(line))
 			if strings.HasPrefix(line, "millstream bench") {
 				line += " --for 200ms"
 			}
-			t.Run(line, func(t *testing.T) { bash(t, env, line) })
+			t.Run(line, func(t *testing.T) { harness.Bash(t, env, line) })
 		}
 	}
 	for _, route := range firstCells(t, "docs/operating.md", "## Health and metrics") {
@@ -328,7 +309,7 @@ func TestDocumentsOnARunningMember(t *testing.T) {
 	}
 	var told []string
 	row := regexp.MustCompile(`\n\| \w+ \| (\d+) \| (\d+)(?: to (\d+))? \|`)
-	for _, m := range row.FindAllStringSubmatch(strings.ReplaceAll(page(t, "docs/kafka.md"), "\n", "\n\n"), -1) {
+	for _, m := range row.FindAllStringSubmatch(strings.ReplaceAll(harness.Page(t, "docs/kafka.md"), "\n", "\n\n"), -1) {
 		if m[3] == "" {
 			m[3] = m[2]
 		}

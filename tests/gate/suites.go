@@ -182,7 +182,7 @@ func faultSuites(z *sizes) []step {
 		network  = []string{"root", "ip"}
 	)
 	victims := "-victims=" + z.count("VICTIMS", 1, 5)
-	const real3 = " tests/real tests/harness tests/stateful"
+	const real3 = " tests/real tests/harness tests/stateful tests/internal/writeload"
 	return []step{
 		suite("tiering/reads", 60, tieredReads, []string{"weed"}, goTest{packages: "./tests/tiering", skip: names("Outage", "Damage")}),
 		suite("tiering/faults", 55, tieredReads, []string{"weed"}, goTest{
@@ -194,7 +194,8 @@ func faultSuites(z *sizes) []step {
 		suite("backups/restores", 70, backups, []string{"weed"},
 			goTest{packages: "./tests/backups", skip: names("UnderLoad", "Cut"), flags: []string{"-parallel=4"}},
 			goTest{packages: "./tests/stored", run: names("StoredBackupContinues")}),
-		suite("faults/kills", 20, storage+core+real3, nil,
+		suite("faults/kills", 20, storage+core+real3+" tests/smoke", nil,
+			goTest{packages: "./tests/smoke", run: names("KillUnderLoad"), args: []string{kills}},
 			real("", names(slices.Concat(clusters, state, secured, upgrades, []string{"Operator", "ManyPartitions"})...))),
 		suite("faults/cluster", 60, core+node+real3, network, real(names(clusters...), "")),
 		suite("faults/partitions", 50, core+node+real3, nil,

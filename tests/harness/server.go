@@ -25,13 +25,14 @@ type Server struct {
 	ended chan struct{}
 	asked atomic.Bool // to end
 
-	mu    sync.Mutex
-	lines []string
-	kafka string
-	grpc  string
-	nats  string
-	http  string
-	ready chan struct{}
+	mu       sync.Mutex
+	lines    []string
+	kafka    string
+	grpc     string
+	nats     string
+	http     string
+	postgres string
+	ready    chan struct{}
 }
 
 // StartServer runs `millstream server` on a data directory and waits until it is ready. Options follow those
@@ -125,6 +126,9 @@ func (s *Server) NATS() string { return s.nats }
 // HTTP is the address of the HTTP door.
 func (s *Server) HTTP() string { return s.http }
 
+// Postgres is the address of the PostgreSQL listener, which only --postgres-listen opens.
+func (s *Server) Postgres() string { return s.postgres }
+
 // Pid is the process id.
 func (s *Server) Pid() int { return s.cmd.Process.Pid }
 
@@ -192,9 +196,10 @@ func (s *Server) take(line string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lines = append(s.lines, line)
-	var entry struct{ Msg, Kafka, GRPC, NATS, HTTP string }
+	var entry struct{ Msg, Kafka, GRPC, NATS, HTTP, Postgres string }
 	if json.Unmarshal([]byte(line), &entry) == nil && entry.Msg == "member ready" && s.kafka == "" {
 		s.kafka, s.grpc, s.nats, s.http = entry.Kafka, entry.GRPC, entry.NATS, entry.HTTP
+		s.postgres = entry.Postgres
 		close(s.ready)
 	}
 }

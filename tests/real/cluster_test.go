@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/internal/writeload"
 )
 
 // startTrio starts three nodes as one cluster.
@@ -40,7 +41,7 @@ func TestKillMembersOfCluster(t *testing.T) {
 		w.Start(victims...)
 		acked.awaitMore(t, 200)
 		stop()
-		if !readsBack(round) {
+		if !writeload.CheckIsDue(round, *kills) {
 			continue
 		}
 		if faults := check(t, w.Brokers(), &acked); len(faults) > 0 {

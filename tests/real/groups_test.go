@@ -15,17 +15,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/internal/writeload"
 )
 
 // reading is what the members of a group have read and committed, and what is wrong with it.
 type reading struct {
 	mu        sync.Mutex
-	seen      map[at]bool
+	seen      map[writeload.At]bool
 	committed map[int32]int64 // acknowledged positions
 	faults    []error
 }
 
-func newReading() *reading { return &reading{seen: map[at]bool{}, committed: map[int32]int64{}} }
+func newReading() *reading {
+	return &reading{seen: map[writeload.At]bool{}, committed: map[int32]int64{}}
+}
 
 // read notes records. One that lies below an acknowledged position was read although it was done with.
 func (r *reading) read(records []*kgo.Record) {
@@ -35,7 +38,7 @@ func (r *reading) read(records []*kgo.Record) {
 		if done := r.committed[rec.Partition]; rec.Offset < done {
 			r.faults = append(r.faults, fmt.Errorf("record %d@%d was read again, %d was committed", rec.Partition, rec.Offset, done))
 		}
-		r.seen[at{rec.Partition, rec.Offset}] = true
+		r.seen[writeload.At{Partition: rec.Partition, Offset: rec.Offset}] = true
 	}
 }
 
@@ -58,12 +61,10 @@ func (r *reading) count() int {
 func (r *reading) missing(acked *journal) []error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	acked.mu.Lock()
-	defer acked.mu.Unlock()
 	faults := r.faults
-	for where := range acked.values {
+	for where := range acked.All() {
 		if !r.seen[where] {
-			faults = append(faults, fmt.Errorf("record %d@%d was skipped", where.partition, where.offset))
+			faults = append(faults, fmt.Errorf("record %d@%d was skipped", where.Partition, where.Offset))
 		}
 	}
 	return faults
@@ -72,15 +73,13 @@ func (r *reading) missing(acked *journal) []error {
 // caughtUp reports whether the newest acknowledged record of each partition was read, or something is wrong.
 func (r *reading) caughtUp(acked *journal) bool {
 	newest := map[int32]int64{}
-	acked.mu.Lock()
-	for where := range acked.values {
-		newest[where.partition] = max(newest[where.partition], where.offset)
+	for where := range acked.All() {
+		newest[where.Partition] = max(newest[where.Partition], where.Offset)
 	}
-	acked.mu.Unlock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for p, o := range newest {
-		if !r.seen[at{p, o}] {
+		if !r.seen[writeload.At{Partition: p, Offset: o}] {
 			return len(r.faults) > 0
 		}
 	}
@@ -169,8 +168,8 @@ func (r *reading) compareCommitted(t *testing.T, address, group string) {
 // Goal: the checker of reading finds what was read again and what was skipped. Method: tell it so.
 func TestReadingFindsFaults(t *testing.T) {
 	var acked journal
-	acked.add(at{0, 0}, 1)
-	acked.add(at{0, 1}, 1)
+	acked.Add(writeload.At{Partition: 0, Offset: 0}, 1)
+	acked.Add(writeload.At{Partition: 0, Offset: 1}, 1)
 	r := newReading()
 	first, second := &kgo.Record{Partition: 0, Offset: 0}, &kgo.Record{Partition: 0, Offset: 1}
 	r.read([]*kgo.Record{first})

@@ -1,14 +1,15 @@
-//go:build !integration
-
-package real
+package smoke
 
 import (
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// Without the tag only kill_test.go runs: the end-to-end test of `go test ./...`.
+// limit bounds each wait; it is generous, because the machine may be busy.
+const limit = 2 * time.Minute
+
 func TestMain(m *testing.M) {
 	defer harness.Remove()
 	m.Run()
