@@ -13,7 +13,10 @@ import (
 const module = "github.com/millstream-io/millstream/"
 
 // event is a line of go test -json.
-type event struct{ Action, Package, Test, Output string }
+type event struct {
+	Action, Package, Test, Output string
+	Elapsed                       float64 // seconds
+}
 
 // unit is a test or a subtest, or a package where test is empty.
 type unit struct{ pkg, test string }
@@ -36,6 +39,7 @@ type results struct {
 	passed int
 	failed []unit
 	skips  []skip
+	times  []packageTime
 }
 
 func readResults(from io.Reader, out io.Writer) (*results, error) {
@@ -64,6 +68,9 @@ func (r *results) take(e event) {
 		r.output(u, e.Output)
 	case "pass", "skip", "fail":
 		r.end(u, e.Action)
+		if e.Test == "" && e.Action != "skip" { // a package without tests is skipped
+			r.times = append(r.times, packageTime{u.folder(), e.Elapsed})
+		}
 	}
 }
 

@@ -123,11 +123,16 @@ func (g *gate) goTest(t goTest) (*results, error) {
 	if err != nil {
 		return nil, err
 	}
+	began := g.now()
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
 	r, unread := readResults(events, g.out)
-	if err := errors.Join(unread, cmd.Wait()); err != nil {
+	err = errors.Join(unread, cmd.Wait())
+	if len(r.times) > 1 && cmd.ProcessState != nil {
+		g.printf("%s", timesTable(r.times, g.now().Sub(began), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()))
+	}
+	if err != nil {
 		return r, fmt.Errorf("go test: %w", err)
 	}
 	return r, nil
