@@ -28,5 +28,7 @@ func browserSuites() []step {
 		part("nodes", 60, feed, goTest{run: names(nodes)}),
 		part("history", 80, feed, goTest{run: names("WhyItIsSlow")}),
 		looks("looks-1", "[ab]"), looks("looks-2", "[c-p]"), looks("looks-3", "[^a-p]"),
+		// These measure, and assert nothing about a change.
+		onlyFull(part("costs", 0, "", goTest{run: names("Costs"), args: []string{"-measure"}})),
 	}
 }

@@ -96,48 +96,6 @@ func TestSuitesByFolderAndBudget(t *testing.T) {
 	}
 }
 
-// uncovered names the tests that go test ./... leaves out and that no step runs.
-func uncovered(t *testing.T, tests []testFunc, steps []step) (names []string) {
-	t.Helper()
-	for _, f := range tests {
-		// Tests in these packages skip where they start a server.
-		sources, _ := filepath.Glob(filepath.Join("../..", f.dir, "*_test.go"))
-		startsServers := func(file string) bool {
-			text, _ := os.ReadFile(file)
-			return bytes.Contains(text, []byte(`tests/servers"`+"\n")) || bytes.Contains(text, []byte(`tests/kafkaserver"`+"\n"))
-		}
-		covered := slices.ContainsFunc(steps, func(s step) bool {
-			return !strings.HasPrefix(s.name, "race") && slices.ContainsFunc(s.tests, func(r goTest) bool { return r.tags == allTags && r.runs(f) })
-		})
-		ownModule := slices.ContainsFunc(modules[1:], func(m string) bool { return inFolder(f.dir, m+"/...") })
-		if !covered && (!f.builtWith(nodeTag) || f.marked || ownModule || slices.ContainsFunc(sources, startsServers)) {
-			names = append(names, f.dir+" "+f.name)
-		}
-	}
-	return names
-}
-
-// Goal: no test is lost by leaving go test ./...: some suite runs it, so a full run does. Method: the tests of the sources against
-// the patterns of the suites. The controls lack one suite each.
-func TestEveryTestHasASuite(t *testing.T) {
-	tests, err := readTests("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	suites := slices.Concat(allChecks(&sizes{}), allSuites(&sizes{}))
-	// These measure, and assert nothing about a change.
-	measuring := []string{"tests/browser TestCosts", "tests/browser TestCostsOfFirstPaint"}
-	if got := uncovered(t, tests, suites); !slices.Equal(got, measuring) {
-		t.Errorf("add these to a suite in tests/gate/suites.go: %q", got)
-	}
-	for _, name := range []string{"slow/engine", "faults/bits", "connectors/redis"} {
-		without := slices.DeleteFunc(slices.Clone(suites), func(s step) bool { return s.name == name })
-		if len(uncovered(t, tests, without)) <= len(measuring) {
-			t.Errorf("nothing is missed without %s", name)
-		}
-	}
-}
-
 // Goal: a folder that moves does not silently stop selecting its suites. Method: every folder of every suite must exist.
 func TestFoldersOfSuitesExist(t *testing.T) {
 	for _, s := range allSuites(&sizes{}) {

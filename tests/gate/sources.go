@@ -1,10 +1,13 @@
 package main
 
 import (
-	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"io/fs"
-	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,82 +17,83 @@ import (
 // testFunc is a test, a fuzz target or an example, as the sources show it.
 type testFunc struct {
 	dir, name string
+	module    string // the folder of its go.mod
 	builds    []tags // with which its file is compiled
 	marked    bool   // it begins with integration.Only
 }
 
 func (f testFunc) builtWith(t tags) bool { return slices.Contains(f.builds, t) }
 
-var testDeclaration = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)\w*)\((?:\w+ \*testing\.[TF])?\) \{(\n\tintegration\.Only\()?`)
+var (
+	testName = regexp.MustCompile(`^(Test|Fuzz|Example)(\P{Ll}|$)`)
+	// The pattern ./... leaves out folders whose names begin with a dot or an underscore.
+	hiddenFolder = regexp.MustCompile(`(^|/)[._][^/]`)
+)
 
-// readTests finds the tests of all modules below root.
+// readTests finds the tests of all modules below root, whatever their build constraints are.
 func readTests(root string) (tests []testFunc, err error) {
-	err = fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && slices.Contains([]string{".git", "testdata", "node_modules"}, d.Name()) {
-			return fs.SkipDir
-		}
-		if err != nil || !strings.HasSuffix(name, "_test.go") {
-			return err
-		}
-		builds, err := buildsOf(filepath.Join(root, filepath.Dir(name)), d.Name())
-		if err != nil {
-			return err
-		}
-		text, err := os.ReadFile(filepath.Join(root, name))
-		for _, m := range testDeclaration.FindAllSubmatch(text, -1) {
-			tests = append(tests, testFunc{filepath.ToSlash(filepath.Dir(name)), string(m[1]), builds, len(m[2]) > 0})
-		}
+	err = parseSources(root, isTestFile, func(name string, file *ast.File) error {
+		found, err := testsIn(root, name, file)
+		tests = append(tests, found...)
 		return err
 	})
 	return tests, err
 }
 
-// runs reports whether a test function is part of the run, with at least one of its subtests.
-func (t goTest) runs(f testFunc) bool {
-	inPackage := slices.ContainsFunc(strings.Fields(t.packages), func(p string) bool {
-		return inFolder(f.dir, filepath.ToSlash(filepath.Join(t.dir, p))) || t.dir == "" && p == "./..."
-	})
-	run, _, _ := strings.Cut(t.run, "/")
-	enabled := f.builtWith(t.tags) && (!f.marked || t.tags == allTags)
-	narrowedOut := t.onlyMarked && !f.marked || t.onlyAdded && f.builtWith(noTags)
-	return inPackage && enabled && !narrowedOut &&
-		regexp.MustCompile(run).MatchString(f.name) && (t.skip == "" || !regexp.MustCompile(t.skip).MatchString(f.name))
+func isTestFile(name string) bool { return strings.HasSuffix(name, "_test.go") }
+
+func testsIn(root, name string, file *ast.File) (tests []testFunc, err error) {
+	f := testFunc{dir: path.Dir(name), module: moduleOf(root, path.Dir(name))}
+	if !hiddenFolder.MatchString(f.dir) {
+		f.builds, err = buildsOf(filepath.Join(root, f.dir), path.Base(name))
+	}
+	for _, declaration := range file.Decls {
+		if fn, ok := declaration.(*ast.FuncDecl); ok && isTest(fn) {
+			f.name, f.marked = fn.Name.Name, beginsWithOnly(fn)
+			tests = append(tests, f)
+		}
+	}
+	return tests, err
 }
 
-// narrow turns a run with onlyMarked or onlyAdded into runs that name their packages and tests. A pattern of -run holds for all
-// packages of a run, so a package gets a run of its own if the pattern would match one of its other tests.
-func (t goTest) narrow(tests []testFunc) (runs []goTest, err error) {
-	wanted := map[string][]string{} // the names of tests, by folder
-	anywhere := map[string]bool{}
-	for _, f := range tests {
-		if t.runs(f) {
-			wanted[f.dir] = append(wanted[f.dir], f.name)
-			anywhere[f.name] = true
+// parseSources visits the wanted Go files below root. Names are relative to root, with slashes.
+func parseSources(root string, wanted func(name string) bool, visit func(name string, file *ast.File) error) error {
+	return fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
+		if err == nil && d.IsDir() && slices.Contains([]string{".git", "testdata", "node_modules"}, d.Name()) {
+			return fs.SkipDir
+		}
+		if err != nil || d.IsDir() || !strings.HasSuffix(name, ".go") || !wanted(name) {
+			return err
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, name), nil, parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		return visit(name, file)
+	})
+}
+
+func moduleOf(root, dir string) string {
+	for ; dir != "."; dir = path.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(root, dir, "go.mod")); err == nil {
+			break
 		}
 	}
-	if len(wanted) == 0 && t.onlyMarked {
-		return nil, fmt.Errorf("%s has no test that go test ./... leaves to this step", t.packages)
+	return dir
+}
+
+func isTest(fn *ast.FuncDecl) bool {
+	return fn.Recv == nil && fn.Body != nil && fn.Name.Name != "TestMain" && testName.MatchString(fn.Name.Name)
+}
+
+func beginsWithOnly(fn *ast.FuncDecl) bool {
+	if len(fn.Body.List) == 0 {
+		return false
 	}
-	of := func(dirs ...string) goTest {
-		var names []string
-		for _, dir := range dirs {
-			names = append(names, wanted[dir]...)
-		}
-		run := t
-		run.packages, run.run = "./"+strings.Join(dirs, " ./"), "^("+strings.Join(names, "|")+")$"
-		return run
+	statement, ok := fn.Body.List[0].(*ast.ExprStmt)
+	if !ok {
+		return false
 	}
-	var together []string
-	for _, dir := range slices.Sorted(maps.Keys(wanted)) {
-		isNamesake := func(f testFunc) bool { return f.dir == dir && anywhere[f.name] && f.builtWith(t.tags) && !t.runs(f) }
-		if slices.ContainsFunc(tests, isNamesake) {
-			runs = append(runs, of(dir))
-		} else {
-			together = append(together, dir)
-		}
-	}
-	if len(together) > 0 {
-		runs = append(runs, of(together...))
-	}
-	return runs, nil
+	call, ok := statement.X.(*ast.CallExpr)
+	return ok && types.ExprString(call.Fun) == "integration.Only"
 }
