@@ -1,3 +1,5 @@
+//go:build node || integration
+
 package cluster
 
 // Journal keeps the lines of a log, for tests from outside the package too.

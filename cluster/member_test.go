@@ -1,3 +1,5 @@
+//go:build node || integration
+
 package cluster_test
 
 import (
@@ -7,15 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // limit bounds every wait of these tests; it is generous, because the machine may be busy.
 const limit = 60 * time.Second

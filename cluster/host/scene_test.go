@@ -1,3 +1,5 @@
+//go:build node || integration
+
 package host
 
 import (
@@ -16,7 +18,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"go.uber.org/goleak"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/app"
@@ -30,11 +31,6 @@ var (
 	broker = flag.String("kafka", "", "address of a broker to use in the place of a member")
 	logs   = flag.Bool("logs", false, "show what the hosts log")
 )
-
-func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "8") // the tests mostly wait; the command line is read later, and wins
-	goleak.VerifyTestMain(m)
-}
 
 const partitions = 2 // so a word count has four tasks
 

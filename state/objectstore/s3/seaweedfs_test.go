@@ -77,7 +77,8 @@ func TestLastingFaults(t *testing.T) {
 	proxy, url := weed.Proxy(t), weed.NewURL()
 	check(t, objectstore.PutBytes(t.Context(), weed.Open(t, url), "key", make([]byte, 1000)))
 	for fault, want := range map[seaweedfs.Fault]string{
-		seaweedfs.DropRequest: "reachable", seaweedfs.SlowDown: "SlowDown", seaweedfs.ShortBody: "500 of 1000 bytes", seaweedfs.StallBody: "timeout",
+		seaweedfs.DropRequest: "reachable", seaweedfs.SlowDown: "SlowDown",
+		seaweedfs.ShortBody: "500 of 1000 bytes", seaweedfs.StallBody: "timeout",
 	} {
 		config := proxy.Config()
 		if config.Attempts = 2; fault == seaweedfs.StallBody {

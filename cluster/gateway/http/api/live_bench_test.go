@@ -1,4 +1,4 @@
-//go:build unix
+//go:build (node || integration) && unix
 
 package api_test
 
