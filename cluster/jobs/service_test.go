@@ -179,5 +179,5 @@ func TestRatesAreSteady(t *testing.T) {
 func TestWireFormatStays(t *testing.T) {
 	promise.KeepMessages(t, "testdata/promised_messages.txt", promise.JSON[entry]("job-entry"), promise.JSON[forwarded]("job-command"),
 		promise.JSON[jobreport.Status]("job-status"), promise.JSON[jobreport.Reply]("job-reply"),
-		promise.JSON[jobreport.Response]("job-response"))
+		promise.JSON[jobreport.Response]("job-response"), promise.JSON[listing](listRequest))
 }

@@ -38,6 +38,11 @@ func TestCommandsStay(t *testing.T) {
 		}
 	}
 	walk("millstream", s.app().Commands)
+	for _, f := range s.app().Flags {
+		for _, name := range f.Names() {
+			have = append(have, fmt.Sprintf("millstream %s %s", flagWord(name, "", false), optionType(f)))
+		}
+	}
 	promise.Keep(t, "testdata/promised_commands.txt", have)
 }
 
@@ -52,17 +57,22 @@ func optionType(f urfave.Flag) string {
 }
 
 // Goal: a configuration file and an environment that were made for an earlier build say the same to this one. Method:
-// every key with its variable and default, and every variable that the sources of the commands name, against the list.
+// every key with its variable and default, and every variable that the sources of the commands name or that the exec connectors
+// pass to a program, against the list.
 func TestSettingsStay(t *testing.T) {
 	var have []string
 	for _, k := range settings {
 		have = append(have, strings.TrimSpace(fmt.Sprintf("key %s %s", k.key, k.value)), "variable "+k.env())
 	}
-	sources, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
+	var sources []string
+	for _, pattern := range []string{"../*.go", "../*/*.go", "../../../cluster/connectors/exec/*.go"} {
+		some, err := filepath.Glob(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sources = append(sources, some...)
 	}
-	variable := regexp.MustCompile(`"(MILLSTREAM_[A-Z_]*[A-Z])"`)
+	variable := regexp.MustCompile(`"(MILLSTREAM_[A-Z0-9_]*[A-Z0-9])["=]`)
 	for _, name := range sources {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
