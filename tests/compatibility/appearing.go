@@ -11,17 +11,20 @@ type appearing struct {
 	named map[types.Object]bool // types of inner packages that a public one has a name for
 	seen  map[types.Type]bool
 	types []string // state.Entry
+	// unstable names promise nothing, so the types in them need not be public.
+	unstable map[types.Object]bool
 }
 
-// Appearing returns the types that appear in what is public of the packages: as a parameter, a result, a field, or in
+// appearingTypes returns the types that appear in what is public of the packages: as a parameter, a result, a field, or in
 // any of those. Each stands once, in order. A type that a public package has an alias for is left out: users know it by
 // that.
-func Appearing(p Public, packages []*types.Package) []string {
-	a := appearing{named: make(map[types.Object]bool), seen: make(map[types.Type]bool)}
+func appearingTypes(p Public, packages []*types.Package, unstable map[types.Object]bool) []string {
+	a := appearing{named: make(map[types.Object]bool), seen: make(map[types.Type]bool), unstable: unstable}
 	var all []types.Object
 	for _, pkg := range packages {
 		all = append(all, p.objects(pkg)...)
 	}
+	all = slices.DeleteFunc(all, func(o types.Object) bool { return unstable[o] })
 	for _, o := range all {
 		if alias, ok := o.Type().(*types.Alias); ok && o == alias.Obj() {
 			if t, ok := types.Unalias(alias).(*types.Named); ok {
@@ -86,7 +89,7 @@ func (a *appearing) visit(t types.Type) {
 
 // member visits a field or a method that users see.
 func (a *appearing) member(o types.Object) {
-	if o.Exported() {
+	if o.Exported() && !a.unstable[origin(o)] {
 		a.visit(o.Type())
 	}
 }

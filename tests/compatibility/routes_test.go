@@ -1,7 +1,10 @@
+//go:build node
+
 package compatibility
 
 import (
 	"encoding/json"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -28,33 +31,46 @@ func TestRoutesStay(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer m.Close()
-	var sources []string
-	for _, dir := range []string{"", "/registry", "/ksql", "/connect"} { // the other routes are in the OpenAPI document
-		some, err := filepath.Glob(root + "/cluster/gateway/http" + dir + "/*.go")
-		if err != nil {
-			t.Fatal(err)
-		}
-		sources = append(sources, some...)
-	}
+	sources := routeSources(t)
 	have := described(t, m.HTTPAddr())
+	// A text such as "/" or "/consumers/{consumer}" is no route of its own, although a route matches it.
+	wildcard := regexp.MustCompile(`\{\w+\}`)
+	shape := func(route string) string { return wildcard.ReplaceAllString(route, "{}") }
+	known := map[string]bool{"GET /": true}
+	for _, route := range have {
+		known[shape(route)] = true
+	}
 	for _, name := range sources {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.HasSuffix(name, "_test.go") {
-			continue
-		}
 		for _, path := range regexp.MustCompile(`"(?:[A-Z]+ )?(/[^" ]*)"`).FindAllStringSubmatch(string(text), -1) {
-			if allowed := methods(t, m.HTTPAddr(), path[1]); allowed != "" {
-				for method := range strings.SplitSeq(allowed, ", ") {
-					have = append(have, method+" "+path[1])
+			for method := range strings.SplitSeq(methods(t, m.HTTPAddr(), path[1]), ", ") {
+				if route := method + " " + path[1]; method != "" && !known[shape(route)] {
+					have = append(have, route)
 				}
 			}
 		}
 	}
 	slices.Sort(have)
 	promise.Keep(t, "testdata/promised_routes.txt", slices.Compact(have))
+}
+
+// routeSources returns the files that may add a route which the OpenAPI document lacks. The console's files are not promised.
+func routeSources(t *testing.T) []string {
+	t.Helper()
+	sources := []string{root + "/cluster/http_routes.go"}
+	check(t, filepath.WalkDir(root+"/cluster/gateway/http", func(file string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() && entry.Name() == "console" {
+			return fs.SkipDir
+		}
+		if strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go") {
+			sources = append(sources, file)
+		}
+		return err
+	}))
+	return sources
 }
 
 // described is the routes of the OpenAPI document, which the member lists itself.

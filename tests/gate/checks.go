@@ -56,8 +56,7 @@ func allChecks(z *sizes) []step {
 		{name: "smoke/stored", tests: []goTest{{packages: "./tests/stored", onlyMarked: true, skip: names("StoredBackup")}}},
 		// Nearly every change reaches package cluster, so its slow tests always run. Those with seeds have suites.
 		{name: "slow/cluster", tests: []goTest{inFakeTime(goTest{onlyMarked: true, skip: "^Test(Chaos|RandomMoves|HostsComeAndGo)$"})}},
-		{name: "api", needs: []string{"commit/" + release1, "commit/" + release2, "apidiff", "api/" + release1, "api/" + release2},
-			run: checkAPI},
+		{name: "api", needs: apiTools(), run: checkAPI},
 		{name: "newcode", needs: []string{"commit/" + release1, "golangci-lint"}, run: lintNewCode},
 
 		onlyFull(raceStep("race", "...")),

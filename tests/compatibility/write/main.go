@@ -20,24 +20,13 @@ func main() {
 }
 
 func write(released, commit string) error {
-	public, err := compatibility.ReadPublic(".")
+	sources, err := compatibility.Programs(released, commit)
 	if err != nil {
 		return err
 	}
-	packages, err := compatibility.Load(released, public.Packages())
-	if err != nil {
-		return err
-	}
-	for i, folder := range public.Packages() {
-		if folder == "proto/api/v1" {
-			continue // generated from the contract, whose list lies beside it
-		}
-		text, err := compatibility.Program(public, packages[i], commit)
-		if err != nil {
-			return fmt.Errorf("write a program for %s: %w", folder, err)
-		}
+	for folder, source := range sources {
 		name := commit + "_" + strings.ReplaceAll(folder, "/", "_") + "_test.go"
-		if err := os.WriteFile(filepath.Join("tests/compatibility/released", name), text, 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join("tests/compatibility/released", name), source, 0o644); err != nil {
 			return err
 		}
 	}
