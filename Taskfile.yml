@@ -19,8 +19,12 @@ tasks:
     cmds: [go build -o bin/millstream ./cmd/millstream]
 
   test:
-    desc: the tests that need only Go
+    desc: the quick tests
     cmds: [go test ./...]
+
+  test:node:
+    desc: those and the tests that start a node; they too need only Go
+    cmds: [go test -tags node ./...]
 
   race:
     desc: the tests under the race detector (needs a C compiler)
