@@ -23,7 +23,7 @@ tasks:
     cmds: [go test ./...]
 
   test:node:
-    desc: those and the tests that start a node; they too need only Go
+    desc: those, the slow ones and the tests that start a node; they too need only Go
     cmds: [go test -tags node ./...]
 
   race:

@@ -52,6 +52,8 @@ func TestHiddenTestsAreFound(t *testing.T) {
 			func find(t testing.TB) { integration.Only(t) }
 			func (Server) Restart(t testing.TB) { find(t) }`),
 		"p/only_test.go": file("", `func TestFirst(t *testing.T) { integration.Only(t) }
+			func TestSlow(t *testing.T) { integration.Slow(t) }
+			func TestSlowLater(t *testing.T) { t.Parallel(); integration.Slow(t) }
 			func TestLater(t *testing.T) { t.Parallel(); integration.Only(t) }
 			func TestSubtest(t *testing.T) { t.Run("a", func(t *testing.T) { integration.Only(t) }) }
 			func TestHelper(t *testing.T) { far.Start(t) }
@@ -68,10 +70,10 @@ func TestHiddenTestsAreFound(t *testing.T) {
 	}{
 		{underRace(goTest{packages: "./..."}), ""},
 		{goTest{packages: "./...", tags: noTags}, "p TestPlain"},
-		{goTest{packages: "./...", tags: nodeTag, onlyAdded: true}, "p TestNode"},
+		{goTest{packages: "./...", tags: nodeTag, onlyAdded: true}, "p TestNode, p TestSlow"},
 		{goTest{packages: "./p", onlyMarked: true}, "p TestFirst"},
 		{goTest{packages: "./p", run: "^Fuzz"}, "p FuzzSuite"},
-		{goTest{packages: "./...", skip: "Table"}, "p TestHelper, p TestLater, p TestMethod, p TestSubtest"},
+		{goTest{packages: "./...", skip: "Table"}, "p TestHelper, p TestLater, p TestMethod, p TestSlowLater, p TestSubtest"},
 		{goTest{packages: "./..."}, "p TestTable"},
 		{goTest{dir: "other", packages: "./..."}, "other/q TestOtherModule"},
 	} {
@@ -112,16 +114,16 @@ func TestNodeStepRunsNothingTwice(t *testing.T) {
 // tree is the tests below a folder.
 type tree struct {
 	tests []testFunc
-	// reachesOnly has what may call integration.Only. Such a test skips, in whole or in part, without the tag integration.
-	reachesOnly map[symbol]bool
+	// These have what may call integration.Only, and integration.Slow. Such a test may skip, in whole or in part, without their tags.
+	reachesOnly, reachesSlow map[symbol]bool
 }
 
 func readTree(t *testing.T, root string) tree {
 	t.Helper()
 	var tests []testFunc
 	graph := useGraph{}
-	mayReachOnly := func(name string) bool { return isTestFile(name) || isForTests(name) }
-	err := parseSources(root, mayReachOnly, func(name string, file *ast.File) error {
+	mayReachMarkers := func(name string) bool { return isTestFile(name) || isForTests(name) }
+	err := parseSources(root, mayReachMarkers, func(name string, file *ast.File) error {
 		graph.add(name, file)
 		if !isTestFile(name) {
 			return nil
@@ -133,7 +135,8 @@ func readTree(t *testing.T, root string) tree {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return tree{tests, graph.reaching(symbol{dir: "tests/integration", name: "Only"})}
+	const markers = "tests/integration"
+	return tree{tests, graph.reaching(symbol{dir: markers, name: "Only"}), graph.reaching(symbol{dir: markers, name: "Slow"})}
 }
 
 func (f testFunc) symbol() symbol { return symbol{dir: f.dir, name: f.name, inTest: true} }
@@ -148,7 +151,8 @@ func (tr tree) notRunBy(steps []step) (names []string) {
 			}
 			for _, f := range run.selection(tr.tests) {
 				test := f.symbol()
-				covered[test] = covered[test] || run.tags == allTags || !tr.reachesOnly[test]
+				maySkip := tr.reachesOnly[test] && run.tags != allTags || tr.reachesSlow[test] && run.tags == noTags
+				covered[test] = covered[test] || !maySkip
 			}
 		}
 	}

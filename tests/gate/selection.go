@@ -21,9 +21,8 @@ func (t goTest) selection(tests []testFunc) (selected []testFunc) {
 	}
 	for _, f := range tests {
 		inPackages := f.module == ownModule && slices.ContainsFunc(folders, func(p string) bool { return inFolder(f.dir, p) })
-		enabled := f.builtWith(t.tags) && (!f.marked || t.tags == allTags)
-		narrowedOut := t.onlyMarked && !f.marked || t.onlyAdded && f.builtWith(noTags)
-		if inPackages && enabled && !narrowedOut && run.MatchString(f.name) && (t.skip == "" || !skip.MatchString(f.name)) {
+		narrowedOut := t.onlyMarked && !f.marked || t.onlyAdded && f.runsWith(noTags)
+		if inPackages && f.runsWith(t.tags) && !narrowedOut && run.MatchString(f.name) && (t.skip == "" || !skip.MatchString(f.name)) {
 			selected = append(selected, f)
 		}
 	}
@@ -54,7 +53,7 @@ func (t goTest) narrow(tests []testFunc) (runs []goTest, err error) {
 	var together []string
 	for _, dir := range slices.Sorted(maps.Keys(wanted)) {
 		isNamesake := func(f testFunc) bool {
-			return f.dir == dir && f.builtWith(t.tags) && anywhere[f.name] && !slices.Contains(wanted[dir], f.name)
+			return f.dir == dir && f.runsWith(t.tags) && anywhere[f.name] && !slices.Contains(wanted[dir], f.name)
 		}
 		if slices.ContainsFunc(tests, isNamesake) {
 			runs = append(runs, of(dir))

@@ -20,9 +20,16 @@ type testFunc struct {
 	module    string // the folder of its go.mod
 	builds    []tags // with which its file is compiled
 	marked    bool   // it begins with integration.Only
+	slow      bool   // it begins with integration.Slow
 }
 
 func (f testFunc) builtWith(t tags) bool { return slices.Contains(f.builds, t) }
+
+// runsWith reports whether the test is compiled with these tags, and gets past its first line.
+func (f testFunc) runsWith(t tags) bool {
+	skips := f.marked && t != allTags || f.slow && t == noTags
+	return f.builtWith(t) && !skips
+}
 
 var (
 	testName = regexp.MustCompile(`^(Test|Fuzz|Example)(\P{Ll}|$)`)
@@ -49,7 +56,7 @@ func testsIn(root, name string, file *ast.File) (tests []testFunc, err error) {
 	}
 	for _, declaration := range file.Decls {
 		if fn, ok := declaration.(*ast.FuncDecl); ok && isTest(fn) {
-			f.name, f.marked = fn.Name.Name, beginsWithOnly(fn)
+			f.name, f.marked, f.slow = fn.Name.Name, beginsWith(fn, "integration.Only"), beginsWith(fn, "integration.Slow")
 			tests = append(tests, f)
 		}
 	}
@@ -86,7 +93,8 @@ func isTest(fn *ast.FuncDecl) bool {
 	return fn.Recv == nil && fn.Body != nil && fn.Name.Name != "TestMain" && testName.MatchString(fn.Name.Name)
 }
 
-func beginsWithOnly(fn *ast.FuncDecl) bool {
+// beginsWith reports whether the first statement of a function calls callee.
+func beginsWith(fn *ast.FuncDecl, callee string) bool {
 	if len(fn.Body.List) == 0 {
 		return false
 	}
@@ -95,5 +103,5 @@ func beginsWithOnly(fn *ast.FuncDecl) bool {
 		return false
 	}
 	call, ok := statement.X.(*ast.CallExpr)
-	return ok && types.ExprString(call.Fun) == "integration.Only"
+	return ok && types.ExprString(call.Fun) == callee
 }

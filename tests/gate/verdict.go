@@ -18,7 +18,7 @@ type goTest struct {
 	packages   string // separated by spaces
 	run, skip  string // the patterns of go test
 	onlyMarked bool   // only the tests that begin with integration.Only
-	onlyAdded  bool   // only the tests that go test ./... does not compile
+	onlyAdded  bool   // only the tests that go test ./... leaves out
 	tags       tags
 	flags      []string // of go test
 	args       []string // of the test binary

@@ -1,8 +1,7 @@
-// Package integration separates the tests of `go test ./...` from those of the suites, which are built with the tag integration.
+// Package integration keeps single tests out of `go test ./...`, where a build tag would take their whole file.
 //
-// A file of tests that start the binary or another server has the tag. A single slow test among fast ones calls Only. Either way a
-// suite in tests/gate runs it; a test there fails if none does. Tests that start a node in their own process have the tag node
-// instead, and need no suite.
+// A test that calls Slow runs with the tag node, which every run of the gate sets. A test that calls Only runs with the tag integration,
+// in a suite of tests/gate; a test there fails if no suite runs it. CONTRIBUTING.md says which test gets which.
 //
 // It is for tests only, and imports nothing of this module.
 package integration

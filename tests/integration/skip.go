@@ -14,6 +14,14 @@ func Only(t testing.TB) {
 	}
 }
 
+// Slow skips the test unless it was built with the tag node or integration. Every run of the gate runs a test that begins with it.
+func Slow(t testing.TB) {
+	t.Helper()
+	if !slowEnabled {
+		t.Skip("it is slow: go test -tags node")
+	}
+}
+
 // A node rejects unknown variables that begin with MILLSTREAM_, and inherits these.
 const (
 	// BinaryVariable names a millstream binary of this checkout. The gate builds one for all suites.

@@ -1,0 +1,5 @@
+//go:build !node && !integration
+
+package integration
+
+const slowEnabled = false
