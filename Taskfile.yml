@@ -32,7 +32,7 @@ tasks:
 
   sim:
     desc: "the replicated log from many seeds in one loop; task sim -- -seed 7 replays one"
-    cmds: ["go test -count=1 -run 'TestSeeds$' ./partition/partitiontest -args {{.CLI_ARGS}}"]
+    cmds: ["go test -count=1 -run 'TestSeeds$' ./partition/partitiontest -args -seeds 200 {{.CLI_ARGS}}"]
 
   chaos:
     desc: "a cluster in fake time, to whose members things happen; task chaos -- -chaos-seed 7 replays one"

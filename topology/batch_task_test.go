@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/batchtest"
 	"github.com/millstream-io/millstream/topology/task"
@@ -85,6 +86,7 @@ func TestBatchOnTasks(t *testing.T) {
 // Goal: crashes lose nothing and count nothing twice. Method: scenarios with crashes at random events, some of which
 // also lose the disk; final tables are what the batch evaluator gets.
 func TestBatchWithCrashes(t *testing.T) {
+	integration.Slow(t)
 	for seed := range *batchSeeds {
 		s := batchtest.Scenarios.Example(seed)
 		got, want := playScenario(t, s, func(d *topologytest.Driver, i int) {
@@ -105,6 +107,7 @@ func TestBatchWithCrashes(t *testing.T) {
 // one crash after each number of events in turn, and snapshots at every record; every window and every left
 // record without a partner must be there.
 func TestFinalResultsOutliveCrashes(t *testing.T) {
+	integration.Slow(t)
 	for _, s := range batchtest.LastingScenarios() {
 		for n := 1; n < 250; n++ {
 			got, want := playScenario(t, s, func(d *topologytest.Driver, i int) {

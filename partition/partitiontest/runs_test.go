@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // keyed is a scripted cluster of a compacted topic, with records of 20 keys in it.
@@ -81,6 +82,7 @@ func (h *host) rows(t *testing.T) (n int) {
 // middle of a run. Method: cut a follower off, write 20 keys 20 times and compact; join it, and hand the
 // leadership on while it catches up.
 func TestFollowerOverRuns(t *testing.T) {
+	integration.Slow(t)
 	for seed, disturb := range []func(c *Cluster, f *host){
 		nil,
 		func(_ *Cluster, f *host) { f.crash() },

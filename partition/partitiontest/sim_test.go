@@ -10,10 +10,12 @@ import (
 	"testing"
 	"testing/cryptotest"
 	"time"
+
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 var (
-	seeds     = flag.Int("seeds", 200, "how many seeds TestSeeds runs")
+	seeds     = flag.Int("seeds", 48, "how many seeds TestSeeds runs")
 	firstSeed = flag.Uint64("first-seed", 1, "the seed that a run of many begins with")
 	seed      = flag.Uint64("seed", 0, "run this one seed only")
 )
@@ -132,6 +134,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 
 // Goal: each checker sees what it is there for. Method: break that very thing, and find it within some seeds.
 func TestCheckersSee(t *testing.T) {
+	integration.Slow(t)
 	for _, c := range []struct {
 		name, property, says string
 		o                    Options

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"testing/cryptotest"
+
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 var txnSeeds = flag.Int("txn-seeds", 12, "how many seeds TestTransactionSeeds runs")
@@ -64,6 +66,7 @@ func TestTransactionsReplay(t *testing.T) {
 
 // Goal: each checker of transactions sees what it is there for. Method: break that very thing, and find it within some seeds.
 func TestTransactionCheckersSee(t *testing.T) {
+	integration.Slow(t)
 	for _, c := range []struct {
 		name, property, says string
 		broken               Break

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine"
 	"github.com/millstream-io/millstream/state/engine/enginetest"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // compactor is a store whose compactions can be cut short.
@@ -154,6 +155,7 @@ func compactAllOf(s compactor, ls []*enginetest.Log) []state.CompactionResult {
 // behind it, and the next start goes on from there without a leftover. Method: stop the machine before each
 // change of the disk in turn.
 func TestCrashWhileCompacting(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	cuts, err := cutCompactions(t, func(m *engine.Memory) compactor { return m })
 	if err != nil {
@@ -305,6 +307,7 @@ func (r *overReader) read(from uint64) {
 // stands for it, whatever is compacted below it. Method: readers that go over a log without end while it
 // grows and is compacted again and again, more of it each time.
 func TestReadersOverCompaction(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	s := openDisk(t, engine.Options{Dir: t.TempDir(), BucketBytes: 128 << 10})
 	l := enginetest.NewLog(1, state.ClassCompact)

@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine"
 	"github.com/millstream-io/millstream/state/engine/enginetest"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 const (
@@ -139,6 +140,7 @@ func rebuild(s state.LogStore, id record.ReplicaID) (*enginetest.Log, error) {
 // process writes and prints what was acknowledged; it is killed at a random moment, several times; after
 // each kill the store has at least that, and every entry of it is whole.
 func TestAcknowledgedEntriesOutliveSIGKILL(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)

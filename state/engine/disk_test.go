@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine"
 	"github.com/millstream-io/millstream/state/engine/enginetest"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // openDisk opens a store and closes it at the end of the test.
@@ -182,6 +183,7 @@ func TestOpenRemovesLeftovers(t *testing.T) {
 
 // Goal: an entry of 64 MB can be stored and read. Method: store one between two small ones, reopen.
 func TestLargeEntry(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	s := openDisk(t, engine.Options{Dir: dir})
@@ -236,6 +238,7 @@ func TestBallast(t *testing.T) {
 // was written. Method: readers check a finished log without end while another one fills bucket after
 // bucket.
 func TestReadersOverRolls(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	s := openDisk(t, engine.Options{Dir: t.TempDir(), BucketBytes: 512 << 10})
 	l, filler := enginetest.NewLog(1, state.ClassLong), enginetest.NewLog(2, state.ClassLong)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // newFrames makes an empty frame file.
@@ -119,6 +120,7 @@ func content(t *testing.T, f *frameFile) []byte {
 // then counts. Method: cut the file at every eighth byte of the group, and take away each of its sectors, to
 // zeros and to what stood there before; control: the file as it is.
 func TestTornLastGroup(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 1))
 	f := newFrames(t)

@@ -8,11 +8,13 @@ import (
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine"
 	"github.com/millstream-io/millstream/state/engine/enginetest"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // Goal: who reads a log that lies in many buckets comes on, however often buckets are taken away meanwhile. Method: read it
 // whole while one seems to go every few milliseconds, less than the whole takes.
 func TestReaderComesOn(t *testing.T) {
+	integration.Slow(t)
 	s := openDisk(t, engine.Options{Dir: t.TempDir(), BucketBytes: 32 << 10})
 	l := enginetest.NewLog(1, state.ClassLong)
 	const buckets = 40

@@ -62,6 +62,7 @@ func sequences(to uint64) (all []uint64) {
 // and five that are not; lose any of the sectors behind the third; look what is left, cut it off, and go on.
 // Control: the same groups without a word of what was not durable.
 func TestLooseGroupsAfterPowerCut(t *testing.T) {
+	integration.Slow(t)
 	rng := rand.New(rand.NewPCG(7, 7))
 	control := 0
 	for round := range 36 {

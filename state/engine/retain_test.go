@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine"
 	"github.com/millstream-io/millstream/state/engine/enginetest"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 var errPowerCut = errors.New("power cut")
@@ -122,6 +123,7 @@ func reclaimUntil(t *testing.T, m *engine.Memory, cut int) (stopped bool) {
 // anything else, whatever is removed and rewritten below them. Method: readers that go over a log without end
 // while it grows and is trimmed and everything that can be given back is.
 func TestReadersOverRemovals(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	s := openDisk(t, engine.Options{Dir: t.TempDir(), BucketBytes: 256 << 10})
 	l, few := enginetest.NewLog(1, state.ClassLong), enginetest.NewLog(2, state.ClassLong)

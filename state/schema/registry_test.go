@@ -10,6 +10,7 @@ import (
 
 	. "github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/schema/avro"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // logged is a registry whose decisions are committed at once.
@@ -204,6 +205,7 @@ func (l *logged) step(g *rand.Rand) string {
 // Goal: compaction changes no answer, no id is given to two schemas, and no reference is left hanging. Method: random steps, also
 // on a registry that is started from the compacted log before each. The control loses the row that keeps the highest id.
 func TestCompactedLog(t *testing.T) {
+	integration.Slow(t)
 	run := func(seed uint64, lost func(Row) bool) error {
 		whole, given := replay(t), map[ID]string{}
 		for step := range uint64(60) {

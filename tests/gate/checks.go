@@ -43,6 +43,7 @@ func allChecks(z *sizes) []step {
 		{name: "python/check", needs: pythonTools, run: checkPython},
 		{name: "test", uses: defaultTools, tests: []goTest{{packages: "./...", tags: noTags}}},
 		{name: "node", uses: defaultTools, tests: []goTest{{packages: "./...", tags: nodeTag, onlyAdded: true}}},
+		{name: "seeds", tests: remainingSeeds()},
 		// With the kills of go test ./..., these are the faults of the real binary in every run.
 		{name: "smoke/failover", tests: []goTest{{packages: "./tests/real", run: "^TestKillMembersOfCluster$", args: []string{"-kills=2"}}}},
 		{name: "smoke/power-cut", needs: diskTools, tests: []goTest{

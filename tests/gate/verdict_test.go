@@ -92,6 +92,7 @@ func (s *sample) expect(t *testing.T, runs map[string]int, texts ...string) {
 // Goal: a failure fails the run and is not retried, also where a second run would pass, and whatever else has timed out.
 // Method: tests that fail in their first run only, each in another way.
 func TestVerdictIsNeverRetried(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	s := newSample(t, `
 func TestLost(t *testing.T) { if runs(t) == 1 { t.Error("acknowledged record 17 is lost") } }
@@ -122,6 +123,7 @@ func TestTalks(t *testing.T) {
 
 // Goal: every other way of not passing fails the run too. Method: one module for each.
 func TestOtherFailures(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		tests string
@@ -165,6 +167,7 @@ func TestDataRaceIsAVerdict(t *testing.T) {
 
 // Goal: a time-out of a set-up is retried and listed, and a listed skip passes. Method: a server that is slow once.
 func TestSetupIsRetried(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	s := newSample(t, `
 func TestSlow(t *testing.T) { n := runs(t); t.Run("a", func(t *testing.T) { if n == 1 { integration.SetupTimedOut(t, "Kafka") } }) }
@@ -179,6 +182,7 @@ func TestMoon(t *testing.T) { t.Run("a", func(t *testing.T) { t.Log("so"); t.Ski
 // Goal: a skip fails unless the list has that test with that reason; offline it is named instead. Method: two skips that are near
 // the list's line.
 func TestUnlistedSkipFails(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	for _, offline := range []bool{false, true} {
 		s := newSample(t, `

@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	batchSeeds = flag.Int("seeds", 3, "how many seeds each construct is run with against the batch evaluator")
+	batchSeeds = flag.Int("seeds", 1, "how many seeds each construct is run with against the batch evaluator")
 	firstSeed  = flag.Int("first-seed", 1, "the seed that a run of many begins with")
 	batchSeed  = flag.Int("seed", 0, "run this seed alone")
 )

@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -300,6 +301,7 @@ func (s *simulation) run(crashes bool) error {
 // answered in random order, with retryable errors, bad and too large records, a missing topic, tight limits,
 // and crashes in half of the seeds.
 func TestRandomAnswers(t *testing.T) {
+	integration.Slow(t)
 	topo := buildTroubled(t)
 	const older = 3327 // an old dead letter joins a young batch: nothing in the others tells
 	for seed := range uint64(301) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -258,6 +259,7 @@ func (p *partitionLog) hasRecordsFrom(at record.Offset) bool {
 // exactly once. Method: random topologies over 1–3 partitions with tight limits; a model says what each sink
 // must hold; half of the seeds crash tasks between any two events.
 func TestAtLeastOnce(t *testing.T) {
+	integration.Slow(t)
 	for seed := range uint64(400) {
 		if err := run(t, seed, seed%2 == 0, false); err != nil {
 			t.Fatalf("seed %d: %v\nreplay: go test ./topology/topologytest -run TestAtLeastOnce", seed, err)

@@ -74,6 +74,7 @@ func opened(t testing.TB, dir string, models map[string]*statetest.Model) error 
 // Goal: a flipped byte in any file of a database that was closed is an error, never other rows and never a panic;
 // wiping mends it. Method: bytes at both ends and at random places of every kind of file.
 func TestBitFlips(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	s := openStates(t, t.TempDir(), noFaults)
 	db, m := openTask(t, s), &statetest.Model{}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine/statedb"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // victimEnv makes the test's own binary the process that is killed; its value is the directory.
@@ -53,6 +54,7 @@ func victim(dir string) error {
 // was acknowledged, and goes on. Method: a child process that replaces all rows, several transactions each time,
 // with rising numbers is killed after some; each life begins on what the one before has left.
 func TestKill(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	self, err := os.Executable()
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine/statedb"
 	"github.com/millstream-io/millstream/state/statetest"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // alone is noFaults with nobody who looks after the databases.
@@ -76,6 +77,7 @@ func TestContractWithoutPeace(t *testing.T) {
 // Goal: a database that nobody uses gives its memory back, not before its time, and is as it was for whoever comes
 // next, also after a kill and after Close. Method: look after it by hand; each kind of call wakes it once.
 func TestRest(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	s := openStates(t, t.TempDir(), alone())
 	db, m := openTask(t, s), &statetest.Model{}
@@ -200,6 +202,7 @@ func TestRestOnFullDisk(t *testing.T) {
 // also where that was interrupted before. Method: many small rows, a copy of the files, and one whose log is cut to
 // what is in it, as a reader leaves it. (Badger ends the process where its memtable is too small.)
 func TestCrashLeavesLargeLog(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	f := alone()
 	s, err := statedb.OpenStates(statedb.Options{Dir: t.TempDir(), MemoryBytes: 256 << 20, Faults: &f})

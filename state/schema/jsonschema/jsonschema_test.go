@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/schema/jsontext"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 func parse(t testing.TB, text string, referenced ...schema.Source) *Schema {
@@ -77,6 +78,7 @@ func TestReferences(t *testing.T) {
 
 // Goal: choices that multiply end in a response. Method: 2^60 ways through a writer.
 func TestBounded(t *testing.T) {
+	integration.Slow(t)
 	writer := parse(t, `{'allOf':[{}`+strings.Repeat(`,{'anyOf':[{'minimum':1},{'minimum':2}]}`, 60)+`]}`)
 	if got := parse(t, `{'minimum':0}`).Misreads(writer); len(got) != 1 || !strings.Contains(got[0], "too many") {
 		t.Error(got)
@@ -184,6 +186,7 @@ func (g grower) schema(depth int) map[string]any {
 // Goal: where no difference is reported, there is none. Method: random schemas, each beside itself and a changed one, and a
 // search among random values by the validator. The control: that search finds a value for many of the pairs with a difference.
 func TestNoDifferenceIsHidden(t *testing.T) {
+	integration.Slow(t)
 	var agreed, shown int
 	for seed := range uint64(3000) {
 		g := grower{rand.New(rand.NewPCG(seed, 0))}

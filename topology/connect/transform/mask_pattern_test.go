@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
@@ -41,6 +42,7 @@ func TestMaskPattern(t *testing.T) {
 
 // Goal: the settings choose what is masked, where and how. Method: a table on one nested value; the hash beside the standard library's.
 func TestMaskPatternSettings(t *testing.T) {
+	integration.Slow(t)
 	mac := hmac.New(sha256.New, []byte("k"))
 	mac.Write([]byte("a@b.c"))
 	hash := fmt.Sprintf("%x", mac.Sum(nil)[:16])

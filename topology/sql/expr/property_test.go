@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -126,6 +127,7 @@ var (
 
 // Goal: whatever binds gives a value of its type without a panic, folded or not. Method: expressions that grow from those that did bind.
 func TestRandomExpressions(t *testing.T) {
+	integration.Slow(t)
 	random, b := rand.New(rand.NewPCG(1, 2)), newBench(t)
 	b.Dialect = syntax.KSQL
 	pool, list, bound := append([]string{}, leaves...), List(nil), 0

@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	seeds     = flag.Uint64("seeds", 400, "how many random queries are rewritten")
+	seeds     = flag.Uint64("seeds", 100, "how many random queries are rewritten")
 	firstSeed = flag.Uint64("first-seed", 0, "the seed of the first")
 )
 

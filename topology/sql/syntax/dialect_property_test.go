@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // asSelect converts a query within the old grammar to the tree that Parse gives it.
@@ -85,6 +87,7 @@ func keywords(t *testing.T) (words []string) {
 // Goal: the dialect KSQL accepts all that Parse does, with equal trees. Method: every keyword in every place of a name, then seeded
 // mixes of keywords, and seeded expressions.
 func TestKSQLAcceptsTheOldGrammar(t *testing.T) {
+	integration.Slow(t)
 	words, r, accepted := keywords(t), rand.New(rand.NewPCG(5, 6)), 0
 	for _, form := range []string{
 		"SELECT # #, a # FROM t", "SELECT f(#) #, #.#, a->#, (#), #.* FROM t", "SELECT a::varchar #, a::time #, INTERVAL '1 day' # FROM t",

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/connect/transform"
@@ -97,6 +98,7 @@ func TestExpressions(t *testing.T) {
 // Goal: no expression takes time or memory without bound, and honest work on a large record is done. Method: ways to make much of
 // little, on a record of a megabyte.
 func TestBudget(t *testing.T) {
+	integration.Slow(t)
 	v := parsed(t, `{"s":"`+strings.Repeat("a", 1<<20)+`","l":[`+strings.Repeat("1,", 20_000)+`1]}`)
 	for _, source := range []string{
 		"reduce(1..60, #acc + #acc, 'a')", "reduce(1..60, [#acc, #acc], 1)", "reduce(1..60, concat(#acc, #acc), [1])", "1..1000000000",
