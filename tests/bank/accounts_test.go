@@ -67,9 +67,10 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func (p program) command() *exec.Cmd {
+// command runs it in a test binary of this package.
+func (p program) command(binary string) *exec.Cmd {
 	text, _ := json.Marshal(p) // it always encodes
-	cmd := exec.Command(os.Args[0])
+	cmd := exec.Command(binary)
 	cmd.Env = append(os.Environ(), programVariable+"="+string(text))
 	return cmd
 }

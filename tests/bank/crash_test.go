@@ -4,6 +4,7 @@ package bank
 
 import (
 	"math/rand/v2"
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -16,7 +17,8 @@ import (
 
 // embedded runs the accounts in each node. One of them runs the handler concurrently, so tasks move between both ways.
 func embedded(c *Cluster, i int) *exec.Cmd {
-	return program{Dir: c.Dirs[i], Kafka: c.Kafka[i], GRPC: c.GRPC[i], Link: c.Link[i], Join: c.Link[:], Concurrent: i == 0}.command()
+	p := program{Dir: c.Dirs[i], Kafka: c.Kafka[i], GRPC: c.GRPC[i], Link: c.Link[i], Join: c.Link[:], Concurrent: i == 0}
+	return p.command(os.Args[0])
 }
 
 func expectNone(t *testing.T, violations []string) {
@@ -56,23 +58,30 @@ func TestJobOnApacheKafka(t *testing.T) {
 // job is two instances with the accounts.
 type job struct {
 	t         *testing.T
+	restarted string // the test binary that a victim comes back as
 	programs  [2]program
 	instances [2]*harness.Server
 	crashes   int
 }
 
 func startJob(t *testing.T, brokers string) *job {
-	j := &job{t: t}
+	return startJobAs(t, brokers, os.Args[0], os.Args[0])
+}
+
+// startJobAs starts both instances from one test binary, and after a crash from another.
+func startJobAs(t *testing.T, brokers, first, restarted string) *job {
+	j := &job{t: t, restarted: restarted}
 	for i := range j.programs {
 		j.programs[i] = program{Dir: t.TempDir(), Kafka: brokers, Concurrent: i == 0}
-		j.instances[i] = harness.LaunchProgram(t, j.programs[i].command())
+		j.instances[i] = harness.LaunchProgram(t, j.programs[i].command(first))
 	}
 	return j
 }
 
 // Crash implements Runner. Every second victim also loses its directory.
-func (j *job) Crash(r *rand.Rand) {
-	i := r.IntN(len(j.instances))
+func (j *job) Crash(r *rand.Rand) { j.restart(r.IntN(len(j.instances))) }
+
+func (j *job) restart(i int) {
 	if !j.instances[i].Running() {
 		j.t.Fatalf("instance %d has ended by itself", i)
 	}
@@ -80,5 +89,5 @@ func (j *job) Crash(r *rand.Rand) {
 	if j.crashes++; j.crashes%2 == 0 {
 		j.programs[i].Dir = j.t.TempDir()
 	}
-	j.instances[i] = harness.LaunchProgram(j.t, j.programs[i].command())
+	j.instances[i] = harness.LaunchProgram(j.t, j.programs[i].command(j.restarted))
 }

@@ -24,12 +24,14 @@ func TestPythonNegativeControl(t *testing.T) {
 }
 
 // Goal: a worker authenticates with a certificate, or with a token that it renews. Method: a secured node, and short-lived tokens.
-func TestPythonCredentials(t *testing.T) {
+func TestPythonCredentials(t *testing.T) { authenticate(t, harness.CurrentPython()) }
+
+func authenticate(t *testing.T, pkg harness.PythonPackage) {
 	keys := harness.NewKeys(t)
 	node := harness.StartServer(t, t.TempDir(), append(keys.Options(), "--security-super-users", "ada")...)
 	renew := func() string { return keys.Write("token", []byte(keys.Token("ada", 10*time.Second)+"\n")) }
 	connects := func(times int, credentials ...string) {
-		cmd := harness.Python(t, "accounts.py", node.GRPC(), "1")
+		cmd := pkg.Command(t, "accounts.py", node.GRPC(), "1")
 		cmd.Env = slices.Concat(cmd.Env, credentials, []string{"MILLSTREAM_TLS_CA=" + keys.CA})
 		worker := harness.LaunchProgram(t, cmd)
 		harness.Await(t, 2*time.Minute, func() bool {
@@ -48,30 +50,37 @@ func TestPythonCredentials(t *testing.T) {
 type workers struct {
 	t         *testing.T
 	cluster   *Cluster
+	restarted harness.PythonPackage // that a victim comes back with
 	processes [2]*harness.Server
 }
 
 func startWorkers(t *testing.T, c *Cluster) Runner {
-	w := &workers{t: t, cluster: c}
+	return startWorkersWith(t, c, harness.CurrentPython(), harness.CurrentPython())
+}
+
+// startWorkersWith starts both workers with one package, and after a crash with another.
+func startWorkersWith(t *testing.T, c *Cluster, first, restarted harness.PythonPackage) *workers {
+	w := &workers{t: t, cluster: c, restarted: restarted}
 	for i := range w.processes {
-		w.start(i)
+		w.start(i, first)
 	}
 	return w
 }
 
-func (w *workers) start(i int) {
+func (w *workers) start(i int, pkg harness.PythonPackage) {
 	addresses := strings.Join(slices.Concat(w.cluster.GRPC[i:], w.cluster.GRPC[:i]), ",")
-	w.processes[i] = harness.LaunchProgram(w.t, harness.Python(w.t, "accounts.py", addresses, []string{"1", "4"}[i]))
+	w.processes[i] = harness.LaunchProgram(w.t, pkg.Command(w.t, "accounts.py", addresses, []string{"1", "4"}[i]))
 }
 
 // Crash implements Runner.
-func (w *workers) Crash(r *rand.Rand) {
+func (w *workers) Crash(r *rand.Rand) { w.restart(r.IntN(len(w.processes))) }
+
+func (w *workers) restart(victim int) {
 	for i, process := range w.processes {
 		if !process.Running() {
 			w.t.Fatalf("worker %d has ended by itself", i)
 		}
 	}
-	i := r.IntN(len(w.processes))
-	w.processes[i].Kill()
-	w.start(i)
+	w.processes[victim].Kill()
+	w.start(victim, w.restarted)
 }

@@ -41,6 +41,7 @@ func allChecks(z *sizes) []step {
 		}},
 		{name: "gen", needs: []string{"modules/proto/gen"}, run: checkGenerated},
 		{name: "python/check", needs: pythonTools, run: checkPython},
+		pythonNamesCheck(),
 		{name: "test", uses: defaultTools, tests: []goTest{{packages: "./...", tags: noTags}}},
 		{name: "node", uses: defaultTools, tests: []goTest{{packages: "./...", tags: nodeTag, onlyAdded: true}}},
 		{name: "seeds", tests: remainingSeeds()},
@@ -55,6 +56,7 @@ func allChecks(z *sizes) []step {
 			inFakeTime(goTest{run: "^TestChaos$", args: []string{"-chaos-seeds=6", "-first-seed=" + seed}}),
 		}},
 		{name: "smoke/stored", tests: []goTest{{packages: "./tests/stored", onlyMarked: true, skip: names("StoredBackup")}}},
+		releasedClientsCheck(),
 		// Nearly every change reaches package cluster, so its slow tests always run. Those with seeds have suites.
 		{name: "slow/cluster", tests: []goTest{inFakeTime(goTest{onlyMarked: true, skip: "^Test(Chaos|RandomMoves|HostsComeAndGo)$"})}},
 		{name: "api", needs: apiTools(), run: checkAPI},

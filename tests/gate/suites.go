@@ -49,7 +49,7 @@ func names(words ...string) string { return "^Test(" + strings.Join(words, "|") 
 // allSuites has every test that go test ./... leaves out, and the simulations with more seeds.
 func allSuites(z *sizes) []step {
 	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), protocolSuites(z), groupSuites(), actorCallSuites(z),
-		connectorSuites(z), programSuites(z), browserSuites(), pythonSuites(z))
+		connectorSuites(z), programSuites(z), browserSuites(), pythonSuites(z), releasedClientSuites(z))
 }
 
 // inFakeTime runs tests of whole clusters in one process. No power is cut there, and their many fsyncs take most of the time on some
@@ -231,7 +231,7 @@ func actorCallSuites(z *sizes) []step {
 			goTest{packages: "./tests/calls"}, goTest{packages: "./tests/security", run: names("ActorCalls")}),
 		suite("actors/operations", 20, folders+tasks+"tests/actorops", nil, goTest{packages: "./tests/actorops"}),
 		suite("actors/workers", 45, folders+"cluster/workerapps/... cluster/internal/reconcile tests/workers/...", nil,
-			goTest{packages: "./tests/workers", flags: []string{"-parallel=4"}}),
+			goTest{packages: "./tests/workers", skip: names("Released", "PublicNames"), flags: []string{"-parallel=4"}}),
 		suite("actors/bank-nodes", 50, folders+tasks+"tests/bank", nil, bank("Nodes|Checker")),
 		suite("actors/bank-jobs", 90, folders+tasks+"tests/bank", java, bank("JobOn")),
 	}
@@ -352,7 +352,7 @@ func connectorSuites(z *sizes) (suites []step) {
 			append([]string{"postgres-newest", "mysql-server"}, databases...),
 			goTest{packages: "./tests/connect", run: names("Copies", "RandomCopy"),
 				args: []string{fmt.Sprint("-seed=", z.seed), "-steps=" + z.count("COPY_STEPS", 300, 5000)}}),
-		suite("connectors/upgrade", 120, copying, append([]string{"commit/" + release2}, databases...),
+		suite("connectors/upgrade", 180, copying, append([]string{"commit/" + release2, "commit/" + release3}, databases...),
 			goTest{packages: "./tests/connect", run: names("StoredBy")}))
 }
 
@@ -370,11 +370,9 @@ func programSuites(z *sizes) []step {
 	}
 	return []step{
 		suite("jobs/programs", 140, tasks+"tests/jobs/...", slices.Concat(java, python),
-			jobs("", "^Test(MemberIsLost|Application.*|JobsOfTheLastRelease)$")),
+			jobs("", "^Test(MemberIsLost|Application.*|Released.*)$")),
 		suite("jobs/applications", 90, tasks+"cluster/jobs cluster/observe/... tests/jobs/...",
 			slices.Concat(java, []string{"clients/tools/4.4.0", "promtool"}), jobs("^TestApplication", "")),
-		suite("jobs/last-release", 60, "cluster/host/... cluster/jobs cluster/observe/jobreport", []string{"commit/" + release2},
-			jobs(names("JobsOfTheLastRelease"), "")),
 		suite("jobs/kafka", 30, "cluster/host/... cmd/millstream/load", java, goTest{packages: "./cluster/host/kafka ./cmd/millstream/load"}),
 		onlyFull(suite("jobs/lost-nodes", 0, "", nil, jobs(names("MemberIsLost"), "", "-lose-members"))),
 		suite("release/deploy", 20, "cmd/millstream/deploy/... cluster/observe/...",

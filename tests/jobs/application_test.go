@@ -28,7 +28,10 @@ import (
 // command line, gRPC, HTTP, the live feed and a trace through each node.
 func TestApplicationOnEveryNode(t *testing.T) {
 	takesLong(t)
-	f := newFleet(t)
+	onEveryNode(t, newFleet(t))
+}
+
+func onEveryNode(t *testing.T, f *fleet) {
 	two := []job{f.launch(), f.launch()}
 	f.writeAll()
 	for node, grpc := range f.nodes.GRPC {
@@ -82,7 +85,10 @@ func (f *fleet) medianQuery(node int) time.Duration {
 // while an instance joins, one is killed and restarted, the coordinator is killed, and those that got the commands leave.
 func TestApplicationStaysPaused(t *testing.T) {
 	takesLong(t)
-	f := newFleet(t)
+	staysPaused(t, newFleet(t))
+}
+
+func staysPaused(t *testing.T, f *fleet) {
 	first, second := f.launch(), f.launch()
 	f.writeAll()
 	f.awaitSettled(0, app.Running, 2)
@@ -135,7 +141,10 @@ func (f *fleet) awaitDeadLetters(want ...string) {
 // can be removed. Method: a bad record ends two processes, a panic crashes a task, and then the process is killed.
 func TestApplicationFails(t *testing.T) {
 	takesLong(t)
-	f := newFleet(t)
+	fails(t, newFleet(t))
+}
+
+func fails(t *testing.T, f *fleet) {
 	two := []job{f.launch(), f.launch()}
 	f.writeAll()
 	f.awaitSettled(0, app.Running, 2)
@@ -210,35 +219,5 @@ func TestApplicationMetrics(t *testing.T) {
 		if strings.Contains(j.Log(), "does not list") {
 			t.Error("the job complains about its broker")
 		}
-	})
-}
-
-// Goal: a job of release 0.2.0 works against this server, also in one group with a new instance, and a new job against a server of
-// 0.2.0. Method: both are built from the history, and the results are verified as in every other run.
-func TestJobsOfTheLastRelease(t *testing.T) {
-	takesLong(t)
-	const release = "4b05a995"
-	t.Run("old job", func(t *testing.T) {
-		server := harness.StartServer(t, t.TempDir())
-		r := newRun(t, server.Kafka(), true)
-		old := r.startProgram(harness.EarlierProgram(t, release, "./tests/jobs/job"), t.TempDir())
-		stop := r.feed()
-		r.awaitProgress()
-		eventually(t, func() error {
-			return contains(request(r.ctx, "GET", server.HTTP()+"/metrics/cluster", ""), "millstream_job_tasks{")
-		})
-		current := r.start(t.TempDir())
-		r.awaitShared(old, current)
-		old.stop()
-		awaitApp(t, dial(t, server.GRPC()), r.app, func(d app.Description) bool { return d.State == app.Running })
-		r.finish(stop, current, r.start(old.dir))
-	})
-	t.Run("old server", func(t *testing.T) {
-		const anyPort = "127.0.0.1:0"
-		server, err := harness.TryProgram(t, exec.Command(harness.EarlierBinary(t, release), "server", "--data", t.TempDir(),
-			"--kafka-listen", anyPort, "--grpc-listen", anyPort, "--nats-listen", anyPort, "--http-listen", anyPort))
-		ok(t, err)
-		r := newRun(t, server.Kafka(), true)
-		r.finish(r.feed(), r.start(t.TempDir()), r.start(t.TempDir()))
 	})
 }

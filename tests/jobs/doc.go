@@ -4,7 +4,8 @@
 //	feed → server ← job, job (kill -9, SIGSTOP) … stop → their rows on disk, the topics read by franz-go → verify
 //
 // The program is tests/jobs/job, its topology tests/jobs/tally. Random topologies run in the test's own process.
-// The tests named TestApplication… manage jobs through a cluster, and ask why applications are slow.
+// The tests named TestApplication… manage jobs through a cluster, and ask why applications are slow. Those named TestReleased…
+// build the program from the commit of each release.
 //
 // Without $FOREIGN_CLIENTS `go test -tags integration` runs only the quick tests, and only on Millstream. To run everything:
 //

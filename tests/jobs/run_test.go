@@ -36,6 +36,8 @@ type run struct {
 	topo   *topology.Topology
 	inputs []string // the topics that its tasks read
 
+	program string // that start runs; empty: tests/jobs/job of this checkout
+
 	begin time.Time // of event time
 	sent  int64     // how many orders of each customer have been acknowledged
 }
@@ -162,6 +164,9 @@ type job struct {
 // start runs the program, and does not wait. Its log is shown if the test fails.
 func (r *run) start(dir string, options ...string) job {
 	r.t.Helper()
+	if r.program != "" {
+		return r.startProgram(r.program, dir, options...)
+	}
 	path, err := jobProgram()
 	ok(r.t, err)
 	return r.startProgram(path, dir, options...)

@@ -156,8 +156,8 @@ func (w world) counts(name, want string) {
 	}, "["+want+"]")
 }
 
-// read returns the first n committed records of a topic as "key=value", sorted.
-func (w world) read(topic string, n int) (records []string) {
+// records returns the first n committed records of a topic, or more.
+func (w world) records(topic string, n int) (records []client.Record) {
 	w.Helper()
 	c := w.client.Consumer(client.ReadCommitted)
 	defer c.Close()
@@ -166,8 +166,17 @@ func (w world) read(topic string, n int) (records []string) {
 		polled, err := c.Poll(w.ctx)
 		w.ok(err)
 		for _, r := range polled {
-			records = append(records, fmt.Sprintf("%s=%s", r.Key, r.Value))
+			records = append(records, r.Clone())
 		}
+	}
+	return records
+}
+
+// read returns those records as "key=value", sorted.
+func (w world) read(topic string, n int) (records []string) {
+	w.Helper()
+	for _, r := range w.records(topic, n) {
+		records = append(records, fmt.Sprintf("%s=%s", r.Key, r.Value))
 	}
 	slices.Sort(records)
 	return records
