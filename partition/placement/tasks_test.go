@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // troupe is hosts that do at once what plans ask of them.
@@ -104,6 +105,7 @@ func (w *troupe) settle() map[record.MemberID]int {
 // Goal: whoever comes and goes, plans come to rest with every task placed, balanced by workers and with its standbys, and a
 // newcomer costs no more moves than it gets tasks. Method: random hosts in random racks, some of which die amid moves.
 func TestPlansSettle(t *testing.T) {
+	integration.Slow(t)
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		w, standbys := newTroupe(t, 5, logged(1+rng.IntN(20)), Sub{Tasks: rng.IntN(20)}), 1+rng.IntN(2)

@@ -106,7 +106,7 @@ func TestNodeStepRunsNothingTwice(t *testing.T) {
 	for _, run := range runs {
 		got = append(got, run.packages+" "+run.run)
 	}
-	if want := []string{"./b ^(TestB)$", "./a ./c ^(TestSame|TestC)$"}; err != nil || !slices.Equal(got, want) {
+	if want := []string{"./a ./c ^(TestSame|TestC)$", "./b ^(TestB)$"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("runs %q, %v; want %q", got, err, want)
 	}
 }

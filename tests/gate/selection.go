@@ -30,39 +30,34 @@ func (t goTest) selection(tests []testFunc) (selected []testFunc) {
 }
 
 // narrow turns a run with onlyMarked or onlyAdded into runs that name their packages and tests. A pattern of -run holds for all
-// packages of a run, so a package gets a run of its own if the pattern would match one of its other tests.
+// packages of a run, so two packages share a run only if no test that is wanted in one has an unwanted namesake in the other.
 func (t goTest) narrow(tests []testFunc) (runs []goTest, err error) {
-	wanted := map[string][]string{} // the names of tests, by folder
-	anywhere := map[string]bool{}
+	wanted, unwanted := map[string][]string{}, map[string][]string{} // the names of tests, by folder
 	for _, f := range t.selection(tests) {
 		wanted[f.dir] = append(wanted[f.dir], f.name)
-		anywhere[f.name] = true
 	}
 	if len(wanted) == 0 {
 		return nil, fmt.Errorf("%s has no test that go test ./... leaves to this step", t.packages)
 	}
-	of := func(dirs ...string) goTest {
-		var names []string
-		for _, dir := range dirs {
-			names = append(names, wanted[dir]...)
-		}
-		run := t
-		run.packages, run.run = "./"+strings.Join(dirs, " ./"), "^("+strings.Join(names, "|")+")$"
-		return run
-	}
-	var together []string
-	for _, dir := range slices.Sorted(maps.Keys(wanted)) {
-		isNamesake := func(f testFunc) bool {
-			return f.dir == dir && f.runsWith(t.tags) && anywhere[f.name] && !slices.Contains(wanted[dir], f.name)
-		}
-		if slices.ContainsFunc(tests, isNamesake) {
-			runs = append(runs, of(dir))
-		} else {
-			together = append(together, dir)
+	for _, f := range tests {
+		if f.runsWith(t.tags) && !slices.Contains(wanted[f.dir], f.name) {
+			unwanted[f.dir] = append(unwanted[f.dir], f.name)
 		}
 	}
-	if len(together) > 0 {
-		runs = append(runs, of(together...))
+	matchesIn := func(from, in string) bool {
+		return slices.ContainsFunc(wanted[from], func(name string) bool { return slices.Contains(unwanted[in], name) })
+	}
+	for left := slices.Sorted(maps.Keys(wanted)); len(left) > 0; {
+		var together, later, names []string
+		for _, dir := range left {
+			if slices.ContainsFunc(together, func(other string) bool { return matchesIn(dir, other) || matchesIn(other, dir) }) {
+				later = append(later, dir)
+			} else {
+				together, names = append(together, dir), append(names, wanted[dir]...)
+			}
+		}
+		t.packages, t.run = "./"+strings.Join(together, " ./"), "^("+strings.Join(names, "|")+")$"
+		runs, left = append(runs, t), later
 	}
 	return runs, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 func part(p int) record.Partition  { return record.Partition(p) }
@@ -211,6 +212,7 @@ func simulate(seed uint64, f faults) *checker {
 // positions only grow, nobody waits for ever, the silent are expelled, and a group that is left in peace is
 // whole. Method: random worlds, each from its seed.
 func TestSimulation(t *testing.T) {
+	integration.Slow(t)
 	seeds, generations, moved := uint64(100), int32(0), int64(0)
 	if testing.Short() {
 		seeds = 20
