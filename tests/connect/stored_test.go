@@ -12,11 +12,12 @@ import (
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
-// Goal: connectors that release 0.2.0 has stored continue from their offsets, and that release can continue from those of this
-// one.
+// Goal: connectors that a release has stored continue from their offsets, and that release can continue from those of this build.
 // Method: the release copies tables and a compacted topic, and is killed; this build takes its directory, and hands it back.
-func TestStoredByRelease(t *testing.T) {
-	release := harness.EarlierProgram(t, "4b05a995", "./cmd/millstream-full")
+func TestStoredByRelease(t *testing.T) { harness.SinceRelease(t, "0.2.0", storedBy) }
+
+func storedBy(t *testing.T, r harness.Release) {
+	release := harness.EarlierProgram(t, r.Commit, "./cmd/millstream-full")
 	w := newWorldOf(t, release)
 	var pipelines []*pipeline
 	for _, s := range onBoth {
@@ -31,6 +32,11 @@ func TestStoredByRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	appending := settings{"name": "latest", "connector.class": "sql-sink", "connection.url": db.URL(), "topics": "latest"}
+	// Only a sink that 0.2.0 has stored may append a compacted topic without saying so, and gets a warning for it.
+	legacy := r.Version == "0.2.0"
+	if !legacy {
+		appending["insert.mode"] = "insert"
+	}
 	w.create(t, appending)
 	session := db.Session(t)
 	for i, binary := range []string{release, harness.Binary(t), release, harness.Binary(t)} {
@@ -50,7 +56,7 @@ func TestStoredByRelease(t *testing.T) {
 			if n := w.count(p.to.Name + "." + p.space + ".t"); n != 3+i {
 				t.Errorf("%s has %d records behind build %d", p.name, n, i)
 			}
-			if binary != release { // it has stored what the release does not know
+			if binary != release || !legacy { // it has stored what 0.2.0 does not know
 				await(t, func() bool {
 					_, offsets := w.call("GET", "/connectors/"+p.source["name"]+"/offsets", nil)
 					return strings.Contains(string(offsets), `"table//`)
@@ -58,7 +64,9 @@ func TestStoredByRelease(t *testing.T) {
 			}
 		}
 	}
-	await(t, func() bool { return strings.Contains(fmt.Sprint(w.trouble(appending)), "a new row for each change") }, "the warning")
+	if legacy {
+		await(t, func() bool { return strings.Contains(fmt.Sprint(w.trouble(appending)), "a new row for each change") }, "the warning")
+	}
 	for _, p := range pipelines {
 		p.from.Exec(t, "ALTER TABLE t ADD n int DEFAULT 1")
 		p.awaitTrouble("added with a default")
