@@ -32,7 +32,7 @@ func releasedClientSuites(z *sizes) []step {
 	return []step{
 		suite("released/workers", 90, workers+"tests/workers", releasedPython,
 			goTest{packages: "./tests/workers", run: names("Released"), flags: []string{"-parallel=4"}}),
-		suite("released/bank-workers", 70, workers+"tests/bank", releasedPython, bank("ReleasedWorkers")),
+		suite("released/bank-workers", 90, workers+"tests/bank", releasedPython, bank("ReleasedWorkers")),
 		suite("released/jobs", 150, jobs+"tests/jobs/...", []string{"commit/" + release2, "commit/" + release3},
 			goTest{packages: "./tests/jobs", run: names("Released"), args: []string{"-long"}}),
 		suite("released/bank-jobs", 90, actors+jobs+"tests/bank", []string{"commit/" + release3}, bank("ReleasedJob")),

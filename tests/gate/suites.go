@@ -352,7 +352,7 @@ func connectorSuites(z *sizes) (suites []step) {
 			append([]string{"postgres-newest", "mysql-server"}, databases...),
 			goTest{packages: "./tests/connect", run: names("Copies", "RandomCopy"),
 				args: []string{fmt.Sprint("-seed=", z.seed), "-steps=" + z.count("COPY_STEPS", 300, 5000)}}),
-		suite("connectors/upgrade", 180, copying, append([]string{"commit/" + release2, "commit/" + release3}, databases...),
+		suite("connectors/upgrade", 120, copying, append([]string{"commit/" + release2, "commit/" + release3}, databases...),
 			goTest{packages: "./tests/connect", run: names("StoredBy")}))
 }
 
