@@ -20,7 +20,7 @@ func (l local) ClusterState(ctx context.Context) (client.ClusterState, error) {
 	}
 	s := client.ClusterState{
 		ID: o.ID, Member: o.Self, Controller: o.Controller, Partitions: o.Partitions, TroubledTotal: o.InTrouble,
-		ControllerErr: o.Err, Degraded: l.m.sampler.Degraded(ctx),
+		ControllerErr: o.Err, Degraded: l.m.sampler.Degraded(ctx), UpgradeHeldAt: o.Upgrade.HeldAt, UpgradeWaiting: o.Upgrade.Waiting,
 	}
 	for i, m := range o.Members {
 		is := o.States[i]
@@ -28,6 +28,7 @@ func (l local) ClusterState(ctx context.Context) (client.ClusterState, error) {
 			ID: m.ID, Kafka: m.Address, GRPC: m.GRPC, Link: m.Link, Rack: m.Rack, Away: m.Away, Silent: is.Silent,
 			FreeBytes: is.FreeBytes, ClockAhead: is.Ahead, Leads: is.Leads, Replicas: is.Replicas, State: m.State.String(),
 			Presence: health.Presence(o, i), Votes: is.Votes, Tasks: is.Tasks, Needed: strings.Join(health.Needed(o, m.ID), "; "),
+			Format: broker.FormatOf(m),
 		})
 	}
 	for _, c := range health.Judge(o) {

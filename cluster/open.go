@@ -189,6 +189,9 @@ func (m *Member) register(ctx context.Context, address string) error {
 	}); err != nil {
 		return fmt.Errorf("name the cluster: %w", err)
 	}
+	if err := m.storeRequestedHold(ctx); err != nil {
+		return err
+	}
 	if err := m.patiently(ctx, func() error {
 		return m.askController(ctx, func(d time.Time) any {
 			return m.registration(address, d)
@@ -462,6 +465,7 @@ func (m *Member) publish(now *placement.Table) {
 	if old == now || now.Version < old.Version { // a new life of the replica reads its log again
 		return
 	}
+	now = m.file.WithRequestedHold(now)
 	m.table.Store(now)
 	warnOfIdleIntervals(m.config.Logger, old, now)
 	m.peers.follow(old, now)

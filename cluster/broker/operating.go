@@ -21,6 +21,8 @@ type Operating interface {
 	DescribeBalancer(who Who, deadline time.Time, done func(BalancerStatus))
 	// AlterBalancer changes the settings of the balancer, and unpins topics.
 	AlterBalancer(who Who, c BalancerChange, deadline time.Time, done func(error))
+	// AlterUpgrade holds an upgrade open, or ends the hold. Repeating a step changes nothing.
+	AlterUpgrade(who Who, step UpgradeStep, deadline time.Time, done func(error))
 	// Reassign assigns partitions to nodes and pins them there, or cancels their moves. Results are in the order of r.
 	Reassign(who Who, r []Reassignment, deadline time.Time, done func([]error))
 	// ElectLeaders runs a preferred leader election, and waits until the preferred replicas lead. Results are in the order of p.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors/controller"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -28,6 +29,7 @@ type Overview struct {
 	OneRack   Topics             // topics with a partition's majority in one of several racks
 	Cut       [2]record.MemberID // two nodes that cannot reach each other; zero for none
 	Balancer  placement.Balancer
+	Upgrade   Upgrade
 	Earlier   bool // from a node of release 0.2.0, which fills few of these fields
 
 	Stalled, Blocked           []Move // the first moves that make no progress, and the first that cannot start
@@ -152,7 +154,7 @@ func (b *Broker) overview(who Who, heard controller.MembersListed, err error, pr
 	t := b.Table()
 	s := &overviewBuilder{t: t, nodes: placement.Nodes{}, states: map[record.MemberID]*MemberState{}, Overview: Overview{
 		Cluster: Cluster{ID: t.ClusterID, Self: b.c.Self, Controller: b.controller(), Members: t.MembersByID()}, Err: err,
-		Balancer: t.Balancer, StalledTotal: heard.StalledTotal, BlockedTotal: heard.BlockedTotal,
+		Balancer: t.Balancer, Upgrade: meta.UpgradeOf(t), StalledTotal: heard.StalledTotal, BlockedTotal: heard.BlockedTotal,
 		Stalled: movesOf(t, heard.Stalled), Blocked: blockedOf(t, heard.Blocked),
 	}}
 	if heard.Voters == nil { // a single node, or a controller of release 0.2.0

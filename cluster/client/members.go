@@ -41,6 +41,9 @@ type ClusterState struct {
 	ControllerErr error
 	Degraded      []app.DegradedEntry // by kind and name
 	Checks        []HealthCheck       // the checks of `millstream cluster health`; none from a node of release 0.2.0
+
+	UpgradeHeldAt  string   // the format at which an upgrade is held open, as in MemberState; empty without a hold
+	UpgradeWaiting []string // the features that wait for the end of an upgrade
 }
 
 // HealthCheck is one finding about the cluster, with its remedy. Level is 0 (well), 1 (everything works, but fewer failures are
@@ -72,6 +75,10 @@ type MemberState struct {
 	Votes    bool   // it is a voter of the metadata log
 	Tasks    int
 	Needed   string // why it must not be stopped now; empty if everything stays writable without it
+
+	// Format is the newest format that its build knows: a release such as "0.3.0", or else like "format 19". Nodes up to 0.3.0 do not
+	// report it.
+	Format string
 }
 
 // PartitionState describes a partition that has no leader (0), has replicas that are out of sync, or is being reassigned.

@@ -45,6 +45,7 @@ func Judge(o broker.Overview) []Check {
 	j.partitions()
 	j.placement()
 	j.moves()
+	j.upgrade()
 	j.reserve()
 	return j.checks
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/protobuf/proto"
 
@@ -45,7 +46,8 @@ type Neighbour struct {
 // data directory. It is safe for concurrent use. A method that changes it returns when the change is durable; after an error it
 // is unchanged.
 type Directory struct {
-	path string
+	path          string
+	requestedHold atomic.Uint32 // see RequestedHold
 
 	mu   sync.Mutex
 	file *diskv1.MemberFile // never changed, but replaced
@@ -86,7 +88,11 @@ func open(path string, toRecover bool) (*Directory, error) {
 	for file.Directory == 0 {
 		file.Directory = random()
 	}
-	return &Directory{path: path, file: file}, nil
+	d := &Directory{path: path, file: file}
+	if err := d.readHoldRequest(); err != nil {
+		return nil, err
+	}
+	return d, nil
 }
 
 // Begin increments the start count and draws a random incarnation id. Of two processes with one node id, or two copies of a
@@ -222,6 +228,7 @@ func (d *Directory) change(how func(*diskv1.MemberFile) (write bool)) error {
 	defer d.mu.Unlock()
 	next := proto.Clone(d.file).(*diskv1.MemberFile)
 	if how(next) {
+		d.noteBuild(next)
 		if err := writeFile(d.path, next); err != nil {
 			return err
 		}

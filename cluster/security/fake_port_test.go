@@ -248,6 +248,10 @@ func (b *behind) DescribeBalancer(_ who, _ when, done func(broker.BalancerStatus
 	})
 }
 
+func (b *behind) AlterUpgrade(_ who, _ broker.UpgradeStep, _ when, done func(error)) {
+	done(b.do("AlterUpgrade", nil))
+}
+
 func (b *behind) AlterBalancer(_ who, _ broker.BalancerChange, _ when, done func(error)) {
 	done(b.do("AlterBalancer", nil))
 }

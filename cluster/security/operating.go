@@ -57,6 +57,16 @@ func (g *Guard) AlterBalancer(who broker.Who, c broker.BalancerChange, deadline 
 	g.port.AlterBalancer(who, c, deadline, a.auditing(change{"alter balancer", "cluster", access.ClusterName, detail}, done))
 }
 
+// AlterUpgrade needs Alter on the cluster.
+func (g *Guard) AlterUpgrade(who broker.Who, step broker.UpgradeStep, deadline time.Time, done func(error)) {
+	a := g.authorization(who)
+	if err := a.need(access.Alter, theCluster); err != nil {
+		done(err)
+		return
+	}
+	g.port.AlterUpgrade(who, step, deadline, a.auditing(change{"alter upgrade", "cluster", access.ClusterName, string(step)}, done))
+}
+
 // Reassign needs Alter on the cluster, as in Kafka.
 func (g *Guard) Reassign(who broker.Who, r []broker.Reassignment, deadline time.Time, done func([]error)) {
 	a := g.authorization(who)

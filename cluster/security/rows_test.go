@@ -275,6 +275,7 @@ var clusterRows = []row{
 	{method: "ChangeMember to try", args: args(broker.MemberChange{DryRun: true}), least: least(onCluster(alter)), traits: filters},
 	{method: "DescribeBalancer", least: least(onCluster(describe)), traits: filters},
 	{method: "AlterBalancer", args: args(broker.BalancerChange{}), least: least(onCluster(alter)), traits: changes},
+	{method: "AlterUpgrade", args: args(broker.HoldUpgrade), least: least(onCluster(alter)), traits: changes},
 	{method: "Reassign", args: args(one(broker.Reassignment{Topic: "orders"})), least: least(onCluster(alter)), traits: changes},
 	{method: "ElectLeaders", args: args(one(orders0)), least: least(onCluster(alter)), traits: changes},
 	{method: "RecoverPartition", args: args(orders0, true), least: least(onCluster(alter), onOrders(access.Delete)), traits: changes},

@@ -23,6 +23,7 @@ type Table struct {
 	Access       *permit.Table     // users, rules and quotas; nil where there are none
 
 	Definitions map[string][]definition.Definition // by kind, ascending by name
+	HeldAt      uint32                             // an upgrade is held open, and no newer format may be written; 0: no hold
 
 	Removed  map[record.MemberID]*Member // no longer in Members; their ids and data directories never come back
 	Balancer Balancer

@@ -155,6 +155,9 @@ var rpcTable = []rpcRow{
 	{method: "Operations/AlterBalancer", request: `{"mode":"on"}`, needs: "alter cluster", fails: fault.InvalidRequest},
 	{method: "Operations/RecoverPartition", request: `{"topic":"t@"}`, needs: "alter cluster, delete topic t@", fails: fault.InvalidRequest},
 
+	{method: "Upgrades/HoldUpgrade", needs: "alter cluster"},
+	{method: "Upgrades/FinishUpgrade", needs: "alter cluster"},
+
 	{method: "Actors/ListActorTypes", needs: "describe topic v@-", lists: true},
 	{method: "Actors/CallActor", request: rpcActor + `,"message":"e30="}`, needs: "write topic v@-calls.counter"},
 	{method: "Actors/SendToActor", request: rpcActor + `,"message":"e30="}`, needs: "write topic v@-calls.counter"},

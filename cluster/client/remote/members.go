@@ -29,6 +29,7 @@ func (t *transport) ClusterState(ctx context.Context) (client.ClusterState, erro
 		Degraded: degradedEntries(a.Degraded), Checks: convert(a.Checks, func(c *apiv1.HealthCheck) client.HealthCheck {
 			return client.HealthCheck{Name: c.Name, Level: int(c.Level), Says: c.Says, Remedy: c.Remedy}
 		}),
+		UpgradeHeldAt: a.UpgradeHeldAt, UpgradeWaiting: a.UpgradeWaiting,
 	}, nil
 }
 
@@ -48,7 +49,7 @@ func memberState(m *apiv1.MemberState) client.MemberState {
 		ID: record.MemberID(m.MemberId), Kafka: m.KafkaAddress, GRPC: m.GrpcAddress, Link: m.LinkAddress, Rack: m.Rack,
 		Away: m.Away, Silent: silent, FreeBytes: m.FreeBytes, ClockAhead: time.Duration(m.ClockAheadMs) * time.Millisecond,
 		Leads: int(m.Leads), Replicas: int(m.Replicas), State: m.State, Presence: m.Presence, Votes: m.Votes, Tasks: int(m.Tasks),
-		Needed: strings.Join(m.Needed, "; "),
+		Needed: strings.Join(m.Needed, "; "), Format: m.Format,
 	}
 }
 

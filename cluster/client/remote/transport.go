@@ -34,6 +34,7 @@ type transport struct {
 	workers    apiv1.WorkersClient
 	members    apiv1.MembersClient
 	operations apiv1.OperationsClient
+	upgrades   apiv1.UpgradesClient
 	txns       apiv1.TransactionsClient
 	queues     apiv1.QueueClient
 	access     apiv1.AccessClient

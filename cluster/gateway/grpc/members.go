@@ -29,6 +29,7 @@ func (s *members) DescribeState(ctx context.Context, _ *apiv1.DescribeStateReque
 	out := &apiv1.DescribeStateResponse{
 		ClusterId: o.ID, MemberId: uint64(o.Self), ControllerId: uint64(o.Controller), Partitions: int32(o.Partitions),
 		TroubledTotal: int32(o.InTrouble), ControllerError: wire.ErrorOf(o.Err),
+		UpgradeHeldAt: o.Upgrade.HeldAt, UpgradeWaiting: o.Upgrade.Waiting,
 	}
 	for i, m := range o.Members {
 		is := o.States[i]
@@ -40,7 +41,7 @@ func (s *members) DescribeState(ctx context.Context, _ *apiv1.DescribeStateReque
 			MemberId: uint64(m.ID), KafkaAddress: m.Address, GrpcAddress: m.GRPC, LinkAddress: m.Link, Rack: m.Rack, Away: m.Away,
 			SilentMs: silent, FreeBytes: is.FreeBytes, ClockAheadMs: is.Ahead.Milliseconds(),
 			Leads: int32(is.Leads), Replicas: int32(is.Replicas), State: m.State.String(), Presence: verdict.Presence(o, i),
-			Votes: is.Votes, Tasks: int32(is.Tasks), Needed: verdict.Needed(o, m.ID),
+			Votes: is.Votes, Tasks: int32(is.Tasks), Needed: verdict.Needed(o, m.ID), Format: broker.FormatOf(m),
 		})
 	}
 	for _, c := range verdict.Judge(o) {

@@ -122,6 +122,7 @@ func (d *door) server() (*rpc.Server, *health) {
 	apiv1.RegisterTransactionsServer(s, &transactions{d: d})
 	apiv1.RegisterMembersServer(s, &members{d: d})
 	apiv1.RegisterOperationsServer(s, &operations{d: d})
+	apiv1.RegisterUpgradesServer(s, &upgrades{d: d})
 	apiv1.RegisterQueueServer(s, &queue{d: d})
 	apiv1.RegisterAccessServer(s, &rights{d: d})
 	alive := newHealth(s.Server, d.o.Ready)

@@ -14,11 +14,11 @@ import (
 
 func (s *shell) clusterCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "cluster", Usage: "list and check nodes; drain, replace and remove them; control the balancer and the defaults",
+		Name: "cluster", Usage: "list and check nodes; drain, replace and remove them; control the balancer, the defaults and upgrades",
 		Subcommands: []*urfave.Command{
 			s.clusterListCommand(), s.clusterHealthCommand(), s.clusterOKToStopCommand(), s.clusterDrainCommand(), s.clusterUndrainCommand(),
 			s.clusterRemoveCommand(), s.clusterReplaceCommand(), s.clusterBalanceCommand(), s.clusterTransferCommand(),
-			s.clusterConfigCommand(),
+			s.clusterConfigCommand(), s.clusterUpgradeCommand(),
 		},
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 	}

@@ -146,6 +146,7 @@ const (
 	versionOfGroupKinds    = 16 // consumer groups of KIP-848, share groups and group settings
 	versionOfObjectStorage = 17 // remote segments in partition logs, and the requests of backups
 	versionOfWorkers       = 18 // applications of workers, calls of virtual actors, and commands for jobs
+	versionOfHolds         = 19 // no command has it: a node says by it that it honours the hold of an upgrade
 )
 
 func command(c *diskv1.MetadataCommand) Command {

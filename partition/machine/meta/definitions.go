@@ -132,7 +132,9 @@ func (m *Machine) changeDefinitions(s *diskv1.ChangeDefinitions) error {
 			delete(kinds, kind)
 		}
 	}
-	m.edit().Definitions = kinds
+	t := m.edit()
+	t.Definitions = kinds
+	t.HeldAt = heldAt(t)
 	m.requests = append(m.requests[max(0, len(m.requests)+1-keptRequests):], s.Request)
 	return nil
 }
@@ -189,6 +191,7 @@ func (m *Machine) restoreDefinitions(snapshot *diskv1.MetadataSnapshot) error {
 		kinds[d.Kind], last = append(kinds[d.Kind], d), d
 	}
 	m.table.Definitions, m.lastDefinition, m.requests = kinds, s.Version, s.Requests
+	m.table.HeldAt = heldAt(m.table)
 	return nil
 }
 

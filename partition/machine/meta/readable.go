@@ -10,12 +10,20 @@ import (
 )
 
 // Newest is the newest command version that this build reads. A node reports it when it registers.
-const Newest = versionOfWorkers
+const Newest = versionOfHolds
 
 // Readable rejects a command that some node could not decode, which would stop that node's replica of the metadata log. A node
 // that reports no build is assumed to read what a single node writes. An away node is ignored if the cluster has given it up, or
-// does so by this command; otherwise it would block every later feature forever. Error: fault.UnsupportedVersion.
+// does so by this command; otherwise it would block every later feature forever. While an upgrade is held open, it also rejects what
+// the earlier build could not decode. Error: fault.UnsupportedVersion.
 func Readable(t *placement.Table, c Command) error {
+	if err := readByNodes(t, c); err != nil {
+		return err
+	}
+	return withinHold(t, c.stored.Version)
+}
+
+func readByNodes(t *placement.Table, c Command) error {
 	if v := c.stored.Version; v >= versionOfTransactions && v <= Newest && len(t.Members) == 1 {
 		return nil // a single node writes this version too, and is then the caller
 	}
@@ -46,7 +54,7 @@ func KnowOperations(t *placement.Table) error {
 	return know(t, versionOfOperations, "this works when every node has a build that knows it")
 }
 
-// Upgrading reports whether a node lacks the commands of the balancer, or the live nodes run different builds.
+// Upgrading reports whether the commands of the balancer wait for a node or a hold, or the live nodes run different builds.
 func Upgrading(t *placement.Table) bool {
 	versions := map[uint32]bool{}
 	for _, m := range t.Members {
@@ -112,15 +120,23 @@ func KnowWorkers(t *placement.Table) error {
 }
 
 func know(t *placement.Table, version uint32, when string) error {
-	if err, ok := errors.AsType[*fault.Error](Readable(t, Command{&diskv1.MetadataCommand{Version: version}})); ok {
+	if err, ok := errors.AsType[*fault.Error](readByNodes(t, Command{&diskv1.MetadataCommand{Version: version}})); ok {
 		return fault.New(fault.UnsupportedVersion, "%s: %s", when, err.Message).
 			WithHint("finish the upgrade of all nodes, then try again")
 	}
-	return nil
+	return withinHold(t, version)
 }
 
 // readByAll is the newest version that the metadata log of a joinable cluster may hold.
 func readByAll(t *placement.Table) uint32 {
+	if t.HeldAt != 0 {
+		return min(oldestBuild(t), t.HeldAt)
+	}
+	return oldestBuild(t)
+}
+
+// oldestBuild is the lowest Newest among the nodes of a joinable cluster that it has not given up.
+func oldestBuild(t *placement.Table) uint32 {
 	version := uint32(Newest)
 	for _, m := range t.Members {
 		if m.Newest < version && !givenUp(t, m, Command{}) {

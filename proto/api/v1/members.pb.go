@@ -21,6 +21,150 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type HoldUpgradeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldUpgradeRequest) Reset() {
+	*x = HoldUpgradeRequest{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldUpgradeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldUpgradeRequest) ProtoMessage() {}
+
+func (x *HoldUpgradeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldUpgradeRequest.ProtoReflect.Descriptor instead.
+func (*HoldUpgradeRequest) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{0}
+}
+
+type HoldUpgradeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldUpgradeResponse) Reset() {
+	*x = HoldUpgradeResponse{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldUpgradeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldUpgradeResponse) ProtoMessage() {}
+
+func (x *HoldUpgradeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldUpgradeResponse.ProtoReflect.Descriptor instead.
+func (*HoldUpgradeResponse) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{1}
+}
+
+type FinishUpgradeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishUpgradeRequest) Reset() {
+	*x = FinishUpgradeRequest{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishUpgradeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishUpgradeRequest) ProtoMessage() {}
+
+func (x *FinishUpgradeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishUpgradeRequest.ProtoReflect.Descriptor instead.
+func (*FinishUpgradeRequest) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{2}
+}
+
+type FinishUpgradeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishUpgradeResponse) Reset() {
+	*x = FinishUpgradeResponse{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishUpgradeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishUpgradeResponse) ProtoMessage() {}
+
+func (x *FinishUpgradeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishUpgradeResponse.ProtoReflect.Descriptor instead.
+func (*FinishUpgradeResponse) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{3}
+}
+
 type DescribeStateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -29,7 +173,7 @@ type DescribeStateRequest struct {
 
 func (x *DescribeStateRequest) Reset() {
 	*x = DescribeStateRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[0]
+	mi := &file_proto_api_v1_members_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41,7 +185,7 @@ func (x *DescribeStateRequest) String() string {
 func (*DescribeStateRequest) ProtoMessage() {}
 
 func (x *DescribeStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[0]
+	mi := &file_proto_api_v1_members_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -54,7 +198,7 @@ func (x *DescribeStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeStateRequest.ProtoReflect.Descriptor instead.
 func (*DescribeStateRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{0}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{4}
 }
 
 type DescribeStateResponse struct {
@@ -77,14 +221,18 @@ type DescribeStateResponse struct {
 	// By kind and name, without details.
 	Degraded []*DegradedEntry `protobuf:"bytes,9,rep,name=degraded,proto3" json:"degraded,omitempty"`
 	// The checks of `millstream cluster health`; empty from release 0.2.0.
-	Checks        []*HealthCheck `protobuf:"bytes,10,rep,name=checks,proto3" json:"checks,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Checks []*HealthCheck `protobuf:"bytes,10,rep,name=checks,proto3" json:"checks,omitempty"`
+	// The format at which an upgrade is held open, as in MemberState; empty without a hold.
+	UpgradeHeldAt string `protobuf:"bytes,11,opt,name=upgrade_held_at,json=upgradeHeldAt,proto3" json:"upgrade_held_at,omitempty"`
+	// The features that wait for the end of an upgrade.
+	UpgradeWaiting []string `protobuf:"bytes,12,rep,name=upgrade_waiting,json=upgradeWaiting,proto3" json:"upgrade_waiting,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DescribeStateResponse) Reset() {
 	*x = DescribeStateResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[1]
+	mi := &file_proto_api_v1_members_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -96,7 +244,7 @@ func (x *DescribeStateResponse) String() string {
 func (*DescribeStateResponse) ProtoMessage() {}
 
 func (x *DescribeStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[1]
+	mi := &file_proto_api_v1_members_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -109,7 +257,7 @@ func (x *DescribeStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeStateResponse.ProtoReflect.Descriptor instead.
 func (*DescribeStateResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{1}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DescribeStateResponse) GetClusterId() string {
@@ -182,6 +330,20 @@ func (x *DescribeStateResponse) GetChecks() []*HealthCheck {
 	return nil
 }
 
+func (x *DescribeStateResponse) GetUpgradeHeldAt() string {
+	if x != nil {
+		return x.UpgradeHeldAt
+	}
+	return ""
+}
+
+func (x *DescribeStateResponse) GetUpgradeWaiting() []string {
+	if x != nil {
+		return x.UpgradeWaiting
+	}
+	return nil
+}
+
 // HealthCheck is one finding about the cluster.
 type HealthCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -197,7 +359,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	mi := &file_proto_api_v1_members_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -209,7 +371,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	mi := &file_proto_api_v1_members_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -222,7 +384,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{2}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *HealthCheck) GetName() string {
@@ -268,7 +430,7 @@ type DegradedEntry struct {
 
 func (x *DegradedEntry) Reset() {
 	*x = DegradedEntry{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[3]
+	mi := &file_proto_api_v1_members_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -280,7 +442,7 @@ func (x *DegradedEntry) String() string {
 func (*DegradedEntry) ProtoMessage() {}
 
 func (x *DegradedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[3]
+	mi := &file_proto_api_v1_members_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -293,7 +455,7 @@ func (x *DegradedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DegradedEntry.ProtoReflect.Descriptor instead.
 func (*DegradedEntry) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{3}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DegradedEntry) GetKind() string {
@@ -353,14 +515,16 @@ type MemberState struct {
 	// Tasks of applications, queries and connectors that run on it.
 	Tasks int32 `protobuf:"varint,15,opt,name=tasks,proto3" json:"tasks,omitempty"`
 	// Why it must not be stopped now; empty where everything stays writable without it.
-	Needed        []string `protobuf:"bytes,16,rep,name=needed,proto3" json:"needed,omitempty"`
+	Needed []string `protobuf:"bytes,16,rep,name=needed,proto3" json:"needed,omitempty"`
+	// The newest format that its build knows: a release such as "0.3.0", or else like "format 19". Nodes up to 0.3.0 do not report it.
+	Format        string `protobuf:"bytes,17,opt,name=format,proto3" json:"format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MemberState) Reset() {
 	*x = MemberState{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[4]
+	mi := &file_proto_api_v1_members_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -372,7 +536,7 @@ func (x *MemberState) String() string {
 func (*MemberState) ProtoMessage() {}
 
 func (x *MemberState) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[4]
+	mi := &file_proto_api_v1_members_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -385,7 +549,7 @@ func (x *MemberState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberState.ProtoReflect.Descriptor instead.
 func (*MemberState) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{4}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *MemberState) GetMemberId() uint64 {
@@ -500,6 +664,13 @@ func (x *MemberState) GetNeeded() []string {
 	return nil
 }
 
+func (x *MemberState) GetFormat() string {
+	if x != nil {
+		return x.Format
+	}
+	return ""
+}
+
 // PartitionState is a partition without a leader, with replicas that are out of sync, or with replicas moving to other nodes.
 type PartitionState struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -517,7 +688,7 @@ type PartitionState struct {
 
 func (x *PartitionState) Reset() {
 	*x = PartitionState{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[5]
+	mi := &file_proto_api_v1_members_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -529,7 +700,7 @@ func (x *PartitionState) String() string {
 func (*PartitionState) ProtoMessage() {}
 
 func (x *PartitionState) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[5]
+	mi := &file_proto_api_v1_members_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -542,7 +713,7 @@ func (x *PartitionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionState.ProtoReflect.Descriptor instead.
 func (*PartitionState) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{5}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PartitionState) GetTopic() string {
@@ -598,7 +769,7 @@ type AlterReplicasRequest struct {
 
 func (x *AlterReplicasRequest) Reset() {
 	*x = AlterReplicasRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[6]
+	mi := &file_proto_api_v1_members_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -610,7 +781,7 @@ func (x *AlterReplicasRequest) String() string {
 func (*AlterReplicasRequest) ProtoMessage() {}
 
 func (x *AlterReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[6]
+	mi := &file_proto_api_v1_members_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -623,7 +794,7 @@ func (x *AlterReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicasRequest.ProtoReflect.Descriptor instead.
 func (*AlterReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{6}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AlterReplicasRequest) GetTopics() []*ReplicaCount {
@@ -651,7 +822,7 @@ type ReplicaCount struct {
 
 func (x *ReplicaCount) Reset() {
 	*x = ReplicaCount{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[7]
+	mi := &file_proto_api_v1_members_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -663,7 +834,7 @@ func (x *ReplicaCount) String() string {
 func (*ReplicaCount) ProtoMessage() {}
 
 func (x *ReplicaCount) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[7]
+	mi := &file_proto_api_v1_members_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -676,7 +847,7 @@ func (x *ReplicaCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCount.ProtoReflect.Descriptor instead.
 func (*ReplicaCount) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{7}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReplicaCount) GetTopic() string {
@@ -702,7 +873,7 @@ type AlterReplicasResponse struct {
 
 func (x *AlterReplicasResponse) Reset() {
 	*x = AlterReplicasResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[8]
+	mi := &file_proto_api_v1_members_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -714,7 +885,7 @@ func (x *AlterReplicasResponse) String() string {
 func (*AlterReplicasResponse) ProtoMessage() {}
 
 func (x *AlterReplicasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[8]
+	mi := &file_proto_api_v1_members_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -727,7 +898,7 @@ func (x *AlterReplicasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicasResponse.ProtoReflect.Descriptor instead.
 func (*AlterReplicasResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{8}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AlterReplicasResponse) GetTopics() []*TopicResult {
@@ -748,7 +919,7 @@ type ReplaceMemberRequest struct {
 
 func (x *ReplaceMemberRequest) Reset() {
 	*x = ReplaceMemberRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[9]
+	mi := &file_proto_api_v1_members_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -760,7 +931,7 @@ func (x *ReplaceMemberRequest) String() string {
 func (*ReplaceMemberRequest) ProtoMessage() {}
 
 func (x *ReplaceMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[9]
+	mi := &file_proto_api_v1_members_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -773,7 +944,7 @@ func (x *ReplaceMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceMemberRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceMemberRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{9}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReplaceMemberRequest) GetOld() uint64 {
@@ -798,7 +969,7 @@ type ReplaceMemberResponse struct {
 
 func (x *ReplaceMemberResponse) Reset() {
 	*x = ReplaceMemberResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[10]
+	mi := &file_proto_api_v1_members_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -810,7 +981,7 @@ func (x *ReplaceMemberResponse) String() string {
 func (*ReplaceMemberResponse) ProtoMessage() {}
 
 func (x *ReplaceMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[10]
+	mi := &file_proto_api_v1_members_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -823,7 +994,7 @@ func (x *ReplaceMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceMemberResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceMemberResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{10}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{14}
 }
 
 type TransferLeaderRequest struct {
@@ -838,7 +1009,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[11]
+	mi := &file_proto_api_v1_members_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -850,7 +1021,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[11]
+	mi := &file_proto_api_v1_members_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -863,7 +1034,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{11}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TransferLeaderRequest) GetTopic() string {
@@ -895,7 +1066,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[12]
+	mi := &file_proto_api_v1_members_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -907,7 +1078,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[12]
+	mi := &file_proto_api_v1_members_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -920,7 +1091,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{12}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{16}
 }
 
 type ChangeMemberRequest struct {
@@ -940,7 +1111,7 @@ type ChangeMemberRequest struct {
 
 func (x *ChangeMemberRequest) Reset() {
 	*x = ChangeMemberRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[13]
+	mi := &file_proto_api_v1_members_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -952,7 +1123,7 @@ func (x *ChangeMemberRequest) String() string {
 func (*ChangeMemberRequest) ProtoMessage() {}
 
 func (x *ChangeMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[13]
+	mi := &file_proto_api_v1_members_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -965,7 +1136,7 @@ func (x *ChangeMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMemberRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMemberRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{13}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ChangeMemberRequest) GetMemberId() uint64 {
@@ -1018,7 +1189,7 @@ type ChangeMemberResponse struct {
 
 func (x *ChangeMemberResponse) Reset() {
 	*x = ChangeMemberResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[14]
+	mi := &file_proto_api_v1_members_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1030,7 +1201,7 @@ func (x *ChangeMemberResponse) String() string {
 func (*ChangeMemberResponse) ProtoMessage() {}
 
 func (x *ChangeMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[14]
+	mi := &file_proto_api_v1_members_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1043,7 +1214,7 @@ func (x *ChangeMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMemberResponse.ProtoReflect.Descriptor instead.
 func (*ChangeMemberResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{14}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ChangeMemberResponse) GetMoves() []*ReplicaMove {
@@ -1099,7 +1270,7 @@ type ReplicaMove struct {
 
 func (x *ReplicaMove) Reset() {
 	*x = ReplicaMove{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[15]
+	mi := &file_proto_api_v1_members_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1111,7 +1282,7 @@ func (x *ReplicaMove) String() string {
 func (*ReplicaMove) ProtoMessage() {}
 
 func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[15]
+	mi := &file_proto_api_v1_members_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1124,7 +1295,7 @@ func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaMove.ProtoReflect.Descriptor instead.
 func (*ReplicaMove) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{15}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReplicaMove) GetTopic() string {
@@ -1205,7 +1376,7 @@ type DescribeBalancerRequest struct {
 
 func (x *DescribeBalancerRequest) Reset() {
 	*x = DescribeBalancerRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[16]
+	mi := &file_proto_api_v1_members_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1217,7 +1388,7 @@ func (x *DescribeBalancerRequest) String() string {
 func (*DescribeBalancerRequest) ProtoMessage() {}
 
 func (x *DescribeBalancerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[16]
+	mi := &file_proto_api_v1_members_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1230,7 +1401,7 @@ func (x *DescribeBalancerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeBalancerRequest.ProtoReflect.Descriptor instead.
 func (*DescribeBalancerRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{16}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{20}
 }
 
 type DescribeBalancerResponse struct {
@@ -1259,7 +1430,7 @@ type DescribeBalancerResponse struct {
 
 func (x *DescribeBalancerResponse) Reset() {
 	*x = DescribeBalancerResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[17]
+	mi := &file_proto_api_v1_members_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1442,7 @@ func (x *DescribeBalancerResponse) String() string {
 func (*DescribeBalancerResponse) ProtoMessage() {}
 
 func (x *DescribeBalancerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[17]
+	mi := &file_proto_api_v1_members_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1284,7 +1455,7 @@ func (x *DescribeBalancerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeBalancerResponse.ProtoReflect.Descriptor instead.
 func (*DescribeBalancerResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{17}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DescribeBalancerResponse) GetMode() string {
@@ -1386,7 +1557,7 @@ type AlterBalancerRequest struct {
 
 func (x *AlterBalancerRequest) Reset() {
 	*x = AlterBalancerRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[18]
+	mi := &file_proto_api_v1_members_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1398,7 +1569,7 @@ func (x *AlterBalancerRequest) String() string {
 func (*AlterBalancerRequest) ProtoMessage() {}
 
 func (x *AlterBalancerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[18]
+	mi := &file_proto_api_v1_members_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1411,7 +1582,7 @@ func (x *AlterBalancerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterBalancerRequest.ProtoReflect.Descriptor instead.
 func (*AlterBalancerRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{18}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AlterBalancerRequest) GetMode() string {
@@ -1450,7 +1621,7 @@ type AlterBalancerResponse struct {
 
 func (x *AlterBalancerResponse) Reset() {
 	*x = AlterBalancerResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[19]
+	mi := &file_proto_api_v1_members_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1462,7 +1633,7 @@ func (x *AlterBalancerResponse) String() string {
 func (*AlterBalancerResponse) ProtoMessage() {}
 
 func (x *AlterBalancerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[19]
+	mi := &file_proto_api_v1_members_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1475,7 +1646,7 @@ func (x *AlterBalancerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterBalancerResponse.ProtoReflect.Descriptor instead.
 func (*AlterBalancerResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{19}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{23}
 }
 
 type RecoverPartitionRequest struct {
@@ -1490,7 +1661,7 @@ type RecoverPartitionRequest struct {
 
 func (x *RecoverPartitionRequest) Reset() {
 	*x = RecoverPartitionRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[20]
+	mi := &file_proto_api_v1_members_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1502,7 +1673,7 @@ func (x *RecoverPartitionRequest) String() string {
 func (*RecoverPartitionRequest) ProtoMessage() {}
 
 func (x *RecoverPartitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[20]
+	mi := &file_proto_api_v1_members_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1515,7 +1686,7 @@ func (x *RecoverPartitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverPartitionRequest.ProtoReflect.Descriptor instead.
 func (*RecoverPartitionRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{20}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RecoverPartitionRequest) GetTopic() string {
@@ -1555,7 +1726,7 @@ type RecoverPartitionResponse struct {
 
 func (x *RecoverPartitionResponse) Reset() {
 	*x = RecoverPartitionResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[21]
+	mi := &file_proto_api_v1_members_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1567,7 +1738,7 @@ func (x *RecoverPartitionResponse) String() string {
 func (*RecoverPartitionResponse) ProtoMessage() {}
 
 func (x *RecoverPartitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[21]
+	mi := &file_proto_api_v1_members_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1580,7 +1751,7 @@ func (x *RecoverPartitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverPartitionResponse.ProtoReflect.Descriptor instead.
 func (*RecoverPartitionResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{21}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RecoverPartitionResponse) GetMemberId() uint64 {
@@ -1622,8 +1793,12 @@ var File_proto_api_v1_members_proto protoreflect.FileDescriptor
 
 const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\n" +
-	"\x1aproto/api/v1/members.proto\x12\x11millstream.api.v1\x1a\x17proto/api/v1/apps.proto\x1a\x18proto/api/v1/error.proto\x1a\x19proto/api/v1/topics.proto\"\x16\n" +
-	"\x14DescribeStateRequest\"\xf3\x03\n" +
+	"\x1aproto/api/v1/members.proto\x12\x11millstream.api.v1\x1a\x17proto/api/v1/apps.proto\x1a\x18proto/api/v1/error.proto\x1a\x19proto/api/v1/topics.proto\"\x14\n" +
+	"\x12HoldUpgradeRequest\"\x15\n" +
+	"\x13HoldUpgradeResponse\"\x16\n" +
+	"\x14FinishUpgradeRequest\"\x17\n" +
+	"\x15FinishUpgradeResponse\"\x16\n" +
+	"\x14DescribeStateRequest\"\xc4\x04\n" +
 	"\x15DescribeStateResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -1638,7 +1813,9 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\x10controller_error\x18\b \x01(\v2\x18.millstream.api.v1.ErrorR\x0fcontrollerError\x12<\n" +
 	"\bdegraded\x18\t \x03(\v2 .millstream.api.v1.DegradedEntryR\bdegraded\x126\n" +
 	"\x06checks\x18\n" +
-	" \x03(\v2\x1e.millstream.api.v1.HealthCheckR\x06checks\"c\n" +
+	" \x03(\v2\x1e.millstream.api.v1.HealthCheckR\x06checks\x12&\n" +
+	"\x0fupgrade_held_at\x18\v \x01(\tR\rupgradeHeldAt\x12'\n" +
+	"\x0fupgrade_waiting\x18\f \x03(\tR\x0eupgradeWaiting\"c\n" +
 	"\vHealthCheck\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\x05R\x05level\x12\x12\n" +
@@ -1648,7 +1825,7 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x127\n" +
 	"\bdegraded\x18\x03 \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\x12\x16\n" +
-	"\x06failed\x18\x04 \x01(\bR\x06failed\"\xc7\x03\n" +
+	"\x06failed\x18\x04 \x01(\bR\x06failed\"\xdf\x03\n" +
 	"\vMemberState\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12#\n" +
 	"\rkafka_address\x18\x02 \x01(\tR\fkafkaAddress\x12!\n" +
@@ -1667,7 +1844,8 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\bpresence\x18\r \x01(\tR\bpresence\x12\x14\n" +
 	"\x05votes\x18\x0e \x01(\bR\x05votes\x12\x14\n" +
 	"\x05tasks\x18\x0f \x01(\x05R\x05tasks\x12\x16\n" +
-	"\x06needed\x18\x10 \x03(\tR\x06needed\"\xa8\x01\n" +
+	"\x06needed\x18\x10 \x03(\tR\x06needed\x12\x16\n" +
+	"\x06format\x18\x11 \x01(\tR\x06format\"\xa8\x01\n" +
 	"\x0ePartitionState\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -1757,7 +1935,10 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\fChangeMember\x12&.millstream.api.v1.ChangeMemberRequest\x1a'.millstream.api.v1.ChangeMemberResponse\x12k\n" +
 	"\x10DescribeBalancer\x12*.millstream.api.v1.DescribeBalancerRequest\x1a+.millstream.api.v1.DescribeBalancerResponse\x12b\n" +
 	"\rAlterBalancer\x12'.millstream.api.v1.AlterBalancerRequest\x1a(.millstream.api.v1.AlterBalancerResponse\x12k\n" +
-	"\x10RecoverPartition\x12*.millstream.api.v1.RecoverPartitionRequest\x1a+.millstream.api.v1.RecoverPartitionResponseB8Z6github.com/millstream-io/millstream/proto/api/v1;apiv1b\x06proto3"
+	"\x10RecoverPartition\x12*.millstream.api.v1.RecoverPartitionRequest\x1a+.millstream.api.v1.RecoverPartitionResponse2\xcc\x01\n" +
+	"\bUpgrades\x12\\\n" +
+	"\vHoldUpgrade\x12%.millstream.api.v1.HoldUpgradeRequest\x1a&.millstream.api.v1.HoldUpgradeResponse\x12b\n" +
+	"\rFinishUpgrade\x12'.millstream.api.v1.FinishUpgradeRequest\x1a(.millstream.api.v1.FinishUpgradeResponseB8Z6github.com/millstream-io/millstream/proto/api/v1;apiv1b\x06proto3"
 
 var (
 	file_proto_api_v1_members_proto_rawDescOnce sync.Once
@@ -1771,66 +1952,74 @@ func file_proto_api_v1_members_proto_rawDescGZIP() []byte {
 	return file_proto_api_v1_members_proto_rawDescData
 }
 
-var file_proto_api_v1_members_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_proto_api_v1_members_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_proto_api_v1_members_proto_goTypes = []any{
-	(*DescribeStateRequest)(nil),     // 0: millstream.api.v1.DescribeStateRequest
-	(*DescribeStateResponse)(nil),    // 1: millstream.api.v1.DescribeStateResponse
-	(*HealthCheck)(nil),              // 2: millstream.api.v1.HealthCheck
-	(*DegradedEntry)(nil),            // 3: millstream.api.v1.DegradedEntry
-	(*MemberState)(nil),              // 4: millstream.api.v1.MemberState
-	(*PartitionState)(nil),           // 5: millstream.api.v1.PartitionState
-	(*AlterReplicasRequest)(nil),     // 6: millstream.api.v1.AlterReplicasRequest
-	(*ReplicaCount)(nil),             // 7: millstream.api.v1.ReplicaCount
-	(*AlterReplicasResponse)(nil),    // 8: millstream.api.v1.AlterReplicasResponse
-	(*ReplaceMemberRequest)(nil),     // 9: millstream.api.v1.ReplaceMemberRequest
-	(*ReplaceMemberResponse)(nil),    // 10: millstream.api.v1.ReplaceMemberResponse
-	(*TransferLeaderRequest)(nil),    // 11: millstream.api.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil),   // 12: millstream.api.v1.TransferLeaderResponse
-	(*ChangeMemberRequest)(nil),      // 13: millstream.api.v1.ChangeMemberRequest
-	(*ChangeMemberResponse)(nil),     // 14: millstream.api.v1.ChangeMemberResponse
-	(*ReplicaMove)(nil),              // 15: millstream.api.v1.ReplicaMove
-	(*DescribeBalancerRequest)(nil),  // 16: millstream.api.v1.DescribeBalancerRequest
-	(*DescribeBalancerResponse)(nil), // 17: millstream.api.v1.DescribeBalancerResponse
-	(*AlterBalancerRequest)(nil),     // 18: millstream.api.v1.AlterBalancerRequest
-	(*AlterBalancerResponse)(nil),    // 19: millstream.api.v1.AlterBalancerResponse
-	(*RecoverPartitionRequest)(nil),  // 20: millstream.api.v1.RecoverPartitionRequest
-	(*RecoverPartitionResponse)(nil), // 21: millstream.api.v1.RecoverPartitionResponse
-	(*Error)(nil),                    // 22: millstream.api.v1.Error
-	(*Degraded)(nil),                 // 23: millstream.api.v1.Degraded
-	(*TopicResult)(nil),              // 24: millstream.api.v1.TopicResult
+	(*HoldUpgradeRequest)(nil),       // 0: millstream.api.v1.HoldUpgradeRequest
+	(*HoldUpgradeResponse)(nil),      // 1: millstream.api.v1.HoldUpgradeResponse
+	(*FinishUpgradeRequest)(nil),     // 2: millstream.api.v1.FinishUpgradeRequest
+	(*FinishUpgradeResponse)(nil),    // 3: millstream.api.v1.FinishUpgradeResponse
+	(*DescribeStateRequest)(nil),     // 4: millstream.api.v1.DescribeStateRequest
+	(*DescribeStateResponse)(nil),    // 5: millstream.api.v1.DescribeStateResponse
+	(*HealthCheck)(nil),              // 6: millstream.api.v1.HealthCheck
+	(*DegradedEntry)(nil),            // 7: millstream.api.v1.DegradedEntry
+	(*MemberState)(nil),              // 8: millstream.api.v1.MemberState
+	(*PartitionState)(nil),           // 9: millstream.api.v1.PartitionState
+	(*AlterReplicasRequest)(nil),     // 10: millstream.api.v1.AlterReplicasRequest
+	(*ReplicaCount)(nil),             // 11: millstream.api.v1.ReplicaCount
+	(*AlterReplicasResponse)(nil),    // 12: millstream.api.v1.AlterReplicasResponse
+	(*ReplaceMemberRequest)(nil),     // 13: millstream.api.v1.ReplaceMemberRequest
+	(*ReplaceMemberResponse)(nil),    // 14: millstream.api.v1.ReplaceMemberResponse
+	(*TransferLeaderRequest)(nil),    // 15: millstream.api.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil),   // 16: millstream.api.v1.TransferLeaderResponse
+	(*ChangeMemberRequest)(nil),      // 17: millstream.api.v1.ChangeMemberRequest
+	(*ChangeMemberResponse)(nil),     // 18: millstream.api.v1.ChangeMemberResponse
+	(*ReplicaMove)(nil),              // 19: millstream.api.v1.ReplicaMove
+	(*DescribeBalancerRequest)(nil),  // 20: millstream.api.v1.DescribeBalancerRequest
+	(*DescribeBalancerResponse)(nil), // 21: millstream.api.v1.DescribeBalancerResponse
+	(*AlterBalancerRequest)(nil),     // 22: millstream.api.v1.AlterBalancerRequest
+	(*AlterBalancerResponse)(nil),    // 23: millstream.api.v1.AlterBalancerResponse
+	(*RecoverPartitionRequest)(nil),  // 24: millstream.api.v1.RecoverPartitionRequest
+	(*RecoverPartitionResponse)(nil), // 25: millstream.api.v1.RecoverPartitionResponse
+	(*Error)(nil),                    // 26: millstream.api.v1.Error
+	(*Degraded)(nil),                 // 27: millstream.api.v1.Degraded
+	(*TopicResult)(nil),              // 28: millstream.api.v1.TopicResult
 }
 var file_proto_api_v1_members_proto_depIdxs = []int32{
-	4,  // 0: millstream.api.v1.DescribeStateResponse.members:type_name -> millstream.api.v1.MemberState
-	5,  // 1: millstream.api.v1.DescribeStateResponse.troubled:type_name -> millstream.api.v1.PartitionState
-	22, // 2: millstream.api.v1.DescribeStateResponse.controller_error:type_name -> millstream.api.v1.Error
-	3,  // 3: millstream.api.v1.DescribeStateResponse.degraded:type_name -> millstream.api.v1.DegradedEntry
-	2,  // 4: millstream.api.v1.DescribeStateResponse.checks:type_name -> millstream.api.v1.HealthCheck
-	23, // 5: millstream.api.v1.DegradedEntry.degraded:type_name -> millstream.api.v1.Degraded
-	7,  // 6: millstream.api.v1.AlterReplicasRequest.topics:type_name -> millstream.api.v1.ReplicaCount
-	24, // 7: millstream.api.v1.AlterReplicasResponse.topics:type_name -> millstream.api.v1.TopicResult
-	15, // 8: millstream.api.v1.ChangeMemberResponse.moves:type_name -> millstream.api.v1.ReplicaMove
-	15, // 9: millstream.api.v1.ChangeMemberResponse.blocked:type_name -> millstream.api.v1.ReplicaMove
-	15, // 10: millstream.api.v1.DescribeBalancerResponse.moving:type_name -> millstream.api.v1.ReplicaMove
-	15, // 11: millstream.api.v1.DescribeBalancerResponse.planned:type_name -> millstream.api.v1.ReplicaMove
-	15, // 12: millstream.api.v1.DescribeBalancerResponse.blocked:type_name -> millstream.api.v1.ReplicaMove
-	0,  // 13: millstream.api.v1.Members.DescribeState:input_type -> millstream.api.v1.DescribeStateRequest
-	6,  // 14: millstream.api.v1.Members.AlterReplicas:input_type -> millstream.api.v1.AlterReplicasRequest
-	9,  // 15: millstream.api.v1.Members.ReplaceMember:input_type -> millstream.api.v1.ReplaceMemberRequest
-	11, // 16: millstream.api.v1.Members.TransferLeader:input_type -> millstream.api.v1.TransferLeaderRequest
-	13, // 17: millstream.api.v1.Operations.ChangeMember:input_type -> millstream.api.v1.ChangeMemberRequest
-	16, // 18: millstream.api.v1.Operations.DescribeBalancer:input_type -> millstream.api.v1.DescribeBalancerRequest
-	18, // 19: millstream.api.v1.Operations.AlterBalancer:input_type -> millstream.api.v1.AlterBalancerRequest
-	20, // 20: millstream.api.v1.Operations.RecoverPartition:input_type -> millstream.api.v1.RecoverPartitionRequest
-	1,  // 21: millstream.api.v1.Members.DescribeState:output_type -> millstream.api.v1.DescribeStateResponse
-	8,  // 22: millstream.api.v1.Members.AlterReplicas:output_type -> millstream.api.v1.AlterReplicasResponse
-	10, // 23: millstream.api.v1.Members.ReplaceMember:output_type -> millstream.api.v1.ReplaceMemberResponse
-	12, // 24: millstream.api.v1.Members.TransferLeader:output_type -> millstream.api.v1.TransferLeaderResponse
-	14, // 25: millstream.api.v1.Operations.ChangeMember:output_type -> millstream.api.v1.ChangeMemberResponse
-	17, // 26: millstream.api.v1.Operations.DescribeBalancer:output_type -> millstream.api.v1.DescribeBalancerResponse
-	19, // 27: millstream.api.v1.Operations.AlterBalancer:output_type -> millstream.api.v1.AlterBalancerResponse
-	21, // 28: millstream.api.v1.Operations.RecoverPartition:output_type -> millstream.api.v1.RecoverPartitionResponse
-	21, // [21:29] is the sub-list for method output_type
-	13, // [13:21] is the sub-list for method input_type
+	8,  // 0: millstream.api.v1.DescribeStateResponse.members:type_name -> millstream.api.v1.MemberState
+	9,  // 1: millstream.api.v1.DescribeStateResponse.troubled:type_name -> millstream.api.v1.PartitionState
+	26, // 2: millstream.api.v1.DescribeStateResponse.controller_error:type_name -> millstream.api.v1.Error
+	7,  // 3: millstream.api.v1.DescribeStateResponse.degraded:type_name -> millstream.api.v1.DegradedEntry
+	6,  // 4: millstream.api.v1.DescribeStateResponse.checks:type_name -> millstream.api.v1.HealthCheck
+	27, // 5: millstream.api.v1.DegradedEntry.degraded:type_name -> millstream.api.v1.Degraded
+	11, // 6: millstream.api.v1.AlterReplicasRequest.topics:type_name -> millstream.api.v1.ReplicaCount
+	28, // 7: millstream.api.v1.AlterReplicasResponse.topics:type_name -> millstream.api.v1.TopicResult
+	19, // 8: millstream.api.v1.ChangeMemberResponse.moves:type_name -> millstream.api.v1.ReplicaMove
+	19, // 9: millstream.api.v1.ChangeMemberResponse.blocked:type_name -> millstream.api.v1.ReplicaMove
+	19, // 10: millstream.api.v1.DescribeBalancerResponse.moving:type_name -> millstream.api.v1.ReplicaMove
+	19, // 11: millstream.api.v1.DescribeBalancerResponse.planned:type_name -> millstream.api.v1.ReplicaMove
+	19, // 12: millstream.api.v1.DescribeBalancerResponse.blocked:type_name -> millstream.api.v1.ReplicaMove
+	4,  // 13: millstream.api.v1.Members.DescribeState:input_type -> millstream.api.v1.DescribeStateRequest
+	10, // 14: millstream.api.v1.Members.AlterReplicas:input_type -> millstream.api.v1.AlterReplicasRequest
+	13, // 15: millstream.api.v1.Members.ReplaceMember:input_type -> millstream.api.v1.ReplaceMemberRequest
+	15, // 16: millstream.api.v1.Members.TransferLeader:input_type -> millstream.api.v1.TransferLeaderRequest
+	17, // 17: millstream.api.v1.Operations.ChangeMember:input_type -> millstream.api.v1.ChangeMemberRequest
+	20, // 18: millstream.api.v1.Operations.DescribeBalancer:input_type -> millstream.api.v1.DescribeBalancerRequest
+	22, // 19: millstream.api.v1.Operations.AlterBalancer:input_type -> millstream.api.v1.AlterBalancerRequest
+	24, // 20: millstream.api.v1.Operations.RecoverPartition:input_type -> millstream.api.v1.RecoverPartitionRequest
+	0,  // 21: millstream.api.v1.Upgrades.HoldUpgrade:input_type -> millstream.api.v1.HoldUpgradeRequest
+	2,  // 22: millstream.api.v1.Upgrades.FinishUpgrade:input_type -> millstream.api.v1.FinishUpgradeRequest
+	5,  // 23: millstream.api.v1.Members.DescribeState:output_type -> millstream.api.v1.DescribeStateResponse
+	12, // 24: millstream.api.v1.Members.AlterReplicas:output_type -> millstream.api.v1.AlterReplicasResponse
+	14, // 25: millstream.api.v1.Members.ReplaceMember:output_type -> millstream.api.v1.ReplaceMemberResponse
+	16, // 26: millstream.api.v1.Members.TransferLeader:output_type -> millstream.api.v1.TransferLeaderResponse
+	18, // 27: millstream.api.v1.Operations.ChangeMember:output_type -> millstream.api.v1.ChangeMemberResponse
+	21, // 28: millstream.api.v1.Operations.DescribeBalancer:output_type -> millstream.api.v1.DescribeBalancerResponse
+	23, // 29: millstream.api.v1.Operations.AlterBalancer:output_type -> millstream.api.v1.AlterBalancerResponse
+	25, // 30: millstream.api.v1.Operations.RecoverPartition:output_type -> millstream.api.v1.RecoverPartitionResponse
+	1,  // 31: millstream.api.v1.Upgrades.HoldUpgrade:output_type -> millstream.api.v1.HoldUpgradeResponse
+	3,  // 32: millstream.api.v1.Upgrades.FinishUpgrade:output_type -> millstream.api.v1.FinishUpgradeResponse
+	23, // [23:33] is the sub-list for method output_type
+	13, // [13:23] is the sub-list for method input_type
 	13, // [13:13] is the sub-list for extension type_name
 	13, // [13:13] is the sub-list for extension extendee
 	0,  // [0:13] is the sub-list for field type_name
@@ -1850,9 +2039,9 @@ func file_proto_api_v1_members_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_api_v1_members_proto_rawDesc), len(file_proto_api_v1_members_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   26,
 			NumExtensions: 0,
-			NumServices:   2,
+			NumServices:   3,
 		},
 		GoTypes:           file_proto_api_v1_members_proto_goTypes,
 		DependencyIndexes: file_proto_api_v1_members_proto_depIdxs,

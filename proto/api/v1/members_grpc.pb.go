@@ -477,3 +477,153 @@ var Operations_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "proto/api/v1/members.proto",
 }
+
+const (
+	Upgrades_HoldUpgrade_FullMethodName   = "/millstream.api.v1.Upgrades/HoldUpgrade"
+	Upgrades_FinishUpgrade_FullMethodName = "/millstream.api.v1.Upgrades/FinishUpgrade"
+)
+
+// UpgradesClient is the client API for Upgrades service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Upgrades holds an upgrade open, so that nodes can go back to the earlier build. Any node after release 0.3.0 accepts these calls,
+// and repeating one changes nothing.
+type UpgradesClient interface {
+	// HoldUpgrade keeps all nodes from writing formats that the oldest node's build lacks.
+	HoldUpgrade(ctx context.Context, in *HoldUpgradeRequest, opts ...grpc.CallOption) (*HoldUpgradeResponse, error)
+	// FinishUpgrade ends the hold.
+	FinishUpgrade(ctx context.Context, in *FinishUpgradeRequest, opts ...grpc.CallOption) (*FinishUpgradeResponse, error)
+}
+
+type upgradesClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewUpgradesClient(cc grpc.ClientConnInterface) UpgradesClient {
+	return &upgradesClient{cc}
+}
+
+func (c *upgradesClient) HoldUpgrade(ctx context.Context, in *HoldUpgradeRequest, opts ...grpc.CallOption) (*HoldUpgradeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(HoldUpgradeResponse)
+	err := c.cc.Invoke(ctx, Upgrades_HoldUpgrade_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *upgradesClient) FinishUpgrade(ctx context.Context, in *FinishUpgradeRequest, opts ...grpc.CallOption) (*FinishUpgradeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FinishUpgradeResponse)
+	err := c.cc.Invoke(ctx, Upgrades_FinishUpgrade_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// UpgradesServer is the server API for Upgrades service.
+// All implementations must embed UnimplementedUpgradesServer
+// for forward compatibility.
+//
+// Upgrades holds an upgrade open, so that nodes can go back to the earlier build. Any node after release 0.3.0 accepts these calls,
+// and repeating one changes nothing.
+type UpgradesServer interface {
+	// HoldUpgrade keeps all nodes from writing formats that the oldest node's build lacks.
+	HoldUpgrade(context.Context, *HoldUpgradeRequest) (*HoldUpgradeResponse, error)
+	// FinishUpgrade ends the hold.
+	FinishUpgrade(context.Context, *FinishUpgradeRequest) (*FinishUpgradeResponse, error)
+	mustEmbedUnimplementedUpgradesServer()
+}
+
+// UnimplementedUpgradesServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedUpgradesServer struct{}
+
+func (UnimplementedUpgradesServer) HoldUpgrade(context.Context, *HoldUpgradeRequest) (*HoldUpgradeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method HoldUpgrade not implemented")
+}
+func (UnimplementedUpgradesServer) FinishUpgrade(context.Context, *FinishUpgradeRequest) (*FinishUpgradeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FinishUpgrade not implemented")
+}
+func (UnimplementedUpgradesServer) mustEmbedUnimplementedUpgradesServer() {}
+func (UnimplementedUpgradesServer) testEmbeddedByValue()                  {}
+
+// UnsafeUpgradesServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to UpgradesServer will
+// result in compilation errors.
+type UnsafeUpgradesServer interface {
+	mustEmbedUnimplementedUpgradesServer()
+}
+
+func RegisterUpgradesServer(s grpc.ServiceRegistrar, srv UpgradesServer) {
+	// If the following call panics, it indicates UnimplementedUpgradesServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Upgrades_ServiceDesc, srv)
+}
+
+func _Upgrades_HoldUpgrade_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(HoldUpgradeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(UpgradesServer).HoldUpgrade(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Upgrades_HoldUpgrade_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(UpgradesServer).HoldUpgrade(ctx, req.(*HoldUpgradeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Upgrades_FinishUpgrade_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FinishUpgradeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(UpgradesServer).FinishUpgrade(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Upgrades_FinishUpgrade_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(UpgradesServer).FinishUpgrade(ctx, req.(*FinishUpgradeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Upgrades_ServiceDesc is the grpc.ServiceDesc for Upgrades service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Upgrades_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "millstream.api.v1.Upgrades",
+	HandlerType: (*UpgradesServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "HoldUpgrade",
+			Handler:    _Upgrades_HoldUpgrade_Handler,
+		},
+		{
+			MethodName: "FinishUpgrade",
+			Handler:    _Upgrades_FinishUpgrade_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "proto/api/v1/members.proto",
+}

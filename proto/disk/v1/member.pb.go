@@ -42,7 +42,11 @@ type MemberFile struct {
 	// Why the cluster does not take this directory any more: it is an older copy, for example. Empty where it does.
 	Refused string `protobuf:"bytes,9,opt,name=refused,proto3" json:"refused,omitempty"`
 	// A recovery has begun to change the directory. `refused` is set beside it, for builds that do not know this.
-	Recovering    bool `protobuf:"varint,10,opt,name=recovering,proto3" json:"recovering,omitempty"`
+	Recovering bool `protobuf:"varint,10,opt,name=recovering,proto3" json:"recovering,omitempty"`
+	// The newest version of the metadata that the build of start `newest_at_start` knew. Releases up to 0.3.0 keep both as they are,
+	// so they describe the last start only if `newest_at_start` equals `starts`.
+	Newest        uint32 `protobuf:"varint,11,opt,name=newest,proto3" json:"newest,omitempty"`
+	NewestAtStart uint64 `protobuf:"varint,12,opt,name=newest_at_start,json=newestAtStart,proto3" json:"newest_at_start,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -147,6 +151,20 @@ func (x *MemberFile) GetRecovering() bool {
 	return false
 }
 
+func (x *MemberFile) GetNewest() uint32 {
+	if x != nil {
+		return x.Newest
+	}
+	return 0
+}
+
+func (x *MemberFile) GetNewestAtStart() uint64 {
+	if x != nil {
+		return x.NewestAtStart
+	}
+	return 0
+}
+
 type MemberFile_Neighbour struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	MemberId uint64                 `protobuf:"varint,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
@@ -204,7 +222,7 @@ var File_proto_disk_v1_member_proto protoreflect.FileDescriptor
 
 const file_proto_disk_v1_member_proto_rawDesc = "" +
 	"\n" +
-	"\x1aproto/disk/v1/member.proto\x12\x12millstream.disk.v1\"\xbe\x03\n" +
+	"\x1aproto/disk/v1/member.proto\x12\x12millstream.disk.v1\"\xfe\x03\n" +
 	"\n" +
 	"MemberFile\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1d\n" +
@@ -222,7 +240,9 @@ const file_proto_disk_v1_member_proto_rawDesc = "" +
 	"\n" +
 	"recovering\x18\n" +
 	" \x01(\bR\n" +
-	"recovering\x1aB\n" +
+	"recovering\x12\x16\n" +
+	"\x06newest\x18\v \x01(\rR\x06newest\x12&\n" +
+	"\x0fnewest_at_start\x18\f \x01(\x04R\rnewestAtStart\x1aB\n" +
 	"\tNeighbour\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddressB:Z8github.com/millstream-io/millstream/proto/disk/v1;diskv1b\x06proto3"

@@ -1,0 +1,25 @@
+package health
+
+import "strings"
+
+// upgrade reports an upgrade that is held open or under way. Neither is a warning: scripts wait for a healthy cluster between nodes.
+func (j *checker) upgrade() {
+	u := j.Upgrade
+	var says []string
+	if len(u.Behind) > 0 {
+		says = append(says, "not upgraded yet: "+nodes(u.Behind))
+	}
+	if len(u.Waiting) > 0 {
+		says = append(says, "these wait: "+strings.Join(u.Waiting, "; "))
+	}
+	details := ""
+	if len(says) > 0 {
+		details = "; " + strings.Join(says, "; ")
+	}
+	switch {
+	case u.HeldAt != "":
+		j.say(Well, "upgrade", "when no node needs to go back: millstream cluster upgrade finish", "held open at %s%s", u.HeldAt, details)
+	case len(u.Behind) > 0:
+		j.say(Well, "upgrade", "to keep the way back: millstream cluster upgrade hold", "it finishes with the last node%s", details)
+	}
+}

@@ -1,0 +1,46 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// storeRequestedHold moves a hold from the data directory into the metadata. It must precede the registration: the last node that
+// registers with a new build finishes the upgrade.
+func (m *Member) storeRequestedHold(ctx context.Context) error {
+	lastBuild := m.file.RequestedHold()
+	if lastBuild == 0 {
+		return nil
+	}
+	store := func() error {
+		if err := m.awaitTable(ctx); err != nil {
+			return err
+		}
+		return m.define(ctx, meta.HoldUpgrade(m.table.Load(), lastBuild))
+	}
+	err := m.patiently(ctx, store)
+	for fault.CodeOf(err) == fault.ConditionFailed { // another node has stored its request first
+		err = m.patiently(ctx, store)
+	}
+	if err != nil {
+		return fmt.Errorf("hold the upgrade open, as the file hold-upgrade in %s requests: %w", m.dir, err)
+	}
+	return m.file.EndHoldRequest()
+}
+
+// HoldUpgrade serves client.Client.HoldUpgrade.
+func (l local) HoldUpgrade(ctx context.Context) error { return l.alterUpgrade(ctx, broker.HoldUpgrade) }
+
+// FinishUpgrade serves client.Client.FinishUpgrade.
+func (l local) FinishUpgrade(ctx context.Context) error {
+	return l.alterUpgrade(ctx, broker.FinishUpgrade)
+}
+
+func (l local) alterUpgrade(ctx context.Context, step broker.UpgradeStep) error {
+	refusal, err := broker.Await(ctx, func(done func(error)) { l.m.broker.AlterUpgrade(localWho, step, l.m.by(ctx), done) })
+	return firstError(err, refusal)
+}

@@ -1,0 +1,184 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	urfave "github.com/urfave/cli/v2"
+
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/membership"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+func (s *shell) clusterUpgradeCommand() *urfave.Command {
+	flags := func(more ...urfave.Flag) []urfave.Flag { return append(more, addrFlag(), timeoutFlag()) }
+	return &urfave.Command{
+		Name: "upgrade", Usage: "hold an upgrade open, so that nodes can go back; finish it; show how far it is",
+		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
+		Subcommands: []*urfave.Command{
+			{
+				Name: "status", Usage: "show the format of each node, the hold, and the features that wait",
+				Flags: flags(outputFlag()), Action: s.upgradeStatus,
+			},
+			{
+				Name: "hold", Usage: "write no format that the oldest node's build lacks, until the upgrade is finished",
+				Description: "Run it before the last node has the new build. Nodes of 0.3.0 and earlier do not know the request:\n" +
+					"ask a node that is upgraded already, or use --data before a node's first start with the new build.",
+				Flags:  flags(&urfave.StringFlag{Name: "data", Usage: "leave the request in a node's data directory `DIR`, for its next start"}),
+				Action: s.upgradeHold,
+			},
+			{
+				Name: "finish", Usage: "end the hold: newer features start, and their first use prevents a downgrade",
+				Flags: flags(), Action: s.upgradeFinish,
+			},
+		},
+	}
+}
+
+// upgradeRow is `cluster upgrade status`. state is held, mixed or finished.
+type upgradeRow struct {
+	State   string          `json:"state"`
+	HeldAt  string          `json:"held_at"`
+	Nodes   []nodeFormatRow `json:"nodes"`
+	Waiting []string        `json:"waiting"`
+}
+
+// nodeFormatRow is a node, and the newest format that its build knows.
+type nodeFormatRow struct {
+	ID     record.MemberID `json:"id"`
+	Format string          `json:"format"`
+}
+
+// mixed reports whether the nodes run different builds.
+func (r upgradeRow) mixed() bool {
+	return slices.ContainsFunc(r.Nodes, func(n nodeFormatRow) bool { return n.Format != r.Nodes[0].Format })
+}
+
+// readUpgrade asks a node how far the upgrade is.
+func readUpgrade(ctx context.Context, cl *client.Client) (upgradeRow, error) {
+	state, err := cl.ClusterState(ctx)
+	if err != nil {
+		return upgradeRow{}, refused("the state of the upgrade could not be read", err)
+	}
+	r := upgradeRow{State: "finished", HeldAt: state.UpgradeHeldAt, Waiting: append([]string{}, state.UpgradeWaiting...)}
+	for _, m := range state.Members {
+		if m.Format == "" {
+			return r, fail(exitFailure, fmt.Sprintf("node %d does not know held upgrades", state.Member)).because("it runs 0.3.0 or earlier").
+				hint("give --addr of a node that is upgraded; before the first one is: millstream cluster upgrade hold --data DIR")
+		}
+		r.Nodes = append(r.Nodes, nodeFormatRow{m.ID, m.Format})
+	}
+	switch {
+	case r.HeldAt != "":
+		r.State = "held"
+	case r.mixed():
+		r.State = "mixed"
+	}
+	return r, nil
+}
+
+func (s *shell) upgradeStatus(c *urfave.Context) error {
+	form := c.String("output")
+	if err := noArguments(c); err != nil {
+		return err
+	}
+	if err := checkOutput(form); err != nil {
+		return err
+	}
+	return s.member(c, func(ctx context.Context, cl *client.Client) error {
+		r, err := readUpgrade(ctx, cl)
+		if err != nil {
+			return err
+		}
+		if form != "table" {
+			return s.show(form, listing{names: []string{r.State}, value: r})
+		}
+		line := func(name, text string) { fmt.Fprintf(s.Stdout, "%-10s%s\n", name, printable(text)) }
+		line("upgrade", map[string]string{
+			"held": "held open at " + r.HeldAt, "mixed": "under way; it finishes with the last node", "finished": "finished",
+		}[r.State])
+		for _, n := range r.Nodes {
+			line(fmt.Sprint("node ", n.ID), n.Format)
+		}
+		for _, feature := range r.Waiting {
+			line("waits", feature)
+		}
+		return nil
+	})
+}
+
+// alterUpgrade takes a step, and passes the states before and after it to report.
+func (s *shell) alterUpgrade(
+	c *urfave.Context, step func(*client.Client, context.Context) error, failure string, report func(before, after upgradeRow),
+) error {
+	return s.member(c, func(ctx context.Context, cl *client.Client) error {
+		before, err := readUpgrade(ctx, cl)
+		if err != nil {
+			return err
+		}
+		if err := step(cl, ctx); err != nil {
+			return refused(failure, err)
+		}
+		after, err := readUpgrade(ctx, cl)
+		if err == nil {
+			report(before, after)
+		}
+		return err
+	})
+}
+
+func (s *shell) upgradeHold(c *urfave.Context) error {
+	if err := noArguments(c); err != nil {
+		return err
+	}
+	if c.IsSet("data") {
+		return s.requestHold(c)
+	}
+	return s.alterUpgrade(c, (*client.Client).HoldUpgrade, "the upgrade is not held", func(before, after upgradeRow) {
+		fmt.Fprintf(s.Stdout, "the upgrade is held open at %s\n", printable(after.HeldAt))
+		if before.State == "finished" {
+			s.notef("every node has this format already: the hold is for the next upgrade, and keeps no way back to an earlier one")
+		}
+	})
+}
+
+// requestHold is `cluster upgrade hold --data`.
+func (s *shell) requestHold(c *urfave.Context) error {
+	dir := c.String("data")
+	switch {
+	case dir == "":
+		return usage("--data is empty").hint("give the directory of the node's setting data")
+	case slices.Contains(c.LocalFlagNames(), "addr"):
+		return usage("--data and --addr exclude each other").hint("--addr asks a running node; --data leaves a request for its next start")
+	}
+	lastBuild, err := membership.RequestHold(dir)
+	if err != nil {
+		return refused("the upgrade is not held", err)
+	}
+	fmt.Fprintln(s.Stdout, "the upgrade is held open from this node's next start with a build after 0.3.0")
+	if lastBuild >= meta.Newest {
+		s.notef("this node has run %s already: unless another node is older or the upgrade is held, that keeps no way back",
+			meta.FormatName(lastBuild))
+	}
+	return nil
+}
+
+func (s *shell) upgradeFinish(c *urfave.Context) error {
+	if err := noArguments(c); err != nil {
+		return err
+	}
+	return s.alterUpgrade(c, (*client.Client).FinishUpgrade, "the upgrade is not finished", func(before, after upgradeRow) {
+		switch {
+		case after.mixed():
+			fmt.Fprintln(s.Stdout, "the upgrade is not held open; it finishes when the last node has the new build")
+		case len(before.Waiting) > 0:
+			fmt.Fprintf(s.Stdout, "the upgrade is finished; now available: %s\n", printable(strings.Join(before.Waiting, "; ")))
+		default:
+			fmt.Fprintln(s.Stdout, "the upgrade is finished")
+		}
+	})
+}

@@ -1,0 +1,145 @@
+package meta
+
+// Holding an upgrade open.
+//
+// A feature with a new format waits until every node reports that format's version (Readable). So an upgrade finishes by itself
+// when the last node has the new build, and the way back closes with the first use of such a feature. A hold keeps the way back
+// open: it pins the version that the oldest node had, and Readable then answers as if that node were still there.
+//
+//	nodes at 18 18 18 → 19 18 18 → hold, at 18 → 19 19 19, still at 18 → finish → version 19 may be written
+//
+// The hold is a definition, not a key of the configuration and not a command of its own: releases reject keys and commands that
+// they do not know, but store a definition of any kind. So a controller of the earlier release can commit the hold, and nodes that
+// go back keep it for the next attempt.
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// The kind and the name of the hold's definition.
+const (
+	upgradeKind = "upgrade"
+	holdName    = "hold"
+)
+
+// holdBody is the body of that definition. Later builds may add fields, but must keep this one: earlier ones read it.
+type holdBody struct {
+	Format uint32 `json:"format"`
+}
+
+// BeforeHolds is the Newest of 0.3.0, the last release that knows no hold and does not note its version in the data directory.
+const BeforeHolds = versionOfWorkers
+
+// releases names the versions that were the Newest of a release.
+var releases = map[uint32]string{versionOfDefinitions: "0.2.0", versionOfWorkers: "0.3.0"}
+
+// features names, for operators, what waits for each version that a hold can keep back. It is empty for a version without a format.
+var features = map[uint32]string{
+	versionOfRevisions:     "properties of queries",
+	versionOfOperations:    "the balancer, draining and removing nodes, throttles and named listeners",
+	versionOfPlans:         "SQL views and the relational planner",
+	versionOfGroupKinds:    "the consumer protocol, share groups, group settings and cluster-wide defaults",
+	versionOfObjectStorage: "tiered storage and backups",
+	versionOfWorkers:       "workers and the list of jobs",
+	versionOfHolds:         "",
+}
+
+// FormatName is the release whose Newest is this version, such as "0.3.0"; for builds between releases it is like "format 19".
+func FormatName(version uint32) string {
+	if name, ok := releases[version]; ok {
+		return name
+	}
+	return fmt.Sprintf("format %d", version)
+}
+
+// Upgrade is how far the upgrade of a cluster is.
+type Upgrade struct {
+	HeldAt  string            // the FormatName at which it is held open; empty without a hold
+	Behind  []record.MemberID // the nodes whose build is older than another node's, ascending
+	Waiting []string          // the features of this build that wait for those nodes, or for the end of the hold
+}
+
+// UpgradeOf describes the upgrade of a cluster. It is zero if all nodes have this build, and there is no hold.
+func UpgradeOf(t *placement.Table) (u Upgrade) {
+	if t.HeldAt != 0 {
+		u.HeldAt = FormatName(t.HeldAt)
+	}
+	var newest uint32
+	for _, m := range t.Members {
+		newest = max(newest, m.Newest)
+	}
+	for _, m := range t.MembersByID() {
+		if m.Newest < newest && !givenUp(t, m, Command{}) {
+			u.Behind = append(u.Behind, m.ID)
+		}
+	}
+	for version := uint32(versionOfDefinitions + 1); version <= Newest; version++ {
+		if features[version] != "" && know(t, version, "") != nil {
+			u.Waiting = append(u.Waiting, features[version])
+		}
+	}
+	return u
+}
+
+// FormatOf is the FormatName of a node's build. A standalone node registers no version, and is the caller.
+func FormatOf(m *placement.Member) string {
+	if m.Link == "" {
+		return FormatName(Newest)
+	}
+	return FormatName(m.Newest)
+}
+
+// HoldUpgrade returns the change that holds the cluster at the version of its oldest node, or keeps a hold that is lower. A standalone
+// node registers no version, so the caller passes the version of the build that may have written its directory.
+//
+// Here and in FinishUpgrade there is a change even if the table needs none: the controller then detects an outdated table.
+func HoldUpgrade(t *placement.Table, standalone uint32) []definition.Change {
+	version := standalone
+	if t.Joinable() {
+		version = oldestBuild(t)
+	}
+	version = max(version, versionOfDefinitions) // below that, the hold would reject the change that ends it
+	stored, held := t.Definition(upgradeKind, holdName)
+	body := stored.Body
+	if !held || heldAt(t) > version {
+		var err error
+		body, err = json.Marshal(holdBody{version})
+		must(err == nil, "encode hold: %v", err)
+	}
+	return []definition.Change{{Definition: definition.Definition{Kind: upgradeKind, Name: holdName, Body: body}, Expect: stored.Version}}
+}
+
+// FinishUpgrade returns the change that ends the hold, if there is one.
+func FinishUpgrade(t *placement.Table) []definition.Change {
+	stored, _ := t.Definition(upgradeKind, holdName)
+	return []definition.Change{{Definition: definition.Definition{Kind: upgradeKind, Name: holdName}, Drop: true, Expect: stored.Version}}
+}
+
+// heldAt reads the value of placement.Table.HeldAt from the table's definitions.
+func heldAt(t *placement.Table) uint32 {
+	stored, held := t.Definition(upgradeKind, holdName)
+	if !held {
+		return 0
+	}
+	var body holdBody
+	if json.Unmarshal(stored.Body, &body) != nil || body.Format < versionOfDefinitions {
+		return BeforeHolds // a hold that cannot be read still holds, until the operator ends it
+	}
+	return body.Format
+}
+
+// withinHold rejects a version that a hold keeps back. The message has the remedy, because some protocols drop the hint.
+func withinHold(t *placement.Table, version uint32) error {
+	if t.HeldAt == 0 || version <= t.HeldAt {
+		return nil
+	}
+	const message = "the upgrade is held open at %s until `millstream cluster upgrade finish`"
+	return fault.New(fault.UnsupportedVersion, message, FormatName(t.HeldAt)).
+		WithHint("finish it when no node needs to go back to the earlier build, then retry")
+}

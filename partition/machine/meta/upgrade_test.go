@@ -1,0 +1,145 @@
+package meta
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/definition"
+	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+)
+
+// withBuilds is a copy of a table whose nodes, numbered from 1, report these versions.
+func withBuilds(t *placement.Table, versions ...uint32) *placement.Table {
+	with := *t
+	with.Members = map[record.MemberID]*placement.Member{}
+	for i, version := range versions {
+		id := record.MemberID(i + 1)
+		with.Members[id] = &placement.Member{ID: id, Link: "somewhere:1", Newest: version}
+	}
+	return &with
+}
+
+// afterChanges is a standalone node that has applied each of the changes in turn, planned from its table at that time.
+func afterChanges(plans ...func(*placement.Table) []definition.Change) *Machine {
+	log := []state.Entry{entry(1, initCluster("c", 1)), entry(2, registerMember(1, "", ""))}
+	m, _ := replay(log)
+	for i, plan := range plans {
+		log = append(log, entry(uint64(i+3), defining(uint64(i+1), plan(m.Table())...)))
+		m, _ = replay(log)
+	}
+	return m
+}
+
+func holdAt(version uint32) func(*placement.Table) []definition.Change {
+	return func(t *placement.Table) []definition.Change { return HoldUpgrade(t, version) }
+}
+
+func ofVersion(version uint32) Command { return Command{&diskv1.MetadataCommand{Version: version}} }
+
+// Goal: a hold rejects exactly the versions above its own, on one node and on three, also after a snapshot, and says how to end it.
+// Method: every version against a hold at every version. The control is the same cluster after the finish.
+func TestHoldRejectsNewerFormats(t *testing.T) {
+	for held := uint32(versionOfDefinitions); held <= Newest; held++ {
+		restored := New()
+		if err := restored.Restore(afterChanges(holdAt(held)).Snapshot()); err != nil {
+			t.Fatal(err)
+		}
+		alone, finished := afterChanges(holdAt(held)).Table(), afterChanges(holdAt(held), FinishUpgrade).Table()
+		for version := uint32(versionOfTransactions); version <= Newest; version++ {
+			for _, table := range []*placement.Table{alone, restored.Table(), withBuilds(alone, Newest, Newest, Newest)} {
+				for _, err := range []error{Readable(table, ofVersion(version)), know(table, version, "it works later")} {
+					explained := fault.CodeOf(err) == fault.UnsupportedVersion && strings.Contains(err.Error(), "cluster upgrade finish")
+					if version <= held && err != nil || version > held && !explained {
+						t.Errorf("version %d, held at %d on %d nodes: %v", version, held, len(table.Members), err)
+					}
+				}
+			}
+			if err := Readable(withBuilds(finished, Newest, Newest, Newest), ofVersion(version)); err != nil {
+				t.Errorf("version %d after the finish: %v", version, err)
+			}
+		}
+	}
+}
+
+// Goal: a hold pins the oldest build that counts, and repeating it never raises it. Method: plan against tables of several builds.
+func TestHoldPinsTheOldestBuild(t *testing.T) {
+	free, held := afterChanges().Table(), afterChanges(holdAt(BeforeHolds)).Table()
+	leaving := withBuilds(free, Newest, Newest, BeforeHolds)
+	leaving.Members[3].Away, leaving.Members[3].State = true, placement.StateLeaving
+	for name, tt := range map[string]struct {
+		table *placement.Table
+		want  string // the body
+	}{
+		"one node is upgraded":    {withBuilds(free, Newest, BeforeHolds, BeforeHolds), `{"format":18}`},
+		"from 0.2.0":              {withBuilds(free, Newest, versionOfDefinitions, Newest), `{"format":12}`},
+		"before definitions":      {withBuilds(free, versionOfStreams), `{"format":12}`},
+		"held, and all upgraded":  {withBuilds(held, Newest, Newest, Newest), `{"format":18}`},
+		"held, and standalone":    {held, `{"format":18}`},
+		"held, and an older node": {withBuilds(held, Newest, versionOfDefinitions), `{"format":12}`},
+		"an old node is given up": {leaving, string(HoldUpgrade(free, Newest)[0].Body)},
+	} {
+		if got := string(HoldUpgrade(tt.table, Newest)[0].Body); got != tt.want {
+			t.Errorf("%s: %q, want %q", name, got, tt.want)
+		}
+	}
+	if got := afterChanges(FinishUpgrade, holdAt(BeforeHolds), holdAt(Newest)).Table().HeldAt; got != BeforeHolds {
+		t.Errorf("a finish without a hold, and two holds: held at %d", got)
+	}
+}
+
+// Goal: a hold whose body a later build has extended, or that is unreadable, still holds. Method: store such bodies.
+func TestStrangeHoldStillHolds(t *testing.T) {
+	for body, want := range map[string]uint32{`{"format":12,"later":true}`: 12, `{"format":0}`: BeforeHolds, "": BeforeHolds} {
+		m := afterChanges(func(*placement.Table) []definition.Change {
+			return []definition.Change{{Definition: definition.Definition{Kind: upgradeKind, Name: holdName, Body: []byte(body)}}}
+		})
+		if got := m.Table().HeldAt; got != want {
+			t.Errorf("%q holds at %d, want %d", body, got, want)
+		}
+	}
+}
+
+// Goal: while the upgrade is held, a node of the earlier release can join, as the replacement of a lost one. Method: ask to join a
+// cluster of this build with a hold. The control has none.
+func TestEarlierReleaseJoinsHeldCluster(t *testing.T) {
+	for table, want := range map[*placement.Table]fault.Code{
+		afterChanges(holdAt(BeforeHolds)).Table(): fault.None, afterChanges().Table(): fault.UnsupportedVersion,
+	} {
+		if _, err := policy.JoinMember(withBuilds(table, Newest, Newest), 7, "new:1", BeforeHolds); fault.CodeOf(err) != want {
+			t.Errorf("held at %d: %v", table.HeldAt, err)
+		}
+	}
+}
+
+// Goal: the status names the nodes and the features that an upgrade waits for, so every version needs a name. Method: tables of an
+// upgrade from 0.2.0.
+func TestUpgradeNamesWhatWaits(t *testing.T) {
+	var all []string
+	for version := uint32(versionOfDefinitions + 1); version <= Newest; version++ {
+		if name, ok := features[version]; !ok {
+			t.Errorf("version %d is not in features: say what waits for it", version)
+		} else if name != "" {
+			all = append(all, name)
+		}
+	}
+	free, held := afterChanges().Table(), afterChanges(holdAt(versionOfDefinitions)).Table()
+	for name, tt := range map[string]struct {
+		table *placement.Table
+		want  Upgrade
+	}{
+		"standalone": {free, Upgrade{}},
+		"finished":   {withBuilds(free, Newest, Newest), Upgrade{}},
+		"mixed":      {withBuilds(free, Newest, versionOfDefinitions), Upgrade{Behind: []record.MemberID{2}, Waiting: all}},
+		"held":       {withBuilds(held, Newest, Newest), Upgrade{HeldAt: "0.2.0", Waiting: all}},
+	} {
+		got := UpgradeOf(tt.table)
+		if got.HeldAt != tt.want.HeldAt || !slices.Equal(got.Behind, tt.want.Behind) || !slices.Equal(got.Waiting, tt.want.Waiting) {
+			t.Errorf("%s: %+v, want %+v", name, got, tt.want)
+		}
+	}
+}
