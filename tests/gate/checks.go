@@ -57,6 +57,9 @@ func allChecks(z *sizes) []step {
 		}},
 		{name: "smoke/stored", tests: []goTest{{packages: "./tests/stored", onlyMarked: true, skip: names("StoredBackup")}}},
 		releasedClientsCheck(),
+		{name: "smoke/held-upgrade", needs: []string{"commit/" + release3}, tests: []goTest{
+			{packages: "./tests/real", run: "^TestHeldUpgradeOfOneNode$"},
+		}},
 		// Nearly every change reaches package cluster, so its slow tests always run. Those with seeds have suites.
 		{name: "slow/cluster", tests: []goTest{inFakeTime(goTest{onlyMarked: true, skip: "^Test(Chaos|RandomMoves|HostsComeAndGo)$"})}},
 		{name: "api", needs: apiTools(), run: checkAPI},

@@ -178,11 +178,14 @@ func faultSuites(z *sizes) []step {
 		clusters = []string{"KillMembersOfCluster", "CutOffLeaders", "FrozenLeaders", "Embedded", "OlderCopy", "Strangers"}
 		state    = []string{"Bank", "WordCount", "Sums", "State", "Transformer", "TasksMove", "SQL"}
 		secured  = []string{"Certificate", "Crowd", "Secrets", "HasFinds", "Secured", "Storm"}
-		upgrades = []string{"RollingUpgrade", "UpgradeFromRelease"}
+		upgrades = []string{"RollingUpgrade", "UpgradeFromRelease", "HeldUpgrade"}
 		network  = []string{"root", "ip"}
+		releases = []string{"commit/" + release2, "commit/" + release3}
 	)
 	victims := "-victims=" + z.count("VICTIMS", 1, 5)
 	const real3 = " tests/real tests/harness tests/stateful tests/internal/writeload"
+	const formats = core + node + "proto/disk/... state/... topology/... cluster/backup/... cluster/statements/... cluster/worker/... " +
+		"cluster/workerapps/... cluster/registry/... cluster/queues/... tests/stored"
 	return []step{
 		suite("tiering/reads", 60, tieredReads, []string{"weed"}, goTest{packages: "./tests/tiering", skip: names("Outage", "Damage")}),
 		suite("tiering/faults", 55, tieredReads, []string{"weed"}, goTest{
@@ -207,8 +210,9 @@ func faultSuites(z *sizes) []step {
 		suite("faults/power", 40, storage+"tests/fault", diskTools, disk(names("PowerCut", "KillWhile"), "")),
 		suite("faults/bits", 40, storage+"tests/fault", diskTools, disk(names("BitFlips"), "")),
 		suite("faults/disk", 50, storage+"tests/fault", diskTools, disk("", names("PowerCut", "KillWhile", "BitFlips"))),
-		suite("upgrade", 50, core+node+"proto/peer/... cluster/worker/... cluster/statements/..."+real3, []string{"commit/" + release2},
+		suite("upgrade/rolling", 60, core+node+"proto/peer/... cluster/worker/... cluster/statements/..."+real3, releases,
 			real(names("UpgradeFromRelease"), "")),
+		suite("upgrade/held", 110, formats+real3, releases, real(names("HeldUpgrade"), names("HeldUpgradeOfOneNode"))),
 		suite("operator/runbooks", 150, core+node+"cmd/millstream/cli"+real3, nil, real(names("OperatorRe"), "", victims)),
 		suite("operator/healing", 230, core+node+real3, append(network, "mkfs.ext4"), real(names("OperatorSees"), "", victims)),
 		suite("operator/growing", 170, core+node+real3, nil, real(names("OperatorGrows"), "", victims)),

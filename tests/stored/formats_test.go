@@ -46,7 +46,7 @@ func TestDocumentNamesEachFormat(t *testing.T) {
 func TestFormatsHaveArchives(t *testing.T) {
 	version := regexp.MustCompile(`(?m)^\s*(?:const )?(\w*Version|version)\s+=\s+([1-9][0-9]*)$`)
 	var have []string
-	for _, folder := range []string{"proto/record", "state", "partition", "topology", "cluster"} {
+	for _, folder := range []string{"proto", "actors", "state", "partition", "topology", "cluster"} {
 		err := filepath.WalkDir("../../"+folder, func(name string, d fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
 				return err

@@ -1,0 +1,346 @@
+//go:build integration
+
+package real
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/workers/rawworker"
+	"github.com/millstream-io/millstream/topology"
+)
+
+// storingFeatures are the features of 0.3.0 that store something. A held upgrade sets each one up with both builds, and runs rounds
+// of all of them with both builds. So whatever the new build stores for them, the release must read and continue. A feature that
+// gets a format of its own needs a row here.
+var storingFeatures = map[string]func(*featureUse) (round func()){
+	"view": useView, "query": useQuery, "sink": useSink, "tiered": useTieredTopic, "consumer": useConsumerGroup, "share": useShareGroup,
+	"stream": useStream, "actors": useActors, "schemas": useSchemas, "quota": useQuota,
+}
+
+// featureSite is where features run: a cluster or a standalone node.
+type featureSite struct {
+	t              *testing.T
+	node           func() *harness.Server // any running one
+	files, objects string                 // folders of all nodes
+	rounds         map[string]func()
+}
+
+func newFeatureSite(t *testing.T, node func() *harness.Server) *featureSite {
+	return &featureSite{t: t, node: node, files: t.TempDir(), objects: t.TempDir(), rounds: map[string]func(){}}
+}
+
+// options are the same for every build: going back needs no edit of them.
+func (s *featureSite) options() []string {
+	return []string{"--connect-files", s.files, "--object-store-url", filepath.Join(s.objects, "tiered"), "--backup-url", s.backups()}
+}
+
+func (s *featureSite) backups() string { return filepath.Join(s.objects, "backups") }
+
+// setUp adds one use of every feature, named after the build that runs now.
+func (s *featureSite) setUp(build string) {
+	for feature, use := range storingFeatures {
+		u := &featureUse{featureSite: s, name: feature + "_" + build}
+		u.user().do("", "topic", "create", u.name, "--partitions", "3")
+		s.rounds[u.name] = use(u)
+	}
+}
+
+// round gives every use more input, and checks its whole result. The uses run concurrently, because most of them wait.
+func (s *featureSite) round() {
+	s.t.Helper()
+	ended := make(chan string)
+	for name, round := range s.rounds {
+		go func() {
+			failed := name
+			defer func() { ended <- failed }() // also after t.Fatal
+			round()
+			failed = ""
+		}()
+	}
+	var failed []string
+	for range s.rounds {
+		if name := <-ended; name != "" {
+			failed = append(failed, name)
+		}
+	}
+	if len(failed) > 0 {
+		s.t.Fatalf("these did not continue: %q", failed)
+	}
+}
+
+func (s *featureSite) user() sqlUser { return sqlUser{s.node(), s.t} }
+
+func (s *featureSite) ok(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// featureUse is one use of a feature. It has a topic of its name.
+type featureUse struct {
+	*featureSite
+	name    string
+	written []string // sorted
+}
+
+// more returns the next sales, sorted, and counts them as written.
+func (u *featureUse) more() (sales []string) {
+	for n := range 3 * saleKeys {
+		sales = append(sales, sale(len(u.written)+n))
+	}
+	u.written = slices.Sorted(slices.Values(append(u.written, sales...)))
+	slices.Sort(sales)
+	return sales
+}
+
+// produce writes more sales to a topic, and returns them sorted.
+func (u *featureUse) produce(topic string) []string {
+	ctx, cancel := context.WithTimeout(u.t.Context(), limit)
+	defer cancel()
+	c := connect(u.t, u.node().Kafka(), kgo.DefaultProduceTopic(topic))
+	defer c.Close()
+	var records []*kgo.Record
+	sales := u.more()
+	for _, text := range sales {
+		k, _ := readSale(text)
+		records = append(records, kgo.KeyStringRecord(fmt.Sprint(k), text))
+	}
+	u.ok(c.ProduceSync(ctx, records...).FirstErr())
+	return sales
+}
+
+// expect waits until a result, which may be in any order, is the sorted one.
+func (u *featureUse) expect(want []string, result func() []string) {
+	var last strings.Builder
+	harness.Await(u.t, limit, func() bool {
+		got := slices.Sorted(slices.Values(result()))
+		last.Reset()
+		fmt.Fprint(&last, got)
+		return slices.Equal(got, want)
+	}, "%s to have %s; it has %v", u.name, want, &last)
+}
+
+// poll reads records until it has as many as it expects, and fails if they are others.
+func (u *featureUse) poll(want []string, finish func(context.Context, *kgo.Client, []*kgo.Record) error, opts ...kgo.Opt) {
+	ctx, cancel := context.WithTimeout(u.t.Context(), limit)
+	defer cancel()
+	c := connect(u.t, u.node().Kafka(), append(opts, kgo.ConsumeTopics(u.name))...)
+	defer c.Close()
+	var got []string
+	for len(got) < len(want) && ctx.Err() == nil {
+		records := c.PollFetches(ctx).Records()
+		for _, r := range records {
+			got = append(got, string(r.Value))
+		}
+		if finish != nil && len(records) > 0 {
+			u.ok(finish(ctx, c, records))
+		}
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		u.t.Fatalf("%s delivers %s, want %s", u.name, got, want)
+	}
+}
+
+func (u *featureUse) withClient(use func(context.Context, *client.Client)) {
+	ctx, cancel := context.WithTimeout(u.t.Context(), limit)
+	defer cancel()
+	c, err := remote.Dial(ctx, u.node().GRPC())
+	u.ok(err)
+	defer func() { _ = c.Close() }()
+	use(ctx, c)
+}
+
+func useView(u *featureUse) func()  { return useTotals(u, "MATERIALIZED VIEW") }
+func useQuery(u *featureUse) func() { return useTotals(u, "TABLE") }
+
+func useTotals(u *featureUse, kind string) func() {
+	u.user().sql(fmt.Sprintf(`CREATE STREAM %[1]s (k INT, n BIGINT);
+		CREATE %[2]s %[1]s_totals AS SELECT k, count(*), sum(n) FROM %[1]s GROUP BY k`, u.name, kind))
+	return func() {
+		u.produce(u.name)
+		u.expect(totalsOf(u.written), func() []string {
+			out, _ := u.user().command("sql", "--output", "json", "-e", "SELECT * FROM "+u.name+"_totals").Output() // none while tasks move
+			return strings.Fields(string(out))
+		})
+	}
+}
+
+func useSink(u *featureUse) func() {
+	create := exec.Command(harness.Binary(u.t), "connect", "create", "-", "--name", u.name, "--http", u.node().HTTP())
+	create.Stdin = strings.NewReader(fmt.Sprintf("connector.class=file-sink\ntopics=%[1]s\nfile=%[1]s-${partition}.txt\n", u.name))
+	if out, err := create.CombinedOutput(); err != nil {
+		u.t.Fatalf("create the connector: %v\n%s", err, out)
+	}
+	return func() {
+		u.produce(u.name)
+		u.expect(u.written, func() []string { return linesOf(filepath.Join(u.files, u.name+"-*.txt")) })
+	}
+}
+
+// linesOf are the sorted lines of the files that match a pattern.
+func linesOf(pattern string) (lines []string) {
+	names, _ := filepath.Glob(pattern)
+	for _, name := range names {
+		text, _ := os.ReadFile(name) // what is not read is missing from the comparison
+		lines = append(lines, strings.Fields(string(text))...)
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+func useTieredTopic(u *featureUse) func() {
+	u.user().do("", "topic", "alter", u.name, "--config", "remote.storage.enable=true", "--config", "local.retention.ms=1000")
+	return func() {
+		u.produce(u.name)
+		u.withClient(func(ctx context.Context, c *client.Client) {
+			harness.Await(u.t, limit, func() bool {
+				logs, err := c.DescribeLogs(ctx, u.name)
+				return err == nil && !slices.ContainsFunc(logs, func(l client.PartitionLog) bool {
+					return l.Tiering == nil || l.Tiering.LocalStart < l.End
+				})
+			}, "the records of %s to be in the object store alone", u.name)
+		})
+		u.poll(u.written, nil)
+	}
+}
+
+func useConsumerGroup(u *featureUse) func() {
+	commit := func(ctx context.Context, c *kgo.Client, records []*kgo.Record) error {
+		return c.CommitRecords(ctx, records...)
+	}
+	return func() {
+		u.poll(u.produce(u.name), commit, kgo.ConsumerGroup(u.name), kgo.ServerSideBalancer(), kgo.DisableAutoCommit())
+	}
+}
+
+func useShareGroup(u *featureUse) func() {
+	u.user().do("", "group", "config", u.name, "--set", "share.auto.offset.reset=earliest")
+	accept := func(ctx context.Context, c *kgo.Client, records []*kgo.Record) error {
+		for _, r := range records {
+			r.Ack(kgo.AckAccept)
+		}
+		return c.FlushAcks(ctx)
+	}
+	return func() { u.poll(u.produce(u.name), accept, kgo.ShareGroup(u.name)) }
+}
+
+func useStream(u *featureUse) func() {
+	stream := u.name + "_nats"
+	with := func(use func(context.Context, jetstream.JetStream)) {
+		ctx, cancel := context.WithTimeout(u.t.Context(), limit)
+		defer cancel()
+		conn, err := nats.Connect(u.node().NATS())
+		u.ok(err)
+		defer conn.Close()
+		js, err := jetstream.New(conn)
+		u.ok(err)
+		use(ctx, js)
+	}
+	with(func(ctx context.Context, js jetstream.JetStream) {
+		_, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: stream, Subjects: []string{stream + ".>"}})
+		u.ok(err)
+		_, err = js.CreateConsumer(ctx, stream, jetstream.ConsumerConfig{Durable: "reader", AckPolicy: jetstream.AckExplicitPolicy})
+		u.ok(err)
+	})
+	return func() {
+		with(func(ctx context.Context, js jetstream.JetStream) {
+			var consumer jetstream.Consumer
+			harness.Await(u.t, limit, func() bool { // its leader may just have changed
+				var err error
+				consumer, err = js.Consumer(ctx, stream, "reader")
+				return err == nil
+			}, "the consumer of %s", stream)
+			for _, text := range u.more() {
+				harness.Await(u.t, limit, func() bool {
+					_, err := js.Publish(ctx, stream+".sales", []byte(text), jetstream.WithMsgID(text))
+					return err == nil
+				}, "%s to take %s", stream, text)
+				m, err := consumer.Next(jetstream.FetchContext(ctx))
+				u.ok(err)
+				if string(m.Data()) != text {
+					u.t.Fatalf("%s delivers %s, want %s", stream, m.Data(), text)
+				}
+				u.ok(m.DoubleAck(ctx))
+			}
+		})
+	}
+}
+
+func useActors(u *featureUse) func() {
+	u.user().do("", "topic", "create", u.name+".in", "--partitions", "3")
+	return func() {
+		u.withClient(func(ctx context.Context, c *client.Client) {
+			worker, err := rawworker.Connect(ctx, u.node().GRPC(), rawworker.Registration(u.name, "1"))
+			u.ok(err)
+			ended := worker.Serve(rawworker.Count)
+			defer func() { worker.Kill(); <-ended }()
+			u.produce(u.name + ".in")
+			var want []string
+			for k := range saleKeys {
+				want = append(want, fmt.Sprintf("%d=%d", k, len(u.written)/saleKeys))
+			}
+			u.expect(want, func() (counts []string) {
+				for row, err := range topology.Scan(ctx, c, u.name, topology.KV("counter", serde.String, serde.JSON[int]())) {
+					if err != nil {
+						return []string{err.Error()}
+					}
+					counts = append(counts, fmt.Sprintf("%s=%d", row.Key, row.Value))
+				}
+				return counts
+			})
+		})
+	}
+}
+
+func useSchemas(u *featureUse) func() {
+	request := func(method, path, body string) string {
+		r, err := http.NewRequestWithContext(u.t.Context(), method, "http://"+u.node().HTTP()+"/subjects/"+u.name+path, strings.NewReader(body))
+		u.ok(err)
+		r.Header.Set("Content-Type", "application/json")
+		response, err := http.DefaultClient.Do(r)
+		u.ok(err)
+		text, err := io.ReadAll(response.Body)
+		u.ok(errors.Join(err, response.Body.Close()))
+		return strings.TrimSpace(string(text))
+	}
+	var fields, versions []string
+	return func() {
+		fields = append(fields, fmt.Sprintf(`{"name":"f%d","type":"int","default":0}`, len(fields)))
+		versions = append(versions, fmt.Sprint(len(fields)))
+		body, err := json.Marshal(map[string]string{"schema": `{"type":"record","name":"r","fields":[` + strings.Join(fields, ",") + `]}`})
+		u.ok(err)
+		u.expect([]string{"[" + strings.Join(versions, ",") + "]"}, func() []string {
+			request(http.MethodPost, "/versions", string(body)) // repeating it adds no version
+			return []string{request(http.MethodGet, "/versions", "")}
+		})
+	}
+}
+
+func useQuota(u *featureUse) func() {
+	u.user().do("", "quota", "set", "client-id", u.name, "--produce", "1000000")
+	return func() {
+		if out := u.user().do("", "quota", "ls"); !strings.Contains(out, u.name) {
+			u.t.Fatalf("the quota of %s is gone:\n%s", u.name, out)
+		}
+	}
+}
