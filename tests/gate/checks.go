@@ -55,7 +55,13 @@ func allChecks(z *sizes) []step {
 			{packages: "./partition/partitiontest", run: "^TestSeeds$", args: []string{"-seeds=200", "-first-seed=" + seed}},
 			inFakeTime(goTest{run: "^TestChaos$", args: []string{"-chaos-seeds=6", "-first-seed=" + seed}}),
 		}},
-		{name: "smoke/stored", tests: []goTest{{packages: "./tests/stored", onlyMarked: true, skip: names("StoredBackup")}}},
+		{name: "smoke/stored", tests: []goTest{
+			// Clusters take turns at their fixed addresses, and the other tests run meanwhile.
+			{packages: "./tests/stored", onlyMarked: true, skip: names("StoredBackup"), flags: []string{"-parallel=4"}},
+		}},
+		{name: "smoke/stored-python-postgres", needs: []string{"postgres", "python-venv", "python/newest"}, tests: []goTest{
+			{packages: "./tests/stored", run: names("StoredRelease3WithPythonAndPostgres")},
+		}},
 		releasedClientsCheck(),
 		{name: "smoke/held-upgrade", needs: []string{"commit/" + release3}, tests: []goTest{
 			{packages: "./tests/real", run: "^TestHeldUpgradeOfOneNode$"},

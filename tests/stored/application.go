@@ -47,6 +47,11 @@ func Run(ctx context.Context, m *cluster.Member) (running context.Context, stop 
 	if err != nil {
 		return nil, nil, err
 	}
+	running, stop = runTopology(ctx, m, topo)
+	return running, stop, nil
+}
+
+func runTopology(ctx context.Context, m *cluster.Member, topo *topology.Topology) (running context.Context, stop func() error) {
 	running, cancel := context.WithCancelCause(ctx)
 	ended := make(chan error, 1)
 	go func() {
@@ -60,5 +65,5 @@ func Run(ctx context.Context, m *cluster.Member) (running context.Context, stop 
 			return err
 		}
 		return nil
-	}, nil
+	}
 }

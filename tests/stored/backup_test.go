@@ -1,3 +1,5 @@
+//go:build node || integration
+
 package stored
 
 import (
@@ -6,15 +8,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/promise"
-	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
@@ -42,9 +41,37 @@ func TestStoredBackup(t *testing.T) {
 func TestStoredBackupContinues(t *testing.T) {
 	integration.Only(t)
 	store, w := unpackBackup(t)
-	checkRestored(t, restoreNodes(t, store, nil), false, w)
+	checkRelease(t, &releaseData{Written: w, dir: restoreNodes(t, store, nil), restored: true})
 	store, w = backUpRelease(t)
-	checkRestored(t, restoreNodes(t, store, links), true, w)
+	checkRelease(t, &releaseData{Written: w, dir: restoreNodes(t, store, links), three: true, restored: true})
+}
+
+// Goal: the backups that 0.3.0 took restore, and every feature continues. Method: the checks of TestStoredRelease3, on the backup of
+// one node restored on one, and on that of a cluster restored on three.
+func TestStoredRelease3Backups(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	for _, archive := range []string{release3 + "-node", release3 + "-cluster"} {
+		t.Run(archive, func(t *testing.T) {
+			t.Parallel()
+			checkRelease(t, restoreRelease(t, archive))
+		})
+	}
+}
+
+// restoreRelease restores the backup in an archive. It uses neither the archive's data directories nor its tiered objects.
+func restoreRelease(t *testing.T, archive string) *releaseData {
+	d := unpackRelease(t, archive)
+	store := cluster.BackupStore{URL: filepath.Join(d.dir, BackupsDir)}
+	if _, err := store.Verify(t.Context(), "", nil); err != nil {
+		t.Fatal(err)
+	}
+	var nodes []string
+	if d.three {
+		nodes = links
+	}
+	d.dir, d.restored = restoreNodes(t, store, nodes), true
+	return d
 }
 
 func unpackBackup(t *testing.T) (cluster.BackupStore, Written) {
@@ -58,7 +85,7 @@ func unpackBackup(t *testing.T) (cluster.BackupStore, Written) {
 
 func backUpRelease(t *testing.T) (cluster.BackupStore, Written) {
 	dir, store := filepath.Join(t.TempDir(), "data"), cluster.BackupStore{URL: t.TempDir()}
-	w, err := Unpack("testdata/"+release+"-node-killed.tar.zst", dir)
+	w, err := Unpack("testdata/"+release2+"-node-killed.tar.zst", dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +100,8 @@ func backUpRelease(t *testing.T) (cluster.BackupStore, Written) {
 // restoreNodes returns the directory for StartNodes.
 func restoreNodes(t *testing.T, store cluster.BackupStore, nodes []string) string {
 	dir := t.TempDir()
-	for o := (backup.RestoreOptions{DataDir: dir, Nodes: nodes, Node: 1}); o.Node <= max(1, len(nodes)); o.Node++ {
+	o := backup.RestoreOptions{DataDir: dir, Nodes: nodes, ObjectStoreURL: filepath.Join(dir, ObjectsDir)}
+	for o.Node = 1; o.Node <= max(1, len(nodes)); o.Node++ {
 		if nodes != nil {
 			o.DataDir = filepath.Join(dir, fmt.Sprint("node-", o.Node))
 		}
@@ -86,39 +114,23 @@ func restoreNodes(t *testing.T, store cluster.BackupStore, nodes []string) strin
 	return dir
 }
 
-func checkRestored(t *testing.T, dir string, three bool, w Written) {
-	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
-	defer cancel()
-	c := cluster.Config{DataDir: dir, NATS: "127.0.0.1:0", Schemas: languages.All(), SQL: &statements.Config{}, Connect: w.fileConnectors(t)}
-	start := func() (Nodes, *cluster.Member) {
-		nodes, err := StartNodes(ctx, c, three)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = nodes.Close() })
-		return nodes, nodes[len(nodes)-1]
-	}
-	nodes, m := start()
+// resumeRestored does what a restore leaves to clients and to the operator.
+func resumeRestored(t *testing.T, ctx context.Context, m *cluster.Member, w Written) {
 	if err := m.Client().Claim(ctx, w.Transacted.Open); err != nil { // a restore forgets transactional ids
 		t.Fatal(err)
 	}
-	holdsAndGoesOn(t, ctx, m, &w)
-	sqlGoesOn(t, ctx, m)
-	for _, name := range []string{"in", "out"} {
-		if s, err := m.Connect().Status(ctx, caller.Who{}, name); err != nil || s.Connector.State != report.Paused {
-			t.Fatalf("connector %s is not paused: %+v, %v", name, s, err)
+	resumePaused(t, ctx, m, "in")
+	resumePaused(t, ctx, m, "out")
+}
+
+func resumePaused(t *testing.T, ctx context.Context, m *cluster.Member, connector string) {
+	await(t, ctx, func() error {
+		if s, err := m.Connect().Status(ctx, caller.Who{}, connector); err != nil || s.Connector.State != report.Paused {
+			return fmt.Errorf("connector %s is not paused: %+v, %v", connector, s, err)
 		}
-		if err := m.Connect().Resume(ctx, caller.Who{}, name); err != nil {
-			t.Fatal(err)
-		}
-	}
-	connectorsGoOn(t, ctx, m, c.Connect.Files, w)
-	registryGoesOn(t, ctx, m, w)
-	if err := nodes.Close(); err != nil {
+		return nil
+	})
+	if err := m.Connect().Resume(ctx, caller.Who{}, connector); err != nil {
 		t.Fatal(err)
 	}
-	c.NATS, c.GRPC, c.Security = "", "127.0.0.1:0", cluster.Security{AdminPassword: "of this test alone"}
-	_, m = start()
-	holds(t, ctx, m, w)
-	usersLogIn(t, ctx, m, w)
 }

@@ -1,3 +1,5 @@
+//go:build node || integration
+
 package stored
 
 import (
@@ -33,18 +35,7 @@ func TestStoredCapture(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() { _ = m.Close() }()
-			if n := len(readAll(t, ctx, m, "db.shop.items")); n != 2 {
-				t.Fatalf("items has %d records while its source is paused, want 2", n)
-			}
-			if err := m.Connect().Resume(ctx, caller.Who{}, "shop"); err != nil {
-				t.Fatal(err)
-			}
-			awaitSnapshot(t, ctx, m)
-			for _, topic := range []string{"db.shop.items", "db.shop.tags"} {
-				if got := notesOf(t, ctx, m, topic); got != `["" "NaN" "" "NaN"]` {
-					t.Errorf("%s has the notes %s, want those of two snapshots", topic, got)
-				}
-			}
+			captureGoesOn(t, ctx, m)
 		})
 	}
 }
@@ -83,4 +74,19 @@ func notesOf(t *testing.T, ctx context.Context, m *cluster.Member, topic string)
 		t.Errorf("%s: the snapshots are at %v", topic, places)
 	}
 	return fmt.Sprintf("%q", notes)
+}
+
+func captureGoesOn(t *testing.T, ctx context.Context, m *cluster.Member) {
+	if n := len(readAll(t, ctx, m, "db.shop.items")); n != 2 {
+		t.Fatalf("items has %d records while its source is paused, want 2", n)
+	}
+	if err := m.Connect().Resume(ctx, caller.Who{}, "shop"); err != nil {
+		t.Fatal(err)
+	}
+	awaitSnapshot(t, ctx, m)
+	for _, topic := range []string{"db.shop.items", "db.shop.tags"} {
+		if got := notesOf(t, ctx, m, topic); got != `["" "NaN" "" "NaN"]` {
+			t.Errorf("%s has the notes %s, want those of two snapshots", topic, got)
+		}
+	}
 }

@@ -1,6 +1,9 @@
+//go:build node || integration
+
 package stored
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"testing"
@@ -29,32 +32,36 @@ func TestStoredConsumerGroup(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() { _ = m.Close() }()
-			c, err := kgo.NewClient(kgo.SeedBrokers(m.KafkaAddr()))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer c.Close()
-			heartbeat := func(member string, instance *string, want string) {
-				t.Helper()
-				req := kmsg.ConsumerGroupHeartbeatRequest{
-					Group: "handover", MemberID: member, InstanceID: instance, MemberEpoch: 2, RebalanceTimeoutMillis: -1,
-					Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
-				}
-				r, err := req.RequestWith(t.Context(), c)
-				if err != nil || r.Assignment == nil {
-					t.Fatalf("member %s: %+v, %v", member, r, err)
-				}
-				got := fmt.Sprint("epoch ", r.MemberEpoch)
-				for _, topic := range r.Assignment.Topics {
-					got += fmt.Sprint(" ", topic.Partitions)
-				}
-				if got != want {
-					t.Errorf("member %s has %s, want %s", member, got, want)
-				}
-			}
-			heartbeat("b", nil, "epoch 3")
-			heartbeat("a", new("one"), "epoch 3 [0]")
-			heartbeat("b", nil, "epoch 3 [1]")
+			handoverGoesOn(t, t.Context(), m)
 		})
 	}
+}
+
+func handoverGoesOn(t *testing.T, ctx context.Context, m *cluster.Member) {
+	c, err := kgo.NewClient(kgo.SeedBrokers(m.KafkaAddr()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	heartbeat := func(member string, instance *string, want string) {
+		t.Helper()
+		req := kmsg.ConsumerGroupHeartbeatRequest{
+			Group: "handover", MemberID: member, InstanceID: instance, MemberEpoch: 2, RebalanceTimeoutMillis: -1,
+			Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+		}
+		r, err := req.RequestWith(ctx, c)
+		if err != nil || r.Assignment == nil {
+			t.Fatalf("member %s: %+v, %v", member, r, err)
+		}
+		got := fmt.Sprint("epoch ", r.MemberEpoch)
+		for _, topic := range r.Assignment.Topics {
+			got += fmt.Sprint(" ", topic.Partitions)
+		}
+		if got != want {
+			t.Errorf("member %s has %s, want %s", member, got, want)
+		}
+	}
+	heartbeat("b", nil, "epoch 3")
+	heartbeat("a", new("one"), "epoch 3 [0]")
+	heartbeat("b", nil, "epoch 3 [1]")
 }

@@ -7,6 +7,9 @@
 //
 // Each format of the data directory has two archives; docs/compatibility.md names the commit that introduced it. An archive is
 // never regenerated from a later commit. A release has four, with every feature: of one node and of a cluster of three.
+// From 0.3.0 on, each also has its object store and a backup, in the folders ObjectsDir and BackupsDir.
+//
+// Tests that start a node need the build tag node; those of clusters, of 0.3.0, and with Python or PostgreSQL need integration.
 //
 // Invariants: everything here but the tests and package write uses the API of the release only, so that it compiles in its tree;
 // the expected contents were recorded when they were acknowledged, and are in the archive too.

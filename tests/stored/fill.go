@@ -29,6 +29,19 @@ type Written struct {
 	Registered []byte     // what the schema registry has listed, in JSON; nil: there was none
 
 	Files map[string][]byte // those of connectors, by name
+
+	// Only the archives of releases from 0.3.0 on have these.
+	Captured *Captured
+	Journals map[string]*Journal // by application
+	Consumed *Consumed           // by a consumer group (KIP-848)
+	Shared   *Consumed           // by a share group (KIP-932)
+	Tiered   string              // the one of Topics whose older records are only in the object store
+}
+
+// Consumed is a group that has not finished its topic.
+type Consumed struct {
+	Group, Topic string
+	Remaining    []string // the values after its committed offsets, or those that it has not acknowledged
 }
 
 // Permitted is users, ACLs and quotas: the lists of package proto/access in JSON, and the passwords by user.
@@ -70,6 +83,9 @@ const Group = "readers"
 
 // ObjectsDir is the folder in an archive that is its object store.
 const ObjectsDir = "objects"
+
+// BackupsDir is the folder in the archive of a release that has a backup of it.
+const BackupsDir = "backups"
 
 // Partitions is how many each topic has.
 const Partitions = 2

@@ -1,3 +1,5 @@
+//go:build node || integration
+
 package stored
 
 import (
@@ -22,15 +24,19 @@ func TestStoredJob(t *testing.T) {
 			t.Fatal(err)
 		}
 		open(t, dir, func(ctx context.Context, m *cluster.Member) {
-			if _, err := m.Client().Produce(ctx, client.Record{Topic: "nightly.in", Value: []byte("v")}); err != nil {
-				t.Fatal(err)
-			}
-			if d, err := m.DescribeApp(ctx, "nightly", false); err != nil || d.Job == nil || d.State == app.Running || d.LagRecords != 1 {
-				t.Errorf("%s has %+v (%v)", archive, d, err)
-			}
-			if err := m.Client().ForgetJob(ctx, "nightly"); err != nil {
-				t.Error(err)
-			}
+			jobIsListed(t, ctx, m)
 		})
+	}
+}
+
+func jobIsListed(t *testing.T, ctx context.Context, m *cluster.Member) {
+	if _, err := m.Client().Produce(ctx, client.Record{Topic: "nightly.in", Value: []byte("v")}); err != nil {
+		t.Fatal(err)
+	}
+	if d, err := m.DescribeApp(ctx, "nightly", false); err != nil || d.Job == nil || d.State == app.Running || d.LagRecords != 1 {
+		t.Errorf("the job is %+v (%v)", d, err)
+	}
+	if err := m.Client().ForgetJob(ctx, "nightly"); err != nil {
+		t.Error(err)
 	}
 }

@@ -1,6 +1,9 @@
+//go:build node || integration
+
 package stored
 
 import (
+	"context"
 	"path/filepath"
 	"testing"
 	"time"
@@ -35,9 +38,9 @@ func TestStoredOperations(t *testing.T) {
 		}
 		nodes = append(nodes, m)
 	}
-	b, err := nodes[0].Client().Balancer(t.Context())
-	if err != nil || b.Mode != client.BalancerPaused || b.MoveRate != 12345 || b.ReplaceAfter != time.Hour || nodes[1].ID() <= 3 {
-		t.Errorf("%+v, %v; the first new node is %d", b, err, nodes[1].ID())
+	balancerHolds(t, t.Context(), nodes[0])
+	if nodes[1].ID() <= 3 {
+		t.Errorf("the first new node is %d", nodes[1].ID())
 	}
 	if err := nodes[0].Client().AlterBalancer(t.Context(), client.BalancerChange{MoveRate: -1}); err != nil {
 		t.Fatal(err)
@@ -46,4 +49,11 @@ func TestStoredOperations(t *testing.T) {
 		topic, err := nodes[0].Client().Topic(t.Context(), "recovered")
 		return err == nil && len(topic.Partitions[0].Replicas) == 3
 	}, "three replicas")
+}
+
+func balancerHolds(t *testing.T, ctx context.Context, m *cluster.Member) {
+	b, err := m.Client().Balancer(ctx)
+	if err != nil || b.Mode != client.BalancerPaused || b.MoveRate != 12345 || b.ReplaceAfter != time.Hour {
+		t.Errorf("the balancer is %+v, %v", b, err)
+	}
 }

@@ -1,3 +1,5 @@
+//go:build node || integration
+
 package stored
 
 import (
@@ -24,22 +26,27 @@ func TestStoredSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 		open(t, dir, func(ctx context.Context, m *cluster.Member) {
-			got, noList := m.Client().ConfiguredGroups(ctx)
-			defaults, noDefaults := m.Client().ClusterConfigs(ctx)
-			group, noGroup := m.Client().GroupConfigs(ctx, "workers")
-			topic, noTopic := m.Client().DescribeConfigs(ctx, w.Topics[0].Name)
-			for _, e := range slices.Concat(defaults, group, topic) {
-				if e.Source == "cluster" || e.Source == "group" {
-					got = append(got, e.Key+"="+e.Value)
-				}
-			}
-			want := []string{
-				"workers", "log.retention.bytes=9000000000", "group.share.delivery.count.limit=7", "share.delivery.count.limit=7",
-				"share.auto.offset.reset=by_duration:PT1H", "retention.bytes=9000000000",
-			}
-			if err := errors.Join(noList, noDefaults, noGroup, noTopic); err != nil || !slices.Equal(got, want) {
-				t.Errorf("%s has %q (%v), want %q", archive, got, err, want)
-			}
+			settingsHold(t, ctx, m, w, "workers")
 		})
+	}
+}
+
+// settingsHold takes the names of all groups that have settings, sorted.
+func settingsHold(t *testing.T, ctx context.Context, m *cluster.Member, w Written, groups ...string) {
+	got, noList := m.Client().ConfiguredGroups(ctx)
+	defaults, noDefaults := m.Client().ClusterConfigs(ctx)
+	group, noGroup := m.Client().GroupConfigs(ctx, "workers")
+	topic, noTopic := m.Client().DescribeConfigs(ctx, w.Topics[0].Name)
+	for _, e := range slices.Concat(defaults, group, topic) {
+		if e.Source == "cluster" || e.Source == "group" {
+			got = append(got, e.Key+"="+e.Value)
+		}
+	}
+	want := append(groups,
+		"log.retention.bytes=9000000000", "group.share.delivery.count.limit=7", "share.delivery.count.limit=7",
+		"share.auto.offset.reset=by_duration:PT1H", "retention.bytes=9000000000",
+	)
+	if err := errors.Join(noList, noDefaults, noGroup, noTopic); err != nil || !slices.Equal(got, want) {
+		t.Errorf("the settings are %q (%v), want %q", got, err, want)
 	}
 }

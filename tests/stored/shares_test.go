@@ -1,3 +1,5 @@
+//go:build node || integration
+
 package stored
 
 import (
@@ -34,16 +36,7 @@ func TestStoredShares(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() { _ = m.Close() }()
-			d, err := m.Client().Queue("shared", "share.workers").Describe(ctx, 0)
-			if err != nil || d.Removed != 1 || d.Out != 2 {
-				t.Errorf("%+v, %v", d, err)
-			}
-			dead := client.NewTopic{Name: "shared-dead", Configs: map[string]string{"errors.deadletterqueue.group.enable": "true"}}
-			if _, err := m.Client().CreateTopic(ctx, dead); err != nil {
-				t.Fatal(err)
-			}
-			pollsOnce(ctx, t, m, "released×2", kgo.ShareGroup("share.workers"), kgo.ConsumeTopics("shared"))
-			pollsOnce(ctx, t, m, "rejected×0", kgo.ConsumeTopics("shared-dead"))
+			sharesGoOn(t, ctx, m)
 		})
 	}
 }
@@ -61,4 +54,17 @@ func pollsOnce(ctx context.Context, t *testing.T, m *cluster.Member, want string
 	if got != want {
 		t.Errorf("polled %q, want %q: %v", got, want, fetches.Err())
 	}
+}
+
+func sharesGoOn(t *testing.T, ctx context.Context, m *cluster.Member) {
+	d, err := m.Client().Queue("shared", "share.workers").Describe(ctx, 0)
+	if err != nil || d.Removed != 1 || d.Out != 2 {
+		t.Errorf("%+v, %v", d, err)
+	}
+	dead := client.NewTopic{Name: "shared-dead", Configs: map[string]string{"errors.deadletterqueue.group.enable": "true"}}
+	if _, err := m.Client().CreateTopic(ctx, dead); err != nil {
+		t.Fatal(err)
+	}
+	pollsOnce(ctx, t, m, "released×2", kgo.ShareGroup("share.workers"), kgo.ConsumeTopics("shared"))
+	pollsOnce(ctx, t, m, "rejected×0", kgo.ConsumeTopics("shared-dead"))
 }

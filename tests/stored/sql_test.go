@@ -1,54 +1,21 @@
+//go:build node || integration
+
 package stored
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/statements"
-	"github.com/millstream-io/millstream/topology/sql/row"
 )
-
-// rowsAsText is the response to a query.
-type rowsAsText struct {
-	columns []row.Column
-	rows    []string
-}
-
-func (a *rowsAsText) Begin(h statements.Header) error { a.columns = h.Columns; return nil }
-func (a *rowsAsText) Flush() error                    { return nil }
-
-func (a *rowsAsText) Row(r row.Row, _ bool) error {
-	var text []byte
-	for i, c := range a.columns {
-		text = append(row.AppendText(text, c.Type, r[i]), ';')
-	}
-	a.rows = append(a.rows, string(text))
-	return nil
-}
 
 // gives waits until a query has these rows, in any order.
 func gives(ctx context.Context, t *testing.T, m *cluster.Member, text, want string) {
 	t.Helper()
-	for got := ""; got != want; {
-		var a rowsAsText
-		_, err := m.SQL().Query(ctx, statements.Request{Text: text}, &a)
-		if ctx.Err() != nil {
-			t.Fatalf("%s gives %s, want %s: %v", text, got, want, err)
-		}
-		slices.Sort(a.rows)
-		got = fmt.Sprint(a.rows)
-		if err != nil {
-			got = err.Error()
-		}
-		if got != want {
-			<-time.After(20 * time.Millisecond)
-		}
-	}
+	await(t, ctx, func() error { return compareQuery(ctx, m, text, want) })
 }
 
 // Goal: statements that an earlier build stored compile to what they did then: a window continues counting, joins find what they
@@ -68,18 +35,19 @@ func TestStoredSQL(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() { _ = m.Close() }()
-			sqlGoesOn(t, ctx, m)
+			sqlGoesOn(t, ctx, m, "CSAS_LATER_5")
 		})
 	}
 }
 
-func sqlGoesOn(t *testing.T, ctx context.Context, m *cluster.Member) {
+// sqlGoesOn takes the id that the next query must get.
+func sqlGoesOn(t *testing.T, ctx context.Context, m *cluster.Member, nextQuery string) {
 	t.Helper()
 	results, err := m.SQL().Execute(ctx, statements.Request{Text: `
 		INSERT INTO clicks (visitor, page, cents, ROWTIME) VALUES ('a', '/', 4, '2024-01-01T10:02:00');
 		INSERT INTO replies (visitor, word, ROWTIME) VALUES ('b', 'thanks', '2024-01-01T10:03:00');
 		CREATE STREAM later AS SELECT page FROM clicks; EXPLAIN resting`})
-	if err != nil || results[2].QueryID != "CSAS_LATER_5" || results[3].Queries[0].State != statements.Paused {
+	if err != nil || results[2].QueryID != nextQuery || results[3].Queries[0].State != statements.Paused {
 		t.Fatalf("%+v: %v", results, err)
 	}
 	gives(ctx, t, m, "SELECT n, cents, visitors FROM hourly WHERE page = '/'", "[3;7.75;2;]")

@@ -1,3 +1,5 @@
+//go:build node || integration
+
 package stored
 
 import (
@@ -36,8 +38,8 @@ func checkOpens(t *testing.T, pattern string) {
 		t.Fatalf("%d archives: %v", len(archives), err)
 	}
 	for _, file := range archives {
-		if strings.HasPrefix(filepath.Base(file), release) {
-			continue // TestStoredRelease has them
+		if commit, _, _ := strings.Cut(filepath.Base(file), "-"); commit == release2 || commit == release3 {
+			continue // the tests of the releases have them
 		}
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".tar.zst"), func(t *testing.T) {
 			t.Parallel()
@@ -96,6 +98,14 @@ func open(t *testing.T, dir string, f func(context.Context, *cluster.Member)) {
 	}
 	f(ctx, m)
 	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// await ends the test unless check returns nil before ctx ends.
+func await(t *testing.T, ctx context.Context, check func() error) {
+	t.Helper()
+	if err := Await(ctx, check); err != nil {
 		t.Fatal(err)
 	}
 }

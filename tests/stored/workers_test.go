@@ -1,3 +1,5 @@
+//go:build node || integration
+
 package stored
 
 import (
@@ -35,22 +37,26 @@ func TestStoredWorkers(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() { _ = m.Close() }()
-			if _, err := rawworker.Connect(ctx, m.GRPCAddr(), rawworker.Registration("detector", "v1")); !errors.Is(err, fault.WorkerReplaced) {
-				t.Fatalf("the first version: %v", err)
-			}
-			if d, err := m.DescribeApp(ctx, "detector", false); d.State != app.Paused {
-				t.Fatalf("state %q: %v", d.State, err)
-			}
-			r := rawworker.Registration("detector", "v2")
-			r.Reconnect, r.Types[0].Partitions, r.Types[0].Outputs = true, 1, []string{"detector.out"}
-			w, err := rawworker.Connect(ctx, m.GRPCAddr(), r)
-			if err := errors.Join(err, m.ResumeApp(ctx, r.App)); err != nil {
-				t.Fatal(err)
-			}
-			w.Serve(rawworker.Count)
-			if count, err := m.CallActor(ctx, call.Request{To: call.Address{App: r.App, Type: "counter", ID: "x"}}); string(count) != "3" {
-				t.Fatalf("count %s: %v", count, err)
-			}
+			workersGoOn(t, ctx, m)
 		})
+	}
+}
+
+func workersGoOn(t *testing.T, ctx context.Context, m *cluster.Member) {
+	if _, err := rawworker.Connect(ctx, m.GRPCAddr(), rawworker.Registration("detector", "v1")); !errors.Is(err, fault.WorkerReplaced) {
+		t.Fatalf("the first version: %v", err)
+	}
+	if d, err := m.DescribeApp(ctx, "detector", false); d.State != app.Paused {
+		t.Fatalf("state %q: %v", d.State, err)
+	}
+	r := rawworker.Registration("detector", "v2")
+	r.Reconnect, r.Types[0].Partitions, r.Types[0].Outputs = true, 1, []string{"detector.out"}
+	w, err := rawworker.Connect(ctx, m.GRPCAddr(), r)
+	if err := errors.Join(err, m.ResumeApp(ctx, r.App)); err != nil {
+		t.Fatal(err)
+	}
+	w.Serve(rawworker.Count)
+	if count, err := m.CallActor(ctx, call.Request{To: call.Address{App: r.App, Type: "counter", ID: "x"}}); string(count) != "3" {
+		t.Fatalf("count %s: %v", count, err)
 	}
 }

@@ -18,6 +18,11 @@ func beginHandover(ctx context.Context, m *cluster.Member) error {
 	if _, err := m.Client().CreateTopic(ctx, client.NewTopic{Name: "handover", Partitions: 2}); err != nil {
 		return err
 	}
+	// The members send no more heartbeats, and must outlast the rest of the writing.
+	patient := client.SettingsChange{Set: map[string]string{"consumer.session.timeout.ms": "1800000"}}
+	if err := m.Client().AlterGroupConfigs(ctx, "handover", patient); err != nil {
+		return err
+	}
 	c, err := kgo.NewClient(kgo.SeedBrokers(m.KafkaAddr()))
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"maps"
 	"os"
 	"path/filepath"
@@ -12,7 +13,9 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/connectors/file"
+	"github.com/millstream-io/millstream/cluster/connectors/postgres"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/state/schema/languages"
@@ -20,15 +23,18 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-const everything = "markers erasure access schemas sql connect streams transactions"
+// everything is what a release gets, in the order in which it is written.
+const everything = "balancer markers erasure access schemas sql connect streams transactions " +
+	"settings tiered archive capture views postgres actors workers journals shares mails billing jobs consumers backup"
 
 // features maps a command-line argument to what an archive holds in addition to the records and the application of stored.Fill.
 var features = map[string]string{
+	"node": everything + " linked", "cluster": everything + " three",
 	"tiered": "tiered", "workers": "workers",
 	"linked": "linked", "transactions": "transactions", "streams": "streams", "markers": "markers streams", "erasure": "erasure streams",
 	"shares": "shares", "jobs": "jobs", "actors": "actors",
-	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect", "node": everything, "cluster": everything + " three",
-	"operations": "linked operations", "capture": "capture", "views": "views", "consumers": "consumers", "settings": "settings",
+	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect",
+	"operations": "linked operations balancer", "capture": "capture", "views": "views", "consumers": "consumers", "settings": "settings",
 }
 
 // contents is the set of features of one archive.
@@ -58,8 +64,9 @@ func write(name string, what contents) error {
 	if err := os.Mkdir(files, 0o700); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
+	defer func() { stopWorker() }()
 	if what.has("operations") {
 		if err := recoverSurvivor(ctx, dir); err != nil {
 			return err
@@ -71,7 +78,11 @@ func write(name string, what contents) error {
 	}
 	m := nodes[0]
 	pack := func(w stored.Written) error {
-		if err := errors.Join(stored.Pack(name+"-killed.tar.zst", dir, w), nodes.Close()); err != nil {
+		if err := what.finish(ctx, m, dir, w); err != nil {
+			return err
+		}
+		log.Println("packing")
+		if err := errors.Join(stored.Pack(name+"-killed.tar.zst", dir, w), nodes.Close(), checkTimersPending(w)); err != nil {
 			return err
 		}
 		return stored.Pack(name+".tar.zst", dir, w)
@@ -92,15 +103,14 @@ func write(name string, what contents) error {
 
 func (c contents) config(dir, files string) cluster.Config {
 	config := cluster.Config{DataDir: dir, BucketBytes: 1 << 20}
+	var plugins []connect.Plugin
 	for _, feature := range c {
 		switch feature {
 		case "linked":
 			config.Link = "127.0.0.1:0"
-		case "transactions", "workers":
+		case "transactions", "workers", "journals":
 			config.GRPC = "127.0.0.1:0"
-		case "consumers":
-			config.Kafka = "127.0.0.1:0"
-		case "shares", "jobs":
+		case "consumers", "billing", "shares", "mails", "jobs":
 			config.Kafka = "127.0.0.1:0"
 		case "streams":
 			config.NATS = "127.0.0.1:0"
@@ -108,57 +118,69 @@ func (c contents) config(dir, files string) cluster.Config {
 			config.Schemas = languages.All()
 		case "sql", "views":
 			config.SQL = &statements.Config{}
-		case "connect":
-			config.Connect = &worker.Config{Files: files, Plugins: []connect.Plugin{file.Source(), file.Sink()}}
-		case "tiered":
+		case "tiered", "archive":
 			config.ObjectStore.URL = filepath.Join(dir, stored.ObjectsDir)
+		case "connect":
+			plugins = append(plugins, file.Source(), file.Sink())
 		case "capture":
-			config.Connect = &worker.Config{Plugins: []connect.Plugin{shop.Plugin()}}
+			plugins = append(plugins, shop.Plugin())
+		case "postgres":
+			plugins = append(plugins, postgres.Source())
 		}
+	}
+	if plugins != nil {
+		config.Connect = &worker.Config{Files: files, Plugins: plugins, Env: os.LookupEnv}
 	}
 	return config
 }
 
 func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (stored.Written, error) {
 	w, err := stored.Fill(ctx, m)
+	if err != nil {
+		return w, err
+	}
+	writers := map[string]func() error{
+		"access":    func() error { return addACLs(ctx, m, &w) },
+		"actors":    func() error { return leaveActors(ctx, m) },
+		"balancer":  func() error { return configureBalancer(ctx, m) },
+		"billing":   func() error { return consumeInvoices(ctx, m, &w) },
+		"capture":   func() error { return captureShop(ctx, m) },
+		"connect":   func() error { return copyLines(ctx, m, files, &w) },
+		"consumers": func() error { return beginHandover(ctx, m) },
+		"erasure":   func() error { return compactAndErase(ctx, m, &w) },
+		"archive":   func() error { return tierArchive(ctx, m, &w) },
+		"jobs":      func() error { return startJob(ctx, m, files) },
+		"journals":  func() error { return writeJournals(ctx, m, &w) },
+		"mails":     func() error { return shareMails(ctx, m, &w) },
+		"markers":   func() error { return mark(ctx, m, &w) },
+		"postgres":  func() error { return capturePostgres(ctx, m, &w) },
+		"schemas":   func() error { return register(ctx, m, &w) },
+		"settings":  func() error { return addSettings(ctx, m) },
+		"shares":    func() error { return shareRecords(ctx, m) },
+		"sql":       func() error { return define(ctx, m) },
+		"tiered":    func() error { return tier(ctx, m, &w) },
+		"views":     func() error { return defineViews(ctx, m) },
+		"workers":   func() error { return registerWorkers(ctx, m) },
+	}
 	for _, feature := range c {
-		if err != nil {
-			break
-		}
-		switch feature {
-		case "consumers":
-			err = beginHandover(ctx, m)
-		case "shares":
-			err = shareRecords(ctx, m)
-		case "jobs":
-			err = startJob(ctx, m, files)
-		case "actors":
-			err = leaveActors(ctx, m)
-		case "workers":
-			err = registerWorkers(ctx, m)
-		case "markers":
-			err = mark(ctx, m, &w)
-		case "erasure":
-			err = compactAndErase(ctx, m, &w)
-		case "access":
-			err = addACLs(ctx, m, &w)
-		case "settings":
-			err = addSettings(ctx, m)
-		case "schemas":
-			err = register(ctx, m, &w)
-		case "sql":
-			err = define(ctx, m)
-		case "views":
-			err = defineViews(ctx, m)
-		case "connect":
-			err = copyLines(ctx, m, files, &w)
-		case "operations":
-			err = configureBalancer(ctx, m)
-		case "tiered":
-			err = tier(ctx, m, &w)
-		case "capture":
-			err = captureShop(ctx, m)
+		if write, has := writers[feature]; has { // the others only configure the nodes, or belong to packing
+			log.Println("writing", feature)
+			if err := write(); err != nil {
+				return w, fmt.Errorf("write %s: %w", feature, err)
+			}
 		}
 	}
-	return w, err
+	return w, nil
+}
+
+// finish does what must come last before the files are copied.
+func (c contents) finish(ctx context.Context, m *cluster.Member, dir string, w stored.Written) error {
+	if err := setPendingTimers(ctx, m, w); err != nil {
+		return fmt.Errorf("set timers: %w", err)
+	}
+	if !c.has("backup") {
+		return nil
+	}
+	_, err := m.Backup(ctx, backup.Options{URL: filepath.Join(dir, stored.BackupsDir)})
+	return err
 }

@@ -32,7 +32,7 @@ func transact(ctx context.Context, m *cluster.Member, w stored.Written, pack fun
 		return err
 	}
 	x.Compacted = "settled"
-	if err := compactTransactions(ctx, c, x.Compacted); err != nil {
+	if err := compactTransactions(ctx, m, c, x.Compacted); err != nil {
 		return fmt.Errorf("compact transactions: %w", err)
 	}
 	run := func(id, value string, then func() error) error {
@@ -79,9 +79,12 @@ func transact(ctx context.Context, m *cluster.Member, w stored.Written, pack fun
 }
 
 // compactTransactions commits two values of one key to a new compacted topic, and waits for the compaction pass that removes the first.
-func compactTransactions(ctx context.Context, c *client.Client, topic string) error {
+func compactTransactions(ctx context.Context, m *cluster.Member, c *client.Client, topic string) error {
 	configs := map[string]string{"cleanup.policy": "compact", "max.compaction.lag.ms": "1"}
 	if _, err := c.CreateTopic(ctx, client.NewTopic{Name: topic, Partitions: 1, Configs: configs}); err != nil {
+		return err
+	}
+	if err := lead(ctx, m, topic); err != nil {
 		return err
 	}
 	for _, value := range []string{"old", "new"} {
