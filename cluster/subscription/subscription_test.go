@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // patience bounds what a test waits for, in fake time.
@@ -60,6 +61,7 @@ func (a *alone) over(seed uint64) {
 // Receive says that it is over, no actor is left, and no record of before a seek comes after it. Method: random clients in fake
 // time, whose membership is ended at a random moment in one of five ways.
 func TestAnyEnd(t *testing.T) {
+	integration.Slow(t)
 	ends := []func(*alone, *Subscription){
 		func(a *alone, s *Subscription) { _ = s.Close(a.t.Context()) },
 		func(a *alone, _ *Subscription) { a.host.Close(patience) },

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -186,6 +187,7 @@ func prices(n, width int, middle string) (text string, want []string) {
 // Goal: a file that differs in its middle only is a new file. Method: moved there and written in place, with and without another row,
 // small and larger than one step of a check.
 func TestReplacedFile(t *testing.T) {
+	integration.Slow(t)
 	for _, width := range []int{20, checkBytes / 190} {
 		inBothWays(t, "", func(h *history) {
 			for i, write := range []func(name, text string){h.replace, h.replace, h.rewrite, h.replace, h.rewrite} {

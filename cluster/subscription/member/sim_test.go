@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // checker looks at a world from outside.
@@ -203,6 +204,7 @@ func simulate(seed uint64, f faults) *checker {
 // once; delivered bytes are bounded; and a group that is left in peace is whole and even. Method: random worlds,
 // each from its seed, against the real coordinator.
 func TestSimulation(t *testing.T) {
+	integration.Slow(t)
 	seeds, given, read := uint64(40), 0, 0
 	if testing.Short() {
 		seeds = 10

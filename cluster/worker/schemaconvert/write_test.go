@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/state/serde/registered"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/connecttest"
 	"github.com/millstream-io/millstream/topology/connect/convert/typed"
@@ -69,6 +70,7 @@ func schemaText(s *data.Schema) string {
 // Goal: every schema and value come back as they were, whatever their names, and damage is no panic. Method: random ones, each in a
 // topic of its own, read by auto; then cut, and with a byte changed.
 func TestRoundTrip(t *testing.T) {
+	integration.Slow(t)
 	eachLanguage(t, func(t *testing.T, reg *registry, name string) {
 		c, auto, r := reg.converter(t, name), reg.converter(t, "auto"), rand.New(rand.NewPCG(5, 6))
 		for i := range 200 {
