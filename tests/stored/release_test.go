@@ -4,6 +4,8 @@ package stored
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/connectors/postgres"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/state/schema/languages"
@@ -108,6 +111,35 @@ func (d *releaseData) with(t *testing.T, c cluster.Config, check func(ctx contex
 		}
 	}()
 	check(ctx, nodes[0], nodes[len(nodes)/2], nodes[len(nodes)-1])
+	if d.three {
+		endTasks(t, ctx, nodes[0])
+	}
+}
+
+// endTasks ends all queries, connectors and applications of workers. When the nodes of a cluster close together, their tasks move
+// to the last one, which then has no quorum and waits 15 seconds for them.
+func endTasks(t *testing.T, ctx context.Context, m *cluster.Member) {
+	_, err := m.SQL().Execute(ctx, statements.Request{Text: "TERMINATE ALL"})
+	connectors, unlisted := m.Connect().List(ctx, caller.Who{}, false, false)
+	for _, c := range connectors {
+		err = errors.Join(err, m.Connect().Stop(ctx, caller.Who{}, c.Name))
+	}
+	if err := errors.Join(err, unlisted); err != nil {
+		t.Fatal(err)
+	}
+	await(t, ctx, func() error {
+		apps, err := m.Client().Apps(ctx)
+		for _, a := range apps {
+			if a.Workers != nil {
+				_, failed := m.Client().RemoveApp(ctx, a.Name, false)
+				err = errors.Join(err, failed)
+			}
+			if a.Job == nil { // the tasks of a job are not on the nodes
+				err = errors.Join(err, fmt.Errorf("%s still runs", a.Name))
+			}
+		}
+		return err
+	})
 }
 
 func checkRelease(t *testing.T, d *releaseData) {
