@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/millstream-io/millstream/cluster"
 )
@@ -56,12 +55,8 @@ func runJournal(t *testing.T, ctx context.Context, m *cluster.Member, onPoison f
 
 // goesOnWhileBlocked waits for the pending timers, and sends each actor a message, which the blocked one must not handle.
 func (j *Journal) goesOnWhileBlocked(t *testing.T, ctx context.Context, m *cluster.Member) {
-	clockIsBehindArchive := time.Until(time.UnixMilli(j.DueMs)) > time.Hour
-	if clockIsBehindArchive {
-		t.Log("this machine's clock is before the time of writing, so the timers must stay pending")
-	}
 	for id, a := range j.Actors {
-		if id != j.Blocked && !clockIsBehindArchive {
+		if id != j.Blocked {
 			j.Actors[id] = JournalActor{Lines: append(a.Lines, a.Timers[0].Name), Timers: a.Timers[1:]}
 		}
 	}
