@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,6 +31,9 @@ func Binary(t testing.TB) string {
 			built.err = err
 			return
 		}
+		if built.err = dependOnSources(); built.err != nil {
+			return
+		}
 		built.path = filepath.Join(dir, "millstream")
 		cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", built.path, "./cmd/millstream")
 		cmd.Dir = Root()
@@ -39,6 +43,23 @@ func Binary(t testing.TB) string {
 		t.Fatalf("build the binary: %v\n%s", built.err, built.out)
 	}
 	return built.path
+}
+
+// dependOnSources lists every folder of the binary's sources. go test caches a result until a file changes that the test imports, opens
+// or lists, and it does not see what a child process compiles. Without this, a broken server would keep a cached pass.
+func dependOnSources() error {
+	for _, name := range []string{"go.mod", "proto", "state", "partition", "topology", "actors", "cluster", "cmd"} {
+		err := filepath.WalkDir(filepath.Join(Root(), name), func(_ string, entry fs.DirEntry, err error) error {
+			if err == nil && entry.Name() == "node_modules" {
+				return fs.SkipDir
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Remove deletes the binary; TestMain calls it after the tests.
