@@ -57,7 +57,11 @@ func TestStoredRelease3Cluster(t *testing.T) {
 
 func checkArchives(t *testing.T, name string) {
 	for _, archive := range []string{name, name + "-killed"} { // one after the other: the addresses of a cluster are fixed
-		t.Run(archive, func(t *testing.T) { checkRelease(t, unpackRelease(t, archive)) })
+		t.Run(archive, func(t *testing.T) {
+			d := unpackRelease(t, archive)
+			d.keepsTasks = archive != name
+			checkRelease(t, d)
+		})
 	}
 }
 
@@ -66,6 +70,8 @@ type releaseData struct {
 	Written
 	dir             string
 	three, restored bool
+	// keepsTasks has the next close leave the tasks of a cluster running, for the restart. That is slow, so one archive of a release does it.
+	keepsTasks bool
 }
 
 func unpackRelease(t *testing.T, archive string) *releaseData {
@@ -111,9 +117,10 @@ func (d *releaseData) with(t *testing.T, c cluster.Config, check func(ctx contex
 		}
 	}()
 	check(ctx, nodes[0], nodes[len(nodes)/2], nodes[len(nodes)-1])
-	if d.three {
+	if d.three && !d.keepsTasks {
 		endTasks(t, ctx, nodes[0])
 	}
+	d.keepsTasks = false
 }
 
 // endTasks ends all queries, connectors and applications of workers. When the nodes of a cluster close together, their tasks move
