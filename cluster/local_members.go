@@ -20,7 +20,8 @@ func (l local) ClusterState(ctx context.Context) (client.ClusterState, error) {
 	}
 	s := client.ClusterState{
 		ID: o.ID, Member: o.Self, Controller: o.Controller, Partitions: o.Partitions, TroubledTotal: o.InTrouble,
-		ControllerErr: o.Err, Degraded: l.m.sampler.Degraded(ctx), UpgradeHeldAt: o.Upgrade.HeldAt, UpgradeWaiting: o.Upgrade.Waiting,
+		ControllerErr: o.Err, Degraded: l.m.sampler.Degraded(ctx),
+		UpgradeHeldAt: o.Upgrade.HeldAt, UpgradeWaiting: o.Upgrade.Waiting, UpgradeBehind: o.Upgrade.Behind,
 	}
 	for i, m := range o.Members {
 		is := o.States[i]

@@ -265,6 +265,7 @@ func (m *Member) start(ctx context.Context) (err error) {
 	m.ready.Store(true)
 	m.config.Logger.Info("member ready", "node", uint64(m.id.member), "cluster", m.id.cluster,
 		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "nats", m.NATSAddr(), "http", m.HTTPAddr(), "postgres", m.PostgresAddr())
+	logHold(m.config.Logger, 0, m.table.Load().HeldAt)
 	for _, note := range m.securityNotes() {
 		m.config.Logger.Warn("doors need attention", "note", note)
 	}

@@ -468,6 +468,9 @@ func (m *Member) publish(now *placement.Table) {
 	now = m.file.WithRequestedHold(now)
 	m.table.Store(now)
 	warnOfIdleIntervals(m.config.Logger, old, now)
+	if m.ready.Load() { // before that, the log may replay holds that ended long ago
+		logHold(m.config.Logger, old.HeldAt, now.HeldAt)
+	}
 	m.peers.follow(old, now)
 	m.directory.changed(old, now)
 	m.news.tell()

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"log/slog"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/machine/meta"
@@ -29,7 +30,19 @@ func (m *Member) storeRequestedHold(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("hold the upgrade open, as the file hold-upgrade in %s requests: %w", m.dir, err)
 	}
+	m.config.Logger.Info("the request in the file hold-upgrade is stored", "data", m.dir)
 	return m.file.EndHoldRequest()
+}
+
+// logHold reports that a hold has begun or ended. The arguments are values of placement.Table.HeldAt.
+func logHold(log *slog.Logger, was, is uint32) {
+	switch {
+	case is == was:
+	case is == 0:
+		log.Info("the hold of the upgrade has ended")
+	default:
+		log.Info("the upgrade is held open until `millstream cluster upgrade finish`", "format", meta.FormatName(is))
+	}
 }
 
 // HoldUpgrade serves client.Client.HoldUpgrade.

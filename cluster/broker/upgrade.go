@@ -6,6 +6,8 @@ import (
 
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -28,14 +30,12 @@ func FormatOf(m *Member) string { return meta.FormatOf(m) }
 func (b *Broker) AlterUpgrade(who Who, step UpgradeStep, deadline time.Time, done func(error)) {
 	// After the controller's response, ask waits for its table. A plan from an outdated one could pin a build that no node has any more.
 	ask(b, deadline, controller.ListMembers{}, func(_ controller.MembersListed, err error) {
-		t := b.Table()
-		if err == nil {
-			err = meta.KnowDefinitions(t)
+		if err != nil {
+			done(err)
+			return
 		}
-		changes := meta.FinishUpgrade(t)
-		if step == HoldUpgrade {
-			changes = meta.HoldUpgrade(t, meta.Newest)
-		}
+		before := b.Table()
+		changes, err := planUpgrade(before, step)
 		if err != nil {
 			done(err)
 			return
@@ -47,9 +47,21 @@ func (b *Broker) AlterUpgrade(who Who, step UpgradeStep, deadline time.Time, don
 				done(err)
 			case fault.CodeOf(a.Err) == fault.ConditionFailed && b.Table().Version >= a.Version:
 				b.AlterUpgrade(who, step, deadline, done) // another request came first: plan from its result
-			default:
+			case a.Err != nil:
 				done(a.Err)
+			default:
+				done(meta.CheckHeldInTime(before, b.Table()))
 			}
 		})
 	})
+}
+
+func planUpgrade(t *placement.Table, step UpgradeStep) ([]definition.Change, error) {
+	switch step {
+	case HoldUpgrade:
+		return meta.HoldUpgrade(t, meta.Newest), meta.KnowDefinitions(t)
+	case FinishUpgrade:
+		return meta.FinishUpgrade(t), meta.KnowDefinitions(t)
+	}
+	return nil, fault.New(fault.InvalidRequest, "%q is no step of an upgrade", step)
 }

@@ -42,8 +42,9 @@ type ClusterState struct {
 	Degraded      []app.DegradedEntry // by kind and name
 	Checks        []HealthCheck       // the checks of `millstream cluster health`; none from a node of release 0.2.0
 
-	UpgradeHeldAt  string   // the format at which an upgrade is held open, as in MemberState; empty without a hold
-	UpgradeWaiting []string // the features that wait for the end of an upgrade
+	UpgradeHeldAt  string            // the format at which an upgrade is held open, as in MemberState; empty without a hold
+	UpgradeWaiting []string          // the features that wait for the end of an upgrade
+	UpgradeBehind  []record.MemberID // the nodes whose build is older than another node's, except those that the cluster has given up
 }
 
 // HealthCheck is one finding about the cluster, with its remedy. Level is 0 (well), 1 (everything works, but fewer failures are
@@ -76,8 +77,8 @@ type MemberState struct {
 	Tasks    int
 	Needed   string // why it must not be stopped now; empty if everything stays writable without it
 
-	// Format is the newest format that its build knows: a release such as "0.3.0", or else like "format 19". Nodes up to 0.3.0 do not
-	// report it.
+	// Format is the newest format that its build knows: a release such as "0.3.0", or else like "format 19 (after 0.3.0)".
+	// Nodes up to 0.3.0 do not report it.
 	Format string
 }
 

@@ -13,8 +13,8 @@ type upgradeTransport interface {
 }
 
 // HoldUpgrade keeps all nodes from writing formats that the oldest node's build lacks, until FinishUpgrade. So they can go back to
-// that build. ClusterState.UpgradeHeldAt names it. Repeating the call changes nothing. Error: fault.UnsupportedVersion from a node
-// of release 0.3.0 or earlier.
+// that build, though to none before 0.3.0. ClusterState.UpgradeHeldAt names it. Repeating the call changes nothing. Error:
+// fault.UnsupportedVersion from a node of release 0.3.0 or earlier.
 func (c *Client) HoldUpgrade(ctx context.Context) error {
 	return c.alterUpgrade(ctx, upgradeTransport.HoldUpgrade)
 }

@@ -17,6 +17,8 @@ func (j *checker) upgrade() {
 		details = "; " + strings.Join(says, "; ")
 	}
 	switch {
+	case u.ForNext:
+		j.say(Well, "upgrade", "to end the hold: millstream cluster upgrade finish", "the next one is held open at %s%s", u.HeldAt, details)
 	case u.HeldAt != "":
 		j.say(Well, "upgrade", "when no node needs to go back: millstream cluster upgrade finish", "held open at %s%s", u.HeldAt, details)
 	case len(u.Behind) > 0:

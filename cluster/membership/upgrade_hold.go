@@ -18,22 +18,26 @@ import (
 // stores the hold in the metadata, and then removes the file.
 const holdRequestName = "hold-upgrade"
 
-// RequestHold asks the node of a data directory to hold the upgrade open from its next start on. The node may be running. It
-// returns the meta.Newest of the build that ran there last. Errors: fault.ResourceNotFound if no node has run there; those of the
-// disk.
-func RequestHold(path string) (lastBuild uint32, _ error) {
+// RequestHold asks the node of a data directory to hold the upgrade open from its next start on. The node may be running. Errors:
+// fault.ResourceNotFound if no node has run there, fault.InvalidRequest if the directory is upgraded already, those of the disk.
+func RequestHold(path string) error {
 	file, err := readFile(path)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	if file.GetClusterId() == "" {
-		return 0, fault.New(fault.ResourceNotFound, "%s is not the data directory of a node: it has no file %q", path, FileName).
+		return fault.New(fault.ResourceNotFound, "%s is not the data directory of a node: it has no file %q", path, FileName).
 			WithHint("give the directory of the node's setting data")
 	}
-	if err := replaceFile(filepath.Join(path, holdRequestName), nil); err != nil {
-		return 0, fmt.Errorf("request the hold: %w", err)
+	// Such a node need not start again before the upgrade finishes, so the request would hold nothing.
+	if lastBuildOf(file) >= meta.Newest {
+		return fault.New(fault.InvalidRequest, "%s is upgraded already: a build of %s has written it", path, meta.FormatName(file.GetNewest())).
+			WithHint("ask the running node, without --data; or give the directory of a node that is not upgraded yet")
 	}
-	return lastBuildOf(file), nil
+	if err := replaceFile(filepath.Join(path, holdRequestName), nil); err != nil {
+		return fmt.Errorf("request the hold: %w", err)
+	}
+	return nil
 }
 
 // lastBuildOf is the meta.Newest of the build that last started on a directory. Releases up to 0.3.0 count their starts, but leave

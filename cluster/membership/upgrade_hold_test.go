@@ -29,24 +29,21 @@ func TestRequestedHoldPinsTheLastBuild(t *testing.T) {
 		}
 		return d
 	}
-	request := func(want uint32) {
+	request := func(want fault.Code) {
 		t.Helper()
-		if got, err := RequestHold(path); got != want || err != nil {
-			t.Fatalf("the last build had version %d, want %d: %v", got, want, err)
+		if err := RequestHold(path); fault.CodeOf(err) != want {
+			t.Fatalf("the request: %v, want %v", err, want)
 		}
 	}
-	if _, err := RequestHold(path); fault.CodeOf(err) != fault.ResourceNotFound {
-		t.Errorf("a request in a directory without a node: %v", err)
-	}
+	request(fault.ResourceNotFound)
 	ok(startThisBuild(0).Found())
-	request(meta.Newest)
-	ok(startThisBuild(meta.Newest).EndHoldRequest())
+	request(fault.InvalidRequest)
 
 	file, err := readFile(path)
 	ok(err)
 	file.Starts++ // as a start of 0.3.0 does
 	ok(writeFile(path, file))
-	request(meta.BeforeHolds)
+	request(fault.None)
 	startThisBuild(meta.BeforeHolds)
 	d := startThisBuild(meta.BeforeHolds)
 	if got := d.WithRequestedHold(&placement.Table{HeldAt: 12}).HeldAt; got != 12 {
@@ -56,5 +53,6 @@ func TestRequestedHoldPinsTheLastBuild(t *testing.T) {
 	if d.RequestedHold() != 0 {
 		t.Error("the request outlasts its end")
 	}
-	request(meta.Newest)
+	request(fault.InvalidRequest)
+	startThisBuild(0)
 }

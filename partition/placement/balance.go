@@ -148,9 +148,6 @@ func (c *forecast) whole() bool {
 
 // unsteady returns why the cluster must not be rebalanced now, or "".
 func (c *forecast) unsteady() string {
-	if c.o.Upgrading && c.t.HeldAt != 0 {
-		return "an upgrade is not finished: millstream cluster upgrade status"
-	}
 	if c.o.Upgrading {
 		return "the nodes run different builds"
 	}

@@ -48,6 +48,7 @@ func heldUpgradeGoesBack(t *testing.T, r harness.Release) {
 
 	u.upgradeNode(0, this)
 	u.user(0).expectUpgrade("status", "held open at "+r.Version) // 0.3.0 has kept the hold for the next attempt
+	u.user(0).expectUpgrade("finish", "the hold has ended")
 	u.checkResults()
 }
 
@@ -90,47 +91,31 @@ func heldUpgradeOfOneNode(t *testing.T, r harness.Release) {
 	site.user().expectUpgrade("status", "held open at "+r.Version)
 	site.user().expectUpgrade("finish", "is finished")
 	node.Stop()
-	if out := runBuild(t, this, "cluster", "upgrade", "hold", "--data", dir); !strings.Contains(out, "no way back") {
-		t.Errorf("a request after the finish: %s", out)
+	tooLate, err := exec.Command(this, "cluster", "upgrade", "hold", "--data", dir).CombinedOutput()
+	if err == nil || !strings.Contains(string(tooLate), "upgraded already") {
+		t.Errorf("a request after the finish: %v\n%s", err, tooLate)
 	}
 	node = startStandalone(t, this, dir, site.options()...)
-	site.user().expectUpgrade("status", "held open at format")
+	site.user().expectUpgrade("status", "finished")
 }
 
-// Goal: a feature that waits for a hold says so, and works after the finish. Method: from 0.2.0, which lacks group settings, three
-// nodes go there, back, and there again under load. The control: after the finish, the same command closes the way back.
-func TestHeldUpgradeKeepsFeaturesBack(t *testing.T) {
+// Goal: the control of these tests: a release does notice a format that it lacks. Method: a node of 0.2.0, which no hold protects, is
+// upgraded. It goes back until this build has stored a group setting, and then no more.
+func TestHeldUpgradeControl(t *testing.T) {
 	t.Parallel()
-	earlier, this, files := harness.EarlierBinary(t, release), harness.Binary(t), t.TempDir()
-	u := startReleaseUpgrade(t, earlier, files, "--connect-files", files)
-	newFeature := []string{"group", "config", "readers", "--set", "share.auto.offset.reset=earliest"}
-	u.upgradeNode(0, this)
-	u.upgradeNode(1, this)
-	runBuild(t, this, "cluster", "upgrade", "hold", "--data", u.Dirs[2]) // the last moment
-	u.upgradeNode(2, this)
-	for _, words := range [][]string{newFeature, {"cluster", "balance", "pause"}, {"sql", "-e", "CREATE VIEW v AS SELECT k FROM sales"}} {
-		out, err := u.user(1).command(words...).CombinedOutput()
-		if err == nil || !strings.Contains(string(out), "held open at 0.2.0 until `millstream cluster upgrade finish`") {
-			t.Errorf("%q: %v\n%s", words, err, out)
-		}
+	earlier, this, dir := harness.EarlierBinary(t, release), harness.Binary(t), t.TempDir()
+	startStandalone(t, earlier, dir).Stop()
+	if out := runBuild(t, this, "cluster", "upgrade", "hold", "--data", dir); !strings.Contains(out, "no way back to a release before 0.3.0") {
+		t.Errorf("the request: %s", out)
 	}
-	u.user(1).expectUpgrade("status", "share groups")
-	if out, _ := u.user(1).command("cluster", "health").Output(); !strings.Contains(string(out), "held open at 0.2.0") {
-		t.Errorf("the health does not show the hold:\n%s", out)
-	}
-	for _, build := range []string{earlier, this} {
-		for i := range u.Servers {
-			u.upgradeNode(i, build)
-		}
-	}
-	u.user(0).expectUpgrade("finish", "now available")
-	u.user(2).do("", newFeature...)
-	u.checkResults()
-
-	u.builds[2] = earlier
-	refusing, err := u.TryMember(2, u.Dirs[2])
-	if err == nil || !strings.Contains(refusing.Log(), "this build reads up to") {
-		t.Errorf("the control: 0.2.0 does not refuse the directory after the finish: %v", err)
+	startStandalone(t, this, dir).Stop()
+	startStandalone(t, earlier, dir).Stop()
+	user := sqlUser{startStandalone(t, this, dir), t}
+	user.expectUpgrade("status", "held open at 0.3.0")
+	user.do("", "group", "config", "readers", "--set", "share.auto.offset.reset=earliest")
+	user.Stop()
+	if refusing, err := harness.TryProgram(t, serverOf(earlier, dir, nil)); err == nil || !strings.Contains(refusing.Log(), "reads up to") {
+		t.Errorf("0.2.0 does not refuse the directory: %v", err)
 	}
 }
 

@@ -29,7 +29,7 @@ func (t *transport) ClusterState(ctx context.Context) (client.ClusterState, erro
 		Degraded: degradedEntries(a.Degraded), Checks: convert(a.Checks, func(c *apiv1.HealthCheck) client.HealthCheck {
 			return client.HealthCheck{Name: c.Name, Level: int(c.Level), Says: c.Says, Remedy: c.Remedy}
 		}),
-		UpgradeHeldAt: a.UpgradeHeldAt, UpgradeWaiting: a.UpgradeWaiting,
+		UpgradeHeldAt: a.UpgradeHeldAt, UpgradeWaiting: a.UpgradeWaiting, UpgradeBehind: convert(a.UpgradeBehind, memberID),
 	}, nil
 }
 

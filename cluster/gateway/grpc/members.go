@@ -29,7 +29,7 @@ func (s *members) DescribeState(ctx context.Context, _ *apiv1.DescribeStateReque
 	out := &apiv1.DescribeStateResponse{
 		ClusterId: o.ID, MemberId: uint64(o.Self), ControllerId: uint64(o.Controller), Partitions: int32(o.Partitions),
 		TroubledTotal: int32(o.InTrouble), ControllerError: wire.ErrorOf(o.Err),
-		UpgradeHeldAt: o.Upgrade.HeldAt, UpgradeWaiting: o.Upgrade.Waiting,
+		UpgradeHeldAt: o.Upgrade.HeldAt, UpgradeWaiting: o.Upgrade.Waiting, UpgradeBehind: numbers(o.Upgrade.Behind),
 	}
 	for i, m := range o.Members {
 		is := o.States[i]

@@ -10,7 +10,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/membership"
-	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -39,23 +38,35 @@ func (s *shell) clusterUpgradeCommand() *urfave.Command {
 	}
 }
 
-// upgradeRow is `cluster upgrade status`. state is held, mixed or finished.
+// upgradeRow is `cluster upgrade status`. state is held, held-for-next, mixed or finished.
 type upgradeRow struct {
-	State   string          `json:"state"`
-	HeldAt  string          `json:"held_at"`
-	Nodes   []nodeFormatRow `json:"nodes"`
-	Waiting []string        `json:"waiting"`
+	State   string            `json:"state"`
+	HeldAt  string            `json:"held_at"`
+	Nodes   []nodeFormatRow   `json:"nodes"`
+	Behind  []record.MemberID `json:"behind"`
+	Waiting []string          `json:"waiting"`
 }
 
 // nodeFormatRow is a node, and the newest format that its build knows.
 type nodeFormatRow struct {
-	ID     record.MemberID `json:"id"`
-	Format string          `json:"format"`
+	ID       record.MemberID `json:"id"`
+	Format   string          `json:"format"`
+	Presence string          `json:"state"` // as in `cluster ls`
 }
 
-// mixed reports whether the nodes run different builds.
-func (r upgradeRow) mixed() bool {
-	return slices.ContainsFunc(r.Nodes, func(n nodeFormatRow) bool { return n.Format != r.Nodes[0].Format })
+// mixed reports whether the upgrade waits for a node.
+func (r upgradeRow) mixed() bool { return len(r.Behind) > 0 }
+
+func (r upgradeRow) summary() string {
+	switch r.State {
+	case "held":
+		return "held open at " + r.HeldAt
+	case "held-for-next":
+		return "held open at " + r.HeldAt + ", which every node has: that is for the next upgrade, and keeps no way back from this build"
+	case "mixed":
+		return "under way; it finishes with the last node"
+	}
+	return "finished"
 }
 
 // readUpgrade asks a node how far the upgrade is.
@@ -64,15 +75,21 @@ func readUpgrade(ctx context.Context, cl *client.Client) (upgradeRow, error) {
 	if err != nil {
 		return upgradeRow{}, refused("the state of the upgrade could not be read", err)
 	}
-	r := upgradeRow{State: "finished", HeldAt: state.UpgradeHeldAt, Waiting: append([]string{}, state.UpgradeWaiting...)}
+	r := upgradeRow{
+		State: "finished", HeldAt: state.UpgradeHeldAt,
+		Behind: append([]record.MemberID{}, state.UpgradeBehind...), Waiting: append([]string{}, state.UpgradeWaiting...),
+	}
 	for _, m := range state.Members {
 		if m.Format == "" {
 			return r, fail(exitFailure, fmt.Sprintf("node %d does not know held upgrades", state.Member)).because("it runs 0.3.0 or earlier").
 				hint("give --addr of a node that is upgraded; before the first one is: millstream cluster upgrade hold --data DIR")
 		}
-		r.Nodes = append(r.Nodes, nodeFormatRow{m.ID, m.Format})
+		r.Nodes = append(r.Nodes, nodeFormatRow{m.ID, m.Format, m.Presence})
 	}
+	asked, _ := nodeIn(state, state.Member)
 	switch {
+	case !r.mixed() && asked.Format == r.HeldAt:
+		r.State = "held-for-next"
 	case r.HeldAt != "":
 		r.State = "held"
 	case r.mixed():
@@ -98,10 +115,11 @@ func (s *shell) upgradeStatus(c *urfave.Context) error {
 			return s.show(form, listing{names: []string{r.State}, value: r})
 		}
 		line := func(name, text string) { fmt.Fprintf(s.Stdout, "%-10s%s\n", name, printable(text)) }
-		line("upgrade", map[string]string{
-			"held": "held open at " + r.HeldAt, "mixed": "under way; it finishes with the last node", "finished": "finished",
-		}[r.State])
+		line("upgrade", r.summary())
 		for _, n := range r.Nodes {
+			if n.Presence != "here" {
+				n.Format += ", " + n.Presence
+			}
 			line(fmt.Sprint("node ", n.ID), n.Format)
 		}
 		for _, feature := range r.Waiting {
@@ -138,13 +156,16 @@ func (s *shell) upgradeHold(c *urfave.Context) error {
 	if c.IsSet("data") {
 		return s.requestHold(c)
 	}
-	return s.alterUpgrade(c, (*client.Client).HoldUpgrade, "the upgrade is not held", func(before, after upgradeRow) {
-		fmt.Fprintf(s.Stdout, "the upgrade is held open at %s\n", printable(after.HeldAt))
-		if before.State == "finished" {
-			s.notef("every node has this format already: the hold is for the next upgrade, and keeps no way back to an earlier one")
+	return s.alterUpgrade(c, (*client.Client).HoldUpgrade, "the request to hold has failed", func(_, after upgradeRow) {
+		fmt.Fprintf(s.Stdout, "the upgrade is %s\n", printable(after.summary()))
+		if slices.ContainsFunc(after.Nodes, func(n nodeFormatRow) bool { return n.Format == "0.2.0" }) {
+			fmt.Fprintln(s.Stdout, noWayBeforeHolds)
 		}
 	})
 }
+
+// noWayBeforeHolds is the limit of every hold.
+const noWayBeforeHolds = "a hold keeps no way back to a release before 0.3.0"
 
 // requestHold is `cluster upgrade hold --data`.
 func (s *shell) requestHold(c *urfave.Context) error {
@@ -155,15 +176,11 @@ func (s *shell) requestHold(c *urfave.Context) error {
 	case slices.Contains(c.LocalFlagNames(), "addr"):
 		return usage("--data and --addr exclude each other").hint("--addr asks a running node; --data leaves a request for its next start")
 	}
-	lastBuild, err := membership.RequestHold(dir)
-	if err != nil {
-		return refused("the upgrade is not held", err)
+	if err := membership.RequestHold(dir); err != nil {
+		return refused("the request to hold has failed", err)
 	}
-	fmt.Fprintln(s.Stdout, "the upgrade is held open from this node's next start with a build after 0.3.0")
-	if lastBuild >= meta.Newest {
-		s.notef("this node has run %s already: unless another node is older or the upgrade is held, that keeps no way back",
-			meta.FormatName(lastBuild))
-	}
+	fmt.Fprintln(s.Stdout, "the upgrade will be held open from this node's next start with the new build")
+	fmt.Fprintln(s.Stdout, noWayBeforeHolds) // the directory does not tell 0.3.0 from earlier releases
 	return nil
 }
 
@@ -171,10 +188,12 @@ func (s *shell) upgradeFinish(c *urfave.Context) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
-	return s.alterUpgrade(c, (*client.Client).FinishUpgrade, "the upgrade is not finished", func(before, after upgradeRow) {
+	return s.alterUpgrade(c, (*client.Client).FinishUpgrade, "the request to finish has failed", func(before, after upgradeRow) {
 		switch {
+		case after.mixed() && before.HeldAt == "":
+			fmt.Fprintln(s.Stdout, "there is no hold; the upgrade finishes when the last node has the new build")
 		case after.mixed():
-			fmt.Fprintln(s.Stdout, "the upgrade is not held open; it finishes when the last node has the new build")
+			fmt.Fprintln(s.Stdout, "the hold has ended; the upgrade finishes when the last node has the new build")
 		case len(before.Waiting) > 0:
 			fmt.Fprintf(s.Stdout, "the upgrade is finished; now available: %s\n", printable(strings.Join(before.Waiting, "; ")))
 		default:

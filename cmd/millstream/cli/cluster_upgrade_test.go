@@ -5,6 +5,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/millstream-io/millstream/partition/machine/meta"
 )
 
 // Goal: a node that has this build is told that a hold comes too late for a way back, and the status follows each step. Method: the
@@ -12,18 +14,11 @@ import (
 func TestUpgradeCommands(t *testing.T) {
 	env := memberWith(t, 1)
 	cmd := func(line string) outcome { return commandLine(t, "", env, strings.Fields(line)...) }
-	state := func(want string) {
-		t.Helper()
-		if got := cmd("cluster upgrade status --output name").must(t, 0).stdout; got != want+"\n" {
-			t.Errorf("the upgrade is %q, want %q", got, want)
-		}
+	var said strings.Builder
+	for _, step := range []string{"status", "hold", "status", "status --output json", "finish", "finish", "status --output name"} {
+		said.WriteString("$ cluster upgrade " + step + "\n" + cmd("cluster upgrade "+step).must(t, 0).stdout)
 	}
-	state("finished")
-	cmd("cluster upgrade hold").must(t, 0).says(t, "keeps no way back")
-	state("held")
-	cmd("cluster upgrade finish").must(t, 0)
-	cmd("cluster upgrade finish").must(t, 0)
-	state("finished")
+	golden(t, "cluster_upgrade.txt", strings.ReplaceAll(said.String(), meta.FormatName(meta.Newest), "FORMAT"))
 	cmd("cluster upgrade hold --data "+t.TempDir()).must(t, 3).says(t, "not the data directory of a node")
 	refusals(t, []refusal{
 		{"cluster upgrade hold --data=", 2, []string{"--data is empty"}},

@@ -54,7 +54,7 @@ func KnowOperations(t *placement.Table) error {
 	return know(t, versionOfOperations, "this works when every node has a build that knows it")
 }
 
-// Upgrading reports whether the commands of the balancer wait for a node or a hold, or the live nodes run different builds.
+// Upgrading reports whether a node lacks the commands of the balancer, or the live nodes run different builds.
 func Upgrading(t *placement.Table) bool {
 	versions := map[uint32]bool{}
 	for _, m := range t.Members {

@@ -94,7 +94,8 @@ func (m *Machine) Recover(r Recovery) {
 		}
 		is := *was
 		is.Metadata, is.State, is.Successor, is.Away, is.AwaySinceMs = m.nextReplica, placement.StateActive, 0, true, 0
-		is.Newest = Newest // no earlier build reads what is stored now
+		// A recovery stores what only 0.3.0 and later read. A higher version would defeat a hold that is requested for the next start.
+		is.Newest = max(was.Newest, BeforeHolds)
 		m.nextReplica++
 		m.putMember(is)
 	}

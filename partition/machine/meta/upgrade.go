@@ -39,7 +39,7 @@ const BeforeHolds = versionOfWorkers
 // releases names the versions that were the Newest of a release.
 var releases = map[uint32]string{versionOfDefinitions: "0.2.0", versionOfWorkers: "0.3.0"}
 
-// features names, for operators, what waits for each version that a hold can keep back. It is empty for a version without a format.
+// features names, for operators, what waits for each version after 0.2.0. It is empty for a version without a format.
 var features = map[uint32]string{
 	versionOfRevisions:     "properties of queries",
 	versionOfOperations:    "the balancer, draining and removing nodes, throttles and named listeners",
@@ -50,10 +50,15 @@ var features = map[uint32]string{
 	versionOfHolds:         "",
 }
 
-// FormatName is the release whose Newest is this version, such as "0.3.0"; for builds between releases it is like "format 19".
+// FormatName is the release whose Newest is this version, such as "0.3.0". Other builds are like "format 19 (after 0.3.0)".
 func FormatName(version uint32) string {
 	if name, ok := releases[version]; ok {
 		return name
+	}
+	for earlier := min(version, Newest); earlier > 0; earlier-- {
+		if name, ok := releases[earlier]; ok {
+			return fmt.Sprintf("format %d (after %s)", version, name)
+		}
 	}
 	return fmt.Sprintf("format %d", version)
 }
@@ -61,6 +66,7 @@ func FormatName(version uint32) string {
 // Upgrade is how far the upgrade of a cluster is.
 type Upgrade struct {
 	HeldAt  string            // the FormatName at which it is held open; empty without a hold
+	ForNext bool              // the hold is at the format of this build, so it keeps no way back from it
 	Behind  []record.MemberID // the nodes whose build is older than another node's, ascending
 	Waiting []string          // the features of this build that wait for those nodes, or for the end of the hold
 }
@@ -68,7 +74,7 @@ type Upgrade struct {
 // UpgradeOf describes the upgrade of a cluster. It is zero if all nodes have this build, and there is no hold.
 func UpgradeOf(t *placement.Table) (u Upgrade) {
 	if t.HeldAt != 0 {
-		u.HeldAt = FormatName(t.HeldAt)
+		u.HeldAt, u.ForNext = FormatName(t.HeldAt), t.HeldAt >= Newest
 	}
 	var newest uint32
 	for _, m := range t.Members {
@@ -95,8 +101,8 @@ func FormatOf(m *placement.Member) string {
 	return FormatName(m.Newest)
 }
 
-// HoldUpgrade returns the change that holds the cluster at the version of its oldest node, or keeps a hold that is lower. A standalone
-// node registers no version, so the caller passes the version of the build that may have written its directory.
+// HoldUpgrade returns the change that holds the cluster at the version of its oldest node, but at least at that of 0.3.0. It keeps
+// a hold that is lower. A standalone node registers no version, so the caller passes that of the build that last ran in its directory.
 //
 // Here and in FinishUpgrade there is a change even if the table needs none: the controller then detects an outdated table.
 func HoldUpgrade(t *placement.Table, standalone uint32) []definition.Change {
@@ -104,7 +110,8 @@ func HoldUpgrade(t *placement.Table, standalone uint32) []definition.Change {
 	if t.Joinable() {
 		version = oldestBuild(t)
 	}
-	version = max(version, versionOfDefinitions) // below that, the hold would reject the change that ends it
+	// A lower hold could not be kept: nodes of 0.3.0 would ignore it. It would also stop repairs and backups.
+	version = max(version, BeforeHolds)
 	stored, held := t.Definition(upgradeKind, holdName)
 	body := stored.Body
 	if !held || heldAt(t) > version {
@@ -113,6 +120,17 @@ func HoldUpgrade(t *placement.Table, standalone uint32) []definition.Change {
 		must(err == nil, "encode hold: %v", err)
 	}
 	return []definition.Change{{Definition: definition.Definition{Kind: upgradeKind, Name: holdName, Body: body}, Expect: stored.Version}}
+}
+
+// CheckHeldInTime compares the table from which a hold was planned with one that has it. If the last old node has registered a new
+// build in between, it may have done so first, and newer formats were then free for a moment. Error: fault.ConditionFailed.
+func CheckHeldInTime(before, after *placement.Table) error {
+	isNew := before.HeldAt == 0 && after.HeldAt != 0
+	if !isNew || !after.Joinable() || oldestBuild(after) <= after.HeldAt {
+		return nil
+	}
+	return fault.New(fault.ConditionFailed, "the upgrade is held open at %s now, but the last node was upgraded at the same moment",
+		FormatName(after.HeldAt)).WithHint("a newer format may have been written just before: do not rely on the way back")
 }
 
 // FinishUpgrade returns the change that ends the hold, if there is one.

@@ -1,7 +1,8 @@
 package meta
 
 import (
-	"slices"
+	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -36,7 +37,14 @@ func afterChanges(plans ...func(*placement.Table) []definition.Change) *Machine 
 }
 
 func holdAt(version uint32) func(*placement.Table) []definition.Change {
-	return func(t *placement.Table) []definition.Change { return HoldUpgrade(t, version) }
+	return storing(fmt.Sprintf(`{"format":%d}`, version))
+}
+
+// storing plans a first hold with any body. One below 0.3.0 stands for a later upgrade, in which features wait.
+func storing(body string) func(*placement.Table) []definition.Change {
+	return func(*placement.Table) []definition.Change {
+		return []definition.Change{{Definition: definition.Definition{Kind: upgradeKind, Name: holdName, Body: []byte(body)}}}
+	}
 }
 
 func ofVersion(version uint32) Command { return Command{&diskv1.MetadataCommand{Version: version}} }
@@ -76,18 +84,18 @@ func TestHoldPinsTheOldestBuild(t *testing.T) {
 		want  string // the body
 	}{
 		"one node is upgraded":    {withBuilds(free, Newest, BeforeHolds, BeforeHolds), `{"format":18}`},
-		"from 0.2.0":              {withBuilds(free, Newest, versionOfDefinitions, Newest), `{"format":12}`},
-		"before definitions":      {withBuilds(free, versionOfStreams), `{"format":12}`},
+		"from 0.2.0":              {withBuilds(free, Newest, versionOfDefinitions, Newest), `{"format":18}`},
 		"held, and all upgraded":  {withBuilds(held, Newest, Newest, Newest), `{"format":18}`},
 		"held, and standalone":    {held, `{"format":18}`},
-		"held, and an older node": {withBuilds(held, Newest, versionOfDefinitions), `{"format":12}`},
+		"held, and an older node": {withBuilds(afterChanges(holdAt(Newest)).Table(), Newest, BeforeHolds), `{"format":18}`},
 		"an old node is given up": {leaving, string(HoldUpgrade(free, Newest)[0].Body)},
 	} {
 		if got := string(HoldUpgrade(tt.table, Newest)[0].Body); got != tt.want {
 			t.Errorf("%s: %q, want %q", name, got, tt.want)
 		}
 	}
-	if got := afterChanges(FinishUpgrade, holdAt(BeforeHolds), holdAt(Newest)).Table().HeldAt; got != BeforeHolds {
+	holdAgain := func(t *placement.Table) []definition.Change { return HoldUpgrade(t, Newest) }
+	if got := afterChanges(FinishUpgrade, holdAt(BeforeHolds), holdAgain).Table().HeldAt; got != BeforeHolds {
 		t.Errorf("a finish without a hold, and two holds: held at %d", got)
 	}
 }
@@ -95,10 +103,7 @@ func TestHoldPinsTheOldestBuild(t *testing.T) {
 // Goal: a hold whose body a later build has extended, or that is unreadable, still holds. Method: store such bodies.
 func TestStrangeHoldStillHolds(t *testing.T) {
 	for body, want := range map[string]uint32{`{"format":12,"later":true}`: 12, `{"format":0}`: BeforeHolds, "": BeforeHolds} {
-		m := afterChanges(func(*placement.Table) []definition.Change {
-			return []definition.Change{{Definition: definition.Definition{Kind: upgradeKind, Name: holdName, Body: []byte(body)}}}
-		})
-		if got := m.Table().HeldAt; got != want {
+		if got := afterChanges(storing(body)).Table().HeldAt; got != want {
 			t.Errorf("%q holds at %d, want %d", body, got, want)
 		}
 	}
@@ -135,11 +140,37 @@ func TestUpgradeNamesWhatWaits(t *testing.T) {
 		"standalone": {free, Upgrade{}},
 		"finished":   {withBuilds(free, Newest, Newest), Upgrade{}},
 		"mixed":      {withBuilds(free, Newest, versionOfDefinitions), Upgrade{Behind: []record.MemberID{2}, Waiting: all}},
+		"too late":   {afterChanges(holdAt(Newest)).Table(), Upgrade{HeldAt: FormatName(Newest), ForNext: true}},
 		"held":       {withBuilds(held, Newest, Newest), Upgrade{HeldAt: "0.2.0", Waiting: all}},
 	} {
 		got := UpgradeOf(tt.table)
-		if got.HeldAt != tt.want.HeldAt || !slices.Equal(got.Behind, tt.want.Behind) || !slices.Equal(got.Waiting, tt.want.Waiting) {
+		if !reflect.DeepEqual(got, tt.want) {
 			t.Errorf("%s: %+v, want %+v", name, got, tt.want)
+		}
+	}
+}
+
+// Goal: a recovery by this build leaves a cluster of 0.3.0 one that can be held at 0.3.0. Method: recover such a node, and plan a hold.
+func TestRecoveryKeepsTheWayBack(t *testing.T) {
+	node := placement.Member{ID: 1, Link: "a:1", Metadata: 1, Start: 1, Newest: BeforeHolds}
+	m, _ := replay([]state.Entry{entry(1, initCluster("c", 1)), entry(2, registerReachable(node))})
+	m.Recover(Recovery{ClusterID: "d", Index: 100, Members: []record.MemberID{1}})
+	if got := string(HoldUpgrade(m.Table(), Newest)[0].Body); got != `{"format":18}` {
+		t.Errorf("the hold is %s", got)
+	}
+}
+
+// Goal: a hold that the last node's upgrade may have overtaken is reported, and no other. Method: tables before and after a hold.
+func TestHoldThatMayBeLate(t *testing.T) {
+	free, held := afterChanges().Table(), afterChanges(holdAt(BeforeHolds)).Table()
+	mixed, upgraded := withBuilds(held, Newest, BeforeHolds), withBuilds(held, Newest, Newest)
+	planned := withBuilds(free, Newest, BeforeHolds)
+	if err := CheckHeldInTime(planned, upgraded); fault.CodeOf(err) != fault.ConditionFailed {
+		t.Errorf("overtaken: %v", err)
+	}
+	for _, tables := range [][2]*placement.Table{{planned, mixed}, {mixed, upgraded}, {free, held}, {upgraded, planned}} {
+		if err := CheckHeldInTime(tables[0], tables[1]); err != nil {
+			t.Error(err)
 		}
 	}
 }

@@ -226,8 +226,10 @@ type DescribeStateResponse struct {
 	UpgradeHeldAt string `protobuf:"bytes,11,opt,name=upgrade_held_at,json=upgradeHeldAt,proto3" json:"upgrade_held_at,omitempty"`
 	// The features that wait for the end of an upgrade.
 	UpgradeWaiting []string `protobuf:"bytes,12,rep,name=upgrade_waiting,json=upgradeWaiting,proto3" json:"upgrade_waiting,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The nodes whose build is older than another node's, except those that the cluster has given up.
+	UpgradeBehind []uint64 `protobuf:"varint,13,rep,packed,name=upgrade_behind,json=upgradeBehind,proto3" json:"upgrade_behind,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeStateResponse) Reset() {
@@ -340,6 +342,13 @@ func (x *DescribeStateResponse) GetUpgradeHeldAt() string {
 func (x *DescribeStateResponse) GetUpgradeWaiting() []string {
 	if x != nil {
 		return x.UpgradeWaiting
+	}
+	return nil
+}
+
+func (x *DescribeStateResponse) GetUpgradeBehind() []uint64 {
+	if x != nil {
+		return x.UpgradeBehind
 	}
 	return nil
 }
@@ -516,7 +525,8 @@ type MemberState struct {
 	Tasks int32 `protobuf:"varint,15,opt,name=tasks,proto3" json:"tasks,omitempty"`
 	// Why it must not be stopped now; empty where everything stays writable without it.
 	Needed []string `protobuf:"bytes,16,rep,name=needed,proto3" json:"needed,omitempty"`
-	// The newest format that its build knows: a release such as "0.3.0", or else like "format 19". Nodes up to 0.3.0 do not report it.
+	// The newest format that its build knows: a release such as "0.3.0", or else like "format 19 (after 0.3.0)". Nodes up to
+	// 0.3.0 do not report it.
 	Format        string `protobuf:"bytes,17,opt,name=format,proto3" json:"format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1798,7 +1808,7 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\x13HoldUpgradeResponse\"\x16\n" +
 	"\x14FinishUpgradeRequest\"\x17\n" +
 	"\x15FinishUpgradeResponse\"\x16\n" +
-	"\x14DescribeStateRequest\"\xc4\x04\n" +
+	"\x14DescribeStateRequest\"\xeb\x04\n" +
 	"\x15DescribeStateResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -1815,7 +1825,8 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\x06checks\x18\n" +
 	" \x03(\v2\x1e.millstream.api.v1.HealthCheckR\x06checks\x12&\n" +
 	"\x0fupgrade_held_at\x18\v \x01(\tR\rupgradeHeldAt\x12'\n" +
-	"\x0fupgrade_waiting\x18\f \x03(\tR\x0eupgradeWaiting\"c\n" +
+	"\x0fupgrade_waiting\x18\f \x03(\tR\x0eupgradeWaiting\x12%\n" +
+	"\x0eupgrade_behind\x18\r \x03(\x04R\rupgradeBehind\"c\n" +
 	"\vHealthCheck\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\x05R\x05level\x12\x12\n" +
