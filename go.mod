@@ -135,3 +135,17 @@ require (
 	modernc.org/mathutil v1.7.1 // indirect
 	modernc.org/memory v1.12.1 // indirect
 )
+
+// The pattern ./... leaves these out, because their topologies take minutes to compile. Name a package to run or test it; the gate
+// takes them all. go mod tidy does not see their imports either.
+ignore (
+	./benchmarks
+	./cmd/examples
+	./tests/bank
+	./tests/counter
+	./tests/jobs
+	./tests/real
+	./tests/stateful
+	./tests/stored
+	./topology/batchtest
+)

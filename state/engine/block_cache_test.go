@@ -7,12 +7,15 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // Goal: what blocks give is what stands in the file, also in the block that is still being written to, with more
 // readers than room, and after a file has gone, whether or not somebody writes meanwhile. Method: a file of random bytes
 // that grows while goroutines read random places of what they know to be written, against a copy in memory.
 func TestBlockCache(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	var turns atomic.Int64
 	for name, busy := range map[string]func() bool{

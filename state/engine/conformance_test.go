@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine"
 	"github.com/millstream-io/millstream/state/engine/enginetest"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 func TestMain(m *testing.M) {
@@ -21,6 +22,7 @@ func TestMain(m *testing.M) {
 
 // Goal: the store on the disk keeps the contract. Method: the common suite.
 func TestStoreConforms(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	enginetest.Run(t, enginetest.Subject{
 		Open:   func(o engine.Options) (state.LogStore, error) { return engine.Open(o) },

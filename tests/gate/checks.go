@@ -37,7 +37,11 @@ func allChecks(z *sizes) []step {
 			if err := g.buildBinary(); err != nil {
 				return err
 			}
-			return g.command(".", compilerMemory, "go", "vet", allTags.flag(), "./...")
+			all, err := withIgnored(".", allTags, "./...")
+			if err != nil {
+				return err
+			}
+			return g.command(".", compilerMemory, append([]string{"go", "vet", allTags.flag()}, all...)...)
 		}},
 		{name: "gen", needs: []string{"modules/proto/gen"}, run: checkGenerated},
 		{name: "python/check", needs: pythonTools, run: checkPython},
@@ -137,11 +141,16 @@ func lintNewCode(g *gate) (err error) {
 
 func (g *gate) lintModule(dir string) error {
 	targets := []string{"./..."}
-	if dir == "." && g.changed != nil && !slices.Contains(slices.Concat(g.changed...), ".golangci.yml") {
-		packages, err := packagesOf(dir)
-		targets = changedPackages(packages, g.changed)
-		if err != nil || len(targets) == 0 {
+	if dir == "." { // by name, because ./... leaves out what go.mod ignores
+		var err error
+		if targets, err = packagesOf(dir); err != nil {
 			return err
+		}
+		if g.changed != nil && !slices.Contains(slices.Concat(g.changed...), ".golangci.yml") {
+			targets = changedPackages(targets, g.changed)
+		}
+		if len(targets) == 0 {
+			return nil
 		}
 		for i := range targets {
 			targets[i] = "./" + targets[i]

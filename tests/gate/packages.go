@@ -57,7 +57,11 @@ func packageStep(name string) (s step, ok bool) {
 
 // packagesOf lists the packages of the module in a folder, as folders from the top of the checkout.
 func packagesOf(dir string) ([]string, error) {
-	text, err := output(dir, "go", "list", allTags.flag(), "./...")
+	all, err := withIgnored(dir, allTags, "./...")
+	if err != nil {
+		return nil, err
+	}
+	text, err := output(dir, append([]string{"go", "list", allTags.flag()}, all...)...)
 	return strings.Fields(strings.ReplaceAll(text, module, "")), err
 }
 

@@ -39,9 +39,18 @@ var (
 
 // readTests finds the tests of all modules below root, whatever their build constraints are.
 func readTests(root string) (tests []testFunc, err error) {
+	ignored, err := ignoredFolders(root)
+	if err != nil {
+		return nil, err
+	}
 	err = parseSources(root, isTestFile, func(name string, file *ast.File) error {
 		found, err := testsIn(root, name, file)
-		tests = append(tests, found...)
+		for _, f := range found {
+			if isIgnored(f.dir, ignored) { // go test ./... does not see it, and all other steps use withIgnored
+				f.builds = slices.DeleteFunc(slices.Clone(f.builds), func(t tags) bool { return t == noTags })
+			}
+			tests = append(tests, f)
+		}
 		return err
 	})
 	return tests, err

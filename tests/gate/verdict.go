@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -99,7 +100,12 @@ func (g *gate) testOnce(step string, t goTest) (timedOut []skip, err error) {
 func (g *gate) goTest(t goTest) (*results, error) {
 	// The step build has vetted everything.
 	words := append([]string{"test", "-count=1", "-vet=off", "-timeout=" + g.size.choose("30m", "6h")}, t.flags...)
-	if t.tags != noTags {
+	packages := strings.Fields(t.packages)
+	if t.tags != noTags { // the plain command stays as users type it
+		var err error
+		if packages, err = withIgnored(cmp.Or(t.dir, "."), t.tags, packages...); err != nil {
+			return nil, err
+		}
 		words = append(words, t.tags.flag())
 	}
 	if len(t.testEnv) > 0 {
@@ -111,7 +117,7 @@ func (g *gate) goTest(t goTest) (*results, error) {
 	if t.skip != "" {
 		words = append(words, "-skip="+t.skip)
 	}
-	words = append(words, strings.Fields(t.packages)...)
+	words = append(words, packages...)
 	if len(t.args) > 0 {
 		words = append(append(words, "-args"), t.args...)
 	}

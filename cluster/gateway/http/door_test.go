@@ -22,6 +22,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -206,6 +207,7 @@ func TestForeignHostsAreRefused(t *testing.T) {
 // timeouts, one at a time. Method: the timeouts are shorter than the profile; one is asked for while another
 // one runs.
 func TestProfiles(t *testing.T) {
+	integration.Slow(t)
 	d, short := open(t, Options{}), open(t, Options{ReadTimeout: 2 * time.Second, WriteTimeout: 2 * time.Second})
 	unzips := func(name, body string) {
 		t.Helper()

@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine/statedb"
 	"github.com/millstream-io/millstream/state/statetest"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // noFaults leaves 1 TB on the volume.
@@ -67,6 +68,7 @@ func listing(dir string) string {
 
 // Goal: databases on the disk keep the contract. Method: the suite; a crash is a copy of the files as they are.
 func TestContract(t *testing.T) {
+	integration.Slow(t)
 	t.Parallel()
 	statetest.Run(t, statetest.Subject{
 		Open: func(t testing.TB) state.States { return openStates(t, t.TempDir(), noFaults) },
