@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -160,14 +159,15 @@ func (g *gate) lintModule(dir string) error {
 	return g.command(dir, []string{"GOGC=200"}, append([]string{linter, "run", "--new-from-rev=" + release1}, targets...)...)
 }
 
-// measureFirstBuild prints what the README's first command costs from an empty build cache. It enforces no limit.
+// measureFirstBuild prints what the README's commands cost from an empty build cache, and a second run of the tests. It enforces no limit.
 func measureFirstBuild(g *gate) error {
-	cmd := exec.Command("go", "run", "./cmd/millstream", "version")
-	cmd.Env = append(os.Environ(), "GOCACHE="+filepath.Join(g.work, "cold"), "GOFLAGS=", "CGO_ENABLED=")
-	cmd.Stdout, cmd.Stderr = g.out, g.out
-	if err := cmd.Run(); err != nil {
-		return err
+	env := []string{"GOCACHE=" + filepath.Join(g.work, "cold"), "GOFLAGS=", "CGO_ENABLED="}
+	for _, command := range []string{"go run ./cmd/millstream version", "go test ./...", "go test -count=1 ./..."} {
+		began := g.now()
+		if err := g.command(".", env, strings.Fields(command)...); err != nil {
+			return err
+		}
+		g.printf("%s takes %.0f s\n", command, g.now().Sub(began).Seconds())
 	}
-	g.printf("the first build takes %.0f s of CPU time\n", (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds())
 	return nil
 }
