@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"time"
 
@@ -40,20 +41,22 @@ func (b *Broker) AlterUpgrade(who Who, step UpgradeStep, deadline time.Time, don
 			done(err)
 			return
 		}
-		request := controller.ChangeDefinitions{Request: rand.Uint64() | 1, Changes: changes, Deadline: deadline}
-		ask(b, deadline, request, func(a controller.DefinitionsChanged, err error) {
-			switch {
-			case err != nil:
-				done(err)
-			case fault.CodeOf(a.Err) == fault.ConditionFailed && b.Table().Version >= a.Version:
+		b.changeDefinitions(changes, deadline, func(err error) {
+			switch correction := meta.CorrectLateHold(before, b.Table()); {
+			case fault.CodeOf(err) == fault.ConditionFailed:
 				b.AlterUpgrade(who, step, deadline, done) // another request came first: plan from its result
-			case a.Err != nil:
-				done(a.Err)
+			case err == nil && correction != nil:
+				b.changeDefinitions(correction, deadline, done)
 			default:
-				done(meta.CheckHeldInTime(before, b.Table()))
+				done(err)
 			}
 		})
 	})
+}
+
+func (b *Broker) changeDefinitions(changes []definition.Change, deadline time.Time, done func(error)) {
+	request := controller.ChangeDefinitions{Request: rand.Uint64() | 1, Changes: changes, Deadline: deadline}
+	ask(b, deadline, request, func(a controller.DefinitionsChanged, err error) { done(cmp.Or(err, a.Err)) })
 }
 
 func planUpgrade(t *placement.Table, step UpgradeStep) ([]definition.Change, error) {

@@ -24,7 +24,7 @@ func (s *shell) clusterUpgradeCommand() *urfave.Command {
 				Flags: flags(outputFlag()), Action: s.upgradeStatus,
 			},
 			{
-				Name: "hold", Usage: "write no format that the oldest node's build lacks, until the upgrade is finished",
+				Name: "hold", Usage: "write no format that the oldest node's build lacks (0.3.0 at the earliest), until the finish",
 				Description: "Run it before the last node has the new build. Nodes of 0.3.0 and earlier do not know the request:\n" +
 					"ask a node that is upgraded already, or use --data before a node's first start with the new build.",
 				Flags:  flags(&urfave.StringFlag{Name: "data", Usage: "leave the request in a node's data directory `DIR`, for its next start"}),
@@ -158,7 +158,8 @@ func (s *shell) upgradeHold(c *urfave.Context) error {
 	}
 	return s.alterUpgrade(c, (*client.Client).HoldUpgrade, "the request to hold has failed", func(_, after upgradeRow) {
 		fmt.Fprintf(s.Stdout, "the upgrade is %s\n", printable(after.summary()))
-		if slices.ContainsFunc(after.Nodes, func(n nodeFormatRow) bool { return n.Format == "0.2.0" }) {
+		beforeHolds := func(n nodeFormatRow) bool { return strings.Contains(n.Format, "0.2.0") } // or a build between that and 0.3.0
+		if slices.ContainsFunc(after.Nodes, beforeHolds) {
 			fmt.Fprintln(s.Stdout, noWayBeforeHolds)
 		}
 	})

@@ -84,6 +84,9 @@ type Recovery struct {
 // Recover rewrites the state outside of any log: the caller stores its Snapshot as the start of a new log. Each survivor gets a
 // new replica of that log, and no task stays placed.
 func (m *Machine) Recover(r Recovery) {
+	// The newest format that may be stored: a recovery itself stores what 0.3.0 reads, and a node that was given up kept nothing back.
+	// A higher version for the survivors would defeat a hold that is requested for their next start.
+	stored := max(readByAll(m.table), BeforeHolds)
 	t := m.editTopics()
 	t.ClusterID, t.Version, m.nextMember = r.ClusterID, r.Index, m.lastMember()+memberGap
 	m.raiseCounters()
@@ -94,8 +97,7 @@ func (m *Machine) Recover(r Recovery) {
 		}
 		is := *was
 		is.Metadata, is.State, is.Successor, is.Away, is.AwaySinceMs = m.nextReplica, placement.StateActive, 0, true, 0
-		// A recovery stores what only 0.3.0 and later read. A higher version would defeat a hold that is requested for the next start.
-		is.Newest = max(was.Newest, BeforeHolds)
+		is.Newest = max(was.Newest, stored)
 		m.nextReplica++
 		m.putMember(is)
 	}

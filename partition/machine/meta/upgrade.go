@@ -4,7 +4,7 @@ package meta
 //
 // A feature with a new format waits until every node reports that format's version (Readable). So an upgrade finishes by itself
 // when the last node has the new build, and the way back closes with the first use of such a feature. A hold keeps the way back
-// open: it pins the version that the oldest node had, and Readable then answers as if that node were still there.
+// open: it pins the version of the oldest node, 0.3.0's at the least, and Readable then answers as if that node were still there.
 //
 //	nodes at 18 18 18 → 19 18 18 → hold, at 18 → 19 19 19, still at 18 → finish → version 19 may be written
 //
@@ -112,25 +112,32 @@ func HoldUpgrade(t *placement.Table, standalone uint32) []definition.Change {
 	}
 	// A lower hold could not be kept: nodes of 0.3.0 would ignore it. It would also stop repairs and backups.
 	version = max(version, BeforeHolds)
-	stored, held := t.Definition(upgradeKind, holdName)
-	body := stored.Body
-	if !held || heldAt(t) > version {
-		var err error
-		body, err = json.Marshal(holdBody{version})
-		must(err == nil, "encode hold: %v", err)
+	if stored, held := t.Definition(upgradeKind, holdName); held && heldAt(t) <= version {
+		return storeHold(t, stored.Body)
 	}
-	return []definition.Change{{Definition: definition.Definition{Kind: upgradeKind, Name: holdName, Body: body}, Expect: stored.Version}}
+	return storeHold(t, encodeHold(version))
 }
 
-// CheckHeldInTime compares the table from which a hold was planned with one that has it. If the last old node has registered a new
-// build in between, it may have done so first, and newer formats were then free for a moment. Error: fault.ConditionFailed.
-func CheckHeldInTime(before, after *placement.Table) error {
+// CorrectLateHold compares the table from which a hold was planned with one that has it. If the last old node has registered a new
+// build in between, it may have done so first, and newer formats were then free for a moment. The result raises such a hold to the new
+// build, so that it promises no way back. It is empty for any other.
+func CorrectLateHold(before, after *placement.Table) []definition.Change {
 	isNew := before.HeldAt == 0 && after.HeldAt != 0
 	if !isNew || !after.Joinable() || oldestBuild(after) <= after.HeldAt {
 		return nil
 	}
-	return fault.New(fault.ConditionFailed, "the upgrade is held open at %s now, but the last node was upgraded at the same moment",
-		FormatName(after.HeldAt)).WithHint("a newer format may have been written just before: do not rely on the way back")
+	return storeHold(after, encodeHold(oldestBuild(after)))
+}
+
+func encodeHold(version uint32) []byte {
+	body, err := json.Marshal(holdBody{version})
+	must(err == nil, "encode hold: %v", err)
+	return body
+}
+
+func storeHold(t *placement.Table, body []byte) []definition.Change {
+	stored, _ := t.Definition(upgradeKind, holdName)
+	return []definition.Change{{Definition: definition.Definition{Kind: upgradeKind, Name: holdName, Body: body}, Expect: stored.Version}}
 }
 
 // FinishUpgrade returns the change that ends the hold, if there is one.

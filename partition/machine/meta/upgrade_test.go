@@ -160,17 +160,17 @@ func TestRecoveryKeepsTheWayBack(t *testing.T) {
 	}
 }
 
-// Goal: a hold that the last node's upgrade may have overtaken is reported, and no other. Method: tables before and after a hold.
+// Goal: a hold that the last node's upgrade may have overtaken is raised, and no other. Method: tables before and after a hold.
 func TestHoldThatMayBeLate(t *testing.T) {
 	free, held := afterChanges().Table(), afterChanges(holdAt(BeforeHolds)).Table()
 	mixed, upgraded := withBuilds(held, Newest, BeforeHolds), withBuilds(held, Newest, Newest)
 	planned := withBuilds(free, Newest, BeforeHolds)
-	if err := CheckHeldInTime(planned, upgraded); fault.CodeOf(err) != fault.ConditionFailed {
-		t.Errorf("overtaken: %v", err)
+	if got := CorrectLateHold(planned, upgraded); len(got) != 1 || string(got[0].Body) != string(encodeHold(Newest)) {
+		t.Errorf("overtaken: %v", got)
 	}
 	for _, tables := range [][2]*placement.Table{{planned, mixed}, {mixed, upgraded}, {free, held}, {upgraded, planned}} {
-		if err := CheckHeldInTime(tables[0], tables[1]); err != nil {
-			t.Error(err)
+		if got := CorrectLateHold(tables[0], tables[1]); got != nil {
+			t.Errorf("a hold in time is changed: %v", got)
 		}
 	}
 }
