@@ -24,7 +24,7 @@ tasks:
 
   test:node:
     desc: those, the slow ones and the tests that start a node; they too need only Go
-    cmds: [go test -tags node ./...]
+    cmds: [go test -tags node ./... ./tests/bank ./tests/stored]
 
   race:
     desc: the tests under the race detector (needs a C compiler)
@@ -61,7 +61,7 @@ tasks:
 
   bench:
     desc: the packages' own benchmarks; task bench -- ./actors runs one package's
-    cmds: ["go test -tags integration -run '^$' -bench . -benchmem {{.CLI_ARGS | default \"./...\"}}"]
+    cmds: ["go test -tags integration -run '^$' -bench . -benchmem {{.CLI_ARGS | default \"./... ./benchmarks/nexmark/event\"}}"]
 
   bench:log:
     desc: "the log's benchmarks for the record: an hour as root on a quiet machine; task bench:log -- -quick -out /tmp"

@@ -35,7 +35,7 @@ func Keep(t testing.TB, file string, have []string) {
 		return
 	}
 	if len(added) > 0 {
-		t.Errorf("%s: this is new, and every later build will have to keep it; go test -rewrite adds it:\n\t%s",
+		t.Errorf("%s: this is new, and every later build will have to keep it; go test -tags node -rewrite adds it:\n\t%s",
 			file, strings.Join(added, "\n\t"))
 	}
 }

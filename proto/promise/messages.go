@@ -69,7 +69,7 @@ func KeepMessages(t testing.TB, file string, messages ...Message) {
 		case *Rewrite:
 			samples = append(samples, s)
 		default:
-			t.Errorf("%s: message %s (%T) has no sample in today's encoding; go test -rewrite adds it", file, m.Name, m.Type)
+			t.Errorf("%s: message %s (%T) has no sample in today's encoding; go test -tags node -rewrite adds it", file, m.Name, m.Type)
 		}
 	}
 	if *Rewrite {

@@ -40,7 +40,7 @@ func changedFiles(repository, base string) (changes, error) {
 	}
 	var all changes
 	for commit := range strings.SplitSeq(strings.Join(parts, "\n"), "\x00") {
-		// Documents are checked by go test ./..., which always runs.
+		// Documents are checked in every run, which always runs.
 		all = append(all, slices.DeleteFunc(strings.Split(commit, "\n"), func(f string) bool { return f == "" || strings.HasSuffix(f, ".md") }))
 	}
 	return all, nil

@@ -68,7 +68,7 @@ func golden(t *testing.T, name, got string) {
 		t.Fatal(err)
 	}
 	if got != string(want) {
-		t.Errorf("%s differs; go test -rewrite accepts\n got: %s\nwant: %s", name, got, want)
+		t.Errorf("%s differs; go test -tags node -rewrite accepts\n got: %s\nwant: %s", name, got, want)
 	}
 }
 
