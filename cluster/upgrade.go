@@ -36,9 +36,9 @@ func (m *Member) storeRequestedHold(ctx context.Context) error {
 
 // logHold reports that a hold has begun or ended. The arguments are values of placement.Table.HeldAt.
 func logHold(log *slog.Logger, was, is uint32) {
-	switch {
-	case is == was:
-	case is == 0:
+	switch is {
+	case was:
+	case 0:
 		log.Info("the hold of the upgrade has ended")
 	default:
 		log.Info("the upgrade is held open until `millstream cluster upgrade finish`", "format", meta.FormatName(is))

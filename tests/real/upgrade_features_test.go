@@ -292,8 +292,8 @@ func useActors(u *featureUse) func() {
 		u.withClient(func(ctx context.Context, c *client.Client) {
 			worker, err := rawworker.Connect(ctx, u.node().GRPC(), rawworker.Registration(u.name, "1"))
 			u.ok(err)
-			ended := worker.Serve(rawworker.Count)
-			defer func() { worker.Kill(); <-ended }()
+			worker.Serve(rawworker.Count)
+			defer worker.Kill()
 			u.produce(u.name + ".in")
 			var want []string
 			for k := range saleKeys {
