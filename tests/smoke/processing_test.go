@@ -43,7 +43,7 @@ func TestVirtualActor(t *testing.T) {
 	ended := worker.Serve(rawworker.Count)
 	t.Cleanup(func() {
 		worker.Kill()
-		_ = <-ended // the error of the kill
+		t.Logf("the worker has ended: %v", <-ended)
 	})
 	for _, c := range []struct{ id, message, reply string }{{"ada", "hello", "1"}, {"bob", "hello", "1"}, {"ada", "emit totals", "2"}} {
 		to := call.Address{App: "tally", Type: "counter", ID: c.id}
