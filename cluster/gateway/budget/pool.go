@@ -1,0 +1,209 @@
+package budget
+
+// A pool admits work by four rules:
+//
+//  1. An account may always hold Allowance bytes, so heartbeats and metadata never wait.
+//  2. Clients that wait take turns, however many connections each has.
+//  3. One client may take three quarters of the room. The rest is free for the next client that comes.
+//  4. Large takes, above a sixteenth of the pool, have a queue of their own and half of the pool. While one waits or runs, the regular
+//     takes keep the other half. So neither kind starves the other.
+//
+// Example, with a pool of 64 MiB: client A sends 100 requests of 1 MiB. 48 are admitted (rule 3), and a request of client B passes at
+// once. A request of 20 MiB from C is large. It waits until the regular ones hold no more than 44 MiB, and those are limited to 32
+// meanwhile (rule 4).
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+)
+
+// Allowance is what each account may hold without waiting, in bytes.
+const Allowance = 16 << 10
+
+// Pool is a share of the node's memory. It is safe for concurrent use. A nil Pool has no limit.
+type Pool struct {
+	limit int64
+
+	mu             sync.Mutex
+	regular, large lane
+	clients        map[string]*client // those that hold or wait
+	waited         uint64
+	refused        uint64
+	cutOff         uint64
+}
+
+// lane has the takes of one size class.
+type lane struct {
+	used    int64
+	waiting int
+	turns   []*queue // the queues that are not empty; the first has the next turn
+}
+
+// client is all accounts of one user or address.
+type client struct {
+	name           string
+	regular, large queue
+}
+
+// queue is a client's part of a lane.
+type queue struct {
+	held    int64
+	waiters []*accountWaiter
+}
+
+type accountWaiter struct {
+	account *Account
+	n       int64
+	ready   chan struct{}
+}
+
+// NewPool makes a pool of limit bytes.
+func NewPool(limit int64) *Pool { return &Pool{limit: limit, clients: map[string]*client{}} }
+
+// Limit is the size of the pool in bytes, or 0 for a nil Pool.
+func (p *Pool) Limit() int64 {
+	if p == nil {
+		return 0
+	}
+	return p.limit
+}
+
+// ClientLimit is the most that one client can get with Take, TryTake and Reserve in small steps, or 0 for a nil Pool.
+func (p *Pool) ClientLimit() int64 { return clientPart(p.Limit()) }
+
+func clientPart(room int64) int64 { return room - room/4 }
+
+// Usage is a snapshot of a Pool.
+type Usage struct {
+	Limit, Used int64    // in bytes; Used may exceed Limit by what was forced
+	Waiting     int      // callers that are blocked in Take
+	Waited      uint64   // takes that had to wait, since the start
+	Refused     uint64   // calls of TryTake that failed
+	CutOff      uint64   // transfers that a Watch has ended
+	Holders     []Holder // the largest first
+}
+
+// Holder is what one client holds.
+type Holder struct {
+	Client  string
+	Bytes   int64
+	Waiting int
+}
+
+// Usage returns the pool's counts, with at most the given number of holders.
+func (p *Pool) Usage(holders int) Usage {
+	if p == nil {
+		return Usage{}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	u := Usage{
+		Limit: p.limit, Used: p.regular.used + p.large.used, Waiting: p.regular.waiting + p.large.waiting,
+		Waited: p.waited, Refused: p.refused, CutOff: p.cutOff,
+	}
+	if holders == 0 {
+		return u
+	}
+	for _, c := range p.clients {
+		u.Holders = append(u.Holders, Holder{c.name, c.regular.held + c.large.held, len(c.regular.waiters) + len(c.large.waiters)})
+	}
+	slices.SortFunc(u.Holders, func(a, b Holder) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Client, b.Client)) })
+	u.Holders = u.Holders[:min(holders, len(u.Holders))]
+	return u
+}
+
+// Contended reports whether somebody waits, or more than half of the pool is in use. Whoever holds bytes only for speed should then
+// give them back.
+func (p *Pool) Contended() bool {
+	u := p.Usage(0)
+	return u.Waiting > 0 || u.Used > u.Limit/2
+}
+
+// The methods below need the lock.
+
+func (p *Pool) isLarge(n int64) bool { return n > p.limit/16 }
+
+func (p *Pool) client(name string) *client {
+	c := p.clients[name]
+	if c == nil {
+		c = &client{name: name}
+		p.clients[name] = c
+	}
+	return c
+}
+
+func (p *Pool) forgetIfIdle(c *client) {
+	if c.regular.held == 0 && c.large.held == 0 && len(c.regular.waiters) == 0 && len(c.large.waiters) == 0 {
+		delete(p.clients, c.name)
+	}
+}
+
+// regularRoom is the limit of the regular lane now.
+func (p *Pool) regularRoom() int64 {
+	if p.large.waiting > 0 {
+		return p.limit - p.limit/2
+	}
+	return p.limit - min(p.large.used, p.limit/2)
+}
+
+// fitsLarge lets a take above half of the pool in when it is the only large one: it could never run otherwise.
+func (p *Pool) fitsLarge(n int64) bool {
+	half := p.limit / 2
+	return (p.large.used == 0 || p.large.used+n <= half) && p.regular.used+min(p.large.used+n, half) <= p.limit
+}
+
+// serve admits the waiters that fit, one of each client in turn.
+func (p *Pool) serve() {
+	for len(p.large.turns) > 0 && p.fitsLarge(p.large.turns[0].waiters[0].n) {
+		p.admit(&p.large, 0)
+	}
+	for i := 0; i < len(p.regular.turns); {
+		q, room := p.regular.turns[i], p.regularRoom()
+		switch n := q.waiters[0].n; {
+		case q.held+n > clientPart(room):
+			i++ // it waits for its own bytes, and holds up nobody else
+		case p.regular.used+n > room:
+			return
+		default:
+			p.admit(&p.regular, i)
+		}
+	}
+}
+
+// admit serves the first waiter of the lane's queue i, and sends that queue to the back.
+func (p *Pool) admit(l *lane, i int) {
+	q := l.turns[i]
+	w := q.waiters[0]
+	q.waiters[0] = nil
+	q.waiters = q.waiters[1:]
+	l.waiting--
+	l.turns = slices.Delete(l.turns, i, i+1)
+	if len(q.waiters) > 0 {
+		l.turns = append(l.turns, q)
+	}
+	w.account.charge(w.n, l == &p.large)
+	close(w.ready)
+}
+
+func (l *lane) enqueue(q *queue, w *accountWaiter) {
+	if len(q.waiters) == 0 {
+		l.turns = append(l.turns, q)
+	}
+	q.waiters = append(q.waiters, w)
+	l.waiting++
+}
+
+// withdraw takes w off the queue, and reports whether it was still there.
+func (l *lane) withdraw(q *queue, w *accountWaiter) bool {
+	i := slices.Index(q.waiters, w)
+	if i < 0 {
+		return false
+	}
+	q.waiters = slices.Delete(q.waiters, i, i+1)
+	l.waiting--
+	if len(q.waiters) == 0 {
+		l.turns = slices.DeleteFunc(l.turns, func(other *queue) bool { return other == q })
+	}
+	return true
+}

@@ -1,0 +1,143 @@
+package budget
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+)
+
+// A transfer's deadline counts progress, not size: a response may take as long as it needs, if it keeps moving.
+const (
+	// StallTimeout is how long a transfer may move nothing.
+	StallTimeout = 30 * time.Second
+	// While the pool is contended, an account that holds more than Allowance must move contendedBytes in each contendedWindow.
+	contendedWindow = 2 * time.Second
+	contendedBytes  = 128 << 10
+
+	checkInterval = 500 * time.Millisecond
+)
+
+// Stall says why a client is cut off.
+type Stall struct {
+	Client    string        // see ClientName
+	Held      int64         // bytes that its account holds
+	Moved     int64         // bytes that it has sent or read in the time For
+	For       time.Duration // how long it was watched
+	Contended bool          // others needed the memory; else it has moved nothing for the timeout
+}
+
+// Error implements error.
+func (s Stall) Error() string {
+	if s.Contended {
+		return fmt.Sprintf("the client moved %d bytes in %s, while it held %d bytes of memory that others need", s.Moved, s.For, s.Held)
+	}
+	return fmt.Sprintf("the client moved nothing for %s", s.For)
+}
+
+// Watch cuts off a client that stalls while the node waits for it to send the rest of a request, or to read a response. It watches
+// one transfer at a time. Begin, Moved and End cost a few atomic operations. It needs no closing. A nil Watch does nothing.
+type Watch struct {
+	account *Account
+	timeout time.Duration
+	cutOff  func(Stall)
+
+	phase atomic.Uint64 // odd during a transfer; Begin and End each add one
+	moved atomic.Int64
+	armed atomic.Bool // a check is scheduled or running
+
+	seen progress // only the checks use it, one after the other
+}
+
+// Watch returns a watch for the account's transfers. It calls cutOff, on a goroutine of its own, when a transfer has moved nothing for
+// timeout, or too little while the pool is contended. cutOff must end the transfer, and should log the Stall.
+func (a *Account) Watch(timeout time.Duration, cutOff func(Stall)) *Watch {
+	return &Watch{account: a, timeout: timeout, cutOff: cutOff}
+}
+
+// Begin notes that the node begins to wait for the client.
+func (w *Watch) Begin() {
+	if w != nil {
+		w.phase.Add(1)
+		w.arm()
+	}
+}
+
+// Moved notes that the client has sent or read n more bytes.
+func (w *Watch) Moved(n int) {
+	if w != nil {
+		w.moved.Add(int64(n))
+	}
+}
+
+// End notes that the transfer has ended, well or not. Each Begin needs one.
+func (w *Watch) End() {
+	if w != nil {
+		w.phase.Add(1)
+	}
+}
+
+func (w *Watch) arm() {
+	if !w.armed.Load() && w.armed.CompareAndSwap(false, true) {
+		time.AfterFunc(min(checkInterval, w.timeout/2), w.check)
+	}
+}
+
+func (w *Watch) check() {
+	phase := w.phase.Load()
+	if phase%2 == 1 {
+		held := w.account.Held()
+		contended := held > Allowance && w.account.pool.Contended()
+		if stall, stalled := w.seen.observe(time.Now(), phase, w.moved.Load(), w.timeout, contended); stalled {
+			stall.Client, stall.Held = w.account.countCutOff(), held
+			w.cutOff(stall)
+			return // it stays armed, so a client is cut off once
+		}
+	}
+	w.armed.Store(false)
+	if w.phase.Load()%2 == 1 {
+		w.arm()
+	}
+}
+
+// countCutOff returns the client's name.
+func (a *Account) countCutOff() string {
+	if a == nil {
+		return ""
+	}
+	a.pool.mu.Lock()
+	defer a.pool.mu.Unlock()
+	a.pool.cutOff++
+	return a.client
+}
+
+// progress is what the checks have seen of one transfer.
+type progress struct {
+	phase        uint64
+	last, window mark // the last check that saw a byte move, and the last that saw contendedBytes more
+}
+
+type mark struct {
+	at    time.Time
+	moved int64
+}
+
+// observe decides whether the transfer has stalled. moved counts over all transfers.
+func (p *progress) observe(now time.Time, phase uint64, moved int64, timeout time.Duration, contended bool) (Stall, bool) {
+	here := mark{now, moved}
+	if phase != p.phase {
+		*p = progress{phase: phase, last: here, window: here}
+	}
+	if moved > p.last.moved {
+		p.last = here
+	}
+	if moved-p.window.moved >= contendedBytes {
+		p.window = here
+	}
+	if still := now.Sub(p.last.at); still >= timeout {
+		return Stall{For: still.Round(time.Millisecond)}, true
+	}
+	if slow := now.Sub(p.window.at); contended && slow >= contendedWindow {
+		return Stall{Moved: moved - p.window.moved, For: slow.Round(time.Millisecond), Contended: true}, true
+	}
+	return Stall{}, false
+}
