@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
 	"runtime"
-	"runtime/debug"
 	"strings"
 	"time"
 	"unicode"
@@ -17,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/gateway/kafka"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/internal/memory"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/partition"
@@ -180,6 +179,12 @@ type Config struct {
 	// reads and other blocking jobs have twice as many workers of their own.
 	TaskWorkers int
 
+	// MemoryBytes is the memory that the node plans with, in bytes. Requests, queries, tasks and caches each get a share of it. The
+	// defaults of StateBytes, TailCacheBytes, RequestBytes and a query's memory shrink where they do not fit; a value that is set stays,
+	// also one that Defaults has set. Zero means the machine's memory, or Go's memory limit if that is lower. The node does not set
+	// that limit: a program in a container should, with GOMEMLIMIT.
+	MemoryBytes int64
+
 	// StateBytes is the memory for the stores of all stream tasks together, in bytes: what was written last, and
 	// caches of what is read. What tasks have changed and not committed yet comes on top of it.
 	StateBytes int64
@@ -220,8 +225,7 @@ type Config struct {
 	TransactionalIDExpiration time.Duration
 
 	// RequestBytes bounds what requests and answers in flight may hold in memory, over all connections, in
-	// bytes. Further requests wait in their sockets. Zero means a quarter of the memory that the process may
-	// use.
+	// bytes. Further requests wait in their sockets. Zero means a quarter of MemoryBytes.
 	RequestBytes int64
 
 	// TailCacheBytes is the memory for recent batches that readers find without the disk, over all
@@ -254,11 +258,8 @@ const (
 	minBucketBytes = 1 << 20
 	maxBucketBytes = 16 << 30
 
-	minRequestBytes = 64 << 20
-	leastTailShare  = 64 << 10
-	leastStateBytes = 8 << 20
-	mostTailShare   = 4 << 20
-	unknownMemory   = 2 << 30 // assumed where the machine does not tell
+	leastTailShare = 64 << 10
+	mostTailShare  = 4 << 20
 )
 
 // Defaults returns the configuration that zero fields are filled from.
@@ -269,9 +270,9 @@ func Defaults() Config {
 		BucketBytes:       1 << 30,
 		CommitInterval:    100 * time.Millisecond,
 		OffsetsRetention:  7 * 24 * time.Hour,
-		RequestBytes:      requestBytes(),
-		TailCacheBytes:    32 << 20,
-		StateBytes:        128 << 20,
+		RequestBytes:      memory.DefaultInFlight(memory.Available()),
+		TailCacheBytes:    memory.DefaultTailCacheBytes,
+		StateBytes:        memory.DefaultStateBytes,
 		StateCleanupDelay: 10 * time.Minute,
 		ScrubInterval:     7 * 24 * time.Hour,
 		Now:               time.Now,
@@ -317,19 +318,10 @@ func (c Config) withDefaults() Config {
 	if c.TransactionalIDExpiration == 0 {
 		c.TransactionalIDExpiration = d.TransactionalIDExpiration
 	}
-	if c.RequestBytes == 0 {
-		c.RequestBytes = d.RequestBytes
-	}
-	if c.StateBytes == 0 {
-		c.StateBytes = d.StateBytes
-	}
-	if c.TailCacheBytes == 0 {
-		c.TailCacheBytes = d.TailCacheBytes
-	}
 	if c.Now == nil {
 		c.Now = d.Now
 	}
-	return c
+	return c.withShares(c.memoryPlan())
 }
 
 // linked reports whether other members can reach this one.
@@ -375,15 +367,7 @@ func (c Config) Validate() error {
 	if c.BucketBytes < minBucketBytes || c.BucketBytes > maxBucketBytes {
 		bad("BucketBytes", "%d is not in %d..%d", c.BucketBytes, minBucketBytes, int64(maxBucketBytes))
 	}
-	if c.RequestBytes < minRequestBytes {
-		bad("RequestBytes", "%d is below %d, less than one large request needs", c.RequestBytes, minRequestBytes)
-	}
-	if c.StateBytes < leastStateBytes {
-		bad("StateBytes", "%d is below %d, what a few tasks need", c.StateBytes, leastStateBytes)
-	}
-	if c.TailCacheBytes < leastTailShare {
-		bad("TailCacheBytes", "%d is below %d, the share of one partition", c.TailCacheBytes, leastTailShare)
-	}
+	c.validateMemory(bad)
 	c.validateTimes(bad)
 	c.ObjectStore.validate(bad)
 	validateBackup(c.Backup, c.ObjectStore.Opener(), bad)
@@ -449,15 +433,6 @@ func (c Config) validateLink(bad func(field, format string, args ...any)) {
 	if c.ClusterSecret != "" && len(c.ClusterSecret) < link.MinSecretBytes {
 		bad("ClusterSecret", "it has %d bytes, at least %d are needed; take random ones", len(c.ClusterSecret), link.MinSecretBytes)
 	}
-}
-
-// requestBytes is a quarter of the memory that the process may use.
-func requestBytes() int64 {
-	total := machineMemory()
-	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
-		total = min(total, limit)
-	}
-	return max(total/4, minRequestBytes)
 }
 
 func (c Config) validateHTTPNames(bad func(field, format string, args ...any)) {

@@ -30,6 +30,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/http/restproxy"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/cluster/internal/memory"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
@@ -96,8 +97,9 @@ type Member struct {
 	workerApps    *workerapps.Service // applications whose handlers run in workers
 	memberships   *subscription.Host  // of groups, for clients
 	instances     restproxy.Instances // the consumers of the REST proxy
-	inFlight      *budget.Bytes       // bytes of requests and answers, over all doors
-	kafka, grpc   *door               // closed doors are nil
+	memory        *memory.Budget
+	inFlight      *budget.Bytes // bytes of requests and answers, over all doors
+	kafka, grpc   *door         // closed doors are nil
 	nats, http    *door
 	postgres      *door
 	named         namedListeners // more for Kafka
@@ -154,6 +156,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	m.jobReports = jobreport.NewStore(m.logs)
 	m.levels = loglevel.New(m.config.Logger.Handler())
 	m.config.Logger = m.loggerOf(loglevel.Root)
+	m.memory = openMemory(c.memoryPlan(), m.config.Logger)
 	m.inFlight, m.traffic = budget.New(m.config.RequestBytes), traffic.New()
 	m.metrics = observe.New(observe.Options{Snapshot: m.snapshot, Tiering: m.tieringMetrics, Logger: m.config.Logger})
 	m.protection = protection{config: &m.config, meter: m.metrics.Security(), table: m.table.Load, caughtUp: &m.caughtUp}

@@ -46,7 +46,7 @@ const controllerName = "cluster"
 func (m *Member) openStore() (err error) {
 	m.store, err = engine.Open(engine.Options{
 		Dir: filepath.Join(m.dir, logDirName), Logger: m.loggerOf(loglevel.Store), BucketBytes: m.config.BucketBytes,
-		Observer: m.disk.observer(),
+		Observer: m.disk.observer(), ReadCache: m.memory.Plan.ReadCache,
 		OnFence: func(err error) {
 			m.fenced.Store(&err)
 			m.config.Logger.Error("store fenced: nothing more is written; restart the member", "err", err)

@@ -1,4 +1,4 @@
-package cluster
+package memory
 
 import "golang.org/x/sys/unix"
 

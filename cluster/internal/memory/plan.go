@@ -1,0 +1,171 @@
+package memory
+
+// The limit is divided in five steps:
+//
+//  1. An eighth is left to the garbage collector, and baseBytes to what no share counts: metadata, replicas, the log's index.
+//  2. Requests and responses get a quarter, and explicit settings their value.
+//  3. Shares that have a setting with a default get it, or equal fractions of it, from two thirds of the rest.
+//  4. The other shares get what they want, or equal fractions of it, from what is left. None gets less than it needs to work.
+//  5. On a large machine, the shares that grow with the load divide what is still left.
+//
+// Example: of 1,536 MiB, 1,280 remain after step 1 and 896 after step 2. Queries, state stores and the tail cache want 501 and get
+// them. The others want 600 and get 395, two thirds each.
+
+import (
+	"math"
+	"runtime/debug"
+)
+
+const mib = 1 << 20
+
+// The defaults of the shares that have a setting.
+const (
+	DefaultStateBytes     = 128 * mib
+	DefaultTailCacheBytes = 32 * mib
+	DefaultQueryBytes     = 256 * mib
+)
+
+// The least values of the settings.
+const (
+	MinLimit        = 128 * mib
+	MinRequestBytes = 64 * mib
+	MinStateBytes   = 8 * mib
+)
+
+const (
+	baseBytes     = 64 * mib
+	unknownMemory = 2 << 30 // assumed where the machine does not tell
+)
+
+// Available is the memory that the process may use: the machine's, or Go's memory limit if that is lower.
+func Available() int64 {
+	total := machineMemory()
+	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
+		total = min(total, limit)
+	}
+	return total
+}
+
+// Settings is the input of Divide, in bytes. Only Limit is required; zero means the default.
+type Settings struct {
+	Limit     int64
+	InFlight  int64 // requests and responses together
+	State     int64
+	TailCache int64
+	Query     int64 // one client query
+
+	// A node has no share for a feature that it lacks.
+	SQL, Connectors, Tiering bool
+}
+
+// Plan has the size of each share, in bytes.
+type Plan struct {
+	Limit int64
+
+	Requests   int64 // that are being read or served
+	Responses  int64 // that clients have not read yet
+	Queries    int64 // client queries and cursors
+	State      int64 // memtables and caches of state stores
+	Tasks      int64 // tasks' changed rows, unsent output and records read ahead
+	TailCache  int64
+	ReadCache  int64 // of the log, for readers that are behind
+	Connectors int64
+	Workers    int64 // workers' batches, and calls of actors
+	Tiering    int64 // uploads and remote reads
+	Backups    int64
+
+	Query int64 // the part of Queries that one query may hold
+}
+
+// InFlight is the memory of requests and responses together.
+func (p Plan) InFlight() int64 { return p.Requests + p.Responses }
+
+// Total is the sum of the shares.
+func (p Plan) Total() int64 {
+	return p.InFlight() + p.Queries + p.State + p.Tasks + p.TailCache + p.ReadCache + p.Connectors + p.Workers + p.Tiering + p.Backups
+}
+
+// Overcommitted reports whether the shares, when all are full, leave the node too little of its limit. That happens with large
+// explicit settings, and with a very low limit.
+func (p Plan) Overcommitted() bool { return p.Total()+baseBytes > p.Limit }
+
+// claim is what a share asks for.
+type claim struct {
+	share       *int64
+	least, want int64
+}
+
+// Divide plans the shares.
+func Divide(s Settings) Plan {
+	p := Plan{Limit: s.Limit, State: s.State, TailCache: s.TailCache}
+	inFlight := s.InFlight
+	if inFlight == 0 {
+		inFlight = DefaultInFlight(s.Limit)
+	}
+	p.Requests, p.Responses = inFlight/2, inFlight-inFlight/2
+	if s.SQL {
+		p.Queries = queriesFor(s.Query)
+	}
+
+	var defaults []claim
+	if s.State == 0 {
+		defaults = append(defaults, claim{&p.State, MinStateBytes, DefaultStateBytes})
+	}
+	if s.TailCache == 0 {
+		defaults = append(defaults, claim{&p.TailCache, 4 * mib, DefaultTailCacheBytes})
+	}
+	if s.SQL && s.Query == 0 {
+		defaults = append(defaults, claim{&p.Queries, 16 * mib, queriesFor(DefaultQueryBytes)})
+	}
+	grant(defaults, p.spare()/3*2)
+
+	others := []claim{
+		{&p.Tasks, 16 * mib, 128 * mib}, {&p.ReadCache, 8 * mib, 64 * mib}, {&p.Workers, 16 * mib, 64 * mib}, {&p.Backups, 17 * mib, 64 * mib},
+	}
+	if s.Connectors {
+		others = append(others, claim{&p.Connectors, 8 * mib, 64 * mib})
+	}
+	if s.Tiering {
+		others = append(others, claim{&p.Tiering, 32 * mib, 216 * mib})
+	}
+	grant(others, p.spare())
+
+	sixteenth := max(0, p.spare()) / 16
+	p.Tasks, p.Workers, p.Backups = p.Tasks+4*sixteenth, p.Workers+sixteenth, p.Backups+sixteenth
+	if s.Connectors {
+		p.Connectors += sixteenth
+	}
+	if s.SQL {
+		p.Queries += 6 * sixteenth
+		if p.Query = s.Query; p.Query == 0 {
+			p.Query = min(DefaultQueryBytes, p.Queries-p.Queries/4)
+		}
+	}
+	return p
+}
+
+// DefaultInFlight is the memory of requests and responses together, unless a setting names it.
+func DefaultInFlight(limit int64) int64 { return max(limit/4, MinRequestBytes) }
+
+// queriesFor is the share in which one query can hold n bytes: a client gets three quarters of a pool.
+func queriesFor(n int64) int64 {
+	const beyondAnyMachine = 1 << 60 // a setting that stands for "no limit" must not overflow the sums
+	n = min(n, beyondAnyMachine)
+	return n + (n+2)/3
+}
+
+// spare is what no share has yet. It may be negative.
+func (p Plan) spare() int64 { return p.Limit - p.Limit/8 - baseBytes - p.Total() }
+
+// grant gives each claim its least, and the same fraction of what it wants beyond that, as far as room allows.
+func grant(claims []claim, room int64) {
+	wanted := int64(0)
+	for _, c := range claims {
+		room -= c.least
+		wanted += c.want - c.least
+	}
+	room = max(0, min(room, wanted))
+	for _, c := range claims {
+		*c.share = c.least + (c.want-c.least)*room/wanted
+	}
+}
