@@ -1,9 +1,12 @@
 package budget
 
+import "time"
+
 // Account is what one connection, call, query or task holds of a Pool. It needs no closing: an account that holds nothing costs the
 // pool nothing. It is safe for concurrent use. A nil Account has no limit and counts nothing.
 type Account struct {
 	pool *Pool
+	gate *Account // of a restricted account: it holds the same bytes in the pool of all those
 
 	// The pool's lock guards these.
 	client         string
@@ -32,6 +35,7 @@ func (a *Account) Rename(client string) {
 	if a == nil {
 		return
 	}
+	a.gate.Rename(client)
 	p := a.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,9 +61,25 @@ func (a *Account) Held() int64 {
 // Take blocks until n bytes fit or stop is closed; ok reports which, and waited whether it blocked. The caller must not hold bytes that
 // it frees only after this take.
 func (a *Account) Take(stop <-chan struct{}, n int64) (waited, ok bool) {
+	return a.TakeBy(stop, time.Time{}, n)
+}
+
+// TakeBy is Take that also gives up at a deadline, unless that is zero.
+func (a *Account) TakeBy(stop <-chan struct{}, deadline time.Time, n int64) (waited, ok bool) {
 	if a == nil {
 		return false, true
 	}
+	waitedAtGate, ok := a.gate.TakeBy(stop, deadline, n)
+	if !ok {
+		return true, false
+	}
+	if waited, ok = a.take(stop, deadline, n); !ok {
+		a.gate.Give(n)
+	}
+	return waited || waitedAtGate, ok
+}
+
+func (a *Account) take(stop <-chan struct{}, deadline time.Time, n int64) (waited, ok bool) {
 	p := a.pool
 	p.mu.Lock()
 	if a.takeAtOnce(n) {
@@ -81,10 +101,15 @@ func (a *Account) Take(stop <-chan struct{}, n int64) (waited, ok bool) {
 		p.waited++
 		p.mu.Unlock()
 	}
+	var expired <-chan time.Time
+	if !deadline.IsZero() {
+		expired = time.After(time.Until(deadline))
+	}
 	select {
 	case <-w.ready:
 		return true, true
 	case <-stop:
+	case <-expired:
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -94,6 +119,26 @@ func (a *Account) Take(stop <-chan struct{}, n int64) (waited, ok bool) {
 	p.forgetIfIdle(c)
 	p.serve()
 	return true, false
+}
+
+// TakeNow is Take that fails instead of waiting. Unlike TryTake, it passes nobody who waits.
+func (a *Account) TakeNow(n int64) bool { return a.try(n, (*Account).takeAtOnce) }
+
+// try makes a take that does not wait, at the gate and then in the pool. take runs under the lock.
+func (a *Account) try(n int64, take func(*Account, int64) bool) bool {
+	if a == nil || n == 0 {
+		return true
+	}
+	if !a.gate.try(n, take) {
+		return false
+	}
+	a.pool.mu.Lock()
+	ok := take(a, n)
+	a.pool.mu.Unlock()
+	if !ok {
+		a.gate.Give(n)
+	}
+	return ok
 }
 
 // takeAtOnce takes n bytes if they fit and nobody is ahead.
@@ -107,7 +152,7 @@ func (a *Account) takeAtOnce(n int64) bool {
 		}
 		a.charge(n, true)
 		return true
-	case p.regular.waiting > 0 || n > a.room():
+	case n > a.room() || p.regular.waiting > 0 && p.anyAhead(a.client):
 		return false
 	}
 	a.charge(n, false)
@@ -117,29 +162,63 @@ func (a *Account) takeAtOnce(n int64) bool {
 // TryTake takes n bytes if they fit now, and reports whether they did. It is for work that grows while it runs, such as a sort, which
 // cannot wait without the risk of a deadlock. It may pass those that wait in Take.
 func (a *Account) TryTake(n int64) bool {
-	if a == nil {
+	return a.try(n, func(a *Account, n int64) bool {
+		if a.regular+a.large+n > Allowance && n > a.room() {
+			a.pool.refused++
+			return false
+		}
+		a.charge(n, false)
 		return true
-	}
-	a.pool.mu.Lock()
-	defer a.pool.mu.Unlock()
-	if a.regular+a.large+n > Allowance && n > a.room() {
-		a.pool.refused++
-		return false
-	}
-	a.charge(n, false)
-	return true
+	})
+}
+
+// maxOverdraft is the most that an account may hold after Overdraw.
+const maxOverdraft = 1 << 20
+
+// Overdraw takes n bytes without waiting, even of a full pool, and reports whether it did. It is for small responses, such as
+// metadata, which large ones must not keep out. It fails if the account would hold more than 1 MiB, or the pool a quarter more than
+// its limit.
+func (a *Account) Overdraw(n int64) bool {
+	return a.try(n, func(a *Account, n int64) bool {
+		p, held := a.pool, a.regular+a.large+n
+		fits := held <= maxOverdraft && p.regular.used+p.large.used+n <= p.limit+p.limit/4
+		if held > Allowance && !fits {
+			return false
+		}
+		a.charge(n, false)
+		return true
+	})
 }
 
 // Reserve takes up to most bytes without waiting, and returns how many. It is for work that can be made smaller, such as a fetch. It
 // takes half of what is free at most, so that the next caller gets something too.
 func (a *Account) Reserve(most int64) int64 {
+	return a.reserve(most, func(a *Account) int64 { return a.room() / 2 })
+}
+
+// ReserveSpare is Reserve for bytes that only add speed. It takes a quarter of what is free in the first half of the pool, so it never
+// makes the pool contended, and no slow client is cut off for it.
+func (a *Account) ReserveSpare(most int64) int64 {
+	return a.reserve(most, func(a *Account) int64 {
+		p := a.pool
+		if p.regular.waiting+p.large.waiting > 0 {
+			return 0
+		}
+		return (p.limit/2 - p.regular.used - p.large.used) / 4
+	})
+}
+
+// reserve takes what free allows, at the gate and then in the pool. free runs under the lock.
+func (a *Account) reserve(most int64, free func(*Account) int64) int64 {
 	if a == nil {
 		return most
 	}
+	most = a.gate.reserve(most, free)
 	a.pool.mu.Lock()
-	defer a.pool.mu.Unlock()
-	n := max(0, min(most, a.room()/2))
+	n := max(0, min(most, free(a)))
 	a.charge(n, false)
+	a.pool.mu.Unlock()
+	a.gate.Give(most - n)
 	return n
 }
 
@@ -148,6 +227,7 @@ func (a *Account) Force(n int64) {
 	if a == nil || n == 0 {
 		return
 	}
+	a.gate.Force(n)
 	a.pool.mu.Lock()
 	defer a.pool.mu.Unlock()
 	if n > 0 {
@@ -165,6 +245,7 @@ func (a *Account) Release() {
 	if a == nil {
 		return
 	}
+	a.gate.Release()
 	a.pool.mu.Lock()
 	defer a.pool.mu.Unlock()
 	a.giveBack(a.regular + a.large)
@@ -183,6 +264,10 @@ func (a *Account) giveBack(n int64) {
 	}
 	a.charge(-large, true)
 	a.charge(large-n, false)
+	if rest := a.large; !a.pool.isLarge(rest) { // it would keep out a take that needs the large lane to itself
+		a.charge(-rest, true)
+		a.charge(rest, false)
+	}
 	a.pool.serve()
 }
 

@@ -10,5 +10,8 @@
 //
 // Some bytes are freed only when the client goes on sending or reading. A Watch cuts off a client that does not.
 //
-// Invariants: the waiters of one client are served in order; bytes that were taken are given back once.
+// Until then such a client holds memory, so what a connection does before it has shown that it keeps up goes on a restricted account.
+//
+// Invariants: the waiters of one client are served in order, except those of restricted accounts; bytes that were taken are
+// given back once.
 package budget

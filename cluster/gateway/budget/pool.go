@@ -8,6 +8,8 @@ package budget
 //  4. Large takes, above a sixteenth of the pool, have a queue of their own and half of the pool. While one waits or runs, the regular
 //     takes keep the other half. So neither kind starves the other.
 //
+// Restricted accounts pass a second, smaller pool first: see restricted.go.
+//
 // Example, with a pool of 64 MiB: client A sends 100 requests of 1 MiB. 48 are admitted (rule 3), and a request of client B passes at
 // once. A request of 20 MiB from C is large. It waits until the regular ones hold no more than 44 MiB, and those are limited to 32
 // meanwhile (rule 4).
@@ -23,11 +25,14 @@ const Allowance = 16 << 10
 
 // Pool is a share of the node's memory. It is safe for concurrent use. A nil Pool has no limit.
 type Pool struct {
-	limit int64
+	limit       int64
+	restricted  *Pool // what restricted accounts hold, which also counts in this pool; nil in that inner pool
+	newestFirst bool  // see queue.next
 
 	mu             sync.Mutex
 	regular, large lane
 	clients        map[string]*client // those that hold or wait
+	spare          *client            // the last one that was forgotten: a busy client comes and goes with each request
 	waited         uint64
 	refused        uint64
 	cutOff         uint64
@@ -50,6 +55,7 @@ type client struct {
 type queue struct {
 	held    int64
 	waiters []*accountWaiter
+	turn    int // how many of its waiters were admitted
 }
 
 type accountWaiter struct {
@@ -59,7 +65,10 @@ type accountWaiter struct {
 }
 
 // NewPool makes a pool of limit bytes.
-func NewPool(limit int64) *Pool { return &Pool{limit: limit, clients: map[string]*client{}} }
+func NewPool(limit int64) *Pool {
+	restricted := &Pool{limit: limit / 2, newestFirst: true, clients: map[string]*client{}}
+	return &Pool{limit: limit, restricted: restricted, clients: map[string]*client{}}
+}
 
 // Limit is the size of the pool in bytes, or 0 for a nil Pool.
 func (p *Pool) Limit() int64 {
@@ -102,12 +111,15 @@ func (p *Pool) Usage(holders int) Usage {
 		Limit: p.limit, Used: p.regular.used + p.large.used, Waiting: p.regular.waiting + p.large.waiting,
 		Waited: p.waited, Refused: p.refused, CutOff: p.cutOff,
 	}
+	if r := p.restricted; r != nil {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		u.Waiting, u.Waited, u.Refused = u.Waiting+r.regular.waiting+r.large.waiting, u.Waited+r.waited, u.Refused+r.refused
+	}
 	if holders == 0 {
 		return u
 	}
-	for _, c := range p.clients {
-		u.Holders = append(u.Holders, Holder{c.name, c.regular.held + c.large.held, len(c.regular.waiters) + len(c.large.waiters)})
-	}
+	u.Holders = p.holders()
 	slices.SortFunc(u.Holders, func(a, b Holder) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Client, b.Client)) })
 	u.Holders = u.Holders[:min(holders, len(u.Holders))]
 	return u
@@ -122,20 +134,45 @@ func (p *Pool) Contended() bool {
 
 // The methods below need the lock.
 
+// holders needs the lock of the restricted pool too.
+func (p *Pool) holders() (all []Holder) {
+	for name, c := range p.clients {
+		all = append(all, Holder{name, c.regular.held + c.large.held, c.waiting() + p.restricted.clients[name].waiting()})
+	}
+	for name, c := range p.restricted.clients {
+		if p.clients[name] == nil && c.waiting() > 0 {
+			all = append(all, Holder{name, 0, c.waiting()})
+		}
+	}
+	return all
+}
+
+// waiting is 0 for nil.
+func (c *client) waiting() int {
+	if c == nil {
+		return 0
+	}
+	return len(c.regular.waiters) + len(c.large.waiters)
+}
+
 func (p *Pool) isLarge(n int64) bool { return n > p.limit/16 }
 
 func (p *Pool) client(name string) *client {
 	c := p.clients[name]
 	if c == nil {
-		c = &client{name: name}
+		if c, p.spare = p.spare, nil; c == nil {
+			c = new(client)
+		}
+		*c = client{name: name}
 		p.clients[name] = c
 	}
 	return c
 }
 
 func (p *Pool) forgetIfIdle(c *client) {
-	if c.regular.held == 0 && c.large.held == 0 && len(c.regular.waiters) == 0 && len(c.large.waiters) == 0 {
+	if c.regular.held == 0 && c.large.held == 0 && c.waiting() == 0 {
 		delete(p.clients, c.name)
+		p.spare = c
 	}
 }
 
@@ -153,14 +190,23 @@ func (p *Pool) fitsLarge(n int64) bool {
 	return (p.large.used == 0 || p.large.used+n <= half) && p.regular.used+min(p.large.used+n, half) <= p.limit
 }
 
+// anyAhead reports whether a regular waiter has its turn before a new take of the client. Those that wait for their own bytes have not.
+func (p *Pool) anyAhead(name string) bool {
+	part := clientPart(p.regularRoom())
+	if c := p.clients[name]; c != nil && len(c.regular.waiters) > 0 {
+		return true
+	}
+	return slices.ContainsFunc(p.regular.turns, func(q *queue) bool { return q.held+p.first(q).n <= part })
+}
+
 // serve admits the waiters that fit, one of each client in turn.
 func (p *Pool) serve() {
-	for len(p.large.turns) > 0 && p.fitsLarge(p.large.turns[0].waiters[0].n) {
+	for len(p.large.turns) > 0 && p.fitsLarge(p.first(p.large.turns[0]).n) {
 		p.admit(&p.large, 0)
 	}
 	for i := 0; i < len(p.regular.turns); {
 		q, room := p.regular.turns[i], p.regularRoom()
-		switch n := q.waiters[0].n; {
+		switch n := p.first(q).n; {
 		case q.held+n > clientPart(room):
 			i++ // it waits for its own bytes, and holds up nobody else
 		case p.regular.used+n > room:
@@ -171,12 +217,13 @@ func (p *Pool) serve() {
 	}
 }
 
+// first returns the waiter of q that is served next.
+func (p *Pool) first(q *queue) *accountWaiter { return q.waiters[q.next(p.newestFirst)] }
+
 // admit serves the first waiter of the lane's queue i, and sends that queue to the back.
 func (p *Pool) admit(l *lane, i int) {
 	q := l.turns[i]
-	w := q.waiters[0]
-	q.waiters[0] = nil
-	q.waiters = q.waiters[1:]
+	w := q.pop(p.newestFirst)
 	l.waiting--
 	l.turns = slices.Delete(l.turns, i, i+1)
 	if len(q.waiters) > 0 {

@@ -40,10 +40,14 @@ type Watch struct {
 	account *Account
 	timeout time.Duration
 	cutOff  func(Stall)
+	others  []*Account
+	probe   func() int64
 
 	phase atomic.Uint64 // odd during a transfer; Begin and End each add one
 	moved atomic.Int64
 	armed atomic.Bool // a check is scheduled or running
+
+	paused atomic.Bool
 
 	seen progress // only the checks use it, one after the other
 }
@@ -52,6 +56,34 @@ type Watch struct {
 // timeout, or too little while the pool is contended. cutOff must end the transfer, and should log the Stall.
 func (a *Account) Watch(timeout time.Duration, cutOff func(Stall)) *Watch {
 	return &Watch{account: a, timeout: timeout, cutOff: cutOff}
+}
+
+// Also names further accounts, of any pool, whose bytes wait for the same transfers. Call it before the first Begin.
+func (w *Watch) Also(accounts ...*Account) *Watch {
+	w.others = append(w.others, accounts...)
+	return w
+}
+
+// Probe names a count of bytes that adds to Moved, such as the kernel's. Only the checks read it, so it may cost a system call, and it
+// sees progress inside one long write. Call it before the first Begin.
+func (w *Watch) Probe(moved func() int64) *Watch {
+	w.probe = moved
+	return w
+}
+
+// Pause notes that the node, not the client, holds up the transfer, as when it waits for memory. That is no stall. It lasts until Resume,
+// also across transfers.
+func (w *Watch) Pause() {
+	if w != nil {
+		w.paused.Store(true)
+	}
+}
+
+// Resume ends a pause.
+func (w *Watch) Resume() {
+	if w != nil {
+		w.paused.Store(false)
+	}
 }
 
 // Begin notes that the node begins to wait for the client.
@@ -84,10 +116,15 @@ func (w *Watch) arm() {
 
 func (w *Watch) check() {
 	phase := w.phase.Load()
-	if phase%2 == 1 {
-		held := w.account.Held()
-		contended := held > Allowance && w.account.pool.Contended()
-		if stall, stalled := w.seen.observe(time.Now(), phase, w.moved.Load(), w.timeout, contended); stalled {
+	if w.paused.Load() {
+		w.seen = progress{}
+	} else if phase%2 == 1 {
+		held, contended := w.holdings()
+		moved := w.moved.Load()
+		if w.probe != nil {
+			moved += w.probe()
+		}
+		if stall, stalled := w.seen.observe(time.Now(), phase, moved, w.timeout, contended); stalled {
 			stall.Client, stall.Held = w.account.countCutOff(), held
 			w.cutOff(stall)
 			return // it stays armed, so a client is cut off once
@@ -97,6 +134,15 @@ func (w *Watch) check() {
 	if w.phase.Load()%2 == 1 {
 		w.arm()
 	}
+}
+
+// holdings returns what the accounts hold, and whether others need any of it.
+func (w *Watch) holdings() (held int64, contended bool) {
+	for _, a := range append([]*Account{w.account}, w.others...) {
+		n := a.Held()
+		held, contended = held+n, contended || n > Allowance && a.pool.Contended()
+	}
+	return held, contended
 }
 
 // countCutOff returns the client's name.
