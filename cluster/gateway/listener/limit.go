@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/millstream-io/millstream/cluster/caller"
 )
 
 // Limits says how a gateway takes connections.
@@ -28,13 +30,14 @@ type Limits struct {
 
 // Limit bounds the connections of l. Closing the result closes l.
 //
-// Without Security, a connection over the limit is closed at once, instead of waiting unseen in the backlog.
+// Without Security, a connection over the limit is closed at once, instead of waiting unseen in the backlog. But a client that has few
+// slots gets one from the client that has the most (see occupy).
 //
 // With Security, a connection is pending until Admit, for at most AuthTimeout. Pending connections have a limit of their own, at
 // which one is evicted, so idle ones cannot lock clients out (see pickEviction). If the new connection is the one to go, Accept
 // returns it closed.
 func Limit(l net.Listener, limits Limits) net.Listener {
-	return &limiter{Listener: l, Limits: limits, addresses: map[string]*addressConns{}}
+	return &limiter{Listener: l, Limits: limits, addresses: map[string]*addressConns{}, clients: map[string]*list.List{}}
 }
 
 type limiter struct {
@@ -44,6 +47,7 @@ type limiter struct {
 	mu                          sync.Mutex
 	admitted, pending, overflow int                      // connections in each state
 	addresses                   map[string]*addressConns // the pending connections, by Origin.Network
+	clients                     map[string]*list.List    // the admitted ones, by user or address, the oldest first
 }
 
 type connState uint8
@@ -62,8 +66,9 @@ type conn struct {
 	session *Session // nil without Limits.Sessions
 	address string
 
-	// The limiter's lock guards these. All but state matter only while the connection is pending.
+	// The limiter's lock guards these.
 	state    connState
+	client   string // its key in limiter.clients, once it is admitted
 	queue    *list.List
 	element  *list.Element
 	accepted time.Time
@@ -77,7 +82,7 @@ func (l *limiter) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		c := &conn{Conn: raw, limiter: l}
+		c := &conn{Conn: raw, limiter: l, address: Origin{Remote: raw.RemoteAddr().String()}.Network()}
 		if l.Security.Enabled() {
 			l.acceptPending(c)
 			return c, nil
@@ -92,7 +97,6 @@ func (l *limiter) Accept() (net.Conn, error) {
 
 func (l *limiter) acceptPending(c *conn) {
 	origin := Origin{Door: l.Sessions, Remote: c.RemoteAddr().String()}
-	c.address = origin.Network()
 	if l.Sessions != "" {
 		c.session = &Session{limits: &l.Limits, conn: c, origin: origin, checking: make(chan struct{}, 1), admitted: make(chan struct{})}
 		c.session.ctx, c.session.cancel = context.WithCancel(context.Background())
@@ -105,16 +109,14 @@ func (l *limiter) acceptPending(c *conn) {
 // takeSlot admits c or counts it as overflow, and reports whether there was room for either.
 func (l *limiter) takeSlot(c *conn) bool {
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	switch {
-	case l.admitted < l.Connections:
-		c.state = admitted
-		l.admitted++
-	case l.overflow < l.Overflow:
-		c.state = overflow
+	displaced, ok := l.occupy(c, c.address)
+	if !ok && l.overflow < l.Overflow {
+		c.state, ok = overflow, true
 		l.overflow++
 	}
-	return c.state != released
+	l.mu.Unlock()
+	displaced.displace()
+	return ok
 }
 
 // release stops counting c. The caller holds the lock.
@@ -123,7 +125,7 @@ func (l *limiter) release(c *conn) {
 	case pending:
 		l.removePending(c)
 	case admitted:
-		l.admitted--
+		l.vacate(c)
 	case overflow:
 		l.overflow--
 	}
@@ -135,34 +137,40 @@ var ErrFull = errors.New("the listener has reached its connection limit")
 
 // Admit gives a pending connection a slot. It returns nil for a connection that has one already, or did not come from Limit. After
 // an error the caller closes the connection. Errors: ErrFull; net.ErrClosed if the connection was closed or evicted meanwhile.
-func Admit(nc net.Conn) error {
+func Admit(nc net.Conn) error { return AdmitAs(nc, nil) }
+
+// AdmitAs is Admit for a connection that has authenticated as p. Its slot counts for that user, or for its address if p is nil.
+func AdmitAs(nc net.Conn, p *caller.Principal) error {
 	c := connOf(nc)
 	if c == nil {
 		return nil
 	}
-	err := c.limiter.admit(c)
+	client := c.address
+	if p != nil {
+		client = userPrefix + p.Name
+	}
+	displaced, err := c.limiter.admit(c, client)
+	displaced.displace()
 	if security := c.limiter.Security; errors.Is(err, ErrFull) && security.Enabled() {
 		security.Reject(c.RemoteAddr().String(), Full, nil)
 	}
 	return err
 }
 
-func (l *limiter) admit(c *conn) error {
+func (l *limiter) admit(c *conn, client string) (displaced *conn, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case c.state == admitted:
-		return nil
-	case c.state == released:
-		return net.ErrClosed
-	case c.state == overflow, l.admitted >= l.Connections:
-		return ErrFull
+	switch c.state {
+	case admitted:
+		return nil, nil
+	case released:
+		return nil, net.ErrClosed
+	case pending:
+		if displaced, ok := l.occupy(c, client); ok {
+			return displaced, nil
+		}
 	}
-	l.addresses[c.address].recordSuccess(c)
-	l.release(c)
-	c.state = admitted
-	l.admitted++
-	return nil
+	return nil, ErrFull
 }
 
 // Close implements net.Conn.

@@ -14,6 +14,7 @@ const (
 	Crowded         Reason = "crowded"    // too many connections were pending
 	Late            Reason = "late"       // the client did not authenticate within AuthTimeout
 	Full            Reason = "full"       // the listener has reached its connection limit
+	Displaced       Reason = "displaced"  // at that limit, it gave way to a client with fewer connections
 	PlainText       Reason = "plain_text" // a plaintext client at a TLS listener
 	SpeaksTLS       Reason = "speaks_tls" // a TLS client at a plaintext listener
 	Handshake       Reason = "handshake"  // the TLS handshake failed in another way
@@ -28,6 +29,7 @@ var reports = map[Reason]string{
 	Crowded:         "connection closed before authentication: too many are pending",
 	Late:            "connection closed: not authenticated in time",
 	Full:            "connection closed: the listener has reached its connection limit",
+	Displaced:       "connection closed: the listener is full, and this user or address has the most connections",
 	PlainText:       "a client without TLS: this listener speaks TLS only",
 	SpeaksTLS:       "a client with TLS: this listener has none",
 	Handshake:       "TLS handshake failed",

@@ -53,7 +53,7 @@ type Session struct {
 func (v *Session) Begin(state *tls.ConnectionState) error {
 	v.origin.TLS = state
 	if v.limits.Security.Authenticator == nil {
-		return v.admitConn()
+		return v.admitConn(nil)
 	}
 	if v.certified() {
 		v.certificate, _ = v.Login(v.ctx, nil) // a later request gets the error, unless it has other credentials
@@ -95,8 +95,8 @@ func (v *Session) CloseIfExpired() bool {
 }
 
 // admitConn admits the connection.
-func (v *Session) admitConn() error {
-	switch err := Admit(v.conn); {
+func (v *Session) admitConn(p *caller.Principal) error {
+	switch err := AdmitAs(v.conn, p); {
 	case errors.Is(err, ErrFull):
 		v.limits.Full(v.conn)
 		return fault.New(fault.LoginUnavailable, "this listener has reached its limit of %d connections", v.limits.Connections).

@@ -56,7 +56,7 @@ func (v *Session) Login(ctx context.Context, authorization []string) (*caller.Pr
 		l = v.check(ctx, key, header)
 	}
 	if l.failure == nil && !v.Admitted() {
-		l.failure = v.admitConn()
+		l.failure = v.admitConn(l.who)
 	}
 	if l.failure != nil {
 		return nil, l.failure

@@ -90,7 +90,7 @@ func (c *conn) admit() (map[string]string, error) {
 		c.session.User, c.session.Superuser = p.Name, p.Super
 	}
 	delete(options, methodOption)
-	if err = listener.Admit(c.socket); errors.Is(err, listener.ErrFull) {
+	if err = listener.AdmitAs(c.socket, c.principal.Load()); errors.Is(err, listener.ErrFull) {
 		err = fatal(CauseLimit, tooManyConnections, "this listener has reached its limit of %d connections", c.server.MaxConnections)
 	}
 	return options, err
