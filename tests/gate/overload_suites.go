@@ -1,0 +1,20 @@
+package main
+
+// overloadSuites run misbehaving clients against nodes with little memory. Only overload/matrix has every scenario at every size.
+func overloadSuites() []step {
+	const folders = "cluster cluster/internal/memory cluster/gateway/budget cluster/gateway/listener cluster/gateway/kafka " +
+		"cluster/gateway/nats/... cluster/gateway/grpc cluster/gateway/http cluster/gateway/http/router cluster/gateway/postgres/... " +
+		"cluster/statements cluster/workerapps tests/overload"
+	part := func(name string, seconds int, t goTest) step {
+		t.packages = "./tests/overload"
+		return suite("overload/"+name, seconds, folders, nil, t)
+	}
+	return []step{
+		part("checkers", 5, goTest{run: names("Checker")}),
+		onlyFull(part("protocols", 150, goTest{run: "^TestNode512MiB$", skip: "^TestNode512MiB$/^together$"})),
+		onlyFull(part("small", 130, goTest{run: "^TestNode512MiB$/^together$"})),
+		onlyFull(part("large", 100, goTest{run: "^TestNode2GiB$/^together$/^(stalled|everything)$"})),
+		onlyFull(part("cluster", 130, goTest{run: "^TestCluster512MiB$/^together$/^(everything|consumers)$"})),
+		onlyFull(part("matrix", 0, goTest{args: []string{"-cut-off"}})),
+	}
+}
