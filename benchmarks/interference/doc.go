@@ -8,4 +8,7 @@
 // Work lasts until the member's metrics say that the last bucket was rewritten; records meant for that time
 // make its figures. late_p99_ms tells how late the load itself was: the figures are worth nothing where it is
 // much.
+//
+// With -frozen N, the disturbance is N consumers that send a fetch and never read its response. Write and read
+// rates without any disturbance are measured too, and all of it in turns with the binary of -baseline.
 package main

@@ -24,6 +24,7 @@ type settings struct {
 	calm        time.Duration // without a rewritten bucket: the work is over
 
 	binary string
+	frozen frozenSettings
 }
 
 func main() {
@@ -38,6 +39,9 @@ func main() {
 	flag.IntVar(&c.scan, "scan-mb", 3072, "megabytes that are read from the disk")
 	flag.IntVar(&c.bucketBytes, "bucket-bytes", 64<<20, "size of the member's buckets")
 	flag.StringVar(&c.binary, "binary", "", "the member to measure; empty builds it")
+	flag.IntVar(&c.frozen.consumers, "frozen", 0, "measure beside so many consumers that do not read, instead of background work")
+	flag.StringVar(&c.frozen.baseline, "baseline", "", "with -frozen: a second binary, which is measured in turns")
+	flag.StringVar(&c.frozen.goMemLimit, "gomemlimit", "1536MiB", "with -frozen: GOMEMLIMIT of the nodes")
 	address := flag.String(scanFlag, "", "be the reader of a cold scan at this `ADDRESS`; the program does so by itself")
 	measure.Main(func(out io.Writer) error {
 		if *address != "" {
@@ -62,6 +66,9 @@ func run(c settings, w io.Writer) error {
 		return err
 	}
 	defer remove()
+	if c.frozen.consumers > 0 {
+		return c.runFrozen(w)
+	}
 	out := measure.NewResults(w, fmt.Sprintf(
 		"produce latency at %d records of %d bytes a second, while the member works", c.rate, c.value), c.Dir)
 	for n := range c.Repetitions {

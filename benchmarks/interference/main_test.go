@@ -53,6 +53,30 @@ func TestQuick(t *testing.T) {
 	}
 }
 
+// Goal: the mode -frozen runs through, and prints its ratios. Method: tiny sizes, with the test's binary on both sides.
+func TestQuickFrozen(t *testing.T) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := settings{
+		Settings: measure.Settings{Dir: t.TempDir(), Quick: true}, value: 1000, partitions: 8, binary: self,
+		frozen: frozenSettings{consumers: 4, baseline: self, goMemLimit: "1536MiB"},
+	}
+	var out strings.Builder
+	if err := run(c, &out); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"# ratio p99_ms binary/frozen consumers / binary/quiet = ", "# ratio p99_ms baseline/frozen consumers / baseline/quiet = ",
+		"# ratio rate_per_s binary/undisturbed / baseline/undisturbed = ", "# ratio consume_per_s binary/undisturbed / baseline/undisturbed = ",
+	} {
+		if !strings.Contains(out.String(), want) || strings.Contains(out.String(), "INVALID") {
+			t.Errorf("%q is missing, or the run is invalid:\n%s", want, &out)
+		}
+	}
+}
+
 // Metrics are summed over classes, and what is none of those asked for is passed over.
 func TestParse(t *testing.T) {
 	got, err := parse(strings.NewReader(`# HELP millstream_engine_rewritten_buckets_total Buckets.

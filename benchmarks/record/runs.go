@@ -32,6 +32,7 @@ var runs = []run{
 	{"transactions", "transactions", nil},
 	{"security", "security", nil},
 	{"interference", "interference", nil},
+	{"interference-frozen", "interference", []string{"-frozen", "100"}},
 	{"restart", "restart", nil},
 	{"scale", "scale", []string{"-n", "3"}},
 	{"footprint", "footprint", nil},
