@@ -79,6 +79,7 @@ type Config struct {
 type Common struct {
 	Globals GlobalCopies // of the global tables that the topology reads
 	Run     *Run         // the bounded run; nil unless Graph.Bounded
+	Memory  Memory       // nil: only Config limits the buffers
 }
 
 // Into returns a Config whose task has this.

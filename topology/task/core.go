@@ -22,6 +22,7 @@ type Core struct {
 	commits committer
 	tally   tally
 	tracer  tracer
+	buffers buffers
 
 	transacts bool // its commits are transactions
 	takeOver  takeOver
@@ -126,12 +127,14 @@ func (c *Core) Step(now time.Time, in Input) (Effects, error) {
 	}
 	c.effects, c.taken, c.out.written, c.cut = Effects{}, 0, 0, false
 	c.askTracing()
+	c.fitBuffers()
 	err := c.take(in)
 	if err == nil {
 		err = c.work()
 	}
 	c.cfg.Observer.Stepped(c.cfg.ID, c.taken, c.out.written)
 	c.tell()
+	defer c.reportBuffers() // after fail, which may stop the task
 	if err != nil {
 		return Effects{}, c.fail(err)
 	}
@@ -150,6 +153,7 @@ func (c *Core) Close() error {
 	for _, in := range c.inputs {
 		in.drop()
 	}
+	c.reportBuffers()
 	return c.closeAll()
 }
 

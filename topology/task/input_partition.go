@@ -52,6 +52,8 @@ type inputPartition struct {
 	idle    time.Time // since when the others wait for records of this one; zero: they do not
 	again   time.Time // head is not tried again before
 	release func()
+
+	fetchBytes int // asked for, and then received
 }
 
 // drop forgets what is fetched and not processed.
@@ -216,11 +218,11 @@ func (c *Core) fetch() {
 		if c.processed(in); c.tooFarAhead(in) {
 			continue
 		}
-		in.asked = true
+		in.asked, in.fetchBytes = true, c.buffers.fetchBytes
 		in.pause.until = time.Time{}
 		c.effects.Fetch = append(c.effects.Fetch, Fetch{
 			Topic: in.source.Topic, Partition: c.cfg.ID.Partition,
-			From: in.position, MaxBytes: c.cfg.MaxFetchBytes,
+			From: in.position, MaxBytes: in.fetchBytes,
 		})
 	}
 }
@@ -257,8 +259,9 @@ func (c *Core) takeFetched(a Fetched) error {
 		in.fetchedNothing(c.now, a.Stable)
 		return nil
 	}
-	in.pause, in.end = pause{}, max(in.end, a.End)
+	in.pause, in.end, in.fetchBytes = pause{}, max(in.end, a.End), 0
 	for _, chunk := range a.Batches {
+		in.fetchBytes += len(chunk)
 		if in.time.Aligned && !in.time.Derived {
 			in.ahead.reading += len(chunk)
 		}

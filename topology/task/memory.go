@@ -1,0 +1,103 @@
+package task
+
+// A task buffers fetched records, changed rows and outputs that are not acknowledged. Config limits each of them for one task, but a node
+// may run thousands. So before each Step the task asks the node how much it may hold, and lowers its limits to fit. After the Step it
+// reports what it holds. It never waits for memory: with smaller buffers it only fetches and commits more often.
+//
+// Example: the node allows 8 MiB. Changed rows are then committed at 2 MiB, since as much again may be on its way to the database.
+// Reading stops at 2 MiB of output, and each of four inputs fetches 512 KiB.
+
+import "time"
+
+// Memory is a task's part of the memory that all tasks of a node buffer in.
+type Memory interface {
+	// Hold reports that the task holds n bytes now, and returns the most that it should hold. It must not block.
+	Hold(n int64) (most int64)
+}
+
+const (
+	// The limits fall no lower than these, so that a task makes progress on a node whose memory is full.
+	leastBufferBytes = 256 << 10
+	leastFetchBytes  = 64 << 10
+	// spareIdle is how long a task without input keeps the memory of committed rows for the next ones.
+	spareIdle = time.Second
+)
+
+// buffers is what a task knows of its memory.
+type buffers struct {
+	held       int64     // as last reported
+	fetchBytes int       // to ask for from each input
+	tight      bool      // the node allows less than Config does
+	busy       time.Time // when a record was last taken
+}
+
+// fitBuffers sets the limits for one Step.
+func (c *Core) fitBuffers() {
+	b, memory := &c.buffers, c.cfg.common.Memory
+	if b.fetchBytes = c.cfg.MaxFetchBytes; memory == nil {
+		return
+	}
+	quarter := memory.Hold(b.held) / 4
+	within := func(configured int, allowed, least int64) int {
+		return int(min(int64(configured), max(allowed, least)))
+	}
+	c.stores.maxBytes = within(c.cfg.MaxDirtyBytes, quarter, leastBufferBytes)
+	c.out.limit = within(c.cfg.MaxUnsentBytes, quarter, leastBufferBytes)
+	b.fetchBytes = within(c.cfg.MaxFetchBytes, quarter/int64(max(1, len(c.inputs))), leastFetchBytes)
+	b.tight = c.stores.maxBytes < c.cfg.MaxDirtyBytes
+}
+
+// reportBuffers tells the node what the task holds after a Step.
+func (c *Core) reportBuffers() {
+	b, memory := &c.buffers, c.cfg.common.Memory
+	if memory == nil {
+		return
+	}
+	if c.taken > 0 {
+		b.busy = c.now
+	}
+	held := 0
+	if c.phase != phaseStopped {
+		held = c.out.bytes + c.inputBytes() + c.rowBytes()
+	}
+	if int64(held) != b.held {
+		b.held = int64(held)
+		memory.Hold(b.held)
+	}
+}
+
+// inputBytes counts a fetch from when it is sent, if records are known to be there: many tasks may start at once.
+func (c *Core) inputBytes() (n int) {
+	for _, in := range c.inputs {
+		if !in.empty() || in.asked && in.position < in.end {
+			n += in.fetchBytes
+		}
+	}
+	return n
+}
+
+// rowBytes is the memory of changed rows. An empty layer keeps its memory for the next rows, unless the task is idle or the layer is
+// larger than the node allows now.
+func (c *Core) rowBytes() (n int) {
+	d := c.stores.dirty
+	if d == nil {
+		return 0
+	}
+	idle := c.now.Sub(c.buffers.busy) >= spareIdle
+	for _, l := range [...]*layer{d.active, d.frozen, d.spare} {
+		if l == nil {
+			continue
+		}
+		oversized := c.buffers.tight && l.footprint() > 2*c.stores.maxBytes
+		if l.empty() && l != d.frozen && (idle || oversized) {
+			*l = layer{}
+		}
+		n += l.footprint()
+	}
+	return n
+}
+
+// footprint is size, and what the layer keeps for further rows.
+func (l *layer) footprint() int {
+	return l.arena.used + arenaBlock*len(l.arena.spare) + rowOverhead*cap(l.rows)
+}
