@@ -15,6 +15,7 @@ func (m *Member) newApps(port *hostlocal.Port) *host.Host {
 		Self: m.id.member, Shared: port.Shared, Workers: m.config.TaskWorkers, CleanupDelay: m.config.StateCleanupDelay,
 		TaskPorts: m.config.taskPorts, MaxTransactionTimeout: m.config.MaxTransactionTimeout,
 		StateMemory: func() map[string]int64 { return stateMemory(m.states) }, Writers: m.sqlWriters,
+		Memory: func(app string) task.Memory { return m.memory.Tasks.Account(app) },
 		Observer: host.Observer{
 			Runs:       m.metrics.AppRuns,
 			Task:       func(id task.ID, next task.Observer) task.Observer { return m.metrics.Task(id, next) },

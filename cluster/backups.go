@@ -28,7 +28,7 @@ func (m *Member) startBackups() {
 	m.backups = service.Start(service.Ports{
 		Config: m.config.Backup, Self: m.id.member, Logger: m.config.Logger, Opener: m.objectOpener, Remote: m.objects, Logs: m.reader,
 		Broker: m.broker, Cluster: m.cluster, Directory: m.directory, Nodes: m.fanout, Replicas: m.directory.localReplicas,
-		Define: m.define, Deadline: m.by,
+		Define: m.define, Deadline: m.by, Memory: m.memory.Backups,
 		Now: func() time.Time { return m.clocks.middle(m.config.Now()) },
 		IsController: func() bool {
 			_, here := m.system.Lookup(controller.KindName, controllerName)

@@ -29,7 +29,7 @@ func (m *Member) openConnect() (err error) {
 		Registry: m.registryOf, Offer: hosting.Offer, NextTable: m.news.next, Define: m.define,
 		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		OwnerOf: definitionOwner, Allows: m.protection.allows, LetIn: m.protection.checkPrincipal, Note: m.protection.note,
-		Logger: m.config.Logger, Now: m.config.Now, CrashLoop: m.crashLoop, Result: m.sqlResult,
+		Logger: m.config.Logger, Now: m.config.Now, CrashLoop: m.crashLoop, Result: m.sqlResult, Memory: m.memory.Connectors,
 	})
 	return err
 }

@@ -158,7 +158,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	m.config.Logger = m.loggerOf(loglevel.Root)
 	m.memory = openMemory(c.memoryPlan(), m.config.Logger)
 	m.inFlight, m.traffic = budget.New(m.config.RequestBytes), traffic.New()
-	m.metrics = observe.New(observe.Options{Snapshot: m.snapshot, Tiering: m.tieringMetrics, Logger: m.config.Logger})
+	m.metrics = observe.New(observe.Options{Snapshot: m.snapshot, Tiering: m.tieringMetrics, Memory: memoryReport(m), Logger: m.config.Logger})
 	m.protection = protection{config: &m.config, meter: m.metrics.Security(), table: m.table.Load, caughtUp: &m.caughtUp}
 	m.disk = newDiskWatch(m.metrics, m.config.Logger, m.config.Now)
 	m.damage = newDamageLog(m.config.Logger, m.replicaName)
@@ -166,7 +166,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	m.fanout = fanout.New(fanout.Options{Now: m.config.Now, Logger: m.config.Logger})
 	offerLogs(m.fanout, m.logs, &m.id.member, m.config.Now)
 	offerMetrics(m.fanout, m.metrics, m.jobReports, m.config.Now)
-	offerNodeReport(m.fanout, m.config)
+	offerNodeReport(m.fanout, m.config, memoryReport(m))
 	m.sampler = sampler.New()
 	starting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)

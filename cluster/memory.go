@@ -52,3 +52,15 @@ func openMemory(p memory.Plan, log *slog.Logger) *memory.Budget {
 	}
 	return memory.New(p)
 }
+
+// memoryReport returns what tells who holds the node's memory. That may be called during the start.
+func memoryReport(m *Member) func() memory.Report {
+	return func() memory.Report {
+		if !m.ready.Load() {
+			return m.memory.Report(memory.Measured{})
+		}
+		return m.memory.Report(memory.Measured{
+			State: stateMemory(m.states), Uploads: m.tiering.Running(), Remote: m.remoteReader.Stats().MemoryBytes,
+		})
+	}
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/http/api"
+	"github.com/millstream-io/millstream/cluster/internal/memory"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/observe/usage"
 	"github.com/millstream-io/millstream/proto/record"
@@ -32,11 +33,11 @@ const (
 )
 
 // offerNodeReport serves this node's version, resource usage and settings to all nodes.
-func offerNodeReport(reports *fanout.Registry, c Config) {
+func offerNodeReport(reports *fanout.Registry, c Config, shares func() memory.Report) {
 	version, settings, started := cmp.Or(c.Program.Version, moduleVersion()), shownSettings(c), c.Now()
 	reports.Offer(nodeReport, func(context.Context, []byte) ([]byte, error) {
 		used := usage.Read()
-		return json.Marshal(api.NodeReport{Settings: settings, Process: api.NodeProcess{
+		return json.Marshal(api.NodeReport{Settings: settings, Memory: new(shares()), Process: api.NodeProcess{
 			Version: version, Platform: fmt.Sprintf("%s %s/%s", runtime.Version(), runtime.GOOS, runtime.GOARCH), StartedMs: started.UnixMilli(),
 			Cores: used.Cores, CPUMs: used.CPU.Milliseconds(), MemoryBytes: used.ResidentBytes, HeapBytes: used.HeapBytes,
 		}})

@@ -25,6 +25,7 @@ func (m *Member) openRemoteReader() {
 	}
 	m.remoteReader = remotelog.New(remotelog.Config{
 		Store: m.objects, Logger: m.config.Logger, CacheDir: dir, CacheBytes: m.config.ObjectStore.CacheBytes, FreeBytes: m.store.Free,
+		MemoryBytes: m.memory.Plan.RemoteChunks(),
 	})
 }
 

@@ -175,6 +175,8 @@ func (s *scheduler) run(ctx context.Context, p *ledPartition) (offload.Totals, e
 	defer cancel()
 	p.beganMs.Store(s.p.Now().UnixMilli())
 	defer p.beganMs.Store(0)
+	s.running.Add(1)
+	defer s.running.Add(-1)
 	return p.task.Run(ctx, c)
 }
 

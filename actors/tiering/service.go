@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -23,7 +24,7 @@ import (
 // KindName is the name of the actor kind.
 const KindName = "tiering"
 
-// Workers is how many jobs of partitions run at once. Each holds about 1 MiB of the log, and the buffer of the object store.
+// Workers is the most jobs of partitions that run at once. Each holds about 1 MiB of the log, and the buffer of the object store.
 const Workers = 8
 
 // Replica is a replica on this node.
@@ -39,6 +40,7 @@ type Ports struct {
 	Log     state.LogStore
 	Objects objectstore.Store // nil if the node has none
 	Logger  *slog.Logger
+	Jobs    int // of partitions at once; 0 means Workers
 
 	Now      func() time.Time
 	Ahead    func(now time.Time) time.Duration // of the clock that gives records their append time
@@ -58,6 +60,7 @@ type Service struct {
 	upkeep    *pool.Pool // for the probe and deleted topics, which must not wait for uploads
 	cancel    context.CancelFunc
 	published atomic.Pointer[snapshot]
+	running   atomic.Int32 // jobs of partitions
 }
 
 // snapshot is the result of a scan. It is immutable.
@@ -71,7 +74,7 @@ type snapshot struct {
 func (s *Service) Start(system *actors.System, p Ports) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.p, s.cancel = p, cancel
-	s.jobs, s.upkeep = pool.New(pool.Options{Size: Workers}), pool.New(pool.Options{Size: 2})
+	s.jobs, s.upkeep = pool.New(pool.Options{Size: cmp.Or(p.Jobs, Workers)}), pool.New(pool.Options{Size: 2})
 	system.Register(actors.Kind{
 		Name: KindName, Restart: supervise.Replica(), New: func(actors.Identity) actors.Actor { return newScheduler(ctx, s) },
 	})
@@ -102,6 +105,9 @@ func (s *Service) Status(tp record.TopicPartition) (offload.Status, bool) {
 	status, ok := s.last().partitions[tp]
 	return status, ok
 }
+
+// Running is how many jobs of partitions run now.
+func (s *Service) Running() int { return int(s.running.Load()) }
 
 // Totals returns the counts since the node's start.
 func (s *Service) Totals() offload.Totals { return s.last().totals }

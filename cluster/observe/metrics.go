@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/millstream-io/millstream/cluster/internal/memory"
 	"github.com/millstream-io/millstream/cluster/observe/appmetrics"
 	"github.com/millstream-io/millstream/cluster/observe/series"
 	"github.com/millstream-io/millstream/state/objectstore"
@@ -37,6 +38,8 @@ type Options struct {
 	Snapshot func() Snapshot
 	// Tiering is the same for tiered storage.
 	Tiering func() Tiering
+	// Memory is the same for the shares of the node's memory.
+	Memory func() memory.Report
 	// MaxPartitions bounds the partitions with series of their own; those that come later are summed under
 	// the topic "(other)". 0 means DefaultMaxPartitions.
 	MaxPartitions int
@@ -94,6 +97,9 @@ func New(o Options) *Metrics {
 	)
 	if o.Tiering != nil {
 		r.MustRegister(tieringCollector(o.Tiering))
+	}
+	if o.Memory != nil {
+		r.MustRegister(memoryCollector(o.Memory))
 	}
 	if o.Snapshot != nil {
 		r.MustRegister(&snapshotCollector{

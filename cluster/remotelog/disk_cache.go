@@ -71,7 +71,7 @@ func (d *diskCache) find(id partID) *cachedFile {
 
 // offer has a chunk written, if the disk keeps up. It does not block.
 func (d *diskCache) offer(e *entry) {
-	if max(e.size, minFileBytes) > d.c.CacheBytes || d.queued.Load() >= maxQueuedWriteBytes || d.find(e.id) != nil ||
+	if max(e.size, minFileBytes) > d.c.CacheBytes || d.queued.Load() >= min(d.c.sideBytes(), maxQueuedWriteBytes) || d.find(e.id) != nil ||
 		e.finished && d.allowance.Add(-max(e.size, minFileBytes)) < 0 {
 		return
 	}

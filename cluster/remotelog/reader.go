@@ -14,9 +14,9 @@ import (
 
 const (
 	defaultMemoryBytes = 64 << 20
-	indexMemoryBytes   = 16 << 20 // for footers and pages
-	storeWorkers       = 32       // concurrent GET requests
-	diskWorkers        = 4        // separate, so that the disk cache serves while the store hangs
+	minSideBytes       = 2 << 20 // see Config.sideBytes
+	storeWorkers       = 32      // concurrent GET requests
+	diskWorkers        = 4       // separate, so that the disk cache serves while the store hangs
 	maxQueuedLoads     = 4096
 	sweepInterval      = time.Second
 )
@@ -26,7 +26,8 @@ type Config struct {
 	Store  objectstore.Store
 	Logger *slog.Logger
 
-	// MemoryBytes bounds the chunks in memory; 0 means 64 MiB. Footers and pages take up to 16 MiB more.
+	// MemoryBytes bounds the chunks in memory; 0 means 64 MiB. Footers and pages take up to a quarter more, and so do
+	// the chunks that wait for the disk cache.
 	MemoryBytes int64
 
 	// CacheDir belongs to the disk cache, which removes it at the start and at the end.
@@ -36,6 +37,9 @@ type Config struct {
 	// FreeBytes returns the free space on the volume of CacheDir. Nil: it is not watched.
 	FreeBytes func() int64
 }
+
+// sideBytes bounds the footers and pages, and separately the chunks that wait for the disk cache.
+func (c Config) sideBytes() int64 { return max(c.MemoryBytes/4, minSideBytes) }
 
 // Stats counts the work of a Reader since its start.
 type Stats struct {
@@ -77,7 +81,7 @@ func New(c Config) *Reader {
 		c: c, storeJobs: workers(storeWorkers), diskJobs: workers(diskWorkers), disk: newDiskCache(c), failures: map[partID]*failure{},
 	}
 	r.chunks = memoryCache{limit: c.MemoryBytes, maxIdle: 30 * time.Second, entries: map[partID]*entry{}, evicted: r.disk.offer}
-	r.indexes = memoryCache{limit: indexMemoryBytes, maxIdle: time.Hour, entries: map[partID]*entry{}, evicted: func(*entry) {}}
+	r.indexes = memoryCache{limit: c.sideBytes(), maxIdle: time.Hour, entries: map[partID]*entry{}, evicted: func(*entry) {}}
 	r.open, r.stop = context.WithCancel(context.Background())
 	r.sweepers.Go(r.sweep)
 	r.sweepers.Go(func() { r.disk.run(r.open) })

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/crashloop"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/connector"
@@ -43,7 +44,7 @@ var internalCaller = caller.Local("connect")
 
 var errClosed = fault.New(fault.Closing, "the node is closing").WithHint("ask another one")
 
-// Ports holds a Worker's dependencies on its node. All are required.
+// Ports holds a Worker's dependencies on its node. All but Memory are required.
 type Ports struct {
 	Self    record.MemberID
 	Shared  bool // other nodes can join the cluster
@@ -51,6 +52,7 @@ type Ports struct {
 	System  *actors.System
 	Port    runner.Port // without ACL checks
 	Guarded broker.Port
+	Memory  *budget.Pool // the share that tasks buffer in
 	// Registry returns the schema registry with an owner's permissions.
 	Registry func(definition.Owner) registered.Registry
 	// Offer sends a heartbeat to the controller.

@@ -17,6 +17,7 @@ import (
 
 var _ = addSights("nodes", nil,
 	sight{"node", "nodes/1", func(b *tab) { b.sees(".metrics", "iB of ") }},
+	sight{"node-memory", "nodes/1/memory", func(b *tab) { b.sees("td", "responses") }},
 	sight{"node-settings", "nodes/1/settings", nil},
 	sight{"node-defaults", "nodes/1/defaults", func(b *tab) { b.sees("td", "log.retention.ms") }},
 	sight{"balancer", "balancer", nil},

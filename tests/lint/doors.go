@@ -11,7 +11,8 @@ import (
 var doors = map[string][]string{
 	"cluster/gateway/http/api": {
 		"cluster/app/rows", "cluster/broker", "cluster/gateway/http/router", "cluster/seek", "partition/config", "partition/machine/group",
-		"cluster/health", // evaluates the port's reports
+		"cluster/health",          // evaluates the port's reports
+		"cluster/internal/memory", // the type of a node's report on its memory
 		"proto/access", "proto/fault", "proto/record", "topology", "topology/query",
 		"cluster/registry", "state/schema", // the schemas of records, which it shows to callers that may describe their subjects
 		"topology/connect", "topology/connect/data", // what a filter sees

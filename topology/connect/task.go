@@ -36,6 +36,10 @@ type Task struct {
 	// in tests.
 	Topic func(name string) (TopicInfo, bool)
 
+	// Hold reports how many bytes the plugin buffers now, and returns the most that it should: all connectors of a node share its
+	// memory. It does not block. It may be nil in tests, in Check and in a preview.
+	Hold func(bytes int64) (most int64)
+
 	// Written reports whether the user has set a setting; Config does not distinguish that from a default. It may be nil in
 	// tests.
 	Written func(key string) bool

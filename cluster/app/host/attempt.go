@@ -56,6 +56,9 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 		leave = h.shelf.Put
 	}
 	common := task.Common{Globals: v.globals, Run: v.run.Load()}
+	if h.c.Memory != nil {
+		common.Memory = h.c.Memory(tid.App)
+	}
 	w := &watcher{view: v, life: l}
 	p := taskactor.Ports{
 		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)), Stopwatch: w,

@@ -28,6 +28,9 @@ type Config struct {
 	System *actors.System // has the task and standby kinds (Host.Open, Host.OpenStandby), and calls Host.Stopped
 	States state.States   // the state stores of tasks
 
+	// Memory opens the account of one task in the share that tasks buffer in. Nil: only the limits of each task apply.
+	Memory func(app string) task.Memory
+
 	// StateMemory returns, by application, the memory that States uses for on-disk state stores. It may block. May be nil.
 	StateMemory func() map[string]int64
 

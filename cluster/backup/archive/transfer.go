@@ -8,10 +8,12 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 )
 
 const (
-	parallelJobs = 4 // each may hold a segment in memory
+	parallelJobs = 4
+	jobBytes     = 2 * segmentBytes // a job holds a segment, and the object store a copy of it
 	burstBytes   = 64 << 10
 )
 
@@ -20,6 +22,9 @@ type Job func(context.Context) error
 
 // Transfer runs jobs, limits their rate and counts their progress. It is safe for concurrent use.
 type Transfer struct {
+	// Memory is the node's share, for which jobs wait; nil means no limit. Set it before Run.
+	Memory *budget.Bytes
+
 	limit  *rate.Limiter // nil: none
 	report func(backup.Progress)
 
@@ -43,6 +48,10 @@ func (t *Transfer) Run(ctx context.Context, jobs []Job) error {
 	group.SetLimit(parallelJobs)
 	for _, job := range jobs {
 		group.Go(func() error {
+			if _, ok := t.Memory.Take(ctx.Done(), jobBytes); !ok {
+				return context.Cause(ctx)
+			}
+			defer t.Memory.Give(jobBytes)
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}

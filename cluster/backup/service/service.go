@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -28,6 +29,7 @@ type Ports struct {
 	Opener objectstore.Opener
 	Remote objectstore.Store // of tiered storage
 	Logs   state.LogStore
+	Memory *budget.Bytes // the share of backups and restores
 
 	Broker       *broker.Broker
 	Cluster      broker.Inner

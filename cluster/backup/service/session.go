@@ -76,6 +76,7 @@ func (s *Service) session(q request) (*session, error) {
 		Service: s, id: q.Session, store: store, transfer: archive.NewTransfer(q.Rate, nil), cancel: cancel,
 		lease: time.AfterFunc(sessionLease, cancel), job: make(chan archive.Job, 1), done: make(chan struct{}), closed: make(chan struct{}),
 	}
+	n.transfer.Memory = s.Memory
 	s.sessions[q.Kind] = n
 	s.running.Go(func() { n.run(ctx, q.Kind) })
 	return n, nil

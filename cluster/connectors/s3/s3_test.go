@@ -141,6 +141,27 @@ func TestObjectsEnd(t *testing.T) {
 	}
 }
 
+// Goal: the default buffer follows the node's memory, and one that is set does not. Method: 3 MB on a node that allows nothing.
+func TestBufferFollowsTheNode(t *testing.T) {
+	for _, set := range []bool{false, true} {
+		w, held := newWorld(t), int64(0)
+		task := w.task(Sink(), connect.Config{"format": "values"})
+		task.Written = func(key string) bool { return set && key == "buffer.bytes" }
+		task.Hold = func(n int64) int64 {
+			held = n
+			return 0
+		}
+		s, value := connecttest.Write(t, Sink(), task), "="+strings.Repeat("x", 600_000-1)
+		s.Put(connecttest.Batch("t", 0, value, value, value, value, value))
+		if want := map[bool]int64{false: 600_000, true: 3_000_000}[set]; held != want {
+			t.Errorf("buffer.bytes is set: %v; the sink holds %d bytes, want %d", set, held, want)
+		}
+		if w.held(s, time.Minute); held != 0 {
+			t.Errorf("the sink holds %d bytes after its last object", held)
+		}
+	}
+}
+
 // Goal: every record is in the bucket once, wherever task attempts die and however far back the next one begins.
 // Method: seeded task attempts with their own limits and clocks; each begins at or before what was held.
 func TestEachRecordOnce(t *testing.T) {

@@ -51,6 +51,7 @@ type sink struct {
 	chains   map[route]*chain
 	line     []byte
 	gathered int // bytes of all chains
+	most     int // of gathered; see bufferLimit
 	objects  int64
 }
 
@@ -79,6 +80,8 @@ func namePart(s string) string {
 func (s *sink) Open(context.Context, []connect.Partition) error { return s.open(s.task) }
 
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
+	s.most = s.bufferLimit()
+	defer s.bufferLimit() // to report what is gathered then
 	var refused connect.Refused
 	values, onNull, class := s.task.Config["format"] == "values", s.task.Config["behavior.on.null.values"], formatClass(s.task.Config)
 	for i := range records {
@@ -105,6 +108,21 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		}
 	}
 	return messages.Refusals(refused)
+}
+
+// minBufferBytes keeps objects from getting tiny on a node that is short of memory.
+const minBufferBytes = 1 << 20
+
+// bufferLimit tells the node what is gathered, and returns how much may be. The default of buffer.bytes shrinks to what the node allows.
+func (s *sink) bufferLimit() int {
+	limit := s.task.Config.Int("buffer.bytes")
+	if s.task.Hold == nil {
+		return limit
+	}
+	if most := s.task.Hold(int64(s.gathered)); !s.task.Has("buffer.bytes") {
+		return int(min(int64(limit), max(most, minBufferBytes)))
+	}
+	return limit
 }
 
 var errNameTooLong = errors.New("the name of its topic is too long for that of an object")
@@ -139,7 +157,7 @@ func (s *sink) add(ctx context.Context, r *connect.Record) error {
 	if c.count >= config.Int("flush.size") || len(c.lines) >= config.Int("flush.bytes") {
 		return s.flush(ctx, c)
 	}
-	if s.gathered > config.Int("buffer.bytes") {
+	if s.gathered > s.most {
 		for _, other := range s.chains {
 			if len(other.lines) > len(c.lines) {
 				c = other
@@ -190,6 +208,7 @@ func (s *sink) flush(ctx context.Context, c *chain) error {
 }
 
 func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, error) {
+	defer s.bufferLimit() // to report what is left
 	held := map[connect.Partition]record.Offset{}
 	due := s.task.Now().Add(-s.task.Config.Duration("rotate.schedule.interval.ms"))
 	for _, c := range s.chains {

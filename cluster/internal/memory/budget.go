@@ -7,13 +7,16 @@ import "github.com/millstream-io/millstream/cluster/gateway/budget"
 type Budget struct {
 	Plan Plan
 
-	Requests, Responses, Queries, Connectors, Workers *budget.Pool
+	Requests, Responses, Queries, Tasks, Connectors, Workers *budget.Pool
+
+	Backups *budget.Bytes // its jobs are the node's own, and wait in order
 }
 
 // New makes the pools of a plan.
 func New(p Plan) *Budget {
 	return &Budget{
 		Plan: p, Requests: budget.NewPool(p.Requests), Responses: budget.NewPool(p.Responses), Queries: budget.NewPool(p.Queries),
-		Connectors: budget.NewPool(p.Connectors), Workers: budget.NewPool(p.Workers),
+		Tasks: budget.NewPool(p.Tasks), Connectors: budget.NewPool(p.Connectors), Workers: budget.NewPool(p.Workers),
+		Backups: budget.New(p.Backups),
 	}
 }

@@ -9,7 +9,7 @@ package memory
 //  5. On a large machine, the shares that grow with the load divide what is still left.
 //
 // Example: of 1,536 MiB, 1,280 remain after step 1 and 896 after step 2. Queries, state stores and the tail cache want 501 and get
-// them. The others want 600 and get 395, two thirds each.
+// them. The others want 656 and get 395.
 
 import (
 	"math"
@@ -80,6 +80,18 @@ type Plan struct {
 // InFlight is the memory of requests and responses together.
 func (p Plan) InFlight() int64 { return p.Requests + p.Responses }
 
+// An upload of tiered storage holds one part of its object, and what it has read of the log.
+const (
+	uploadBytes = 18 * mib
+	maxUploads  = 8
+)
+
+// Uploads is how many uploads of tiered storage may run at a time. They get three fifths of its share.
+func (p Plan) Uploads() int { return int(min(max(p.Tiering*3/5/uploadBytes, 1), maxUploads)) }
+
+// RemoteChunks is the memory for chunks of remote segments. Their indexes and the queue of the disk cache take half as much again.
+func (p Plan) RemoteChunks() int64 { return max(0, p.Tiering-int64(p.Uploads())*uploadBytes) * 2 / 3 }
+
 // Total is the sum of the shares.
 func (p Plan) Total() int64 {
 	return p.InFlight() + p.Queries + p.State + p.Tasks + p.TailCache + p.ReadCache + p.Connectors + p.Workers + p.Tiering + p.Backups
@@ -120,18 +132,18 @@ func Divide(s Settings) Plan {
 	grant(defaults, p.spare()/3*2)
 
 	others := []claim{
-		{&p.Tasks, 16 * mib, 128 * mib}, {&p.ReadCache, 8 * mib, 64 * mib}, {&p.Workers, 16 * mib, 64 * mib}, {&p.Backups, 17 * mib, 64 * mib},
+		{&p.Tasks, 16 * mib, 128 * mib}, {&p.ReadCache, 8 * mib, 64 * mib}, {&p.Workers, 16 * mib, 64 * mib}, {&p.Backups, 24 * mib, 96 * mib},
 	}
 	if s.Connectors {
 		others = append(others, claim{&p.Connectors, 8 * mib, 64 * mib})
 	}
 	if s.Tiering {
-		others = append(others, claim{&p.Tiering, 32 * mib, 216 * mib})
+		others = append(others, claim{&p.Tiering, uploadBytes + 12*mib, maxUploads*uploadBytes + 96*mib})
 	}
 	grant(others, p.spare())
 
 	sixteenth := max(0, p.spare()) / 16
-	p.Tasks, p.Workers, p.Backups = p.Tasks+4*sixteenth, p.Workers+sixteenth, p.Backups+sixteenth
+	p.Tasks, p.Workers = p.Tasks+4*sixteenth, p.Workers+sixteenth
 	if s.Connectors {
 		p.Connectors += sixteenth
 	}

@@ -40,6 +40,9 @@ func TestDefaults(t *testing.T) {
 	if p.InFlight() != 96*mib || p.State >= DefaultStateBytes || p.Query >= DefaultQueryBytes {
 		t.Errorf("defaults that do not fit have stayed: %+v", p)
 	}
+	if p = Divide(everything(4 << 30)); p.Uploads() != 8 || p.RemoteChunks() != 64*mib || p.ReadCache != 64*mib {
+		t.Errorf("a large node has less than the defaults: %+v", p)
+	}
 	if p = Divide(Settings{Limit: 384 * mib}); p.Queries+p.Connectors+p.Tiering != 0 {
 		t.Errorf("features that the node lacks have a share: %+v", p)
 	}

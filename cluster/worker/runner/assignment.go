@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -129,6 +130,8 @@ type fetcher struct {
 	plan      func() fetchPlan // may be nil
 	horizon   horizon          // of that request's plan
 	response  chan []broker.FetchedPartition
+	memory    *budget.Account
+	held      int64 // of the last response, which the caller works on
 	cancel    func()
 	waits     bool // take sends the next request, because its plan depends on how the last response is processed
 }
@@ -151,7 +154,7 @@ type fetchResult struct {
 }
 
 func newFetcher(s *taskEnv, parts []*part, plan func() fetchPlan) *fetcher {
-	f := &fetcher{taskEnv: s, parts: parts, plan: plan, response: make(chan []broker.FetchedPartition, 1)}
+	f := &fetcher{taskEnv: s, parts: parts, plan: plan, response: make(chan []broker.FetchedPartition, 1), memory: s.Memory.Account(s.name)}
 	f.request()
 	return f
 }
@@ -170,14 +173,18 @@ func (f *fetcher) request() {
 		f.cancel = func() { timer.Stop() }
 		return
 	}
-	q := broker.Fetch{Who: f.who, MinBytes: 1, MaxBytes: fetchBytes, Deadline: f.Task.Now().Add(wait), ReadCommitted: true, Borrow: true}
+	most := bufferBytes(f.memory.Hold(f.held), fetchBytes)
+	q := broker.Fetch{Who: f.who, MinBytes: 1, MaxBytes: most, Deadline: f.Task.Now().Add(wait), ReadCommitted: true, Borrow: true}
 	for _, p := range f.requested {
 		q.Partitions = append(q.Partitions, fetchOf(p.topic, p.number, p.next))
 	}
 	f.cancel = f.Port.Fetch(q, func(a broker.Fetched) { f.response <- keep(a) })
 }
 
-func (f *fetcher) close() { f.cancel() }
+func (f *fetcher) close() {
+	f.cancel()
+	f.memory.Release()
+}
 
 // take waits for at most tickInterval.
 func (f *fetcher) take(ctx context.Context) (results []fetchResult, err error) {
@@ -196,6 +203,7 @@ func (f *fetcher) take(ctx context.Context) (results []fetchResult, err error) {
 		return nil, nil
 	}
 	rejected, some := false, false
+	f.held = 0
 	for i, a := range got {
 		p := f.requested[i]
 		if a.Err != nil {
@@ -210,6 +218,9 @@ func (f *fetcher) take(ctx context.Context) (results []fetchResult, err error) {
 		if len(a.Batches) > 0 {
 			p.next = max(p.next, record.Batch(a.Batches[len(a.Batches)-1]).LastOffset()+1)
 			some = true
+			for _, b := range a.Batches {
+				f.held += 2 * int64(len(b)) // and as much again for the next response, which is fetched meanwhile
+			}
 			if f.Rows != nil {
 				p.rows = f.Rows(p.topic.Name)
 			}
@@ -222,6 +233,7 @@ func (f *fetcher) take(ctx context.Context) (results []fetchResult, err error) {
 	if rejected && !some {
 		_ = backoff.Sleep(ctx, tickInterval/4) // errors return at once; the caller checks ctx itself
 	}
+	f.memory.Hold(f.held)
 	f.waits = f.plan != nil
 	if !f.waits {
 		f.request()

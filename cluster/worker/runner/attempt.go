@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -52,6 +53,8 @@ type Attempt struct {
 	Allow func(use Use, name string) error
 	// Scrub takes secrets out of the reason of a dead letter. It may be nil.
 	Scrub func(string) string
+	// Memory is the share that the attempt and its plugin buffer in. It may be nil.
+	Memory *budget.Pool
 	// Progress may be nil, and may serve one attempt after the other.
 	Progress *Progress
 	// Committed is called whenever records have been durably processed. It may be nil.

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -16,11 +17,19 @@ import (
 const (
 	// batchBytes is the size of a batch, unless a record is larger or the topic takes less.
 	batchBytes = 1 << 20
-	// batchSetBytes is the size at which a batchSet is full. It keeps buffers of up to twice that size for reuse.
+	// batchSetBytes is the size at which a batchSet is full, unless memory is short. It keeps buffers of up to twice that size for reuse.
 	batchSetBytes = 2 << 20
 	// moveBytes is the size that a source offset counts for in a batchSet.
 	moveBytes = 128
+	// minBufferBytes is the size of a fetch or a batchSet on a node whose share for connectors is full.
+	minBufferBytes = 64 << 10
 )
+
+// bufferBytes is the size of each of a task's two buffers, if it may hold most bytes. A task never waits for memory: a sink whose
+// target is down keeps its records for long, and must not stop the others.
+func bufferBytes(most int64, usual int) int {
+	return int(min(int64(usual), max(most/2, minBufferBytes)))
+}
 
 // batchSet holds batches that are written together. One goroutine at a time owns it.
 type batchSet struct {
@@ -31,6 +40,7 @@ type batchSet struct {
 	moves       origin.Moves
 	counts      counts // published once it is durable
 	spare       []*batch
+	limit       int // the size at which it is full; 0 means batchSetBytes
 }
 
 type partitionKey struct {
@@ -68,7 +78,9 @@ type followed struct {
 
 func (l *batchSet) empty() bool { return len(l.byPartition) == 0 && l.moves.Len() == 0 }
 
-func (l *batchSet) full() bool { return l.bytes+moveBytes*l.moves.Len() >= batchSetBytes }
+func (l *batchSet) full() bool {
+	return l.bytes+moveBytes*l.moves.Len() >= cmp.Or(l.limit, batchSetBytes)
+}
 
 // add copies a record into the set and returns its batch. size is its record.RecordSize, which the topic must accept.
 func (l *batchSet) add(t *placement.Topic, p record.Partition, r *record.Record, size int) (*batch, error) {
@@ -110,14 +122,23 @@ func (l *batchSet) reset() {
 	for _, n := range l.byPartition {
 		for _, b := range n.batches {
 			b.most = max(b.most, b.Size())
-			if kept+b.most <= 2*batchSetBytes {
+			if kept+b.most <= 2*cmp.Or(l.limit, batchSetBytes) {
 				b.Reset()
 				kept, b.followed, l.spare = kept+b.most, nil, append(l.spare, b)
 			}
 		}
 	}
 	clear(l.index)
-	*l = batchSet{index: l.index, spare: l.spare}
+	*l = batchSet{index: l.index, spare: l.spare, limit: l.limit}
+}
+
+// footprint is the memory of the records and of the buffers for reuse.
+func (l *batchSet) footprint() int64 {
+	n := l.bytes + moveBytes*l.moves.Len()
+	for _, b := range l.spare {
+		n += b.most
+	}
+	return int64(n)
 }
 
 // sender writes batch sets. With an idempotent producer, a batch is written once however often it is sent, and never after the

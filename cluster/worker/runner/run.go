@@ -25,6 +25,9 @@ const tickInterval = 200 * time.Millisecond
 func Run(ctx context.Context, l Attempt) error {
 	s := newTaskEnv(l)
 	s.Task.Cluster = &cluster{taskEnv: s}
+	ofPlugin := l.Memory.Account(s.name)
+	defer ofPlugin.Release()
+	s.Task.Hold = ofPlugin.Hold
 	s.Progress.change(func(st *Status) {
 		st.Opened, st.Finished, st.LagRecords, st.LagBytes, st.Figures, st.Snapshot = false, false, -1, -1, nil, nil
 	})

@@ -29,15 +29,19 @@ func (w *writer) run(ctx context.Context) (err error) {
 	rows, rest := time.NewTicker(tickInterval), time.NewTicker(spanRefreshInterval)
 	defer rows.Stop()
 	defer rest.Stop()
+	memory := w.Memory.Account(w.name)
+	defer memory.Release()
 	for l, last := (&batchSet{}), false; err == nil; {
 		select {
 		case <-w.handoff.wake:
 			l, last = w.handoff.swap(l)
+			l.limit = bufferBytes(memory.Hold(2*l.footprint()), batchSetBytes) // the other set fills meanwhile
 			if err = w.write(ctx, l); err == nil && last {
 				w.ledger.Close()
 				return w.save(ctx)
 			}
 			l.reset()
+			memory.Hold(2 * l.footprint())
 		case <-rows.C:
 			err = w.save(ctx)
 		case <-rest.C:

@@ -147,6 +147,7 @@ func (s *shell) startDev(c *urfave.Context, config cluster.Config) (*cluster.Mem
 	if err := config.Validate(); err != nil {
 		return nil, usage("these options do not hold").because("%v", err)
 	}
+	s.limitMemory(&config)
 	m, err := cluster.Start(c.Context, config)
 	for err != nil {
 		taken := addressOf(err)

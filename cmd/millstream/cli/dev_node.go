@@ -45,6 +45,7 @@ type node struct {
 	known                   bool   // the directory belongs to a cluster
 	sqlFile                 string // empty: none
 	insecure, verbose       bool
+	memoryLimit             int64 // its GOMEMLIMIT; 0: it finds its own
 
 	shared map[string]string // further settings, by their keys
 
@@ -120,6 +121,9 @@ func (n *node) environment() (env []string) {
 		if !strings.HasPrefix(pair, "MILLSTREAM_") {
 			env = append(env, pair)
 		}
+	}
+	if n.memoryLimit > 0 {
+		env = append(env, fmt.Sprint("GOMEMLIMIT=", n.memoryLimit))
 	}
 	level := "error" // warnings about unreachable peers are expected while a node is killed
 	if n.verbose {

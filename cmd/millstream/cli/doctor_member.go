@@ -48,6 +48,7 @@ func (e *examination) member(id string) {
 		return
 	}
 	e.counted(metrics)
+	e.memory()
 	var d cluster.DamageReport
 	code, text, err := e.get("/damage")
 	if err == nil && code != http.StatusOK {

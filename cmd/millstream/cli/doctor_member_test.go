@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+const fullShare = `{"limit_bytes":402653184,"shares":[{"name":"responses","limit_bytes":50331648,"used_bytes":37748736,"waiting":3,
+	"holders":[{"name":"User:ann","bytes":37748736}]}]}`
+
 // Goal: over a connection, doctor judges each finding and says what mends it. Method: doors of the test's
 // own that tell one wrong thing each, and one that tells none.
 func TestDoctorOverAConnection(t *testing.T) {
@@ -37,6 +40,8 @@ func TestDoctorOverAConnection(t *testing.T) {
 			code: 1, want: "a second or more for 3 of", mend: "iostat"},
 		"few files": {change: map[string]string{"/metrics": "millstream_store_free_bytes 5e10\nprocess_max_fds 256\n"}, code: 1,
 			want: "may open 256 files", mend: "ulimit"},
+		"memory":   {change: map[string]string{"/api/v1/nodes/self/memory": fullShare}, code: 1, want: "(User:ann 36", mend: "quota"},
+		"too much": {change: map[string]string{"/api/v1/nodes/self/memory": `{"overcommitted":true}`}, code: 1, want: "exceed", mend: "lower"},
 		"faults": {change: map[string]string{"/metrics": well["/metrics"] + "millstream_kafka_handler_panics_total 2\n"}, code: 1,
 			want: "2 requests and 0 actors met a fault", mend: "panic"},
 		"clock ahead":  {clock: time.Hour, code: 1, want: "ahead of the one here", mend: "set-ntp"},

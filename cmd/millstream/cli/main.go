@@ -28,6 +28,8 @@ type Process struct {
 	Connect *worker.Config
 
 	interrupt *atomic.Pointer[context.CancelFunc] // what Ctrl-C ends in the place of the command, while it holds something
+
+	containerMemory func() (int64, error) // nil: the process's memory is not ours to limit
 }
 
 // Main runs one command line and returns the exit code. It blocks until the command ends; an interrupt or a
@@ -38,7 +40,7 @@ func Main(p Process) int {
 		ending = append(ending, syscall.SIGHUP)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	p.interrupt = new(atomic.Pointer[context.CancelFunc])
+	p.interrupt, p.containerMemory = new(atomic.Pointer[context.CancelFunc]), containerMemory
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, ending...)
 	var watching sync.WaitGroup

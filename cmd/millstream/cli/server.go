@@ -76,6 +76,7 @@ func (s *shell) configured(all []origin) (*serverConfig, error) {
 // serve runs a member until ctx ends or the member does.
 func (s *shell) serve(ctx context.Context, config *serverConfig, ready func(*cluster.Member)) error {
 	config.member.Logger = s.logger(config)
+	s.limitMemory(&config.member)
 	if err := config.secured.prepare(); err != nil {
 		return err
 	}

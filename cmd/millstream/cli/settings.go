@@ -459,14 +459,21 @@ func (s *shell) envLayer() (layer, error) {
 	return l, nil
 }
 
+// shareKeys name a share of the node's memory. Unless they are set, the node chooses: the default, or less if that does not fit.
+var shareKeys = []string{"tasks.state_bytes", "storage.tail_cache_bytes", "sql.session_bytes"}
+
 // typed turns settings into the configuration of a member, and reports every fault at once.
 func typed(all []origin) (*serverConfig, error) {
 	c := &serverConfig{member: cluster.Defaults()}
+	c.member.RequestBytes, c.member.StateBytes, c.member.TailCacheBytes = 0, 0, 0 // see shareKeys
 	c.member.Schemas, c.member.SQL, c.member.Filter, c.member.Decode = languages.All(), allSQL(), expression.Filter, schemaconvert.Decoder
 	var faults []string
 	for _, o := range all {
 		if o.key == "tasks.workers" && o.given == "0" {
 			continue // the member's own default
+		}
+		if slices.Contains(shareKeys, o.key) && o.from == defaultLayer {
+			continue
 		}
 		if o.key == natsKey {
 			c.member.NATSOptional = strings.HasPrefix(o.from, defaultLayer)

@@ -73,6 +73,7 @@ var adminRoutes = []adminRoute{
 	{"GET buckets/object/@/objects", "", "read topic OBJ_mine", 200, ""},
 	{"GET buckets/object/@/content?name=o", "", "read topic OBJ_mine", 200, ""},
 	{"GET nodes", "", "describe cluster", 200, ""},
+	{"GET nodes/1/memory", "", "describe cluster", 200, ""},
 	{"GET nodes/1/settings", "", "describe-configs cluster", 200, ""},
 	{"POST nodes/1/drain", "", "alter cluster", 400, "change member"}, // it is the only one
 	{"POST nodes/1/undrain", "", "alter cluster", 204, "change member"},

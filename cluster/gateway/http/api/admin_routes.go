@@ -77,6 +77,7 @@ func (r *routes) mountAdmin(d *router.Router) {
 
 		"GET /api/v1/nodes":                 r.route(call.listNodes),
 		"GET /api/v1/nodes/{node}/settings": r.route(call.showNodeSettings),
+		"GET /api/v1/nodes/{node}/memory":   r.route(call.showNodeMemory),
 		"POST /api/v1/nodes/{node}/drain":   r.route(call.drainNode),
 		"POST /api/v1/nodes/{node}/undrain": r.route(call.undrainNode),
 		"GET /api/v1/balancer":              r.route(call.showBalancer),

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/health"
+	"github.com/millstream-io/millstream/cluster/internal/memory"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -18,7 +19,8 @@ import (
 // NodeReport is what a node tells the others about itself. Its keys are wire format.
 type NodeReport struct {
 	Process  NodeProcess       `json:"process"`
-	Settings map[string]string `json:"settings"` // without secrets
+	Settings map[string]string `json:"settings"`         // without secrets
+	Memory   *memory.Report    `json:"memory,omitempty"` // nil from a node of 0.3.0
 }
 
 // NodeProcess describes the process of a node.
@@ -118,18 +120,34 @@ func (c call) nodeInPath(op access.Operation) (record.MemberID, error) {
 	return 0, fault.New(fault.ResourceNotFound, "the cluster has no node %.40q", word).WithHint("give a node id, or self")
 }
 
-func (c call) showNodeSettings() error {
-	id, err := c.nodeInPath(access.DescribeConfigs)
+// reportOfNodeInPath needs op on the cluster.
+func (c call) reportOfNodeInPath(op access.Operation) (NodeReport, error) {
+	id, err := c.nodeInPath(op)
 	if err != nil {
-		return err
+		return NodeReport{}, err
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), lookupTimeout)
 	defer cancel()
-	report, err := decodeNodeReport(c.Admin.Nodes(ctx, []record.MemberID{id})[0])
+	return decodeNodeReport(c.Admin.Nodes(ctx, []record.MemberID{id})[0])
+}
+
+func (c call) showNodeSettings() error {
+	report, err := c.reportOfNodeInPath(access.DescribeConfigs)
 	if err != nil {
 		return err
 	}
 	return c.JSON(http.StatusOK, map[string]any{"settings": report.Settings})
+}
+
+func (c call) showNodeMemory() error {
+	report, err := c.reportOfNodeInPath(access.Describe)
+	if err != nil {
+		return err
+	}
+	if report.Memory == nil {
+		return fault.New(fault.UnsupportedVersion, "the node runs an older build, which does not divide its memory").WithHint("upgrade it")
+	}
+	return c.JSON(http.StatusOK, report.Memory)
 }
 
 func (c call) drainNode() error   { return c.setNodeState(broker.Draining) }

@@ -7,6 +7,7 @@ import {historyCharts} from './history.js';
 import {live} from './live.js';
 import {actorsView} from './node-actors.js';
 import {drainControl} from './node-drain.js';
+import {memoryView} from './node-memory.js';
 import {address, badge, card, dotted, empty, heading, loaded, metrics, named, number, search, table, tabs} from './parts.js';
 import {settingsTable} from './settings.js';
 
@@ -97,7 +98,7 @@ const nodeDetails = ({process: p, kafka, grpc, link, rack, needed, up}) => card(
 export function nodePage(signal, id, tab = 'overview') {
   /** @type {Watched<Nodes>} */
   const known = watch('nodes', signal, 1000);
-  const other = new Map([['settings', settingsView], ['defaults', defaultsView]]).get(tab);
+  const other = new Map([['memory', memoryView], ['settings', settingsView], ['defaults', defaultsView]]).get(tab);
   const view = other ? other(signal, id) : historyCharts(signal, 'node', id), drain = drainControl(signal, known);
   return () => {
     const n = known.data?.nodes.find(one => String(one.id) === id);
@@ -105,7 +106,7 @@ export function nodePage(signal, id, tab = 'overview') {
       heading(`Node ${id}`, {within: ['Nodes', '#/nodes'], beside: n && stateOf(n), actions: n && drain.button(n)}),
       loaded(known, data => !n ? empty('The cluster has no such node.') :
         [controllerNote(data), n.error && caution(`The node has not reported: ${n.error}`), nodeMetrics(n), drain.progress(n)]),
-      tabs('nodes', id, tab, ['Overview', 'Settings', 'Defaults']),
+      tabs('nodes', id, tab, ['Overview', 'Memory', 'Settings', 'Defaults']),
       other ? view() : n && [view(), nodeDetails(n)],
     ];
   };

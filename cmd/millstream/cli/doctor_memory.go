@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+)
+
+// nodeMemory is what doctor reads of a node's report on its memory.
+type nodeMemory struct {
+	Limit         int64 `json:"limit_bytes"`
+	Overcommitted bool
+	Shares        []memoryShare
+}
+
+type memoryShare struct {
+	Name    string
+	Limit   int64 `json:"limit_bytes"`
+	Used    int64 `json:"used_bytes"`
+	Waiting int
+	Holders []struct {
+		Name  string
+		Bytes int64
+	}
+}
+
+// memory shows who holds the node's memory.
+func (e *examination) memory() {
+	code, text, err := e.get("/api/v1/nodes/self/memory")
+	var m nodeMemory
+	if err != nil || code != http.StatusOK || json.Unmarshal([]byte(text), &m) != nil {
+		return // a node of 0.3.0 has no such route, and the other checks tell of one that does not answer
+	}
+	e.judgeMemory(m)
+}
+
+func (e *examination) judgeMemory(m nodeMemory) {
+	if m.Overcommitted {
+		e.warn("memory", "give the node more memory, or lower tasks.state_bytes, storage.tail_cache_bytes and sql.session_bytes",
+			"when all shares are full, they exceed the node's limit of %s", volume(m.Limit))
+	}
+	inUse := ""
+	for _, s := range m.Shares {
+		// Backups wait by design: their share sets how many partitions are copied at a time.
+		if s.Waiting > 0 && s.Name != "backups" {
+			e.warn("memory", "give the largest holder a quota (millstream quota set), or the node more memory",
+				"%d wait for the share of %s", s.Waiting, s)
+		} else if s.Used >= 1<<20 {
+			inUse += "; " + s.String()
+		}
+	}
+	e.ok("memory", "the node has %s%s", volume(m.Limit), inUse)
+}
+
+// String implements fmt.Stringer.
+func (s memoryShare) String() string {
+	text := fmt.Sprintf("%s: %s of %s", s.Name, volume(s.Used), volume(s.Limit))
+	var holders []string
+	for _, h := range s.Holders[:min(len(s.Holders), 3)] {
+		holders = append(holders, printable(h.Name)+" "+smallVolume(h.Bytes))
+	}
+	if len(holders) > 0 {
+		text += " (" + strings.Join(holders, ", ") + ")"
+	}
+	return text
+}

@@ -1,0 +1,73 @@
+//go:build node || integration
+
+package cli
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"math"
+	"runtime/debug"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster"
+)
+
+// Goal: a container's limit sets Go's, unless GOMEMLIMIT does. Method: the limit of the test's own process, with sizes that no test
+// reaches.
+func TestContainerLimit(t *testing.T) {
+	const container, none = 400 << 30, math.MaxInt64
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	for name, c := range map[string]struct {
+		variable                 string
+		err                      error
+		container, before, after int64
+		planned, ofThree         int64
+		logged                   string
+	}{
+		"container":    {container: container, before: none, after: 300 << 30, ofThree: heapWithin(container / 3), logged: "from the container"},
+		"no container": {before: none, after: none},
+		"GOMEMLIMIT":   {variable: "390GiB", container: container, before: 390 << 30, after: 390 << 30},
+		"off":          {variable: "off", container: container, before: none, after: none, planned: 300 << 30},
+		"unreadable":   {err: errors.New("no mount"), before: none, after: none, logged: "set GOMEMLIMIT"},
+	} {
+		debug.SetMemoryLimit(c.before)
+		var log bytes.Buffer
+		config := cluster.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}
+		s := &shell{Process: Process{
+			Environ: []string{"GOMEMLIMIT=" + c.variable}, containerMemory: func() (int64, error) { return c.container, c.err },
+		}}
+		s.limitMemory(&config)
+		if got := debug.SetMemoryLimit(-1); got != c.after || config.MemoryBytes != c.planned || !strings.Contains(log.String(), c.logged) {
+			t.Errorf("%s: Go's limit is %d, the node's %d, and the log has %q", name, got, config.MemoryBytes, &log)
+		}
+		if got := s.sharedMemoryLimit(3); got != c.ofThree {
+			t.Errorf("%s: each of three nodes gets %d", name, got)
+		}
+	}
+}
+
+// Goal: a share's default may shrink, and a value that is set may not, even if it equals the default. Method: both ways of one key.
+func TestShareSettingsAreExplicit(t *testing.T) {
+	for from, want := range map[string]int64{defaultLayer: 0, "option": 128 << 20} {
+		var all []origin
+		for _, k := range settings {
+			o := origin{setting: k, given: k.value, from: defaultLayer}
+			switch k.key {
+			case "data":
+				o.given = t.TempDir()
+			case "tasks.state_bytes":
+				o.from = from
+			}
+			all = append(all, o)
+		}
+		c, err := typed(all)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if m := c.member; m.StateBytes != want || m.TailCacheBytes != 0 || m.RequestBytes != 0 || m.SQL.Limits.SessionBytes != 0 {
+			t.Errorf("from %s: %+v", from, m)
+		}
+	}
+}
