@@ -40,6 +40,8 @@ func logHold(log *slog.Logger, was, is uint32) {
 	case was:
 	case 0:
 		log.Info("the hold of the upgrade has ended")
+	case meta.Newest:
+		log.Info("the next upgrade is held open; there is no way back from this build", "format", meta.FormatName(is))
 	default:
 		log.Info("the upgrade is held open until `millstream cluster upgrade finish`", "format", meta.FormatName(is))
 	}

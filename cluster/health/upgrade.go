@@ -1,6 +1,9 @@
 package health
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // upgrade reports an upgrade that is held open or under way. Neither is a warning: scripts wait for a healthy cluster between nodes.
 func (j *checker) upgrade() {
@@ -16,8 +19,12 @@ func (j *checker) upgrade() {
 	if len(says) > 0 {
 		details = "; " + strings.Join(says, "; ")
 	}
+	forNext := u.ForNext && !slices.Contains(u.Behind, j.Self) // a hold at the build of a node that is behind is for this upgrade
 	switch {
-	case u.ForNext:
+	case forNext && len(u.Behind) > 0:
+		j.say(Well, "upgrade", "to keep the way back: millstream cluster upgrade hold",
+			"it is not held: the hold at %s is for the next one%s", u.HeldAt, details)
+	case forNext:
 		j.say(Well, "upgrade", "to end the hold: millstream cluster upgrade finish", "the next one is held open at %s%s", u.HeldAt, details)
 	case u.HeldAt != "":
 		j.say(Well, "upgrade", "when no node needs to go back: millstream cluster upgrade finish", "held open at %s%s", u.HeldAt, details)

@@ -32,7 +32,7 @@ func RequestHold(path string) error {
 	// Such a node need not start again before the upgrade finishes, so the request would hold nothing.
 	if lastBuildOf(file) >= meta.Newest {
 		return fault.New(fault.InvalidRequest, "%s is upgraded already: a build of %s has written it", path, meta.FormatName(file.GetNewest())).
-			WithHint("ask the running node, without --data; or give the directory of a node that is not upgraded yet")
+			WithHint("if another node is not upgraded yet, ask a running node, without --data; otherwise it is too late for a way back")
 	}
 	if err := replaceFile(filepath.Join(path, holdRequestName), nil); err != nil {
 		return fmt.Errorf("request the hold: %w", err)

@@ -31,7 +31,10 @@ func heldUpgradeGoesBack(t *testing.T, r harness.Release) {
 	site.round()
 
 	u.upgradeNode(0, this)
-	u.user(0).expectUpgrade("hold", "held open at "+r.Version)
+	oldFirst := u.Servers[1].GRPC() + "," + u.Servers[2].GRPC() + "," + u.Servers[0].GRPC()
+	if out := runBuild(t, this, "cluster", "upgrade", "hold", "--addr", oldFirst); !strings.Contains(out, "held open at "+r.Version) {
+		t.Fatalf("a hold through the addresses of all nodes: %s", out)
+	}
 	u.upgradeNode(1, this)
 	u.upgradeNode(2, this)
 	u.user(2).expectUpgrade("status", "held open at "+r.Version)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -62,7 +63,11 @@ func (r upgradeRow) summary() string {
 	case "held":
 		return "held open at " + r.HeldAt
 	case "held-for-next":
-		return "held open at " + r.HeldAt + ", which every node has: that is for the next upgrade, and keeps no way back from this build"
+		const forNext = "not held: there is no way back from this build. The hold at %s is for the next upgrade"
+		if r.mixed() {
+			return fmt.Sprintf(forNext+". To hold this one while a node is older: millstream cluster upgrade hold", r.HeldAt)
+		}
+		return fmt.Sprintf(forNext, r.HeldAt)
 	case "mixed":
 		return "under way; it finishes with the last node"
 	}
@@ -75,20 +80,27 @@ func readUpgrade(ctx context.Context, cl *client.Client) (upgradeRow, error) {
 	if err != nil {
 		return upgradeRow{}, refused("the state of the upgrade could not be read", err)
 	}
+	return upgradeOf(state)
+}
+
+func upgradeOf(state client.ClusterState) (upgradeRow, error) {
 	r := upgradeRow{
 		State: "finished", HeldAt: state.UpgradeHeldAt,
 		Behind: append([]record.MemberID{}, state.UpgradeBehind...), Waiting: append([]string{}, state.UpgradeWaiting...),
 	}
 	for _, m := range state.Members {
 		if m.Format == "" {
-			return r, fail(exitFailure, fmt.Sprintf("node %d does not know held upgrades", state.Member)).because("it runs 0.3.0 or earlier").
-				hint("give --addr of a node that is upgraded; before the first one is: millstream cluster upgrade hold --data DIR")
+			return r, oldNode{fail(exitFailure, fmt.Sprintf("node %d does not know held upgrades", state.Member)).
+				because("it runs 0.3.0 or earlier").
+				hint("give --addr of a node that is upgraded; before the first one is: millstream cluster upgrade hold --data DIR")}
 		}
 		r.Nodes = append(r.Nodes, nodeFormatRow{m.ID, m.Format, m.Presence})
 	}
-	asked, _ := nodeIn(state, state.Member)
+	holdsNewestBuild := func(n nodeFormatRow) bool {
+		return n.Format == r.HeldAt && !slices.Contains(r.Behind, n.ID) && n.Presence == "here"
+	}
 	switch {
-	case !r.mixed() && asked.Format == r.HeldAt:
+	case slices.ContainsFunc(r.Nodes, holdsNewestBuild):
 		r.State = "held-for-next"
 	case r.HeldAt != "":
 		r.State = "held"
@@ -96,6 +108,38 @@ func readUpgrade(ctx context.Context, cl *client.Client) (upgradeRow, error) {
 		r.State = "mixed"
 	}
 	return r, nil
+}
+
+// oldNode is the failure of a request to a node that knows no holds.
+type oldNode struct{ *failure }
+
+// Unwrap returns the failure to report.
+func (o oldNode) Unwrap() error { return o.failure }
+
+// upgradedNode is member, but goes on to the other addresses if the node that answers first is not upgraded yet.
+func (s *shell) upgradedNode(c *urfave.Context, do func(context.Context, *client.Client) error) error {
+	err := s.member(c, do)
+	if !errors.As(err, new(oldNode)) {
+		return err
+	}
+	w, wayErr := s.wayTo(c.String(grpcDoor.flag), grpcDoor)
+	if wayErr != nil {
+		return wayErr
+	}
+	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
+	defer cancel()
+	for _, w.addr = range strings.Split(w.addr, ",") {
+		cl, dialErr := dialMember(ctx, w)
+		if dialErr != nil {
+			continue // it may be restarting with the new build
+		}
+		err = do(ctx, cl)
+		_ = cl.Close() // it has written nothing that is still on its way
+		if !errors.As(err, new(oldNode)) {
+			break
+		}
+	}
+	return err
 }
 
 func (s *shell) upgradeStatus(c *urfave.Context) error {
@@ -106,7 +150,7 @@ func (s *shell) upgradeStatus(c *urfave.Context) error {
 	if err := checkOutput(form); err != nil {
 		return err
 	}
-	return s.member(c, func(ctx context.Context, cl *client.Client) error {
+	return s.upgradedNode(c, func(ctx context.Context, cl *client.Client) error {
 		r, err := readUpgrade(ctx, cl)
 		if err != nil {
 			return err
@@ -125,21 +169,25 @@ func (s *shell) upgradeStatus(c *urfave.Context) error {
 		for _, feature := range r.Waiting {
 			line("waits", feature)
 		}
+		if r.State == "held" && len(r.Waiting) == 0 {
+			line("waits", "no feature")
+		}
 		return nil
 	})
 }
 
 // alterUpgrade takes a step, and passes the states before and after it to report.
 func (s *shell) alterUpgrade(
-	c *urfave.Context, step func(*client.Client, context.Context) error, failure string, report func(before, after upgradeRow),
+	c *urfave.Context, step func(*client.Client, context.Context) error, what string, report func(before, after upgradeRow),
 ) error {
-	return s.member(c, func(ctx context.Context, cl *client.Client) error {
+	return s.upgradedNode(c, func(ctx context.Context, cl *client.Client) error {
 		before, err := readUpgrade(ctx, cl)
-		if err != nil {
+		// The step is denied too then, and names the right that it needs, which includes the right to read.
+		if f, ok := errors.AsType[*failure](err); err != nil && (!ok || f.code != exitDenied) {
 			return err
 		}
 		if err := step(cl, ctx); err != nil {
-			return refused(failure, err)
+			return refused(what, err)
 		}
 		after, err := readUpgrade(ctx, cl)
 		if err == nil {

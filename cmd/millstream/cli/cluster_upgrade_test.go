@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // Goal: a node that has this build is told that a hold comes too late for a way back, and the status follows each step. Method: the
@@ -25,4 +27,17 @@ func TestUpgradeCommands(t *testing.T) {
 		{"cluster upgrade hold --data d --addr 127.0.0.1:1", 2, []string{"exclude each other"}},
 		{"cluster upgrade finish now", 2, []string{"now"}},
 	})
+}
+
+// Goal: the state is "held" only if the hold keeps a way back. Method: one node of two is upgraded, with a hold at either build.
+func TestUpgradeStateWithAnOlderNode(t *testing.T) {
+	for heldAt, want := range map[string]string{"old": "held", "new": "held-for-next", "": "mixed"} {
+		r, err := upgradeOf(client.ClusterState{
+			Member: 1, UpgradeHeldAt: heldAt, UpgradeBehind: []record.MemberID{2},
+			Members: []client.MemberState{{ID: 1, Format: "new", Presence: "here"}, {ID: 2, Format: "old", Presence: "here"}},
+		})
+		if advised := strings.Contains(r.summary(), "upgrade hold"); err != nil || r.State != want || advised != (heldAt == "new") {
+			t.Errorf("with a hold at %q the state is %s: %s; error %v", heldAt, r.State, r.summary(), err)
+		}
+	}
 }
