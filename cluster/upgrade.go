@@ -36,11 +36,13 @@ func (m *Member) storeRequestedHold(ctx context.Context) error {
 
 // logHold reports that a hold has begun or ended. The arguments are values of placement.Table.HeldAt.
 func logHold(log *slog.Logger, was, is uint32) {
-	switch is {
-	case was:
-	case 0:
+	switch {
+	case is == was:
+	case is == 0:
 		log.Info("the hold of the upgrade has ended")
-	case meta.Newest:
+	case is > meta.Newest:
+		log.Warn("the hold is left from a later build and holds nothing; hold the next upgrade again", "format", meta.FormatName(is))
+	case is == meta.Newest:
 		log.Info("the next upgrade is held open; there is no way back from this build", "format", meta.FormatName(is))
 	default:
 		log.Info("the upgrade is held open until `millstream cluster upgrade finish`", "format", meta.FormatName(is))

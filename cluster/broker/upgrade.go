@@ -15,7 +15,7 @@ import (
 // UpgradeStep is what an operator asks of an upgrade.
 type UpgradeStep string
 
-// The steps; see meta.HoldUpgrade and meta.FinishUpgrade.
+// The steps; see meta.BeginHold and meta.FinishUpgrade.
 const (
 	HoldUpgrade   UpgradeStep = "hold"
 	FinishUpgrade UpgradeStep = "finish"
@@ -35,21 +35,24 @@ func (b *Broker) AlterUpgrade(who Who, step UpgradeStep, deadline time.Time, don
 			done(err)
 			return
 		}
-		before := b.Table()
-		changes, err := planUpgrade(before, step)
+		changes, err := planUpgrade(b.Table(), step)
 		if err != nil {
 			done(err)
 			return
 		}
-		b.changeDefinitions(changes, deadline, func(err error) {
-			switch correction := meta.CorrectLateHold(before, b.Table()); {
-			case fault.CodeOf(err) == fault.ConditionFailed:
+		end := func(err error) {
+			if fault.CodeOf(err) == fault.ConditionFailed {
 				b.AlterUpgrade(who, step, deadline, done) // another request came first: plan from its result
-			case err == nil && correction != nil:
-				b.changeDefinitions(correction, deadline, done)
-			default:
-				done(err)
+				return
 			}
+			done(err)
+		}
+		b.changeDefinitions(changes, deadline, func(err error) {
+			if confirmation := meta.ConfirmHold(b.Table()); err == nil && confirmation != nil {
+				b.changeDefinitions(confirmation, deadline, end)
+				return
+			}
+			end(err)
 		})
 	})
 }
@@ -62,7 +65,7 @@ func (b *Broker) changeDefinitions(changes []definition.Change, deadline time.Ti
 func planUpgrade(t *placement.Table, step UpgradeStep) ([]definition.Change, error) {
 	switch step {
 	case HoldUpgrade:
-		return meta.HoldUpgrade(t, meta.Newest), meta.KnowDefinitions(t)
+		return meta.BeginHold(t), meta.KnowDefinitions(t)
 	case FinishUpgrade:
 		return meta.FinishUpgrade(t), meta.KnowDefinitions(t)
 	}

@@ -31,6 +31,8 @@ const (
 // holdBody is the body of that definition. Later builds may add fields, but must keep this one: earlier ones read it.
 type holdBody struct {
 	Format uint32 `json:"format"`
+	// Unconfirmed marks a hold that may have come too late; see BeginHold.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 // BeforeHolds is the Newest of 0.3.0, the last release that knows no hold and does not note its version in the data directory.
@@ -73,12 +75,13 @@ type Upgrade struct {
 
 // UpgradeOf describes the upgrade of a cluster. It is zero if all nodes have this build, and there is no hold.
 func UpgradeOf(t *placement.Table) (u Upgrade) {
-	if t.HeldAt != 0 {
-		u.HeldAt, u.ForNext = FormatName(t.HeldAt), t.HeldAt >= Newest
-	}
 	var newest uint32
 	for _, m := range t.Members {
 		newest = max(newest, m.Newest)
+	}
+	// A hold above every node's build is left from an upgrade that has gone back. It holds neither this build nor the next.
+	if held := assuredHold(t); held != 0 && held <= max(newest, Newest) {
+		u.HeldAt, u.ForNext = FormatName(held), held >= Newest
 	}
 	for _, m := range t.MembersByID() {
 		if m.Newest < newest && !givenUp(t, m, Command{}) {
@@ -102,35 +105,58 @@ func FormatOf(m *placement.Member) string {
 }
 
 // HoldUpgrade returns the change that holds the cluster at the version of its oldest node, but at least at that of 0.3.0. It keeps
-// a hold that is lower. A standalone node registers no version, so the caller passes that of the build that last ran in its directory.
+// a hold that is lower. It is for a node that has not registered its new build yet, so the hold cannot come too late. A standalone node
+// registers no version, so the caller passes that of the build that last ran in its directory.
 //
 // Here and in FinishUpgrade there is a change even if the table needs none: the controller then detects an outdated table.
 func HoldUpgrade(t *placement.Table, standalone uint32) []definition.Change {
+	return planHold(t, standalone, false)
+}
+
+// BeginHold is HoldUpgrade for a running node. The last old node may register its new build before the change is committed, and newer
+// formats are then free for a moment. So the hold is stored as unconfirmed, and ConfirmHold must follow.
+func BeginHold(t *placement.Table) []definition.Change { return planHold(t, Newest, t.Joinable()) }
+
+func planHold(t *placement.Table, standalone uint32, unconfirmed bool) []definition.Change {
 	version := standalone
 	if t.Joinable() {
 		version = oldestBuild(t)
 	}
 	// A lower hold could not be kept: nodes of 0.3.0 would ignore it. It would also stop repairs and backups.
 	version = max(version, BeforeHolds)
-	if stored, held := t.Definition(upgradeKind, holdName); held && heldAt(t) <= version {
+	stored, held := t.Definition(upgradeKind, holdName)
+	confirmsStored := !unconfirmed && isUnconfirmed(t) && heldAt(t) == version
+	if held && heldAt(t) <= version && !confirmsStored {
 		return storeHold(t, stored.Body)
 	}
-	return storeHold(t, encodeHold(version))
+	return storeHold(t, encodeHold(holdBody{version, unconfirmed}))
 }
 
-// CorrectLateHold compares the table from which a hold was planned with one that has it. If the last old node has registered a new
-// build in between, it may have done so first, and newer formats were then free for a moment. The result raises such a hold to the new
-// build, so that it promises no way back. It is empty for any other.
-func CorrectLateHold(before, after *placement.Table) []definition.Change {
-	isNew := before.HeldAt == 0 && after.HeldAt != 0
-	if !isNew || !after.Joinable() || oldestBuild(after) <= after.HeldAt {
+// ConfirmHold returns the change that confirms a hold of BeginHold, at assuredHold. It is empty for any other table.
+func ConfirmHold(t *placement.Table) []definition.Change {
+	if !isUnconfirmed(t) {
 		return nil
 	}
-	return storeHold(after, encodeHold(oldestBuild(after)))
+	return storeHold(t, encodeHold(holdBody{Format: assuredHold(t)}))
 }
 
-func encodeHold(version uint32) []byte {
-	body, err := json.Marshal(holdBody{version})
+// assuredHold is the version to which a hold is known to keep the way back, or 0 without a hold. An unconfirmed hold was in time if
+// an old node is still there. Otherwise it promises no more than the builds that run.
+func assuredHold(t *placement.Table) uint32 {
+	if isUnconfirmed(t) {
+		return max(t.HeldAt, oldestBuild(t))
+	}
+	return t.HeldAt
+}
+
+func isUnconfirmed(t *placement.Table) bool {
+	stored, _ := t.Definition(upgradeKind, holdName)
+	var body holdBody
+	return json.Unmarshal(stored.Body, &body) == nil && body.Unconfirmed
+}
+
+func encodeHold(b holdBody) []byte {
+	body, err := json.Marshal(b)
 	must(err == nil, "encode hold: %v", err)
 	return body
 }

@@ -160,17 +160,29 @@ func TestRecoveryKeepsTheWayBack(t *testing.T) {
 	}
 }
 
-// Goal: a hold that the last node's upgrade may have overtaken is raised, and no other. Method: tables before and after a hold.
+// Goal: a hold that the last node's upgrade may have overtaken is raised, and no other; until then it is not shown as a way back.
+// Method: a first hold and a lowered one, with the builds that are there when it is stored.
 func TestHoldThatMayBeLate(t *testing.T) {
-	free, held := afterChanges().Table(), afterChanges(holdAt(BeforeHolds)).Table()
-	mixed, upgraded := withBuilds(held, Newest, BeforeHolds), withBuilds(held, Newest, Newest)
-	planned := withBuilds(free, Newest, BeforeHolds)
-	if got := CorrectLateHold(planned, upgraded); len(got) != 1 || string(got[0].Body) != string(encodeHold(Newest)) {
-		t.Errorf("overtaken: %v", got)
-	}
-	for _, tables := range [][2]*placement.Table{{planned, mixed}, {mixed, upgraded}, {free, held}, {upgraded, planned}} {
-		if got := CorrectLateHold(tables[0], tables[1]); got != nil {
-			t.Errorf("a hold in time is changed: %v", got)
+	for _, before := range []*placement.Table{afterChanges().Table(), afterChanges(holdAt(Newest)).Table()} {
+		begun := BeginHold(withBuilds(before, Newest, BeforeHolds))
+		stored := afterChanges(storing(string(begun[0].Body))).Table()
+		for _, oldest := range []uint32{BeforeHolds, Newest} { // when the hold is there: in time, and overtaken
+			after := withBuilds(stored, Newest, oldest)
+			if got := ConfirmHold(after); len(got) != 1 || string(got[0].Body) != fmt.Sprintf(`{"format":%d}`, oldest) {
+				t.Errorf("with a node at %d: %v", oldest, got)
+			}
+			if got := UpgradeOf(after).HeldAt; got != FormatName(oldest) || after.HeldAt != BeforeHolds {
+				t.Errorf("with a node at %d, an unconfirmed hold is shown at %s", oldest, got)
+			}
+			if again := BeginHold(after); string(again[0].Body) != string(begun[0].Body) {
+				t.Errorf("with a node at %d, a retry stores %s", oldest, again[0].Body)
+			}
 		}
+	}
+	if got := ConfirmHold(withBuilds(afterChanges(holdAt(BeforeHolds)).Table(), Newest, Newest)); got != nil {
+		t.Errorf("a confirmed hold is changed: %v", got)
+	}
+	if got := UpgradeOf(afterChanges(holdAt(Newest + 1)).Table()); got.HeldAt != "" {
+		t.Errorf("a hold above every build is shown: %+v", got)
 	}
 }
