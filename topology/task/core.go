@@ -153,7 +153,7 @@ func (c *Core) Close() error {
 	for _, in := range c.inputs {
 		in.drop()
 	}
-	c.reportBuffers()
+	c.releaseBuffers()
 	return c.closeAll()
 }
 

@@ -132,6 +132,9 @@ func (d *dirty) rollback() {
 	clear(d.overlays)
 	d.overlays, d.walks, d.pinned = d.overlays[:0], 0, 0
 	d.undo.rollback(d.active)
+	if d.active.empty() {
+		d.active.reset() // no commit would come to free what the rows have left, and that may make the layer count as full
+	}
 }
 
 // undo remembers what rows of the active layer were before the present record changed them.

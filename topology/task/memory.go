@@ -7,8 +7,6 @@ package task
 // Example: the node allows 8 MiB. Changed rows are then committed at 2 MiB, since as much again may be on its way to the database.
 // Reading stops at 2 MiB of output, and each of four inputs fetches 512 KiB.
 
-import "time"
-
 // Memory is a task's part of the memory that all tasks of a node buffer in.
 type Memory interface {
 	// Hold reports that the task holds n bytes now, and returns the most that it should hold. It must not block.
@@ -19,16 +17,13 @@ const (
 	// The limits fall no lower than these, so that a task makes progress on a node whose memory is full.
 	leastBufferBytes = 256 << 10
 	leastFetchBytes  = 64 << 10
-	// spareIdle is how long a task without input keeps the memory of committed rows for the next ones.
-	spareIdle = time.Second
 )
 
 // buffers is what a task knows of its memory.
 type buffers struct {
-	held       int64     // as last reported
-	fetchBytes int       // to ask for from each input
-	tight      bool      // the node allows less than Config does
-	busy       time.Time // when a record was last taken
+	held       int64 // as last reported
+	fetchBytes int   // to ask for from each input
+	tight      bool  // the node allows less than Config does
 }
 
 // fitBuffers sets the limits for one Step.
@@ -49,20 +44,21 @@ func (c *Core) fitBuffers() {
 
 // reportBuffers tells the node what the task holds after a Step.
 func (c *Core) reportBuffers() {
-	b, memory := &c.buffers, c.cfg.common.Memory
-	if memory == nil {
-		return
+	switch {
+	case c.cfg.common.Memory == nil:
+	case c.phase == phaseStopped:
+		c.releaseBuffers()
+	default:
+		c.hold(int64(c.out.bytes + c.out.kept + c.inputBytes() + c.rowBytes()))
 	}
-	if c.taken > 0 {
-		b.busy = c.now
-	}
-	held := 0
-	if c.phase != phaseStopped {
-		held = c.out.bytes + c.inputBytes() + c.rowBytes()
-	}
-	if int64(held) != b.held {
-		b.held = int64(held)
-		memory.Hold(b.held)
+}
+
+func (c *Core) releaseBuffers() { c.hold(0) }
+
+func (c *Core) hold(n int64) {
+	if n != c.buffers.held {
+		c.buffers.held = n
+		c.cfg.common.Memory.Hold(n)
 	}
 }
 
@@ -73,23 +69,27 @@ func (c *Core) inputBytes() (n int) {
 			n += in.fetchBytes
 		}
 	}
+	for _, l := range c.changelogs {
+		if l != nil && l.asked && l.next < l.end {
+			n += c.buffers.fetchBytes
+		}
+	}
 	return n
 }
 
-// rowBytes is the memory of changed rows. An empty layer keeps its memory for the next rows, unless the task is idle or the layer is
-// larger than the node allows now.
+// rowBytes is the memory of changed rows. An empty layer keeps its memory for the next rows, unless it is larger than the
+// node allows now.
 func (c *Core) rowBytes() (n int) {
 	d := c.stores.dirty
 	if d == nil {
 		return 0
 	}
-	idle := c.now.Sub(c.buffers.busy) >= spareIdle
 	for _, l := range [...]*layer{d.active, d.frozen, d.spare} {
 		if l == nil {
 			continue
 		}
 		oversized := c.buffers.tight && l.footprint() > 2*c.stores.maxBytes
-		if l.empty() && l != d.frozen && (idle || oversized) {
+		if l.empty() && l != d.frozen && oversized {
 			*l = layer{}
 		}
 		n += l.footprint()

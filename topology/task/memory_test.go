@@ -1,12 +1,16 @@
 package task_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -37,13 +41,57 @@ func TestBuffersFollowTheNode(t *testing.T) {
 			t.Errorf("with %d bytes allowed, the task has held %d", most, memory.peak)
 		}
 		w.advance(2 * time.Second)
-		if w.step(task.Tick{}); memory.held != 0 {
+		if w.step(task.Tick{}); memory.held > 512<<10 {
 			t.Errorf("an idle task holds %d bytes", memory.held)
 		}
 		w.put("numbers", "last", 1000, 1)
 		w.advance(time.Millisecond)
 		if err := w.core.Close(); err != nil || memory.held != 0 {
 			t.Errorf("a closed task holds %d bytes, error %v", memory.held, err)
+		}
+	}
+}
+
+// Goal: a record whose rows fill the task's memory and are then rolled back is tried again. Method: the least memory, and a function
+// behind the store that fails once.
+func TestRetryAfterLargeRollback(t *testing.T) {
+	failures := 1
+	w := newStateWorld(t, nil, func(b *topology.Builder) {
+		counted := topology.From(b, numbers).GroupByKey().Count(counts).ToStream()
+		topology.TryMapValues(counted, func(_ context.Context, r topology.Record[string, int64]) (int64, error) {
+			if failures--; failures >= 0 {
+				return 0, errors.New("not yet")
+			}
+			return r.Value, nil
+		}, topology.OnError(topology.RetryAfter(time.Millisecond).Always)).To(results)
+	})
+	w.tune = func(cfg *task.Config) { cfg.MaxDirtyBytes = 1000 }
+	w.put("numbers", strings.Repeat("k", 2000), 1000, 1)
+	w.start()
+	if w.advance(time.Second); w.log("results").end != 1 || failures >= 0 {
+		t.Fatalf("%d results after %d calls, error %v", w.log("results").end, 1-failures, w.failed)
+	}
+}
+
+// changingAllowance is a task.Memory that allows something else at each call.
+type changingAllowance struct{ *rand.Rand }
+
+func (a changingAllowance) Hold(int64) int64 { return a.Int64N(2) * a.Int64N(64<<20) }
+
+// Goal: as TestStoresFollowTheirChangelogs, while the limits change between Steps. Method: the same, with records so large that the
+// least limits count.
+func TestStoresUnderChangingLimits(t *testing.T) {
+	for seed := range uint64(20) {
+		w := newStateWorld(t, rand.New(rand.NewPCG(seed, 4)), keeping)
+		w.tune = func(cfg *task.Config) {
+			cfg.MaxDirtyBytes, cfg.MaxUnsentBytes, cfg.MaxFetchBytes = 0, 0, 0
+			*cfg = task.Common{Memory: changingAllowance{w.rng}}.Into(*cfg)
+		}
+		for n := range 30 {
+			w.put("numbers", fmt.Sprint(n%20, strings.Repeat("k", 30_000)), 1000, 1)
+		}
+		if err := w.play(seed%2 == 0); err != nil {
+			t.Fatalf("seed %d: %.300v", seed, err)
 		}
 	}
 }

@@ -19,6 +19,7 @@ type outPartition struct {
 	within bool // a transaction
 
 	growing record.Builder
+	kept    int     // the largest batch that growing has had: it keeps that memory
 	origins origins // of the records in growing
 	round   uint64  // of the first of them
 	closed  []*outBatch
@@ -90,12 +91,23 @@ func (p *outPartition) close(o *outbox) error {
 		frame: frame, room: o.room, origins: p.origins, round: p.round, bytes: p.growing.Size(),
 	})
 	o.queued++
-	p.growing.Reset()
+	if more := p.growing.Size() - p.kept; more > 0 {
+		p.kept, o.kept = p.kept+more, o.kept+more
+	}
+	if p.growing.Reset(); o.kept > o.limit { // a task may write to thousands of partitions
+		p.freeBuilder(o)
+	}
 	n := p.origins.len()
 	if p.origins, p.spare = p.spare.emptied(), (origins{}); p.origins.offsets == nil {
 		p.origins.offsets = make([]record.Offset, 0, n) // the next batch is about as large
 	}
 	return nil
+}
+
+// freeBuilder gives back the memory of growing, which must be empty.
+func (p *outPartition) freeBuilder(o *outbox) {
+	o.kept -= p.kept
+	p.growing, p.kept = record.Builder{}, 0
 }
 
 // drop takes back the last n records, which are in no batch that was sent. It is slow, for what fails.

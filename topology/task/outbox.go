@@ -27,6 +27,7 @@ type outbox struct {
 	seq     uint64
 	round   uint64 // of the records that are written now
 	bytes   int    // not acknowledged
+	kept    int    // by the partitions' builders, for their next batches
 	written int    // records of this Step
 	queued  int    // full batches that are not in flight
 	ready   bool   // one of them can be sent now

@@ -1,9 +1,10 @@
 package task
 
-import "github.com/millstream-io/millstream/proto/record"
-
 // restRows is how many rows, or records of a batch, a task keeps memory for while it has nothing to do.
 const restRows = 256
+
+// restBytes is the same in bytes, for few large ones.
+const restBytes = 2 * arenaBlock
 
 // rest gives back the memory that a burst has taken, once everything is committed and nothing new has come: a
 // member has far more tasks than busy ones. A task with a steady input never gets here.
@@ -31,7 +32,7 @@ func (d *dirty) rest() {
 
 // rested returns an empty layer that takes no more memory than a small one.
 func (l *layer) rested() *layer {
-	if cap(l.rows) <= restRows {
+	if cap(l.rows) <= restRows && l.footprint() <= restBytes {
 		return l
 	}
 	return newLayer()
@@ -41,8 +42,9 @@ func (l *layer) rested() *layer {
 func (o *outbox) rest() {
 	for _, t := range o.order {
 		for _, p := range t.parts {
-			if cap(p.origins.offsets)+cap(p.spare.offsets) > restRows {
-				p.growing, p.origins, p.spare = record.Builder{}, origins{}, origins{}
+			if cap(p.origins.offsets)+cap(p.spare.offsets) > restRows || o.kept > restBytes {
+				p.origins, p.spare = origins{}, origins{}
+				p.freeBuilder(o)
 			}
 			p.closed = nil
 		}

@@ -251,7 +251,7 @@ func (c *Core) fetchChangelogs() {
 		}
 		l.asked, l.pause.until = true, time.Time{}
 		c.effects.Fetch = append(c.effects.Fetch, Fetch{
-			Topic: l.topic(), Partition: c.cfg.ID.Partition, From: l.next, MaxBytes: c.cfg.MaxFetchBytes, Changelog: true,
+			Topic: l.topic(), Partition: c.cfg.ID.Partition, From: l.next, MaxBytes: c.buffers.fetchBytes, Changelog: true,
 		})
 	}
 }

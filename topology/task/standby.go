@@ -27,6 +27,8 @@ func NewStandby(cfg Config) (*Standby, error) {
 func (s *Standby) Step(now time.Time, in Input) (Effects, error) {
 	c := s.c
 	c.now, c.effects = now, Effects{}
+	c.fitBuffers()
+	defer c.reportBuffers()
 	err := c.take(in)
 	if err == nil {
 		err = c.prepare()
@@ -42,12 +44,16 @@ func (s *Standby) Step(now time.Time, in Input) (Effects, error) {
 func (s *Standby) CaughtUp() bool { return s.c.phase == phaseRestoring && s.c.changelogs.read() }
 
 // Close closes the state stores, which may block on the disk. It is idempotent.
-func (s *Standby) Close() error { return s.c.stores.close() }
+func (s *Standby) Close() error {
+	s.c.releaseBuffers()
+	return s.c.stores.close()
+}
 
 // HandOver ends a standby without waiting for the disk. It returns the in-memory stores, or nil if there are none; those on disk
 // go to Config.LeaveRows.
 func (s *Standby) HandOver() (w *Warm) {
 	c := s.c
+	c.releaseBuffers()
 	if c.stores.memory != nil {
 		w = &Warm{rows: c.stores.memory, restoredMs: c.restoredMs}
 		w.mark = mark{ids: c.changelogs.ids(), changelogs: make([]record.Offset, len(c.changelogs))}

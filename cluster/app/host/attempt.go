@@ -55,10 +55,7 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 	if v.shared {
 		leave = h.shelf.Put
 	}
-	common := task.Common{Globals: v.globals, Run: v.run.Load()}
-	if h.c.Memory != nil {
-		common.Memory = h.c.Memory(tid.App)
-	}
+	common := task.Common{Globals: v.globals, Run: v.run.Load(), Memory: h.c.memoryOf(tid.App)}
 	w := &watcher{view: v, life: l}
 	p := taskactor.Ports{
 		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)), Stopwatch: w,
@@ -82,8 +79,10 @@ func (h *Host) OpenStandby(id actors.Identity) standby.Ports {
 	v, part := h.find(tid.App), taskPart(tid)
 	must(v != nil, "standby %s has outlived its application", id.Name)
 	return standby.Ports{
-		Ports:    h.c.tasks(h.Ports(v.ctx, Placed{App: tid.App, Task: part})),
-		Config:   task.Config{ID: tid, Graph: v.graph, States: h.c.States, Observer: standbyObserver{log: h.c.Logger}, LeaveRows: h.shelf.Put},
+		Ports: h.c.tasks(h.Ports(v.ctx, Placed{App: tid.App, Task: part})),
+		Config: task.Common{Memory: h.c.memoryOf(tid.App)}.Into(task.Config{
+			ID: tid, Graph: v.graph, States: h.c.States, Observer: standbyObserver{log: h.c.Logger}, LeaveRows: h.shelf.Put,
+		}),
 		CaughtUp: func() { h.tell(v, standbyEvent{part, caughtUp{}}) },
 		Leaves:   func(w *task.Warm) { h.tell(v, standbyEvent{part, w}) },
 	}

@@ -63,6 +63,13 @@ func (c Config) tasks(p task.Ports) task.Ports {
 	return p
 }
 
+func (c Config) memoryOf(app string) task.Memory {
+	if c.Memory == nil {
+		return nil
+	}
+	return c.Memory(app)
+}
+
 // Observer receives a host's events. A nil function is not called. No function may block.
 type Observer struct {
 	// Runs is called before any other event of an application. The function that it returns is called when the application has
