@@ -2,5 +2,5 @@
 
 package memory
 
-// machineMemory is the machine's main memory in bytes, as far as this build can tell.
-func machineMemory() int64 { return unknownMemory }
+// machineMemory is the machine's main memory in bytes, or 0 if that is not known.
+func machineMemory() int64 { return 0 }

@@ -4,7 +4,7 @@ package memory
 //
 //  1. An eighth is left to the garbage collector, and baseBytes to what no share counts: metadata, replicas, the log's index.
 //  2. Requests and responses get a quarter, and explicit settings their value.
-//  3. Shares that have a setting with a default get it, or equal fractions of it, from two thirds of the rest.
+//  3. Shares that have a setting with a default get it. If that left the others less than half of what they want, all shrink.
 //  4. The other shares get what they want, or equal fractions of it, from what is left. None gets less than it needs to work.
 //  5. On a large machine, the shares that grow with the load divide what is still left.
 //
@@ -12,6 +12,7 @@ package memory
 // them. The others want 656 and get 395.
 
 import (
+	"cmp"
 	"math"
 	"runtime/debug"
 )
@@ -34,16 +35,18 @@ const (
 
 const (
 	baseBytes     = 64 * mib
-	unknownMemory = 2 << 30 // assumed where the machine does not tell
+	unknownMemory = 2 << 30 // assumed where neither the machine nor Go's limit tells
+
+	beyondAnyMachine = 1 << 58 // a setting that stands for "no limit" must not overflow the sums
 )
 
 // Available is the memory that the process may use: the machine's, or Go's memory limit if that is lower.
 func Available() int64 {
-	total := machineMemory()
-	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
-		total = min(total, limit)
+	machine, limit := machineMemory(), debug.SetMemoryLimit(-1)
+	if limit == math.MaxInt64 {
+		return cmp.Or(machine, unknownMemory)
 	}
-	return total
+	return min(cmp.Or(machine, limit), limit)
 }
 
 // Settings is the input of Divide, in bytes. Only Limit is required; zero means the default.
@@ -94,7 +97,8 @@ func (p Plan) RemoteChunks() int64 { return max(0, p.Tiering-int64(p.Uploads())*
 
 // Total is the sum of the shares.
 func (p Plan) Total() int64 {
-	return p.InFlight() + p.Queries + p.State + p.Tasks + p.TailCache + p.ReadCache + p.Connectors + p.Workers + p.Tiering + p.Backups
+	settings := min(p.InFlight(), beyondAnyMachine) + min(p.State, beyondAnyMachine) + min(p.TailCache, beyondAnyMachine)
+	return settings + p.Queries + p.Tasks + p.ReadCache + p.Connectors + p.Workers + p.Tiering + p.Backups
 }
 
 // Overcommitted reports whether the shares, when all are full, leave the node too little of its limit. That happens with large
@@ -110,16 +114,33 @@ type claim struct {
 // Divide plans the shares.
 func Divide(s Settings) Plan {
 	p := Plan{Limit: s.Limit, State: s.State, TailCache: s.TailCache}
-	inFlight := s.InFlight
-	if inFlight == 0 {
-		inFlight = DefaultInFlight(s.Limit)
-	}
+	inFlight := cmp.Or(s.InFlight, DefaultInFlight(s.Limit))
 	p.Requests, p.Responses = inFlight/2, inFlight-inFlight/2
 	if s.SQL {
-		p.Queries = queriesFor(s.Query)
+		// A limit above the default is for a rare large query, and often stands for "no limit". The others do not shrink for it.
+		p.Queries = queriesFor(min(s.Query, DefaultQueryBytes))
 	}
 
-	var defaults []claim
+	defaults, others := p.claims(s)
+	room := p.spare()
+	leastOfOthers, wantOfOthers := sums(others)
+	grant(defaults, room-max(leastOfOthers, min(wantOfOthers/2, room/5*2)))
+	grant(others, p.spare())
+
+	sixteenth := max(0, p.spare()) / 16
+	p.Tasks, p.Workers = p.Tasks+4*sixteenth, p.Workers+sixteenth
+	if s.Connectors {
+		p.Connectors += sixteenth
+	}
+	if s.SQL {
+		p.Queries = max(p.Queries+6*sixteenth, queriesFor(s.Query))
+		p.Query = cmp.Or(s.Query, min(DefaultQueryBytes, p.Queries-p.Queries/4))
+	}
+	return p
+}
+
+// claims lists the shares that no setting has fixed: those that have a setting with a default, and the others.
+func (p *Plan) claims(s Settings) (defaults, others []claim) {
 	if s.State == 0 {
 		defaults = append(defaults, claim{&p.State, MinStateBytes, DefaultStateBytes})
 	}
@@ -129,9 +150,7 @@ func Divide(s Settings) Plan {
 	if s.SQL && s.Query == 0 {
 		defaults = append(defaults, claim{&p.Queries, 16 * mib, queriesFor(DefaultQueryBytes)})
 	}
-	grant(defaults, p.spare()/3*2)
-
-	others := []claim{
+	others = []claim{
 		{&p.Tasks, 16 * mib, 128 * mib}, {&p.ReadCache, 8 * mib, 64 * mib}, {&p.Workers, 16 * mib, 64 * mib}, {&p.Backups, 24 * mib, 96 * mib},
 	}
 	if s.Connectors {
@@ -140,20 +159,7 @@ func Divide(s Settings) Plan {
 	if s.Tiering {
 		others = append(others, claim{&p.Tiering, uploadBytes + 12*mib, maxUploads*uploadBytes + 96*mib})
 	}
-	grant(others, p.spare())
-
-	sixteenth := max(0, p.spare()) / 16
-	p.Tasks, p.Workers = p.Tasks+4*sixteenth, p.Workers+sixteenth
-	if s.Connectors {
-		p.Connectors += sixteenth
-	}
-	if s.SQL {
-		p.Queries += 6 * sixteenth
-		if p.Query = s.Query; p.Query == 0 {
-			p.Query = min(DefaultQueryBytes, p.Queries-p.Queries/4)
-		}
-	}
-	return p
+	return defaults, others
 }
 
 // DefaultInFlight is the memory of requests and responses together, unless a setting names it.
@@ -161,7 +167,6 @@ func DefaultInFlight(limit int64) int64 { return max(limit/4, MinRequestBytes) }
 
 // queriesFor is the share in which one query can hold n bytes: a client gets three quarters of a pool.
 func queriesFor(n int64) int64 {
-	const beyondAnyMachine = 1 << 60 // a setting that stands for "no limit" must not overflow the sums
 	n = min(n, beyondAnyMachine)
 	return n + (n+2)/3
 }
@@ -171,13 +176,16 @@ func (p Plan) spare() int64 { return p.Limit - p.Limit/8 - baseBytes - p.Total()
 
 // grant gives each claim its least, and the same fraction of what it wants beyond that, as far as room allows.
 func grant(claims []claim, room int64) {
-	wanted := int64(0)
+	least, want := sums(claims)
+	more := max(0, min(room, want)-least)
 	for _, c := range claims {
-		room -= c.least
-		wanted += c.want - c.least
+		*c.share = c.least + (c.want-c.least)*more/(want-least)
 	}
-	room = max(0, min(room, wanted))
+}
+
+func sums(claims []claim) (least, want int64) {
 	for _, c := range claims {
-		*c.share = c.least + (c.want-c.least)*room/wanted
+		least, want = least+c.least, want+c.want
 	}
+	return least, want
 }

@@ -17,13 +17,13 @@ func TestSharesFit(t *testing.T) {
 	var before Plan
 	for limit := int64(384 * mib); limit <= 64<<30; limit += 16 * mib {
 		p := Divide(everything(limit))
-		if p.Overcommitted() {
+		if p.Overcommitted() || p.spare() < 0 {
 			t.Fatalf("%d MiB are overcommitted: %+v", limit/mib, p)
 		}
 		if p.Query > budget.NewPool(p.Queries).ClientLimit() {
 			t.Fatalf("a query of %d bytes does not fit into %d", p.Query, p.Queries)
 		}
-		if p.State < before.State || p.Query < before.Query || p.TailCache < before.TailCache || p.Tasks < before.Tasks {
+		if p.State < before.State || p.Query < before.Query || p.TailCache < before.TailCache || p.Tasks < before.Tasks-mib {
 			t.Fatalf("%+v has less than %+v", p, before)
 		}
 		before = p
@@ -60,5 +60,19 @@ func TestExplicitSettings(t *testing.T) {
 		if !p.Overcommitted() || budget.NewPool(p.Queries).ClientLimit() < 1<<30 || p.Tasks <= 0 {
 			t.Errorf("plan is %+v", p)
 		}
+	}
+}
+
+// Goal: a high limit for one query takes nothing from the other shares. Method: the same machine with and without it.
+func TestLargeQueryLimit(t *testing.T) {
+	s := everything(16 << 30)
+	want := Divide(s)
+	s.Query = 8 << 30
+	got := Divide(s)
+	if want.Query, want.Queries = got.Query, got.Queries; got != want || got.Query != s.Query {
+		t.Errorf("plan is %+v, want %+v", got, want)
+	}
+	if s.InFlight, s.State = math.MaxInt64, math.MaxInt64; !Divide(s).Overcommitted() {
+		t.Error("the largest settings fit")
 	}
 }

@@ -42,11 +42,13 @@ func (e *examination) judgeMemory(m nodeMemory) {
 	}
 	inUse := ""
 	for _, s := range m.Shares {
-		// Backups wait by design: their share sets how many partitions are copied at a time.
-		if s.Waiting > 0 && s.Name != "backups" {
+		switch {
+		case s.Used > 2*s.Limit: // one large request may exceed a share for a moment
+			e.warn("memory", "give the node more memory, or move its largest holder", "far more than its share is in use of %s", s)
+		case s.Waiting > 0 && s.Name != "backups": // whose share sets how many partitions are copied at a time
 			e.warn("memory", "give the largest holder a quota (millstream quota set), or the node more memory",
 				"%d wait for the share of %s", s.Waiting, s)
-		} else if s.Used >= 1<<20 {
+		case s.Used >= 1<<20:
 			inUse += "; " + s.String()
 		}
 	}

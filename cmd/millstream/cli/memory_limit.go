@@ -39,7 +39,7 @@ func (s *shell) limitMemory(c *cluster.Config) {
 	case !explicit:
 		debug.SetMemoryLimit(heapWithin(container))
 		c.Logger.Info("memory limit taken from the container", "container", container, "limit", heapWithin(container))
-	case debug.SetMemoryLimit(-1) > container: // also GOMEMLIMIT=off: Go keeps what it was told, but the shares must fit
+	case debug.SetMemoryLimit(-1) >= container: // also GOMEMLIMIT=off: Go keeps what it was told, but the shares must fit
 		c.MemoryBytes = heapWithin(container)
 	}
 }
