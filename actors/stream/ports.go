@@ -68,6 +68,8 @@ type Ports struct {
 	Cache func(wipe bool) (index.Cache, error)
 	// Count receives metrics, in Receive. However an incarnation ends, its Queues deltas sum to 0. May be nil.
 	Count func(stream.Counts)
+	// Dropped is told of lost records, in Receive. May be nil.
+	Dropped func(stream.Drop)
 }
 
 // Kind returns the actor kind. ports is called once per incarnation; zero Ports mean that this node no longer leads the

@@ -146,6 +146,9 @@ func (s *shell) apply(c actors.Context, e stream.Effects, err error) {
 		return
 	}
 	s.count(e.Counts) // before the replies, so that a client sees its request in the metrics
+	for i := 0; s.p.Dropped != nil && i < len(e.Drops); i++ {
+		s.p.Dropped(e.Drops[i])
+	}
 	if e.Stop == nil {
 		s.act(e, c.Now())
 	}

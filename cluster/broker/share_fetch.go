@@ -67,6 +67,7 @@ type shareFetch struct {
 	waiting   bool // pending partitions may take until the end of the wait
 	reading   bool // a partition is between its read and its acquisition
 	failed    bool // a partition has an error
+	yielding  bool // it ends without records when its timer fires
 	cancelled bool
 	over      bool
 }
@@ -117,6 +118,8 @@ func (k *shareFetch) advance() {
 	case k.reading:
 	case k.full():
 		k.finish()
+	case k.yielding:
+		k.endReservations()
 	case len(k.ready) > 0:
 		i := k.ready[0]
 		k.ready = k.ready[1:]
@@ -138,7 +141,7 @@ func (k *shareFetch) hurry() {
 
 // widen requests a reservation at every partition that is not in use and has no result.
 func (k *shareFetch) widen() {
-	if k.wide || k.over || k.reading {
+	if k.wide || k.over || k.reading || k.yielding {
 		return
 	}
 	k.wide, k.waiting = true, true
@@ -214,12 +217,22 @@ func (k *shareFetch) acquire(i, records int, f Fetched) {
 	if k.bytes > 0 && k.bytes+found.bytes > k.f.MaxBytes {
 		found, k.f.MaxBytes = shareBatches{}, k.bytes
 	}
-	request := stream.Acquire{Group: k.group, Reserved: s.reserved, Bytes: found.bytes, Acquisition: queue.Acquisition{
+	request := stream.Acquire{Group: k.group, Reserved: s.reserved, Bytes: found.bytes, First: k.records == 0, Acquisition: queue.Acquisition{
 		Holder: k.f.holder(), Read: found.read, Batches: found.ranges, Records: records, WholeBatches: k.f.WholeBatches,
 	}}
+	k.askToAcquire(i, request, found, f.Release, readErr)
+}
+
+func (k *shareFetch) askToAcquire(i int, request stream.Acquire, found shareBatches, release func(), readErr error) {
 	by := k.b.by(time.Time{})
-	Ask(s.at.ref, by, streamactor.Request{Body: request, Deadline: by}, func(a stream.Acquired, err error) {
-		k.post(func() { k.onAcquired(i, found, f.Release, a, cmp.Or(readErr, err)) })
+	Ask(k.sources[i].at.ref, by, streamactor.Request{Body: request, Deadline: by}, func(a stream.Acquired, err error) {
+		k.post(func() {
+			if a.Deferral == stream.NeedsIsolation && request.First {
+				k.isolate(i, request, found, release)
+				return
+			}
+			k.onAcquired(i, found, release, a, cmp.Or(readErr, err))
+		})
 	})
 }
 
@@ -229,12 +242,20 @@ func (k *shareFetch) onAcquired(i int, found shareBatches, release func(), a str
 		k.out[i] = SharePartition{Batches: found.holding(a.Ranges), Acquired: a.Ranges}
 		k.records, k.bytes = k.records+recordsAcquired(a.Ranges), k.bytes+size(k.out[i].Batches)
 		k.lock, k.releases = min(cmp.Or(k.lock, a.LockDuration), a.LockDuration), append(k.releases, release)
+		if a.Last {
+			k.f.MaxRecords = 0
+		}
 		return
 	}
 	release()
 	switch trimmed := fault.CodeOf(err) == fault.OffsetOutOfRange; {
 	case err != nil && !trimmed:
 		k.out[i].Err, k.failed = err, true
+	case a.Deferral == stream.NeedsIsolation: // the response has other records, so a later request gets the last delivery
+	case a.Deferral == stream.MemberBusy:
+		k.yield()
+	case a.Deferral == stream.MemberFenced:
+		k.awaitFence(i)
 	case k.sources[i].remote:
 		k.awaitStore(i)
 	case (trimmed || found.read.To > found.read.From) && k.wide && k.b.c.Now().Before(k.until.Add(shareGrace/2)):

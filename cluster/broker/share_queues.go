@@ -76,7 +76,7 @@ func (b *Broker) DescribeShare(at At, d DescribeShare, done func(queue.Descripti
 		done(queue.Description{}, err)
 		return
 	}
-	askStream(b, at, stream.DescribeShare{Group: g}, done)
+	askStream(b, at, stream.DescribeShare{Group: g, Isolate: d.Isolate}, done)
 }
 
 // ChangeShareQueues carries out a coordinator's group.QueueChange, on whichever nodes lead the partitions.

@@ -44,7 +44,10 @@ type OpenShare struct {
 }
 
 // DescribeShare is the same for stream.DescribeShare.
-type DescribeShare struct{ Group []byte }
+type DescribeShare struct {
+	Group   []byte
+	Isolate string `json:",omitempty"` // 0.3.0 ignores it
+}
 
 // ChangeShareTopics is group.AddShareTopics or group.DeleteShareTopics.
 type ChangeShareTopics struct {

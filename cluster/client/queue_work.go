@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/backoff"
@@ -41,11 +42,16 @@ type worker struct {
 	busy     chan struct{} // a semaphore: one slot for each handler that is running or reserved for a Take
 	settling chan struct{}
 	wg       sync.WaitGroup
+
+	unsettled atomic.Int64 // records on their own goroutines
+	limit     int          // the delivery limit of a share group; 0: none, or unknown
+	limitAt   time.Time    // when that was last requested
 }
 
 // Work takes records and calls handle for each on its own goroutine. It takes no more records than it has free handlers, and
 // extends a record's ack wait while its handler runs. If handle returns nil, the record is acknowledged; if it returns an error,
-// the record is redelivered later. A record that the handler has settled itself, for example with Reject, is left alone.
+// the record is redelivered later. A record that the handler has settled itself, for example with Reject, is left alone. The last
+// delivery of a share group's record is handled while no other handler runs.
 //
 // Work blocks until ctx ends, and then returns nil. The handlers' context ends too: records whose handlers then return an error
 // are released, and Work returns when all records are settled. If the queue is deleted or the client is closed, Work ends the
@@ -86,11 +92,19 @@ func (w *worker) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if len(taken) == 1 && w.isLastDelivery(ctx, taken[0]) {
+			w.doAlone(ctx, taken[0])
+			continue
+		}
 		for i, t := range taken {
 			if i > 0 {
 				w.busy <- struct{}{}
 			}
-			w.wg.Go(func() { w.do(ctx, t) })
+			w.unsettled.Add(1)
+			w.wg.Go(func() {
+				defer w.unsettled.Add(-1)
+				w.do(ctx, t)
+			})
 		}
 	}
 }

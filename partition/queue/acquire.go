@@ -27,6 +27,8 @@ type Acquisition struct {
 	// WholeBatches exceeds Records, and an unindexed queue's MaxOut, up to the end of a batch. Otherwise a large batch would be sent
 	// to several workers.
 	WholeBatches bool
+	// NoLastAttempt stops at a record that has one delivery left. Otherwise such a record is acquired alone.
+	NoLastAttempt bool
 }
 
 // Upcoming returns the offset of the next record to deliver, and the cursor, before which that lies if it is a redelivery. The queue
@@ -55,7 +57,7 @@ func (q *Queue) Acquire(now time.Time, a Acquisition) (acquired []Acquired) {
 			continue
 		}
 		alone := q.isLastAttempt(n)
-		if left <= 0 && (!a.WholeBatches || i != lastBatch) || alone && len(acquired) > 0 {
+		if left <= 0 && (!a.WholeBatches || i != lastBatch) || alone && (len(acquired) > 0 || a.NoLastAttempt) {
 			break
 		}
 		got := Acquired{Range{e.Offset, e.Offset + 1}, 1}
@@ -74,10 +76,27 @@ func (q *Queue) Acquire(now time.Time, a Acquisition) (acquired []Acquired) {
 	return acquired
 }
 
-// isLastAttempt reports whether a record that has failed repeatedly has one delivery left. As in Kafka it is delivered alone, so
-// that a record which crashes workers does not take its neighbours to the limit.
+// isLastAttempt reports whether a share group's record has failed, and has one delivery left. It is delivered alone, so that a record
+// which crashes workers does not take its neighbours to the limit.
 func (q *Queue) isLastAttempt(n *note) bool {
-	return n != nil && q.cfg.MaxDeliveries > 2 && int(n.count) == q.cfg.MaxDeliveries-1
+	return n != nil && n.count > 0 && int(n.count) == q.cfg.MaxDeliveries-1 && q.Shared()
+}
+
+// LastAttemptIsNext reports whether the next record to deliver would be delivered alone.
+func (q *Queue) LastAttemptIsNext(now time.Time) bool {
+	q.Tick(now)
+	_, n, ok := q.peek(now)
+	return ok && q.isLastAttempt(n)
+}
+
+// HasHolder reports whether a holder that passes a test holds a record. It visits all records that are out.
+func (q *Queue) HasHolder(test func(holder string) bool) bool {
+	for n := range q.plain.between(Range{0, q.cursor}) {
+		if n.state == held && test(n.words) {
+			return true
+		}
+	}
+	return false
 }
 
 // skipGap passes offsets without records before batch i: that of a note, or else all from the cursor on.

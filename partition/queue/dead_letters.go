@@ -106,6 +106,7 @@ func (q *Queue) keep(now time.Time, n *note) {
 	q.givenUp++
 	if q.Shared() {
 		q.losses.Dropped++
+		q.dropped = append(q.dropped, n.offset)
 	}
 	if !q.retaining || q.kept.count >= MostKept {
 		q.finish(now, n)

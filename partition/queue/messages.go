@@ -86,6 +86,8 @@ type Description struct {
 	Losses            // of a share group
 
 	End record.Offset `json:",omitempty"` // up to which Pending counts; only for a share group
+	// MemberBusy is the response to stream.DescribeShare's Isolate.
+	MemberBusy bool `json:",omitempty"`
 
 	Hold   Hold
 	Detail string // more about Hold, such as the error of the dead letters

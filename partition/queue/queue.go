@@ -52,7 +52,8 @@ type Queue struct {
 
 	delivered, floor Position
 	givenUp          int64
-	losses, reported Losses // reported: by NewLosses, or by an earlier incarnation
+	losses, reported Losses          // reported: by NewLosses, or by an earlier incarnation
+	dropped          []record.Offset // for NewlyDropped
 
 	pageTable                   pageTable
 	plain, delayed, dying, kept ledger // every note is in one of these

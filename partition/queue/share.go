@@ -102,6 +102,13 @@ func (q *Queue) NewLosses() Losses {
 	return Losses{Dropped: q.losses.Dropped - before.Dropped, Removed: q.losses.Removed - before.Removed}
 }
 
+// NewlyDropped returns the offsets of the records that Losses has counted as Dropped since the last call. The caller owns them.
+func (q *Queue) NewlyDropped() []record.Offset {
+	dropped := q.dropped
+	q.dropped = nil
+	return dropped
+}
+
 // Trim tells a shared queue that its Source now starts at an offset, in place of calls of Removed. For an unindexed queue it also
 // replaces Added.
 func (q *Queue) Trim(now time.Time, start record.Offset) {

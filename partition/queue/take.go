@@ -15,13 +15,14 @@ type Ask struct {
 }
 
 // Take delivers records: first redeliveries, then new records, each kind by offset. The caller owns the deliveries. tooLarge
-// means that the next record would have exceeded Ask.Bytes.
+// means that the next record would have exceeded Ask.Bytes. The last delivery of a share group's record is taken alone.
 func (q *Queue) Take(now time.Time, ask Ask) (deliveries []Delivery, tooLarge bool) {
 	q.Tick(now)
 	bytes := 0
 	for len(deliveries) < ask.Records {
 		e, n, ok := q.peek(now)
-		if !ok {
+		alone := q.isLastAttempt(n)
+		if !ok || alone && len(deliveries) > 0 {
 			break
 		}
 		bytes += e.Bytes + ask.Extra
@@ -32,6 +33,9 @@ func (q *Queue) Take(now time.Time, ask Ask) (deliveries []Delivery, tooLarge bo
 			deliveries = make([]Delivery, 0, min(int64(ask.Records), q.Pending()+int64(q.again.count), 1024))
 		}
 		deliveries = append(deliveries, q.deliver(now, e, n, ask.Holder))
+		if alone {
+			break
+		}
 	}
 	return deliveries, false
 }

@@ -18,6 +18,7 @@ type Effects struct {
 	Appends []Append
 	Trim    record.Offset // delete the records before it; 0: none
 	Buries  []Bury
+	Drops   []Drop
 	Counts  Counts
 
 	Wake time.Time // when the core wants a Tick; zero: never
@@ -70,6 +71,12 @@ type Letter struct {
 	Offset     record.Offset
 	Deliveries int
 	Reason     string
+}
+
+// Drop names records that a share group has given up at the delivery limit, without a dead letter.
+type Drop struct {
+	Group   string
+	Offsets []record.Offset
 }
 
 // Counts say what has happened since the last Step, for metrics.

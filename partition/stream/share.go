@@ -28,6 +28,8 @@ type shareState struct {
 	reservedUntil   time.Time
 
 	recordBytes, batchBytes int // averages of the last read
+
+	isolations map[string]isolation // by member id
 }
 
 // useShare is use for the queue of a share group, to which it applies the group's settings.
@@ -57,10 +59,13 @@ func (c *Core) describeShare(req ReqID, d DescribeShare) error {
 	if err == nil && s.q.Shared() {
 		_, err = c.useShare(d.Group)
 	}
-	if err == nil {
-		c.reply(req, c.describeQueue(s, 0))
+	if err != nil {
+		return err
 	}
-	return err
+	described := c.describeQueue(s, 0)
+	described.MemberBusy = d.Isolate != "" && s.isolate(c.now, d.Isolate)
+	c.reply(req, described)
+	return nil
 }
 
 func (c *Core) openShare(req ReqID, o OpenShare) error {
@@ -146,12 +151,16 @@ func (c *Core) acquire(req ReqID, a Acquire) error {
 		s.reservedUntil = time.Time{}
 	}
 	s.measure(a)
-	got := Acquired{LockDuration: s.q.Config().AckWait}
-	if a.Reserved.Committed == s.q.ReadsCommitted() { // else the isolation level has changed during the read
+	lastIsNext := s.q.LastAttemptIsNext(c.now)
+	got := Acquired{LockDuration: s.q.Config().AckWait, Deferral: s.deferral(c.now, a, lastIsNext)}
+	sameLevel := a.Reserved.Committed == s.q.ReadsCommitted() // else the isolation level has changed during the read
+	if sameLevel && got.Deferral == NotDeferred {
 		if !s.q.Unindexed() {
 			c.removeGaps(a.Acquisition)
 		}
+		a.NoLastAttempt = !lastIsNext // one may follow a gap
 		got.Ranges = s.q.Acquire(c.now, a.Acquisition)
+		got.Last = lastIsNext && len(got.Ranges) > 0
 	}
 	for _, r := range got.Ranges {
 		c.out.Counts.Delivered += int(r.To - r.From)
@@ -201,6 +210,9 @@ func (c *Core) acknowledge(req ReqID, a Acknowledge) error {
 	}
 	s.used = c.now
 	floor := s.q.Floor().Next
+	if a.Release {
+		s.noteLeaving(c.now, a.Holder)
+	}
 	err = s.q.Acknowledge(c.now, a.Holder, a.Ranges)
 	if a.Release {
 		s.q.Release(c.now, a.Holder)
@@ -224,4 +236,7 @@ func (c *Core) countLosses(s *slot) {
 	lost := s.q.NewLosses()
 	c.out.Counts.Dropped += int(lost.Dropped)
 	c.out.Counts.Removed += int(lost.Removed)
+	if offsets := s.q.NewlyDropped(); len(offsets) > 0 {
+		c.out.Drops = append(c.out.Drops, Drop{Group: s.q.Config().Share.Group, Offsets: offsets})
+	}
 }

@@ -16,7 +16,11 @@ type ShareGroup struct {
 }
 
 // DescribeShare requests the queue.Description of a group's queue. Error: fault.UnknownQueue.
-type DescribeShare struct{ Group ShareGroup }
+type DescribeShare struct {
+	Group ShareGroup
+	// Isolate, if set, is a holder that is about to get a last delivery from another partition. See isolation.go.
+	Isolate string
+}
 
 // OpenShare creates a group's queue if it is missing, and responds with its queue.Description once that is durable. Errors:
 // fault.InvalidConfig, fault.PolicyViolation.
@@ -47,7 +51,9 @@ type Reserved struct {
 type Acquire struct {
 	Group    ShareGroup
 	Reserved Reserved
-	Bytes    int // of the batches
+	Bytes    int  // of the batches
+	First    bool // the response to the member has no record yet
+	Isolated bool // the member was busy in no other partition
 	queue.Acquisition
 }
 
@@ -55,6 +61,8 @@ type Acquire struct {
 type Acquired struct {
 	Ranges       []queue.Acquired
 	LockDuration time.Duration
+	Last         bool // Ranges is a last delivery, so the response must get no other record
+	Deferral     Deferral
 }
 
 // Acknowledge reports the outcomes of a holder's records, and responds with Acknowledged once they are durable. Errors:

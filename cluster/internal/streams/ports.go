@@ -14,6 +14,9 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
+// maxLoggedOffsets bounds a log line about dropped records.
+const maxLoggedOffsets = 100
+
 // ports returns the dependencies of one incarnation of a stream.
 func (h *Host) ports(id actors.Identity) streamactor.Ports {
 	p := h.led(id)
@@ -31,6 +34,10 @@ func (h *Host) ports(id actors.Identity) streamactor.Ports {
 		},
 		Cache: func(wipe bool) (index.Cache, error) { return h.caches.open(id.Name, incarnation, wipe) },
 		Count: h.c.Count,
+		Dropped: func(d stream.Drop) {
+			h.c.Logger.Warn("share group dropped records at its delivery limit", "group", d.Group, "topic", p.Topic().Name,
+				"partition", p.Partition().Partition, "records", len(d.Offsets), "offsets", d.Offsets[:min(len(d.Offsets), maxLoggedOffsets)])
+		},
 	}
 }
 
