@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors/controller"
+	"github.com/millstream-io/millstream/cluster/internal/saslprep"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/access"
@@ -32,6 +33,9 @@ func (b *Broker) Explain(_ Who, q access.Question) (access.Explanation, error) {
 func (b *Broker) DescribeUsers(Who) ([]access.User, error) {
 	var users []access.User
 	for _, u := range b.Table().Access.Users() {
+		if saslprep.IsCompanion(u.Name) {
+			continue
+		}
 		told := access.User{Name: u.Name}
 		for _, c := range u.Credentials {
 			told.Passwords = append(told.Passwords, access.Password{Mechanism: c.Mechanism, Iterations: c.Iterations})
@@ -45,8 +49,9 @@ func (b *Broker) DescribeUsers(Who) ([]access.User, error) {
 func (b *Broker) AlterUsers(_ Who, c []access.UserChange, deadline time.Time, done func([]error)) {
 	errs := checked(c, permit.CheckUser)
 	refuseRepeated(c, errs, fault.DuplicateResource, "user", func(u access.UserChange) string { return u.Name })
-	parts := partsOf(c, errs, permit.UserBytes, func(u []access.UserChange) meta.AccessChange { return meta.AccessChange{Users: u} })
-	accessJob{b, false, deadline, errs, done}.ask(parts)
+	all, errs := withCompanions(b.Table().Access, c, errs)
+	parts := partsOf(all, errs, permit.UserBytes, func(u []access.UserChange) meta.AccessChange { return meta.AccessChange{Users: u} })
+	accessJob{b, false, deadline, errs, func(errs []error) { done(errs[:len(c)]) }}.ask(parts)
 }
 
 // DescribeRules implements Access.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/saslprep"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -125,7 +126,11 @@ func (c *Client) SetPassword(ctx context.Context, name, password string, mechani
 			}
 		}
 		others := slices.DeleteFunc(has, func(m access.Mechanism) bool { return slices.Contains(mechanisms, m) })
-		return t.AlterUsers(ctx, []access.UserChange{{Name: name, Set: set, Remove: others}})
+		changes, err := saslprep.Changes(access.UserChange{Name: name, Set: set, Remove: others}, password)
+		if err != nil {
+			return nil, err
+		}
+		return t.AlterUsers(ctx, changes)
 	})
 }
 

@@ -14,6 +14,7 @@ var doors = map[string][]string{
 		"cluster/health",          // evaluates the port's reports
 		"cluster/internal/memory", // the type of a node's report on its memory
 		"proto/access", "proto/fault", "proto/record", "topology", "topology/query",
+		"cluster/internal/saslprep",        // derives the keys of a password
 		"cluster/registry", "state/schema", // the schemas of records, which it shows to callers that may describe their subjects
 		"topology/connect", "topology/connect/data", // what a filter sees
 		"cluster/readable",                                    // decodes the records that the port returned

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/internal/saslprep"
 	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/access"
@@ -21,19 +22,27 @@ var scramMechanisms = [...]access.Mechanism{access.ScramSHA256, access.ScramSHA5
 
 var errWrong = fault.New(fault.AuthenticationFailed, "authentication failed: wrong user name or password")
 
-func newAdmin(password string) (*permit.User, error) {
+// newAdmin returns the admin, and its companion if the password needs one. Both are nil without a password.
+func newAdmin(password string) (admin, companion *permit.User, _ error) {
 	if password == "" {
-		return nil, nil
+		return nil, nil, nil
 	}
-	admin := &permit.User{Name: permit.Admin}
+	admin = &permit.User{Name: permit.Admin}
 	for _, m := range scramMechanisms {
 		c, err := access.NewCredential(m, password, access.DefaultIterations)
 		if err != nil {
-			return nil, fault.New(fault.InvalidConfig, "the password of the admin: %w", err)
+			return nil, nil, fault.New(fault.InvalidConfig, "the password of the admin: %w", err)
 		}
 		admin.Credentials = append(admin.Credentials, c)
 	}
-	return admin, nil
+	changes, err := saslprep.Changes(access.UserChange{Name: admin.Name, Set: admin.Credentials}, password)
+	if err != nil {
+		return nil, nil, fault.New(fault.InvalidConfig, "the password of the admin: %w", err)
+	}
+	if len(changes) > 1 {
+		companion = &permit.User{Name: changes[1].Name, Credentials: changes[1].Set}
+	}
+	return admin, companion, nil
 }
 
 // account is what the node has stored under a name that a client claims.
@@ -52,7 +61,7 @@ func (a *attempt) find(name string) (account, error) {
 		found.user = a.admin
 	case found.table == nil:
 		return found, errStarting
-	case name != permit.Admin && usable(name):
+	case name != permit.Admin && usable(name) && !saslprep.IsCompanion(name):
 		found.user = found.table.Access.User(name)
 	}
 	a.why = "no such user"
@@ -73,6 +82,20 @@ func (s *Service) credential(of account, m access.Mechanism) (c access.Credentia
 		return c, true
 	}
 	return fake, false
+}
+
+// normalized returns the credential of an account's password after SASLprep, given its own for SCRAM-SHA-256. Without a companion no
+// password matches it, and it takes the same work.
+func (s *Service) normalized(of account, own access.Credential) access.Credential {
+	companion := s.adminCompanion
+	if of.name != permit.Admin && of.table != nil {
+		companion = of.table.Access.User(saslprep.CompanionName(of.name))
+	}
+	keys, ok := companion.Credential(access.ScramSHA256)
+	if !ok {
+		keys = own
+	}
+	return saslprep.Normalized(own, keys)
 }
 
 // fakeCredential returns a fake credential. A name gets the same salt on all nodes and after each restart, as a stored one does.

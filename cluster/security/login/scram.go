@@ -18,6 +18,9 @@ import (
 // escaped.
 const maxFirstBytes = 8 << 10
 
+// postgresGateway is the only one whose clients normalize passwords.
+const postgresGateway = "postgres"
+
 // scram is the server's side of RFC 5802. No library is used, because they reject librdkafka's nonce, which Kafka accepts.
 type scram struct {
 	*attempt
@@ -70,9 +73,8 @@ func (s *scram) final(ctx context.Context, message string) (outcome, error) {
 	signed, encoded, _ := strings.Cut(message, ",p=")
 	proof, err := base64.StdEncoding.DecodeString(encoded)
 	attributes := strings.SplitN(signed, ",", 3)
-	hash := s.mechanism.Hash()()
 	switch {
-	case err != nil || len(proof) != hash.Size() || len(attributes) < 2:
+	case err != nil || len(proof) != s.mechanism.Hash()().Size() || len(attributes) < 2:
 		return outcome{}, s.malformed(ctx, "it has no binding, nonce and proof")
 	case attributes[0] != "c="+base64.StdEncoding.EncodeToString([]byte(s.header)):
 		return outcome{}, s.malformed(ctx, "its binding is not the header of the first one")
@@ -85,9 +87,12 @@ func (s *scram) final(ctx context.Context, message string) (outcome, error) {
 	}
 	c, stored := s.credential(found, s.mechanism)
 	all := []byte(s.said + "," + signed)
-	subtle.XORBytes(proof, proof, s.mechanism.Sign(c.StoredKey, all))
-	hash.Write(proof)
-	if !hmac.Equal(hash.Sum(nil), c.StoredKey) || !stored {
+	proven := proves(proof, c, all)
+	if !proven && s.origin.Door == postgresGateway && s.mechanism == access.ScramSHA256 {
+		c = s.normalized(found, c)
+		proven = proves(proof, c, all)
+	}
+	if !proven || !stored {
 		if found.user != nil && !stored {
 			s.why = "the user has no password for this mechanism"
 		}
@@ -95,4 +100,13 @@ func (s *scram) final(ctx context.Context, message string) (outcome, error) {
 	}
 	answer := base64.StdEncoding.AppendEncode([]byte("v="), s.mechanism.Sign(c.ServerKey, all))
 	return outcome{answer: answer, who: s.admitUser(found.user)}, nil
+}
+
+// proves reports whether a client's proof of the messages of an exchange was made with the password of a credential.
+func proves(proof []byte, c access.Credential, messages []byte) bool {
+	clientKey := c.Mechanism.Sign(c.StoredKey, messages)
+	subtle.XORBytes(clientKey, clientKey, proof)
+	hash := c.Mechanism.Hash()()
+	hash.Write(clientKey)
+	return hmac.Equal(hash.Sum(nil), c.StoredKey)
 }

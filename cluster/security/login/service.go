@@ -39,15 +39,16 @@ type Options struct {
 
 // Service authenticates clients. It is safe for concurrent use.
 type Service struct {
-	options       Options
-	admin         *permit.User // nil without a password
-	names         []nameRule
-	keys          *keys // nil without an issuer
-	limiter       *limiter
-	passwordCache *passwordCache
-	shapes        atomic.Pointer[shapes]
-	secret        string // of this process
-	delay         time.Duration
+	options        Options
+	admin          *permit.User // nil without a password
+	adminCompanion *permit.User // see package saslprep; usually nil
+	names          []nameRule
+	keys           *keys // nil without an issuer
+	limiter        *limiter
+	passwordCache  *passwordCache
+	shapes         atomic.Pointer[shapes]
+	secret         string // of this process
+	delay          time.Duration
 
 	closed  <-chan struct{}
 	close   context.CancelFunc
@@ -81,7 +82,7 @@ func New(o Options) (*Service, error) {
 	if s.names, err = parseNameRules(o.CertificateNames); err != nil {
 		return nil, err
 	}
-	if s.admin, err = newAdmin(o.AdminPassword); err != nil {
+	if s.admin, s.adminCompanion, err = newAdmin(o.AdminPassword); err != nil {
 		return nil, err
 	}
 	if s.keys, err = newKeys(o.OAuth, o.Logger); err != nil {

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/millstream-io/millstream/cluster/internal/saslprep"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -104,7 +105,11 @@ func (c call) setPassword(name, password string, mechanisms []access.Mechanism) 
 		}
 		change.Set = append(change.Set, credential)
 	}
-	return c.alterUser(change)
+	changes, err := saslprep.Changes(change, password)
+	if err != nil {
+		return err
+	}
+	return c.alterUser(changes...)
 }
 
 func (c call) deleteUser() error {
@@ -119,9 +124,9 @@ func (c call) deleteUser() error {
 	return c.alterUser(access.UserChange{Name: name, Remove: mechanisms})
 }
 
-func (c call) alterUser(change access.UserChange) error {
+func (c call) alterUser(changes ...access.UserChange) error {
 	return c.doneUnless(awaitChanges(c.Context(), func(done func([]error)) {
-		c.Port.AlterUsers(c.Who, []access.UserChange{change}, c.by(), done)
+		c.Port.AlterUsers(c.Who, changes, c.by(), done)
 	}))
 }
 
