@@ -41,19 +41,24 @@ func addDebezium(formats format.Formats) {
 	}
 }
 
-// capturedTables lists the captured tables that the principal may describe. The connectors are asked once per request.
-func (b *binder) capturedTables(maxAge time.Duration) (all []CapturedTable, complete bool) {
-	s := b.sampler
+// capturedTables lists all captured tables. The connectors are asked once per request.
+func (s *sampler) capturedTables(ports *Ports, maxAge time.Duration) (all []CapturedTable, complete bool) {
 	if !s.captured.asked {
-		s.captured.tables, s.captured.complete = b.ports.Captured(s.ctx, maxAge)
+		s.captured.tables, s.captured.complete = ports.Captured(s.ctx, maxAge)
 		s.captured.asked = maxAge == 0
 	}
-	for _, t := range s.captured.tables {
+	return s.captured.tables, s.captured.complete
+}
+
+// capturedTables lists the captured tables that the principal may describe.
+func (b *binder) capturedTables(maxAge time.Duration) (all []CapturedTable, complete bool) {
+	tables, complete := b.sampler.capturedTables(b.ports, maxAge)
+	for _, t := range tables {
 		if b.may(access.Describe, topicNamed(t.Topic)) && !slices.ContainsFunc(all, func(o CapturedTable) bool { return o.Topic == t.Topic }) {
 			all = append(all, t)
 		}
 	}
-	return all, s.captured.complete
+	return all, complete
 }
 
 // capturedAs finds the captured table that an undeclared name means, and returns where its columns come from: "" if there is none.
@@ -103,10 +108,7 @@ func (b *binder) captureCandidates(n syntax.Name, topic string) (found []Capture
 		}
 	}
 	for _, info := range b.port.Topics(b.who) {
-		t := CapturedTable{Topic: info.Name}
-		if parts := strings.Split(t.Topic, "."); len(parts) >= 3 {
-			t.Name = parts[len(parts)-1]
-		}
+		t := CapturedTable{Name: debeziumTable(info.Name), Topic: info.Name}
 		listed := slices.ContainsFunc(found, func(o CapturedTable) bool { return o.Topic == t.Topic })
 		if t.Name = nameOf(t); t.Name != "" && !listed && b.hasChangeEvents(t.Topic) {
 			found = append(found, t)
@@ -116,11 +118,15 @@ func (b *binder) captureCandidates(n syntax.Name, topic string) (found []Capture
 }
 
 func (b *binder) hasChangeEvents(topic string) bool {
-	f, ok := b.formats[sqlsource.DebeziumFormat].(*debezium.Format)
-	if !ok || usable(topic) != nil || !b.may(access.Read, topicNamed(topic)) {
+	return b.may(access.Read, topicNamed(topic)) && b.sampler.hasChangeEvents(topic)
+}
+
+func (s *sampler) hasChangeEvents(topic string) bool {
+	f, ok := s.formats[sqlsource.DebeziumFormat].(*debezium.Format)
+	if !ok || usable(topic) != nil {
 		return false
 	}
-	records, _ := b.sampler.newest(topic, fitTime) // an unavailable topic is reported when it is read
+	records, _ := s.newest(topic, fitTime) // an unavailable topic is reported when it is read
 	return f.HasEvents(topic, records)
 }
 

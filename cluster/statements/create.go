@@ -101,6 +101,9 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 			return err
 		}
 	}
+	if err := b.needName(&source{Source: s}, c.Name.Pos); err != nil {
+		return err
+	}
 	owns := b.ownsTopic(c)
 	if _, sized := written(c, "PARTITIONS"); !sized && !owns && b.partitions(s.Topic) == 0 {
 		return notYet{fault.New(fault.UnknownTopicOrPartition, "there is no topic %s%s", s.Topic, b.nearestTopic(s.Topic)).

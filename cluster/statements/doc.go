@@ -14,7 +14,8 @@
 //   - The topic of a materialized view has only rows of its current SELECT.
 //   - An application name is never reused, so a query never finds the state of another.
 //   - Pending work (deleting state, moving a name) is recorded in the catalog, so any node can finish it.
-//   - SQL gives a principal no access that it lacks as a client, and no error reveals a topic that it may not describe.
+//   - SQL gives a principal no access that it lacks as a client, and no error reveals a topic that it may not describe, except
+//     that a name is taken.
 //
 // It must not depend on gateways, or link an Avro, Protobuf or JSON Schema library.
 package statements

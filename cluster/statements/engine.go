@@ -34,6 +34,10 @@ type Engine struct {
 	read     atomic.Pointer[catalog]  // the newest one that was read
 	compiled atomic.Pointer[compiled] // what the reconciler has published
 
+	names    atomic.Pointer[nameIndex]
+	captured atomic.Pointer[map[string][]string] // see capturedNames
+	listings chan *capturedListing
+
 	reconciler *reconcile.Reconciler
 
 	staleReports chan *hosted
@@ -52,6 +56,7 @@ func New(c Config, p Ports) *Engine {
 	}
 	addDebezium(e.formats)
 	e.staleReports = make(chan *hosted)
+	e.listings = make(chan *capturedListing, 1)
 	e.compiled.Store(&compiled{})
 	e.life, e.end = context.WithCancel(context.Background())
 	e.reconciler = e.newReconciler()
@@ -71,6 +76,7 @@ func (e *Engine) Start(ctx context.Context) error {
 	}
 	e.runs.Go(e.maintain)
 	e.runs.Go(e.renewReports)
+	e.runs.Go(e.listCaptured)
 	return nil
 }
 

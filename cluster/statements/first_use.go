@@ -29,6 +29,9 @@ func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, err
 		return s, err
 	}
 	topic, taken := s.Topic, r.draft.sources[key] != nil
+	if !taken && r.stores(topic) {
+		taken = r.forbiddenShadow(&source{Source: s}) != ""
+	}
 	if taken && r.use == lasting {
 		return s, fault.New(fault.InvalidRequest, "topic %s cannot be declared under its own name, which is taken", topic).
 			WithHint("declare it under another one: CREATE STREAM other WITH (KAFKA_TOPIC = %s)", syntax.QuoteString(topic))

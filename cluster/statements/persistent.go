@@ -123,6 +123,9 @@ func (b *binder) derive(st syntax.Statement, c *syntax.Create, was *source) erro
 	if err := cmp.Or(b.need(access.Write, topicNamed(n.Sink.Topic)), b.writable(n.Sink.Topic, n.Sink.Name)); err != nil {
 		return err
 	}
+	if err := b.needName(n.made(), c.Name.Pos); err != nil {
+		return err
+	}
 	there := b.partitions(n.Sink.Topic) > 0
 	if err := b.place(c, &n.Sink); err != nil {
 		return err

@@ -86,6 +86,9 @@ func (b *binder) parametersOf(st syntax.Statement) ([]row.Type, error) {
 // planFor returns the kept plan if it is still valid, and otherwise plans the query again.
 func (p *Prepared) planFor(b *binder, q *syntax.Query, u use) (*planned, error) {
 	if kept := p.plan.Load(); kept != nil && kept.validFor(b) {
+		for _, s := range kept.reads {
+			b.warnOfShadows(s)
+		}
 		return kept, nil
 	}
 	fresh, err := b.planSelect(q, u)

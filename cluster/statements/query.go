@@ -155,6 +155,7 @@ func (b *binder) printed(p *syntax.Print) (*syntax.Print, error) {
 	topic, err := b.topicOf(p.Topic)
 	if s := b.visible(p.Topic); s != nil && !s.plainView() && errors.Is(err, errNotYet) {
 		topic, err = s.Topic, nil
+		b.warnOfShadows(s)
 	}
 	exact := *p
 	exact.Topic.Text, exact.Topic.Quoted = topic, true

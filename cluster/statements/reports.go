@@ -91,6 +91,7 @@ func (b *binder) describe(d *syntax.Describe) error {
 		}
 		s = &source{Source: inferred, Statement: declaration(inferred)}
 	}
+	b.warnOfShadows(s)
 	b.later(Source, func(ctx context.Context, r *Result) error {
 		r.Sources = []SourceReport{b.sourceReport(ctx, s, d.Extended)}
 		if d.Extended {

@@ -83,6 +83,7 @@ func (r *resolver) relation(schema, n syntax.Name) (bind.Relation, error) {
 	case declared != nil && declared.plainView() && n != r.into:
 		if !slices.Contains(r.views, declared) {
 			r.views = append(r.views, declared)
+			r.warnOfShadows(declared)
 		}
 		query, err := declared.query()
 		return bind.Relation{View: &bind.View{Query: query, Columns: declared.ColumnNames()}}, err
@@ -156,6 +157,7 @@ func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) 
 	if err := r.need(op, topicNamed(s.Topic)); err != nil {
 		return s, err
 	}
+	r.warnOfShadows(declared)
 	s.Partitions = r.partitions(s.Topic)
 	if s.Partitions == 0 {
 		return s, fault.New(fault.UnknownTopicOrPartition, "the topic %s of %s was deleted", s.Topic, called(s)).

@@ -98,6 +98,9 @@ func (b *binder) plainView(v *syntax.CreateView, old *source) error {
 		return err
 	}
 	s := &source{Source: sql.Source{Name: v.Name.Text}, Statement: v.Text, Derived: true, View: &view{Reads: r.names()}, owner: b.owner}
+	if err := b.needName(s, v.Name.Pos); err != nil {
+		return err
+	}
 	if s.Columns, err = viewColumns(v, p); err != nil {
 		return err
 	}

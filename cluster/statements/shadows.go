@@ -1,0 +1,102 @@
+package statements
+
+// Rights on names. An undeclared name means a topic or a captured table, and a declaration takes precedence. So a user could redirect
+// the statements of others:
+//
+//	CREATE STREAM payroll (pay text) WITH (KAFKA_TOPIC = 'mine');  -- shadows the topic payroll
+//	INSERT INTO payroll VALUES ('secret');                         -- by another user: goes to the topic mine
+//
+// A declaration may therefore shadow a topic only if that gives its owner nothing new: see mayShadow. It is checked when the declaration
+// is stored. One that shadows a topic only later stays, because queries depend on it, and every use of its name gets a warning.
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// mayShadow reports whether a user with the given permissions may have a source whose name would otherwise mean a topic. Create or
+// Alter on that topic gives control over its name. Else the user must be able to do to it whatever it can do to the source's rows:
+// Read, as it sees what others insert, and Write, as it decides what others select.
+func mayShadow(may func(access.Operation, access.Resource) bool, s *source, topic string) bool {
+	shadowed := topicNamed(topic)
+	if topic == s.Topic || may(access.Create, shadowed) || may(access.Alter, shadowed) {
+		return true
+	}
+	gains := func(op access.Operation) bool { return (s.plainView() || may(op, s.resource())) && !may(op, shadowed) }
+	hasAny := may(access.Read, shadowed) || may(access.Write, shadowed)
+	return hasAny && !gains(access.Read) && !gains(access.Write)
+}
+
+// forbiddenShadow returns a topic that a new source would shadow without the right to, or "". It looks at all topics, not only at
+// those that the principal may describe.
+func (b *binder) forbiddenShadow(s *source) string {
+	if p := b.who.Principal; p == nil || p.Super {
+		return ""
+	}
+	forbidden := func(topic string) bool { return !mayShadow(b.may, s, topic) }
+	names := b.engine.topicNames()
+	for _, topic := range names.topics[fold(s.Name)] {
+		if b.partitions(topic) > 0 && forbidden(topic) {
+			return topic
+		}
+	}
+	if s.Topic == s.Name && b.partitions(s.Topic) > 0 {
+		return "" // the name has meant this topic already, and no captured table
+	}
+	tables, _ := b.sampler.capturedTables(b.ports, 0) // those of a connector that is unavailable get a warning later
+	for _, t := range tables {
+		if (strings.EqualFold(t.Name, s.Name) || strings.EqualFold(t.Topic, s.Name)) && forbidden(t.Topic) {
+			return t.Topic
+		}
+	}
+	for _, topic := range names.qualified[fold(s.Name)] {
+		if forbidden(topic) && b.sampler.hasChangeEvents(topic) {
+			return topic
+		}
+	}
+	return ""
+}
+
+// needName checks the permission to store a source under its name. The error names the shadowed topic only to a principal that may
+// describe it.
+func (b *binder) needName(s *source, at syntax.Pos) error {
+	topic := b.forbiddenShadow(s)
+	if topic == "" {
+		return nil
+	}
+	_ = b.need(access.Create, topicNamed(topic)) // for the audit log: its error would name the topic
+	name := syntax.QuoteName(s.Name)
+	if !b.may(access.Describe, topicNamed(topic)) {
+		return b.refuse(at, fault.New(fault.TopicDenied, "the name %s is taken", name).WithHint("choose another"))
+	}
+	return b.refuse(at, fault.New(fault.TopicDenied, "the name %s means topic %s, and %s would hide that from other users", name, topic,
+		s.called()).WithHint("choose another name, or get the permission to create or alter that topic"))
+}
+
+// warnOfShadows adds a warning for each topic that a stored source shadows, and that its owner has no right to.
+func (b *binder) warnOfShadows(s *source) {
+	ownerMay := func(op access.Operation, r access.Resource) bool { return b.ports.Allows(s.owner, op, r) == nil }
+	if s.owner.Name == "" || s.owner.Super && ownerMay(access.Alter, theCluster) {
+		return // it has every right; the owner has no name without authentication
+	}
+	names := b.engine.topicNames()
+	for _, topic := range slices.Concat(names.topics[fold(s.Name)], b.engine.capturedNames(b.sampler.ctx, names)[fold(s.Name)]) {
+		if mayShadow(ownerMay, s, topic) {
+			continue
+		}
+		what := s.called()
+		if !s.plainView() {
+			what += " over topic " + s.Topic
+		}
+		if b.may(access.Describe, topicNamed(topic)) {
+			b.remark("warning: %s hides topic %s, which its owner lacks the rights to; to use that topic, declare it under another name, "+
+				"or DROP the %s", what, topic, s.kind())
+		} else {
+			b.remark("warning: this is %s, and other users may mean something else by its name; consider another name", what)
+		}
+	}
+}
