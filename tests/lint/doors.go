@@ -47,6 +47,7 @@ var doors = map[string][]string{
 	"cluster/gateway/postgres/codec": {"topology/sql/pgcatalog", "topology/sql/pgtext", "topology/sql/row", "topology/sql/syntax"},
 	"cluster/gateway/http/restproxy": {
 		"cluster/broker", "cluster/gateway/http/router", "partition/config", "proto/access", "proto/fault", "proto/pattern", "proto/record",
+		"cluster/seek",
 		"cluster/client", "state/schema", "state/serde/registered", // clients of the guarded port and of the registry, as the caller
 	},
 	"cluster/gateway/http/internal/confluent": {"cluster/gateway/http/router", "state/schema"},
@@ -82,7 +83,7 @@ var doors = map[string][]string{
 		"cluster/workerapps/dispatch",          // the stream of a worker
 		"cluster/calls", "topology/actor/call", // calls of virtual actors, which the port authorizes
 		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/listener",
-		"cluster/caller",
+		"cluster/caller", "cluster/seek",
 		"cluster/health",       // evaluates the port's reports
 		"cluster/queues",       // presents the queues of a topic's partitions as one, through the port
 		"cluster/subscription", // the memberships behind Consume, which use the port

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
@@ -96,19 +97,16 @@ func (s *groups) resetPartitions(ctx context.Context, r *apiv1.ResetOffsetsReque
 	return slices.CompactFunc(before, func(a, b broker.CommitOffset) bool { return order(a, b) == 0 }), nil
 }
 
-// targets finds where each offset goes.
+// targets finds where each offset goes. A partition whose log cannot be looked at gets an error.
 func (s *groups) targets(ctx context.Context, r *apiv1.ResetOffsetsRequest, moves []*apiv1.OffsetMove) error {
-	var times []int64
-	if p, ok := r.To.(*apiv1.ResetOffsetsRequest_Position); ok {
-		var err error
-		if times, err = timesOf(p.Position); err != nil {
-			return err
-		}
-		if len(times) > 1 { // a plain offset
-			times = nil
-		}
+	to, err := resetTarget(r)
+	if err != nil {
+		return err
 	}
-	times = append([]int64{broker.TimestampEarliest, broker.TimestampLatest}, times...)
+	times := []int64{broker.TimestampEarliest, broker.TimestampLatest}
+	if to.Kind == seek.Time {
+		times = append(times, to.N)
+	}
 	var ask []broker.OffsetQuery
 	for _, m := range moves {
 		for _, ms := range times {
@@ -117,54 +115,49 @@ func (s *groups) targets(ctx context.Context, r *apiv1.ResetOffsetsRequest, move
 			})
 		}
 	}
-	a, err := answerOf(ctx, func(done func([]broker.OffsetAnswer)) {
+	all, err := answerOf(ctx, func(done func([]broker.OffsetAnswer)) {
 		s.d.port.ListOffsets(whoOf(ctx), ask, s.d.by(ctx), done)
 	})
 	if err != nil {
 		return err
 	}
+	var logs []seek.Log
+	var planned []*apiv1.OffsetMove
 	for i, m := range moves {
-		aim(r, m, a[i*len(times):(i+1)*len(times)])
+		a := all[i*len(times) : (i+1)*len(times)]
+		if failed := slices.IndexFunc(a, func(a broker.OffsetAnswer) bool { return a.Err != nil }); failed >= 0 {
+			m.Error = wire.ErrorOf(a[failed].Err)
+			continue
+		}
+		logs = append(logs, seek.Log{Committed: record.Offset(m.Before), Start: a[0].Offset, End: a[1].Offset, AtTime: a[len(a)-1].Offset})
+		planned = append(planned, m)
+	}
+	for i, m := range seek.PlanReset(logs, to) { // with ShiftsFromEnd, it leaves none out
+		planned[i].After = int64(m.To)
 	}
 	return nil
 }
 
-// aim sets where one offset goes: answers are the log's start, its end, and the position where that had to be looked up.
-func aim(r *apiv1.ResetOffsetsRequest, m *apiv1.OffsetMove, answers []broker.OffsetAnswer) {
-	for _, a := range answers {
-		if a.Err != nil {
-			m.Error = wire.ErrorOf(a.Err)
-			return
-		}
+func resetTarget(r *apiv1.ResetOffsetsRequest) (seek.Target, error) {
+	p, ok := r.To.(*apiv1.ResetOffsetsRequest_Position)
+	if !ok {
+		return seek.Target{Shifts: true, By: r.GetShift(), ShiftsFromEnd: true}, nil
 	}
-	first, behind := int64(answers[0].Offset), int64(answers[1].Offset)
-	to := behind
+	times, err := timesOf(p.Position)
+	var at seek.Position
 	switch {
-	case len(answers) > 2:
-		if at := int64(answers[2].Offset); at >= 0 {
-			to = at
-		}
-	case r.GetPosition() != nil:
-		to = r.GetPosition().GetOffset()
+	case err != nil:
+		return seek.Target{}, err
+	case len(times) > 1:
+		at = seek.Position{Kind: seek.Offset, N: p.Position.GetOffset()}
+	case times[0] == broker.TimestampEarliest:
+		at.Kind = seek.Start
+	case times[0] == broker.TimestampLatest:
+		at.Kind = seek.End
 	default:
-		from := m.Before
-		if from < 0 {
-			from = behind
-		}
-		to = shifted(from, r.GetShift(), first, behind)
+		at = seek.Position{Kind: seek.Time, N: times[0]}
 	}
-	m.After = min(max(to, first), behind)
-}
-
-// shifted moves an offset without leaving what 64 bits hold.
-func shifted(from, by, first, behind int64) int64 {
-	switch {
-	case by < 0 && from < first-by:
-		return first
-	case by > 0 && from > behind-by:
-		return behind
-	}
-	return from + by
+	return seek.Target{Position: at}, nil
 }
 
 // move commits where the offsets go.

@@ -141,7 +141,7 @@ func (c *Core) delay(nowMs int64, at reader, committed [][3]int64, inactive bool
 			w.partition, w.offset, w.sinceMs = p[0], p[1], nowMs
 		}
 		if b.round != 0 { // else the leader's first report is still to come
-			w.track(nowMs, b.end, b.lagFrom(p[1]))
+			w.track(nowMs, b.end, b.heldFrom(p[1]))
 		}
 		if len(w.unread) > 0 {
 			is.partitions = append(is.partitions, w)

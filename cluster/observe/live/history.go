@@ -41,6 +41,7 @@ type place struct {
 type row struct {
 	seen int64 // the last step in which the group had the partition
 	lags [Steps]int64
+	lag  int64 // the last known one
 	backlog
 }
 
@@ -119,8 +120,9 @@ func (h *History) note(g GroupPart) {
 			case p[1] < 0 || b.round != h.logs.round:
 				r.put(h.step, -1)
 			default:
-				r.put(h.step, b.lagFrom(p[1]))
-				r.track(h.nowMs, b.end, b.lagFrom(p[1]))
+				r.lag = b.lag(p[1])
+				r.put(h.step, r.lag)
+				r.track(h.nowMs, b.end, b.heldFrom(p[1]))
 			}
 		}
 	}

@@ -10,16 +10,14 @@ type arrival struct{ end, atMs int64 }
 
 // backlog is the unread records of a group in a partition.
 type backlog struct {
-	lag    int64     // the last known lag
 	unread []arrival // oldest first
 }
 
 // track notes the end of the partition, and forgets the ends that the group has reached.
-func (r *backlog) track(nowMs, end, lag int64) {
-	r.lag = lag
+func (r *backlog) track(nowMs, end, waiting int64) {
 	// A single offset may be the marker that ends a transaction, and many consumers never commit beyond their last record.
-	r.unread = slices.DeleteFunc(r.unread, func(a arrival) bool { return a.end <= end-lag+1 })
-	if n := len(r.unread); lag <= 1 || n > 0 && r.unread[n-1].end >= end {
+	r.unread = slices.DeleteFunc(r.unread, func(a arrival) bool { return a.end <= end-waiting+1 })
+	if n := len(r.unread); waiting <= 1 || n > 0 && r.unread[n-1].end >= end {
 		return
 	}
 	r.unread = append(r.unread, arrival{end, nowMs})

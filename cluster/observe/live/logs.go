@@ -1,5 +1,10 @@
 package live
 
+import (
+	"github.com/millstream-io/millstream/cluster/seek"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
 // logs holds the start and end offsets of all partitions, by topic. A partition without a leader keeps the last reported ones.
 type logs struct {
 	round  uint64
@@ -65,8 +70,17 @@ func (e *extent) at(partition int64) *bounds {
 	return &e.partitions[partition]
 }
 
-// lagFrom returns the number of records from an offset to the end.
-func (b *bounds) lagFrom(offset int64) int64 {
+// lag returns the lag of a committed offset.
+func (b *bounds) lag(committed int64) int64 {
+	if b == nil {
+		return 0
+	}
+	return seek.Lag(record.Offset(committed), record.Offset(b.start), record.Offset(b.end))
+}
+
+// heldFrom returns the number of offsets from one to the end that the log still has. Unlike the lag it omits deleted records, which do
+// not wait for anybody.
+func (b *bounds) heldFrom(offset int64) int64 {
 	if b == nil {
 		return 0
 	}
@@ -77,7 +91,7 @@ func (b *bounds) lagFrom(offset int64) int64 {
 func (e *extent) records() (n int64) {
 	if e != nil {
 		for i := range e.partitions {
-			n += e.partitions[i].lagFrom(0)
+			n += e.partitions[i].heldFrom(0)
 		}
 	}
 	return n
@@ -87,18 +101,18 @@ func (e *extent) records() (n int64) {
 func (e *extent) lag(positions [][3]int64) (n int64) {
 	for _, p := range positions {
 		if p[1] >= 0 {
-			n += e.at(p[0]).lagFrom(p[1])
+			n += e.at(p[0]).lag(p[1])
 		}
 	}
 	return n
 }
 
-// unread is lag for a reader that begins at the start of each partition.
+// unread returns what an application has yet to read. It begins at the start of a partition without a commit.
 func (e *extent) unread(positions [][3]int64) int64 {
 	n := e.records()
 	for _, p := range positions {
 		b := e.at(p[0])
-		n -= b.lagFrom(0) - b.lagFrom(p[1])
+		n -= b.heldFrom(0) - b.heldFrom(p[1])
 	}
 	return max(0, n)
 }

@@ -11,11 +11,12 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
 // lagRow is one partition of `group lag`: what is committed (-1: nothing), where the partition ends, and how
-// many records lie between, all that are there where nothing is committed; -1 where the topic is gone. Member is empty
+// many offsets lie between, all that are there where nothing is committed; -1 where the topic is gone. Member is empty
 // while nobody reads the partition.
 type lagRow struct {
 	Topic     string           `json:"topic"`
@@ -57,7 +58,7 @@ func (s *shell) groupLag(c *urfave.Context) error {
 		if err := s.show(form, l); err != nil || form != "table" {
 			return err
 		}
-		s.notef("%s behind", count(total, "record"))
+		s.notef("%s behind", count(total, "offset"))
 		return nil
 	})
 }
@@ -111,10 +112,11 @@ func lagOf(ctx context.Context, cl *client.Client, g client.GroupDescription) ([
 	for topic, partitions := range held {
 		for n, e := range partitions {
 			p := client.TopicPartition{Topic: topic, Partition: record.Partition(n)}
-			r := lagRow{Topic: topic, Partition: p.Partition, Committed: -1, End: e.end, Lag: int64(e.end - e.start), Member: readers[p]}
+			r := lagRow{Topic: topic, Partition: p.Partition, Committed: -1, End: e.end, Member: readers[p]}
 			if o, ok := committed[p]; ok && o.Offset >= 0 {
-				r.Committed, r.Lag = o.Offset, int64(max(e.end-o.Offset, 0))
+				r.Committed = o.Offset
 			}
+			r.Lag = seek.Lag(r.Committed, e.start, e.end)
 			rows = append(rows, r)
 		}
 	}

@@ -28,7 +28,7 @@ func (s *shell) groupResetCommand() *urfave.Command {
 			&urfave.Int64Flag{Name: "to-offset", Usage: "to `OFFSET`"},
 			&urfave.StringFlag{Name: "to-time", Usage: "to the first record from `TIME` on: 2026-01-31T12:00:00Z, a date, -1h"},
 			&urfave.DurationFlag{Name: "by-duration", Usage: "to the first record that is younger than `DURATION`"},
-			&urfave.Int64Flag{Name: "shift", Usage: "by `N` records, back where it is negative"},
+			&urfave.Int64Flag{Name: "shift", Usage: "by `N` offsets, back where it is negative"},
 			&urfave.StringSliceFlag{Name: "topic", Usage: "only `TOPIC`, or TOPIC:PARTITION; may be repeated, and may be new to the group"},
 			&urfave.BoolFlag{Name: "execute", Usage: "do it"},
 			queueOfFlag(), outputFlag(), addrFlag(), timeoutFlag(),
@@ -45,54 +45,47 @@ type resetRow struct {
 	New       record.Offset    `json:"new"`
 }
 
-// target is where a reset moves to: a position, or a shift of what is committed.
-type target struct {
-	seek.Position
-	shift int64
-	moves bool
-}
-
 // resetTargets are the options of which exactly one is given.
 var resetTargets = []string{"to-start", "to-end", "to-offset", "to-time", "by-duration", "shift"}
 
-func resetTarget(c *urfave.Context, now time.Time) (target, error) {
+func resetTarget(c *urfave.Context, now time.Time) (seek.Target, error) {
 	given := ""
 	for _, name := range resetTargets {
 		if !c.IsSet(name) {
 			continue
 		}
 		if given != "" {
-			return target{}, usage("--%s and --%s exclude each other", given, name).hint("one of them")
+			return seek.Target{}, usage("--%s and --%s exclude each other", given, name).hint("one of them")
 		}
 		given = name
 	}
 	switch given {
 	case "to-start":
-		return target{Position: seek.Position{Kind: seek.Start}}, nil
+		return seek.Target{Position: seek.Position{Kind: seek.Start}}, nil
 	case "to-end":
-		return target{Position: seek.Position{Kind: seek.End}}, nil
+		return seek.Target{Position: seek.Position{Kind: seek.End}}, nil
 	case "to-offset":
 		n := c.Int64("to-offset")
 		if n < 0 {
-			return target{}, usage("--to-offset %d is negative", n).hint("--to-end, or --shift %d", n)
+			return seek.Target{}, usage("--to-offset %d is negative", n).hint("--to-end, or --shift %d", n)
 		}
-		return target{Position: seek.Position{Kind: seek.Offset, N: n}}, nil
+		return seek.Target{Position: seek.Position{Kind: seek.Offset, N: n}}, nil
 	case "to-time":
 		t, ok := seek.ParseTime(c.String("to-time"), now)
 		if !ok {
-			return target{}, usage("--to-time %q is no time", c.String("to-time")).hint("2026-01-31T12:00:00Z, 2026-01-31, or -1h")
+			return seek.Target{}, usage("--to-time %q is no time", c.String("to-time")).hint("2026-01-31T12:00:00Z, 2026-01-31, or -1h")
 		}
-		return target{Position: seek.Position{Kind: seek.Time, N: t.UnixMilli()}}, nil
+		return seek.Target{Position: seek.Position{Kind: seek.Time, N: t.UnixMilli()}}, nil
 	case "by-duration":
 		d := c.Duration("by-duration")
 		if d < 0 {
-			return target{}, usage("--by-duration %s is negative", d).hint("--by-duration %s", -d)
+			return seek.Target{}, usage("--by-duration %s is negative", d).hint("--by-duration %s", -d)
 		}
-		return target{Position: seek.Position{Kind: seek.Time, N: now.Add(-d).UnixMilli()}}, nil
+		return seek.Target{Position: seek.Position{Kind: seek.Time, N: now.Add(-d).UnixMilli()}}, nil
 	case "shift":
-		return target{shift: c.Int64("shift"), moves: true}, nil
+		return seek.Target{Shifts: true, By: c.Int64("shift")}, nil
 	}
-	return target{}, usage("group reset needs to know where to").hint("--%s", strings.Join(resetTargets, ", --"))
+	return seek.Target{}, usage("group reset needs to know where to").hint("--%s", strings.Join(resetTargets, ", --"))
 }
 
 func (s *shell) groupReset(c *urfave.Context) error {
@@ -133,7 +126,7 @@ func (s *shell) groupReset(c *urfave.Context) error {
 }
 
 // resetMeant finds out what the reset of a group or a queue changes, and with --execute does it.
-func (s *shell) resetMeant(ctx context.Context, c *urfave.Context, cl *client.Client, name string, to target,
+func (s *shell) resetMeant(ctx context.Context, c *urfave.Context, cl *client.Client, name string, to seek.Target,
 	only map[string][]record.Partition,
 ) ([]resetRow, error) {
 	q, err := s.queueMeant(ctx, c, cl, name, slices.Collect(maps.Keys(only))...)
@@ -183,7 +176,7 @@ func partitionsNamed(words []string) (map[string][]record.Partition, error) {
 }
 
 // resetRows finds out what a reset changes.
-func resetRows(ctx context.Context, cl *client.Client, name, kind string, to target, only map[string][]record.Partition) (
+func resetRows(ctx context.Context, cl *client.Client, name, kind string, to seek.Target, only map[string][]record.Partition) (
 	[]resetRow, error,
 ) {
 	committed, err := committedOf(ctx, cl, name, kind)
@@ -211,48 +204,52 @@ func resetRows(ctx context.Context, cl *client.Client, name, kind string, to tar
 	if err != nil {
 		return nil, err
 	}
-	rows, err := to.place(ctx, cl, topics, committed, only)
+	rows, err := planReset(ctx, cl, to, topics, committed, only)
 	if err == nil && len(rows) == 0 {
 		err = fail(exitNotFound, fmt.Sprintf("group %q has no offsets to move", name)).hint("name the topics: --topic orders")
 	}
 	return rows, err
 }
 
-// place turns the target into new offsets. Without topics that are named, only what was committed moves.
-func (to target) place(ctx context.Context, cl *client.Client, topics []client.TopicMetadata,
+// planReset turns the target into new offsets. Without topics that are named, only what was committed moves.
+func planReset(ctx context.Context, cl *client.Client, to seek.Target, topics []client.TopicMetadata,
 	committed map[client.TopicPartition]client.GroupOffset, only map[string][]record.Partition,
 ) ([]resetRow, error) {
-	spans, err := spansOf(ctx, cl, to.Position, client.ReadUncommitted, false, topics)
+	held, err := extents(ctx, cl, topics...)
+	var atTime map[string][]record.Offset
+	if err == nil && to.Kind == seek.Time {
+		atTime, err = lookUp(ctx, cl, client.ReadUncommitted, max(to.N, 0), topics)
+	}
 	if err != nil {
 		return nil, err
 	}
-	var held map[string][]extent
-	if to.moves {
-		if held, err = extents(ctx, cl, topics...); err != nil {
-			return nil, err
-		}
-	}
 	for topic, numbers := range only {
 		for _, n := range numbers {
-			if _, ok := spans[client.TopicPartition{Topic: topic, Partition: n}]; !ok {
+			if int(n) >= len(held[topic]) {
 				return nil, noSuchPartition(topic, n)
 			}
 		}
 	}
+	var logs []seek.Log
+	for topic, partitions := range held {
+		for n, e := range partitions {
+			p := client.TopicPartition{Topic: topic, Partition: record.Partition(n)}
+			l := seek.Log{Topic: topic, Partition: p.Partition, Committed: -1, Start: e.start, End: e.end, AtTime: -1}
+			old, there := committed[p]
+			if there {
+				l.Committed = old.Offset
+			}
+			if n < len(atTime[topic]) {
+				l.AtTime = atTime[topic][n]
+			}
+			if wanted(only, p, there) {
+				logs = append(logs, l)
+			}
+		}
+	}
 	rows := []resetRow{}
-	for p, sp := range spans {
-		r := resetRow{Topic: p.Topic, Partition: p.Partition, Old: -1, New: sp.from}
-		old, there := committed[p]
-		if there = there && (old.Offset >= 0 || !to.moves); there { // a negative offset stands for none: nothing to shift
-			r.Old = old.Offset
-		}
-		if to.moves && int(p.Partition) < len(held[p.Topic]) {
-			e := held[p.Topic][p.Partition]
-			r.New = seek.Shift(r.Old, to.shift, e.start, e.end)
-		}
-		if wanted(only, p, there) && (there || !to.moves) {
-			rows = append(rows, r)
-		}
+	for _, m := range seek.PlanReset(logs, to) {
+		rows = append(rows, resetRow{Topic: m.Topic, Partition: m.Partition, Old: m.From, New: m.To})
 	}
 	slices.SortFunc(rows, func(a, b resetRow) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -43,7 +44,7 @@ func queueLag(ctx context.Context, cl *client.Client, q *client.Queue) ([]lagRow
 	}
 	rows := []lagRow{}
 	for n, e := range held[t.Name] {
-		r := lagRow{Topic: t.Name, Partition: record.Partition(n), Committed: -1, End: e.end, Lag: int64(e.end - e.start)}
+		r := lagRow{Topic: t.Name, Partition: record.Partition(n), Committed: -1, End: e.end, Lag: seek.Lag(-1, e.start, e.end)}
 		if n < len(d.Partitions) && d.Partitions[n].Err == nil {
 			p := d.Partitions[n]
 			r.Committed, r.Lag = p.Floor, p.Waiting+p.Out
@@ -54,9 +55,9 @@ func queueLag(ctx context.Context, cl *client.Client, q *client.Queue) ([]lagRow
 }
 
 // queueReset computes what a reset would change, and applies it if execute is set. Workers may keep running.
-func queueReset(ctx context.Context, cl *client.Client, q *client.Queue, to target, only map[string][]record.Partition, execute bool) (
-	[]resetRow, error,
-) {
+func queueReset(ctx context.Context, cl *client.Client, q *client.Queue, to seek.Target, only map[string][]record.Partition,
+	execute bool,
+) ([]resetRow, error) {
 	d, t, err := queueAndTopic(ctx, cl, q)
 	if err != nil {
 		return nil, err
@@ -75,7 +76,7 @@ func queueReset(ctx context.Context, cl *client.Client, q *client.Queue, to targ
 	if len(only) == 0 && d.Partitions[0].Err == nil { // include partitions that were added later
 		only = map[string][]record.Partition{t.Name: nil}
 	}
-	rows, err := to.place(ctx, cl, []client.TopicMetadata{t}, floors, only)
+	rows, err := planReset(ctx, cl, to, []client.TopicMetadata{t}, floors, only)
 	if err != nil || !execute {
 		return rows, err
 	}

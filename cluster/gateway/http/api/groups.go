@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -117,12 +118,11 @@ func (c call) showGroup() error {
 	g := shownGroup{GroupReport: report, Offsets: []shownOffset{}}
 	for i, p := range partitions {
 		o := shownOffset{Topic: p.Topic, Partition: p.Partition, Committed: -1, End: -1, Lag: -1, Member: readers[p]}
-		from := held[i].start
 		if at, ok := committed[p]; ok {
-			o.Committed, from = at.Offset, at.Offset
+			o.Committed = at.Offset
 		}
 		if held[i].err == nil {
-			o.End, o.Lag = held[i].end, int64(max(held[i].end-from, 0))
+			o.End, o.Lag = held[i].end, seek.Lag(o.Committed, held[i].start, held[i].end)
 			g.Lag += o.Lag
 		}
 		g.Offsets = append(g.Offsets, o)

@@ -95,6 +95,15 @@ func (c call) position(text string) (seek.Position, bool) {
 
 // offsetsAt resolves p to an offset in each partition.
 func (c call) offsetsAt(p seek.Position, wanted []broker.PartitionName, held []extent) ([]record.Offset, error) {
+	offsets, err := c.offsetsAtTime(p, wanted, held)
+	for i := range offsets {
+		offsets[i] = p.In(held[i].start, held[i].end, offsets[i])
+	}
+	return offsets, err
+}
+
+// offsetsAtTime returns the first offset at or after p in each partition, if p is a time and there is one, and otherwise the end.
+func (c call) offsetsAtTime(p seek.Position, wanted []broker.PartitionName, held []extent) ([]record.Offset, error) {
 	var young []broker.OffsetAnswer
 	if p.Kind == seek.Time {
 		var err error
@@ -104,13 +113,12 @@ func (c call) offsetsAt(p seek.Position, wanted []broker.PartitionName, held []e
 	}
 	offsets := make([]record.Offset, len(wanted))
 	for i, e := range held {
-		first := e.end
+		offsets[i] = e.end
 		if young != nil && young[i].Err != nil {
 			return nil, young[i].Err
 		} else if young != nil && young[i].Offset >= 0 {
-			first = min(young[i].Offset, e.end)
+			offsets[i] = min(young[i].Offset, e.end)
 		}
-		offsets[i] = p.In(e.start, e.end, first)
 	}
 	return offsets, nil
 }

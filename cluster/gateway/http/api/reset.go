@@ -61,9 +61,11 @@ func (c call) planReset(name string, body resetBody, committed map[broker.Partit
 		return nil, invalid("to=%.60q is not an offset or a time", body.To).
 			WithHint(`"earliest", "latest", an offset, "+10" or "-10" (from where the group is), "-1h" or "2026-01-31T12:00:00Z"`)
 	}
-	shift, err := strconv.ParseInt(string(body.To), 10, 64)
-	shifts := err == nil && strings.ContainsAny(string(body.To), "+-")
-	wanted, err := c.toReset(name, body, committed, shifts)
+	target := seek.Target{Position: to}
+	if by, err := strconv.ParseInt(string(body.To), 10, 64); err == nil && strings.ContainsAny(string(body.To), "+-") {
+		target = seek.Target{Shifts: true, By: by}
+	}
+	wanted, err := c.toReset(name, body, committed)
 	if err != nil {
 		return nil, err
 	}
@@ -71,21 +73,29 @@ func (c call) planReset(name string, body resetBody, committed map[broker.Partit
 	if err != nil {
 		return nil, err
 	}
-	offsets, err := c.offsetsAt(to, wanted, held)
+	atTime, err := c.offsetsAtTime(target.Position, wanted, held)
 	if err != nil {
 		return nil, err
 	}
-	moves := make([]move, len(wanted))
+	logs := make([]seek.Log, len(wanted))
 	for i, p := range wanted {
-		moves[i] = move{Topic: p.Topic, Partition: p.Partition, From: -1, To: offsets[i]}
+		logs[i] = seek.Log{Topic: p.Topic, Partition: p.Partition, Committed: -1, Start: held[i].start, End: held[i].end, AtTime: atTime[i]}
 		if o, ok := committed[p]; ok {
-			moves[i].From = o.Offset
-		}
-		if shifts {
-			moves[i].To = seek.Shift(moves[i].From, shift, held[i].start, held[i].end)
+			logs[i].Committed = o.Offset
 		}
 	}
+	var moves []move
+	for _, m := range seek.PlanReset(logs, target) {
+		moves = append(moves, move(m))
+	}
+	if len(moves) == 0 {
+		return nil, nothingToMove(name)
+	}
 	return moves, nil
+}
+
+func nothingToMove(name string) error {
+	return fault.New(fault.GroupIDNotFound, "group %q has no offsets to move", name).WithHint(`name a "topic", and a position in it`)
 }
 
 // resettable returns the offsets of a group that is not in use, and the function that stores new ones.
@@ -113,10 +123,8 @@ func (c call) resettable(name string, mayBeNew bool) (map[broker.PartitionName]b
 	return committed, c.commit, err
 }
 
-// toReset returns the partitions of the named topic, or else those with a committed offset. Only the latter can be shifted.
-func (c call) toReset(name string, body resetBody, committed map[broker.PartitionName]broker.CommitOffset, shifts bool) (
-	[]broker.PartitionName, error,
-) {
+// toReset returns the partitions of the named topic, or else those with a committed offset.
+func (c call) toReset(name string, body resetBody, committed map[broker.PartitionName]broker.CommitOffset) ([]broker.PartitionName, error) {
 	wanted := slices.DeleteFunc(ascending(committed), func(p broker.PartitionName) bool { return !c.has(p) })
 	if body.Topic == "" && len(body.Partitions) > 0 {
 		return nil, invalid("partitions are named, and no topic").WithHint(`add "topic"`)
@@ -133,13 +141,10 @@ func (c call) toReset(name string, body resetBody, committed map[broker.Partitio
 			}
 			named[n] = true
 		}
-		wanted = slices.DeleteFunc(partitionsOf(t), func(p broker.PartitionName) bool {
-			_, there := committed[p]
-			return len(named) > 0 && !named[p.Partition] || shifts && !there
-		})
+		wanted = slices.DeleteFunc(partitionsOf(t), func(p broker.PartitionName) bool { return len(named) > 0 && !named[p.Partition] })
 	}
 	if len(wanted) == 0 {
-		return nil, fault.New(fault.GroupIDNotFound, "group %q has no offsets to move", name).WithHint(`name a "topic", and a position in it`)
+		return nil, nothingToMove(name)
 	}
 	// Authorize first, or the commit could succeed for some topics and be denied for others.
 	err := c.Port.Authorize(c.Who, access.Read, access.Resource{Kind: access.Group, Name: name})

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -90,8 +91,9 @@ func (c *call) assignmentsOfPath() ([]object, error) {
 // lag is a group's lag in a partition with a committed offset. by is zero if no member has the partition.
 type lag struct {
 	client.GroupOffset
-	end, records record.Offset
-	by           client.GroupMember
+	end     record.Offset
+	records int64
+	by      client.GroupMember
 }
 
 func (c *call) lagsOfGroup() (g client.GroupDescription, lags []lag, err error) {
@@ -120,7 +122,7 @@ func (c *call) lagsOfGroup() (g client.GroupDescription, lags []lag, err error) 
 		case end.Err != nil:
 			return g, nil, end.Err
 		default:
-			lags = append(lags, lag{o, end.Offset, max(end.Offset-o.Offset, 0), owners[o.TopicPartition]})
+			lags = append(lags, lag{o, end.Offset, seek.Lag(o.Offset, 0, end.Offset), owners[o.TopicPartition]})
 		}
 	}
 	return g, lags, nil
@@ -144,7 +146,7 @@ func (c *call) lagSummary() error {
 	if len(lags) == 0 {
 		return refuse(notFound, "group %q has committed no offset, so it has no lag yet", g.Name)
 	}
-	most, total := lags[0], record.Offset(0)
+	most, total := lags[0], int64(0)
 	for _, l := range lags {
 		total += l.records
 		if l.records > most.records {
