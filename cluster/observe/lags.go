@@ -23,7 +23,7 @@ type Lag struct {
 var (
 	groupInfo       = describe("millstream_group_info", "Always 1; kind is classic, consumer or share.", "group", "kind")
 	groupMembers    = describe("millstream_group_members", "Consumers in a group.", "group")
-	groupLag        = describe("millstream_group_lag_records", "Records that a group has not committed or acknowledged.", "group")
+	groupLag        = describe("millstream_group_lag_records", "Offsets that a group has not committed or acknowledged.", "group")
 	groupLagSeconds = describe("millstream_group_lag_seconds", "Minimum time that the oldest unread record has been in the log.", "group")
 	appLagSeconds   = describe("millstream_app_lag_seconds", "Minimum time that the oldest unread record has been in the log.", "app")
 

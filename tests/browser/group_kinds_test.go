@@ -43,7 +43,7 @@ func TestKindsOfGroups(t *testing.T) {
 	b.sees("[aria-label=Settings]", "consumer.session.timeout.ms45000")
 
 	b.visit("groups/packers")
-	b.sees(".metrics div", "7 records")
+	b.sees(".metrics div", "7 offsets")
 	b.sees("[aria-label=Offsets]", "In flight")
 	b.press("Edit share.delivery.count.limit")
 	b.fill("Value", "3")

@@ -101,7 +101,7 @@ func TestAdminTransactions(t *testing.T) {
 	b.press("Search all partitions")
 	b.sees(".empty", "No transaction hangs")
 	b.press("pay/" + markup)
-	b.sees(".metrics div", "Records held back2")
+	b.sees(".metrics div", "Offsets held back2")
 	b.press("Abort")
 	b.finish("Abort transaction")
 	b.sees(".title", "complete abort")

@@ -148,13 +148,13 @@ func TestResetOfAGroup(t *testing.T) {
 	b.sees(".plan tbody", "orders007")
 	stands(0)
 	b.choose("To", "A shift by N")
-	b.fill("Records", "2")
+	b.fill("Offsets", "2")
 	b.press("Dry run") // what was shown is not what is asked for now
 	b.sees(".plan tbody", "orders002")
 	b.press("Reset")
 	b.lacks("dialog")
 	stands(2)
-	b.sees(".metrics div", "5 records")
+	b.sees(".metrics div", "5 offsets")
 }
 
 // Goal: an application shows its operators with their lines, its tasks and its stores, and a record is followed through it. Method:

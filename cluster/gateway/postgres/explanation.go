@@ -21,7 +21,7 @@ func explanationRows(r statements.Result) []row.Row {
 			e.add("  ", strings.TrimSpace(c[0].Text+" "+c[1].Text+" "+c[2].Text))
 		}
 		if s.Topic != "" {
-			e.add("Topic: ", fmt.Sprintf("%s, %d partitions, %d records, %.1f a second", s.Topic, s.Partitions, s.Records, s.RecordsPerSecond))
+			e.add("Topic: ", fmt.Sprintf("%s, %d partitions, %d offsets, %.1f a second", s.Topic, s.Partitions, s.Records, s.RecordsPerSecond))
 			e.add("Formats: ", s.KeyFormat+" keys, "+s.ValueFormat+" values")
 		}
 		e.add("Time column: ", s.Timestamp)
@@ -44,8 +44,9 @@ func (e *explanation) add(label, text string) {
 func (e *explanation) addQuery(q statements.QueryReport) {
 	if q.State != "" {
 		e.add("Query "+q.ID+": ", strings.Join(append([]string{q.State}, reasons(q)...), "; "))
-		e.add("Records: ", fmt.Sprintf("%d of lag, %d late, %d skipped, %d unmatched, %d misplaced",
-			q.LagRecords, q.Late, q.Skipped, q.Unmatched, q.Misplaced))
+		e.add("Offsets: ", fmt.Sprintf("%d of lag", q.LagRecords))
+		e.add("Records: ", fmt.Sprintf("%d late, %d skipped, %d unmatched, %d misplaced",
+			q.Late, q.Skipped, q.Unmatched, q.Misplaced))
 		e.add("Dead letters: ", q.DeadLetters)
 	}
 	e.add("", cmp.Or(q.Relational, q.Plan))

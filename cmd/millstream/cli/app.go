@@ -45,7 +45,7 @@ func (s *shell) appList(c *urfave.Context) error {
 		if err != nil {
 			return refused("the applications could not be listed", err)
 		}
-		columns := []string{"name", "state", "tasks", "running", "failed", "cpu", "memory", "disk", "degraded", "runs-on"}
+		columns := []string{"name", "state", "tasks", "running", "failed", "busy", "memory", "disk", "degraded", "runs-on"}
 		l := listing{columns: columns, value: apps}
 		if len(apps) == 0 {
 			l.value = []app.Listing{} // an empty list is [] in JSON

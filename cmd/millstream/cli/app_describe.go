@@ -89,7 +89,7 @@ func (s *shell) showApp(d app.Description, g plan.GraphJSON) error {
 	}
 	_, err := fmt.Fprintf(s.Stdout,
 		"application %s\nstate       %s\ntasks       %d\nlag         %s\nlate        %s\nskipped     %s\n%s",
-		d.Name, d.State, len(d.Tasks), count(d.LagRecords, "record"), count(late, "record"), count(skipped, "record"), more)
+		d.Name, d.State, len(d.Tasks), count(d.LagRecords, "offset"), count(late, "record"), count(skipped, "record"), more)
 	for _, l := range []listing{
 		findingsListing(d.Findings), workersListing(d.Workers), hostsListing(d), subs, operatorsListing(g), storesListing(d),
 		tasksListing(d.Tasks), loadListing(d.Tasks), timesListing(d.Tasks), errorsListing(d.Tasks),

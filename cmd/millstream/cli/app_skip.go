@@ -79,7 +79,7 @@ func skipListing(k app.Skip) listing {
 	}
 	first := fmt.Sprintf("%s/%d@%d", k.Topic, k.Partition, k.From)
 	return listing{
-		columns: []string{"record", "records", "goes-to", "application-at"}, value: k, names: []string{first},
+		columns: []string{"record", "offsets", "goes-to", "application-at"}, value: k, names: []string{first},
 		rows: [][]string{{first, strconv.FormatInt(int64(k.To-k.From), 10), goes, known(int64(k.Committed))}},
 	}
 }

@@ -192,7 +192,7 @@ func TestShareGroup(t *testing.T) {
 	n.prints("group ls", "OUT my.workers Empty share jobs 0 2$")
 	n.prints("group ls --output name", "^my.workers$")
 	n.prints("group lag my.workers", "jobs 0 0 4 1 - jobs 1 0 4 1 -")
-	n.prints("group delete my.workers --dry-run", "1 queue and 2 records not done")
+	n.prints("group delete my.workers --dry-run", "1 queue and 2 offsets not done")
 
 	n.serves("POST", "/api/v1/groups/my.workers/reset", `{"to":"+1","execute":true}`, `"from":0,"to":1`)
 	_, err := n.Client().ResetGroup(n.ctx, "my.workers", client.Reset{Shift: 1})

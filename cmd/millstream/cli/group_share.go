@@ -75,7 +75,7 @@ func shareContents(ctx context.Context, cl *client.Client, g client.GroupDescrip
 	for _, p := range partitions {
 		lag += max(p.Lag, 0)
 	}
-	return fmt.Sprintf("%s and %s not done", count(int64(len(g.ShareTopics)), "queue"), count(lag, "record")), err
+	return fmt.Sprintf("%s and %s not done", count(int64(len(g.ShareTopics)), "queue"), count(lag, "offset")), err
 }
 
 // mergeShareQueues adds the counts of each share group's queues to its row, and returns the other queues.

@@ -114,7 +114,7 @@ func describeSource(b *strings.Builder, s ksql.Source) {
 	fmt.Fprintf(b, "%s %s\n", s.Type, printable(s.Name))
 	describeFields(b, s.Fields)
 	facts(b, "topic", s.Topic, "partitions", strconv.Itoa(s.Partitions), "key format", s.KeyFormat, "value format", s.ValueFormat,
-		"timestamp", s.Timestamp, "read by", ids(s.Readers), "written by", ids(s.Writers), "records", fmt.Sprint(s.Records),
+		"timestamp", s.Timestamp, "read by", ids(s.Readers), "written by", ids(s.Writers), "offsets", fmt.Sprint(s.Records),
 		"a second", strings.TrimSuffix(fmt.Sprintf("%.1f", s.RecordsPerSecond), ".0"))
 	fmt.Fprintf(b, "\n%s\n", s.Statement)
 	for _, q := range slices.Concat(s.Writers, s.Readers) {

@@ -55,10 +55,10 @@ func (s *shell) deleteOne(ctx context.Context, cl *client.Client, t client.Topic
 	}
 	name, n := t.Name, records(held[t.Name])
 	if dry {
-		fmt.Fprintf(s.Stdout, "would delete topic %s with %s\n", name, count(n, "record"))
+		fmt.Fprintf(s.Stdout, "would delete topic %s with %s\n", name, count(n, "offset"))
 		return nil
 	}
-	if ask && !s.confirm(fmt.Sprintf("delete topic %s with %s?", name, count(n, "record"))) {
+	if ask && !s.confirm(fmt.Sprintf("delete topic %s with %s?", name, count(n, "offset"))) {
 		return fail(exitFailure, fmt.Sprintf("topic %q was kept", name))
 	}
 	if err := cl.DeleteTopic(ctx, name); err != nil {

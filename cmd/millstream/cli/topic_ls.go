@@ -49,7 +49,7 @@ func (s *shell) topicList(c *urfave.Context) error {
 		if err != nil {
 			return err
 		}
-		l := listing{columns: []string{"name", "partitions", "replicas", "records"}, value: rows}
+		l := listing{columns: []string{"name", "partitions", "replicas", "offsets"}, value: rows}
 		for _, r := range rows {
 			l.names = append(l.names, r.Name)
 			l.rows = append(l.rows, []string{

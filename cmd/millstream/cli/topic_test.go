@@ -40,7 +40,7 @@ func TestTopicLife(t *testing.T) {
 	}
 	cmd("topic add-partitions none 3").must(t, 3)
 	o = cmd("topic delete orders --dry-run").must(t, 0)
-	if o.stdout != "would delete topic orders with 3 records\n" {
+	if o.stdout != "would delete topic orders with 3 offsets\n" {
 		t.Errorf("dry run says %q", o.stdout)
 	}
 	cmd("topic describe orders").must(t, 0)

@@ -18,7 +18,7 @@ func (s *shell) showTiering(d topicDetail) error {
 		lag := "none"
 		if t.RemoteEnd < p.End {
 			age := (time.Duration(t.UploadLagMs) * time.Millisecond).Round(time.Second)
-			lag = fmt.Sprintf("%d records, %d bytes, %s", p.End-t.RemoteEnd, t.UploadLagBytes, age)
+			lag = fmt.Sprintf("%d offsets, %d bytes, %s", p.End-t.RemoteEnd, t.UploadLagBytes, age)
 		}
 		l.rows = append(l.rows, []string{
 			strconv.Itoa(p.Partition), known(int64(t.LocalStart)), known(p.Bytes), known(int64(t.RemoteEnd)), known(t.RemoteBytes),

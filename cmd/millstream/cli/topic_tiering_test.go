@@ -63,7 +63,7 @@ func TestTieringIsShown(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd("d\ne\n", "produce clicks")
-	shows("topic describe clicks", `(?s)2 records, [1-9]\d+ bytes.*uploads wait in 1 of 1 partitions.*is mounted`)
+	shows("topic describe clicks", `(?s)2 offsets, [1-9]\d+ bytes.*uploads wait in 1 of 1 partitions.*is mounted`)
 	for _, metric := range []string{"local_bytes", "upload_lag_bytes", "upload_lag_seconds", "upload_overdue_seconds", "objectstore_errors"} {
 		shows("/metrics", metric+`\S* [1-9]`)
 	}

@@ -135,7 +135,7 @@ func (t trimming) where() string {
 func (t trimming) what() string {
 	n, last := t.to-t.start, t.to-1
 	if n == 1 {
-		return fmt.Sprintf("1 record (offset %d)", last)
+		return fmt.Sprintf("offset %d", last)
 	}
-	return fmt.Sprintf("%d records (offsets %d to %d)", n, t.start, last)
+	return fmt.Sprintf("%d offsets (%d to %d)", n, t.start, last)
 }

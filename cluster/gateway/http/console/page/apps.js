@@ -40,7 +40,7 @@ export function appsPage(signal) {
     ['Runs on', a => a.job ? many(a.instances ?? 0, 'job instance') : 'nodes', null, 'minor'],
     ['Tasks', 'tasks', a => a.job && !a.instances ? '–' : `${a.running} of ${a.tasks}`, 'number minor'],
     number('Read', 'rate', rate, true), lagColumn(),
-    number('CPU', 'cpu', cores, true), number('Memory', 'memory_bytes', bytes, true), number('Disk', 'disk_bytes', bytes, true),
+    number('Busy', 'cpu', cores, true), number('Memory', 'memory_bytes', bytes, true), number('Disk', 'disk_bytes', bytes, true),
   ], 'No application to show. A query in SQL is one, and so is a topology in Go, on the nodes or as a job.');
   const rows = () => {
     if (live.state) return list(named(all(live.state.apps), text));
@@ -85,7 +85,7 @@ export function appPage(signal, name, tab = 'topology') {
       problem(app.error), jobProblem(name, app), dropped(now) && h('p.problem', dropped(now), h('span.hint', app.data?.degraded?.detail)),
       workersProblem(name, app, tab),
       metrics(['Read', rate(now?.rate)], ['Lag', lag(now ?? {lag: app.data?.lag_records})], ['Tasks', count(app.data?.tasks.length)],
-        ['CPU', cores(now?.cpu)], ['Memory', bytes(now?.memory_bytes)], ['Disk', bytes(now?.disk_bytes)]),
+        ['Busy', cores(now?.cpu)], ['Memory', bytes(now?.memory_bytes)], ['Disk', bytes(now?.disk_bytes)]),
       findingsCard(app.data), statement(),
       tabs('app', name, tab, ['Topology', 'Tasks', ...job ? ['Instances'] : [], ...app.data?.workers ? ['Workers'] : [], 'Stores', 'Logs']),
       h('div.page', {key: tab}, view()),

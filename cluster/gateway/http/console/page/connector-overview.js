@@ -22,7 +22,7 @@ import {badge, button, card, check, dotted, empty, field, input, link, loaded, n
  * @param {Task[]} tasks
  */
 export function reportedLag(tasks) {
-  if (tasks.some(t => t.lag_records != null)) return many(sum(tasks, 'lag_records'), 'record');
+  if (tasks.some(t => t.lag_records != null)) return many(sum(tasks, 'lag_records'), 'offset');
   return tasks.some(t => t.lag_bytes != null) ? bytes(sum(tasks, 'lag_bytes')) : '–';
 }
 

@@ -51,11 +51,11 @@ function flowOf(state, internal) {
   const node = (look, kind, one, detail, bad) =>
     ({id: `${look} ${one.name}`, look, kind, name: one.name, detail, href: address(look, one.name), tone: bad ? 'bad' : ''});
   for (const t of topics) {
-    const detail = t.offline ? `${t.offline} without a leader` : many(t.records, 'record');
+    const detail = t.offline ? `${t.offline} without a leader` : many(t.records, 'offset');
     nodes.push({...node('topic', 'topic', t, detail, t.offline), rate: t.rate});
   }
   for (const a of named(all(state.apps))) {
-    const work = /paused/i.test(a.state) ? 'paused' : `${many(a.tasks, 'task')} · ${cores(a.cpu)}`;
+    const work = /paused/i.test(a.state) ? 'paused' : `${many(a.tasks, 'task')} · ${cores(a.cpu)} busy`;
     const detail = appFailure(a) || (a.degraded ? `degraded · ${work}` : work);
     add(node('app', a.job ? 'job' : 'application', a, detail, appFailure(a)), a.inputs, a.outputs);
   }

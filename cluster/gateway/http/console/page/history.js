@@ -15,15 +15,16 @@ const minPoints = 12;
 /** @type {(title: string) => Figure} */
 const rate = title => ({metric: 'rate', title, format: brief, ceiling: 1});
 const lagTime = {metric: 'lag_ms', title: 'Lag in time', format: span, ceiling: 10000};
-const lagRecords = {metric: 'lag', title: 'Lag in records', format: brief, ceiling: 10};
+const lagOffsets = {metric: 'lag', title: 'Lag in offsets', format: brief, ceiling: 10};
 const cpu = {metric: 'cpu', title: 'CPU, in % of a core', format: cores, ceiling: 0.01};
+const busy = {...cpu, title: 'Busy, in % of one task\'s time'};
 
 const figures = {
   cluster: [rate('Records written per second'), {...lagTime, title: 'Longest lag of an active consumer'}],
   topic: [rate('Records written per second'), {metric: 'bytes', title: 'Size', format: bytes, ceiling: 1024}],
-  group: [rate('Records read per second'), lagTime, lagRecords],
-  app: [rate('Records read per second'), lagTime, lagRecords, cpu],
-  connector: [rate('Records per second'), lagTime, lagRecords],
+  group: [rate('Records read per second'), lagTime, lagOffsets],
+  app: [rate('Records read per second'), lagTime, lagOffsets, busy],
+  connector: [rate('Records per second'), lagTime, lagOffsets],
   node: [cpu, {metric: 'memory_bytes', title: 'Memory', format: bytes, ceiling: 1024}],
 };
 

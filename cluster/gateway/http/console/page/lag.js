@@ -24,14 +24,14 @@ export const lagMs = ({lag_since_ms: since}) => since && live.state ? live.state
 /** @param {Lagging} one */
 export const lagTime = one => lagMs(one) < 1000 ? '< 1 s' : span(lagMs(one));
 
-/** @param {Lagging | null} [one] from the live state; of others only the records are known */
+/** @param {Lagging | null} [one] from the live state; of others only the offsets are known */
 export function lag(one) {
   if (one?.lag == null || one.lag < 0) return '–';
-  const records = `${brief(one.lag)} record${one.lag === 1 ? '' : 's'}`, state = one.lag_state;
+  const offsets = `${brief(one.lag)} offset${one.lag === 1 ? '' : 's'}`, state = one.lag_state;
   if (one.lag === 0) return h('span.lag', '0 s');
-  if (!one.lag_since_ms) return h('span.lag', records);
+  if (!one.lag_since_ms) return h('span.lag', offsets);
   return h('span.lag', {class: lagTone(one), title: state && verdicts[state].title},
-    h('span', lagTime(one)), ' ', h('small', state && `${state} · `, records));
+    h('span', lagTime(one)), ' ', h('small', state && `${state} · `, offsets));
 }
 
 /** @returns {Column<any>} a column for rows that are Lagging */

@@ -42,7 +42,7 @@ function warnings(q) {
     q.error && caution(`The counts lack some partitions: ${q.error}`),
     q.paused_until_ms > 0 ? caution(`Paused until ${until}.`) : held && caution(`Nothing is delivered now: ${q.hold}.`),
     q.dropped > 0 && caution(`${many(q.dropped, 'record')} reached the delivery limit without a dead-letter topic.`),
-    q.removed > 0 && caution(`Retention deleted ${many(q.removed, 'record')} that had not been acknowledged.`),
+    q.removed > 0 && caution(`Retention deleted ${many(q.removed, 'offset')} that had not been acknowledged.`),
   ];
 }
 

@@ -28,7 +28,7 @@ export function resetOffsets(route, {note, refresh, topics}) {
           topics && field('Topic', select('topic', [['', 'All'], ...new Set(topics)]))),
         target === 'time' && field('Time', input('time', {type: 'datetime-local', step: 1, required: true})),
         target === 'offset' && field('Offset', input('offset', {type: 'number', min: 0, required: true})),
-        target === 'shift' && field('Records; below 0 goes back', input('shift', {type: 'number', required: true}))),
+        target === 'shift' && field('Offsets; below 0 goes back', input('shift', {type: 'number', required: true}))),
       h('p.faint', !plan && 'A dry run shows what would move. ', note),
       plan && h('div.plan', h('p', {role: 'status'}, 'Dry run: nothing has moved yet.'), moves(plan.filter(o => o.from !== o.to))),
     ],

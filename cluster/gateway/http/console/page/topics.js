@@ -52,7 +52,7 @@ export function topicsPage(signal) {
   let text = '', internal = false;
   const list = table('Topics', t => t.name, [
     ['Name', 'name', t => [link('topic', t.name), t.internal && badge('internal'), t.offline > 0 && badge('offline')]],
-    number('Partitions', 'partitions', count, true), number('Replicas', 'replicas', count, true), number('Records', 'records', count, true),
+    number('Partitions', 'partitions', count, true), number('Replicas', 'replicas', count, true), number('Offsets', 'records', count, true),
     ['Size', 'bytes', sizeOf, 'number'],
     ['Retention', t => t.retention_ms < 0 ? Number.MAX_VALUE : t.retention_ms, retention, 'number minor'],
     number('Written', 'rate', n => n == null ? '–' : rate(n)),
@@ -129,7 +129,7 @@ export function topicPage(signal, name, tab = 'records', ...place) {
         within: ['Topics', '#/topics'], beside: topic.data?.internal && badge('internal'),
         actions: button('Write a record', () => writeRecord(name, records?.refresh), {class: 'primary'}),
       }),
-      metrics(['Records', count(now?.records)], ['Written', now ? rate(now.rate) : '–'], ['Partitions', count(partitions?.length)],
+      metrics(['Offsets', count(now?.records)], ['Written', now ? rate(now.rate) : '–'], ['Partitions', count(partitions?.length)],
         ...sizeMetrics(partitions), ['Retention', retention(now)]),
       uploadProblem(partitions),
       tabs('topic', name, tab, ['Records', 'Follow', 'History', 'Partitions', 'Readers', 'Settings']),

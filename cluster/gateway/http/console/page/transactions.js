@@ -91,7 +91,7 @@ export function transactionPage(signal, id) {
       }),
       loaded(known, t => [
         metrics(['Age', ageOf(t)], ['Times out in', t.state === 'Ongoing' ? span(t.timeout_ms - t.age_ms) : '–'],
-          ['Partitions', partitionCount(t)], ['Records held back', heldBack(t.holds)]),
+          ['Partitions', partitionCount(t)], ['Offsets held back', heldBack(t.holds)]),
         card('Held back from read-committed consumers', null, holds(t.holds)),
         card('Details', null, properties(
           ['Client', t.client_id || '–'], ['Producer id', t.producer], ['Epoch', t.epoch], ['Began', timeOf(t.start_ms)],
