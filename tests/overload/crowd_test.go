@@ -54,7 +54,6 @@ type crowd struct {
 	name     string
 	visitors []*visitor
 	proof    proof
-	stalls   bool // the node must cut it off
 }
 
 // tally counts the outcomes, and returns an error of each.

@@ -7,8 +7,8 @@
 //	PROTOCOL/WAY         kafka, nats, jetstream, grpc, http, postgres or workers;
 //	                     never-reads, reads-slowly, half-request, thousand-connections, largest-requests or expensive-requests
 //	together/stalled     the first three ways on every protocol, until the node has cut clients of each kind off
-//	together/everything  every way on every protocol
 //	together/consumers   slow and frozen consumers, which must lose nothing
+//	together/everything  every way on every protocol
 //
 // For example:
 //

@@ -18,7 +18,7 @@ var (
 	binaryFlag     = flag.String("binary", "", "the millstream binary to test; empty is that of this checkout")
 	cgroupFlag     = flag.Bool("cgroup", true, "run each node in a cgroup, where the machine allows it")
 	goMemLimitFlag = flag.Bool("gomemlimit", false, "set GOMEMLIMIT in a cgroup too, for a binary that does not read its limit")
-	cutOffFlag     = flag.Bool("cut-off", false, "every scenario with stalled clients waits until the node cuts them off")
+	cutOffFlag     = flag.Bool("cut-off", false, "each PROTOCOL/WAY whose clients stall waits until the node cuts them off")
 	profilesFlag   = flag.String("profiles", "", "a folder for heap profiles near the limit, and for the goroutines and logs of failures")
 )
 
@@ -62,7 +62,8 @@ func TestCluster512MiB(t *testing.T) { runScenarios(t, setup{limit: 512 * mib, n
 // Goal and method: as in TestCluster512MiB, with four times the memory and four times the crowds.
 func TestCluster2GiB(t *testing.T) { runScenarios(t, setup{limit: 2048 * mib, nodes: 3}) }
 
-// runScenarios runs the scenarios one after the other. They share their nodes until one fails.
+// runScenarios runs the scenarios one after the other. They share their nodes until one fails. One that reads the log gets new
+// nodes, because a listener logs only so many clients in a minute.
 func runScenarios(t *testing.T, with setup) {
 	var w *world
 	closeWorld := func(t *testing.T) {
@@ -72,7 +73,7 @@ func runScenarios(t *testing.T, with setup) {
 		}
 	}
 	defer closeWorld(t)
-	run := func(t *testing.T, name string, play func(*scene)) {
+	run := func(t *testing.T, name string, readsLog bool, play func(*scene)) {
 		if interrupted() {
 			t.Fatal("interrupted")
 		}
@@ -82,6 +83,9 @@ func runScenarios(t *testing.T, with setup) {
 					closeWorld(t)
 				}
 			}()
+			if readsLog {
+				closeWorld(t)
+			}
 			if w == nil {
 				w = &world{setup: with}
 				w.start(t)
@@ -91,14 +95,15 @@ func runScenarios(t *testing.T, with setup) {
 	}
 	for _, p := range protocols {
 		t.Run(p.name, func(t *testing.T) {
-			for _, way := range ways {
-				run(t, way.name, func(s *scene) { s.endure(*cutOffFlag, way.start(s, p, with.alone())...) })
+			for i, way := range ways {
+				untilCutOff := *cutOffFlag && i < len(stallingWays)
+				run(t, way.name, untilCutOff, func(s *scene) { s.endure(untilCutOff, way.start(s, p, with.alone())) })
 			}
 		})
 	}
 	t.Run("together", func(t *testing.T) {
-		run(t, "stalled", func(s *scene) { s.endure(true, s.startOnEveryProtocol(stallingWays)...) })
-		run(t, "everything", func(s *scene) { s.endure(*cutOffFlag, s.startOnEveryProtocol(ways)...) })
-		run(t, "consumers", slowAndFrozenConsumers)
+		run(t, "stalled", true, func(s *scene) { s.endure(true, s.startOnEveryProtocol(stallingWays, allLogged)) })
+		run(t, "consumers", true, slowAndFrozenConsumers)
+		run(t, "everything", false, func(s *scene) { s.endure(false, s.startOnEveryProtocol(ways, with.amongOthers())) })
 	})
 }

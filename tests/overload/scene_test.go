@@ -5,7 +5,6 @@ package overload
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -68,7 +67,7 @@ func (s *scene) saveState() {
 
 // startCrowd starts count visitors that each make one request.
 func (s *scene) startCrowd(name string, count int, source string, h habit, r request, p proof) []*crowd {
-	c := &crowd{name: name, proof: p, stalls: h != habit{}}
+	c := &crowd{name: name, proof: p}
 	unique := fmt.Sprint(name, crowdsStarted.Add(1))
 	for i := range count {
 		v := &visitor{
@@ -87,10 +86,10 @@ func (s *scene) startCrowd(name string, count int, source string, h habit, r req
 	return []*crowd{c}
 }
 
-func (s *scene) startOnEveryProtocol(ways []way) (crowds []*crowd) {
+func (s *scene) startOnEveryProtocol(ways []way, f force) (crowds []*crowd) {
 	for _, way := range ways {
 		for _, p := range protocols {
-			crowds = append(crowds, way.start(s, p, s.amongOthers())...)
+			crowds = append(crowds, way.start(s, p, f)...)
 		}
 	}
 	return crowds
@@ -126,14 +125,14 @@ func unless(crowds []*crowd, fact func(*crowd) bool) (names []string) {
 }
 
 // endure lets the crowds misbehave, and checks that everybody else is served meanwhile.
-func (s *scene) endure(untilCutOff bool, crowds ...*crowd) {
+func (s *scene) endure(untilCutOff bool, crowds []*crowd) {
 	s.awaitProof(crowds)
 	s.admitNewcomers()
 	for range roundsUnderLoad {
 		s.healthy.progress()
 	}
 	if untilCutOff {
-		s.awaitCutOff(slices.DeleteFunc(slices.Clone(crowds), func(c *crowd) bool { return !c.stalls }))
+		s.awaitCutOff(crowds)
 	}
 	s.awaitProof(crowds) // it finds the errors that have come since
 }
@@ -176,15 +175,16 @@ func (s *scene) warnedOf() map[string]bool {
 	return warnedOf(strings.Join(logs, "\n"))
 }
 
-// awaitCutOff waits until the log names clients of each crowd, and checks that those find themselves cut off when they read again. It
-// does not wait for all: the sockets may hold everything that the node had for a client.
+// awaitCutOff waits until the log names clients of each crowd, and checks that those find themselves cut off when they read again. Of a
+// large crowd the log names only some.
 func (s *scene) awaitCutOff(crowds []*crowd) {
 	named := map[*crowd]*crowd{}
-	s.until("the log to name a client that is cut off", func() []string {
+	s.until("the log to name the clients that are cut off", func() []string {
 		addresses := s.warnedOf()
 		return unless(crowds, func(c *crowd) bool {
 			named[c] = &crowd{visitors: c.namedIn(addresses)}
-			return len(named[c].visitors) > 0
+			counts, _ := c.tally()
+			return len(named[c].visitors) >= min(counts[stalled], allLogged.readers)
 		})
 	})
 	for _, c := range crowds {

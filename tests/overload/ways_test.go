@@ -2,7 +2,10 @@
 
 package overload
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // request is what a visitor does. It returns when the node has served it, or with the node's error.
 type request func(*visitor) error
@@ -26,24 +29,28 @@ var protocols = []protocol{kafkaProtocol, natsProtocol, jetStreamProtocol, grpcP
 type force struct {
 	readers   int   // that stall
 	bytes     int64 // of the largest requests together
+	senders   int   // the most clients that share those bytes
 	expensive int   // clients for each kind of expensive request
 }
 
 // alone is the force of a crowd that has the nodes to itself. It asks for more than a node's memory.
 func (s setup) alone() force {
 	scale := int(s.limit / (512 * mib))
-	return force{readers: 24 * scale, bytes: s.limit / 4 * 5, expensive: 8 * scale}
+	return force{readers: 24 * scale, bytes: s.limit / 4 * 5, senders: mostConnections, expensive: 8 * scale}
 }
 
 // amongOthers is the force of each crowd when all protocols misbehave at once.
 func (s setup) amongOthers() force {
 	f := s.alone()
-	return force{readers: f.readers / 3, bytes: f.bytes / 8, expensive: f.expensive / 8}
+	return force{readers: f.readers / 3, bytes: f.bytes / 8, senders: f.senders, expensive: f.expensive / 8}
 }
 
 const mostConnections = 1000
 
-func (f force) senders(p protocol) int { return int(min(mostConnections, f.bytes/p.largestBytes+1)) }
+// allLogged is a force of which the log can name every client: a listener logs 20 in a minute, and up to six crowds share one.
+var allLogged = force{readers: 3, bytes: math.MaxInt32, senders: 3}
+
+func (f force) sendersOf(p protocol) int { return min(f.senders, int(f.bytes/p.largestBytes)+1) }
 
 // way is a way of misbehaving.
 type way struct {
@@ -59,7 +66,7 @@ var stallingWays = []way{
 		return s.startCrowd(p.name+"-reads-slowly", f.readers, sharedSource, habit{stalls: true, trickles: true}, p.read, someStalled)
 	}},
 	{"half-request", func(s *scene, p protocol, f force) []*crowd {
-		return s.startCrowd(p.name+"-half-request", f.senders(p), floodSource, habit{sendsOnly: p.largestBytes / 2}, p.largest, someStalled)
+		return s.startCrowd(p.name+"-half-request", f.sendersOf(p), floodSource, habit{sendsOnly: p.largestBytes / 2}, p.largest, someStalled)
 	}},
 }
 
@@ -68,7 +75,7 @@ var ways = slices.Concat(stallingWays, []way{
 		return s.startCrowd(p.name+"-thousand", mostConnections, floodSource, habit{}, p.greet, allEndedSomeServed)
 	}},
 	{"largest-requests", func(s *scene, p protocol, f force) []*crowd {
-		return s.startCrowd(p.name+"-largest", f.senders(p), floodSource, habit{}, p.largest, allEndedSomeServed)
+		return s.startCrowd(p.name+"-largest", f.sendersOf(p), floodSource, habit{}, p.largest, allEndedSomeServed)
 	}},
 	{"expensive-requests", func(s *scene, p protocol, f force) (crowds []*crowd) {
 		for kind, r := range p.expensive {
