@@ -38,6 +38,9 @@ func PlanBalance(t *Table, o Observed) Plan {
 				step()
 			}
 		}
+		if !b.busy {
+			b.blockCounts()
+		}
 	}
 	if b.plan.Waiting == "" || o.DryRun {
 		b.evenLeaders()

@@ -209,8 +209,17 @@ func (c *forecast) movable(p *part, m record.MemberID) bool {
 
 // takes reports whether a node may get a replica for balance.
 func (c *forecast) takes(p *part, from, to record.MemberID) bool {
-	return !p.has(to) && !c.o.Resting(p.tp, to) && c.fits(p, to) && c.roomy(p, from, to) &&
-		c.sharing(p, from, to) <= c.sharing(p, from, from)
+	return c.allowed(p, from, to) && c.hasRoom(p, from, to)
+}
+
+// allowed is the part of takes that does not depend on space.
+func (c *forecast) allowed(p *part, from, to record.MemberID) bool {
+	return !p.has(to) && !c.o.Resting(p.tp, to) && c.sharing(p, from, to) <= c.sharing(p, from, from)
+}
+
+// hasRoom is the other part.
+func (c *forecast) hasRoom(p *part, from, to record.MemberID) bool {
+	return c.fits(p, to) && c.roomy(p, from, to)
 }
 
 // spreadRacks moves replicas that share a rack to a rack with fewer replicas of the partition.

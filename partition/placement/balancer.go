@@ -125,4 +125,6 @@ type Blocked struct {
 	Member    record.MemberID
 	Reason    string // of the move
 	Why       string // why it cannot move
+
+	To record.MemberID `json:",omitempty"` // the node that has no room for it; 0 if no node is chosen
 }

@@ -30,6 +30,20 @@ type Report struct {
 	Tiering      TieringReport `json:",omitzero"`
 	RemoteRead   string        `json:",omitempty"` // why reads of the object store fail
 	RemoteDamage []string      `json:",omitempty"` // errors that name missing or damaged objects
+
+	Unserved []Unserved   `json:",omitempty"` // why its clients are not served; a cause precedes what may follow from it
+	Backup   BackupReport `json:",omitzero"`
+}
+
+// Unserved is a listener, or a share of the memory, that keeps clients out. Field names are wire format.
+type Unserved struct{ Cause, Remedy string }
+
+// BackupReport is what a node knows of the scheduled backups. It is zero while they are on time. Field names are wire format.
+type BackupReport struct {
+	Overdue  time.Duration `json:",omitempty"` // for how long none was complete, if that is much more than Interval
+	Interval time.Duration `json:",omitempty"`
+	Failures int           `json:",omitempty"` // of those that this node has started, since the cluster's last complete one
+	Problem  string        `json:",omitempty"` // why the last of them has failed
 }
 
 // TieringReport is the state of a node's uploads. Field names are wire format.
@@ -39,6 +53,9 @@ type TieringReport struct {
 	Problem  string `json:",omitempty"` // why uploads or deletions wait; it names no topic
 	Waiting  int    `json:",omitempty"` // how many of the partitions that it leads wait for that
 	LagBytes int64  `json:",omitempty"` // of all partitions that it leads, not uploaded yet
+
+	InLog   bool `json:",omitempty"` // Problem is one of a partition's log, not of the store
+	Streams int  `json:",omitempty"` // partitions that it leads whose next leader would need the store to index their streams
 }
 
 // Node is the current health of a node.
