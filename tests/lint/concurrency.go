@@ -16,6 +16,7 @@ var goroutineFolders = []string{
 	"cluster/backup/...", "cluster/jobs", "cluster/internal/reconcile", "cluster/workerapps",
 	"cluster/calls",
 	"cluster/remotelog",
+	"cluster/internal/probe",
 }
 
 // coreFolders hold the pure state machines.

@@ -42,6 +42,7 @@ type Pool struct {
 type lane struct {
 	used    int64
 	waiting int
+	served  uint64
 	turns   []*queue // the queues that are not empty; the first has the next turn
 }
 
@@ -225,6 +226,7 @@ func (p *Pool) admit(l *lane, i int) {
 	q := l.turns[i]
 	w := q.pop(p.newestFirst)
 	l.waiting--
+	l.served++
 	l.turns = slices.Delete(l.turns, i, i+1)
 	if len(q.waiters) > 0 {
 		l.turns = append(l.turns, q)

@@ -37,7 +37,11 @@ type Limits struct {
 // which one is evicted, so idle ones cannot lock clients out (see pickEviction). If the new connection is the one to go, Accept
 // returns it closed.
 func Limit(l net.Listener, limits Limits) net.Listener {
-	return &limiter{Listener: l, Limits: limits, addresses: map[string]*addressConns{}, clients: map[string]*list.List{}}
+	limited := &limiter{Listener: l, Limits: limits, addresses: map[string]*addressConns{}, clients: map[string]*list.List{}}
+	if report := limits.Security.Limited; report != nil {
+		report(limited.occupancy)
+	}
+	return limited
 }
 
 type limiter struct {

@@ -19,6 +19,9 @@ type Security struct {
 
 	// Rejected is called for each connection that is rejected before it has tried to authenticate. It must not block. May be nil.
 	Rejected func(remote string, why Reason, err error)
+
+	// Limited is called once by Limit, with a function by which the node's health reads the slots. Neither blocks. May be nil.
+	Limited func(read func() Occupancy)
 }
 
 // Enabled reports whether a client needs a TLS handshake or authentication before it is admitted.
